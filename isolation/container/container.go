@@ -44,6 +44,8 @@ type container struct {
 	// Guarded by containerizer.mu:
 	state   State
 	running *running
+	// pendingSignals arrived while the first process was being started.
+	pendingSignals []pendingSignal
 	// networks contains the networks of the container, if it doesn't use the host network. It is set by prepare.
 	networks   []*mesos.NetworkInfo
 	destroyed  bool
@@ -65,6 +67,12 @@ type container struct {
 	ownIsolators []Isolator
 	// outcome is the result of a terminated container. It is set before gone is closed.
 	outcome *local.ContainerTerminated
+}
+
+// pendingSignal contains the arguments of a postponed Kill.
+type pendingSignal struct {
+	signal syscall.Signal
+	tree   bool
 }
 
 func (c *Containerizer) newContainer(order *local.LaunchContainer) *container {

@@ -200,18 +200,30 @@ func (c *Containerizer) Wait(id *mesos.ContainerID, ended func(*local.ContainerT
 }
 
 // Kill sends a signal to the first process, or to all processes if tree is true. As in Mesos, a container without a
-// process is destroyed, regardless of the signal.
+// process is destroyed, regardless of the signal. In the last step of a launch, the command may already be running
+// before its process ID is known. Signals other than SIGKILL are then sent at the end of the launch.
 func (c *Containerizer) Kill(id *mesos.ContainerID, signal syscall.Signal, tree bool) error {
 	ct, err := c.find(id)
 	if err != nil {
 		return err
 	}
+	return ct.signal(signal, tree)
+}
+
+func (ct *container) signal(signal syscall.Signal, tree bool) error {
+	c := ct.containerizer
 	c.mu.Lock()
 	target, startedByAPI := ct.running, ct.startedByAPI
+	starting := target == nil && ct.state == Running && !ct.isPod()
+	if starting && signal != syscall.SIGKILL {
+		ct.pendingSignals = append(ct.pendingSignals, pendingSignal{signal, tree})
+		c.mu.Unlock()
+		return nil
+	}
 	c.mu.Unlock()
 	switch {
 	case target == nil:
-		c.Destroy(id)
+		c.Destroy(ct.id)
 		return nil
 	case startedByAPI && signal == syscall.SIGTERM:
 		// No executor sends SIGKILL later. Without new orders, the shim terminates the remaining processes.

@@ -464,6 +464,42 @@ func TestDestroyDuringLaunch(t *testing.T) {
 	}
 }
 
+// killingLogger sends a signal to its container in the last step of the launch. If hang is set, it then blocks the launch.
+type killingLogger struct {
+	h      *testHost
+	signal syscall.Signal
+	hang   bool
+}
+
+func (l killingLogger) Open(ctx context.Context, order *local.LaunchContainer) (stdout, stderr *os.File, err error) {
+	if err := l.h.Kill(order.GetContainerId(), l.signal, true); err != nil {
+		return nil, nil, err
+	}
+	if l.hang {
+		<-ctx.Done()
+		return nil, nil, ctx.Err()
+	}
+	return sandboxLogger{}.Open(ctx, order)
+}
+
+// A command can run before the containerizer knows its process ID. It gets the signal instead of being destroyed, which
+// would skip its grace period.
+func TestSignalDuringStart(t *testing.T) {
+	h := newTestHost(t)
+	h.options.Logger = killingLogger{h: h, signal: syscall.SIGTERM}
+	if end := h.run(h.shell("c1", "exec sleep 1000")).end(); end.GetWaitStatus() != int32(syscall.SIGTERM) || end.GetDestroyed() {
+		t.Errorf("end %v, want termination by SIGTERM", end)
+	}
+}
+
+func TestSIGKILLAbortsHangingStart(t *testing.T) {
+	h := newTestHost(t)
+	h.options.Logger = killingLogger{h: h, signal: syscall.SIGKILL, hang: true}
+	if l := h.launch(h.shell("c1", "true")); l.failure == nil || l.failure.Error() != "container destroyed during running" {
+		t.Errorf("error %v", l.failure)
+	}
+}
+
 // After an executor has terminated, the agent waits for the end of its containers. If one of them is still being
 // launched and fails, the waiting function must be called.
 func TestWaitDuringFailingLaunch(t *testing.T) {

@@ -51,7 +51,7 @@ func (ct *container) launch(launched func(pid uint32, err error), ended func(*lo
 		}
 	}
 	ct.containerizer.mu.Lock()
-	pid, destroyed := ct.status().GetExecutorPid(), ct.destroyed
+	pid, destroyed, signals := ct.status().GetExecutorPid(), ct.destroyed, ct.pendingSignals
 	ct.steps = took
 	if ct.waiter == nil {
 		ct.waiter = ended
@@ -59,6 +59,11 @@ func (ct *container) launch(launched func(pid uint32, err error), ended func(*lo
 	ct.containerizer.mu.Unlock()
 	launched(pid, nil)
 	go ct.containerizer.spare.renew()
+	for _, pending := range signals {
+		if err := ct.signal(pending.signal, pending.tree); err != nil {
+			ct.containerizer.options.Log.Warn().Err(err).Str("container", ct.key).Msg("failed to signal a container")
+		}
+	}
 	if destroyed {
 		ct.destroy(nil) // The container was destroyed before it had a process to kill.
 	}

@@ -50,6 +50,10 @@ type dockerContainer struct {
 	end *local.ContainerTerminated
 	// outcome is the result of a terminated container. It is set before gone is closed.
 	outcome *local.ContainerTerminated
+	// starting means that the command may be running, but the engine hasn't confirmed it yet.
+	starting bool
+	// pendingSignals arrived while the container was starting.
+	pendingSignals []syscall.Signal
 }
 
 func (c *Containerizer) newContainer(order *local.LaunchContainer) *dockerContainer {

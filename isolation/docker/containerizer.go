@@ -163,7 +163,8 @@ func (c *Containerizer) Wait(id *mesos.ContainerID, ended func(*local.ContainerT
 }
 
 // Kill sends a signal to the container's first process. As usual in Docker, this process is responsible for the others.
-// A container without a process is destroyed.
+// A container without a process is destroyed. While the engine starts the container, signals other than SIGKILL are
+// postponed until the end of the launch, because the command may already be running.
 func (c *Containerizer) Kill(id *mesos.ContainerID, signal syscall.Signal, _ bool) error {
 	if s := c.session(id); s != nil {
 		go c.signalExec(s.exec, signal)
@@ -173,11 +174,18 @@ func (c *Containerizer) Kill(id *mesos.ContainerID, signal syscall.Signal, _ boo
 	if ct == nil {
 		return fmt.Errorf("%w: %s", container.ErrUnknownContainer, container.Key(id))
 	}
-	if !ct.isRunning() {
-		ct.destroy()
-		return nil
+	c.mu.Lock()
+	running, postponed := ct.running, ct.starting && signal != syscall.SIGKILL
+	if postponed {
+		ct.pendingSignals = append(ct.pendingSignals, signal)
 	}
-	go ct.signal(signal)
+	c.mu.Unlock()
+	switch {
+	case running:
+		go ct.signal(signal)
+	case !postponed:
+		ct.destroy()
+	}
 	return nil
 }
 

@@ -46,6 +46,7 @@ func TestDocker(t *testing.T) {
 		{"memory limit", memoryLimitExceeded},
 		{"same as the Mesos containerizer", sameAsMesosContainerizer},
 		{"kills", kills},
+		{"signal during the start", signalDuringStart},
 		{"recovery", recovery},
 		{"interrupted starts", interruptedStarts},
 		{"sessions", sessions},

@@ -39,13 +39,16 @@ func (ct *dockerContainer) launch(launched func(pid uint32, err error), ended fu
 	}
 	c := ct.containerizer
 	c.mu.Lock()
-	ct.running, ct.steps = true, took
-	destroyed := ct.destroyed
+	ct.starting, ct.running, ct.steps = false, true, took
+	destroyed, signals := ct.destroyed, ct.pendingSignals
 	if ct.waiter == nil {
 		ct.waiter = ended
 	}
 	c.mu.Unlock()
 	launched(ct.state.PID, nil)
+	for _, signal := range signals {
+		go ct.signal(signal)
+	}
 	if destroyed {
 		go ct.stop() // The container was destroyed while it was starting.
 	}
@@ -144,6 +147,9 @@ func (ct *dockerContainer) start() error {
 	if err := ct.storeState(); err != nil {
 		return err
 	}
+	ct.containerizer.mu.Lock()
+	ct.starting = true
+	ct.containerizer.mu.Unlock()
 	attempts := 0
 	return ct.callWithRetry("start a container", func(ctx context.Context, api *client.Client) error {
 		if attempts++; attempts > 1 {

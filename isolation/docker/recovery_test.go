@@ -265,16 +265,54 @@ func restartedEngine(a *agent) {
 // The engine stops after it has created and started a container, but before it responds. The container runs once.
 func lostResponses(a *agent) {
 	var lost sync.Map // by path
+	a.interceptResponses(func(step string) {
+		if _, again := lost.LoadOrStore(step, true); !again && (step == "create" || step == "start") {
+			panic(http.ErrAbortHandler)
+		}
+	})
+	a.expect(a.order("once", "echo hello"), "hello\n")
+}
+
+// A command runs before the engine confirms its start. It gets a signal from this time instead of being removed, which
+// would skip its grace period.
+func signalDuringStart(a *agent) {
+	started, confirm := make(chan struct{}), make(chan struct{})
+	a.interceptResponses(func(step string) {
+		if step == "start" {
+			close(started)
+			<-confirm
+		}
+	})
+	order := a.order("early", "trap 'exit 7' TERM; echo up > $MESOS_SANDBOX/state; while :; do sleep 0.1; done")
+	launched, ended := make(chan error, 1), make(chan *local.ContainerTerminated, 1)
+	a.Launch(order, func(_ uint32, err error) { launched <- err }, func(end *local.ContainerTerminated) { ended <- end })
+	receive(a.t, started)
+	a.await("up\n", func() string {
+		state, _ := os.ReadFile(filepath.Join(order.GetSandbox(), "state"))
+		return string(state)
+	})
+	if err := a.Kill(order.ContainerId, syscall.SIGTERM, true); err != nil {
+		a.t.Error(err)
+	}
+	close(confirm)
+	if err := receive(a.t, launched); err != nil {
+		a.t.Fatal(err)
+	}
+	if end := receive(a.t, ended); end.GetWaitStatus() != 7<<8 || end.GetDestroyed() {
+		a.t.Errorf("result %v, want the exit status of the signal handler", end)
+	}
+}
+
+// interceptResponses restarts the agent with a proxy for the engine. The proxy calls before with the last element of a
+// request's path before it forwards the response.
+func (a *agent) interceptResponses(before func(step string)) {
 	proxy := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = "http", "docker" },
 		Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return (&net.Dialer{}).DialContext(ctx, "unix", a.engine.Socket)
 		}},
 		ModifyResponse: func(r *http.Response) error {
-			step := path.Base(r.Request.URL.Path)
-			if _, again := lost.LoadOrStore(step, true); !again && (step == "create" || step == "start") {
-				panic(http.ErrAbortHandler)
-			}
+			before(path.Base(r.Request.URL.Path))
 			return nil
 		},
 	}
@@ -288,7 +326,6 @@ func lostResponses(a *agent) {
 	a.t.Cleanup(func() { server.Close() })
 	a.Containerizer.Close()
 	a.openAt(socket)
-	a.expect(a.order("once", "echo hello"), "hello\n")
 }
 
 // After an upgrade, Docker rejects the API version that the agent has negotiated before.

@@ -397,7 +397,7 @@ func (x *ContainerTerminated) GetDestroyed() bool {
 
 // Sends a signal to the first process of the container, or to all processes if `tree` is set. A container that has no
 // process yet is destroyed instead, whatever the signal. After SIGTERM, all processes have until the SIGKILL to exit.
-// SIGKILL always stops the whole container.
+// SIGKILL always stops the whole container. While the process is being started, other signals are postponed until it runs.
 type KillContainer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ContainerId   *v1.ContainerID        `protobuf:"bytes,1,opt,name=container_id,json=containerId" json:"container_id,omitempty"`
