@@ -144,10 +144,25 @@ func (s *snapshot) agentsThat(meant func(*view.Agent) bool, describe func(*view.
 			suffering = s.tasksByAgent(func(f *view.Framework) []*view.Task { return f.Tasks })
 		}
 		one := describe(a)
-		one.Next = cmp.Or(one.Next, command("why", hostOf(a)))
+		one.Next = cmp.Or(one.Next, command("why", s.argumentFor(a)))
 		found = append(found, suffering[a.ID()].addAffectedTasks(one))
 	}
 	return found
+}
+
+// argumentFor returns the name by which a command selects only this agent: its hostname, or its ID if the host has
+// several agents.
+func (s *snapshot) argumentFor(a *view.Agent) string {
+	if s.agentsOnHost == nil {
+		s.agentsOnHost = map[string]int{}
+		for _, other := range s.agents {
+			s.agentsOnHost[hostOf(other)]++
+		}
+	}
+	if s.agentsOnHost[hostOf(a)] > 1 {
+		return a.ID()
+	}
+	return hostOf(a)
 }
 
 func disconnectedAgents(s *snapshot, _ time.Time) []*trouble.Trouble {
@@ -181,7 +196,7 @@ func drainingAgents(s *snapshot, _ time.Time) []*trouble.Trouble {
 	return s.agentsThat(func(a *view.Agent) bool { return a.Fact.DrainInfo != nil }, func(a *view.Agent) *trouble.Trouble {
 		draining := &trouble.Trouble{Kind: "agent_draining", Severity: trouble.Severity_NOTICE, Since: a.Fact.EstimatedDrainStartTime, Text: "agent " + hostOf(a) + " is being drained"}
 		if a.Fact.DrainInfo.GetState() == mesos.DrainState_DRAINED {
-			draining.Text, draining.Next = "agent "+hostOf(a)+" is drained and gets no tasks", command("reactivate", hostOf(a))
+			draining.Text, draining.Next = "agent "+hostOf(a)+" is drained and gets no tasks", command("reactivate", s.argumentFor(a))
 		}
 		return draining
 	})

@@ -87,6 +87,10 @@ func TestTroubles(t *testing.T) {
 			want: "WARNING agent_missing: agent host-of-S1 hasn't re-registered since the master failover [] ssh host-of-S1 journalctl --unit=mesos-slave --output=cat --lines=5\n"},
 		"an agent is drained": {facts: []any{agentFact("S1", func(a *local.AgentChanged) { a.DrainInfo = &mesos.DrainInfo{State: mesos.DrainState_DRAINED.Enum()} })},
 			want: "NOTICE agent_draining: agent host-of-S1 is drained and gets no tasks [] troupe reactivate host-of-S1\n"},
+		"one of two agents of a host is drained": {facts: []any{
+			agentFact("S1", func(a *local.AgentChanged) { a.DrainInfo = &mesos.DrainInfo{State: mesos.DrainState_DRAINED.Enum()} }),
+			agentFact("S2", func(a *local.AgentChanged) { a.Agent.Hostname = new("host-of-S1") })},
+			want: "NOTICE agent_draining: agent host-of-S1 is drained and gets no tasks [] troupe reactivate S1\n"},
 		"an agent reports": {facts: []any{agentFact("S1", func(a *local.AgentChanged) {
 			a.Troubles = []*trouble.Trouble{{Kind: "docker_away", Severity: trouble.Severity_CRITICAL, Text: "tasks in Docker fail there", Next: "ask it"}}
 		})}, want: "CRITICAL docker_away: agent host-of-S1: tasks in Docker fail there [] ask it\n"},

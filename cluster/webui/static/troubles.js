@@ -36,8 +36,8 @@ const answers = [
   [/^troupe job history (.+)$/, (name) => `Open job ${name}`, (name, text) => serviceLink('chronos', text, to('jobs', name))],
   [/^troupe job list$/, () => 'Open jobs', (_, text) => serviceLink('chronos', text, '#/jobs')],
   [/^troupe cat (\S+) stderr$/, () => 'Read its error output', (task) => to('output', task, 'stderr')],
-  [/^troupe reactivate (.+)$/, (host) => `Open agent ${host}`, (host) => {
-    const found = [...cluster.agents.values()].find(({host: name, drain, deactivated}) => name === host && (drain || deactivated));
+  [/^troupe reactivate (.+)$/, (name) => `Open agent ${cluster.agents.get(name)?.host ?? name}`, (name) => {
+    const found = [...cluster.agents.values()].find(({id, host}) => id === name || host === name);
     return found && to('agents', found.id);
   }],
   [/^troupe why ([^/].*)$/, (name) => `See why: ${name}`, (name) => `#/search?${new URLSearchParams({for: name})}`],
