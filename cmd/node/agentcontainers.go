@@ -114,7 +114,7 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 		return opened, nil, err
 	}
 	n.atStop(mesosContainerizer.Close)
-	if err := takeOver(store.Foreign, mesosContainerizer, dockerContainerizer != nil, config); err != nil {
+	if err := takeOver(store, mesosContainerizer, dockerContainerizer != nil, config); err != nil {
 		return opened, nil, err
 	}
 	metered = append(metered, mesosContainerizer.Gauges)
@@ -217,7 +217,13 @@ func (h *recoveryHook) Receive(messenger actors.Messenger, from actors.PID, msg 
 const longestReregistration = 15 * time.Second
 
 // takeOver adopts executors as containers that a previous Mesos agent left running in this work directory.
-func takeOver(runs []checkpoint.ForeignRun, containerizer *container.Containerizer, hasDocker bool, config *local.AgentConfig) error {
+func takeOver(store *checkpoint.Store, containerizer *container.Containerizer, hasDocker bool, config *local.AgentConfig) error {
+	for _, run := range store.ExitedInDocker { // Their tasks fail and are replaced, so their containers must not continue.
+		if err := containerizer.TakeOverDocker(&mesos.ContainerID{Value: &run.ContainerID}, run.PID, run.Sandbox); err != nil {
+			return err
+		}
+	}
+	runs := store.Foreign
 	if len(runs) == 0 {
 		return nil
 	}

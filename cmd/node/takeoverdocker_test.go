@@ -10,6 +10,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	engineapi "github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/libprocess/libprocesstest"
 	"github.com/troupe-project/troupe/isolation/docker"
@@ -21,13 +22,14 @@ import (
 	messages "github.com/troupe-project/troupe/messages/wire"
 )
 
-// An agent takes over a Docker container of mesos-agent together with the mesos-docker-executor that manages it. If the
-// executor is killed before it can stop the container, the agent removes the container, also after a restart.
-func TestTakeOverDocker(t *testing.T) {
+const takenDockerName = "mesos-" + takenContainer
+
+// startMesosContainer starts an engine with a running container of mesos-agent.
+func startMesosContainer(t *testing.T) *dockertest.Engine {
+	t.Helper()
 	engine := dockertest.Start(t)
 	engine.Load("shell:1", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}}, imagetest.Busybox(t)))
-	name := "mesos-" + takenContainer
-	created, err := engine.ContainerCreate(t.Context(), client.ContainerCreateOptions{Name: name,
+	created, err := engine.ContainerCreate(t.Context(), client.ContainerCreateOptions{Name: takenDockerName,
 		Config: &engineapi.Config{Image: "shell:1", Cmd: []string{"sleep", "1000"}}, HostConfig: &engineapi.HostConfig{NetworkMode: "none"}})
 	if err == nil {
 		_, err = engine.ContainerStart(t.Context(), created.ID, client.ContainerStartOptions{})
@@ -35,7 +37,21 @@ func TestTakeOverDocker(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return engine
+}
 
+// leaveDockerTask stores a task in a Docker container, with its executor.
+func (f mesosFolder) leaveDockerTask(address string, framework *mesos.FrameworkInfo, e *oldExecutor, pid int) {
+	f.t.Helper()
+	f.leave(address, framework, &mesos.ExecutorInfo{ExecutorId: e.id, Command: &mesos.CommandInfo{Value: new("/usr/libexec/mesos/mesos-executor")},
+		Container: &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: new("shell:1")}}},
+		pid, map[string]string{"pids/libprocess.pid": e.PID(), "../../executor_generated_for_command_task": "1"})
+}
+
+// An agent takes over a Docker container of mesos-agent together with the mesos-docker-executor that manages it. If the
+// executor is killed before it can stop the container, the agent removes the container, also after a restart.
+func TestTakeOverDocker(t *testing.T) {
+	engine := startMesosContainer(t)
 	dir := processtest.TempDir(t)
 	master := startBrittleMaster(t, "", "127.0.0.1:0")
 	address := freeAddress(t)
@@ -44,9 +60,7 @@ func TestTakeOverDocker(t *testing.T) {
 	folder := mesosFolder{t, filepath.Join(dir, "work")}
 	info := oldFramework()
 	info.Id = e.framework
-	folder.leave(address, info, &mesos.ExecutorInfo{ExecutorId: e.id, Command: &mesos.CommandInfo{Value: new("/usr/libexec/mesos/mesos-executor")},
-		Container: &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: new("shell:1")}}},
-		program.Process.Pid, map[string]string{"pids/libprocess.pid": e.PID(), "../../executor_generated_for_command_task": "1"})
+	folder.leaveDockerTask(address, info, e, program.Process.Pid)
 	scheduler := libprocesstest.New(t, master.Address(), "scheduler-1")
 	subscribeOld(scheduler, info, true)
 	scheduler.Hear("FrameworkRegisteredMessage", &v0.FrameworkRegisteredMessage{})
@@ -61,7 +75,7 @@ func TestTakeOverDocker(t *testing.T) {
 		e.Hear("ReconnectExecutorMessage", &v0.ReconnectExecutorMessage{})
 		e.tell(t, "ReregisterExecutorMessage", &v0.ReregisterExecutorMessage{FrameworkId: e.framework, ExecutorId: e.id})
 		e.Hear("ExecutorReregisteredMessage", &v0.ExecutorReregisteredMessage{})
-		if found, err := engine.ContainerInspect(t.Context(), name, client.ContainerInspectOptions{}); err != nil || !found.Container.State.Running {
+		if found, err := engine.ContainerInspect(t.Context(), takenDockerName, client.ContainerInspectOptions{}); err != nil || !found.Container.State.Running {
 			t.Fatalf("the container is %v, %v", found.Container.State, err)
 		}
 		if e.agent == nil {
@@ -73,7 +87,7 @@ func TestTakeOverDocker(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	gone := engine.ContainerWait(ctx, name, client.ContainerWaitOptions{Condition: engineapi.WaitConditionRemoved})
+	gone := engine.ContainerWait(ctx, takenDockerName, client.ContainerWaitOptions{Condition: engineapi.WaitConditionRemoved})
 	scheduler.Tell("mesos.internal.UnregisterFrameworkMessage", &v0.UnregisterFrameworkMessage{FrameworkId: e.framework})
 	e.Hear("ShutdownExecutorMessage", &messages.ShutdownExecutor{})
 	program.Wait()
@@ -83,5 +97,40 @@ func TestTakeOverDocker(t *testing.T) {
 		if !errdefs.IsNotFound(err) {
 			t.Errorf("the container remains: %v", err)
 		}
+	}
+}
+
+// The executor is killed together with mesos-agent, but its container continues. The next agent removes the container.
+// If it is stopped while Docker is unavailable, the agent after it does.
+func TestTakeOverDockerWithoutExecutor(t *testing.T) {
+	engine := startMesosContainer(t)
+	dir := processtest.TempDir(t)
+	master := startBrittleMaster(t, "", "127.0.0.1:0")
+	address := freeAddress(t)
+	e, program := startLeftExecutor(t, dir, new(master.Address()))
+	folder := mesosFolder{t, filepath.Join(dir, "work")}
+	info := oldFramework()
+	info.Id = e.framework
+	folder.leaveDockerTask(address, info, e, program.Process.Pid)
+	program.Process.Kill()
+	program.Wait()
+	scheduler := libprocesstest.New(t, master.Address(), "scheduler-1")
+	subscribeOld(scheduler, info, true)
+	scheduler.Hear("FrameworkRegisteredMessage", &v0.FrameworkRegisteredMessage{})
+
+	startBrittleAgentOf(t, master.Address(), folder.path, address, func(o *AgentOptions) {
+		o.Docker = &docker.Options{Socket: filepath.Join(dir, "missing")}
+	}).Stop()
+	startBrittleAgentOf(t, master.Address(), folder.path, address, func(o *AgentOptions) { o.Docker = &docker.Options{Socket: engine.Socket} })
+	// The task fails, or is lost if the removal takes longer than the re-registration timeout of executors.
+	for update := (&messages.ForwardStatusUpdate{}); !update.GetUpdate().GetStatus().GetState().IsTerminal(); {
+		if m := scheduler.Next(); m.Name == "mesos.internal.StatusUpdateMessage" {
+			if err := proto.Unmarshal(m.Body, update); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if _, err := engine.ContainerInspect(t.Context(), takenDockerName, client.ContainerInspectOptions{}); !errdefs.IsNotFound(err) {
+		t.Errorf("the container remains after the end of its task: %v", err)
 	}
 }

@@ -26,10 +26,10 @@ var ErrMesosExecutors = errors.New("running executors of mesos-agent can't be ta
 // mesosRunsPattern matches the current runs of a mesos-agent. Only mesos-agent creates a file with the process ID.
 const mesosRunsPattern = slavesFolder + "/" + latestLink + "/" + frameworksFolder + "/*/" + executorsFolder + "/*/" + runsFolder + "/" + latestLink + "/" + forkedFile
 
-// MesosExecutor is a running executor that was started by mesos-agent.
+// MesosExecutor is an executor that was started by mesos-agent.
 type MesosExecutor struct {
 	AgentID, ContainerID, Sandbox string
-	// PID is the ID of its first process.
+	// PID is the ID of its first process, or 0 if it has exited.
 	PID int
 	// Libmesos is the address where the executor waits for the agent, such as executor(1)@10.0.0.2:41265. It is empty
 	// if the executor connects to the agent itself.
@@ -40,40 +40,44 @@ type MesosExecutor struct {
 	InDocker bool
 }
 
-// findMesosExecutors returns the running executors in a work directory of mesos-agent.
-func findMesosExecutors(workDir, bootID string) (running []MesosExecutor, err error) {
+// findMesosExecutors returns the running executors in a work directory of mesos-agent, and the exited ones whose
+// Docker containers may still be running.
+func findMesosExecutors(workDir, bootID string) (running, exited []MesosExecutor, err error) {
 	meta := os.DirFS(filepath.Join(workDir, metaFolder))
 	if readWord(meta, bootIDFile) != bootID {
-		return nil, nil // The machine was rebooted, or the directory is new.
+		return nil, nil, nil // The machine was rebooted, or the directory is new.
 	}
 	files, err := fs.Glob(meta, mesosRunsPattern)
 	if err != nil || len(files) == 0 {
-		return nil, err
+		return nil, nil, err
 	}
 	agent, err := os.Readlink(filepath.Join(workDir, metaFolder, slavesFolder, latestLink))
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	var refusals []string
 	for _, file := range files {
 		folder := path.Dir(path.Dir(file))
-		_, err := fs.Stat(meta, path.Join(folder, sentinelFile))
-		pid := runningPID(meta, file)
-		if err == nil || pid == 0 {
+		if _, err := fs.Stat(meta, path.Join(folder, sentinelFile)); err == nil {
 			continue
 		}
-		container, err := os.Readlink(filepath.Join(workDir, metaFolder, folder))
-		if err != nil {
-			return nil, err
-		}
 		names := strings.Split(file, "/")
+		container, linkErr := os.Readlink(filepath.Join(workDir, metaFolder, folder))
 		at := run{agent: filepath.Base(agent), framework: names[3], executor: names[5], container: filepath.Base(container)}
 		info := &mesos.ExecutorInfo{}
-		if err := readRecord(filepath.Join(workDir, metaFolder, at.executorPath(), executorInfoFile), info); err != nil {
-			return nil, err
+		err := errors.Join(linkErr, readRecord(filepath.Join(workDir, metaFolder, at.executorPath(), executorInfoFile), info))
+		one := MesosExecutor{AgentID: at.agent, ContainerID: at.container, Sandbox: filepath.Join(workDir, at.path()),
+			PID: runningPID(meta, file), InDocker: isInDocker(info)}
+		if one.PID == 0 { // Its damaged files must not keep the agent from starting.
+			if err == nil && one.InDocker {
+				exited = append(exited, one)
+			}
+			continue
 		}
-		one := MesosExecutor{AgentID: at.agent, ContainerID: at.container, Sandbox: filepath.Join(workDir, at.path()), PID: pid,
-			Libmesos: readWord(meta, path.Join(folder, libmesosFile)), Status: statusFile(pid, at.container), InDocker: isInDocker(info)}
+		if err != nil {
+			return nil, nil, err
+		}
+		one.Libmesos, one.Status = readWord(meta, path.Join(folder, libmesosFile)), statusFile(one.PID, at.container)
 		if why := cmp.Or(unsupportedReason(info), one.unreachableReason()); why != "" {
 			refusals = append(refusals, fmt.Sprintf("executor %s of framework %s: %s", at.executor, at.framework, why))
 			continue
@@ -81,9 +85,9 @@ func findMesosExecutors(workDir, bootID string) (running []MesosExecutor, err er
 		running = append(running, one)
 	}
 	if len(refusals) > 0 {
-		return nil, fmt.Errorf("%w:\n%s\nStart mesos-agent again and drain it, or use another --work_dir for this agent", ErrMesosExecutors, strings.Join(refusals, "\n"))
+		return nil, nil, fmt.Errorf("%w:\n%s\nStart mesos-agent again and drain it, or use another --work_dir for this agent", ErrMesosExecutors, strings.Join(refusals, "\n"))
 	}
-	return running, nil
+	return running, exited, nil
 }
 
 // Since Mesos 1.2, mesos-containerizer gets its arguments in these environment variables

@@ -21,6 +21,8 @@ type Store struct {
 	lock    *host.LockedDirectory
 	// Foreign contains running executors that were started by mesos-agent in this work directory.
 	Foreign []MesosExecutor
+	// ExitedInDocker contains executors of mesos-agent that have exited, and whose Docker containers may still be running.
+	ExitedInDocker []MesosExecutor
 
 	mu      sync.Mutex
 	queue   []*operation
@@ -61,7 +63,7 @@ func Open(workDir string, log zerolog.Logger) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read boot ID: %w", err)
 	}
-	executors, err := findMesosExecutors(workDir, bootID)
+	executors, exited, err := findMesosExecutors(workDir, bootID)
 	if err != nil {
 		return nil, fmt.Errorf("work_dir: %w", err)
 	}
@@ -69,7 +71,8 @@ func Open(workDir string, log zerolog.Logger) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("work_dir: %w", err)
 	}
-	store := &Store{workDir: workDir, bootID: bootID, log: log, lock: lock, Foreign: executors, deleting: make(chan struct{}, maxDeletions), untruncated: map[string]int64{}}
+	store := &Store{workDir: workDir, bootID: bootID, log: log, lock: lock, Foreign: executors, ExitedInDocker: exited,
+		deleting: make(chan struct{}, maxDeletions), untruncated: map[string]int64{}}
 	store.idle.L = &store.mu
 	store.emptyTrash()
 	return store, nil

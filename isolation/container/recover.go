@@ -166,7 +166,7 @@ func (c *Containerizer) load(id *mesos.ContainerID) *container {
 	if errors.Is(err, os.ErrNotExist) {
 		state, err = at.resolveLaunch()
 	}
-	if errors.Is(err, os.ErrNotExist) {
+	if errors.Is(err, os.ErrNotExist) && !at.has(dockerFile) { // See TakeOverDocker.
 		ct.cleanUp() // Isolators may have prepared the container.
 		at.remove()
 		return nil
@@ -206,11 +206,10 @@ func (c *Containerizer) TakeOver(id *mesos.ContainerID, pid int, sandbox, status
 	if err != nil {
 		return nil // The process has exited.
 	}
-	order := &local.LaunchContainer{ContainerId: id, Command: &mesos.CommandInfo{}, Sandbox: sandbox, Checkpoint: true}
 	if status != "" && !at.has(shim.ExitFile) {
 		err = errors.Join(at.make(), os.Symlink(status, at.file(shim.ExitFile)))
 	}
-	if err = errors.Join(err, at.create(order)); err != nil {
+	if err = errors.Join(err, at.create(takenOrder(id, sandbox))); err != nil {
 		return fmt.Errorf("take over container %s: %w", Key(id), err)
 	}
 	state := shim.State{BootID: c.bootID, ShimPID: pid, ShimStart: first.StartTime, FirstPID: pid, FirstStart: first.StartTime}
@@ -218,14 +217,22 @@ func (c *Containerizer) TakeOver(id *mesos.ContainerID, pid int, sandbox, status
 }
 
 // TakeOverDocker is like TakeOver for an executor with a Docker container. This container can outlive the executor, and
-// is then removed by Options.RemoveFromDocker.
+// is then removed by Options.RemoveFromDocker. If the executor has already exited, it is recorded without a state, and
+// Recover finds it as a terminated container.
 func (c *Containerizer) TakeOverDocker(id *mesos.ContainerID, pid int, sandbox string) error {
 	if err := c.TakeOver(id, pid, sandbox, ""); err != nil {
 		return err
 	}
 	at := c.directoryOf(id)
 	if !at.has(launchFile) {
-		return nil // The process has exited.
+		if err := at.create(takenOrder(id, sandbox)); err != nil {
+			return fmt.Errorf("take over container %s: %w", Key(id), err)
+		}
 	}
 	return at.write(dockerFile, nil)
+}
+
+// takenOrder returns the order of a container that mesos-agent has started.
+func takenOrder(id *mesos.ContainerID, sandbox string) *local.LaunchContainer {
+	return &local.LaunchContainer{ContainerId: id, Command: &mesos.CommandInfo{}, Sandbox: sandbox, Checkpoint: true}
 }
