@@ -153,6 +153,7 @@ const (
 	ReportStopReason       Behaviour = 51
 	DropOutdatedEvents     Behaviour = 52
 	ReconcileAllTasks      Behaviour = 53
+	ReconcileLostAgent     Behaviour = 54
 )
 
 // Behaviors contains all changes that this build knows, with descriptions.
@@ -163,6 +164,7 @@ var Behaviours = map[Behaviour]string{
 	ReportStopReason:       "a framework that stops because it can't store its state reports the reason to the master",
 	DropOutdatedEvents:     "a scheduler is notified only of the last subscription that was granted while the framework's ID was being stored, and of its events",
 	ReconcileAllTasks:      "a framework first asks the master for all its tasks, and then for those that the master has not reported",
+	ReconcileLostAgent:     "when an agent is lost, a framework asks within a second for the tasks that the master has not reported",
 }
 
 // shortestPause is the time in which the fastest services start.

@@ -35,7 +35,8 @@
 //   - Durable framework IDs. The ID is stored before the scheduler receives its first offer. A restarted framework
 //     therefore finds its tasks instead of launching duplicates.
 //   - Reconciliation. After every subscription, it requests the states of all known tasks until each has a response,
-//     and after a restart those of all tasks that the master knows.
+//     and after a restart those of all tasks that the master knows. When an agent is lost, it repeats unanswered
+//     requests within a second.
 //   - Ordered updates. The scheduler receives each update once, even if it is repeated, and no task leaves a terminal
 //     state. If a lost task returns with its agent, it is killed.
 //   - Acknowledgment of updates after the scheduler has processed them.

@@ -138,6 +138,7 @@ func (f *Framework) handleEvent(ctx actors.Context, event *schedulerv1.Event) {
 			scheduler.Message(s, event.GetMessage())
 		}
 	case schedulerv1.Event_FAILURE:
+		f.reconcileLostAgent(ctx, event.GetFailure())
 		if scheduler, ok := f.scheduler.(Failing); ok {
 			scheduler.Failure(s, event.GetFailure())
 		}

@@ -189,6 +189,15 @@ func (f *Framework) reconcileLater(ctx actors.Context) {
 	f.tasks.timer = ctx.After(f.tasks.backoff, &local.ReconciliationDue{})
 }
 
+// reconcileLostAgent resets the reconciliation backoff when an agent is lost. A master doesn't know the tasks of an agent
+// that hasn't reregistered after a failover, so it sends no updates for them. By then, the next request can be minutes away.
+func (f *Framework) reconcileLostAgent(ctx actors.Context, failure *schedulerv1.Event_Failure) {
+	if failure.GetExecutorId() == nil && f.tasks.backoff > minReconciliationBackoff && ctx.Behaves(actors.ReconcileLostAgent) {
+		f.tasks.backoff = 0
+		f.reconcileLater(ctx)
+	}
+}
+
 func (f *Framework) stopReconciling(ctx actors.Context) {
 	ctx.Cancel(f.tasks.timer)
 	ctx.Cancel(f.tasks.final)
