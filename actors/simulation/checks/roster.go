@@ -3,6 +3,7 @@ package checks
 import (
 	"cmp"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -221,6 +222,13 @@ func (b *frameworkBelief) Sent(msg actors.Message) {
 		b.finished = b.finished || msg.GetType() == schedulerv1.Call_TEARDOWN
 		for _, task := range launchedBy(msg) {
 			b.tasks[task.GetTaskId().GetValue()] = taskBelief{task.GetAgentId().GetValue(), mesos.TaskState_TASK_STAGING, b.now}
+		}
+	case *local.StoreEntries:
+		// Session.Forget sends no message. A scheduler has given up an unreachable task if it deletes its record.
+		for _, key := range msg.GetDelete() {
+			if id := path.Base(key); b.tasks[id].state == mesos.TaskState_TASK_UNREACHABLE {
+				delete(b.tasks, id)
+			}
 		}
 	case *local.FrameworkFinished:
 		b.finished = true
