@@ -82,13 +82,18 @@ func begin(t testing.TB, system, name string, command ...string) *Machine {
 			journal, _, _ := m.Run("systemctl list-units --failed --plain --no-legend; journalctl --no-pager --output=cat --lines=30 --unit='mesos-*' --unit=marathon --unit=chronos")
 			t.Logf("the journal of %s:\n%s", name, journal)
 		}
-		m.init.Process.Kill() // All processes in the machine end with the first one.
-		m.init.Wait()
+		m.stop()
 		if t.Failed() {
 			t.Logf("the console of %s:\n%s", name, &console)
 		}
 	})
 	return m
+}
+
+// stop kills the first process of the machine, and with it all others.
+func (m *Machine) stop() {
+	m.init.Process.Kill()
+	m.init.Wait()
 }
 
 // Await repeats a script until it succeeds, and returns its output.

@@ -1,9 +1,13 @@
 package machine
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+	"time"
 )
 
 // A machine runs Debian, and changes in it don't affect anything else.
@@ -30,5 +34,30 @@ func TestCopy(t *testing.T) {
 	}
 	if got, err := os.ReadFile(file); string(got) != "here" {
 		t.Errorf("the file is %q, %v", got, err)
+	}
+}
+
+// The start of a machine removes the cgroups of terminated machines. It keeps those of running machines, even if they
+// are empty, like the cgroup of a container before its first process starts.
+func TestCgroupsOfOtherMachines(t *testing.T) {
+	running, terminated := Copy(t, "running"), Copy(t, "terminated")
+	running.MustRun("mkdir -p /sys/fs/cgroup/container/leaf")
+	terminated.MustRun("mkdir -p /sys/fs/cgroup/container/leaf")
+	group, err := os.OpenRoot(fmt.Sprintf("/proc/%d/root/sys/fs/cgroup", terminated.init.Process.Pid))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer group.Close()
+	terminated.stop()
+	for range time.Tick(time.Millisecond) { // Killed processes leave their cgroup with a short delay.
+		if events, _ := group.ReadFile("cgroup.events"); !strings.Contains(string(events), "populated 1") {
+			break
+		}
+	}
+
+	Copy(t, "next")
+	running.MustRun("echo 0 > /sys/fs/cgroup/container/leaf/cgroup.procs")
+	if _, err := group.Stat("cgroup.procs"); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the cgroup of the terminated machine wasn't removed: %v", err)
 	}
 }
