@@ -219,7 +219,8 @@ const longestReregistration = 15 * time.Second
 // takeOver adopts executors as containers that a previous Mesos agent left running in this work directory.
 func takeOver(store *checkpoint.Store, containerizer *container.Containerizer, hasDocker bool, config *local.AgentConfig) error {
 	for _, run := range store.ExitedInDocker { // Their tasks fail and are replaced, so their containers must not continue.
-		if err := containerizer.TakeOverDocker(&mesos.ContainerID{Value: &run.ContainerID}, run.PID, run.Sandbox); err != nil {
+		order, _ := store.OrderOf(run, config) // The removal needs neither the user nor resources.
+		if err := containerizer.TakeOverDocker(order, run.PID); err != nil {
 			return err
 		}
 	}
@@ -236,12 +237,14 @@ func takeOver(store *checkpoint.Store, containerizer *container.Containerizer, h
 	}
 	config.TakeoverWaitNanos = int64(longestReregistration)
 	for _, run := range runs {
-		id := &mesos.ContainerID{Value: &run.ContainerID}
-		var err error
+		order, err := store.OrderOf(run, config)
+		if err != nil {
+			return fmt.Errorf("take over container %s: %w", run.ContainerID, err)
+		}
 		if run.InDocker {
-			err = containerizer.TakeOverDocker(id, run.PID, run.Sandbox)
+			err = containerizer.TakeOverDocker(order, run.PID)
 		} else {
-			err = containerizer.TakeOver(id, run.PID, run.Sandbox, run.Status)
+			err = containerizer.TakeOverProcess(order, run.PID, run.Status)
 		}
 		if err != nil {
 			return err
@@ -271,10 +274,16 @@ func (c containers) PruneImages(ctx context.Context, excluded []*mesos.Image) er
 	return c.images.Prune(ctx, excluded)
 }
 
-func (c containers) Status(_ context.Context, id *mesos.ContainerID) (*mesos.ContainerStatus, error) {
+func (c containers) Status(ctx context.Context, id *mesos.ContainerID) (*mesos.ContainerStatus, error) {
 	status, known := c.Composing.Status(id)
 	if !known {
 		return nil, container.ErrUnknownContainer
+	}
+	if c.InDocker(id) { // Metrics use the cgroup of this process, so it must not be the executor.
+		status.ExecutorPid = nil
+		if pid, err := c.FirstProcess(ctx, id); err == nil {
+			status.ExecutorPid = &pid
+		}
 	}
 	return status, nil
 }

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 
 	"github.com/troupe-project/troupe/cluster/api/operator"
-	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/inside"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -17,20 +16,20 @@ import (
 var _ operator.ContainerAccess = containers{}
 
 // inside returns a running container. The sandbox is that of its executor.
-func (c containers) inside(id *mesos.ContainerID, sandbox string) (inside.Container, error) {
-	status, known := c.Composing.Status(id)
-	if !known || status.GetExecutorPid() == 0 {
-		return inside.Container{}, container.ErrUnknownContainer
+func (c containers) inside(ctx context.Context, id *mesos.ContainerID, sandbox string) (inside.Container, error) {
+	pid, err := c.FirstProcess(ctx, id)
+	if err != nil {
+		return inside.Container{}, err
 	}
 	nested := ""
 	for ; id.GetParent() != nil; id = id.Parent {
 		nested = filepath.Join("containers", id.GetValue(), nested)
 	}
-	return inside.Container{PID: int(status.GetExecutorPid()), Sandbox: sandbox, Nested: nested}, nil
+	return inside.Container{PID: int(pid), Sandbox: sandbox, Nested: nested}, nil
 }
 
 func (c containers) Dial(ctx context.Context, id *mesos.ContainerID, port uint16) (net.Conn, error) {
-	in, err := c.inside(id, "")
+	in, err := c.inside(ctx, id, "")
 	if err != nil {
 		return nil, err
 	}
@@ -38,7 +37,7 @@ func (c containers) Dial(ctx context.Context, id *mesos.ContainerID, port uint16
 }
 
 func (c containers) OpenFile(id *mesos.ContainerID, sandbox, path string) (*os.File, error) {
-	in, err := c.inside(id, sandbox)
+	in, err := c.inside(context.Background(), id, sandbox)
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +45,7 @@ func (c containers) OpenFile(id *mesos.ContainerID, sandbox, path string) (*os.F
 }
 
 func (c containers) WriteFile(id *mesos.ContainerID, sandbox, path, name string, mode fs.FileMode, content io.Reader) error {
-	in, err := c.inside(id, sandbox)
+	in, err := c.inside(context.Background(), id, sandbox)
 	if err != nil {
 		return err
 	}

@@ -2,9 +2,14 @@ package node
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/containerd/errdefs"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -24,13 +29,17 @@ import (
 
 const takenDockerName = "mesos-" + takenContainer
 
+// takenMemory is the minimum memory that the container uses, in bytes. Its executor needs much less.
+const takenMemory = 64 << 20
+
 // startMesosContainer starts an engine with a running container of mesos-agent.
 func startMesosContainer(t *testing.T) *dockertest.Engine {
 	t.Helper()
 	engine := dockertest.Start(t)
 	engine.Load("shell:1", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}}, imagetest.Busybox(t)))
+	script := fmt.Sprintf("echo hello > /greeting; dd if=/dev/zero bs=%d count=1 | sleep 1000", takenMemory)
 	created, err := engine.ContainerCreate(t.Context(), client.ContainerCreateOptions{Name: takenDockerName,
-		Config: &engineapi.Config{Image: "shell:1", Cmd: []string{"sleep", "1000"}}, HostConfig: &engineapi.HostConfig{NetworkMode: "none"}})
+		Config: &engineapi.Config{Image: "shell:1", Cmd: []string{"sh", "-c", script}}, HostConfig: &engineapi.HostConfig{NetworkMode: "none"}})
 	if err == nil {
 		_, err = engine.ContainerStart(t.Context(), created.ID, client.ContainerStartOptions{})
 	}
@@ -132,5 +141,78 @@ func TestTakeOverDockerWithoutExecutor(t *testing.T) {
 	}
 	if _, err := engine.ContainerInspect(t.Context(), takenDockerName, client.ContainerInspectOptions{}); !errdefs.IsNotFound(err) {
 		t.Errorf("the container remains after the end of its task: %v", err)
+	}
+}
+
+// Statistics and files of a task that was taken over are those of its Docker container. Commands are refused, because
+// they would join the executor, which runs on the host.
+func TestAccessDockerAfterTakeover(t *testing.T) {
+	engine := startMesosContainer(t)
+	dir := processtest.TempDir(t)
+	master := startBrittleMaster(t, "", "127.0.0.1:0")
+	address := freeAddress(t)
+	target := master.Address()
+	e, program := startLeftExecutor(t, dir, &target)
+	folder := mesosFolder{t, filepath.Join(dir, "work")}
+	info := oldFramework()
+	info.Id = e.framework
+	folder.leaveDockerTask(address, info, e, program.Process.Pid)
+	target = startBrittleAgentOf(t, master.Address(), folder.path, address, func(o *AgentOptions) {
+		o.Docker, o.Cgroups.Hierarchy = &docker.Options{Socket: engine.Socket}, "/sys/fs/cgroup"
+	}).Address()
+	e.Link()
+	e.Hear("ReconnectExecutorMessage", &v0.ReconnectExecutorMessage{})
+	e.tell(t, "ReregisterExecutorMessage", &v0.ReregisterExecutorMessage{FrameworkId: e.framework, ExecutorId: e.id})
+	e.Hear("ExecutorReregisteredMessage", &v0.ExecutorReregisteredMessage{})
+	ask := func(method, path, body string) (int, string) {
+		t.Helper()
+		request, err := http.NewRequestWithContext(t.Context(), method, "http://"+target+path, strings.NewReader(body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		request.Header.Set("Content-Type", "application/json")
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		content, err := io.ReadAll(response.Body)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return response.StatusCode, string(content)
+	}
+	var containers []struct {
+		Status struct {
+			PID int `json:"executor_pid"`
+		}
+		Statistics struct {
+			Memory uint64 `json:"mem_rss_bytes"`
+			Limit  uint64 `json:"mem_limit_bytes"`
+		}
+	}
+	for deadline := time.Now().Add(patience); len(containers) == 0 || containers[0].Statistics.Memory < takenMemory; {
+		status, body := ask("GET", "/containers", "") // fails until the agent has recovered
+		if time.Now().After(deadline) {
+			t.Fatalf("the agent reports %d %s", status, body)
+		}
+		json.Unmarshal([]byte(body), &containers)
+	}
+	found, err := engine.ContainerInspect(t.Context(), takenDockerName, client.ContainerInspectOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := containers[0]; got.Status.PID != found.Container.State.Pid || got.Statistics.Limit != 96<<20 {
+		t.Errorf("the agent reports %+v, want the process %d and the memory of the task and its executor", got, found.Container.State.Pid)
+	}
+	if status, body := ask("GET", "/container-file?path=/greeting&container_id="+takenContainer, ""); body != "hello\n" {
+		t.Errorf("the file in the container: %d %s", status, body)
+	}
+	for _, call := range []string{"launch_nested_container_session", "launch_container"} {
+		status, body := ask("POST", "/api/v1", fmt.Sprintf(`{"type": %q, %q: {"command": {"value": "true"},
+			"container_id": {"value": "command", "parent": {"value": %q}}}}`, strings.ToUpper(call), call, takenContainer))
+		if status == http.StatusOK || !strings.Contains(body, "docker exec") {
+			t.Errorf("%s: %d %s", call, status, body)
+		}
 	}
 }

@@ -16,7 +16,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-project/troupe/isolation/process"
+	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // ErrMesosExecutors means that the work directory belongs to a mesos-agent with running executors that this agent can't
@@ -38,6 +41,8 @@ type MesosExecutor struct {
 	Status string
 	// InDocker means that the executor, or the task that it manages, runs in a Docker container.
 	InDocker bool
+
+	at run
 }
 
 // findMesosExecutors returns the running executors in a work directory of mesos-agent, and the exited ones whose
@@ -67,7 +72,7 @@ func findMesosExecutors(workDir, bootID string) (running, exited []MesosExecutor
 		info := &mesos.ExecutorInfo{}
 		err := errors.Join(linkErr, readRecord(filepath.Join(workDir, metaFolder, at.executorPath(), executorInfoFile), info))
 		one := MesosExecutor{AgentID: at.agent, ContainerID: at.container, Sandbox: filepath.Join(workDir, at.path()),
-			PID: runningPID(meta, file), InDocker: isInDocker(info)}
+			PID: runningPID(meta, file), InDocker: isInDocker(info), at: at}
 		if one.PID == 0 { // Its damaged files must not keep the agent from starting.
 			if err == nil && one.InDocker {
 				exited = append(exited, one)
@@ -88,6 +93,49 @@ func findMesosExecutors(workDir, bootID string) (running, exited []MesosExecutor
 		return nil, nil, fmt.Errorf("%w:\n%s\nStart mesos-agent again and drain it, or use another --work_dir for this agent", ErrMesosExecutors, strings.Join(refusals, "\n"))
 	}
 	return running, exited, nil
+}
+
+// OrderOf returns the order that this agent would have given for the container of an executor. Its only resources are
+// CPUs and memory, because mesos-agent has set up the others. After an error, the order lacks the user and resources.
+func (s *Store) OrderOf(executor MesosExecutor, config *local.AgentConfig) (*local.LaunchContainer, error) {
+	order := &local.LaunchContainer{
+		ContainerId: &mesos.ContainerID{Value: &executor.ContainerID}, Command: &mesos.CommandInfo{}, Sandbox: executor.Sandbox, Checkpoint: true,
+	}
+	framework, info := &mesos.FrameworkInfo{}, &mesos.ExecutorInfo{}
+	if err := errors.Join(
+		readRecord(s.meta(executor.at.frameworkPath(), frameworkInfoFile), framework),
+		readRecord(s.meta(executor.at.executorPath(), executorInfoFile), info),
+	); err != nil {
+		return order, err
+	}
+	if config.GetSwitchUser() {
+		order.User = cmp.Or(info.GetCommand().GetUser(), framework.GetUser())
+	}
+	tasks, held := s.activeTasks(executor.at), info.GetResources()
+	for _, task := range tasks {
+		held = slices.Concat(held, task.GetResources())
+	}
+	order.Resources = slices.DeleteFunc(resources.UpgradeAll(held), func(r *mesos.Resource) bool {
+		return r.GetName() != "cpus" && r.GetName() != "mem"
+	})
+	order.Limits = resources.ContainerLimits(info.GetResources(), tasks, config.GetCgroupsEnableCfs())
+	return order, nil
+}
+
+// activeTasks returns the tasks of a run that haven't terminated. It ignores damaged files, which load reports.
+func (s *Store) activeTasks(at run) (active []resources.Consumer) {
+	entries, _ := os.ReadDir(s.meta(at.path(), tasksFolder))
+	for _, entry := range entries {
+		content, _ := os.ReadFile(s.meta(at.taskPath(entry.Name()), taskUpdatesFile))
+		updates, _, _ := readUpdates(content)
+		terminated := slices.ContainsFunc(updates, func(record *wire.StatusUpdateRecord) bool {
+			return record.GetUpdate().GetStatus().GetState().IsTerminal()
+		})
+		if task := (&mesos.Task{}); !terminated && readRecord(s.meta(at.taskPath(entry.Name()), taskInfoFile), task) == nil {
+			active = append(active, task)
+		}
+	}
+	return active
 }
 
 // Since Mesos 1.2, mesos-containerizer gets its arguments in these environment variables

@@ -2,6 +2,7 @@ package checkpoint
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,9 +13,13 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/isolation/process"
+	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // Running executors of a mesos-agent are found. If one can't be taken over, Open returns an error, because its tasks
@@ -107,5 +112,61 @@ func TestWorkDirOfMesos(t *testing.T) {
 				t.Errorf("found %v", store.Foreign)
 			}
 		})
+	}
+}
+
+// The order of an executor has its user, and the CPUs, memory and limits of the executor and its active tasks.
+func TestOrderOfMesosExecutor(t *testing.T) {
+	store, err := Open(t.TempDir(), zerolog.Nop())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	write := func(folder, file string, message proto.Message) {
+		t.Helper()
+		record, err := appendRecord(nil, message)
+		if err == nil {
+			err = errors.Join(os.MkdirAll(store.meta(folder), 0o755), os.WriteFile(store.meta(folder, file), record, 0o644))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	parse := func(text string) []*mesos.Resource {
+		t.Helper()
+		list, err := resources.ParseList(text, "*")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return list
+	}
+	at := run{agent: "S0", framework: "F1", executor: "web", container: "c1"}
+	executor, config := MesosExecutor{ContainerID: at.container, at: at}, &local.AgentConfig{SwitchUser: true}
+	info := &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: &at.executor}, Resources: parse("cpus:0.5;mem:32")}
+	write(at.executorPath(), executorInfoFile, info)
+	if _, err := store.OrderOf(executor, config); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("without the user of the framework: %v", err)
+	}
+	write(at.frameworkPath(), frameworkInfoFile, &mesos.FrameworkInfo{Name: new("shop"), User: new("alice")})
+	for name, state := range map[string]mesos.TaskState{"running": mesos.TaskState_TASK_RUNNING, "finished": mesos.TaskState_TASK_FINISHED} {
+		id, framework := &mesos.TaskID{Value: &name}, &mesos.FrameworkID{Value: &at.framework}
+		write(at.taskPath(name), taskInfoFile, &mesos.Task{
+			Name: &name, TaskId: id, FrameworkId: framework, AgentId: &mesos.AgentID{Value: &at.agent}, State: mesos.TaskState_TASK_STAGING.Enum(),
+			Resources: parse("cpus:1;mem:64;disk:100"), Limits: map[string]*mesos.Value_Scalar{"mem": {Value: new(128.0)}}})
+		write(at.taskPath(name), taskUpdatesFile, &wire.StatusUpdateRecord{Type: wire.StatusUpdateRecord_UPDATE.Enum(),
+			Update: &wire.StatusUpdate{FrameworkId: framework, Timestamp: new(1.0), Status: &mesos.TaskStatus{TaskId: id, State: &state}}})
+	}
+
+	order, err := store.OrderOf(executor, config)
+	held := resources.New(order.GetResources()...)
+	if got := fmt.Sprint(order.GetUser(), " ", held.CPUs().Float(), held.Mem().Float(), held.Disk().Float(), order.GetLimits()); err != nil || got != "alice 1.5 96 0 map[mem:160]" {
+		t.Errorf("the order has %s, %v", got, err)
+	}
+	info.Command = &mesos.CommandInfo{User: new("bob")}
+	write(at.executorPath(), executorInfoFile, info)
+	for config, want := range map[*local.AgentConfig]string{config: "bob", {SwitchUser: false}: ""} {
+		if order, err := store.OrderOf(executor, config); err != nil || order.GetUser() != want {
+			t.Errorf("with %v, the user is %q, want %q: %v", config, order.GetUser(), want, err)
+		}
 	}
 }

@@ -25,6 +25,8 @@ type container struct {
 	key           string
 	order         *local.LaunchContainer
 	directory     directory
+	// inDocker marks an executor of mesos-agent with a Docker container; see TakeOverDocker.
+	inDocker bool
 	// spec contains the settings for the start of the container. It is set by prepare.
 	spec *shim.Spec
 	// ctx is canceled when the container is destroyed, which also aborts a launch in progress.
@@ -226,23 +228,13 @@ func (ct *container) cleanUp() {
 				Msg("failed to clean up after the container")
 		}
 	}
-	if ct.directory.has(dockerFile) {
+	if ct.inDocker {
 		ct.removeFromDocker()
 	}
 	if err := ct.containerizer.options.VolumeGroups.Release(ct.order.GetSandbox()); err != nil {
 		ct.containerizer.options.Log.Error().Err(err).Str("container", ct.key).Msg("failed to free the groups of the container's volumes")
 	}
 	ct.sandboxEnded()
-}
-
-// removeFromDocker removes the Docker container of an executor that mesos-agent started.
-func (ct *container) removeFromDocker() {
-	if remove := ct.containerizer.options.RemoveFromDocker; remove != nil {
-		remove(ct.id)
-		return
-	}
-	ct.containerizer.options.Log.Error().Str("container", ct.key).
-		Msgf("this agent doesn't use Docker, so a Docker container can remain; remove it: docker rm --force mesos-%s", ct.key)
 }
 
 // unregister unregisters the container, and returns the function that waits for its end. No other function can be added

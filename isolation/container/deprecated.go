@@ -1,6 +1,9 @@
 package container
 
-import "github.com/troupe-project/troupe/messages/local"
+import (
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/mesos/v1"
+)
 
 // Keeper is the former name of Reconciler.
 //
@@ -23,3 +26,11 @@ func KeepOrder(directory string, order *local.LaunchContainer) error {
 //
 // Deprecated: use WriteMessage.
 func Say(order *local.LaunchContainer, line string) { WriteMessage(order, line) }
+
+// TakeOver is like TakeOverProcess for a container without a user and resources.
+//
+// Deprecated: use TakeOverProcess.
+func (c *Containerizer) TakeOver(id *mesos.ContainerID, pid int, sandbox, status string) error {
+	order := &local.LaunchContainer{ContainerId: id, Command: &mesos.CommandInfo{}, Sandbox: sandbox, Checkpoint: true}
+	return c.TakeOverProcess(order, pid, status)
+}

@@ -9,9 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/troupe-project/troupe/isolation/container/shim"
 	"github.com/troupe-project/troupe/isolation/host"
-	"github.com/troupe-project/troupe/isolation/process"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/text"
@@ -157,7 +155,7 @@ func (c *Containerizer) load(id *mesos.ContainerID) *container {
 	}
 	order.ContainerId = id
 	ct := c.newContainer(order)
-	ct.ownIsolators = c.isolatorsOf(at)
+	ct.ownIsolators, ct.inDocker = c.isolatorsOf(at), at.has(dockerFile)
 	if ct.isPod() {
 		ct.adoptPause()
 		return ct
@@ -166,7 +164,7 @@ func (c *Containerizer) load(id *mesos.ContainerID) *container {
 	if errors.Is(err, os.ErrNotExist) {
 		state, err = at.resolveLaunch()
 	}
-	if errors.Is(err, os.ErrNotExist) && !at.has(dockerFile) { // See TakeOverDocker.
+	if errors.Is(err, os.ErrNotExist) && !ct.inDocker { // See TakeOverDocker.
 		ct.cleanUp() // Isolators may have prepared the container.
 		at.remove()
 		return nil
@@ -189,50 +187,4 @@ func (c *Containerizer) load(id *mesos.ContainerID) *container {
 		}
 	}
 	return ct
-}
-
-// TakeOver registers a process that mesos-agent started, with all its descendants, so that Recover finds it as a
-// container. There is no shim, and the first process is recorded in its place. The argument status is the file that
-// will contain the wait status. If it is empty, the status will be unknown.
-func (c *Containerizer) TakeOver(id *mesos.ContainerID, pid int, sandbox, status string) error {
-	if err := checkID(id); err != nil {
-		return err
-	}
-	at := c.directoryOf(id)
-	if at.has(launchFile) {
-		return nil // already registered
-	}
-	first, err := process.ReadStat(pid)
-	if err != nil {
-		return nil // The process has exited.
-	}
-	if status != "" && !at.has(shim.ExitFile) {
-		err = errors.Join(at.make(), os.Symlink(status, at.file(shim.ExitFile)))
-	}
-	if err = errors.Join(err, at.create(takenOrder(id, sandbox))); err != nil {
-		return fmt.Errorf("take over container %s: %w", Key(id), err)
-	}
-	state := shim.State{BootID: c.bootID, ShimPID: pid, ShimStart: first.StartTime, FirstPID: pid, FirstStart: first.StartTime}
-	return at.write(shim.StateFile, state.Encode())
-}
-
-// TakeOverDocker is like TakeOver for an executor with a Docker container. This container can outlive the executor, and
-// is then removed by Options.RemoveFromDocker. If the executor has already exited, it is recorded without a state, and
-// Recover finds it as a terminated container.
-func (c *Containerizer) TakeOverDocker(id *mesos.ContainerID, pid int, sandbox string) error {
-	if err := c.TakeOver(id, pid, sandbox, ""); err != nil {
-		return err
-	}
-	at := c.directoryOf(id)
-	if !at.has(launchFile) {
-		if err := at.create(takenOrder(id, sandbox)); err != nil {
-			return fmt.Errorf("take over container %s: %w", Key(id), err)
-		}
-	}
-	return at.write(dockerFile, nil)
-}
-
-// takenOrder returns the order of a container that mesos-agent has started.
-func takenOrder(id *mesos.ContainerID, sandbox string) *local.LaunchContainer {
-	return &local.LaunchContainer{ContainerId: id, Command: &mesos.CommandInfo{}, Sandbox: sandbox, Checkpoint: true}
 }

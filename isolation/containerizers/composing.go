@@ -107,16 +107,29 @@ func (s *Composing) Start(order *local.LaunchContainer) (bool, error) {
 	if s.docker.Has(order.GetContainerId().GetParent()) {
 		return false, errors.New("containers can't be nested in Docker containers; only debug sessions are supported")
 	}
+	if parent := order.GetContainerId().GetParent(); s.InDocker(parent) {
+		return false, takenOverError(parent)
+	}
 	return s.Containerizer.Start(order)
 }
 
 // Join starts a command inside a running container.
 func (s *Composing) Join(order *local.LaunchContainer) error {
+	parent := order.GetContainerId().GetParent()
+	if s.InDocker(parent) {
+		return takenOverError(parent)
+	}
 	order, err := secret.Fill(context.Background(), s.secrets, order)
 	if err != nil {
 		return err
 	}
-	return s.of(order.GetContainerId().GetParent()).Join(order)
+	return s.of(parent).Join(order)
+}
+
+// takenOverError refuses a command in a Docker container of mesos-agent. The command would join the executor, which
+// runs on the host.
+func takenOverError(id *mesos.ContainerID) error {
+	return fmt.Errorf("the Docker container was started by mesos-agent; restart its task, or use `docker exec mesos-%s` on its host", id.GetValue())
 }
 
 // Input sends input to a command that was started by Join.
@@ -154,7 +167,24 @@ func (s *Composing) Recover(ctx context.Context, known []*mesos.ContainerID) ([]
 
 // Usage returns the current resource usage of a container.
 func (s *Composing) Usage(ctx context.Context, id *mesos.ContainerID) (*mesos.ResourceStatistics, error) {
-	return s.of(id).Usage(ctx, id)
+	statistics, err := s.of(id).Usage(ctx, id)
+	if err == nil && s.InDocker(id) {
+		err = s.docker.MeasureFromMesos(ctx, id, statistics)
+	}
+	return statistics, err
+}
+
+// FirstProcess returns the ID of the first process in a running container. Unlike Status, it can wait for Docker, and
+// doesn't return the executor of a Docker container that mesos-agent started.
+func (s *Composing) FirstProcess(ctx context.Context, id *mesos.ContainerID) (uint32, error) {
+	if s.InDocker(id) {
+		return s.docker.ProcessFromMesos(ctx, id)
+	}
+	status, _ := s.Status(id)
+	if status.GetExecutorPid() == 0 {
+		return 0, container.ErrUnknownContainer
+	}
+	return status.GetExecutorPid(), nil
 }
 
 // NetworkOf returns the file of a container's network namespace. It is empty for the host network.

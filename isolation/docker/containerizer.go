@@ -76,6 +76,7 @@ type Containerizer struct {
 	mu         sync.Mutex
 	containers map[string]*dockerContainer
 	sessions   map[string]*session
+	fromMesos  map[string]*mesosContainer
 }
 
 // New returns a containerizer without containers. Call Recover to find the containers of a previous agent. The engine
@@ -97,7 +98,10 @@ func New(options Options) (*Containerizer, error) {
 			return nil, err
 		}
 	}
-	c := &Containerizer{options: options, engine: engine, containers: map[string]*dockerContainer{}, sessions: map[string]*session{}}
+	c := &Containerizer{
+		options: options, engine: engine,
+		containers: map[string]*dockerContainer{}, sessions: map[string]*session{}, fromMesos: map[string]*mesosContainer{},
+	}
 	// Agents in containers often have the same path for different directories. The inode distinguishes them.
 	c.owner = fmt.Sprintf("%s#%d", options.WorkDir, info.Sys().(*syscall.Stat_t).Ino)
 	c.life, c.close = context.WithCancel(context.Background())

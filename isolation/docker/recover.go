@@ -143,13 +143,6 @@ func (c *Containerizer) list(filter, value string) []types.Summary {
 	}
 }
 
-// RemoveFromMesos removes the Docker container that mesos-agent started for an executor. Its name contains the ID.
-func (c *Containerizer) RemoveFromMesos(id *mesos.ContainerID) {
-	for _, item := range c.list("name", id.GetValue()) {
-		c.remove(item.ID)
-	}
-}
-
 // idOf returns the container ID from the names in the engine. A container that is the target of a link also has a name
 // of the form /OTHER/ALIAS.
 func idOf(names []string) string {
