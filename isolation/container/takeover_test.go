@@ -8,6 +8,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
 // The exit status of a container that mesos-agent started is in a file of mesos-containerizer. All its processes are
@@ -58,5 +62,41 @@ func TestTakeOver(t *testing.T) {
 		}
 		gone(t, uint32(left))
 		launcher.Wait()
+	}
+}
+
+// With the filesystem/linux isolator, mesos-agent mounts persistent volumes in the sandbox. The container keeps them
+// when its executor gets another task.
+func TestTakeOverWithMountedVolume(t *testing.T) {
+	hosttest.NeedRoot(t, "to mount a volume")
+	h := newTestHost(t)
+	order, volume := h.shell("c", "sleep 1000"), h.persistent("v1", "data")
+	mounted := filepath.Join(order.GetSandbox(), "data")
+	if err := os.MkdirAll(mounted, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := syscall.Mount(filepath.Join(h.work, "volumes/roles/dev/v1"), mounted, "", syscall.MS_BIND, ""); err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Unmount(mounted, syscall.MNT_DETACH)
+	executor := exec.Command("sleep", "1000")
+	executor.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if err := executor.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer executor.Wait()
+	defer executor.Process.Kill()
+	if err := h.TakeOverProcess(order, executor.Process.Pid, ""); err != nil {
+		t.Fatal(err)
+	}
+	h.recover("c")
+	ended := h.wait("c")
+
+	if err := h.Update(t.Context(), &local.UpdateContainer{ContainerId: parseID("c"), Resources: []*mesos.Resource{volume}}); err != nil {
+		t.Error(err)
+	}
+	executor.Process.Kill()
+	if end := receive(t, ended, "the end of the container"); len(end.GetReasons()) > 0 {
+		t.Errorf("the container was destroyed: %v", end)
 	}
 }

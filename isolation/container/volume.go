@@ -377,7 +377,7 @@ func (ct *container) relinkPersistent(former, now []*mesos.Resource) error {
 		}
 	}
 	for _, added := range wanted {
-		if slices.Contains(old, added) {
+		if slices.Contains(old, added) || added.isMounted(root) {
 			continue
 		}
 		if err := errors.Join(ct.ownPersistent(added), link(root, added.target, added.path)); err != nil {
@@ -385,6 +385,16 @@ func (ct *container) relinkPersistent(former, now []*mesos.Resource) error {
 		}
 	}
 	return nil
+}
+
+// isMounted reports whether the volume is mounted in the sandbox, as in containers that mesos-agent has started.
+func (l persistentLink) isMounted(sandbox *os.Root) bool {
+	inside, err := sandbox.Lstat(l.path)
+	if err != nil {
+		return false
+	}
+	volume, err := os.Stat(l.target)
+	return err == nil && os.SameFile(inside, volume)
 }
 
 // ownPersistent makes the container's user the owner of a volume, because the previous container can have had another
