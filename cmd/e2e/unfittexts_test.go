@@ -53,7 +53,7 @@ func TestInvalidTexts(t *testing.T) {
 		d.kill(syscall.SIGKILL)
 		d.restart()
 	}
-	c.master.awaitAgents(1)
+	c.master.awaitAgents(2) // including the spare one
 }
 
 // askUnfit fails if there is no response, or an error without a reason.
