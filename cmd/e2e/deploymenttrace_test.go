@@ -71,13 +71,14 @@ func TestDeploymentTraces(t *testing.T) {
 	marathon.restart()
 
 	const first, second, span = "0af7651916cd43dd8448eb211c80319c", "1af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
-	change := func(trace, command string) {
-		marathon.requestWith("PUT", "/v2/apps/shop/web?force=true", `{"cpus": 0.1, "mem": 32, "instances": 2, "cmd": "`+command+`", "backoffSeconds": 0}`,
+	change := func(trace, command, minRunningTime string) {
+		marathon.requestWith("PUT", "/v2/apps/shop/web?force=true&minRunningTime="+minRunningTime,
+			`{"cpus": 0.1, "mem": 32, "instances": 2, "cmd": "`+command+`", "backoffSeconds": 0}`,
 			http.StatusOK, nil, http.Header{"Traceparent": {"00-" + trace + "-" + span + "-01"}, "Content-Type": {"application/json"}})
 	}
 	marathon.requestWith("PUT", "/v2/apps/shop/web", `{"cpus": 0.1, "mem": 32, "instances": 2, "cmd": "sleep 1000"}`, http.StatusCreated, nil, nil)
 	settled(t, marathon, "/shop/web", 2)
-	change(first, "exit 1")
+	change(first, "exit 1", "1m") // Otherwise it succeeds if both instances happen to run at the same time.
 	eventually(t, "an instance fails", func() error {
 		var app struct {
 			App struct{ LastTaskFailure struct{ State string } }
@@ -87,7 +88,7 @@ func TestDeploymentTraces(t *testing.T) {
 		}
 		return nil
 	})
-	change(second, "sleep 2000")
+	change(second, "sleep 2000", "0s")
 	settled(t, marathon, "/shop/web", 2)
 	eventually(t, "both traces are complete", func() error {
 		failed, succeeded := collector.describe(first, span), collector.describe(second, span)
