@@ -30,14 +30,14 @@ import (
 const takenDockerName = "mesos-" + takenContainer
 
 // takenMemory is the minimum memory that the container uses, in bytes. Its executor needs much less.
-const takenMemory = 64 << 20
+const takenMemory = 32 << 20
 
 // startMesosContainer starts an engine with a running container of mesos-agent.
 func startMesosContainer(t *testing.T) *dockertest.Engine {
 	t.Helper()
 	engine := dockertest.Start(t)
 	engine.Load("shell:1", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}}, imagetest.Busybox(t)))
-	script := fmt.Sprintf("echo hello > /greeting; dd if=/dev/zero bs=%d count=1 | sleep 1000", takenMemory)
+	script := fmt.Sprintf("echo hello > /greeting; dd if=/dev/zero bs=%d count=1 | sleep 1000", 2*takenMemory)
 	created, err := engine.ContainerCreate(t.Context(), client.ContainerCreateOptions{Name: takenDockerName,
 		Config: &engineapi.Config{Image: "shell:1", Cmd: []string{"sh", "-c", script}}, HostConfig: &engineapi.HostConfig{NetworkMode: "none"}})
 	if err == nil {
