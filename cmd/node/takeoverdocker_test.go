@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -49,41 +50,71 @@ func startMesosContainer(t *testing.T) *dockertest.Engine {
 	return engine
 }
 
-// leaveDockerTask stores a task in a Docker container, with its executor.
-func (f mesosFolder) leaveDockerTask(address string, framework *mesos.FrameworkInfo, e *oldExecutor, pid int) {
-	f.t.Helper()
-	f.leave(address, framework, &mesos.ExecutorInfo{ExecutorId: e.id, Command: &mesos.CommandInfo{Value: new("/usr/libexec/mesos/mesos-executor")},
-		Container: &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: new("shell:1")}}},
-		pid, map[string]string{"pids/libprocess.pid": e.PID(), "../../executor_generated_for_command_task": "1"})
+// dockerTakeover is a host whose mesos-agent has stopped while a task runs in Docker.
+type dockerTakeover struct {
+	t         *testing.T
+	engine    *dockertest.Engine
+	master    *Node
+	framework *mesos.FrameworkInfo
+	executor  *oldExecutor
+	program   *exec.Cmd // of the executor
+	workDir   string
+	// address is the agent's address. The executor connects to target, which is the master until there is an agent.
+	address, target string
+}
+
+func newDockerTakeover(t *testing.T) *dockerTakeover {
+	t.Helper()
+	d := &dockerTakeover{t: t, engine: startMesosContainer(t), framework: oldFramework()}
+	dir := processtest.TempDir(t)
+	d.master = startBrittleMaster(t, "", "127.0.0.1:0")
+	d.workDir, d.address, d.target = filepath.Join(dir, "work"), freeAddress(t), d.master.Address()
+	d.executor, d.program = startLeftExecutor(t, dir, &d.target)
+	d.framework.Id = d.executor.framework
+	info := &mesos.ExecutorInfo{ExecutorId: d.executor.id, Command: &mesos.CommandInfo{Value: new("/usr/libexec/mesos/mesos-executor")},
+		Container: &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: new("shell:1")}}}
+	mesosFolder{t, d.workDir}.leave(d.address, d.framework, info, d.program.Process.Pid,
+		map[string]string{"pids/libprocess.pid": d.executor.PID(), "../../executor_generated_for_command_task": "1"})
+	return d
+}
+
+// subscribe connects the scheduler of the task's framework.
+func (d *dockerTakeover) subscribe() *libprocesstest.Scheduler {
+	scheduler := libprocesstest.New(d.t, d.master.Address(), "scheduler-1")
+	subscribeOld(scheduler, d.framework, true)
+	scheduler.Hear("FrameworkRegisteredMessage", &v0.FrameworkRegisteredMessage{})
+	return scheduler
+}
+
+// startAgent starts an agent that uses the Docker engine at a socket.
+func (d *dockerTakeover) startAgent(socket string) *Node {
+	return startBrittleAgentOf(d.t, d.master.Address(), d.workDir, d.address, func(o *AgentOptions) {
+		o.Docker, o.Cgroups.Hierarchy = &docker.Options{Socket: socket}, "/sys/fs/cgroup"
+	})
+}
+
+// reregister connects the executor to the running agent.
+func (d *dockerTakeover) reregister() {
+	e := d.executor
+	d.target = d.address
+	e.Link()
+	e.Hear("ReconnectExecutorMessage", &v0.ReconnectExecutorMessage{})
+	e.tell(d.t, "ReregisterExecutorMessage", &v0.ReregisterExecutorMessage{FrameworkId: e.framework, ExecutorId: e.id})
+	e.Hear("ExecutorReregisteredMessage", &v0.ExecutorReregisteredMessage{})
 }
 
 // An agent takes over a Docker container of mesos-agent together with the mesos-docker-executor that manages it. If the
 // executor is killed before it can stop the container, the agent removes the container, also after a restart.
 func TestTakeOverDocker(t *testing.T) {
-	engine := startMesosContainer(t)
-	dir := processtest.TempDir(t)
-	master := startBrittleMaster(t, "", "127.0.0.1:0")
-	address := freeAddress(t)
-	target := master.Address() // where the executor connects, until there is an agent
-	e, program := startLeftExecutor(t, dir, &target)
-	folder := mesosFolder{t, filepath.Join(dir, "work")}
-	info := oldFramework()
-	info.Id = e.framework
-	folder.leaveDockerTask(address, info, e, program.Process.Pid)
-	scheduler := libprocesstest.New(t, master.Address(), "scheduler-1")
-	subscribeOld(scheduler, info, true)
-	scheduler.Hear("FrameworkRegisteredMessage", &v0.FrameworkRegisteredMessage{})
+	d := newDockerTakeover(t)
+	engine, e, scheduler := d.engine, d.executor, d.subscribe()
 
-	if _, err := StartAgent(t.Context(), brittleAgent(t, master.Address(), folder.path, address)); err == nil || !strings.Contains(err.Error(), "--containerizers=docker,mesos") {
+	if _, err := StartAgent(t.Context(), brittleAgent(t, d.master.Address(), d.workDir, d.address)); err == nil || !strings.Contains(err.Error(), "--containerizers=docker,mesos") {
 		t.Errorf("an agent without Docker starts with %v", err)
 	}
 	for range 2 {
-		agent := startBrittleAgentOf(t, master.Address(), folder.path, address, func(o *AgentOptions) { o.Docker = &docker.Options{Socket: engine.Socket} })
-		target = agent.Address()
-		e.Link()
-		e.Hear("ReconnectExecutorMessage", &v0.ReconnectExecutorMessage{})
-		e.tell(t, "ReregisterExecutorMessage", &v0.ReregisterExecutorMessage{FrameworkId: e.framework, ExecutorId: e.id})
-		e.Hear("ExecutorReregisteredMessage", &v0.ExecutorReregisteredMessage{})
+		agent := d.startAgent(engine.Socket)
+		d.reregister()
 		if found, err := engine.ContainerInspect(t.Context(), takenDockerName, client.ContainerInspectOptions{}); err != nil || !found.Container.State.Running {
 			t.Fatalf("the container is %v, %v", found.Container.State, err)
 		}
@@ -99,7 +130,7 @@ func TestTakeOverDocker(t *testing.T) {
 	gone := engine.ContainerWait(ctx, takenDockerName, client.ContainerWaitOptions{Condition: engineapi.WaitConditionRemoved})
 	scheduler.Tell("mesos.internal.UnregisterFrameworkMessage", &v0.UnregisterFrameworkMessage{FrameworkId: e.framework})
 	e.Hear("ShutdownExecutorMessage", &messages.ShutdownExecutor{})
-	program.Wait()
+	d.program.Wait()
 	select {
 	case <-gone.Result:
 	case err := <-gone.Error:
@@ -112,25 +143,13 @@ func TestTakeOverDocker(t *testing.T) {
 // The executor is killed together with mesos-agent, but its container continues. The next agent removes the container.
 // If it is stopped while Docker is unavailable, the agent after it does.
 func TestTakeOverDockerWithoutExecutor(t *testing.T) {
-	engine := startMesosContainer(t)
-	dir := processtest.TempDir(t)
-	master := startBrittleMaster(t, "", "127.0.0.1:0")
-	address := freeAddress(t)
-	e, program := startLeftExecutor(t, dir, new(master.Address()))
-	folder := mesosFolder{t, filepath.Join(dir, "work")}
-	info := oldFramework()
-	info.Id = e.framework
-	folder.leaveDockerTask(address, info, e, program.Process.Pid)
-	program.Process.Kill()
-	program.Wait()
-	scheduler := libprocesstest.New(t, master.Address(), "scheduler-1")
-	subscribeOld(scheduler, info, true)
-	scheduler.Hear("FrameworkRegisteredMessage", &v0.FrameworkRegisteredMessage{})
+	d := newDockerTakeover(t)
+	d.program.Process.Kill()
+	d.program.Wait()
+	engine, scheduler := d.engine, d.subscribe()
 
-	startBrittleAgentOf(t, master.Address(), folder.path, address, func(o *AgentOptions) {
-		o.Docker = &docker.Options{Socket: filepath.Join(dir, "missing")}
-	}).Stop()
-	startBrittleAgentOf(t, master.Address(), folder.path, address, func(o *AgentOptions) { o.Docker = &docker.Options{Socket: engine.Socket} })
+	d.startAgent(filepath.Join(d.workDir, "missing")).Stop()
+	d.startAgent(engine.Socket)
 	// The task fails, or is lost if the removal takes longer than the re-registration timeout of executors.
 	for update := (&messages.ForwardStatusUpdate{}); !update.GetUpdate().GetStatus().GetState().IsTerminal(); {
 		if m := scheduler.Next(); m.Name == "mesos.internal.StatusUpdateMessage" {
@@ -147,26 +166,13 @@ func TestTakeOverDockerWithoutExecutor(t *testing.T) {
 // Statistics and files of a task that was taken over are those of its Docker container. Commands are refused, because
 // they would join the executor, which runs on the host.
 func TestAccessDockerAfterTakeover(t *testing.T) {
-	engine := startMesosContainer(t)
-	dir := processtest.TempDir(t)
-	master := startBrittleMaster(t, "", "127.0.0.1:0")
-	address := freeAddress(t)
-	target := master.Address()
-	e, program := startLeftExecutor(t, dir, &target)
-	folder := mesosFolder{t, filepath.Join(dir, "work")}
-	info := oldFramework()
-	info.Id = e.framework
-	folder.leaveDockerTask(address, info, e, program.Process.Pid)
-	target = startBrittleAgentOf(t, master.Address(), folder.path, address, func(o *AgentOptions) {
-		o.Docker, o.Cgroups.Hierarchy = &docker.Options{Socket: engine.Socket}, "/sys/fs/cgroup"
-	}).Address()
-	e.Link()
-	e.Hear("ReconnectExecutorMessage", &v0.ReconnectExecutorMessage{})
-	e.tell(t, "ReregisterExecutorMessage", &v0.ReregisterExecutorMessage{FrameworkId: e.framework, ExecutorId: e.id})
-	e.Hear("ExecutorReregisteredMessage", &v0.ExecutorReregisteredMessage{})
+	d := newDockerTakeover(t)
+	engine := d.engine
+	d.startAgent(engine.Socket)
+	d.reregister()
 	ask := func(method, path, body string) (int, string) {
 		t.Helper()
-		request, err := http.NewRequestWithContext(t.Context(), method, "http://"+target+path, strings.NewReader(body))
+		request, err := http.NewRequestWithContext(t.Context(), method, "http://"+d.address+path, strings.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
 		}
