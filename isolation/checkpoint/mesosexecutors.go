@@ -42,7 +42,8 @@ type MesosExecutor struct {
 	// InDocker means that the executor, or the task that it manages, runs in a Docker container.
 	InDocker bool
 
-	at run
+	at   run
+	info *mesos.ExecutorInfo
 }
 
 // findMesosExecutors returns the running executors in a work directory of mesos-agent, and the exited ones whose
@@ -72,7 +73,7 @@ func findMesosExecutors(workDir, bootID string) (running, exited []MesosExecutor
 		info := &mesos.ExecutorInfo{}
 		err := errors.Join(linkErr, readRecord(filepath.Join(workDir, metaFolder, at.executorPath(), executorInfoFile), info))
 		one := MesosExecutor{AgentID: at.agent, ContainerID: at.container, Sandbox: filepath.Join(workDir, at.path()),
-			PID: runningPID(meta, file), InDocker: isInDocker(info), at: at}
+			PID: runningPID(meta, file), InDocker: isInDocker(info), at: at, info: info}
 		if one.PID == 0 { // Its damaged files must not keep the agent from starting.
 			if err == nil && one.InDocker {
 				exited = append(exited, one)
@@ -95,25 +96,22 @@ func findMesosExecutors(workDir, bootID string) (running, exited []MesosExecutor
 	return running, exited, nil
 }
 
-// OrderOf returns the order that this agent would have given for the container of an executor. Its only resources are
-// CPUs and memory, because mesos-agent has set up the others. After an error, the order lacks the user and resources.
+// OrderOf builds the LaunchContainer message for an executor of mesos-agent. Its only resources are CPUs and memory,
+// because mesos-agent has set up the others. After an error, the message lacks the user and resources.
 func (s *Store) OrderOf(executor MesosExecutor, config *local.AgentConfig) (*local.LaunchContainer, error) {
 	order := &local.LaunchContainer{
 		ContainerId: &mesos.ContainerID{Value: &executor.ContainerID}, Command: &mesos.CommandInfo{}, Sandbox: executor.Sandbox, Checkpoint: true,
 	}
-	framework, info := &mesos.FrameworkInfo{}, &mesos.ExecutorInfo{}
-	if err := errors.Join(
-		readRecord(s.meta(executor.at.frameworkPath(), frameworkInfoFile), framework),
-		readRecord(s.meta(executor.at.executorPath(), executorInfoFile), info),
-	); err != nil {
+	framework, info := &mesos.FrameworkInfo{}, executor.info
+	if err := readRecord(s.meta(executor.at.frameworkPath(), frameworkInfoFile), framework); err != nil {
 		return order, err
 	}
 	if config.GetSwitchUser() {
 		order.User = cmp.Or(info.GetCommand().GetUser(), framework.GetUser())
 	}
-	tasks, held := s.activeTasks(executor.at), info.GetResources()
+	tasks, held := s.activeTasks(executor.at), slices.Clone(info.GetResources())
 	for _, task := range tasks {
-		held = slices.Concat(held, task.GetResources())
+		held = append(held, task.GetResources()...)
 	}
 	order.Resources = slices.DeleteFunc(resources.UpgradeAll(held), func(r *mesos.Resource) bool {
 		return r.GetName() != "cpus" && r.GetName() != "mem"

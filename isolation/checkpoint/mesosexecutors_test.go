@@ -141,9 +141,8 @@ func TestOrderOfMesosExecutor(t *testing.T) {
 		return list
 	}
 	at := run{agent: "S0", framework: "F1", executor: "web", container: "c1"}
-	executor, config := MesosExecutor{ContainerID: at.container, at: at}, &local.AgentConfig{SwitchUser: true}
 	info := &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: &at.executor}, Resources: parse("cpus:0.5;mem:32")}
-	write(at.executorPath(), executorInfoFile, info)
+	executor, config := MesosExecutor{ContainerID: at.container, at: at, info: info}, &local.AgentConfig{SwitchUser: true}
 	if _, err := store.OrderOf(executor, config); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("without the user of the framework: %v", err)
 	}
@@ -163,7 +162,6 @@ func TestOrderOfMesosExecutor(t *testing.T) {
 		t.Errorf("the order has %s, %v", got, err)
 	}
 	info.Command = &mesos.CommandInfo{User: new("bob")}
-	write(at.executorPath(), executorInfoFile, info)
 	for config, want := range map[*local.AgentConfig]string{config: "bob", {SwitchUser: false}: ""} {
 		if order, err := store.OrderOf(executor, config); err != nil || order.GetUser() != want {
 			t.Errorf("with %v, the user is %q, want %q: %v", config, order.GetUser(), want, err)

@@ -11,10 +11,10 @@ import (
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
-// TakeOverProcess registers a process that mesos-agent started, with all its descendants, so that Recover finds it as
-// the container of the order. There is no shim, and the first process is recorded in its place. The argument status is
-// the file that will contain the wait status. If it is empty, the status will be unknown.
-func (c *Containerizer) TakeOverProcess(order *local.LaunchContainer, pid int, status string) error {
+// TakeOverProcess registers a process that mesos-agent started, with all its descendants, so that Recover finds it as a
+// container. The container has no shim, so pid is also recorded as the shim's PID. The wait status will be read from
+// statusFile. If statusFile is empty, the status will be unknown.
+func (c *Containerizer) TakeOverProcess(order *local.LaunchContainer, pid int, statusFile string) error {
 	id := order.GetContainerId()
 	if err := checkID(id); err != nil {
 		return err
@@ -27,8 +27,8 @@ func (c *Containerizer) TakeOverProcess(order *local.LaunchContainer, pid int, s
 	if err != nil {
 		return nil // The process has exited.
 	}
-	if status != "" && !at.has(shim.ExitFile) {
-		err = errors.Join(at.make(), os.Symlink(status, at.file(shim.ExitFile)))
+	if statusFile != "" && !at.has(shim.ExitFile) {
+		err = errors.Join(at.make(), os.Symlink(statusFile, at.file(shim.ExitFile)))
 	}
 	if err = errors.Join(err, at.create(order)); err != nil {
 		return fmt.Errorf("take over container %s: %w", Key(id), err)

@@ -29,7 +29,8 @@ func (c *Containerizer) Usage(ctx context.Context, id *mesos.ContainerID) (*meso
 	isolators := c.options.Isolators
 	statistics := &mesos.ResourceStatistics{Timestamp: proto.Float64(float64(time.Now().UnixMicro()) / 1e6)}
 	if ct != nil {
-		if isolators = ct.isolators(); ct.inDocker {
+		isolators = ct.isolators()
+		if ct.inDocker {
 			isolators = nil // They would measure the executor instead of the task.
 		}
 		Allocate(statistics, ct.resources, ct.limits)

@@ -104,10 +104,11 @@ func (s *Composing) LaunchSteps(id *mesos.ContainerID) container.LaunchSteps {
 
 // Start launches a container without an executor. It can't be nested in a Docker container.
 func (s *Composing) Start(order *local.LaunchContainer) (bool, error) {
-	if s.docker.Has(order.GetContainerId().GetParent()) {
+	parent := order.GetContainerId().GetParent()
+	if s.docker.Has(parent) {
 		return false, errors.New("containers can't be nested in Docker containers; only debug sessions are supported")
 	}
-	if parent := order.GetContainerId().GetParent(); s.InDocker(parent) {
+	if s.InDocker(parent) {
 		return false, takenOverError(parent)
 	}
 	return s.Containerizer.Start(order)
