@@ -189,6 +189,9 @@ func (ct *container) buildSpec(account *host.Account) error {
 			return fmt.Errorf("isolator %s: %w", isolator.Name(), err)
 		}
 	}
+	if err := followMounts(ct.spec.Mounts, sandbox, account); err != nil {
+		return err
+	}
 	ct.findNetworks()
 	return ct.writeInitialDirectory()
 }

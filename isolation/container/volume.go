@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/container/shim"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/paths"
 	"github.com/troupe-project/troupe/isolation/volume"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
@@ -78,6 +79,48 @@ func (ct *container) volumeMount(volume *mesos.Volume) (shim.Mount, error) {
 	return mount, err
 }
 
+// followMounts lets a volume with a source in the sandbox show the volume that is mounted at this place. This is how
+// Marathon puts a persistent volume at a path of an image. The shim opens sources on the host, where it would find only
+// the mount point, and the data would be deleted with the sandbox.
+func followMounts(mounts []shim.Mount, sandbox string, account *host.Account) error {
+	for i := range mounts {
+		mount := &mounts[i]
+		path, inSandbox := paths.Below(sandbox, mount.Source)
+		if !inSandbox || mount.Flags&syscall.MS_BIND == 0 {
+			continue
+		}
+		for j, outer := range slices.Backward(mounts) { // Later mounts cover earlier ones.
+			rest, covered := paths.Below(outer.Target, path)
+			if !covered || j == i || outer.Flags&syscall.MS_BIND == 0 {
+				continue
+			}
+			mount.Source = filepath.Join(outer.Source, rest)
+			mount.Flags |= outer.Flags & syscall.MS_RDONLY
+			if err := makeBelow(outer, rest, account); err != nil {
+				return fmt.Errorf("volume '%s': directory in the volume at '%s': %w", mount.Target, outer.Target, err)
+			}
+			break
+		}
+	}
+	return nil
+}
+
+// makeBelow creates a missing directory in a mount's source, if the container's user could do so, too.
+func makeBelow(mount shim.Mount, path string, account *host.Account) error {
+	_, err := os.Lstat(filepath.Join(mount.Source, path))
+	if !errors.Is(err, os.ErrNotExist) || mount.Flags&syscall.MS_RDONLY != 0 {
+		return err
+	}
+	return account.Do(func() error {
+		root, err := os.OpenRoot(mount.Source)
+		if err != nil {
+			return err
+		}
+		defer root.Close()
+		return root.MkdirAll(path, 0o755)
+	})
+}
+
 // isBidirectional reports whether mounts of the container below the volume must be visible on the host.
 func isBidirectional(volume *mesos.Volume) bool {
 	return volume.GetSource().GetHostPath().GetMountPropagation().GetMode() == mesos.MountPropagation_BIDIRECTIONAL
@@ -124,11 +167,11 @@ func (ct *container) resolve(path string) (string, error) {
 	for id := ct.id; id.GetParent() != nil; id = id.GetParent() {
 		outermost = strings.TrimSuffix(outermost, filepath.Join("/", containersFolder, id.GetValue()))
 	}
-	below, err := filepath.Rel(outermost, path)
-	if err != nil || !filepath.IsLocal(below) {
+	below, inside := paths.Below(outermost, path)
+	if !inside {
 		return filepath.EvalSymlinks(path)
 	}
-	outermost, err = filepath.EvalSymlinks(outermost)
+	outermost, err := filepath.EvalSymlinks(outermost)
 	return filepath.Join(outermost, below), err
 }
 
@@ -222,8 +265,8 @@ func (c *Containerizer) requireHostPath(path string) error {
 		return missing
 	}
 	for _, parent := range c.options.CreateHostPaths {
-		below, err := filepath.Rel(parent, path)
-		if err != nil || !filepath.IsLocal(below) {
+		below, inside := paths.Below(parent, path)
+		if !inside {
 			continue
 		}
 		if err := os.MkdirAll(parent, 0o755); err != nil || below == "." {
@@ -312,7 +355,7 @@ func (ct *container) parentVolume(sandbox, path string) (base, rest string, err 
 		return "", "", err
 	}
 	for _, volume := range links {
-		if rest, err := filepath.Rel(volume.path, path); err == nil && filepath.IsLocal(rest) {
+		if rest, inside := paths.Below(volume.path, path); inside {
 			return volume.target, rest, nil
 		}
 	}

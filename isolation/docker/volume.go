@@ -9,6 +9,7 @@ import (
 
 	"github.com/moby/moby/api/types/mount"
 
+	"github.com/troupe-project/troupe/isolation/internal/paths"
 	"github.com/troupe-project/troupe/isolation/volume"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -19,6 +20,7 @@ func (ct *dockerContainer) addVolumes(r *request) error {
 	inside := ct.containerizer.options.SandboxDirectory
 	// Use a mount instead of a bind string. Sandbox paths contain executor IDs, which can contain colons.
 	r.host.Mounts = append(r.host.Mounts, mount.Mount{Type: mount.TypeBind, Source: ct.order.GetSandbox(), Target: inside})
+	var persistent []mount.Mount
 	for held := range resources.New(ct.order.GetResources()...).Filter(resources.PersistentVolumes).All() {
 		if resources.FromProvider(held) {
 			continue
@@ -31,18 +33,19 @@ func (ct *dockerContainer) addVolumes(r *request) error {
 		if err != nil {
 			return fmt.Errorf("persistent volume '%s': %w", held.PersistenceID(), err)
 		}
-		r.host.Mounts = append(r.host.Mounts, mount.Mount{Type: mount.TypeBind, Source: source,
+		persistent = append(persistent, mount.Mount{Type: mount.TypeBind, Source: source,
 			Target: filepath.Join(inside, info.GetContainerPath()), ReadOnly: info.GetMode() == mesos.Volume_RO})
 	}
+	r.host.Mounts = append(r.host.Mounts, persistent...)
 	for _, wanted := range ct.order.GetContainer().GetVolumes() {
-		if err := ct.addVolume(r, wanted); err != nil {
+		if err := ct.addVolume(r, wanted, persistent); err != nil {
 			return fmt.Errorf("volume '%s': %w", wanted.GetContainerPath(), err)
 		}
 	}
 	return nil
 }
 
-func (ct *dockerContainer) addVolume(r *request, wanted *mesos.Volume) error {
+func (ct *dockerContainer) addVolume(r *request, wanted *mesos.Volume, persistent []mount.Mount) error {
 	target, source, mode := wanted.GetContainerPath(), wanted.GetSource(), strings.ToLower(wanted.GetMode().String())
 	if !filepath.IsAbs(target) {
 		if !filepath.IsLocal(target) {
@@ -84,7 +87,10 @@ func (ct *dockerContainer) addVolume(r *request, wanted *mesos.Volume) error {
 		if !filepath.IsLocal(from) {
 			return errors.New("a relative host_path must stay inside the sandbox")
 		}
-		from = filepath.Join(ct.order.GetSandbox(), from)
+		var readOnly bool
+		if from, readOnly = ct.sandboxSource(from, persistent); readOnly {
+			mode = "ro"
+		}
 	}
 	if strings.ContainsRune(from, ':') || strings.ContainsRune(target, ':') {
 		r.host.Mounts = append(r.host.Mounts, mount.Mount{Type: mount.TypeBind, Source: from, Target: target, ReadOnly: mode == "ro"})
@@ -92,6 +98,17 @@ func (ct *dockerContainer) addVolume(r *request, wanted *mesos.Volume) error {
 	}
 	r.host.Binds = append(r.host.Binds, from+":"+target+":"+mode) // Unlike a mount, this creates a missing directory on the host.
 	return nil
+}
+
+// sandboxSource returns the directory of the host that the container sees at a path in its sandbox. On the host, the
+// sandbox contains only the mount points of persistent volumes.
+func (ct *dockerContainer) sandboxSource(path string, persistent []mount.Mount) (source string, readOnly bool) {
+	for _, outer := range persistent {
+		if rest, covered := paths.Below(outer.Target, filepath.Join(ct.containerizer.options.SandboxDirectory, path)); covered {
+			return filepath.Join(outer.Source, rest), outer.ReadOnly
+		}
+	}
+	return filepath.Join(ct.order.GetSandbox(), path), false
 }
 
 // volumeDriver returns the driver of volumes whose host_path is a name. Old versions of Marathon request external volumes
