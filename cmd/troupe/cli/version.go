@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/api/state"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // Version is the compatible version of Mesos. Frameworks and tools read it and adapt to it.
@@ -63,19 +64,27 @@ func describeBuild(info *debug.BuildInfo) state.Build {
 
 // NewVersionCommand is `troupe version`.
 func NewVersionCommand() *cobra.Command {
-	return &cobra.Command{
+	command := &cobra.Command{
 		Use:   "version",
 		Short: "Print the version",
 		Args:  NoArguments,
-		RunE:  func(command *cobra.Command, _ []string) error { return PrintVersion(command) },
 	}
+	short := command.Flags().Bool("short", false, "print only Troupe's version number")
+	command.RunE = func(command *cobra.Command, _ []string) error {
+		if !*short {
+			return PrintVersion(command)
+		}
+		_, err := fmt.Fprintln(command.OutOrStdout(), version.Number)
+		return err
+	}
+	return command
 }
 
-// PrintVersion prints the version of this program.
+// PrintVersion prints the version of this program. Scripts read the first line, so the number has its own.
 func PrintVersion(command *cobra.Command) error {
 	b := Build()
-	_, err := fmt.Fprintf(command.OutOrStdout(), "troupe, compatible with Mesos %s (commit %s, %s)\n",
-		b.Version, cmp.Or(b.GitSHA, b.GitTag, "unknown"), runtime.Version())
+	_, err := fmt.Fprintf(command.OutOrStdout(), "troupe, compatible with Mesos %s (commit %s, %s)\nversion %s\n",
+		b.Version, cmp.Or(b.GitSHA, b.GitTag, "unknown"), runtime.Version(), version.Number)
 	return err
 }
 
