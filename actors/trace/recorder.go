@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/troupe-project/troupe/actors"
 )
 
@@ -227,15 +225,6 @@ func (r *Recorder) image(actor actors.Actor) (image []byte, took time.Duration, 
 		image = []byte{} // to distinguish it from a missing image
 	}
 	return image, 0, err
-}
-
-// processorTime returns the CPU time used by the current thread.
-func processorTime() time.Duration {
-	var used unix.Timespec
-	if err := unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &used); err != nil {
-		panic(err) // supported by every Linux system
-	}
-	return time.Duration(used.Nano())
 }
 
 func (r *Recorder) turn(t *tape, entries []entry) {

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/troupe-project/troupe/cluster/bluegreen"
 	"github.com/troupe-project/troupe/messages/pattern"
 )
 
@@ -21,7 +22,7 @@ func bracketed(address string) string {
 // values returns the variables of the service for templates.
 func (s *service) values() map[string]string {
 	values := map[string]string{
-		"backend": s.name(), "appId": s.app.ID, "cleanedUpAppId": word(s.app.ID),
+		"backend": s.name(), "appId": s.app.ID, "cleanedUpAppId": bluegreen.Name(s.app.ID),
 		"bindAddr": bracketed(cmp.Or(s.bind, s.options.Listener)), "servicePort": strconv.Itoa(s.port), "mode": s.mode, "balance": s.balance,
 		"sslCert": "", "bindOptions": s.bindOptions, "hostname": "", "cleanedUpHostname": "",
 		"realm": s.realm, "user": s.user, "passwd": s.password,
@@ -35,7 +36,7 @@ func (s *service) values() map[string]string {
 	}
 	if check := s.app.healthCheck(s.checked); check != nil {
 		seconds := func(n float64) string { return strconv.Itoa(int(math.Ceil(min(max(n, 1), 3600)))) }
-		values["healthCheckPath"], values["healthCheckHost"] = check.target(), cmp.Or(values["hostname"], "localhost")
+		values["healthCheckPath"], values["healthCheckHost"] = checkTarget(check), cmp.Or(values["hostname"], "localhost")
 		values["healthCheckPortIndex"] = strconv.Itoa(check.PortIndex)
 		values["healthCheckProtocol"] = check.Protocol
 		values["healthCheckTimeoutSeconds"] = seconds(check.TimeoutSeconds)
@@ -51,7 +52,7 @@ func formatted(path string) string { return strings.ReplaceAll(path, "%", "%%") 
 
 func (s *service) setHost(values map[string]string, host string) {
 	values["hostname"] = host
-	values["cleanedUpHostname"] = word(host) + "_" + strings.ReplaceAll(s.app.ID[1:], "/", "_")
+	values["cleanedUpHostname"] = bluegreen.Name(host) + "_" + strings.ReplaceAll(s.app.ID[1:], "/", "_")
 }
 
 // write writes the service's own sections, and returns its servers.
@@ -193,7 +194,7 @@ listen stats
 	}
 	if o.AppID != 0 {
 		o.writeFrontend(text, "HTTP_FRONTEND_APPID_HEAD", o.AppID)
-		var last *App
+		var last *servedApp
 		for _, s := range services {
 			if s.mode == "http" && s.app != last { // The first HTTP port represents the app.
 				text.origin = s.name()

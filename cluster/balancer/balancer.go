@@ -161,9 +161,10 @@ func (b *Balancer) served(apps []App) map[string]bool {
 	for server, isUp := range running { // any order: into a map
 		names[server.name] = isUp
 	}
-	for _, app := range apps {
+	for _, one := range apps {
+		app := servedApp{App: one}
 		for i := range app.Tasks {
-			for index := range app.servicePorts() {
+			for index := range app.ServicePorts() {
 				if server, isThere := app.server(&app.Tasks[i], index); isThere && names[server.name] {
 					found[app.Tasks[i].ID] = true
 				}
@@ -183,7 +184,7 @@ func (b *Balancer) remember(apps []App) {
 			if len(one.HealthCheckResults) == 0 && b.well[one.ID] {
 				one.HealthCheckResults = []struct{ Alive bool }{{true}}
 			}
-			if one.alive() {
+			if one.Alive() {
 				well[one.ID] = true
 			}
 		}

@@ -147,7 +147,7 @@ func TestHealthChecksAfterMarathonFailover(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.remember(apps)
-		if servers := apps[0].servers(0, 0, true); len(servers) != 1 || servers[0].address != "10.0.0.1:1" {
+		if servers := joinDeployments(apps)[0].servers(0, 0, true); len(servers) != 1 || servers[0].address != "10.0.0.1:1" {
 			t.Errorf("after %s requests go to %v", results, servers)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-project/troupe/cluster/bluegreen"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -25,7 +26,7 @@ func (o *Options) certificateFile(source string) string {
 	if o.File == "" {
 		return source
 	}
-	return filepath.Join(o.File.certificates(), fmt.Sprintf("%.100s-%.8x.pem", word(filepath.Base(source)), sha256.Sum256([]byte(source))))
+	return filepath.Join(o.File.certificates(), fmt.Sprintf("%.100s-%.8x.pem", bluegreen.Name(filepath.Base(source)), sha256.Sum256([]byte(source))))
 }
 
 // listed returns the certificate files that the operator specified. Directories are replaced by their contents.

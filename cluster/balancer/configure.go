@@ -66,12 +66,12 @@ func Configure(apps []App, options Options, refused map[refusal]error) Configura
 	c := Configuration{Ports: map[int]string{}, Pools: map[string]pool{}, versions: map[string]string{}}
 	remark := func(app, text string) { c.Remarks = append(c.Remarks, Warning{short(app), text}) }
 	var services []*service
-	apps = joinDeployments(apps)
-	for i := range apps {
-		if found := apps[i].services(&options, remark); appID().MatchString(apps[i].ID) {
+	joined := joinDeployments(apps)
+	for i := range joined {
+		if found := joined[i].services(&options, remark); appID().MatchString(joined[i].ID) {
 			services = append(services, found...)
 		} else if found != nil {
-			remark(apps[i].ID, "not served: the app ID must consist of letters, digits, dots, hyphens and slashes")
+			remark(joined[i].ID, "not served: the app ID must consist of letters, digits, dots, hyphens and slashes")
 		}
 	}
 	services = options.assignPorts(services, refused, remark)

@@ -149,7 +149,7 @@ var labels = []label{
 	}},
 	{name: "BACKEND_HEALTHCHECK_PORT_INDEX", ifInvalid: ignore, take: func(s *service, value string) error {
 		index, err := strconv.Atoi(value)
-		isIndex := err == nil && index >= 0 && index < len(s.app.servicePorts())
+		isIndex := err == nil && index >= 0 && index < len(s.app.ServicePorts())
 		if isIndex {
 			s.checked = index
 		}
@@ -172,16 +172,6 @@ var (
 	login      = pattern.Of(`^([A-Za-z0-9 ._-]{1,100}):([A-Za-z0-9._@-]{1,100}):([A-Za-z0-9./$=,_-]{1,300})$`)
 	tlsOptions = pattern.Of(`^( (no-(sslv3|tlsv1[0-3]|tls-tickets)|force-tlsv1[0-3]|ssl-(min|max)-ver TLSv1\.[0-3]|(ciphers|ciphersuites|curves|alpn) [A-Za-z0-9!+:,._/-]+))+$`)
 )
-
-// word converts a text to a valid name for HAProxy.
-func word(text string) string {
-	return strings.Map(func(r rune) rune {
-		if r == '-' || r >= '0' && r <= '9' || r >= 'A' && r <= 'Z' || r >= 'a' && r <= 'z' {
-			return r
-		}
-		return '_'
-	}, text)
-}
 
 func isNoNetwork(text string) bool {
 	_, noNetwork := netip.ParsePrefix(text)
@@ -286,7 +276,7 @@ func (n *names) complete(ctx context.Context, apps []App) map[string]error {
 	}
 	for _, app := range apps {
 		for i := range app.Tasks {
-			app.Tasks[i].address = n.known[app.Tasks[i].Host].address
+			app.Tasks[i].HostAddress = n.known[app.Tasks[i].Host].address
 		}
 	}
 	return unknown

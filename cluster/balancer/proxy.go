@@ -323,10 +323,6 @@ func parseMaster(answer string) (m master) {
 	return m
 }
 
-// PIDsPath returns the process IDs of HAProxy. More than two IDs mean that an earlier process is still serving requests
-// after a reload.
-const PIDsPath = "/_haproxy_getpids"
-
 // servePages serves the pages of marathon-lb that HAProxy itself doesn't have, until ctx ends. If it fails, only these
 // pages are missing.
 func (b *Balancer) servePages(ctx context.Context) {

@@ -12,7 +12,7 @@ import (
 
 // service is a port of an app with the settings from its labels.
 type service struct {
-	app         *App
+	app         *servedApp
 	options     *Options
 	index, port int
 	chosen      bool // The port is from a label, not assigned by Marathon.
@@ -50,8 +50,8 @@ func (s *service) frontend() string { return s.name() + "_in" }
 var indexed = pattern.Of(`^HAPROXY_([0-9]+)_(.*)$`)
 
 // services returns the ports of an app that a balancer with these options serves.
-func (a *App) services(options *Options, remark func(app, text string)) (found []*service) {
-	ports, groups, isInGroup := a.servicePorts(), list(a.Labels["HAPROXY_GROUP"]), false
+func (a *servedApp) services(options *Options, remark func(app, text string)) (found []*service) {
+	ports, groups, isInGroup := a.ServicePorts(), list(a.Labels["HAPROXY_GROUP"]), false
 	for index, port := range ports {
 		s := &service{
 			app: a, options: options, index: index, checked: index, port: port,
@@ -84,7 +84,7 @@ func (a *App) services(options *Options, remark func(app, text string)) (found [
 
 // unusedLabels returns labels that look like balancer labels, but are neither valid for the app nor for one of its
 // ports.
-func (a *App) unusedLabels(ports int) (names []string) {
+func (a *servedApp) unusedLabels(ports int) (names []string) {
 	for name := range a.Labels { // any order: sorted below
 		if !strings.HasPrefix(name, "HAPROXY_") || slices.Contains(appLabels, name) {
 			continue
@@ -102,7 +102,7 @@ func (a *App) unusedLabels(ports int) (names []string) {
 
 // lacksGroup reports whether the app has port labels, but no group, so that only a balancer for all groups could serve
 // it.
-func (a *App) lacksGroup() bool {
+func (a *servedApp) lacksGroup() bool {
 	isForPort := false
 	for name := range a.Labels { // any order: only whether one exists
 		if match := indexed().FindStringSubmatch(name); match != nil {

@@ -225,14 +225,14 @@ func TestHostnames(t *testing.T) {
 	}}
 	apps := []App{{PortDefinitions: []struct{ Port int }{{1}}, Tasks: []task{{Host: "one", State: "TASK_RUNNING", Ports: []int{1}}}}}
 	for range 3 {
-		if unknown := hosts.complete(t.Context(), apps); len(unknown) > 0 || asked.Load() != 1 || apps[0].servers(0, 0, false)[0] != (server{name: "one_10_0_0_1_1", address: "10.0.0.1:1", checkPort: 1}) {
-			t.Errorf("%v is unknown after %d requests; servers %v", unknown, asked.Load(), apps[0].servers(0, 0, false))
+		if unknown := hosts.complete(t.Context(), apps); len(unknown) > 0 || asked.Load() != 1 || joinDeployments(apps)[0].servers(0, 0, false)[0] != (server{name: "one_10_0_0_1_1", address: "10.0.0.1:1", checkPort: 1}) {
+			t.Errorf("%v is unknown after %d requests; servers %v", unknown, asked.Load(), joinDeployments(apps)[0].servers(0, 0, false))
 		}
 	}
 	known = false
 	hosts.known["one"] = knownName{address: "10.0.0.1"}
 	apps[0].Tasks = append(apps[0].Tasks, task{Host: "two", State: "TASK_RUNNING", Ports: []int{1}})
-	if unknown := hosts.complete(t.Context(), apps); unknown["one"] != nil || unknown["two"] == nil || len(apps[0].servers(0, 0, false)) != 1 {
-		t.Errorf("%v is unknown; servers %v", unknown, apps[0].servers(0, 0, false))
+	if unknown := hosts.complete(t.Context(), apps); unknown["one"] != nil || unknown["two"] == nil || len(joinDeployments(apps)[0].servers(0, 0, false)) != 1 {
+		t.Errorf("%v is unknown; servers %v", unknown, joinDeployments(apps)[0].servers(0, 0, false))
 	}
 }

@@ -6,13 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/opt"
-	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/messages/codec"
@@ -72,26 +70,6 @@ func RegistryFromLog(workDir string) (*local.Registry, error) {
 		return nil, fmt.Errorf("%s: the registry is damaged: %w", folder, err)
 	}
 	return registryOf(former), nil
-}
-
-// checkUnused checks the lock of the C++ version of LevelDB, which differs from that of the Go version.
-func checkUnused(folder string) error {
-	file, err := os.Open(filepath.Join(folder, lockFile))
-	if errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("%w: no log in %s", ErrNoRegistry, folder)
-	}
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	lock := unix.Flock_t{Type: unix.F_WRLCK}
-	if err := unix.FcntlFlock(file.Fd(), unix.F_GETLK, &lock); err != nil {
-		return fmt.Errorf("%s: %w", file.Name(), err)
-	}
-	if lock.Type != unix.F_UNLCK {
-		return fmt.Errorf("%s: %w: process %d", folder, ErrMasterRuns, lock.Pid)
-	}
-	return nil
 }
 
 // lastSnapshot returns the last written registry. Keys are positions with leading zeros, so their order is that of the

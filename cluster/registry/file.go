@@ -9,10 +9,10 @@ import (
 	"runtime"
 	"runtime/debug"
 	"slices"
+	"syscall"
 	"time"
 
 	"go.etcd.io/bbolt"
-	"golang.org/x/sys/unix"
 
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -52,7 +52,7 @@ func OpenFile(workDir string) (*File, error) {
 	})
 	if err != nil {
 		// After a panic, bbolt never unmaps the file, which would keep the lock.
-		unix.Flock(int(disk.Fd()), unix.LOCK_UN)
+		unlock(disk)
 		disk.Close()
 		return nil, fmt.Errorf("open the registry: %w", err)
 	}
@@ -82,12 +82,12 @@ func take(workDir string) (*os.File, error) {
 		if err != nil {
 			return nil, fmt.Errorf("open the registry: %w", err)
 		}
-		err = unix.Flock(int(file.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+		err = tryLock(file)
 		if err == nil && isAt(file, path) {
 			return file, nil
 		}
 		file.Close()
-		if err != nil && !errors.Is(err, unix.EWOULDBLOCK) {
+		if err != nil && !errors.Is(err, syscall.EWOULDBLOCK) {
 			return nil, fmt.Errorf("lock the registry %s: %w", path, err)
 		}
 		if time.Since(start) > lockTimeout {
@@ -110,7 +110,7 @@ func open(disk *os.File) (*bbolt.DB, error) {
 		OpenFile:     func(string, int, os.FileMode) (*os.File, error) { return disk, nil },
 	})
 	if err != nil {
-		if system := unix.Errno(0); errors.As(err, &system) {
+		if system := syscall.Errno(0); errors.As(err, &system) {
 			return nil, err
 		}
 		return nil, damaged(disk.Name(), err)
@@ -214,7 +214,7 @@ func (f *File) Store(put []*local.Entry, delete []string) error {
 // otherwise count as memory of the process. The pages remain in the kernel's cache.
 func (f *File) release() {
 	f.view(func(tx *bbolt.Tx) error { // The transaction prevents the file from being remapped.
-		unix.Syscall(unix.SYS_MADVISE, f.db.Info().Data, uintptr(tx.Size()), unix.MADV_DONTNEED)
+		dropPages(f.db.Info().Data, uintptr(tx.Size()))
 		return nil
 	})
 }

@@ -6,8 +6,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -129,11 +127,7 @@ func RewriteFile(workDir string, write func(Store) error) error {
 // moveOver renames a file to the given path and gives it the owner of the old one, because a restore may run as another
 // user than the master.
 func moveOver(old *os.File, path string) error {
-	var before unix.Stat_t
-	if err := unix.Fstat(int(old.Fd()), &before); err != nil {
-		return err
-	}
-	if err := os.Chown(path, int(before.Uid), int(before.Gid)); err != nil {
+	if err := copyOwner(old, path); err != nil {
 		return err
 	}
 	if err := os.Rename(path, old.Name()); err != nil {

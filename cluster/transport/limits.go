@@ -2,7 +2,6 @@ package transport
 
 import (
 	"cmp"
-	"syscall"
 	"time"
 )
 
@@ -46,24 +45,11 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// openFiles returns the process's limit of open files. The Go runtime has already raised it as far as possible.
-func openFiles() uint64 {
-	var files syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
-		return 1024 // every system allows this many
-	}
-	return files.Cur
-}
-
 // AllowConnections raises the limit of open files to the number required for n connections, as far as permitted, and
 // returns how many connections are then possible. Exceeding the hard limit requires CAP_SYS_RESOURCE, which root has.
 func AllowConnections(n int) int {
 	wanted := uint64(n) + uint64(n)/3 + 1 // connections can use three quarters of the files
-	var files syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err == nil && files.Cur < wanted {
-		// If this fails, the limit remains unchanged, and the result shows it.
-		_ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: wanted, Max: max(files.Max, wanted)})
-	}
+	raiseOpenFiles(wanted)
 	return connectionsWithin(openFiles(), n)
 }
 

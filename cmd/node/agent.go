@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/detector"
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/webui"
+	"github.com/troupe-project/troupe/cmd/internal/specs"
 	"github.com/troupe-project/troupe/isolation/cgroups"
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/disk"
@@ -189,7 +190,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	if options.TaskLogLinks != "" {
 		n.background(taskLinks(options, config.WorkDir, handler).Run)
 	}
-	n.inject.register(runtime, agentKinds())
+	n.inject.register(runtime, specs.Agent())
 	self, err := runtime.Spawn(agentName, "agent", config)
 	if err != nil {
 		return err

@@ -1,83 +1,11 @@
 package node
 
-import (
-	"os"
-	"runtime/debug"
-	"runtime/metrics"
-	"sync/atomic"
-	"time"
+import "github.com/troupe-project/troupe/cmd/internal/memory"
 
-	"github.com/troupe-project/troupe/cmd/node/collection"
-)
+// ReduceGC makes the garbage collector of this process run less often, by allowing half a gigabyte of garbage. If GOGC
+// is set, it remains in effect.
+func ReduceGC() { memory.ReduceGC() }
 
-// garbage limits the garbage that accumulates before a collection: room in bytes, but at least and at most these
-// percentages of the live heap.
-type garbage struct {
-	room        uint64
-	least, most int
-}
-
-var (
-	muchGarbage   = garbage{room: 512 << 20, least: 100, most: 400} // Go's default is 100.
-	littleGarbage = garbage{room: 32 << 20, least: 40, most: 200}
-)
-
-// ReduceGC makes the garbage collector of this process run less often, by allowing half a gigabyte of garbage. By
-// default, it runs whenever the heap has doubled. With a small heap, that happens all the time, and takes a fifth of a
-// busy master's time. If GOGC is set, it remains in effect.
-func ReduceGC() { muchGarbage.allow(func() {}) }
-
-// LimitHeap makes the garbage collector run whenever there are 32 MB of garbage, or with a large heap, at less than
-// half of the live heap. This is for a process that shares the machine with others and holds much data. After a burst
-// of work, unused memory is returned to the system. If GOGC is set, it remains in effect, and GOMEMLIMIT always
-// applies.
-func LimitHeap() { littleGarbage.allow(afterBursts(debug.FreeOSMemory)) }
-
-// A burst is at least this many collections with less than calm between them.
-const (
-	burst = 5
-	calm  = time.Second
-)
-
-// afterBursts returns a function to call after each collection. It calls giveBack when a burst is over. The runtime
-// itself keeps memory for the next collection, but after a burst, nothing triggers one. Returning memory takes a
-// collection, which doesn't count as a burst.
-func afterBursts(giveBack func()) (collected func()) {
-	var collections atomic.Int32
-	over := time.AfterFunc(calm, func() {
-		if collections.Swap(0) >= burst {
-			giveBack()
-		}
-	})
-	return func() {
-		collections.Add(1)
-		over.Reset(calm)
-	}
-}
-
-// allow adjusts the garbage collector to the live heap and calls collected after each collection.
-func (g garbage) allow(collected func()) {
-	if os.Getenv("GOGC") != "" {
-		return
-	}
-	debug.SetGCPercent(g.most)
-	collection.Each(func() bool {
-		debug.SetGCPercent(g.percent(liveHeap()))
-		collected()
-		return true
-	})
-}
-
-// percent returns the value of GOGC for this many live bytes.
-func (g garbage) percent(live uint64) int {
-	if live == 0 {
-		return g.most
-	}
-	return int(min(max(100*g.room/live, uint64(g.least)), uint64(g.most)))
-}
-
-func liveHeap() uint64 {
-	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	metrics.Read(sample)
-	return sample[0].Value.Uint64()
-}
+// LimitHeap makes the garbage collector run more often and return unused memory, for a process that shares the machine
+// with others and holds much data. If GOGC is set, it remains in effect.
+func LimitHeap() { memory.LimitHeap() }

@@ -3,49 +3,20 @@ package node
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"strings"
 
 	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/agent"
-	"github.com/troupe-project/troupe/actors/allocator"
-	"github.com/troupe-project/troupe/actors/executor"
 	"github.com/troupe-project/troupe/actors/live"
-	"github.com/troupe-project/troupe/actors/master"
-	member "github.com/troupe-project/troupe/actors/quorum"
-	"github.com/troupe-project/troupe/actors/registrar"
 	"github.com/troupe-project/troupe/actors/trace"
 	"github.com/troupe-project/troupe/cmd/driver"
+	"github.com/troupe-project/troupe/cmd/internal/specs"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
 // Kinds returns the actors of masters and agents, to run them outside a node, as in a replay.
-func Kinds() map[actors.Kind]actors.Spec {
-	kinds := masterKinds()
-	maps.Copy(kinds, agentKinds())
-	return kinds
-}
-
-// masterKinds returns the actors of a master. If the master or registrar panics, the node ends: a failover is better
-// than a guessed state. The allocator restarts, and the master sends it the required state.
-func masterKinds() map[actors.Kind]actors.Spec {
-	return map[actors.Kind]actors.Spec{
-		"registrar": actors.SpecOf(actors.EndProcess, registrar.New),
-		"allocator": actors.SpecOf(actors.Restart, allocator.New),
-		master.Kind: actors.SpecOf(actors.EndProcess, master.New),
-		// A quorum member that panics restarts with the state on disk.
-		member.Kind: actors.SpecOf(actors.Restart, member.New),
-	}
-}
-
-// agentKinds returns the actors of an agent.
-func agentKinds() map[actors.Kind]actors.Spec {
-	kinds := map[actors.Kind]actors.Spec{"agent": actors.SpecOf(actors.EndProcess, agent.New)}
-	executor.Register(func(kind actors.Kind, spec actors.Spec) { kinds[kind] = spec })
-	return kinds
-}
+func Kinds() map[actors.Kind]actors.Spec { return specs.All() }
 
 // injection replaces parts of a node. Its zero value does nothing; only tests of this package can create another value.
 type injection struct {

@@ -46,6 +46,28 @@ var rules = []rule{
 		"only actors/live and cluster/transport may use protoactor, so that it can be replaced"},
 }
 
+// daemonSide lists the packages that clients must not import, and that may import each other. Every other package of
+// cluster/ and of the command troupe is part of the client, so the rule also covers indirect imports.
+var daemonSide = []string{
+	module + "isolation", module + "cluster/quorum", module + "cluster/balancer", module + "cluster/api$", module + "cmd/node",
+	module + "cmd/troupe/daemon", module + "cmd/troupe/migrate", module + "cmd/troupe/start", module + "cmd/troupe/internal/masterlog/disk",
+}
+
+// clientRoots contains the packages of the client, apart from messages and actors, whose rules are stricter.
+var clientRoots = []string{module + "cluster", module + "cmd/troupe", module + "cmd/driver", module + "cmd/internal"}
+
+// bothSides is the package that combines clients and daemons. It imports the daemons in a file for Linux.
+const bothSides = module + "cmd/troupe/program"
+
+// DaemonSide reports whether a package belongs to the daemons, which only run on Linux.
+func DaemonSide(path string) bool { return anyBelow(path, daemonSide) }
+
+// inClient reports whether a package can be part of the client for macOS and Windows.
+func inClient(path string) bool {
+	isTestCode := strings.HasSuffix(path, "test") // a helper, or the main package that the go command generates for a test
+	return anyBelow(path, clientRoots) && !DaemonSide(path) && !isTestCode
+}
+
 const aPartOfState = "domain actors import it, so it must not depend on a runtime or on other actors"
 
 // forAllTests handles missing requirements and timeouts in tests. The names of test helper packages end in "test".
@@ -96,6 +118,9 @@ func Forbidden(from, to string, isTest bool) string {
 			continue
 		}
 		return rule.reason
+	}
+	if !isTest && inClient(from) && from != bothSides && (DaemonSide(to) || below(to, module+"cmd") && !inClient(to)) {
+		return "client commands also run on macOS and Windows, so their packages must not depend on daemons; a package that only daemons use belongs in `daemonSide` of cmd/lint/imports"
 	}
 	fromActor, toActor := DomainActor(from), DomainActor(to)
 	switch {

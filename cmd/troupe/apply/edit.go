@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 
@@ -16,6 +15,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/desktop"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -167,14 +167,7 @@ func (p planner) edited(command *cobra.Command, before definition, path string, 
 
 // runEditor opens a file in the user's editor, and waits until it is closed.
 func runEditor(ctx context.Context, path string) error {
-	editor := "vi"
-	for _, name := range []string{"VISUAL", "EDITOR"} {
-		if value := os.Getenv(name); value != "" {
-			editor = value
-			break
-		}
-	}
-	command := exec.CommandContext(ctx, "/bin/sh", "-c", editor+` "$1"`, "sh", path) // It can contain options.
+	editor, command := desktop.Editor(ctx, path)
 	command.Stdin, command.Stdout, command.Stderr = os.Stdin, os.Stdout, os.Stderr
 	if err := command.Run(); err != nil {
 		return fmt.Errorf("editor %s: %w", editor, err)

@@ -17,7 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-project/troupe/cluster/balancer"
+	"github.com/troupe-project/troupe/cluster/bluegreen"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
@@ -117,23 +117,23 @@ func (d *blueGreen) run(command *cobra.Command) error {
 }
 
 // group returns the apps of a deployment group, the oldest first.
-func (d *blueGreen) group(ctx context.Context, name string) ([]balancer.App, error) {
-	var found struct{ Apps []balancer.App }
-	if err := d.call(ctx, "GET", "/v2/apps?embed=apps.tasks&embed=apps.deployments&label="+balancer.DeploymentGroup, nil, &found); err != nil {
+func (d *blueGreen) group(ctx context.Context, name string) ([]bluegreen.App, error) {
+	var found struct{ Apps []bluegreen.App }
+	if err := d.call(ctx, "GET", "/v2/apps?embed=apps.tasks&embed=apps.deployments&label="+bluegreen.DeploymentGroup, nil, &found); err != nil {
 		return nil, err
 	}
-	apps := slices.DeleteFunc(found.Apps, func(app balancer.App) bool { return app.Labels[balancer.DeploymentGroup] != name })
-	slices.SortFunc(apps, func(a, b balancer.App) int {
-		return strings.Compare(a.Labels[balancer.DeploymentStart], b.Labels[balancer.DeploymentStart])
+	apps := slices.DeleteFunc(found.Apps, func(app bluegreen.App) bool { return app.Labels[bluegreen.DeploymentGroup] != name })
+	slices.SortFunc(apps, func(a, b bluegreen.App) int {
+		return strings.Compare(a.Labels[bluegreen.DeploymentStart], b.Labels[bluegreen.DeploymentStart])
 	})
 	return apps, nil
 }
 
 // begin starts the new app in addition to the old one, if there is one.
-func (d *blueGreen) begin(ctx context.Context, app *colouredApp, there []balancer.App) error {
+func (d *blueGreen) begin(ctx context.Context, app *colouredApp, there []bluegreen.App) error {
 	if len(there) == 0 {
 		if plain, err := d.app(ctx, app.id()); err == nil {
-			return fmt.Errorf("%s runs without the label %s, which the load balancer needs; add the label first", plain.ID, balancer.DeploymentGroup)
+			return fmt.Errorf("%s runs without the label %s, which the load balancer needs; add the label first", plain.ID, bluegreen.DeploymentGroup)
 		}
 		app.first()
 	} else {
@@ -162,7 +162,7 @@ func (d *blueGreen) swap(ctx context.Context, group string) error {
 			return nil // The other app was deleted in the meantime.
 		}
 		swap := d.swapOf(apps)
-		next := balancer.Action{}
+		next := bluegreen.Action{}
 		if statistics, err := d.statistics(ctx); err == nil {
 			next, isBegun = swap.Next(statistics, time.Since(began) > time.Duration(*d.wait)*time.Second), true
 		} else if next.Wait = err.Error(); !isBegun {
@@ -186,20 +186,20 @@ func (d *blueGreen) swap(ctx context.Context, group string) error {
 }
 
 // swapOf returns which app replaces which, and the final number of instances.
-func (d *blueGreen) swapOf(apps []balancer.App) balancer.Swap {
-	swap := balancer.Swap{Outgoing: apps[0], Incoming: apps[1], Linear: int(*d.linear)}
+func (d *blueGreen) swapOf(apps []bluegreen.App) bluegreen.Swap {
+	swap := bluegreen.Swap{Outgoing: apps[0], Incoming: apps[1], Linear: int(*d.linear)}
 	if *d.previous {
 		swap.Incoming, swap.Outgoing, swap.Back = apps[0], apps[1], true
 	}
 	swap.Goal = swap.Target()
-	if n := number(apps[1].Labels[balancer.DeploymentNew]); n > 0 && !*d.current && !*d.previous {
+	if n := number(apps[1].Labels[bluegreen.DeploymentNew]); n > 0 && !*d.current && !*d.previous {
 		swap.Goal = n
 	}
 	return swap
 }
 
 // take runs one step, and reports whether it was the last.
-func (d *blueGreen) take(ctx context.Context, swap *balancer.Swap, next balancer.Action) (isDone bool, err error) {
+func (d *blueGreen) take(ctx context.Context, swap *bluegreen.Swap, next bluegreen.Action) (isDone bool, err error) {
 	switch {
 	case next.Scale != "":
 		fmt.Fprintf(d.out, "scaling %s to %d instances\n", next.Scale, next.Instances)
@@ -224,7 +224,7 @@ func (d *blueGreen) take(ctx context.Context, swap *balancer.Swap, next balancer
 	return true, nil
 }
 
-func (d *blueGreen) runHook(ctx context.Context, swap *balancer.Swap, ids []string) error {
+func (d *blueGreen) runHook(ctx context.Context, swap *bluegreen.Swap, ids []string) error {
 	if *d.hook == "" {
 		return nil
 	}
@@ -245,8 +245,8 @@ func (d *blueGreen) runHook(ctx context.Context, swap *balancer.Swap, ids []stri
 
 // statistics queries each load balancer. One that doesn't respond may still send requests to an instance, so this is an
 // error.
-func (d *blueGreen) statistics(ctx context.Context) ([]balancer.Statistics, error) {
-	var all []balancer.Statistics
+func (d *blueGreen) statistics(ctx context.Context) ([]bluegreen.Statistics, error) {
+	var all []bluegreen.Statistics
 	for _, item := range cli.SplitList(*d.balancers) {
 		addresses, err := everyAddress(ctx, item)
 		if err != nil {
@@ -254,16 +254,16 @@ func (d *blueGreen) statistics(ctx context.Context) ([]balancer.Statistics, erro
 		}
 		for _, address := range addresses {
 			service := cli.Service{Flag: "marathon-lb", Address: address}
-			answer, err := service.Send(ctx, "GET", balancer.StatisticsPath, nil)
+			answer, err := service.Send(ctx, "GET", bluegreen.StatisticsPath, nil)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", service.Name(), err)
 			}
-			one, err := balancer.ReadStatistics(service.Name(), bytes.NewReader(answer))
+			one, err := bluegreen.ReadStatistics(service.Name(), bytes.NewReader(answer))
 			if err != nil {
 				return nil, err
 			}
 			// If this fails, the load balancer is unavailable and doesn't reload.
-			if pids, err := service.Send(ctx, "GET", balancer.PIDsPath, nil); err == nil {
+			if pids, err := service.Send(ctx, "GET", bluegreen.PIDsPath, nil); err == nil {
 				one.IsReloading = len(strings.Fields(string(pids))) > 2
 			}
 			all = append(all, one)

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/troupe-project/troupe/cluster/balancer"
+	"github.com/troupe-project/troupe/cluster/bluegreen"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -25,9 +25,9 @@ type colouredApp struct {
 func newColouredApp(definition map[string]any) (*colouredApp, error) {
 	app := &colouredApp{definition: definition}
 	app.labels, _ = definition["labels"].(map[string]any)
-	app.group, _ = app.labels[balancer.DeploymentGroup].(string)
+	app.group, _ = app.labels[bluegreen.DeploymentGroup].(string)
 	if app.group == "" {
-		return nil, cli.UsageError{Err: errors.New("the app requires the label " + balancer.DeploymentGroup + ", with the same value in all versions")}
+		return nil, cli.UsageError{Err: errors.New("the app requires the label " + bluegreen.DeploymentGroup + ", with the same value in all versions")}
 	}
 	if app.id() == "" {
 		return nil, cli.UsageError{Err: errors.New(`the app requires an "id"`)}
@@ -78,13 +78,13 @@ func (a *colouredApp) first() {
 }
 
 // replace prepares an app as the other color of an existing one, with the same final number of instances.
-func (a *colouredApp) replace(old *balancer.App, initial, most int) {
+func (a *colouredApp) replace(old *bluegreen.App, initial, most int) {
 	colour := "blue"
-	if old.Labels[balancer.DeploymentColour] == "blue" {
+	if old.Labels[bluegreen.DeploymentColour] == "blue" {
 		colour = "green"
 	}
 	// Marathon assigns a service port to only one app. 0: Marathon chooses the port.
-	port, own := number(fmt.Sprint(a.labels[balancer.DeploymentPort])), number(fmt.Sprint(a.port[a.portKey]))
+	port, own := number(fmt.Sprint(a.labels[bluegreen.DeploymentPort])), number(fmt.Sprint(a.port[a.portKey]))
 	if port != 0 && old.HasServicePort(port) {
 		port = own
 	}
@@ -98,12 +98,12 @@ func (a *colouredApp) replace(old *balancer.App, initial, most int) {
 
 func (a *colouredApp) colour(colour string, port, target, most int) {
 	id := appid.Absolute(a.id())
-	a.labels[balancer.DeploymentID] = id
+	a.labels[bluegreen.DeploymentID] = id
 	a.labels["HAPROXY_0_PORT"] = fmt.Sprint(a.port[a.portKey])
-	a.labels[balancer.DeploymentTarget] = strconv.Itoa(target)
-	a.labels[balancer.DeploymentNew] = strconv.Itoa(most)
-	a.labels[balancer.DeploymentColour] = colour
-	a.labels[balancer.DeploymentStart] = time.Now().UTC().Format("2006-01-02T15:04:05.000000")
+	a.labels[bluegreen.DeploymentTarget] = strconv.Itoa(target)
+	a.labels[bluegreen.DeploymentNew] = strconv.Itoa(most)
+	a.labels[bluegreen.DeploymentColour] = colour
+	a.labels[bluegreen.DeploymentStart] = time.Now().UTC().Format("2006-01-02T15:04:05.000000")
 	a.definition["id"], a.port[a.portKey] = id+"-"+colour, port
 }
 

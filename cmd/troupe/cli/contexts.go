@@ -12,7 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/userfile"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -130,7 +130,7 @@ func (c *Contexts) write() error {
 	if err != nil {
 		return err
 	}
-	return host.ReplaceFile(c.path, content)
+	return userfile.Replace(c.path, content)
 }
 
 func (c *Contexts) root() *yaml.Node {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/mattn/go-isatty"
-	"golang.org/x/sys/unix"
+	"golang.org/x/term"
 
 	"github.com/troupe-project/troupe/cluster/sleep"
 )
@@ -87,8 +87,8 @@ type page struct {
 }
 
 func (c *canvas) size() (rows, columns int) {
-	if size, err := unix.IoctlGetWinsize(int(c.out.Fd()), unix.TIOCGWINSZ); err == nil && size.Row > 0 && size.Col > 0 {
-		return int(size.Row), int(size.Col)
+	if columns, rows, err := term.GetSize(int(c.out.Fd())); err == nil && rows > 0 && columns > 0 {
+		return rows, columns
 	}
 	return 24, 80
 }

@@ -16,11 +16,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	member "github.com/troupe-project/troupe/actors/quorum"
-	"github.com/troupe-project/troupe/cluster/quorum"
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/masterlog"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -41,7 +40,7 @@ func newBackupCommand() *cobra.Command {
 	online := command.RunE
 	command.RunE = func(command *cobra.Command, args []string) error {
 		if *workDir != "" {
-			return backUpOffline(command.OutOrStdout(), *workDir, args[0])
+			return backUpOffline(command.Context(), command.OutOrStdout(), *workDir, args[0])
 		}
 		return online(command, args)
 	}
@@ -49,21 +48,17 @@ func newBackupCommand() *cobra.Command {
 }
 
 // backUpOffline backs up the log of one master. Changes that only exist on other masters may be missing.
-func backUpOffline(out io.Writer, workDir, path string) error {
-	survivor, err := quorum.ReadOffline(workDir, member.Contents)
-	if errors.Is(err, quorum.ErrInUse) {
-		err = fmt.Errorf("%w; stop the master first, or leave out --work_dir", err)
-	}
+func backUpOffline(ctx context.Context, out io.Writer, workDir, path string) error {
+	logs, err := masterlog.From(ctx)
 	if err != nil {
 		return err
 	}
-	host, err := os.Hostname()
+	backup, err := logs.Backup(workDir)
 	if err != nil {
 		return err
 	}
-	survivor.Backup.Header = &local.BackupHeader{Build: cli.Build().Version + " " + cli.Build().GitSHA, Node: host, MadeNanos: survivor.Written.UnixNano()}
 	var content bytes.Buffer
-	if err := survivor.Backup.Write(&content); err != nil {
+	if err := backup.Write(&content); err != nil {
 		return err
 	}
 	return saveBackup(out, &content, path)

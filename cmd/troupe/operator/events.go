@@ -13,7 +13,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	operatorapi "github.com/troupe-project/troupe/cluster/api/operator"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
@@ -21,6 +20,9 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
+
+// nextEvent is the header with which a subscription resumes. See NextEvent in cluster/api/operator, which needs Linux.
+const nextEvent = "Troupe-Next-Event"
 
 // Values of the flag --output.
 const (
@@ -99,7 +101,7 @@ func (p position) headers() map[string]string {
 	if p.master == "" {
 		return nil
 	}
-	return map[string]string{operatorapi.NextEvent: fmt.Sprintf("%s:%d", p.master, p.number)}
+	return map[string]string{nextEvent: fmt.Sprintf("%s:%d", p.master, p.number)}
 }
 
 // from subscribes to a master.
@@ -109,7 +111,7 @@ func (r *eventReport) from(ctx context.Context, leader cli.Endpoint, follow bool
 		return err
 	}
 	defer events.Close()
-	r.next = parsePosition(events.Headers.Get(operatorapi.NextEvent))
+	r.next = parsePosition(events.Headers.Get(nextEvent))
 	for {
 		event, err := events.Next()
 		if err != nil {

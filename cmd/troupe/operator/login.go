@@ -13,7 +13,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"time"
 
@@ -24,7 +23,8 @@ import (
 	"github.com/troupe-project/troupe/cluster/provider"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/desktop"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/userfile"
 )
 
 func newLoginCommand() *cobra.Command {
@@ -62,7 +62,7 @@ Without a display, as over SSH, the command prints a code that you can enter in 
 			return fmt.Errorf("identity provider of %s: %w", leader.Name(), err)
 		}
 		logIn := func() (provider.Proof, error) { return logInHere(ctx, out, session.OIDC, *port) }
-		if *device || !command.Flags().Changed("device") && !hasDisplay() {
+		if *device || !command.Flags().Changed("device") && !desktop.HasDisplay() {
 			logIn = func() (provider.Proof, error) { return logInElsewhere(ctx, out, session.OIDC) }
 		}
 		proof, err := logIn()
@@ -91,8 +91,6 @@ Without a display, as over SSH, the command prints a code that you can enter in 
 	return command
 }
 
-func hasDisplay() bool { return os.Getenv("DISPLAY") != "" || os.Getenv("WAYLAND_DISPLAY") != "" }
-
 // logInHere opens a browser on this machine, which returns to a port on 127.0.0.1.
 func logInHere(ctx context.Context, out io.Writer, at *provider.Provider, port uint16) (provider.Proof, error) {
 	listener, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
@@ -107,8 +105,8 @@ func logInHere(ctx context.Context, out io.Writer, at *provider.Provider, port u
 	state, nonce, verifier := oauth2.GenerateVerifier(), oauth2.GenerateVerifier(), oauth2.GenerateVerifier()
 	address := config.AuthCodeURL(state, oidc.Nonce(nonce), oauth2.S256ChallengeOption(verifier))
 	fmt.Fprintf(out, "Log in with a browser on this machine:\n%s\n", address)
-	if hasDisplay() {
-		if opener := exec.Command("xdg-open", address); opener.Start() == nil { // otherwise the user opens the address
+	if desktop.HasDisplay() {
+		if opener := desktop.Browser(address); opener.Start() == nil { // otherwise the user opens the address
 			go opener.Wait()
 		}
 	}
@@ -198,7 +196,7 @@ func storeLogin(set *flags.Set, name string, leader cli.Endpoint, principal, tok
 		return "", err
 	}
 	file := filepath.Join(folder, "troupe", "login-"+url.PathEscape(name))
-	if err := host.ReplaceFile(file, []byte(principal+" "+token+"\n")); err != nil {
+	if err := userfile.Replace(file, []byte(principal+" "+token+"\n")); err != nil {
 		return "", err
 	}
 	values["credential"] = file

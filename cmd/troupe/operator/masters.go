@@ -15,11 +15,10 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
-	member "github.com/troupe-project/troupe/actors/quorum"
-	"github.com/troupe-project/troupe/cluster/quorum"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/masterlog"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -241,24 +240,11 @@ func newMastersRecoverCommand() *cobra.Command {
 		if *workDir == "" {
 			return cli.UsageError{Err: errors.New("flag --work_dir is required: the working directory of the master on this host")}
 		}
-		use := quorum.Recover
-		if *dryRun {
-			use = quorum.ReadOffline
-		}
-		survivor, err := use(*workDir, member.Contents)
-		if errors.Is(err, quorum.ErrInUse) {
-			err = fmt.Errorf("%w; stop all masters first", err)
-		}
+		logs, err := masterlog.From(command.Context())
 		if err != nil {
 			return err
 		}
-		out := command.OutOrStdout()
-		fmt.Fprintf(out, "log of cluster %s with the masters %s: last entry %d, written at %s\n",
-			survivor.Cluster, strings.Join(survivor.Members, ","), survivor.Last, survivor.Written.UTC().Format(time.RFC3339))
-		if !*dryRun {
-			fmt.Fprintln(out, "This master creates a new cluster from the log when it starts. Start the other masters with empty disks, and add each one with `troupe masters add`.")
-		}
-		return nil
+		return logs.Recover(command.OutOrStdout(), *workDir, *dryRun)
 	}
 	return command
 }

@@ -18,12 +18,12 @@ import (
 	"github.com/troupe-project/troupe/actors/registrar"
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/predecessor"
-	"github.com/troupe-project/troupe/cluster/quorum"
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/masterlog"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -98,7 +98,7 @@ func (r restore) run(ctx context.Context, out io.Writer, path string) error {
 	put := func(store registry.Store) error { return r.replace(store, backup.Entries) }
 	switch {
 	case *r.quorum:
-		err = r.inQuorum(backup)
+		err = r.inQuorum(ctx, backup)
 	case *r.workDir != "":
 		err = r.inFile(put)
 	default:
@@ -200,15 +200,12 @@ func (r restore) inFile(put func(registry.Store) error) error {
 }
 
 // inQuorum creates the log of a quorum member with the backup.
-func (r restore) inQuorum(backup registry.Backup) error {
-	err := quorum.Restore(*r.workDir, backup, *r.force)
-	switch {
-	case errors.Is(err, quorum.ErrInUse):
-		return fmt.Errorf("%w; stop all masters first", err)
-	case errors.Is(err, quorum.ErrNotEmpty):
-		return fmt.Errorf("%w; nothing was changed. Use --force to replace the registry", err)
+func (r restore) inQuorum(ctx context.Context, backup registry.Backup) error {
+	logs, err := masterlog.From(ctx)
+	if err != nil {
+		return err
 	}
-	return err
+	return logs.Restore(*r.workDir, backup, *r.force)
 }
 
 func (r restore) inZooKeeper(ctx context.Context, put func(registry.Store) error) error {

@@ -21,12 +21,9 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/apply"
 	"github.com/troupe-project/troupe/cmd/troupe/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/daemon"
 	"github.com/troupe-project/troupe/cmd/troupe/jobs"
-	"github.com/troupe-project/troupe/cmd/troupe/migrate"
 	"github.com/troupe-project/troupe/cmd/troupe/operator"
 	"github.com/troupe-project/troupe/cmd/troupe/simulate"
-	"github.com/troupe-project/troupe/cmd/troupe/start"
 	"github.com/troupe-project/troupe/cmd/troupe/tasks"
 	"github.com/troupe-project/troupe/cmd/troupe/trace"
 )
@@ -38,7 +35,7 @@ func Main() { os.Exit(run(os.Args)) }
 func run(args []string) int {
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
-	cobra.OnInitialize(start.CollectGarbage) // once the command is known and about to run
+	ctx = prepareSystem(ctx)
 	line := arguments(args)
 	root := newRootCommand(line)
 	root.SetArgs(line)
@@ -102,9 +99,9 @@ func newRootCommand(line []string) *cobra.Command {
 		commands func() []*cobra.Command
 	}{
 		{"Run and inspect tasks:", tasks.Commands},
-		{"Manage a cluster:", func() []*cobra.Command { return append(operator.Commands(), migrate.NewCommand()) }},
+		{"Manage a cluster:", func() []*cobra.Command { return append(operator.Commands(), newMigrateCommand()) }},
 		{"Run apps and scheduled jobs:", func() []*cobra.Command { return slices.Concat(apply.Commands(), apps.Commands(), jobs.Commands()) }},
-		{"Run daemons:", func() []*cobra.Command { return daemon.Commands(line) }},
+		{"Run daemons:", func() []*cobra.Command { return daemonCommands(line) }},
 		{"Debug and simulate:", func() []*cobra.Command { return []*cobra.Command{trace.NewCommand(), simulate.NewCommand()} }},
 	} {
 		if named, _, _ := root.Find(line); named != root {

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
-	"github.com/troupe-project/troupe/cmd/node/heap"
+	"github.com/troupe-project/troupe/cmd/internal/memory"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 )
@@ -113,7 +113,7 @@ func (f *simulateFlags) run(command *cobra.Command, options cluster.Options) err
 		first = rand.Uint64N(1<<40) + 1 // small enough to type
 	}
 	debug.SetGCPercent(cluster.GarbagePercent)
-	heap.GrowInHugePages()
+	memory.GrowInHugePages()
 	ctx, cancel := context.WithCancel(command.Context())
 	defer cancel()
 	runs := *f.seeds

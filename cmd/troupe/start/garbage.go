@@ -7,7 +7,7 @@ import (
 	"os"
 	"runtime/debug"
 
-	"github.com/troupe-project/troupe/cmd/node/collection"
+	"github.com/troupe-project/troupe/cmd/internal/memory"
 	"github.com/troupe-project/troupe/cmd/troupe/start/pages"
 )
 
@@ -21,7 +21,7 @@ func CollectGarbage() {
 		return
 	}
 	debug.SetGCPercent(atFirst)
-	collection.Each(func() bool {
+	memory.EachCollection(func() bool {
 		if now := debug.SetGCPercent(pages.Collecting); now != atFirst {
 			debug.SetGCPercent(now) // It was configured explicitly.
 		}

@@ -7,18 +7,16 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"sync"
-	"syscall"
 
 	"github.com/mattn/go-isatty"
 	"github.com/spf13/cobra"
-	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	agentv1 "github.com/troupe-project/troupe/messages/mesos/v1/agent"
 )
@@ -226,7 +224,7 @@ Without a terminal, Ctrl-C detaches from the task.`,
 			if err != nil {
 				return err
 			}
-			defer screen.restore()
+			defer screen.Restore()
 			input := &detachableInput{Reader: os.Stdin, leave: func() { leave(errLeft) }}
 			go execSession{agent: agent, id: container, input: input, redraw: true, gone: gone}.talkOn(ctx, screen)
 		}
@@ -327,51 +325,19 @@ func (l *detachableInput) Read(p []byte) (int, error) {
 	return copy(p, keys), err
 }
 
-// screen is the local terminal while a remote command uses it: it forwards every key, including Ctrl-C, and doesn't
-// echo them.
-type screen struct {
-	former  unix.Termios
-	changes chan os.Signal
-}
-
-func takeScreen() (*screen, error) {
-	fd := int(os.Stdin.Fd())
-	former, err := unix.IoctlGetTermios(fd, unix.TCGETS)
+func takeScreen() (*terminal.Raw, error) {
+	screen, err := terminal.MakeRaw()
 	if err != nil {
 		return nil, fmt.Errorf("flag --tty: standard input is not a terminal: %w", err)
 	}
-	raw := *former // like cfmakeraw(3)
-	raw.Iflag &^= unix.IGNBRK | unix.BRKINT | unix.PARMRK | unix.ISTRIP | unix.INLCR | unix.IGNCR | unix.ICRNL | unix.IXON
-	raw.Oflag &^= unix.OPOST
-	raw.Lflag &^= unix.ECHO | unix.ECHONL | unix.ICANON | unix.ISIG | unix.IEXTEN
-	raw.Cflag = raw.Cflag&^(unix.CSIZE|unix.PARENB) | unix.CS8
-	raw.Cc[unix.VMIN], raw.Cc[unix.VTIME] = 1, 0
-	if err := unix.IoctlSetTermios(fd, unix.TCSETS, &raw); err != nil {
-		return nil, err
-	}
-	s := &screen{former: *former, changes: make(chan os.Signal, 1)}
-	signal.Notify(s.changes, syscall.SIGWINCH)
-	return s, nil
-}
-
-func (s *screen) restore() {
-	signal.Stop(s.changes)
-	unix.IoctlSetTermios(int(os.Stdin.Fd()), unix.TCSETS, &s.former)
+	return screen, nil
 }
 
 // sizeOfScreen returns nil if the input is not a terminal.
 func sizeOfScreen() *mesos.TTYInfo_WindowSize {
-	size, err := unix.IoctlGetWinsize(int(os.Stdin.Fd()), unix.TIOCGWINSZ)
+	rows, columns, err := terminal.Size()
 	if err != nil {
 		return nil
 	}
-	return &mesos.TTYInfo_WindowSize{Rows: new(uint32(size.Row)), Columns: new(uint32(size.Col))}
-}
-
-// resized returns a channel that signals changes of the size; without a screen, it never does.
-func (s *screen) resized() <-chan os.Signal {
-	if s == nil {
-		return nil
-	}
-	return s.changes
+	return &mesos.TTYInfo_WindowSize{Rows: new(uint32(rows)), Columns: new(uint32(columns))}
 }

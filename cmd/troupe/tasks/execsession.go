@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/google/uuid"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/codec"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -58,17 +58,17 @@ func newExecSession(agent cli.Endpoint, container *mesos.ContainerID) execSessio
 }
 
 // run returns the exit status of the command.
-func (s execSession) run(ctx context.Context, program []string, terminal bool) (int, error) {
+func (s execSession) run(ctx context.Context, program []string, hasTerminal bool) (int, error) {
 	launch := &agentv1.Call_LaunchNestedContainerSession{
 		ContainerId: s.id, Command: &mesos.CommandInfo{Shell: new(false), Value: &program[0], Arguments: program},
 	}
-	var screen *screen
-	if terminal {
+	var screen *terminal.Raw
+	if hasTerminal {
 		var err error
 		if screen, err = takeScreen(); err != nil {
 			return 0, err
 		}
-		defer screen.restore()
+		defer screen.Restore()
 		launch.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), TtyInfo: &mesos.TTYInfo{WindowSize: sizeOfScreen()}}
 		launch.Command.Environment = &mesos.Environment{Variables: []*mesos.Environment_Variable{{Name: new("TERM"), Value: new(os.Getenv("TERM"))}}}
 	}
@@ -89,7 +89,7 @@ func (s execSession) run(ctx context.Context, program []string, terminal bool) (
 }
 
 // talk sends typed input and changes of the screen size to the command until the agent closes the connection.
-func (s execSession) talk(ctx context.Context, screen *screen, typed <-chan []byte) {
+func (s execSession) talk(ctx context.Context, screen *terminal.Raw, typed <-chan []byte) {
 	over := make(chan struct{})
 	body, calls := io.Pipe()
 	send := func(input *agentv1.Call_AttachContainerInput) {
@@ -143,7 +143,7 @@ func (s execSession) talk(ctx context.Context, screen *screen, typed <-chan []by
 		case data := <-typed: // empty at the end of the input
 			say(&agentv1.ProcessIO{Type: agentv1.ProcessIO_DATA.Enum(),
 				Data: &agentv1.ProcessIO_Data{Type: agentv1.ProcessIO_Data_STDIN.Enum(), Data: data}})
-		case <-screen.resized():
+		case <-screen.Resized():
 			resize(sizeOfScreen())
 		case <-beat.C:
 			say(&agentv1.ProcessIO{Type: agentv1.ProcessIO_CONTROL.Enum(), Control: &agentv1.ProcessIO_Control{
@@ -154,7 +154,7 @@ func (s execSession) talk(ctx context.Context, screen *screen, typed <-chan []by
 }
 
 // talkOn sends input to a task, whose terminal survives the agent, and continues with the restarted agent.
-func (s execSession) talkOn(ctx context.Context, screen *screen) {
+func (s execSession) talkOn(ctx context.Context, screen *terminal.Raw) {
 	pieces := typed(ctx, s.input)
 	for ctx.Err() == nil {
 		// Input is kept here while the agent is unavailable.
@@ -275,12 +275,4 @@ func copyOutput(from io.Reader, stdout, stderr io.Writer) error {
 			return err
 		}
 	}
-}
-
-// shellStatus converts a wait status like a shell: the exit status, or 128 plus the number of the signal.
-func shellStatus(status int32) int {
-	if s := syscall.WaitStatus(status); s.Signaled() {
-		return 128 + int(s.Signal())
-	}
-	return syscall.WaitStatus(status).ExitStatus()
 }

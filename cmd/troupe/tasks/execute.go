@@ -18,10 +18,10 @@ import (
 
 	identity "github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/client"
-	"github.com/troupe-project/troupe/cmd/node"
+	"github.com/troupe-project/troupe/cmd/driver"
+	"github.com/troupe-project/troupe/cmd/internal/memory"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 )
@@ -138,7 +138,7 @@ are killed when this program exits. While no agent has enough resources, the rea
 }
 
 func (f *executeFlags) run(command *cobra.Command) error {
-	node.ReduceGC() // most commands end before a collection is worthwhile
+	memory.ReduceGC() // most commands end before a collection is worthwhile
 	if err := f.check(); err != nil {
 		return cli.UsageError{Err: err}
 	}
@@ -192,7 +192,7 @@ func (f *executeFlags) run(command *cobra.Command) error {
 	backoff := f.backoff(scheduler)
 	scheduler.Waiting = backoff
 	return backoff.During(command.Context(), func(ctx context.Context) error {
-		outcome, err := node.RunFramework(ctx, node.FrameworkOptions{
+		_, err := driver.Run(ctx, driver.Options{
 			Info: info,
 			HTTP: &client.Config{
 				Masters: cli.MastersOverHTTP(*f.master.Value), Codec: format, Principal: *f.principal, Secret: *f.secret,
@@ -206,10 +206,10 @@ func (f *executeFlags) run(command *cobra.Command) error {
 				}
 			})),
 		}, scheduler)
-		if err != nil {
+		if _, failed := errors.AsType[*driver.Failure](err); err != nil && !failed {
 			return err
 		}
-		return f.exit(scheduler, outcome)
+		return f.exit(scheduler, err)
 	})
 }
 
@@ -234,7 +234,7 @@ func (f *executeFlags) backoff(e *Execution) *Waiting {
 }
 
 // exit determines the exit status from the results of the tasks.
-func (f *executeFlags) exit(e *Execution, outcome *local.FrameworkFinished) error {
+func (f *executeFlags) exit(e *Execution, failure error) error {
 	asTask := *f.exitStatus == exitAsTask || *f.interactive && !f.set.Changed("exit_status")
 	switch {
 	case e.Decisive == nil: // No task has ended.
@@ -245,10 +245,7 @@ func (f *executeFlags) exit(e *Execution, outcome *local.FrameworkFinished) erro
 			return cli.ExitStatus(status)
 		}
 	}
-	if outcome.Failed {
-		return errors.New(outcome.Message)
-	}
-	return nil
+	return failure
 }
 
 func (f *executeFlags) check() error {

@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/mattn/go-isatty"
@@ -20,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -290,10 +290,8 @@ func ExitStatusOf(status *mesos.TaskStatus) (code int, ok bool) {
 		return code, true
 	}
 	name, found := strings.CutPrefix(how, "terminated with signal ")
-	for signal := syscall.Signal(1); found && signal < 65; signal++ {
-		if strings.EqualFold(signal.String(), strings.TrimSpace(name)) {
-			return 128 + int(signal), true
-		}
+	if signal, known := linuxSignal(strings.TrimSpace(name)); found && known {
+		return 128 + signal, true
 	}
 	return 0, false
 }
@@ -304,7 +302,7 @@ type terminalSession struct {
 	ctx    context.Context
 	way    cli.Access
 	output *TaskOutput
-	screen *screen
+	screen *terminal.Raw
 	stop   context.CancelFunc
 }
 
@@ -346,6 +344,6 @@ func (c *terminalSession) end() {
 	c.stop()
 	c.output.FinishAll()
 	if c.screen != nil {
-		c.screen.restore()
+		c.screen.Restore()
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/actors/replay"
-	"github.com/troupe-project/troupe/cmd/node"
+	"github.com/troupe-project/troupe/cmd/internal/memory"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/messages/text"
@@ -41,7 +41,7 @@ recording with it.`,
 		if err != nil {
 			return err
 		}
-		node.ReduceGC() // Replayed turns create much garbage; collecting it would take a fifth of the time.
+		memory.ReduceGC() // Replayed turns create much garbage; collecting it would take a fifth of the time.
 		return f.replay(command.OutOrStdout(), command.ErrOrStderr(), paths)
 	}
 	return command

@@ -16,7 +16,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/chronos"
 	"github.com/troupe-project/troupe/actors/framework/marathon"
 	"github.com/troupe-project/troupe/actors/replay"
-	"github.com/troupe-project/troupe/cmd/node"
+	"github.com/troupe-project/troupe/cmd/internal/specs"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	tracepb "github.com/troupe-project/troupe/messages/trace"
 )
@@ -54,7 +54,7 @@ func oneRecording(_ *cobra.Command, args []string) error {
 
 // kinds returns the actors whose recordings can be replayed.
 func kinds() map[actors.Kind]actors.Spec {
-	kinds := node.Kinds()
+	kinds := specs.All()
 	kinds[marathon.Kind] = marathon.Spec()
 	kinds[chronos.Kind] = chronos.Spec()
 	return kinds

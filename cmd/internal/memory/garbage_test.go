@@ -1,4 +1,4 @@
-package node
+package memory
 
 import (
 	"runtime"
@@ -6,8 +6,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/troupe-project/troupe/cmd/node/collection"
 )
 
 func TestGCPercent(t *testing.T) {
@@ -65,7 +63,7 @@ func TestMemoryIsReleasedAfterBursts(t *testing.T) {
 // collect runs a garbage collection, and waits for one of its finalizers. Others may run slightly later.
 func collect() {
 	ran := make(chan struct{})
-	collection.Each(func() bool {
+	EachCollection(func() bool {
 		close(ran)
 		return false
 	})

@@ -1,3 +1,5 @@
+//go:build unix
+
 package tasks
 
 import (
@@ -58,7 +60,7 @@ func detach(ctx context.Context) error {
 func leaveTerminal() {
 	if nowhere, err := os.OpenFile(os.DevNull, os.O_RDWR, 0); err == nil {
 		for _, file := range []*os.File{os.Stdin, os.Stdout, os.Stderr} {
-			unix.Dup3(int(nowhere.Fd()), int(file.Fd()), 0)
+			unix.Dup2(int(nowhere.Fd()), int(file.Fd()))
 		}
 	}
 	report := os.NewFile(reportFile, "report")

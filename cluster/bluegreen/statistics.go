@@ -1,4 +1,4 @@
-package balancer
+package bluegreen
 
 import (
 	"encoding/csv"
@@ -26,6 +26,10 @@ type serverStatistics struct {
 
 // StatisticsPath is the path of HAProxy's statistics at the balancer's address.
 const StatisticsPath = "/haproxy?stats;csv"
+
+// PIDsPath returns the process IDs of HAProxy. More than two IDs mean that an earlier process is still serving requests
+// after a reload.
+const PIDsPath = "/_haproxy_getpids"
 
 // ReadStatistics parses the response from StatisticsPath.
 func ReadStatistics(address string, from io.Reader) (Statistics, error) {
@@ -56,7 +60,7 @@ func ReadStatistics(address string, from io.Reader) (Statistics, error) {
 }
 
 // drained reports whether a task gets no new requests, and how many connections it still has.
-func (s Statistics) drained(a *App, t *task) (isOut bool, connections int) {
+func (s Statistics) drained(a *App, t *Task) (isOut bool, connections int) {
 	for name, one := range s.servers { // any order: a sum
 		if !a.isServer(name, t) {
 			continue
@@ -71,17 +75,17 @@ func (s Statistics) drained(a *App, t *task) (isOut bool, connections int) {
 
 // isServer reports whether the server belongs to the task. Server names contain the host, the task's own address if it
 // has one, and the port.
-func (a *App) isServer(name string, t *task) bool {
-	for index := range a.servicePorts() {
-		host, port := a.address(t, index)
+func (a *App) isServer(name string, t *Task) bool {
+	for index := range a.ServicePorts() {
+		host, port := a.Address(t, index)
 		rest, isPort := strings.CutSuffix(name, "_"+strconv.Itoa(port))
 		if !isPort {
 			continue
 		}
-		if rest == word(host) {
+		if rest == Name(host) {
 			return true
 		}
-		address, isHost := strings.CutPrefix(rest, word(t.Host)+"_")
+		address, isHost := strings.CutPrefix(rest, Name(t.Host)+"_")
 		if _, err := netip.ParseAddr(strings.ReplaceAll(address, "_", ".")); isHost && err == nil {
 			return true
 		}
@@ -90,4 +94,14 @@ func (a *App) isServer(name string, t *task) bool {
 		}
 	}
 	return false
+}
+
+// Name converts a text to a valid name for HAProxy.
+func Name(text string) string {
+	return strings.Map(func(r rune) rune {
+		if r == '-' || r >= '0' && r <= '9' || r >= 'A' && r <= 'Z' || r >= 'a' && r <= 'z' {
+			return r
+		}
+		return '_'
+	}, text)
 }

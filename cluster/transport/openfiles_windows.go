@@ -1,0 +1,6 @@
+package transport
+
+// openFiles returns the fixed limit of handles of a process.
+func openFiles() uint64 { return 1 << 24 }
+
+func raiseOpenFiles(uint64) {}

@@ -1,0 +1,70 @@
+// Package disk implements masterlog.Access with the quorum's log files.
+package disk
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	member "github.com/troupe-project/troupe/actors/quorum"
+	"github.com/troupe-project/troupe/cluster/quorum"
+	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/messages/local"
+)
+
+// Logs is the access to the logs on this host.
+type Logs struct{}
+
+// Backup implements masterlog.Access.
+func (Logs) Backup(workDir string) (registry.Backup, error) {
+	survivor, err := quorum.ReadOffline(workDir, member.Contents)
+	if errors.Is(err, quorum.ErrInUse) {
+		err = fmt.Errorf("%w; stop the master first, or leave out --work_dir", err)
+	}
+	if err != nil {
+		return registry.Backup{}, err
+	}
+	host, err := os.Hostname()
+	if err != nil {
+		return registry.Backup{}, err
+	}
+	survivor.Backup.Header = &local.BackupHeader{Build: cli.Build().Version + " " + cli.Build().GitSHA, Node: host, MadeNanos: survivor.Written.UnixNano()}
+	return survivor.Backup, nil
+}
+
+// Restore implements masterlog.Access.
+func (Logs) Restore(workDir string, backup registry.Backup, force bool) error {
+	err := quorum.Restore(workDir, backup, force)
+	switch {
+	case errors.Is(err, quorum.ErrInUse):
+		return fmt.Errorf("%w; stop all masters first", err)
+	case errors.Is(err, quorum.ErrNotEmpty):
+		return fmt.Errorf("%w; nothing was changed. Use --force to replace the registry", err)
+	}
+	return err
+}
+
+// Recover implements masterlog.Access.
+func (Logs) Recover(out io.Writer, workDir string, dryRun bool) error {
+	use := quorum.Recover
+	if dryRun {
+		use = quorum.ReadOffline
+	}
+	survivor, err := use(workDir, member.Contents)
+	if errors.Is(err, quorum.ErrInUse) {
+		err = fmt.Errorf("%w; stop all masters first", err)
+	}
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "log of cluster %s with the masters %s: last entry %d, written at %s\n",
+		survivor.Cluster, strings.Join(survivor.Members, ","), survivor.Last, survivor.Written.UTC().Format(time.RFC3339))
+	if !dryRun {
+		fmt.Fprintln(out, "This master creates a new cluster from the log when it starts. Start the other masters with empty disks, and add each one with `troupe masters add`.")
+	}
+	return nil
+}

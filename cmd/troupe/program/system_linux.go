@@ -1,0 +1,25 @@
+package program
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cmd/troupe/daemon"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/masterlog"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/masterlog/disk"
+	"github.com/troupe-project/troupe/cmd/troupe/migrate"
+	"github.com/troupe-project/troupe/cmd/troupe/start"
+)
+
+// This is the only file that connects the client commands with the daemons.
+
+// prepareSystem sets up the process and returns the context for its command.
+func prepareSystem(ctx context.Context) context.Context {
+	cobra.OnInitialize(start.CollectGarbage) // once the command is known and about to run
+	return masterlog.With(ctx, disk.Logs{})
+}
+
+func daemonCommands(line []string) []*cobra.Command { return daemon.Commands(line) }
+
+func newMigrateCommand() *cobra.Command { return migrate.NewCommand() }

@@ -1,0 +1,24 @@
+package tasks
+
+import (
+	"syscall"
+	"testing"
+)
+
+func TestSignalsAreThoseOfLinux(t *testing.T) {
+	const coreDumped = 0x80
+	for number := 1; number <= 64; number++ {
+		description := syscall.Signal(number).String()
+		if got, known := linuxSignal(description); !known || got != number {
+			t.Errorf("%q is signal %d (%v), want %d", description, got, known, number)
+		}
+		if got := shellStatus(int32(number | coreDumped)); got != 128+number {
+			t.Errorf("signal %d results in status %d", number, got)
+		}
+	}
+	for code := range 256 {
+		if status := int32(code << 8); shellStatus(status) != syscall.WaitStatus(status).ExitStatus() {
+			t.Errorf("exit status %d results in %d", code, shellStatus(status))
+		}
+	}
+}
