@@ -1,13 +1,16 @@
 package e2e
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -57,15 +60,34 @@ rule_files: ['%s']
 	})
 }
 
+// Each alert fires in its situation, and none in a healthy cluster.
+func TestAlertRules(t *testing.T) {
+	t.Parallel()
+	const tests = "testdata/alerts_test.yml"
+	if output, err := exec.Command(prometheusProgram(t, "promtool"), "test", "rules", tests).CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, output)
+	}
+	for _, rule := range regexp.MustCompile(`alert: (\w+)`).FindAllSubmatch(readFile(t, "../../docs/monitoring/alerts.yml"), -1) {
+		if !bytes.Contains(readFile(t, tests), rule[1]) {
+			t.Errorf("%s has no test in %s", rule[1], tests)
+		}
+	}
+}
+
+func prometheusProgram(t *testing.T, name string) string {
+	program := "/usr/local/lib/troupe-prometheus/usr/bin/" + name
+	if _, err := os.Stat(program); err != nil {
+		hosttest.Need(t, program+" (`task setup`)")
+	}
+	return program
+}
+
 type prometheusServer struct{ *daemon }
 
 // startPrometheus starts a server that scrapes every two seconds.
 func startPrometheus(t *testing.T, config string) prometheusServer {
 	t.Helper()
-	const program = "/usr/local/lib/troupe-prometheus/usr/bin/prometheus"
-	if _, err := os.Stat(program); err != nil {
-		hosttest.Need(t, program+" (`task setup`)")
-	}
+	program := prometheusProgram(t, "prometheus")
 	dir := t.TempDir()
 	file := filepath.Join(dir, "prometheus.yml")
 	write(t, file, "global: {scrape_interval: 2s, scrape_timeout: 2s, evaluation_interval: 1s}\n"+config)

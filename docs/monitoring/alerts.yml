@@ -2,6 +2,13 @@
 groups:
   - name: troupe
     rules:
+      - alert: TroupeMastersDown
+        expr: absent(troupe_master_elected)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No master responds
+          description: All masters are down, or Prometheus can't read their metrics. Running tasks continue, but no new ones start.
       - alert: TroupeNobodyLeads
         expr: sum(troupe_master_elected) < 1
         for: 1m
