@@ -421,3 +421,37 @@ func TestTroubleLostHosts(t *testing.T) {
 	n.tells("agent attic is drained", "active")
 	n.quiet()
 }
+
+// A lost host can be given up at any time: before and after the master marks it unreachable.
+func TestDrainLostHost(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		state  string
+		signal syscall.Signal
+		pings  string
+	}{{"disconnected", syscall.SIGKILL, "1000"}, {"unreachable", syscall.SIGKILL, "5"}, {"active", syscall.SIGSTOP, "5"}} {
+		t.Run(c.state, func(t *testing.T) {
+			t.Parallel()
+			master := start(t, "master", "--work_dir="+processtest.TempDir(t), "--agent_ping_timeout=1secs", "--max_agent_ping_timeouts="+c.pings)
+			agent := start(t, "agent", "--master="+master.address, "--work_dir="+processtest.TempDir(t), "--hostname=attic")
+			master.awaitAgents(1)
+			s := subscribe(t, master, inProtobuf, devInfo("a framework"))
+			s.launch(s.offer(), shellTask(t, "waits", "mkfifo never; read x < never"))
+			n := night{t, []string{"MESOS_MASTER=" + master.address}}
+			listed := func(flags ...string) bool {
+				return strings.Contains(n.troupe(append([]string{"agents"}, flags...)...).stdout, "attic")
+			}
+			agent.command.Process.Signal(c.signal)
+			defer agent.command.Process.Signal(syscall.SIGKILL)
+			eventually(t, "the agent is "+c.state, func() error {
+				if c.state != "active" && !listed("--state="+c.state) { // An active one doesn't last.
+					return errors.New("it is not listed")
+				}
+				return nil
+			})
+			if drained := n.troupe("drain", "--mark_gone", "attic"); drained.status != 0 || drained.stdout != "agent attic: gone\n" || listed() {
+				t.Errorf("the agent was not removed: %v", drained)
+			}
+		})
+	}
+}

@@ -23,7 +23,9 @@ func newDrainCommand() *cobra.Command {
 		Use:   "drain AGENT...",
 		Short: "Drain agents: stop their tasks and make no new offers",
 		Long: `Drain agents: stop their tasks and make no new offers until they are reactivated. The command waits until all tasks have stopped; draining
-continues if it is interrupted.`,
+continues if it is interrupted.
+
+With --mark_gone, agents that are disconnected or unreachable are removed at once. Their tasks and persistent volumes count as lost.`,
 		Args: cli.Arguments(1, cli.Any, "ids or hostnames of agents"),
 	}
 	set := flags.On(command.Flags())
@@ -34,7 +36,7 @@ continues if it is interrupted.`,
 	all := set.Bool("all", false, "apply a hostname to all agents of that host")
 	cli.AtLeader(command, set, agentNames, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		ctx := command.Context()
-		chosen, err := chooseAgents(ctx, leader, args)
+		chosen, absent, err := chooseToDrain(ctx, leader, args, *gone)
 		if err != nil {
 			return err
 		}
@@ -46,7 +48,11 @@ continues if it is interrupted.`,
 			if set.Changed("grace") {
 				drain.MaxGracePeriod = durationpb.New(*grace)
 			}
-			if err := leader.Call(ctx, &masterv1.Call{Type: masterv1.Call_DRAIN_AGENT.Enum(), DrainAgent: drain}, nil); err != nil {
+			call := &masterv1.Call{Type: masterv1.Call_DRAIN_AGENT.Enum(), DrainAgent: drain}
+			if absent[agentID(a)] {
+				call = markGone(a)
+			}
+			if err := leader.Call(ctx, call, nil); err != nil {
 				return err
 			}
 		}
@@ -59,6 +65,41 @@ continues if it is interrupted.`,
 		return printAgentStates(command, chosen, map[bool]string{false: "drained", true: "gone"}[*gone])
 	})
 	return command
+}
+
+// chooseToDrain returns the named agents. To mark agents gone, it includes unreachable ones, and also returns the IDs of
+// those that can't be drained first.
+func chooseToDrain(ctx context.Context, leader cli.Endpoint, words []string, gone bool) (chosen []*agent, absent map[string]bool, err error) {
+	if !gone {
+		chosen, err = chooseAgents(ctx, leader, words)
+		return chosen, nil, err
+	}
+	listed, err := listedAgents(ctx, leader)
+	if err != nil {
+		return nil, nil, err
+	}
+	registered := map[string]bool{} // by hostname
+	for _, a := range listed {
+		if a.state() != unreachable {
+			registered[a.GetAgentInfo().GetHostname()] = true
+		}
+	}
+	listed, err = cli.Choose("agent", listed, func(a listedAgent) []string {
+		if a.state() == unreachable && registered[a.GetAgentInfo().GetHostname()] {
+			return []string{agentID(a.agent)} // The hostname means the host's current agent.
+		}
+		return namesOfAgent(a.agent)
+	}, words)
+	absent = map[string]bool{}
+	for _, a := range listed {
+		chosen = append(chosen, a.agent)
+		absent[agentID(a.agent)] = a.Active == nil || a.state() == disconnected
+	}
+	return chosen, absent, err
+}
+
+func markGone(a *agent) *masterv1.Call {
+	return &masterv1.Call{Type: masterv1.Call_MARK_AGENT_GONE.Enum(), MarkAgentGone: &masterv1.Call_MarkAgentGone{AgentId: a.GetAgentInfo().GetId()}}
 }
 
 // checkUnambiguous rejects a hostname that matches several agents, so that users don't accidentally stop the tasks of
@@ -93,6 +134,9 @@ func awaitDrained(ctx context.Context, leader cli.Endpoint, chosen []*agent, gon
 		left = slices.DeleteFunc(slices.Clone(left), func(a *agent) bool {
 			now := slices.IndexFunc(all, func(b *agent) bool { return agentID(b) == agentID(a) })
 			if now < 0 {
+				if gone {
+					err = errors.Join(err, markGoneIfLost(ctx, leader, a))
+				}
 				return gone
 			}
 			if all[now].Active != nil && all[now].GetDrainInfo() == nil { // Recovering agents have no information yet.
@@ -107,6 +151,15 @@ func awaitDrained(ctx context.Context, leader cli.Endpoint, chosen []*agent, gon
 			return errors.New("still draining: " + hosts(left))
 		}
 	}
+}
+
+// markGoneIfLost removes an agent that became unreachable before it was drained.
+func markGoneIfLost(ctx context.Context, leader cli.Endpoint, a *agent) error {
+	listed, err := listedAgents(ctx, leader)
+	if err != nil || !slices.ContainsFunc(listed, func(b listedAgent) bool { return agentID(b.agent) == agentID(a) }) {
+		return err
+	}
+	return leader.Call(ctx, markGone(a), nil)
 }
 
 func newDeactivateCommand() *cobra.Command {
