@@ -2,12 +2,10 @@ package master
 
 import (
 	"slices"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
@@ -248,6 +246,7 @@ func (g *pendingGone) stored(ctx actors.Context, m *Master, _ bool) {
 	if a := m.agents.Get(id); a != nil {
 		m.endGoneAgent(ctx, a)
 	} else if u := m.unreachable.Get(id); u != nil {
+		m.reportGoneTasks(ctx, g.agentID, u)
 		m.forgetUnreachable(g.agentID, u)
 	} else if m.recovering.Has(id) {
 		m.recovering.Delete(id)
@@ -258,81 +257,30 @@ func (g *pendingGone) stored(ctx actors.Context, m *Master, _ bool) {
 	m.respond(ctx, g.asker, ok)
 }
 
+const markedGone = "Agent has been marked gone"
+
+// reportGoneTasks notifies frameworks that may still wait for the tasks of an unreachable agent. The master doesn't know
+// these tasks after a failover, so it also reports the agent, which makes frameworks reconcile.
+func (m *Master) reportGoneTasks(ctx actors.Context, id *mesos.AgentID, u *unreachableAgent) {
+	for _, t := range u.tasks {
+		if f := t.framework; f.unreachable.Get(t.id()) == t && f.info.Can(mesos.FrameworkInfo_Capability_PARTITION_AWARE) {
+			m.sendStatus(f, newStatus(ctx, t.proto.TaskId, id, mesos.TaskState_TASK_GONE_BY_OPERATOR,
+				mesos.TaskStatus_REASON_AGENT_REMOVED_BY_OPERATOR, markedGone))
+		}
+	}
+	m.reportLostAgent(id)
+}
+
 func (m *Master) endGoneAgent(ctx actors.Context, a *agent) {
-	const message = "Agent has been marked gone"
 	ctx.Count("master/slave_removals", 1)
-	ctx.Send(a.pid, &wire.ShutdownAgent{Message: proto.String(message)})
+	ctx.Send(a.pid, &wire.ShutdownAgent{Message: proto.String(markedGone)})
 	m.unlistAgent(ctx, a)
 	for _, t := range slices.Clone(a.tasks.list) {
 		reason := mesos.TaskStatus_REASON_AGENT_REMOVED
 		if t.framework.info.Can(mesos.FrameworkInfo_Capability_PARTITION_AWARE) {
 			reason = mesos.TaskStatus_REASON_AGENT_REMOVED_BY_OPERATOR
 		}
-		m.loseTask(ctx, t, t.framework.info.LostState(mesos.TaskState_TASK_GONE_BY_OPERATOR), reason, message)
+		m.loseTask(ctx, t, t.framework.info.LostState(mesos.TaskState_TASK_GONE_BY_OPERATOR), reason, markedGone)
 	}
 	m.forgetAgent(ctx, a, local.AgentForgotten_GONE)
-}
-
-// removalQueue contains the agents to be marked unreachable, limited by --agent_removal_rate_limit. If half of the
-// cluster seems to fail at once, operators have time to find the actual cause.
-type removalQueue struct {
-	waiting ordered.Map[string, removal] // by agent ID
-	// Time of the next removal. Zero: immediately.
-	next  time.Time
-	timer actors.Timer
-}
-
-type removal struct {
-	agentID string
-	cause   string
-	// Also canceled by a response to a ping, not only by a re-registration.
-	unanswered bool
-}
-
-func (m *Master) scheduleRemoval(ctx actors.Context, r removal) {
-	q := &m.removals
-	if q.waiting.Has(r.agentID) || m.transitions[r.agentID] != 0 {
-		return
-	}
-	ctx.Count("master/slave_unreachable_scheduled", 1)
-	q.waiting.Set(r.agentID, r)
-	m.processRemovals(ctx)
-}
-
-// cancelRemoval cancels the removal because the agent re-registered, or because it responded to a ping and this was the
-// only reason.
-func (m *Master) cancelRemoval(ctx actors.Context, agentID string, answered bool) {
-	q := &m.removals
-	if !q.waiting.Has(agentID) || answered && !q.waiting.Get(agentID).unanswered {
-		return
-	}
-	q.waiting.Delete(agentID)
-	ctx.Count("master/slave_unreachable_canceled", 1)
-	ctx.Log().Info().Str("agent", agentID).Msg("the agent is alive; not marking it unreachable")
-}
-
-func (m *Master) removalDue(ctx actors.Context) {
-	m.removals.timer = 0
-	m.processRemovals(ctx)
-}
-
-func (m *Master) processRemovals(ctx actors.Context) {
-	q := &m.removals
-	interval := time.Duration(m.config.GetAgentRemovalRateNanos()) / time.Duration(max(m.config.GetAgentRemovalRatePermits(), 1))
-	for q.waiting.Len() > 0 {
-		q.next = within(interval, ctx.Now(), q.next)
-		if wait := q.next.Sub(ctx.Now()); wait > 0 {
-			if q.timer == 0 {
-				q.timer = ctx.After(wait, &local.AgentRemovalDue{})
-			}
-			return
-		}
-		id, r, _ := q.waiting.Oldest()
-		q.waiting.Delete(id)
-		if m.config.GetAgentRemovalRatePermits() > 0 {
-			q.next = ctx.Now().Add(interval)
-		}
-		ctx.Count("master/slave_unreachable_completed", 1)
-		m.markUnreachable(ctx, r)
-	}
 }

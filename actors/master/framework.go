@@ -110,10 +110,10 @@ func (m *Master) addReportedFramework(ctx actors.Context, info *mesos.FrameworkI
 }
 
 // awaitFramework adds a framework that subscribed to an earlier master. It has its failover_timeout to return, but at
-// least the re-registration timeout of agents, because it may be running and looking for the new master.
+// least as long as the master waits for most agents, because it may be running and looking for the new master.
 func (m *Master) awaitFramework(ctx actors.Context, f *framework) {
 	f.recovered = true
-	f.failover = ctx.After(max(f.failoverTimeout(), m.reregisterTimeout()), &local.FrameworkFailoverDue{FrameworkId: f.id})
+	f.failover = ctx.After(max(f.failoverTimeout(), m.reregisterTimeout(), m.outageTimeout()), &local.FrameworkFailoverDue{FrameworkId: f.id})
 	m.addFramework(ctx, f)
 }
 

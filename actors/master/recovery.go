@@ -146,6 +146,9 @@ func (m *Master) recoverWeights(ctx actors.Context, registry *local.Registry) []
 // recoveredAgentsDue marks agents as unreachable that did not re-register after the failover. If there are too many,
 // the master stops instead, because the cause is probably elsewhere.
 func (m *Master) recoveredAgentsDue(ctx actors.Context) {
+	if len(m.quotas) > 0 { // With quotas, the allocator waits for agents too, and would delay the replacement of their tasks.
+		ctx.Send(m.allocator, &local.AllocatorRecoveryDue{})
+	}
 	missing := m.recovering.Len()
 	if missing == 0 {
 		return

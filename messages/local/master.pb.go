@@ -60,8 +60,10 @@ type MasterConfig struct {
 	Cluster string `protobuf:"bytes,22,opt,name=cluster" json:"cluster,omitempty"`
 	// Number of running executors from which an agent is not offered, including those of command tasks; 0: unlimited.
 	MaxExecutorsPerAgent uint32 `protobuf:"varint,23,opt,name=max_executors_per_agent,json=maxExecutorsPerAgent" json:"max_executors_per_agent,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// How long no agent is marked unreachable while more than half of the agents are missing; 0: no wait.
+	AgentOutageTimeoutNanos int64 `protobuf:"varint,24,opt,name=agent_outage_timeout_nanos,json=agentOutageTimeoutNanos" json:"agent_outage_timeout_nanos,omitempty"`
+	unknownFields           protoimpl.UnknownFields
+	sizeCache               protoimpl.SizeCache
 }
 
 // Default values for MasterConfig fields.
@@ -270,6 +272,13 @@ func (x *MasterConfig) GetMaxExecutorsPerAgent() uint32 {
 	return 0
 }
 
+func (x *MasterConfig) GetAgentOutageTimeoutNanos() int64 {
+	if x != nil {
+		return x.AgentOutageTimeoutNanos
+	}
+	return 0
+}
+
 // allocator to master: the allocator restarted without state and needs it again. It makes no allocations until then.
 type AllocatorRestarted struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -426,7 +435,7 @@ func (*RecoveredAgentsDue) Descriptor() ([]byte, []int) {
 	return file_local_master_proto_rawDescGZIP(), []int{4}
 }
 
-// The rate limit allows another agent to be marked unreachable.
+// The rate limit or the end of an outage may allow another agent to be marked unreachable.
 type AgentRemovalDue struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -623,8 +632,7 @@ var File_local_master_proto protoreflect.FileDescriptor
 
 const file_local_master_proto_rawDesc = "" +
 	"\n" +
-	"\x12local/master.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\"\xe1\n" +
-	"\n" +
+	"\x12local/master.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\"\x9e\v\n" +
 	"\fMasterConfig\x12(\n" +
 	"\x04info\x18\x01 \x01(\v2\x14.mesos.v1.MasterInfoR\x04info\x12#\n" +
 	"\rallocator_pid\x18\x02 \x01(\tR\fallocatorPid\x12#\n" +
@@ -649,7 +657,8 @@ const file_local_master_proto_rawDesc = "" +
 	"\x1cregistry_max_agent_age_nanos\x18\x14 \x01(\x03:\x101209600000000000B\x05\xaa\x01\x02\b\x01R\x18registryMaxAgentAgeNanos\x12F\n" +
 	"\x18registry_max_agent_count\x18\x15 \x01(\r:\x06102400B\x05\xaa\x01\x02\b\x01R\x15registryMaxAgentCount\x12\x18\n" +
 	"\acluster\x18\x16 \x01(\tR\acluster\x125\n" +
-	"\x17max_executors_per_agent\x18\x17 \x01(\rR\x14maxExecutorsPerAgent\"\x14\n" +
+	"\x17max_executors_per_agent\x18\x17 \x01(\rR\x14maxExecutorsPerAgent\x12;\n" +
+	"\x1aagent_outage_timeout_nanos\x18\x18 \x01(\x03R\x17agentOutageTimeoutNanos\"\x14\n" +
 	"\x12AllocatorRestarted\"\x0f\n" +
 	"\rAgentPingsDue\"3\n" +
 	"\x16AgentReregistrationDue\x12\x19\n" +

@@ -107,6 +107,10 @@ type Config struct {
 	Placement string
 	// Refuse is how long unsuitable offers are declined; 0 means 5 s.
 	Refuse time.Duration
+	// MinUnreachableTime is the lower limit for both times in the unreachableStrategy of apps.
+	MinUnreachableTime time.Duration `json:",omitempty"`
+	// NoBackoffAfter is how long an instance must have run to be replaced without a delay when it exits; 0 means never.
+	NoBackoffAfter time.Duration `json:",omitempty"`
 
 	// replacedAtOnce is the default unreachableStrategy of apps. New creates it once for all apps.
 	replacedAtOnce *structpb.Value

@@ -138,6 +138,9 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 			w.rename(t)
 		}
 		w.clock, _ = time.ParseDuration(argument(t, d, "at"))
+		if d.HasArg("no_backoff_after") {
+			w.settings.NoBackoffAfter, _ = time.ParseDuration(argument(t, d, "no_backoff_after"))
+		}
 		w.start(d.HasArg("restart"))
 	case "app", "pod":
 		w.change(t, d)

@@ -27,8 +27,10 @@ type queue struct {
 // viable is how long a task must run to reset the delay: its failure then counts as the first one.
 const viable = time.Minute
 
-func (i *instance) viable(s *framework.Session) bool {
-	return i.started != 0 && s.Now().Sub(i.started.time()) >= viable
+func (i *instance) viable(s *framework.Session) bool { return i.ranFor(s, viable) }
+
+func (i *instance) ranFor(s *framework.Session, d time.Duration) bool {
+	return i.started != 0 && s.Now().Sub(i.started.time()) >= d
 }
 
 // failedRecently reports whether the tasks that replaced failed ones haven't run long enough yet.
@@ -78,14 +80,22 @@ func (m *Marathon) failed(s *framework.Session, a *app, i *instance, status *mes
 	if i.viable(s) {
 		a.queue.delay = 0
 	}
-	a.queue.delay = nextDelay(definition, a.queue.delay)
+	immediate := m.config.NoBackoffAfter > 0 && i.ranFor(s, m.config.NoBackoffAfter)
+	if !immediate || a.queue.delay == 0 {
+		a.queue.delay = nextDelay(definition, a.queue.delay)
+	}
 	if status.GetState() == mesos.TaskState_TASK_FINISHED {
 		m.troubles.failed(s, i)
 		m.waiveMinRunningTime(a)
 	} else {
 		m.countFailure(s, i)
 	}
-	m.pauseQueue(s, a, a.queue.delay)
+	switch {
+	case !immediate:
+		m.pauseQueue(s, a, a.queue.delay)
+	case !a.queue.paused:
+		a.queue.until = s.Now() // for failedRecently
+	}
 }
 
 // wasNotLaunched reports whether a task doesn't exist because its launch was lost, for example in a failover of the

@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -105,7 +106,7 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 	for _, r := range m.roles.All() {
 		for id := range r.waiting.All() {
 			if a := m.apps.Get(id); a != nil && !troubled[id] && a.queue.ready() && now.Sub(a.queue.since) > usualWait {
-				add(a, a.queue.trouble(id))
+				add(a, a.waitTrouble())
 			}
 		}
 	}
@@ -128,9 +129,16 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 	return append(found, m.missingBalancers(s)...)
 }
 
-// trouble reports why an app that could be launched is waiting.
-func (q *queue) trouble(id string) *trouble.Trouble {
+// waitTrouble reports why an app that could be launched is waiting.
+func (a *app) waitTrouble() *trouble.Trouble {
+	q, id := &a.queue, a.id()
 	one := &trouble.Trouble{Kind: "app_waits", Severity: trouble.Severity_CRITICAL, Since: inSeconds(q.since), Next: "troupe why " + id}
+	for _, i := range a.instances {
+		if i.awaitsVolumes() && i.state == mesos.TaskState_TASK_UNREACHABLE {
+			one.Text = "app " + id + " is waiting for the unreachable host " + i.agent.host + ", which has its persistent volumes"
+			return one
+		}
+	}
 	worst := suits
 	for why := suits + 1; why < reasons; why++ {
 		if q.offers.declined[why] > q.offers.declined[worst] || worst == suits && q.offers.declined[why] > 0 {

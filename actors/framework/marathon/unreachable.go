@@ -86,9 +86,12 @@ func (m *Marathon) handleUnreachable(s *framework.Session, a *app, i *instance) 
 		return false
 	}
 	inactive, expunge, ok := unreachableTimeouts(a.at(i.made.version))
+	if i.removal == 0 { // A removed agent doesn't return.
+		inactive, expunge = max(inactive, m.config.MinUnreachableTime), max(expunge, m.config.MinUnreachableTime)
+	}
 	away := max(0, s.Now().Sub(since.time())) // The clock may have been set back.
 	switch {
-	case a.record.GetDeleted(), ok && (i.record.GetKilling() || away >= expunge):
+	case a.record.GetDeleted(), i.record.GetWiped(), ok && (i.record.GetKilling() || away >= expunge):
 		m.giveUpTask(s, a, i)
 		return true
 	case !ok:

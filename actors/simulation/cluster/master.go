@@ -3,6 +3,8 @@ package cluster
 import (
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/allocator"
 	"github.com/troupe-project/troupe/actors/master"
@@ -48,7 +50,7 @@ const (
 )
 
 func (c *Cluster) contenderConfig(n *simulation.Node) *pb.ContenderConfig {
-	return &pb.ContenderConfig{
+	config := &pb.ContenderConfig{
 		CoordinationPid:     c.servicePID(n),
 		SessionTimeoutNanos: int64(coordination.DefaultSessionTimeout),
 		Registrar: &local.RegistrarConfig{
@@ -68,6 +70,11 @@ func (c *Cluster) contenderConfig(n *simulation.Node) *pb.ContenderConfig {
 			},
 		}},
 	}
+	if c.Options.MasterConfig != nil {
+		settings := proto.CloneOf(c.Options.MasterConfig)
+		settings.Info, config.Master = config.Master.Info, settings
+	}
+	return config
 }
 
 // version is the version that nodes report.

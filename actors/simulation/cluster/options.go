@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	quotav1 "github.com/troupe-project/troupe/messages/mesos/v1/quota"
 )
@@ -33,6 +34,8 @@ type Options struct {
 	Recorders []actors.Recorder
 	// Encode encodes and decodes messages between nodes, which is slower.
 	Encode bool
+	// MasterConfig contains settings of the masters that differ from the defaults. It can be nil.
+	MasterConfig *local.MasterConfig
 }
 
 // Default options.

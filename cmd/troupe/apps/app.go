@@ -230,6 +230,7 @@ type appFields struct {
 	Tasks                                 []struct {
 		ID, State, Host, Version string
 		Ports                    []int
+		LocalVolumes             []any
 		HealthCheckResults       []struct {
 			Alive            bool
 			LastFailureCause string

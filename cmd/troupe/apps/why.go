@@ -77,6 +77,7 @@ func (p marathonAddress) explain(ctx context.Context, id string) (*explain.Expla
 		return nil, err
 	}
 	e := &explain.Explanation{About: "app", ID: app.ID, Name: app.ID, Summary: fmt.Sprintf("%d of %d instances are running.", app.TasksRunning, app.Instances), Reasons: []*explain.Reason{}}
+	app.explainUnreachable(e)
 	for _, item := range queue {
 		if item.App.ID == app.ID {
 			e.Summary = fmt.Sprintf("%d of %d instances are running, and %d %s to be launched.", app.TasksRunning, app.Instances, item.Count, map[bool]string{true: "waits", false: "wait"}[item.Count == 1])
@@ -87,7 +88,7 @@ func (p marathonAddress) explain(ctx context.Context, id string) (*explain.Expla
 	switch {
 	case app.Instances == 0:
 		e.Because("suspended", "it is scaled to 0 instances", "troupe app scale "+app.ID+" 1")
-	case app.TasksRunning < app.Instances:
+	case app.TasksRunning+len(e.Reasons) < app.Instances: // Each unreachable instance has a reason.
 		e.Because("starting", "the other instances are starting", "List them: troupe app show "+app.ID+". Then explain one: troupe why TASK")
 	case app.failedCheck() != "":
 		e.Because("unhealthy", "its health check fails: "+app.failedCheck(), "Check that it listens on the port of the health check. Show its output: troupe app logs "+app.ID)
@@ -98,6 +99,21 @@ func (p marathonAddress) explain(ctx context.Context, id string) (*explain.Expla
 		app.explainFailure(e)
 	}
 	return e, nil
+}
+
+// explainUnreachable adds a reason for each instance on an unreachable host.
+func (a shownApp) explainUnreachable(e *explain.Explanation) {
+	for _, task := range a.Tasks {
+		if task.State != "TASK_UNREACHABLE" {
+			continue
+		}
+		reason, loss := "an instance is on the unreachable host "+task.Host, ""
+		if len(task.LocalVolumes) > 0 {
+			reason, loss = "an instance waits for the unreachable host "+task.Host+", which has its persistent volumes", " and its data"
+		}
+		e.Because("unreachable", reason, "Start the host. If it is permanently lost, give up the instance"+loss+": "+
+			text.ShellLine("troupe", "drain", "--mark_gone", task.Host)).Task = task.ID
+	}
 }
 
 // recently is the maximum age of a failure that is shown for a running app.

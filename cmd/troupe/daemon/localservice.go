@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"github.com/rs/zerolog"
 	"github.com/spf13/pflag"
@@ -100,6 +101,9 @@ func reasonForEnd(running context.Context, err error) error {
 	return err
 }
 
+// localNoBackoffAfter is the default of --no_backoff_after, as in the service troupe-marathon.
+const localNoBackoffAfter = 10 * time.Second
+
 // defineMarathon defines the Marathon of a local cluster.
 func (f *localFlags) defineMarathon(set *flags.Set) localService {
 	port := set.Uint16("marathon_port", 8080, "Marathon API port; 0: any")
@@ -115,6 +119,9 @@ func (f *localFlags) defineMarathon(set *flags.Set) localService {
 			marathon, err := parseFlags(newMarathonFlags, line)
 			if err != nil {
 				return cli.UsageError{Err: err}
+			}
+			if !marathon.set.Changed("no_backoff_after") {
+				marathon.scheduler.NoBackoffAfter = localNoBackoffAfter
 			}
 			return marathon.start(ctx, log, func(at string) {
 				f.marathonAt = at

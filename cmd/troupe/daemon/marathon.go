@@ -114,6 +114,10 @@ func newMarathonFlags(set *flags.Set) *marathonFlags {
 	set.UintVar(&f.launchesPerOffer, "max_instances_per_offer", "maximum number of instances to launch per offer, to spread them over agents")
 	set.DurationVar(&f.scheduler.MinRunningTime, "min_running_time",
 		"how long new instances without checks have to run before an update stops old ones, unless the client requests a time")
+	set.DurationVar(&f.scheduler.MinUnreachableTime, "min_unreachable_time",
+		"how long an instance must be unreachable before it is replaced, even if its unreachableStrategy allows less")
+	set.DurationVar(&f.scheduler.NoBackoffAfter, "no_backoff_after",
+		"running time after which an instance that exits is replaced without a delay; 0ns: always wait for backoffSeconds")
 	set.UintVar(&f.draining, "draining_seconds", "how long before its maintenance an agent gets no new tasks, in seconds")
 
 	set.Section("High availability")

@@ -68,7 +68,8 @@ func newMasterFlags(set *flags.Set) *masterFlags {
 	set.Section("Agents")
 	set.NanosVar(master.AgentPingTimeoutNanos, "agent_ping_timeout", "timeout for an agent to answer a ping")
 	set.Uint32Var(master.MaxAgentPingTimeouts, "max_agent_ping_timeouts", "consecutive missed pings after which an agent is unreachable")
-	set.NanosVar(master.AgentReregisterTimeoutNanos, "agent_reregister_timeout", "timeout for agents to re-register after a master failover")
+	set.NanosVar(master.AgentReregisterTimeoutNanos, "agent_reregister_timeout", "timeout for agents to re-register after a disconnection or a master failover")
+	set.NanosVar(&master.AgentOutageTimeoutNanos, "agent_outage_timeout", "how long to mark no agent unreachable while more than half of them are missing; 0ns: don't wait")
 	set.TextFunc("agent_removal_rate_limit", "", "maximum rate of marking agents unreachable: count/duration", func(text string) (err error) {
 		master.AgentRemovalRatePermits, master.AgentRemovalRateNanos, err = parseRate(text)
 		return err
@@ -119,7 +120,7 @@ func (f *masterFlags) check() error {
 		when(durable && required != nil && f.masters == "", "%w (or --registry=in_memory)", required),
 		when(ping < time.Second || ping > 15*time.Minute, "flag --agent_ping_timeout=%s: expected 1secs to 15mins", units.FormatDuration(ping)),
 		when(master.GetMaxAgentPingTimeouts() < 1, "flag --max_agent_ping_timeouts=0: expected at least 1"),
-		when(reregistration < 10*time.Minute, "flag --agent_reregister_timeout=%s: expected at least 10mins", units.FormatDuration(reregistration)),
+		when(reregistration < 10*time.Second, "flag --agent_reregister_timeout=%s: expected at least 10secs", units.FormatDuration(reregistration)),
 		when(f.set.Changed("offer_timeout") && master.OfferTimeoutNanos == 0, "flag --offer_timeout: must be greater than zero"),
 		when(allocator.AllocationIntervalNanos == 0, "flag --allocation_interval: must be greater than zero"),
 		when(master.GetRegistryGcIntervalNanos() == 0, "flag --registry_gc_interval: must be greater than zero"),
