@@ -81,7 +81,7 @@ func (s *Session) Accept(offers []*mesos.Offer, refuse time.Duration, operations
 	for _, operation := range operations {
 		for _, task := range launched(operation) {
 			task.AgentId = agent
-			s.framework.tasks.launch(task.GetTaskId().GetValue(), agent)
+			s.framework.tasks.launch(s, task.GetTaskId().GetValue(), agent)
 		}
 	}
 	accept := &schedulerv1.Call_Accept{OfferIds: offerIDs(offers), Operations: operations, Filters: filters(refuse)}

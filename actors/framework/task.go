@@ -70,11 +70,15 @@ func (t *taskTable) add(id string, agent *mesos.AgentID) *task {
 	return added
 }
 
+// reuseTaskIDs is the behavior of all releases but the first, which ignored a launch with the ID of an ended task.
+// Recordings list this number or, since the numbers were thinned out, IgnoreRepeatedLaunch.
+const reuseTaskIDs actors.Behaviour = 4
+
 // launch adds a newly launched task. It replaces an earlier task with the same ID, but remembers the last update of
 // that task, which is repeated if its acknowledgment was lost.
-func (t *taskTable) launch(id string, agent *mesos.AgentID) {
+func (t *taskTable) launch(ctx actors.Context, id string, agent *mesos.AgentID) {
 	earlier := t.ended.Get(id)
-	if earlier == nil {
+	if earlier == nil || !ctx.Behaves(reuseTaskIDs) && !ctx.Behaves(actors.IgnoreRepeatedLaunch) {
 		t.add(id, agent)
 		return
 	}
@@ -200,7 +204,9 @@ func (f *Framework) reconcileLostAgent(ctx actors.Context, failure *schedulerv1.
 
 func (f *Framework) stopReconciling(ctx actors.Context) {
 	ctx.Cancel(f.tasks.timer)
-	ctx.Cancel(f.tasks.final)
+	if ctx.Behaves(actors.ReconcileAllTasks) {
+		ctx.Cancel(f.tasks.final)
+	}
 }
 
 // A master may report a running task as ended. Frameworks without PARTITION_AWARE receive TASK_LOST for tasks on

@@ -43,7 +43,7 @@ func TestAddedFieldsAreKnown(t *testing.T) {
 		message := protoreflect.FullName(words[0])
 		for _, field := range now[message] {
 			if _, known := addedFields[message.Append(protoreflect.Name(field))]; !known && !slices.Contains(words[1:], field) {
-				t.Errorf("%s has a new field, %s, which recordings of users' frameworks don't have: add it to addedFields (actors/replay/added.go), "+
+				t.Errorf("%s has a new field, %s, which recordings of users' frameworks don't have: add it to addedFields (actors/replay/former.go), "+
 					"with the behavior since which frameworks set it", message, field)
 			}
 		}

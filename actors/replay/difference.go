@@ -107,14 +107,14 @@ func (d *Difference) Fields() []FieldDifference {
 	}
 	expected, came := proto.CloneOf(d.Expected), proto.CloneOf(d.Came)
 	recorded, now := messageOf(expected), messageOf(came)
-	if recorded.GetType() != now.GetType() {
+	if currentName(recorded) != now.GetType() {
 		return nil
 	}
 	var fields []FieldDifference
 	if recordedMessage, err := trace.Unmarshal(recorded); err == nil && recordedMessage != nil {
 		if cameMessage, err := trace.Unmarshal(now); err == nil {
 			fields = Fields(recordedMessage, cameMessage)
-			recorded.Content, now.Content = nil, nil // don't show the encoded content as well
+			recorded.Type, recorded.Content, now.Content = now.GetType(), nil, nil // don't show the encoded content as well
 		}
 	}
 	return append(envelope(expected, came), fields...)

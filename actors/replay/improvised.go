@@ -51,7 +51,7 @@ func (i *rerecordContext) After(d time.Duration, msg actors.Message) actors.Time
 	effect := timerSetEffect(0, d, msg)
 	set := effect.GetTimerSet()
 	for n, recorded := range i.unused {
-		if earlier := recorded.GetTimerSet(); earlier != nil && earlier.GetMessage().GetType() == set.GetMessage().GetType() {
+		if earlier := recorded.GetTimerSet(); earlier != nil && currentName(earlier.GetMessage()) == set.GetMessage().GetType() {
 			set.Timer = earlier.GetTimer()
 			i.unused = slices.Delete(i.unused, n, n+1)
 			break

@@ -50,7 +50,7 @@ func (t *turn) repeat(l *life, record *tracepb.Turn) (*Difference, error) {
 	panicked := receive(l.core, t, msg)
 	switch {
 	case t.different != nil:
-	case t.order.next < len(record.GetEffects()), panicked != record.GetPanicked():
+	case t.order.next < len(record.GetEffects()), panicked != record.GetPanicked() && string(t.cast.formerTexts([]byte(panicked))) != record.GetPanicked():
 		t.order.at = t.order.next
 		t.different = t.difference(nil)
 		t.different.Panicked = panicked
@@ -86,8 +86,7 @@ func (t *turn) settle(same bool, came func() *tracepb.Effect) {
 
 func (t *turn) difference(came *tracepb.Effect) *Difference {
 	if payload := messageOf(came); payload != nil {
-		if msg, err := trace.Unmarshal(payload); err == nil && msg != nil {
-			t.cast.leaveOutAdded(msg.ProtoReflect())
+		if msg, err := t.cast.asRecorded(payload); err == nil && msg != nil {
 			payload.Content = trace.Marshal(msg).GetContent()
 		}
 	}
@@ -200,7 +199,7 @@ func (t *turn) same(payload *tracepb.Payload, msg actors.Message) bool {
 	if msg == nil {
 		return payload.GetType() == ""
 	}
-	if string(msg.ProtoReflect().Descriptor().FullName()) != payload.GetType() {
+	if name := string(msg.ProtoReflect().Descriptor().FullName()); name != payload.GetType() && name != currentName(payload) {
 		return false
 	}
 	encoded, err := deterministic.MarshalAppend(t.buffer[:0], msg)
@@ -219,10 +218,6 @@ func (t *turn) sameContent(recorded, came *tracepb.Payload) bool {
 	if err != nil {
 		return false
 	}
-	second, err := trace.Unmarshal(came)
-	if err != nil {
-		return false
-	}
-	t.cast.leaveOutAdded(second.ProtoReflect())
-	return proto.Equal(first, second)
+	second, err := t.cast.asRecorded(came)
+	return err == nil && proto.Equal(first, second)
 }
