@@ -29,26 +29,39 @@ const patience = 2 * time.Minute
 //go:embed boot
 var boot string
 
-// Machine is a running Debian system.
+// Machine is a Debian system.
 type Machine struct {
-	t    testing.TB
-	init *exec.Cmd
-	env  []string
+	t            testing.TB
+	name, system string
+	first        []string // the command of the first process
+	ready        string   // a script that succeeds when the boot is complete
+	env          []string
+	disk         disk
+	card         *card // nil: it uses the network of the thread that starts it
+
+	init    *exec.Cmd
+	console bytes.Buffer
 }
 
 // Boot starts a machine that ends with the test. It uses the network of the calling thread.
 func Boot(t testing.TB, name string) *Machine {
 	t.Helper()
+	return newDebian(t, name).begin()
+}
+
+func newDebian(t testing.TB, name string) *Machine {
+	t.Helper()
 	hosttest.NeedRoot(t, "to boot a machine in namespaces")
 	if _, err := os.Stat(filepath.Join(debian, "sbin", "init")); err != nil {
 		hosttest.Need(t, "a Debian in "+debian+" (.ci/setup)")
 	}
-	m := begin(t, debian, name, "/lib/systemd/systemd", "--unit=multi-user.target")
-	m.env = []string{"HOME=/root", "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}
-	// Boot is complete when systemd has finished its initial jobs. On a busy host, some services may have failed, which
-	// results in the state "degraded".
-	m.Await(`[ -S /run/systemd/private ] && systemctl is-system-running --wait | grep -E '^(running|degraded)$'`)
-	return m
+	return &Machine{
+		t: t, name: name, system: debian, first: []string{"/lib/systemd/systemd", "--unit=multi-user.target"},
+		env: []string{"HOME=/root", "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"},
+		// Boot is complete when systemd has finished its initial jobs. On a busy host, some services may have failed,
+		// which results in the state "degraded".
+		ready: `[ -S /run/systemd/private ] && systemctl is-system-running --wait | grep -E '^(running|degraded)$'`,
+	}
 }
 
 // Copy starts a machine with a copy of this one's file system, including Go and this repository, but without running
@@ -56,38 +69,68 @@ func Boot(t testing.TB, name string) *Machine {
 func Copy(t testing.TB, name string) *Machine {
 	t.Helper()
 	hosttest.NeedRoot(t, "to copy this machine into namespaces")
-	// The first process must wait for orphaned processes.
-	m := begin(t, "/", name, "/bin/sh", "-c", "touch /run/ready; while :; do sleep 1000 & wait; done")
-	m.env = os.Environ()
-	m.Await("[ -e /run/ready ]")
+	m := &Machine{
+		t: t, name: name, system: "/", env: os.Environ(), ready: "[ -e /run/ready ]",
+		// The first process must wait for orphaned processes.
+		first: []string{"/bin/sh", "-c", "touch /run/ready; while :; do sleep 1000 & wait; done"},
+	}
+	return m.begin()
+}
+
+// begin starts the machine for the first time.
+func (m *Machine) begin() *Machine {
+	m.t.Helper()
+	m.disk = newDisk(m.t)
+	m.t.Cleanup(func() {
+		if m.init == nil {
+			return
+		}
+		if m.t.Failed() && m.system == debian && m.init.ProcessState == nil {
+			journal, _, _ := m.Run(`systemctl list-units --failed --plain --no-legend
+				journalctl --no-pager --output=cat --lines=30 --unit='mesos-*' --unit='troupe-*' --unit=marathon --unit=chronos`)
+			m.t.Logf("the journal of %s:\n%s", m.name, journal)
+			m.awaitInspection()
+		}
+		m.stop()
+		if m.t.Failed() {
+			m.t.Logf("the console of %s:\n%s", m.name, &m.console)
+		}
+	})
+	m.PowerOn()
 	return m
 }
 
-// begin starts the first process of a machine with the given file system.
-func begin(t testing.TB, system, name string, command ...string) *Machine {
-	t.Helper()
-	m := &Machine{t: t, init: exec.Command("/bin/sh", append([]string{"-c", boot, "boot", system, name}, command...)...)}
-	m.init.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "TMPDIR=" + t.TempDir()}
-	m.init.SysProcAttr = &syscall.SysProcAttr{
-		Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC,
-		Pdeathsig:  syscall.SIGKILL,
+// awaitInspection keeps the machines of a failed test running if the environment variable INSPECT is set.
+func (m *Machine) awaitInspection() {
+	if os.Getenv("INSPECT") != "" {
+		fmt.Printf("%s runs until its first process is killed; enter it with: nsenter --all --target=%d\n", m.name, m.init.Process.Pid)
+		m.init.Wait()
 	}
-	var console bytes.Buffer
-	m.init.Stdout, m.init.Stderr = &console, &console
-	if err := m.init.Start(); err != nil {
-		t.Fatal(err)
+}
+
+// PowerOn boots a machine that is off, with the files that it had. It returns when the boot is complete.
+func (m *Machine) PowerOn() {
+	m.t.Helper()
+	line := append([]string{"--mount=" + m.disk.namespace, "unshare", "--mount", "/bin/sh", "-c", boot, "boot", m.system, m.disk.folder, m.name}, m.first...)
+	first := exec.Command("nsenter", line...)
+	first.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"}
+	first.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC, Pdeathsig: syscall.SIGKILL}
+	first.Stdout, first.Stderr = &m.console, &m.console
+	if err := m.card.connect(first.Start); err != nil {
+		m.t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		if t.Failed() && system == debian {
-			journal, _, _ := m.Run("systemctl list-units --failed --plain --no-legend; journalctl --no-pager --output=cat --lines=30 --unit='mesos-*' --unit=marathon --unit=chronos")
-			t.Logf("the journal of %s:\n%s", name, journal)
-		}
-		m.stop()
-		if t.Failed() {
-			t.Logf("the console of %s:\n%s", name, &console)
-		}
-	})
-	return m
+	m.init = first
+	m.Await(m.ready)
+}
+
+// PowerOff ends all processes at once. On a Network, other machines receive nothing more, not even the end of
+// connections. Unlike on a real disk, writes that were not synced are kept.
+func (m *Machine) PowerOff() {
+	m.t.Helper()
+	if err := m.card.disconnect(); err != nil {
+		m.t.Fatal(err)
+	}
+	m.stop()
 }
 
 // stop kills the first process of the machine, and with it all others.
@@ -99,16 +142,14 @@ func (m *Machine) stop() {
 // Await repeats a script until it succeeds, and returns its output.
 func (m *Machine) Await(script string) string {
 	m.t.Helper()
-	ticker := time.NewTicker(20 * time.Millisecond)
-	defer ticker.Stop()
-	deadline := time.After(patience)
+	began, deadline := time.Now(), time.After(patience)
 	for {
 		output, status, err := m.Run(script)
 		if err == nil && status == 0 {
 			return output
 		}
 		select {
-		case <-ticker.C:
+		case <-time.After(min(20*time.Millisecond+time.Since(began)/10, time.Second)): // Long waits leave the processors to others.
 		case <-deadline:
 			m.t.Fatalf("%s\nstill ends with status %d, %v:\n%s", script, status, err, output)
 		}

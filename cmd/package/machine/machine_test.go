@@ -3,6 +3,8 @@ package machine
 import (
 	"errors"
 	"fmt"
+	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -19,6 +21,37 @@ func TestBoot(t *testing.T) {
 	}
 	if output, status, err := first.Run("exit 3"); status != 3 || err != nil {
 		t.Errorf("status %d, %v: %s", status, err, output)
+	}
+}
+
+// A machine that is powered off falls silent, and the others continue. It returns with its files, but without the state
+// of its kernel.
+func TestPowerCycle(t *testing.T) {
+	network := NewNetwork(t, "10.0.0.254")
+	first, second := network.Boot("first", "10.0.0.1"), network.Boot("second", "10.0.0.2")
+	listener, err := net.Listen("tcp", "10.0.0.254:80")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := &http.Server{Handler: http.NotFoundHandler()}
+	go server.Serve(listener)
+	defer server.Close()
+	const reachTest, bootID = "curl --silent 10.0.0.254", "cat /proc/sys/kernel/random/boot_id"
+	first.MustRun(reachTest + " && echo 10.0.0.2 second >> /etc/hosts && touch /run/volatile && : <> /dev/net/tun")
+	first.IP("link add extra type bridge")
+	before := first.MustRun(bootID)
+
+	first.PowerOff()
+	second.MustRun(reachTest)
+	// A running machine refuses the connection.
+	const refuses = "curl --no-progress-meter --verbose --max-time 1 10.0.0.1 2>&1 | grep 'Connection refused'"
+	second.MustRun("! " + refuses)
+
+	first.PowerOn()
+	first.MustRun(reachTest + " && grep second /etc/hosts && [ ! -e /run/volatile ] && [ ! -e /sys/class/net/extra ]")
+	second.Await(refuses)
+	if after := first.MustRun(bootID); after == before {
+		t.Errorf("the boot ID is still %s", after)
 	}
 }
 

@@ -27,15 +27,15 @@ func EnterNetwork(t testing.TB, addresses ...string) {
 	for _, address := range addresses {
 		lines = append(lines, "address add "+address+"/24 dev lo")
 	}
-	for _, line := range lines {
-		if output, err := exec.Command("ip", strings.Fields(line)...).CombinedOutput(); err != nil {
-			t.Fatalf("ip %s: %v: %s", line, err, output)
-		}
+	if err := ip(lines...); err != nil {
+		t.Fatal(err)
 	}
 }
 
 // Connect connects the networks of two machines, which were booted after separate calls of EnterNetwork, by a cable
 // between interfaces with these addresses.
+//
+// Deprecated: use NewNetwork.
 func Connect(t testing.TB, first *Machine, firstAddress string, second *Machine, secondAddress string) {
 	t.Helper()
 	first.IP("link add eth0 type veth peer name eth0 netns " + strconv.Itoa(second.init.Process.Pid))
@@ -59,6 +59,8 @@ func (m *Machine) IP(line string) {
 
 // Switch connects the networks of machines, which were booted after separate calls of EnterNetwork. The one at the center
 // has the switch, and the others an interface eth0.
+//
+// Deprecated: use NewNetwork, whose switch outlives every machine.
 func Switch(t testing.TB, center *Machine, address string, others map[string]*Machine) {
 	t.Helper()
 	center.IP("link add eth0 type bridge")
