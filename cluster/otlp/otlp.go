@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -42,25 +43,32 @@ const (
 	maxWaiting = 10_000
 	// maxBatch is the maximum number of spans in a request.
 	maxBatch = 1000
+	// maxDelay limits the time that a collector can request with Retry-After.
+	maxDelay = time.Hour
 )
 
 // Exporter sends spans to a collector.
 type Exporter struct {
-	endpoint, service string
-	headers           http.Header
-	client            *http.Client
-	log               zerolog.Logger
+	endpoint *url.URL
+	service  string
+	headers  http.Header
+	client   *http.Client
+	log      zerolog.Logger
 
 	mu      sync.Mutex
 	waiting []Span
 	failing bool
+	// notBefore is the time from the collector's last Retry-After.
+	notBefore time.Time
 }
 
 // FromEnvironment returns an exporter with the settings of the variables OTEL_EXPORTER_OTLP_ENDPOINT,
-// OTEL_EXPORTER_OTLP_HEADERS and OTEL_SERVICE_NAME. It returns nil if there is no endpoint. Invalid settings, which may be
-// meant for other programs, only cause a warning.
+// OTEL_EXPORTER_OTLP_HEADERS and OTEL_SERVICE_NAME. OTEL_EXPORTER_OTLP_TRACES_ENDPOINT and
+// OTEL_EXPORTER_OTLP_TRACES_HEADERS take precedence. It returns nil if there is no endpoint. Invalid settings, which may
+// be meant for other programs, only cause a warning.
 func FromEnvironment(service string, log zerolog.Logger) *Exporter {
-	const endpoint, headers = "OTEL_EXPORTER_OTLP_ENDPOINT", "OTEL_EXPORTER_OTLP_HEADERS"
+	endpoint, isComplete := variable("ENDPOINT")
+	headers, _ := variable("HEADERS")
 	address := os.Getenv(endpoint)
 	if address == "" {
 		return nil
@@ -73,8 +81,11 @@ func FromEnvironment(service string, log zerolog.Logger) *Exporter {
 	if err != nil || parsed.Host == "" || parsed.Scheme != "http" && parsed.Scheme != "https" {
 		return invalid(endpoint, "the URL of a collector, such as http://localhost:4318")
 	}
+	if !isComplete {
+		parsed = parsed.JoinPath("v1/traces")
+	}
 	e := &Exporter{
-		endpoint: parsed.JoinPath("v1/traces").String(), service: cmp.Or(os.Getenv("OTEL_SERVICE_NAME"), service), headers: http.Header{}, log: log,
+		endpoint: parsed, service: cmp.Or(os.Getenv("OTEL_SERVICE_NAME"), service), headers: http.Header{},
 		client: &http.Client{Timeout: timeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
 	}
 	for pair := range strings.SplitSeq(os.Getenv(headers), ",") {
@@ -88,7 +99,16 @@ func FromEnvironment(service string, log zerolog.Logger) *Exporter {
 		}
 		e.headers.Set(name, value)
 	}
+	e.log = log.With().Stringer("endpoint", &url.URL{Scheme: parsed.Scheme, Host: parsed.Host, Path: parsed.Path}).Logger() // without credentials
 	return e
+}
+
+// variable returns the name of the variable with a setting, and whether it is the one for traces only.
+func variable(setting string) (name string, forTraces bool) {
+	if name = "OTEL_EXPORTER_OTLP_TRACES_" + setting; os.Getenv(name) != "" {
+		return name, true
+	}
+	return "OTEL_EXPORTER_OTLP_" + setting, false
 }
 
 // Send queues spans for the next request.
@@ -113,7 +133,7 @@ func (e *Exporter) Run(ctx context.Context) {
 
 // flush sends batches until one fails or the queue is empty. It logs the first failure and the recovery.
 func (e *Exporter) flush(ctx context.Context) {
-	for {
+	for !time.Now().Before(e.notBefore) {
 		e.mu.Lock()
 		batch := append([]Span(nil), e.waiting[:min(len(e.waiting), maxBatch)]...)
 		e.waiting = e.waiting[len(batch):]
@@ -123,10 +143,10 @@ func (e *Exporter) flush(ctx context.Context) {
 		}
 		again, err := e.post(ctx, batch)
 		if err != nil && !e.failing {
-			e.log.Warn().Err(err).Str("endpoint", e.endpoint).Msg("failed to send traces, retrying")
+			e.log.Warn().Err(err).Bool("retrying", again).Msg("failed to send traces")
 		}
 		if err == nil && e.failing {
-			e.log.Info().Str("endpoint", e.endpoint).Msg("sending traces again")
+			e.log.Info().Msg("sending traces again")
 		}
 		e.failing = err != nil
 		if again {
@@ -141,7 +161,7 @@ func (e *Exporter) flush(ctx context.Context) {
 
 // post sends a batch. It reports whether the same batch can succeed later.
 func (e *Exporter) post(ctx context.Context, batch []Span) (again bool, err error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, e.endpoint, bytes.NewReader(e.encode(batch)))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, e.endpoint.String(), bytes.NewReader(e.encode(batch)))
 	if err != nil {
 		return false, err
 	}
@@ -149,7 +169,7 @@ func (e *Exporter) post(ctx context.Context, batch []Span) (again bool, err erro
 	request.Header.Set("Content-Type", "application/json")
 	response, err := e.client.Do(request)
 	if err != nil {
-		return true, err
+		return true, errors.Unwrap(err) // The outer error contains the URL, whose user and query can be secret.
 	}
 	defer response.Body.Close()
 	if response.StatusCode/100 == 2 {
@@ -157,8 +177,20 @@ func (e *Exporter) post(ctx context.Context, batch []Span) (again bool, err erro
 		return false, nil
 	}
 	reason, _ := io.ReadAll(io.LimitReader(response.Body, 500)) // An incomplete message is still useful.
-	retry := response.StatusCode == http.StatusTooManyRequests || response.StatusCode >= http.StatusInternalServerError
-	return retry, fmt.Errorf("%s: %s", response.Status, bytes.TrimSpace(reason))
+	switch response.StatusCode {
+	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		again, e.notBefore = true, time.Now().Add(retryAfter(response.Header.Get("Retry-After")))
+	}
+	return again, fmt.Errorf("%s: %s", response.Status, bytes.TrimSpace(reason))
+}
+
+// retryAfter returns the delay in a header Retry-After, which contains seconds or a date; 0 if it is invalid.
+func retryAfter(header string) time.Duration {
+	if date, err := http.ParseTime(header); err == nil {
+		return min(time.Until(date), maxDelay)
+	}
+	seconds, _ := strconv.ParseUint(header, 10, 32) // A number that is too large becomes the largest.
+	return min(time.Duration(seconds)*time.Second, maxDelay)
 }
 
 type object = map[string]any

@@ -19,6 +19,8 @@ type collector struct {
 	status   int
 	received []string
 	header   http.Header
+	// retryAfter is a header of its responses.
+	retryAfter string
 }
 
 func newCollector(t *testing.T) *collector {
@@ -28,6 +30,7 @@ func newCollector(t *testing.T) *collector {
 		if c.status == http.StatusOK {
 			c.received, c.header = append(c.received, r.URL.Path+" "+string(body)), r.Header
 		}
+		w.Header().Set("Retry-After", c.retryAfter)
 		w.WriteHeader(c.status)
 	}))
 	t.Cleanup(c.Close)
@@ -83,11 +86,72 @@ func TestUnreachableCollector(t *testing.T) {
 	if spans != maxWaiting || len(e.waiting) != 0 || strings.Count(log.String(), "\n") != 2 {
 		t.Errorf("received %d spans, %d wait, and the log is %s", spans, len(e.waiting), &log)
 	}
-	c.status = http.StatusBadRequest // Repeating the request would never succeed.
-	e.Send(Span{})
-	e.flush(t.Context())
-	if len(e.waiting) != 0 {
-		t.Error("rejected spans are sent again")
+}
+
+// The variables for traces take precedence, and their endpoint is a complete URL.
+func TestVariablesForTraces(t *testing.T) {
+	c := newCollector(t)
+	t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "x-tenant=all")
+	t.Setenv("OTEL_EXPORTER_OTLP_TRACES_HEADERS", "x-tenant=traces")
+	t.Setenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", c.URL+"/spans")
+	for i, general := range []string{"", c.URL + "/other"} {
+		t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", general)
+		e := FromEnvironment("marathon", zerolog.Nop())
+		e.Send(Span{})
+		e.flush(t.Context())
+		if len(c.received) != i+1 || !strings.HasPrefix(c.received[i], "/spans {") || c.header.Get("X-Tenant") != "traces" {
+			t.Errorf("got %s with headers %v", c.received, c.header)
+		}
+	}
+}
+
+// OTLP allows retries only after these four statuses.
+func TestRetriedStatuses(t *testing.T) {
+	c := newCollector(t)
+	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", c.URL)
+	for status, kept := range map[int]int{429: 1, 502: 1, 503: 1, 504: 1, 307: 0, 400: 0, 401: 0, 500: 0, 501: 0, 507: 0} {
+		c.status = status
+		e := FromEnvironment("marathon", zerolog.Nop())
+		e.Send(Span{})
+		if e.flush(t.Context()); len(e.waiting) != kept {
+			t.Errorf("%d spans wait after the status %d, want %d", len(e.waiting), status, kept)
+		}
+	}
+}
+
+func TestRetryAfter(t *testing.T) {
+	c := newCollector(t)
+	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", c.URL)
+	inHalfAnHour := time.Now().Add(30 * time.Minute).UTC().Format(http.TimeFormat)
+	for header, want := range map[string]time.Duration{"1800": 30 * time.Minute, inHalfAnHour: 30 * time.Minute, "99999999999999": maxDelay, "-5": 0, "soon": 0} {
+		c.status, c.retryAfter = http.StatusTooManyRequests, header
+		e := FromEnvironment("marathon", zerolog.Nop())
+		e.Send(Span{})
+		e.flush(t.Context())
+		c.status = http.StatusOK
+		e.flush(t.Context())
+		if delay := time.Until(e.notBefore).Round(10 * time.Minute); delay != want || (len(e.waiting) == 1) != (want > 0) {
+			t.Errorf("%s: %d spans wait for %v, want %v", header, len(e.waiting), delay, want)
+		}
+		e.notBefore = time.Now()
+		if e.flush(t.Context()); len(e.waiting) != 0 {
+			t.Errorf("%s: the span isn't sent after the delay", header)
+		}
+	}
+}
+
+func TestCredentialsAreNotLogged(t *testing.T) {
+	c := newCollector(t)
+	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", strings.Replace(c.URL, "//", "//secret-user:secret-password@", 1)+"?token=secret")
+	var log bytes.Buffer
+	e := FromEnvironment("marathon", zerolog.New(&log))
+	for _, change := range []func(){func() { c.status = http.StatusBadGateway }, func() { c.status = http.StatusOK }, c.Close} {
+		change()
+		e.Send(Span{})
+		e.flush(t.Context())
+	}
+	if strings.Count(log.String(), c.URL) != 3 || strings.Contains(log.String(), "secret") || c.header.Get("Authorization") == "" {
+		t.Errorf("the log is %s, and the headers are %v", &log, c.header)
 	}
 }
 
