@@ -30,13 +30,75 @@ import (
 // callTimeout is the time limit of a call. Plugins can format disks.
 const callTimeout = 5 * time.Minute
 
-// call calls a method of the node service over the plugin's Unix socket.
-func (p *Plugin) call(ctx context.Context, method string, request message) (message, error) {
-	response, err := p.post(ctx, method, request)
-	if err != nil {
-		return nil, fmt.Errorf("CSI plugin '%s': %s: %w", p.Type, method, err)
+// retryTimeout limits the retries of a call, and the wait until a plugin is ready.
+const retryTimeout = time.Minute
+
+// Status codes of gRPC.
+const (
+	notFound           = "5"
+	failedPrecondition = "9"
+	aborted            = "10"
+	unimplemented      = "12"
+	unavailable        = "14"
+)
+
+// statusError is an error that the plugin has returned.
+type statusError struct{ code, text string }
+
+func (e statusError) Error() string { return fmt.Sprintf("%s (gRPC status %s)", e.text, e.code) }
+
+func hasStatus(err error, codes ...string) bool {
+	status, is := errors.AsType[statusError](err)
+	return is && slices.Contains(codes, status.code)
+}
+
+// call calls a method of the node service over the plugin's Unix socket. These methods are idempotent, so it retries
+// while the plugin is unavailable, or busy with another operation on the volume.
+func (p *Plugin) call(ctx context.Context, method string, request message) (response message, err error) {
+	err = p.retry(ctx, method, func() (again bool, err error) {
+		response, err = p.post(ctx, "Node/"+method, request)
+		return hasStatus(err, unavailable, aborted), err
+	})
+	return response, err
+}
+
+// awaitReady waits until the plugin reports that it is ready. It can be starting, or lack something that it needs.
+func (p *Plugin) awaitReady(ctx context.Context) error {
+	return p.retry(ctx, "Probe", func() (again bool, err error) {
+		response, err := p.post(ctx, "Identity/Probe", nil)
+		if hasStatus(err, unimplemented) {
+			return false, nil
+		}
+		response.each(1, func(ready message) { // Without this field, the plugin is ready.
+			err = errors.New("the plugin is not ready")
+			ready.each(1, func(value message) {
+				if !bytes.Equal(value, []byte{0}) {
+					err = nil
+				}
+			})
+		})
+		_, isFinal := errors.AsType[statusError](err)
+		return !isFinal || hasStatus(err, unavailable, aborted, failedPrecondition), err
+	})
+}
+
+// retry repeats a call with exponential backoff, and returns its last error.
+func (p *Plugin) retry(ctx context.Context, method string, call func() (again bool, err error)) error {
+	deadline := time.Now().Add(retryTimeout)
+	for delay := 20 * time.Millisecond; ; delay = min(2*delay, 2*time.Second) {
+		again, err := call()
+		if err == nil {
+			return nil
+		}
+		if again && time.Now().Before(deadline) {
+			select {
+			case <-time.After(delay):
+				continue
+			case <-ctx.Done():
+			}
+		}
+		return fmt.Errorf("CSI plugin '%s': %s: %w", p.Type, method, err)
 	}
-	return response, nil
 }
 
 // post makes a gRPC call: an HTTP/2 request whose body is a byte for the compression, the length and the message.
@@ -51,7 +113,7 @@ func (p *Plugin) post(ctx context.Context, method string, request message) (mess
 	defer transport.CloseIdleConnections()
 	const prefix = 5
 	body := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(request))), request...)
-	call, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://csi/csi.v1.Node/"+method, bytes.NewReader(body))
+	call, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://csi/csi.v1."+method, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +133,7 @@ func (p *Plugin) post(ctx context.Context, method string, request message) (mess
 		return nil, fmt.Errorf("the response exceeds %d bytes", longest)
 	case status != "" && status != "0":
 		text, _ := url.PathUnescape(cmp.Or(response.Trailer.Get("Grpc-Message"), response.Header.Get("Grpc-Message")))
-		return nil, fmt.Errorf("%s (gRPC status %s)", text, status)
+		return nil, statusError{status, text}
 	case err != nil:
 		return nil, err
 	case len(answer) < prefix || answer[0] != 0 || uint64(binary.BigEndian.Uint32(answer[1:])) != uint64(len(answer)-prefix):

@@ -125,6 +125,9 @@ func (p *Plugin) Publish(ctx context.Context, volume Volume, wanted *mesos.Volum
 	if err != nil {
 		return err
 	}
+	if err := p.awaitReady(ctx); err != nil {
+		return err
+	}
 	stages, err := p.stages(ctx)
 	if err != nil {
 		return err
@@ -153,13 +156,13 @@ func (p *Plugin) Publish(ctx context.Context, volume Volume, wanted *mesos.Volum
 	return err
 }
 
-// Unpublish reverses Publish, even if it was interrupted.
+// Unpublish reverses Publish, even if it was interrupted, or the plugin no longer knows the volume.
 func (p *Plugin) Unpublish(ctx context.Context, volume Volume) error {
-	if _, err := p.call(ctx, "NodeUnpublishVolume", message(nil).text(1, volume.ID).text(2, volume.Target)); err != nil {
+	if _, err := p.call(ctx, "NodeUnpublishVolume", message(nil).text(1, volume.ID).text(2, volume.Target)); err != nil && !hasStatus(err, notFound) {
 		return err
 	}
 	if _, err := os.Stat(volume.Staging); err == nil {
-		if _, err := p.call(ctx, "NodeUnstageVolume", message(nil).text(1, volume.ID).text(2, volume.Staging)); err != nil {
+		if _, err := p.call(ctx, "NodeUnstageVolume", message(nil).text(1, volume.ID).text(2, volume.Staging)); err != nil && !hasStatus(err, notFound) {
 			return err
 		}
 	}
