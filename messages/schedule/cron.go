@@ -15,9 +15,11 @@ type line struct {
 	// byClock: as in Debian's cron, an expression whose minutes or hours begin with a star depends only on the
 	// displayed time: it doesn't run in a skipped hour, and runs twice in a repeated one.
 	byClock bool
+	// eitherDay: as in Debian's cron, it is enough that the day of the month or the weekday matches, unless one of
+	// these fields begins with a star.
+	eitherDay bool
 }
 
-// As in cron, a job runs if either the day of the month or the day of the week matches, unless one of them is a star.
 var parser = cron.NewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor | cron.DowOrDom | cron.StepWildcard |
 	cron.LenientSteps | cron.StrictDays)
 
@@ -35,7 +37,12 @@ func parseLine(text, zoneName string) (*line, error) {
 		return nil, fmt.Errorf("'%s' is not a valid cron expression: %w", text, err)
 	}
 	byClock := text == "@hourly" || len(fields) == 5 && (strings.HasPrefix(fields[0], "*") || strings.HasPrefix(fields[1], "*"))
-	return &line{parsed, zone, byClock}, nil
+	eitherDay := len(fields) == 5 && !strings.ContainsAny(fields[2][:1]+fields[4][:1], "*?")
+	if spec, isSpec := parsed.(*cron.SpecSchedule); isSpec && eitherDay {
+		const star = 1 << 63 // The parser also sets it for a star later in a list.
+		spec.Dom, spec.Dow = spec.Dom&^star, spec.Dow&^star
+	}
+	return &line{parsed, zone, byClock, eitherDay}, nil
 }
 
 // after returns the next run after a time; ok is false if there is none.

@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"fmt"
+	"math"
 	"math/bits"
 	"strings"
 	"time"
@@ -154,6 +155,9 @@ func (l *line) words() string {
 	if when == "" {
 		return ""
 	}
+	if l.eitherDay && (day.step() == 1 || weekday.step() == 1) {
+		day, weekday = field{math.MaxUint64, 1, 31}, field{math.MaxUint64, 0, 6}
+	}
 	var days []string
 	if day.step() != 1 {
 		days = append(days, "on the "+day.text(ordinal))
@@ -161,7 +165,11 @@ func (l *line) words() string {
 	if weekday.step() != 1 {
 		days = append(days, "on "+weekday.text(func(n int) string { return time.Weekday(n % 7).String() }))
 	}
-	on := strings.Join(days, " or ") // As in cron, one match is sufficient.
+	condition := ""
+	if len(days) == 2 && !l.eitherDay {
+		days, condition = days[:1], ", but only "+days[1]
+	}
+	on := strings.Join(days, " or ")
 	if month.step() != 1 {
 		if on == "" {
 			on = "every day"
@@ -176,9 +184,9 @@ func (l *line) words() string {
 	case on == "":
 		return "every day " + when
 	case often:
-		return when + " " + on
+		return when + " " + on + condition
 	}
-	return on + " " + when
+	return on + " " + when + condition
 }
 
 // clockWords describes the times of the day. often means that there are many. The result is empty if this would be too

@@ -193,9 +193,14 @@ func DidYouMean(typed string, words []string) string {
 	return ""
 }
 
-// Nearest returns the word that only differs from the typed one in case, or by one typo (two in a long word); empty if
-// there is none.
+// Nearest returns the word that only differs from the typed one in case, as its plural, or by one typo (two in a long
+// word); empty if there is none.
 func Nearest(typed string, words []string) string {
+	if stem, isSingular := strings.CutSuffix(strings.ToLower(typed), "y"); isSingular {
+		if plural := closest(stem+"ies", words, 0); plural != "" {
+			return plural
+		}
+	}
 	if len(typed) < 8 {
 		return closest(typed, words, 1)
 	}

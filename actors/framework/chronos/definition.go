@@ -72,12 +72,17 @@ func completeResults(job *pb.Job, before *job) {
 func plan(s *framework.Session, r *pb.JobRecord, before *job) *pb.Refused {
 	job := r.Job
 	job.Schedule = cmp.Or(job.Schedule, "R1//PT24H")
-	if before != nil && !before.dependent() && before.record.Job.ScheduleTimeZone == job.ScheduleTimeZone && before.follows(job.Schedule) {
+	follows := before != nil && !before.dependent() && before.follows(job.Schedule)
+	if follows && before.record.Job.ScheduleTimeZone == job.ScheduleTimeZone {
 		job.Schedule, r.Next, r.Left = before.record.Job.Schedule, before.record.Next, before.record.Left
 		job.Disabled = job.Disabled || r.Left == 0 && before.record.Job.Disabled
 		return nil
 	}
-	times, err := schedule.Parse(job.Schedule, job.ScheduleTimeZone, s.Now())
+	start, continues := s.Now(), follows && strings.Contains(job.Schedule, "//")
+	if continues { // The new time zone applies after the next run.
+		start = time.UnixMilli(before.record.Next)
+	}
+	times, err := schedule.Parse(job.Schedule, job.ScheduleTimeZone, start)
 	if err != nil {
 		return refuse("Cannot parse schedule '%s': %v", job.Schedule, err)
 	}
@@ -86,6 +91,9 @@ func plan(s *framework.Session, r *pb.JobRecord, before *job) *pb.Refused {
 		return refuse("The schedule '%s' is never due", job.Schedule)
 	}
 	job.Schedule, r.Next, r.Left = times.Begun(), first.UnixMilli(), times.Count()
+	if continues {
+		r.Left = before.record.Left
+	}
 	return nil
 }
 
@@ -96,7 +104,21 @@ func (j *job) follows(schedule string) bool {
 	if count, period, isFromNow := strings.Cut(schedule, "//"); isFromNow {
 		return j.record.Left != 0 && strings.HasPrefix(own, count+"/") && strings.HasSuffix(own, "/"+period)
 	}
-	return schedule == own || schedule == j.shown().Schedule
+	return schedule == own || schedule == j.shown().Schedule || j.showed(schedule)
+}
+
+// showed reports whether clients saw this unlimited schedule before one of the job's past runs. A run can start between
+// reading a job and sending it back.
+func (j *job) showed(text string) bool {
+	r := j.record
+	own, errOwn := schedule.Parse(r.Job.Schedule, r.Job.ScheduleTimeZone, time.UnixMilli(r.Next))
+	sent, errSent := schedule.Parse(text, r.Job.ScheduleTimeZone, time.UnixMilli(r.Next))
+	if errOwn != nil || errSent != nil || r.Left != schedule.Forever {
+		return false
+	}
+	start, _ := sent.First(time.UnixMilli(r.Next))
+	run, ok := own.After(start.Add(-1))
+	return ok && run.UnixMilli() <= r.Next && own.Text(r.Left, run) == text
 }
 
 // complete adds default values to a definition, and returns an error if it is invalid.

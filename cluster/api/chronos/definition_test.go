@@ -37,9 +37,10 @@ func TestUnknownFields(t *testing.T) {
 	for given, want := range map[string]string{
 		`{"scheduleTimezone": "Europe/Berlin"}`:                "There is no field 'scheduleTimezone'; did you mean 'scheduleTimeZone'?",
 		`{"environmentVariables": [{"name": "a", "valu": 1}]}`: "There is no field 'environmentVariables.valu'; did you mean 'environmentVariables.value'?",
-		`{"shell": "perhaps"}`:                                 "Invalid job definition",
-		`{"name": `:                                            "Invalid job definition",
-		`[]`:                                                   "Invalid job definition",
+		`{"retry": 0}`:         "There is no field 'retry'; did you mean 'retries'?",
+		`{"shell": "perhaps"}`: "Invalid job definition",
+		`{"name": `:            "Invalid job definition",
+		`[]`:                   "Invalid job definition",
 	} {
 		if _, err := read([]byte(given), &pb.Job{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", given, err, want)
