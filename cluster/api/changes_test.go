@@ -71,6 +71,8 @@ func TestInvalidChanges(t *testing.T) {
 		{"DELETE", "/quota", "", 400, "Failed to parse remove quota request for path '/quota': expecting /quota/ROLE"},
 		{"POST", "/quota", `{"role":"dev","guarantee":[{"name":"Mem","type":"SCALAR","scalar":{"value":8}}]}`, 400, `Invalid QuotaConfig: invalid name "Mem": expected mem`},
 		{"POST", "/api/v1", `{"type":"UPDATE_QUOTA","update_quota":{"quota_configs":[{"role":"dev","limits":{"cpu":{"value":8}}}]}}`, 400, `Invalid QuotaConfig: invalid name "cpu": expected cpus`},
+		{"POST", "/api/v1", `{"type":"UPDATE_QUOTA","update_quota":{"quota_configs":[{"role":"dev","limits":{"cpus(*)":{"value":8}}}]}}`, 400, `Invalid QuotaConfig: invalid name "cpus(*)": expected cpus, without a role`},
+		{"POST", "/quota", `{"role":"dev","guarantee":[{"name":"mem(dev)","type":"SCALAR","scalar":{"value":8}}]}`, 400, `Invalid QuotaConfig: invalid name "mem(dev)": expected mem, without a role`},
 		{"POST", "/maintenance/schedule", `{"windows":[{"machine_ids":[{"hostname":"node1 "}],"unavailability":{"start":{"nanoseconds":5}}}]}`, 400, `The 'hostname' "node1 " of a machine has leading or trailing spaces`},
 		{"POST", "/teardown", "", 400, "Missing 'frameworkId' query parameter in the request body"},
 		{"POST", "/kill-task", "frameworkId=f&taskId=t&gracePeriod=soon", 400, "Expecting 'gracePeriod' to be a duration such as 5secs, not 'soon'"},

@@ -180,11 +180,16 @@ func CheckNames(list []*mesos.Resource) error {
 	return CheckSpelling(names...)
 }
 
-// CheckSpelling is like CheckNames for names in quotas: a limit for "Mem" would have no effect.
+// CheckSpelling is like CheckNames for names in quotas: a limit for "Mem" or "cpus(*)" would have no effect.
 func CheckSpelling(names ...string) error {
 	var all []error
 	for _, given := range names {
-		name := strings.ToLower(given)
+		name, role, hasRole := strings.Cut(given, "(")
+		if name = strings.TrimSpace(name); hasRole && (role == "*)" || slices.Contains(wellKnown, name)) {
+			all = append(all, fmt.Errorf("%w name %q: expected %s, without a role", ErrInvalid, given, name))
+			continue
+		}
+		name = strings.ToLower(given)
 		if meant, found := misspellings[name]; found {
 			name = meant
 		}
