@@ -201,6 +201,7 @@ const onlyOneMaster = "has the address of a single master and is lost when anoth
 
 func (f *found) judgeAgents() (findings []finding) {
 	hosts := map[finding][]string{} // agents with the same finding
+	blockers := f.takeoverBlockers()
 	for _, a := range f.Agents {
 		add := func(v verdict, why string, args ...any) {
 			key := finding{verdict: v, why: fmt.Sprintf(why, args...)}
@@ -217,6 +218,9 @@ func (f *found) judgeAgents() (findings []finding) {
 		add(works, "Mesos %s registers with the new masters and keeps its tasks", a.Version)
 		if f.hasQuorum() {
 			add(change, onlyOneMaster)
+		}
+		for _, kind := range slices.Sorted(maps.Keys(blockers[a.ID])) {
+			add(change, "drain it before you replace it, because troupe agent can't take over %s: %s", kind, strings.Join(blockers[a.ID][kind], ", "))
 		}
 		if a.trouble != nil {
 			add(change, "flags are unknown: run `troupe config check agent` on the host to check them")
@@ -238,6 +242,38 @@ func (f *found) judgeAgents() (findings []finding) {
 		findings = append(findings, key)
 	}
 	return findings
+}
+
+// takeoverBlockers returns the names of the running workloads that only mesos-agent can manage, by agent ID and kind.
+func (f *found) takeoverBlockers() map[string]map[string][]string {
+	all := map[string]map[string][]string{}
+	for _, one := range f.Frameworks {
+		for _, w := range slices.Concat(one.Executors, one.Tasks) {
+			kind := w.blockerKind()
+			if kind == "" || w.ID != "" && w.ExecutorID != "" { // Tasks with an executor run in its container.
+				continue
+			}
+			if all[w.AgentID] == nil {
+				all[w.AgentID] = map[string][]string{}
+			}
+			all[w.AgentID][kind] = append(all[w.AgentID][kind], fmt.Sprintf("%s of %s", cmp.Or(w.ID, w.ExecutorID), one.Name))
+		}
+	}
+	return all
+}
+
+// blockerKind returns why an agent refuses to take over a workload (isolation/checkpoint/mesosexecutors.go), or "".
+func (w workload) blockerKind() string {
+	switch {
+	case w.Type == "DEFAULT":
+		return "pods"
+	case w.Container.Type == "DOCKER":
+	case w.Container.Mesos.Image != nil:
+		return "Mesos containers with an image"
+	case slices.ContainsFunc(w.Container.Networks, func(network struct{ Name string }) bool { return network.Name != "" }):
+		return "Mesos containers with their own network"
+	}
+	return ""
 }
 
 func flagList(names []string) string { return "--" + strings.Join(names, ", --") }

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
@@ -9,8 +10,6 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
-
-type task = struct{ ID string }
 
 // Each cluster has one expected finding, and no others.
 func TestJudgement(t *testing.T) {
@@ -66,16 +65,16 @@ func TestJudgement(t *testing.T) {
 		},
 		"a scheduler on libmesos": {
 			found{Version: "1.9.0", Flags: inZooKeeper, Frameworks: []framework{
-				{Name: "aurora", PID: "scheduler-1@10.0.0.2:8083", Connected: true, Checkpoint: true, FailoverTimeout: 60, Tasks: []task{{"t"}}},
+				{Name: "aurora", PID: "scheduler-1@10.0.0.2:8083", Connected: true, Checkpoint: true, FailoverTimeout: 60, Tasks: []workload{{ID: "t"}}},
 			}},
 			[]finding{{works, "framework aurora", "must be able to reach 10.0.0.2:8083"}},
 		},
 		"a scheduler whose tasks may end": {
-			found{Version: "1.9.0", Flags: inZooKeeper, Frameworks: []framework{{Name: "job", Connected: true, Tasks: []task{{"t"}}}}},
+			found{Version: "1.9.0", Flags: inZooKeeper, Frameworks: []framework{{Name: "job", Connected: true, Tasks: []workload{{ID: "t"}}}}},
 			[]finding{{works, "framework job", "over HTTP"}, {change, "framework job", "failover_timeout is 0"}, {change, "framework job", "checkpointing is disabled"}},
 		},
 		"a scheduler that is away": {
-			found{Version: "1.9.0", Flags: inZooKeeper, Frameworks: []framework{{Name: "job", Checkpoint: true, FailoverTimeout: 60, Tasks: []task{{"t"}}}}},
+			found{Version: "1.9.0", Flags: inZooKeeper, Frameworks: []framework{{Name: "job", Checkpoint: true, FailoverTimeout: 60, Tasks: []workload{{ID: "t"}}}}},
 			[]finding{{change, "framework job", "has 1 tasks"}},
 		},
 		"a Marathon that is too old for its state to be read": {
@@ -125,5 +124,37 @@ func TestRemainingSteps(t *testing.T) {
 	f.Agents = f.Agents[:1]
 	if _, steps := judge(f); len(steps) != 0 {
 		t.Errorf("after the migration: %+v", steps)
+	}
+}
+
+// The check names what would keep troupe agent from starting in the work directory of a Mesos agent.
+func TestWorkloadsThatBlockTakeover(t *testing.T) {
+	f := &found{}
+	err := json.Unmarshal([]byte(`{"slaves": [
+			{"id": "S0", "hostname": "a", "version": "1.9.0"}, {"id": "S1", "hostname": "b", "version": "1.9.0"}, {"id": "S2", "hostname": "c"}],
+		"frameworks": [{"name": "marathon", "executors": [
+			{"executor_id": "instance-shop.1", "type": "DEFAULT", "slave_id": "S0"}, {"executor_id": "instance-shop.2", "type": "DEFAULT", "slave_id": "S2"},
+			{"executor_id": "custom", "type": "CUSTOM", "slave_id": "S1"}
+		], "tasks": [
+			{"id": "shop.1.web", "executor_id": "instance-shop.1", "slave_id": "S0", "container": {"type": "MESOS", "mesos": {"image": {"type": "DOCKER"}}}},
+			{"id": "db.1", "executor_id": "", "slave_id": "S0", "container": {"type": "MESOS", "mesos": {"image": {"type": "DOCKER"}}}},
+			{"id": "api.1", "executor_id": "", "slave_id": "S0", "container": {"type": "MESOS", "network_infos": [{"name": "blue"}]}},
+			{"id": "web.1", "executor_id": "", "slave_id": "S1", "container": {"type": "DOCKER", "network_infos": [{"name": "blue"}]}}
+		]}]}`), f)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.Agents[2].flags = map[string]string{"graphite_reporting_interval": "1mins"} // of Troupe
+	var got []string
+	for _, one := range f.judgeAgents() {
+		if _, what, found := strings.Cut(one.why, "can't take over "); found && one.verdict == change {
+			got = append(got, one.what+": "+what)
+		}
+	}
+	if want := []string{
+		"agent a: Mesos containers with an image: db.1 of marathon", "agent a: Mesos containers with their own network: api.1 of marathon",
+		"agent a: pods: instance-shop.1 of marathon",
+	}; !slices.Equal(got, want) {
+		t.Errorf("got %q\nwant %q", got, want)
 	}
 }

@@ -44,16 +44,28 @@ type agent struct {
 }
 
 type framework struct {
-	ID, Name        string
-	PID             string // for frameworks that use the old protocol
-	Connected       bool
-	Checkpoint      bool
-	FailoverTimeout float64 `json:"failover_timeout"`
-	WebUI           string  `json:"webui_url"`
-	Tasks           []struct{ ID string }
+	ID, Name         string
+	PID              string // for frameworks that use the old protocol
+	Connected        bool
+	Checkpoint       bool
+	FailoverTimeout  float64 `json:"failover_timeout"`
+	WebUI            string  `json:"webui_url"`
+	Tasks, Executors []workload
 
 	// marathon contains information about Marathon, if this is one.
 	marathon *marathon
+}
+
+// workload is a running task or executor.
+type workload struct {
+	ID, Type   string
+	ExecutorID string `json:"executor_id"`
+	AgentID    string `json:"slave_id"`
+	Container  struct {
+		Type     string
+		Mesos    struct{ Image any }
+		Networks []struct{ Name string } `json:"network_infos"`
+	}
 }
 
 type marathon struct {
