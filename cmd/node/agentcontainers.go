@@ -92,7 +92,7 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 			return opened, nil, fmt.Errorf("flag --volume_gid_range: %w", err)
 		}
 	}
-	dockerContainerizer, err := n.openDocker(options, config.WorkDir, runtimeDir, fetcher, gpus, timers.DockerPull.Observe)
+	dockerContainerizer, err := n.openDocker(options, store, config.WorkDir, runtimeDir, fetcher, gpus, timers.DockerPull.Observe)
 	if err != nil {
 		return opened, nil, err
 	}
@@ -102,6 +102,7 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 		RuntimeDir: runtimeDir, WorkDir: config.WorkDir, Fetcher: fetcher, Log: options.Log,
 		RecoveryTimeout: max(time.Duration(config.GetRecoveryTimeoutNanos()), time.Nanosecond),
 		Completed:       store.Sentinel,
+		RestoreVolumes:  store.RestoreVolumes,
 		Unwritten:       store.Refuses,
 		Place:           place,
 		Sandboxes:       n.nestedSandboxes(options),
@@ -224,6 +225,12 @@ func takeOver(store *checkpoint.Store, containerizer *container.Containerizer, h
 			return err
 		}
 	}
+	for _, run := range store.Exited { // The same applies to processes.
+		order, _ := store.OrderOf(run, config)
+		if err := containerizer.TakeOverProcess(order, run.PID, ""); err != nil {
+			return err
+		}
+	}
 	runs := store.Foreign
 	if len(runs) == 0 {
 		return nil
@@ -289,7 +296,9 @@ func (c containers) Status(ctx context.Context, id *mesos.ContainerID) (*mesos.C
 }
 
 // openDocker creates the agent's Docker containerizer, if it is configured.
-func (n *Node) openDocker(options AgentOptions, workDir, runtimeDir string, fetcher container.Fetcher, gpus *gpu.Pool, pulled func(time.Duration)) (*docker.Containerizer, error) {
+func (n *Node) openDocker(
+	options AgentOptions, store *checkpoint.Store, workDir, runtimeDir string, fetcher container.Fetcher, gpus *gpu.Pool, pulled func(time.Duration),
+) (*docker.Containerizer, error) {
 	if options.Docker == nil {
 		return nil, docker.CheckUnattended(runtimeDir)
 	}
@@ -298,7 +307,7 @@ func (n *Node) openDocker(options AgentOptions, workDir, runtimeDir string, fetc
 	engine.SandboxDirectory, engine.Cgroups, engine.EnableCFS = options.sandboxDirectory(), options.Cgroups.Hierarchy, options.Cgroups.EnableCFS
 	engine.DNS = options.Network.DockerDNS
 	engine.Secrets, engine.Hooks, engine.Logger, engine.GPUs = options.Secrets, options.Hooks, options.Logger, gpus
-	engine.Pulled = pulled
+	engine.Pulled, engine.RestoreVolumes = pulled, store.RestoreVolumes
 	containerizer, err := docker.New(engine)
 	if err != nil {
 		return nil, err

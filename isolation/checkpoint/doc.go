@@ -13,6 +13,7 @@
 //     Loading truncates it without an error. Other unreadable data is reported, and only that data is lost.
 //   - After a failed append, the log is truncated to its previous end, so that the next append succeeds.
 //   - IDs can't refer to paths outside the work directory, and removal doesn't follow symbolic links out of it.
+//   - Sandboxes with data that belongs in a persistent volume are not removed (stranded.go).
 //
 // Syncing dominates the cost. Requests that arrive during a write are therefore combined into a batch: all files are
 // written first and then synced in parallel, so that the file system can commit them together (batch.go).

@@ -47,7 +47,7 @@ type MesosExecutor struct {
 }
 
 // findMesosExecutors returns the running executors in a work directory of mesos-agent, and the exited ones whose
-// Docker containers may still be running.
+// tasks may still be running.
 func findMesosExecutors(workDir, bootID string) (running, exited []MesosExecutor, err error) {
 	meta := os.DirFS(filepath.Join(workDir, metaFolder))
 	if readWord(meta, bootIDFile) != bootID {
@@ -75,7 +75,7 @@ func findMesosExecutors(workDir, bootID string) (running, exited []MesosExecutor
 		one := MesosExecutor{AgentID: at.agent, ContainerID: at.container, Sandbox: filepath.Join(workDir, at.path()),
 			PID: runningPID(meta, file), InDocker: isInDocker(info), at: at, info: info}
 		if one.PID == 0 { // Its damaged files must not keep the agent from starting.
-			if err == nil && one.InDocker {
+			if err == nil {
 				exited = append(exited, one)
 			}
 			continue

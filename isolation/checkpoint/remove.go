@@ -33,7 +33,10 @@ var ErrOutside = errors.New("not below work_dir")
 // remove deletes a directory tree. If it doesn't exist, remove succeeds.
 func (s *Store) remove(messenger actors.Messenger, from actors.PID, msg *local.RemovePath) {
 	s.enqueue(&operation{write: func(*batch, *operation) {
-		trash, err := s.moveToTrash(msg.GetPath())
+		trash, err := "", s.refuseStranded(msg.GetPath())
+		if err == nil {
+			trash, err = s.moveToTrash(msg.GetPath())
+		}
 		go func() {
 			if err == nil {
 				err = s.empty(trash)

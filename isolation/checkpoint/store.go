@@ -23,6 +23,11 @@ type Store struct {
 	Foreign []MesosExecutor
 	// ExitedInDocker contains executors of mesos-agent that have exited, and whose Docker containers may still be running.
 	ExitedInDocker []MesosExecutor
+	// Exited contains the other executors of mesos-agent that have exited, and whose tasks may still be running.
+	Exited []MesosExecutor
+
+	stranded  []stranded // immutable
+	restoring sync.Mutex // held while data moves into a volume
 
 	mu      sync.Mutex
 	queue   []*operation
@@ -71,8 +76,16 @@ func Open(workDir string, log zerolog.Logger) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("work_dir: %w", err)
 	}
-	store := &Store{workDir: workDir, bootID: bootID, log: log, lock: lock, Foreign: executors, ExitedInDocker: exited,
+	store := &Store{workDir: workDir, bootID: bootID, log: log, lock: lock, Foreign: executors,
 		deleting: make(chan struct{}, maxDeletions), untruncated: map[string]int64{}}
+	for _, executor := range exited {
+		if executor.InDocker {
+			store.ExitedInDocker = append(store.ExitedInDocker, executor)
+		} else {
+			store.Exited = append(store.Exited, executor)
+		}
+	}
+	store.stranded = store.findStranded()
 	store.idle.L = &store.mu
 	store.emptyTrash()
 	return store, nil

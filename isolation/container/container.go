@@ -27,6 +27,8 @@ type container struct {
 	directory     directory
 	// inDocker marks an executor of mesos-agent with a Docker container; see TakeOverDocker.
 	inDocker bool
+	// fromMesos is set if mesos-agent started the container.
+	fromMesos *mesosProcesses
 	// spec contains the settings for the start of the container. It is set by prepare.
 	spec *shim.Spec
 	// ctx is canceled when the container is destroyed, which also aborts a launch in progress.
@@ -221,6 +223,9 @@ func wasKilled(status int32) bool {
 // cleanUp releases the resources of the container. It only logs errors, because the container has terminated.
 func (ct *container) cleanUp() {
 	ct.cancel()
+	if ct.fromMesos != nil {
+		ct.containerizer.killMesosProcesses(ct.fromMesos)
+	}
 	for _, isolator := range slices.Backward(ct.isolators()) {
 		if err := isolator.Cleanup(context.Background(), ct.id); err != nil {
 			ct.containerizer.cleanupErrors.Add(1)

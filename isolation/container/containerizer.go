@@ -51,7 +51,10 @@ type Options struct {
 	RuntimeDir string
 	// WorkDir contains persistent volumes (package volume).
 	WorkDir string
-	Fetcher Fetcher
+	// RestoreVolumes is called at the start of a launch, before persistent volumes are used. Its reports go to the
+	// task's stderr. It is optional.
+	RestoreVolumes func(order *local.LaunchContainer, report func(line string)) error
+	Fetcher        Fetcher
 	// Secrets resolves references to secrets. If it is nil, such references are errors.
 	Secrets secret.Resolver
 	// RecoveryTimeout is the time that checkpointed containers continue to run without an agent. The default is 15

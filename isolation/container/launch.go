@@ -123,6 +123,11 @@ func (ct *container) prepare() error {
 	if err := ct.allowTraversal(account); err != nil {
 		return err
 	}
+	if restore := ct.containerizer.options.RestoreVolumes; restore != nil {
+		if err := restore(ct.order, func(line string) { WriteMessage(ct.order, line) }); err != nil {
+			return err
+		}
+	}
 	if !ct.mounts() {
 		if err := ct.relinkPersistent(nil, ct.order.GetResources()); err != nil {
 			return err

@@ -169,6 +169,10 @@ func (c *Containerizer) load(id *mesos.ContainerID) *container {
 		at.remove()
 		return nil
 	}
+	former := &running{State: state}
+	if former.isFromMesos() && state.BootID == c.bootID {
+		ct.trackMesosProcesses(state)
+	}
 	if err == nil {
 		ct.running, err = adoptShim(state, c.bootID, at)
 	}
@@ -176,8 +180,7 @@ func (c *Containerizer) load(id *mesos.ContainerID) *container {
 		ct.preserveExitFile(ct.running)
 	} else {
 		// The shim has exited after writing the exit status, was killed, or the machine was rebooted.
-		former := &running{State: state}
-		if _, ended := at.exit(); (!ended || former.isFromMesos()) && state.BootID == c.bootID {
+		if _, ended := at.exit(); !ended && !former.isFromMesos() && state.BootID == c.bootID {
 			former.killOrphans()
 		}
 		ct.running = &running{directory: at, ended: func() {}}

@@ -89,7 +89,7 @@ func readable(pidfd int) bool {
 func (r *running) wait() int32 {
 	r.ended()
 	status, known := r.directory.exit()
-	if r.isFromMesos() || !known && r.FirstPID != 0 {
+	if !known && r.FirstPID != 0 && !r.isFromMesos() { // cleanUp kills the processes of Mesos.
 		r.killOrphans()
 	}
 	switch {

@@ -13,7 +13,8 @@ import (
 
 // TakeOverProcess registers a process that mesos-agent started, with all its descendants, so that Recover finds it as a
 // container. The container has no shim, so pid is also recorded as the shim's PID. The wait status will be read from
-// statusFile. If statusFile is empty, the status will be unknown.
+// statusFile. If statusFile is empty, the status will be unknown. If the process has exited, the remaining processes of
+// the container are killed instead.
 func (c *Containerizer) TakeOverProcess(order *local.LaunchContainer, pid int, statusFile string) error {
 	id := order.GetContainerId()
 	if err := checkID(id); err != nil {
@@ -25,7 +26,8 @@ func (c *Containerizer) TakeOverProcess(order *local.LaunchContainer, pid int, s
 	}
 	first, err := process.ReadStat(pid)
 	if err != nil {
-		return nil // The process has exited.
+		c.killMesosProcesses(newMesosProcesses(order))
+		return nil
 	}
 	if statusFile != "" && !at.has(shim.ExitFile) {
 		err = errors.Join(at.make(), os.Symlink(statusFile, at.file(shim.ExitFile)))

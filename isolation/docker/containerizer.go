@@ -29,6 +29,9 @@ type Options struct {
 	// WorkDir contains persistent volumes. It also distinguishes this agent's containers from those of other agents
 	// with the same engine.
 	WorkDir string
+	// RestoreVolumes is called at the start of a launch, before persistent volumes are used. Its reports go to the
+	// task's stderr. It is optional.
+	RestoreVolumes func(order *local.LaunchContainer, report func(line string)) error
 	// RuntimeDir contains the state of running containers.
 	RuntimeDir string
 	Fetcher    container.Fetcher

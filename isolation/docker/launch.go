@@ -105,6 +105,11 @@ func (ct *dockerContainer) prepare() error {
 		}
 		file.Close()
 	}
+	if restore := ct.containerizer.options.RestoreVolumes; restore != nil {
+		if err := restore(ct.order, func(line string) { container.WriteMessage(ct.order, line) }); err != nil {
+			return err
+		}
+	}
 	if err := container.WriteOrder(string(ct.directory), ct.order); err != nil {
 		return fmt.Errorf("record the container: %w", err)
 	}

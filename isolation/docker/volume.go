@@ -38,11 +38,43 @@ func (ct *dockerContainer) addVolumes(r *request) error {
 	}
 	r.host.Mounts = append(r.host.Mounts, persistent...)
 	for _, wanted := range ct.order.GetContainer().GetVolumes() {
-		if err := ct.addVolume(r, wanted, persistent); err != nil {
+		resolved, err := followVolumes(wanted, ct.order.GetContainer().GetVolumes())
+		if err == nil {
+			err = ct.addVolume(r, resolved, persistent)
+		}
+		if err != nil {
 			return fmt.Errorf("volume '%s': %w", wanted.GetContainerPath(), err)
 		}
 	}
 	return nil
+}
+
+// followVolumes replaces a relative host path by the source of the volume that is mounted at this place in the sandbox.
+func followVolumes(wanted *mesos.Volume, all []*mesos.Volume) (*mesos.Volume, error) {
+	if !filepath.IsLocal(hostPath(wanted)) {
+		return wanted, nil
+	}
+	for _, outer := range all {
+		rest, covered := paths.Below(outer.GetContainerPath(), hostPath(wanted))
+		if !covered || outer == wanted {
+			continue
+		}
+		resolved := &mesos.Volume{ContainerPath: wanted.ContainerPath, Mode: wanted.Mode, Source: outer.Source}
+		if outer.GetMode() == mesos.Volume_RO {
+			resolved.Mode = outer.Mode
+		}
+		if hostPath(outer) != "" {
+			resolved.HostPath, resolved.Source = new(filepath.Join(hostPath(outer), rest)), nil
+		} else if rest != "." {
+			return nil, fmt.Errorf("only the whole volume can be mounted again; use '%s' as host_path", outer.GetContainerPath())
+		}
+		return resolved, nil
+	}
+	return wanted, nil
+}
+
+func hostPath(v *mesos.Volume) string {
+	return cmp.Or(v.GetHostPath(), v.GetSource().GetHostPath().GetPath())
 }
 
 func (ct *dockerContainer) addVolume(r *request, wanted *mesos.Volume, persistent []mount.Mount) error {
