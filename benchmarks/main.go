@@ -80,7 +80,7 @@ func newCommand() *cobra.Command {
 	root.CompletionOptions.DisableDefaultCmd = true
 	flags := root.Flags()
 	flags.BoolVar(&o.json, "json", false, "print JSON instead of tables")
-	flags.BoolVar(&o.write, "write", false, "update the results in benchmarks/README.md")
+	flags.BoolVar(&o.write, "write", false, "update the results in benchmarks/README.md and README.md")
 	flags.StringVar(&o.binary, "binary", "", "troupe binary to measure (default: built from this tree)")
 	flags.IntVar(&o.agents, "agents", standard.agents, "number of agents in allocation, state and reregister")
 	flags.IntVar(&o.tasks, "tasks", standard.tasks, "number of running tasks in state, reregister and marathon")
@@ -125,7 +125,10 @@ func (o *options) run(ctx context.Context, out io.Writer, names []string) error 
 			run.Print(out)
 		}
 		if o.write {
-			if err := report.Write("benchmarks/README.md", run); err != nil {
+			if err := report.Write(resultsPage, run); err != nil {
+				return err
+			}
+			if err := writeSummary(); err != nil {
 				return err
 			}
 		}
