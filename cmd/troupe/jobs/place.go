@@ -48,6 +48,9 @@ func (p chronosAddress) send(ctx context.Context, method, path string, body any)
 	if refused, isRefused := errors.AsType[*cli.ServiceError](err); isRefused {
 		return nil, refusedByChronos(service, refused)
 	}
+	if cli.IsNotFound(err) { // For scripts, "not found" is about the job, not about Chronos.
+		return nil, errors.New(err.Error())
+	}
 	return answer, err
 }
 

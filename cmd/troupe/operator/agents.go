@@ -38,7 +38,6 @@ func newAgentsCommand() *cobra.Command {
 			{Name: "MEM", Right: true, Text: inUse("mem", cli.Megabytes, cli.Capacity)},
 			{Name: "DISK", Right: true, Text: inUse("disk", cli.Megabytes, cli.Capacity)},
 			{Name: "GPUS", Right: true, Wide: true, Text: inUse("gpus", cli.Number, cli.Capacity)},
-			{Name: "REVOCABLE CPUS", Right: true, Wide: true, Text: inUse("cpus", cli.Number, revocable)},
 			{Name: "AGENT ID", Text: func(a listedAgent) string { return agentID(a.agent) }},
 			{Name: "ADDRESS", Wide: true, Text: func(a listedAgent) string {
 				_, address, _ := strings.Cut(a.GetPid(), "@")
@@ -47,6 +46,7 @@ func newAgentsCommand() *cobra.Command {
 			{Name: "UP", Wide: true, Right: true, Text: func(a listedAgent) string { return cli.Age(float64(a.GetRegisteredTime().GetNanoseconds()) / 1e9) }},
 			{Name: "VERSION", Wide: true, Text: func(a listedAgent) string { return a.GetVersion() }},
 			{Name: "ATTRIBUTES", Wide: true, Text: func(a listedAgent) string { return resources.FormatAttributes(a.GetAgentInfo().GetAttributes()) }},
+			{Name: "REVOCABLE CPUS", Right: true, Wide: true, Text: inUse("cpus", cli.Number, revocable)},
 			{Name: "ISOLATION", Wide: true, Text: func(a listedAgent) string { return a.isolation }},
 		},
 		Names:   func(a listedAgent) []string { return namesOfAgent(a.agent) },
