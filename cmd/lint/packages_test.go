@@ -1,0 +1,79 @@
+package main
+
+import (
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var repository = os.DirFS("../..")
+
+// goFiles returns the contents of all Go files by their paths in the repository.
+func goFiles(t *testing.T) map[string]string {
+	t.Helper()
+	files := map[string]string{}
+	err := fs.WalkDir(repository, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.IsDir() && slices.Contains([]string{".git", "testdata", "released"}, entry.Name()) {
+			return fs.SkipDir
+		}
+		if err == nil && strings.HasSuffix(name, ".go") {
+			files[name] = read(t, name)
+		}
+		return err
+	})
+	if err != nil || len(files) == 0 {
+		t.Fatal(err, len(files))
+	}
+	return files
+}
+
+func read(t *testing.T, name string) string {
+	t.Helper()
+	content, err := fs.ReadFile(repository, name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(content)
+}
+
+// importablePackages returns the first paragraph of the documentation of each package that other modules can import.
+func importablePackages(t *testing.T) map[string]string {
+	t.Helper()
+	found := map[string]string{}
+	for name, text := range goFiles(t) {
+		if strings.HasSuffix(name, "_test.go") || strings.Contains(name, "/internal/") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.PackageClauseOnly|parser.ParseComments)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if file.Name.Name != "main" {
+			paragraph, _, _ := strings.Cut(file.Doc.Text(), "\n\n")
+			found[path.Dir(name)] += strings.Join(strings.Fields(paragraph), " ")
+		}
+	}
+	return found
+}
+
+// Each importable package must stay compatible permanently, so their number must not grow by accident.
+func TestImportablePackages(t *testing.T) {
+	listed := strings.Fields(read(t, "cmd/lint/testdata/importable.txt"))
+	found := importablePackages(t)
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		if !slices.Contains(listed, name) {
+			t.Errorf("%s can be imported: move it into an internal folder, or add it to cmd/lint/testdata/importable.txt and docs/packages.md", name)
+		}
+	}
+	for _, name := range listed {
+		if _, exists := found[name]; !exists {
+			t.Errorf("%s is listed, but doesn't exist", name)
+		}
+	}
+}
