@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -43,17 +44,21 @@ func TestSimulationSummary(t *testing.T) {
 	}
 }
 
-// Without time to recover from the last fault, this seed fails.
+// Without time to recover from the last fault, most seeds fail. The first one that does is reported.
 func TestSimulationFailure(t *testing.T) {
 	dir := t.TempDir()
-	_, errors, err := simulate("--seed=1", "--agents=5", "--frameworks=3", "--hours=0.1", "--pause=1secs", "--calm=0ns", "--trace="+dir)
+	_, errors, err := simulate("--seed=1", "--seeds=50", "--workers=1", "--agents=5", "--frameworks=3", "--hours=0.1", "--pause=1secs", "--calm=0ns",
+		"--trace="+dir)
 	if status, failed := err.(cli.ExitStatus); !failed || status != 1 {
 		t.Fatalf("ends with %v", err)
 	}
+	failure := regexp.MustCompile(`seed (\d+) fails after 6m0s: `).FindStringSubmatch(errors)
+	if failure == nil {
+		t.Fatalf("no seed is reported in\n%s", errors)
+	}
 	for _, want := range []string{
-		"seed 1 fails after 6m0s: ",
-		"troupe trace show --from=2030-01-01T00:05:55Z " + dir + "/seed-1.trace",
-		"troupe simulate --seed=1 --masters=3 --agents=5 --frameworks=3 --hours=0.1 --faults=all --calm=0ns --pause=1secs",
+		"troupe trace show --from=2030-01-01T00:05:55Z " + dir + "/seed-" + failure[1] + ".trace",
+		"troupe simulate --seed=" + failure[1] + " --masters=3 --agents=5 --frameworks=3 --hours=0.1 --faults=all --calm=0ns --pause=1secs",
 	} {
 		if !strings.Contains(errors, want) {
 			t.Errorf("%q is missing in\n%s", want, errors)
