@@ -14,10 +14,12 @@ vars:
   FUZZTIME: '{{.FUZZTIME | default "20s"}}'
   # The number of packages tested at the same time. Some mostly wait, so it exceeds the number of processors.
   PACKAGES: $(($(nproc) + 1))
+  # With less garbage collection, the compiler and the linters need less processor time. It has no effect on their results.
+  TOOLS: -toolexec='env GOGC=400'
   # The race detector would find nothing in these packages and take minutes. Actors and messages have no goroutines,
   # which `task lint` checks for actors, a simulated cluster has only one, and the tests of these commands run separate
   # processes. The tests of `troupe simulate` include parallel clusters.
-  WITHOUT_RACES: /cmd/(e2e|chaos|lint|package)$|/actors/(agent|allocator|executor|framework|master|quorum|registrar|simulation)(/|$)|/messages/(codec|resources|text|units|secrets|rights)$
+  WITHOUT_RACES: /cmd/(e2e|chaos|lint|package|internal/promise.*)$|/actors/(agent|allocator|executor|framework|master|quorum|registrar|simulation)(/|$)|/messages/(codec|resources|text|units|secrets|rights)$
 
 tasks:
   default:
@@ -50,16 +52,17 @@ tasks:
       - go run ./cmd/troupe local {{.CLI_ARGS}}
 
   lint:
-    desc: Check formatting, generated code, imports, the purity of actors and the types of the web UI; run vet and staticcheck
+    desc: Check formatting, generated code, the released Go API, imports, the purity of actors and the types of the web UI; run vet and staticcheck
     cmds:
       - unformatted=$(gofmt -l .); echo "$unformatted"; test -z "$unformatted"
-      - go vet ./...
+      - go vet {{.TOOLS}} ./...
       - go run ./messages/generate -check
+      - go run ./cmd/internal/promise/apidiff
       - go run ./cmd/lint ./...
       - test -x {{.TYPESCRIPT}} || { echo "task setup installs TypeScript's checker"; exit 1; }
       - '{{.TYPESCRIPT}} -p cluster/webui'
       # SA1019: deprecated parts of Mesos' API are still supported.
-      - go run {{.STATICCHECK}} -checks=inherit,-SA1019 ./...
+      - GOGC=200 go run {{.STATICCHECK}} -checks=inherit,-SA1019 ./...
 
   test:
     desc: Run all tests
@@ -67,7 +70,7 @@ tasks:
       # These begin first, because they take the longest. Most of them wait while others use the processors. `task lint`
       # runs vet. In CI, `task race` runs most of the other packages. The listed ones of isolation also run here,
       # because some of their tests need a static binary or measure memory.
-      - go test -vet=off -p {{.PACKAGES}} -timeout 30m {{.CLI_ARGS}} ./cmd/e2e ./cmd/chaos ./cmd/package ./actors/simulation/...
+      - go test {{.TOOLS}} -vet=off -p {{.PACKAGES}} -timeout 40m {{.CLI_ARGS}} ./cmd/e2e ./cmd/chaos ./cmd/package ./actors/simulation/...
         $(test -z "$CI" && echo ./... || go list ./... | grep -E '{{.WITHOUT_RACES}}|/isolation/(cgroups|container|disk)$')
 
   race:
@@ -75,7 +78,7 @@ tasks:
     cmds:
       # CGO_ENABLED is not in env, because an exported variable, as in the README, would override it. The tags select the
       # same code as without cgo.
-      - CGO_ENABLED=1 go test -race -tags=netgo,osusergo -vet=off -p {{.PACKAGES}} -timeout 20m {{.CLI_ARGS}}
+      - CGO_ENABLED=1 go test -race {{.TOOLS}} -tags=netgo,osusergo -vet=off -p {{.PACKAGES}} -timeout 20m {{.CLI_ARGS}}
         $(go list ./... | grep -Ev '{{.WITHOUT_RACES}}')
 
   rewrite:
@@ -95,6 +98,19 @@ tasks:
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=10 --frameworks=5 --hours=0.25 --pause=3secs --twice {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=3 --quorum --hours=0.25 --pause=3secs {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=0 --chronos --hours=0.25 --calm=20mins {{.CLI_ARGS}}
+
+  release-check:
+    desc: Run the checks that take too long for CI, before a release (root; about an hour)
+    cmds:
+      - task: simulate
+        vars: {SEEDS: 1000}
+      - go test -vet=off -count=1 -timeout 90m ./cmd/package -run 'TestRelease|TestUpgradeFromRelease' -release
+
+  promise:
+    desc: Record the Go API, commands, flags, routes, columns and exit statuses of the working tree as released
+    cmds:
+      - go run ./cmd/internal/promise/apidiff --record
+      - go test -vet=off -count=1 ./cmd/troupe/program ./cmd/e2e -run 'TestReleased(Commands|Routes|Output)' -promise
 
   chaos:
     desc: Test real processes in separate namespaces with random faults for half an hour (root; task chaos -- --duration=5m --seed=7)

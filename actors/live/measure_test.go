@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // TestMeasure checks that the runtime measures only the messages selected by a kind.
@@ -44,6 +45,6 @@ type sleeper struct{}
 
 func (sleeper) Receive(_ actors.Context, msg actors.Message) {
 	if d, ok := msg.(*wrapperspb.Int64Value); ok {
-		time.Sleep(time.Duration(d.Value)) // on the simulated clock
+		hosttest.Advance(time.Duration(d.Value))
 	}
 }

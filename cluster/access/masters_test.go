@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // An agent accepts the credentials that the leading master accepts, also while there is none.
@@ -94,7 +95,7 @@ func TestDisconnectedClient(t *testing.T) {
 		if got := principal(t.Context()); got != "ann" {
 			t.Errorf("with a leading master: %q", got)
 		}
-		time.Sleep(time.Minute)
+		hosttest.Advance(time.Minute)
 		leaderless = true
 		ended, end := context.WithCancel(t.Context())
 		end()

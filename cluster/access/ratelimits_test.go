@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -64,7 +65,7 @@ func TestRateLimits(t *testing.T) {
 		if err := limits.Wait(gone, "eve"); !errors.Is(err, context.Canceled) {
 			t.Errorf("calls of a disconnected framework still wait: %v", err)
 		}
-		time.Sleep(time.Minute) // of the virtual clock: no more calls may follow
+		hosttest.Advance(time.Minute) // No more calls may follow
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/api/apitest"
 	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -29,7 +30,7 @@ func (d *distant) SetWriteDeadline(at time.Time) error {
 }
 
 func (d *distant) Write(piece []byte) (int, error) {
-	time.Sleep(time.Duration(len(piece)) * time.Second / (64 << 10))
+	hosttest.Advance(time.Duration(len(piece)) * time.Second / (64 << 10))
 	if time.Now().After(d.deadline) {
 		return 0, os.ErrDeadlineExceeded
 	}

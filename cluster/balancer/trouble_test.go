@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -14,6 +15,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // If a user deletes HAProxy's command sockets, its servers can still be changed, and it never runs twice.
@@ -36,11 +39,12 @@ func TestSocketsAreRemoved(t *testing.T) {
 			}
 		}
 	}
-	for end := time.Now().Add(startTimeout); syscall.Kill(first, 0) == nil; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("two HAProxy processes run")
+	hosttest.Eventually(t, "the first HAProxy exits", func() error {
+		if syscall.Kill(first, 0) == nil {
+			return errors.New("it is running")
 		}
-	}
+		return nil
+	})
 }
 
 // If no file can be written, servers are still updated, and the error contains the path of the file.
@@ -95,14 +99,13 @@ func TestServersOfOtherProxy(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { other.Process.Signal(syscall.SIGTERM); other.Wait() })
-	for end := time.Now().Add(startTimeout); ; time.Sleep(time.Millisecond) {
-		if connection, err := net.Dial("tcp", r.address); err == nil {
-			connection.Close()
-			break
-		} else if time.Now().After(end) {
-			t.Fatal(err)
+	hosttest.Eventually(t, "HAProxy listens", func() error {
+		connection, err := net.Dial("tcp", r.address)
+		if err != nil {
+			return err
 		}
-	}
+		return connection.Close()
+	})
 	told := filepath.Join(t.TempDir(), "told")
 	r.Proxy = NewProxy(r.program, r.file, fmt.Sprintf("echo >> %s; kill -USR2 %d", told, other.Process.Pid), zerolog.Nop())
 	for _, name := range []string{"one", "two", "three"} {

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"pgregory.net/rapid"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
@@ -143,7 +144,7 @@ func TestNamesAfterFailover(t *testing.T) {
 			zone.Receive(&masterv1.Event{Type: masterv1.Event_TASK_ADDED.Enum(), TaskAdded: &masterv1.Event_TaskAdded{Task: reported}})
 		}
 		expect("agent 1 has reported its tasks", "a", "c")
-		time.Sleep(formerTimeout + time.Second)
+		hosttest.Advance(formerTimeout + time.Second)
 		expect("agent 2 has not returned", "a")
 	})
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/zookeeper/zktest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 func TestParseSource(t *testing.T) {
@@ -120,7 +121,7 @@ func TestAlertListOfMasters(t *testing.T) {
 		standings := election.Alert(source, broken).Watch(t.Context(), zerolog.Nop())
 		<-standings
 		broken <- struct{}{}
-		time.Sleep(150 * time.Millisecond)
+		hosttest.Advance(150 * time.Millisecond)
 		masters.leader.Store("10.0.0.2:5050")
 		changed := time.Now()
 		for now := range standings {

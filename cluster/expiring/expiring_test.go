@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // Values are available until they expire, or until they are taken.
@@ -17,7 +19,7 @@ func TestExpiry(t *testing.T) {
 		if value, found := m.Get("a"); !found || value != 1 {
 			t.Errorf("got %d, %v", value, found)
 		}
-		time.Sleep(time.Minute) // on the clock of the test's bubble
+		hosttest.Advance(time.Minute)
 		if _, found := m.Get("a"); found {
 			t.Error("a value is available after its expiry")
 		}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"slices"
@@ -18,10 +19,11 @@ import (
 var binary string
 
 func TestMain(m *testing.M) {
+	flag.Parse()
 	switch {
 	case os.Getenv(asFramework) != "":
 		os.Exit(runFramework(os.Getenv(asFramework)))
-	case missing() != "":
+	case testing.Short() || missing() != "":
 		os.Exit(m.Run())
 	default:
 		os.Exit(world.Enter(func() int { return buildAndRun(m) }))

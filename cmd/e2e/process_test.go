@@ -36,6 +36,9 @@ func TestMain(m *testing.M) {
 	}
 	// Tests mostly wait for other processes. The flag -parallel overrides this.
 	flag.Set("test.parallel", strconv.Itoa(2*runtime.GOMAXPROCS(0)))
+	if flag.Parse(); testing.Short() {
+		flag.Set("test.run", "^TestApply$") // .ci/run has this name, too
+	}
 	if binary != "" {
 		os.Exit(processtest.Main(m))
 	}
@@ -62,24 +65,7 @@ func buildAndRun(m *testing.M) int {
 
 const patience = hosttest.Patience
 
-// eventually waits until check returns no error.
-func eventually(t *testing.T, what string, check func() error) {
-	t.Helper()
-	ticker := time.NewTicker(5 * time.Millisecond)
-	defer ticker.Stop()
-	deadline := time.After(patience)
-	for {
-		err := check()
-		if err == nil {
-			return
-		}
-		select {
-		case <-ticker.C:
-		case <-deadline:
-			t.Fatalf("%s: %v", what, err)
-		}
-	}
-}
+var eventually = hosttest.Eventually
 
 // log collects the output of a process, which is printed if the test fails.
 type log struct {

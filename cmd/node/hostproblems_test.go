@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"path/filepath"
 	"syscall"
@@ -87,13 +88,10 @@ func TestHangingZooKeeperIsReported(t *testing.T) {
 	if found := check(); len(found) > 0 {
 		t.Errorf("found %v after one failure", found)
 	}
-	for deadline := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
-		found := check()
-		if len(found) == 1 && found[0].Kind == "zookeeper_hangs" {
-			return
+	hosttest.Eventually(t, "the problem is found", func() error { // On a busy machine, the server can seem to be missing.
+		if found := check(); len(found) != 1 || found[0].Kind != "zookeeper_hangs" {
+			return fmt.Errorf("found %v", found)
 		}
-		if time.Now().After(deadline) { // On a busy machine, the server can seem to be missing.
-			t.Fatalf("found %v", found)
-		}
-	}
+		return nil
+	})
 }

@@ -181,15 +181,15 @@ func TestEndingCertificates(t *testing.T) {
 		certify(12 * year)
 		find := endingCertificates(files)
 		find.expect(t, "")
-		time.Sleep(10*year - certificateNotice/2)
+		hosttest.Advance(10*year - certificateNotice/2)
 		find.expect(t, "ca.crt expires at 2009-12-")
 		if _, err := invitation.OpenAuthority(dir); err != nil {
 			t.Fatal(err)
 		}
 		find.expect(t, "")
-		time.Sleep(2 * year)
+		hosttest.Advance(2 * year)
 		find.expect(t, "host.crt expires at 2011-12-")
-		time.Sleep(certificateNotice)
+		hosttest.Advance(certificateNotice)
 		find.expect(t, "host.crt expired at 2011-12-")
 		certify(year)
 		find.expect(t, "")

@@ -3,6 +3,7 @@ package docker
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"net/http/httputil"
@@ -13,11 +14,11 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -35,13 +36,12 @@ func (a *agent) start(order *local.LaunchContainer) chan *local.ContainerTermina
 
 func (a *agent) await(want string, got func() string) {
 	a.t.Helper()
-	deadline := time.Now().Add(testTimeout)
-	for !strings.Contains(got(), want) {
-		if time.Now().After(deadline) {
-			a.t.Fatalf("timeout: got %q, want %q", got(), want)
+	hosttest.Eventually(a.t, "timeout", func() error {
+		if text := got(); !strings.Contains(text, want) {
+			return fmt.Errorf("got %q, want %q", text, want)
 		}
-		time.Sleep(10 * time.Millisecond)
-	}
+		return nil
+	})
 }
 
 // A port of the host is forwarded to the container, and command checks run inside it.

@@ -2,11 +2,11 @@ package fetch
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
@@ -77,21 +77,21 @@ func TestKilledHadoop(t *testing.T) {
 	failed := make(chan error, 1)
 	go func() { failed <- f.Fetch(ctx, newTask(t, uri("hdfs://host/hang")).order) }()
 	var child []byte
-	for deadline := time.Now().Add(patience); len(child) == 0; time.Sleep(10 * time.Millisecond) {
-		if child, _ = os.ReadFile(filepath.Join(home, "pid")); time.Now().After(deadline) {
-			t.Fatal("the client doesn't run")
+	hosttest.Eventually(t, "the client runs", func() error {
+		if child, _ = os.ReadFile(filepath.Join(home, "pid")); len(child) == 0 {
+			return errors.New("it has not written its process ID")
 		}
-	}
+		return nil
+	})
 	cancel()
 	if err := <-failed; err == nil {
 		t.Error("the download succeeded")
 	}
 	stat := filepath.Join("/proc", strings.TrimSpace(string(child)), "stat")
-	for deadline := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
-		if state, err := os.ReadFile(stat); err != nil || strings.Contains(string(state), ") Z ") {
-			break
-		} else if time.Now().After(deadline) {
-			t.Fatalf("the child process still runs: %s", state)
+	hosttest.Eventually(t, "the child process exits", func() error {
+		if state, err := os.ReadFile(stat); err == nil && !strings.Contains(string(state), ") Z ") {
+			return errors.New(string(state))
 		}
-	}
+		return nil
+	})
 }

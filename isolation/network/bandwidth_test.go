@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/network/networktest"
 )
 
@@ -32,19 +33,20 @@ func TestBandwidth(t *testing.T) {
 		t.Fatal(err)
 	}
 	var received int64
-	begun := time.Now()
-	for deadline := begun.Add(patience); received < size; time.Sleep(10 * time.Millisecond) {
+	var begun time.Time
+	hosttest.Eventually(t, "the page is received", func() error {
 		address, _ := os.ReadFile(filepath.Join(server.GetSandbox(), "ip"))
 		begun = time.Now()
 		response, err := http.Get("http://" + net.JoinHostPort(strings.TrimSpace(string(address)), "80") + "/page")
-		if err == nil {
-			received, err = io.Copy(io.Discard, response.Body)
-			response.Body.Close()
+		if err != nil {
+			return err
 		}
-		if time.Now().After(deadline) {
-			t.Fatal(err)
+		defer response.Body.Close()
+		if received, err = io.Copy(io.Discard, response.Body); received < size {
+			return fmt.Errorf("only %d bytes: %v", received, err)
 		}
-	}
+		return nil
+	})
 	// 1 MB at 1 MB per second, except for the first 100 KB.
 	if took := time.Since(begun); took < 700*time.Millisecond {
 		t.Errorf("the container sent %d bytes in %s", received, took)

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/codec"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	agentv1 "github.com/troupe-project/troupe/messages/mesos/v1/agent"
@@ -27,7 +28,7 @@ func (silent) Status(context.Context, *mesos.ContainerID) (*mesos.ContainerStatu
 }
 
 func (s silent) Output(context.Context, *mesos.ContainerID, func(*agentv1.ProcessIO) error) error {
-	time.Sleep(s.lasts) // on the clock of the test's bubble
+	hosttest.Advance(s.lasts)
 	return nil
 }
 

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // A cluster and Marathon in one process share the log level. Restoring it after one temporary change must not set the
@@ -22,7 +24,7 @@ func TestLastChangeCounts(t *testing.T) {
 			}
 		}
 		pass := func(duration time.Duration) {
-			time.Sleep(duration)
+			hosttest.Advance(duration)
 			synctest.Wait()
 		}
 		Raise(2, time.Minute)

@@ -6,12 +6,12 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
@@ -217,7 +217,7 @@ func slowSubscriber(t *testing.T) {
 	if v.events.bytes() == 0 {
 		t.Error("no events are buffered for resuming subscribers")
 	}
-	time.Sleep(lingering) // on the clock of the test's bubble
+	hosttest.Advance(lingering)
 	synctest.Wait()
 	if size := v.events.bytes(); size != 0 {
 		t.Errorf("%d bytes are buffered without subscribers", size)
@@ -244,7 +244,7 @@ func TestResumeAfterGap(t *testing.T) {
 			t.Error("a subscriber can't resume right after it was disconnected")
 		}
 		second.Close()
-		time.Sleep(lingering) // on the clock of the test's bubble
+		hosttest.Advance(lingering)
 		synctest.Wait()
 		v.Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: []*local.MasterFact{largeTask(mesos.TaskState_TASK_RUNNING)}})
 		late := v.Subscribe()

@@ -10,6 +10,7 @@ import (
 
 // Program returns the path of HAProxy, installed or unpacked.
 func Program(t testing.TB) string {
+	hosttest.Long(t)
 	t.Helper()
 	for _, name := range []string{"haproxy", "/usr/local/lib/troupe-haproxy/usr/sbin/haproxy"} {
 		if path, err := exec.LookPath(name); err == nil {

@@ -6,11 +6,11 @@ import (
 	"os"
 	"runtime"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-project/troupe/cluster/zookeeper/zktest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // The main thread never exits, so tests must not run on it.
@@ -28,9 +28,12 @@ func TestServersAreIndependentOfThread(t *testing.T) {
 		thread <- unix.Gettid()
 	}()
 	own := fmt.Sprintf("/proc/self/task/%d", <-thread)
-	for _, err := os.Stat(own); err == nil; _, err = os.Stat(own) {
-		time.Sleep(time.Millisecond)
-	}
+	hosttest.Eventually(t, "the thread exits", func() error {
+		if _, err := os.Stat(own); err == nil {
+			return fmt.Errorf("%s exists", own)
+		}
+		return nil
+	})
 	servers.Await(0)
 	if servers.Ensemble.Leader(context.Background()) != 0 {
 		t.Error("the server stopped with the thread that started it")

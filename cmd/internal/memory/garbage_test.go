@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 func TestGCPercent(t *testing.T) {
@@ -49,9 +51,9 @@ func TestMemoryIsReleasedAfterBursts(t *testing.T) {
 		}{{burst, calm / 2, 1}, {2 * burst, 2 * calm, 1}, {burst - 1, calm / 2, 1}, {3 * burst, calm / 2, 2}} {
 			for range step.collections {
 				collected()
-				time.Sleep(step.apart)
+				hosttest.Advance(step.apart)
 			}
-			time.Sleep(2 * calm)
+			hosttest.Advance(2 * calm)
 			synctest.Wait()
 			if given != step.want {
 				t.Errorf("after %d collections at intervals of %v: memory was released %d times, want %d", step.collections, step.apart, given, step.want)

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
 
@@ -51,7 +52,7 @@ func TestSlowReader(t *testing.T) {
 			if _, err := watch.Read(make([]byte, 1)); err != nil {
 				t.Error(err)
 			}
-			time.Sleep(2 * silence)
+			hosttest.Advance(2 * silence)
 		}
 		if err := watch.ctx.Err(); err != nil {
 			t.Errorf("the connection was closed: %v", err)

@@ -1,5 +1,5 @@
 // Package hosttest checks what tests require of the host, such as root or an installed program. If a requirement is
-// missing, the test is skipped locally and fails in CI.
+// missing, the test is skipped locally and fails in CI. With -short, all tests that have a requirement are skipped.
 //
 //	hosttest.NeedRoot(t, "to mount a file system")
 package hosttest
@@ -19,10 +19,19 @@ import (
 // busy machine and in a slow guest. Use `go run ./benchmarks` to measure performance.
 const Patience = 3 * time.Minute
 
+// Long skips the test with -short. It is for tests that take more than about a second, or start a server such as Docker.
+func Long(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("not one of the short tests")
+	}
+}
+
 // Need skips the test if a requirement is missing. An empty string means that nothing is missing. In continuous
 // integration, where CI is set, the test fails instead, so that the missing requirement is noticed.
 func Need(t testing.TB, missing string) {
 	t.Helper()
+	Long(t)
 	if missing == "" {
 		return
 	}
@@ -35,6 +44,7 @@ func Need(t testing.TB, missing string) {
 // NeedRoot is like Need for tests that require root. The reason completes "this test needs root …".
 func NeedRoot(t testing.TB, reason string) {
 	t.Helper()
+	Long(t)
 	if os.Geteuid() != 0 {
 		Need(t, "root "+reason)
 	}

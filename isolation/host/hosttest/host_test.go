@@ -24,6 +24,7 @@ func (v *verdict) end(format string, args []any) {
 }
 
 func TestNeed(t *testing.T) {
+	Long(t) // With -short, Need always skips.
 	for _, c := range []struct{ ci, missing, ended string }{
 		{"true", "java", "failed: this test needs java"},
 		{"", "java", "skipped: this test needs java"},

@@ -49,6 +49,7 @@ type Options struct {
 
 // Test runs the tests of this package in a guest. It fails if a test fails there.
 func Test(t *testing.T, options Options) {
+	hosttest.Long(t)
 	t.Helper()
 	if Inside() {
 		t.Skip("this is the guest")
