@@ -31,7 +31,7 @@ func NewDevices(options Options) (container.Isolator, error) {
 		}
 		rules = append(rules, rule)
 	}
-	made, err := newIsolator("cgroups/devices", options, devices{rules: rules, granted: options.Granted}, "devices")
+	made, err := newIsolator("cgroups/devices", options, devices{rules: rules, granted: options.Granted, requested: &Grants{}}, "devices")
 	if err == nil && options.Granted != nil {
 		options.Granted.apply = func(id *mesos.ContainerID) error { return made.Update(context.Background(), id, nil, nil) }
 	}
@@ -150,13 +150,15 @@ type devices struct {
 	noStatistics
 	rules   []DeviceRule
 	granted *Grants
+	// requested contains the devices in the parameters of containers.
+	requested *Grants
 }
 
 func (d devices) limit(g groups, _ resources.Resources, _ map[string]float64) error {
 	if g.id.GetParent() != nil {
 		return nil // A nested container uses the rules of its parent.
 	}
-	rules := slices.Concat(d.rules, d.granted.of(g.id))
+	rules := slices.Concat(d.rules, d.granted.of(g.id), d.requested.of(g.id))
 	if g.unified {
 		return filterDevices(g.paths[0], rules)
 	}

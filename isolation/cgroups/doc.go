@@ -15,6 +15,8 @@
 //	v1    /sys/fs/cgroup/memory/mesos/<id>    the same in cpu, pids, …
 //	v2    /sys/fs/cgroup/mesos/<id>/leaf      the kernel allows processes only in leaf groups
 //
+// Containers of the type DOCKER have no group leaf, so that their programs find the limits in their own group.
+//
 // A nested container shares the group and the limits of its parent. If its LinuxInfo sets share_cgroups to false, it
 // has its own group <id>/mesos/<child> instead. A container that shares the group of its parent still has a group
 // without limits, <id>/guests/<child>. There the kernel counts the processes that it killed because of low memory,

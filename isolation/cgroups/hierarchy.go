@@ -155,6 +155,15 @@ func (h hierarchy) make(id *mesos.ContainerID) (processes string, err error) {
 	return h.processes(id), os.MkdirAll(h.processes(id), 0o755)
 }
 
+// makeFlat is like make, but the processes are in the group that has the limits. Programs in images look for their limits
+// there. In v2, the group can't have nested groups with limits.
+func (h hierarchy) makeFlat(id *mesos.ContainerID) (processes string, err error) {
+	if err := h.mkdir(h.group(id)); err != nil {
+		return "", fmt.Errorf("create the container's cgroup: %w", err)
+	}
+	return h.group(id), nil
+}
+
 // leaf is the group for the processes of a container in v2.
 const leaf = "leaf"
 

@@ -137,7 +137,11 @@ func (i *isolator) Shape(_ context.Context, launch *container.Launch) error {
 		return nil
 	}
 	for _, h := range i.hierarchies {
-		processes, err := h.make(id)
+		makeGroup := h.make
+		if container.IsDocker(launch.Order) {
+			makeGroup = h.makeFlat
+		}
+		processes, err := makeGroup(id)
 		if err != nil {
 			return err
 		}
@@ -146,6 +150,9 @@ func (i *isolator) Shape(_ context.Context, launch *container.Launch) error {
 	i.mu.Lock()
 	i.ownGroup[container.Key(id)] = true
 	i.mu.Unlock()
+	if err := i.applyParameters(launch.Order); err != nil {
+		return err
+	}
 	if err := i.limit(i.groups(id), resources.New(launch.Order.GetResources()...), launch.Order.GetLimits()); err != nil {
 		return err
 	}
@@ -268,6 +275,9 @@ func (i *isolator) Cleanup(_ context.Context, id *mesos.ContainerID) error {
 	delete(i.watches, key)
 	delete(i.ownGroup, key)
 	i.mu.Unlock()
+	if d, ok := i.subsystem.(devices); ok {
+		d.requested.Remove(id)
+	}
 	if watched.end != nil {
 		watched.end()
 	}

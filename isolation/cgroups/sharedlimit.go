@@ -33,6 +33,9 @@ func (i *isolator) join(h hierarchy, id *mesos.ContainerID) (processes string, e
 		}
 		return processGroup, os.MkdirAll(processGroup, 0o755)
 	}
+	if _, err := os.Stat(h.processes(owner)); err != nil {
+		return h.group(owner), nil // See makeFlat.
+	}
 	if err := os.MkdirAll(processGroup, 0o755); err != nil {
 		return "", err
 	}

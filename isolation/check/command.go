@@ -37,7 +37,11 @@ func runCommand(ctx context.Context, order *local.RunCheck, containers Container
 		return &local.CheckCompleted{Error: err.Error()}
 	}
 	// Send SIGTERM only once, because a second one could interrupt the cleanup of the processes.
-	end := sync.OnceFunc(func() { endGroup(cmd.Process.Pid) })
+	end := sync.OnceFunc(func() {
+		if visit == nil || !visit.Stop() {
+			endGroup(cmd.Process.Pid)
+		}
+	})
 	started, ended := make(chan error, 1), make(chan *local.CheckCompleted, 1)
 	go func() {
 		// The kernel kills the process when the thread that started it exits. The locked thread lives until the process
@@ -91,7 +95,7 @@ func result(cmd *exec.Cmd, visit *container.Visit) *local.CheckCompleted {
 // prepare returns the command without the settings that a visit adds.
 func prepare(order *local.RunCheck, visit *container.Visit) (*exec.Cmd, error) {
 	account, err := host.LookUp(order.GetUser())
-	if err != nil {
+	if err != nil && visit == nil { // In a container, it can be a user of the image.
 		return nil, err
 	}
 	cmd := &exec.Cmd{SysProcAttr: &syscall.SysProcAttr{Setpgid: true}}

@@ -231,6 +231,8 @@ func (ct *container) signal(signal syscall.Signal, tree bool) error {
 	case startedByAPI && signal == syscall.SIGTERM:
 		// No executor sends SIGKILL later. Without new orders, the shim terminates the remaining processes.
 		return signalProcess(target.FirstPID, target.FirstStart, signal)
+	case tree && signal == syscall.SIGTERM && target.docker != nil:
+		return target.stop()
 	case tree:
 		return target.signalTree(signal)
 	default:

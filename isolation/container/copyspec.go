@@ -18,6 +18,26 @@ import (
 	"github.com/troupe-project/troupe/isolation/host"
 )
 
+// specForCommand returns the settings for a command that joins this running container.
+func (ct *container) specForCommand(first int) (*shim.Spec, error) {
+	spec, err := copySpec(first)
+	if err != nil {
+		return nil, err
+	}
+	if docker := ct.dockerRecord(); docker != nil {
+		spec.Environment = strings.Split(string(docker.Environment), "\x00")
+		spec.Rights.Filter, spec.Subreaper = docker.Filter, docker.FirstIsInit
+		return spec, nil
+	}
+	// The filter can't be copied from the running process, because the kernel only shows that it exists.
+	for _, isolator := range ct.isolators() {
+		if shaper, ok := isolator.(Shaper); ok && isolator.Name() == "linux/seccomp" {
+			return spec, shaper.Shape(ct.ctx, &Launch{Order: ct.order, Spec: spec})
+		}
+	}
+	return spec, nil
+}
+
 // copySpec returns the settings for a command that joins the container of another process. The command sees the same
 // files, processes and networks, and has the same permissions and limits. All settings are read from the process, so
 // that this also works for containers of previous agents with other isolators. Settings that the process shares with

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
@@ -103,8 +104,8 @@ func (d directory) make() error {
 func (d directory) order() (*local.LaunchContainer, error) { return ReadOrder(string(d)) }
 
 // WriteOrder stores an order in the runtime directory of its container for recovery. It omits the fields that recovery
-// doesn't need and that often contain passwords: environment variables, Docker parameters, which can also set
-// variables, and secrets.
+// doesn't need and that often contain passwords: environment variables, Docker parameters other than devices,
+// which can also set variables, and secrets.
 func WriteOrder(directory string, order *local.LaunchContainer) error {
 	order = proto.CloneOf(order)
 	order.Environment = nil
@@ -112,7 +113,7 @@ func WriteOrder(directory string, order *local.LaunchContainer) error {
 		order.Command.Environment = nil
 	}
 	if docker := order.GetContainer().GetDocker(); docker != nil {
-		docker.Parameters = nil
+		docker.Parameters = slices.DeleteFunc(docker.Parameters, func(p *mesos.Parameter) bool { return p.GetKey() != "device" })
 	}
 	content, err := proto.MarshalOptions{AllowPartial: true}.Marshal(secrets.Without(order))
 	if err != nil {

@@ -3,10 +3,14 @@ package container
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
+	"syscall"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/isolation/container/shim"
+	"github.com/troupe-project/troupe/isolation/internal/dockerrun"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -26,7 +30,6 @@ func withoutDocker(order *local.LaunchContainer) (*local.LaunchContainer, error)
 	if !IsDocker(order) {
 		return order, nil
 	}
-	const engine = "requires a Docker engine, but this agent's --containerizers doesn't contain docker"
 	order = proto.CloneOf(order)
 	info, docker := order.Container, order.Container.GetDocker()
 	switch {
@@ -35,19 +38,46 @@ func withoutDocker(order *local.LaunchContainer) (*local.LaunchContainer, error)
 	case order.Command == nil || order.ContainerId.GetParent() != nil:
 		return nil, errors.New("task groups can't use containers of the type DOCKER, because their tasks share a container")
 	case docker.GetPrivileged():
-		return nil, fmt.Errorf("the container setting 'privileged' %s", engine)
+		return nil, fmt.Errorf("the container setting 'privileged' %w", dockerrun.ErrNeedsEngine)
 	case docker.GetVolumeDriver() != "":
-		return nil, fmt.Errorf("the container setting 'volume_driver' %s", engine)
+		return nil, fmt.Errorf("the container setting 'volume_driver' %w", dockerrun.ErrNeedsEngine)
 	}
-	for _, parameter := range docker.GetParameters() {
-		if parameter.GetKey() != "label" { // Marathon adds a label for tools that talk to the engine.
-			return nil, fmt.Errorf("the container parameter '%s' %s", parameter.GetKey(), engine)
-		}
+	options, err := dockerrun.Parse(order)
+	if err != nil {
+		return nil, err
+	}
+	if options.Hostname != "" && docker.GetNetwork() != mesos.ContainerInfo_DockerInfo_HOST {
+		info.Hostname = &options.Hostname
+	}
+	if err := options.MoveImageUser(); err != nil {
+		return nil, err
 	}
 	info.Mesos = &mesos.ContainerInfo_MesosInfo{Image: &mesos.Image{
 		Type: mesos.Image_DOCKER.Enum(), Docker: &mesos.Image_Docker{Name: docker.Image}, Cached: new(!docker.GetForcePullImage()),
 	}}
 	return order, addDockerNetwork(order)
+}
+
+// ownVolumesAsImageUser gives the persistent volumes to a user of the image, like to a user of the host.
+func (ct *container) ownVolumesAsImageUser() error {
+	if !IsDocker(ct.order) || ct.spec.UID == 0 {
+		return nil
+	}
+	links, err := ct.containerizer.persistentLinks(ct.order.GetResources())
+	for _, link := range links {
+		if err == nil && !(link.shared && ct.containerizer.inUse(link, ct)) {
+			err = os.Chown(link.target, int(ct.spec.UID), int(ct.spec.GID))
+		}
+	}
+	return err
+}
+
+// stop sends the stop signal of a container of the type DOCKER, which replaces SIGTERM.
+func (r *running) stop() error {
+	if r.docker.StopsFirstOnly {
+		return errors.Join(r.setStage(shim.FirstSignaled), signalProcess(r.FirstPID, r.FirstStart, r.docker.StopSignal))
+	}
+	return errors.Join(r.setStage(shim.AllSignaled), r.signalAll(r.docker.StopSignal, syscall.SIGCONT))
 }
 
 // HoldsPort reports whether a port of the host is among the resources of a container.
@@ -73,7 +103,7 @@ func addDockerNetwork(order *local.LaunchContainer) error {
 			return errors.New("network USER requires exactly one network_infos with the name of a network")
 		}
 	default:
-		return fmt.Errorf("the container network %s requires a Docker engine, but this agent's --containerizers doesn't contain docker", docker.GetNetwork())
+		return fmt.Errorf("the container network %s %w", docker.GetNetwork(), dockerrun.ErrNeedsEngine)
 	}
 	for _, mapping := range docker.GetPortMappings() {
 		if !HoldsPort(order, mapping.GetHostPort()) {
@@ -84,4 +114,14 @@ func addDockerNetwork(order *local.LaunchContainer) error {
 		})
 	}
 	return nil
+}
+
+// dockerRecord returns the settings of a running container of the type DOCKER, otherwise nil.
+func (ct *container) dockerRecord() *dockerrun.Record {
+	ct.containerizer.mu.Lock()
+	defer ct.containerizer.mu.Unlock()
+	if ct.running == nil {
+		return nil
+	}
+	return ct.running.docker
 }

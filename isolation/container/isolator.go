@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/isolation/container/shim"
+	"github.com/troupe-project/troupe/isolation/internal/dockerrun"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -53,6 +54,12 @@ type Shaper interface {
 	// Shape is called after Prepare, also for pods, which have no process. An error aborts the launch, and Cleanup
 	// follows. Mounts outside the container must be listed in the HostMounts of the specification.
 	Shape(ctx context.Context, launch *Launch) error
+}
+
+// finisher is implemented by Shapers that depend on the settings of later isolators.
+type finisher interface {
+	// Finish is called after Shape of all isolators.
+	Finish(launch *Launch) error
 }
 
 // Networked is implemented by isolators that connect containers to networks other than the host network.
@@ -176,6 +183,10 @@ func (c *Containerizer) checkRequirements(order *local.LaunchContainer) error {
 	if IsDocker(order) && !c.has("docker/runtime") {
 		return errors.New("this agent can't run container images: start it as root with --isolation=auto, or with --containerizers=docker,mesos if it has a Docker engine")
 	}
+	docker, err := dockerrun.Parse(order)
+	if err != nil {
+		return err
+	}
 	for _, need := range []struct {
 		asked          bool
 		wish, isolator string
@@ -183,6 +194,7 @@ func (c *Containerizer) checkRequirements(order *local.LaunchContainer) error {
 		{info.GetMesos().GetImage() != nil, "a container image", "filesystem/linux"},
 		{info.GetHostname() != "", "a hostname", "network/cni"},
 		{joinsNetwork(info), "a network", "network/cni"},
+		{docker.PIDsLimit > 0, "a limit of processes", "cgroups/pids"},
 		{capabilities, "capabilities", "linux/capabilities"},
 		{linux != nil && linux.SharePidNamespace != nil && !linux.GetSharePidNamespace(), "a PID namespace", "namespaces/pid"},
 		{linux.GetSeccomp() != nil, "a seccomp profile", "linux/seccomp"},

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/command"
 	"github.com/troupe-project/troupe/isolation/container/shim"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/dockerrun"
 	"github.com/troupe-project/troupe/isolation/secret"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
@@ -194,8 +195,18 @@ func (ct *container) buildSpec(account *host.Account) error {
 			return fmt.Errorf("isolator %s: %w", isolator.Name(), err)
 		}
 	}
-	if err := followMounts(ct.spec.Mounts, sandbox, account); err != nil {
+	if err := ct.ownVolumesAsImageUser(); err != nil {
+		return fmt.Errorf("set the owner of a volume: %w", err)
+	}
+	if err := followMounts(ct.spec.Mounts, sandbox, ownerOf(ct.spec)); err != nil {
 		return err
+	}
+	for _, isolator := range ct.isolators() {
+		if finisher, ok := isolator.(finisher); ok {
+			if err := finisher.Finish(launch); err != nil {
+				return fmt.Errorf("isolator %s: %w", isolator.Name(), err)
+			}
+		}
 	}
 	ct.findNetworks()
 	return ct.writeInitialDirectory()
@@ -239,6 +250,11 @@ func (ct *container) start() error {
 	if err := ct.chooseProgram(); err != nil {
 		return err
 	}
+	if IsDocker(ct.order) { // Downloads are complete, so that a user of the image can have the sandbox.
+		if err := MakeSandbox(ct.order.GetSandbox(), ownerOf(ct.spec)); err != nil {
+			return err
+		}
+	}
 	stdout, stderr, err := ct.containerizer.options.Logger.Open(ct.ctx, ct.order)
 	if err != nil {
 		return err
@@ -263,6 +279,7 @@ func (ct *container) start() error {
 	if err != nil {
 		return err
 	}
+	started.docker = dockerrun.ParseRecord([]byte(ct.spec.Memo))
 	ct.preserveExitFile(started)
 	ct.containerizer.mu.Lock()
 	ct.running = started

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/troupe-project/troupe/isolation/container/shim"
 	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/isolation/rotate"
 	"github.com/troupe-project/troupe/messages/local"
@@ -148,13 +149,12 @@ func setFiles(limits *rotate.Limits, options string) error {
 func (ct *container) output(standard streams) (streams, error) {
 	rotator, rotates := ct.containerizer.options.Logger.(Rotator)
 	terminal := ct.order.GetContainer().GetTtyInfo()
-	if !rotates && terminal == nil {
+	// Many images open /dev/stdout as their log file, which would truncate a regular file.
+	_, writesFiles := ct.containerizer.options.Logger.(sandboxLogger)
+	if !rotates && terminal == nil && !(writesFiles && IsDocker(ct.order)) {
 		return standard, nil
 	}
-	account, err := host.LookUp(ct.order.GetUser())
-	if err != nil {
-		return standard, err
-	}
+	account := ownerOf(ct.spec)
 	if rotates {
 		stdout, stderr, err := rotator.Rotation(ct.order)
 		if err != nil {
@@ -166,6 +166,14 @@ func (ct *container) output(standard streams) (streams, error) {
 		return ct.terminal(terminal, account, standard)
 	}
 	return ct.pipes(standard, account)
+}
+
+// ownerOf returns the user of a command, or nil for the agent's own.
+func ownerOf(spec *shim.Spec) *host.Account {
+	if !spec.SwitchUser {
+		return nil
+	}
+	return &host.Account{UID: spec.UID, GID: spec.GID}
 }
 
 // record adds the streams that the shim copies to files. Each one consists of a source, a file and its folder.

@@ -45,7 +45,13 @@ func openSession(info *mesos.TTYInfo, owner *host.Account, pid int) (*session, s
 	standard[0], s.input, errs[0] = os.Pipe()
 	s.outputs[agentv1.ProcessIO_Data_STDOUT], standard[1], errs[1] = os.Pipe()
 	s.outputs[agentv1.ProcessIO_Data_STDERR], standard[2], errs[2] = os.Pipe()
-	if err := errors.Join(errs[:]...); err != nil {
+	err := errors.Join(errs[:]...)
+	for _, pipe := range standard { // Only their owner can open them as /dev/stdout.
+		if err == nil {
+			err = owner.Own(pipe)
+		}
+	}
+	if err != nil {
 		s.close()
 		standard.close()
 		return nil, nil, err
@@ -173,19 +179,16 @@ func (ct *container) join(parentPID int) error {
 	if err := ct.enter(Preparing); err != nil {
 		return err
 	}
-	spec, err := copySpec(parentPID)
+	parent, err := ct.containerizer.find(ct.id.GetParent())
+	if err != nil {
+		return err
+	}
+	spec, err := parent.specForCommand(parentPID)
 	if err != nil {
 		return fmt.Errorf("inspect the container to join: %w", err)
 	}
 	spec.Directory, spec.BootID, spec.DieWithAgent = string(ct.directory), ct.containerizer.bootID, true
 	ct.spec = spec
-	parent, err := ct.containerizer.find(ct.id.GetParent())
-	if err != nil {
-		return err
-	}
-	if err := parent.filter(spec); err != nil {
-		return err
-	}
 	if err := setUser(spec, ct.order.GetCommand().GetUser()); err != nil {
 		return err
 	}
@@ -196,13 +199,9 @@ func (ct *container) join(parentPID int) error {
 	if err := ct.directory.create(ct.order); err != nil {
 		return fmt.Errorf("record the container: %w", err)
 	}
-	var owner *host.Account
-	if spec.SwitchUser {
-		owner = &host.Account{UID: spec.UID, GID: spec.GID}
-	}
 	terminal := ct.order.GetContainer().GetTtyInfo()
 	spec.Terminal = terminal != nil
-	session, standard, err := openSession(terminal, owner, parentPID)
+	session, standard, err := openSession(terminal, ownerOf(spec), parentPID)
 	if err != nil {
 		return err
 	}
@@ -223,19 +222,6 @@ func (ct *container) join(parentPID int) error {
 	}
 	if destroyed {
 		ct.kill()
-	}
-	return nil
-}
-
-// filter adds the system call filter of the container. It can't be copied from the running process, because the kernel
-// only shows that a filter exists.
-func (ct *container) filter(spec *shim.Spec) error {
-	for _, isolator := range ct.isolators() {
-		if shaper, ok := isolator.(Shaper); ok && isolator.Name() == "linux/seccomp" {
-			if err := shaper.Shape(ct.ctx, &Launch{Order: ct.order, Spec: spec}); err != nil {
-				return err
-			}
-		}
 	}
 	return nil
 }

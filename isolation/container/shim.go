@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/isolation/container/shim"
+	"github.com/troupe-project/troupe/isolation/internal/dockerrun"
 	"github.com/troupe-project/troupe/isolation/process"
 	"golang.org/x/sys/unix"
 )
@@ -23,6 +24,8 @@ type running struct {
 	shim.State
 	directory directory
 	orders    orders
+	// docker is nil unless the container has the type DOCKER.
+	docker *dockerrun.Record
 	// adopted means that a previous agent started the shim.
 	adopted bool
 	// ended blocks until all processes of the container have exited. If the shim was killed, processes can remain.
@@ -71,7 +74,10 @@ func adoptShim(state shim.State, bootID string, in directory) (*running, error) 
 	}
 	former, _ := shim.ReadOrders(string(in)) // The file is missing if the previous agent exited early or had an older version.
 	cpuTimeBefore, _ := in.cpuTimeBefore()   // Without this file, the reported CPU time is too high.
-	return &running{State: state, directory: in, orders: orders{last: former}, adopted: true, ended: ended, cpuTimeBefore: cpuTimeBefore}, nil
+	return &running{
+		State: state, directory: in, orders: orders{last: former}, adopted: true, ended: ended, cpuTimeBefore: cpuTimeBefore,
+		docker: dockerrun.ParseRecord(shim.ReadMemo(state.ShimPID)),
+	}, nil
 }
 
 // readable reports whether the process of a pidfd has exited.

@@ -22,6 +22,7 @@ type Visit struct {
 	// processes is the file of the PID namespace for the command. It is empty if the command runs in the agent's
 	// namespace.
 	processes string
+	subreaper bool
 	failure   *os.File
 }
 
@@ -36,12 +37,9 @@ func (c *Containerizer) Visit(id *mesos.ContainerID, info *mesos.CommandInfo) (*
 	if first == 0 {
 		return nil, fmt.Errorf("container %s has no process", ct.key)
 	}
-	spec, err := copySpec(first)
+	spec, err := ct.specForCommand(first)
 	if err != nil {
 		return nil, fmt.Errorf("inspect container %s: %w", ct.key, err)
-	}
-	if err := ct.filter(spec); err != nil {
-		return nil, err
 	}
 	if !spec.IsApart() {
 		return nil, nil
@@ -50,7 +48,7 @@ func (c *Containerizer) Visit(id *mesos.ContainerID, info *mesos.CommandInfo) (*
 	if err := setCommand(spec, info); err != nil {
 		return nil, err
 	}
-	v := &Visit{}
+	v := &Visit{subreaper: spec.Subreaper}
 	for _, space := range spec.Enter {
 		if filepath.Base(space) == "pid" {
 			v.processes = space
@@ -112,7 +110,17 @@ func (v *Visit) fork(start func() error) error {
 	return err
 }
 
-// Begun blocks until the command was executed, or returns the reason why this failed.
+// Stop stops a started command that runs below a subreaper, with all its processes. It doesn't wait. It returns false if
+// there is no subreaper; the caller then kills the processes.
+func (v *Visit) Stop() bool {
+	if v.subreaper {
+		v.failure.Close()
+	}
+	return v.subreaper
+}
+
+// Begun blocks until the command was executed, or returns the reason why this failed. With a subreaper, it blocks until
+// the command has exited.
 func (v *Visit) Begun() error {
 	defer v.failure.Close()
 	if report, _ := io.ReadAll(v.failure); len(report) > 0 {

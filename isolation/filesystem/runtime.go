@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/container/shim"
 	"github.com/troupe-project/troupe/isolation/image"
+	"github.com/troupe-project/troupe/isolation/internal/dockerrun"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -40,7 +41,8 @@ func (r runtime) Shape(_ context.Context, launch *container.Launch) error {
 		return nil
 	}
 	if container.IsDocker(launch.Order) {
-		return r.shapeDocker(launch, config)
+		addEnvironment(launch, config.Env)
+		return r.translate(launch, (*dockerrun.Options).Configure)
 	}
 	if r.ignore {
 		return nil

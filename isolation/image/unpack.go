@@ -176,11 +176,12 @@ func (u *unpacker) fill(file int, content io.Reader) error {
 	}
 }
 
-// setAttributes sets extended attributes. It ignores unsupported ones, such as user attributes of links.
+// setAttributes sets extended attributes. It ignores unsupported ones, such as user attributes of links and the
+// com.apple.provenance of layers that were built on macOS.
 func setAttributes(header *tar.Header) error {
 	for key, value := range header.PAXRecords { // any order: the attributes are independent
 		if name, ok := strings.CutPrefix(key, "SCHILY.xattr."); ok {
-			if err := unix.Lsetxattr(header.Name, name, []byte(value), 0); err != nil && !errors.Is(err, unix.EPERM) {
+			if err := unix.Lsetxattr(header.Name, name, []byte(value), 0); err != nil && !errors.Is(err, unix.EPERM) && !errors.Is(err, unix.ENOTSUP) {
 				return fmt.Errorf("extended attribute %s: %w", name, err)
 			}
 		}

@@ -91,16 +91,11 @@ func bitSet(info *mesos.CapabilityInfo) (uint64, error) {
 	return set, nil
 }
 
-// each calls do with the name of each capability in a set.
-func each(set uint64, do func(name string)) {
-	for ; set != 0; set &= set - 1 {
-		do((firstCapability + mesos.CapabilityInfo_Capability(bits.TrailingZeros64(set))).String())
-	}
-}
-
 func names(set uint64) string {
 	var list []string
-	each(set, func(name string) { list = append(list, name) })
+	for ; set != 0; set &= set - 1 {
+		list = append(list, (firstCapability + mesos.CapabilityInfo_Capability(bits.TrailingZeros64(set))).String())
+	}
 	return strings.Join(list, ", ")
 }
 

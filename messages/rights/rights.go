@@ -108,6 +108,10 @@ func (s Set) Runs(info *mesos.TaskInfo, of *mesos.FrameworkInfo) error {
 		users = []string{of.GetUser()}
 	}
 	for _, user := range users {
+		// In containers of the type DOCKER, the format is USER[:GROUP], and the user can be a number.
+		if name, _, grouped := strings.Cut(user, ":"); name == "0" || name == "root" || name == "" && grouped {
+			user = "root"
+		}
 		if err := s.Check(RunTask, user); err != nil {
 			return err
 		}

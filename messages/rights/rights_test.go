@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/troupe-project/troupe/messages/local"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
@@ -43,5 +44,15 @@ func TestRights(t *testing.T) {
 				t.Errorf("all are allowed: want %v", test.all)
 			}
 		})
+	}
+}
+
+// A framework that may not run tasks as root can't do so under the names that containers of the type DOCKER accept.
+func TestOtherNamesOfRoot(t *testing.T) {
+	notRoot := rights.Set{{Action: rights.RunTask.ACL, Rules: []*local.Rights_Rule{{Objects: []string{"root"}}}, Otherwise: true}}
+	for user, allowed := range map[string]bool{"root": false, "0": false, "0:5": false, "root:video": false, ":5": false, "1000:0": true, "app": true} {
+		if err := notRoot.Runs(&mesos.TaskInfo{Command: &mesos.CommandInfo{User: &user}}, nil); (err == nil) != allowed {
+			t.Errorf("%s: %v, want allowed: %v", user, err, allowed)
+		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 // When a container is stopped, each process gets SIGTERM once, and SIGKILL after the grace period. The grace period
 // doesn't end with the first process. A shell, for example, exits immediately, while the server that it started needs
-// time to finish.
+// time to finish. Spec.StopSignal and Spec.StopsFirstOnly change the first signal and its receivers.
 //
 //	the agent stops the container    the agent sends SIGTERM, and SIGKILL after the grace period (Orders.Stage)
 //	the first process exits          the shim sends the signals that the agent hasn't sent to the remaining processes
@@ -24,6 +24,11 @@ const defaultRecoveryTimeout = 900e9
 type ending struct {
 	directory    string
 	dieWithAgent bool
+	// stopSignal is Spec.StopSignal. If first isn't 0, only this process receives it.
+	stopSignal syscall.Signal
+	first      int
+	// subreaper is the process ID of the command's subreaper, or 0. It must outlive the processes below it.
+	subreaper int
 
 	// pause is set if the container consists only of a PID namespace. Its processes belong to other containers.
 	pause *pids
@@ -55,15 +60,28 @@ func (e *ending) orders() Orders {
 	return orders
 }
 
-// terminate sends SIGTERM to all processes, unless the agent has done so. Many programs interpret a second SIGTERM as a
+// stop asks a running container to exit, unless the agent has done so.
+func (e *ending) stop() {
+	signal := e.stopSignal
+	if signal == 0 {
+		signal = syscall.SIGTERM
+	}
+	if e.first == 0 {
+		e.terminate(signal)
+	} else if e.orders().Stage < FirstSignaled {
+		syscall.Kill(e.first, signal)
+	}
+}
+
+// terminate sends a signal to all processes, unless the agent has done so. Many programs interpret a second SIGTERM as a
 // request to abort their cleanup.
-func (e *ending) terminate() {
+func (e *ending) terminate(signal syscall.Signal) {
 	if e.terminated.Swap(true) || e.orders().Stage >= AllSignaled {
 		return
 	}
 	// Signal parents first, so that a shell doesn't start its next command. SIGCONT lets stopped processes handle
-	// SIGTERM.
-	signalAll(syscall.SIGTERM, syscall.SIGCONT)
+	// the signal.
+	signalAll(signal, syscall.SIGCONT)
 }
 
 // kill sends SIGKILL to all processes after a delay in nanoseconds. It wakes up the shim's main goroutine, which waits
@@ -71,6 +89,10 @@ func (e *ending) terminate() {
 func (e *ending) kill(after int64) {
 	sleep(after)
 	e.killed.Store(true)
+	if e.subreaper != 0 {
+		signalBelow(e.subreaper, syscall.SIGKILL)
+		return
+	}
 	signalAll(syscall.SIGKILL)
 }
 
@@ -81,7 +103,7 @@ func (e *ending) stopRemaining() (alone bool) {
 		return true
 	}
 	if orders := e.orders(); orders.Stage < Killed {
-		e.terminate()
+		e.terminate(syscall.SIGTERM)
 		if orders.Stage == Wanted {
 			go e.kill(orders.Grace)
 		}
@@ -115,7 +137,7 @@ func (e *ending) outliveAgent() {
 		e.pause.release()
 		return
 	}
-	e.terminate()
+	e.stop()
 	e.kill(e.orders().Grace)
 }
 
@@ -168,8 +190,10 @@ func (e *ending) stopSession(session int) {
 }
 
 // signalAll sends each signal to all processes of the container before it sends the next one.
-func signalAll(signals ...syscall.Signal) {
-	descendants := process.Descendants(syscall.Getpid())
+func signalAll(signals ...syscall.Signal) { signalBelow(syscall.Getpid(), signals...) }
+
+func signalBelow(ancestor int, signals ...syscall.Signal) {
+	descendants := process.Descendants(ancestor)
 	for _, signal := range signals {
 		for _, pid := range descendants {
 			syscall.Kill(pid, signal)

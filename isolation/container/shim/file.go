@@ -38,10 +38,15 @@ func resetSignals() {
 		var action signalAction
 		_, _, errno := syscall.RawSyscall6(syscall.SYS_RT_SIGACTION, signal, 0, uintptr(unsafe.Pointer(&action)), maskSize, 0, 0)
 		if errno == 0 && action.handler == ignored {
-			action.handler = defaultAction
-			syscall.RawSyscall6(syscall.SYS_RT_SIGACTION, signal, uintptr(unsafe.Pointer(&action)), 0, maskSize, 0, 0)
+			setAction(syscall.Signal(signal), defaultAction)
 		}
 	}
+}
+
+// setAction sets the action of a signal to defaultAction or ignored.
+func setAction(signal syscall.Signal, handler uintptr) {
+	action := signalAction{handler: handler}
+	syscall.RawSyscall6(syscall.SYS_RT_SIGACTION, uintptr(signal), uintptr(unsafe.Pointer(&action)), 0, maskSize, 0, 0)
 }
 
 // replaceFile writes a temporary file and renames it to path.

@@ -30,12 +30,12 @@ const (
 // The process sends one byte to the shim when it ignores signals. With it, it sends a /proc file system, because only
 // processes in the namespace can create one. If other processes remain after the first process has exited, it sends a
 // second byte. If pause is true, the namespace exists for other containers, and the process waits until they have
-// terminated.
+// terminated. If confine is true, the process gives up its capabilities and the host's files.
 //
 //go:norace
 //go:nosplit
 //go:noinline
-func forkInit(socket uintptr, pause bool) (pid uintptr, errno syscall.Errno) {
+func forkInit(socket uintptr, pause, confine bool) (pid uintptr, errno syscall.Errno) {
 	action, letter := signalAction{handler: ignored}, [1]byte{1}
 	fileSystem := [5]byte{'p', 'r', 'o', 'c'}
 	part := syscall.Iovec{Base: &letter[0], Len: 1}
@@ -71,6 +71,17 @@ func forkInit(socket uintptr, pause bool) (pid uintptr, errno syscall.Errno) {
 			file.number = int32(proc)
 			greeting.Control, greeting.Controllen = (*byte)(unsafe.Pointer(&file)), file.header.Len
 		}
+	}
+	if confine {
+		// The container's root could otherwise use the process, and reach the host's files through /proc/1/root.
+		syscall.RawSyscall(syscall.SYS_CHDIR, uintptr(unsafe.Pointer(unsafe.StringData("/proc/self/fdinfo\x00"))), 0, 0)
+		syscall.RawSyscall(syscall.SYS_CHROOT, uintptr(unsafe.Pointer(unsafe.StringData(".\x00"))), 0, 0)
+		syscall.RawSyscall(syscall.SYS_PRCTL, prSetDumpable, 0, 0)
+		for capability := uintptr(0); capability <= lastCapability; capability++ {
+			syscall.RawSyscall(syscall.SYS_PRCTL, prDropBounding, capability, 0)
+		}
+		header, none := capabilityHeader{version: capabilityVersion}, capabilitySets{}
+		syscall.RawSyscall(syscall.SYS_CAPSET, uintptr(unsafe.Pointer(&header)), uintptr(unsafe.Pointer(&none)), 0)
 	}
 	syscall.RawSyscall(syscall.SYS_SENDMSG, fdShim, uintptr(unsafe.Pointer(&greeting)), 0)
 	syscall.RawSyscall(syscall.SYS_CLOSE, fdShim+1, 0, 0)

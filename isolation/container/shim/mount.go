@@ -24,6 +24,8 @@ const (
 	Shared = "shared"
 	// Mask hides Target behind an empty file or directory. A missing Target is ignored.
 	Mask = "mask"
+	// Writable binds the directory Target to itself, so that it stays writable with Spec.ReadOnlyRoot.
+	Writable = "writable"
 )
 
 // Mount describes a mount in the container's mount namespace.
@@ -116,6 +118,13 @@ func (s *Spec) makeWorkingDirectory() error {
 	return nil
 }
 
+func (s *Spec) protectRoot() error {
+	if !s.ReadOnlyRoot || s.Root == "" {
+		return nil
+	}
+	return syscall.Mount("", "/", "", syscall.MS_BIND|syscall.MS_REMOUNT|syscall.MS_RDONLY|syscall.MS_NODEV, "")
+}
+
 func (s *Spec) mount() error {
 	defer syscall.Umask(syscall.Umask(0)) // The container's user needs access to the created directories.
 	var masks masks
@@ -132,6 +141,11 @@ func (s *Spec) mount() error {
 			err = s.attachShared(i)
 		case Mask:
 			err = masks.cover(m.Target)
+		case Writable:
+			create(m.Target, true)
+			err = syscall.Mount(m.Target, m.Target, "", syscall.MS_BIND, "")
+		case "tmpfs":
+			err = s.mountOne(withModeOfTarget(m))
 		case Overlay:
 			if err = inDirectory(m.Source, func() error { return mountOverlay(m.Options) }); err == nil {
 				err = s.mountOne(Mount{Source: m.Source, Target: m.Target, Flags: m.Flags | syscall.MS_BIND})
@@ -144,6 +158,23 @@ func (s *Spec) mount() error {
 		}
 	}
 	return nil
+}
+
+// withModeOfTarget gives a tmpfs the permissions of the directory that it covers, unless its options contain a mode.
+func withModeOfTarget(m Mount) Mount {
+	var status syscall.Stat_t
+	if m.Target == "" || m.Target[0] != '/' || m.Flags&syscall.MS_REMOUNT != 0 || syscall.Stat(m.Target, &status) != nil {
+		return m
+	}
+	mode := []byte("mode=")
+	for shift := 9; shift >= 0; shift -= 3 {
+		mode = append(mode, '0'+byte(status.Mode>>shift&7))
+	}
+	if m.Options != "" {
+		mode = append(mode, ',')
+	}
+	m.Options = string(mode) + m.Options // The last mode counts.
+	return m
 }
 
 // cloneShared clones the sources of the mounts of type Shared, before the container's mounts are hidden from the host.

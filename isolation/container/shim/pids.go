@@ -11,7 +11,8 @@ import (
 // Process 1 of a PID namespace is special: it must reap orphans, it ignores signals without a handler, and all other
 // processes are killed when it exits. Ordinary commands are not prepared for this. Therefore a container with a PID
 // namespace has a separate init process, which is a sibling of the command. The command handles signals as usual, and
-// its parent, the shim, gets the exit status.
+// its parent, the shim, gets the exit status. Programs of images can expect to be process 1 (Spec.FirstIsInit); then
+// there is no such process.
 //
 //	shim                                     init (process 1)                  first process
 //	fork into a new PID namespace      ->
@@ -47,7 +48,7 @@ func (s *Spec) enterPIDs() (pids, error) {
 		}
 		syscall.Close(fd)
 	}
-	if s.Namespaces&syscall.CLONE_NEWPID == 0 {
+	if s.Namespaces&syscall.CLONE_NEWPID == 0 || s.FirstIsInit {
 		return pids{}, nil
 	}
 	ends, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
@@ -57,7 +58,7 @@ func (s *Spec) enterPIDs() (pids, error) {
 	// Process 1 belongs to the shim's session. The container's first process leads its own session, which distinguishes
 	// it.
 	runtime.LockOSThread() // forkInit blocks signals for this thread only.
-	pid, errno := forkInit(uintptr(ends[1]), s.Path == "")
+	pid, errno := forkInit(uintptr(ends[1]), s.Path == "", s.Rights.Bounding != nil)
 	runtime.UnlockOSThread()
 	syscall.Close(ends[1])
 	if errno != 0 {

@@ -25,6 +25,7 @@ type Rights struct {
 // Options of prctl(2).
 const (
 	prSetParentDeathSignal = 1
+	prSetDumpable          = 4
 	prSetKeepCaps          = 8
 	prSetSeccomp           = 22
 	prDropBounding         = 24
@@ -38,6 +39,17 @@ const (
 )
 
 const lastCapability = 63
+
+// Arguments of capset(2). The first set contains the lower 32 capabilities.
+type (
+	capabilityHeader struct {
+		version uint32
+		pid     int32
+	}
+	capabilitySets [2]struct{ effective, permitted, inheritable uint32 }
+)
+
+const capabilityVersion = 0x20080522
 
 func prctl(option, value, more uintptr) error {
 	if _, _, errno := syscall.RawSyscall6(syscall.SYS_PRCTL, option, value, more, 0, 0, 0); errno != 0 {
@@ -95,12 +107,8 @@ func (s *Spec) setCapabilities() error {
 			return err
 		}
 	}
-	header := struct {
-		version uint32
-		pid     int32
-	}{version: 0x20080522}
 	low, high := uint32(wanted), uint32(wanted>>32)
-	sets := [2]struct{ effective, permitted, inheritable uint32 }{{low, low, low}, {high, high, high}}
+	header, sets := capabilityHeader{version: capabilityVersion}, capabilitySets{{low, low, low}, {high, high, high}}
 	_, _, errno := syscall.RawSyscall(syscall.SYS_CAPSET, uintptr(unsafe.Pointer(&header)), uintptr(unsafe.Pointer(&sets)), 0)
 	if errno == syscall.EPERM {
 		return errors.New("the agent lacks some of the requested capabilities")

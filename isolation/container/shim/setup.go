@@ -58,11 +58,15 @@ func (s *Spec) startInSetup() (pid int, err error) {
 		return 0, err
 	}
 	defer syscall.Close(failPipe[0])
+	namespaces := s.Namespaces &^ syscall.CLONE_NEWCGROUP // See isolateCgroups.
+	if !s.FirstIsInit {
+		namespaces &^= syscall.CLONE_NEWPID // It already exists.
+	}
 	pid, err = s.pids.fork(func() (int, error) {
 		return syscall.ForkExec("/proc/self/exe", []string{"troupe-setup"}, &syscall.ProcAttr{
 			Env:   environment(modeSetup),
 			Files: append(s.files(), uintptr(specPipe[0]), uintptr(failPipe[1])),
-			Sys:   &syscall.SysProcAttr{Setsid: true, Setctty: s.Terminal, Cloneflags: s.Namespaces &^ syscall.CLONE_NEWPID},
+			Sys:   &syscall.SysProcAttr{Setsid: true, Setctty: s.Terminal && !s.Subreaper, Cloneflags: namespaces},
 		})
 	})
 	syscall.Close(specPipe[0])
@@ -109,6 +113,9 @@ func setUpAndExecute() int {
 		if spec.Path, err = spec.find(); err != nil {
 			return err
 		}
+		if spec.Subreaper {
+			return spec.runBelowSubreaper()
+		}
 		return spec.notExecuted(syscall.Exec(spec.Path, spec.Arguments, spec.Environment))
 	}()
 	writeAll(fdSetupFailed, failed(err))
@@ -135,11 +142,15 @@ func (s *Spec) runSteps(steps []step) error {
 func (s *Spec) threadSteps() []step {
 	return []step{
 		{"enter a cgroup", s.enterCgroups},
+		{"hide other cgroups", s.isolateCgroups},
 		{"enter a namespace", s.enterNamespaces},
+		{"set the host name", s.setHostname},
+		{"set a sysctl", s.setSysctls},
 		{"change the root", s.changeRoot},
 		{"mount the file systems", s.mount},
 		{"leave the host's root", s.unmountHostRoot},
 		{"make the working directory", s.makeWorkingDirectory},
+		{"protect the root", s.protectRoot},
 	}
 }
 
@@ -148,6 +159,37 @@ func (s *Spec) enterCgroups() error {
 	for _, directory := range s.Cgroups {
 		if err := enterCgroup(directory + "/cgroup.procs"); err != nil {
 			return errors.New(directory + ": " + err.Error())
+		}
+	}
+	return nil
+}
+
+// isolateCgroups creates the cgroup namespace. Its root is the group that the process is in at that time.
+func (s *Spec) isolateCgroups() error {
+	if s.Namespaces&syscall.CLONE_NEWCGROUP == 0 {
+		return nil
+	}
+	return syscall.Unshare(syscall.CLONE_NEWCGROUP)
+}
+
+func (s *Spec) setHostname() error {
+	if s.Hostname == "" {
+		return nil
+	}
+	if s.Namespaces&syscall.CLONE_NEWUTS == 0 {
+		return errors.New("the container has no new UTS namespace")
+	}
+	return syscall.Sethostname([]byte(s.Hostname))
+}
+
+// setSysctls writes to the host's /proc, whose files refer to the namespaces of the writer.
+func (s *Spec) setSysctls() error {
+	for _, setting := range s.Sysctls {
+		name, value := cut(setting, '=')
+		if name != "" && name[0] == '-' {
+			writeFile("/proc/sys/"+name[1:], value)
+		} else if err := writeFile("/proc/sys/"+name, value); err != nil {
+			return errors.New(setting + ": " + err.Error())
 		}
 	}
 	return nil
@@ -218,7 +260,7 @@ func (s *Spec) switchUser() error {
 }
 
 func (s *Spec) dieWithParent() error {
-	if !s.DieWithParent {
+	if !s.DieWithParent || s.Subreaper { // A subreaper watches its parent itself.
 		return nil
 	}
 	if err := prctl(prSetParentDeathSignal, uintptr(syscall.SIGKILL), 0); err != nil {

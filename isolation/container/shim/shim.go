@@ -80,6 +80,12 @@ func runContainer() (code int, over bool) {
 		writeAll(fdAgent, failed(errors.New("reserve space for the exit status: "+err.Error())))
 		return 1, true
 	}
+	memo, err := spec.keepMemo()
+	if err != nil {
+		writeAll(fdAgent, failed(errors.New("store the container's settings: "+err.Error())))
+		return 1, true
+	}
+	defer syscall.Close(memo)
 	first, err := spec.start()
 	if err != nil {
 		writeAll(fdAgent, failed(err))
@@ -102,7 +108,13 @@ func runContainer() (code int, over bool) {
 	for _, fd := range spec.standard {
 		syscall.Close(fd)
 	}
-	end := &ending{directory: spec.Directory, dieWithAgent: spec.DieWithAgent, agentDone: make(chan struct{})}
+	end := &ending{directory: spec.Directory, dieWithAgent: spec.DieWithAgent, stopSignal: syscall.Signal(spec.StopSignal), agentDone: make(chan struct{})}
+	if spec.StopsFirstOnly {
+		end.first = first
+	}
+	if spec.Subreaper {
+		end.subreaper = first
+	}
 	if spec.Path == "" {
 		end.pause = &spec.pids
 	}
@@ -110,7 +122,7 @@ func runContainer() (code int, over bool) {
 	status := await(first)
 	spec.awaitThread()
 	spec.pids.leave()
-	if spec.pids.shared {
+	if spec.pids.shared && !spec.Subreaper {
 		end.stopSession(first)
 	}
 	alone := end.stopRemaining()
@@ -215,6 +227,9 @@ func (s *Spec) announce(first int) (State, error) {
 			return state, err
 		}
 		*start = stat.StartTime
+	}
+	if s.Subreaper {
+		state.FirstPID, state.FirstStart = commandBelow(first, state.FirstStart)
 	}
 	if err := replaceFile(s.Directory+"/"+StateFile, state.Encode()); err != nil {
 		return state, err

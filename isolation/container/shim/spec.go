@@ -37,11 +37,22 @@ type Spec struct {
 	Cgroups []string
 	// Namespaces contains the CLONE_NEW… flags of new namespaces.
 	Namespaces uintptr
+	// FirstIsInit makes the command process 1 of its new PID namespace; see pids.go.
+	FirstIsInit bool
+	// Subreaper starts the command below a process that reaps and stops what it leaves behind; see subreaper.go.
+	Subreaper bool
+	// Hostname is the name of the host in a new UTS namespace. If it is empty, the name is inherited.
+	Hostname string
+	// Sysctls are settings of the container's namespaces, in the form net/ipv4/ip_forward=1. As in sysctl.d(5), a
+	// leading "-" means that errors are ignored.
+	Sysctls []string
 	// Enter contains the files of existing namespaces to join, such as /proc/PID/ns/ipc.
 	Enter []string
 	// Root is the directory that becomes the container's root. If it is empty, the container uses the host's root. If
 	// Overlay is set, an overlay with these options is mounted at Root first. Its relative paths start at Root.
 	Root, Overlay string
+	// ReadOnlyRoot makes Root read-only, but not the Mounts below it.
+	ReadOnlyRoot bool
 	// Sandbox is the path of the sandbox in the container.
 	Sandbox string
 	// Mounts are performed in this order after the root was changed.
@@ -53,6 +64,13 @@ type Spec struct {
 	DieWithAgent bool
 	// DieWithParent kills the command when the thread that started it exits. It is used without a shim.
 	DieWithParent bool
+	// StopSignal replaces SIGTERM when the container is stopped, unless it is 0. With StopsFirstOnly, only the first
+	// process receives the signal.
+	StopSignal     int
+	StopsFirstOnly bool
+	// Memo is data that the shim keeps in memory for later agents; see ReadMemo. Unlike the container's files, it can
+	// contain secrets.
+	Memo string
 
 	// Terminal means that the standard input is a terminal, which becomes the controlling terminal.
 	Terminal bool
@@ -109,19 +127,23 @@ func decode(content string) (Spec, error) {
 
 // code encodes or decodes all fields.
 func (s *Spec) code(c *coder) {
-	for _, value := range []*string{&s.Directory, &s.BootID, &s.Path, &s.WorkingDirectory, &s.Root, &s.Overlay, &s.Sandbox} {
+	for _, value := range []*string{&s.Directory, &s.BootID, &s.Path, &s.WorkingDirectory, &s.Root, &s.Overlay, &s.Sandbox, &s.Hostname, &s.Memo} {
 		text(c, value)
 	}
-	for _, values := range []*[]string{&s.Arguments, &s.Environment, &s.Cgroups, &s.Enter} {
+	for _, values := range []*[]string{&s.Arguments, &s.Environment, &s.Cgroups, &s.Enter, &s.Sysctls} {
 		list(c, values, text)
 	}
-	for _, value := range []*bool{&s.SwitchUser, &s.DieWithAgent, &s.DieWithParent, &s.Terminal, &s.Recorded, &s.Rights.NoNewPrivileges} {
+	for _, value := range []*bool{
+		&s.SwitchUser, &s.DieWithAgent, &s.DieWithParent, &s.Terminal, &s.Recorded, &s.Rights.NoNewPrivileges,
+		&s.FirstIsInit, &s.Subreaper, &s.ReadOnlyRoot, &s.StopsFirstOnly,
+	} {
 		flag(c, value)
 	}
 	for _, value := range []*uint32{&s.UID, &s.GID, &s.OOMScoreAdj} {
 		number(c, value)
 	}
 	number(c, &s.Namespaces)
+	number(c, &s.StopSignal)
 	list(c, &s.Groups, number)
 	list(c, &s.Limits, func(c *coder, l *Limit) {
 		number(c, &l.Resource)
@@ -244,6 +266,7 @@ func (s *Spec) isolation() Spec {
 	rest.Directory, rest.BootID, rest.Path, rest.Arguments, rest.Environment, rest.WorkingDirectory = "", "", "", nil, nil, ""
 	rest.SwitchUser, rest.UID, rest.GID, rest.Groups, rest.Sandbox = false, 0, 0, nil, ""
 	rest.HostMounts, rest.DieWithAgent, rest.Terminal, rest.Recorded, rest.Rotation = nil, false, false, false, nil
+	rest.StopSignal, rest.StopsFirstOnly, rest.Memo = 0, false, ""
 	return rest
 }
 

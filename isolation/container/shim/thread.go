@@ -22,7 +22,7 @@ import (
 func (s *Spec) fitsThread() bool {
 	rest := s.isolation()
 	rest.Cgroups, rest.Namespaces, rest.Enter, rest.Root, rest.Overlay, rest.Mounts = nil, 0, nil, "", "", nil
-	if !rest.isEmpty() {
+	if !rest.isEmpty() || s.Namespaces&syscall.CLONE_NEWCGROUP != 0 {
 		return false
 	}
 	if s.SwitchUser && s.UID != 0 && plain.Index(s.Path, '/') < 0 {

@@ -1,10 +1,12 @@
-package linux
+// Package seccomp compiles profiles in Docker's format to the kernel's filters for system calls.
+package seccomp
 
 import (
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	profile "github.com/moby/profiles/seccomp"
 	"github.com/opencontainers/runtime-spec/specs-go"
@@ -12,17 +14,62 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// compile converts a profile in Docker's format to a BPF program, for a container with these capabilities.
-func compile(text []byte, bounding uint64) ([]byte, error) {
-	process := &specs.Process{Capabilities: &specs.LinuxCapabilities{}}
-	each(bounding&known, func(name string) { process.Capabilities.Bounding = append(process.Capabilities.Bounding, "CAP_"+name) })
-	rules, err := profile.LoadProfile(string(text), &specs.Spec{Process: process})
+// Compile converts a profile to a BPF program, for a container with this bounding set of capabilities.
+func Compile(text []byte, bounding uint64) ([]byte, error) {
+	rules, err := profile.LoadProfile(string(text), specWith(bounding))
 	if err != nil {
 		return nil, err
 	}
 	if rules == nil {
 		return nil, errors.New("the profile has neither a defaultAction nor syscalls")
 	}
+	return assemble(rules)
+}
+
+// defaults caches the results of Default by the bounding set.
+var defaults sync.Map
+
+// Default is like Compile for Docker's default profile. It returns no filter on processors without a table of system
+// calls. Callers must not change the result.
+func Default(bounding uint64) ([]byte, error) {
+	if len(architectures) == 0 {
+		return nil, nil
+	}
+	if program, ok := defaults.Load(bounding); ok {
+		return program.([]byte), nil
+	}
+	rules, err := profile.GetDefaultProfile(specWith(bounding))
+	if err != nil {
+		return nil, err
+	}
+	program, err := assemble(rules)
+	if err == nil {
+		defaults.Store(bounding, program)
+	}
+	return program, err
+}
+
+// Capabilities contains the names of the capabilities, in the order of their numbers in the kernel.
+var Capabilities = []string{
+	"CHOWN", "DAC_OVERRIDE", "DAC_READ_SEARCH", "FOWNER", "FSETID", "KILL", "SETGID", "SETUID", "SETPCAP", "LINUX_IMMUTABLE",
+	"NET_BIND_SERVICE", "NET_BROADCAST", "NET_ADMIN", "NET_RAW", "IPC_LOCK", "IPC_OWNER", "SYS_MODULE", "SYS_RAWIO", "SYS_CHROOT",
+	"SYS_PTRACE", "SYS_PACCT", "SYS_ADMIN", "SYS_BOOT", "SYS_NICE", "SYS_RESOURCE", "SYS_TIME", "SYS_TTY_CONFIG", "MKNOD", "LEASE",
+	"AUDIT_WRITE", "AUDIT_CONTROL", "SETFCAP", "MAC_OVERRIDE", "MAC_ADMIN", "SYSLOG", "WAKE_ALARM", "BLOCK_SUSPEND", "AUDIT_READ",
+	"PERFMON", "BPF", "CHECKPOINT_RESTORE",
+}
+
+// specWith returns the part of a container's specification on which rules of a profile can depend.
+func specWith(bounding uint64) *specs.Spec {
+	capabilities := &specs.LinuxCapabilities{}
+	for number, name := range Capabilities {
+		if bounding>>number&1 == 1 {
+			capabilities.Bounding = append(capabilities.Bounding, "CAP_"+name)
+		}
+	}
+	return &specs.Spec{Process: &specs.Process{Capabilities: capabilities}}
+}
+
+func assemble(rules *specs.LinuxSeccomp) ([]byte, error) {
 	program, err := filter(rules)
 	if err != nil {
 		return nil, err
@@ -39,9 +86,6 @@ func compile(text []byte, bounding uint64) ([]byte, error) {
 	}
 	return out, nil
 }
-
-// known is the set of capabilities that have a name.
-const known = 1<<41 - 1
 
 // Offsets in struct seccomp_data, the input of the program.
 const (

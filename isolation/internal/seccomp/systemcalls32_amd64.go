@@ -1,4 +1,4 @@
-package linux
+package seccomp
 
 // systemCalls32 is the table of system calls for 32-bit programs.
 const systemCalls32 = `0 restart_syscall 1 exit 2 fork 3 read 4 write 5 open 6 close 7 waitpid 8 creat 9 link 10 unlink 11 execve 12 chdir 13 time 14

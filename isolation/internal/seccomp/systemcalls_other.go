@@ -1,5 +1,5 @@
 //go:build !amd64 && !arm64
 
-package linux
+package seccomp
 
 var architectures []architecture // Empty, so that profiles are rejected.

@@ -1,4 +1,4 @@
-package linux
+package seccomp
 
 // systemCalls32 is the table of system calls for 32-bit programs. The last three are specific to ARM.
 const systemCalls32 = `0 restart_syscall 0 syscall_mask 1 exit 2 fork 3 read 4 write 5 open 6 close 8 creat 9 link 10 unlink 11 execve 12 chdir 14 mknod

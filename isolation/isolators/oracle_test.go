@@ -1,0 +1,135 @@
+package isolators
+
+import (
+	_ "embed"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/rs/zerolog"
+
+	"github.com/troupe-project/troupe/isolation/container"
+	"github.com/troupe-project/troupe/isolation/container/containertest"
+	"github.com/troupe-project/troupe/isolation/docker"
+	"github.com/troupe-project/troupe/isolation/docker/dockertest"
+	"github.com/troupe-project/troupe/isolation/image/imagetest"
+	"github.com/troupe-project/troupe/isolation/process/processtest"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/mesos/v1"
+)
+
+//go:embed testdata/probe.sh
+var probe string
+
+// A program observes the same with the built-in engine as with a Docker engine, except for the differences that the
+// documentation lists. To compare something new, add a line to the probe.
+func TestDockerIsTheOracle(t *testing.T) {
+	t.Parallel()
+	engine, builtIn, work := dockertest.Start(t), newBuiltInEngine(t), processtest.TempDir(t)
+	oracle, err := docker.New(docker.Options{Socket: engine.Socket, WorkDir: work, RuntimeDir: filepath.Join(work, "run"),
+		SandboxDirectory: sandboxDirectory, Cgroups: "/sys/fs/cgroup", Log: zerolog.Nop()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { oracle.Close() })
+	hostname, err := os.Hostname()
+	if err != nil {
+		t.Fatal(err)
+	}
+	script := imagetest.File("probe", "#!/bin/sh\n"+probe)
+	script.Mode, script.PAXRecords = 0o755, map[string]string{"SCHILY.xattr.com.apple.provenance": "1"}
+	images := map[string]string{}
+	for _, user := range []string{"root", "app"} {
+		image := testImage(t, v1.Config{
+			User: strings.TrimPrefix(user, "root"), Entrypoint: []string{"/probe"}, Cmd: []string{"default"}, WorkingDir: "/srv",
+			Env: []string{"HOST_NAME=" + hostname}, StopSignal: "SIGUSR1", Volumes: map[string]struct{}{"/volume": {}},
+		}, script)
+		images[user] = builtIn.registry.Push(user+":1", image)
+		engine.Load(images[user], image)
+	}
+
+	const bridge, host = mesos.ContainerInfo_DockerInfo_BRIDGE, mesos.ContainerInfo_DockerInfo_HOST
+	allowed := documentedDifferences(t)
+	for name, test := range map[string]struct {
+		user       string
+		network    mesos.ContainerInfo_DockerInfo_Network
+		parameters []string
+	}{
+		"root-bridge": {"root", bridge, nil},
+		"root-host":   {"root", host, nil},
+		"user-bridge": {"app", bridge, nil},
+		"user-host":   {"app", host, nil},
+		"restricted": {"root", bridge, []string{
+			"cap-drop=ALL", "cap-add=chown", "read-only=true", "tmpfs=/scratch:size=1m,exec", "tmpfs=/run", "security-opt=no-new-privileges", "pids-limit=50",
+			"hostname=web.example", "add-host=db.example:192.0.2.7", "dns=192.0.2.53", "dns-search=example", "dns-option=ndots:2",
+			"sysctl=net.core.somaxconn=77", "sysctl=kernel.shmmni=99", "ulimit=nofile=512:1000", "shm-size=3m", "stop-signal=TERM",
+		}},
+		"extended": {"root", host, []string{
+			"cap-add=SYS_ADMIN", "cap-drop=MKNOD", "device=/dev/zero:/dev/extra", "init=true", "entrypoint=/probe", "workdir=/new/folder", "hostname=web.example",
+		}},
+		"other-user": {"app", bridge, []string{"user=1000:2000", "cap-add=NET_ADMIN", "security-opt=seccomp=unconfined"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			observeIn := func(runner container.Runner, work string) map[string]string {
+				order := dockerOrder(work, name, images[test.user], test.parameters...)
+				order.Container.Docker.Network = &test.network
+				return observe(t, runner, order)
+			}
+			want, got := observeIn(oracle, work), observeIn(builtIn, builtIn.Work)
+			all := maps.Clone(want)
+			maps.Copy(all, got)
+			for _, key := range slices.Sorted(maps.Keys(all)) {
+				if got[key] != want[key] && !allowed.MatchString(key) {
+					t.Errorf("%s: %q, with Docker %q", key, got[key], want[key])
+				}
+			}
+		})
+	}
+}
+
+// observe runs the probe, stops it like an executor, and returns its observations.
+func observe(t *testing.T, runner container.Runner, order *local.LaunchContainer) map[string]string {
+	t.Helper()
+	launched, ended := make(chan error, 1), make(chan *local.ContainerTerminated, 1)
+	runner.Launch(order, func(_ uint32, err error) { launched <- err }, func(end *local.ContainerTerminated) { ended <- end })
+	if err := <-launched; err != nil {
+		t.Fatal(err)
+	}
+	awaitOutput(t, order, "ready = yes")
+	if err := runner.Kill(order.GetContainerId(), syscall.SIGTERM, true); err != nil {
+		t.Fatal(err)
+	}
+	observed := map[string]string{"wait status": fmt.Sprint(containertest.Await(t, ended).GetWaitStatus())}
+	awaitOutput(t, order, "stop signal =")
+	for line := range strings.Lines(outputOf(order, "stdout")) {
+		key, value, _ := strings.Cut(line, " =")
+		observed[key] = strings.TrimSpace(value)
+	}
+	return observed
+}
+
+// documentedDifferences returns a pattern for the keys in the last column of the table in the documentation.
+func documentedDifferences(t *testing.T) *regexp.Regexp {
+	t.Helper()
+	page, err := os.ReadFile("../../docs/isolation.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(string(page), "### Differences from Docker\n")
+	section, _, _ = strings.Cut(section, "\n#")
+	var keys []string
+	for _, row := range regexp.MustCompile(`(?m)^\|.*\|([^|]*)\|$`).FindAllStringSubmatch(section, -1) {
+		for _, key := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(row[1], -1) {
+			keys = append(keys, strings.ReplaceAll(regexp.QuoteMeta(key[1]), `\*`, ".*"))
+		}
+	}
+	return regexp.MustCompile("^(" + strings.Join(keys, "|") + ")$")
+}
