@@ -17,6 +17,8 @@ import (
 
 // Agent is the state of the agent's actor. Protobuf messages in it are shared with the view and with sent messages, so
 // they are replaced, never modified.
+//
+// The invariants of its fields hold between turns.
 type Agent struct {
 	config     *local.AgentConfig
 	containers actors.PID
@@ -38,16 +40,23 @@ type Agent struct {
 	recovery     recovery
 
 	// total contains all resources of the agent, including dynamic reservations and volumes.
-	total           resources.Resources
+	total resources.Resources
+	// Invariant: resourceVersion changes with each re-registration, and launches with another one are rejected. The master
+	// therefore knows of every task that the agent starts.
 	resourceVersion *wire.UUID
 	operations      ordered.Map[string, *operation]
 
+	// Invariant: a framework is in at most one of frameworks and completed.
 	frameworks ordered.Map[string, *framework]
 	// completed contains frameworks without executors, oldest first.
 	completed ordered.Map[string, *framework]
 	// running contains the executors by container ID, until they are removed.
+	//
+	// Invariant: the framework of each is in frameworks, and has it among its executors or earlier runs.
 	running map[string]*executor
 
+	// Invariant: no stream in streams is closed. Each has sent only its first pending update, so a framework receives the
+	// updates of a task in order.
 	streams        ordered.Map[taskKey, *updateStream]
 	stores         stores
 	resourceWrites resourceWrites
@@ -61,6 +70,8 @@ type Agent struct {
 	ended bool
 
 	// facts contains the changes of this turn for the view.
+	//
+	// Invariant: it is empty.
 	facts []*local.AgentFact
 }
 

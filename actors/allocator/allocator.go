@@ -13,6 +13,9 @@ import (
 const DefaultInterval = time.Second
 
 // Allocator is the state of the actor.
+//
+// The invariants of its fields hold between turns. TestRandomMessagesKeepInvariants checks those of the sums and of
+// dirty.
 type Allocator struct {
 	config    *local.AllocatorConfig
 	master    actors.PID
@@ -27,6 +30,8 @@ type Allocator struct {
 	bundles *bundles
 	sorter  sorter
 
+	// Invariant: agents[a.place] == a, and the two maps contain exactly these agents. The free resources of an agent are its
+	// total without the holdings that aren't shared, and no holding is empty.
 	agents     []*agent
 	agentsByID map[string]*agent
 	// agentsByNumber contains the agents by their number in allotments.
@@ -35,6 +40,9 @@ type Allocator struct {
 	frameworks     map[string]*framework
 	// clients are indexed by their number, and freeIndices contains unused indexes. active is the number of clients
 	// that want offers.
+	//
+	// Invariant: the allocated amount of each claim is the sum of the holdings of its clients, in which a shared resource
+	// counts once. The charged and reserved amounts of a role include those of its descendants.
 	clients     []*client
 	freeIndices []int
 	active      bits
@@ -43,6 +51,8 @@ type Allocator struct {
 	quotaRoles  []*role
 
 	// headroom is the sum of free resources on all agents that count towards quotas.
+	//
+	// Invariant: it is always current, because the function that changes the free resources of an agent also updates it.
 	headroom vector
 	// quotasChanged means that a quota may now allow allocations on the agents in withheld.
 	quotasChanged bool
@@ -50,6 +60,9 @@ type Allocator struct {
 
 	// dirty contains agents on which an allocation may have become possible since the last run; allDirty: all agents.
 	// due contains the agents that the next run must consider; allDue: it considers all dirty agents.
+	//
+	// Invariant: an agent on which an allocation is possible is dirty, or is in withheld while quotasChanged is set. The
+	// exceptions are allDirty, allDue and a recovery. A run can therefore skip all other agents.
 	dirty, due                     []*agent
 	allDirty, allDue, runScheduled bool
 	// returning means that a run for returned resources is scheduled, or has just finished.

@@ -18,6 +18,8 @@ import (
 const Kind actors.Kind = "master"
 
 // Master is the state of the actor. Create it with New.
+//
+// The invariants of its fields hold between turns.
 type Master struct {
 	config *local.MasterConfig
 	info   *mesos.MasterInfo
@@ -31,7 +33,11 @@ type Master struct {
 	startTime time.Time
 	registry  pendingRegistry
 
-	// An agent's ID is in at most one of these four collections, and in transitions during a write to the registry.
+	// Invariant: an agent's ID is in at most one of these four collections, and also in transitions during a write to
+	// the registry. An agent becomes unreachable or gone only after that write has succeeded.
+	//
+	// Invariant: each resource of a registered agent that isn't shared is in exactly one place: with the allocator, in an
+	// offer, or in use. TestEachResourceIsCountedOnce checks this.
 	agents      ordered.Set[string, *agent, byAgentID]
 	recovering  ordered.Map[string, *recoveringAgent]
 	unreachable ordered.Map[string, *unreachableAgent]
@@ -39,19 +45,25 @@ type Master struct {
 	transitions map[string]transition
 	// agentsByAddress contains agents by name@host:port, because a restarted agent replaces the previous one at its
 	// address.
+	//
+	// Invariant: it contains only registered agents.
 	agentsByAddress ordered.Set[actors.PID, *agent, byAddress]
 	registering     map[actors.PID]bool // by address
-	numbered        []*agent            // by number; nil: removed
-	agentPages      agentPages
-	agentsAtStart   int // in the registry
-	lastAgent       uint64
-	removals        removalQueue
-	draining        []*agent // agents on which something terminated during this turn
-	pings           pingRounds
-	software        *software      // of the last described agent
-	machine         *machine       // of the last described agent without checkpointed resources
-	sums            resources.Sums `image:"-"` // a cache
+	// Invariant: numbered[a.number] == a for each registered agent, and all other elements are nil. Numbers are never
+	// reused, so a late allocation for a removed agent can't refer to another one.
+	numbered      []*agent
+	agentPages    agentPages
+	agentsAtStart int // in the registry
+	lastAgent     uint64
+	removals      removalQueue
+	draining      []*agent // agents on which something terminated during this turn
+	pings         pingRounds
+	software      *software      // of the last described agent
+	machine       *machine       // of the last described agent without checkpointed resources
+	sums          resources.Sums `image:"-"` // a cache
 
+	// Invariant: frameworks contains no removed framework. completedByID is an index of completed, which keeps the latest
+	// of those.
 	frameworks      ordered.Map[string, *framework]
 	frameworksByPID map[actors.PID]*framework
 	subscribing     map[actors.PID]bool // being written to the registry
@@ -73,6 +85,8 @@ type Master struct {
 
 	counterNames map[taskCounter]string `image:"-"` // a cache
 	// Messages to send at the end of the turn.
+	//
+	// Invariant: both are empty. The facts are sent first, so a client that receives news finds the change in the view.
 	facts []*local.MasterFact
 	news  []news `image:"-"` // always empty between turns
 }
