@@ -143,6 +143,7 @@ func (a *Agent) registrationDue(ctx actors.Context) {
 			ResourceVersionUuid:   a.resourceVersion,
 			FormerAgentId:         a.former,
 			HearsSchedulers:       a.acceptsSchedulers(),
+			TroupeVersion:         a.troupeVersion(),
 		})
 	} else {
 		// A launch that arrives after this message is missing in its list of tasks. The master would then not know the
@@ -161,6 +162,14 @@ func (a *Agent) acceptsSchedulers() *bool {
 	return proto.Bool(true)
 }
 
+// troupeVersion returns nil instead of an empty text, like agents that don't have the field.
+func (a *Agent) troupeVersion() *string {
+	if a.config.GetTroupeVersion() == "" {
+		return nil
+	}
+	return &a.config.TroupeVersion
+}
+
 // reregisterAgent returns a message with all running tasks, so that the master needs no other data.
 func (a *Agent) reregisterAgent() *wire.ReregisterAgent {
 	msg := &wire.ReregisterAgent{
@@ -172,6 +181,7 @@ func (a *Agent) reregisterAgent() *wire.ReregisterAgent {
 		Impediment:            a.disk.reported(),
 		Troubles:              a.troubles,
 		HearsSchedulers:       a.acceptsSchedulers(),
+		TroupeVersion:         a.troupeVersion(),
 	}
 	for _, f := range a.frameworks.All() {
 		if f.terminating {

@@ -83,15 +83,16 @@ func (a *agent) active() bool { return a.connected && !a.deactivated && a.impedi
 
 // software describes the agent program. It is immutable, and shared between agents, because it is usually the same.
 type software struct {
-	version      string
-	capabilities []*mesos.AgentInfo_Capability
+	version       string // of Mesos
+	troupeVersion string // see version.Reported
+	capabilities  []*mesos.AgentInfo_Capability
 }
 
 // softwareOf returns the software of an agent, reusing the last one if it is equal.
 func (m *Master) softwareOf(said selfDescription) *software {
-	version, capabilities := said.GetVersion(), said.GetAgentCapabilities()
-	if s := m.software; s == nil || s.version != version || !slices.EqualFunc(s.capabilities, capabilities, sameCapability) {
-		m.software = &software{version, capabilities}
+	version, troupeVersion, capabilities := said.GetVersion(), said.GetTroupeVersion(), said.GetAgentCapabilities()
+	if s := m.software; s == nil || s.version != version || s.troupeVersion != troupeVersion || !slices.EqualFunc(s.capabilities, capabilities, sameCapability) {
+		m.software = &software{version, troupeVersion, capabilities}
 	}
 	return m.software
 }
@@ -132,6 +133,7 @@ func (s *software) can(capability mesos.AgentInfo_Capability_Type) bool {
 // selfDescription is implemented by the messages with which new and known agents register.
 type selfDescription interface {
 	GetVersion() string
+	GetTroupeVersion() string
 	GetAgentCapabilities() []*mesos.AgentInfo_Capability
 	GetResourceVersionUuid() *wire.UUID
 	GetHearsSchedulers() bool

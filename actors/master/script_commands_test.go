@@ -15,6 +15,7 @@ import (
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -72,6 +73,9 @@ func agentInfo(t *testing.T, d *datadriven.TestData) *mesos.AgentInfo {
 
 func (s *script) register(t *testing.T, d *datadriven.TestData) actortest.Effects {
 	msg := &wire.RegisterAgent{Agent: agentInfo(t, d), Version: proto.String(arg(d, "version", "1.12.0")), AgentCapabilities: agentCapabilities(d)}
+	if d.HasArg("level") {
+		msg.TroupeVersion = new("0.1.0+" + arg(d, "level", ""))
+	}
 	if d.HasArg("former") {
 		msg.FormerAgentId = &mesos.AgentID{Value: proto.String(arg(d, "former", ""))}
 	}
@@ -239,6 +243,9 @@ func (s *script) launch(t *testing.T, d *datadriven.TestData) actortest.Effects 
 			Name: &id, TaskId: &mesos.TaskID{Value: &id}, AgentId: s.agentID(arg(d, "agent", "agent1")),
 			Resources: used.Protos(), Command: &mesos.CommandInfo{Value: proto.String("true")},
 		})
+		if level := arg(d, "level", ""); level != "" {
+			tasks[len(tasks)-1].Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(version.LevelLabel), Value: &level}}}
+		}
 	}
 	accept.Operations = []*mesos.Offer_Operation{{
 		Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{TaskInfos: tasks},

@@ -1,10 +1,12 @@
 package master
 
 import (
+	"strconv"
 	"strings"
 
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // Validation of tasks, in the order and with the texts of Mesos (src/master/validation.cpp, namespace task). The
@@ -38,6 +40,9 @@ func (acc *acceptance) validateAnyTask(info *mesos.TaskInfo) error {
 	}
 	if info.GetAgentId().GetValue() != acc.agent.id {
 		return refusef("Task uses invalid agent %s while agent %s is expected", info.GetAgentId().GetValue(), acc.agent.id)
+	}
+	if err := acc.agent.validateLevel(info); err != nil {
+		return err
 	}
 	if info.GetKillPolicy().GetGracePeriod().GetNanoseconds() < 0 {
 		return refusef("Task's 'kill_policy.grace_period' must be non-negative")
@@ -177,6 +182,20 @@ func validateID(id string) error {
 		return refusef("'%s' is disallowed", id)
 	case strings.ContainsFunc(id, func(c rune) bool { return c < 0x20 || c == 0x7f || c == '/' || c == '\\' }):
 		return refusef("'%s' contains invalid characters", id)
+	}
+	return nil
+}
+
+// validateLevel refuses a task that needs a later version of the agent. A scheduler can get an offer from an agent before
+// it learns the agent's version.
+func (a *agent) validateLevel(info *mesos.TaskInfo) error {
+	for _, label := range info.GetLabels().GetLabels() {
+		if label.GetKey() != version.LevelLabel {
+			continue
+		}
+		if level, _ := strconv.Atoi(label.GetValue()); level > version.Level(a.troupeVersion) {
+			return refusef("Task needs a later version of Troupe than agent %s has; upgrade that host", a.hostname())
+		}
 	}
 	return nil
 }

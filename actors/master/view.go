@@ -39,7 +39,7 @@ func (m *Master) changedRoles() {
 
 func (m *Master) changedAgent(a *agent) {
 	m.fact(&local.MasterFact_Agent{Agent: &local.AgentChanged{
-		Agent: a.info, Pid: a.pid.String(), Version: a.version,
+		Agent: a.info, Pid: a.pid.String(), Version: a.version, TroupeVersion: a.troupeVersion,
 		Connected: a.connected, Active: a.active(), Deactivated: a.deactivated,
 		RegisteredTime: seconds(a.registeredTime), ReregisteredTime: seconds(a.reregisteredTime),
 		Capabilities: a.capabilities, Total: a.publishedTotal(),

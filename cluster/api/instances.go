@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/troupe-project/troupe/actors"
@@ -8,11 +9,12 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // instances handles POST /instances, which Mesos doesn't have. Masters with a built-in quorum elect a leader among the
 // instances of a framework, and store the data that the next leader needs. Other masters only record which instances are
-// running.
+// running. All masters report the versions in the cluster.
 func (m *Master) instances(w http.ResponseWriter, r *http.Request) {
 	if !web.Allow(w, r, http.MethodPost) {
 		return
@@ -23,7 +25,7 @@ func (m *Master) instances(w http.ResponseWriter, r *http.Request) {
 		refusal = web.ReadCall(w, r, call, m.config.BodyLimit)
 	}
 	onlyRecorded := call.GetStand().GetElectedElsewhere()
-	if refusal == nil && m.config.Quorum == nil && !onlyRecorded {
+	if refusal == nil && m.config.Quorum == nil && !onlyRecorded && call.GetVersions() == nil {
 		refusal = refuseNoQuorum()
 	}
 	if refusal == nil && !access.Rights(r).MayAny(rights.RegisterFramework) {
@@ -42,6 +44,10 @@ func (m *Master) instances(w http.ResponseWriter, r *http.Request) {
 	}
 	if stand := call.GetStand(); stand != nil {
 		m.config.Services.Registered(stand)
+	}
+	if list := call.GetVersions(); list != nil {
+		web.Message(w, r, media, &local.InstanceResponse{Answer: &local.InstanceResponse_Versions{Versions: m.versions(r.Context(), list.Framework)}})
+		return
 	}
 	if onlyRecorded {
 		web.Message(w, r, media, &local.InstanceResponse{})
@@ -65,6 +71,17 @@ func (m *Master) instances(w http.ResponseWriter, r *http.Request) {
 	web.Message(w, r, media, answer)
 }
 
+// versions returns the versions of all nodes.
+func (m *Master) versions(ctx context.Context, framework string) *local.ClusterVersions {
+	versions := &local.ClusterVersions{}
+	if m.config.Versions != nil {
+		versions = m.config.Versions(ctx, framework)
+	}
+	versions.UsualVersion = version.Reported()
+	versions.UsualAgents, versions.OtherAgents = m.view.AgentVersions(versions.UsualVersion)
+	return versions
+}
+
 // instanceQuestion converts a call to a message for the quorum. The entries of the masters themselves are not
 // accessible.
 func instanceQuestion(call *local.InstanceCall, principal string) (actors.Message, *web.Refusal) {
@@ -82,8 +99,10 @@ func instanceQuestion(call *local.InstanceCall, principal string) (actors.Messag
 	case *local.InstanceCall_Change:
 		call.Change.Principal = principal
 		framework, question = call.Change.Framework, call.Change
+	case *local.InstanceCall_Versions:
+		framework, question = call.Versions.Framework, call.Versions
 	default:
-		return nil, web.BadRequest("Expecting 'stand', 'read' or 'change'")
+		return nil, web.BadRequest("Expecting 'stand', 'read', 'change' or 'versions'")
 	}
 	if framework == "" {
 		return nil, web.BadRequest("Expecting 'framework', its name")

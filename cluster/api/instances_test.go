@@ -88,7 +88,7 @@ func TestInstancesAreRecorded(t *testing.T) {
 		want   string
 	}{
 		{``, 404, "[]"},
-		{`,"elected_elsewhere":true`, 200, "[{instance marathon s2:8080 0001-01-01 00:00:00 +0000 UTC}]"},
+		{`,"elected_elsewhere":true,"version":"0.1.0+1"`, 200, "[{instance marathon s2:8080 0001-01-01 00:00:00 +0000 UTC 0.1.0+1}]"},
 		{`,"elected_elsewhere":true,"leaves":true`, 200, "[]"},
 	} {
 		body := `{"stand":{"framework":"marathon","instance":{"id":"a","ip":0,"port":8080,"hostname":"s2"}` + test.more + `}}`

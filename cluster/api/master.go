@@ -69,6 +69,9 @@ type MasterConfig struct {
 	Silent func() map[string]time.Time
 	// Services records connected services; nil: they aren't recorded.
 	Services *operator.Services
+	// Versions returns those of the masters, of the instances of Marathon and Chronos, and of the instances of the given
+	// framework, for version.Feature.Check. It returns no servers while they are unknown. Optional.
+	Versions func(ctx context.Context, framework string) *local.ClusterVersions
 	// Troubles returns problems that the master's node detected; optional.
 	Troubles func() []*trouble.Trouble
 	// Timers are the node's timers, which outlive this handler; nil: the handler has its own.

@@ -25,7 +25,7 @@ func (m *Master) endpoints() endpoints {
 		{"/framework-troubles", access.Rule{Realm: access.Scheduler}, "POST reports the problems of a framework: framework_id and troubles.",
 			m.schedulers.Troubles},
 		{"/instances", access.Rule{Realm: access.Scheduler, Identify: true, Within: []rights.Action{rights.RegisterFramework}},
-			"POST lets instances of a framework elect a leader and store data: stand, read or change.", m.instances},
+			"POST lets instances of a framework elect a leader and store data: stand, read or change. versions lists those of the nodes.", m.instances},
 	}...)
 	// The response contains the machines, weights and quotas of all roles.
 	all.shared = append(all.shared, endpoint{"/registrar(1)/registry", access.Within(rights.ViewRole, rights.GetQuota, rights.GetMaintenanceSchedule).In(access.ReadOnly),

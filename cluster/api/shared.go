@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/transport"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/units"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // common contains the common parts of master and agent, and handles all their requests.
@@ -116,7 +117,12 @@ func (c *common) snapshot(w http.ResponseWriter, r *http.Request) {
 }
 
 // health responds while the process is running. It accepts all methods.
-func health(w http.ResponseWriter, _ *http.Request) { web.Empty(w, http.StatusOK) }
+func health(w http.ResponseWriter, r *http.Request) {
+	if r.Header.Get(version.Header) != "" {
+		w.Header().Set(version.Header, version.Reported())
+	}
+	web.Empty(w, http.StatusOK)
+}
 
 func (c *common) flagsJSON() []byte {
 	dst := state.Flags([]byte{'{'}, c.flags)

@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // instancesPath is the endpoint with which masters with a built-in quorum provide leader election for instances of
@@ -111,11 +112,21 @@ func (i *Instances) Kept() (bool, error) {
 	return err == nil, err
 }
 
+// Versions returns the versions in the cluster. If the leading master is too old to report them, the result contains
+// only that master.
+func (i *Instances) Versions() (*local.ClusterVersions, error) {
+	answer, err := i.ask(&local.InstanceCall{Call: &local.InstanceCall_Versions{Versions: &local.ListVersions{Framework: i.framework}}})
+	if refused, ok := errors.AsType[*statusError](err); errors.Is(err, ErrNothingKept) || ok && refused.code == http.StatusBadRequest {
+		return &local.ClusterVersions{Servers: []*local.ServerVersion{{Name: "master", Address: i.way.candidates()[0]}}}, nil
+	}
+	return answer.GetVersions(), err
+}
+
 // Close cancels pending requests.
 func (i *Instances) Close() { i.way.Close() }
 
 func (i *Instances) stand(message *local.RegisterInstance) (*local.InstanceRegistered, error) {
-	message.Framework, message.Instance = i.framework, i.candidate
+	message.Framework, message.Instance, message.Version = i.framework, i.candidate, version.Reported()
 	answer, err := i.ask(&local.InstanceCall{Call: &local.InstanceCall_Stand{Stand: message}})
 	switch standing := answer.GetStanding(); {
 	case err != nil:
@@ -202,7 +213,7 @@ func (i *Instances) Report(ctx context.Context) {
 	defer i.Close()
 	report := func(leaves bool) {
 		_, _ = i.ask(&local.InstanceCall{Call: &local.InstanceCall_Stand{Stand: &local.RegisterInstance{
-			Framework: i.framework, Instance: i.candidate, ElectedElsewhere: true, Leaves: leaves}}})
+			Framework: i.framework, Instance: i.candidate, ElectedElsewhere: true, Leaves: leaves, Version: version.Reported()}}})
 	}
 	for sleep.For(ctx, reportInterval) {
 		report(false)

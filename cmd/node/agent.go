@@ -35,6 +35,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // AgentOptions configures an agent. PIDs, addresses and resources in the config are filled in.
@@ -148,6 +149,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	config.Ip, info.Port = host, new(int32(port))
 	config.AnyPort = options.anyPort()
 	config.HearsSchedulers = true
+	config.TroupeVersion = version.Reported()
 
 	timers := metrics.NewAgentTimers()
 	containerizer, metered, err := n.openContainers(options, config, timers)

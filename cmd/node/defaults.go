@@ -21,14 +21,14 @@ import (
 	"github.com/troupe-project/troupe/messages/resources"
 )
 
-// version is the Mesos version whose behavior nodes implement. Nodes report it unless the options specify another one.
-const version = "1.12.0"
+// mesosVersion is the Mesos version whose behavior nodes implement. Nodes report it unless the options specify another one.
+const mesosVersion = "1.12.0"
 
 // DefaultMaster returns the options of `troupe master --registry=in_memory`, but with any free port of the loopback
 // interface.
 func DefaultMaster() MasterOptions {
 	return MasterOptions{
-		API:    API{Build: state.Build{Version: version}},
+		API:    API{Build: state.Build{Version: mesosVersion}},
 		Master: explicit(&local.MasterConfig{Info: &mesos.MasterInfo{}}),
 		Allocator: &local.AllocatorConfig{
 			AllocationIntervalNanos: int64(time.Second), FilterGpuResources: true, RoleSorter: "drf", FrameworkSorter: "drf",
@@ -45,7 +45,7 @@ func DefaultMaster() MasterOptions {
 // StartCluster sets Master; StartAgent requires it.
 func DefaultAgent(workDir string) AgentOptions {
 	return AgentOptions{
-		API:         API{Build: state.Build{Version: version}},
+		API:         API{Build: state.Build{Version: mesosVersion}},
 		Agent:       explicit(&local.AgentConfig{Info: &mesos.AgentInfo{}, WorkDir: workDir, Strict: true, SwitchUser: true, GcDiskHeadroom: 0.1}),
 		DefaultRole: "*", FetcherCacheSize: 2 << 30, FetcherStallTimeout: time.Minute,
 		Isolation: isolators.Default, SandboxDirectory: "/mnt/mesos/sandbox",

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -22,39 +24,32 @@ type termServices struct {
 	*operator.Services
 	registrar actors.PID
 	began     time.Time
-	stored    *local.KnownServices // nil: not read yet
+
+	mu     sync.Mutex           // held while stored is read or written
+	stored *local.KnownServices // nil: not read yet
+	// masters contains the masters that were last asked for their versions; nil before that.
+	masters atomic.Pointer[[]*local.ServerVersion]
 }
 
 // expectedReturn is the time after a master change in which services connect again.
 const expectedReturn = 30 * time.Second
 
-// missingServices finds disconnected services, and stores the known ones. It finds nothing while another master leads.
+// missingServices finds disconnected services and an unfinished upgrade, and stores the known services with their
+// versions. It finds nothing while another master leads.
 func (f *front) missingServices(ctx context.Context) []*trouble.Trouble {
 	term := f.services.Load()
 	if term == nil {
 		return nil
 	}
-	messenger := f.node.runtime.Messenger()
-	if term.stored == nil {
-		answer, err := messenger.Ask(ctx, term.registrar, &local.ListServices{})
-		stored, ok := answer.(*local.KnownServices)
-		if err != nil || !ok {
-			return nil // The registry is not available yet.
-		}
-		term.stored = stored
-		var expected []trouble.Missing
-		for _, one := range stored.Services {
-			known := trouble.Missing{Name: one.Name}
-			if one.LeftNanos != 0 {
-				known.Since = time.Unix(0, one.LeftNanos)
-			}
-			expected = append(expected, known)
-		}
-		term.Expect(expected, term.began.Add(expectedReturn))
+	term.mu.Lock()
+	defer term.mu.Unlock()
+	if !f.readServices(ctx, term) {
+		return nil
 	}
-	now, found := &local.KnownServices{}, []*trouble.Trouble(nil)
+	f.askMasters(ctx, term)
+	now, found := &local.KnownServices{}, unfinishedUpgrade(term.versions(""))
 	for _, one := range term.All() {
-		known := &local.KnownService{Name: one.Name}
+		known := &local.KnownService{Name: one.Name, Version: one.Version}
 		if !one.Since.IsZero() {
 			known.LeftNanos = one.Since.UnixNano()
 			if missing := missingService(one); missing != nil {
@@ -64,12 +59,35 @@ func (f *front) missingServices(ctx context.Context) []*trouble.Trouble {
 		now.Services = append(now.Services, known)
 	}
 	if !proto.Equal(now, term.stored) {
-		answer, err := messenger.Ask(ctx, term.registrar, &local.ApplyRegistryOperation{Operation: &local.ApplyRegistryOperation_SetServices{SetServices: now}})
+		answer, err := f.node.runtime.Messenger().Ask(ctx, term.registrar, &local.ApplyRegistryOperation{Operation: &local.ApplyRegistryOperation_SetServices{SetServices: now}})
 		if applied, ok := answer.(*local.RegistryOperationApplied); err == nil && ok && applied.Error == "" {
 			term.stored = now
 		}
 	}
 	return found
+}
+
+// readServices adds the services that the last leader knew, once. It returns false if the registry is not available yet.
+func (f *front) readServices(ctx context.Context, term *termServices) bool {
+	if term.stored != nil {
+		return true
+	}
+	answer, err := f.node.runtime.Messenger().Ask(ctx, term.registrar, &local.ListServices{})
+	stored, ok := answer.(*local.KnownServices)
+	if err != nil || !ok {
+		return false
+	}
+	term.stored = stored
+	var expected []trouble.Missing
+	for _, one := range stored.Services {
+		known := trouble.Missing{Name: one.Name, Version: one.Version}
+		if one.LeftNanos != 0 {
+			known.Since = time.Unix(0, one.LeftNanos)
+		}
+		expected = append(expected, known)
+	}
+	term.Expect(expected, term.began.Add(expectedReturn))
+	return true
 }
 
 // missingService returns nil if the name is not one of a known type.

@@ -2555,6 +2555,9 @@ func appendReregisterAgent(dst []byte, m *wire.ReregisterAgent) (_ []byte, ok bo
 	if v := m.HearsSchedulers; v != nil {
 		dst = protowire.AppendVarint(append(dst, 0xb8, 0x6), protowire.EncodeBool(*v))
 	}
+	if v := m.TroupeVersion; v != nil {
+		dst = protowire.AppendString(append(dst, 0xc2, 0x6), *v)
+	}
 	return append(dst, m.ProtoReflect().GetUnknown()...), true
 }
 
@@ -2593,6 +2596,8 @@ func (d *sharingDecoder) decodeReregisterAgent(data []byte, m *wire.ReregisterAg
 			m.Impediment = d.texts.get(f.bytes)
 		case 824:
 			m.HearsSchedulers = bools[min(f.number, 1)]
+		case 834:
+			m.TroupeVersion = d.texts.get(f.bytes)
 		default:
 			d.others = append(d.others, f.whole...)
 		}

@@ -87,8 +87,10 @@ type AgentConfig struct {
 	// Kill only one revocable executor per minute, and don't offer additional revocable resources meanwhile.
 	GradualCorrections            bool  `protobuf:"varint,37,opt,name=gradual_corrections,json=gradualCorrections" json:"gradual_corrections,omitempty"`
 	QosCorrectionIntervalMinNanos int64 `protobuf:"varint,38,opt,name=qos_correction_interval_min_nanos,json=qosCorrectionIntervalMinNanos" json:"qos_correction_interval_min_nanos,omitempty"`
-	unknownFields                 protoimpl.UnknownFields
-	sizeCache                     protoimpl.SizeCache
+	// Reported to the master; see version.Reported.
+	TroupeVersion string `protobuf:"bytes,39,opt,name=troupe_version,json=troupeVersion" json:"troupe_version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 // Default values for AgentConfig fields.
@@ -403,6 +405,13 @@ func (x *AgentConfig) GetQosCorrectionIntervalMinNanos() int64 {
 		return x.QosCorrectionIntervalMinNanos
 	}
 	return 0
+}
+
+func (x *AgentConfig) GetTroupeVersion() string {
+	if x != nil {
+		return x.TroupeVersion
+	}
+	return ""
 }
 
 // Load averages of the host, or thresholds for them.
@@ -1230,7 +1239,7 @@ var File_local_agent_proto protoreflect.FileDescriptor
 
 const file_local_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x11local/agent.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\"\xc4\x12\n" +
+	"\x11local/agent.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\"\xeb\x12\n" +
 	"\vAgentConfig\x12'\n" +
 	"\x04info\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x04info\x12B\n" +
 	"\fcapabilities\x18\x02 \x03(\v2\x1e.mesos.v1.AgentInfo.CapabilityR\fcapabilities\x12\x18\n" +
@@ -1275,7 +1284,8 @@ const file_local_agent_proto_rawDesc = "" +
 	"'oversubscribed_resources_interval_nanos\x18# \x01(\x03:\v15000000000B\x05\xaa\x01\x02\b\x01R$oversubscribedResourcesIntervalNanos\x12C\n" +
 	"\x0fload_thresholds\x18$ \x01(\v2\x1a.troupe.local.LoadAveragesR\x0eloadThresholds\x12/\n" +
 	"\x13gradual_corrections\x18% \x01(\bR\x12gradualCorrections\x12H\n" +
-	"!qos_correction_interval_min_nanos\x18& \x01(\x03R\x1dqosCorrectionIntervalMinNanos\x1aO\n" +
+	"!qos_correction_interval_min_nanos\x18& \x01(\x03R\x1dqosCorrectionIntervalMinNanos\x12%\n" +
+	"\x0etroupe_version\x18' \x01(\tR\rtroupeVersion\x1aO\n" +
 	"!ExecutorEnvironmentVariablesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8e\x01\n" +

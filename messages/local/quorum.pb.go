@@ -70,7 +70,7 @@ func (x ChangeMember_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeMember_Kind.Descriptor instead.
 func (ChangeMember_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{20, 0}
+	return file_local_quorum_proto_rawDescGZIP(), []int{23, 0}
 }
 
 type QuorumConfig struct {
@@ -1032,8 +1032,10 @@ type RegisterInstance struct {
 	Again bool `protobuf:"varint,6,opt,name=again" json:"again,omitempty"`
 	// The instances elect their leader in ZooKeeper, and only report to the masters that they are running.
 	ElectedElsewhere bool `protobuf:"varint,7,opt,name=elected_elsewhere,json=electedElsewhere" json:"elected_elsewhere,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// See version.Reported.
+	Version       string `protobuf:"bytes,8,opt,name=version" json:"version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RegisterInstance) Reset() {
@@ -1113,6 +1115,13 @@ func (x *RegisterInstance) GetElectedElsewhere() bool {
 		return x.ElectedElsewhere
 	}
 	return false
+}
+
+func (x *RegisterInstance) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
 }
 
 type InstanceRegistered struct {
@@ -1211,6 +1220,7 @@ type InstanceCall struct {
 	//	*InstanceCall_Stand
 	//	*InstanceCall_Read
 	//	*InstanceCall_Change
+	//	*InstanceCall_Versions
 	Call          isInstanceCall_Call `protobuf_oneof:"call"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1280,6 +1290,15 @@ func (x *InstanceCall) GetChange() *ChangeEntries {
 	return nil
 }
 
+func (x *InstanceCall) GetVersions() *ListVersions {
+	if x != nil {
+		if x, ok := x.Call.(*InstanceCall_Versions); ok {
+			return x.Versions
+		}
+	}
+	return nil
+}
+
 type isInstanceCall_Call interface {
 	isInstanceCall_Call()
 }
@@ -1296,11 +1315,17 @@ type InstanceCall_Change struct {
 	Change *ChangeEntries `protobuf:"bytes,3,opt,name=change,oneof"`
 }
 
+type InstanceCall_Versions struct {
+	Versions *ListVersions `protobuf:"bytes,4,opt,name=versions,oneof"`
+}
+
 func (*InstanceCall_Stand) isInstanceCall_Call() {}
 
 func (*InstanceCall_Read) isInstanceCall_Call() {}
 
 func (*InstanceCall_Change) isInstanceCall_Call() {}
+
+func (*InstanceCall_Versions) isInstanceCall_Call() {}
 
 type InstanceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1309,6 +1334,7 @@ type InstanceResponse struct {
 	//	*InstanceResponse_Standing
 	//	*InstanceResponse_Fetched
 	//	*InstanceResponse_Stored
+	//	*InstanceResponse_Versions
 	Answer        isInstanceResponse_Answer `protobuf_oneof:"answer"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1378,6 +1404,15 @@ func (x *InstanceResponse) GetStored() *EntriesStored {
 	return nil
 }
 
+func (x *InstanceResponse) GetVersions() *ClusterVersions {
+	if x != nil {
+		if x, ok := x.Answer.(*InstanceResponse_Versions); ok {
+			return x.Versions
+		}
+	}
+	return nil
+}
+
 type isInstanceResponse_Answer interface {
 	isInstanceResponse_Answer()
 }
@@ -1394,11 +1429,206 @@ type InstanceResponse_Stored struct {
 	Stored *EntriesStored `protobuf:"bytes,3,opt,name=stored,oneof"`
 }
 
+type InstanceResponse_Versions struct {
+	Versions *ClusterVersions `protobuf:"bytes,4,opt,name=versions,oneof"`
+}
+
 func (*InstanceResponse_Standing) isInstanceResponse_Answer() {}
 
 func (*InstanceResponse_Fetched) isInstanceResponse_Answer() {}
 
 func (*InstanceResponse_Stored) isInstanceResponse_Answer() {}
+
+func (*InstanceResponse_Versions) isInstanceResponse_Answer() {}
+
+// Asks the leading master for ClusterVersions.
+type ListVersions struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A framework whose instances count in addition to those that are named like Marathon or Chronos.
+	Framework     string `protobuf:"bytes,1,opt,name=framework" json:"framework,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListVersions) Reset() {
+	*x = ListVersions{}
+	mi := &file_local_quorum_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListVersions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListVersions) ProtoMessage() {}
+
+func (x *ListVersions) ProtoReflect() protoreflect.Message {
+	mi := &file_local_quorum_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListVersions.ProtoReflect.Descriptor instead.
+func (*ListVersions) Descriptor() ([]byte, []int) {
+	return file_local_quorum_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *ListVersions) GetFramework() string {
+	if x != nil {
+		return x.Framework
+	}
+	return ""
+}
+
+// The versions of a cluster's nodes, in the format of version.Reported. A node that reports none has an empty version.
+type ClusterVersions struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The masters, and the instances of Marathon and Chronos. Empty: the versions are not known yet.
+	Servers []*ServerVersion `protobuf:"bytes,1,rep,name=servers" json:"servers,omitempty"`
+	// The version of the leading master, and the number of registered agents that have it, too.
+	UsualVersion string `protobuf:"bytes,2,opt,name=usual_version,json=usualVersion" json:"usual_version,omitempty"`
+	UsualAgents  uint32 `protobuf:"varint,3,opt,name=usual_agents,json=usualAgents" json:"usual_agents,omitempty"`
+	// The versions of the other registered agents, by ID.
+	OtherAgents   map[string]string `protobuf:"bytes,4,rep,name=other_agents,json=otherAgents" json:"other_agents,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClusterVersions) Reset() {
+	*x = ClusterVersions{}
+	mi := &file_local_quorum_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClusterVersions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClusterVersions) ProtoMessage() {}
+
+func (x *ClusterVersions) ProtoReflect() protoreflect.Message {
+	mi := &file_local_quorum_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClusterVersions.ProtoReflect.Descriptor instead.
+func (*ClusterVersions) Descriptor() ([]byte, []int) {
+	return file_local_quorum_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *ClusterVersions) GetServers() []*ServerVersion {
+	if x != nil {
+		return x.Servers
+	}
+	return nil
+}
+
+func (x *ClusterVersions) GetUsualVersion() string {
+	if x != nil {
+		return x.UsualVersion
+	}
+	return ""
+}
+
+func (x *ClusterVersions) GetUsualAgents() uint32 {
+	if x != nil {
+		return x.UsualAgents
+	}
+	return 0
+}
+
+func (x *ClusterVersions) GetOtherAgents() map[string]string {
+	if x != nil {
+		return x.OtherAgents
+	}
+	return nil
+}
+
+type ServerVersion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "master", or the name of a framework.
+	Name string `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
+	// host:port.
+	Address string `protobuf:"bytes,2,opt,name=address" json:"address,omitempty"`
+	Version string `protobuf:"bytes,3,opt,name=version" json:"version,omitempty"`
+	// The server doesn't respond. Its version is the last one that it reported.
+	Missing       bool `protobuf:"varint,4,opt,name=missing" json:"missing,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ServerVersion) Reset() {
+	*x = ServerVersion{}
+	mi := &file_local_quorum_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ServerVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ServerVersion) ProtoMessage() {}
+
+func (x *ServerVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_local_quorum_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ServerVersion.ProtoReflect.Descriptor instead.
+func (*ServerVersion) Descriptor() ([]byte, []int) {
+	return file_local_quorum_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *ServerVersion) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ServerVersion) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *ServerVersion) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *ServerVersion) GetMissing() bool {
+	if x != nil {
+		return x.Missing
+	}
+	return false
+}
 
 // Content of a log entry.
 type QuorumCommand struct {
@@ -1419,7 +1649,7 @@ type QuorumCommand struct {
 
 func (x *QuorumCommand) Reset() {
 	*x = QuorumCommand{}
-	mi := &file_local_quorum_proto_msgTypes[17]
+	mi := &file_local_quorum_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1431,7 +1661,7 @@ func (x *QuorumCommand) String() string {
 func (*QuorumCommand) ProtoMessage() {}
 
 func (x *QuorumCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[17]
+	mi := &file_local_quorum_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1444,7 +1674,7 @@ func (x *QuorumCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumCommand.ProtoReflect.Descriptor instead.
 func (*QuorumCommand) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{17}
+	return file_local_quorum_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *QuorumCommand) GetProposer() string {
@@ -1544,7 +1774,7 @@ type RecordMembers struct {
 
 func (x *RecordMembers) Reset() {
 	*x = RecordMembers{}
-	mi := &file_local_quorum_proto_msgTypes[18]
+	mi := &file_local_quorum_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1556,7 +1786,7 @@ func (x *RecordMembers) String() string {
 func (*RecordMembers) ProtoMessage() {}
 
 func (x *RecordMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[18]
+	mi := &file_local_quorum_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1569,7 +1799,7 @@ func (x *RecordMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordMembers.ProtoReflect.Descriptor instead.
 func (*RecordMembers) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{18}
+	return file_local_quorum_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RecordMembers) GetMembers() []*MemberRecord {
@@ -1592,7 +1822,7 @@ type MemberRecord struct {
 
 func (x *MemberRecord) Reset() {
 	*x = MemberRecord{}
-	mi := &file_local_quorum_proto_msgTypes[19]
+	mi := &file_local_quorum_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1604,7 +1834,7 @@ func (x *MemberRecord) String() string {
 func (*MemberRecord) ProtoMessage() {}
 
 func (x *MemberRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[19]
+	mi := &file_local_quorum_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1617,7 +1847,7 @@ func (x *MemberRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRecord.ProtoReflect.Descriptor instead.
 func (*MemberRecord) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{19}
+	return file_local_quorum_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *MemberRecord) GetAddress() string {
@@ -1652,7 +1882,7 @@ type ChangeMember struct {
 
 func (x *ChangeMember) Reset() {
 	*x = ChangeMember{}
-	mi := &file_local_quorum_proto_msgTypes[20]
+	mi := &file_local_quorum_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1664,7 +1894,7 @@ func (x *ChangeMember) String() string {
 func (*ChangeMember) ProtoMessage() {}
 
 func (x *ChangeMember) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[20]
+	mi := &file_local_quorum_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1677,7 +1907,7 @@ func (x *ChangeMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMember.ProtoReflect.Descriptor instead.
 func (*ChangeMember) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{20}
+	return file_local_quorum_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ChangeMember) GetKind() ChangeMember_Kind {
@@ -1705,7 +1935,7 @@ type ChangeMasters struct {
 
 func (x *ChangeMasters) Reset() {
 	*x = ChangeMasters{}
-	mi := &file_local_quorum_proto_msgTypes[21]
+	mi := &file_local_quorum_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1717,7 +1947,7 @@ func (x *ChangeMasters) String() string {
 func (*ChangeMasters) ProtoMessage() {}
 
 func (x *ChangeMasters) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[21]
+	mi := &file_local_quorum_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1730,7 +1960,7 @@ func (x *ChangeMasters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMasters.ProtoReflect.Descriptor instead.
 func (*ChangeMasters) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{21}
+	return file_local_quorum_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ChangeMasters) GetAdd() string {
@@ -1761,7 +1991,7 @@ type MastersChanged struct {
 
 func (x *MastersChanged) Reset() {
 	*x = MastersChanged{}
-	mi := &file_local_quorum_proto_msgTypes[22]
+	mi := &file_local_quorum_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1773,7 +2003,7 @@ func (x *MastersChanged) String() string {
 func (*MastersChanged) ProtoMessage() {}
 
 func (x *MastersChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[22]
+	mi := &file_local_quorum_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1786,7 +2016,7 @@ func (x *MastersChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MastersChanged.ProtoReflect.Descriptor instead.
 func (*MastersChanged) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{22}
+	return file_local_quorum_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *MastersChanged) GetRefusal() string {
@@ -1829,7 +2059,7 @@ type BeginEpoch struct {
 
 func (x *BeginEpoch) Reset() {
 	*x = BeginEpoch{}
-	mi := &file_local_quorum_proto_msgTypes[23]
+	mi := &file_local_quorum_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1841,7 +2071,7 @@ func (x *BeginEpoch) String() string {
 func (*BeginEpoch) ProtoMessage() {}
 
 func (x *BeginEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[23]
+	mi := &file_local_quorum_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1854,7 +2084,7 @@ func (x *BeginEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginEpoch.ProtoReflect.Descriptor instead.
 func (*BeginEpoch) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{23}
+	return file_local_quorum_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *BeginEpoch) GetMaster() *v1.MasterInfo {
@@ -1915,7 +2145,7 @@ type CopyFrameworkData struct {
 
 func (x *CopyFrameworkData) Reset() {
 	*x = CopyFrameworkData{}
-	mi := &file_local_quorum_proto_msgTypes[24]
+	mi := &file_local_quorum_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1927,7 +2157,7 @@ func (x *CopyFrameworkData) String() string {
 func (*CopyFrameworkData) ProtoMessage() {}
 
 func (x *CopyFrameworkData) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[24]
+	mi := &file_local_quorum_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1940,7 +2170,7 @@ func (x *CopyFrameworkData) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFrameworkData.ProtoReflect.Descriptor instead.
 func (*CopyFrameworkData) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{24}
+	return file_local_quorum_proto_rawDescGZIP(), []int{27}
 }
 
 type FrameworkDataCopied struct {
@@ -1953,7 +2183,7 @@ type FrameworkDataCopied struct {
 
 func (x *FrameworkDataCopied) Reset() {
 	*x = FrameworkDataCopied{}
-	mi := &file_local_quorum_proto_msgTypes[25]
+	mi := &file_local_quorum_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1965,7 +2195,7 @@ func (x *FrameworkDataCopied) String() string {
 func (*FrameworkDataCopied) ProtoMessage() {}
 
 func (x *FrameworkDataCopied) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[25]
+	mi := &file_local_quorum_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1978,7 +2208,7 @@ func (x *FrameworkDataCopied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FrameworkDataCopied.ProtoReflect.Descriptor instead.
 func (*FrameworkDataCopied) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{25}
+	return file_local_quorum_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *FrameworkDataCopied) GetFrameworks() []*FrameworkData {
@@ -2011,7 +2241,7 @@ type FrameworkData struct {
 
 func (x *FrameworkData) Reset() {
 	*x = FrameworkData{}
-	mi := &file_local_quorum_proto_msgTypes[26]
+	mi := &file_local_quorum_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2023,7 +2253,7 @@ func (x *FrameworkData) String() string {
 func (*FrameworkData) ProtoMessage() {}
 
 func (x *FrameworkData) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[26]
+	mi := &file_local_quorum_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2036,7 +2266,7 @@ func (x *FrameworkData) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FrameworkData.ProtoReflect.Descriptor instead.
 func (*FrameworkData) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{26}
+	return file_local_quorum_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *FrameworkData) GetFramework() string {
@@ -2103,7 +2333,7 @@ type QuorumState struct {
 
 func (x *QuorumState) Reset() {
 	*x = QuorumState{}
-	mi := &file_local_quorum_proto_msgTypes[27]
+	mi := &file_local_quorum_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2115,7 +2345,7 @@ func (x *QuorumState) String() string {
 func (*QuorumState) ProtoMessage() {}
 
 func (x *QuorumState) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[27]
+	mi := &file_local_quorum_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2128,7 +2358,7 @@ func (x *QuorumState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumState.ProtoReflect.Descriptor instead.
 func (*QuorumState) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{27}
+	return file_local_quorum_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *QuorumState) GetCluster() string {
@@ -2212,7 +2442,7 @@ type RefuseMember struct {
 
 func (x *RefuseMember) Reset() {
 	*x = RefuseMember{}
-	mi := &file_local_quorum_proto_msgTypes[28]
+	mi := &file_local_quorum_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2224,7 +2454,7 @@ func (x *RefuseMember) String() string {
 func (*RefuseMember) ProtoMessage() {}
 
 func (x *RefuseMember) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[28]
+	mi := &file_local_quorum_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2237,7 +2467,7 @@ func (x *RefuseMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefuseMember.ProtoReflect.Descriptor instead.
 func (*RefuseMember) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{28}
+	return file_local_quorum_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RefuseMember) GetAddress() string {
@@ -2263,7 +2493,7 @@ type ShowQuorum struct {
 
 func (x *ShowQuorum) Reset() {
 	*x = ShowQuorum{}
-	mi := &file_local_quorum_proto_msgTypes[29]
+	mi := &file_local_quorum_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2275,7 +2505,7 @@ func (x *ShowQuorum) String() string {
 func (*ShowQuorum) ProtoMessage() {}
 
 func (x *ShowQuorum) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[29]
+	mi := &file_local_quorum_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2288,7 +2518,7 @@ func (x *ShowQuorum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowQuorum.ProtoReflect.Descriptor instead.
 func (*ShowQuorum) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{29}
+	return file_local_quorum_proto_rawDescGZIP(), []int{32}
 }
 
 type QuorumShown struct {
@@ -2309,7 +2539,7 @@ type QuorumShown struct {
 
 func (x *QuorumShown) Reset() {
 	*x = QuorumShown{}
-	mi := &file_local_quorum_proto_msgTypes[30]
+	mi := &file_local_quorum_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2321,7 +2551,7 @@ func (x *QuorumShown) String() string {
 func (*QuorumShown) ProtoMessage() {}
 
 func (x *QuorumShown) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[30]
+	mi := &file_local_quorum_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2334,7 +2564,7 @@ func (x *QuorumShown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumShown.ProtoReflect.Descriptor instead.
 func (*QuorumShown) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{30}
+	return file_local_quorum_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *QuorumShown) GetMembers() []*QuorumMember {
@@ -2406,7 +2636,7 @@ type QuorumMember struct {
 
 func (x *QuorumMember) Reset() {
 	*x = QuorumMember{}
-	mi := &file_local_quorum_proto_msgTypes[31]
+	mi := &file_local_quorum_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2418,7 +2648,7 @@ func (x *QuorumMember) String() string {
 func (*QuorumMember) ProtoMessage() {}
 
 func (x *QuorumMember) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[31]
+	mi := &file_local_quorum_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2431,7 +2661,7 @@ func (x *QuorumMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumMember.ProtoReflect.Descriptor instead.
 func (*QuorumMember) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{31}
+	return file_local_quorum_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *QuorumMember) GetAddress() string {
@@ -2494,7 +2724,7 @@ type InitQuorum struct {
 
 func (x *InitQuorum) Reset() {
 	*x = InitQuorum{}
-	mi := &file_local_quorum_proto_msgTypes[32]
+	mi := &file_local_quorum_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2506,7 +2736,7 @@ func (x *InitQuorum) String() string {
 func (*InitQuorum) ProtoMessage() {}
 
 func (x *InitQuorum) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[32]
+	mi := &file_local_quorum_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2519,7 +2749,7 @@ func (x *InitQuorum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitQuorum.ProtoReflect.Descriptor instead.
 func (*InitQuorum) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{32}
+	return file_local_quorum_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *InitQuorum) GetWithout() []string {
@@ -2543,7 +2773,7 @@ type RestoreQuorum struct {
 
 func (x *RestoreQuorum) Reset() {
 	*x = RestoreQuorum{}
-	mi := &file_local_quorum_proto_msgTypes[33]
+	mi := &file_local_quorum_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2555,7 +2785,7 @@ func (x *RestoreQuorum) String() string {
 func (*RestoreQuorum) ProtoMessage() {}
 
 func (x *RestoreQuorum) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[33]
+	mi := &file_local_quorum_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2568,7 +2798,7 @@ func (x *RestoreQuorum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreQuorum.ProtoReflect.Descriptor instead.
 func (*RestoreQuorum) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{33}
+	return file_local_quorum_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RestoreQuorum) GetState() *QuorumState {
@@ -2593,7 +2823,7 @@ type QuorumHeartbeatDue struct {
 
 func (x *QuorumHeartbeatDue) Reset() {
 	*x = QuorumHeartbeatDue{}
-	mi := &file_local_quorum_proto_msgTypes[34]
+	mi := &file_local_quorum_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2605,7 +2835,7 @@ func (x *QuorumHeartbeatDue) String() string {
 func (*QuorumHeartbeatDue) ProtoMessage() {}
 
 func (x *QuorumHeartbeatDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[34]
+	mi := &file_local_quorum_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2618,7 +2848,7 @@ func (x *QuorumHeartbeatDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumHeartbeatDue.ProtoReflect.Descriptor instead.
 func (*QuorumHeartbeatDue) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{34}
+	return file_local_quorum_proto_rawDescGZIP(), []int{37}
 }
 
 type CampaignDue struct {
@@ -2629,7 +2859,7 @@ type CampaignDue struct {
 
 func (x *CampaignDue) Reset() {
 	*x = CampaignDue{}
-	mi := &file_local_quorum_proto_msgTypes[35]
+	mi := &file_local_quorum_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2641,7 +2871,7 @@ func (x *CampaignDue) String() string {
 func (*CampaignDue) ProtoMessage() {}
 
 func (x *CampaignDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[35]
+	mi := &file_local_quorum_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2654,7 +2884,7 @@ func (x *CampaignDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CampaignDue.ProtoReflect.Descriptor instead.
 func (*CampaignDue) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{35}
+	return file_local_quorum_proto_rawDescGZIP(), []int{38}
 }
 
 type QuorumRetryDue struct {
@@ -2665,7 +2895,7 @@ type QuorumRetryDue struct {
 
 func (x *QuorumRetryDue) Reset() {
 	*x = QuorumRetryDue{}
-	mi := &file_local_quorum_proto_msgTypes[36]
+	mi := &file_local_quorum_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2677,7 +2907,7 @@ func (x *QuorumRetryDue) String() string {
 func (*QuorumRetryDue) ProtoMessage() {}
 
 func (x *QuorumRetryDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[36]
+	mi := &file_local_quorum_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2690,7 +2920,7 @@ func (x *QuorumRetryDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumRetryDue.ProtoReflect.Descriptor instead.
 func (*QuorumRetryDue) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{36}
+	return file_local_quorum_proto_rawDescGZIP(), []int{39}
 }
 
 var File_local_quorum_proto protoreflect.FileDescriptor
@@ -2768,7 +2998,7 @@ const file_local_quorum_proto_rawDesc = "" +
 	"\tprincipal\x18\a \x01(\tR\tprincipal\"W\n" +
 	"\x10ReleaseFramework\x12\x1c\n" +
 	"\tframework\x18\x01 \x01(\tR\tframework\x12%\n" +
-	"\x0edelete_entries\x18\x02 \x01(\bR\rdeleteEntries\"\xf1\x01\n" +
+	"\x0edelete_entries\x18\x02 \x01(\bR\rdeleteEntries\"\x8b\x02\n" +
 	"\x10RegisterInstance\x12\x1c\n" +
 	"\tframework\x18\x01 \x01(\tR\tframework\x120\n" +
 	"\binstance\x18\x02 \x01(\v2\x14.mesos.v1.MasterInfoR\binstance\x12\x16\n" +
@@ -2776,24 +3006,42 @@ const file_local_quorum_proto_rawDesc = "" +
 	"\x05ended\x18\x04 \x01(\tR\x05ended\x12\x1c\n" +
 	"\tprincipal\x18\x05 \x01(\tR\tprincipal\x12\x14\n" +
 	"\x05again\x18\x06 \x01(\bR\x05again\x12+\n" +
-	"\x11elected_elsewhere\x18\a \x01(\bR\x10electedElsewhere\"\xd1\x01\n" +
+	"\x11elected_elsewhere\x18\a \x01(\bR\x10electedElsewhere\x12\x18\n" +
+	"\aversion\x18\b \x01(\tR\aversion\"\xd1\x01\n" +
 	"\x12InstanceRegistered\x12,\n" +
 	"\x06leader\x18\x01 \x01(\v2\x14.mesos.v1.MasterInfoR\x06leader\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1c\n" +
 	"\tinstances\x18\x03 \x01(\rR\tinstances\x12\x1c\n" +
 	"\telsewhere\x18\x04 \x01(\bR\telsewhere\x12\x18\n" +
 	"\arefusal\x18\x05 \x01(\tR\arefusal\x12!\n" +
-	"\fsame_address\x18\x06 \x01(\bR\vsameAddress\"\xb6\x01\n" +
+	"\fsame_address\x18\x06 \x01(\bR\vsameAddress\"\xf0\x01\n" +
 	"\fInstanceCall\x126\n" +
 	"\x05stand\x18\x01 \x01(\v2\x1e.troupe.local.RegisterInstanceH\x00R\x05stand\x12/\n" +
 	"\x04read\x18\x02 \x01(\v2\x19.troupe.local.ReadEntriesH\x00R\x04read\x125\n" +
-	"\x06change\x18\x03 \x01(\v2\x1b.troupe.local.ChangeEntriesH\x00R\x06changeB\x06\n" +
-	"\x04call\"\xcd\x01\n" +
+	"\x06change\x18\x03 \x01(\v2\x1b.troupe.local.ChangeEntriesH\x00R\x06change\x128\n" +
+	"\bversions\x18\x04 \x01(\v2\x1a.troupe.local.ListVersionsH\x00R\bversionsB\x06\n" +
+	"\x04call\"\x8a\x02\n" +
 	"\x10InstanceResponse\x12>\n" +
 	"\bstanding\x18\x01 \x01(\v2 .troupe.local.InstanceRegisteredH\x00R\bstanding\x128\n" +
 	"\afetched\x18\x02 \x01(\v2\x1c.troupe.local.EntriesFetchedH\x00R\afetched\x125\n" +
-	"\x06stored\x18\x03 \x01(\v2\x1b.troupe.local.EntriesStoredH\x00R\x06storedB\b\n" +
-	"\x06answer\"\xda\x02\n" +
+	"\x06stored\x18\x03 \x01(\v2\x1b.troupe.local.EntriesStoredH\x00R\x06stored\x12;\n" +
+	"\bversions\x18\x04 \x01(\v2\x1d.troupe.local.ClusterVersionsH\x00R\bversionsB\b\n" +
+	"\x06answer\",\n" +
+	"\fListVersions\x12\x1c\n" +
+	"\tframework\x18\x01 \x01(\tR\tframework\"\xa3\x02\n" +
+	"\x0fClusterVersions\x125\n" +
+	"\aservers\x18\x01 \x03(\v2\x1b.troupe.local.ServerVersionR\aservers\x12#\n" +
+	"\rusual_version\x18\x02 \x01(\tR\fusualVersion\x12!\n" +
+	"\fusual_agents\x18\x03 \x01(\rR\vusualAgents\x12Q\n" +
+	"\fother_agents\x18\x04 \x03(\v2..troupe.local.ClusterVersions.OtherAgentsEntryR\votherAgents\x1a>\n" +
+	"\x10OtherAgentsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"q\n" +
+	"\rServerVersion\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\tR\aversion\x12\x18\n" +
+	"\amissing\x18\x04 \x01(\bR\amissing\"\xda\x02\n" +
 	"\rQuorumCommand\x12\x1a\n" +
 	"\bproposer\x18\x01 \x01(\tR\bproposer\x12\x16\n" +
 	"\x06serial\x18\x02 \x01(\x04R\x06serial\x12;\n" +
@@ -2905,7 +3153,7 @@ func file_local_quorum_proto_rawDescGZIP() []byte {
 }
 
 var file_local_quorum_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_local_quorum_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_local_quorum_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_local_quorum_proto_goTypes = []any{
 	(ChangeMember_Kind)(0),      // 0: troupe.local.ChangeMember.Kind
 	(*QuorumConfig)(nil),        // 1: troupe.local.QuorumConfig
@@ -2925,74 +3173,82 @@ var file_local_quorum_proto_goTypes = []any{
 	(*InstanceRegistered)(nil),  // 15: troupe.local.InstanceRegistered
 	(*InstanceCall)(nil),        // 16: troupe.local.InstanceCall
 	(*InstanceResponse)(nil),    // 17: troupe.local.InstanceResponse
-	(*QuorumCommand)(nil),       // 18: troupe.local.QuorumCommand
-	(*RecordMembers)(nil),       // 19: troupe.local.RecordMembers
-	(*MemberRecord)(nil),        // 20: troupe.local.MemberRecord
-	(*ChangeMember)(nil),        // 21: troupe.local.ChangeMember
-	(*ChangeMasters)(nil),       // 22: troupe.local.ChangeMasters
-	(*MastersChanged)(nil),      // 23: troupe.local.MastersChanged
-	(*BeginEpoch)(nil),          // 24: troupe.local.BeginEpoch
-	(*CopyFrameworkData)(nil),   // 25: troupe.local.CopyFrameworkData
-	(*FrameworkDataCopied)(nil), // 26: troupe.local.FrameworkDataCopied
-	(*FrameworkData)(nil),       // 27: troupe.local.FrameworkData
-	(*QuorumState)(nil),         // 28: troupe.local.QuorumState
-	(*RefuseMember)(nil),        // 29: troupe.local.RefuseMember
-	(*ShowQuorum)(nil),          // 30: troupe.local.ShowQuorum
-	(*QuorumShown)(nil),         // 31: troupe.local.QuorumShown
-	(*QuorumMember)(nil),        // 32: troupe.local.QuorumMember
-	(*InitQuorum)(nil),          // 33: troupe.local.InitQuorum
-	(*RestoreQuorum)(nil),       // 34: troupe.local.RestoreQuorum
-	(*QuorumHeartbeatDue)(nil),  // 35: troupe.local.QuorumHeartbeatDue
-	(*CampaignDue)(nil),         // 36: troupe.local.CampaignDue
-	(*QuorumRetryDue)(nil),      // 37: troupe.local.QuorumRetryDue
-	(*wire.LogSnapshot)(nil),    // 38: troupe.wire.LogSnapshot
-	(*wire.LogEntry)(nil),       // 39: troupe.wire.LogEntry
-	(*wire.QuorumIdentity)(nil), // 40: troupe.wire.QuorumIdentity
-	(*v1.MasterInfo)(nil),       // 41: mesos.v1.MasterInfo
-	(*Entry)(nil),               // 42: troupe.local.Entry
-	(*EntriesFetched)(nil),      // 43: troupe.local.EntriesFetched
-	(*EntriesStored)(nil),       // 44: troupe.local.EntriesStored
+	(*ListVersions)(nil),        // 18: troupe.local.ListVersions
+	(*ClusterVersions)(nil),     // 19: troupe.local.ClusterVersions
+	(*ServerVersion)(nil),       // 20: troupe.local.ServerVersion
+	(*QuorumCommand)(nil),       // 21: troupe.local.QuorumCommand
+	(*RecordMembers)(nil),       // 22: troupe.local.RecordMembers
+	(*MemberRecord)(nil),        // 23: troupe.local.MemberRecord
+	(*ChangeMember)(nil),        // 24: troupe.local.ChangeMember
+	(*ChangeMasters)(nil),       // 25: troupe.local.ChangeMasters
+	(*MastersChanged)(nil),      // 26: troupe.local.MastersChanged
+	(*BeginEpoch)(nil),          // 27: troupe.local.BeginEpoch
+	(*CopyFrameworkData)(nil),   // 28: troupe.local.CopyFrameworkData
+	(*FrameworkDataCopied)(nil), // 29: troupe.local.FrameworkDataCopied
+	(*FrameworkData)(nil),       // 30: troupe.local.FrameworkData
+	(*QuorumState)(nil),         // 31: troupe.local.QuorumState
+	(*RefuseMember)(nil),        // 32: troupe.local.RefuseMember
+	(*ShowQuorum)(nil),          // 33: troupe.local.ShowQuorum
+	(*QuorumShown)(nil),         // 34: troupe.local.QuorumShown
+	(*QuorumMember)(nil),        // 35: troupe.local.QuorumMember
+	(*InitQuorum)(nil),          // 36: troupe.local.InitQuorum
+	(*RestoreQuorum)(nil),       // 37: troupe.local.RestoreQuorum
+	(*QuorumHeartbeatDue)(nil),  // 38: troupe.local.QuorumHeartbeatDue
+	(*CampaignDue)(nil),         // 39: troupe.local.CampaignDue
+	(*QuorumRetryDue)(nil),      // 40: troupe.local.QuorumRetryDue
+	nil,                         // 41: troupe.local.ClusterVersions.OtherAgentsEntry
+	(*wire.LogSnapshot)(nil),    // 42: troupe.wire.LogSnapshot
+	(*wire.LogEntry)(nil),       // 43: troupe.wire.LogEntry
+	(*wire.QuorumIdentity)(nil), // 44: troupe.wire.QuorumIdentity
+	(*v1.MasterInfo)(nil),       // 45: mesos.v1.MasterInfo
+	(*Entry)(nil),               // 46: troupe.local.Entry
+	(*EntriesFetched)(nil),      // 47: troupe.local.EntriesFetched
+	(*EntriesStored)(nil),       // 48: troupe.local.EntriesStored
 }
 var file_local_quorum_proto_depIdxs = []int32{
-	38, // 0: troupe.local.QuorumLogRead.snapshot:type_name -> troupe.wire.LogSnapshot
-	39, // 1: troupe.local.QuorumLogRead.entries:type_name -> troupe.wire.LogEntry
-	40, // 2: troupe.local.QuorumLogRead.identity:type_name -> troupe.wire.QuorumIdentity
-	38, // 3: troupe.local.WriteQuorumLog.snapshot:type_name -> troupe.wire.LogSnapshot
-	39, // 4: troupe.local.WriteQuorumLog.entries:type_name -> troupe.wire.LogEntry
-	40, // 5: troupe.local.WriteQuorumLog.identity:type_name -> troupe.wire.QuorumIdentity
-	41, // 6: troupe.local.JoinElection.master:type_name -> mesos.v1.MasterInfo
-	41, // 7: troupe.local.LeadershipChanged.leader:type_name -> mesos.v1.MasterInfo
-	32, // 8: troupe.local.LeadershipChanged.unable:type_name -> troupe.local.QuorumMember
-	42, // 9: troupe.local.ChangeEntries.put:type_name -> troupe.local.Entry
-	41, // 10: troupe.local.RegisterInstance.instance:type_name -> mesos.v1.MasterInfo
-	41, // 11: troupe.local.InstanceRegistered.leader:type_name -> mesos.v1.MasterInfo
+	42, // 0: troupe.local.QuorumLogRead.snapshot:type_name -> troupe.wire.LogSnapshot
+	43, // 1: troupe.local.QuorumLogRead.entries:type_name -> troupe.wire.LogEntry
+	44, // 2: troupe.local.QuorumLogRead.identity:type_name -> troupe.wire.QuorumIdentity
+	42, // 3: troupe.local.WriteQuorumLog.snapshot:type_name -> troupe.wire.LogSnapshot
+	43, // 4: troupe.local.WriteQuorumLog.entries:type_name -> troupe.wire.LogEntry
+	44, // 5: troupe.local.WriteQuorumLog.identity:type_name -> troupe.wire.QuorumIdentity
+	45, // 6: troupe.local.JoinElection.master:type_name -> mesos.v1.MasterInfo
+	45, // 7: troupe.local.LeadershipChanged.leader:type_name -> mesos.v1.MasterInfo
+	35, // 8: troupe.local.LeadershipChanged.unable:type_name -> troupe.local.QuorumMember
+	46, // 9: troupe.local.ChangeEntries.put:type_name -> troupe.local.Entry
+	45, // 10: troupe.local.RegisterInstance.instance:type_name -> mesos.v1.MasterInfo
+	45, // 11: troupe.local.InstanceRegistered.leader:type_name -> mesos.v1.MasterInfo
 	14, // 12: troupe.local.InstanceCall.stand:type_name -> troupe.local.RegisterInstance
 	11, // 13: troupe.local.InstanceCall.read:type_name -> troupe.local.ReadEntries
 	12, // 14: troupe.local.InstanceCall.change:type_name -> troupe.local.ChangeEntries
-	15, // 15: troupe.local.InstanceResponse.standing:type_name -> troupe.local.InstanceRegistered
-	43, // 16: troupe.local.InstanceResponse.fetched:type_name -> troupe.local.EntriesFetched
-	44, // 17: troupe.local.InstanceResponse.stored:type_name -> troupe.local.EntriesStored
-	24, // 18: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
-	12, // 19: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
-	21, // 20: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
-	19, // 21: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
-	20, // 22: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
-	0,  // 23: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
-	41, // 24: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
-	27, // 25: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
-	41, // 26: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
-	42, // 27: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
-	41, // 28: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
-	42, // 29: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
-	27, // 30: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
-	20, // 31: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
-	32, // 32: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
-	28, // 33: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
-	34, // [34:34] is the sub-list for method output_type
-	34, // [34:34] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	18, // 15: troupe.local.InstanceCall.versions:type_name -> troupe.local.ListVersions
+	15, // 16: troupe.local.InstanceResponse.standing:type_name -> troupe.local.InstanceRegistered
+	47, // 17: troupe.local.InstanceResponse.fetched:type_name -> troupe.local.EntriesFetched
+	48, // 18: troupe.local.InstanceResponse.stored:type_name -> troupe.local.EntriesStored
+	19, // 19: troupe.local.InstanceResponse.versions:type_name -> troupe.local.ClusterVersions
+	20, // 20: troupe.local.ClusterVersions.servers:type_name -> troupe.local.ServerVersion
+	41, // 21: troupe.local.ClusterVersions.other_agents:type_name -> troupe.local.ClusterVersions.OtherAgentsEntry
+	27, // 22: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
+	12, // 23: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
+	24, // 24: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
+	22, // 25: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
+	23, // 26: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
+	0,  // 27: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
+	45, // 28: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
+	30, // 29: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
+	45, // 30: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
+	46, // 31: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
+	45, // 32: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
+	46, // 33: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
+	30, // 34: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
+	23, // 35: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
+	35, // 36: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
+	31, // 37: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
+	38, // [38:38] is the sub-list for method output_type
+	38, // [38:38] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_local_quorum_proto_init() }
@@ -3005,13 +3261,15 @@ func file_local_quorum_proto_init() {
 		(*InstanceCall_Stand)(nil),
 		(*InstanceCall_Read)(nil),
 		(*InstanceCall_Change)(nil),
+		(*InstanceCall_Versions)(nil),
 	}
 	file_local_quorum_proto_msgTypes[16].OneofWrappers = []any{
 		(*InstanceResponse_Standing)(nil),
 		(*InstanceResponse_Fetched)(nil),
 		(*InstanceResponse_Stored)(nil),
+		(*InstanceResponse_Versions)(nil),
 	}
-	file_local_quorum_proto_msgTypes[17].OneofWrappers = []any{
+	file_local_quorum_proto_msgTypes[20].OneofWrappers = []any{
 		(*QuorumCommand_BeginEpoch)(nil),
 		(*QuorumCommand_ChangeEntries)(nil),
 		(*QuorumCommand_ChangeMember)(nil),
@@ -3023,7 +3281,7 @@ func file_local_quorum_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_quorum_proto_rawDesc), len(file_local_quorum_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   37,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

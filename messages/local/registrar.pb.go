@@ -1516,7 +1516,9 @@ type KnownService struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
 	// When it disconnected, in nanoseconds since 1970; 0: it was connected.
-	LeftNanos     int64 `protobuf:"varint,2,opt,name=left_nanos,json=leftNanos" json:"left_nanos,omitempty"`
+	LeftNanos int64 `protobuf:"varint,2,opt,name=left_nanos,json=leftNanos" json:"left_nanos,omitempty"`
+	// Last version that a master or an instance reported; see version.Reported.
+	Version       string `protobuf:"bytes,3,opt,name=version" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1563,6 +1565,13 @@ func (x *KnownService) GetLeftNanos() int64 {
 		return x.LeftNanos
 	}
 	return 0
+}
+
+func (x *KnownService) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
 }
 
 // Returns KnownServices, or RegistryShown with an error while the registry is not available.
@@ -2264,11 +2273,12 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\tframework\x18\x01 \x01(\v2!.troupe.local.RegisteredFrameworkR\tframework\x123\n" +
 	"\tforgotten\x18\x02 \x01(\v2\x15.mesos.v1.FrameworkIDR\tforgotten\"H\n" +
 	"\rKnownServices\x127\n" +
-	"\bservices\x18\xe8\a \x03(\v2\x1a.troupe.local.KnownServiceR\bservices\"A\n" +
+	"\bservices\x18\xe8\a \x03(\v2\x1a.troupe.local.KnownServiceR\bservices\"[\n" +
 	"\fKnownService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
-	"left_nanos\x18\x02 \x01(\x03R\tleftNanos\"\x0e\n" +
+	"left_nanos\x18\x02 \x01(\x03R\tleftNanos\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\tR\aversion\"\x0e\n" +
 	"\fListServices\"l\n" +
 	"\x18RegistryOperationApplied\x12 \n" +
 	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\x12\x18\n" +

@@ -673,7 +673,9 @@ type AgentChanged struct {
 	// Reason why the agent can't launch tasks at the moment; empty if it can.
 	Impediment string `protobuf:"bytes,16,opt,name=impediment" json:"impediment,omitempty"`
 	// Other problems that the agent reported.
-	Troubles      []*trouble.Trouble `protobuf:"bytes,17,rep,name=troubles" json:"troubles,omitempty"`
+	Troubles []*trouble.Trouble `protobuf:"bytes,17,rep,name=troubles" json:"troubles,omitempty"`
+	// See version.Reported; empty if the agent reports none.
+	TroupeVersion string `protobuf:"bytes,18,opt,name=troupe_version,json=troupeVersion" json:"troupe_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -825,6 +827,13 @@ func (x *AgentChanged) GetTroubles() []*trouble.Trouble {
 		return x.Troubles
 	}
 	return nil
+}
+
+func (x *AgentChanged) GetTroupeVersion() string {
+	if x != nil {
+		return x.TroupeVersion
+	}
+	return ""
 }
 
 // An agent in the registry that has not re-registered after a failover yet.
@@ -2505,7 +2514,7 @@ const file_local_view_proto_rawDesc = "" +
 	"\n" +
 	"leaderless\x18\x06 \x01(\tR\n" +
 	"leaderless\x12\x1c\n" +
-	"\telsewhere\x18\a \x01(\tR\telsewhere\"\xe4\x05\n" +
+	"\telsewhere\x18\a \x01(\tR\telsewhere\"\x8b\x06\n" +
 	"\fAgentChanged\x12)\n" +
 	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12\x10\n" +
 	"\x03pid\x18\x02 \x01(\tR\x03pid\x12\x18\n" +
@@ -2527,7 +2536,8 @@ const file_local_view_proto_rawDesc = "" +
 	"\n" +
 	"impediment\x18\x10 \x01(\tR\n" +
 	"impediment\x123\n" +
-	"\btroubles\x18\x11 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\"\x92\x01\n" +
+	"\btroubles\x18\x11 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\x12%\n" +
+	"\x0etroupe_version\x18\x12 \x01(\tR\rtroupeVersion\"\x92\x01\n" +
 	"\x0fAgentRecovering\x12)\n" +
 	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12 \n" +
 	"\vdeactivated\x18\x02 \x01(\bR\vdeactivated\x122\n" +

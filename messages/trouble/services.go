@@ -12,6 +12,7 @@ type Services struct{ known []*service }
 
 type service struct {
 	name    string
+	version string
 	streams int
 	left    time.Time // end of the last stream; only valid without a current one
 }
@@ -20,6 +21,8 @@ type service struct {
 type Missing struct {
 	Name  string
 	Since time.Time
+	// Version is the last one that the service reported; empty if there is none.
+	Version string
 }
 
 const (
@@ -69,6 +72,13 @@ func (s *Services) Seen(name string, next time.Time) {
 	}
 }
 
+// SetVersion records the version of a known service.
+func (s *Services) SetVersion(name, version string) {
+	if one := s.find(name); one != nil && len(version) <= maxServiceName && utf8.ValidString(version) {
+		one.version = version
+	}
+}
+
 // Stopped forgets a service that was stopped on purpose.
 func (s *Services) Stopped(name string) {
 	s.known = slices.DeleteFunc(s.known, func(one *service) bool { return one.name == name })
@@ -82,7 +92,7 @@ func (s *Services) All(now time.Time) (all []Missing) {
 		if at >= 0 {
 			all = append(all, missing[at])
 		} else {
-			all = append(all, Missing{Name: one.name})
+			all = append(all, Missing{Name: one.name, Version: one.version})
 		}
 	}
 	return all
@@ -97,7 +107,7 @@ func (s *Services) Expect(all []Missing, from time.Time) {
 			if left.IsZero() {
 				left = from
 			}
-			s.known = append(s.known, &service{name: one.Name, left: left})
+			s.known = append(s.known, &service{name: one.Name, version: one.Version, left: left})
 		}
 	}
 }
@@ -112,7 +122,7 @@ func (s *Services) Missing(now time.Time) (missing []Missing) {
 	s.known = slices.DeleteFunc(s.known, func(one *service) bool { return one.streams == 0 && now.Sub(one.left) > serviceForgotten })
 	for _, one := range s.known {
 		if one.streams == 0 && now.Sub(one.left) >= serviceRestarts {
-			missing = append(missing, Missing{one.name, one.left})
+			missing = append(missing, Missing{one.name, one.left, one.version})
 		}
 	}
 	return missing

@@ -46,8 +46,10 @@ type RegisterAgent struct {
 	// The agent accepts messages of libmesos schedulers to its executors from the schedulers' addresses, which the master
 	// sends. Mesos agents accept them from any address.
 	HearsSchedulers *bool `protobuf:"varint,100,opt,name=hears_schedulers,json=hearsSchedulers" json:"hears_schedulers,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// See version.Reported. Unset for Mesos agents and those before version 0.1.0.
+	TroupeVersion *string `protobuf:"bytes,101,opt,name=troupe_version,json=troupeVersion" json:"troupe_version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RegisterAgent) Reset() {
@@ -129,6 +131,13 @@ func (x *RegisterAgent) GetHearsSchedulers() bool {
 	return false
 }
 
+func (x *RegisterAgent) GetTroupeVersion() string {
+	if x != nil && x.TroupeVersion != nil {
+		return *x.TroupeVersion
+	}
+	return ""
+}
+
 // The agent was admitted with this agent_id. Mesos: SlaveRegisteredMessage.
 type AgentRegistered struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -202,8 +211,10 @@ type ReregisterAgent struct {
 	Troubles   []*trouble.Trouble `protobuf:"bytes,102,rep,name=troubles" json:"troubles,omitempty"`
 	// As in RegisterAgent.
 	HearsSchedulers *bool `protobuf:"varint,103,opt,name=hears_schedulers,json=hearsSchedulers" json:"hears_schedulers,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// As in RegisterAgent.
+	TroupeVersion *string `protobuf:"bytes,104,opt,name=troupe_version,json=troupeVersion" json:"troupe_version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReregisterAgent) Reset() {
@@ -325,6 +336,13 @@ func (x *ReregisterAgent) GetHearsSchedulers() bool {
 		return *x.HearsSchedulers
 	}
 	return false
+}
+
+func (x *ReregisterAgent) GetTroupeVersion() string {
+	if x != nil && x.TroupeVersion != nil {
+		return *x.TroupeVersion
+	}
+	return ""
 }
 
 // A completed framework on this agent, and its last tasks there. Mesos: Archive.Framework.
@@ -1118,7 +1136,7 @@ var File_wire_agents_proto protoreflect.FileDescriptor
 
 const file_wire_agents_proto_rawDesc = "" +
 	"\n" +
-	"\x11wire/agents.proto\x12\vtroupe.wire\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x10wire/tasks.proto\"\x9b\x03\n" +
+	"\x11wire/agents.proto\x12\vtroupe.wire\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x10wire/tasks.proto\"\xc2\x03\n" +
 	"\rRegisterAgent\x12)\n" +
 	"\x05agent\x18\x01 \x02(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12I\n" +
@@ -1126,12 +1144,13 @@ const file_wire_agents_proto_rawDesc = "" +
 	"\x12agent_capabilities\x18\x04 \x03(\v2\x1e.mesos.v1.AgentInfo.CapabilityR\x11agentCapabilities\x12E\n" +
 	"\x15resource_version_uuid\x18\x05 \x01(\v2\x11.troupe.wire.UUIDR\x13resourceVersionUuid\x129\n" +
 	"\x0fformer_agent_id\x18\x06 \x01(\v2\x11.mesos.v1.AgentIDR\rformerAgentId\x12)\n" +
-	"\x10hears_schedulers\x18d \x01(\bR\x0fhearsSchedulers\"}\n" +
+	"\x10hears_schedulers\x18d \x01(\bR\x0fhearsSchedulers\x12%\n" +
+	"\x0etroupe_version\x18e \x01(\tR\rtroupeVersion\"}\n" +
 	"\x0fAgentRegistered\x12,\n" +
 	"\bagent_id\x18\x01 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x12<\n" +
 	"\n" +
 	"connection\x18\x02 \x01(\v2\x1c.troupe.wire.AgentConnectionR\n" +
-	"connection\"\xd4\x05\n" +
+	"connection\"\xfb\x05\n" +
 	"\x0fReregisterAgent\x12)\n" +
 	"\x05agent\x18\x02 \x02(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12$\n" +
 	"\x05tasks\x18\x03 \x03(\v2\x0e.mesos.v1.TaskR\x05tasks\x12=\n" +
@@ -1150,7 +1169,8 @@ const file_wire_agents_proto_rawDesc = "" +
 	"impediment\x18e \x01(\tR\n" +
 	"impediment\x123\n" +
 	"\btroubles\x18f \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\x12)\n" +
-	"\x10hears_schedulers\x18g \x01(\bR\x0fhearsSchedulers\"\x8c\x01\n" +
+	"\x10hears_schedulers\x18g \x01(\bR\x0fhearsSchedulers\x12%\n" +
+	"\x0etroupe_version\x18h \x01(\tR\rtroupeVersion\"\x8c\x01\n" +
 	"\x12CompletedFramework\x12>\n" +
 	"\x0eframework_info\x18\x01 \x02(\v2\x17.mesos.v1.FrameworkInfoR\rframeworkInfo\x12\x10\n" +
 	"\x03pid\x18\x02 \x01(\tR\x03pid\x12$\n" +

@@ -21,6 +21,7 @@ type app struct {
 	queue     queue
 	vacant    []string // IDs of the next tasks of instances that have no task now
 	ready     int32    // number of ready instances of the current configuration when failures were last considered
+	level     int      // the value of its entry under keyLevel; 0 if there is none
 }
 
 func (a *app) id() string { return a.record.GetId() }
@@ -69,7 +70,10 @@ func (a *app) uses(version string) bool {
 }
 
 // keep stores the app.
-func (m *Marathon) keep(a *app) { m.journal.Keep(keyApp+a.id(), a.record) }
+func (m *Marathon) keep(a *app) {
+	m.journal.Keep(keyApp+a.id(), a.record)
+	m.keepLevel(a)
+}
 
 // app returns an app and creates it if necessary. A deleted app keeps its stored history.
 func (m *Marathon) app(id string) *app {

@@ -247,6 +247,7 @@ func (m *Marathon) check(p *problems, changes []change, groups map[string]*pb.Gr
 		m.config.validate(p, c.after)
 		m.checkRole(p, c, groups, force)
 		checkVolumes(p, c)
+		m.checkFeatures(p, c)
 		if c.before == nil {
 			m.checkPlace(p, c, created)
 		}

@@ -34,20 +34,32 @@ import (
 )
 
 // Marathon is the scheduler. Create it with New.
+//
+// The invariants of its fields hold between turns, once restored is set.
 type Marathon struct {
 	config Config
 
-	restored    bool
-	apps        appTable
-	instances   map[string]*instance               // by task ID
+	restored bool
+	// Invariant: apps is sorted by ID, and no ID is in both apps and past. A deleted app stays until its last instance is
+	// gone.
+	apps appTable
+	// instances is an index by task ID, instance ID and reservation.
+	//
+	// Invariant: it contains exactly the instances of all apps. Each is stored before its task is launched.
+	instances   map[string]*instance
 	agents      map[string]*agent                  // agents with instances, by ID
 	releases    map[string]*pb.ReleaseRecord       // by the labels of the reservations
 	releasing   ordered.Map[string, actors.Timer]  // timers that end the wait for them
 	past        ordered.Map[string, *pb.AppRecord] // deleted apps, oldest deletion first
 	deployments ordered.Map[string, *deployment]   // by ID
-	locks       map[string]*deployment             // by the IDs of the apps that they are changing
-	groups      map[string]*pb.GroupRecord
+	// locks contains the deployments by the IDs of the apps that they are changing.
+	//
+	// Invariant: each of them is in deployments.
+	locks  map[string]*deployment
+	groups map[string]*pb.GroupRecord
 	// dirtyApps and dirtyDeployments have changed in this turn. settle processes them before the turn ends.
+	//
+	// Invariant: both are empty.
 	dirtyApps, dirtyDeployments ordered.Map[string, bool]
 	queued                      ordered.Map[string, bool] // apps whose queues have changed in this turn
 	roles                       ordered.Map[string, *role]
@@ -55,18 +67,21 @@ type Marathon struct {
 	rolesChanged bool
 	partaking    []string
 	journal      journal.Journal
-	latest       time.Time // latest version
-	region       string    // of the master; empty if it has none
-	masterURL    string    // URL of the leading master; empty before the first subscription
-	dice         *actors.Dice
-	offered      ordered.Map[string, offeredAgent] // recently offered agents by ID, oldest first
-	listeners    ordered.Map[string, listener]     // by PID
-	balancers    trouble.Services                  // by host
-	frontends    ordered.Map[string, *frontend]    // ports of balancers, by host
-	counts       map[string]int64                  // for /metrics, since this instance became the leader
-	common       common                            // of the last task
-	troubles     troubles
-	lostCalls    framework.LostCalls
+	// Invariant: no app has a version later than latest, so new versions sort last even if the clock was set back.
+	latest    time.Time
+	region    string // of the master; empty if it has none
+	masterURL string // URL of the leading master; empty before the first subscription
+	dice      *actors.Dice
+	offered   ordered.Map[string, offeredAgent] // recently offered agents by ID, oldest first
+	listeners ordered.Map[string, listener]     // by PID
+	balancers trouble.Services                  // by host
+	frontends ordered.Map[string, *frontend]    // ports of balancers, by host
+	counts    map[string]int64                  // for /metrics, since this instance became the leader
+	common    common                            // of the last task
+	troubles  troubles
+	lostCalls framework.LostCalls
+	// versions are those of the cluster's nodes. They are nil in simulations and offline plans, which allow all features.
+	versions *local.ClusterVersions
 }
 
 // Config contains the settings of a Marathon scheduler. The zero value is valid.
@@ -158,6 +173,10 @@ func (m *Marathon) Subscribed(s *framework.Session, event *schedulerv1.Event_Sub
 
 // Receive handles API requests and the scheduler's own timers.
 func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
+	if versions, ok := msg.(*local.ClusterVersions); ok {
+		m.versions = versions
+		return
+	}
 	if listen, ok := msg.(*pb.Listen); ok {
 		m.addListener(s, listen) // Clients can also connect before the state is loaded, so they don't miss any events.
 	} else if !m.restored {

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/actortest"
@@ -31,6 +32,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -90,6 +92,9 @@ func runScripts(t *testing.T, images bool) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			w.out.Reset()
 			w.run(t, d)
+			if d.HasArg("quiet") { // IDs after a restart differ between the two kinds of runs.
+				return ""
+			}
 			return w.out.String()
 		})
 		for _, message := range w.sent {
@@ -193,6 +198,25 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 		w.receive(prober, &pb.Probed{Balancer: d.CmdArgs[0].Key, Failure: d.Input})
 	case "call":
 		w.receive(client, parse(t, d))
+	case "feature": // adds one of level 1 for the field in the input
+		released := version.Features
+		w.t.Cleanup(func() { version.Features = released })
+		version.Features = append([]version.Feature{{Level: 1, Name: "novelties", Field: d.Input, Needs: version.Servers | version.Agents}}, released...)
+	case "versions": // NOW is the version of this build
+		versions := &local.ClusterVersions{}
+		if err := prototext.Unmarshal([]byte(strings.ReplaceAll(d.Input, "NOW", version.Reported())), versions); err != nil {
+			d.Fatalf(t, "%v", err)
+		}
+		w.receive(client, versions)
+	case "entries": // lists the stored keys with a prefix; with level=N, it first sets their values
+		for _, entry := range w.everything().Entries {
+			if strings.HasPrefix(entry.Key, d.CmdArgs[0].Key) {
+				fmt.Fprintln(&w.out, entry.Key)
+				if level, err := strconv.Atoi(argument(t, d, "level")); err == nil {
+					w.kept[entry.Key], _ = proto.Marshal(wrapperspb.Int32(int32(level)))
+				}
+			}
+		}
 	case "hang-up":
 		w.receive(client, &local.ActorTerminated{Pid: client.Text()})
 	case "wait":

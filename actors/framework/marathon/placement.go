@@ -18,6 +18,7 @@ const (
 	suits reason = iota
 	unfulfilledRole
 	unfulfilledConstraint
+	outdatedAgent // not in Marathon
 	noReservation
 	agentMaintenance
 	insufficientCpus
@@ -33,6 +34,7 @@ const (
 var descriptions = [reasons]struct{ name, text, lacks string }{
 	unfulfilledRole:         {"UnfulfilledRole", "no resources are offered for its roles", ""},
 	unfulfilledConstraint:   {"UnfulfilledConstraint", "no offered agent meets its constraints", ""},
+	outdatedAgent:           {"OutdatedAgent", "the offered agents must be upgraded for it", ""},
 	noReservation:           {"NoCorrespondingReservationFound", "the agent with its volumes is not offered", ""},
 	agentMaintenance:        {"AgentMaintenance", "the offered agents are scheduled for maintenance", ""},
 	insufficientCpus:        {"InsufficientCpus", "no agent has enough free CPUs", "cpus"},
@@ -151,6 +153,8 @@ func (m *Marathon) fit(s *framework.Session, a *app, offer *mesos.Offer, room, a
 		return share{}, unfulfilledRole
 	case !m.canRunInRegion(definition, placeOf(offer)), !a.allows(definition, placeOf(offer)):
 		return share{}, unfulfilledConstraint
+	case m.isOutdated(s, a, offer):
+		return share{}, outdatedAgent
 	case a.awaiting() >= a.queue.missing:
 		return share{}, noReservation
 	case inMaintenance(offer, s.Now(), m.config.Draining):

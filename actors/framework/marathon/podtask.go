@@ -42,6 +42,7 @@ func (m *Marathon) groupOf(
 		taken = taken.Subtract(own)
 		task := podTask(definition, container, id+"."+container.GetName()+"."+strconv.Itoa(n), ports, at)
 		task.Resources = own.Protos()
+		requireLevel(definition, task)
 		task.Command.Environment = m.config.podEnvironment(definition, container, offer, task.GetTaskId().GetValue(), ports)
 		group.Tasks = append(group.Tasks, task)
 		few.Containers = append(few.Containers, &pb.ContainerRecord{

@@ -158,6 +158,10 @@ func (m *Marathon) useReservations(s *framework.Session, offer *mesos.Offer, all
 		if !i.awaitsVolumes() || !a.queue.ready() {
 			continue
 		}
+		if m.isOutdated(s, a, offer) {
+			a.queue.offers.count(s, offer, outdatedAgent)
+			continue
+		}
 		if !m.complete(a, i, reserved) {
 			a.queue.offers.count(s, offer, noReservation)
 			continue

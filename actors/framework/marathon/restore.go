@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
@@ -92,6 +93,10 @@ func (m *Marathon) restore(s *framework.Session, entry *local.Entry) (err error)
 		if d := (&pb.DeploymentRecord{}); decodes(d) {
 			m.addDeployment(d)
 		}
+	case strings.HasPrefix(entry.Key, keyLevel):
+		if level := (&wrapperspb.Int32Value{}); decodes(level) {
+			return m.restoreLevel(strings.TrimPrefix(entry.Key, keyLevel), int(level.Value))
+		}
 	case strings.HasPrefix(entry.Key, keyLost):
 		m.journal.Forget(entry.Key)
 	case strings.HasPrefix(entry.Key, keyRelease):
@@ -115,6 +120,7 @@ const (
 	keyInstance   = "marathon/instance/"
 	keyDeployment = "marathon/deployment/"
 	keyRelease    = "marathon/release/"
+	keyLevel      = "marathon/level"
 	keyLost       = "marathon/lost/" // only stored by earlier versions
 )
 

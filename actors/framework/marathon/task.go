@@ -38,6 +38,7 @@ func (m *Marathon) taskOf(a *app, i *instance, offer *mesos.Offer, taken resourc
 	info.Check = mesosCheck(definition, ports)
 	info.KillPolicy = killPolicy(definition.GetTaskKillGracePeriodSeconds())
 	m.config.runByExecutor(definition, info)
+	requireLevel(definition, info)
 	return info
 }
 

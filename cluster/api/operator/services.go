@@ -57,6 +57,14 @@ func (s *Services) Registered(msg *local.RegisterInstance) {
 		return
 	}
 	s.known.Seen(name, time.Now().Add(instanceSilence))
+	s.known.SetVersion(name, msg.Version)
+}
+
+// Update changes the known services while no other call does.
+func (s *Services) Update(change func(*trouble.Services)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change(&s.known)
 }
 
 // All returns all known services. Since is only set for missing ones.

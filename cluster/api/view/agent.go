@@ -219,6 +219,24 @@ func (v *OfMaster) registered() []*Agent {
 	return list
 }
 
+// AgentVersions returns the number of registered agents with the usual version of Troupe, and the versions of the others
+// by ID.
+func (v *OfMaster) AgentVersions(usual string) (count uint32, others map[string]string) {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	others = map[string]string{}
+	for node := range v.agents.Read {
+		switch {
+		case node.fact == nil:
+		case node.fact.TroupeVersion == usual:
+			count++
+		default:
+			others[node.fact.GetAgent().GetId().GetValue()] = node.fact.TroupeVersion
+		}
+	}
+	return count, others
+}
+
 // AgentPID returns the address of a registered agent, or "".
 func (v *OfMaster) AgentPID(id string) string { return v.agentFact(id).GetPid() }
 

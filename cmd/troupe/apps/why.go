@@ -154,6 +154,7 @@ func (w waiting) explain(app shownApp, e *explain.Explanation) {
 // shortages contains explanations why offers were unsuitable, by their reason in /v2/queue.
 var shortages = map[string]struct{ text, advice string }{
 	"UnfulfilledRole":                 {"had no resources of an accepted role", "Check its acceptedResourceRoles."},
+	"OutdatedAgent":                   {"were from agents whose version doesn't support the app's definition", "Upgrade Troupe on the agents' hosts"},
 	"UnfulfilledConstraint":           {"were from agents that its constraints exclude", "Compare its constraints with the agents' attributes: troupe agents"},
 	"NoCorrespondingReservationFound": {"were not from the agent with its volumes", "It can only run on that agent."},
 	"AgentMaintenance":                {"were from agents with upcoming maintenance", "Show the schedule: troupe maintenance"},

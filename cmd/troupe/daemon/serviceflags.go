@@ -34,6 +34,7 @@ import (
 // storage, the API's address and the election.
 type serviceFlags struct {
 	daemon string // prefix of its variables and directories
+	gated  bool   // The scheduler needs the versions in the cluster; see version.Features.
 	set    *flags.Set
 	unused flags.AllUnused
 	way    cli.AccessFlags
@@ -196,7 +197,15 @@ func (s *service) lead(ctx context.Context, newScheduler func() framework.Schedu
 			return nil, err
 		}
 		s.log.Info().Str("address", s.url()).Msg("the API is up")
-		return s.front.Lead(api), nil
+		term, end := context.WithCancel(ctx)
+		if s.gated {
+			api = s.followVersions(term, messenger, scheduler, api)
+		}
+		resign := s.front.Lead(api)
+		return func() {
+			resign()
+			end()
+		}, nil
 	}
 	var err error
 	if s.instance == nil {

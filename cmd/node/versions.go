@@ -1,0 +1,137 @@
+package node
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/troupe-project/troupe/cluster/api"
+	"github.com/troupe-project/troupe/cluster/api/operator"
+	"github.com/troupe-project/troupe/cluster/webui"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/version"
+)
+
+// The leading master collects the versions for the upgrade gate. Instances of frameworks send theirs with each
+// registration, and the other masters are asked. The registry contains the last version of each, among the known
+// services, so a host that is down counts with that version, also after a failover.
+
+const (
+	// masterService precedes the address in the name of a master among the services.
+	masterService = "master "
+	// versionTimeout is the time that a master has to report its version.
+	versionTimeout = time.Second
+)
+
+// versions implements api.MasterConfig.Versions.
+func (f *front) versions(ctx context.Context, framework string) *local.ClusterVersions {
+	term := f.services.Load()
+	if term == nil {
+		return &local.ClusterVersions{}
+	}
+	if term.masters.Load() == nil { // Don't wait for the monitor's first check in this term.
+		term.mu.Lock()
+		defer term.mu.Unlock()
+		if term.masters.Load() == nil && f.readServices(ctx, term) {
+			f.askMasters(ctx, term)
+		}
+	}
+	return term.versions(framework)
+}
+
+// askMasters updates the versions of the masters.
+func (f *front) askMasters(ctx context.Context, term *termServices) {
+	shown, err := f.masters(ctx)
+	if err != nil || len(shown.Members) == 0 {
+		return
+	}
+	masters := make([]*local.ServerVersion, len(shown.Members))
+	var asking sync.WaitGroup
+	for i, member := range shown.Members {
+		masters[i] = &local.ServerVersion{Name: masterName, Address: member.Address, Version: version.Reported()}
+		if !member.Leading {
+			asking.Go(func() { masters[i].Version, masters[i].Missing = askVersion(ctx, f.toAgents, member.Address) })
+		}
+	}
+	asking.Wait()
+	// ZooKeeper lists only the running masters, so the others count until they are forgotten like any service.
+	_, incomplete := f.agreement.(*Election)
+	term.Update(func(known *trouble.Services) {
+		now := time.Now()
+		for _, master := range masters {
+			if len(masters) > 1 { // A single master has no successor that would need its version.
+				known.Seen(masterService+master.Address, now.Add(expectedReturn))
+			}
+			if !master.Missing {
+				known.SetVersion(masterService+master.Address, master.Version)
+			}
+		}
+		for _, one := range known.All(now) {
+			address, isMaster := strings.CutPrefix(one.Name, masterService)
+			switch i := slices.IndexFunc(masters, func(m *local.ServerVersion) bool { return m.Address == address }); {
+			case !isMaster:
+			case i >= 0:
+				masters[i].Version = one.Version
+			case incomplete:
+				masters = append(masters, &local.ServerVersion{Name: masterName, Address: address, Version: one.Version, Missing: true})
+			default:
+				known.Stopped(one.Name)
+			}
+		}
+	})
+	term.masters.Store(&masters)
+}
+
+// askVersion returns the version that a node reports.
+func askVersion(ctx context.Context, to api.ToAgents, address string) (reported string, missing bool) {
+	ctx, cancel := context.WithTimeout(ctx, versionTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, to.Scheme+"://"+address+"/health", nil)
+	if err != nil {
+		return "", true
+	}
+	request.Header.Set(version.Header, version.Reported())
+	response, err := to.Client.Do(request)
+	if err != nil {
+		return "", true
+	}
+	response.Body.Close()
+	return response.Header.Get(version.Header), response.StatusCode != http.StatusOK
+}
+
+// versions returns those of the masters, and of the instances of Marathon, Chronos and the given framework. Instances of
+// users' frameworks don't count, because they have no part in Troupe's features.
+func (t *termServices) versions(framework string) *local.ClusterVersions {
+	versions := &local.ClusterVersions{}
+	masters := t.masters.Load()
+	if masters == nil {
+		return versions
+	}
+	versions.Servers = slices.Clone(*masters)
+	for _, one := range t.All() {
+		instance, isInstance := strings.CutPrefix(one.Name, operator.InstanceService)
+		at := strings.LastIndexByte(instance, ' ')
+		if isInstance && at >= 0 && (instance[:at] == framework || webui.ServiceKind(instance[:at]) != "") {
+			versions.Servers = append(versions.Servers, &local.ServerVersion{
+				Name: instance[:at], Address: instance[at+1:], Version: one.Version, Missing: !one.Since.IsZero()})
+		}
+	}
+	return versions
+}
+
+// unfinishedUpgrade reports running servers that are older than this master. Other finders report missing ones.
+func unfinishedUpgrade(versions *local.ClusterVersions) []*trouble.Trouble {
+	running := &local.ClusterVersions{Servers: slices.DeleteFunc(versions.Servers, (*local.ServerVersion).GetMissing)}
+	outdated := version.Outdated(running, version.Level(version.Reported()))
+	if outdated == "" {
+		return nil
+	}
+	return []*trouble.Trouble{{
+		Kind: "upgrade_unfinished", Severity: trouble.Severity_NOTICE, Next: "troupe version" + trouble.OnThatHost,
+		Text: "new features are refused until these are upgraded: " + outdated,
+	}}
+}

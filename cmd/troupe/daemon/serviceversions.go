@@ -1,0 +1,69 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/rs/zerolog"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cluster/client"
+	"github.com/troupe-project/troupe/cluster/detector"
+	"github.com/troupe-project/troupe/cluster/election"
+	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/messages/local"
+)
+
+const (
+	// versionsInterval is the pause between two requests for the versions in the cluster.
+	versionsInterval = 2 * time.Second
+	// firstVersionsWait is how long after the start of a scheduler changes wait for the first answer.
+	firstVersionsWait = 3 * time.Second
+)
+
+// followVersions sends the versions in the cluster to a scheduler whenever they change, until ctx ends. The last answer
+// stays valid while no master responds. The returned handler delays changes until the scheduler has the first one.
+func (s *service) followVersions(ctx context.Context, messenger actors.Messenger, scheduler actors.PID, api http.Handler) http.Handler {
+	known := &local.ClusterVersions{}
+	messenger.Send(scheduler, known)
+	first, answered := context.WithTimeout(ctx, firstVersionsWait)
+	config := *s.options.HTTP
+	config.Masters, _ = election.Listed(s.options.Leader)
+	masters := client.NewInstances(config, s.options.Info.GetName(), nil)
+	context.AfterFunc(ctx, masters.Close)
+	go func() {
+		defer answered()
+		defer detector.Watch(s.options.Leader, zerolog.Nop(), func(_ context.Context, now election.Status, _ bool) {
+			if now.Leader != nil {
+				host := cmp.Or(now.Leader.GetHostname(), now.Leader.GetAddress().GetIp())
+				masters.Follow(net.JoinHostPort(host, strconv.Itoa(int(now.Leader.GetPort()))))
+			}
+		})()
+		for began := time.Now(); ; {
+			if versions, err := masters.Versions(); err == nil && len(versions.GetServers()) > 0 {
+				if versions.UsualVersion == "" { // A master of an earlier version doesn't report the agents.
+					versions.UsualVersion, versions.UsualAgents, versions.OtherAgents = known.UsualVersion, known.UsualAgents, known.OtherAgents
+				}
+				if !proto.Equal(versions, known) {
+					known = versions
+					messenger.Send(scheduler, known)
+				}
+				answered()
+			}
+			if !sleep.For(ctx, actors.StartPause(time.Since(began), versionsInterval)) {
+				return
+			}
+		}
+	}()
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet {
+			<-first.Done()
+		}
+		api.ServeHTTP(w, r)
+	})
+}

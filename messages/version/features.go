@@ -1,0 +1,130 @@
+package version
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/troupe-project/troupe/messages/local"
+)
+
+// Features lists the features that nodes of earlier versions don't support. A new one gets the next level. Levels of
+// released features never change.
+var Features = []Feature{
+	{1, "health checks with the protocol IMAGE", "healthChecks.protocol=IMAGE", Servers | Agents},
+	{1, "parameters without a Docker engine", "container.docker.parameters.key!=label", PreferredAgents},
+}
+
+// Feature is a field, command or kind of stored entry that requires upgraded nodes.
+type Feature struct {
+	// Level is the first level of nodes that support the feature. Number can't serve this purpose, because builds
+	// between two releases share it.
+	Level int
+	// Name is a plural noun phrase for messages.
+	Name string
+	// Field is the path of the field in an app's definition, with the names of JSON; empty for other features. If
+	// =VALUE or !=VALUE follows, the feature consists only of these values. Marathon enforces such features by itself.
+	Field string
+	Needs Needs
+}
+
+// Needs is a set of the nodes that a feature requires to be upgraded.
+type Needs uint8
+
+const (
+	// Servers are all masters, and all instances of Marathon and Chronos. Until then, the feature is refused.
+	Servers Needs = 1 << iota
+	// Agents are the agents of the tasks that use the feature.
+	Agents
+	// PreferredAgents is like Agents, for a feature that some earlier agents support. They receive such tasks only if
+	// no upgraded agent is suitable.
+	PreferredAgents
+)
+
+const (
+	// Header contains Reported in a request to /health of a node, and then also in the response.
+	Header = "Troupe-Version"
+	// LevelLabel is the label of a task that contains the level that its agent must have.
+	LevelLabel = "troupe.level"
+)
+
+// Reported returns the version that nodes report to each other: Number and the level of this build, such as 0.1.0+1.
+func Reported() string { return Number + "+" + strconv.Itoa(Features[len(Features)-1].Level) }
+
+// Level returns the level of a reported version; 0 for a node that reports none.
+func Level(reported string) int {
+	_, text, _ := strings.Cut(reported, "+")
+	level, _ := strconv.Atoi(text)
+	return level
+}
+
+// Check returns an error that names the servers to upgrade before the feature can be used.
+func (f Feature) Check(versions *local.ClusterVersions) error {
+	if len(versions.GetServers()) == 0 {
+		return fmt.Errorf("%s can't be used until a leading master has reported the versions in the cluster; see `troupe masters`", f.Name)
+	}
+	if outdated := Outdated(versions, f.Level); outdated != "" {
+		return fmt.Errorf("%s can't be used until the cluster is upgraded; upgrade %s", f.Name, outdated)
+	}
+	return nil
+}
+
+// Outdated lists the servers below a level, for messages; empty if there are none.
+func Outdated(versions *local.ClusterVersions, level int) string {
+	var list []string
+	for _, server := range versions.GetServers() {
+		if Level(server.Version) >= level {
+			continue
+		}
+		name := server.Name + " at " + server.Address
+		if server.Missing {
+			name += " (not responding)"
+		}
+		list = append(list, name)
+	}
+	slices.Sort(list)
+	return strings.Join(list, ", ")
+}
+
+// Find returns the first place at which a definition uses the feature, such as /healthChecks(1)/protocol; empty if it
+// doesn't.
+func (f Feature) Find(definition protoreflect.ProtoMessage) string {
+	if f.Field == "" {
+		return ""
+	}
+	path, wanted, compare := strings.Cut(f.Field, "=")
+	path, negate := strings.CutSuffix(path, "!")
+	return find(definition.ProtoReflect(), path, func(value protoreflect.Value) bool {
+		return !compare || (value.String() == wanted) != negate
+	})
+}
+
+func find(message protoreflect.Message, path string, matches func(protoreflect.Value) bool) string {
+	name, rest, nested := strings.Cut(path, ".")
+	field := message.Descriptor().Fields().ByJSONName(name)
+	if !message.Has(field) {
+		return ""
+	}
+	below := func(value protoreflect.Value) (place string, found bool) {
+		if !nested {
+			return "", matches(value)
+		}
+		place = find(value.Message(), rest, matches)
+		return place, place != ""
+	}
+	if !field.IsList() {
+		if place, found := below(message.Get(field)); found {
+			return "/" + name + place
+		}
+		return ""
+	}
+	for i, list := 0, message.Get(field).List(); i < list.Len(); i++ {
+		if place, found := below(list.Get(i)); found {
+			return fmt.Sprintf("/%s(%d)%s", name, i, place)
+		}
+	}
+	return ""
+}

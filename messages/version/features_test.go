@@ -1,0 +1,61 @@
+package version
+
+import (
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/troupe-project/troupe/messages/marathon"
+)
+
+// Levels never decrease, and each field exists in an app's definition.
+func TestFeatures(t *testing.T) {
+	level := 1
+	for _, feature := range Features {
+		if feature.Level != level && feature.Level != level+1 {
+			t.Errorf("%s: level %d follows %d", feature.Name, feature.Level, level)
+		}
+		level = feature.Level
+		if feature.Needs == 0 {
+			t.Errorf("%s need no upgrade", feature.Name)
+		}
+		path, _, _ := strings.Cut(feature.Field, "=")
+		message := (&marathon.App{}).ProtoReflect().Descriptor()
+		for name := range strings.FieldsFuncSeq(strings.TrimSuffix(path, "!"), func(c rune) bool { return c == '.' }) {
+			if message == nil || message.Fields().ByJSONName(name) == nil || message.Fields().ByJSONName(name).IsMap() {
+				t.Fatalf("%s: %s in %s is not a field, or is a map", feature.Name, name, feature.Field)
+			}
+			message = message.Fields().ByJSONName(name).Message()
+		}
+	}
+	if got := Level(Reported()); got != level {
+		t.Errorf("this build reports level %d, want %d", got, level)
+	}
+}
+
+func TestFind(t *testing.T) {
+	app := &marathon.App{}
+	const definition = `{"cmd": "a", "healthChecks": [{"protocol": "TCP"}, {"protocol": "IMAGE"}], "container": {"docker": {"image": "b"}}}`
+	if err := protojson.Unmarshal([]byte(definition), app); err != nil {
+		t.Fatal(err)
+	}
+	for field, want := range map[string]string{
+		"":                            "",
+		"cmd":                         "/cmd",
+		"user":                        "",
+		"container.docker":            "/container/docker",
+		"container.docker.image=c":    "",
+		"container.linuxInfo.ipcInfo": "",
+		"healthChecks":                "/healthChecks(0)",
+		"healthChecks.protocol=IMAGE": "/healthChecks(1)/protocol",
+		"healthChecks.protocol!=TCP":  "/healthChecks(1)/protocol",
+	} {
+		if got := (Feature{Field: field}).Find(app); got != want {
+			t.Errorf("%s: got %q, want %q", field, got, want)
+		}
+		if got := (Feature{Field: field}).Find((*marathon.App)(nil)); got != "" {
+			t.Errorf("%s in a deleted app: %q", field, got)
+		}
+	}
+}
