@@ -475,6 +475,22 @@ func TestMarathonKeepsVolumes(t *testing.T) {
 	awaitNoReservation(t, master)
 }
 
+// Marathon takes its principal from its credential, as in the package. It needs one for the role of a group and for a
+// persistent volume.
+func TestMarathonUsesPrincipalOfCredential(t *testing.T) {
+	t.Parallel()
+	credential := filepath.Join(t.TempDir(), "credential")
+	if err := os.WriteFile(credential, []byte("troupe secret\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	master := start(t, "master", "--work_dir="+processtest.TempDir(t), "--credentials="+credential, "--authenticate_http_frameworks")
+	start(t, "agent", "--master="+master.address, "--work_dir="+processtest.TempDir(t), "--resources=cpus:1;mem:128;disk:64;ports:[31000-31100]")
+	marathon := startMarathon(t, master, "--credential="+credential)
+	marathon.request("POST", "/v2/apps", `{"id": "/prod/db", "role": "prod", "cmd": "exec sleep 1000", "cpus": 0.1, "mem": 32,
+		"container": {"volumes": [{"containerPath": "data", "persistent": {"size": 8}}]}}`, http.StatusCreated, nil)
+	settled(t, marathon, "/prod/db", 1)
+}
+
 // The same for pods, whose containers share the volume through links or mounts.
 func TestMarathonKeepsVolumesOfPods(t *testing.T) {
 	t.Parallel()

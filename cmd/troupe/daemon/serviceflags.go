@@ -82,7 +82,7 @@ func (f *serviceFlags) define() {
 	f.serviceListen.define(set)
 	defer set.Section("Cluster connection")()
 	set.TextVar(info.WebuiUrl, "webui_url", "URL for links from the master's web UI (default: the API's)")
-	set.TextVar(info.Principal, "mesos_authentication_principal", "principal to authenticate to the master as")
+	set.TextVar(info.Principal, "mesos_authentication_principal", "principal to authenticate to the master as (default: that of --credential)")
 	set.TextVar(&access.Secret, "mesos_authentication_secret", "secret of the principal")
 	set.TextVar(&f.secretFile, "mesos_authentication_secret_file", "file with the secret of the principal")
 	set.UintVar(&f.failoverTimeout, "failover_timeout", "how long tasks keep running without this program, in seconds")
@@ -136,6 +136,10 @@ func (f *serviceFlags) begin(log zerolog.Logger, via string) (*service, error) {
 	if f.options.HTTP.Secret != "" {
 		own = &identity.Credential{Principal: f.options.Info.GetPrincipal(), Secret: f.options.HTTP.Secret}
 	}
+	// Reservations, volumes and changes of roles must name the principal that the master has authenticated.
+	if own != nil && !f.set.Changed("mesos_authentication_principal") {
+		*f.options.Info.Principal = own.Principal
+	}
 	api, wrongGuard := f.guard(own)
 	if err := errors.Join(wrongInstance, wrongGuard); err != nil {
 		return nil, cli.UsageError{Err: err}
@@ -180,7 +184,9 @@ func (f *serviceFlags) derive(at *apiAddress) {
 	if info.GetUser() == "" {
 		info.User = nil
 	}
-	f.options.HTTP.Principal = info.GetPrincipal()
+	if f.options.HTTP.Secret != "" { // Otherwise, the HTTP client has the credential.
+		f.options.HTTP.Principal = info.GetPrincipal()
+	}
 	if info.GetPrincipal() == "" {
 		info.Principal = nil
 	}
