@@ -62,6 +62,41 @@ func setInstances(a *pb.App, instances int32) {
 	}
 }
 
+// inheritedChanges returns the incomplete changes of replaced deployments that changes from files continue. The fix of an
+// app then also completes the apps that were waiting for it, whose files already equal their definitions.
+func (m *Marathon) inheritedChanges(replaced []*deployment, changes []change) (inherited []change) {
+	changed := map[string]bool{}
+	for _, c := range changes {
+		if !c.asked.GetDeclared() {
+			return nil
+		}
+		changed[c.id] = !c.unchanged()
+	}
+	for _, d := range replaced {
+		pending := map[string]string{} // actions by app ID
+		plan := d.record.GetDeployment()
+		for _, step := range plan.GetSteps()[max(0, plan.GetCurrentStep()-1):] {
+			for _, action := range step.GetActions() {
+				if moves(action) {
+					pending[action.GetApp()] = action.GetAction()
+				}
+			}
+		}
+		for _, before := range d.record.GetBefore() {
+			id := before.GetId()
+			if pending[id] == "" || changed[id] {
+				continue
+			}
+			c := change{id: id, after: m.apps.Get(id).definition(), restart: pending[id] == restartApplication}
+			if before.Version != nil {
+				c.before = before
+			}
+			inherited = append(inherited, c)
+		}
+	}
+	return inherited
+}
+
 // planned returns the effect of changes.
 func (m *Marathon) planned(s *framework.Session, changes []change) *pb.AppsPlanned {
 	planned := &pb.AppsPlanned{}

@@ -85,11 +85,24 @@ func (m *Marathon) deploy(s *framework.Session, changes []change, group string, 
 			minimums[c.id] = durationpb.New(minimum)
 		}
 	}
-	m.giveUp(s, m.deploymentsOf(changes), changes)
-	record := &pb.DeploymentRecord{Deployment: m.plan(changes, m.groups), MinRunningTimes: minimums}
+	replaced := m.deploymentsOf(changes)
+	inherited := m.inheritedChanges(replaced, changes)
+	for _, c := range inherited {
+		if minimum := m.locks[c.id].record.GetMinRunningTimes()[c.id]; minimum != nil {
+			minimums[c.id] = minimum
+		}
+	}
+	all := slices.Concat(changes, inherited)
+	m.giveUp(s, replaced, all)
+	for _, c := range inherited { // Their versions aren't given up.
+		a := m.apps.Get(c.id)
+		a.record.Failed = slices.DeleteFunc(a.record.Failed, func(version string) bool { return version == c.after.GetVersion() })
+		m.keep(a)
+	}
+	record := &pb.DeploymentRecord{Deployment: m.plan(all, m.groups), MinRunningTimes: minimums}
 	d := record.Deployment
 	d.Id, d.Version = new(s.NewID()), new(m.version(s))
-	for _, c := range changes {
+	for n, c := range all {
 		if c.unchanged() {
 			continue
 		}
@@ -98,7 +111,9 @@ func (m *Marathon) deploy(s *framework.Session, changes []change, group string, 
 			before = &pb.App{Id: new(c.id)}
 		}
 		record.Before = append(record.Before, before)
-		m.apply(c, d.GetVersion())
+		if n < len(changes) { // The definitions of the others are already stored.
+			m.apply(c, d.GetVersion())
+		}
 	}
 	m.sendEvent(s, "group_change_success", &pb.Event{GroupId: &group, Version: d.Version})
 	m.begin(s, m.addDeployment(record), 0)

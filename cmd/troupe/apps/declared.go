@@ -138,7 +138,6 @@ type Change struct {
 // Begin changes apps and pods in one deployment.
 func (d Declared) Begin(ctx context.Context, out io.Writer, definitions []Definition, force bool) (*Change, error) {
 	change, bodies := &Change{}, []map[string]any{}
-	replaces := true // A deployment in progress that waits for failing instances is replaced.
 	for _, one := range definitions {
 		body := plain([]map[string]any{one.Fields})[0]
 		if one.VersionInfo != nil {
@@ -159,11 +158,7 @@ func (d Declared) Begin(ctx context.Context, out io.Writer, definitions []Defini
 	path := declaredPath("/v2/apply", force)
 	var err error
 	change.begun, err = d.begin(ctx, "POST", path, bodies)
-	locked, isLocked := errors.AsType[*lockedError](err)
-	for _, r := range change.rollouts {
-		replaces = replaces && isLocked && r.before.stuck(locked)
-	}
-	if isLocked && replaces && !change.pods {
+	if locked, is := errors.AsType[*lockedError](err); is && change.fixes(locked) {
 		change.begun, err = d.withForce().begin(ctx, "POST", path, bodies)
 	}
 	for _, r := range change.rollouts {
@@ -172,24 +167,45 @@ func (d Declared) Begin(ctx context.Context, out io.Writer, definitions []Defini
 	return change, err
 }
 
+// fixes reports whether each deployment in the way waits for failing instances of an app in this change. Marathon
+// continues their other changes in the deployment that replaces them.
+func (c *Change) fixes(locked *lockedError) bool {
+	for _, id := range locked.ids {
+		if !slices.ContainsFunc(c.rollouts, func(r *rollout) bool { return r.before.Rollout.Failures > 0 && r.before.has(id) }) {
+			return false
+		}
+	}
+	return true
+}
+
 // Await waits until a change is complete, while so many others are awaited. It returns an error if new instances fail.
 func (d Declared) Await(ctx context.Context, change *Change, others int) error {
-	var all error
-	if change.pods {
-		all = d.await(ctx, change.begun)
-	}
-	for _, r := range change.rollouts {
-		if ctx.Err() != nil && all != nil {
-			break // The first error explains the interruption.
+	if len(change.rollouts) > 0 {
+		for _, r := range change.rollouts {
+			r.others = others
 		}
-		r.others = others
-		err := r.await(ctx)
+		r, err := awaitRollouts(ctx, change.rollouts)
 		if failed, is := errors.AsType[*rolloutFailure](err); is {
-			err = cli.NotRunning(r.conclude(ctx, failed))
+			return cli.NotRunning(errors.Join(r.conclude(ctx, failed), change.heldUpBy(r)))
+		} else if err != nil {
+			return err
 		}
-		all = errors.Join(all, err)
 	}
-	return all
+	if change.pods {
+		return d.await(ctx, change.begun)
+	}
+	return nil
+}
+
+// heldUpBy returns an error that names the apps whose change is incomplete because another one has failed.
+func (c *Change) heldUpBy(failed *rollout) error {
+	var all []error
+	for _, r := range c.rollouts {
+		if r != failed && !r.done {
+			all = append(all, fmt.Errorf("%s: not complete, because it is deployed together with %s", r.id, failed.id))
+		}
+	}
+	return errors.Join(all...)
 }
 
 // IsDetached reports whether the user doesn't want to wait.

@@ -54,6 +54,8 @@ type rollout struct {
 	seen   map[string]time.Time // when running tasks of the new version were first seen
 	// others is the number of rollouts that are awaited at the same time. They share the status line and the requests.
 	others int
+	app    shownApp // its latest state
+	done   bool
 }
 
 // rollOut changes an app, and waits until new instances have replaced the old ones.
@@ -106,48 +108,72 @@ func (f *rolloutFailure) Error() string { return f.reason }
 
 // await returns a *rolloutFailure if the new instances don't run.
 func (r *rollout) await(ctx context.Context) error {
-	err := r.follow(ctx)
-	if _, failed := errors.AsType[*rolloutFailure](err); err != nil && !failed && ctx.Err() != nil {
-		return fmt.Errorf("the deployment continues; run `troupe app cancel %s` to cancel it and roll back: %w", r.id, context.Cause(ctx))
-	}
+	_, err := awaitRollouts(ctx, []*rollout{r})
 	return err
 }
 
-func (r *rollout) follow(ctx context.Context) error {
+// awaitRollouts waits for the apps of one deployment. It returns at the first error, with its rollout, because the
+// deployment doesn't continue without that app.
+func awaitRollouts(ctx context.Context, all []*rollout) (*rollout, error) {
+	r, err := follow(ctx, slices.Clone(all))
+	if _, failed := errors.AsType[*rolloutFailure](err); err != nil && !failed && ctx.Err() != nil {
+		return r, fmt.Errorf("the deployment continues; run `troupe app cancel %s` to cancel it and roll back: %w", r.id, context.Cause(ctx))
+	}
+	return r, err
+}
+
+func follow(ctx context.Context, open []*rollout) (*rollout, error) {
 	var doing atomic.Pointer[string]
 	doing.Store(new("waiting for the deployment"))
-	if r.others == 0 {
+	timeout, others := *open[0].timeout, open[0].others
+	if others == 0 {
 		defer cli.ShowActivity(func() string { return *doing.Load() })()
 	}
-	progress, since := "", time.Now()
+	since := time.Now()
 	for {
-		app, err := r.rolloutOf(ctx, r.id)
-		if cli.IsNotFound(err) {
-			return &rolloutFailure{reason: "it was deleted meanwhile", over: true}
-		} else if err != nil {
-			return err
+		for _, r := range open {
+			progressed, err := r.look(ctx)
+			if err != nil {
+				return r, err
+			}
+			if progressed {
+				since = time.Now()
+			}
 		}
-		if done, err := r.outcome(ctx, app); done || err != nil {
-			return err
+		if open = slices.DeleteFunc(open, func(r *rollout) bool { return r.done }); len(open) == 0 {
+			return nil, nil
 		}
-		waits, err := r.waits(ctx)
+		waits, err := open[0].waits(ctx)
 		if err != nil {
-			return err
+			return open[0], err
 		}
-		old := len(app.running(r.begun.Version, false))
-		status := cmp.Or(waits[app.ID], app.failedCheck(), fmt.Sprintf("%d old instances still running", old))
-		doing.Store(new(fmt.Sprintf("%s: %d of %d new instances ready; %s", r.id, app.Rollout.Ready, app.Instances, cli.Printable(status))))
-		if now := fmt.Sprint(app.Rollout.Ready, old); now != progress {
-			progress, since = now, time.Now()
+		reason := func(r *rollout) string { return cmp.Or(waits[r.app.ID], r.app.failedCheck()) }
+		r := open[max(0, slices.IndexFunc(open, func(r *rollout) bool { return reason(r) != "" }))] // The others wait for it.
+		status := cmp.Or(reason(r), fmt.Sprintf("%d old instances still running", r.old()))
+		doing.Store(new(fmt.Sprintf("%s: %d of %d new instances ready; %s", r.id, r.app.Rollout.Ready, r.app.Instances, cli.Printable(status))))
+		if timeout > 0 && time.Since(since) > timeout {
+			return r, &rolloutFailure{reason: fmt.Sprintf("no progress for %v: %s", timeout, status), app: r.app}
 		}
-		if *r.timeout > 0 && time.Since(since) > *r.timeout {
-			return &rolloutFailure{reason: fmt.Sprintf("no progress for %v: %s", *r.timeout, status), app: app}
-		}
-		if !sleep.For(ctx, lookAgain*time.Duration(1+min(r.others, 30))) {
-			return context.Cause(ctx)
+		if !sleep.For(ctx, lookAgain*time.Duration(min(others+len(open), 31))) {
+			return r, context.Cause(ctx)
 		}
 	}
 }
+
+// look reads the state of the app, and reports whether its instances have changed.
+func (r *rollout) look(ctx context.Context) (progressed bool, err error) {
+	ready, old := r.app.Rollout.Ready, r.old()
+	if r.app, err = r.rolloutOf(ctx, r.id); cli.IsNotFound(err) {
+		return false, &rolloutFailure{reason: "it was deleted meanwhile", over: true}
+	} else if err != nil {
+		return false, err
+	}
+	r.done, err = r.outcome(ctx, r.app)
+	return r.app.Rollout.Ready != ready || r.old() != old, err
+}
+
+// old returns the number of running instances of other versions.
+func (r *rollout) old() int { return len(r.app.running(r.begun.Version, false)) }
 
 // outcome reports whether the change is complete, or why it has failed.
 func (r *rollout) outcome(ctx context.Context, app shownApp) (done bool, err error) {
