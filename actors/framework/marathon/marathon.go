@@ -48,6 +48,7 @@ type Marathon struct {
 	// Invariant: it contains exactly the instances of all apps. Each is stored before its task is launched.
 	instances   map[string]*instance
 	agents      map[string]*agent                  // agents with instances, by ID
+	localAgents ordered.Map[string, bool]          // IDs of agents that may have another name by now; see renamed.go
 	releases    map[string]*pb.ReleaseRecord       // by the labels of the reservations
 	releasing   ordered.Map[string, actors.Timer]  // timers that end the wait for them
 	past        ordered.Map[string, *pb.AppRecord] // deleted apps, oldest deletion first
@@ -158,6 +159,7 @@ func (m *Marathon) Subscribed(s *framework.Session, event *schedulerv1.Event_Sub
 	}
 	m.sendEvent(s, "scheduler_registered_event", &pb.Event{FrameworkId: event.GetFrameworkId().Value, Master: new(event.GetMasterInfo().GetHostname())})
 	m.troubles.Begin(s)
+	m.noteLocalAgents(event.GetMasterInfo())
 	for _, a := range m.apps {
 		for _, i := range a.instances {
 			for _, id := range i.taskIDs() {

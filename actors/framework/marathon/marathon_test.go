@@ -53,7 +53,7 @@ var (
 
 // TestScripts runs testdata/*.txt. The script controls a master, a store and clients:
 //
-//	new [prod] [restart] [at=D] [adopted] [region=…]
+//	new [prod] [restart] [at=D] [adopted] [region=…] [master=HOSTNAME]
 //	                      starts the scheduler; restart keeps the stored state, D advances its clock, region is that
 //	                      of the master. With adopted, instance IDs differ from those in reservations, as after an
 //	                      import from the original Marathon.
@@ -61,7 +61,7 @@ var (
 //	pod [put|create|…]    changes pods
 //	                      With file, the definitions are complete and come from files; SEEN is the version with which
 //	                      they were compared, and plan only returns the effect: app file [seen=SEEN] [force] [plan]
-//	offer HOST RESOURCES [reserved[=volumes|rest]] [to=ROLE] [mounts=(PATH:MB,…)] [attributes=…] [region=…] [zone=…]
+//	offer HOST RESOURCES [reserved[=volumes|rest]] [to=ROLE] [mounts=(PATH:MB,…)] [attributes=…] [region=…] [zone=…] [hostname=…]
 //	                      offers the resources of an agent, including earlier reservations. With more, it is sent
 //	                      together with the next one.
 //	update N STATE [healthy|unhealthy] [address=…]
@@ -125,6 +125,7 @@ type world struct {
 	agent    string          // agent of the last offer
 	removed  int             // number of removals of the framework
 	region   string          // of the master
+	master   string          // its hostname
 	sent     []asSent        // only in scripts
 	// reconcile answers reconciliations; nil: they are only printed.
 	reconcile func(*schedulerv1.Call_Reconcile)
@@ -138,7 +139,7 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 		if d.HasArg("prod") {
 			w.role = "prod"
 		}
-		w.region = argument(t, d, "region")
+		w.region, w.master = argument(t, d, "region"), argument(t, d, "master")
 		if d.HasArg("adopted") {
 			w.rename(t)
 		}
@@ -168,7 +169,7 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 		w.offered["S-"+d.CmdArgs[0].Key] = offered
 		w.agent = "S-" + d.CmdArgs[0].Key
 		w.batch = append(w.batch, &mesos.Offer{
-			Id: &mesos.OfferID{Value: new(fmt.Sprintf("O%d", w.offers))}, Hostname: new(d.CmdArgs[0].Key),
+			Id: &mesos.OfferID{Value: new(fmt.Sprintf("O%d", w.offers))}, Hostname: new(cmp.Or(argument(t, d, "hostname"), d.CmdArgs[0].Key)),
 			AgentId: &mesos.AgentID{Value: new("S-" + d.CmdArgs[0].Key)}, Resources: offered.Protos(), AllocationInfo: w.allocation(d),
 			Attributes: w.attributes(d), Domain: domain(argument(t, d, "region"), argument(t, d, "zone")),
 		})
@@ -539,7 +540,7 @@ func (w *world) hear(call *schedulerv1.Call) {
 	case schedulerv1.Call_SUBSCRIBE:
 		w.tell(&schedulerv1.Event{Type: schedulerv1.Event_SUBSCRIBED.Enum(), Subscribed: &schedulerv1.Event_Subscribed{
 			FrameworkId: &mesos.FrameworkID{Value: new(fmt.Sprintf("F%d", 1+w.removed))}, HeartbeatIntervalSeconds: new(1e6),
-			MasterInfo: &mesos.MasterInfo{Domain: domain(w.region, "")},
+			MasterInfo: &mesos.MasterInfo{Domain: domain(w.region, ""), Hostname: new(w.master)},
 		}})
 	case schedulerv1.Call_ACCEPT:
 		for _, operation := range call.GetAccept().GetOperations() {

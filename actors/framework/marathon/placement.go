@@ -47,6 +47,7 @@ var descriptions = [reasons]struct{ name, text, lacks string }{
 
 // take prepares an offer for placement. Instances that wait for reservations in the offer are launched first.
 func (m *Marathon) take(s *framework.Session, offer *mesos.Offer) *openOffer {
+	m.renameAgent(offer)
 	all := resources.New(offer.GetResources()...).Unallocate().Filter(resources.NonRevocable)
 	one := &openOffer{offer: offer, to: m.offeredTo(offer)}
 	one.zone, _ = placeOf(offer).get(fieldZone)

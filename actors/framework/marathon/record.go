@@ -64,6 +64,7 @@ func (m *Marathon) addInstance(at *agent) {
 func (m *Marathon) removeInstance(at *agent) {
 	if at.instances--; at.instances == 0 && m.agents[at.id.GetValue()] == at {
 		delete(m.agents, at.id.GetValue())
+		m.localAgents.Delete(at.id.GetValue())
 	}
 }
 

@@ -172,7 +172,7 @@ func (m *Marathon) wantOffers(s *framework.Session) {
 	}
 	m.reviewRoles(s)
 	for name, r := range m.roles.All() {
-		waiting := r.releases > 0 || r.waiting.Len() > 0
+		waiting := r.releases > 0 || r.waiting.Len() > 0 || name == m.config.Role && m.localAgents.Len() > 0
 		switch {
 		case waiting && r.more: // Offers that were declined for other apps may suit this one.
 			m.count("mesos.calls.revive.counter")
