@@ -175,7 +175,7 @@ func (m *Master) prepare() {
 		},
 	}
 	why := &explain.Handler{View: m.view, Messenger: m.config.Messenger, Allocator: m.config.Allocator, MaxExecutors: m.config.MaxExecutors, Ready: m.ready}
-	m.troubles = &explain.Troubles{Handler: why, Own: m.config.Troubles, Silent: m.config.Silent}
+	m.troubles = &explain.Troubles{Handler: why, Own: m.ownTroubles, Silent: m.config.Silent}
 }
 
 // logFile returns the attachment for the log, if it is a file.
