@@ -103,6 +103,24 @@ func TestJoin(t *testing.T) {
 	}
 }
 
+// A new master receives the daemons of its invitation, and never a file with the credentials of users.
+func TestJoinAsMaster(t *testing.T) {
+	own, address := cluster(t)
+	token, err := own.InviteMasters(time.Now(), map[string][]string{"marathon": {"mesos_role"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if member, err := Join(t.Context(), address, token, "host2"); err != nil || len(member.Daemons["marathon"]) != 1 || len(member.AuthorityKey) == 0 {
+		t.Errorf("the member is %v, %v", member, err)
+	}
+	if err := os.WriteFile(filepath.Join(string(own), "credential"), []byte("troupe secret\nann hers\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if member, err := Join(t.Context(), address, token, "host3"); err == nil {
+		t.Errorf("the member has the credentials %s", member.Credential)
+	}
+}
+
 // Each host has its own credentials and certificate. A revocation ends these and all invitations, until the host joins
 // again. Masters share a credential and the authority's key.
 func TestRevoke(t *testing.T) {

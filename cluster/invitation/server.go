@@ -38,6 +38,8 @@ type invitation struct {
 	Digest  string    `json:"digest"` // of the secret
 	Expires time.Time `json:"expires"`
 	Master  bool      `json:"master,omitempty"` // The host becomes a master, too.
+	// Daemons is for Membership.
+	Daemons map[string][]string `json:"daemons,omitempty"`
 }
 
 func (d Directory) file() string { return filepath.Join(string(d), "invitations") }
@@ -49,6 +51,15 @@ func (d Directory) read() (list []invitation, err error) {
 
 // Invite returns a new token, for hosts that become agents or, with asMaster, also masters.
 func (d Directory) Invite(now time.Time, asMaster bool) (Token, error) {
+	return d.add(now, invitation{Master: asMaster})
+}
+
+// InviteMasters returns a new token for hosts that become masters and receive these Membership.Daemons.
+func (d Directory) InviteMasters(now time.Time, daemons map[string][]string) (Token, error) {
+	return d.add(now, invitation{Master: true, Daemons: daemons})
+}
+
+func (d Directory) add(now time.Time, added invitation) (Token, error) {
 	authority, err := OpenAuthority(string(d))
 	if err != nil {
 		return Token{}, err
@@ -59,7 +70,8 @@ func (d Directory) Invite(now time.Time, asMaster bool) (Token, error) {
 	}
 	token := newToken(authority.cert.Raw)
 	list = slices.DeleteFunc(list, func(i invitation) bool { return now.After(i.Expires.Add(reported)) })
-	return token, write(d.file(), append(list, invitation{digest(token.secret[:]), now.Add(Validity), asMaster}))
+	added.Digest, added.Expires = digest(token.secret[:]), now.Add(Validity)
+	return token, write(d.file(), append(list, added))
 }
 
 func digest(secret []byte) string {
@@ -105,6 +117,9 @@ type Membership struct {
 	AuthorityKey []byte `json:"authority_key,omitempty"`
 	// Revoked contains the revoked hosts, for new masters.
 	Revoked map[string]int64 `json:"revoked,omitempty"`
+	// Daemons contains the daemons that the host of a new master runs, such as "marathon", each with the names of the
+	// flags that the operator has set for it on the inviting host.
+	Daemons map[string][]string `json:"daemons,omitempty"`
 }
 
 // Server lets hosts join a cluster.
@@ -144,7 +159,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusForbidden)
 		return
 	}
-	member, err := s.admit(asked.Name, address, invited.Master)
+	member, err := s.admit(asked.Name, address, invited)
 	if err != nil {
 		s.Log.Error().Str("client", address).Err(err).Msg("failed to let a host join")
 		http.Error(w, err.Error(), http.StatusInternalServerError)
@@ -155,12 +170,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	json.NewEncoder(w).Encode(member) // The client may have disconnected.
 }
 
-func (s *Server) admit(name, address string, asMaster bool) (*Membership, error) {
+func (s *Server) admit(name, address string, invited invitation) (*Membership, error) {
 	authority, err := OpenAuthority(string(s.Directory))
 	if err != nil {
 		return nil, err
 	}
-	member := &Membership{Hostname: address, Address: address}
+	member := &Membership{Hostname: address, Address: address, Daemons: invited.Daemons}
 	if member.Certificate, member.Key, err = authority.certificate([]string{name, address, "localhost", "127.0.0.1"}, HostValidity); err != nil {
 		return nil, err
 	}
@@ -170,12 +185,20 @@ func (s *Server) admit(name, address string, asMaster bool) (*Membership, error)
 	member.Credential, member.Reader = s.Credentials(name)
 	var failed [4]error
 	failed[0] = s.note(name, address)
-	if asMaster {
-		member.Credential, failed[1] = os.ReadFile(s.Credential)
+	if invited.Master {
+		member.Credential, failed[1] = s.sharedCredential()
 		member.AuthorityKey, failed[2] = os.ReadFile(filepath.Join(string(s.Directory), "ca.key"))
 		member.Revoked, failed[3] = s.readRevoked()
 	}
 	return member, errors.Join(failed[:]...)
+}
+
+// sharedCredential returns the credential of the masters' hosts. A file with other credentials never leaves this host.
+func (s *Server) sharedCredential() ([]byte, error) {
+	if _, err := access.ReadCredential(s.Credential, s.Log); err != nil {
+		return nil, err
+	}
+	return os.ReadFile(s.Credential)
 }
 
 // addRevoked adds the hosts that were revoked on another master. The masters share a credential.

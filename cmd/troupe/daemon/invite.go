@@ -18,11 +18,14 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/spf13/cobra"
 
+	identity "github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/invitation"
 	"github.com/troupe-project/troupe/cluster/transport"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/isolation/checkpoint"
 	"github.com/troupe-project/troupe/isolation/host"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
 // Files of the troupe-* services, in addition to their configuration.
@@ -43,7 +46,8 @@ func newInviteCommand() *cobra.Command {
 		Use:   "invite",
 		Short: "Print the command with which another host joins this host's cluster",
 		Long: `Print the command with which another host joins the cluster of this host's service troupe-master. It is valid for 24 hours and for any number
-of hosts. With --master, these hosts also become masters, so that the cluster tolerates the failure of a host.
+of hosts. With --master, these hosts also become masters, and run Marathon and Chronos if this host does; their state moves to the masters.
+Three such hosts tolerate the failure of any one.
 
 The first call makes the cluster reachable from other hosts: it creates certificates in ` + sslDir + `, requires TLS and credentials for all
 access, and restarts the troupe-* services. Tasks continue. Later calls also renew the certificates of this host in their last year.`,
@@ -73,23 +77,29 @@ access, and restarts the troupe-* services. Tasks continue. Later calls also ren
 		if err := await(command.Context(), "the master doesn't respond; `journalctl --unit=troupe-master` shows why", reachMaster); err != nil {
 			return err
 		}
-		if *asMaster {
-			if err := beginQuorum(command.Context(), net.JoinHostPort(own.String(), masterPort)); err != nil {
-				return err
-			}
-		}
-		token, err := invitation.Directory(sslDir).Invite(time.Now(), *asMaster)
+		token, err := newInvitation(command.Context(), own.String(), *asMaster)
 		if err != nil {
 			return err
 		}
-		name, err := host.Name(own, true)
-		if err != nil {
-			return err
-		}
-		_, err = fmt.Fprintf(command.OutOrStdout(), "sudo troupe join %s --token=%s\n", net.JoinHostPort(name, masterPort), token)
+		_, err = fmt.Fprintf(command.OutOrStdout(), "sudo troupe join %s --token=%s\n", net.JoinHostPort(own.String(), masterPort), token)
 		return err
 	}
 	return command
+}
+
+// newInvitation returns a token for hosts that join this host's master, which has the given IP address.
+func newInvitation(ctx context.Context, ip string, asMaster bool) (invitation.Token, error) {
+	if !asMaster {
+		return invitation.Directory(sslDir).Invite(time.Now(), false)
+	}
+	if err := awaitLeader(ctx); err != nil {
+		return invitation.Token{}, err
+	}
+	daemons, err := prepareForMasters(ctx, ip)
+	if err != nil {
+		return invitation.Token{}, err
+	}
+	return invitation.Directory(sslDir).InviteMasters(time.Now(), daemons)
 }
 
 // checkMaster returns an error unless the user can change the services and this host runs a master of its cluster.
@@ -103,8 +113,11 @@ func checkMaster() error {
 		set, _, _ := configured("agent", "")
 		return fmt.Errorf("this host joined the cluster only as an agent; run this command on the host of its master, %s", set.Lookup("master").Value)
 	}
-	if exec.Command("systemctl", "--quiet", "is-active", "troupe-master").Run() != nil {
+	if !isService("is-active", "troupe-master") {
 		return errors.New("the service troupe-master isn't running; start it with `sudo systemctl enable --now troupe-master`")
+	}
+	if _, err := identity.ReadCredential(cli.HostCredentialFile, zerolog.Nop()); err != nil {
+		return fmt.Errorf("%w; list other principals in a separate file, as docs/security.md describes", err)
 	}
 	return nil
 }
@@ -131,13 +144,13 @@ func openCluster(ctx context.Context, address string, isFixed bool) error {
 	if err != nil {
 		return err
 	}
-	resolvable, err := host.Name(net.ParseIP(address), true)
-	if err != nil {
-		return err
-	}
 	name := hostname("localhost")
 	pair, err := tls.LoadX509KeyPair(certificate, filepath.Join(sslDir, "host.key"))
-	if err != nil || pair.Leaf.VerifyHostname(address) != nil || pair.Leaf.VerifyHostname(resolvable) != nil {
+	if err != nil || pair.Leaf.VerifyHostname(address) != nil {
+		resolvable, err := host.Name(net.ParseIP(address), true)
+		if err != nil {
+			return err
+		}
 		names := []string{"host", name, address, resolvable, "localhost", "127.0.0.1"}
 		for _, ip := range interfaceAddresses() { // Hosts that joined at another address continue to use it.
 			names = append(names, ip.String())
@@ -151,27 +164,26 @@ func openCluster(ctx context.Context, address string, isFixed bool) error {
 		return err
 	}
 	_, reader := hosts.Credentials(name)
-	own := []string{"hostname: " + name}
-	master := []string{"invitations: " + sslDir}
-	if masters := set.Lookup("masters").Value.String(); masters != "" {
-		master = append(master, "masters: "+masters)
-	}
-	if isFixed {
-		own, master = append(own, "advertise_ip: "+address), append(master, "advertise_ip: "+address)
-	}
 	if err := errors.Join(
 		os.WriteFile(cli.HostReaderFile, reader, 0o644),
-		configureNode("agent", own...),
-		configureServices(resolvable),
+		configureNode("agent", "hostname: "+agentName(address), "advertise_ip: "+address),
+		configureServices(address),
 		writeHostCluster(localMaster),
-		configureNode("master", master...),
+		configureMaster(address, set.Lookup("masters").Value.String()),
 	); err != nil {
 		return err
 	}
-	if !isFixed && reachMaster(ctx) == nil {
-		return nil
-	}
 	return systemctl(append([]string{"try-restart"}, troupeServices...)...)
+}
+
+// agentName returns the hostname for this host's agent. An agent that has registered with a name can't change it without
+// losing its tasks. Others take the proposed one.
+func agentName(proposed string) string {
+	set, _, _ := configuredWith("agent", "--defaults=/usr/share/troupe/agent.yaml")
+	if former := checkpoint.PreviousAgent(set.Lookup("work_dir").Value.String()).GetHostname(); former != "" && !mesos.IsAddress(former) {
+		return former
+	}
+	return proposed
 }
 
 // renewCertificate replaces the certificate of this host if it expires soon, and restarts the services.
@@ -203,38 +215,9 @@ func serviceMaster() *flags.Set {
 	return set
 }
 
-// beginQuorum moves the registry of a single master to a quorum, of which this master is the first member.
-func beginQuorum(ctx context.Context, address string) error {
-	set := serviceMaster()
-	if set.Lookup("masters").Value.String() != "" {
-		return nil
-	}
-	program, err := os.Executable()
-	if err != nil {
-		return err
-	}
-	run := func(args ...string) error {
-		if output, err := exec.CommandContext(ctx, program, args...).CombinedOutput(); err != nil {
-			return fmt.Errorf("troupe %s: %w: %s", strings.Join(args, " "), err, output)
-		}
-		return nil
-	}
-	workDir := set.Lookup("work_dir").Value.String()
-	backup := filepath.Join(workDir, "registry-of-single-master-"+time.Now().UTC().Format("20060102-150405"))
-	if err := run("backup", backup); err != nil {
-		return err
-	}
-	if err := systemctl("stop", "troupe-master"); err != nil {
-		return err
-	}
-	err = run("restore", backup, "--quorum", "--work_dir="+workDir)
-	if err == nil { // Otherwise, the quorum would begin with an empty registry.
-		err = extendConfiguration("master", "masters: "+address)
-	}
-	if err := errors.Join(err, systemctl("start", "troupe-master")); err != nil {
-		return err
-	}
-	return await(ctx, "the master doesn't lead; `journalctl --unit=troupe-master` shows why", func(ctx context.Context) error {
+// awaitLeader waits until a master leads and has recovered its registry.
+func awaitLeader(ctx context.Context) error {
+	return await(ctx, "no master leads; `journalctl --unit=troupe-master` shows why", func(ctx context.Context) error {
 		leader, err := hostClusterLeader(ctx)
 		if err != nil {
 			return err
@@ -249,29 +232,43 @@ const (
 	accessEnd   = "# End of the access from other hosts.\n"
 )
 
-// configure replaces the flags of invite and join in the configuration of a daemon.
-func configure(daemon string, lines ...string) error {
-	path := filepath.Join(configDir, daemon+".yaml")
-	content, err := os.ReadFile(path)
+// operatorConfiguration returns the configuration of a daemon without the flags of invite and join.
+func operatorConfiguration(daemon string) (string, error) {
+	content, err := os.ReadFile(filepath.Join(configDir, daemon+".yaml"))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
+		return "", err
 	}
 	before, rest, _ := strings.Cut(string(content), accessBegin)
 	_, after, _ := strings.Cut(rest, accessEnd)
 	if before += after; before != "" && !strings.HasSuffix(before, "\n") {
 		before += "\n"
 	}
-	return os.WriteFile(path, []byte(before+accessBegin+strings.Join(lines, "\n")+"\n"+accessEnd), 0o644)
+	return before, nil
 }
 
-// extendConfiguration adds a flag to those of invite and join.
-func extendConfiguration(daemon, line string) error {
-	path := filepath.Join(configDir, daemon+".yaml")
-	content, err := os.ReadFile(path)
+// configure replaces the flags of invite and join in the configuration of a daemon. A hostname or an address that the
+// operator has set takes precedence.
+func configure(daemon string, lines ...string) error {
+	own, err := operatorConfiguration(daemon)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(path, []byte(strings.Replace(string(content), accessEnd, line+"\n"+accessEnd, 1)), 0o644)
+	set := operatorFlags(daemon)
+	lines = slices.DeleteFunc(lines, func(line string) bool {
+		flag, _, _ := strings.Cut(line, ":")
+		return (flag == "hostname" || flag == "advertise_ip") && slices.Contains(set, flag)
+	})
+	return os.WriteFile(filepath.Join(configDir, daemon+".yaml"), []byte(own+accessBegin+strings.Join(lines, "\n")+"\n"+accessEnd), 0o644)
+}
+
+// configureMaster makes a master reachable at an IP address. It doesn't advertise a name, which may only exist in the
+// /etc/hosts of its own host. masters is empty for a single master.
+func configureMaster(ip, masters string) error {
+	lines := []string{"invitations: " + sslDir, "advertise_ip: " + ip, "hostname: " + ip}
+	if masters != "" {
+		lines = append(lines, "masters: "+masters)
+	}
+	return configureNode("master", lines...)
 }
 
 // configureNode makes a master or agent reachable from other hosts. Agents accept the credentials that masters accept.
@@ -304,11 +301,11 @@ func writeKeystore() error {
 
 // configureServices makes Marathon and Chronos reachable from other hosts over HTTPS. On this host, they also remain
 // reachable over HTTP.
-func configureServices(name string) error {
+func configureServices(address string) error {
 	errs := []error{writeKeystore()}
 	for _, service := range []struct{ name, port string }{{"marathon", "8443"}, {"chronos", "4443"}} {
 		errs = append(errs, configure(service.name,
-			"https_address: 0.0.0.0", "https_port: "+service.port, "ssl_keystore_path: "+hostKeystore, "hostname: "+name, "http_master_credentials: true"))
+			"https_address: 0.0.0.0", "https_port: "+service.port, "ssl_keystore_path: "+hostKeystore, "hostname: "+address, "http_master_credentials: true"))
 	}
 	return errors.Join(errs...)
 }
@@ -324,6 +321,9 @@ func systemctl(args ...string) error {
 	}
 	return nil
 }
+
+// isService reports whether a query of systemctl, such as is-active, is true for a service.
+func isService(query, service string) bool { return systemctl("--quiet", query, service) == nil }
 
 // startTimeout is the time in which a restarted service must respond.
 const startTimeout = time.Minute

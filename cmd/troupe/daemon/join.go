@@ -4,9 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"maps"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -25,7 +26,7 @@ func newJoinCommand() *cobra.Command {
 		Use:   "join MASTER",
 		Short: "Add this host to a cluster, with the command that `troupe invite` prints",
 		Long: `Add this host as an agent to the cluster of a master. The token comes from "sudo troupe invite" on the master's host. With a token of
-"sudo troupe invite --master", the host also becomes a master.
+"sudo troupe invite --master", the host also becomes a master, and runs Marathon and Chronos if the inviting host does.
 
 The command stores a certificate and credentials for this host in ` + configDir + `, starts the service troupe-agent, and returns when the master lists
 the agent.`,
@@ -50,10 +51,18 @@ the agent.`,
 		if err != nil {
 			return err
 		}
+		member.Hostname = agentName(member.Hostname)
 		if err := becomeMember(command.Context(), master, member); err != nil {
 			return err
 		}
-		return awaitAgent(command.Context(), member.Hostname)
+		agents, err := awaitAgent(command.Context())
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(command.OutOrStdout(), "%s joined the cluster, which has %d agents\n", ownAgentName(), len(agents))
+		warnOfNames(command.Context(), command.ErrOrStderr(), agents)
+		warnOfFlags(command.ErrOrStderr(), master, member.Daemons)
+		return nil
 	}
 	return command
 }
@@ -70,7 +79,7 @@ func checkNoCluster() error {
 		services = append(services, "troupe-agent")
 	}
 	for _, service := range services {
-		if exec.Command("systemctl", "--quiet", "is-active", service).Run() == nil {
+		if isService("is-active", service) {
 			return fmt.Errorf("this host already belongs to a cluster; to leave it, run `sudo systemctl disable --now %s`", service)
 		}
 	}
@@ -97,25 +106,60 @@ func becomeMember(ctx context.Context, master string, member *invitation.Members
 		return err
 	}
 	services := []string{"troupe-agent"}
-	if len(member.AuthorityKey) > 0 {
+	isMaster := len(member.AuthorityKey) > 0
+	if isMaster {
 		masters, err := becomeMaster(ctx, member)
 		if err != nil {
 			return err
 		}
 		master, services = strings.Join(masters, ","), []string{"troupe-master", "troupe-agent"}
 	}
+	var others []string
+	for _, name := range append(slices.Clone(schedulers), "dns") {
+		if _, runs := member.Daemons[name]; runs {
+			services = append(services, "troupe-"+name)
+		} else {
+			others = append(others, "troupe-"+name)
+		}
+	}
+	agent := []string{"master: " + master, "hostname: " + member.Hostname}
+	if isMaster || member.Hostname == member.Address { // The address of other hosts may change.
+		agent = append(agent, "advertise_ip: "+member.Address)
+	}
 	if err := errors.Join(
-		configureNode("agent", "master: "+master, "hostname: "+member.Hostname),
-		configureServices(member.Hostname),
+		configureNode("agent", agent...),
+		configureServices(member.Address),
 		writeHostCluster(master),
 	); err != nil {
 		return err
 	}
-	return errors.Join(
+	err := errors.Join(
 		systemctl(append([]string{"enable"}, services...)...),
 		systemctl(append([]string{"restart"}, services...)...),
-		systemctl("try-restart", "troupe-marathon", "troupe-chronos", "troupe-dns"),
+		systemctl(append([]string{"try-restart"}, others...)...),
 	)
+	if err != nil || !isMaster {
+		return err
+	}
+	return awaitVote(ctx, net.JoinHostPort(member.Address, masterPort))
+}
+
+// awaitVote waits until a new master has received the log, and can replace another one.
+func awaitVote(ctx context.Context, own string) error {
+	return await(ctx, "the master doesn't participate; `journalctl --unit=troupe-master` shows why", func(ctx context.Context) error {
+		leader, err := hostClusterLeader(ctx)
+		if err != nil {
+			return err
+		}
+		shown := &local.QuorumShown{}
+		if err := leader.Get(ctx, "/masters", shown); err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(shown.Members, func(m *local.QuorumMember) bool { return m.Address == own && !m.Joining }) {
+			return errors.New("it hasn't received the log")
+		}
+		return nil
+	})
 }
 
 // becomeMaster adds this host to the masters of the quorum, and returns their addresses.
@@ -152,7 +196,7 @@ func becomeMaster(ctx context.Context, member *invitation.Membership) ([]string,
 	if err != nil {
 		return nil, err
 	}
-	return masters, configureNode("master", "invitations: "+sslDir, "hostname: "+member.Hostname, "masters: "+strings.Join(masters, ","))
+	return masters, configureMaster(member.Address, strings.Join(masters, ","))
 }
 
 // hostClusterLeader returns the leading master of the cluster in cli.HostClusterFile.
@@ -162,28 +206,62 @@ func hostClusterLeader(ctx context.Context) (cli.Endpoint, error) {
 	return master.Leader(ctx, way)
 }
 
-// awaitAgent waits until the master lists this host's agent.
-func awaitAgent(ctx context.Context, name string) error {
-	return await(ctx, "the agent isn't registered; `journalctl --unit=troupe-agent` shows why", func(ctx context.Context) error {
+// listedAgent is an agent in /slaves.
+type listedAgent struct {
+	Hostname, PID string
+	Active        bool
+}
+
+func ownAgentName() string {
+	set, _, _ := configured("agent", "") // The agent reports errors.
+	return set.Lookup("hostname").Value.String()
+}
+
+// awaitAgent waits until the master lists this host's agent, and returns all agents.
+func awaitAgent(ctx context.Context) ([]listedAgent, error) {
+	name := ownAgentName()
+	var answer struct{ Slaves []listedAgent }
+	err := await(ctx, "the agent isn't registered; `journalctl --unit=troupe-agent` shows why", func(ctx context.Context) error {
 		leader, err := hostClusterLeader(ctx)
 		if err != nil {
 			return err
 		}
-		var answer struct {
-			Slaves []struct {
-				Hostname string
-				Active   bool
-			}
-		}
 		if err := leader.Get(ctx, "/slaves", &answer); err != nil {
 			return err
 		}
-		for _, agent := range answer.Slaves {
-			if agent.Hostname == name && agent.Active {
-				fmt.Printf("%s joined the cluster, which has %d agents\n", name, len(answer.Slaves))
-				return nil
-			}
+		if !slices.ContainsFunc(answer.Slaves, func(a listedAgent) bool { return a.Hostname == name && a.Active }) {
+			return errors.New("no agent " + name)
 		}
-		return errors.New("no agent " + name)
+		return nil
 	})
+	return answer.Slaves, err
+}
+
+// warnOfNames prints the agents whose names this host can't resolve.
+func warnOfNames(ctx context.Context, out io.Writer, agents []listedAgent) {
+	ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
+	defer cancel()
+	for _, agent := range agents {
+		ip, _, err := net.SplitHostPort(agent.PID[strings.IndexByte(agent.PID, '@')+1:])
+		if err != nil {
+			continue // It is disconnected.
+		}
+		if _, err := net.DefaultResolver.LookupHost(ctx, agent.Hostname); err != nil && ctx.Err() == nil {
+			fmt.Fprintf(out, "warning: this host can't resolve the agent %s, so it can't reach or check its tasks; add \"%s %[1]s\" to /etc/hosts\n",
+				cli.Printable(agent.Hostname), cli.Printable(ip))
+		}
+	}
+}
+
+// warnOfFlags prints the flags that the daemons of the inviting host have, and those of this one lack. They aren't
+// copied, because many of them refer to files or differ between hosts.
+func warnOfFlags(out io.Writer, master string, daemons map[string][]string) {
+	for _, daemon := range slices.Sorted(maps.Keys(daemons)) {
+		own := append(operatorFlags(daemon), "hostname", "advertise_ip", "work_dir", "log_dir")
+		missing := slices.DeleteFunc(daemons[daemon], func(flag string) bool { return slices.Contains(own, flag) })
+		if len(missing) > 0 {
+			fmt.Fprintf(out, "warning: the host of %s sets %s in %s/%s.yaml; set the same here and restart troupe-%[4]s, or a failover changes the cluster's behavior\n",
+				master, cli.Printable(strings.Join(missing, ", ")), configDir, cli.Printable(daemon))
+		}
+	}
 }

@@ -191,7 +191,11 @@ func (f *masterProofFlags) apply(options *node.MasterOptions, log zerolog.Logger
 			setup.Credentials.Add(hosts.Secret)
 		}
 		wire.IsRevoked = hosts.IsRevoked
-		options.Join = &invitation.Server{Directory: directory, Hosts: hosts, Credential: f.credentials, Log: log}
+		shared := f.credentials
+		if f.invitations == sslDir { // With the troupe-* services, --credentials may also contain those of users.
+			shared = cli.HostCredentialFile
+		}
+		options.Join = &invitation.Server{Directory: directory, Hosts: hosts, Credential: cmp.Or(f.credential, shared), Log: log}
 	}
 	if f.authorizeFrameworks && authorizer == nil {
 		return errors.New("flag --authorize_frameworks requires --acls")

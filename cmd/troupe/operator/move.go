@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/google/uuid"
@@ -85,13 +87,25 @@ func move(ctx context.Context, framework string, access cli.Access, from, to str
 	if err != nil {
 		return 0, fmt.Errorf("--to: %w", err)
 	}
-	if len(present) > 0 && !force {
+	if len(present) > 0 && !force && !isCopyOf(present, entries) {
 		return 0, fmt.Errorf("--to=%s already has %d entries; nothing was changed. Use --force to replace them", to, len(present))
 	}
 	if err := registry.Replace(target.kept, unfinished, entries); err != nil {
 		return 0, fmt.Errorf("--to: %w", err)
 	}
 	return len(entries), source.clear()
+}
+
+// isCopyOf reports whether a storage contains nothing except what an interrupted move of these entries has left.
+func isCopyOf(present, entries []*local.Entry) bool {
+	values := map[string][]byte{unfinished.Key: nil}
+	for _, entry := range entries {
+		values[entry.Key] = entry.Value
+	}
+	return !slices.ContainsFunc(present, func(entry *local.Entry) bool {
+		value, known := values[entry.Key]
+		return !known || !bytes.Equal(value, entry.Value)
+	})
 }
 
 // memory is the storage of a framework while none of its instances is running.
