@@ -1,93 +1,35 @@
 package main
 
 import (
-	"net"
-	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"github.com/troupe-project/troupe/cmd/package/machine"
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 )
-
-// images is a registry with a web server and a version of it that fails.
-type images struct {
-	t       *testing.T
-	handler http.Handler
-}
-
-func newImages(t *testing.T) *images {
-	all := &images{t: t}
-	registry := imagetest.Serve(t, func(handler http.Handler) http.Handler {
-		all.handler = handler
-		return handler
-	})
-	layers := []v1.Layer{imagetest.Busybox(t), imagetest.Layer(t, imagetest.Folder("www"), imagetest.File("www/index.html", "hello"))}
-	registry.Push("nginx", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}, Cmd: []string{"busybox", "httpd", "-f", "-p", "80", "-h", "/www"}}, layers...))
-	registry.Push("nginx:1.29", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}, Cmd: []string{"false"}}, layers...))
-	return all
-}
-
-// serve makes the registry available in the network of the calling thread.
-func (i *images) serve(address string) {
-	listener, err := net.Listen("tcp", address)
-	if err != nil {
-		i.t.Fatal(err)
-	}
-	server := &http.Server{Handler: i.handler}
-	go server.Serve(listener)
-	i.t.Cleanup(func() { server.Close() })
-}
-
-// shown returns a command that a page of the documentation must contain.
-func shown(t *testing.T, page, command string) string {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join("docs", page+".md"))
-	if err != nil || !strings.Contains(strings.Join(strings.Fields(string(text)), " "), command) {
-		t.Errorf("%s.md doesn't contain %s, %v", page, command, err)
-	}
-	return command
-}
-
-// typeAsShown runs a command of docs/getting-started.md as an ordinary user with sudo.
-func typeAsShown(t *testing.T, m *machine.Machine, command string) {
-	t.Helper()
-	m.MustRun("su - eve -c '" + shown(t, "getting-started", command) + "'")
-}
 
 // The troupe-* services of a fresh package can only be reached from their host, where changes require the credential.
 // `troupe invite` prints the command with which a second host joins; tasks continue.
 func TestSecondHost(t *testing.T) {
-	packages, err := filepath.Glob(filepath.Join(makePackages(t, []string{"deb"}, "1.0.0"), "*.deb"))
-	if err != nil || len(packages) != 1 {
-		t.Fatalf("the packages are %v, %v", packages, err)
+	s := newSite(t)
+	layers := []v1.Layer{imagetest.Busybox(t), imagetest.Layer(t, imagetest.Folder("www"), imagetest.File("www/index.html", "hello"))}
+	s.serveImages(map[string]v1.Image{ // a web server, and a version of it that fails
+		"nginx":      imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}, Cmd: []string{"busybox", "httpd", "-f", "-p", "80", "-h", "/www"}}, layers...),
+		"nginx:1.29": imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}, Cmd: []string{"false"}}, layers...),
+	})
+	first, second := s.addHost(), s.addHost()
+	for _, m := range s.hosts {
+		m.MustRun("echo resources: cpus:4 >> /etc/troupe/agent.yaml")
 	}
-	images := newImages(t)
-	machine.EnterNetwork(t)
-	first := machine.Boot(t, "host1")
-	machine.EnterNetwork(t)
-	second := machine.Boot(t, "host2")
-	machine.Connect(t, first, "10.0.0.1", second, "10.0.0.2")
-	images.serve("10.0.0.2:5000")
-	for _, m := range []*machine.Machine{first, second} {
-		m.Put(packages[0], "/home/eve/dist/"+filepath.Base(packages[0]))
-		m.MustRun("useradd --home-dir=/home/eve --shell=/bin/bash eve; echo 'eve ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/eve")
-		typeAsShown(t, m, "sudo apt-get install -y ./dist/troupe_*.deb")
-		m.MustRun(`printf 'docker_registry: http://10.0.0.2:5000\nresources: cpus:4\n' >> /etc/troupe/agent.yaml`)
-	}
-	typeAsShown(t, first, "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon")
-	typeAsShown(t, first, "sudo usermod --append --groups=troupe $USER")
+	first.enter("getting-started", "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon")
 	first.Await("troupe app run clock --command='while date; do sleep 0.1; done' --cpus=0.1 --mem=32")
 	if open := first.MustRun(`awk '$4 == "0A" && $2 !~ /^0100007F:/' /proc/net/tcp; awk '$4 == "0A"' /proc/net/tcp6`); open != "" {
 		t.Errorf("open to other hosts: %s", open)
 	}
 	first.MustRun("useradd ann; su ann -c 'curl -sf 127.0.0.1:5050/slaves && troupe agents && troupe app list && troupe cat clock'")
 	// The message with the status can take longer on a busy machine.
-	refused := func(m *machine.Machine, user string) {
+	refused := func(m *host, user string) {
 		t.Helper()
 		m.Await("! output=$(su " + user + " -c 'timeout 3 troupe execute --name=no --command=true' 2>&1) && [[ $output = *40[13]*'join the group troupe'* ]]")
 	}
@@ -104,7 +46,7 @@ func TestSecondHost(t *testing.T) {
 	if !strings.HasPrefix(line, "troupe join 10.0.0.1:5050 --token=") {
 		t.Fatalf("the invitation is %s", line)
 	}
-	first.Await(`troupe agents -o json | grep '"hostname": *"host1"'`)
+	first.Await(`troupe agents -o json | grep '"hostname": *"10.0.0.1"'`)
 	first.Await("troupe cat clock")
 	if after := first.MustRun(process); after != before {
 		t.Errorf("the task was process %s, and is %s", before, after)
@@ -123,7 +65,7 @@ func TestSecondHost(t *testing.T) {
 	if output, status, _ := second.Run("troupe invite"); status == 0 || !strings.Contains(output, "on the host of its master, 10.0.0.1:5050") {
 		t.Errorf("an invitation to a host without a master: status %d, %s", status, output)
 	}
-	for _, m := range []*machine.Machine{first, second} { // Users who can't change anything can read everything.
+	for _, m := range s.hosts { // Users who can't change anything can read everything.
 		m.MustRun("id bob || useradd bob; su bob -c 'troupe agents && troupe tasks && troupe cat clock' > /dev/null")
 		refused(m, "bob")
 	}
@@ -139,7 +81,7 @@ func TestSecondHost(t *testing.T) {
 	second.Await("troupe app list | grep clock && su bob -c 'troupe app list' | grep clock")
 	second.MustRun("troupe app scale clock 1")
 	first.Await("troupe app scale clock 2 && troupe agents -o json | grep 10.0.0.2")
-	for _, m := range []*machine.Machine{first, second} {
+	for _, m := range s.hosts {
 		m.Await(`troupe tasks -o json | jq -e 'map(select(.name == "clock")) | length == 2'`)
 		for _, task := range strings.Fields(m.MustRun(`troupe tasks -o json | jq -r '.[] | select(.name == "clock") | .task_id.value'`)) {
 			m.Await("troupe cat " + task)
@@ -151,17 +93,17 @@ func TestSecondHost(t *testing.T) {
 	const lasts = "openssl x509 -in /etc/troupe/ssl/host.crt -noout -checkend 100000000"
 	first.MustRun("troupe cert --dir=/etc/troupe/ssl --validity=24h host,host1,10.0.0.1,localhost,127.0.0.1 && ! " + lasts)
 	first.MustRun("troupe invite && " + lasts)
-	for _, m := range []*machine.Machine{first, second} {
+	for _, m := range s.hosts {
 		m.Await(`troupe agents -o json | jq -e 'map(select(.active)) | length == 2' && troupe app list | grep clock`)
 	}
 
 	// One instance of an image runs on each host. A bad version leaves them running.
-	typeAsShown(t, first, "troupe app run web --image=nginx --port=80 --instances=2")
+	first.enter("getting-started", "troupe app run web --image=nginx --port=80 --instances=2")
 	places := strings.Fields(first.MustRun("curl -s 127.0.0.1:8080/v2/apps/web" + asHost + ` | jq -r '.app.tasks[] | "\(.host):\(.ports[0])"' | sort`))
 	serves := func(run func(script string) string) {
 		t.Helper()
 		for i, place := range places {
-			if got := run("curl -sf " + strings.Replace(place, "host1", "10.0.0.1", 1)); got != "hello" || !strings.HasPrefix(place, []string{"10.0.0.2:", "host1:"}[i]) {
+			if got := run("curl -sf " + place); got != "hello" || !strings.HasPrefix(place, s.hosts[i].address+":") {
 				t.Errorf("%s answers %q; the instances are at %v", place, got, places)
 			}
 		}
@@ -170,7 +112,7 @@ func TestSecondHost(t *testing.T) {
 		t.Fatalf("the instances are at %v", places)
 	}
 	serves(second.Await)
-	if output, status, _ := first.Run("su - eve -c '" + shown(t, "getting-started", "troupe app update web --image=nginx:1.29") + "'"); status != 6 || !strings.Contains(output, "The 2 old instances still serve.") {
+	if output, status, _ := first.Run(asUser(shown(t, "getting-started", "troupe app update web --image=nginx:1.29"))); status != 6 || !strings.Contains(output, "The 2 old instances still serve.") {
 		t.Errorf("a bad update: status %d, %s", status, output)
 	}
 	serves(second.MustRun)
@@ -187,22 +129,26 @@ func TestSecondHost(t *testing.T) {
 	if output, status, _ := second.Run("systemctl stop troupe-agent; " + line); status == 0 || !strings.Contains(output, "no invitation") {
 		t.Errorf("an invitation from before the revocation: status %d, %s", status, output)
 	}
-	// The address of the master can be corrected. The new one has a name.
+	// The address of the master can be corrected. Only its own host has a name for the new one. The master also accepts
+	// the credential of a user, which stays on its host.
 	first.IP("address add 10.0.0.3/24 dev eth0")
-	for _, m := range []*machine.Machine{first, second} {
-		m.MustRun("echo 10.0.0.3 host1.example.com host1 >> /etc/hosts")
-	}
+	first.MustRun("echo 10.0.0.3 host1.example.com host1 >> /etc/hosts")
+	first.enter("security", "sudo install --mode=600 /etc/troupe/credential /etc/troupe/credentials")
+	first.enter("security", "echo 'ann HER-SECRET' | sudo tee --append /etc/troupe/credentials")
+	first.enter("security", "echo 'credentials: /etc/troupe/credentials' | sudo tee --append /etc/troupe/master.yaml")
 	first.MustRun("troupe invite --advertise_ip=10.0.0.3")
-	second.MustRun(strings.TrimPrefix(strings.TrimSpace(first.MustRun("troupe invite --master")), "sudo "))
-	for _, m := range []*machine.Machine{first, second} {
+	joined := second.MustRun(first.MustRun("troupe invite --master"))
+	if !strings.Contains(joined, "warning: the host of 10.0.0.3:5050 sets credentials in /etc/troupe/master.yaml") {
+		t.Errorf("the host joins without a warning: %s", joined)
+	}
+	second.MustRun("! grep -r HER-SECRET /etc/troupe")
+	for _, m := range s.hosts {
 		m.Await("troupe masters | grep 10.0.0.3:5050.*leads && troupe masters | grep 10.0.0.2:5050.*follows")
 		m.Await(`troupe agents -o json | jq -e 'map(select(.active)) | length == 2'`)
+		m.Await("troupe resolve | grep 10.0.0.3:5050 && troupe app list | grep clock")
 	}
-
-	// The state of Marathon moves to the masters.
-	move := shown(t, "high-availability", "sudo troupe move marathon --from=/var/lib/troupe/marathon --to=a:5050,b:5050,c:5050")
-	first.MustRun("systemctl stop troupe-marathon && " + strings.Replace(move, "a:5050,b:5050,c:5050", "10.0.0.3:5050,10.0.0.2:5050", 1) + " && systemctl start troupe-marathon")
-	first.Await("troupe app list | grep clock")
+	// It runs the schedulers of the first host, whose state has moved to the masters.
+	second.MustRun("systemctl is-active troupe-marathon && ! systemctl is-active troupe-chronos")
 
 	// The new master knows the revoked hosts, and keeps its settings when it invites others. The first agent follows it.
 	const settings = "cat /etc/troupe/ssl/revoked /etc/troupe/*.yaml /etc/troupe/reader"

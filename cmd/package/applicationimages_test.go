@@ -1,0 +1,50 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/isolation/image/imagetest"
+)
+
+// layers is the folder in which .ci/setup stores layers with Debian's packages.
+const layers = "/usr/local/lib/troupe-layers"
+
+// applicationImages returns the images of docs/application.md by their names.
+func applicationImages(t *testing.T) map[string]v1.Image {
+	debian := func(name string) v1.Layer {
+		layer, err := tarball.LayerFromFile(filepath.Join(layers, name+".tar.gz"))
+		if err != nil {
+			hosttest.Need(t, "the layers in "+layers+" (.ci/setup): "+err.Error())
+		}
+		return layer
+	}
+	file := func(name string) *imagetest.Entry {
+		content, err := os.ReadFile(filepath.Join("testdata", "application", name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return imagetest.File(name, string(content))
+	}
+	const path = "PATH=/usr/bin:/bin"
+	images := map[string]v1.Image{
+		"postgres": imagetest.Image(t, v1.Config{
+			Env: []string{path, "PGDATA=/var/lib/postgresql/data"}, Volumes: map[string]struct{}{"/var/lib/postgresql/data": {}},
+			Entrypoint: []string{"sh", "/postgres-entrypoint"}, Cmd: []string{"postgres"}, StopSignal: "SIGINT",
+		}, debian("postgres"), imagetest.Layer(t, file("postgres-entrypoint"),
+			imagetest.File("etc/passwd", "root:x:0:0::/root:/bin/sh\npostgres:x:999:999::/var/lib/postgresql:/bin/sh\n"),
+			imagetest.File("etc/group", "root:x:0:\npostgres:x:999:\n"),
+		)),
+		"redis": imagetest.Image(t, v1.Config{Env: []string{path}, Cmd: []string{"redis-server", "--protected-mode", "no"}}, debian("redis")),
+	}
+	python, shop := debian("python"), imagetest.Layer(t, file("shop.py"))
+	for _, version := range []string{"1", "2"} {
+		images["shop:"+version] = imagetest.Image(t, v1.Config{Env: []string{path, "VERSION=" + version}, Cmd: []string{"python3", "/shop.py"}}, python, shop)
+	}
+	return images
+}

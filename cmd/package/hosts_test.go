@@ -1,0 +1,138 @@
+package main
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"github.com/troupe-project/troupe/cmd/package/machine"
+	"github.com/troupe-project/troupe/isolation/image/imagetest"
+)
+
+// This file has what tests with several hosts share: their network, the package, a registry and the documentation.
+
+// documentation is an absolute path, because tests that build packages change the directory.
+var documentation, _ = filepath.Abs("../../docs")
+
+func readPage(t *testing.T, page string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(documentation, page+".md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// shown returns a command that a page of the documentation must contain.
+func shown(t *testing.T, page, command string) string {
+	t.Helper()
+	if !strings.Contains(strings.Join(strings.Fields(readPage(t, page)), " "), command) {
+		t.Errorf("%s.md doesn't contain %s", page, command)
+	}
+	return command
+}
+
+// sharedPackage is the content of the Debian package, which is built once.
+var sharedPackage []byte
+
+// site is a network with hosts. The test has the address 10.0.0.254.
+type site struct {
+	*machine.Network
+	t     *testing.T
+	deb   string
+	hosts []*host
+}
+
+// newSite lets the test continue in parallel with others, in a network of its own.
+func newSite(t *testing.T) *site {
+	t.Helper()
+	if sharedPackage == nil {
+		t.Run("package", func(t *testing.T) { // Its end restores the directory.
+			built, err := filepath.Glob(filepath.Join(makePackages(t, []string{"deb"}, "1.0.0"), "*.deb"))
+			if err != nil || len(built) != 1 {
+				t.Fatalf("the packages are %v, %v", built, err)
+			}
+			if sharedPackage, err = os.ReadFile(built[0]); err != nil {
+				t.Fatal(err)
+			}
+		})
+	}
+	if sharedPackage == nil {
+		t.Skip("the package wasn't built")
+	}
+	t.Parallel()
+	s := &site{Network: machine.NewNetwork(t, "10.0.0.254"), t: t, deb: filepath.Join(t.TempDir(), "troupe.deb")}
+	if err := os.WriteFile(s.deb, sharedPackage, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// serveImages starts the registry of all hosts.
+func (s *site) serveImages(images map[string]v1.Image) {
+	listener, err := net.Listen("tcp", "10.0.0.254:5000")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	server := &http.Server{}
+	s.t.Cleanup(func() { server.Close() })
+	// The client that pushes the images runs in threads outside of the site's network.
+	pushed := make(chan struct{})
+	go func() {
+		defer close(pushed)
+		registry := imagetest.Serve(s.t, func(handler http.Handler) http.Handler {
+			server.Handler = handler
+			return handler
+		})
+		for name, image := range images {
+			registry.Push(name, image)
+		}
+	}()
+	<-pushed
+	go server.Serve(listener)
+}
+
+// host is a machine with the package, and with the user eve, who may use sudo.
+type host struct {
+	*machine.Machine
+	t             *testing.T
+	name, address string
+}
+
+// addHost boots hostN with the address 10.0.0.N, and installs the package.
+func (s *site) addHost() *host {
+	s.t.Helper()
+	number := len(s.hosts) + 1
+	h := &host{t: s.t, name: fmt.Sprint("host", number), address: fmt.Sprint("10.0.0.", number)}
+	h.Machine = s.Boot(h.name, h.address)
+	s.hosts = append(s.hosts, h)
+	h.MustRun("useradd --create-home --shell=/bin/bash eve; echo 'eve ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/eve")
+	h.Put(s.deb, "/home/eve/dist/troupe_1.0.0.deb")
+	h.enter("application", "sudo apt-get install -y ./dist/troupe_*.deb")
+	h.enter("application", "sudo usermod --append --groups=troupe $USER")
+	h.enter("application", "echo 'docker_registry: http://10.0.0.254:5000' | sudo tee --append /etc/troupe/agent.yaml")
+	return h
+}
+
+// asUser returns a script that runs a command in a login shell of eve.
+func asUser(command string) string {
+	return "su - eve -c '" + strings.ReplaceAll(command, "'", `'\''`) + "'"
+}
+
+// enter runs a command that a page of the documentation shows, as eve, and returns its output.
+func (h *host) enter(page, command string) string {
+	h.t.Helper()
+	return h.MustRun(asUser(shown(h.t, page, command)))
+}
+
+// await repeats a command of the documentation until its output has a line that matches a regular expression.
+func (h *host) await(page, command, expression string) string {
+	h.t.Helper()
+	return h.Await("output=$(" + asUser(shown(h.t, page, command)) + ` 2>&1) && grep -E '` + expression + `' <<< "$output" || ! echo "$output"`)
+}
