@@ -9,24 +9,29 @@ import (
 
 	"github.com/rs/zerolog"
 	"golang.org/x/sys/unix"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cluster/internal/replaced"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/logfile"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
 // Files below the master's work_dir.
 const (
-	folderName  = "quorum"
-	logName     = "log"
-	unfinished  = "log.unfinished" // replaces the log once it is complete
-	replaced    = "log.replaced"   // the log that a backup replaced
-	permissions = 0o600            // registries contain names of users and machines
+	folderName = "quorum"
+	logName    = "log"
+	unfinished = "log.unfinished" // replaces the log once it is complete
+	// begun is an empty file. It shows that a log without records was cut off, and isn't the new log of an earlier version.
+	begun       = "log.begun"
+	permissions = 0o600 // registries contain names of users and machines
 )
 
 // ErrInUse means that another process uses the same log.
 var ErrInUse = errors.New("in use by another process: each master needs its own work_dir")
+
+// errDamaged means that the file lacks data that was written to it.
+var errDamaged = errors.New("damaged")
 
 // Log stores the log of one member in a file. Each write adds one record, and is acknowledged once it is on disk.
 type Log struct {
@@ -84,7 +89,7 @@ func (l *Log) Receive(messenger actors.Messenger, from actors.PID, msg actors.Me
 	case *local.ReadQuorumLog:
 		read, err := l.read()
 		if err != nil {
-			read = &local.QuorumLogRead{Error: l.problem(err)}
+			read = &local.QuorumLogRead{Error: l.problem(err), Blank: errors.Is(err, errDamaged)}
 		}
 		messenger.Send(from, read)
 	case *local.CheckQuorumDisk:
@@ -118,72 +123,76 @@ func (l *Log) check() error {
 	return l.folder.Sync()
 }
 
+// load reads the log in a folder, and changes nothing. A missing log is blank.
+func load(folder string) (read *local.QuorumLogRead, torn int, err error) {
+	path := filepath.Join(folder, logName)
+	data, err := os.ReadFile(path)
+	if string(data) == logfile.Magic {
+		_, err = os.Stat(filepath.Join(folder, begun))
+	}
+	if errors.Is(err, os.ErrNotExist) {
+		return &local.QuorumLogRead{Blank: true}, 0, nil
+	}
+	if err != nil {
+		return nil, 0, fmt.Errorf("read quorum log: %w", err)
+	}
+	if read, torn, err = logfile.Parse(data); err != nil {
+		return nil, 0, fmt.Errorf("%s is %w: %w", path, errDamaged, err)
+	}
+	return read, torn, nil
+}
+
+// hasData reports whether the log in a folder contains a registry, or may contain one because it can't be read. While a
+// master waits for a cluster to begin, its log contains only its ID.
+func hasData(folder string) bool {
+	read, _, err := load(folder)
+	return err != nil || read.Snapshot != nil || len(read.Entries) > 0
+}
+
 // read returns the content of the file, and writes it to a new file. After a failed write, even the kernel doesn't know
-// which data reached the disk, so the old file isn't used any more.
+// which data reached the disk, so the old file isn't used any more. A damaged file is left unchanged.
 func (l *Log) read() (*local.QuorumLogRead, error) {
 	l.closeFile()
-	path := filepath.Join(l.path, logName)
-	data, err := os.ReadFile(path)
-	if errors.Is(err, os.ErrNotExist) {
-		return &local.QuorumLogRead{Blank: true}, l.begin(nil)
-	}
+	read, torn, err := load(l.path)
 	if err != nil {
-		return nil, fmt.Errorf("read quorum log: %w", err)
-	}
-	read, torn, err := parse(data)
-	if err != nil {
-		return nil, fmt.Errorf("%s is damaged: %w. Stop this master, move the directory %s away, and start the master again: it gets its data from the others. "+
-			"Do this only if fewer than half of all masters are damaged; otherwise, restore a backup with troupe restore --quorum", path, err, l.path)
+		return nil, err
 	}
 	if torn > 0 {
-		l.log.Warn().Str("file", path).Int("bytes", torn).Msg("discarded an incomplete write at the end of the quorum log; nothing depended on it")
+		l.log.Warn().Str("file", filepath.Join(l.path, logName)).Int("bytes", torn).Msg("discarded the incomplete last record of the quorum log, which an interrupted write leaves")
 	}
 	return read, l.begin(&local.WriteQuorumLog{
 		Term: read.Term, Vote: read.Vote, Commit: read.Commit, Snapshot: read.Snapshot, Entries: read.Entries, Blank: read.Blank, Identity: read.Identity})
 }
 
-// begin replaces the log with a file that contains only this write, or no writes if first is nil.
+// begin replaces the log with a file that contains only this write. With KeepFormer, a log with data is kept next to it.
 func (l *Log) begin(first *local.WriteQuorumLog) error {
 	l.closeFile()
+	content, err := logfile.Begin(first)
+	if err != nil {
+		return err
+	}
 	temporary := filepath.Join(l.path, unfinished)
 	file, err := os.OpenFile(temporary, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, permissions)
 	if err != nil {
 		return fmt.Errorf("create quorum log: %w", err)
 	}
-	content := []byte(magic)
-	if first != nil {
-		if content, err = appendRecord(content, first); err != nil {
-			return errors.Join(err, file.Close())
-		}
-	}
 	_, err = file.Write(content)
 	err = errors.Join(err, file.Sync())
-	if err == nil {
-		err = os.Rename(temporary, filepath.Join(l.path, logName))
+	path := filepath.Join(l.path, logName)
+	if err == nil && first.KeepFormer && hasData(l.path) {
+		err = replaced.Keep(path)
 	}
 	if err == nil {
+		err = os.Rename(temporary, path)
+	}
+	if err == nil {
+		os.WriteFile(filepath.Join(l.path, begun), nil, permissions) // Fails if another user has created it.
 		err = l.folder.Sync()
 	}
 	if err != nil {
 		return fmt.Errorf("create quorum log: %w", errors.Join(err, file.Close()))
 	}
 	l.file, l.end, l.room = file, int64(len(content)), int64(len(content))
-	return nil
-}
-
-// keepFormer keeps the current log next to the one that replaces it, unless it is empty.
-func (l *Log) keepFormer() error {
-	former := filepath.Join(l.path, logName)
-	if at, err := os.Stat(former); errors.Is(err, os.ErrNotExist) || err == nil && at.Size() <= int64(len(magic)) {
-		return nil
-	}
-	kept := filepath.Join(l.path, replaced)
-	if err := os.Remove(kept); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("keep the former log: %w", err)
-	}
-	if err := os.Link(former, kept); err != nil {
-		return fmt.Errorf("keep the former log: %w", err)
-	}
 	return nil
 }
 
@@ -200,21 +209,20 @@ func (l *Log) makeRoom(size int) {
 }
 
 func (l *Log) write(msg *local.WriteQuorumLog) error {
-	if l.file == nil {
+	// A write that keeps the former log can also replace one that is damaged.
+	if l.file == nil && !(msg.Anew && msg.KeepFormer) {
 		return errors.New("write quorum log: a previous write failed")
 	}
 	if msg.Anew {
-		if msg.KeepFormer {
-			if err := l.keepFormer(); err != nil {
-				return err
-			}
-		}
 		return l.begin(msg)
 	}
-	record, err := appendRecord(nil, msg)
+	start, record, err := logfile.Append(l.end, msg)
 	if err == nil {
 		l.makeRoom(len(record))
 		_, err = l.file.WriteAt(record, l.end)
+	}
+	if err == nil {
+		_, err = l.file.WriteAt(start, 0)
 	}
 	if err == nil {
 		err = unix.Fdatasync(int(l.file.Fd())) // The modification time may be lost.
@@ -225,12 +233,4 @@ func (l *Log) write(msg *local.WriteQuorumLog) error {
 	}
 	l.end += int64(len(record))
 	return nil
-}
-
-func appendRecord(to []byte, msg *local.WriteQuorumLog) ([]byte, error) {
-	content, err := proto.Marshal(msg)
-	if err != nil {
-		return nil, fmt.Errorf("encode entry of quorum log: %w", err)
-	}
-	return append(appendHeader(to, content), content...), nil
 }

@@ -3,9 +3,9 @@ package quorum
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/logfile"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -90,14 +91,14 @@ func TestLogRoundTrip(t *testing.T) {
 func TestTornWriteIsRemoved(t *testing.T) {
 	workDir, path := written(t)
 	whole := recordsOf(t, path)
-	last := strings.LastIndexByte(string(whole), 'c') + 1 // end of the previous write
+	last := bytes.Index(whole, []byte("\x22\x01c")) + 3 // end of the previous write
 	for _, damage := range map[string]func() []byte{
 		"its end is missing":        func() []byte { return whole[:len(whole)-1] },
-		"only its head is there":    func() []byte { return whole[:last+headerSize] },
+		"only its head is there":    func() []byte { return whole[:last+12] },
 		"its head is not all there": func() []byte { return whole[:last+3] },
 		"a sector was not written": func() []byte {
 			torn := []byte(string(whole))
-			clear(torn[2*sector : 3*sector])
+			clear(torn[1024:1536])
 			return torn
 		},
 	} {
@@ -119,51 +120,87 @@ func TestTornWriteIsRemoved(t *testing.T) {
 	}
 }
 
-// A disk writes complete sectors over the existing zeros, in any order.
-func TestTornWriteWithMissingSectors(t *testing.T) {
-	_, path := written(t)
-	whole := recordsOf(t, path)
-	last := strings.LastIndexByte(string(whole), 'c') + 1
-	first, after := last/sector, (len(whole)-1)/sector+1
-	for missing := 1; missing < 1<<(after-first); missing++ {
-		torn := append(slices.Clone(whole), make([]byte, advance)...)
-		for n := range after - first {
-			if missing&(1<<n) != 0 {
-				clear(torn[max(last, (first+n)*sector):min(len(whole), (first+n+1)*sector)])
-			}
-		}
-		if read, _, err := parse(torn); err != nil || len(read.Entries) != 3 || string(read.Entries[1].Data) != "b" {
-			t.Fatalf("without the sectors %b: %v, read %v", missing, err, read)
-		}
-	}
-}
-
-// Data that was corrupted on disk is neither used nor cut off, because it may have contained a vote.
-func TestDamagedLogError(t *testing.T) {
+// A log that is cut off or zeroed anywhere before its last record is reported as damaged, and is left unchanged. It
+// still counts as the registry of a quorum.
+func TestDamagedLogIsLeftAlone(t *testing.T) {
 	workDir, path := written(t)
 	whole := recordsOf(t, path)
-	damaged := func(at int) []byte {
-		copied := []byte(string(whole))
-		copied[at] ^= 0x10
-		return copied
-	}
-	for at := range whole {
-		for _, room := range []int{0, 2 * sector} {
-			if read, _, err := parse(append(damaged(at), make([]byte, room)...)); err == nil {
-				t.Fatalf("byte %d is corrupt, capacity %d, read %v", at, room, read)
-			}
-		}
-	}
-	if err := os.WriteFile(path, damaged(len(whole)-1), 0o600); err != nil {
-		t.Fatal(err)
-	}
 	l, err := OpenLog(workDir, zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	if _, err := l.read(); err == nil || !strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), "start the master again") {
-		t.Errorf("the error is %v", err)
+	for at := range bytes.Index(whole, []byte("\x22\x01c")) {
+		for _, damaged := range [][]byte{whole[:at], append(whole[:at:at], make([]byte, len(whole)-at)...)} {
+			if err := os.WriteFile(path, damaged, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := l.read(); !errors.Is(err, errDamaged) || !strings.Contains(err.Error(), path) {
+				t.Fatalf("damage from byte %d on: the error is %v", at, err)
+			}
+			if l.write(&local.WriteQuorumLog{Anew: true}) == nil || CheckAlone(workDir) == nil {
+				t.Fatalf("damage from byte %d on: the log counts as empty", at)
+			}
+			if after, err := os.ReadFile(path); err != nil || !bytes.Equal(after, damaged) {
+				t.Fatalf("damage from byte %d on: the file was changed: %v", at, err)
+			}
+		}
+	}
+}
+
+// The log of a master that only waited is empty, in this version and in earlier ones. A restore needs no force.
+func TestRestoreAfterWaiting(t *testing.T) {
+	earlier, current := t.TempDir(), t.TempDir()
+	if err := errors.Join(os.Mkdir(filepath.Join(earlier, folderName), 0o755),
+		os.WriteFile(filepath.Join(earlier, folderName, logName), []byte(logfile.Magic), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	l, _ := open(t, current)
+	if err := errors.Join(l.write(&local.WriteQuorumLog{Blank: true, Identity: &wire.QuorumIdentity{Member: new("disk")}}), l.Close()); err != nil {
+		t.Fatal(err)
+	}
+	for _, workDir := range []string{earlier, current} {
+		if err := Restore(workDir, registry.Backup{}, false); err != nil {
+			t.Error(err)
+		}
+		if kept, _ := filepath.Glob(filepath.Join(workDir, folderName, "*.replaced*")); len(kept) > 0 {
+			t.Errorf("an empty log was kept: %v", kept)
+		}
+	}
+}
+
+// Each command that replaces a log keeps it, however often the command is repeated, and also if the log is damaged.
+func TestReplacedLogsAreKept(t *testing.T) {
+	workDir, path := written(t)
+	contents := func(*local.QuorumLogRead) (*local.QuorumState, uint64, string, error) {
+		return &local.QuorumState{}, 1, "", nil
+	}
+	restore := func() error { return Restore(workDir, registry.Backup{}, true) }
+	recovery := func() error { _, err := Recover(workDir, contents); return err }
+	online := func() error {
+		l, err := OpenLog(workDir, zerolog.Nop())
+		if err != nil {
+			return err
+		}
+		return errors.Join(l.write(&local.WriteQuorumLog{Anew: true, KeepFormer: true, Snapshot: &wire.LogSnapshot{}}), l.Close())
+	}
+	var want [][]byte
+	for i, command := range []func() error{restore, restore, recovery, recovery, online, online, restore} {
+		if i >= 5 {
+			if err := os.Truncate(path, int64(i)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		want = append(want, recordsOf(t, path))
+		if err := command(); err != nil {
+			t.Fatalf("command %d: %v", i, err)
+		}
+	}
+	for i := range want {
+		kept := strings.TrimSuffix(fmt.Sprintf("%s.replaced.%d", path, i+1), ".1")
+		if !bytes.Equal(recordsOf(t, kept), want[i]) {
+			t.Errorf("%s isn't the log that command %d replaced", kept, i)
+		}
 	}
 }
 

@@ -30,8 +30,8 @@ func CheckAlone(workDir string) error {
 	if !begun || registry.ChangedAfter(workDir, written) {
 		return nil
 	}
-	return fmt.Errorf("the registry in %s belongs to a quorum, but this master was started without --masters. To run it alone, "+
-		"restore a backup with `troupe restore FILE --work_dir=%s`, or move that directory away to start with an empty registry", filepath.Join(workDir, folderName), workDir)
+	return fmt.Errorf("the registry in %[1]s belongs to a quorum, but this master was started without --masters. To run it alone, "+
+		"save the registry with `troupe backup FILE --work_dir=%[2]s`, and restore it with `troupe restore FILE --force --work_dir=%[2]s`", filepath.Join(workDir, folderName), workDir)
 }
 
 // LeavesBehind reports whether a master that joins a quorum has an earlier registry without a quorum below workDir,
@@ -41,19 +41,11 @@ func LeavesBehind(workDir string) bool {
 	return !begun && registry.Exists(workDir)
 }
 
-// lastWrite returns the time of the last write to the log, and whether the log has any entries. While a master waits
-// for a cluster to begin, its log contains only its ID.
+// lastWrite returns the time of the last write to the log, and whether the log has data.
 func lastWrite(workDir string) (at time.Time, used bool) {
-	path := filepath.Join(workDir, folderName, logName)
-	data, err := os.ReadFile(path)
-	if err != nil || len(data) <= len(magic) {
-		return time.Time{}, false
-	}
-	if read, _, err := parse(data); err == nil && read.Snapshot == nil && len(read.Entries) == 0 {
-		return time.Time{}, false
-	}
-	log, err := os.Stat(path)
-	if err != nil {
+	folder := filepath.Join(workDir, folderName)
+	log, err := os.Stat(filepath.Join(folder, logName))
+	if err != nil || !hasData(folder) {
 		return time.Time{}, false
 	}
 	return log.ModTime(), true
@@ -61,33 +53,25 @@ func lastWrite(workDir string) (at time.Time, used bool) {
 
 // Restore writes a log below workDir that begins with a backup. The master must not run. The masters begin a cluster
 // from the backup once more than half of them have the same one. With force, the log replaces an existing one, which is
-// kept next to it. Otherwise, an existing log causes ErrNotEmpty.
+// kept next to it. Otherwise, a log with data causes ErrNotEmpty.
 func Restore(workDir string, backup registry.Backup, force bool) error {
 	log, err := OpenLog(workDir, zerolog.Nop())
 	if err != nil {
 		return err
 	}
 	defer log.Close()
-	if !force {
-		data, err := os.ReadFile(filepath.Join(log.path, logName))
-		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("read existing data: %w", err)
-		}
-		if len(data) > len(magic) {
-			return fmt.Errorf("%w: %s", ErrNotEmpty, log.path)
-		}
+	if !force && hasData(log.path) {
+		return fmt.Errorf("%w: %s", ErrNotEmpty, log.path)
 	}
 	state, err := stateOf(backup)
 	if err != nil {
-		return err
-	}
-	if err := log.keepFormer(); err != nil {
 		return err
 	}
 	first, err := local.RestoredLog(state)
 	if err != nil {
 		return err
 	}
+	first.KeepFormer = true
 	return log.begin(first)
 }
 
@@ -152,13 +136,9 @@ func openStopped(workDir string) (*Log, time.Time, error) {
 }
 
 func readSurvivor(log *Log, written time.Time, contents Contents) (Survivor, error) {
-	data, err := os.ReadFile(filepath.Join(log.path, logName))
+	read, _, err := load(log.path)
 	if err != nil {
-		return Survivor{}, fmt.Errorf("read the log: %w", err)
-	}
-	read, _, err := parse(data)
-	if err != nil {
-		return Survivor{}, fmt.Errorf("the log in %s is damaged: %w", log.path, err)
+		return Survivor{}, err
 	}
 	state, last, cluster, err := contents(read)
 	if err != nil {
@@ -201,8 +181,6 @@ func Recover(workDir string, contents Contents) (Survivor, error) {
 	}
 	first.Identity = &wire.QuorumIdentity{
 		Cluster: new(uuid.NewString()), Member: new(uuid.NewString()), Birth: &wire.QuorumBirth{Founded: new(time.Now().Unix())}}
-	if err := log.keepFormer(); err != nil {
-		return Survivor{}, err
-	}
+	first.KeepFormer = true
 	return survivor, log.begin(first)
 }
