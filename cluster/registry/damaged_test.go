@@ -17,6 +17,7 @@ var page = os.Getpagesize()
 
 // damages simulates damage by disks, file systems and users.
 var damages = map[string]func(good []byte) []byte{
+	"empty":         func([]byte) []byte { return nil },
 	"cut off early": func(good []byte) []byte { return good[:20000] },
 	"cut off late":  func(good []byte) []byte { return good[:len(good)/2] },
 	"all but its head": func(good []byte) []byte {
@@ -63,7 +64,7 @@ func damagedFile(t *testing.T, damage func([]byte) []byte) (workDir string, cont
 }
 
 // A damaged file is rejected when it is opened or read, with one line that contains instructions. It is not changed,
-// and can be replaced immediately.
+// and can be replaced immediately. It is kept then, also if this is repeated.
 func TestDamagedFile(t *testing.T) {
 	for name, damage := range damages {
 		t.Run(name, func(t *testing.T) {
@@ -80,16 +81,21 @@ func TestDamagedFile(t *testing.T) {
 			if after, err := os.ReadFile(path); err != nil || !bytes.Equal(after, content) {
 				t.Errorf("the file was changed: %v", err)
 			}
-			if err := RewriteFile(workDir, func(store Store) error { return store.Store(put("agent/S0", "new"), nil) }); err != nil {
-				t.Fatal(err)
+			for range 2 {
+				if err := RewriteFile(workDir, func(store Store) error { return store.Store(put("agent/S0", "new"), nil) }); err != nil {
+					t.Fatal(err)
+				}
 			}
-			expectFile(t, workDir, "agent/S0=new")
+			if kept, err := os.ReadFile(path + ".replaced"); err != nil || !bytes.Equal(kept, content) {
+				t.Errorf("the replaced file was not kept: %v", err)
+			}
+			expectFile(t, workDir, "agent/S0=new", 2)
 		})
 	}
 }
 
-// expectFile checks the content of the registry, and that there are no leftover files.
-func expectFile(t *testing.T, workDir, want string) {
+// expectFile checks the content of the registry, and that there are no other files than replaced ones.
+func expectFile(t *testing.T, workDir, want string, replaced int) {
 	t.Helper()
 	file, err := OpenFile(workDir)
 	if err != nil {
@@ -99,8 +105,8 @@ func expectFile(t *testing.T, workDir, want string) {
 	if got := content(t, file); got != want {
 		t.Errorf("the registry contains %q, want %q", got, want)
 	}
-	if files, err := os.ReadDir(workDir); err != nil || len(files) != 1 {
-		t.Errorf("in the work_dir: %v, %v, want only the registry", files, err)
+	if files, err := os.ReadDir(workDir); err != nil || len(files) != 1+replaced {
+		t.Errorf("in the work_dir: %v, %v, want only the registry and %d replaced ones", files, err, replaced)
 	}
 }
 
@@ -115,7 +121,7 @@ func TestFailedRewrite(t *testing.T) {
 	if !errors.Is(err, full) {
 		t.Errorf("got %v, want %v", err, full)
 	}
-	expectFile(t, workDir, "agent/S0=old")
+	expectFile(t, workDir, "agent/S0=old", 0)
 }
 
 // A process that opens the registry while it is being replaced gets the new one. A process that has it open keeps the

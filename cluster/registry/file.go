@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -56,7 +57,9 @@ func OpenFile(workDir string) (*File, error) {
 		disk.Close()
 		return nil, fmt.Errorf("open the registry: %w", err)
 	}
-	return &File{db: db, path: disk.Name()}, nil
+	file := &File{db: db, path: disk.Name()}
+	file.release()
+	return file, nil
 }
 
 // Exists reports whether there is a registry in workDir.
@@ -71,14 +74,17 @@ func ChangedAfter(workDir string, then time.Time) bool {
 	return err == nil && file.ModTime().After(then)
 }
 
-// take opens and locks the file in workDir.
+// take opens and locks the file in workDir, and creates it if necessary.
 func take(workDir string) (*os.File, error) {
 	if err := os.MkdirAll(workDir, 0o755); err != nil {
 		return nil, fmt.Errorf("create work_dir of master: %w", err)
 	}
 	path := filepath.Join(workDir, fileName)
 	for start := time.Now(); ; time.Sleep(lockRetry) {
-		file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
+		file, err := os.OpenFile(path, os.O_RDWR, 0)
+		if errors.Is(err, os.ErrNotExist) {
+			file, err = create(path)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("open the registry: %w", err)
 		}
@@ -96,6 +102,39 @@ func take(workDir string) (*os.File, error) {
 	}
 }
 
+// create creates and opens a registry without entries. The file gets its name when it is complete, so an empty one is
+// known to be damaged.
+func create(path string) (*os.File, error) {
+	folder, err := os.Open(filepath.Dir(path))
+	if err != nil {
+		return nil, err
+	}
+	defer folder.Close()
+	temporary, err := os.CreateTemp(folder.Name(), fileName+".new-*")
+	if err != nil {
+		return nil, err
+	}
+	temporary.Close()
+	defer os.Remove(temporary.Name())
+	db, err := bbolt.Open(temporary.Name(), 0o600, nil)
+	if err != nil {
+		return nil, err
+	}
+	if err := db.Close(); err != nil {
+		return nil, err
+	}
+	// Unlike a rename, a link doesn't replace the file of a faster process. Some file systems have no links.
+	if err = os.Link(temporary.Name(), path); err != nil && !errors.Is(err, os.ErrExist) {
+		if err := os.Rename(temporary.Name(), path); err != nil {
+			return nil, err
+		}
+	}
+	if err := folder.Sync(); err != nil {
+		return nil, err
+	}
+	return os.OpenFile(path, os.O_RDWR, 0)
+}
+
 // isAt reports whether the file still has this path. RewriteFile may have replaced it since it was opened.
 func isAt(file *os.File, path string) bool {
 	opened, err := file.Stat()
@@ -103,8 +142,11 @@ func isAt(file *os.File, path string) bool {
 	return err == nil && errNamed == nil && os.SameFile(opened, named)
 }
 
-// open writes only to a new file. Damage of an existing file is detected while reading it.
+// open verifies the file, and writes only to a new one.
 func open(disk *os.File) (*bbolt.DB, error) {
+	if info, err := disk.Stat(); err == nil && info.Size() == 0 {
+		return nil, damaged(disk.Name(), "it is empty")
+	}
 	db, err := bbolt.Open(disk.Name(), 0o600, &bbolt.Options{
 		FreelistType: bbolt.FreelistMapType,
 		OpenFile:     func(string, int, os.FileMode) (*os.File, error) { return disk, nil },
@@ -117,8 +159,8 @@ func open(disk *os.File) (*bbolt.DB, error) {
 	}
 	isNew := false
 	err = db.View(func(tx *bbolt.Tx) error {
-		if err := checkPages(tx, disk); err != nil {
-			return err
+		if err := verify(tx, disk); err != nil {
+			return damaged(disk.Name(), err)
 		}
 		isNew = tx.Bucket(bucket) == nil
 		return nil
@@ -126,30 +168,13 @@ func open(disk *os.File) (*bbolt.DB, error) {
 	if err == nil && isNew {
 		err = db.Update(func(tx *bbolt.Tx) error {
 			_, err := tx.CreateBucket(bucket)
-			return err
+			return errors.Join(err, putSum(tx, 0))
 		})
 	}
 	if err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
 	return db, nil
-}
-
-// checkPages detects damage that reading the entries may not reveal: a truncated file, and a cleared list of free
-// pages. With such a list, the next write would overwrite page 0 and make the file unreadable.
-func checkPages(tx *bbolt.Tx, disk *os.File) error {
-	info, err := disk.Stat()
-	if err != nil {
-		return err
-	}
-	if info.Size() < tx.Size() {
-		return damaged(disk.Name(), fmt.Sprintf("truncated: %d of %d bytes", info.Size(), tx.Size()))
-	}
-	first, err := tx.Page(0)
-	if err == nil && first.Type == "free" {
-		err = damaged(disk.Name(), "invalid list of free pages")
-	}
-	return err
 }
 
 // guarded runs an operation of bbolt, which doesn't validate the file. With a damaged one, it panics or accesses
@@ -192,17 +217,29 @@ func (f *File) Fetch() ([]*local.Entry, error) {
 func (f *File) Store(put []*local.Entry, delete []string) error {
 	err := f.update(func(tx *bbolt.Tx) error {
 		entries := tx.Bucket(bucket)
+		sum, valid := storedSum(tx, tx.ID()-1)
+		if !valid {
+			sum = sumOfAll(entries)
+		}
+		subtract := func(key []byte) {
+			if found, value := entries.Cursor().Seek(key); found != nil && bytes.Equal(found, key) {
+				sum -= sumOf(key, value)
+			}
+		}
 		for _, key := range delete {
+			subtract([]byte(key))
 			if err := entries.Delete([]byte(key)); err != nil {
 				return fmt.Errorf("delete %q: %w", key, err)
 			}
 		}
 		for _, entry := range put {
+			subtract([]byte(entry.Key))
+			sum += sumOf([]byte(entry.Key), entry.Value)
 			if err := entries.Put([]byte(entry.Key), entry.Value); err != nil {
 				return fmt.Errorf("put %q: %w", entry.Key, err)
 			}
 		}
-		return nil
+		return putSum(tx, sum)
 	})
 	if err == nil {
 		f.release()

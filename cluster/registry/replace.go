@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/troupe-project/troupe/cluster/internal/replaced"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -101,9 +102,10 @@ func EditFile(workDir string, edit func(Store) error) error {
 }
 
 // RewriteFile creates a new registry with write, and replaces the one in workDir with it. The old file is not read, so
-// it may be damaged. If anything fails, it remains unchanged. RewriteFile fails with ErrInUse if another process uses
-// the registry.
+// it may be damaged. It is kept next to the new one as registry.db.replaced, with a number if that exists. If anything
+// fails, it remains unchanged. RewriteFile fails with ErrInUse if another process uses the registry.
 func RewriteFile(workDir string, write func(Store) error) error {
+	existed := Exists(workDir)
 	old, err := take(workDir)
 	if err != nil {
 		return err
@@ -117,6 +119,11 @@ func RewriteFile(workDir string, write func(Store) error) error {
 	defer os.RemoveAll(folder)
 	if err := EditFile(folder, write); err != nil {
 		return err
+	}
+	if existed {
+		if err := replaced.Keep(old.Name()); err != nil {
+			return err
+		}
 	}
 	if err := moveOver(old, filepath.Join(folder, fileName)); err != nil {
 		return fmt.Errorf("replace old registry: %w", err)
