@@ -33,8 +33,6 @@ type waiting struct {
 	// claimed is the address of an unlisted master that lists this one. claimedAt is the beat of its last message.
 	claimed   string
 	claimedAt int
-	// elsewhere is the reason why this master can't join a cluster that it knows.
-	elsewhere string
 	// reason explains why no cluster begins yet. logged is the last reason that was logged.
 	reason, logged string
 	// former contains the members of the cluster that this master joined without receiving any entry.
@@ -89,18 +87,37 @@ func (q *Quorum) hello(to uint64) *wire.ConsultMember {
 		return hello
 	}
 	hello.Identity.Birth = q.identity.Birth
-	hello.Leads, hello.Pair = new(q.isLeader()), new(q.isPair())
+	hello.Leads, hello.Pair, hello.Reject = new(q.isLeader()), new(q.isPair()), new(q.hasElected())
+	if m := q.find(to); q.isLeader() && m != nil && m.role == joining {
+		hello.Blank = new(true)
+	}
+	if q.aside != nil {
+		hello.From = nil // The others must not count this master as present, or record its address.
+	}
 	return hello
+}
+
+// hasElected reports whether this member's cluster has had a leader, as far as its log shows.
+func (q *Quorum) hasElected() bool {
+	if q.raft == nil || q.state.epoch != 0 {
+		return true
+	}
+	first, _ := q.storage.FirstIndex()
+	last, _ := q.storage.LastIndex()
+	return last >= first
 }
 
 // handleHello handles a hello from another master.
 func (q *Quorum) handleHello(ctx actors.Context, msg *wire.ConsultMember) {
 	from := q.at(msg.GetAddress())
 	switch {
+	case q.aside != nil:
+		q.handleHelloAside(ctx, msg)
+		return
 	case q.waits == nil && q.raft == nil || q.identifying != 0:
 		return // The content of the disk is unknown.
 	case q.waits == nil:
-		q.handleHelloAsMember(ctx, from, msg)
+		q.handleHelloAsMember(ctx, msg)
 		return
 	case from == nil:
 		q.claim(ctx, msg.GetAddress())
@@ -111,9 +128,11 @@ func (q *Quorum) handleHello(ctx actors.Context, msg *wire.ConsultMember) {
 	first := from.quiet >= q.patience()
 	from.quiet, from.hello = 0, msg
 	if msg.GetIdentity().GetCluster() != "" {
-		q.consider(ctx, from, msg)
+		from.used = true
+		q.consider(ctx, msg)
 		return
 	}
+	from.used = false
 	if slices.Equal(msg.Members, q.listed) && !slices.Contains(msg.Without, q.self.address) {
 		q.waits.without = union(q.waits.without, msg.Without)
 	}
@@ -133,42 +152,61 @@ func union(a, b []string) []string {
 
 // handleHelloAsMember responds to a hello as a member of a cluster, and records the new address of a member that has
 // moved.
-func (q *Quorum) handleHelloAsMember(ctx actors.Context, from *member, msg *wire.ConsultMember) {
-	theirs := msg.GetIdentity().GetCluster()
-	if theirs == q.identity.GetCluster() {
+func (q *Quorum) handleHelloAsMember(ctx actors.Context, msg *wire.ConsultMember) {
+	theirs, expected := msg.GetIdentity().GetCluster(), q.isExpectedBy(msg)
+	switch {
+	case theirs == q.identity.GetCluster():
 		if m := q.find(msg.GetFrom()); q.refusal(m, msg) == "" {
 			q.noteSender(ctx, m, msg)
 		}
-	} else if theirs != "" && msg.GetLeads() && slices.Contains(msg.Members, q.address) && q.leader() == nil {
+		if expected && msg.GetReply() && msg.GetTo() != q.self.id && q.leader() == nil {
+			q.reportConflict(ctx, "the leader expects another disk at this address; another master may run with a copy of this log. "+rejoinAdvice(msg.GetAddress()))
+		}
+	case theirs != "" && expected:
 		q.handleOtherCluster(ctx, msg)
 	}
+	q.answerHello(ctx, msg)
+}
+
+// isExpectedBy reports whether a hello is from a leader that lists this master's address as a member.
+func (q *Quorum) isExpectedBy(hello *wire.ConsultMember) bool {
+	return hello.GetLeads() && slices.Contains(hello.Members, q.address)
+}
+
+func (q *Quorum) answerHello(ctx actors.Context, msg *wire.ConsultMember) {
 	if msg.GetReply() {
 		return
 	}
 	to := ctx.Sender()
 	reply := q.hello(idOf(msg.GetAddress()))
-	if from != nil {
-		reply.To, to = new(from.id), from.pid
+	if from := q.at(msg.GetAddress()); from != nil {
+		reply = q.hello(from.id)
+		to = from.pid
 	}
 	reply.Reply = new(true)
 	ctx.Send(to, reply)
 }
 
 // handleOtherCluster handles a hello from the leader of another cluster that lists this master as a member. If its log
-// is empty, this master joins that cluster. Otherwise, it reports the conflict.
+// is empty, this master joins that cluster. Otherwise, it reports the conflict. It leaves a cluster that has a leader only
+// if an operator has added it to the other one, because a former cluster also lists the masters that have left it.
 func (q *Quorum) handleOtherCluster(ctx actors.Context, msg *wire.ConsultMember) {
-	if q.raft == nil {
-		return
-	}
 	last, _ := q.storage.LastIndex()
-	if last == 0 {
+	conflict := otherClusterAdvice(msg, q.identity.GetCluster())
+	switch added := msg.GetBlank(); {
+	case !added && q.leader() != nil:
+	case last == 0:
 		q.leaveRaft(ctx, "this master joins another cluster")
 		q.join(ctx, msg)
-		return
+	case added:
+		q.standAside(ctx, &aside{added: conflict})
+	default:
+		q.reportConflict(ctx, conflict)
 	}
-	q.foreign = fmt.Sprintf("this master is a member of another cluster, %[2]s, which %[1]s leads, but its log belongs to cluster %[3]s and has %[4]d entries. If they aren't needed, "+
-		"stop this master, move the folder quorum out of its --work_dir, and start it again",
-		msg.GetAddress(), msg.GetIdentity().GetCluster(), q.identity.GetCluster(), last)
+}
+
+func (q *Quorum) reportConflict(ctx actors.Context, conflict string) {
+	q.foreign, q.foreignFor = conflict, leaderSilences*q.patience()
 	q.tell(ctx)
 }
 
@@ -180,46 +218,48 @@ func (q *Quorum) claim(ctx actors.Context, address string) {
 	}
 }
 
-// consider joins the cluster of another master if it lists this one. Otherwise, it records why this isn't possible.
-func (q *Quorum) consider(ctx actors.Context, from *member, msg *wire.ConsultMember) {
-	identity, birth := msg.GetIdentity(), msg.GetIdentity().GetBirth()
-	if slices.Contains(birth.GetFounders(), q.identity.GetMember()) {
-		q.begin(ctx, &wire.QuorumIdentity{Cluster: identity.Cluster, Birth: birth})
-		return
-	}
-	q.waits.elsewhere = ""
+// consider begins or joins the cluster of another master, if this is possible.
+func (q *Quorum) consider(ctx actors.Context, msg *wire.ConsultMember) {
+	identity := msg.GetIdentity()
 	switch {
-	case !slices.Contains(msg.Members, q.address):
-		q.waits.elsewhere = fmt.Sprintf("%s belongs to a cluster without this master; to add it, run `troupe masters add %s --master=%s`",
-			from.address, q.address, from.address)
-	case q.waits.snapshot != nil && msg.GetCluster() != q.state.cluster:
-		q.waits.elsewhere = fmt.Sprintf("%s belongs to a cluster that was not created from the backup restored on this master", from.address)
-	case msg.GetLeads() || msg.GetPair():
+	case q.placeIn(identity.GetBirth()) >= 0 && !msg.GetReject():
+		// After an election, this disk could be a copy from before the founder's first vote.
+		q.begin(ctx, &wire.QuorumIdentity{Cluster: identity.Cluster, Birth: identity.Birth})
+	case slices.Contains(msg.Members, q.address) && (q.waits.snapshot == nil || msg.GetCluster() == q.state.cluster) && (msg.GetLeads() || msg.GetPair()):
 		q.join(ctx, msg)
-		return
-	case q.waits.snapshot != nil:
-		q.waits.elsewhere = fmt.Sprintf("%s already created a cluster from the backup restored on this master. To create the cluster again, also restore the backup on %s",
-			from.address, from.address)
 	default:
-		q.waits.elsewhere = fmt.Sprintf("%s belongs to a cluster that it can't lead alone. If the disks of the other masters are lost, "+
-			"run `troupe masters recover --work_dir=DIR` on its host to continue with its log", from.address)
+		q.found(ctx)
 	}
-	q.found(ctx)
 }
 
-// join makes this master a member of an existing cluster, with an empty log.
+// placeIn returns the position of this master among the founders of a cluster, or -1. Hosts that were cloned from one
+// image have the same disk ID, so the address decides. A founder with a unique ID may have moved.
+func (q *Quorum) placeIn(birth *wire.QuorumBirth) int {
+	founders, disk := birth.GetFounders(), q.identity.GetMember()
+	here, first := slices.Index(birth.GetMembers(), q.address), slices.Index(founders, disk)
+	switch {
+	case first < 0 || len(founders) != len(birth.GetMembers()):
+		return -1
+	case here >= 0 && founders[here] == disk:
+		return here
+	case here >= 0 && founders[here] == "" || slices.Contains(founders[first+1:], disk):
+		return -1
+	}
+	return first
+}
+
+// join makes this master a member of an existing cluster, with an empty log. A restored backup is kept next to it.
 func (q *Quorum) join(ctx actors.Context, msg *wire.ConsultMember) {
 	identity := &wire.QuorumIdentity{
 		Cluster: msg.GetIdentity().Cluster, Member: q.identity.Member, Node: msg.To, Birth: msg.GetIdentity().GetBirth()}
 	ctx.Log().Info().Str("cluster", identity.GetCluster()).Str("through", msg.GetAddress()).Msg("joining the cluster, copying the registry from the other masters")
 	q.waits, q.identity, q.joined = nil, identity, true
-	q.writeIdentity(ctx, &local.WriteQuorumLog{Anew: true, Blank: true, Identity: identity})
+	q.writeIdentity(ctx, &local.WriteQuorumLog{Anew: true, KeepFormer: true, Blank: true, Identity: identity})
 }
 
 // begin makes this master one of the first members of a cluster. Its log begins with the restored backup, if any.
 func (q *Quorum) begin(ctx actors.Context, identity *wire.QuorumIdentity) {
-	place := slices.Index(identity.GetBirth().GetFounders(), q.identity.GetMember()) // The address may have changed.
-	identity.Member, identity.Node = q.identity.Member, new(idOf(identity.Birth.Members[place]))
+	identity.Member, identity.Node = q.identity.Member, new(idOf(identity.Birth.Members[q.placeIn(identity.Birth)]))
 	write := &local.WriteQuorumLog{Anew: true, Identity: identity, Snapshot: q.waits.snapshot}
 	if write.Snapshot != nil {
 		write.Term, write.Commit = write.Snapshot.GetMetadata().GetTerm(), write.Snapshot.GetMetadata().GetIndex()
@@ -258,27 +298,27 @@ func (q *Quorum) founders() (founders []*member, reason string) {
 		return nil, fmt.Sprintf("%s lists this master as a member, but --masters=%s of this master doesn't contain it", w.claimed, strings.Join(q.listed, ","))
 	}
 	if len(q.listed) == 1 && slices.ContainsFunc(w.former, func(address string) bool { return address != q.address }) {
-		return nil, fmt.Sprintf("this master joined the cluster of %s; start it with these --masters, or move the folder quorum out of its --work_dir "+
-			"to create a new cluster", strings.Join(w.former, ", "))
+		return nil, fmt.Sprintf("this master joined the cluster of %s; start it with these --masters", strings.Join(w.former, ", "))
 	}
 	if len(q.listed) == 1 && w.beats < loneSilences*q.patience() {
 		return nil, "checking whether another master lists this one as a member"
 	}
 	var missing []string
-	// backups counts the masters with a different backup. used is the address of a master that already has a cluster,
-	// which began from the same backup if this master has one.
-	backups, used := 0, ""
+	// backups counts the masters with a different backup. members contains the masters that already have a cluster, which
+	// began from the same backup if this master has one.
+	backups := 0
+	var members []*member
 	for _, m := range q.all {
 		switch hello := m.hello; {
 		case m == q.self:
 			founders = append(founders, m)
 		case m.quiet >= q.patience() || hello == nil:
-			if !slices.Contains(w.without, m.address) {
+			if !slices.Contains(w.without, m.address) || q.mayHaveRegistry(m) {
 				missing = append(missing, m.address)
 			}
 		case hello.GetIdentity().GetCluster() != "":
 			if q.state.cluster == "" || hello.GetCluster() == q.state.cluster {
-				used = m.address
+				members = append(members, m)
 			}
 		case !slices.Equal(hello.Members, q.listed):
 			return nil, fmt.Sprintf("%s was started with --masters=%s, but this master with --masters=%s; all masters need the same list",
@@ -290,13 +330,10 @@ func (q *Quorum) founders() (founders []*member, reason string) {
 		}
 	}
 	switch {
-	case w.elsewhere != "" && used != "":
-		return nil, w.elsewhere
-	case used != "":
-		return nil, used + " already belongs to a cluster"
+	case len(members) > 0:
+		return nil, q.joinAdvice(members)
 	case len(missing) > 0:
-		return nil, fmt.Sprintf("waiting for %s to create a cluster. If it can't be started, run `troupe masters init --without=%s`",
-			strings.Join(missing, ", "), strings.Join(missing, ","))
+		return nil, q.missingAdvice(missing)
 	case q.state.cluster == "" && backups > 0:
 		return nil, "a backup was restored on another master; a cluster is created from it once more than half of the masters have it"
 	case len(founders) <= len(q.listed)/2:
@@ -324,16 +361,25 @@ func (q *Quorum) initWithout(ctx actors.Context, msg *local.InitQuorum) {
 		case m == q.self || m.quiet < q.patience():
 			refuse("%s is running", address)
 			return
+		case q.mayHaveRegistry(m):
+			refuse("%s may have the registry of an existing cluster; start it", address)
+			return
 		}
 	}
-	if left := len(q.listed) - len(msg.Without); left <= len(q.listed)/2 {
-		refuse("only %d of %d masters would be left, but more than half are required; start them with a shorter --masters", left, len(q.listed))
+	without := union(nil, msg.Without)
+	if left := len(q.listed) - len(without); left <= len(q.listed)/2 {
+		refuse("only %d of %d masters would be left, but more than half are required; start the missing masters", left, len(q.listed))
 		return
 	}
-	q.waits.without = union(nil, msg.Without)
+	q.waits.without = without
 	q.sendHellos(ctx)
 	q.found(ctx)
 	ctx.Reply(&local.MastersChanged{Members: q.listed})
+}
+
+// mayHaveRegistry reports whether this master, which has no registry, knows that a missing one belonged to a cluster.
+func (q *Quorum) mayHaveRegistry(m *member) bool {
+	return q.waits.snapshot == nil && (m.used || slices.Contains(q.waits.former, m.address))
 }
 
 // waitingReason returns the reason why this master belongs to no cluster yet, or an empty string if it belongs to one.
@@ -349,6 +395,9 @@ func (q *Quorum) waitingReason() string {
 func (q *Quorum) handleMemberMessage(ctx actors.Context, msg *wire.ConsultMember) {
 	if msg.Identity != nil && q.at(msg.GetAddress()) == nil {
 		q.claim(ctx, msg.GetAddress())
+	}
+	if from := q.at(msg.GetAddress()); from != nil && msg.GetKind() == wire.ConsultMember_UNABLE {
+		from.used = true
 	}
 	leads := false
 	switch msg.GetKind() {

@@ -14,10 +14,14 @@
 //     connected (birth.go).
 //   - A member whose log was lost doesn't vote until it has received the log from a leader, because it may have
 //     acknowledged votes and entries that it no longer has (blank.go).
+//   - A log with data is never discarded. A member that can't use its log leaves it unchanged (aside.go), and a log that a
+//     restore replaces is kept.
+//   - Operators can follow each advice without losing data (advice.go).
 //
 // An old copy of the log also counts as lost, but only once its member has received a message from a leader. Before
 // that, the member can't detect that entries are missing. If it helps to elect a leader while another member is
-// unavailable, changes that only its former disk and the unavailable member had are lost.
+// unavailable, changes that only its former disk and the unavailable member had are lost. That member keeps its log when
+// it returns, if it can tell that the leader lacks committed entries.
 //
 // The Raft library does no I/O, but it would choose random election timeouts itself and measure time in ticks.
 // Therefore this actor never calls Tick. Instead, it sends the messages that ticks would cause (election.go), with the

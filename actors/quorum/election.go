@@ -42,21 +42,27 @@ func (q *Quorum) beatDue(ctx actors.Context) {
 	ctx.After(q.beat, &local.QuorumHeartbeatDue{})
 	q.beats++
 	for _, m := range q.all {
-		m.quiet = min(m.quiet+1, longAgo)
+		m.quiet, m.passedOver = min(m.quiet+1, longAgo), max(m.passedOver-1, 0)
 	}
 	q.self.quiet = 0
+	if q.foreignFor = max(q.foreignFor-1, 0); q.foreignFor == 0 {
+		q.foreign = ""
+	}
 	q.checkDisk(ctx)
 	switch {
 	case q.waits != nil:
 		q.waits.beats++
 		q.sendHellos(ctx)
 		q.found(ctx)
+	case q.aside != nil:
+		q.reviewAside(ctx)
 	case q.raft == nil:
 		if q.problem != "" && q.beats%q.patience() == 0 {
 			q.reportProblem(ctx)
 		}
 	case q.isLeader():
 		q.step(ctx, fromSelf(raftpb.MsgBeat))
+		q.limitHandover(ctx)
 		q.removeSilentInstances(ctx)
 		q.recordMembers(ctx)
 		q.admitJoined(ctx)
@@ -64,8 +70,8 @@ func (q *Quorum) beatDue(ctx actors.Context) {
 			q.beats = 0
 			q.step(ctx, fromSelf(raftpb.MsgCheckQuorum))
 			q.repeatSnapshots(ctx)
-			if slices.ContainsFunc(q.with(voter), func(m *member) bool { return m != q.self && m.quiet >= q.patience() }) {
-				q.sendHellos(ctx) // It may have moved.
+			if slices.ContainsFunc(q.with(voter, joining), func(m *member) bool { return m != q.self && m.quiet >= q.patience() }) {
+				q.sendHellos(ctx) // It may have moved, or belong to another cluster.
 			}
 			if q.master == nil && q.isLeader() {
 				q.handOver(ctx, q.self)
@@ -174,23 +180,6 @@ func (q *Quorum) leave(ctx actors.Context) {
 	q.tell(ctx)
 }
 
-// handOver transfers the leadership to the connected member with the longest log, excluding the member not.
-func (q *Quorum) handOver(ctx actors.Context, not *member) {
-	var next *member
-	most := uint64(0)
-	for _, m := range q.with(voter) {
-		written := q.written(m)
-		if m != q.self && m != not && m.quiet < q.patience() && (next == nil || written > most) {
-			next, most = m, written
-		}
-	}
-	if next != nil {
-		// A transfer to itself aborts an earlier transfer. The library would only do this on ticks.
-		q.step(ctx, &raftpb.Message{Type: raftpb.MsgTransferLeader.Enum(), From: &q.self.id})
-		q.step(ctx, &raftpb.Message{Type: raftpb.MsgTransferLeader.Enum(), From: &next.id})
-	}
-}
-
 // consult sends a message from the library to another member.
 func (q *Quorum) consult(ctx actors.Context, m *raftpb.Message) {
 	to := q.find(m.GetTo())
@@ -255,7 +244,7 @@ func (q *Quorum) consulted(ctx actors.Context, msg *wire.ConsultMember) {
 		return
 	}
 	q.noteSender(ctx, from, msg)
-	if q.raft == nil {
+	if q.raft == nil || msg.GetTo() != q.self.id { // The message is for the member that had this address.
 		return
 	}
 	if msg.GetKind() == wire.ConsultMember_PART_ARRIVED {
@@ -272,7 +261,6 @@ func (q *Quorum) consulted(ctx actors.Context, msg *wire.ConsultMember) {
 		}
 	}
 	m := translate(msg, &raftpb.Message{})
-	m.To = &q.self.id
 	last, _ := q.storage.LastIndex()
 	switch msg.GetKind() {
 	case wire.ConsultMember_PRE_VOTED:
@@ -298,13 +286,19 @@ func (q *Quorum) consulted(ctx actors.Context, msg *wire.ConsultMember) {
 	case wire.ConsultMember_HEARTBEAT:
 		if msg.GetCommit() > last {
 			q.markBlank(ctx)
-			m.Commit = &last
+		}
+		if term, _ := q.storage.Term(msg.GetCommit()); term != msg.GetTerm() {
+			m.Commit = nil // An old copy of the log can have entries that the leader has replaced since.
 		}
 		if q.blank && msg.GetLife() == q.life {
 			q.promised = max(q.promised, msg.GetCommitted())
 		}
 	case wire.ConsultMember_APPEND, wire.ConsultMember_INSTALL_SNAPSHOT:
 		if q.blank && msg.GetLife() != q.life {
+			return
+		}
+		if index := q.contradiction(msg); index > 0 {
+			q.standAside(ctx, &aside{contradiction: divergedAdvice(from.address, index)})
 			return
 		}
 		q.promised = max(q.promised, msg.GetCommit(), msg.GetSnapshot().GetMetadata().GetIndex())

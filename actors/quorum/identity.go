@@ -3,13 +3,13 @@ package quorum
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -156,8 +156,13 @@ func (q *Quorum) refusal(from *member, msg *wire.ConsultMember) string {
 	case msg.Kind == nil:
 		return "this version doesn't support the type of its message"
 	case q.isReplaced(from, msg):
-		return "its disk was replaced by another one, so its log is out of date. Stop it, move the folder quorum out of its --work_dir, and start it " +
-			"again; it then copies the log from the other masters"
+		reason := "its disk was replaced by another one, so its log is out of date"
+		if leader := q.leader(); leader != nil {
+			reason += ". " + rejoinAdvice(leader.address)
+		}
+		return reason
+	case msg.GetAddress() == q.address:
+		return "it has the same address as this master"
 	case msg.Address != nil && msg.GetAddress() != from.address && from.disk != "" && from.quiet < q.patience():
 		return "it has a copy of the folder quorum of " + from.address + ", which is running"
 	}
@@ -193,22 +198,20 @@ func (q *Quorum) noteSender(ctx actors.Context, from *member, msg *wire.ConsultM
 	from.disk = msg.GetIdentity().GetMember()
 	if address := msg.GetAddress(); address != "" && address != from.address {
 		ctx.Log().Info().Str("from", from.address).Str("to", address).Msg("the address of a master has changed")
-		from.moveTo(address)
+		q.move(from, address)
 	}
 	if msg.WrittenAgo != nil {
 		from.wrote = ctx.Now().Add(-time.Duration(msg.GetWrittenAgo()) * time.Millisecond)
 	}
 }
 
-// wrongFolder returns a description of the problem if this disk belongs to another member according to the log, or an
-// empty string otherwise. A member may move to an unused address.
-func (q *Quorum) wrongFolder(latest membership) string {
-	here := latest.recordOf(q.address)
-	if here == nil || here.Id == "" || here.Id == q.identity.GetMember() {
+// formerAddress returns this member's address in the log if its current address belongs to another member, or an empty
+// string otherwise.
+func (q *Quorum) formerAddress(latest membership) string {
+	all := slices.Concat(latest.members, latest.joining)
+	own := slices.Index(latest.nodes(all), q.self.id)
+	if own < 0 || all[own] == q.address || !slices.Contains(all, q.address) {
 		return ""
 	}
-	if r := ordered.First(latest.records, func(r *local.MemberRecord) bool { return r.Id == q.identity.GetMember() }); r != nil {
-		return "the folder quorum in its --work_dir belongs to " + r.Address + "; remove it, and this master copies the log from the other masters"
-	}
-	return ""
+	return all[own]
 }

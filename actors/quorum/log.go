@@ -30,7 +30,11 @@ func (q *Quorum) logRead(ctx actors.Context, msg *local.QuorumLogRead) {
 	if q.raft != nil {
 		return
 	}
-	if msg.Error != "" {
+	if msg.Error != "" && msg.Blank {
+		q.logDamaged(ctx, msg.Error)
+		return
+	}
+	if q.aside = nil; msg.Error != "" {
 		q.stepOut(ctx, msg.Error)
 		return
 	}
@@ -89,8 +93,8 @@ func (q *Quorum) logRead(ctx actors.Context, msg *local.QuorumLogRead) {
 		q.stepOut(ctx, "its log is inconsistent: "+err.Error())
 		return
 	}
-	if wrong := q.wrongFolder(q.latestMembers()); wrong != "" {
-		q.stepOut(ctx, wrong)
+	if former := q.formerAddress(q.latestMembers()); former != "" && !msg.Blank && !q.relocated {
+		q.standAside(ctx, &aside{former: former})
 		return
 	}
 	q.retry, q.life = 0, ctx.NewID()
@@ -217,7 +221,7 @@ func (q *Quorum) answer(ctx actors.Context, m *raftpb.Message) {
 }
 
 // write writes data to the log, and delays its responses until this and all earlier writes are on disk. If only the
-// commit index has changed, nothing is written, because the index is just a hint for the next start.
+// commit index has changed, nothing is written. The index is just a hint for the next start, and is added to the next write.
 func (q *Quorum) write(ctx actors.Context, m *raftpb.Message) {
 	hard, _, _ := q.storage.InitialState()
 	w := write{message: m}
@@ -227,8 +231,8 @@ func (q *Quorum) write(ctx actors.Context, m *raftpb.Message) {
 		q.correlation++
 		w.correlation = q.correlation
 		message := &local.WriteQuorumLog{
-			Correlation: w.correlation, Term: m.GetTerm(), Vote: m.GetVote(), Commit: m.GetCommit(), Blank: q.blank,
-			Entries: keep(m.GetEntries())}
+			Correlation: w.correlation, Term: m.GetTerm(), Vote: m.GetVote(), Commit: max(m.GetCommit(), q.raft.BasicStatus().Applied),
+			Blank: q.blank, Entries: keep(m.GetEntries())}
 		if m.GetSnapshot() != nil {
 			message.Snapshot = translate(m.GetSnapshot(), &wire.LogSnapshot{})
 		}

@@ -40,11 +40,25 @@ type member struct {
 	sending *wire.ConsultMember
 	arrived []byte
 	wrote   time.Time // last known time of a completed write to its disk
+	// passedOver is the number of beats for which it isn't offered the leadership, because it failed to take over.
+	passedOver int
+	// used means that it has reported a log of a cluster, or a log that it can't use, while this master was waiting.
+	used bool
 }
 
 // moveTo sets the current address of a member.
 func (m *member) moveTo(address string) {
 	m.address, m.pid = address, actors.PID{Name: Name, Address: address}
+}
+
+// move sets the current address of a member. If another member had this address, that one gets the former address until
+// it reports its own. This keeps addresses unique, and is right if the two have exchanged them.
+func (q *Quorum) move(m *member, address string) {
+	if other := q.at(address); other != nil && other != m {
+		other.moveTo(m.address)
+	}
+	m.moveTo(address)
+	slices.SortFunc(q.all, func(a, b *member) int { return cmp.Compare(a.address, b.address) })
 }
 
 // role is the role of a master according to the log.
@@ -66,6 +80,7 @@ const longAgo = 1 << 30
 func (q *Quorum) arrange(voters, joins []string) {
 	former := q.all
 	q.all = nil
+	var moved []*member
 	for _, address := range slices.Concat(voters, joins, q.listed) {
 		node, role := q.state.nodeOf(address), outside
 		switch {
@@ -73,25 +88,31 @@ func (q *Quorum) arrange(voters, joins []string) {
 			role = voter
 		case slices.Contains(joins, address):
 			role = joining
-		case q.at(address) != nil || q.find(node) != nil:
-			continue // A member has moved to or from this address.
+		case q.at(address) != nil:
+			continue // A member has moved to this address.
 		}
 		if q.find(node) != nil {
 			continue
 		}
-		m := cmp.Or(ordered.First(former, func(m *member) bool { return m.id == node }), &member{id: node, quiet: longAgo})
-		if m.recorded != address {
-			m.recorded = address
+		m := ordered.First(former, func(m *member) bool { return m.id == node })
+		if m == nil {
+			m = &member{id: node, quiet: longAgo, recorded: address}
 			m.moveTo(address)
 		}
-		if node == q.identity.GetNode() {
-			q.self, m.disk = m, q.identity.GetMember()
-			m.moveTo(q.address)
+		if m.recorded != address {
+			m.recorded, moved = address, append(moved, m)
 		}
 		m.role = role
 		q.all = append(q.all, m)
 	}
+	for _, m := range moved {
+		q.move(m, m.recorded)
+	}
 	slices.SortFunc(q.all, func(a, b *member) int { return cmp.Compare(a.address, b.address) })
+	if self := q.find(q.identity.GetNode()); self != nil {
+		q.self, self.disk = self, q.identity.GetMember()
+		q.move(self, q.address)
+	}
 }
 
 func (q *Quorum) at(address string) *member {
@@ -183,18 +204,26 @@ func (q *Quorum) recordMembers(ctx actors.Context) {
 	if !q.leads() || q.changing != "" {
 		return
 	}
-	records := &local.RecordMembers{}
+	// Records are applied one by one, and each address identifies one member. A member therefore leaves its address
+	// before another one gets it.
+	var vacated, changed []*local.MemberRecord
 	for _, m := range q.with(voter, joining) {
 		if m.disk == "" && len(q.state.records) == 0 {
 			return
 		}
-		if m.disk != "" && (m.disk != q.state.diskOf(m.id) || m.address != m.recorded) {
-			records.Members = append(records.Members, &local.MemberRecord{Address: m.address, Id: m.disk, Node: m.id})
+		disk := cmp.Or(m.disk, q.state.diskOf(m.id))
+		if disk == q.state.diskOf(m.id) && m.address == m.recorded {
+			continue
 		}
+		if next := q.at(m.recorded); next != nil && next != m {
+			vacated = append(vacated, &local.MemberRecord{Address: fmt.Sprint("moving-", m.id), Id: disk, Node: m.id})
+		}
+		changed = append(changed, &local.MemberRecord{Address: m.address, Id: disk, Node: m.id})
 	}
-	if len(records.Members) == 0 {
+	if len(changed) == 0 {
 		return
 	}
+	records := &local.RecordMembers{Members: append(vacated, changed...)}
 	if q.propose(ctx, &local.QuorumCommand{Command: &local.QuorumCommand_RecordMembers{RecordMembers: records}}) {
 		q.changing = recordsChange
 		q.settle(ctx)
@@ -262,7 +291,7 @@ func (q *Quorum) changeMembers(ctx actors.Context, msg *local.ChangeMasters) {
 		ctx.Reply(&local.MastersChanged{Again: true})
 		return
 	}
-	if m := q.at(address); m != nil {
+	if m := q.at(address); m != nil && m.role != outside {
 		address = m.recorded
 	}
 	if !q.proposeMember(ctx, kind, address) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/local"
@@ -45,8 +46,14 @@ type Quorum struct {
 	// joined means that this member has joined a cluster since it last waited for one. Its log may be empty, and even
 	// lack the cluster ID if the leader's version has no identities.
 	joined bool
-	// foreign describes the conflict if another cluster has a leader and lists this master as a member.
-	foreign string
+	// foreign describes the conflict if a leader lists this master's address, but can't use its log. It contains advice,
+	// so it expires foreignFor beats after the leader's last hello.
+	foreign    string
+	foreignFor int
+	// aside is set while this member doesn't participate because of its log (aside.go). relocated means that it may use
+	// the address of another member.
+	aside     *aside
+	relocated bool
 
 	log, observer actors.PID
 	logDirectory  string // for messages to operators
@@ -87,6 +94,9 @@ type Quorum struct {
 	serial    uint64
 	proposals map[uint64]proposal // not applied yet, by serial number
 	reads     []read              // pending, in the order of their requests
+	// handover counts the beats of a transfer of the leadership. held contains the entries that wait for its end.
+	handover int
+	held     []*raftpb.Entry
 	// instances contains the candidates for leader of each framework, by framework name. elected contains the IDs of
 	// instances whose election is being written.
 	instances     map[string][]*instance
@@ -152,7 +162,9 @@ func (q *Quorum) Receive(ctx actors.Context, msg actors.Message) {
 		q.requests.answered()
 		q.diskChecked(ctx, msg.Error)
 	case *local.QuorumRetryDue:
-		q.readLog(ctx)
+		if q.aside == nil || q.aside.damage != "" {
+			q.readLog(ctx)
+		}
 	case *wire.ConsultMember:
 		q.consulted(ctx, msg)
 	case *local.RefuseMember:

@@ -38,8 +38,11 @@ func Contents(log *local.QuorumLogRead) (state *local.QuorumState, last uint64, 
 func (q *Quorum) restore(ctx actors.Context, msg *local.RestoreQuorum) {
 	answer := func(refusal string) { ctx.Reply(&local.MastersChanged{Refusal: refusal, Members: q.listed}) }
 	switch {
-	case q.identity.GetMember() == "" || q.identifying != 0:
+	case q.identifying != 0 || q.requests.reading:
 		ctx.Reply(&local.MastersChanged{Again: true})
+		return
+	case !msg.Force && q.problem != "":
+		answer("this master can't use its log: " + q.problem + ". To replace the log with the backup, use --force")
 		return
 	case q.state.cluster == msg.State.GetCluster() && (q.waits == nil && !msg.Force || q.waits != nil && q.waits.snapshot != nil):
 		answer("") // It has the backup, or its cluster has begun from it.
@@ -58,7 +61,7 @@ func (q *Quorum) restore(ctx actors.Context, msg *local.RestoreQuorum) {
 	}
 	write.Identity, write.KeepFormer = &wire.QuorumIdentity{Member: new(ctx.NewID())}, true
 	q.leaveRaft(ctx, "a backup is restored on this master")
-	q.waits, q.joined, q.foreign, q.restorer = nil, false, "", ctx.Sender()
+	q.waits, q.aside, q.joined, q.foreign, q.restorer = nil, nil, false, "", ctx.Sender()
 	q.writeIdentity(ctx, write)
 }
 

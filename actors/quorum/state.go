@@ -275,6 +275,10 @@ func (q *Quorum) signed(command *local.QuorumCommand) *local.QuorumCommand {
 }
 
 func (q *Quorum) proposeEntry(ctx actors.Context, entry *raftpb.Entry) bool {
+	if entry.GetType() == raftpb.EntryNormal && (q.isHandingOver() || len(q.held) > 0) {
+		q.held = append(q.held, entry)
+		return true
+	}
 	return q.pass(ctx, &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: &q.self.id, Entries: []*raftpb.Entry{entry}})
 }
 
@@ -313,6 +317,7 @@ func (q *Quorum) dropProposals(ctx actors.Context, reason string) {
 		q.answerProposal(ctx, q.proposals[serial], reason)
 	}
 	clear(q.proposals)
+	q.held = nil
 }
 
 func (q *Quorum) changeEntries(ctx actors.Context, msg *local.ChangeEntries) {

@@ -222,7 +222,7 @@ type QuorumLogRead struct {
 	Commit   uint64                 `protobuf:"varint,3,opt,name=commit" json:"commit,omitempty"`
 	Snapshot *wire.LogSnapshot      `protobuf:"bytes,4,opt,name=snapshot" json:"snapshot,omitempty"`
 	Entries  []*wire.LogEntry       `protobuf:"bytes,5,rep,name=entries" json:"entries,omitempty"`
-	// The log doesn't exist or is incomplete.
+	// The log doesn't exist or is incomplete. With error: the file is damaged.
 	Blank bool `protobuf:"varint,6,opt,name=blank" json:"blank,omitempty"`
 	// If not empty, the log is unreadable for this reason.
 	Error         string               `protobuf:"bytes,7,opt,name=error" json:"error,omitempty"`

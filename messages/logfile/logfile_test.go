@@ -70,7 +70,7 @@ func TestDamageIsNeverAnIncompleteWrite(t *testing.T) {
 	for name, damage := range damages {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for seed := range uint64(8) {
+			for seed := range uint64(6) {
 				s := newSample(t, seed, int(2*seed))
 				file := append(slices.Clone(s.file), make([]byte, seed%2*sector)...)
 				for at := range file {

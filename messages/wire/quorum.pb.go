@@ -267,7 +267,7 @@ type ConsultMember struct {
 	Entries    []*LogEntry            `protobuf:"bytes,7,rep,name=entries" json:"entries,omitempty"`
 	Commit     *uint64                `protobuf:"varint,8,opt,name=commit" json:"commit,omitempty"`
 	Snapshot   *LogSnapshot           `protobuf:"bytes,9,opt,name=snapshot" json:"snapshot,omitempty"`
-	Reject     *bool                  `protobuf:"varint,10,opt,name=reject" json:"reject,omitempty"`
+	Reject     *bool                  `protobuf:"varint,10,opt,name=reject" json:"reject,omitempty"` // For HELLO: the cluster has had a leader, so founders that still wait must join it.
 	RejectHint *uint64                `protobuf:"varint,11,opt,name=reject_hint,json=rejectHint" json:"reject_hint,omitempty"`
 	Context    []byte                 `protobuf:"bytes,12,opt,name=context" json:"context,omitempty"`
 	// Name of the cluster in the sender's log; empty if the log has none. Versions without `identity` compare it. A
@@ -276,7 +276,7 @@ type ConsultMember struct {
 	// All members that the sender knows, ordered by address. If its log is empty, the members it was started with.
 	Members []string `protobuf:"bytes,101,rep,name=members" json:"members,omitempty"`
 	// The sender's log may be incomplete, because it is new, on a replaced disk, or an old copy.
-	Blank *bool `protobuf:"varint,102,opt,name=blank" json:"blank,omitempty"`
+	Blank *bool `protobuf:"varint,102,opt,name=blank" json:"blank,omitempty"` // For HELLO from a leader: the recipient was added, and has no vote yet.
 	// With blank: the life of the sender. The leader returns it to this member after a majority of the others have
 	// confirmed, since that life began, that they follow the leader.
 	Life *string `protobuf:"bytes,104,opt,name=life" json:"life,omitempty"`

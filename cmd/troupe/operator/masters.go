@@ -187,7 +187,8 @@ func newMastersInitCommand() *cobra.Command {
 		Use:   "init --without=HOST:PORT,…",
 		Short: "Create a cluster although some of its masters can't be started",
 		Long: "New masters with a built-in quorum create a cluster when all masters in --masters are running. This command creates it without some of them. " +
-			"More than half must be running. The others join when they start.",
+			"More than half must be running. The others join when they start.\n\n" +
+			"Use it only for the first start. The new cluster is empty: if a missing master has the registry of an existing cluster, start that master instead.",
 		Example: "  troupe masters init --without=c:5050 --master=a:5050,b:5050,c:5050",
 		Args:    cli.NoArguments,
 	}

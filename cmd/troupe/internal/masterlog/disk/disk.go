@@ -64,7 +64,8 @@ func (Logs) Recover(out io.Writer, workDir string, dryRun bool) error {
 	fmt.Fprintf(out, "log of cluster %s with the masters %s: last entry %d, written at %s\n",
 		survivor.Cluster, strings.Join(survivor.Members, ","), survivor.Last, survivor.Written.UTC().Format(time.RFC3339))
 	if !dryRun {
-		fmt.Fprintln(out, "This master creates a new cluster from the log when it starts. Start the other masters with empty disks, and add each one with `troupe masters add`.")
+		fmt.Fprintln(out, "This master creates a new cluster from the log when it starts. When it leads, move the folder quorum out of the --work_dir "+
+			"of each other master, start it, and add it with `troupe masters add`.")
 	}
 	return nil
 }
