@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -122,6 +123,61 @@ func TestRestoreReplacesDamagedFile(t *testing.T) {
 			}
 			master.kill(syscall.SIGTERM)
 		})
+	}
+}
+
+// `restore --masters` reports success only if a new cluster has begun from the backup. Otherwise it changes nothing.
+func TestRestoreAtRunningMasters(t *testing.T) {
+	t.Parallel()
+	e := electThemselves(t, 3, 0)
+	file := filepath.Join(t.TempDir(), "registry.backup")
+	expect := func(succeeds bool, says string, args ...string) {
+		t.Helper()
+		if got := troupe(t, nil, args...); (got.status == 0) != succeeds || !strings.Contains(got.stdout+got.stderr, says) {
+			t.Fatalf("%v: %v, want %q", args, got, says)
+		}
+	}
+	weights := func(want string, args ...string) {
+		t.Helper()
+		eventually(t, "the masters have the expected weights", func() error {
+			got := troupe(t, nil, slices.Concat([]string{"weights", "--master=" + e.zk}, args)...)
+			if got.status != 0 || len(args) == 0 && strings.Join(regexp.MustCompile("kept|later").FindAllString(got.stdout, -1), " ") != want {
+				return fmt.Errorf("%v", got)
+			}
+			return nil
+		})
+	}
+	weights("", "set", "kept=5")
+	eventually(t, "a backup is made", func() error {
+		if got := troupe(t, nil, "backup", "--master="+e.zk, file); got.status != 0 {
+			return fmt.Errorf("%v", got)
+		}
+		return nil
+	})
+
+	// All logs are cut off. Each one is kept.
+	for _, master := range e.masters {
+		master.kill(syscall.SIGKILL)
+	}
+	for _, master := range e.masters {
+		if err := os.Truncate(filepath.Join(workDirOf(t, master), "quorum", "log"), 100); err != nil {
+			t.Fatal(err)
+		}
+		master.restart()
+	}
+	expect(false, "is damaged", "restore", file, "--masters="+e.zk)
+	expect(true, "leads the new cluster", "restore", file, "--masters="+e.zk, "--force")
+	weights("", "set", "later=5")
+
+	expect(false, "nothing was changed", "restore", file, "--masters="+e.zk)
+	expect(false, "must list all masters", "restore", file, "--masters="+e.masters[0].address, "--force")
+	weights("kept later")
+	expect(true, "leads the new cluster", "restore", file, "--masters="+e.zk, "--force")
+	weights("kept")
+	for _, master := range e.masters {
+		if kept, err := os.Stat(filepath.Join(workDirOf(t, master), "quorum", "log.replaced")); err != nil || kept.Size() != 100 {
+			t.Errorf("the first log was not kept: %v, %v", kept, err)
+		}
 	}
 }
 

@@ -8,8 +8,10 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 	"github.com/rs/zerolog"
@@ -24,6 +26,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/masterlog"
+	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -32,7 +35,8 @@ func newRestoreCommand() *cobra.Command {
 		Use:   "restore (--masters=HOST:PORT,… | --work_dir=DIR | --zk=URL) FILE",
 		Short: "Restore a backup of the registry",
 		Long: "Write a backup from `troupe backup` to the registry of a cluster. The next master that leads waits for the agents and frameworks in the backup " +
-			"to re-register. With --masters, the masters must be running; they create a new cluster from the backup. Otherwise all masters must be stopped.",
+			"to re-register. With --masters, the masters must be running; they create a new cluster from the backup. Otherwise all masters must be stopped. " +
+			"A file that --force replaces is kept next to the new one, with the suffix .replaced.",
 		Example: "  troupe restore registry.backup --masters=a:5050,b:5050,c:5050\n  troupe restore registry.backup --work_dir=/var/lib/troupe/master",
 		Args:    cli.Arguments(1, 1, "a file from troupe backup"),
 	}
@@ -108,6 +112,9 @@ func (r restore) run(ctx context.Context, out io.Writer, path string) error {
 		return err
 	}
 	fmt.Fprintf(out, "restored %s\n", describeBackup(backup.Header, backup.Entries))
+	if _, err := os.Stat(filepath.Join(*r.workDir, "quorum", "log")); err == nil && *r.workDir != "" && !*r.quorum {
+		fmt.Fprintln(out, "not restored: the log in the folder quorum, which a master with --masters uses instead. To restore it, add --quorum")
+	}
 	for _, one := range backup.Frameworks {
 		if *r.quorum {
 			fmt.Fprintf(out, "restored the state of %s: %d entries\n", one.Framework, len(one.Entries))
@@ -137,10 +144,9 @@ func (r restore) atMasters(ctx context.Context, out io.Writer, way cli.AccessFla
 		}
 		masters = append(masters, master)
 	}
-	for _, one := range survey(ctx, masters) {
-		if one.shown == nil {
-			return fmt.Errorf("nothing was changed: %s doesn't respond like a master with a built-in quorum; all masters must be running", one.address)
-		}
+	before := survey(ctx, masters)
+	if err := r.checkMasters(before, len(masters)); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	var content bytes.Buffer
 	if err := backup.Write(&content); err != nil {
@@ -151,18 +157,18 @@ func (r restore) atMasters(ctx context.Context, out io.Writer, way cli.AccessFla
 		path += "?force=true&id=" + uuid.NewString()
 	}
 	for _, master := range masters {
-		answer, err := master.Ask(ctx, http.MethodPost, path, bytes.NewReader(content.Bytes()), "application/octet-stream")
-		if err != nil {
+		if err := sendBackup(ctx, master, path, content.Bytes()); err != nil {
 			return cli.ForScripts(fmt.Errorf("restore the backup on %s: %w", master.Address, err))
 		}
-		answer.Close()
 		fmt.Fprintf(out, "%s has the backup\n", master.Address)
 	}
 	ctx, cancel := context.WithTimeout(ctx, mastersTimeout)
 	defer cancel()
 	for {
 		found := survey(ctx, masters)
-		if i := slices.IndexFunc(found, surveyed.leads); i >= 0 {
+		if i := slices.IndexFunc(found, func(one surveyed) bool {
+			return one.leads() && !slices.ContainsFunc(before, func(former surveyed) bool { return former.shown.Id == one.shown.Id })
+		}); i >= 0 {
 			fmt.Fprintf(out, "restored %s; %s leads the new cluster\n", describeBackup(backup.Header, backup.Entries), found[i].address)
 			return nil
 		}
@@ -170,6 +176,50 @@ func (r restore) atMasters(ctx context.Context, out io.Writer, way cli.AccessFla
 			return cli.ForScripts(errors.New("the masters have the backup, but none is leading yet; see `troupe trouble --master=" + *r.masters + "`"))
 		}
 	}
+}
+
+// checkMasters returns an error if a restore on the listed masters, which are the first ones, would have no effect.
+func (r restore) checkMasters(all []surveyed, listed int) error {
+	var others []string
+	for i, one := range all {
+		switch {
+		case one.shown == nil:
+			return fmt.Errorf("%s doesn't respond like a master with a built-in quorum; all masters must be running", one.address)
+		case one.shown.Id != "" && !*r.force:
+			return fmt.Errorf("%s has the registry of cluster %s; to replace it with the backup, use --force", one.address, one.shown.Id)
+		case i >= listed && !slices.ContainsFunc(all[:listed], func(alias surveyed) bool {
+			return alias.shown.Member == one.shown.Member // The same master can have several addresses.
+		}):
+			others = append(others, one.address)
+		}
+	}
+	if len(others) >= listed {
+		return fmt.Errorf("--masters must list all masters, including %s", strings.Join(others, ","))
+	}
+	return nil
+}
+
+// sendBackup returns once a master has the backup on disk.
+func sendBackup(ctx context.Context, master cli.Endpoint, path string, backup []byte) error {
+	for start := time.Now(); time.Since(start) < mastersTimeout; {
+		answer, err := master.Ask(ctx, http.MethodPost, path, bytes.NewReader(backup), "application/octet-stream")
+		if err != nil {
+			return err
+		}
+		body, err := io.ReadAll(answer)
+		answer.Close()
+		changed := &local.MastersChanged{}
+		if err == nil {
+			err = codec.UnmarshalJSON(body, changed)
+		}
+		if err != nil || !changed.Again {
+			return err
+		}
+		if !sleep.For(ctx, changeInterval) {
+			return ctx.Err()
+		}
+	}
+	return errors.New("the master is busy with its log; repeat the command")
 }
 
 func (r restore) replace(store registry.Store, entries []*local.Entry) error {
