@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/simulation/coordination"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // operators simulates operators that start masters in any order. Between power failures, they change lists and disks,
@@ -135,6 +136,37 @@ func moveMasters(o *operators, _ int) error {
 	}
 	o.setLists()
 	return nil
+}
+
+// exchangeAddresses makes the masters return with each other's addresses, or with unused ones.
+func exchangeAddresses(o *operators, _ int) error {
+	var disks []*coordination.LogDisk
+	for master := range o.hosts {
+		disks = append(disks, o.disk(master).Copy())
+		o.disk(master).Lose()
+	}
+	nodes := []int{0, 1, 2, 3}[:3+o.dice.Intn(2)]
+	o.dice.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+	o.hosts = nodes[:3]
+	for master, disk := range disks {
+		o.disk(master).Restore(disk)
+	}
+	o.setLists()
+	return nil
+}
+
+// cloneImage starts all hosts from an image in which a master has waited.
+func cloneImage(o *operators, cut int) error {
+	for master := range o.hosts {
+		if cut == 0 {
+			o.disk(master).Load(waitedImage())
+		}
+	}
+	return nil
+}
+
+func waitedImage() *local.QuorumLogRead {
+	return &local.QuorumLogRead{Blank: true, Identity: &wire.QuorumIdentity{Member: new("image")}}
 }
 
 // entries returns the entries of the last backup.
@@ -347,6 +379,8 @@ func TestOperators(t *testing.T) {
 		{"replace disks", replaceDisks},
 		{"copy a folder", copyFolder},
 		{"move masters", moveMasters},
+		{"exchange addresses", exchangeAddresses},
+		{"clone an image", cloneImage},
 		{"restore a backup", restoreBackup},
 		{"try a restored master alone", tryRestoredAlone},
 	} {

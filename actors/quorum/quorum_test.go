@@ -62,7 +62,8 @@ func (o *observer) Receive(ctx actors.Context, msg actors.Message) {
 		o.stands = msg
 	case *local.MastersChanged:
 		o.change = msg
-	case *local.ChangeEntries, *local.ReadEntries, *local.RegisterInstance, *local.ChangeMasters, *local.RestoreQuorum, *local.ReleaseFramework:
+	case *local.ChangeEntries, *local.ReadEntries, *local.RegisterInstance, *local.ChangeMasters, *local.RestoreQuorum, *local.ReleaseFramework,
+		*local.InitQuorum:
 		ctx.Send(actors.PID{Name: quorum.Name, Address: ctx.Self().Address}, msg)
 	}
 }

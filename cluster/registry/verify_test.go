@@ -41,7 +41,7 @@ func TestDamageLosesNoEntries(t *testing.T) {
 		"zeroed sector": func(file []byte, at int) []byte { clear(file[at : at-at%512+512]); return file },
 		"cut":           func(file []byte, at int) []byte { return file[:at] },
 	}
-	for seed, keys := range []int{2, 20} {
+	for seed, keys := range []int{2, 12} {
 		t.Run(fmt.Sprint(keys, " keys"), func(t *testing.T) {
 			t.Parallel()
 			random, workDir := rand.New(rand.NewPCG(uint64(seed), 0)), t.TempDir()

@@ -23,6 +23,7 @@ type Cluster struct {
 	service      *simulation.Node
 	masters      []*simulation.Node
 	members      []*quorumMember // one per master with a built-in quorum; otherwise empty
+	cloned       bool            // the hosts of masters are clones of one image
 	agents       []*agentHost
 	frameworks   []*frameworkHost
 	operators    *operators
@@ -48,9 +49,13 @@ func New(options Options) (*Cluster, error) {
 		c.jobs = jobs.NewClient()
 		options.Recorders = append(options.Recorders, c.jobs)
 	}
+	if options.Quorum {
+		options.Recorders = append(options.Recorders, logRules{c})
+	}
 	c.Options = options
 	c.World = simulation.New(simulation.Options{Seed: options.Seed, Shuffle: true, Encode: options.Encode, Recorders: options.Recorders})
 	c.decideRoles(c.World.Dice("roles"))
+	c.cloned = options.Quorum && options.Faults.Has(Outage) && c.World.Dice("image").Intn(4) == 0
 	c.storm = newStorm(c)
 	c.service = c.World.AddNode("10.0.0.1:2181", c.coordination.Kinds())
 	c.service.Boot(func(n *simulation.Node) { n.Spawn(coordination.Name, coordination.Kind, nil) })

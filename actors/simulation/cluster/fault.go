@@ -41,13 +41,14 @@ const (
 	Executor
 	// FrameworkFailover kills a framework and restarts it.
 	FrameworkFailover
-	// MasterFailover kills, suspends or isolates the leading master.
+	// MasterFailover kills, suspends or isolates the leading master. With a built-in quorum, the log of a master may
+	// also be damaged or rolled back, or an operator repeats a command.
 	MasterFailover
 	// Operators reserve resources, create volumes, drain agents, plan maintenance, and set quotas and weights. They
 	// revert most of this later.
 	Operators
-	// Outage powers off all masters. Operators start them in any order. With a built-in quorum, they may also replace
-	// disks or restore a backup.
+	// Outage powers off all masters. Operators start them in any order. With a built-in quorum, they may also replace,
+	// copy or exchange disks, or restore a backup, and logs may be damaged.
 	Outage
 	faultCount
 )

@@ -134,6 +134,9 @@ func (s *storm) masterFailover() {
 	if n == nil {
 		n = s.cluster.masters[s.dice.Intn(len(s.cluster.masters))]
 	}
+	if len(s.cluster.members) > 2 && s.dice.Intn(2) == 0 {
+		s.troubleLog(s.dice.Intn(len(s.cluster.members)))
+	}
 	switch s.dice.Intn(4) {
 	case 0:
 		s.freeze(n)

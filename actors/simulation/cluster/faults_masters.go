@@ -21,13 +21,19 @@ func (s *storm) outage() {
 		}
 	}
 	if masters := len(s.cluster.members); masters > 2 {
-		switch s.dice.Intn(3) {
+		switch s.dice.Intn(6) {
 		case 0:
 			for range s.dice.Intn(masters) {
 				s.replaceDisk(s.dice.Intn(masters))
 			}
 		case 1:
 			s.restoreBackup()
+		case 2:
+			s.damageLogs()
+		case 3:
+			s.cloneDisk()
+		case 4:
+			s.exchangeAddresses()
 		}
 		if s.dice.Intn(2) == 0 {
 			s.changeList(s.dice.Intn(masters))
@@ -68,7 +74,7 @@ func (s *storm) replaceDisk(i int) {
 			others++
 		}
 	}
-	if disk.Empty() || others == 0 {
+	if disk.Empty() || others == 0 || s.anySpoiled() {
 		return
 	}
 	former := disk.Copy()
@@ -87,6 +93,7 @@ func (s *storm) replaceDisk(i int) {
 func (s *storm) loseDisk(i int) {
 	member := s.cluster.members[i]
 	member.disk.Lose()
+	s.cluster.copyImage(member.disk)
 	member.list = s.cluster.masterList()
 }
 
@@ -103,7 +110,7 @@ func (s *storm) whileDown(i int, change func()) {
 // later.
 func (s *storm) restoreBackup() {
 	entries := s.latest()
-	if entries == nil {
+	if entries == nil || s.anySpoiled() {
 		return
 	}
 	s.backups++
@@ -156,10 +163,8 @@ func (s *storm) latest() []*local.Entry {
 		if clusters[id] == nil {
 			clusters[id] = &copies{}
 		}
-		found, term := clusters[id], log.GetSnapshot().GetMetadata().GetTerm()
-		if n := len(log.GetEntries()); n > 0 {
-			term = log.Entries[n-1].GetTerm()
-		}
+		found := clusters[id]
+		_, term := lastEntry(log)
 		if found.count++; term > found.term || term == found.term && last > found.last {
 			found.entries, found.term, found.last = state.Entries, term, last
 		}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"hash/fnv"
 	"maps"
@@ -13,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/actors/simulation"
 	"github.com/troupe-project/troupe/actors/simulation/coordination"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // quorumMember replaces the coordination service for a master: a member of the masters' built-in quorum, and a disk for
@@ -24,6 +26,10 @@ type quorumMember struct {
 	disks int
 	// list contains the addresses of the masters that it is started with.
 	list []string
+	// spoiled means that a fault has changed the disk, and the member doesn't have the complete log again yet.
+	spoiled bool
+	// life is the current or last life of the member, and led the last one in which it was the leader.
+	life, led *memberTape
 }
 
 func masterAddress(i int) string { return address(1, i, 5050) }
@@ -42,12 +48,24 @@ func (c *Cluster) addMember(kinds map[actors.Kind]actors.Spec) *quorumMember {
 	if entries := c.coordination.Entries(); len(entries) > 0 {
 		m.restore(entries)
 	}
+	c.copyImage(m.disk)
 	maps.Copy(kinds, m.disk.Kinds())
 	maps.Copy(kinds, m.speaker.Kinds())
 	kinds[readerKind] = actors.Spec{New: func(actors.Message) actors.Actor { return &reader{member: m.speaker} }}
 	kinds[quorum.Kind] = actors.SpecOf(actors.Restart, quorum.New)
 	c.members = append(c.members, m)
 	return m
+}
+
+// copyImage gives a disk without an ID that of the hosts' image. In some runs, all hosts are clones of an image in which a
+// master has waited for a cluster.
+func (c *Cluster) copyImage(disk *coordination.LogDisk) {
+	if !c.cloned {
+		return
+	}
+	log := cmp.Or(disk.Log(), &local.QuorumLogRead{Blank: true})
+	log.Identity = &wire.QuorumIdentity{Member: new("image")}
+	disk.Load(log)
 }
 
 // restore replaces the master's log with a backup.

@@ -1,13 +1,16 @@
 package coordination
 
 import (
+	"bytes"
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/logfile"
 	"github.com/troupe-project/troupe/messages/simulation"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -24,8 +27,73 @@ type LogDisk struct {
 	// detected.
 	ForgetsVotes bool
 
-	log *local.QuorumLogRead
+	// log contains all durable writes. A member reads them from file, which has the format of real logs, and is nil until
+	// it is needed. An interrupted write can only affect the file from the offset durable on.
+	log     *local.QuorumLogRead
+	file    []byte
+	durable int
+	damaged bool
 }
+
+func (d *LogDisk) replace(log *local.QuorumLogRead) { d.log, d.file, d.damaged = log, nil, false }
+
+// rewrite replaces the file by one with a single record, as a master does when it starts.
+func (d *LogDisk) rewrite() {
+	l := d.log
+	file, err := logfile.Begin(&local.WriteQuorumLog{
+		Term: l.Term, Vote: l.Vote, Commit: l.Commit, Snapshot: l.Snapshot, Entries: l.Entries, Blank: l.Blank, Identity: l.Identity})
+	if err != nil {
+		panic(fmt.Sprintf("coordination: %v", err)) // No field is required.
+	}
+	d.file, d.durable, d.damaged = file, len(file), false
+}
+
+// write adds a write. With a share below 1, only that part of its record reaches the disk.
+func (d *LogDisk) write(msg *local.WriteQuorumLog, share float64) {
+	if share == 1 {
+		d.log.Add(msg)
+	}
+	if msg.Anew {
+		if share == 1 {
+			d.rewrite()
+		}
+		return
+	}
+	start, record, err := logfile.Append(int64(len(d.file)), msg)
+	if err != nil {
+		panic(fmt.Sprintf("coordination: %v", err))
+	}
+	copy(d.file, start)
+	d.file, d.durable = append(d.file, record[:int(share*float64(len(record)))]...), len(d.file)
+}
+
+// Damage flips a bit of the log's file, zeroes a sector or the rest of it, or cuts it off. It never affects only the last
+// record, which would be the same as a crash. The member must not be running.
+func (d *LogDisk) Damage(dice *actors.Dice) {
+	if d.log == nil || d.damaged {
+		return
+	}
+	if d.file == nil {
+		d.rewrite()
+	}
+	const sector = 512
+	for intact := slices.Clone(d.file[:d.durable]); bytes.HasPrefix(d.file, intact); {
+		switch at := dice.Intn(d.durable); dice.Intn(4) {
+		case 0:
+			d.file[at] ^= 1 << dice.Intn(8)
+		case 1:
+			clear(d.file[at:min(len(d.file), at-at%sector+sector)])
+		case 2:
+			clear(d.file[at:])
+		default:
+			d.file = d.file[:at]
+		}
+	}
+	d.damaged = true
+}
+
+// Damaged reports whether the file is damaged. Log still returns what was written to it.
+func (d *LogDisk) Damaged() bool { return d.damaged }
 
 // Begin replaces the log by a new one with this initial state, as if a backup had been restored. The member must not be
 // running.
@@ -34,16 +102,16 @@ func (d *LogDisk) Begin(first *local.QuorumState) error {
 	if err != nil {
 		return fmt.Errorf("encode the first state of a log: %w", err)
 	}
-	d.log = &local.QuorumLogRead{Term: 1, Snapshot: &wire.LogSnapshot{
-		Data: state, Metadata: &wire.LogSnapshot_Metadata{Index: new(uint64(1)), Term: new(uint64(1))}}}
+	d.replace(&local.QuorumLogRead{Term: 1, Snapshot: &wire.LogSnapshot{
+		Data: state, Metadata: &wire.LogSnapshot_Metadata{Index: new(uint64(1)), Term: new(uint64(1))}}})
 	return nil
 }
 
 // Load replaces the log by the contents of a master's file.
-func (d *LogDisk) Load(log *local.QuorumLogRead) { d.log = proto.CloneOf(log) }
+func (d *LogDisk) Load(log *local.QuorumLogRead) { d.replace(proto.CloneOf(log)) }
 
 // Lose deletes the log, like a new disk.
-func (d *LogDisk) Lose() { d.log = nil }
+func (d *LogDisk) Lose() { d.replace(nil) }
 
 // Empty reports whether the log contains nothing except its identity.
 func (d *LogDisk) Empty() bool { return d.log.GetSnapshot() == nil && len(d.log.GetEntries()) == 0 }
@@ -52,7 +120,7 @@ func (d *LogDisk) Empty() bool { return d.log.GetSnapshot() == nil && len(d.log.
 func (d *LogDisk) Copy() *LogDisk { return &LogDisk{log: proto.CloneOf(d.log)} }
 
 // Restore replaces the log by a backup. The member must not be running.
-func (d *LogDisk) Restore(copy *LogDisk) { d.log = proto.CloneOf(copy.log) }
+func (d *LogDisk) Restore(copy *LogDisk) { d.Load(copy.log) }
 
 // Blank reports whether the log was lost and is not complete again yet.
 func (d *LogDisk) Blank() bool { return d.log == nil || d.log.Blank }
@@ -102,15 +170,17 @@ func (w *logWriter) answer(msg actors.Message) actors.Message {
 	if disk.log == nil {
 		disk.log = &local.QuorumLogRead{Blank: true}
 	}
+	if disk.file == nil {
+		disk.rewrite()
+	}
 	switch msg := msg.(type) {
 	case *local.CheckQuorumDisk:
 		return &local.QuorumDiskChecked{}
 	case *local.WriteQuorumLog:
+		w.failed = w.failed && !(msg.Anew && msg.KeepFormer)
 		if !w.failed && disk.Fails > 0 && w.dice.Float64() < disk.Fails {
 			w.failed = true
-			if w.dice.Intn(2) == 0 {
-				disk.log.Add(msg) // The write is durable but not confirmed.
-			}
+			disk.write(msg, min(1, 2*w.dice.Float64())) // The write may be durable although it isn't confirmed.
 		}
 		if w.failed {
 			return &local.QuorumLogWritten{Correlation: msg.Correlation, Error: "input/output error"}
@@ -118,11 +188,15 @@ func (w *logWriter) answer(msg actors.Message) actors.Message {
 		if disk.ForgetsVotes && len(msg.Entries) == 0 && msg.Snapshot == nil && msg.Identity == nil {
 			return &local.QuorumLogWritten{Correlation: msg.Correlation}
 		}
-		disk.log.Add(msg)
+		disk.write(msg, 1)
 		return &local.QuorumLogWritten{Correlation: msg.Correlation}
 	default:
-		w.failed = false
-		return proto.CloneOf(disk.log)
+		read, _, err := logfile.Parse(disk.file)
+		if w.failed = err != nil; w.failed {
+			return &local.QuorumLogRead{Blank: true, Error: "the log is damaged: " + err.Error()}
+		}
+		disk.rewrite()
+		return read
 	}
 }
 
