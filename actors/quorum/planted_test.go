@@ -1,6 +1,7 @@
 package quorum_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -24,7 +25,7 @@ type bug struct {
 }
 
 var bugs = []bug{
-	{name: "votes are not synced", disk: true, seed: 112},
+	{name: "votes are not synced", disk: true, seed: 162},
 	{name: "a snapshot holds the entries alone", plant: func(member actors.Actor) actors.Actor { return &forgetful{member} }},
 	{name: "a lease trusts the clock", plant: func(member actors.Actor) actors.Actor { return &lessee{Actor: member} }, seed: 61},
 }
@@ -35,7 +36,7 @@ func TestInjectedBugsAreDetected(t *testing.T) {
 		t.Run(strings.ReplaceAll(b.name, " ", "_"), func(t *testing.T) {
 			for seed := b.seed; seed < b.seed+100; seed++ {
 				err := stormWith(t, seed, b)
-				if err == nil {
+				if err == nil || errors.Is(err, errNoLeader) { // Members stop if they detect the effect themselves.
 					continue
 				}
 				t.Logf("seed %d: %v", seed, err)

@@ -9,6 +9,8 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 )
 
+var errNoLeader = errors.New("no master leads although all of them work")
+
 // storm causes random failures of members while several clients read and change the entries. It returns the violation
 // that a checker found, if any.
 func storm(t *testing.T, c *cluster) error {
@@ -100,7 +102,7 @@ func storm(t *testing.T, c *cluster) error {
 		for i, o := range c.standby {
 			t.Logf("member %d, blank %v, hears %v", i, c.disks[i].Blank(), o.heard)
 		}
-		return errors.New("no master leads although all of them work")
+		return errNoLeader
 	}
 	c.read(last)
 	return c.Finish()
