@@ -13,6 +13,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -36,6 +37,7 @@ func randomChange(random *rand.Rand, keys int, store Store) error {
 // the last write, like a crash. The test changes each byte of the headers and first elements of pages, and a sample of
 // the others.
 func TestDamageLosesNoEntries(t *testing.T) {
+	hosttest.Long(t)
 	damages := map[string]func(file []byte, at int) []byte{
 		"flipped bit":   func(file []byte, at int) []byte { file[at] ^= 1 << (at / page % 8); return file },
 		"zeroed sector": func(file []byte, at int) []byte { clear(file[at : at-at%512+512]); return file },

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/actors/simulation/checks"
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
 	"github.com/troupe-project/troupe/actors/simulation/coordination"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -70,6 +71,7 @@ func runWithLogs(t *testing.T, seed uint64, planted *bug) error {
 
 // Each bug is found within a few seeds, by the check of its rule. The same seed passes without the bug.
 func TestBugsOfLogsAreDetected(t *testing.T) {
+	hosttest.Long(t)
 	for _, b := range logBugs {
 		t.Run(b.name, func(t *testing.T) {
 			t.Parallel()
