@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -21,6 +22,8 @@ const (
 	CodeValidity = 10 * time.Minute
 	// serviceTokenValidity is short because services get these tokens over connections that may be unencrypted.
 	serviceTokenValidity = time.Minute
+	// longestToken keeps requests within the 64 KB that daemons accept for headers, also with basic authentication.
+	longestToken = 40 << 10
 )
 
 // Each key is only used for one purpose, so that no token can be used in the place of another.
@@ -85,6 +88,9 @@ func (l *Logins) Issue(who Principal) (token string, expires time.Time, err erro
 	token, err = jwt.NewWithClaims(jwt.SigningMethodHS256, loginClaims{who.Groups, jwt.RegisteredClaims{
 		Subject: who.Name, ID: rand.Text(), IssuedAt: jwt.NewNumericDate(now), ExpiresAt: jwt.NewNumericDate(expires),
 	}}).SignedString(key)
+	if len(token) > longestToken {
+		return "", time.Time{}, fmt.Errorf("the names of the user's %d groups are too long for a login; let the identity provider send only those that the ACLs use", len(who.Groups))
+	}
 	return token, expires, err
 }
 

@@ -1,9 +1,12 @@
 package access
 
 import (
+	"cmp"
 	"net"
 	"net/http"
 	"net/url"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/troupe-project/troupe/messages/rights"
@@ -32,21 +35,63 @@ func Encrypted(r *http.Request) bool {
 	return r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https"
 }
 
-// SetSession stores the token of a login in the browser.
-func SetSession(w http.ResponseWriter, r *http.Request, token string, expires time.Time) {
-	http.SetCookie(w, &http.Cookie{
-		Name: sessionCookie(r), Value: token, Path: "/", Expires: expires, HttpOnly: true, SameSite: http.SameSiteStrictMode, Secure: Encrypted(r),
-	})
+// Browsers drop cookies of more than 4096 bytes, which the token of a user with many groups exceeds. It is stored in
+// several cookies then. All but the last one end with a mark, so that those of an earlier login are never appended.
+const (
+	cookiePart = 3800
+	continued  = "~"
+)
+
+// cookieOf returns a part of the session's cookie without a value.
+func cookieOf(r *http.Request, part int) *http.Cookie {
+	name := sessionCookie(r)
+	if part > 0 {
+		name += "." + strconv.Itoa(part)
+	}
+	return &http.Cookie{Name: name, Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode, Secure: Encrypted(r)}
 }
 
-// EndSession removes the token from the browser and revokes it.
-func (g *Guard) EndSession(w http.ResponseWriter, r *http.Request) {
-	if cookie, err := r.Cookie(sessionCookie(r)); err == nil && g != nil {
-		g.Logins.Revoke(cookie.Value)
+// SetSession stores the token of a login in the browser.
+func SetSession(w http.ResponseWriter, r *http.Request, token string, expires time.Time) {
+	for part := 0; token != ""; part++ {
+		cookie, length := cookieOf(r, part), min(len(token), cookiePart)
+		cookie.Value, cookie.Expires, token = token[:length], expires, token[length:]
+		if token != "" {
+			cookie.Value += continued
+		}
+		http.SetCookie(w, cookie)
 	}
-	http.SetCookie(w, &http.Cookie{
-		Name: sessionCookie(r), Path: "/", MaxAge: -1, HttpOnly: true, SameSite: http.SameSiteStrictMode, Secure: Encrypted(r),
-	})
+}
+
+// sessionToken returns the token in the cookies of a request, or "".
+func sessionToken(r *http.Request) string {
+	token := ""
+	for part := range longestToken/cookiePart + 1 {
+		cookie, err := r.Cookie(cookieOf(r, part).Name)
+		if err != nil {
+			break
+		}
+		value, more := strings.CutSuffix(cookie.Value, continued)
+		if token += value; !more {
+			return token
+		}
+	}
+	return ""
+}
+
+// EndSession revokes the token of a browser or a tool, and removes it from the browser.
+func (g *Guard) EndSession(w http.ResponseWriter, r *http.Request) {
+	if g != nil {
+		_, secret, _ := r.BasicAuth()
+		g.Logins.Revoke(cmp.Or(sessionToken(r), bearer(r), secret))
+	}
+	for part := range longestToken/cookiePart + 1 {
+		cookie := cookieOf(r, part)
+		if _, err := r.Cookie(cookie.Name); err == nil || part == 0 {
+			cookie.MaxAge = -1
+			http.SetCookie(w, cookie)
+		}
+	}
 }
 
 // withSession converts the cookie of a login to an Authorization header, which is also valid for agents. Cookies are
@@ -55,13 +100,13 @@ func (g *Guard) withSession(r *http.Request) *http.Request {
 	if g.Logins == nil || r.Header.Get("Authorization") != "" || len(r.Header["Cookie"]) == 0 {
 		return r
 	}
-	cookie, err := r.Cookie(sessionCookie(r))
+	token := sessionToken(r)
 	// A page of another origin could read a response in JSONP.
-	if err != nil || !SameOrigin(r) || r.URL.Query().Has("jsonp") {
+	if token == "" || !SameOrigin(r) || r.URL.Query().Has("jsonp") {
 		return r
 	}
 	r = r.Clone(r.Context())
-	r.Header.Set("Authorization", "Bearer "+cookie.Value)
+	r.Header.Set("Authorization", "Bearer "+token)
 	return r
 }
 

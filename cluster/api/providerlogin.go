@@ -96,7 +96,7 @@ func (m *Master) endProviderLogin(w http.ResponseWriter, r *http.Request) {
 // exchangeToken returns a token of the cluster for `troupe login`, which has logged in at the identity provider.
 func (m *Master) exchangeToken(w http.ResponseWriter, r *http.Request) {
 	var proof provider.Proof
-	const longest = 64 << 10
+	const longest = 256 << 10 // Both tokens can contain hundreds of groups.
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, longest)).Decode(&proof); err != nil {
 		web.BadRequest("Expecting JSON with 'id_token'").Send(w)
 		return

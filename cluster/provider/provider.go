@@ -127,8 +127,8 @@ func (p *Provider) Identify(ctx context.Context, proof Proof) (who access.Princi
 		return who, expires, err
 	}
 	ctx = Context(ctx)
-	// HS256 would accept the provider's public key as a secret.
-	token, err := found.Verifier(&oidc.Config{ClientID: p.ClientID, SupportedSigningAlgs: []string{oidc.RS256, oidc.ES256}}).Verify(ctx, proof.IDToken)
+	// The verifier accepts the asymmetric algorithms that the provider lists. HS256 would accept its public key as a secret.
+	token, err := found.Verifier(&oidc.Config{ClientID: p.ClientID}).Verify(ctx, proof.IDToken)
 	if err != nil {
 		stated := jwt.RegisteredClaims{} // not verified
 		if _, _, malformed := jwt.NewParser().ParseUnverified(proof.IDToken, &stated); malformed == nil && stated.Issuer != p.Issuer {
@@ -183,9 +183,12 @@ func (p *Provider) principal(claims map[string]any) (who access.Principal, err e
 	case strings.HasPrefix(who.Name, "group:") || strings.ContainsFunc(who.Name, func(c rune) bool { return c == ':' || unicode.IsSpace(c) || !unicode.IsPrint(c) }):
 		return who, fmt.Errorf("the user name %q can't be a principal", who.Name)
 	}
-	groups, _ := claims[p.GroupsClaim].([]any)
+	groups, isList := claims[p.GroupsClaim].([]any)
+	if !isList { // Some providers return a single group as a string.
+		groups = []any{claims[p.GroupsClaim]}
+	}
 	for _, group := range groups {
-		if name, is := group.(string); is {
+		if name, is := group.(string); is && name != "" {
 			who.Groups = append(who.Groups, name)
 		}
 	}

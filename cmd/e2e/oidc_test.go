@@ -28,6 +28,21 @@ type identityProvider struct {
 	issuer string
 	// away closes connections without a response, and expired issues expired ID tokens.
 	away, expired atomic.Bool
+	challenge     atomic.Value // of the last device flow
+}
+
+// checkPKCE requires PKCE in the device flow, as Keycloak does.
+func (p *identityProvider) checkPKCE(r *http.Request) error {
+	switch {
+	case r.URL.Path == "/device_authorization":
+		if r.FormValue("code_challenge_method") != "S256" {
+			return errors.New("missing parameter: code_challenge_method")
+		}
+		p.challenge.Store(r.FormValue("code_challenge"))
+	case r.FormValue("grant_type") == string(oidc.GrantTypeDeviceCode) && p.challenge.Load() != oidc.NewSHACodeChallenge(r.FormValue("code_verifier")):
+		return errors.New("PKCE verification failed")
+	}
+	return nil
 }
 
 // users is its storage with test-user2 in the group "ops", and another user without groups.
@@ -90,6 +105,10 @@ func startProvider(t *testing.T) *identityProvider {
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if p.away.Load() {
 			panic(http.ErrAbortHandler)
+		}
+		if err := p.checkPKCE(r); err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
 		}
 		inner.ServeHTTP(w, r)
 	})}
@@ -187,6 +206,31 @@ func TestProviderLogin(t *testing.T) {
 	}
 	if got := troupe(t, env, "quota", "set", "dev", "--limit=cpus:2"); got.status != 5 || !strings.Contains(got.stderr, "update_quotas") {
 		t.Errorf("another user: %v", got)
+	}
+
+	// `troupe logout` also ends the copies of a login.
+	stored, copied := filepath.Join(home, "troupe", "login-"+master.address), filepath.Join(dir, "copy")
+	login, err := os.ReadFile(stored)
+	if err != nil {
+		t.Fatal(err)
+	}
+	write(t, copied, string(login))
+	for _, want := range []string{"Logged out of the context " + master.address, "Not logged in"} {
+		if got := troupe(t, env, "logout"); got.status != 0 || !strings.Contains(got.stdout, want) || got.stderr != "" {
+			t.Errorf("troupe logout: %v, want %q", got, want)
+		}
+	}
+	for _, args := range [][]string{{"agents"}, {"agents", "--credential=" + copied}} {
+		if got := troupe(t, env, args...); got.status == 0 || !strings.Contains(got.stderr, "troupe login") {
+			t.Errorf("%v after the logout: %v", args, got)
+		}
+	}
+	// Without a master, it still removes the login.
+	write(t, stored, string(login))
+	troupe(t, env, "context", "set", master.address, "--master=127.0.0.1:"+freePort(t), "--credential="+stored)
+	got := troupe(t, env, "logout")
+	if _, err := os.Stat(stored); got.status != 0 || !strings.Contains(got.stderr, "has not revoked") || err == nil {
+		t.Errorf("troupe logout without a master: %v", got)
 	}
 }
 

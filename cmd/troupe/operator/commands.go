@@ -35,5 +35,6 @@ func Commands() []*cobra.Command {
 		newTroubleCommand(),
 		newUICommand(),
 		newLoginCommand(),
+		newLogoutCommand(),
 	}
 }

@@ -150,7 +150,8 @@ func logInElsewhere(ctx context.Context, out io.Writer, at *provider.Provider) (
 		return provider.Proof{}, fmt.Errorf("%s doesn't support logins without a browser on this machine; use --device=false, and forward the port with ssh -L", at.Issuer)
 	}
 	asked := provider.Context(ctx)
-	code, err := config.DeviceAuth(asked)
+	verifier := oauth2.GenerateVerifier() // Keycloak requires PKCE here if the client uses it for browsers. Others ignore it.
+	code, err := config.DeviceAuth(asked, oauth2.S256ChallengeOption(verifier))
 	if err != nil {
 		return provider.Proof{}, err
 	}
@@ -158,7 +159,7 @@ func logInElsewhere(ctx context.Context, out io.Writer, at *provider.Provider) (
 	if code.VerificationURIComplete != "" {
 		fmt.Fprintf(out, "or open %s\n", cli.Printable(code.VerificationURIComplete))
 	}
-	token, err := config.DeviceAccessToken(asked, code)
+	token, err := config.DeviceAccessToken(asked, code, oauth2.VerifierOption(verifier))
 	if ctx.Err() != nil {
 		return provider.Proof{}, context.Cause(ctx)
 	}
@@ -191,11 +192,10 @@ func storeLogin(set *flags.Set, name string, leader cli.Endpoint, principal, tok
 			values[flag] = found.Value.String()
 		}
 	}
-	folder, err := os.UserConfigDir()
+	file, err := loginFile(name)
 	if err != nil {
 		return "", err
 	}
-	file := filepath.Join(folder, "troupe", "login-"+url.PathEscape(name))
 	if err := userfile.Replace(file, []byte(principal+" "+token+"\n")); err != nil {
 		return "", err
 	}
@@ -207,4 +207,10 @@ func storeLogin(set *flags.Set, name string, leader cli.Endpoint, principal, tok
 		err = contexts.Use(name)
 	}
 	return name, err
+}
+
+// loginFile returns the path of the file with the login of a context.
+func loginFile(context string) (string, error) {
+	folder, err := os.UserConfigDir()
+	return filepath.Join(folder, "troupe", "login-"+url.PathEscape(context)), err
 }
