@@ -167,10 +167,16 @@ func readName(value *jsonNode, action *rights.Action) (string, error) {
 		if err := resources.ValidateRole(strings.TrimSuffix(name, "/%")); err != nil {
 			return "", value.wrong("%v; expected a role, or ROLE/%% for all roles below it", err)
 		}
-	case action != nil && action.Object == "paths" && !slices.Contains(authorizable, name):
-		return "", value.wrong("endpoint %q has no rule of its own; expected one of %s", name, strings.Join(authorizable, ", "))
+	case action != nil && action.Object == "paths" && !slices.Contains(authorizable, name) && !isService(name):
+		return "", value.wrong("endpoint %q has no rule of its own; expected /services/NAME or one of %s", name, strings.Join(authorizable, ", "))
 	}
 	return name, nil
+}
+
+// isService reports whether a path is /services/NAME. A path below it would never match.
+func isService(path string) bool {
+	name, found := strings.CutPrefix(path, "/services/")
+	return found && name != "" && !strings.Contains(name, "/")
 }
 
 // authorizable are the endpoints that the file can contain, as in Mesos. Not all of them are implemented.

@@ -124,12 +124,18 @@ type Authorizer interface {
 	Rights(who Principal, what rights.Action) *local.Rights
 }
 
-// rightsOf returns a principal's permissions for several actions, except for those that allow everything.
+// rightsOf returns a principal's permissions for several actions, except for those that allow everything. They include
+// those of the masters, if these have authenticated the principal.
 func rightsOf(authorizer Authorizer, who Principal, actions []rights.Action) (set rights.Set) {
-	if authorizer == nil {
-		return nil
-	}
 	for _, action := range actions {
+		for _, one := range who.atMasters {
+			if one.Action == action.ACL {
+				set = append(set, one)
+			}
+		}
+		if authorizer == nil {
+			continue
+		}
 		one := authorizer.Rights(who, action)
 		if rights.AllowAll(one) {
 			continue
@@ -144,11 +150,11 @@ func rightsOf(authorizer Authorizer, who Principal, actions []rights.Action) (se
 
 // allows reports whether a principal has the permissions that a rule requires.
 func allows(authorizer Authorizer, who Principal, rule Rule, path string) bool {
-	return authorizer == nil || !slices.ContainsFunc(rule.Needs, func(action rights.Action) bool {
-		may := authorizer.Rights(who, action)
+	set := rightsOf(authorizer, who, rule.Needs)
+	return !slices.ContainsFunc(rule.Needs, func(action rights.Action) bool {
 		if action == rights.GetEndpoint {
-			return !rights.Allow(may, cmp.Or(rule.Path, path))
+			return !set.May(action, cmp.Or(rule.Path, path))
 		}
-		return !rights.AllowAll(may)
+		return !set.SeesAll(action)
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
@@ -92,7 +93,7 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 			refuse(w, http.StatusForbidden)
 			return
 		}
-		if set := rightsOf(g.Authorizer, Of(r), rule.Within); set != nil {
+		if set := g.within(r, rule); set != nil {
 			r = r.WithContext(withRights(r.Context(), set))
 		}
 		next.ServeHTTP(w, r)
@@ -144,7 +145,37 @@ func (g *Guard) Rights(r *http.Request, group Group, call string) rights.Set {
 		return nil
 	}
 	rule, _ := Find(group, call)
-	return rightsOf(g.Authorizer, Of(r), rule.Within)
+	return g.within(r, rule)
+}
+
+// within returns the permissions that the code behind the guard applies. Wherever it shows tasks or executors, they
+// include those that rights.Set.SeesVariables needs.
+func (g *Guard) within(r *http.Request, rule Rule) rights.Set {
+	who := Of(r)
+	set := rightsOf(g.Authorizer, who, rule.Within)
+	if !slices.Contains(rule.Within, rights.ViewTask) && !slices.Contains(rule.Within, rights.ViewExecutor) {
+		return set
+	}
+	if who.IsZero() && g.IsClosed() { // This endpoint doesn't require authentication, but changes may.
+		who, _ = g.identify(g.closed(), "", r)
+	}
+	if who.ReadOnly || who.Name == "" && g.IsClosed() {
+		return append(set, &local.Rights{Action: rights.RunTask.ACL, Otherwise: false})
+	}
+	return append(set, rightsOf(g.Authorizer, who, []rights.Action{rights.RunTask, rights.TeardownFramework})...)
+}
+
+// AllRights returns the permissions of the sender for all actions. Masters send them to the daemons that accept their
+// credentials.
+func (g *Guard) AllRights(r *http.Request) rights.Set {
+	return rightsOf(g.authorizer(), Of(r), Actions())
+}
+
+func (g *Guard) authorizer() Authorizer {
+	if g == nil {
+		return nil
+	}
+	return g.Authorizer
 }
 
 // LimitsRates reports whether calls of frameworks can be delayed.
@@ -227,6 +258,11 @@ type Principal struct {
 	// ReadOnly principals can't change anything. The v1 APIs check this for each call, and those of frameworks for each
 	// method.
 	ReadOnly bool
+
+	// masters is set if the masters have authenticated the principal for another daemon. atMasters are its permissions
+	// there, which apply in addition to the daemon's own ACLs.
+	masters   *Masters
+	atMasters rights.Set
 }
 
 // IsZero reports whether the client is not authenticated.

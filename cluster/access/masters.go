@@ -9,10 +9,14 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/troupe-project/troupe/messages/local"
 )
 
 // Masters authenticates clients of other daemons by asking the leading master. These daemons therefore accept the same
-// credentials as the masters, and need no copy of them.
+// credentials as the masters, and need no copy of them. The masters' ACLs apply to these clients.
 type Masters struct {
 	// Leader returns the URL of the leading master, without a path. Set it and Client before the first request.
 	Leader func(ctx context.Context) (string, error)
@@ -78,7 +82,7 @@ func (m *Masters) ask(ctx context.Context, proof string) (who Principal, err err
 	if err != nil {
 		return who, fmt.Errorf("find the leading master: %w", err)
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, leader+"/rights", nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, leader+"/rights?acls=true", nil)
 	if err != nil {
 		return who, err
 	}
@@ -96,9 +100,10 @@ func (m *Masters) ask(ctx context.Context, proof string) (who Principal, err err
 		return who, fmt.Errorf("the leading master returned %s", response.Status)
 	}
 	var answer struct {
-		Principal string   `json:"principal"`
-		Groups    []string `json:"groups"`
-		ReadOnly  bool     `json:"read_only"`
+		Principal string            `json:"principal"`
+		Groups    []string          `json:"groups"`
+		ReadOnly  bool              `json:"read_only"`
+		ACLs      []json.RawMessage `json:"acls"`
 	}
 	if err := json.NewDecoder(io.LimitReader(response.Body, 1<<20)).Decode(&answer); err != nil {
 		return who, fmt.Errorf("read the response of the leading master: %w", err)
@@ -106,7 +111,15 @@ func (m *Masters) ask(ctx context.Context, proof string) (who Principal, err err
 	if answer.Principal == "" { // This master doesn't require authentication, so it has verified nothing.
 		return who, errUnproved
 	}
-	return Principal{Name: answer.Principal, Groups: answer.Groups, ReadOnly: answer.ReadOnly}, nil
+	who = Principal{Name: answer.Principal, Groups: answer.Groups, ReadOnly: answer.ReadOnly, masters: m}
+	for _, text := range answer.ACLs {
+		one := &local.Rights{}
+		if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(text, one); err != nil {
+			return Principal{}, fmt.Errorf("read the permissions from the leading master: %w", err)
+		}
+		who.atMasters = append(who.atMasters, one)
+	}
+	return who, nil
 }
 
 // Challenge implements Authenticator. The schemes are those of the masters, which have no common challenge.

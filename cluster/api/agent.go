@@ -185,6 +185,12 @@ func init() {
 func (a *Agent) endpoints() endpoints {
 	all := a.commonEndpoints(access.Within(access.Files...).In(access.ReadOnly)) // the path determines which of the actions is required
 	containers := access.Rule{Realm: access.ReadOnly, Needs: access.ByPath("").Needs, Within: []rights.Action{rights.ViewContainer}}
+	// The usage of tasks, which Mesos doesn't have, requires the permissions for both /monitor/statistics and /state.
+	taskUsage := access.Rule{Realm: access.ReadOnly, Needs: containers.Needs, Path: "/monitor/statistics", Within: []rights.Action{
+		rights.ViewContainer, rights.ViewFramework, rights.ViewExecutor, rights.ViewTask,
+	}}
+	usageMetrics := taskUsage
+	usageMetrics.Path = "/metrics/snapshot"
 	inside := access.Within(rights.LaunchNestedSession, rights.LaunchSessionUnder).In(access.ReadWrite)
 	all.apart = append(all.apart, endpoint{
 		"/api/v1/executor", access.Rule{Realm: access.Executor, Executors: true}, "The v1 executor API: SUBSCRIBE opens a stream of events, other calls report.",
@@ -196,14 +202,14 @@ func (a *Agent) endpoints() endpoints {
 			"All agents, frameworks, tasks and executors that the daemon knows.", a.state},
 		{"/containers", containers, "Containers on this agent with their status and usage. container_id=ID selects one.", a.containers},
 		{"/monitor/statistics", containers, "Resource usage of the executors on this agent.", a.statistics},
-		{"/task-usage", containers, taskUsageHelp, a.taskUsage},
-		{"/usage-history", containers, usageHistoryHelp, a.usage.ServeHTTP},
+		{"/task-usage", taskUsage, taskUsageHelp, a.taskUsage},
+		{"/usage-history", taskUsage, usageHistoryHelp, a.usage.ServeHTTP},
 		{"/forward", inside, "Connects a client to a port in a container, with container_id=ID&port=NUMBER and the header Upgrade: tcp.", a.reads.Forward},
 		{"/container-file", inside, "Reads or writes a file in a running container, with container_id=ID&path=PATH.", a.reads.File},
 		{"/containerizer/debug", access.ByPath("").In(access.ReadOnly), "Pending operations of the containerizer.", get(a.pending)},
 	}...)
 	all.shared = append(all.shared, endpoint{
-		"/metrics/tasks", access.ByPath("/metrics/snapshot").In(access.ReadOnly), "Resource usage of the tasks on this agent for Prometheus, with the names of cAdvisor.",
+		"/metrics/tasks", usageMetrics, "Resource usage of the tasks on this agent for Prometheus, with the names of cAdvisor.",
 		a.usage.Prometheus().ServeHTTP})
 	return all
 }

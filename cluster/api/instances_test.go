@@ -21,6 +21,7 @@ func TestStoredDataOfFrameworks(t *testing.T) {
 	guard.Authenticators[access.Scheduler] = guard.Authenticators[access.ReadWrite]
 	rules, err := access.ParseACLs(`{"permissive": false,
 		"register_frameworks": [{"principals": {"values": ["ops"]}, "roles": {"type": "ANY"}}, {"principals": {"values": ["web"]}, "roles": {"values": ["web"]}}],
+		"run_tasks": [{"principals": {"values": ["ops"]}, "users": {"type": "ANY"}}],
 		"teardown_frameworks": [{"principals": {"values": ["ops"]}, "framework_principals": {"type": "ANY"}}],
 		"view_frameworks": [{"principals": {"type": "ANY"}, "users": {"type": "ANY"}}], "view_tasks": [{"principals": {"type": "ANY"}, "users": {"type": "ANY"}}],
 		"view_executors": [{"principals": {"type": "ANY"}, "users": {"type": "ANY"}}], "view_flags": [{"principals": {"type": "ANY"}, "flags": {"type": "ANY"}}],

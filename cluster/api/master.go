@@ -25,6 +25,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/hooks"
 	"github.com/troupe-project/troupe/cluster/provider"
 	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
@@ -187,7 +188,7 @@ func logFile(virtual, real string) files.Fixed {
 }
 
 // rights returns the caller's permissions, so that a UI can hide actions that would be rejected. Mesos doesn't have
-// this endpoint.
+// this endpoint. With acls=true, it also returns the rules, for daemons that accept the master's credentials.
 func (m *Master) rights(w http.ResponseWriter, r *http.Request) {
 	if !web.Allow(w, r, http.MethodGet, http.MethodHead) {
 		return
@@ -200,6 +201,9 @@ func (m *Master) rights(w http.ResponseWriter, r *http.Request) {
 	}
 	if who.ReadOnly {
 		body = append(body, `,"read_only":true`...)
+	}
+	if web.Query(r).Get("acls") == "true" {
+		body = state.List(body, "acls", m.config.Access.AllRights(r), func(dst []byte, one *local.Rights) []byte { return codec.AppendJSON(dst, one) })
 	}
 	web.JSON(w, r, web.NewBody(append(body, '}')))
 }

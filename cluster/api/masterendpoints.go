@@ -16,7 +16,7 @@ func (m *Master) endpoints() endpoints {
 	changes := access.Rule{Realm: access.ReadWrite} // each call of the v1 API has its own rule
 	// The stored data of frameworks contains secrets, such as passwords in environment variables of Marathon's apps. A
 	// framework's own principal can read its data. Other principals must be allowed to view and control all frameworks.
-	stored := access.Needs(append([]rights.Action{rights.RegisterFramework, rights.TeardownFramework}, access.Cluster...)...)
+	stored := access.Needs(append([]rights.Action{rights.RegisterFramework, rights.RunTask, rights.TeardownFramework}, access.Cluster...)...)
 	all := m.commonEndpoints(access.Rule{Realm: access.ReadOnly, Needs: access.Files[1:]})
 	all.apart = append(all.apart, []endpoint{
 		{"/api/v1/scheduler", access.Rule{Realm: access.Scheduler}, "The v1 scheduler API: SUBSCRIBE opens a stream of events, other calls change something.",
@@ -96,7 +96,7 @@ func (m *Master) endpoints() endpoints {
 		{"/task-usage", access.Within(rights.ViewTask).In(access.ReadOnly), taskUsageHelp, m.taskUsage},
 		{"/usage-history", access.Within(rights.ViewTask).In(access.ReadOnly), usageHistoryHelp, m.usageHistory},
 		// Services, such as Marathon, and the login of the web UI.
-		{"/services", access.Rule{Realm: access.ReadOnly, Identify: true, Within: []rights.Action{rights.GetEndpoint, rights.RunTask, rights.TeardownFramework}},
+		{"/services", access.Rule{Realm: access.ReadOnly, Identify: true, Within: []rights.Action{rights.GetEndpoint}},
 			"The services of --service_principals, and below /services/NAME/ the API of each.", m.services},
 		{"/session", access.Rule{Identify: true}, "The login of the web UI. POST logs in with principal and secret, and DELETE logs out.", m.session},
 		{"/terminal", access.Rule{Identify: true, Within: append([]rights.Action{rights.ViewFramework, rights.ViewTask}, terminalRights...)},

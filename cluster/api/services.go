@@ -45,7 +45,7 @@ func (m *Master) findServices(who rights.Set) []service {
 			Name: info.GetName(), Kind: webui.ServiceKind(info.GetName()), Path: "/services/" + url.PathEscape(info.GetName()) + "/",
 			URL: info.GetWebuiUrl(), FrameworkID: info.GetId().GetValue(), principal: info.GetPrincipal(), registered: max(fact.RegisteredTime, fact.ReregisteredTime),
 		}
-		if one.URL != "" && slices.Contains(m.config.ServicePrincipals, one.principal) && mayRead(who, one.Name) {
+		if one.URL != "" && slices.Contains(m.config.ServicePrincipals, one.principal) && who.CheckService(one.Name) == nil {
 			found = append(found, one)
 		}
 	}
@@ -53,17 +53,6 @@ func (m *Master) findServices(who rights.Set) []service {
 		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(b.registered, a.registered))
 	})
 	return slices.CompactFunc(found, func(a, b service) bool { return a.Name == b.Name })
-}
-
-// mayRead reports whether a user may read from a service.
-func mayRead(who rights.Set, name string) bool { return who.May(rights.GetEndpoint, "/services/"+name) }
-
-// mayChange reports whether a user may make changes in a service. Its tasks can run as any user, and be killed.
-func mayChange(who rights.Set, one service) error {
-	if !who.SeesAll(rights.RunTask) {
-		return errors.New("Not authorized: the ACLs (" + rights.RunTask.ACL + ") do not allow it for all users")
-	}
-	return who.Check(rights.TeardownFramework, one.principal)
 }
 
 // services handles /services, which Mesos doesn't have: the list of services, and below it their APIs.
@@ -85,29 +74,27 @@ func (m *Master) services(w http.ResponseWriter, r *http.Request) {
 	if !m.config.Access.Require(w, r) {
 		return
 	}
-	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
-	if !reads && !access.SameOrigin(r) {
+	if r.Method != http.MethodGet && r.Method != http.MethodHead && !access.SameOrigin(r) {
 		web.Refuse(http.StatusForbidden, "Requests of other web sites are not allowed").Send(w)
 		return
 	}
-	all := m.findServices(access.Rights(r))
-	place := slices.IndexFunc(all, func(one service) bool { return one.Name == name })
-	if place < 0 {
-		text := "There is no service '" + name + "', or you have no permission to use it. A service is a connected framework whose principal is in --service_principals of the masters"
+	to := service{Name: name}
+	all := m.findServices(nil)
+	if place := slices.IndexFunc(all, func(one service) bool { return one.Name == name }); place >= 0 {
+		to = all[place]
+	} else if access.Rights(r).CheckService(name) == nil { // Other users must not learn whether it exists.
+		text := "There is no service '" + name + "'. A service is a connected framework whose principal is in --service_principals of the masters"
 		web.Refuse(http.StatusNotFound, text).Send(w)
 		return
 	}
-	if !reads {
-		if access.Of(r).ReadOnly {
-			web.Refuse(http.StatusForbidden, access.Name(r)+" may only read").Send(w)
-			return
-		}
-		if err := mayChange(access.Rights(r), all[place]); err != nil {
-			web.Refuse(http.StatusForbidden, err.Error()).Send(w)
-			return
-		}
+	path, _ := url.PathUnescape(rest) // splitServicePath has validated it
+	r, done, err := m.config.Access.Admit(r, access.Service{Name: name, Principal: to.principal}, path)
+	if err != nil {
+		web.Refuse(http.StatusForbidden, err.Error()).Send(w)
+		return
 	}
-	m.passToService(w, r, all[place], rest)
+	defer done()
+	m.passToService(w, r, to, rest)
 }
 
 // splitServicePath returns the name of the service and the escaped path of its API.
@@ -177,6 +164,9 @@ func (m *Master) passToService(w http.ResponseWriter, r *http.Request, to servic
 		if token, ok := m.config.Access.ForService(to.principal, user); ok {
 			request.Header.Set("Authorization", "Bearer "+token)
 		}
+	}
+	if access.Of(r).ReadOnly {
+		request.Header.Set(access.ReadOnlyHeader, "true")
 	}
 	timeout := time.AfterFunc(serviceTimeout, cancel)
 	answer, err := m.toServices.RoundTrip(request) // without redirects, which could lead anywhere

@@ -14,23 +14,26 @@ import (
 )
 
 // Set contains the permissions for several actions. Actions that it doesn't contain are allowed; nil allows everything.
+// If it contains an action several times, all entries must allow it.
 type Set []*local.Rights
 
 // May reports whether the action is allowed for an object. The object is a text as in an ACL: a role, a user, a
 // principal or a path, depending on Action.Object. It is empty for actions without named objects.
-func (s Set) May(what Action, object string) bool { return Allow(s.to(what), object) }
+func (s Set) May(what Action, object string) bool {
+	return s.every(what, func(r *local.Rights) bool { return Allow(r, object) })
+}
 
 // MayAny reports whether the action may be allowed for any object.
-func (s Set) MayAny(what Action) bool { return AllowAny(s.to(what)) }
+func (s Set) MayAny(what Action) bool { return s.every(what, AllowAny) }
 
-// to returns the permissions for an action; nil: it is allowed.
-func (s Set) to(what Action) *local.Rights {
+// every reports whether all entries for an action allow something.
+func (s Set) every(what Action, allows func(*local.Rights) bool) bool {
 	for _, one := range s {
-		if one.Action == what.ACL {
-			return one
+		if one.Action == what.ACL && !allows(one) {
+			return false
 		}
 	}
-	return nil
+	return true
 }
 
 // Check is like May, but returns an error that contains the missing permission.
@@ -41,6 +44,20 @@ func (s Set) Check(what Action, object string) error {
 	// It begins with a capital letter, like all errors for clients of Mesos.
 	return errors.New("Not authorized: the ACLs (" + what.ACL + ") do not allow it for '" + object + "'")
 }
+
+// CheckService returns an error if the user may not read from the API of the framework with this name.
+func (s Set) CheckService(name string) error { return s.Check(GetEndpoint, "/services/"+name) }
+
+// CheckControl returns an error if the user may not change the apps, jobs or tasks of a framework with this principal.
+// Such a change can run a task as any user, and kill all others.
+func (s Set) CheckControl(principal string) error {
+	if !s.SeesAll(RunTask) {
+		return errNotAllUsers
+	}
+	return s.Check(TeardownFramework, principal)
+}
+
+var errNotAllUsers = errors.New("Not authorized: the ACLs (run_tasks) do not allow it for all users")
 
 // Allow reports whether the rights allow the action for an object. Nil allows everything.
 func Allow(r *local.Rights, object string) bool {

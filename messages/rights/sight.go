@@ -24,6 +24,16 @@ func (s Set) SeesExecutor(info *mesos.ExecutorInfo, of *mesos.FrameworkInfo) boo
 	return s.May(ViewExecutor, UserOf(info, of))
 }
 
+// HiddenValue replaces the value of an environment variable that the user may not see. Marathon and Chronos reject
+// definitions that contain it.
+const HiddenValue = "***hidden***"
+
+// SeesVariables reports whether the user may see the values of environment variables in the tasks and executors of a
+// framework. They often contain passwords, so this requires the permission to change them.
+func (s Set) SeesVariables(of *mesos.FrameworkInfo) bool {
+	return s.CheckControl(of.GetPrincipal()) == nil
+}
+
 // UserOf returns the user that runs an executor.
 func UserOf(info *mesos.ExecutorInfo, of *mesos.FrameworkInfo) string {
 	return cmp.Or(info.GetCommand().GetUser(), of.GetUser())
@@ -79,4 +89,4 @@ func (s Set) SeesOperation(operation *mesos.Operation) bool {
 }
 
 // SeesAll reports whether the user may see all objects of an action.
-func (s Set) SeesAll(what Action) bool { return AllowAll(s.to(what)) }
+func (s Set) SeesAll(what Action) bool { return s.every(what, AllowAll) }

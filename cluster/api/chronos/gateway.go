@@ -42,13 +42,14 @@ func Standing(front *standby.Front) http.Handler {
 // prefixes are the path prefixes of Chronos 3 and 2.
 var prefixes = []string{"/v1/scheduler", "/scheduler"}
 
-// Chronos doesn't use the permissions of Mesos. Authenticated clients may use the whole API, and everybody may check
-// whether it responds.
+// All resources require authentication, except for /ping. Guard.Admit authorizes the requests.
 func init() {
 	access.Define(access.ChronosEndpoints, func() map[string]access.Rule {
 		rules := map[string]access.Rule{"/ping": {}, "/metrics": {Realm: access.Marathon}}
 		for _, prefix := range prefixes {
-			rules[prefix] = access.Rule{Realm: access.Marathon}
+			for name := range resources {
+				rules[prefix+"/"+name] = access.Rule{Realm: access.Marathon}
+			}
 		}
 		return rules
 	})
@@ -68,7 +69,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		name, rest, _ := strings.Cut(rest, "/")
 		if serve, found := resources[name]; found {
-			g.Serve(prefix, w, r, func(w http.ResponseWriter, r *http.Request) { serve(g, w, r, rest) })
+			g.Serve(prefix+"/"+name, w, r, func(w http.ResponseWriter, r *http.Request) { serve(g, w, r, rest) })
 			return
 		}
 	}

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/gateway"
+	"github.com/troupe-project/troupe/cluster/api/internal/variables"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 )
@@ -28,6 +30,9 @@ func (g *Gateway) plan(w http.ResponseWriter, r *http.Request, _ string) {
 			refuse(i, err.Error())
 		}
 		call.Jobs = append(call.Jobs, &pb.PutJob{Job: job, Dependent: len(job.Parents) > 0})
+	}
+	if access.Of(r).ReadOnly { // The result must not depend on whether the client has guessed a value.
+		call = variables.Hide(call)
 	}
 	changes := []object{}
 	if len(wrong) == 0 {

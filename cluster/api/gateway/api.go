@@ -18,8 +18,10 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/variables"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // Config contains the settings of an API.
@@ -28,6 +30,8 @@ type Config struct {
 	Address string
 	// Access protects the API; nil: no protection.
 	Access *access.Guard
+	// Service identifies the framework in the ACLs of the masters.
+	Service access.Service
 	// Reader is a principal with read-only access; empty: none.
 	Reader string
 	// Cluster returns the name of the master's cluster, or "" if it has none; nil: unknown.
@@ -53,15 +57,19 @@ type API struct {
 	SendError func(w http.ResponseWriter, err error)
 }
 
-// Serve authenticates a request and calls the handler. Clients with read-only access may only use GET, which never
-// changes anything in these APIs.
+// Serve authenticates and authorizes a request, and calls the handler.
 func (a *API) Serve(endpoint string, w http.ResponseWriter, r *http.Request, handler http.HandlerFunc) {
 	a.Access.Protect(endpoint, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		who := access.Of(r)
-		if (who.ReadOnly || a.Reader != "" && who.Name == a.Reader) && r.Method != http.MethodGet && r.Method != http.MethodHead {
-			a.SendError(w, web.Refuse(http.StatusForbidden, "Not Authorized to perform this action: "+who.Name+" may only read"))
+		if who := access.Of(r); a.Reader != "" && who.Name == a.Reader {
+			who.ReadOnly = true
+			r = r.WithContext(access.With(r.Context(), who))
+		}
+		r, done, err := a.Access.Admit(r, a.Service, r.URL.Path)
+		if err != nil {
+			a.SendError(w, web.Refuse(http.StatusForbidden, err.Error()))
 			return
 		}
+		defer done()
 		handler(w, r)
 	})).ServeHTTP(w, r)
 }
@@ -100,8 +108,14 @@ type refused interface {
 }
 
 // Ask sends a call to the scheduler. If it doesn't return the expected response, an error is sent to the client, and ok
-// is false.
+// is false. For clients that may only read, the response doesn't contain the values of variables.
 func Ask[Answer proto.Message](a *API, w http.ResponseWriter, r *http.Request, call proto.Message) (answer Answer, ok bool) {
+	readOnly := access.Of(r).ReadOnly
+	if !readOnly && variables.AreHidden(call) {
+		a.SendError(w, web.Refuse(http.StatusUnprocessableEntity, "A variable has the value "+rights.HiddenValue+
+			", because the definition was read without the permission to change it. Set the real value, or read the definition again"))
+		return answer, false
+	}
 	received, err := AskStarted(r.Context(), a.Messenger, a.Scheduler, call, func(answer actors.Message) bool {
 		refused, isRefused := answer.(refused)
 		return isRefused && refused.GetStatus() == http.StatusServiceUnavailable
@@ -117,6 +131,8 @@ func Ask[Answer proto.Message](a *API, w http.ResponseWriter, r *http.Request, c
 		a.SendError(w, refused)
 	case !ok:
 		a.SendError(w, web.Refuse(http.StatusInternalServerError, "unexpected response of the scheduler"))
+	case readOnly:
+		answer = variables.Hide(answer)
 	}
 	return answer, ok
 }

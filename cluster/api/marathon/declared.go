@@ -1,14 +1,18 @@
 package marathon
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 
 	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/gateway"
+	"github.com/troupe-project/troupe/cluster/api/internal/variables"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
@@ -20,6 +24,9 @@ func (g *Gateway) plan(w http.ResponseWriter, r *http.Request, _ []string) {
 	changes, ok := g.readDeclared(w, r)
 	if !ok {
 		return
+	}
+	if access.Of(r).ReadOnly {
+		changes = g.withStoredValues(r.Context(), changes)
 	}
 	planned, ok := gateway.Ask[*pb.AppsPlanned](g.API, w, r, &pb.ChangeApps{Changes: changes, DryRun: true})
 	if !ok {
@@ -33,6 +40,25 @@ func (g *Gateway) plan(w http.ResponseWriter, r *http.Request, _ []string) {
 		}
 	}
 	web.Value(w, http.StatusOK, object{"changes": list})
+}
+
+// withStoredValues replaces the values of variables by those of the existing apps and pods. Otherwise, a client that
+// may not see them could test its guesses with plans.
+func (g *Gateway) withStoredValues(ctx context.Context, changes []*pb.AppChange) []*pb.AppChange {
+	call := variables.Hide(&pb.ChangeApps{Changes: changes, DryRun: true})
+	ctx, cancel := context.WithTimeout(ctx, gateway.Timeout)
+	defer cancel()
+	answer, _ := g.Messenger.Ask(ctx, g.Scheduler, call)
+	planned, _ := answer.(*pb.AppsPlanned) // nil after an error, which the plan itself reports
+	changes = proto.CloneOf(call).Changes
+	for i, stored := range planned.GetChanges() {
+		if asked := changes[i].App; asked.Pod != nil {
+			variables.CopyValues(asked.Pod, stored.Before.GetPod())
+		} else {
+			variables.CopyValues(asked, stored.Before)
+		}
+	}
+	return changes
 }
 
 func (g *Gateway) apply(w http.ResponseWriter, r *http.Request, _ []string) {

@@ -12,6 +12,8 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/variables"
 	"github.com/troupe-project/troupe/messages/calls"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
@@ -88,6 +90,9 @@ func (g *Gateway) events(w http.ResponseWriter, r *http.Request, _ []string) {
 		case event, more := <-waiting:
 			if !more {
 				return
+			}
+			if access.Of(r).ReadOnly {
+				event = variables.Hide(event)
 			}
 			alive = send(g.frames.of(event))
 		case <-ticker.C:

@@ -110,8 +110,8 @@ var resources = map[string]handler{
 	"apply":       (*Gateway).apply,
 }
 
-// Marathon doesn't use the permissions of Mesos. Authenticated clients may use the whole API, and everybody may check
-// whether it responds.
+// All resources require authentication, except for those that show whether Marathon responds. Guard.Admit authorizes
+// the requests.
 func init() {
 	access.Define(access.MarathonEndpoints, func() map[string]access.Rule {
 		rules := map[string]access.Rule{}

@@ -54,7 +54,7 @@ func (h *History) Run(ctx context.Context) {
 			return
 		}
 		at := time.Now().Round(Interval)
-		h.add(at, h.read(ctx))
+		h.add(at, h.read(ctx, nil))
 	}
 }
 

@@ -5,6 +5,7 @@ package usage
 import (
 	"context"
 	"runtime"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -13,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // Meter measures the containers of running tasks.
@@ -36,11 +38,15 @@ type reading struct {
 // timeout limits the duration of all measurements together. Containers without a result are omitted.
 const timeout = 5 * time.Second
 
-// read measures all containers in which tasks run.
-func (m *Meter) read(ctx context.Context) []*reading {
+// read measures the containers of all running tasks that a reader may view.
+func (m *Meter) read(ctx context.Context, who rights.Set) []*reading {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	tasks := m.View.TaskRuns(local.LocalTaskChanged_LAUNCHED)
+	tasks := slices.DeleteFunc(m.View.TaskRuns(local.LocalTaskChanged_LAUNCHED), func(run view.TaskRun) bool {
+		executor := run.Executor.GetExecutor()
+		return !who.SeesFramework(run.Framework) || !who.SeesExecutor(executor, run.Framework) || !who.SeesTask(run.Task, run.Framework) ||
+			!who.May(rights.ViewContainer, rights.UserOf(executor, run.Framework))
+	})
 	results := make([]*reading, len(tasks))
 	// Reading a container's statistics from the kernel takes some time, so it uses all CPUs.
 	var readers errgroup.Group

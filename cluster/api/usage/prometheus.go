@@ -8,6 +8,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // quotaPeriod is the period of CPU limits in microseconds.
@@ -62,11 +65,11 @@ var metrics = []metric{
 	{"container_last_seen", "Time of the measurement, in seconds since 1970.", prometheus.GaugeValue, func(r *reading) (float64, bool) { return of(r.Timestamp) }},
 }
 
-// Prometheus returns a handler that measures the containers for each request.
+// Prometheus returns a handler that measures the containers for each request, as far as the client may view them.
 func (m *Meter) Prometheus() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		registry := prometheus.NewRegistry()
-		registry.MustRegister(&collector{m, r.Context()})
+		registry.MustRegister(&collector{m, r.Context(), access.Rights(r)})
 		promhttp.HandlerFor(registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError}).ServeHTTP(w, r)
 	})
 }
@@ -75,6 +78,7 @@ func (m *Meter) Prometheus() http.Handler {
 type collector struct {
 	meter *Meter
 	ctx   context.Context
+	who   rights.Set
 }
 
 // Describe sends nothing, because the metrics depend on the isolators.
@@ -84,7 +88,7 @@ var labels = []string{"name", "image", "id", "app", "framework", "role"}
 
 // Collect implements prometheus.Collector.
 func (c *collector) Collect(ch chan<- prometheus.Metric) {
-	readings := c.meter.read(c.ctx)
+	readings := c.meter.read(c.ctx, c.who)
 	for _, m := range metrics {
 		description := prometheus.NewDesc(m.name, m.help, labels, nil)
 		for _, r := range readings {

@@ -90,7 +90,7 @@ func TestHistory(t *testing.T) {
 	begin := time.Unix(1e9, 0)
 	for containers.seconds = 0; containers.seconds <= 4200; containers.seconds += 10 {
 		if containers.seconds < 2000 || containers.seconds > 2100 {
-			h.add(begin.Add(time.Duration(containers.seconds)*time.Second), h.read(t.Context()))
+			h.add(begin.Add(time.Duration(containers.seconds)*time.Second), h.read(t.Context(), nil))
 		}
 	}
 	query := "/usage-history?framework_id=F&task_id=" + url.QueryEscape("shop_web.instance-1._app.1") + "&task_id=own&task_id=shares&task_id=unknown"

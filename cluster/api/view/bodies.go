@@ -259,7 +259,10 @@ func (v *OfMaster) tasks(who rights.Set, framework string, selects func(id strin
 			}
 			for shelf := range node.tasks {
 				for task := range node.tasks[shelf].Read {
-					if selects(task.TaskId.GetValue()) && who.SeesTask(task.Task, node.fact.Framework) {
+					if !selects(task.TaskId.GetValue()) {
+						continue
+					}
+					if task = task.to(who, node.fact.Framework); task != nil {
 						found = append(found, task)
 					}
 				}

@@ -58,6 +58,9 @@ func (e *Event) To(who rights.Set) *Event {
 		if e.of == nil || !who.SeesTask(e.Fact.GetTask().Task, e.of) {
 			return nil
 		}
+		if seen := withVisibleValues(who, e.of, e.Fact); seen != e.Fact {
+			return &Event{Type: e.Type, Fact: seen}
+		}
 	case masterv1.Event_AGENT_ADDED:
 		if seen := e.Agent.to(who); seen != e.Agent {
 			return &Event{Type: e.Type, Fact: e.Fact, Agent: seen}

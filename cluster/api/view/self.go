@@ -241,9 +241,16 @@ func (v *OfAgent) visibleRuns(who rights.Set) iter.Seq2[*localFramework, *localR
 	}
 }
 
-// visible iterates over the tasks of a run that a reader may view.
+// visible iterates over the tasks of a run as a reader may view them.
 func (r *localRun) visible(who rights.Set, of *localFramework) iter.Seq[*local.LocalTaskChanged] {
-	return filter(r.tasks.Read, func(task *local.LocalTaskChanged) bool { return who.SeesTask(task.Task, of.fact.GetFramework()) })
+	return func(yield func(*local.LocalTaskChanged) bool) {
+		info := of.fact.GetFramework()
+		for task := range r.tasks.Read {
+			if who.SeesTask(task.Task, info) && !yield(withVisibleValues(who, info, task)) {
+				return
+			}
+		}
+	}
 }
 
 // UserOf returns the user of the executor in a container. known is false if the executor doesn't exist anymore.

@@ -35,11 +35,11 @@ func (v *OfAgent) Frameworks(who rights.Set) (active, completed []*mesos.Framewo
 func (v *OfAgent) Executors(who rights.Set) (active, completed []*local.LocalExecutorChanged) {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
-	for _, run := range v.visibleRuns(who) {
-		if run.fact.Completed {
-			completed = append(completed, run.fact)
+	for framework, run := range v.visibleRuns(who) {
+		if seen := withVisibleValues(who, framework.fact.GetFramework(), run.fact); seen.Completed {
+			completed = append(completed, seen)
 		} else {
-			active = append(active, run.fact)
+			active = append(active, seen)
 		}
 	}
 	return active, completed
@@ -64,7 +64,7 @@ func (v *OfAgent) Task(who rights.Set, framework, id string) (found *local.Local
 	defer v.mu.RUnlock()
 	for f, run := range v.visibleRuns(who) {
 		if task := run.tasks.Get(id); task != nil && f.fact.GetFramework().GetId().GetValue() == framework && who.SeesTask(task.Task, f.fact.GetFramework()) {
-			found = task
+			found = withVisibleValues(who, f.fact.GetFramework(), task)
 		}
 	}
 	return found

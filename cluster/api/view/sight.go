@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/cluster/api/internal/variables"
 	"github.com/troupe-project/troupe/cluster/api/state"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -17,9 +18,9 @@ import (
 // Readers with limited permissions get the same records as others, except for hidden ones. Responses are shared between
 // readers with the same permissions (Answers).
 
-// visible removes frameworks that a reader may not view, and hidden tasks and executors of the others.
+// visible removes frameworks that a reader may not view, and hidden tasks, executors and values of the others.
 func visible(all []*Framework, who rights.Set) []*Framework {
-	if who.SeesAll(rights.ViewFramework) && who.SeesAll(rights.ViewTask) && who.SeesAll(rights.ViewExecutor) {
+	if len(who) == 0 {
 		return all
 	}
 	seen := make([]*Framework, 0, len(all))
@@ -40,16 +41,46 @@ func (f *Framework) to(who rights.Set) *Framework {
 		}
 	}
 	seen.Executors = slices.DeleteFunc(slices.Clone(f.Executors), func(e *Executor) bool { return !who.SeesExecutor(e.Info, info) })
+	if !who.SeesVariables(info) {
+		for i, e := range seen.Executors {
+			seen.Executors[i] = &Executor{Info: variables.Hide(e.Info), AgentID: e.AgentID, amount: e.amount}
+		}
+	}
 	return &seen
 }
 
-// visibleTasks removes hidden tasks and nil elements. all is set if no task is hidden.
+// visibleTasks returns the tasks as a reader may view them. all is set if nothing is hidden; otherwise, nil elements are
+// removed, too.
 func visibleTasks(tasks []*Task, of *mesos.FrameworkInfo, who rights.Set) (seen []*Task, all bool) {
-	hidden := func(task *Task) bool { return task != nil && !who.SeesTask(task.Task, of) }
-	if !slices.ContainsFunc(tasks, hidden) {
+	if !slices.ContainsFunc(tasks, func(task *Task) bool { return task.to(who, of) != task }) {
 		return tasks, true
 	}
-	return slices.DeleteFunc(slices.Clone(tasks), func(task *Task) bool { return task == nil || hidden(task) }), false
+	for _, task := range tasks {
+		if task = task.to(who, of); task != nil {
+			seen = append(seen, task)
+		}
+	}
+	return seen, false
+}
+
+// to returns the task as a reader may view it: the task itself if nothing is hidden, and nil if all of it is.
+func (t *Task) to(who rights.Set, of *mesos.FrameworkInfo) *Task {
+	if t == nil || !who.SeesTask(t.Task, of) {
+		return nil
+	}
+	if seen := withVisibleValues(who, of, t.Task); seen != t.Task {
+		return &Task{Task: seen, launched: t.launched, FailedBefore: t.FailedBefore}
+	}
+	return t
+}
+
+// withVisibleValues returns a message about a framework's task or executor, without the values of its variables if the
+// reader may not view them.
+func withVisibleValues[M proto.Message](who rights.Set, of *mesos.FrameworkInfo, message M) M {
+	if who.SeesVariables(of) {
+		return message
+	}
+	return variables.Hide(message)
 }
 
 // agentsTo returns the agents without resources of hidden roles. same is set if nothing is hidden.

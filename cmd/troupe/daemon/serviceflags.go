@@ -145,9 +145,6 @@ func (f *serviceFlags) begin(log zerolog.Logger, via string) (*service, error) {
 		return nil, cli.UsageError{Err: err}
 	}
 	if f.byMasters {
-		if api.Access == nil {
-			api.Access = &identity.Guard{Group: f.group, Authenticators: map[identity.Realm][]identity.Authenticator{}}
-		}
 		api.Access.Authenticators[identity.Marathon] = append(api.Access.Authenticators[identity.Marathon], &identity.Masters{
 			Client: access.Client, Leader: func(ctx context.Context) (string, error) {
 				leader, err := f.master.Leader(ctx, f.way)
@@ -160,6 +157,10 @@ func (f *serviceFlags) begin(log zerolog.Logger, via string) (*service, error) {
 		return nil, err
 	}
 	api.Address, api.Log = at.address, log
+	api.Service = identity.Service{Name: f.options.Info.GetName(), Principal: f.options.Info.GetPrincipal()}
+	if api.Service.Principal == "" && own != nil { // The master assigns it to the framework.
+		api.Service.Principal = own.Principal
+	}
 	var cluster atomic.Value
 	f.options.HTTP.Subscribed = func(name string) { cluster.Store(name) }
 	api.Cluster = func() string {

@@ -152,7 +152,7 @@ func (f *serviceGuard) define(set *flags.Set) {
 		"credentials that API clients must provide: user:password (default: MESOSPHERE_HTTP_CREDENTIALS)")
 	set.TextVar(&f.readers, "http_readonly_credentials",
 		"credentials for read-only API access: user:password; requires --http_credentials")
-	set.BoolVar(&f.byMasters, "http_master_credentials", "also accept the credentials that the leading master accepts")
+	set.BoolVar(&f.byMasters, "http_master_credentials", "also accept the credentials that the leading master accepts, with the permissions in its ACLs")
 	set.TextVar(&f.realm, "http_realm", "authentication realm that browsers show")
 	set.Secret("http_credentials", "http_readonly_credentials")
 }
@@ -161,37 +161,47 @@ func (f *serviceGuard) define(set *flags.Set) {
 // instances forward the clients' credentials. own is the credential for the master, which forwards requests of its users
 // with tokens for this principal; nil: there is none.
 func (f *serviceGuard) guard(own *identity.Credential) (api gateway.Config, err error) {
-	if f.credentials == "" {
-		if f.readers != "" {
-			return api, errors.New("flag --http_readonly_credentials requires --http_credentials; without it, anyone could make changes")
-		}
-		return api, nil
-	}
-	user, err := login("http_credentials", f.credentials)
-	if err != nil {
-		return api, err
-	}
-	known := []identity.Credential{user}
-	if f.readers != "" {
-		one, err := login("http_readonly_credentials", f.readers)
-		if err != nil {
+	var accepted []identity.Authenticator
+	switch {
+	case f.credentials != "":
+		var basic realm
+		if basic, api.Reader, err = f.basic(); err != nil {
 			return api, err
 		}
-		if api.Reader = one.Principal; api.Reader == user.Principal {
-			return api, errors.New("flag --http_readonly_credentials: expected a different user than in --http_credentials")
-		}
-		known = append(known, one)
+		accepted = append(accepted, basic)
+	case f.readers != "":
+		return api, errors.New("flag --http_readonly_credentials requires --http_credentials; without it, anyone could make changes")
+	case !f.byMasters:
+		return api, nil
 	}
-	if strings.ContainsFunc(f.realm, func(c rune) bool { return c == '"' || c == '\\' || !unicode.IsPrint(c) }) {
-		return api, errors.New("flag --http_realm: expected text without quotation marks and backslashes")
-	}
-	basic := realm{identity.Basic{Credentials: identity.NewCredentials(known...)}, f.realm}
-	accepted := []identity.Authenticator{basic}
 	if own != nil && own.Secret != "" {
 		accepted = append(accepted, identity.NewServiceTokens(own.Secret))
 	}
 	api.Access = &identity.Guard{Group: f.group, Authenticators: map[identity.Realm][]identity.Authenticator{identity.Marathon: accepted}}
 	return api, nil
+}
+
+// basic returns the authenticator for the credentials in the flags, and the user who may only read.
+func (f *serviceGuard) basic() (basic realm, reader string, err error) {
+	user, err := login("http_credentials", f.credentials)
+	if err != nil {
+		return basic, "", err
+	}
+	known := []identity.Credential{user}
+	if f.readers != "" {
+		one, err := login("http_readonly_credentials", f.readers)
+		if err != nil {
+			return basic, "", err
+		}
+		if reader = one.Principal; reader == user.Principal {
+			return basic, "", errors.New("flag --http_readonly_credentials: expected a different user than in --http_credentials")
+		}
+		known = append(known, one)
+	}
+	if strings.ContainsFunc(f.realm, func(c rune) bool { return c == '"' || c == '\\' || !unicode.IsPrint(c) }) {
+		return basic, "", errors.New("flag --http_realm: expected text without quotation marks and backslashes")
+	}
+	return realm{identity.Basic{Credentials: identity.NewCredentials(known...)}, f.realm}, reader, nil
 }
 
 // login parses a flag with user:password.
