@@ -20,6 +20,9 @@ const awaited = 64
 
 // apply makes the changes. Removals come last, and only if everything else has succeeded.
 func (p planner) apply(ctx context.Context, out io.Writer, changes []change) error {
+	if err := checkCompared(changes); err != nil {
+		return err
+	}
 	of := func(kinds ...string) (some []change) {
 		for _, c := range changes {
 			if (c.isOne() || c.unfinished) && c.Action != remove && slices.Contains(kinds, c.Kind) {

@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/diff"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/pattern"
 )
@@ -25,6 +26,7 @@ type compose struct {
 	skip       bool // whether to leave out what has no equivalent
 
 	variables map[string]string
+	secrets   diff.Secrets
 	unset     map[string]bool
 	nodes     int
 	services  *yaml.Node

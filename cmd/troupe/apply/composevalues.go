@@ -71,12 +71,13 @@ func endOfExpression(text string) int {
 }
 
 // evaluate returns the value of the content of ${…}.
-func (c *compose) evaluate(expression string) (string, error) {
+func (c *compose) evaluate(expression string) (result string, err error) {
 	parts := composeExpression().FindStringSubmatch(expression)
 	if parts == nil {
 		return "", fmt.Errorf("invalid variable ${%s}", expression)
 	}
 	name, operator, word := parts[1], parts[2], parts[3]
+	defer func() { c.secrets.Add(name, result, result) }()
 	value, isSet := c.variables[name]
 	isGiven := isSet && (value != "" || !strings.HasPrefix(operator, ":"))
 	switch strings.TrimPrefix(operator, ":") {
@@ -105,6 +106,7 @@ func (c *compose) variable(name string) string {
 	if !isSet {
 		c.unset[name] = true
 	}
+	c.secrets.Add(name, value, value) // The conversion splits texts, so only the value can be found again.
 	return value
 }
 

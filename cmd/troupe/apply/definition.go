@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/diff"
 	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -52,6 +53,7 @@ type definitions struct {
 	// ignored contains warnings about unknown fields, which Marathon and Chronos accept, because definitions can contain
 	// comments, and about fields that are set several times.
 	ignored []string
+	secrets diff.Secrets // that variables have inserted
 }
 
 func (d definitions) warn(out io.Writer) {
@@ -80,6 +82,7 @@ func readDefinitions(sources []source, variables variables, converted *compose) 
 	}
 	if converted != nil {
 		r.found.all, r.found.groups = append(r.found.all, converted.apps...), append(r.found.groups, converted.group)
+		r.found.secrets.Merge(converted.secrets)
 	}
 	places := map[string]string{}
 	for _, one := range r.found.all {
@@ -137,7 +140,7 @@ func (r *reader) read(from source, node *yaml.Node, above string) error {
 func (r *reader) readGroup(from source, node *yaml.Node, above string) error {
 	id := above
 	if given := member(node, "id"); given != nil {
-		name, _, err := r.variables.expand(given.Value)
+		name, _, err := r.variables.expand(given.Value, &r.found.secrets)
 		if err != nil {
 			return from.errorf(given, "%w", err)
 		}
@@ -334,7 +337,7 @@ func isText(field protoreflect.FieldDescriptor) bool {
 }
 
 func (r *reader) scalar(from source, node *yaml.Node, isText bool) (any, error) {
-	expanded, whole, err := r.variables.expand(node.Value)
+	expanded, whole, err := r.variables.expand(node.Value, &r.found.secrets)
 	if err != nil {
 		return nil, from.errorf(node, "%w", err)
 	}

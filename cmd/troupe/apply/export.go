@@ -45,6 +45,9 @@ default values are left out. Existing files are not replaced.`,
 		if len(found) == 0 {
 			return errors.New("the cluster has no apps or jobs")
 		}
+		if at := slices.IndexFunc(found, func(one definition) bool { return hasHiddenValues(one.fields) }); at >= 0 {
+			return cli.ForScripts(hiddenError(found[at].kind, found[at].id))
+		}
 		for _, one := range found {
 			path := filepath.Join(*folder, one.file())
 			if err := writeDefinition(path, one.fields); err != nil {
@@ -214,7 +217,7 @@ func isZero(value any) bool {
 func secretsIn(fields map[string]any) []string {
 	var names []string
 	for _, difference := range cli.Differences(map[string]any{}, fields) {
-		if difference.After == cli.Hidden {
+		if strings.Contains(fmt.Sprint(difference.After), cli.Hidden) {
 			names = append(names, difference.Path)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/diff"
 	"github.com/troupe-project/troupe/cmd/troupe/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/operator"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -38,6 +39,8 @@ type change struct {
 
 	// unfinished means that an earlier change to this definition is incomplete. apply waits for it.
 	unfinished bool
+	// hidden means that the user may not see the values of the existing variables, which may therefore differ.
+	hidden bool
 
 	definition  definition
 	after       map[string]any
@@ -54,10 +57,13 @@ type planner struct {
 	force bool
 	// withoutCluster means that definitions are only checked.
 	withoutCluster bool
+	// secrets are those of the definitions that are being compared.
+	secrets diff.Secrets
 }
 
 // plan returns all changes, in the order in which they are made.
 func (p planner) plan(ctx context.Context, found definitions, prune bool) ([]change, error) {
+	p.secrets = found.secrets
 	of := func(kinds ...string) (some []definition) {
 		for _, one := range found.all {
 			if slices.Contains(kinds, one.kind) {
@@ -192,7 +198,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 		if field != "" {
 			field += ": "
 		}
-		wrong = append(wrong, fmt.Errorf("%s: %s %s: %s%s", one.source.place(find(one.node, mistake.Path)), one.kind, one.id, field, cli.Printable(mistake.Message)))
+		wrong = append(wrong, fmt.Errorf("%s: %s %s: %s%s", one.source.place(find(one.node, mistake.Path)), one.kind, one.id, field, cli.Printable(p.secrets.MaskValues(mistake.Message))))
 	}
 	if len(wrong) > 0 {
 		return nil, errors.Join(wrong...)
@@ -205,6 +211,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 		if service.Before != nil && asked >= 0 && asked != instances {
 			c.Note = fmt.Sprintf("keeps %d instances, because it was scaled; --instances=file sets the %d of the file", instances, asked)
 		}
+		c.noteHidden(service.Before)
 		switch {
 		case service.Before == nil:
 			c.Action = create
@@ -218,7 +225,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 				continue
 			}
 		default:
-			c.Fields = cli.Differences(service.Before, service.After)
+			c.Fields = p.secrets.Differences(service.Before, service.After)
 			c.Action = modify
 			if service.Restart {
 				c.Restarts = service.Replaced
@@ -262,7 +269,7 @@ func (p planner) planJobs(ctx context.Context, scheduled []definition) ([]change
 	}
 	var wrong []error
 	for _, mistake := range invalid {
-		wrong = append(wrong, fmt.Errorf("%s: %s", scheduled[min(mistake.Index, len(scheduled)-1)].place(), cli.Printable(mistake.Message)))
+		wrong = append(wrong, fmt.Errorf("%s: %s", scheduled[min(mistake.Index, len(scheduled)-1)].place(), cli.Printable(p.secrets.MaskValues(mistake.Message))))
 	}
 	if len(wrong) > 0 {
 		return nil, errors.Join(wrong...)
@@ -272,12 +279,15 @@ func (p planner) planJobs(ctx context.Context, scheduled []definition) ([]change
 		c := change{Kind: job, ID: scheduled[i].id, Action: create, definition: scheduled[i], before: one.Before}
 		if one.Before != nil {
 			c.Action = modify
-			if c.Fields = cli.Differences(one.Before, one.After); c.Fields == nil {
-				continue
+			if c.Fields = p.secrets.Differences(one.Before, one.After); c.Fields == nil {
+				c.Action = keep
 			}
 		}
-		if one.Next != 0 {
+		if one.Next != 0 && c.isOne() {
 			c.Note = "runs next at " + time.UnixMilli(one.Next).Format(time.DateTime)
+		}
+		if c.noteHidden(one.Before); !c.isOne() && !c.hidden {
+			continue
 		}
 		changes = append(changes, c)
 	}

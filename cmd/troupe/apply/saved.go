@@ -34,6 +34,9 @@ type savedChange struct {
 
 // save writes the changes to a file that only its owner can read, because definitions can contain secrets.
 func save(path string, changes []change, force bool) error {
+	if err := checkCompared(changes); err != nil {
+		return err
+	}
 	plan := savedPlan{Format: planFormat, Force: force, Changes: []savedChange{}}
 	for _, c := range changes {
 		if c.isOne() {

@@ -10,6 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/diff"
 	"github.com/troupe-project/troupe/messages/pattern"
 )
 
@@ -70,11 +71,12 @@ func readVariables(environ, files, flags []string) (variables, error) {
 }
 
 // expand replaces references in a text. whole reports whether the text was a single reference, whose value can be a
-// number.
-func (v variables) expand(given string) (expanded string, whole bool, err error) {
+// number. Inserted secrets are added to secrets.
+func (v variables) expand(given string, secrets *diff.Secrets) (expanded string, whole bool, err error) {
 	if !strings.Contains(given, "${var.") {
 		return given, false, nil
 	}
+	inserted := map[string]string{}
 	expanded = reference().ReplaceAllStringFunc(given, func(found string) string {
 		if strings.HasPrefix(found, "$$") {
 			return found[1:]
@@ -83,7 +85,7 @@ func (v variables) expand(given string) (expanded string, whole bool, err error)
 		name, hasDefault := parts[1], strings.Contains(found, ":-")
 		whole = found == given
 		if one := v[name]; one != nil {
-			one.used = true
+			one.used, inserted[name] = true, one.value
 			return one.value
 		}
 		if !hasDefault && err == nil {
@@ -92,8 +94,12 @@ func (v variables) expand(given string) (expanded string, whole bool, err error)
 				err = fmt.Errorf("%w%s", err, similar)
 			}
 		}
+		inserted[name] = parts[2]
 		return parts[2]
 	})
+	for name, value := range inserted {
+		secrets.Add(name, value, expanded)
+	}
 	return expanded, whole, err
 }
 

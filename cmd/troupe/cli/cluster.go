@@ -40,8 +40,8 @@ type place struct {
 	isClaimed bool
 }
 
-// DefineCluster defines the flags that select the cluster for a command whose --credential belongs to a service. The
-// credentials for the cluster are those of its context, or in environment variables.
+// DefineCluster defines the flags that select the cluster for a command whose --credential can belong to a service. If
+// the masters don't accept it, the credentials for the cluster are those of its context, or in environment variables.
 func DefineCluster(set *flags.Set) *Cluster {
 	own := flags.On(pflag.NewFlagSet("", pflag.ContinueOnError))
 	c := &Cluster{set: set, master: DefineMasterFlags(own), access: DefineAccessFlags(own), patience: 5 * time.Second}
@@ -134,8 +134,32 @@ func (c *Cluster) detect(ctx context.Context, orDefault bool) (*Endpoint, error)
 	if err != nil {
 		return nil, err
 	}
+	leader = c.withGivenCredential(ctx, leader)
 	c.leader = &leader
 	return c.leader, nil
+}
+
+// withGivenCredential returns the leader with the credential in the command's --credential, if it accepts it. That of a
+// service is unknown to the masters.
+func (c *Cluster) withGivenCredential(ctx context.Context, leader Endpoint) Endpoint {
+	_, _, inAddress := c.access.set.Login()
+	if usesFlag := c.access.set == c.set; usesFlag || inAddress || !c.set.Changed("credential") {
+		return leader
+	}
+	credential, err := CredentialFlag{path: new(c.set.Lookup("credential").Value.String())}.Read()
+	if err != nil || credential == nil { // The request to the service reports the error.
+		return leader
+	}
+	given, plain := leader, *leader.Client
+	if other, hasOther := plain.Transport.(credentialTransport); hasOther {
+		plain.Transport = other.through
+	}
+	given.Client = WithCredential(&plain, credential)
+	var session struct{ Principal string }
+	if err := given.Get(ctx, "/session", &session); err != nil || session.Principal == "" {
+		return leader
+	}
+	return given
 }
 
 func (c *Cluster) search(ctx context.Context, name string) (place, error) {
