@@ -89,7 +89,7 @@ func TestChronosPaths(t *testing.T) {
 			if got, _ := ask("", "", r.method, prefix+r.path, r.body); got != http.StatusUnauthorized && r.path != "nothing" {
 				t.Errorf("%s %s: an unauthenticated client receives %d", r.method, prefix+r.path, got)
 			}
-			if got, _ := ask("reader", "other", r.method, prefix+r.path, r.body); r.method != "GET" && got != http.StatusForbidden {
+			if got, _ := ask("reader", "other", r.method, prefix+r.path, r.body); (r.method == "GET" || r.method == "POST" && r.path == "plan") == (got == http.StatusForbidden) {
 				t.Errorf("%s %s: a reader receives %d", r.method, prefix+r.path, got)
 			}
 			if got, text := ask("ops", "secret", r.method, prefix+r.path, r.body); got != r.status || !strings.Contains(text, r.part) {

@@ -132,7 +132,7 @@ func TestMarathonPathsRequireAuthentication(t *testing.T) {
 				if got := ask("", "", method, target, "{}"); got != http.StatusUnauthorized {
 					t.Errorf("%s %s: an unauthenticated client receives %d", method, target, got)
 				}
-				if got := ask("reader", "other", method, target, "{}"); method != "GET" && got != http.StatusForbidden {
+				if got := ask("reader", "other", method, target, "{}"); (method == "GET" || method == "POST" && target == "/v2/plan") == (got == http.StatusForbidden) {
 					t.Errorf("%s %s: a reader receives %d", method, target, got)
 				}
 			}
@@ -143,7 +143,7 @@ func TestMarathonPathsRequireAuthentication(t *testing.T) {
 		if slices.Contains(open, r.target) {
 			nobody = r.status
 		}
-		if r.method != "GET" && r.method != "HEAD" {
+		if r.method != "GET" && r.method != "HEAD" && (r.method != "POST" || r.target != "/v2/plan") {
 			reader = http.StatusForbidden
 		}
 		for _, who := range []struct {
