@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
@@ -52,9 +53,9 @@ func TestStreamEndsWithPermission(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer done()
-			time.Sleep(time.Minute)
+			hosttest.Advance(time.Minute)
 			answer.Store(test.after)
-			time.Sleep(11 * time.Second)
+			hosttest.Advance(11 * time.Second)
 			if ended := r.Context().Err() != nil; ended != test.ends {
 				t.Errorf("%s, then %s: ended is %v", test.before, test.after, ended)
 			}
