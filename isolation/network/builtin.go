@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -17,6 +18,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/network/bridge"
+	"github.com/troupe-project/troupe/isolation/network/internal/firewall"
 )
 
 // builtInPlugin is the type of the plugin that the agent contains. Configurations can also use it under another network
@@ -75,7 +77,7 @@ func runBuiltIn(input []byte, environment []string) ([]byte, error) {
 		return nil, err
 	}
 	result := &current.Result{
-		CNIVersion: current.ImplementedSpecVersion, Interfaces: []*current.Interface{{Name: on, Sandbox: wanted.Namespace}}, DNS: hostResolvers(),
+		CNIVersion: current.ImplementedSpecVersion, Interfaces: []*current.Interface{{Name: on, Sandbox: wanted.Namespace}}, DNS: hostResolvers(gateway),
 		IPs: []*current.IPConfig{{Interface: current.Int(0), Gateway: gateway.AsSlice(), Address: net.IPNet{IP: address.AsSlice(), Mask: net.CIDRMask(32, 32)}}},
 	}
 	converted, err := result.GetAsVersion(configuration.CNIVersion)
@@ -89,8 +91,9 @@ func runBuiltIn(input []byte, environment []string) ([]byte, error) {
 // which containers can't reach. The second one contains the servers that systemd-resolved uses.
 var resolverFiles = []string{"/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"}
 
-// hostResolvers returns the name servers of the host if its /etc/resolv.conf doesn't work in containers.
-func hostResolvers() types.DNS {
+// hostResolvers returns the name servers of the host if its /etc/resolv.conf doesn't work in containers. They reach
+// a server on the host's loopback interface at their gateway.
+func hostResolvers(gateway netip.Addr) types.DNS {
 	for n, file := range resolverFiles {
 		content, _ := os.ReadFile(file)
 		dns := types.DNS{}
@@ -107,6 +110,10 @@ func hostResolvers() types.DNS {
 				dns.Options = words[1:]
 			}
 		}
+		if n == 0 && firewall.LocalNameServer().IsValid() {
+			dns.Nameservers = slices.Insert(dns.Nameservers, 0, gateway.String())
+			return dns
+		}
 		if len(dns.Nameservers) > 0 && n == 0 {
 			return types.DNS{} // The container uses the host's file.
 		}
@@ -115,6 +122,24 @@ func hostResolvers() types.DNS {
 		}
 	}
 	return types.DNS{}
+}
+
+// bridged returns the connections of a running container to the built-in bridge.
+func bridged(folder string) (connections []firewall.Container) {
+	attachments, _ := readRecord(folder) // Networks logs the error.
+	for _, a := range attachments {
+		addresses := a.info().GetIpAddresses()
+		if !a.isBuiltIn() || len(addresses) == 0 {
+			continue
+		}
+		c := firewall.Container{ID: filepath.Base(folder), Interface: a.Interface}
+		c.Address, _ = netip.ParseAddr(addresses[0].GetIpAddress())
+		for _, port := range a.Ports {
+			c.Ports = append(c.Ports, firewall.Port{Host: uint16(port.HostPort), Container: uint16(port.ContainerPort), Protocol: port.Protocol})
+		}
+		connections = append(connections, c)
+	}
+	return connections
 }
 
 // needsPlugins returns an error if containers are connected to networks of other plugins, whose folders are unknown.

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/isolation/container"
+	"github.com/troupe-project/troupe/isolation/network/internal/firewall"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -82,6 +83,7 @@ func NewCNI(directory string, options Options) (container.Isolator, error) {
 	if err != nil {
 		return nil, err
 	}
+	firewall.SetLog(options.Log)
 	found := readCatalog(options.ConfigDirs)
 	for _, invalid := range found.invalid {
 		options.Log.Error().Err(invalid).Msg("ignored an invalid network configuration")
@@ -308,13 +310,15 @@ func (i *cni) detach(ctx context.Context, name string) error {
 }
 
 // Recover implements container.Isolator. It restores mounts that existed only in the mount namespace of the previous
-// agent.
+// agent, and the firewall rules of the built-in bridge.
 func (i *cni) Recover(_ context.Context, running []container.Processes) error {
+	var connections []firewall.Container
 	for _, processes := range running {
 		folder := i.folder(processes.ID)
 		if _, err := os.Stat(filepath.Join(folder, recordFile)); err != nil {
 			continue
 		}
+		connections = append(connections, bridged(folder)...)
 		for _, s := range [][2]string{{networkNamespace, "net"}, {utsNamespace, "uts"}} {
 			if file := filepath.Join(folder, s[0]); !isNamespace(file) {
 				err := mountNamespace(fmt.Sprintf("/proc/%d/ns/%s", processes.First, s[1]), file)
@@ -322,6 +326,11 @@ func (i *cni) Recover(_ context.Context, running []container.Processes) error {
 					return err
 				}
 			}
+		}
+	}
+	if len(connections) > 0 {
+		if err := firewall.Add(connections...); err != nil { // The containers still run, and the repair is retried.
+			i.Log.Error().Err(err).Msg("failed to restore the firewall rules of containers")
 		}
 	}
 	return nil

@@ -32,8 +32,9 @@ func (i *cni) writeFiles(folder, hostname string, attachments []attachment, resu
 	var dns types.DNS
 	for n, result := range results {
 		from := result.DNS
-		if len(from.Nameservers) == 0 {
-			from = i.DNS.ForNetwork(attachments[n].Network)
+		configured := i.DNS.ForNetwork(attachments[n].Network)
+		if len(from.Nameservers) == 0 || attachments[n].isBuiltIn() && len(configured.Nameservers) > 0 { // The bridge only repeats the host's.
+			from = configured
 		}
 		dns.Nameservers = append(dns.Nameservers, from.Nameservers...)
 		dns.Search = append(dns.Search, from.Search...)

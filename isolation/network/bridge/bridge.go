@@ -5,26 +5,28 @@
 //	...
 //	err = bridge.Disconnect("c1", "eth0")
 //
-// Every container has a pair of interfaces and one route on the host, and a table of nftables with its ports. Their
-// names depend only on the container, so that Disconnect needs no records. The kernel removes interfaces and routes
-// with the container's namespace. It also guarantees unique addresses, because a second route to the same one fails.
+// Every container has a pair of interfaces and one route on the host. Their names depend only on the container, so that
+// Disconnect needs no records. The kernel removes interfaces and routes with the container's namespace. It also
+// guarantees unique addresses, because a second route to the same one fails. While the process runs, it restores the
+// rules for the ports of its containers after a reload of the host's firewall.
 package bridge
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"syscall"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/network/internal/firewall"
 )
 
 // Container describes a container to connect.
@@ -42,37 +44,22 @@ type Port struct {
 	Protocol        string
 }
 
-// subnets contains the candidates for the addresses of containers. The first one that the host doesn't use is chosen.
-var subnets = []netip.Prefix{
-	netip.MustParsePrefix("172.30.0.0/16"), netip.MustParsePrefix("10.213.0.0/16"), netip.MustParsePrefix("192.168.213.0/24"),
-}
-
-// prefix begins the names of all interfaces on the host.
-const prefix = "troupe"
-
-// names returns the names of the interface on the host and of the table with rules.
-func names(id, on string) (link, table string) {
-	hash := fmt.Sprintf("%x", sha256.Sum256([]byte(id+"/"+on)))
-	const longest = unix.IFNAMSIZ - 1
-	return prefix + hash[:longest-len(prefix)], prefix + "-" + hash[:16]
-}
-
 // Connect connects a container and returns its address and the one of the host. After an error, call Disconnect.
 func Connect(c Container) (address, gateway netip.Addr, err error) {
-	if err := Disconnect(c.ID, c.Interface); err != nil { // An earlier container with this ID.
+	link := firewall.Link(c.ID, c.Interface)
+	if err := removeLink(link); err != nil { // An earlier container with this ID.
 		return address, gateway, err
 	}
-	routes, err := netlink.RouteListFiltered(netlink.FAMILY_V4, &netlink.Route{Table: unix.RT_TABLE_MAIN}, netlink.RT_FILTER_TABLE)
+	routes, err := firewall.Routes()
 	if err != nil {
-		return address, gateway, fmt.Errorf("list routes: %w", err)
+		return address, gateway, err
 	}
 	subnet, err := freeSubnet(routes)
 	if err != nil {
 		return address, gateway, err
 	}
 	gateway = subnet.Addr().Next()
-	link, table := names(c.ID, c.Interface)
-	outer, err := addLink(link, c, gateway, widest(routes))
+	outer, err := addLink(link, c, gateway, defaultMTU(routes))
 	if err != nil {
 		return address, gateway, fmt.Errorf("create the interface %s: %w", link, err)
 	}
@@ -82,23 +69,27 @@ func Connect(c Container) (address, gateway netip.Addr, err error) {
 	if err := setUpContainer(c, address, gateway); err != nil {
 		return address, gateway, fmt.Errorf("configure the interface %s in the container: %w", c.Interface, err)
 	}
-	return address, gateway, addRules(table, link, address, c.Ports)
+	connected := firewall.Container{ID: c.ID, Interface: c.Interface, Address: address}
+	for _, port := range c.Ports {
+		connected.Ports = append(connected.Ports, firewall.Port(port))
+	}
+	return address, gateway, firewall.Add(connected)
 }
 
 // Disconnect removes everything that Connect created, even if that failed or was interrupted.
 func Disconnect(id, on string) error {
-	link, table := names(id, on)
-	found, err := netlink.LinkByName(link)
+	return errors.Join(removeLink(firewall.Link(id, on)), firewall.Remove(id, on))
+}
+
+func removeLink(name string) error {
+	link, err := netlink.LinkByName(name)
 	if err == nil {
-		err = netlink.LinkDel(found)
+		err = netlink.LinkDel(link)
 	}
-	if isMissing(err) {
-		err = nil
+	if err != nil && !isMissing(err) {
+		return fmt.Errorf("remove the interface %s: %w", name, err)
 	}
-	if err != nil {
-		err = fmt.Errorf("remove the interface %s: %w", link, err)
-	}
-	return errors.Join(err, removeRules(table))
+	return nil
 }
 
 func isMissing(err error) bool {
@@ -106,37 +97,42 @@ func isMissing(err error) bool {
 	return errors.As(err, &missing) || errors.Is(err, unix.ENODEV)
 }
 
+// destination returns the addresses to which a route leads.
+func destination(route netlink.Route) netip.Prefix {
+	if route.Dst == nil {
+		return netip.PrefixFrom(netip.IPv4Unspecified(), 0)
+	}
+	address, _ := netip.AddrFromSlice(route.Dst.IP)
+	ones, _ := route.Dst.Mask.Size()
+	return netip.PrefixFrom(address.Unmap(), ones)
+}
+
+// isDefault reports whether a route is the default one, or a part of it. VPNs override it with 0.0.0.0/1 and 128.0.0.0/1.
+func isDefault(route netlink.Route) bool { return destination(route).Bits() < 8 }
+
 // freeSubnet returns the first subnet that overlaps with no network of the host.
 func freeSubnet(routes []netlink.Route) (netip.Prefix, error) {
-	for _, subnet := range subnets {
-		free := true
-		for _, route := range routes {
-			if route.Dst == nil {
-				continue
-			}
-			address, _ := netip.AddrFromSlice(route.Dst.IP)
-			ones, _ := route.Dst.Mask.Size()
-			other := netip.PrefixFrom(address.Unmap(), ones)
-			free = free && (ones == 0 || ones == 32 || !subnet.Overlaps(other)) // Routes to containers have 32 bits.
-		}
-		if free {
+	for _, subnet := range firewall.Subnets {
+		if !slices.ContainsFunc(routes, func(route netlink.Route) bool {
+			return !isDefault(route) && !destination(route).IsSingleIP() && subnet.Overlaps(destination(route)) // Containers have single addresses.
+		}) {
 			return subnet, nil
 		}
 	}
-	return netip.Prefix{}, fmt.Errorf("the host uses all subnets for containers, %v; describe another one in --network_cni_config_dir", subnets)
+	return netip.Prefix{}, fmt.Errorf("the host uses all subnets for containers, %v; describe another one in --network_cni_config_dir", firewall.Subnets)
 }
 
-// widest returns the MTU of the host's default route, or 0 for the kernel's default.
-func widest(routes []netlink.Route) int {
+// defaultMTU returns the lowest MTU of the host's default routes, or 0 for the kernel's default.
+func defaultMTU(routes []netlink.Route) (mtu int) {
 	for _, route := range routes {
-		if route.Dst != nil && !route.Dst.IP.IsUnspecified() {
+		if !isDefault(route) {
 			continue
 		}
-		if link, err := netlink.LinkByIndex(route.LinkIndex); err == nil {
-			return link.Attrs().MTU
+		if link, err := netlink.LinkByIndex(route.LinkIndex); err == nil && (mtu == 0 || link.Attrs().MTU < mtu) {
+			mtu = link.Attrs().MTU
 		}
 	}
-	return 0
+	return mtu
 }
 
 // addLink creates a pair of interfaces, and configures the one on the host.
@@ -151,15 +147,8 @@ func addLink(name string, c Container, gateway netip.Addr, mtu int) (netlink.Lin
 	if err := netlink.LinkAdd(&netlink.Veth{LinkAttrs: pair, PeerName: c.Interface, PeerNamespace: netlink.NsFd(space.Fd())}); err != nil {
 		return nil, err
 	}
-	for setting, value := range map[string]string{
-		"ip_forward":                            "1",
-		"conf/" + name + "/route_localnet":      "1", // for connections to 127.0.0.1 on the host
-		"conf/" + name + "/forwarding":          "1",
-		"conf/" + name + "/accept_redirects":    "0",
-		"conf/" + name + "/send_redirects":      "0",
-		"conf/" + name + "/accept_source_route": "0",
-	} {
-		if err := set(setting, value); err != nil {
+	for setting, value := range map[string]string{"forwarding": "1", "accept_redirects": "0", "send_redirects": "0", "accept_source_route": "0"} {
+		if err := firewall.Set("conf/"+name+"/"+setting, value); err != nil {
 			return nil, err
 		}
 	}
@@ -171,15 +160,6 @@ func addLink(name string, c Container, gateway netip.Addr, mtu int) (netlink.Lin
 		return nil, err
 	}
 	return link, netlink.LinkSetUp(link)
-}
-
-// set changes a setting of the network unless it has the value already.
-func set(name, value string) error {
-	path := "/proc/sys/net/ipv4/" + name
-	if current, err := os.ReadFile(path); err == nil && string(current) == value+"\n" {
-		return nil
-	}
-	return os.WriteFile(path, []byte(value), 0)
 }
 
 func single(address netip.Addr) *net.IPNet {
@@ -210,7 +190,7 @@ func setUpContainer(c Container, address, gateway netip.Addr) error {
 		}
 		own := link.Attrs().Index
 		err = cmp.Or(
-			set("ip_unprivileged_port_start", "0"), // Programs of other users than root can listen on port 80, as in Docker.
+			firewall.Set("ip_unprivileged_port_start", "0"), // Programs of other users than root can listen on port 80, as in Docker.
 			netlink.AddrAdd(link, &netlink.Addr{IPNet: single(address)}),
 			netlink.LinkSetUp(link),
 			netlink.RouteAdd(&netlink.Route{LinkIndex: own, Dst: single(gateway), Scope: netlink.SCOPE_LINK}),

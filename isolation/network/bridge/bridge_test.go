@@ -108,7 +108,7 @@ func (s space) serve(name string) {
 
 // ask returns the answer of a server.
 func ask(address string) string {
-	connection, err := (&net.Dialer{Timeout: 5 * time.Second}).Dial("tcp4", address)
+	connection, err := (&net.Dialer{Timeout: 5 * time.Second}).Dial("tcp", address)
 	if err != nil {
 		return err.Error()
 	}
@@ -140,44 +140,71 @@ func remaining(t *testing.T) string {
 	}
 	var found []string
 	for line := range strings.Lines(string(output)) {
-		if strings.Contains(line, prefix) {
+		if strings.Contains(line, "troupe") {
 			found = append(found, line)
 		}
 	}
 	return strings.Join(found, "")
 }
 
+// neighbor creates another machine on an interface of the host. The host has the address 1 of the network, and is the
+// gateway of the machine, which has the address 2.
+func neighbor(t *testing.T, name, network string) space {
+	t.Helper()
+	hosttest.NeedRoot(t, "to create networks")
+	other := newSpace(t)
+	other.connect(name)
+	command(t, fmt.Sprintf("ip link set lo up; ip addr add %s.1/24 dev %s; ip link set %[2]s up; echo 0 > /proc/sys/net/ipv4/ip_forward", network, name))
+	t.Cleanup(func() { command(t, "nft flush ruleset; ip link delete "+name) })
+	other.run(fmt.Sprintf("ip addr add %s.2/24 dev eth0; ip link set eth0 up; ip route add default via %[1]s.1", network))
+	other.serve(name)
+	return other
+}
+
+func (s space) run(line string) {
+	s.t.Helper()
+	if err := s.do(func() error { command(s.t, line); return nil }); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// start connects a container that listens on port 80, and publishes this port. At the end of the test, it disconnects the
+// container.
+func start(t *testing.T, id string, port uint16) (space, netip.Addr) {
+	t.Helper()
+	container := newSpace(t)
+	t.Cleanup(func() { stop(t, id) })
+	address, _, err := Connect(Container{ID: id, Interface: "eth0", Namespace: container.file,
+		Ports: []Port{{Host: port, Container: 80, Protocol: "tcp"}, {Host: port, Container: 80, Protocol: "udp"}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	container.serve(id)
+	return container, address
+}
+
+func stop(t *testing.T, id string) {
+	t.Helper()
+	if err := Disconnect(id, "eth0"); err != nil {
+		t.Error(err)
+	}
+}
+
 // Two containers that listen on port 80 have different ports on the host. These work from the host, through 127.0.0.1,
 // from other containers, from the container itself, and from other machines, also with a firewall that drops forwarded
 // packets.
 func TestPublishedPorts(t *testing.T) {
-	hosttest.NeedRoot(t, "to create networks")
-	other := newSpace(t)
-	other.connect("outside")
-	command(t, `ip link set lo up; ip addr add 198.51.100.1/24 dev outside; ip link set outside up
-		nft 'add table ip filter; add chain ip filter FORWARD { type filter hook forward priority filter; policy drop; }'	# as Docker`)
-	if err := other.do(func() error {
-		command(t, `ip addr add 198.51.100.2/24 dev eth0; ip link set eth0 up`)
-		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
-	other.serve("other")
-	containers := []space{newSpace(t), newSpace(t)}
-	var addresses []netip.Addr
-	for n, container := range containers {
-		address, _, err := Connect(Container{ID: fmt.Sprint("c", n), Interface: "eth0", Namespace: container.file,
-			Ports: []Port{{Host: uint16(31000 + n), Container: 80, Protocol: "tcp"}}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		addresses = append(addresses, address)
-		container.serve(fmt.Sprint("c", n))
+	other := neighbor(t, "other", "198.51.100")
+	command(t, `nft 'add table ip filter; add chain ip filter FORWARD { type filter hook forward priority filter; policy drop; }'	# as Docker`)
+	containers, addresses := make([]space, 2), make([]netip.Addr, 2)
+	for n := range containers {
+		containers[n], addresses[n] = start(t, fmt.Sprint("c", n), uint16(31000+n))
 	}
 	gateway := "172.30.0.1"
 	for what, test := range map[string]struct{ got, want string }{
 		"127.0.0.1 on the host":         {ask("127.0.0.1:31000"), "c0 " + gateway},
 		"second container":              {ask("127.0.0.1:31001"), "c1 " + gateway},
+		"IPv6":                          {ask("[::1]:31001"), "c1 " + gateway},
 		"address of the host":           {ask("198.51.100.1:31000"), "c0 198.51.100.1"},
 		"another machine":               {other.ask("198.51.100.1:31001"), "c1 198.51.100.2"},
 		"another container":             {containers[0].ask("198.51.100.1:31001"), "c1 " + addresses[0].String()},
@@ -190,13 +217,10 @@ func TestPublishedPorts(t *testing.T) {
 		}
 	}
 	for n := range containers {
-		for range 2 { // The second call finds nothing.
-			if err := Disconnect(fmt.Sprint("c", n), "eth0"); err != nil {
-				t.Error(err)
-			}
-		}
+		stop(t, fmt.Sprint("c", n)) // The second call, at the end of the test, finds nothing.
 	}
 	if left := remaining(t); left != "" {
 		t.Errorf("the host still has\n%s", left)
 	}
+	command(t, "grep -x 0 /proc/sys/net/ipv4/conf/other/forwarding")
 }

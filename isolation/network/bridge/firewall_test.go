@@ -1,0 +1,201 @@
+package bridge
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/isolation/network/internal/firewall"
+)
+
+// probe is like ask with a short timeout, for connections whose packets may be dropped.
+func (s space) probe(address string) error {
+	return s.do(func() error {
+		connection, err := net.DialTimeout("tcp", address, 200*time.Millisecond)
+		if err != nil {
+			return err
+		}
+		return connection.Close()
+	})
+}
+
+func (s space) await(address string) {
+	s.t.Helper()
+	hosttest.Eventually(s.t, "connect to "+address, func() error { return s.probe(address) })
+}
+
+// firewalls load rules in the way of common programs. Each blocks port 81 of 198.51.100.2 with a rule of its own.
+var firewalls = []struct{ name, load string }{
+	{"Debian", `nft 'flush ruleset; add table inet filter; add chain inet filter forward { type filter hook forward priority filter; }
+		add rule inet filter forward tcp dport 81 reject'`},
+	{"firewalld", `nft 'flush ruleset; add table inet firewalld; add chain inet firewalld zone; add rule inet firewalld zone reject
+		add chain inet firewalld filter_FORWARD { type filter hook forward priority filter + 10; }
+		add rule inet firewalld filter_FORWARD tcp dport 81 reject; add rule inet firewalld filter_FORWARD jump zone
+		add rule inet firewalld filter_FORWARD reject with icmpx admin-prohibited'`},
+	{"ufw", ufw},
+	{"ufw that rejects", ufw + "; iptables-nft -A ufw-reject-forward -j REJECT"},
+}
+
+const ufw = `nft flush ruleset; iptables-nft -P FORWARD DROP
+	for chain in before reject; do iptables-nft -N ufw-$chain-forward; iptables-nft -A FORWARD -j ufw-$chain-forward; done
+	iptables-nft -A ufw-before-forward -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT
+	iptables-nft -A ufw-before-forward -p tcp --dport 81 -j REJECT`
+
+// After a firewall has replaced all rules, containers are connected again. The specific rules of the firewall still apply.
+func TestFirewallIsReloaded(t *testing.T) {
+	other := neighbor(t, "other", "198.51.100")
+	container, _ := start(t, "c", 31000)
+	var blocked net.Listener
+	if err := other.do(func() (err error) { blocked, err = net.Listen("tcp4", ":81"); return err }); err != nil {
+		t.Fatal(err)
+	}
+	defer blocked.Close()
+	container.await("198.51.100.2:81")
+	for _, f := range firewalls {
+		command(t, f.load)
+		other.await("198.51.100.1:31000")
+		container.await("198.51.100.2:80")
+		hosttest.Eventually(t, f.name+" blocks port 81", func() error { // A repair may have preceded its last rules.
+			if err := container.probe("198.51.100.2:81"); !errors.Is(err, unix.ECONNREFUSED) {
+				return fmt.Errorf("got %v", err)
+			}
+			return nil
+		})
+	}
+	command(t, `iptables-nft -S | grep -F 'troupe+'`) // iptables can still read its table.
+	command(t, `nft list table ip troupe | nft --check -f -`) // A saved ruleset can be loaded.
+}
+
+// A container never reaches services on the loopback interface of the host, even without the rules.
+func TestLoopbackWithoutRules(t *testing.T) {
+	neighbor(t, "other", "198.51.100")
+	container, _ := start(t, "c", 31000)
+	listener, err := net.Listen("tcp", "127.0.0.2:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	container.run("echo 1 > /proc/sys/net/ipv4/conf/eth0/route_localnet; ip address flush dev lo")
+	// The rule is replaced by one that a repair accepts, so that it stays missing.
+	command(t, `nft 'flush chain ip troupe raw; add rule ip troupe raw accept comment "protect services on the loopback interface"'`)
+	if container.probe(listener.Addr().String()) == nil {
+		t.Error("the container has connected to", listener.Addr())
+	}
+	command(t, "tc qdisc delete dev "+firewall.Link("c", "eth0")+" ingress")
+	container.await(listener.Addr().String()) // The filter was the only protection.
+}
+
+// The host routes between its other networks only if ip_forward is set.
+func TestHostIsNoRouter(t *testing.T) {
+	left := neighbor(t, "left", "198.51.100")
+	container, _ := start(t, "c", 31000)
+	neighbor(t, "right", "192.0.2")
+	container.await("192.0.2.2:80") // through an interface that is newer than the container
+	if left.probe("192.0.2.2:80") == nil {
+		t.Error("the host routes between its networks")
+	}
+	command(t, "echo 1 > /proc/sys/net/ipv4/ip_forward")
+	left.await("192.0.2.2:80")
+	command(t, "echo 0 > /proc/sys/net/ipv4/ip_forward") // which also resets the setting of all interfaces
+	container.await("192.0.2.2:80")
+	if left.probe("192.0.2.2:80") == nil {
+		t.Error("the host still routes between its networks")
+	}
+}
+
+func TestUDPSenderReachesReplacement(t *testing.T) {
+	other := neighbor(t, "other", "198.51.100")
+	start(t, "bystander", 31001) // keeps the table, and with it the flows
+	var sender net.Conn
+	if err := other.do(func() (err error) { sender, err = net.Dial("udp", "198.51.100.1:31000"); return err }); err != nil {
+		t.Fatal(err)
+	}
+	defer sender.Close()
+	for _, id := range []string{"first", "second"} {
+		container, _ := start(t, id, 31000)
+		var receiver net.PacketConn
+		if err := container.do(func() (err error) { receiver, err = net.ListenPacket("udp4", ":80"); return err }); err != nil {
+			t.Fatal(err)
+		}
+		hosttest.Eventually(t, id+" receives a datagram", func() error {
+			sender.Write([]byte("x"))
+			receiver.SetDeadline(time.Now().Add(100 * time.Millisecond))
+			_, _, err := receiver.ReadFrom(make([]byte, 1))
+			return err
+		})
+		receiver.Close()
+		stop(t, id)
+	}
+}
+
+// A name server that listens only on the loopback interface answers at the gateway, also behind a firewall.
+func TestNameServerOnLoopback(t *testing.T) {
+	neighbor(t, "other", "198.51.100")
+	configuration := filepath.Join(t.TempDir(), "resolv.conf")
+	if err := errors.Join(os.WriteFile(configuration, []byte("nameserver 127.0.0.1\n"), 0o644),
+		unix.Mount(configuration, "/etc/resolv.conf", "", unix.MS_BIND, "")); err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Unmount("/etc/resolv.conf", unix.MNT_DETACH)
+	command(t, `nft 'add table inet filter; add chain inet filter input { type filter hook input priority filter; policy drop; }'`)
+	server, err := net.Listen("tcp", "127.0.0.1:53")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	container, _ := start(t, "c", 31000)
+	container.await("172.30.0.1:53")
+	connection, err := server.Accept()
+	if err != nil || !strings.HasPrefix(connection.RemoteAddr().String(), "127.0.0.1:") {
+		t.Fatalf("the server sees %v, %v", connection.RemoteAddr(), err)
+	}
+	connection.Close()
+}
+
+// The two routes with which a VPN replaces the default one occupy no subnet, but limit the MTU.
+func TestRoutesOfVPN(t *testing.T) {
+	neighbor(t, "other", "198.51.100")
+	neighbor(t, "vpn", "192.0.2")
+	command(t, "ip link set vpn mtu 1400; ip route add default dev other; ip route add 0.0.0.0/1 dev vpn; ip route add 128.0.0.0/1 dev vpn")
+	start(t, "c", 31000)
+	if link, err := netlink.LinkByName(firewall.Link("c", "eth0")); err != nil || link.Attrs().MTU != 1400 {
+		t.Errorf("got %+v, %v", link, err)
+	}
+}
+
+// The number of rules doesn't depend on the number of containers. Entries of containers that are gone are removed, and so
+// are the tables of earlier releases.
+func TestOneTable(t *testing.T) {
+	neighbor(t, "other", "198.51.100")
+	chains := func() string {
+		output, err := exec.Command("nft", "--terse", "list", "ruleset").CombinedOutput()
+		if err != nil {
+			t.Fatal(err, string(output))
+		}
+		return string(output)
+	}
+	start(t, "first", 31000)
+	before := chains()
+	command(t, fmt.Sprintf("nft add table ip troupe-%.8x", sha256.Sum256([]byte("second/eth0"))))
+	command(t, "nft 'add element ip troupe ports { tcp . 31001 : 172.30.0.1 . 80 }'")
+	start(t, "second", 31001)
+	start(t, "same port", 31001)
+	stop(t, "same port")
+	if after := chains(); after != before {
+		t.Errorf("with one container:\n%s\nwith two:\n%s", before, after)
+	}
+	if got := ask("127.0.0.1:31001"); !strings.HasPrefix(got, "second ") {
+		t.Errorf("the port leads to %q", got)
+	}
+}

@@ -1,0 +1,300 @@
+package firewall
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/google/nftables"
+	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
+)
+
+// repairDelay is the time between a change of the host's network and the repair. It combines the changes of a reload.
+const repairDelay = 200 * time.Millisecond
+
+// watch starts the repairs after changes of nftables and of the settings of interfaces. They last as long as the process.
+var watch = sync.OnceValue(func() error {
+	changed := make(chan struct{}, 1)
+	notify := func() {
+		select {
+		case changed <- struct{}{}:
+		default:
+		}
+	}
+	for protocol, group := range map[int]uint32{unix.NETLINK_NETFILTER: unix.NFNLGRP_NFTABLES, unix.NETLINK_ROUTE: unix.RTNLGRP_IPV4_NETCONF} {
+		socket, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, protocol)
+		if err == nil {
+			err = unix.Bind(socket, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: 1 << (group - 1)})
+		}
+		if err != nil {
+			return fmt.Errorf("subscribe to changes of the host's firewall: %w", err)
+		}
+		go func() {
+			events := os.NewFile(uintptr(socket), "netlink")
+			for ignored := make([]byte, 1); ; notify() {
+				if _, err := events.Read(ignored); err != nil && !errors.Is(err, unix.ENOBUFS) { // ENOBUFS stands for many events.
+					return
+				}
+			}
+		}()
+	}
+	go func() {
+		for range changed {
+			time.Sleep(repairDelay)
+			unlock := lock()
+			if len(containers) > 0 {
+				if err := repair(); err != nil {
+					warn(err, "failed to restore the firewall rules of containers; retrying")
+					time.AfterFunc(time.Second, notify)
+				}
+			}
+			unlock()
+		}
+	}()
+	return nil
+})
+
+// repair makes the kernel's state match the containers. It writes only differences, since each write causes another
+// repair.
+func repair() error {
+	h, err := readHost()
+	if err != nil {
+		return err
+	}
+	conn, err := nftables.New(nftables.AsLasting())
+	if err != nil {
+		return err
+	}
+	defer conn.CloseLasting()
+	updateRelays()
+	if !h.hasContainers {
+		return removeAll(conn, h)
+	}
+	restored, err := writeTable(conn, h)
+	if err != nil {
+		return fmt.Errorf("write the nftables table %s: %w", table.Name, err)
+	}
+	warn(writeExceptions(conn, exceptions(h.nameServer)),
+		"the host's firewall may block containers; allow forwarding from and to the interfaces "+prefix+"* in its configuration")
+	redirectFlows(restored)
+	return setForwarding(slices.Concat(h.uplinks, slices.Collect(maps.Keys(containers))), "1") // only now that the table restricts it
+}
+
+// removeAll undoes all changes of the host.
+func removeAll(conn *nftables.Conn, h host) error {
+	if _, err := conn.ListTableOfFamily(table.Name, table.Family); err == nil {
+		if err := setForwarding(h.uplinks, "0"); err != nil {
+			return err
+		}
+		conn.DelTable(table)
+		if err := conn.Flush(); err != nil {
+			return fmt.Errorf("remove the nftables table %s: %w", table.Name, err)
+		}
+	}
+	warn(writeExceptions(conn, nil), "failed to remove the rules for containers from the host's firewall")
+	return nil
+}
+
+// host is the state of the host that determines the rules.
+type host struct {
+	hasContainers bool
+	// routed contains the addresses of the containers of all agents.
+	routed map[netip.Addr]bool
+	// uplinks are the other interfaces, unless the host is a router. They must forward packets, but only to containers.
+	// ip_forward stays 0, so it still shows that the host isn't a router after a restart of the agent.
+	uplinks []string
+	// nameServer is the result of LocalNameServer.
+	nameServer netip.Addr
+}
+
+func readHost() (host, error) {
+	h := host{routed: map[netip.Addr]bool{}, nameServer: LocalNameServer()}
+	interfaces, err := net.Interfaces()
+	if err != nil {
+		return h, err
+	}
+	isContainer, isRouter := map[int]bool{}, hasSetting("ip_forward", "1")
+	for _, i := range interfaces {
+		if strings.HasPrefix(i.Name, prefix) {
+			h.hasContainers, isContainer[i.Index] = true, true
+		} else if !isRouter && i.Flags&net.FlagLoopback == 0 {
+			h.uplinks = append(h.uplinks, i.Name)
+		}
+	}
+	routes, err := Routes()
+	for _, route := range routes {
+		if isContainer[route.LinkIndex] && route.Dst != nil {
+			address, _ := netip.AddrFromSlice(route.Dst.IP)
+			h.routed[address.Unmap()] = true
+		}
+	}
+	return h, err
+}
+
+// Routes returns the main routing table.
+func Routes() ([]netlink.Route, error) {
+	for {
+		routes, err := netlink.RouteListFiltered(netlink.FAMILY_V4, &netlink.Route{Table: unix.RT_TABLE_MAIN}, netlink.RT_FILTER_TABLE)
+		if err == nil {
+			return routes, nil
+		}
+		if !errors.Is(err, nl.ErrDumpInterrupted) {
+			return nil, fmt.Errorf("list routes: %w", err)
+		}
+	}
+}
+
+// writeTable creates what is missing in the table, in one transaction. It returns the containers whose ports it has added.
+func writeTable(conn *nftables.Conn, h host) (restored []Container, err error) {
+	for _, set := range sets {
+		if _, missing := conn.GetSetByName(table, set.Name); missing != nil {
+			conn.AddTable(table)
+			if err := conn.AddSet(set, nil); err != nil {
+				return nil, err
+			}
+		}
+	}
+	current := map[*nftables.Set]elements{}
+	for _, set := range sets {
+		current[set] = readElements(conn, set)
+	}
+	wanted := wantedElements(h, current)
+	for _, set := range sets {
+		if err := errors.Join(
+			inPieces(conn.SetDeleteElements, set, current[set].without(wanted[set])),
+			inPieces(conn.SetAddElements, set, wanted[set].without(current[set])),
+		); err != nil {
+			return nil, err
+		}
+	}
+	for _, c := range chains(h.nameServer) {
+		rules, _ := conn.GetRules(table, c.Chain) // none if the chain is missing
+		if !slices.EqualFunc(rules, c.rules, func(a *nftables.Rule, b rule) bool { return bytes.Equal(a.UserData, b.userData()) }) {
+			conn.FlushChain(conn.AddChain(c.Chain))
+			for _, r := range c.rules {
+				conn.AddRule(r.in(c.Chain))
+			}
+		}
+	}
+	for _, c := range containers {
+		if len(portElements(c).without(current[portMap])) > 0 {
+			restored = append(restored, c)
+		}
+	}
+	return restored, conn.Flush()
+}
+
+// wantedElements returns the contents of all sets: the entries of existing containers, also of other agents, and those of
+// the own containers. If two containers have the same port, the first one keeps it.
+func wantedElements(h host, current map[*nftables.Set]elements) map[*nftables.Set]elements {
+	wanted := map[*nftables.Set]elements{portMap: {}, addressSet: {}, uplinkSet: {}}
+	for _, c := range containers {
+		if h.routed[c.Address] {
+			maps.Copy(wanted[portMap], portElements(c))
+			maps.Copy(wanted[addressSet], addressElement(c))
+		}
+	}
+	isRouted := func(data string) bool { return h.routed[netip.AddrFrom4([4]byte([]byte(data)))] }
+	for key, target := range current[portMap] {
+		if isRouted(target) {
+			wanted[portMap][key] = target
+		}
+	}
+	for key := range current[addressSet] {
+		if isRouted(key) {
+			wanted[addressSet][key] = ""
+		}
+	}
+	for _, name := range h.uplinks {
+		wanted[uplinkSet][name+strings.Repeat("\x00", unix.IFNAMSIZ-len(name))] = ""
+	}
+	return wanted
+}
+
+// elements maps the keys of a set to their values, which are empty unless it is a map.
+type elements map[string]string
+
+// readElements returns the contents of a set; none if it is missing.
+func readElements(conn *nftables.Conn, set *nftables.Set) elements {
+	found, _ := conn.GetSetElements(set)
+	all := elements{}
+	for _, element := range found {
+		all[string(element.Key)] = string(element.Val)
+	}
+	return all
+}
+
+func (e elements) without(other elements) (rest []nftables.SetElement) {
+	for key, value := range e {
+		if otherValue, exists := other[key]; !exists || otherValue != value {
+			rest = append(rest, nftables.SetElement{Key: []byte(key), Val: []byte(value)})
+		}
+	}
+	return rest
+}
+
+// inPieces adds or deletes elements in messages that stay below the 64 KB of a netlink attribute.
+func inPieces(change func(*nftables.Set, []nftables.SetElement) error, set *nftables.Set, all []nftables.SetElement) error {
+	for piece := range slices.Chunk(all, 1000) {
+		if err := change(set, piece); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// changeElements adds or deletes the entries of one container, without reading the state of the host.
+func changeElements(c Container, change func(*nftables.Conn, *nftables.Set, []nftables.SetElement) error) error {
+	conn, err := nftables.New()
+	if err != nil {
+		return err
+	}
+	apply := func(set *nftables.Set, piece []nftables.SetElement) error { return change(conn, set, piece) }
+	if err := errors.Join(inPieces(apply, portMap, portElements(c).without(nil)), apply(addressSet, addressElement(c).without(nil))); err != nil {
+		return err
+	}
+	return conn.Flush()
+}
+
+// ownsPorts reports whether the ports of a container lead to it, and not to another one.
+func ownsPorts(c Container) bool {
+	if len(c.Ports) == 0 {
+		return true
+	}
+	conn, err := nftables.New()
+	return err == nil && len(portElements(c).without(readElements(conn, portMap))) == 0
+}
+
+func setForwarding(interfaces []string, value string) error {
+	for _, name := range interfaces {
+		if err := Set("conf/"+name+"/forwarding", value); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+const settings = "/proc/sys/net/ipv4/"
+
+func hasSetting(name, value string) bool {
+	current, err := os.ReadFile(settings + name)
+	return err == nil && string(current) == value+"\n"
+}
+
+// Set changes a setting of IPv4 unless it has the value already.
+func Set(name, value string) error {
+	if hasSetting(name, value) {
+		return nil
+	}
+	return os.WriteFile(settings+name, []byte(value), 0)
+}
