@@ -140,19 +140,23 @@ func TestApply(t *testing.T) {
 	a.run(0, []string{"nothing to change"}, "apply", "shop")
 }
 
-// An app that fails ends the wait for those that depend on it. Its fix replaces the deployment, and completes theirs.
+// An app that fails ends the wait for those that depend on it. Its fix replaces the deployment, and completes theirs. A
+// rollback includes them.
 func TestApplyFixesDependency(t *testing.T) {
 	t.Parallel()
 	a := startApplied(t)
 	const shop = `id: /shop
 apps:
-  - {id: api, cmd: exec sleep 1000, cpus: 0.1, mem: 32, dependencies: [db]}
-  - {id: db, cmd: "${var.db}", cpus: 0.1, mem: 32, healthChecks: [{protocol: COMMAND, command: {value: test -e up}, delaySeconds: 0, intervalSeconds: 0.1}]}
+  - {id: api, cmd: "exec sleep ${var.api:-1000}", cpus: 0.1, mem: 32, dependencies: [db]}
+  - {id: db, cmd: "${var.db}", cpus: 0.1, mem: 32, backoffSeconds: 0, healthChecks: [{protocol: COMMAND, command: {value: test -e up}, delaySeconds: 0, intervalSeconds: 0.1}]}
 `
 	a.write("shop.yaml", shop)
 	a.run(6, []string{"/shop/db: failed", "/shop/api: not complete"}, "apply", "--var=db=exit 1", "shop.yaml")
 	a.run(0, []string{"app /shop/api: running", "app /shop/db: running"}, "apply", "--var=db=touch up; exec sleep 1000", "shop.yaml")
 	settled(t, a.marathon, "/shop/api", 1)
+
+	a.run(6, []string{"together with /shop/db. Restored version"}, "apply", "--rollback", "--var=db=exit 1", "--var=api=999", "shop.yaml")
+	a.run(0, []string{"nothing to change"}, "apply", "--var=db=touch up; exec sleep 1000", "shop.yaml")
 }
 
 // An error in any definition prevents all changes. It names the file and the line.

@@ -185,8 +185,10 @@ func (d Declared) Await(ctx context.Context, change *Change, others int) error {
 			r.others = others
 		}
 		r, err := awaitRollouts(ctx, change.rollouts)
-		if failed, is := errors.AsType[*rolloutFailure](err); is {
-			return cli.NotRunning(errors.Join(r.conclude(ctx, failed), change.heldUpBy(r)))
+		if failed, is := errors.AsType[*rolloutFailure](err); is && failed.over {
+			return cli.NotRunning(r.conclude(ctx, failed))
+		} else if is {
+			return cli.NotRunning(errors.Join(r.conclude(ctx, failed), change.concludeOthers(ctx, r)))
 		} else if err != nil {
 			return err
 		}
@@ -197,13 +199,26 @@ func (d Declared) Await(ctx context.Context, change *Change, others int) error {
 	return nil
 }
 
-// heldUpBy returns an error that names the apps whose change is incomplete because another one has failed.
-func (c *Change) heldUpBy(failed *rollout) error {
+// concludeOthers names the apps whose change is incomplete because another one has failed, and rolls them back if
+// requested. They would otherwise keep their old instances with the new definition.
+func (c *Change) concludeOthers(ctx context.Context, failed *rollout) error {
 	var all []error
 	for _, r := range c.rollouts {
-		if r != failed && !r.done {
-			all = append(all, fmt.Errorf("%s: not complete, because it is deployed together with %s", r.id, failed.id))
+		if r == failed {
+			continue
 		}
+		app, err := r.rolloutOf(ctx, r.id)
+		if err == nil && app.Rollout.Ready >= app.Instances {
+			continue
+		}
+		explanation := fmt.Sprintf("%s: not complete, because it is deployed together with %s.", r.id, failed.id)
+		if err == nil && *r.rollback {
+			var restored string
+			if restored, err = r.restore(ctx); err == nil {
+				explanation += " " + restored
+			}
+		}
+		all = append(all, errors.New(explanation), err)
 	}
 	return errors.Join(all...)
 }
