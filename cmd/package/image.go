@@ -2,6 +2,7 @@ package main
 
 import (
 	"archive/tar"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"os"
@@ -13,17 +14,18 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
 // names are the names of Mesos programs by which containers can start this program.
 var names = []string{"mesos-master", "mesos-agent", "mesos-slave", "mesos-dns", "mesos-execute", "mesos-ps", "mesos-resolve", "marathon", "chronos"}
 
 // writeImage writes an OCI layout with one image for each architecture. It contains the static program, its licenses,
-// and the certificates of public authorities.
-func writeImage(folder string, programs []program) error {
+// and the certificates of public authorities from the file roots.
+func writeImage(folder string, programs []program, roots string) error {
 	var index v1.ImageIndex = empty.Index
 	for _, p := range programs {
-		image, err := p.image()
+		image, err := p.image(roots)
 		if err != nil {
 			return fmt.Errorf("make the image for %s: %w", p.architecture, err)
 		}
@@ -45,8 +47,8 @@ func writeImage(folder string, programs []program) error {
 	return nil
 }
 
-func (p program) image() (v1.Image, error) {
-	layer, err := p.layer()
+func (p program) image(roots string) (v1.Image, error) {
+	layer, err := p.layer(roots)
 	if err != nil {
 		return nil, err
 	}
@@ -68,9 +70,9 @@ func (p program) image() (v1.Image, error) {
 }
 
 // layer contains the program and the links to it.
-func (p program) layer() (v1.Layer, error) {
+func (p program) layer(roots string) (v1.Layer, error) {
 	path := p.path + ".tar"
-	if err := p.writeArchive(path); err != nil {
+	if err := p.writeArchive(path, roots); err != nil {
 		return nil, err
 	}
 	return tarball.LayerFromFile(path, tarball.WithMediaType(types.OCILayer))
@@ -79,14 +81,14 @@ func (p program) layer() (v1.Layer, error) {
 // authorities is the path of the public CA certificates, on the build host and in the image.
 const authorities = "/etc/ssl/certs/ca-certificates.crt"
 
-func (p program) writeArchive(path string) error {
+func (p program) writeArchive(path, roots string) error {
 	sources := []struct {
 		path, name string
 		mode       int64
 	}{
 		{p.path, "usr/bin/troupe", 0o755},
 		{p.copyright(), "usr/share/doc/troupe/copyright", 0o644},
-		{authorities, strings.TrimPrefix(authorities, "/"), 0o644},
+		{roots, strings.TrimPrefix(authorities, "/"), 0o644},
 	}
 	archive, err := os.Create(path)
 	if err != nil {
@@ -116,4 +118,16 @@ func (p program) writeArchive(path string) error {
 		}
 	}
 	return errors.Join(writer.Close(), archive.Close())
+}
+
+// mozillaRoots returns Mozilla's CA certificates in PEM, in the version that go.mod selects. It omits those that are
+// only trusted with a constraint, which the format can't express.
+func mozillaRoots() []byte {
+	roots := []byte("# Certificates from Mozilla's NSS, under the Mozilla Public License 2.0: https://mozilla.org/MPL/2.0/\n")
+	for root := range bundle.Roots() {
+		if root.Constraint == nil {
+			roots = append(roots, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate})...)
+		}
+	}
+	return roots
 }

@@ -1,9 +1,9 @@
 // Command package builds the installation packages: a .deb and a .rpm file for each architecture, and a container
-// image. Run it in the repository with `task package`.
+// image. With --release, it builds all files of a release. Run it in the repository with `task package`.
 package main
 
 import (
-	"debug/buildinfo"
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -11,11 +11,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/isolation/gpu/nvml"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // nfpm creates packages. It is run as a separate program because of its many dependencies.
@@ -24,27 +26,45 @@ const nfpm = "github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0"
 func main() {
 	dir := flag.String("dir", "dist", "output directory")
 	architectures := flag.String("arch", runtime.GOARCH, "architectures to build for, such as amd64,arm64")
-	version := flag.String("version", "", "version of the packages (default: that of the commit)")
+	number := flag.String("version", "", "version of the packages (default: that of troupe version)")
 	kinds := flag.String("kinds", "deb,rpm,image", "packages to build")
+	isRelease := flag.Bool("release", false, "build the release of the current commit: all packages, programs for all systems, an SBOM and checksums")
 	flag.Parse()
-	if err := makeAll(*dir, strings.Split(*architectures, ","), *version, strings.Split(*kinds, ",")); err != nil {
+	var selects bool
+	flag.Visit(func(given *flag.Flag) { selects = selects || given.Name != "dir" && given.Name != "release" })
+	var err error
+	switch {
+	case flag.NArg() > 0:
+		err = fmt.Errorf("unexpected argument %q", flag.Arg(0))
+	case *isRelease && selects:
+		err = errors.New("--release builds everything; it can only be used with --dir")
+	case *isRelease:
+		err = makeRelease(*dir)
+	default:
+		err = makeAll(*dir, strings.Split(*architectures, ","), *number, strings.Split(*kinds, ","))
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "package:", err)
 		os.Exit(1)
 	}
 }
 
-func makeAll(dir string, architectures []string, version string, kinds []string) error {
-	if flag.NArg() > 0 {
-		return fmt.Errorf("unexpected argument %q", flag.Arg(0))
-	}
+// outputDirectory creates a directory and returns its absolute path.
+func outputDirectory(dir string) (string, error) {
 	if _, err := os.Stat("cmd/package/nfpm.yaml"); err != nil {
-		return errors.New("the current directory is not the root of the repository")
-	}
-	dir, err := filepath.Abs(dir)
-	if err != nil {
-		return err
+		return "", errors.New("the current directory is not the root of the repository")
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return "", err
+	}
+	return filepath.Abs(dir)
+}
+
+// makeAll builds packages from the work tree. It adds no flags to `go build`, so it shares the build cache with other
+// builds and tests. An empty number means the version of the source.
+func makeAll(dir string, architectures []string, number string, kinds []string) error {
+	dir, err := outputDirectory(dir)
+	if err != nil {
 		return err
 	}
 	built, err := os.MkdirTemp("", "troupe-package-")
@@ -54,15 +74,15 @@ func makeAll(dir string, architectures []string, version string, kinds []string)
 	defer os.RemoveAll(built)
 	var programs []program
 	for _, architecture := range architectures {
-		p := program{architecture: architecture, path: filepath.Join(built, architecture, "troupe"), version: version}
-		if err := p.build(); err != nil {
+		p := program{architecture: architecture, path: filepath.Join(built, architecture, "troupe"), version: cmp.Or(number, version.Number)}
+		if err := p.build("linux"); err != nil {
 			return err
 		}
 		programs = append(programs, p)
 	}
 	for _, kind := range kinds {
 		if kind == "image" {
-			err = writeImage(filepath.Join(dir, "troupe"), programs)
+			err = writeImage(filepath.Join(dir, "troupe"), programs, authorities)
 		} else {
 			err = writePackages(dir, kind, programs)
 		}
@@ -79,43 +99,25 @@ type program struct{ architecture, path, version string }
 // copyright returns the path of the file with the licenses of the program and its dependencies.
 func (p program) copyright() string { return filepath.Join(filepath.Dir(p.path), "copyright") }
 
-func (p *program) build() error {
-	fmt.Println("build for", p.architecture)
-	if err := run([]string{"CGO_ENABLED=0", "GOOS=linux", "GOARCH=" + p.architecture},
-		"go", "build", "-o", filepath.Dir(p.path)+"/", "./cmd/troupe", "./cmd/"+nvml.Program); err != nil {
+// gpus returns the path of the program that lists GPUs.
+func (p program) gpus() string { return filepath.Join(filepath.Dir(p.path), nvml.Program) }
+
+// build compiles the program for an operating system, with additional flags of `go build`.
+func (p program) build(system string, flags ...string) error {
+	fmt.Println("build for", system, p.architecture)
+	arguments := slices.Concat([]string{"build", "-o", filepath.Dir(p.path) + "/"}, flags, []string{"./cmd/troupe"})
+	if system == "linux" {
+		arguments = append(arguments, "./cmd/"+nvml.Program)
+	}
+	// The programs run on the oldest processors of each architecture.
+	if err := run([]string{"CGO_ENABLED=0", "GOOS=" + system, "GOARCH=" + p.architecture, "GOAMD64=v1", "GOARM64=v8.0"}, "go", arguments...); err != nil {
 		return err
 	}
 	text, err := copyright(p.path)
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(p.copyright(), text, 0o644); err != nil {
-		return err
-	}
-	if p.version != "" {
-		return nil
-	}
-	info, err := buildinfo.ReadFile(p.path)
-	if err != nil {
-		return err
-	}
-	// The Go toolchain derives the version from the commit and its time, so that later versions are higher.
-	p.version = strings.TrimPrefix(info.Main.Version, "v")
-	if p.version == "(devel)" { // the repository was ignored, as with -buildvcs=false
-		p.version = versionOf(".")
-	}
-	return nil
-}
-
-// versionOf returns the version that the Go toolchain would derive from the last commit in a directory.
-func versionOf(folder string) string {
-	command := exec.Command("git", "-C", folder, "log", "-1", "--abbrev=12", "--date=format-local:%Y%m%d%H%M%S", "--format=%cd-%h")
-	command.Env = append(os.Environ(), "TZ=UTC")
-	commit, err := command.Output()
-	if err != nil {
-		return "0.0.0" // no repository
-	}
-	return "0.0.0-" + strings.TrimSpace(string(commit))
+	return os.WriteFile(p.copyright(), text, 0o644)
 }
 
 // sourceDate returns the modification time of all files in a package, in seconds since 1970. It makes builds
@@ -134,7 +136,7 @@ func sourceDate() string {
 func writePackages(dir, kind string, programs []program) error {
 	date := sourceDate()
 	for _, p := range programs {
-		if err := run([]string{"ARCH=" + p.architecture, "VERSION=" + p.version, "BINARY=" + p.path, "GPUS=" + filepath.Join(filepath.Dir(p.path), nvml.Program), "COPYRIGHT=" + p.copyright(), "MESOS_VERSION=" + cli.Version, "SOURCE_DATE_EPOCH=" + date},
+		if err := run([]string{"ARCH=" + p.architecture, "VERSION=" + p.version, "BINARY=" + p.path, "GPUS=" + p.gpus(), "COPYRIGHT=" + p.copyright(), "MESOS_VERSION=" + cli.Version, "SOURCE_DATE_EPOCH=" + date},
 			"go", "run", nfpm, "package", "--config=cmd/package/nfpm.yaml", "--packager="+kind, "--target="+dir); err != nil {
 			return err
 		}

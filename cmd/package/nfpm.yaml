@@ -31,6 +31,9 @@ scripts:
 deb:
   compression: gzip # supported by all releases of Debian and Ubuntu, and fast
 
+rpm:
+  buildhost: localhost # The default is the name of this host, which would make builds differ.
+
 contents:
   - {src: "${BINARY}", dst: /usr/bin/troupe, expand: true, file_info: {mode: 0755}}
   - {src: "${COPYRIGHT}", dst: /usr/share/doc/troupe/copyright, expand: true, file_info: {mode: 0644}}

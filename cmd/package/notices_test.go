@@ -39,7 +39,7 @@ func TestImageHasLicensesAndAuthorities(t *testing.T) {
 		}
 	}
 	archive := p.path + ".tar"
-	if err := p.writeArchive(archive); err != nil {
+	if err := p.writeArchive(archive, authorities); err != nil {
 		t.Fatal(err)
 	}
 	file, err := os.Open(archive)

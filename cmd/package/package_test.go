@@ -5,7 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/package/machine"
 	"github.com/troupe-project/troupe/isolation/gpu/nvml"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // makePackages builds the packages for each version.
@@ -34,11 +34,12 @@ const daemons = "mesos-master mesos-slave marathon chronos mesos-dns"
 // A package can be installed, runs a cluster on one host without configuration, can be upgraded without affecting
 // tasks, and can be removed without deleting users' files and the data of tasks.
 func TestPackages(t *testing.T) {
-	folder := makePackages(t, []string{"deb", "rpm"}, "1.0.0", "1.1.0")
-	for _, format := range []struct{ name, install, upgrade, remove string }{
-		{"deb", "apt-get install -y ./troupe_1.0.0_*.deb", "apt-get install -y ./troupe_1.1.0_*.deb", "apt-get purge -y troupe"},
+	// Before Troupe had a version number, packages were named after their commit. Both tools refuse a downgrade.
+	folder := makePackages(t, []string{"deb", "rpm"}, "0.0.0-20261226030405-9d8de4430000+dirty", "")
+	for _, format := range []struct{ name, install, upgrade, installed, remove string }{
+		{"deb", "apt-get install -y ./troupe_0.0.0~*.deb", "apt-get install -y ./troupe_" + version.Number + "_*.deb", "dpkg-query --show --showformat='${Version}\\n' troupe", "apt-get purge -y troupe"},
 		// Debian's rpm doesn't know the packages installed by dpkg.
-		{"rpm", "rpm --install --nodeps troupe-1.0.0-*.rpm", "rpm --upgrade --nodeps troupe-1.1.0-*.rpm", "rpm --erase troupe"},
+		{"rpm", "rpm --install --nodeps troupe-0.0.0~*.rpm", "rpm --upgrade --nodeps troupe-" + version.Number + "-*.rpm", "rpm --query --queryformat='%{VERSION}\\n' troupe", "rpm --erase troupe"},
 	} {
 		t.Run(format.name, func(t *testing.T) {
 			machine.EnterNetwork(t)
@@ -83,6 +84,9 @@ func TestPackages(t *testing.T) {
 			processes := m.MustRun(processesOf)
 
 			m.MustRun(format.upgrade)
+			if got := m.MustRun(format.installed + "; troupe version --short"); got != strings.Repeat(version.Number+"\n", 2) {
+				t.Errorf("the package and its program have the versions %q", got)
+			}
 			if after := m.MustRun(processesOf); after == processes || strings.Contains(after, "MainPID=0") {
 				t.Errorf("the upgrade did not restart daemons: %s", after)
 			}
@@ -144,7 +148,7 @@ func TestPackagesForEachProcessor(t *testing.T) {
 
 // Troupe runs its own image from the output directory.
 func TestImage(t *testing.T) {
-	folder := makePackages(t, []string{"deb", "image"}, "1.1.0")
+	folder := makePackages(t, []string{"deb", "image"}, "")
 	machine.EnterNetwork(t)
 	m := machine.Boot(t, "host")
 	debs, _ := filepath.Glob(filepath.Join(folder, "*.deb"))
@@ -160,29 +164,8 @@ func TestImage(t *testing.T) {
 		echo docker > /etc/mesos-slave/image_providers
 		echo /srv/images > /etc/mesos-slave/docker_registry
 		systemctl start mesos-master mesos-slave`)
-	m.MustRun("mesos-execute --name=inside --docker_image=troupe:1.1.0 --shell=false --command=troupe")
+	m.MustRun("mesos-execute --name=inside --docker_image=troupe:" + version.Number + " --shell=false --command=troupe")
 	if got := m.MustRun("mesos-cat inside"); !strings.HasPrefix(got, "Troupe is a cluster manager") {
 		t.Errorf("the image's program prints %q", got)
-	}
-}
-
-// Later commits have higher versions, also in a worktree, whose .git is a file.
-func TestCommitVersion(t *testing.T) {
-	folder := t.TempDir()
-	t.Setenv("GIT_COMMITTER_DATE", "2026-12-20T12:00:00+02:00")
-	for _, arguments := range []string{
-		"init --quiet main", "-C main -c user.name=x -c user.email=x commit --quiet --allow-empty --message=x", "-C main worktree add --quiet ../other",
-	} {
-		command := exec.Command("git", strings.Fields(arguments)...)
-		command.Dir = folder
-		if output, err := command.CombinedOutput(); err != nil {
-			t.Fatalf("git %s: %v\n%s", arguments, err, output)
-		}
-	}
-	if got := versionOf(filepath.Join(folder, "other")); !regexp.MustCompile(`^0\.0\.0-20261220100000-[0-9a-f]{12}$`).MatchString(got) {
-		t.Errorf("the version is %s", got)
-	}
-	if got := versionOf(folder); got != "0.0.0" {
-		t.Errorf("without a repository, it is %s", got)
 	}
 }

@@ -19,11 +19,17 @@ import (
 // Version is the compatible version of Mesos. Frameworks and tools read it and adapt to it.
 const Version = "1.12.0"
 
+// The linker sets these for a release (cmd/package), which is built outside of the repository.
+var releaseCommit, releaseTime string
+
 // Build returns the build information that the Go toolchain has embedded in this binary.
 func Build() state.Build {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return state.Build{Version: Version}
+	}
+	if releaseCommit != "" {
+		info.Settings = append(info.Settings, debug.BuildSetting{Key: "vcs.revision", Value: releaseCommit}, debug.BuildSetting{Key: "vcs.time", Value: releaseTime})
 	}
 	return describeBuild(info)
 }
