@@ -1,1 +1,0 @@
-// Without a file in assembler Go wants a body for each function, also for one that is linked to another.
