@@ -90,10 +90,23 @@ func (d Directory) Joined() (map[string]string, error) {
 	return all, err
 }
 
+// AddClient adds a machine that only runs client commands to those of Joined, where it has no address. It fails if a
+// host has joined with this name, because both would share their credentials.
+func (d Directory) AddClient(name string) error {
+	all, err := d.Joined()
+	if err != nil {
+		return err
+	}
+	if all[name] != "" {
+		return fmt.Errorf("%s is a host of the cluster; choose another name", name)
+	}
+	return d.note(name, "")
+}
+
 // note adds a host to those of Joined.
 func (d Directory) note(name, address string) error {
 	all, err := d.Joined()
-	if err != nil || all[name] == address {
+	if present, known := all[name]; err != nil || known && present == address {
 		return err
 	}
 	all[name] = address

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"runtime"
 
 	"github.com/mattn/go-isatty"
 	"github.com/rs/zerolog"
@@ -49,7 +50,8 @@ func (f CredentialFlag) Read() (*identity.Credential, error) {
 		warnings := zerolog.New(zerolog.ConsoleWriter{
 			Out: os.Stderr, NoColor: !isatty.IsTerminal(os.Stderr.Fd()), PartsOrder: []string{"level", "message"},
 		})
-		if *f.path == HostReaderFile { // All users may read it.
+		// All users may read the file of the reader, and files on Windows have no modes.
+		if *f.path == HostReaderFile || runtime.GOOS == "windows" {
 			warnings = zerolog.Nop()
 		}
 		one, err := identity.ReadCredential(*f.path, warnings)

@@ -49,6 +49,8 @@ func newInviteCommand() *cobra.Command {
 of hosts. With --master, these hosts also become masters, and run Marathon and Chronos if this host does; their state moves to the masters.
 Three such hosts tolerate the failure of any one.
 
+With --client, print the command that sets up troupe on a laptop instead. Its credential is valid until "troupe revoke".
+
 The first call makes the cluster reachable from other hosts: it creates certificates in ` + sslDir + `, requires TLS and credentials for all
 access, and restarts the troupe-* services. Tasks continue. Later calls also renew the certificates of this host in their last year.`,
 		Args: cli.NoArguments,
@@ -57,7 +59,11 @@ access, and restarts the troupe-* services. Tasks continue. Later calls also ren
 	set := flags.On(command.Flags())
 	set.TextVar(&advertised, "advertise_ip", "IP address of this host that other hosts connect to (default: that of the last invitation, or detected)")
 	asMaster := set.Bool("master", false, "let the hosts also run a master")
+	client := defineClientFlags(set)
 	command.RunE = func(command *cobra.Command, _ []string) error {
+		if err := client.check(*asMaster); err != nil {
+			return cli.UsageError{Err: err}
+		}
 		if err := checkMaster(); err != nil {
 			return err
 		}
@@ -76,6 +82,9 @@ access, and restarts the troupe-* services. Tasks continue. Later calls also ren
 		}
 		if err := await(command.Context(), "the master doesn't respond; `journalctl --unit=troupe-master` shows why", reachMaster); err != nil {
 			return err
+		}
+		if client.isSet() {
+			return client.invite(command.Context(), command.OutOrStdout(), own)
 		}
 		token, err := newInvitation(command.Context(), own.String(), *asMaster)
 		if err != nil {

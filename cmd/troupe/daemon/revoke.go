@@ -25,7 +25,9 @@ func newRevokeCommand() *cobra.Command {
 		Long: `Revoke the credentials and the certificate of a host that joined the cluster with ` + "`troupe join`" + `, and all tokens of ` + "`troupe invite`" + `.
 Run this command on the host of the master where the host joined. With a new token, it can join again.
 
-The host's agent remains connected, and its tasks continue. ` + "`troupe drain --mark_gone`" + ` removes it.`,
+The host's agent remains connected, and its tasks continue. ` + "`troupe drain --mark_gone`" + ` removes it.
+
+HOST can also be the name of a client from ` + "`troupe invite --client`" + `.`,
 		Example: "  sudo troupe revoke host2",
 		Args:    cli.Arguments(1, 1, "the name or address of a host"),
 	}
@@ -33,7 +35,7 @@ The host's agent remains connected, and its tasks continue. ` + "`troupe drain -
 		if err := checkMaster(); err != nil {
 			return err
 		}
-		name, err := joinedHost(args[0])
+		name, isClient, err := joinedHost(args[0])
 		if err != nil {
 			return err
 		}
@@ -67,22 +69,26 @@ The host's agent remains connected, and its tasks continue. ` + "`troupe drain -
 		if err := errors.Join(errs...); err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(command.OutOrStdout(), "%s can't authenticate any more; its agent stays connected until `troupe drain --mark_gone`\n", cli.Printable(name))
+		message := cli.Printable(name) + " can't authenticate any more"
+		if !isClient {
+			message += "; its agent stays connected until `troupe drain --mark_gone`"
+		}
+		_, err = fmt.Fprintln(command.OutOrStdout(), message)
 		return err
 	}
 	return command
 }
 
-// joinedHost returns the name with which a host joined.
-func joinedHost(text string) (string, error) {
+// joinedHost returns the name with which a host joined, or a client was invited.
+func joinedHost(text string) (name string, isClient bool, err error) {
 	joined, err := invitation.Directory(sslDir).Joined()
 	if err != nil {
-		return "", err
+		return "", false, err
 	}
 	for name, address := range joined {
-		if text == name || text == address {
-			return name, nil
+		if text == name || text == address && address != "" {
+			return name, address == "", nil
 		}
 	}
-	return "", cli.NotFound(fmt.Errorf("no host %s has joined at this master; hosts: %s", cli.Printable(text), cli.Printable(strings.Join(slices.Sorted(maps.Keys(joined)), ", "))))
+	return "", false, cli.NotFound(fmt.Errorf("no host %s has joined at this master; hosts: %s", cli.Printable(text), cli.Printable(strings.Join(slices.Sorted(maps.Keys(joined)), ", "))))
 }

@@ -34,7 +34,7 @@ stored in troupe/config.yaml in the user's configuration directory, usually ~/.c
 	}
 	command.AddCommand(
 		contextCommand("use", "Set the current context", (*cli.Contexts).Use),
-		contextCommand("remove", "Remove a context; the cluster is not affected", (*cli.Contexts).Remove),
+		contextCommand("remove", "Remove a context; the cluster is not affected", removeContext),
 		newContextSetCommand(),
 	)
 	return command
@@ -58,6 +58,7 @@ func newContextSetCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:     "set NAME --master=MASTER",
 		Short:   "Add or replace a context",
+		Long:    "Add or replace a context. For a laptop, `sudo troupe invite --client=NAME` on the host of a master prints this command with all its flags.",
 		Example: "  troupe context set prod --master=zk://zk1:2181,zk2:2181/mesos --credential=/home/me/prod.json",
 		Args:    cli.Arguments(1, 1, "a context name"), ValidArgsFunction: completeContexts,
 	}
@@ -72,7 +73,8 @@ func newContextSetCommand() *cobra.Command {
 		}[name]
 		set.StringP(name, "", "", usage)
 	}
-	command.RunE = func(_ *cobra.Command, args []string) error {
+	token := set.StringP("token", "", "", "credential and CA certificate as printed by troupe invite --client; - reads the standard input")
+	command.RunE = func(command *cobra.Command, args []string) error {
 		contexts, err := cli.ReadContexts()
 		if err != nil {
 			return err
@@ -86,11 +88,19 @@ func newContextSetCommand() *cobra.Command {
 		if values["master"] == "" {
 			return cli.UsageError{Err: fmt.Errorf("flag --master is required")}
 		}
+		if set.Changed("token") {
+			if err := storeToken(contexts, args[0], *token, command.InOrStdin(), values); err != nil {
+				return err
+			}
+		}
 		if err := contexts.Set(args[0], values); err != nil {
 			return err
 		}
 		if contexts.Current == "" {
 			return contexts.Use(args[0])
+		}
+		if set.Changed("token") && contexts.Current != args[0] {
+			fmt.Fprintf(command.ErrOrStderr(), "the current context remains %s; switch with `troupe context use %s`\n", cli.Printable(contexts.Current), cli.Printable(args[0]))
 		}
 		return nil
 	}

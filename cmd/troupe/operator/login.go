@@ -13,7 +13,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
@@ -210,7 +209,4 @@ func storeLogin(set *flags.Set, name string, leader cli.Endpoint, principal, tok
 }
 
 // loginFile returns the path of the file with the login of a context.
-func loginFile(context string) (string, error) {
-	folder, err := os.UserConfigDir()
-	return filepath.Join(folder, "troupe", "login-"+url.PathEscape(context)), err
-}
+func loginFile(context string) (string, error) { return userfile.OfContext("login", context) }

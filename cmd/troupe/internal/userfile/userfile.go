@@ -2,8 +2,11 @@
 package userfile
 
 import (
+	"net/url"
 	"os"
 	"path/filepath"
+	"runtime"
+	"strings"
 
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -14,4 +17,17 @@ func Replace(path string, content []byte) error {
 		return err
 	}
 	return text.ReplaceFile(path, content, 0o600)
+}
+
+// OfContext returns the path of a file that belongs to a context, next to the list of contexts.
+func OfContext(kind, context string) (string, error) {
+	folder, err := os.UserConfigDir()
+	if err != nil {
+		return "", err
+	}
+	name := url.PathEscape(context)
+	if runtime.GOOS == "windows" { // A context can be named host:port.
+		name = strings.ReplaceAll(name, ":", "%3A")
+	}
+	return filepath.Join(folder, "troupe", kind+"-"+name), nil
 }

@@ -1,0 +1,59 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+// A machine that has only the binary uses a cluster after one line, until its credential is revoked.
+func TestLaptop(t *testing.T) {
+	s := newSite(t)
+	first, second := s.addHost(), s.addHost()
+	laptop := s.Boot("laptop", "10.0.0.100")
+	laptop.Put(s.deb, "/root/troupe.deb")
+	laptop.MustRun("dpkg-deb --extract troupe.deb files; cp files/usr/bin/troupe /usr/bin; useradd --create-home --shell=/bin/bash eve")
+	first.MustRun("systemctl enable --now troupe-master troupe-agent troupe-marathon troupe-chronos")
+	refused := func(command, reason string) {
+		t.Helper()
+		if output, status, _ := first.Run(command); status == 0 || !strings.Contains(output, reason) {
+			t.Errorf("%s: status %d, %s", command, status, output)
+		}
+	}
+	refused("troupe invite --client='a b'", "expected a name")
+	refused("troupe invite --client=alice --master", "can't be used together")
+	refused("troupe invite --read_only", "requires --client")
+	setUp := func(masters string) {
+		t.Helper()
+		line := first.enter("downloads", "sudo troupe invite --client=alice")
+		if !strings.HasPrefix(line, "troupe context set host1 --master="+masters+" --token=") || strings.Count(line, "\n") != 1 {
+			t.Fatalf("the cluster prints %s", line)
+		}
+		laptop.MustRun(asUser(line))
+	}
+
+	// The first invitation opens the cluster.
+	setUp("10.0.0.1:5050")
+	laptop.Await(asUser("troupe app list && troupe job list && troupe agents | grep active"))
+	for _, command := range []string{
+		"troupe app run clock --command='while date; do sleep 1; done' --cpus=0.1 --mem=32",
+		"troupe job add backup --schedule='30 2 * * *' --command=true",
+		"troupe execute --name=hello --command=true --resources='cpus:0.1;mem:32'",
+	} {
+		laptop.MustRun(asUser(command))
+	}
+	laptop.Await(asUser("troupe logs clock | grep : && troupe exec clock -- true"))
+
+	// With several masters, the line lists all of them.
+	second.MustRun(first.MustRun("troupe invite --master"))
+	setUp("10.0.0.1:5050,10.0.0.2:5050")
+	refused("troupe invite --client=host2", "is a host of the cluster")
+	laptop.Await(asUser("troupe app list | grep clock && troupe job list | grep backup && troupe app scale clock 2"))
+
+	// Root on the laptop gets a credential that only reads.
+	laptop.MustRun("export HOME=/root; " + first.MustRun("troupe invite --client=bob --read_only"))
+	laptop.Await("export HOME=/root; ! output=$(troupe app scale clock 1 2>&1) && troupe app list | grep clock && grep -i '403\\|forbidden\\|not authorized' <<< $output")
+
+	first.enter("downloads", "sudo troupe revoke alice")
+	laptop.Await(asUser("troupe agents 2>&1 | grep 401"))
+	laptop.Await("HOME=/root troupe agents")
+}
