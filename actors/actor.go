@@ -154,6 +154,7 @@ const (
 	DropOutdatedEvents     Behaviour = 52
 	ReconcileAllTasks      Behaviour = 53
 	ReconcileLostAgent     Behaviour = 54
+	WatchStartingMaster    Behaviour = 55
 )
 
 // Behaviors contains all changes that this build knows, with descriptions.
@@ -165,6 +166,7 @@ var Behaviours = map[Behaviour]string{
 	DropOutdatedEvents:     "a scheduler is notified only of the last subscription that was granted while the framework's ID was being stored, and of its events",
 	ReconcileAllTasks:      "a framework first asks the master for all its tasks, and then for those that the master has not reported",
 	ReconcileLostAgent:     "when an agent is lost, a framework asks within a second for the tasks that the master has not reported",
+	WatchStartingMaster:    "a framework watches a master again that started between the watch and the subscription",
 }
 
 // shortestPause is the time in which the fastest services start.

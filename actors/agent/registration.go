@@ -278,6 +278,9 @@ func (a *Agent) agentReregistered(ctx actors.Context, msg *wire.AgentReregistere
 	}
 	if a.phase == disconnected {
 		ctx.Cancel(a.registration.retry)
+		if a.registration.connectionBroke { // The watch ended because the master started just after it had arrived.
+			ctx.Watch(a.registration.master)
+		}
 		a.enterRegistered(ctx)
 	}
 	for _, reconciliation := range msg.GetReconciliations() {

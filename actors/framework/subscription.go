@@ -94,6 +94,10 @@ func (f *Framework) retryLater(ctx actors.Context) {
 
 func (f *Framework) subscribed(ctx actors.Context, event *schedulerv1.Event_Subscribed) {
 	again := f.subscribedAgain(ctx)
+	if !f.link.watched && ctx.Behaves(actors.WatchStartingMaster) { // The watch arrived just before the master started.
+		f.link.watched = true
+		ctx.Watch(f.link.master)
+	}
 	f.link.subscribed, f.link.used = true, false
 	f.link.backoff = 0
 	ctx.Cancel(f.link.retry)
