@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"sync/atomic"
+	"time"
 )
 
 // Several masters may consider themselves the leader, but only one may be obeyed. Each leader has an epoch, higher
@@ -14,6 +15,10 @@ import (
 //
 // Epochs are comparable only within one cluster. Restoring a backup creates a new cluster, whose epochs may be lower.
 // A node switches to another cluster when its detector finds the leader there.
+//
+// If all masters are rolled back to a snapshot of their disks, the same cluster repeats earlier epochs. A former leader
+// steps down within seconds, so one that keeps leading while the detector points to it and no other leader responds is
+// the real one.
 
 var (
 	errDeposed  = errors.New("node is no longer leading, or started a new term")
@@ -101,11 +106,48 @@ func (t *Transport) follows(address string) bool {
 
 // checkEpoch checks the epoch of a frame that contains messages. Only the node that dialled obeys the other one.
 func (s *session) checkEpoch(f frame) error {
-	if !s.dialed || len(f.items) == 0 || s.t.obeyed.raise(f.leadership, s.t.follows(s.peer.Address)) {
+	if !s.dialed || len(f.items) == 0 {
 		return nil
 	}
-	if highest := s.t.obeyed.get(); !f.elsewhere(highest) {
-		return fmt.Errorf("%w: its epoch is %d, the current leader's is %d", errOutdated, f.epoch, highest.epoch)
+	t := s.t
+	follows := t.follows(s.peer.Address)
+	if t.obeyed.raise(f.leadership, follows) {
+		if t.rejected.Load() != nil {
+			t.rejected.Store(nil)
+		}
+		return nil
 	}
-	return fmt.Errorf("%w: it leads another cluster than the present one", errOutdated)
+	highest := t.obeyed.get()
+	if f.elsewhere(highest) {
+		return fmt.Errorf("%w: it leads another cluster than the present one", errOutdated)
+	}
+	if follows && f.epoch != 0 && t.keepsLeading(f.leadership) {
+		t.log.Warn().Str("master", s.peer.Address).Uint64("epoch", f.epoch).Uint64("former_epoch", highest.epoch).
+			Msg("following a leader with a lower epoch; the masters were probably rolled back to an earlier state")
+		t.obeyed.Store(new(f.leadership))
+		return nil
+	}
+	return fmt.Errorf("%w: its epoch is %d, the current leader's is %d", errOutdated, f.epoch, highest.epoch)
+}
+
+// rejection counts the rejected streams of the detected leader since the last accepted frame of any leader.
+type rejection struct {
+	leadership
+	since   int64 // by Transport.now
+	streams int
+}
+
+// rejectedStreams is the minimum number of rejections before a lower epoch is accepted. Time alone proves nothing,
+// because a former leader may have been frozen.
+const rejectedStreams = 5
+
+// keepsLeading records a rejection of the detected leader, and reports whether it has led too long for a former one.
+func (t *Transport) keepsLeading(leader leadership) bool {
+	next := rejection{leadership: leader, since: t.now()}
+	if last := t.rejected.Load(); last != nil && last.leadership == leader {
+		next = *last
+	}
+	next.streams++
+	t.rejected.Store(&next)
+	return next.streams > rejectedStreams && time.Duration(t.now()-next.since) >= t.limits.Silence/2
 }

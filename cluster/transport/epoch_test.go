@@ -1,6 +1,7 @@
 package transport_test
 
 import (
+	"context"
 	"io"
 	"net"
 	"testing"
@@ -65,6 +66,48 @@ func TestEpochsOfDifferentClusters(t *testing.T) {
 	agent.messenger.Watch(restored.configured("echo"))
 	agent.messenger.Send(restored.configured("echo"), text("lower"))
 	agent.expectDisconnected(restored.configured("echo"))
+}
+
+// After all masters were rolled back, their leader has a lower epoch. The node obeys it if its detector keeps pointing to
+// it, but never a node that doesn't lead or that the detector has not found.
+func TestRolledBackLeader(t *testing.T) {
+	for name, c := range map[string]struct {
+		epoch            uint64
+		detected, obeyed bool
+	}{"detected": {3, true, true}, "not detected": {3, false, false}, "standby": {0, true, false}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			brief := func(s *setting) { s.Limits.Silence = 1200 * time.Millisecond }
+			master, agent := begin(t, brief), begin(t, brief)
+			master.wire.Lead(c.epoch)
+			agent.wire.Obey(9)
+			agent.wire.Follow("127.0.0.1:1")
+			if c.detected {
+				agent.wire.Follow(master.configured("echo").Address)
+			}
+			rejected := func() {
+				agent.messenger.Watch(master.configured("echo"))
+				agent.messenger.Send(master.configured("echo"), text("early"))
+				agent.expectDisconnected(master.configured("echo"))
+			}
+			for range 5 { // Their backoff takes more than half of the silence.
+				rejected()
+			}
+			if !c.obeyed {
+				rejected()
+				return
+			}
+			var err error
+			for range 30 { // The first attempt succeeds unless the process was stalled.
+				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+				_, err = agent.messenger.Ask(ctx, master.configured("echo"), text("accepted"))
+				if cancel(); err == nil {
+					return
+				}
+			}
+			t.Errorf("the leader is still rejected: %v", err)
+		})
+	}
 }
 
 // Repeated requests to a former leader are sent with exponential backoff.

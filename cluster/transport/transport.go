@@ -81,6 +81,7 @@ type Transport struct {
 	assembly       atomic.Int64 // bytes of partially received messages
 	sent, received atomic.Int64 // messages not yet counted
 	leads, obeyed  current
+	rejected       atomic.Pointer[rejection]
 	followed       atomic.Pointer[string]
 	breaks         chan struct{}
 
