@@ -56,14 +56,14 @@ func (m *Master) markUnreachable(ctx actors.Context, r removal) {
 		return
 	}
 	m.transitions[id] = markingUnreachable
-	host := m.agents.Get(id).hostname()
+	host, libprocess := m.agents.Get(id).hostname(), false
 	if r := m.recovering.Get(id); r != nil {
-		host = r.info.GetHostname()
+		host, libprocess = r.info.GetHostname(), r.libprocess
 	}
 	// The registry and all updates have the same time.
 	since := timeInfo(ctx.Now())
 	m.store(ctx, &local.ApplyRegistryOperation_MarkUnreachable{
-		MarkUnreachable: &local.MarkAgentUnreachable{AgentId: &mesos.AgentID{Value: &id}, Timestamp: since, Hostname: host},
+		MarkUnreachable: &local.MarkAgentUnreachable{AgentId: &mesos.AgentID{Value: &id}, Timestamp: since, Hostname: host, Libprocess: libprocess},
 	}, &unreachability{r, since})
 }
 
@@ -95,7 +95,7 @@ func (m *Master) markedUnreachable(ctx actors.Context, r removal, since *mesos.T
 	}
 	known := m.recovering.Get(r.agentID)
 	ctx.Count("master/recovery_slave_removals", 1)
-	m.unreachable.Set(r.agentID, &unreachableAgent{time: since, host: known.info.GetHostname(), policy: known.policy})
+	m.unreachable.Set(r.agentID, &unreachableAgent{time: since, host: known.info.GetHostname(), policy: known.policy, libprocess: known.libprocess})
 	m.recovering.Delete(r.agentID)
 	m.lostAgent(&mesos.AgentID{Value: &r.agentID})
 	m.reportLostAgent(&mesos.AgentID{Value: &r.agentID})

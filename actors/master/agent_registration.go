@@ -72,7 +72,8 @@ func (m *Master) admit(ctx actors.Context, msg *wire.RegisterAgent, pid actors.P
 	}
 	m.lastAgent++
 	m.registering[withoutIncarnation(pid)] = true
-	m.store(ctx, &local.ApplyRegistryOperation_AdmitAgent{AdmitAgent: &local.AdmitAgent{Agent: info}}, &admission{info, msg, pid})
+	m.store(ctx, &local.ApplyRegistryOperation_AdmitAgent{AdmitAgent: &local.AdmitAgent{Agent: info, Libprocess: usesLibprocess(pid)}},
+		&admission{info, msg, pid})
 }
 
 // admission registers a new agent after its ID is stored.

@@ -57,12 +57,12 @@ func (m *Master) reregisterKnown(ctx actors.Context, a *agent, msg *wire.Reregis
 		return
 	}
 	info := upgradedInfo(msg.GetAgent())
-	if equalInfos(info, a.info) {
+	if equalInfos(info, a.info) && usesLibprocess(pid) == usesLibprocess(a.pid) {
 		m.resumeAgent(ctx, a, info, msg, pid)
 		return
 	}
 	m.transitions[a.id] = reregistering
-	m.store(ctx, updateAgentInfo(info), &reregistration{a, info, msg, pid})
+	m.store(ctx, updateAgentInfo(info, pid), &reregistration{a, info, msg, pid})
 }
 
 // equalInfos is equivalent to proto.Equal, but faster, because after a failover it is called for each agent of a
@@ -155,14 +155,14 @@ func (m *Master) reregisterReturned(ctx actors.Context, msg *wire.ReregisterAgen
 	info := upgradedInfo(msg.GetAgent())
 	id := info.GetId().GetValue()
 	r := m.recovering.Get(id)
-	if r != nil && equalInfos(info, upgradedInfo(r.info)) {
+	if r != nil && equalInfos(info, upgradedInfo(r.info)) && usesLibprocess(pid) == r.libprocess {
 		m.returnAgent(ctx, info, msg, pid)
 		return
 	}
-	change := updateAgentInfo(info)
+	change := updateAgentInfo(info, pid)
 	if r == nil {
 		// Usually it was unreachable. The registry may have removed it since, which has the same result.
-		change = &local.ApplyRegistryOperation_MarkReachable{MarkReachable: &local.MarkAgentReachable{Agent: info}}
+		change = &local.ApplyRegistryOperation_MarkReachable{MarkReachable: &local.MarkAgentReachable{Agent: info, Libprocess: usesLibprocess(pid)}}
 	}
 	m.transitions[id] = reregistering
 	m.store(ctx, change, &reregistration{nil, info, msg, pid})
@@ -295,6 +295,6 @@ func (m *Master) updateReportedFrameworks(ctx actors.Context, a *agent, reported
 	}
 }
 
-func updateAgentInfo(info *mesos.AgentInfo) local.RegistryChange {
-	return &local.ApplyRegistryOperation_UpdateAgent{UpdateAgent: &local.UpdateAgentInfo{Agent: info}}
+func updateAgentInfo(info *mesos.AgentInfo, pid actors.PID) local.RegistryChange {
+	return &local.ApplyRegistryOperation_UpdateAgent{UpdateAgent: &local.UpdateAgentInfo{Agent: info, Libprocess: usesLibprocess(pid)}}
 }

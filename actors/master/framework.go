@@ -27,6 +27,8 @@ type framework struct {
 	// Receiver of its events; zero while it is disconnected. streamID is empty for frameworks that are actors.
 	pid      actors.PID
 	streamID string
+	// Its last scheduler used libmesos.
+	libprocess bool
 
 	registeredTime   time.Time
 	reregisteredTime time.Time
@@ -125,7 +127,7 @@ func timeOf(t *mesos.TimeInfo) time.Time { return time.Unix(0, t.GetNanoseconds(
 
 // registered returns the framework's entry for the registry.
 func (f *framework) registered() *local.RegisteredFramework {
-	r := &local.RegisteredFramework{Info: f.info, RegisteredTime: timeInfo(f.registeredTime)}
+	r := &local.RegisteredFramework{Info: f.info, RegisteredTime: timeInfo(f.registeredTime), Libprocess: f.libprocess}
 	if !f.unregisteredTime.IsZero() {
 		r.UnregisteredTime = timeInfo(f.unregisteredTime)
 	}

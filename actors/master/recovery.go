@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -21,6 +22,13 @@ import (
 type recoveringAgent struct {
 	info *mesos.AgentInfo
 	policy
+	libprocess bool
+}
+
+// usesLibprocess reports whether a PID has the name that Mesos gives to its agents, or libmesos to schedulers. They
+// find a new leader only through ZooKeeper, so the registry stores this to explain why they don't return.
+func usesLibprocess(pid actors.PID) bool {
+	return strings.HasPrefix(pid.Name, "slave(") || strings.HasPrefix(pid.Name, "scheduler-")
 }
 
 // unreachableAgent is an agent that was marked unreachable. It may return.
@@ -28,6 +36,7 @@ type unreachableAgent struct {
 	time *mesos.TimeInfo
 	host string // empty if an older master marked it
 	policy
+	libprocess bool // a Mesos agent that didn't re-register after a failover
 	// Tasks on the agent, as far as this master knows.
 	tasks []*task
 }
@@ -86,14 +95,14 @@ func (m *Master) recover(ctx actors.Context, msg *local.RegistryRecovered) {
 func (m *Master) recoverAgents(registry *local.Registry) {
 	m.agentsAtStart = len(registry.GetAgents())
 	for _, known := range registry.GetAgents() {
-		r := &recoveringAgent{known.GetInfo(), policy{known.GetDeactivated(), known.GetDrainInfo()}}
+		r := &recoveringAgent{known.GetInfo(), policy{known.GetDeactivated(), known.GetDrainInfo()}, known.GetLibprocess()}
 		m.recovering.Set(r.info.GetId().GetValue(), r)
 		m.recoveringAgent(r)
 	}
 	// The registry lists them by ID. They are sorted by time, so that the oldest are removed first.
 	for _, u := range byTime(registry.GetUnreachable()) {
 		m.unreachable.Set(u.GetId().GetValue(), &unreachableAgent{
-			time: u.GetTimestamp(), host: u.GetHostname(), policy: policy{u.GetDeactivated(), u.GetDrainInfo()},
+			time: u.GetTimestamp(), host: u.GetHostname(), policy: policy{u.GetDeactivated(), u.GetDrainInfo()}, libprocess: u.GetLibprocess(),
 		})
 		m.lostAgent(u.GetId())
 	}
@@ -115,7 +124,7 @@ func (m *Master) recoverFrameworks(ctx actors.Context, registry *local.Registry)
 	var completed []*framework
 	for _, known := range registry.GetFrameworks() {
 		f := m.newFramework(known.GetInfo())
-		f.registeredTime = timeOf(known.GetRegisteredTime())
+		f.registeredTime, f.libprocess = timeOf(known.GetRegisteredTime()), known.GetLibprocess()
 		if known.GetUnregisteredTime() == nil {
 			m.awaitFramework(ctx, f)
 			continue

@@ -107,6 +107,7 @@ func (m *Master) subscribeNew(ctx actors.Context, from caller, info *mesos.Frame
 	f.setOptions(subscribe.GetSuppressedRoles(), subscribe.GetOfferConstraints())
 	f.registeredTime = ctx.Now()
 	m.subscribing[from.pid] = true
+	f.libprocess = usesLibprocess(from.pid)
 	m.store(ctx, f.remember(), &subscription{f, from})
 }
 
@@ -143,6 +144,7 @@ func (m *Master) subscribeAgain(ctx actors.Context, f *framework, from caller, i
 	}
 	f.returning++
 	m.subscribing[from.pid] = true
+	f.libprocess = usesLibprocess(from.pid)
 	m.store(ctx, f.remember(), &resubscription{f, from, subscribe})
 }
 

@@ -49,7 +49,7 @@ func (m *Master) changedAgent(a *agent) {
 }
 
 func (m *Master) recoveringAgent(r *recoveringAgent) {
-	changed := &local.AgentRecovering{Agent: r.info, Deactivated: r.deactivated, DrainInfo: r.drain}
+	changed := &local.AgentRecovering{Agent: r.info, Deactivated: r.deactivated, DrainInfo: r.drain, Libprocess: r.libprocess}
 	m.fact(&local.MasterFact_AgentRecovering{AgentRecovering: changed})
 }
 
@@ -61,7 +61,7 @@ func (m *Master) forgotAgent(id *mesos.AgentID, reason local.AgentForgotten_Reas
 func (m *Master) lostAgent(id *mesos.AgentID) {
 	u := m.unreachable.Get(id.GetValue())
 	m.fact(&local.MasterFact_AgentForgotten{AgentForgotten: &local.AgentForgotten{
-		AgentId: id, Reason: local.AgentForgotten_UNREACHABLE, Hostname: u.host, UnreachableTime: seconds(timeOf(u.time)),
+		AgentId: id, Reason: local.AgentForgotten_UNREACHABLE, Hostname: u.host, UnreachableTime: seconds(timeOf(u.time)), Libprocess: u.libprocess,
 	}})
 }
 
@@ -73,7 +73,7 @@ func (m *Master) changedFramework(f *framework) {
 		RegisteredTime: seconds(f.registeredTime), ReregisteredTime: seconds(f.reregisteredTime),
 		UnregisteredTime: seconds(f.unregisteredTime),
 		SuppressedRoles:  f.suppressed, OfferConstraints: f.constraints,
-		Troubles: f.troubles, Reports: f.reports,
+		Troubles: f.troubles, Reports: f.reports, Libprocess: f.recovered && f.libprocess,
 	}
 	if f.streamID == "" {
 		changed.Pid = f.pid.String()

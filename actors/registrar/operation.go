@@ -74,13 +74,13 @@ func (op operation) fail(ctx actors.Context, reason string) {
 func perform(o *overlay, msg *local.ApplyRegistryOperation) (changed bool, err error) {
 	switch op := msg.Operation.(type) {
 	case *local.ApplyRegistryOperation_AdmitAgent:
-		return admitAgent(o, op.AdmitAgent.Agent)
+		return admitAgent(o, op.AdmitAgent)
 	case *local.ApplyRegistryOperation_UpdateAgent:
-		return updateAgent(o, op.UpdateAgent.Agent)
+		return updateAgent(o, op.UpdateAgent)
 	case *local.ApplyRegistryOperation_MarkUnreachable:
 		return markUnreachable(o, op.MarkUnreachable)
 	case *local.ApplyRegistryOperation_MarkReachable:
-		return markReachable(o, op.MarkReachable.Agent)
+		return markReachable(o, op.MarkReachable)
 	case *local.ApplyRegistryOperation_MarkGone:
 		return markGone(o, op.MarkGone)
 	case *local.ApplyRegistryOperation_ForgetAgent:
@@ -114,7 +114,8 @@ func remove(o *overlay, key string) bool {
 	return true
 }
 
-func admitAgent(o *overlay, agent *mesos.AgentInfo) (bool, error) {
+func admitAgent(o *overlay, op *local.AdmitAgent) (bool, error) {
+	agent := op.Agent
 	id := agent.GetId().GetValue()
 	switch {
 	case id == "":
@@ -124,20 +125,21 @@ func admitAgent(o *overlay, agent *mesos.AgentInfo) (bool, error) {
 	case o.has(prefixAgent + id):
 		return false, nil
 	}
-	o.putMessage(prefixAgent+id, &local.RegisteredAgent{Info: agent})
+	o.putMessage(prefixAgent+id, &local.RegisteredAgent{Info: agent, Libprocess: op.Libprocess})
 	return true, nil
 }
 
-func updateAgent(o *overlay, agent *mesos.AgentInfo) (bool, error) {
+func updateAgent(o *overlay, op *local.UpdateAgentInfo) (bool, error) {
+	agent := op.Agent
 	key := prefixAgent + agent.GetId().GetValue()
 	stored := &local.RegisteredAgent{}
 	if !o.getMessage(key, stored) {
 		return false, fmt.Errorf("can't update agent %s: it is not admitted", agent.GetId().GetValue())
 	}
-	if proto.Equal(stored.Info, agent) {
+	if proto.Equal(stored.Info, agent) && stored.Libprocess == op.Libprocess {
 		return false, nil
 	}
-	stored.Info = agent
+	stored.Info, stored.Libprocess = agent, op.Libprocess
 	o.putMessage(key, stored)
 	return true, nil
 }
@@ -154,11 +156,13 @@ func markUnreachable(o *overlay, op *local.MarkAgentUnreachable) (bool, error) {
 	o.delete(prefixAgent + id)
 	o.putMessage(prefixUnreachable+id, &local.UnreachableAgent{
 		Id: op.AgentId, Timestamp: op.Timestamp, DrainInfo: stored.DrainInfo, Deactivated: stored.Deactivated, Hostname: op.Hostname,
+		Libprocess: op.Libprocess,
 	})
 	return true, nil
 }
 
-func markReachable(o *overlay, agent *mesos.AgentInfo) (bool, error) {
+func markReachable(o *overlay, op *local.MarkAgentReachable) (bool, error) {
+	agent := op.Agent
 	id := agent.GetId().GetValue()
 	if o.has(prefixAgent + id) {
 		return false, nil
@@ -166,7 +170,7 @@ func markReachable(o *overlay, agent *mesos.AgentInfo) (bool, error) {
 	if o.has(prefixGone + id) {
 		return false, fmt.Errorf("can't mark agent %s reachable: it is marked gone", id)
 	}
-	returned := &local.RegisteredAgent{Info: agent}
+	returned := &local.RegisteredAgent{Info: agent, Libprocess: op.Libprocess}
 	unreachable := &local.UnreachableAgent{}
 	if o.getMessage(prefixUnreachable+id, unreachable) {
 		returned.DrainInfo, returned.Deactivated = unreachable.DrainInfo, unreachable.Deactivated

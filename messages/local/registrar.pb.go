@@ -292,10 +292,12 @@ func (x *Registry) GetFrameworks() []*RegisteredFramework {
 }
 
 type RegisteredAgent struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Info          *v1.AgentInfo          `protobuf:"bytes,1,opt,name=info" json:"info,omitempty"`
-	DrainInfo     *v1.DrainInfo          `protobuf:"bytes,2,opt,name=drain_info,json=drainInfo" json:"drain_info,omitempty"`
-	Deactivated   bool                   `protobuf:"varint,3,opt,name=deactivated" json:"deactivated,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Info        *v1.AgentInfo          `protobuf:"bytes,1,opt,name=info" json:"info,omitempty"`
+	DrainInfo   *v1.DrainInfo          `protobuf:"bytes,2,opt,name=drain_info,json=drainInfo" json:"drain_info,omitempty"`
+	Deactivated bool                   `protobuf:"varint,3,opt,name=deactivated" json:"deactivated,omitempty"`
+	// It is a Mesos agent, which finds a new leader only through ZooKeeper.
+	Libprocess    bool `protobuf:"varint,4,opt,name=libprocess" json:"libprocess,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -351,6 +353,13 @@ func (x *RegisteredAgent) GetDeactivated() bool {
 	return false
 }
 
+func (x *RegisteredAgent) GetLibprocess() bool {
+	if x != nil {
+		return x.Libprocess
+	}
+	return false
+}
+
 type UnreachableAgent struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Id          *v1.AgentID            `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
@@ -358,7 +367,9 @@ type UnreachableAgent struct {
 	DrainInfo   *v1.DrainInfo          `protobuf:"bytes,3,opt,name=drain_info,json=drainInfo" json:"drain_info,omitempty"`
 	Deactivated bool                   `protobuf:"varint,4,opt,name=deactivated" json:"deactivated,omitempty"`
 	// Empty if an older master wrote the entry.
-	Hostname      string `protobuf:"bytes,5,opt,name=hostname" json:"hostname,omitempty"`
+	Hostname string `protobuf:"bytes,5,opt,name=hostname" json:"hostname,omitempty"`
+	// It is a Mesos agent that didn't re-register after a failover.
+	Libprocess    bool `protobuf:"varint,6,opt,name=libprocess" json:"libprocess,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -428,14 +439,23 @@ func (x *UnreachableAgent) GetHostname() string {
 	return ""
 }
 
+func (x *UnreachableAgent) GetLibprocess() bool {
+	if x != nil {
+		return x.Libprocess
+	}
+	return false
+}
+
 type RegisteredFramework struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Info           *v1.FrameworkInfo      `protobuf:"bytes,1,opt,name=info" json:"info,omitempty"`
 	RegisteredTime *v1.TimeInfo           `protobuf:"bytes,2,opt,name=registered_time,json=registeredTime" json:"registered_time,omitempty"`
 	// The time when the framework was removed, after which it can't subscribe again; unset: it still exists.
 	UnregisteredTime *v1.TimeInfo `protobuf:"bytes,3,opt,name=unregistered_time,json=unregisteredTime" json:"unregistered_time,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Its scheduler uses libmesos, which finds a new leader only through ZooKeeper.
+	Libprocess    bool `protobuf:"varint,4,opt,name=libprocess" json:"libprocess,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RegisteredFramework) Reset() {
@@ -487,6 +507,13 @@ func (x *RegisteredFramework) GetUnregisteredTime() *v1.TimeInfo {
 		return x.UnregisteredTime
 	}
 	return nil
+}
+
+func (x *RegisteredFramework) GetLibprocess() bool {
+	if x != nil {
+		return x.Libprocess
+	}
+	return false
 }
 
 type GoneAgent struct {
@@ -827,6 +854,7 @@ func (*ApplyRegistryOperation_SetServices) isApplyRegistryOperation_Operation() 
 type AdmitAgent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Agent         *v1.AgentInfo          `protobuf:"bytes,1,opt,name=agent" json:"agent,omitempty"`
+	Libprocess    bool                   `protobuf:"varint,2,opt,name=libprocess" json:"libprocess,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -868,9 +896,17 @@ func (x *AdmitAgent) GetAgent() *v1.AgentInfo {
 	return nil
 }
 
+func (x *AdmitAgent) GetLibprocess() bool {
+	if x != nil {
+		return x.Libprocess
+	}
+	return false
+}
+
 type UpdateAgentInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Agent         *v1.AgentInfo          `protobuf:"bytes,1,opt,name=agent" json:"agent,omitempty"`
+	Libprocess    bool                   `protobuf:"varint,2,opt,name=libprocess" json:"libprocess,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -912,11 +948,19 @@ func (x *UpdateAgentInfo) GetAgent() *v1.AgentInfo {
 	return nil
 }
 
+func (x *UpdateAgentInfo) GetLibprocess() bool {
+	if x != nil {
+		return x.Libprocess
+	}
+	return false
+}
+
 type MarkAgentUnreachable struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	AgentId       *v1.AgentID            `protobuf:"bytes,1,opt,name=agent_id,json=agentId" json:"agent_id,omitempty"`
 	Timestamp     *v1.TimeInfo           `protobuf:"bytes,2,opt,name=timestamp" json:"timestamp,omitempty"`
 	Hostname      string                 `protobuf:"bytes,3,opt,name=hostname" json:"hostname,omitempty"`
+	Libprocess    bool                   `protobuf:"varint,4,opt,name=libprocess" json:"libprocess,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -972,10 +1016,18 @@ func (x *MarkAgentUnreachable) GetHostname() string {
 	return ""
 }
 
+func (x *MarkAgentUnreachable) GetLibprocess() bool {
+	if x != nil {
+		return x.Libprocess
+	}
+	return false
+}
+
 // Also admits an agent that is not in the registry.
 type MarkAgentReachable struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Agent         *v1.AgentInfo          `protobuf:"bytes,1,opt,name=agent" json:"agent,omitempty"`
+	Libprocess    bool                   `protobuf:"varint,2,opt,name=libprocess" json:"libprocess,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1015,6 +1067,13 @@ func (x *MarkAgentReachable) GetAgent() *v1.AgentInfo {
 		return x.Agent
 	}
 	return nil
+}
+
+func (x *MarkAgentReachable) GetLibprocess() bool {
+	if x != nil {
+		return x.Libprocess
+	}
+	return false
 }
 
 type MarkAgentGone struct {
@@ -2194,23 +2253,32 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\aweights\x18\b \x03(\v2\x14.mesos.v1.WeightInfoR\aweights\x12A\n" +
 	"\n" +
 	"frameworks\x18\t \x03(\v2!.troupe.local.RegisteredFrameworkR\n" +
-	"frameworks\"\x90\x01\n" +
+	"frameworks\"\xb0\x01\n" +
 	"\x0fRegisteredAgent\x12'\n" +
 	"\x04info\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x04info\x122\n" +
 	"\n" +
 	"drain_info\x18\x02 \x01(\v2\x13.mesos.v1.DrainInfoR\tdrainInfo\x12 \n" +
-	"\vdeactivated\x18\x03 \x01(\bR\vdeactivated\"\xd9\x01\n" +
+	"\vdeactivated\x18\x03 \x01(\bR\vdeactivated\x12\x1e\n" +
+	"\n" +
+	"libprocess\x18\x04 \x01(\bR\n" +
+	"libprocess\"\xf9\x01\n" +
 	"\x10UnreachableAgent\x12!\n" +
 	"\x02id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\x02id\x120\n" +
 	"\ttimestamp\x18\x02 \x01(\v2\x12.mesos.v1.TimeInfoR\ttimestamp\x122\n" +
 	"\n" +
 	"drain_info\x18\x03 \x01(\v2\x13.mesos.v1.DrainInfoR\tdrainInfo\x12 \n" +
 	"\vdeactivated\x18\x04 \x01(\bR\vdeactivated\x12\x1a\n" +
-	"\bhostname\x18\x05 \x01(\tR\bhostname\"\xc0\x01\n" +
+	"\bhostname\x18\x05 \x01(\tR\bhostname\x12\x1e\n" +
+	"\n" +
+	"libprocess\x18\x06 \x01(\bR\n" +
+	"libprocess\"\xe0\x01\n" +
 	"\x13RegisteredFramework\x12+\n" +
 	"\x04info\x18\x01 \x01(\v2\x17.mesos.v1.FrameworkInfoR\x04info\x12;\n" +
 	"\x0fregistered_time\x18\x02 \x01(\v2\x12.mesos.v1.TimeInfoR\x0eregisteredTime\x12?\n" +
-	"\x11unregistered_time\x18\x03 \x01(\v2\x12.mesos.v1.TimeInfoR\x10unregisteredTime\"`\n" +
+	"\x11unregistered_time\x18\x03 \x01(\v2\x12.mesos.v1.TimeInfoR\x10unregisteredTime\x12\x1e\n" +
+	"\n" +
+	"libprocess\x18\x04 \x01(\bR\n" +
+	"libprocess\"`\n" +
 	"\tGoneAgent\x12!\n" +
 	"\x02id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\x02id\x120\n" +
 	"\ttimestamp\x18\x02 \x01(\v2\x12.mesos.v1.TimeInfoR\ttimestamp\"\xf5\a\n" +
@@ -2234,18 +2302,30 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\x12remember_framework\x18\r \x01(\v2\x1f.troupe.local.RememberFrameworkH\x00R\x11rememberFramework\x12P\n" +
 	"\x12complete_framework\x18\x0e \x01(\v2\x1f.troupe.local.CompleteFrameworkH\x00R\x11completeFramework\x12@\n" +
 	"\fset_services\x18\x0f \x01(\v2\x1b.troupe.local.KnownServicesH\x00R\vsetServicesB\v\n" +
-	"\toperation\"7\n" +
+	"\toperation\"W\n" +
 	"\n" +
 	"AdmitAgent\x12)\n" +
-	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\"<\n" +
+	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12\x1e\n" +
+	"\n" +
+	"libprocess\x18\x02 \x01(\bR\n" +
+	"libprocess\"\\\n" +
 	"\x0fUpdateAgentInfo\x12)\n" +
-	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\"\x92\x01\n" +
+	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12\x1e\n" +
+	"\n" +
+	"libprocess\x18\x02 \x01(\bR\n" +
+	"libprocess\"\xb2\x01\n" +
 	"\x14MarkAgentUnreachable\x12,\n" +
 	"\bagent_id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x120\n" +
 	"\ttimestamp\x18\x02 \x01(\v2\x12.mesos.v1.TimeInfoR\ttimestamp\x12\x1a\n" +
-	"\bhostname\x18\x03 \x01(\tR\bhostname\"?\n" +
+	"\bhostname\x18\x03 \x01(\tR\bhostname\x12\x1e\n" +
+	"\n" +
+	"libprocess\x18\x04 \x01(\bR\n" +
+	"libprocess\"_\n" +
 	"\x12MarkAgentReachable\x12)\n" +
-	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\"o\n" +
+	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12\x1e\n" +
+	"\n" +
+	"libprocess\x18\x02 \x01(\bR\n" +
+	"libprocess\"o\n" +
 	"\rMarkAgentGone\x12,\n" +
 	"\bagent_id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x120\n" +
 	"\ttimestamp\x18\x02 \x01(\v2\x12.mesos.v1.TimeInfoR\ttimestamp\";\n" +

@@ -838,10 +838,12 @@ func (x *AgentChanged) GetTroupeVersion() string {
 
 // An agent in the registry that has not re-registered after a failover yet.
 type AgentRecovering struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Agent         *v1.AgentInfo          `protobuf:"bytes,1,opt,name=agent" json:"agent,omitempty"`
-	Deactivated   bool                   `protobuf:"varint,2,opt,name=deactivated" json:"deactivated,omitempty"`
-	DrainInfo     *v1.DrainInfo          `protobuf:"bytes,3,opt,name=drain_info,json=drainInfo" json:"drain_info,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Agent       *v1.AgentInfo          `protobuf:"bytes,1,opt,name=agent" json:"agent,omitempty"`
+	Deactivated bool                   `protobuf:"varint,2,opt,name=deactivated" json:"deactivated,omitempty"`
+	DrainInfo   *v1.DrainInfo          `protobuf:"bytes,3,opt,name=drain_info,json=drainInfo" json:"drain_info,omitempty"`
+	// See RegisteredAgent.
+	Libprocess    bool `protobuf:"varint,4,opt,name=libprocess" json:"libprocess,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -897,6 +899,13 @@ func (x *AgentRecovering) GetDrainInfo() *v1.DrainInfo {
 	return nil
 }
 
+func (x *AgentRecovering) GetLibprocess() bool {
+	if x != nil {
+		return x.Libprocess
+	}
+	return false
+}
+
 // The agent is no longer registered or recovering.
 type AgentForgotten struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -905,8 +914,10 @@ type AgentForgotten struct {
 	// For an unreachable agent: its hostname, if known, and the time when it became unreachable, in seconds since 1970.
 	Hostname        string  `protobuf:"bytes,3,opt,name=hostname" json:"hostname,omitempty"`
 	UnreachableTime float64 `protobuf:"fixed64,4,opt,name=unreachable_time,json=unreachableTime" json:"unreachable_time,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// See UnreachableAgent.
+	Libprocess    bool `protobuf:"varint,5,opt,name=libprocess" json:"libprocess,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AgentForgotten) Reset() {
@@ -967,6 +978,13 @@ func (x *AgentForgotten) GetUnreachableTime() float64 {
 	return 0
 }
 
+func (x *AgentForgotten) GetLibprocess() bool {
+	if x != nil {
+		return x.Libprocess
+	}
+	return false
+}
+
 // Replaces the previous data of the framework. completed: it is now one of the completed frameworks.
 type FrameworkChanged struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -983,8 +1001,10 @@ type FrameworkChanged struct {
 	SuppressedRoles  []string                    `protobuf:"bytes,10,rep,name=suppressed_roles,json=suppressedRoles" json:"suppressed_roles,omitempty"`
 	OfferConstraints *scheduler.OfferConstraints `protobuf:"bytes,11,opt,name=offer_constraints,json=offerConstraints" json:"offer_constraints,omitempty"`
 	// Problems that the framework reported. `reports` is set if it reports problems at all, even if there are none.
-	Troubles      []*trouble.Trouble `protobuf:"bytes,12,rep,name=troubles" json:"troubles,omitempty"`
-	Reports       bool               `protobuf:"varint,13,opt,name=reports" json:"reports,omitempty"`
+	Troubles []*trouble.Trouble `protobuf:"bytes,12,rep,name=troubles" json:"troubles,omitempty"`
+	Reports  bool               `protobuf:"varint,13,opt,name=reports" json:"reports,omitempty"`
+	// It is recovered, and its scheduler uses libmesos.
+	Libprocess    bool `protobuf:"varint,14,opt,name=libprocess" json:"libprocess,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1106,6 +1126,13 @@ func (x *FrameworkChanged) GetTroubles() []*trouble.Trouble {
 func (x *FrameworkChanged) GetReports() bool {
 	if x != nil {
 		return x.Reports
+	}
+	return false
+}
+
+func (x *FrameworkChanged) GetLibprocess() bool {
+	if x != nil {
+		return x.Libprocess
 	}
 	return false
 }
@@ -2537,22 +2564,28 @@ const file_local_view_proto_rawDesc = "" +
 	"impediment\x18\x10 \x01(\tR\n" +
 	"impediment\x123\n" +
 	"\btroubles\x18\x11 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\x12%\n" +
-	"\x0etroupe_version\x18\x12 \x01(\tR\rtroupeVersion\"\x92\x01\n" +
+	"\x0etroupe_version\x18\x12 \x01(\tR\rtroupeVersion\"\xb2\x01\n" +
 	"\x0fAgentRecovering\x12)\n" +
 	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12 \n" +
 	"\vdeactivated\x18\x02 \x01(\bR\vdeactivated\x122\n" +
 	"\n" +
-	"drain_info\x18\x03 \x01(\v2\x13.mesos.v1.DrainInfoR\tdrainInfo\"\x8c\x02\n" +
+	"drain_info\x18\x03 \x01(\v2\x13.mesos.v1.DrainInfoR\tdrainInfo\x12\x1e\n" +
+	"\n" +
+	"libprocess\x18\x04 \x01(\bR\n" +
+	"libprocess\"\xac\x02\n" +
 	"\x0eAgentForgotten\x12,\n" +
 	"\bagent_id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x12;\n" +
 	"\x06reason\x18\x02 \x01(\x0e2#.troupe.local.AgentForgotten.ReasonR\x06reason\x12\x1a\n" +
 	"\bhostname\x18\x03 \x01(\tR\bhostname\x12)\n" +
-	"\x10unreachable_time\x18\x04 \x01(\x01R\x0funreachableTime\"H\n" +
+	"\x10unreachable_time\x18\x04 \x01(\x01R\x0funreachableTime\x12\x1e\n" +
+	"\n" +
+	"libprocess\x18\x05 \x01(\bR\n" +
+	"libprocess\"H\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vUNREACHABLE\x10\x01\x12\v\n" +
 	"\aREMOVED\x10\x02\x12\b\n" +
-	"\x04GONE\x10\x03\"\x9d\x04\n" +
+	"\x04GONE\x10\x03\"\xbd\x04\n" +
 	"\x10FrameworkChanged\x125\n" +
 	"\tframework\x18\x01 \x01(\v2\x17.mesos.v1.FrameworkInfoR\tframework\x12\x10\n" +
 	"\x03pid\x18\x02 \x01(\tR\x03pid\x12\x16\n" +
@@ -2567,7 +2600,10 @@ const file_local_view_proto_rawDesc = "" +
 	" \x03(\tR\x0fsuppressedRoles\x12Q\n" +
 	"\x11offer_constraints\x18\v \x01(\v2$.mesos.v1.scheduler.OfferConstraintsR\x10offerConstraints\x123\n" +
 	"\btroubles\x18\f \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\x12\x18\n" +
-	"\areports\x18\r \x01(\bR\areports\"N\n" +
+	"\areports\x18\r \x01(\bR\areports\x12\x1e\n" +
+	"\n" +
+	"libprocess\x18\x0e \x01(\bR\n" +
+	"libprocess\"N\n" +
 	"\x12FrameworkForgotten\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\"\xcb\x01\n" +
 	"\vTaskChanged\x12\"\n" +

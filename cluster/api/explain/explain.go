@@ -192,6 +192,7 @@ type snapshot struct {
 	own                   []*trouble.Trouble      // of this master's node
 	silent                map[string]time.Time    // nodes, by address
 	failedStart           func(host string, lost time.Time) string
+	quorum                bool           // the masters have a built-in one
 	agentsOnHost          map[string]int // filled by the first call of argumentFor
 }
 

@@ -93,6 +93,10 @@ func unreachableAgents(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 	suffering := s.tasksByAgent(func(f *view.Framework) []*view.Task { return f.Unreachable })
 	for _, lost := range s.lost {
 		id := lost.AgentId.GetValue()
+		if s.quorum && lost.Libprocess {
+			found = append(found, s.cutOffAgent(cmp.Or(lost.Hostname, id), lost.UnreachableTime))
+			continue
+		}
 		found = append(found, suffering[id].addAffectedTasks(s.explainStart(&trouble.Trouble{
 			Kind: "agent_unreachable", Since: lost.UnreachableTime, Next: cmp.Or(agentLog(lost.Hostname), command("why", id)),
 			Text: "agent " + cmp.Or(lost.Hostname, id) + " is unreachable; its tasks may still be running",
@@ -121,10 +125,14 @@ var packagedFrameworks = []string{"marathon", "chronos"}
 const returnTime = 30 * time.Second
 
 func expectedAgents(s *snapshot, now time.Time) (found []*trouble.Trouble) {
-	if now.Sub(atSeconds(s.self.ElectedTime)) < returnTime {
-		return nil
-	}
 	for _, info := range s.recovering {
+		if s.quorum && s.view.AwaitsMesosAgent(info.GetId().GetValue()) {
+			found = append(found, s.cutOffAgent(info.GetHostname(), s.self.ElectedTime))
+			continue
+		}
+		if now.Sub(atSeconds(s.self.ElectedTime)) < returnTime {
+			continue
+		}
 		found = append(found, s.explainStart(&trouble.Trouble{
 			Kind: "agent_missing", Severity: trouble.Severity_WARNING, Since: s.self.ElectedTime, Next: agentLog(info.GetHostname()),
 			Text: "agent " + info.GetHostname() + " hasn't re-registered since the master failover",
@@ -290,6 +298,10 @@ func missingFrameworks(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 	for _, f := range s.registered {
 		cause := causeOfEnd(f)
 		if f.Fact.Connected || isCommand(f.Fact.Framework) {
+			continue
+		}
+		if s.quorum && f.Fact.Libprocess {
+			found = append(found, s.cutOffFramework(f))
 			continue
 		}
 		// Finished tasks whose last status the framework hasn't acknowledged don't need it.

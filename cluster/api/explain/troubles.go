@@ -32,6 +32,8 @@ type Troubles struct {
 	// Silent returns the addresses of nodes that have sent nothing for longer than usual, and since when. Nil:
 	// unknown.
 	Silent func() map[string]time.Time
+	// Quorum is set if the masters have a built-in quorum.
+	Quorum bool
 	// Services is ignored.
 	//
 	// Deprecated: Own returns missing services.
@@ -71,7 +73,7 @@ func (t *Troubles) visibleSnapshot(who rights.Set) *snapshot {
 	if t.Silent != nil {
 		s.silent = t.Silent()
 	}
-	s.failedStart = t.starts.since
+	s.failedStart, s.quorum = t.starts.since, t.Quorum
 	return s
 }
 

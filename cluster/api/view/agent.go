@@ -267,6 +267,13 @@ func (v *OfMaster) RecoveringAgents(who rights.Set) []*mesos.AgentInfo {
 	return recoveringTo(who, v.recoveringInfos())
 }
 
+// AwaitsMesosAgent reports whether the agent with this ID is a Mesos agent that has not re-registered yet.
+func (v *OfMaster) AwaitsMesosAgent(id string) bool {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	return v.recovering.Get(id).GetLibprocess()
+}
+
 func (v *OfMaster) recoveringInfos() []*mesos.AgentInfo {
 	list := make([]*mesos.AgentInfo, 0, v.recovering.Len())
 	for fact := range v.recovering.Read {
