@@ -61,6 +61,8 @@ type MasterConfig struct {
 	Masters func(context.Context) (*local.QuorumShown, error)
 	// Members returns the host:port of all masters with a built-in quorum; nil: there is no quorum.
 	Members func() []string
+	// Founded returns when the cluster of the quorum began, in seconds since 1970, or 0; nil: there is no quorum.
+	Founded func() int64
 	// Quorum sends requests of framework instances and operators to the quorum; nil: there is no quorum.
 	Quorum func(ctx context.Context, question actors.Message) (actors.Message, error)
 	// CheckRegistry validates the entries of a backup; nil: they aren't validated.
@@ -176,7 +178,7 @@ func (m *Master) prepare() {
 		},
 	}
 	why := &explain.Handler{View: m.view, Messenger: m.config.Messenger, Allocator: m.config.Allocator, MaxExecutors: m.config.MaxExecutors, Ready: m.ready}
-	m.troubles = &explain.Troubles{Handler: why, Own: m.ownTroubles, Silent: m.config.Silent}
+	m.troubles = &explain.Troubles{Handler: why, Own: m.ownTroubles, Silent: m.config.Silent, Quorum: m.config.Quorum != nil}
 }
 
 // logFile returns the attachment for the log, if it is a file.

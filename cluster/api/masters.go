@@ -133,6 +133,7 @@ func (m *Master) masters(w http.ResponseWriter, r *http.Request) {
 // leads reports whether this master can handle the request. Otherwise it redirects the client to the leading master.
 func (m *Master) leads(w http.ResponseWriter, r *http.Request) bool {
 	if m.view.Leads() {
+		m.nameCluster(w)
 		return true
 	}
 	m.redirect(w, r)
@@ -185,8 +186,19 @@ func (m *Master) redirect(w http.ResponseWriter, r *http.Request) {
 	web.Empty(w, http.StatusTemporaryRedirect)
 }
 
-// nameMasters adds a header with all masters to the response.
+// nameCluster adds a header that distinguishes the master's cluster from former and later ones.
+func (m *Master) nameCluster(w http.ResponseWriter) {
+	if m.config.Founded == nil {
+		return
+	}
+	if founded := m.config.Founded(); founded != 0 {
+		w.Header().Set(calls.FoundedHeader, strconv.FormatInt(founded, 10))
+	}
+}
+
+// nameMasters adds headers with the cluster and all its masters to the response.
 func (m *Master) nameMasters(w http.ResponseWriter) {
+	m.nameCluster(w)
 	if m.config.Members == nil {
 		return
 	}

@@ -178,6 +178,12 @@ func (s *Scheduler) postTo(ctx context.Context, address, path string, header htt
 	if at, ok := errors.AsType[*net.OpError](err); err != nil && !(ok && at.Op == "dial") {
 		return nil, unansweredError{err}
 	}
+	if err == nil && s.config.Check != nil {
+		if err := s.config.Check(response); err != nil {
+			response.Body.Close()
+			return nil, err
+		}
+	}
 	return response, err
 }
 

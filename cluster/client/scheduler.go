@@ -50,6 +50,8 @@ type Config struct {
 	Subscribed func(cluster string)
 	// Heard is called with each event from the master, and with nil if the master rejected a call; optional.
 	Heard func(*schedulerv1.Event)
+	// Check returns an error if the response of a master must be ignored; optional.
+	Check func(*http.Response) error
 	Log   zerolog.Logger
 }
 

@@ -97,6 +97,7 @@ type roster struct {
 	configured []string
 	members    []string // the last reported masters
 	file       string
+	warned     bool // of a former cluster, since the last leader was found
 }
 
 // roster returns the list with the stored members.

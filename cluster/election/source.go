@@ -196,39 +196,56 @@ func (l list) Watch(ctx context.Context, log zerolog.Logger) <-chan Status {
 
 // ask queries the masters until one reports the leader.
 func (l list) ask(ctx context.Context, known *roster, log zerolog.Logger) Status {
+	var former error
 	for _, address := range known.all() {
-		leader, members, err := l.askMaster(ctx, address)
+		leader, members, err := l.askMaster(ctx, address, log)
 		if err == nil {
 			known.learn(members, log)
 			if l.options.Follow && members == "" { // A master without a quorum can have another name in its certificate.
 				leader = address
 			}
+			known.warned = false
 			return at(leader)
 		}
+		if errors.Is(err, errFormerCluster) {
+			former = err
+		}
 		log.Debug().Err(err).Str("master", address).Msg("master does not know the leading master")
+	}
+	if former != nil && !known.warned {
+		known.warned = true
+		log.Warn().Err(former).Msg("waiting for a leading master")
 	}
 	return Status{}
 }
 
-// askMaster uses the redirect of /master/redirect, which every version of Mesos supports.
-func (l list) askMaster(ctx context.Context, address string) (leader, members string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, askFor)
-	defer cancel()
+// query requests the redirect of /master/redirect, which every version of Mesos supports.
+func (l list) query(ctx context.Context, address string) (*http.Response, error) {
 	scheme := "http"
 	if l.options.TLS {
 		scheme = "https"
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+address+"/master/redirect", nil)
 	if err != nil {
-		return "", "", err
+		return nil, err
 	}
 	client := *l.options.Client
 	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	response, err := client.Do(request)
+	return client.Do(request)
+}
+
+// askMaster returns the leader and the members that one master reports.
+func (l list) askMaster(ctx context.Context, address string, log zerolog.Logger) (leader, members string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, askFor)
+	defer cancel()
+	response, err := l.query(ctx, address)
 	if err != nil {
 		return "", "", err
 	}
 	defer response.Body.Close()
+	if err := CheckCluster(l, response, log); err != nil {
+		return "", "", err
+	}
 	location, err := url.Parse(response.Header.Get("Location"))
 	if err != nil || location.Port() == "" {
 		why, _ := io.ReadAll(io.LimitReader(response.Body, 500)) // An unreadable response is omitted.

@@ -73,8 +73,11 @@ func (z inZooKeeper) openStore(ctx context.Context, epoch uint64, options Option
 type byMasters struct{ instances *client.Instances }
 
 func (m *byMasters) join(ctx context.Context, candidate *mesos.MasterInfo, options Options) *election.Group {
-	config := *options.HTTP
-	config.Log = options.Log
+	config, _, err := masterSource(options)
+	if err != nil {
+		return election.Begin(func(func(election.Status)) error { return err })
+	}
+	config.Masters = options.HTTP.Masters
 	m.instances = client.NewInstances(config, options.Info.GetName(), candidate)
 	return m.instances.Join(ctx)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net"
+	"net/http"
 	"strconv"
 	"strings"
 
@@ -106,6 +107,7 @@ func masterSource(options Options) (client.Config, election.Source, error) {
 		}
 	}
 	config.Masters, _ = election.Listed(source) // Other sources provide the leader, and may not be addresses themselves.
+	config.Check = func(response *http.Response) error { return election.CheckCluster(source, response, options.Log) }
 	return config, source, nil
 }
 

@@ -73,6 +73,7 @@ func (f *front) renew(services *operator.Services, panicked alarm) (*openView, e
 	}
 	if own, ok := f.agreement.(*ownQuorum); ok {
 		config.Quorum, config.Members = own.Ask, func() []string { return own.Now().GetMembers() }
+		config.Founded = func() int64 { return int64(own.Now().GetEpoch() >> 32) } // see epochOf in actors/quorum
 	}
 	handler := api.NewMaster(config)
 	messenger, watch, err := open(runtime, f.node.inject, fmt.Sprintf("view-%d", f.serial), handler.View(), panicked)

@@ -182,6 +182,10 @@ const ClusterHeader = "Troupe-Cluster"
 // masters.
 const MastersHeader = "Troupe-Masters"
 
+// FoundedHeader contains the time at which the cluster of a master with a built-in quorum began, in seconds since 1970.
+// Clients use it to recognize masters of a cluster that was replaced.
+const FoundedHeader = "Troupe-Founded"
+
 // ServiceHeader identifies a service that follows a cluster and is needed by its users, such as "dns ns1:53" or "lb
 // host1". If it disconnects, this is reported, since it is neither a framework nor a task. A service that runs as a
 // task doesn't send this header, because its framework restarts it.
