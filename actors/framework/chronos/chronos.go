@@ -79,6 +79,8 @@ type Config struct {
 	Cluster string
 	// History is the number of finished runs to keep for each job; 0 means 10.
 	History int
+	// MinUnreachableTime is how long a run must be unreachable before the next one may replace it.
+	MinUnreachableTime time.Duration `json:",omitempty"`
 }
 
 // New returns a scheduler without jobs.

@@ -44,7 +44,8 @@ var (
 
 // TestScripts runs testdata/*.txt. The script controls a master, a store and clients:
 //
-//	new [restart] [notices]  starts the scheduler; restart keeps the stored state, notices enables notifications
+//	new [restart] [notices]  starts the scheduler; restart keeps the stored state, notices enables notifications,
+//	                      patient sets MinUnreachableTime
 //	left                  jobs stored by the original Chronos, in the format of job; the next start imports them
 //	job                   creates or changes jobs, one JSON object per line
 //	plan                  prints the effect of such changes without making them
@@ -95,6 +96,7 @@ type world struct {
 	slow     bool
 	troubled bool // problems were reported to operators
 	notices  bool
+	patient  bool // with MinUnreachableTime
 	held     []*local.StoreEntries
 	left     []*pb.Job // by the original Chronos
 	offers   int
@@ -111,7 +113,7 @@ func (w *world) run(d *datadriven.TestData) {
 	}
 	switch d.Cmd {
 	case "new":
-		w.notices = d.HasArg("notices")
+		w.notices, w.patient = d.HasArg("notices"), d.HasArg("patient")
 		w.start(d.HasArg("restart"))
 	case "job", "plan", "left":
 		plan := &pb.PlanJobs{}
@@ -229,6 +231,9 @@ func (w *world) start(again bool) {
 		Info: &mesos.FrameworkInfo{User: new("root"), Name: new("chronos")}, StorePid: store.Text(), MasterPid: master.Text(),
 	}
 	settings := chronos.Config{DisableAfter: 3, Notify: w.notices, Cluster: "prod"}
+	if w.patient {
+		settings.MinUnreachableTime = 22 * time.Second
+	}
 	scheduler := chronos.New(settings)
 	w.rt = actortest.New(self, framework.New(config, scheduler))
 	w.rt.SetClock(w.now.Sub(actortest.Epoch))

@@ -18,7 +18,7 @@ type job struct {
 	unused string // why the last offers were not suitable
 	queued int64  // start of the wait for an offer, in milliseconds since 1970
 	// unheard contains runs that the master hasn't reported since it was asked about them, or since a restart: task IDs
-	// and the time.
+	// and the time. It also contains those that have been unreachable for less than MinUnreachableTime.
 	unheard map[string]int64
 }
 

@@ -35,6 +35,9 @@ func (c *Chronos) Update(s *framework.Session, status *mesos.TaskStatus) {
 		if run.Unreachable == 0 {
 			run.Unreachable = s.Now().UnixMilli()
 		}
+		if end := run.Unreachable + c.config.MinUnreachableTime.Milliseconds(); end > s.Now().UnixMilli() {
+			j.unheard[id] = end - silence.Milliseconds() // It counts as unreachable when this silence ends.
+		}
 	case !state.IsTerminal():
 		run.Unreachable = 0
 		if state == mesos.TaskState_TASK_RUNNING && run.Started == 0 {

@@ -80,6 +80,7 @@ func newChronosFlags(set *flags.Set) *chronosFlags {
 	set.Float64Var(&f.scheduler.Disk, "mesos_task_disk", "default disk space of a job in MB")
 	set.BoolVar(info.Checkpoint, "mesos_checkpoint", "let jobs survive restarts of their agent")
 	set.UintVar(&f.retry, "failure_retry", "delay before a failed job is retried, in milliseconds")
+	set.DurationVar(&f.scheduler.MinUnreachableTime, "min_unreachable_time", "how long a run must be unreachable before the next one may replace it")
 	set.Uint32Var(&f.disableAfter, "disable_after_failures", "number of consecutive failures after which a job is disabled; 0: never")
 	set.Uint32Var(&f.history, "job_history_limit", "number of finished runs to keep per job")
 

@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
 	"github.com/troupe-project/troupe/actors/simulation/coordination"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -47,6 +48,7 @@ type hosts struct {
 }
 
 func newHosts(t *testing.T, seed uint64, agents int, define func(*pb.App)) *hosts {
+	hosttest.Long(t)
 	master := serviceDefaults(t, "master", newMasterFlags)
 	if err := master.check(); err != nil {
 		t.Fatal(err)
