@@ -46,7 +46,7 @@ type server struct {
 // healthCheck returns Marathon's health check for a port, which HAProxy can also use. nil: there is none.
 func (a *servedApp) healthCheck(index int) *healthCheck {
 	for i := range a.HealthChecks {
-		if check := &a.HealthChecks[i]; check.Protocol != "COMMAND" && (check.PortIndex == index || check.Port != 0) {
+		if check := &a.HealthChecks[i]; check.Protocol != "COMMAND" && check.Protocol != "IMAGE" && (check.PortIndex == index || check.Port != 0) {
 			return check
 		}
 	}

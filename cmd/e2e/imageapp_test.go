@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -78,6 +79,14 @@ func TestAppFromImage(t *testing.T) {
 	if text, err := pageAt("127.0.0.1:31999"); text != "hello" {
 		t.Errorf("the service of a Compose file returns %q, %v", text, err)
 	}
+	// Without --port, the app has its own network, too. The command waits for the check of the image.
+	checked := registry.Push("checked", imagetest.Image(t, v1.Config{
+		Env: []string{"PATH=/bin"}, Cmd: []string{"sh", "-c", "trap exit TERM; sleep 1; ls -d /sys/class/net/eth0 >/tmp/ready; sleep 1000 & wait"},
+		Healthcheck: &v1.HealthConfig{Test: []string{"CMD-SHELL", "test -s /tmp/ready"}},
+	}, imagetest.Busybox(t)))
+	if got := app("run", "checked", "--image="+checked, "--cpus=0.1"); got.status != 0 || !regexp.MustCompile(`/checked +1/1 +1 `).MatchString(app("list").stdout) {
+		t.Errorf("an image with a check: %v\n%s", got, app("list").stdout)
+	}
 	missing := strings.Replace(image, "/web:", "/missing:", 1)
 	if got := app("run", "bad", "--image="+missing, "--cpus=0.1"); got.status != 6 || !strings.Contains(got.stderr, "failed to pull image '"+missing) || !strings.Contains(got.stderr, "troupe app delete --force bad") {
 		t.Errorf("a missing image: %v", got)
@@ -88,7 +97,7 @@ func TestAppFromImage(t *testing.T) {
 	if got := troupe(t, []string{"MESOS_MASTER=" + d.address}, "logs", "bad"); got.status != 3 || !strings.Contains(got.stderr, "has no output; `troupe why bad.") {
 		t.Errorf("output of a task that never started: %v", got)
 	}
-	for _, id := range []string{"web", "bad", "page"} {
+	for _, id := range []string{"web", "bad", "page", "checked"} {
 		if got := app("delete", id, "--force"); got.status != 0 {
 			t.Error(got)
 		}

@@ -14,6 +14,7 @@ import (
 // adapter handles RunCheck messages.
 type adapter struct {
 	containers Containers
+	images     *imageChecks
 }
 
 // Containers gives probes access to the containers of tasks.
@@ -35,13 +36,18 @@ type Runner interface {
 }
 
 // NewAdapterIn returns the adapter "checks" of an agent. It runs probes inside the containers of the tasks.
-func NewAdapterIn(containers Containers) actors.Adapter { return adapter{containers} }
+func NewAdapterIn(containers Containers) actors.Adapter { return adapter{containers, &imageChecks{}} }
 
 func (a adapter) Receive(messenger actors.Messenger, from actors.PID, msg actors.Message) {
 	if order, ok := msg.(*local.RunCheck); ok {
 		go func() {
 			ctx := context.WithValue(context.Background(), networkKey{}, a.containers.NetworkOf(order.GetContainerId()))
-			messenger.Send(from, run(ctx, order, a.containers))
+			probe := func(order *local.RunCheck) *local.CheckCompleted { return run(ctx, order, a.containers) }
+			if images, ok := a.containers.(images); ok && isImageCheck(order) {
+				messenger.Send(from, a.images.run(ctx, order, images, probe))
+			} else {
+				messenger.Send(from, probe(order))
+			}
 		}()
 	}
 }

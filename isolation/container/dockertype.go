@@ -1,6 +1,7 @@
 package container
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -124,4 +125,18 @@ func (ct *container) dockerRecord() *dockerrun.Record {
 		return nil
 	}
 	return ct.running.docker
+}
+
+// ImageCheck returns the HEALTHCHECK of a running container's image with its command, or nil if there is none.
+func (c *Containerizer) ImageCheck(_ context.Context, id *mesos.ContainerID) (*dockerrun.Check, *mesos.CommandInfo, error) {
+	ct, err := c.find(id)
+	if err != nil {
+		return nil, nil, err
+	}
+	record := ct.dockerRecord()
+	if record == nil || record.HealthCheck == nil {
+		return nil, nil, nil
+	}
+	program := record.HealthCheck.Program
+	return record.HealthCheck, &mesos.CommandInfo{Shell: new(false), Value: &program[0], Arguments: program}, nil
 }

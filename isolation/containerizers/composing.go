@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/docker"
+	"github.com/troupe-project/troupe/isolation/internal/dockerrun"
 	"github.com/troupe-project/troupe/isolation/secret"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
@@ -45,6 +46,7 @@ type containerizer interface {
 	Await(ctx context.Context, id *mesos.ContainerID) (*local.ContainerTerminated, error)
 	Remove(id *mesos.ContainerID) error
 	LaunchSteps(id *mesos.ContainerID) container.LaunchSteps
+	ImageCheck(ctx context.Context, id *mesos.ContainerID) (*dockerrun.Check, *mesos.CommandInfo, error)
 }
 
 // of returns the containerizer of a container. For unknown containers, it returns the Mesos containerizer, which
@@ -207,4 +209,9 @@ func (s *Composing) RunCommand(ctx context.Context, order *local.RunCheck) *loca
 		return nil
 	}
 	return s.docker.RunCommand(ctx, order)
+}
+
+// ImageCheck returns the HEALTHCHECK of a container's image with its command, or nil if there is none.
+func (s *Composing) ImageCheck(ctx context.Context, id *mesos.ContainerID) (*dockerrun.Check, *mesos.CommandInfo, error) {
+	return s.of(id).ImageCheck(ctx, id)
 }

@@ -10,12 +10,14 @@ import (
 	"syscall"
 	"time"
 
+	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/moby/moby/api/pkg/stdcopy"
 	"github.com/moby/moby/client"
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-project/troupe/isolation/command"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/dockerrun"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -51,6 +53,27 @@ func (c *Containerizer) RunCommand(ctx context.Context, order *local.RunCheck) *
 		return failed(err)
 	}
 	return &local.CheckCompleted{ExitStatus: int32(result.ExitCode&0xff) << 8}
+}
+
+// ImageCheck returns the HEALTHCHECK of a container's image with its command, or nil if there is none.
+func (c *Containerizer) ImageCheck(ctx context.Context, id *mesos.ContainerID) (*dockerrun.Check, *mesos.CommandInfo, error) {
+	ct := c.find(id)
+	if ct == nil || !ct.isRunning() {
+		return nil, nil, errors.New("the container is not running")
+	}
+	var check *dockerrun.Check
+	err := c.call(ctx, "inspect a container", func(ctx context.Context, api *client.Client) error {
+		found, err := api.ContainerInspect(ctx, ct.name(), client.ContainerInspectOptions{})
+		if config := found.Container.Config; err == nil && config != nil && config.Healthcheck != nil {
+			of := config.Healthcheck
+			check = dockerrun.CheckOf(&v1.HealthConfig{Test: of.Test, Interval: of.Interval, Timeout: of.Timeout, StartPeriod: of.StartPeriod, Retries: of.Retries}, config.Shell)
+		}
+		return err
+	})
+	if check == nil {
+		return nil, nil, err
+	}
+	return check, &mesos.CommandInfo{Shell: new(false), Value: &check.Program[0], Arguments: check.Program[1:]}, nil
 }
 
 // exec starts a command in a container. The caller must call forgetExec after the command has exited. If the agent exits

@@ -120,12 +120,12 @@ func TestCommandsLeaveNoZombies(t *testing.T) {
 		if _, status := e.exec(t, order, "exec", script); status != want {
 			t.Errorf("exec %q: wait status %d, want %d", script, status, want)
 		}
-		if got := e.check(t, order, &mesos.CommandInfo{Value: &script}, hosttest.Patience); got.GetExitStatus() != want || got.GetError() != "" {
+		if got := runCheck(e, order, &mesos.CommandInfo{Value: &script}, hosttest.Patience); got.GetExitStatus() != want || got.GetError() != "" {
 			t.Errorf("check %q: %v, want the wait status %d", script, got, want)
 		}
 	}
 	const hangs = orphans + "trap '' TERM; echo hangs; sleep 1000"
-	if got := e.check(t, order, &mesos.CommandInfo{Value: new(hangs)}, 500*time.Millisecond); !got.GetTimedOut() {
+	if got := runCheck(e, order, &mesos.CommandInfo{Value: new(hangs)}, 500*time.Millisecond); !got.GetTimedOut() {
 		t.Errorf("%v, want a timeout", got)
 	}
 	session := e.join(t, order, "destroyed", hangs)
@@ -180,11 +180,10 @@ type answers struct {
 
 func (a answers) Send(_ actors.PID, msg actors.Message) { a.sent <- msg }
 
-// check runs a command check in a container, like an executor.
-func (e *builtInEngine) check(t *testing.T, in *local.LaunchContainer, command *mesos.CommandInfo, timeout time.Duration) *local.CheckCompleted {
-	t.Helper()
+// runCheck runs a command check in a container, like an executor.
+func runCheck(containers check.Containers, in *local.LaunchContainer, command *mesos.CommandInfo, timeout time.Duration) *local.CheckCompleted {
 	executor := answers{sent: make(chan actors.Message, 1)}
-	check.NewAdapterIn(e.Containerizer).Receive(executor, actors.PID{}, &local.RunCheck{
+	check.NewAdapterIn(containers).Receive(executor, actors.PID{}, &local.RunCheck{
 		ContainerId: in.GetContainerId(), Sandbox: in.GetSandbox(), User: in.GetUser(), TimeoutNanos: int64(timeout),
 		Probe: &local.RunCheck_Command{Command: command},
 	})

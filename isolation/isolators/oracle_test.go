@@ -15,8 +15,8 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/rs/zerolog"
 
-	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/container/containertest"
+	"github.com/troupe-project/troupe/isolation/containerizers"
 	"github.com/troupe-project/troupe/isolation/docker"
 	"github.com/troupe-project/troupe/isolation/docker/dockertest"
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
@@ -50,6 +50,7 @@ func TestDockerIsTheOracle(t *testing.T) {
 		image := testImage(t, v1.Config{
 			User: strings.TrimPrefix(user, "root"), Entrypoint: []string{"/probe"}, Cmd: []string{"default"}, WorkingDir: "/srv",
 			Env: []string{"HOST_NAME=" + hostname}, StopSignal: "SIGUSR1", Volumes: map[string]struct{}{"/volume": {}},
+			Healthcheck: &v1.HealthConfig{Test: []string{"CMD", "test", "-e", "/dev/shm/waiting"}, Retries: 1},
 		}, script)
 		images[user] = builtIn.registry.Push(user+":1", image)
 		engine.Load(images[user], image)
@@ -78,12 +79,12 @@ func TestDockerIsTheOracle(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			observeIn := func(runner container.Runner, work string) map[string]string {
+			observeIn := func(engine *docker.Containerizer, work string) map[string]string {
 				order := dockerOrder(work, name, images[test.user], test.parameters...)
 				order.Container.Docker.Network = &test.network
-				return observe(t, runner, order)
+				return observe(t, containerizers.New(builtIn.Containerizer, engine, nil, false), order)
 			}
-			want, got := observeIn(oracle, work), observeIn(builtIn, builtIn.Work)
+			want, got := observeIn(oracle, work), observeIn(nil, builtIn.Work)
 			all := maps.Clone(want)
 			maps.Copy(all, got)
 			for _, key := range slices.Sorted(maps.Keys(all)) {
@@ -96,7 +97,7 @@ func TestDockerIsTheOracle(t *testing.T) {
 }
 
 // observe runs the probe, stops it like an executor, and returns its observations.
-func observe(t *testing.T, runner container.Runner, order *local.LaunchContainer) map[string]string {
+func observe(t *testing.T, runner *containerizers.Composing, order *local.LaunchContainer) map[string]string {
 	t.Helper()
 	launched, ended := make(chan error, 1), make(chan *local.ContainerTerminated, 1)
 	runner.Launch(order, func(_ uint32, err error) { launched <- err }, func(end *local.ContainerTerminated) { ended <- end })
@@ -104,10 +105,15 @@ func observe(t *testing.T, runner container.Runner, order *local.LaunchContainer
 		t.Fatal(err)
 	}
 	awaitOutput(t, order, "ready = yes")
+	health := runCheck(runner, order, &mesos.CommandInfo{Shell: new(false), Value: new(local.ImageCheck)}, 0)
+	check, _, _ := runner.ImageCheck(t.Context(), order.GetContainerId())
+	if check == nil || health.GetExitStatus() != 0 || health.GetError() != "" {
+		t.Errorf("the check %v of the image: %v", check, health)
+	}
 	if err := runner.Kill(order.GetContainerId(), syscall.SIGTERM, true); err != nil {
 		t.Fatal(err)
 	}
-	observed := map[string]string{"wait status": fmt.Sprint(containertest.Await(t, ended).GetWaitStatus())}
+	observed := map[string]string{"health check": fmt.Sprint(check), "wait status": fmt.Sprint(containertest.Await(t, ended).GetWaitStatus())}
 	awaitOutput(t, order, "stop signal =")
 	for line := range strings.Lines(outputOf(order, "stdout")) {
 		key, value, _ := strings.Cut(line, " =")

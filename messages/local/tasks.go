@@ -48,3 +48,7 @@ func UnstoredTask(log []*wire.StatusUpdateRecord) *mesos.Task {
 	}
 	return task
 }
+
+// ImageCheck is the program of a command health check that stands for the HEALTHCHECK of the task's image. Arguments such
+// as interval=5s and timeout=1s replace the image's times.
+const ImageCheck = "troupe-image-healthcheck"

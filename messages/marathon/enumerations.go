@@ -20,7 +20,7 @@ var enumerations = map[protoreflect.FullName][]string{
 	"troupe.marathon.Endpoint.protocol":               transports,
 	"troupe.marathon.ExternalVolume.provider":         {"csi", "dvdi"},
 	"troupe.marathon.HealthCheck.ip_protocol":         {"IPv4", "IPv6"},
-	"troupe.marathon.HealthCheck.protocol":            {"HTTP", "HTTPS", "TCP", "COMMAND", "MESOS_HTTP", "MESOS_HTTPS", "MESOS_TCP"},
+	"troupe.marathon.HealthCheck.protocol":            {"HTTP", "HTTPS", "TCP", "COMMAND", "MESOS_HTTP", "MESOS_HTTPS", "MESOS_TCP", "IMAGE"},
 	"troupe.marathon.HttpCheck.scheme":                schemes,
 	"troupe.marathon.IpcInfo.mode":                    {"PRIVATE", "SHARE_PARENT"},
 	"troupe.marathon.Network.mode":                    {"host", "container", "container/bridge"},

@@ -1264,7 +1264,7 @@ type Docker struct {
 	Image *string `protobuf:"bytes,1,opt,name=image" json:"image,omitempty"`
 	// Download the image before each start, even if the agent has it. Default: false.
 	ForcePullImage *bool `protobuf:"varint,2,opt,name=force_pull_image,json=forcePullImage" json:"force_pull_image,omitempty"`
-	// Give the container all permissions of the host. Only for containers of a Docker engine. Default: false.
+	// Give the container all permissions of the host. Some require a Docker engine. Default: false.
 	Privileged *bool `protobuf:"varint,3,opt,name=privileged" json:"privileged,omitempty"`
 	// Options for docker run. Only for containers of a Docker engine.
 	Parameters []*Parameter `protobuf:"bytes,4,rep,name=parameters" json:"parameters,omitempty"`
@@ -1818,8 +1818,8 @@ func (x *ExternalVolume) GetShared() bool {
 
 type HealthCheck struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Marathon runs HTTP, HTTPS and TCP checks; the executor of the task runs MESOS_HTTP, MESOS_HTTPS, MESOS_TCP and
-	// COMMAND. Default: HTTP.
+	// Marathon runs HTTP, HTTPS and TCP checks; the executor of the task runs MESOS_HTTP, MESOS_HTTPS, MESOS_TCP,
+	// COMMAND, and IMAGE, which is the HEALTHCHECK of the image. Default: HTTP.
 	Protocol *string `protobuf:"bytes,1,opt,name=protocol" json:"protocol,omitempty"`
 	// Path of the HTTP request. Default: /.
 	Path *string `protobuf:"bytes,2,opt,name=path" json:"path,omitempty"`

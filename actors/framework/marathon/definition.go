@@ -94,14 +94,19 @@ func completeStrategy(a *pb.App) {
 
 func completeHealthCheck(check *pb.HealthCheck, hasPorts bool) {
 	orDefault(&check.Protocol, "HTTP")
+	if isOfImage(check) {
+		orDefault(&check.GracePeriodSeconds, 0)
+		orDefault(&check.DelaySeconds, 0)
+		orDefault(&check.MaxConsecutiveFailures, 0)
+	}
 	orDefault(&check.GracePeriodSeconds, 300)
-	orDefault(&check.IntervalSeconds, 60)
-	orDefault(&check.TimeoutSeconds, 20)
+	orDefault(&check.IntervalSeconds, defaultCheckInterval)
+	orDefault(&check.TimeoutSeconds, defaultCheckTimeout)
 	orDefault(&check.MaxConsecutiveFailures, 3)
 	if overHTTP(check) {
 		orDefault(&check.Path, "/")
 	}
-	if check.GetProtocol() == "COMMAND" {
+	if runsCommand(check) {
 		orDefault(&check.DelaySeconds, 15)
 		return
 	}
@@ -116,12 +121,23 @@ func completeHealthCheck(check *pb.HealthCheck, hasPorts bool) {
 	}
 }
 
+// Defaults of health checks, in seconds.
+const defaultCheckInterval, defaultCheckTimeout = 60, 20
+
 func overHTTP(check *pb.HealthCheck) bool { return strings.Contains(check.GetProtocol(), "HTTP") }
 
 // isPerformedByExecutor reports whether the executor performs the check. Other checks run in this framework's process.
 func isPerformedByExecutor(check *pb.HealthCheck) bool {
-	return strings.HasPrefix(check.GetProtocol(), "MESOS_") || check.GetProtocol() == "COMMAND"
+	return strings.HasPrefix(check.GetProtocol(), "MESOS_") || runsCommand(check)
 }
+
+// runsCommand reports whether the check runs a command in the task's container, and therefore has no port.
+func runsCommand(check *pb.HealthCheck) bool {
+	return check.GetProtocol() == "COMMAND" || isOfImage(check)
+}
+
+// isOfImage reports whether the check is the HEALTHCHECK of the app's image. If the image has none, it always passes.
+func isOfImage(check *pb.HealthCheck) bool { return check.GetProtocol() == "IMAGE" }
 
 // isArchive reports whether an artifact was extracted by default before the extract field existed.
 func isArchive(uri string) bool {

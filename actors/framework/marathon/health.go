@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 
+	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -47,6 +48,11 @@ func executorsCheck(definition *pb.App, check *pb.HealthCheck, ports []int32) *m
 	if check.GetMaxConsecutiveFailures() == 0 {
 		info.ConsecutiveFailures = new(uint32(math.MaxUint32)) // Failures never kill the task.
 	}
+	if isOfImage(check) { // The agent spaces and limits the attempts, because only it knows the image.
+		info.Type, info.Command = mesos.HealthCheck_COMMAND.Enum(), imageCheck(check)
+		info.IntervalSeconds, info.TimeoutSeconds = new(min(check.GetIntervalSeconds(), 1)), new(0.0)
+		return info
+	}
 	if check.GetProtocol() == "COMMAND" {
 		info.Type, info.Command = mesos.HealthCheck_COMMAND.Enum(), &mesos.CommandInfo{Value: check.GetCommand().Value}
 		return info
@@ -61,6 +67,18 @@ func executorsCheck(definition *pb.App, check *pb.HealthCheck, ports []int32) *m
 		info.Type, info.Tcp = mesos.HealthCheck_TCP.Enum(), &mesos.HealthCheck_TCPCheckInfo{Port: port, Protocol: ipProtocol(check)}
 	}
 	return info
+}
+
+// imageCheck returns the command for the check of an image. Times other than the defaults replace those of the image.
+func imageCheck(check *pb.HealthCheck) *mesos.CommandInfo {
+	command := &mesos.CommandInfo{Shell: new(false), Value: new(local.ImageCheck)}
+	if interval := check.GetIntervalSeconds(); interval != defaultCheckInterval {
+		command.Arguments = append(command.Arguments, "interval="+seconds(interval).String())
+	}
+	if timeout := check.GetTimeoutSeconds(); timeout != defaultCheckTimeout {
+		command.Arguments = append(command.Arguments, "timeout="+seconds(timeout).String())
+	}
+	return command
 }
 
 // ipProtocol returns nil for the default protocol.

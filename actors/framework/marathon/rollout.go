@@ -21,7 +21,9 @@ const labelMinRunningTime = "TROUPE_MIN_RUNNING_TIME"
 // minRunningTime returns how long new instances of a changed app have to run before they are ready. It is 0 if the
 // change replaces no running instances. Scaling an app completes its unfinished update, if any, with the same time.
 func (m *Marathon) minRunningTime(c change, requested *durationpb.Duration) time.Duration {
-	if c.after == nil || c.before.GetInstances() == 0 || effectiveChecks(c.after) > 0 || len(c.after.GetReadinessChecks()) > 0 {
+	// An image may have no check, and is then healthy as soon as it runs.
+	checked := slices.ContainsFunc(c.after.GetHealthChecks(), func(check *pb.HealthCheck) bool { return !isOfImage(check) })
+	if c.after == nil || c.before.GetInstances() == 0 || checked || len(c.after.GetReadinessChecks()) > 0 {
 		return 0
 	}
 	minimum := m.config.MinRunningTime

@@ -8,15 +8,18 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
-var protocols = []string{"HTTP", "HTTPS", "TCP", "MESOS_HTTP", "MESOS_HTTPS", "MESOS_TCP", "COMMAND"}
+var protocols = []string{"HTTP", "HTTPS", "TCP", "MESOS_HTTP", "MESOS_HTTPS", "MESOS_TCP", "COMMAND", "IMAGE"}
 
 func validateHealthChecks(p *problems, a *pb.App) {
 	byExecutor := 0
 	for i, check := range a.GetHealthChecks() {
 		at := fmt.Sprintf("/healthChecks(%d)", i)
 		validateHealthCheck(p, at, a, check)
+		if isOfImage(check) && slices.ContainsFunc(a.GetHealthChecks(), func(other *pb.HealthCheck) bool { return other != check && isPerformedByExecutor(other) }) {
+			p.add(at, "a check of the type IMAGE can only be combined with checks of the types %s", strings.Join(protocols[:3], ", "))
+		}
 		// The executor runs only the first of several command checks.
-		if !isPerformedByExecutor(check) || check.GetProtocol() == "COMMAND" {
+		if !isPerformedByExecutor(check) || runsCommand(check) {
 			continue
 		}
 		if byExecutor++; byExecutor > 1 {
@@ -30,11 +33,14 @@ func validateHealthCheck(p *problems, at string, a *pb.App, check *pb.HealthChec
 		p.add(at+"/protocol", "expected one of %s", strings.Join(protocols, ", "))
 		return
 	}
-	if check.GetProtocol() == "COMMAND" {
-		if check.GetCommand().GetValue() == "" {
-			p.add(at+"/command", "expected {\"value\": \"…\"} with the command to run")
-		}
-	} else {
+	switch {
+	case isOfImage(check) && a.GetContainer().GetType() != typeDocker:
+		p.add(at+"/protocol", "IMAGE requires a container of type %s", typeDocker)
+	case isOfImage(check) && check.Command != nil:
+		p.add(at+"/command", "IMAGE runs the command of the image; use the protocol COMMAND for another one")
+	case check.GetProtocol() == "COMMAND" && check.GetCommand().GetValue() == "":
+		p.add(at+"/command", "expected {\"value\": \"…\"} with the command to run")
+	case !runsCommand(check):
 		validateCheckedPort(p, at, a, check.Port, check.PortIndex, check.GetPortName())
 	}
 	if overHTTP(check) && !strings.HasPrefix(check.GetPath(), "/") {
@@ -44,7 +50,7 @@ func validateHealthCheck(p *problems, at string, a *pb.App, check *pb.HealthChec
 	if check.GetGracePeriodSeconds() < 0 || check.GetDelaySeconds() < 0 || check.GetMaxConsecutiveFailures() < 0 {
 		p.add(at, "gracePeriodSeconds, delaySeconds and maxConsecutiveFailures must not be negative")
 	}
-	if version := check.GetIpProtocol(); check.GetProtocol() != "COMMAND" && version != "IPv4" && version != "IPv6" {
+	if version := check.GetIpProtocol(); !runsCommand(check) && version != "IPv4" && version != "IPv6" {
 		p.add(at+"/ipProtocol", "expected IPv4 or IPv6, not '%s'", version)
 	} else if version == "IPv6" && !isPerformedByExecutor(check) {
 		p.add(at+"/ipProtocol", "only checks of the types MESOS_HTTP, MESOS_HTTPS and MESOS_TCP support IPv6")

@@ -174,6 +174,9 @@ func (c *compose) convert(name, node *yaml.Node) {
 			c.refuse(field, "service %s: unknown field %s%s", s.name, field.Value, cli.DidYouMean(field.Value, names))
 		}
 	}
+	if member(node, "healthcheck") == nil {
+		s.app["healthChecks"] = []any{imageCheck()}
+	}
 	s.environment(node)
 	s.finish()
 	fields := maps.Clone(s.app)
@@ -182,7 +185,7 @@ func (c *compose) convert(name, node *yaml.Node) {
 	if slices.ContainsFunc(c.apps, func(other definition) bool { return other.id == id }) {
 		c.wrong = append(c.wrong, c.source.errorf(name, "service %s: another service also becomes the app %s; rename one", s.name, id))
 	}
-	c.apps = append(c.apps, definition{kind: app, id: id, fields: fields, source: c.source, node: node})
+	c.apps = append(c.apps, definition{kind: app, id: id, fields: fields, source: c.source, node: node, fromCompose: true})
 }
 
 // finish sets the fields of the app that depend on several settings.

@@ -273,18 +273,19 @@ func (s *composeService) deploy(node *yaml.Node) {
 
 func (s *composeService) healthcheck(node *yaml.Node) {
 	check := map[string]any{"protocol": "COMMAND", "delaySeconds": 0, "gracePeriodSeconds": 0, "intervalSeconds": 30, "timeoutSeconds": 30, "maxConsecutiveFailures": 3}
-	command := ""
+	command, ofImage, times := "", imageCheck(), map[string]bool{}
 	for field, value := range pairs(node) {
 		switch field.Value {
 		case "test":
+			ofImage = nil
 			command = value.Value
 			if program := s.program(value); value.Kind == yaml.SequenceNode && len(program) > 0 {
 				command = map[string]string{"CMD": shellOf(program[1:]), "CMD-SHELL": strings.Join(program[1:], " ")}[program[0]]
 			}
 		case "interval", "timeout":
-			check[field.Value+"Seconds"] = s.seconds(value)
+			check[field.Value+"Seconds"], times[field.Value+"Seconds"] = s.seconds(value), true
 		case "start_period":
-			check["gracePeriodSeconds"] = s.seconds(value)
+			check["gracePeriodSeconds"], times["gracePeriodSeconds"] = s.seconds(value), true
 		case "retries":
 			check["maxConsecutiveFailures"] = int(s.number(value))
 		case "disable":
@@ -296,7 +297,17 @@ func (s *composeService) healthcheck(node *yaml.Node) {
 	if command != "" {
 		check["command"] = map[string]any{"value": command}
 		s.app["healthChecks"] = []any{check}
+	} else if ofImage != nil {
+		for name := range times { // any order: the result is a map
+			ofImage[name] = check[name]
+		}
+		s.app["healthChecks"] = []any{ofImage}
 	}
+}
+
+// imageCheck returns the health check that the image contains, if any. As with Docker, it never kills an instance.
+func imageCheck() map[string]any {
+	return map[string]any{"protocol": "IMAGE", "maxConsecutiveFailures": 0}
 }
 
 func (s *composeService) networkMode(node *yaml.Node) {

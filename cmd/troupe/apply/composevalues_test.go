@@ -1,12 +1,15 @@
 package apply
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/troupe-project/troupe/cmd/troupe/apps"
 )
 
 func TestComposeVariables(t *testing.T) {
@@ -69,6 +72,23 @@ func TestComposeServices(t *testing.T) {
 	}
 	if interval := web["healthChecks"].([]any)[0].(map[string]any)["intervalSeconds"]; interval != 2.0 {
 		t.Errorf("interval of 1.5 seconds: %v", interval)
+	}
+	for healthcheck, want := range map[string]string{
+		"":                              "[map[maxConsecutiveFailures:0 protocol:IMAGE]]",
+		"healthcheck: {interval: 5s}":   "[map[intervalSeconds:5 maxConsecutiveFailures:0 protocol:IMAGE]]",
+		"healthcheck: {disable: true}":  "<nil>",
+		"healthcheck: {test: ['NONE']}": "<nil>",
+	} {
+		c, err := read("  web: {image: web, " + healthcheck + "}\n")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(c.apps[0].fields["healthChecks"]); got != want {
+			t.Errorf("%q: health checks %s, want %s", healthcheck, got, want)
+		}
+		if removeImageChecks(c.apps, []apps.Invalid{{Path: "/healthChecks(0)/protocol"}}); c.apps[0].fields["healthChecks"] != nil {
+			t.Errorf("%q: the check remains although Marathon has refused it", healthcheck)
+		}
 	}
 	if _, err := read("  a_b: {image: a}\n  a-b: {image: b}\n"); err == nil || !strings.Contains(err.Error(), "becomes the app /shop/a-b") {
 		t.Errorf("two services with the same app: %v", err)

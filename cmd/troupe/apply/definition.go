@@ -41,6 +41,8 @@ type definition struct {
 	fields map[string]any
 	source source
 	node   *yaml.Node
+	// fromCompose means that the definition was converted from a Compose file. For checkRemoved, see removeImageChecks.
+	fromCompose, checkRemoved bool
 }
 
 func (d definition) place() string { return d.source.place(d.node) }

@@ -191,6 +191,9 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 	if err != nil {
 		return nil, err
 	}
+	if removeImageChecks(services, invalid) {
+		return p.planServices(ctx, services)
+	}
 	var wrong []error
 	for _, mistake := range invalid {
 		one := services[min(mistake.Index, len(services)-1)]
@@ -216,6 +219,9 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 		case service.Before == nil:
 			c.Action = create
 			c.Note = count(instances, "instance")
+			if one.checkRemoved {
+				c.Note += "; the HEALTHCHECK of the image is ignored, because this cluster doesn't support it yet"
+			}
 		case service.Same:
 			c.Action, c.unfinished = keep, service.Unfinished && one.kind == app
 			if c.unfinished {
@@ -236,6 +242,20 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 		changes = append(changes, c)
 	}
 	return changes, nil
+}
+
+// removeImageChecks removes the checks of images that the conversion of a Compose file has added, if Marathon refuses them
+// because the cluster isn't upgraded yet. It reports whether it removed any.
+func removeImageChecks(services []definition, invalid []apps.Invalid) (removed bool) {
+	for _, mistake := range invalid {
+		one := &services[min(mistake.Index, len(services)-1)]
+		checks, _ := one.fields["healthChecks"].([]any)
+		if one.fromCompose && mistake.Path == "/healthChecks(0)/protocol" && len(checks) > 0 {
+			delete(one.fields, "healthChecks")
+			removed, one.checkRemoved = true, true
+		}
+	}
+	return removed
 }
 
 func isScaling(path string) bool { return path == "instances" || path == "scaling.instances" }

@@ -54,7 +54,17 @@ func newAppRunCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return way.rollOut(command, "PUT", id, app)
+		checked, err := given.addImageDefaults(command.Context(), app, way.marathonAddress)
+		if err != nil {
+			return err
+		}
+		err = way.rollOut(command, "PUT", id, app)
+		if checked && err != nil && strings.Contains(err.Error(), "/healthChecks(0)") { // Nothing was changed.
+			fmt.Fprintln(command.ErrOrStderr(), "warning: the HEALTHCHECK of the image is ignored, because this cluster doesn't support it yet")
+			delete(app, "healthChecks")
+			return way.rollOut(command, "PUT", id, app)
+		}
+		return err
 	}
 	return command
 }
@@ -222,7 +232,7 @@ func (a shownApp) MarshalJSON() ([]byte, error) { return a.text, nil }
 type appFields struct {
 	ID                                    string
 	Instances, TasksRunning, TasksHealthy int
-	HealthChecks                          []any
+	HealthChecks                          []struct{ Protocol string }
 	Deployments                           []struct{ ID string }
 	Version                               string
 	LastTaskFailure                       struct{ Host, Message, State, TaskID, Timestamp, Version string }

@@ -67,6 +67,27 @@ func (f appFlags) read(command *cobra.Command, args []string, marathon marathonA
 	return id, app, nil
 }
 
+// addImageDefaults makes a new app with --image behave like `docker run`: it gets its own network and the health check of
+// its image, unless the definition has others. It reports whether it added the check.
+func (f appFlags) addImageDefaults(ctx context.Context, app map[string]any, marathon marathonAddress) (checked bool, err error) {
+	container, _ := app["container"].(map[string]any)
+	if *f.image == "" || container["type"] != "DOCKER" {
+		return false, nil
+	}
+	if _, err := marathon.app(ctx, fmt.Sprint(app["id"])); !cli.IsNotFound(err) {
+		return false, err
+	}
+	has := func(name string) bool { return app[name] != nil }
+	if !slices.ContainsFunc([]string{"networks", "portDefinitions", "ports", "ipAddress"}, has) && object(container, "docker")["network"] == nil {
+		app["networks"] = []any{map[string]any{"mode": "container/bridge"}}
+	}
+	if has("healthChecks") {
+		return false, nil
+	}
+	app["healthChecks"] = []any{map[string]any{"protocol": "IMAGE", "maxConsecutiveFailures": 0}}
+	return true, nil
+}
+
 // addCurrent adds those of the fields that flags change in part, unless the file contains them or the app is new.
 func (f appFlags) addCurrent(ctx context.Context, app map[string]any, marathon marathonAddress, fields []string) error {
 	changed := map[string]bool{"env": len(*f.env) > 0, "container": *f.image != "" || *f.port != 0}

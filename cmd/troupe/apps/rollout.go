@@ -213,7 +213,9 @@ func (r *rollout) outcome(ctx context.Context, app shownApp) (done bool, err err
 		}
 	}
 	exited := hasFailed && failure.State == "TASK_FINISHED"
-	return settled >= app.Instances || exited || len(app.HealthChecks) > 0, nil
+	// An image may have no check, and is then healthy as soon as it runs.
+	checked := slices.ContainsFunc(app.HealthChecks, func(check struct{ Protocol string }) bool { return check.Protocol != "IMAGE" })
+	return settled >= app.Instances || exited || checked, nil
 }
 
 func (r *rollout) failureText(app shownApp) string {

@@ -137,7 +137,7 @@ func (o *Options) Finish(spec *shim.Spec, image Image) error {
 	memo, err := json.Marshal(Record{
 		Environment: []byte(strings.Join(spec.Environment, "\x00")), Filter: spec.Rights.Filter,
 		FirstIsInit: spec.FirstIsInit, StopSignal: syscall.Signal(spec.StopSignal), StopsFirstOnly: spec.StopsFirstOnly,
-		Check: image.Config.Healthcheck, Shell: image.Config.Shell,
+		HealthCheck: CheckOf(image.Config.Healthcheck, image.Config.Shell),
 	})
 	spec.Memo = string(memo)
 	return err
@@ -154,9 +154,8 @@ type Record struct {
 	FirstIsInit    bool
 	StopSignal     syscall.Signal
 	StopsFirstOnly bool
-	// Check and Shell are the HEALTHCHECK and the SHELL of the image.
-	Check *v1.HealthConfig
-	Shell []string
+	// HealthCheck is nil if the image has none.
+	HealthCheck *Check
 }
 
 // ParseRecord parses the memo of a shim. It returns nil for containers of other types, and of older versions.
