@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/actortest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	executorv1 "github.com/troupe-project/troupe/messages/mesos/v1/executor"
@@ -21,6 +22,7 @@ import (
 // The agent fails at random times with any part of its writes on disk, connections break, the disk fails, and messages
 // are delayed. In all cases, the framework receives exactly one terminal update for every task, and none after it.
 func TestTasksEndOnceAcrossRestarts(t *testing.T) {
+	hosttest.Long(t)
 	for seed := range uint64(100) {
 		l := &lives{rand: rand.New(rand.NewPCG(seed, 1)), ends: map[string]string{}, running: map[string]*mesos.TaskInfo{},
 			checkpoint: map[string]*local.ExecutorCheckpoint{}, images: seed%10 == 0}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	executorv1 "github.com/troupe-project/troupe/messages/mesos/v1/executor"
 	"github.com/troupe-project/troupe/messages/wire"
@@ -65,6 +66,7 @@ func identify(msg protoreflect.Message) {
 // No message from a master, executor or gateway causes a panic in any phase: neither an empty one, nor one with empty
 // submessages, nor one with known IDs and no other data.
 func TestInvalidMessages(t *testing.T) {
+	hosttest.Long(t)
 	var types []protoreflect.MessageType
 	protoregistry.GlobalTypes.RangeMessages(func(typ protoreflect.MessageType) bool {
 		switch typ.Descriptor().ParentFile().Package() {

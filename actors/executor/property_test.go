@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/actortest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	executorv1 "github.com/troupe-project/troupe/messages/mesos/v1/executor"
@@ -19,6 +20,7 @@ import (
 // in random order. Each task must go through the states described in doc.go, groups must end together, and the executor
 // must end when it is idle.
 func TestRandomOrderOfStates(t *testing.T) {
+	hosttest.Long(t)
 	for seed := range 300 {
 		for _, kind := range []actors.Kind{Command, Default} {
 			t.Run(fmt.Sprintf("%s/%d", kind, seed), func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/simulation/coordination"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -369,6 +370,7 @@ func (o *operators) judge() error {
 // Regardless of what operators do between power failures, there is only one registry. Either one master leads, with
 // every change acknowledged since the last restore, or no master leads because most of them can't know these changes.
 func TestOperators(t *testing.T) {
+	hosttest.Long(t)
 	for _, tc := range []struct {
 		name string
 		move func(o *operators, cut int) error

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/quorum"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -32,6 +33,7 @@ var bugs = []bug{
 
 // The history checker detects each of these bugs. Without the bug, the same seed passes.
 func TestInjectedBugsAreDetected(t *testing.T) {
+	hosttest.Long(t)
 	for _, b := range bugs {
 		t.Run(strings.ReplaceAll(b.name, " ", "_"), func(t *testing.T) {
 			for seed := b.seed; seed < b.seed+100; seed++ {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -118,6 +119,7 @@ func blank(c *cluster) int {
 }
 
 func TestRandomFaults(t *testing.T) {
+	hosttest.Long(t)
 	done := 0
 	for seed := range uint64(20) {
 		c := newCluster(t, seed, 3+2*int(seed%2))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/simulation"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -195,6 +196,7 @@ func TestEndlessLoopFailsRun(t *testing.T) {
 
 // If each answer from another node caused ten more, the memory would soon be exhausted.
 func TestGrowingQueueFailsRun(t *testing.T) {
+	hosttest.Long(t)
 	s := newStage(t)
 	_, far := s.there()
 	s.start(s.here, "twice", func(ctx actors.Context, msg actors.Message) {

@@ -165,6 +165,7 @@ func TestFaultyMasters(t *testing.T) {
 // A disconnected master doesn't respond at all. When the framework follows another master, it doesn't wait for the
 // previous one.
 func TestNewMasterCancelsPendingCalls(t *testing.T) {
+	hosttest.Long(t)
 	end := make(chan struct{})
 	silent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.(http.Flusher).Flush()

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/troupe-project/troupe/cluster/zookeeper/zktest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -60,6 +61,7 @@ func large(key string, size int) *local.Entry {
 // The writer fails after every possible number of writes. The next one always finds either the whole change or nothing
 // of it.
 func TestLargeChangeIsAtomic(t *testing.T) {
+	hosttest.Long(t)
 	before := map[string]int{"a": 3 * partSize, "b": 10, "gone": 5, "large, gone": 2 * partSize}
 	after := map[string]int{"a": 7, "b": 9 * partSize, "c": partSize + 1, "d": 4 * partSize}
 	kept, made := 0, 0

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/troupe-project/troupe/cluster/zookeeper/zktest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -127,6 +128,7 @@ func TestFileClosedDuringWrites(t *testing.T) {
 }
 
 func TestFileIsLocked(t *testing.T) {
+	hosttest.Long(t)
 	dir := t.TempDir()
 	file, err := OpenFile(dir)
 	if err != nil {

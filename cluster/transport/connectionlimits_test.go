@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/api/stream"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -57,6 +58,7 @@ func listen(t *testing.T, n *node, ip string) net.Conn {
 // Idle connections from a host with an event stream therefore stay open until the stream ends, whether they have been
 // used or not.
 func TestIdleConnectionsOfSubscribersAreKept(t *testing.T) {
+	hosttest.Long(t)
 	t.Parallel()
 	n := begin(t, subscribing, func(s *setting) {
 		s.Limits.Greeting, s.Limits.Idle = short, short

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/net/http2/hpack"
 
 	"github.com/troupe-project/troupe/cluster/transport/transporttest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 func TestDisconnectWithinFrame(t *testing.T) {
@@ -26,6 +27,7 @@ func TestDisconnectWithinFrame(t *testing.T) {
 
 // Peers that open streams without sending anything don't lock out others, and are disconnected after a timeout.
 func TestSilentStreams(t *testing.T) {
+	hosttest.Long(t)
 	t.Parallel()
 	overEach(t, func(t *testing.T, protocol transporttest.Protocol) {
 		n := begin(t, func(s *setting) { s.Limits.Greeting = short })

@@ -20,6 +20,7 @@ var olderVersions = []string{"da6e818", "b10245a"}
 
 // buildOlder compiles testdata/older with the source of a released version.
 func buildOlder(t *testing.T, commit string) (program string) {
+	hosttest.Long(t)
 	t.Helper()
 	if output, err := exec.Command("git", "cat-file", "-e", commit).CombinedOutput(); err != nil {
 		hosttest.Need(t, fmt.Sprintf("commit %s from the Git history (in a shallow clone, run git fetch --unshallow): %v: %s", commit, err, bytes.TrimSpace(output)))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -161,6 +162,7 @@ func TestConnectionLossIsReportedOnBothSides(t *testing.T) {
 }
 
 func TestFrozenPeerIsDetected(t *testing.T) {
+	hosttest.Long(t)
 	t.Parallel()
 	impatient := func(s *setting) { s.Limits.Silence = short }
 	master, agent := begin(t, impatient), begin(t, impatient)

@@ -16,6 +16,7 @@ import (
 // TestModules runs the scripts in testdata with the modules of the pages, without a browser. They simulate large or
 // broken clusters with their own fetch function, and fail by throwing an error.
 func TestModules(t *testing.T) {
+	hosttest.Long(t)
 	node, err := exec.LookPath("node")
 	if err != nil {
 		hosttest.Need(t, "node")

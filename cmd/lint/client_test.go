@@ -8,14 +8,13 @@ import (
 	"golang.org/x/tools/go/packages"
 
 	"github.com/troupe-project/troupe/cmd/lint/imports"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // The client for macOS and Windows has no type errors and contains no daemon. Checking the source takes a fraction of
 // the time of a build, which would compile the standard library and all dependencies for each system.
 func TestClientCompiles(t *testing.T) {
-	if testing.Short() {
-		t.Skip("checks the source of all dependencies twice")
-	}
+	hosttest.Long(t)
 	for _, system := range []string{"darwin", "windows"} {
 		t.Run(system, func(t *testing.T) {
 			loaded, err := packages.Load(&packages.Config{

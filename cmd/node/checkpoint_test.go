@@ -27,6 +27,7 @@ import (
 // simulations would prove nothing: both must return the same responses to the same requests, and the same data after a
 // restart.
 func TestSimulatedDiskMatchesRealDisk(t *testing.T) {
+	hosttest.Long(t)
 	for seed := range uint64(40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			dice := actors.NewDice(fmt.Sprint("checkpoints ", seed))

@@ -131,6 +131,7 @@ func TestHangingDisksAreReported(t *testing.T) {
 
 // A finder that hangs doesn't prevent the report of other problems.
 func TestMonitorWithHangingCheck(t *testing.T) {
+	hosttest.Long(t)
 	released := make(chan struct{})
 	defer close(released)
 	l := &monitor{finders: []*running{

@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/loopback"
 	"github.com/troupe-project/troupe/cluster/quorum"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -51,6 +52,7 @@ func TestAddressesOfOtherMasters(t *testing.T) {
 
 // A quorum member that panics restarts with the state on disk, and its master leads again.
 func TestQuorumMemberRestart(t *testing.T) {
+	hosttest.Long(t)
 	port, err := loopback.FreePorts(1)
 	if err != nil {
 		t.Fatal(err)

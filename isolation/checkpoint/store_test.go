@@ -345,6 +345,7 @@ func TestOrderOfResponses(t *testing.T) {
 
 // During a disk stall, more requests can accumulate than a process can have open files.
 func TestManyRequestsWithFewOpenFiles(t *testing.T) {
+	hosttest.Long(t)
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		t.Fatal(err)
@@ -451,6 +452,7 @@ func TestDiskUsage(t *testing.T) {
 }
 
 func TestWorkDirIsLocked(t *testing.T) {
+	hosttest.Long(t)
 	work := ramFolder(t)
 	newAgent(t, work)
 	if _, err := Open(work, zerolog.Nop()); !errors.Is(err, host.ErrInUse) {

@@ -26,6 +26,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon"
 	"github.com/troupe-project/troupe/actors/image"
 	"github.com/troupe-project/troupe/actors/replay/replaytest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -81,7 +82,10 @@ var (
 func TestScripts(t *testing.T) { runScripts(t, false) }
 
 // The effects are the same if the framework is saved to an image and restored after every turn.
-func TestScriptsThroughImages(t *testing.T) { runScripts(t, true) }
+func TestScriptsThroughImages(t *testing.T) {
+	hosttest.Long(t)
+	runScripts(t, true)
+}
 
 func runScripts(t *testing.T, images bool) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {

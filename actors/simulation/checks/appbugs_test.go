@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon"
 	"github.com/troupe-project/troupe/actors/simulation/checks"
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -123,6 +124,7 @@ func runApps(t *testing.T, seed uint64, sorts string, planted *bug) error {
 // Each bug in Marathon is found within a few seeds, by the checker for the violated guarantee, and the same seed passes
 // without it.
 func TestInjectedMarathonBugsAreDetected(t *testing.T) {
+	hosttest.Long(t)
 	for _, b := range appBugs {
 		t.Run(strings.ReplaceAll(b.name, " ", "_"), func(t *testing.T) {
 			for seed := uint64(1); seed <= seeds; seed++ {
@@ -146,6 +148,7 @@ func TestInjectedMarathonBugsAreDetected(t *testing.T) {
 
 // Seeds that once found errors in Marathon must pass.
 func TestFormerMarathonFailures(t *testing.T) {
+	hosttest.Long(t)
 	for _, seed := range []uint64{
 		700053, // An app whose deployment was replaced before it started lost an instance because of the old target.
 	} {

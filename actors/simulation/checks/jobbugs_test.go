@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/chronos"
 	"github.com/troupe-project/troupe/actors/simulation/checks"
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -108,6 +109,7 @@ func runJobs(t *testing.T, seed uint64, sorts string, planted *bug) error {
 
 // Each bug in Chronos is found within a few seeds, and the same seed passes without it.
 func TestInjectedChronosBugsAreDetected(t *testing.T) {
+	hosttest.Long(t)
 	for _, b := range jobBugs {
 		t.Run(strings.ReplaceAll(b.name, " ", "_"), func(t *testing.T) {
 			for seed := uint64(1); seed <= seeds; seed++ {

@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/simulation/checks"
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // bug is an error that the test adds to a production actor by modifying its received messages or its effects. It exists
@@ -131,6 +132,7 @@ const seeds = 10
 
 // Each bug is found within a few seeds, by the checker for the violated guarantee. The same seeds pass without the bug.
 func TestInjectedBugsAreDetected(t *testing.T) {
+	hosttest.Long(t)
 	for _, b := range bugs {
 		t.Run(strings.ReplaceAll(b.name, " ", "_"), func(t *testing.T) {
 			for seed := uint64(1); seed <= seeds; seed++ {

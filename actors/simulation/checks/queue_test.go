@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/simulation/checks"
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
@@ -184,6 +185,7 @@ func (h hasty) Behaves(b actors.Behaviour) bool {
 // Typical errors of framework authors, and missing guarantees of the SDK, are found within a few seeds. The same seeds
 // pass without the error.
 func TestInjectedQueueBugsAreDetected(t *testing.T) {
+	hosttest.Long(t)
 	for _, test := range []struct {
 		name string
 		bug  queueBug

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/actors/simulation/checks"
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
 	"github.com/troupe-project/troupe/actors/trace"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // simulate runs a cluster with all checkers and returns its recording.
@@ -73,6 +74,7 @@ func small(seed uint64) cluster.Options {
 
 // Masters with a built-in quorum keep their guarantees despite failures of processes, network and disks.
 func TestBuiltInQuorum(t *testing.T) {
+	hosttest.Long(t)
 	for seed := range uint64(3) {
 		options := small(seed)
 		options.Quorum, options.Encode = true, true
@@ -117,6 +119,7 @@ func TestSameSeedSameTrace(t *testing.T) {
 }
 
 func TestEveryTypeOfFaultOccurs(t *testing.T) {
+	hosttest.Long(t)
 	for _, sort := range strings.Split("delay,loss,duplicate,reorder,partition,oneway,crash,freeze,clock,slowdisk,torndisk,executor,framework,master,operators,outage", ",") {
 		t.Run(sort, func(t *testing.T) {
 			options := small(3)

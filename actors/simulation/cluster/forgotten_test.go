@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/chronos"
 	"github.com/troupe-project/troupe/actors/framework/marathon"
 	"github.com/troupe-project/troupe/actors/simulation"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	chronospb "github.com/troupe-project/troupe/messages/chronos"
 	marathonpb "github.com/troupe-project/troupe/messages/marathon"
 )
@@ -17,6 +18,7 @@ import (
 // An agent returns after a month, while Marathon or Chronos is stopped. Its tasks were replaced long ago, and the
 // scheduler has forgotten them. After its start, it kills them.
 func TestKillForgottenTasks(t *testing.T) {
+	hosttest.Long(t)
 	const fortnight = 14 * 24 * time.Hour
 	running := func(a *agentHost) int { return len(slices.Collect(a.machine.Tasks)) }
 	for _, test := range []struct {

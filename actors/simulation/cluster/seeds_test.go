@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // TestFormerFailures runs all seeds in seeds.txt, each of which has failed before.
 func TestFormerFailures(t *testing.T) {
+	hosttest.Long(t)
 	file, err := os.Open("../testdata/seeds.txt")
 	if err != nil {
 		t.Fatal(err)

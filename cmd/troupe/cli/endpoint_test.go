@@ -92,6 +92,7 @@ func TestNextLeader(t *testing.T) {
 // The host of the leading master disappears before it has responded. The command notices this long before the timeout of
 // a response.
 func TestLostHost(t *testing.T) {
+	hosttest.Long(t)
 	t.Parallel()
 	lost, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 
 // Marathon's documentation recommends Java's keytool, whose output format depends on its version.
 func TestKeystores(t *testing.T) {
+	hosttest.Long(t)
 	if _, err := exec.LookPath("keytool"); err != nil {
 		hosttest.Need(t, "keytool")
 	}

@@ -205,6 +205,7 @@ func TestLostHostIsReplaced(t *testing.T) {
 }
 
 func TestShortAbsenceReplacesNothing(t *testing.T) {
+	hosttest.Long(t)
 	const absence = 25 * time.Second
 	t.Run("network", func(t *testing.T) {
 		forEachHost(t, 6, nil, func(h *hosts, host []*simulation.Node) {
@@ -227,6 +228,7 @@ func TestShortAbsenceReplacesNothing(t *testing.T) {
 
 // Instances that must not run twice wait until an operator gives them up, even before the master notices the loss.
 func TestGiveUpLostHost(t *testing.T) {
+	hosttest.Long(t)
 	for kind, define := range map[string]func(*pb.App){
 		"volume": func(a *pb.App) {
 			a.Container = &pb.Container{Volumes: []*pb.Volume{{ContainerPath: new("data"), Persistent: &pb.PersistentVolume{Size: new(int64(64))}}}}
@@ -260,6 +262,7 @@ func TestGiveUpLostHost(t *testing.T) {
 }
 
 func TestMostAgentsLost(t *testing.T) {
+	hosttest.Long(t)
 	for _, failover := range []bool{false, true} {
 		t.Run(fmt.Sprint("failover=", failover), func(t *testing.T) {
 			t.Parallel()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/api/files"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/rotate"
 	"github.com/troupe-project/troupe/messages/rights"
 )
@@ -37,6 +38,7 @@ func (c *counted) Write(p []byte) (int, error) {
 // A task writes 64 times as much as is kept. Its output is followed without a gap, as long as the reader is never
 // further behind than the rotated files reach.
 func TestFollowRotatedOutput(t *testing.T) {
+	hosttest.Long(t)
 	folder := t.TempDir()
 	server := httptest.NewServer(http.HandlerFunc(files.NewTree(sandboxFiles{files.Fixed{"/task": folder}}).ReadPiece))
 	defer server.Close()

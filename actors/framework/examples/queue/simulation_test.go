@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/actors/simulation/checks"
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
 	"github.com/troupe-project/troupe/actors/simulation/executors"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
@@ -124,6 +125,7 @@ func simulate(t *testing.T, seed uint64, newScheduler func() framework.Scheduler
 
 // This holds for the agents' executor and for the queue's own.
 func TestSucceededJobsDontRunAgain(t *testing.T) {
+	hosttest.Long(t)
 	for _, executor := range []string{"", "run a job"} {
 		for seed := range uint64(8) {
 			p, guest, err := simulate(t, seed, func() framework.Scheduler { return queue.New(executor) })
