@@ -1,0 +1,201 @@
+package main
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/troupe-project/troupe/cmd/package/machine"
+	"github.com/troupe-project/troupe/messages/version"
+)
+
+// lastRelease is the commit from which TestUpgradeFromRelease upgrades.
+const lastRelease = "9d8de443"
+
+// Three hosts of the last release are upgraded one by one, with a failover of the master and of Marathon after each. Tasks
+// keep running. A new field is refused, with the hosts to upgrade, until the last host is upgraded, and again after that
+// host is downgraded.
+func TestUpgradeFromRelease(t *testing.T) {
+	if !*releaseCheck {
+		t.Skip("runs only with -release")
+	}
+	current := onlyPackage(t, makePackages(t, []string{"deb"}, version.Number))
+	released := onlyPackage(t, releasedPackages(t))
+	u := &upgrade{t: t}
+	network := machine.NewNetwork(t, "10.0.0.100")
+	for i := range 3 {
+		address := fmt.Sprintf("10.0.0.%d", i+1)
+		m := network.Boot(fmt.Sprintf("host%d", i+1), address)
+		m.Put(released, "/root/released.deb")
+		m.Put(current, "/root/current.deb")
+		// The last release requires that the name of each host resolves to its address, on all hosts.
+		m.MustRun(`{ echo 127.0.0.1 localhost; printf '10.0.0.%s host%s\n' 1 1 2 2 3 3; } > /etc/hosts
+			apt-get install -y ./released.deb && echo 'resources: cpus:4' >> /etc/troupe/agent.yaml`)
+		u.hosts = append(u.hosts, &upgradedHost{Machine: m, address: address})
+	}
+	u.createCluster()
+	before := u.processes()
+
+	for i, h := range u.hosts {
+		t.Log("upgrade", h.address)
+		h.MustRun("apt-get install -y ./current.deb")
+		h.upgraded = true
+		u.awaitCluster()
+		u.failOver()
+		h.Await(fmt.Sprintf("troupe app scale counter %d", i+2))
+		if i < len(u.hosts)-1 {
+			u.awaitRefusal("checked")
+		}
+		if after := u.processes(); after != before {
+			t.Fatalf("the tasks were the processes %s, and are %s", before, after)
+		}
+	}
+
+	first, last := u.hosts[0], u.hosts[2]
+	first.Await(applyNewField("checked"))
+	first.Await("troupe trouble | grep -x 'all is well'")
+	first.MustRun("troupe job list | grep '^backup '")
+
+	t.Log("power off", last.address)
+	last.PowerOff()
+	first.Await("troupe app scale counter 1")
+	first.Await(applyNewField("without-a-host"))
+	last.PowerOn()
+	u.awaitCluster()
+
+	t.Log("downgrade", last.address)
+	last.MustRun("apt-get install -y --allow-downgrades ./released.deb")
+	last.upgraded = false
+	u.awaitCluster()
+	u.awaitRefusal("downgraded")
+	// The downgraded Marathon is elected, and refuses to lead.
+	for _, h := range u.hosts[:2] {
+		h.MustRun("systemctl restart troupe-marathon")
+	}
+	last.Await("journalctl --unit=troupe-marathon | grep 'marathon/level/checked: unknown type of entry'")
+	first.Await("troupe app scale counter 2")
+}
+
+// releasedPackages builds the package of the last release with its own code.
+func releasedPackages(t *testing.T) (folder string) {
+	source, folder := t.TempDir(), t.TempDir()
+	build := exec.Command("bash", "-c", `set -o pipefail; git archive "$1" | tar -x -C "$2" && cd "$2" && go run ./cmd/package --kinds=deb --version="0.0.0-$1" --dir="$3"`,
+		"build", lastRelease, source, folder)
+	if output, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("build the package of %s, which must be in the repository's history: %v\n%s", lastRelease, err, output)
+	}
+	return folder
+}
+
+func onlyPackage(t *testing.T, folder string) string {
+	t.Helper()
+	packages, err := filepath.Glob(filepath.Join(folder, "*.deb"))
+	if err != nil || len(packages) != 1 {
+		t.Fatalf("the packages are %v, %v", packages, err)
+	}
+	return packages[0]
+}
+
+type upgrade struct {
+	t     *testing.T
+	hosts []*upgradedHost
+}
+
+type upgradedHost struct {
+	*machine.Machine
+	address  string
+	upgraded bool
+}
+
+// createCluster uses the commands of the last release. Each host runs a master, an agent, Marathon, Chronos and a task.
+func (u *upgrade) createCluster() {
+	first := u.hosts[0]
+	first.MustRun("systemctl enable --now troupe-master troupe-agent")
+	first.Await("troupe agents | grep active")
+	join := strings.TrimPrefix(strings.TrimSpace(first.MustRun("troupe invite --master")), "sudo ")
+	for _, h := range u.hosts[1:] {
+		h.MustRun(join)
+	}
+	for _, h := range u.hosts {
+		h.MustRun("systemctl enable --now troupe-marathon troupe-chronos")
+	}
+	u.awaitCluster()
+	first.Await(`echo '{"id": "clock", "cmd": "exec sleep 4242", "instances": 3, "cpus": 0.1, "mem": 32, "constraints": [["hostname", "UNIQUE"]]}' > clock.json
+		troupe apply clock.json`)
+	first.MustRun("troupe app run counter --command='exec sleep 1000' --cpus=0.1 --mem=32")
+	first.Await("troupe job add backup --schedule='30 2 * * *' --command=true")
+}
+
+func (u *upgrade) awaitCluster() {
+	for _, h := range u.hosts {
+		h.Await(`[ "$(troupe masters | grep -c -E ' (leads|follows) ')" = 3 ] && troupe agents -o json | jq -e 'map(select(.active)) | length == 3' && troupe app list`)
+	}
+}
+
+// processes returns the process IDs of the app clock.
+func (u *upgrade) processes() (all string) {
+	for _, h := range u.hosts {
+		all += h.MustRun("pgrep --full '^sleep 4242'")
+	}
+	return all
+}
+
+// failOver replaces the leading master, and restarts the instances of Marathon so that the last upgraded one leads.
+func (u *upgrade) failOver() {
+	line := u.hosts[0].Await("troupe masters | grep ' leads '")
+	at := slices.IndexFunc(u.hosts, func(h *upgradedHost) bool { return strings.HasPrefix(line, h.address+":") })
+	if at < 0 {
+		u.t.Fatalf("unknown leader: %s", line)
+	}
+	leader := u.hosts[at]
+	leader.MustRun("systemctl stop troupe-master")
+	u.hosts[(at+1)%3].Await("troupe masters | grep ' leads ' | grep -v " + leader.address)
+	leader.MustRun("systemctl start troupe-master")
+	u.awaitCluster()
+
+	var next *upgradedHost
+	for _, h := range u.hosts {
+		if h.upgraded {
+			next = h
+		}
+	}
+	others := slices.DeleteFunc(slices.Clone(u.hosts), func(h *upgradedHost) bool { return h == next })
+	for _, h := range others {
+		h.MustRun("systemctl stop troupe-marathon")
+	}
+	next.Await("troupe app list")
+	for _, h := range others {
+		h.MustRun("systemctl start troupe-marathon")
+	}
+	u.awaitCluster()
+}
+
+// awaitRefusal waits until an app with a new field is refused, with the masters that are not upgraded. A leading master of
+// the last release is the only one that is named.
+func (u *upgrade) awaitRefusal(id string) {
+	var outdated, upgraded []string
+	for _, h := range u.hosts {
+		if h.upgraded {
+			upgraded = append(upgraded, h.address)
+		} else {
+			outdated = append(outdated, h.address)
+		}
+	}
+	refusal := u.hosts[0].Await(fmt.Sprintf("{ %s; } 2>&1 | grep -E 'until the cluster is upgraded.* master at (%s):' | grep -v -E '(%s):'",
+		newFieldApp(id)+" && troupe plan app.json", strings.Join(outdated, "|"), strings.Join(upgraded, "|")))
+	u.t.Log(refusal)
+	if output, status, err := u.hosts[0].Run(applyNewField(id)); status == 0 || err != nil {
+		u.t.Fatalf("the app %s was accepted: %v\n%s", id, err, output)
+	}
+}
+
+// newFieldApp writes the definition of an app with a field of version.Features.
+func newFieldApp(id string) string {
+	return `echo '{"id": "` + id + `", "instances": 0, "mem": 32, "healthChecks": [{"protocol": "IMAGE", "maxConsecutiveFailures": 0}],
+		"container": {"type": "DOCKER", "docker": {"image": "web"}}}' > app.json`
+}
+
+func applyNewField(id string) string { return newFieldApp(id) + " && troupe apply app.json" }
