@@ -37,11 +37,20 @@ func (s *storm) damageLogs() {
 }
 
 // cloneDisk gives a stopped master a copy of another one's disk. With more than three masters, the others could lead
-// without both, and the copy would replace an original that is down.
+// without both, and the copy would replace an original that is down. The original must be at the address in its log, or
+// nothing would tell it from the copy.
 func (s *storm) cloneDisk() {
-	if order := s.shuffledMasters(); len(order) == 3 && s.logsComplete() {
+	if order := s.shuffledMasters(); len(order) == 3 && s.logsComplete() && s.isAtRecordedAddress(order[1]) {
 		s.spoil(order[0], func(disk *coordination.LogDisk) { disk.Restore(s.cluster.members[order[1]].disk) })
 	}
+}
+
+func (s *storm) isAtRecordedAddress(i int) bool {
+	log := s.cluster.members[i].disk.Log()
+	state, _, _, _ := quorum.Contents(log)
+	return slices.ContainsFunc(state.GetRecords(), func(r *local.MemberRecord) bool {
+		return r.Address == masterAddress(i) && r.Node == log.GetIdentity().GetNode()
+	})
 }
 
 // exchangeAddresses makes the stopped masters return with each other's addresses.
