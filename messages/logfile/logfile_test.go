@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"testing"
 
@@ -138,6 +139,20 @@ func TestFileWithoutHead(t *testing.T) {
 				t.Fatalf("seed %d: zeros from byte %d on are accepted", seed, at)
 			}
 		}
+	}
+}
+
+// The sample has a head and two writes. Later versions must read it, and notice if it is cut off.
+func TestSampleFile(t *testing.T) {
+	file, err := os.ReadFile("testdata/with-head.log")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if log, torn, err := Parse(file); err != nil || torn > 0 || !proto.Equal(log, &local.QuorumLogRead{Term: 2, Vote: 7}) {
+		t.Errorf("%v, %d bytes torn, read %v", err, torn, log)
+	}
+	if _, _, err := Parse(file[:headEnd]); err == nil {
+		t.Error("the file is accepted without its writes")
 	}
 }
 

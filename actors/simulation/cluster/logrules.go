@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/actors/simulation/checks"
 	"github.com/troupe-project/troupe/actors/simulation/coordination"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -150,7 +150,7 @@ func (t *memberTape) Sent(_ actors.PID, msg actors.Message) {
 	}
 }
 
-var removesLog = regexp.MustCompile(`(?i)\b(move|remove|delete) (it|the (folder|directory|file|log))\b`)
+var removesLog = pattern.Of(`(?i)\b(move|remove|delete) (it|the (folder|directory|file|log))\b`)
 
 func (t *memberTape) checkAdvice() {
 	another := func(is func(*quorumMember) bool) bool {
@@ -162,7 +162,7 @@ func (t *memberTape) checkAdvice() {
 	intact := another(func(m *quorumMember) bool { return !m.disk.Empty() && !m.disk.Damaged() })
 	beforeBackup, _, backup := strings.Cut(t.advice, "restore a backup")
 	switch {
-	case removesLog.MatchString(t.advice) && !leader:
+	case removesLog().MatchString(t.advice) && !leader:
 		t.fail("advice", "it advises removing its log although no other master has led since it started: %s", t.advice)
 	case strings.Contains(t.advice, "init --without") && intact:
 		t.fail("advice", "it advises creating a cluster although another master has a log: %s", t.advice)
