@@ -28,14 +28,18 @@ type LogDisk struct {
 	ForgetsVotes bool
 
 	// log contains all durable writes. A member reads them from file, which has the format of real logs, and is nil until
-	// it is needed. An interrupted write can only affect the file from the offset durable on.
-	log     *local.QuorumLogRead
-	file    []byte
-	durable int
+	// it is needed.
+	log  *local.QuorumLogRead
+	file *logFile
+}
+
+type logFile struct {
+	data    []byte
+	durable int // An interrupted write can only affect data from this offset on.
 	damaged bool
 }
 
-func (d *LogDisk) replace(log *local.QuorumLogRead) { d.log, d.file, d.damaged = log, nil, false }
+func (d *LogDisk) replace(log *local.QuorumLogRead) { d.log, d.file = log, nil }
 
 // rewrite replaces the file by one with a single record, as a master does when it starts.
 func (d *LogDisk) rewrite() {
@@ -45,7 +49,7 @@ func (d *LogDisk) rewrite() {
 	if err != nil {
 		panic(fmt.Sprintf("coordination: %v", err)) // No field is required.
 	}
-	d.file, d.durable, d.damaged = file, len(file), false
+	d.file = &logFile{data: file, durable: len(file)}
 }
 
 // write adds a write. With a share below 1, only that part of its record reaches the disk.
@@ -59,41 +63,43 @@ func (d *LogDisk) write(msg *local.WriteQuorumLog, share float64) {
 		}
 		return
 	}
-	start, record, err := logfile.Append(int64(len(d.file)), msg)
+	f := d.file
+	start, record, err := logfile.Append(int64(len(f.data)), msg)
 	if err != nil {
 		panic(fmt.Sprintf("coordination: %v", err))
 	}
-	copy(d.file, start)
-	d.file, d.durable = append(d.file, record[:int(share*float64(len(record)))]...), len(d.file)
+	copy(f.data, start)
+	f.data, f.durable = append(f.data, record[:int(share*float64(len(record)))]...), len(f.data)
 }
 
 // Damage flips a bit of the log's file, zeroes a sector or the rest of it, or cuts it off. It never affects only the last
 // record, which would be the same as a crash. The member must not be running.
 func (d *LogDisk) Damage(dice *actors.Dice) {
-	if d.log == nil || d.damaged {
+	if d.log == nil || d.Damaged() {
 		return
 	}
 	if d.file == nil {
 		d.rewrite()
 	}
 	const sector = 512
-	for intact := slices.Clone(d.file[:d.durable]); bytes.HasPrefix(d.file, intact); {
-		switch at := dice.Intn(d.durable); dice.Intn(4) {
+	f := d.file
+	for intact := slices.Clone(f.data[:f.durable]); bytes.HasPrefix(f.data, intact); {
+		switch at := dice.Intn(f.durable); dice.Intn(4) {
 		case 0:
-			d.file[at] ^= 1 << dice.Intn(8)
+			f.data[at] ^= 1 << dice.Intn(8)
 		case 1:
-			clear(d.file[at:min(len(d.file), at-at%sector+sector)])
+			clear(f.data[at:min(len(f.data), at-at%sector+sector)])
 		case 2:
-			clear(d.file[at:])
+			clear(f.data[at:])
 		default:
-			d.file = d.file[:at]
+			f.data = f.data[:at]
 		}
 	}
-	d.damaged = true
+	f.damaged = true
 }
 
 // Damaged reports whether the file is damaged. Log still returns what was written to it.
-func (d *LogDisk) Damaged() bool { return d.damaged }
+func (d *LogDisk) Damaged() bool { return d.file != nil && d.file.damaged }
 
 // Begin replaces the log by a new one with this initial state, as if a backup had been restored. The member must not be
 // running.
@@ -191,7 +197,7 @@ func (w *logWriter) answer(msg actors.Message) actors.Message {
 		disk.write(msg, 1)
 		return &local.QuorumLogWritten{Correlation: msg.Correlation}
 	default:
-		read, _, err := logfile.Parse(disk.file)
+		read, _, err := logfile.Parse(disk.file.data)
 		if w.failed = err != nil; w.failed {
 			return &local.QuorumLogRead{Blank: true, Error: "the log is damaged: " + err.Error()}
 		}
