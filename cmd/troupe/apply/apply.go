@@ -195,14 +195,21 @@ func connect(changes []change) [][]change {
 		}
 		return leader[i]
 	}
+	within := map[string][]int{} // the changes of an app, or of all apps in a group
+	for i, c := range changes {
+		for id := c.ID; ; id = appid.Parent(id) {
+			if within[id] = append(within[id], i); id == appid.Parent(id) {
+				break
+			}
+		}
+	}
 	for i, c := range changes {
 		dependencies, _ := c.after["dependencies"].([]any)
 		for _, dependency := range dependencies {
 			needed, _ := dependency.(string)
-			for j, other := range changes {
-				if other.ID == needed || appid.Inside(other.ID, needed) {
-					leader[max(find(i), find(j))] = min(find(i), find(j))
-				}
+			for _, j := range within[needed] {
+				leader[max(find(i), find(j))] = min(find(i), find(j))
+				within[needed] = within[needed][:1] // They are connected now, so the first one stands for all.
 			}
 		}
 	}

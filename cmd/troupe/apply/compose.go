@@ -28,7 +28,6 @@ type compose struct {
 	variables map[string]string
 	secrets   diff.Secrets
 	unset     map[string]bool
-	nodes     int
 	services  *yaml.Node
 	volumes   map[string]string // the service that uses a named volume
 	apps      []definition

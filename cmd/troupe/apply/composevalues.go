@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -110,12 +111,9 @@ func (c *compose) variable(name string) string {
 	return value
 }
 
-// expand returns a document without aliases and merge keys, and with the values of its variables. Nodes keep their lines.
+// expand returns a document without aliases, and with the values of its variables. Nodes keep their lines.
 func (c *compose) expand(node *yaml.Node) (*yaml.Node, error) {
 	node = resolved(node)
-	if c.nodes++; c.nodes > mostNodes {
-		return nil, c.source.errorf(node, "the file has more than %d values; check the aliases", mostNodes)
-	}
 	expanded := *node
 	expanded.Content = nil
 	if node.Kind == yaml.ScalarNode {
@@ -128,34 +126,14 @@ func (c *compose) expand(node *yaml.Node) (*yaml.Node, error) {
 		}
 		return &expanded, nil
 	}
-	for i := 0; i < len(node.Content); i++ {
-		isKey := node.Kind == yaml.MappingNode && i%2 == 0
-		if isKey && node.Content[i].Tag != "!!merge" {
-			expanded.Content = append(expanded.Content, node.Content[i])
-			continue
-		}
-		if isKey {
-			i++
-		}
-		value, err := c.expand(node.Content[i])
-		if err != nil {
-			return nil, err
-		}
-		if !isKey {
-			expanded.Content = append(expanded.Content, value)
-			continue
-		}
-		merged := []*yaml.Node{value}
-		if value.Kind == yaml.SequenceNode {
-			merged = value.Content
-		}
-		for _, one := range merged {
-			for name, value := range pairs(one) {
-				if member(node, name.Value) == nil && member(&expanded, name.Value) == nil {
-					expanded.Content = append(expanded.Content, name, value)
-				}
+	for i, part := range node.Content {
+		if isKey := node.Kind == yaml.MappingNode && i%2 == 0; !isKey {
+			var err error
+			if part, err = c.expand(part); err != nil {
+				return nil, err
 			}
 		}
+		expanded.Content = append(expanded.Content, part)
 	}
 	return &expanded, nil
 }
@@ -180,9 +158,13 @@ func (c *compose) readEnvironment(environ []string) error {
 
 // readEnvFile reads lines with NAME=VALUE. Values can be quoted, and contain variables unless in single quotes.
 func (c *compose) readEnvFile(path string) (map[string]string, error) {
-	content, err := text.ReadFile(path)
+	encoded, err := cli.ReadInput(path, nil) // The path is absolute.
 	if err != nil {
 		return nil, err
+	}
+	content, err := text.Decode(encoded)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
 	found := map[string]string{}
 	number := 0

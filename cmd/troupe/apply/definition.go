@@ -68,11 +68,7 @@ func (d definitions) warn(out io.Writer) {
 type reader struct {
 	variables variables
 	found     definitions
-	nodes     int // number of converted nodes
 }
-
-// mostNodes limits aliases, which can otherwise multiply a small file endlessly.
-const mostNodes = 5_000_000
 
 // readDefinitions reads documents, and adds the apps of a Compose file, which can be nil.
 func readDefinitions(sources []source, variables variables, converted *compose) (definitions, error) {
@@ -255,18 +251,6 @@ func (r *reader) fieldsOf(from source, as protoreflect.MessageDescriptor) member
 func (r *reader) object(from source, node *yaml.Node, fields members) (map[string]any, error) {
 	object, seen := map[string]any{}, map[string]bool{}
 	for name, value := range pairs(node) {
-		if name.Tag == "!!merge" {
-			inherited, err := r.merged(from, value, fields)
-			if err != nil {
-				return nil, err
-			}
-			for name, value := range inherited {
-				if member(node, name) == nil {
-					object[name] = value
-				}
-			}
-			continue
-		}
 		converted, err := r.value(from, value, fields(name))
 		if err != nil {
 			return nil, err
@@ -284,29 +268,9 @@ func isComment(name string) bool {
 	return strings.HasPrefix(name, "x-") || name != strings.TrimFunc(name, func(c rune) bool { return !unicode.IsLetter(c) })
 }
 
-// merged returns the fields that a mapping inherits by <<.
-func (r *reader) merged(from source, node *yaml.Node, fields members) (map[string]any, error) {
-	node = resolved(node)
-	if node.Kind == yaml.MappingNode {
-		return r.object(from, node, fields)
-	}
-	all := map[string]any{}
-	for _, one := range slices.Backward(node.Content) { // The first one has precedence.
-		inherited, err := r.object(from, resolved(one), fields)
-		if err != nil {
-			return nil, err
-		}
-		maps.Copy(all, inherited)
-	}
-	return all, nil
-}
-
 // value converts a value to JSON. In YAML, a text such as 8080 or 1.10 needs no quotes where a text is expected.
 func (r *reader) value(from source, node *yaml.Node, field protoreflect.FieldDescriptor) (any, error) {
 	node = resolved(node)
-	if r.nodes++; r.nodes > mostNodes {
-		return nil, from.errorf(node, "the definitions have more than %d values; check the aliases", mostNodes)
-	}
 	switch node.Kind {
 	case yaml.MappingNode:
 		fields := members(func(*yaml.Node) protoreflect.FieldDescriptor { return nil })
@@ -329,7 +293,7 @@ func (r *reader) value(from source, node *yaml.Node, field protoreflect.FieldDes
 		}
 		return list, nil
 	}
-	return r.scalar(from, node, isText(field))
+	return r.scalar(from, node, field)
 }
 
 // isText reports whether the values of a field are texts: also those of environment variables, and the members of
@@ -338,20 +302,24 @@ func isText(field protoreflect.FieldDescriptor) bool {
 	return field != nil && (field.Kind() == protoreflect.StringKind || field.Message() != nil && field.Message().FullName().Parent() == "google.protobuf")
 }
 
-func (r *reader) scalar(from source, node *yaml.Node, isText bool) (any, error) {
+func (r *reader) scalar(from source, node *yaml.Node, field protoreflect.FieldDescriptor) (any, error) {
 	expanded, whole, err := r.variables.expand(node.Value, &r.found.secrets)
 	if err != nil {
 		return nil, from.errorf(node, "%w", err)
 	}
 	tag := node.ShortTag()
 	if whole {
+		// An empty variable leaves out a field, but it is a value in a list or a map, such as env.
+		if isText(field) && (expanded != "" || field.IsList() || field.ContainingMessage().IsMapEntry()) {
+			return expanded, nil
+		}
 		tag = (&yaml.Node{Kind: yaml.ScalarNode, Value: expanded}).ShortTag()
 	}
 	switch tag {
 	case "!!null":
 		return nil, nil
 	case "!!bool", "!!int", "!!float":
-		if isText {
+		if isText(field) {
 			return expanded, nil
 		}
 		if tag != "!!bool" && json.Valid([]byte(expanded)) {

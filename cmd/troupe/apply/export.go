@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -27,7 +26,7 @@ func newExportCommand() *cobra.Command {
 		Short: "Write all apps and jobs to files for troupe apply",
 		Long: `Write the definitions of all apps, pods, groups and jobs to YAML files, one for each: the app /shop/web to FOLDER/apps/shop/web.yaml, its
 group to FOLDER/apps/shop.yaml, and the job report to FOLDER/jobs/report.yaml. Quotas and weights are in FOLDER/roles.yaml. Fields with
-default values are left out. Existing files are not replaced.`,
+default values are left out. Only you can read the files. Existing files are not replaced.`,
 		Example: "  troupe export --dir=cluster && troupe plan cluster",
 		Args:    cli.NoArguments,
 	}
@@ -47,6 +46,11 @@ default values are left out. Existing files are not replaced.`,
 		}
 		if at := slices.IndexFunc(found, func(one definition) bool { return hasHiddenValues(one.fields) }); at >= 0 {
 			return cli.ForScripts(hiddenError(found[at].kind, found[at].id))
+		}
+		for _, one := range found { // Nothing is written unless all files can be.
+			if path := filepath.Join(*folder, one.file()); exists(path) {
+				return fmt.Errorf("%s already exists; use an empty folder", path)
+			}
 		}
 		for _, one := range found {
 			path := filepath.Join(*folder, one.file())
@@ -75,7 +79,13 @@ func (d definition) file() string {
 	return filepath.Join("apps", filepath.FromSlash(d.id)+".yaml")
 }
 
-// writeDefinition writes a new file. It never replaces one, because users may have edited it.
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// writeDefinition writes a new file that only its owner can read, because any text can contain a password. It never
+// replaces a file, because users may have edited it.
 func writeDefinition(path string, fields map[string]any) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
@@ -84,10 +94,7 @@ func writeDefinition(path string, fields map[string]any) error {
 	if err != nil {
 		return err
 	}
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%s already exists; use an empty folder", path)
-	}
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
@@ -105,8 +112,12 @@ func definitionText(fields map[string]any) ([]byte, error) {
 
 // definitionNode returns the YAML of a definition.
 func definitionNode(fields map[string]any) (*yaml.Node, error) {
-	node := &yaml.Node{}
-	if err := node.Encode(fields); err != nil {
+	text, err := json.Marshal(fields) // yaml.Node.Encode would change texts with unusual indentation.
+	if err != nil {
+		return nil, err
+	}
+	node, err := cli.JSONNode(cli.NewJSONDecoder(text))
+	if err != nil {
 		return nil, err
 	}
 	escapeVariables(node)
@@ -124,8 +135,10 @@ func escapeVariables(node *yaml.Node) {
 	if node.Kind == yaml.ScalarNode {
 		node.Value = reference().ReplaceAllString(node.Value, "$$$0")
 	}
-	for _, part := range node.Content {
-		escapeVariables(part)
+	for i, part := range node.Content {
+		if isKey := node.Kind == yaml.MappingNode && i%2 == 0; !isKey { // Variables in keys aren't replaced.
+			escapeVariables(part)
+		}
 	}
 }
 

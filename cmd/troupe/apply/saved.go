@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -21,6 +22,10 @@ type savedPlan struct {
 
 // planFormat is the current version of the format.
 const planFormat = 1
+
+// largePlan is the size above which a file is only read as a plan if it begins like one. Plans can be larger than the
+// files from which they were made.
+const largePlan = 4 << 20
 
 type savedChange struct {
 	Kind        string         `json:"kind"`
@@ -66,11 +71,16 @@ func openPlan(path string) (*savedPlan, error) {
 	if err != nil || !info.Mode().IsRegular() {
 		return nil, nil // Definitions can also be in folders and pipes.
 	}
-	content, err := os.ReadFile(path)
+	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	decoder := json.NewDecoder(bytes.NewReader(content))
+	defer file.Close()
+	input := bufio.NewReader(file)
+	if head, _ := input.Peek(64); info.Size() > largePlan && !bytes.Contains(head, []byte(`"troupePlan"`)) {
+		return nil, nil
+	}
+	decoder := json.NewDecoder(input)
 	decoder.UseNumber() // as in the files
 	plan := &savedPlan{}
 	if decoder.Decode(plan) != nil || plan.Format == 0 {

@@ -1,7 +1,6 @@
 package apply
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -21,7 +20,6 @@ import (
 // source is a document in a file.
 type source struct {
 	path string // as in messages
-	text string // of JSON; its nodes have an offset instead of a line
 	node *yaml.Node
 }
 
@@ -31,13 +29,7 @@ func (s source) errorf(at *yaml.Node, format string, args ...any) error {
 }
 
 // place returns the file and line of a node.
-func (s source) place(at *yaml.Node) string {
-	line := at.Line
-	if line == 0 {
-		line = 1 + strings.Count(s.text[:min(at.Column, len(s.text))], "\n")
-	}
-	return fmt.Sprintf("%s:%d", s.path, line)
-}
+func (s source) place(at *yaml.Node) string { return fmt.Sprintf("%s:%d", s.path, at.Line) }
 
 // extensions are those of the files that are read in folders.
 var extensions = []string{".json", ".yaml", ".yml"}
@@ -45,32 +37,23 @@ var extensions = []string{".json", ".yaml", ".yml"}
 // readSources reads files, folders with their subfolders, and the input if a path is "-". It returns all documents. A
 // file that several paths contain is read once.
 func readSources(paths []string, input io.Reader) ([]source, error) {
-	var all []source
-	read := map[string]bool{}
+	search := fileSearch{seen: map[string]bool{}}
 	for _, path := range paths {
-		files, err := filesIn(path)
+		if err := search.add(path, true); err != nil {
+			return nil, err
+		}
+	}
+	var all []source
+	for _, file := range search.files {
+		content, err := cli.ReadInput(file, input)
 		if err != nil {
 			return nil, err
 		}
-		for _, file := range files {
-			absolute, err := filepath.Abs(file)
-			if err != nil {
-				return nil, err
-			}
-			if read[absolute] {
-				continue
-			}
-			read[absolute] = true
-			content, err := cli.ReadInput(file, input)
-			if err != nil {
-				return nil, err
-			}
-			found, err := parse(nameOf(file), content)
-			if err != nil {
-				return nil, err
-			}
-			all = append(all, found...)
+		found, err := parse(nameOf(file), content)
+		if err != nil {
+			return nil, err
 		}
+		all = append(all, found...)
 	}
 	return all, nil
 }
@@ -83,31 +66,55 @@ func nameOf(path string) string {
 	return path
 }
 
-// filesIn returns the definition files in a folder, or the path itself if it is a file or the input. Hidden files and
-// folders are skipped.
-func filesIn(path string) (files []string, err error) {
-	if path == "-" {
-		return []string{path}, nil
-	}
-	info, err := os.Stat(path)
-	if err != nil || !info.IsDir() {
-		return []string{path}, err
-	}
-	err = filepath.WalkDir(path, func(file string, entry fs.DirEntry, err error) error {
-		switch hidden := file != path && strings.HasPrefix(entry.Name(), "."); {
-		case err != nil:
-			return err
-		case hidden && entry.IsDir():
-			return filepath.SkipDir
-		case !hidden && !entry.IsDir() && slices.Contains(extensions, strings.ToLower(filepath.Ext(file))):
-			files = append(files, file)
-		}
-		return nil
-	})
-	return files, err
+// fileSearch collects the files with definitions.
+type fileSearch struct {
+	files []string
+	seen  map[string]bool // files and folders, by their paths without links
 }
 
-// parse splits a file into its documents. JSON is parsed separately, because YAML doesn't support all of its escapes.
+// add adds a file, or the definition files in a folder. It follows links, and skips hidden files and folders. given means
+// that the user has named the path, whose extension is irrelevant then.
+func (s *fileSearch) add(path string, given bool) error {
+	isFolder := false
+	if path != "-" {
+		info, err := os.Stat(path)
+		if target, noLink := os.Readlink(path); errors.Is(err, fs.ErrNotExist) && noLink == nil {
+			// It may stand for definitions, which --prune would remove.
+			return fmt.Errorf("%s is a link to %s, which doesn't exist; correct or remove it", path, target)
+		}
+		if err != nil {
+			return err
+		}
+		isFolder = info.IsDir()
+	}
+	if !given && !isFolder && !slices.Contains(extensions, strings.ToLower(filepath.Ext(path))) {
+		return nil
+	}
+	identity, err := filepath.Abs(path)
+	if err != nil {
+		return err
+	}
+	if real, err := filepath.EvalSymlinks(identity); err == nil { // Pipes and the input have no such path.
+		identity = real
+	}
+	if s.seen[identity] {
+		return nil
+	}
+	s.seen[identity] = true
+	if !isFolder {
+		s.files = append(s.files, path)
+		return nil
+	}
+	entries, err := os.ReadDir(path)
+	for _, entry := range entries {
+		if err == nil && !strings.HasPrefix(entry.Name(), ".") {
+			err = s.add(filepath.Join(path, entry.Name()), false)
+		}
+	}
+	return err
+}
+
+// parse splits a file into its documents, in which merge keys are resolved. JSON is parsed separately, because YAML doesn't support all of its escapes.
 func parse(path string, content []byte) ([]source, error) {
 	plain, err := text.Decode(content)
 	if err != nil {
@@ -121,6 +128,7 @@ func parse(path string, content []byte) ([]source, error) {
 		}
 	}
 	var all []source
+	limits := aliases{anchors: map[*yaml.Node]extent{}}
 	for decoder := yaml.NewDecoder(strings.NewReader(plain)); ; {
 		var document yaml.Node
 		err := decoder.Decode(&document)
@@ -130,27 +138,13 @@ func parse(path string, content []byte) ([]source, error) {
 		if err != nil {
 			return nil, yamlError(path, err)
 		}
-		if alias := loop(&document); alias != nil {
-			return nil, fmt.Errorf("%s:%d: invalid YAML: the value of the anchor %s contains itself", path, alias.Line, alias.Value)
+		if _, err := limits.resolve(source{path: path}, document.Content[0], 0); err != nil {
+			return nil, err
 		}
 		if root := document.Content[0]; root.Tag != "!!null" { // A null is an empty document or one with only comments.
 			all = append(all, source{path: path, node: root})
 		}
 	}
-}
-
-// loop returns an alias of a value that contains the alias; nil if there is none.
-func loop(node *yaml.Node, above ...*yaml.Node) *yaml.Node {
-	if node.Alias != nil && slices.Contains(above, node.Alias) {
-		return node
-	}
-	above = append(above, node)
-	for _, part := range node.Content {
-		if found := loop(part, above...); found != nil {
-			return found
-		}
-	}
-	return nil
 }
 
 // yamlError returns an error of the YAML parser with the position in the same format as others.
@@ -167,16 +161,29 @@ func yamlError(path string, err error) error {
 
 func parseJSON(path, plain string) ([]source, error) {
 	var all []source
+	offset, line := 0, 1
+	var setLines func(*yaml.Node)
+	setLines = func(node *yaml.Node) { // Nodes are in the order of the text, and their column is their offset.
+		line += strings.Count(plain[offset:node.Column], "\n")
+		offset, node.Line = node.Column, line
+		for _, part := range node.Content {
+			setLines(part)
+		}
+	}
 	for decoder := cli.NewJSONDecoder([]byte(plain)); ; {
 		begin := decoder.InputOffset()
 		node, err := cli.JSONNode(decoder)
-		if errors.Is(err, io.EOF) && len(bytes.TrimSpace([]byte(plain[decoder.InputOffset():]))) == 0 {
+		if errors.Is(err, io.EOF) && strings.TrimSpace(plain[begin:]) == "" {
 			return all, nil
 		}
-		if err != nil {
+		if _, isSyntax := errors.AsType[*json.SyntaxError](err); isSyntax || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			return nil, syntaxError(path, plain, int(begin))
 		}
-		all = append(all, source{path: path, text: plain, node: node})
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+		setLines(node)
+		all = append(all, source{path: path, node: node})
 	}
 }
 

@@ -23,9 +23,10 @@ const variablePrefix = "TROUPE_VAR_"
 
 // variable is a value that definitions can refer to.
 type variable struct {
-	value string
-	place string // where it was set, if it must be used; variables of the environment need not
-	used  bool
+	value    string
+	place    string // where it was set, if it must be used; variables of the environment need not
+	used     bool
+	inserted int // bytes in all definitions
 }
 
 type variables map[string]*variable
@@ -40,7 +41,7 @@ func readVariables(environ, files, flags []string) (variables, error) {
 		}
 	}
 	for _, file := range files {
-		content, err := os.ReadFile(file)
+		content, err := cli.ReadInput(file, os.Stdin)
 		if err != nil {
 			return nil, err
 		}
@@ -53,7 +54,7 @@ func readVariables(environ, files, flags []string) (variables, error) {
 				return nil, document.errorf(document.node, "expected NAME: VALUE lines")
 			}
 			for name, value := range pairs(document.node) {
-				if value.Kind != yaml.ScalarNode {
+				if value = resolved(value); value.Kind != yaml.ScalarNode {
 					return nil, document.errorf(value, "variable %s: expected a text, a number, true or false", name.Value)
 				}
 				all[name.Value] = &variable{value: value.Value, place: document.place(name)}
@@ -85,6 +86,10 @@ func (v variables) expand(given string, secrets *diff.Secrets) (expanded string,
 		name, hasDefault := parts[1], strings.Contains(found, ":-")
 		whole = found == given
 		if one := v[name]; one != nil {
+			if one.inserted += len(one.value); one.inserted > largestExpansion {
+				err = fmt.Errorf("variable %s expands to more than %d MB", name, largestExpansion>>20)
+				return ""
+			}
 			one.used, inserted[name] = true, one.value
 			return one.value
 		}

@@ -98,6 +98,13 @@ func EscapeControls(text []byte) []byte {
 // strings.
 func isHidden(r rune) bool { return r != '\n' && acts(r) }
 
+// needsEscapes reports whether a text changes in other YAML styles: it has hidden characters or line ends other than \n, it
+// begins with what looks like indentation, or it is the merge key.
+func needsEscapes(text string) bool {
+	return text == "<<" || strings.Contains(text, "\n") && (text[0] == '\n' || text[0] == ' ') ||
+		strings.ContainsFunc(text, isHidden) || strings.ContainsAny(text, "\u2028\u2029")
+}
+
 // asYAML writes one item of a list.
 func asYAML(text []byte) ([]byte, error) {
 	node, err := JSONNode(NewJSONDecoder(text))
@@ -124,7 +131,14 @@ func NewJSONDecoder(text []byte) *json.Decoder {
 }
 
 // JSONNode reads the next JSON value and preserves the order of its members. The column of a node is its offset.
-func JSONNode(decoder *json.Decoder) (*yaml.Node, error) {
+// Values can be nested 1000 levels.
+func JSONNode(decoder *json.Decoder) (*yaml.Node, error) { return jsonNode(decoder, 0) }
+
+func jsonNode(decoder *json.Decoder, level int) (*yaml.Node, error) {
+	const deepest = 1000
+	if level > deepest {
+		return nil, fmt.Errorf("values are nested more than %d levels", deepest)
+	}
 	token, err := decoder.Token()
 	if err != nil {
 		return nil, err
@@ -137,7 +151,7 @@ func JSONNode(decoder *json.Decoder) (*yaml.Node, error) {
 			node.Kind = yaml.MappingNode
 		}
 		for decoder.More() {
-			child, err := JSONNode(decoder) // names of members are also values
+			child, err := jsonNode(decoder, level+1) // names of members are also values
 			if err != nil {
 				return nil, err
 			}
@@ -150,8 +164,8 @@ func JSONNode(decoder *json.Decoder) (*yaml.Node, error) {
 		return node, err
 	case string:
 		node.SetString(token)
-		if strings.ContainsFunc(token, isHidden) {
-			node.Style = yaml.DoubleQuotedStyle // the only style that supports escapes
+		if needsEscapes(token) {
+			node.Style = yaml.DoubleQuotedStyle // the only style that supports them
 		}
 	case json.Number:
 		node.Value = token.String()

@@ -58,6 +58,14 @@ func (s *Settings) Quota(role string, fields map[string]any) (setting Setting, e
 	if err := resources.ValidateRole(role); err != nil {
 		return setting, err
 	}
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if known := []string{"guarantee", "limit"}; !slices.Contains(known, name) {
+			return setting, fmt.Errorf("unknown field %s%s; expected guarantee or limit", cli.Printable(name), cli.DidYouMean(name, known))
+		}
+		if _, isText := fields[name].(string); !isText && fields[name] != nil {
+			return setting, fmt.Errorf(`%s: expected resources as a text, such as "cpus:4;mem:4096"`, name)
+		}
+	}
 	quota := &quotav1.QuotaConfig{Role: &role}
 	for name, amounts := range map[string]*map[string]*mesos.Value_Scalar{"guarantee": &quota.Guarantees, "limit": &quota.Limits} {
 		text, _ := fields[name].(string)
