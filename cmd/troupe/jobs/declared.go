@@ -61,6 +61,9 @@ func (c Chronos) Plan(ctx context.Context, definitions []map[string]any) ([]Plan
 // Definitions returns the definitions of all jobs without default values, and with their original schedules.
 func (c Chronos) Definitions(ctx context.Context) ([]map[string]any, error) {
 	jobs, err := c.find(ctx, "")
+	if absent, is := errors.AsType[noChronosError](err); is { // Callers continue without jobs.
+		return nil, absent.error
+	}
 	if err != nil || len(jobs) == 0 {
 		return nil, err
 	}

@@ -49,7 +49,7 @@ func (p chronosAddress) send(ctx context.Context, method, path string, body any)
 		return nil, refusedByChronos(service, refused)
 	}
 	if cli.IsNotFound(err) { // For scripts, "not found" is about the job, not about Chronos.
-		return nil, errors.New(err.Error())
+		return nil, noChronosError{err}
 	}
 	return answer, err
 }
@@ -103,3 +103,6 @@ func (p chronosAddress) complete(command *cobra.Command, args []string, typed st
 		return names, err
 	})(command, args, typed)
 }
+
+// noChronosError means that the cluster has no Chronos. It hides the exit status of its cause.
+type noChronosError struct{ error }
