@@ -114,7 +114,9 @@ http.server.ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT0"])), Handler
 	if got := expect(0, "", "exec", "web", "--", "cat", "new"); got.stdout != "a=b\n" {
 		t.Errorf("the copied file: %v", got)
 	}
+	expect(0, "", "exec", "web", "--", "chmod", "600", "new")
 	expect(0, "", "cp", "web:new", local+".copy")
+	expectMode(t, local+".copy", 0o600)
 	if content, err := os.ReadFile(local + ".copy"); string(content) != "a=b\n" {
 		t.Errorf("copied back: %q, %v", content, err)
 	}
@@ -141,6 +143,12 @@ func reachImage(t *testing.T, d *daemon) {
 	if content, err := os.ReadFile(local + ".old"); string(content) != "hello" {
 		t.Errorf("a file of the image: %q, %v", content, err)
 	}
+	if err := os.Chmod(local, 0o640); err != nil {
+		t.Fatal(err)
+	}
+	troupe(t, env, "cp", local, "web:/private")
+	troupe(t, env, "cp", "web:/private", local+".private")
+	expectMode(t, local+".private", 0o640)
 	port := freePorts(t, 1)
 	output := background(t, env, "forward", "web", port+":80")
 	eventually(t, "the copied page", func() error {
@@ -150,4 +158,14 @@ func reachImage(t *testing.T, d *daemon) {
 		}
 		return err
 	})
+}
+
+func expectMode(t *testing.T, path string, want os.FileMode) {
+	t.Helper()
+	info, err := os.Stat(path)
+	if err != nil {
+		t.Error(err)
+	} else if info.Mode() != want {
+		t.Errorf("%s has the mode %v, want %v", path, info.Mode(), want)
+	}
 }

@@ -107,7 +107,7 @@ func closeWrite(connection net.Conn) {
 }
 
 // File handles GET and PUT /container-file?container_id&path, which read and write a file. For PUT, name is the name of
-// the file if the path is a directory, and mode are its permissions in octal.
+// the file if the path is a directory, and mode are its permissions in octal. GET returns them in the header Troupe-Mode.
 func (a *Agent) File(w http.ResponseWriter, r *http.Request) {
 	if !web.Allow(w, r, http.MethodGet, http.MethodPut) {
 		return
@@ -147,6 +147,7 @@ func (a *Agent) File(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
+	w.Header().Set("Troupe-Mode", strconv.FormatUint(uint64(info.Mode().Perm()), 8))
 	web.SendFile(w, file, info.Size())
 }
 

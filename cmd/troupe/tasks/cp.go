@@ -28,7 +28,7 @@ func newCpCommand() *cobra.Command {
 		Long: `Copy a file into a running task, or from it, with the permissions of the task's user. The task's image needs no program for this.
 
 Relative paths refer to the sandbox of the task, and absolute ones to its image. If the destination is a directory, the file keeps its name.
-An existing file is replaced.`,
+An existing file is replaced. The copy has the mode of the original.`,
 		Example: `  troupe cp nginx.conf web:/etc/nginx/nginx.conf
   troupe cp web:/var/log/app.log .
   troupe cp web:stdout web.log`,
@@ -118,7 +118,11 @@ func copyFromImage(ctx context.Context, leader cli.Endpoint, framework, task, fr
 		return err
 	}
 	defer root.Close()
-	return replace(root, filepath.Base(to), func(file *os.File) error {
+	mode, err := strconv.ParseUint(response.Header.Get("Troupe-Mode"), 8, 9)
+	if err != nil {
+		mode = 0o600 // Older agents don't report it, and the file can be a secret.
+	}
+	return replace(root, filepath.Base(to), os.FileMode(mode), func(file *os.File) error {
 		_, err := io.Copy(file, response.Body)
 		return err
 	})

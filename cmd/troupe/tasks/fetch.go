@@ -37,7 +37,7 @@ directory). Existing files are replaced; symbolic links and special files are sk
 		if inside := path.Clean("/" + args[1]); inside != "/" {
 			return f.named(ctx, path.Join(box.directory, inside))
 		}
-		return f.folder(ctx, box.directory, path.Base(path.Clean("/"+args[0]))) // a sandbox gets the name of its task
+		return f.folder(ctx, box.directory, path.Base(path.Clean("/"+args[0])), 0o755) // a sandbox gets the name of its task
 	})
 	return command
 }
@@ -71,7 +71,7 @@ func (f fetching) named(ctx context.Context, from string) error {
 		return cli.NotFound(fmt.Errorf("%s: no such file or directory", cli.Printable(from)))
 	}
 	if modeOf(siblings[i]).IsDir() {
-		return f.folder(ctx, from, name)
+		return f.folder(ctx, from, name, modeOf(siblings[i]))
 	}
 	to := f.destination(name)
 	root, err := os.OpenRoot(filepath.Dir(to))
@@ -82,9 +82,9 @@ func (f fetching) named(ctx context.Context, from string) error {
 	return f.file(ctx, siblings[i], root, filepath.Base(to))
 }
 
-func (f fetching) folder(ctx context.Context, from, name string) error {
+func (f fetching) folder(ctx context.Context, from, name string, mode fs.FileMode) error {
 	to := f.destination(name)
-	if err := makeFolder(os.Mkdir, to); err != nil {
+	if err := makeFolder(os.Mkdir, to, mode); err != nil {
 		return err
 	}
 	root, err := os.OpenRoot(to) // The task determines the following names, which must not leave the directory.
@@ -95,8 +95,9 @@ func (f fetching) folder(ctx context.Context, from, name string) error {
 	return f.inside(ctx, from, root, ".", nil)
 }
 
-func makeFolder(make func(string, fs.FileMode) error, name string) error {
-	if err := make(name, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
+// makeFolder creates a directory that its owner can fill.
+func makeFolder(make func(string, fs.FileMode) error, name string, mode fs.FileMode) error {
+	if err := make(name, mode.Perm()|0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	return nil
@@ -124,7 +125,7 @@ func (f fetching) inside(ctx context.Context, from string, root *os.Root, to str
 			}
 			continue
 		}
-		if err := makeFolder(root.Mkdir, name); err != nil {
+		if err := makeFolder(root.Mkdir, name, modeOf(file)); err != nil {
 			return err
 		}
 		if err := f.inside(ctx, file.GetPath(), root, name, above); err != nil {
@@ -144,18 +145,20 @@ func (f fetching) file(ctx context.Context, from *mesos.FileInfo, root *os.Root,
 		fmt.Fprintf(os.Stderr, "skipped, not a regular file: %s\n", cli.Printable(name))
 		return nil
 	}
-	return replace(root, name, func(file *os.File) error { return download(ctx, file, f.agent, from.GetPath()) })
+	return replace(root, name, modeOf(from).Perm(), func(file *os.File) error { return download(ctx, file, f.agent, from.GetPath()) })
 }
 
 // replace writes a local file, and leaves no partial file after an error.
-func replace(root *os.Root, name string, write func(*os.File) error) error {
+func replace(root *os.Root, name string, mode fs.FileMode, write func(*os.File) error) error {
 	part := name + ".part"
-	file, err := root.Create(part)
+	root.Remove(part) // of an interrupted copy, which other users may be able to read
+	file, err := root.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
 	if err := errors.Join(write(file), file.Close()); err != nil {
 		return errors.Join(err, root.Remove(part))
 	}
+	root.Chmod(part, mode) // Not all file systems have modes.
 	return root.Rename(part, name)
 }
