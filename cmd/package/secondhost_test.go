@@ -98,7 +98,7 @@ func TestSecondHost(t *testing.T) {
 	}
 
 	// One instance of an image runs on each host. A bad version leaves them running.
-	first.enter("getting-started", "troupe app run web --image=nginx --port=80 --instances=2")
+	first.enter("getting-started", "troupe app run web --image=nginx --port=80 --instances=2 --cpus=0.1")
 	places := strings.Fields(first.MustRun("curl -s 127.0.0.1:8080/v2/apps/web" + asHost + ` | jq -r '.app.tasks[] | "\(.host):\(.ports[0])"' | sort`))
 	serves := func(run func(script string) string) {
 		t.Helper()

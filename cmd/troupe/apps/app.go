@@ -152,7 +152,7 @@ func newAppShowCommand() *cobra.Command {
 func (a shownApp) print(out io.Writer, waits map[string]string) error {
 	fmt.Fprintf(out, "%s: %d of %d instances running, %s\n", cli.Printable(a.ID), a.TasksRunning, a.Instances, a.status(waits))
 	if failure := a.LastTaskFailure; failure.State != "" {
-		fmt.Fprintf(out, "last failure, at %s on %s: %s %s\n", failure.Timestamp, cli.Printable(failure.Host), failure.State, cli.Printable(failure.Message))
+		fmt.Fprintf(out, "last failure, at %s on %s: %s %s\n", failure.Timestamp, cli.Printable(failure.Host), failure.State, cli.Printable(text.FirstLine(failure.Message)))
 	}
 	if len(a.Tasks) == 0 {
 		return nil

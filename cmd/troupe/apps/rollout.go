@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -56,6 +57,9 @@ type rollout struct {
 	others int
 	app    shownApp // its latest state
 	done   bool
+	// pull is the progress of a new instance's image, as of pullRead.
+	pull     string
+	pullRead time.Time
 }
 
 // rollOut changes an app, and waits until new instances have replaced the old ones.
@@ -147,7 +151,7 @@ func follow(ctx context.Context, open []*rollout) (*rollout, error) {
 		if err != nil {
 			return open[0], err
 		}
-		reason := func(r *rollout) string { return cmp.Or(waits[r.app.ID], r.app.failedCheck()) }
+		reason := func(r *rollout) string { return cmp.Or(r.pull, waits[r.app.ID], r.app.failedCheck()) }
 		r := open[max(0, slices.IndexFunc(open, func(r *rollout) bool { return reason(r) != "" }))] // The others wait for it.
 		status := cmp.Or(reason(r), fmt.Sprintf("%d old instances still running", r.old()))
 		doing.Store(new(fmt.Sprintf("%s: %d of %d new instances ready; %s", r.id, r.app.Rollout.Ready, r.app.Instances, cli.Printable(status))))
@@ -168,12 +172,32 @@ func (r *rollout) look(ctx context.Context) (progressed bool, err error) {
 	} else if err != nil {
 		return false, err
 	}
+	if r.pullRead.IsZero() { // Most tasks start before the first status line.
+		r.pullRead = time.Now()
+	} else if r.others == 0 && time.Since(r.pullRead) >= time.Second {
+		r.pull, r.pullRead = r.pullProgress(ctx), time.Now()
+	}
 	r.done, err = r.outcome(ctx, r.app)
 	return r.app.Rollout.Ready != ready || r.old() != old, err
 }
 
 // old returns the number of running instances of other versions.
 func (r *rollout) old() int { return len(r.app.running(r.begun.Version, false)) }
+
+// pullProgress returns the agent's last report about the image of a new task that hasn't started, or "".
+func (r *rollout) pullProgress(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // The agent may be unreachable from here.
+	defer cancel()
+	for _, task := range r.app.Tasks {
+		if task.Version != r.begun.Version || task.State != "TASK_STAGING" && task.State != "TASK_STARTING" {
+			continue
+		}
+		if lines := r.lastOutput(ctx, task.ID); len(lines) > 0 && strings.HasPrefix(lines[len(lines)-1], "Pulling image ") {
+			return "p" + lines[len(lines)-1][1:]
+		}
+	}
+	return ""
+}
 
 // outcome reports whether the change is complete, or why it has failed.
 func (r *rollout) outcome(ctx context.Context, app shownApp) (done bool, err error) {

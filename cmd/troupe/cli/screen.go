@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
+	"unicode"
 
 	"github.com/mattn/go-isatty"
 	"golang.org/x/term"
@@ -133,13 +135,14 @@ func cut(line string, width int) string {
 }
 
 // ShowActivity reports the current activity on standard error if it takes longer than a second: on a terminal as a status
-// line that is updated every second and finally removed, otherwise as a single line. Call the returned function before
-// printing anything else.
+// line that is updated every second and finally removed, otherwise as a line for each change. Call the returned function
+// before printing anything else.
 func ShowActivity(at func() string) (end func()) {
 	ended, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
 		terminal, shown := isatty.IsTerminal(os.Stderr.Fd()), false
+		var log activityLog
 		ticker := time.NewTicker(time.Second)
 		defer ticker.Stop()
 		for {
@@ -151,11 +154,11 @@ func ShowActivity(at func() string) (end func()) {
 				return
 			case <-ticker.C:
 			}
-			switch {
+			switch line := at(); {
 			case terminal:
-				fmt.Fprintf(os.Stderr, "\r%s\x1b[K", at())
-			case !shown:
-				fmt.Fprintln(os.Stderr, at())
+				fmt.Fprintf(os.Stderr, "\r%s\x1b[K", line)
+			case log.isDue(line, time.Now()):
+				fmt.Fprintln(os.Stderr, line)
 			}
 			shown = true
 		}
@@ -164,4 +167,20 @@ func ShowActivity(at func() string) (end func()) {
 		close(ended)
 		<-done
 	})
+}
+
+// activityLog selects the status lines for a file or a pipe.
+type activityLog struct {
+	last    string
+	printed time.Time
+}
+
+// isDue reports whether to print a line. Changes of numbers alone, such as a countdown, are printed every ten seconds.
+func (l *activityLog) isDue(line string, now time.Time) bool {
+	words := func(text string) []string { return strings.FieldsFunc(text, unicode.IsDigit) }
+	if line == l.last || slices.Equal(words(line), words(l.last)) && now.Sub(l.printed) < 10*time.Second {
+		return false
+	}
+	l.last, l.printed = line, now
+	return true
 }

@@ -125,7 +125,7 @@ func newHistoryCommand() *cobra.Command {
 			}
 			outcome := strings.ToLower(strings.TrimPrefix(run.State, "TASK_"))
 			if run.Message != "" && outcome != "finished" && outcome != "running" {
-				outcome += ": " + cli.Printable(run.Message)
+				outcome += ": " + cli.Printable(text.FirstLine(run.Message))
 			}
 			fmt.Fprintf(table, "%s\t%s\t%s\t%d\t%d\t%s\t%s\n",
 				clock(run.Wish.GetDue()), clock(begun), took, run.Wish.GetAttempt()+1, run.Missed, cli.Printable(run.Host), outcome)
