@@ -28,6 +28,8 @@ type Options struct {
 	CountProcesses bool
 	// LimitSwap limits the sum of memory and swap to the memory limit.
 	LimitSwap bool
+	// MaxProcessesPercent limits each container to this share of the host's processes and threads; 0: no limit.
+	MaxProcessesPercent uint16
 	// AllowedDevices are allowed for all containers, in addition to the default devices.
 	AllowedDevices []*mesos.DeviceAccess
 	// Granted contains additional devices of individual containers.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,7 +23,21 @@ import (
 // NewMem returns the isolator cgroups/mem. Containers that exceed their memory limit are destroyed, and the framework
 // receives the limit and the maximum usage.
 func NewMem(options Options) (container.Isolator, error) {
+	if options.LimitSwap && !accountsSwap(options) {
+		options.Log.Warn().Msg("the kernel doesn't account swap to cgroups, so --cgroups_limit_swap has no effect")
+		options.LimitSwap = false
+	}
 	return newIsolator("cgroups/mem", options, newMemory(options), "memory")
+}
+
+// accountsSwap reports whether groups have a limit for swap. newIsolator reports the errors.
+func accountsSwap(options Options) bool {
+	h, err := open(options.Hierarchy, options.Root, "memory")
+	if err != nil {
+		return true
+	}
+	_, err = os.Stat(filepath.Join(h.directory, groups{unified: h.unified}.name("memory.memsw.limit_in_bytes", "memory.swap.max")))
+	return err == nil
 }
 
 type memory struct {

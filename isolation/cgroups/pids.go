@@ -3,8 +3,10 @@ package cgroups
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"syscall"
 
 	"google.golang.org/protobuf/proto"
@@ -14,12 +16,51 @@ import (
 	"github.com/troupe-project/troupe/messages/resources"
 )
 
-// NewPIDs returns the isolator cgroups/pids, which counts processes and threads.
+// NewPIDs returns the isolator cgroups/pids, which counts and limits processes and threads.
 func NewPIDs(options Options) (container.Isolator, error) {
-	return newIsolator("cgroups/pids", options, pids{}, "pids")
+	if options.MaxProcessesPercent == 0 {
+		return newIsolator("cgroups/pids", options, pids{}, "pids")
+	}
+	total, err := hostProcessLimit()
+	if err != nil {
+		return nil, fmt.Errorf("find the host's limit of processes: %w", err)
+	}
+	made, err := newIsolator("cgroups/pids", options, pids{total * uint64(options.MaxProcessesPercent) / 100}, "pids")
+	if err != nil {
+		return nil, err
+	}
+	return made, limitProcesses(made.(*isolator).hierarchies[0].directory, total*allContainersPercent/100)
 }
 
-type pids struct{ noStatistics }
+// allContainersPercent is the share of the host's processes and threads for all containers together. The rest remains
+// for the agent, the shims and the host's services.
+const allContainersPercent = 85
+
+// hostProcessLimit returns the number of processes and threads that the kernel supports.
+func hostProcessLimit() (uint64, error) {
+	ids, errIDs := read("/proc/sys/kernel", "pid_max")
+	threads, errThreads := read("/proc/sys/kernel", "threads-max")
+	return min(ids, threads), errors.Join(errIDs, errThreads)
+}
+
+// limitProcesses sets the limit of a group, unless the operator or the container has chosen one.
+func limitProcesses(group string, limit uint64) error {
+	current, err := content(group, "pids.max")
+	if err != nil || string(bytes.TrimSpace(current)) != "max" {
+		return err
+	}
+	return write(group, "pids.max", strconv.FormatUint(limit, 10))
+}
+
+// pids limits each container to max processes and threads; 0: no limit.
+type pids struct{ max uint64 }
+
+func (p pids) limit(g groups, _ resources.Resources, _ map[string]float64) error {
+	if p.max == 0 {
+		return nil
+	}
+	return limitProcesses(g.paths[0], p.max)
+}
 
 func (pids) measure(g groups, statistics *mesos.ResourceStatistics) error {
 	return count(g, statistics)

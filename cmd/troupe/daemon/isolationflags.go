@@ -3,6 +3,7 @@ package daemon
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -34,6 +35,7 @@ func defineIsolationFlags(set *flags.Set, options *node.AgentOptions) *isolation
 	set.BoolVar(&groups.RevocableLowPriority, "revocable_cpu_low_priority", "run tasks with revocable CPUs at low priority (with cgroups/cpu)")
 	set.BoolVar(&groups.CountProcesses, "cgroups_cpu_enable_pids_and_tids_count", "include the number of processes and threads in statistics (with cgroups/cpu)")
 	set.BoolVar(&groups.LimitSwap, "cgroups_limit_swap", "limit memory and swap together to the memory of the task (with cgroups/mem)")
+	set.Uint16Var(&groups.MaxProcessesPercent, "cgroups_max_processes_percent", "share of the host's processes and threads that one task may use (with cgroups/pids; 0: no limit)")
 	set.TextVar(&f.netClsPrimary, "cgroups_net_cls_primary_handle", "upper 16 bits of the class ID of tasks' packets, such as 0x0012 (with cgroups/net_cls)")
 	set.TextVar(&f.netClsSecondary, "cgroups_net_cls_secondary_handles", "range of the lower 16 bits, unique per task: 0x0001,0xffff (with cgroups/net_cls)")
 	flags.MessageVar(set, &f.devices, "allowed_devices", `additional devices for tasks, in JSON: {"allowed_devices":[{"device":{"path":…},"access":{"read":true}}]}`)
@@ -56,6 +58,9 @@ func defineIsolationFlags(set *flags.Set, options *node.AgentOptions) *isolation
 }
 
 func (f *isolationFlags) check(options *node.AgentOptions) (err error) {
+	if percent := options.Cgroups.MaxProcessesPercent; percent > 100 {
+		return fmt.Errorf("flag --cgroups_max_processes_percent=%d: expected 0 to 100", percent)
+	}
 	options.Cgroups.NetCls, err = cgroups.ParseNetCls(f.netClsPrimary, f.netClsSecondary)
 	options.Cgroups.AllowedDevices = f.devices.GetAllowedDevices()
 	perf := options.Cgroups.Perf

@@ -8,5 +8,7 @@ http_credentials: /etc/troupe/credential
 readonly_credentials: /etc/troupe/reader
 authenticate_http_readwrite: true
 isolation: auto
+cgroups_limit_swap: true
+cgroups_max_processes_percent: 15
 container_logger: rotate
 task_log_links: /var/log/troupe/tasks
