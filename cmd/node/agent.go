@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/webui"
 	"github.com/troupe-project/troupe/cmd/internal/specs"
 	"github.com/troupe-project/troupe/isolation/cgroups"
+	"github.com/troupe-project/troupe/isolation/checkpoint"
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/disk"
 	"github.com/troupe-project/troupe/isolation/docker"
@@ -135,6 +136,30 @@ func StartAgent(ctx context.Context, options AgentOptions) (*Node, error) {
 		return nil, err
 	}
 	return n, nil
+}
+
+// StopTasks stops the containers that an agent with these options has left running, except those in a Docker engine. The
+// agent keeps its ID, and reports the end of the tasks when it starts again.
+func StopTasks(ctx context.Context, options AgentOptions) error {
+	options, err := options.complete()
+	if err != nil {
+		return fmt.Errorf("agent options: %w", err)
+	}
+	if err := options.findGPUs(ctx); err != nil {
+		return err
+	}
+	config := proto.CloneOf(options.Agent)
+	config.Info = checkpoint.PreviousAgent(config.WorkDir)
+	n, err := listen(Place{Bind: "127.0.0.1:0", IP: "127.0.0.1"}, kindAgent, agentRules, Recording{}, API{}, options.Log)
+	if err != nil {
+		return err
+	}
+	defer n.Stop()
+	containerizer, _, err := n.openContainers(options, config, metrics.NewAgentTimers())
+	if err != nil {
+		return err
+	}
+	return containerizer.StopAll(ctx)
 }
 
 func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {

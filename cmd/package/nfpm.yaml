@@ -52,6 +52,7 @@ contents:
   - {src: cmd/package/files/troupe-agent.service, dst: /usr/lib/systemd/system/troupe-agent.service}
   - {src: cmd/package/files/troupe-marathon.service, dst: /usr/lib/systemd/system/troupe-marathon.service}
   - {src: cmd/package/files/troupe-chronos.service, dst: /usr/lib/systemd/system/troupe-chronos.service}
+  - {src: cmd/package/files/troupe-tasks.service, dst: /usr/lib/systemd/system/troupe-tasks.service}
   - {src: cmd/package/files/troupe-dns.service, dst: /usr/lib/systemd/system/troupe-dns.service}
   - {src: cmd/package/files/defaults/, dst: /usr/share/troupe/}
 

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 
 	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/messages/local"
@@ -19,10 +20,48 @@ import (
 // those that clients of the API have started alone or in a known container. A known container that has terminated is returned
 // with the PID 0, and the first Wait receives its result. Call Recover once before any launch. It blocks on disk access.
 func (c *Containerizer) Recover(ctx context.Context, known []*mesos.ContainerID) ([]*local.RecoveredContainer, error) {
-	wanted := map[string]bool{}
-	for _, id := range known {
-		wanted[Key(id)] = true
+	return c.recoverSelected(ctx, func([]*container) []*mesos.ContainerID { return known })
+}
+
+// StopAll is an alternative to Recover for a host that shuts down. It stops all containers of the previous agent with
+// their signal and grace period, and removes what isolators have created for them. Their results are discarded,
+// because an interrupted job can exit with 0. The next agent reports them like after a power failure.
+func (c *Containerizer) StopAll(ctx context.Context) error {
+	var all []*container
+	_, err := c.recoverSelected(ctx, func(found []*container) (ids []*mesos.ContainerID) {
+		all = found
+		for _, ct := range found {
+			ids = append(ids, ct.id)
+		}
+		return ids
+	})
+	if err != nil {
+		return err
 	}
+	for _, ct := range all {
+		if !ct.isPod() && !ct.hasEnded() {
+			c.mu.Lock()
+			ct.abandoned = true
+			c.mu.Unlock()
+			err = errors.Join(err, ct.signal(syscall.SIGTERM, ct.id.GetParent() == nil)) // as the built-in executors do
+			ct.killAfterGrace()
+		}
+	}
+	for _, ct := range slices.Backward(all) { // Nested containers follow their parent.
+		if ct.isPod() {
+			ct.destroy(nil)
+		}
+		select {
+		case <-ct.gone:
+		case <-ctx.Done():
+			return fmt.Errorf("container %s is still running: %w", ct.key, context.Cause(ctx))
+		}
+	}
+	return err
+}
+
+// recoverSelected is Recover with a function that selects the known containers.
+func (c *Containerizer) recoverSelected(ctx context.Context, known func(found []*container) []*mesos.ContainerID) ([]*local.RecoveredContainer, error) {
 	if err := c.restore(); err != nil {
 		return nil, err
 	}
@@ -31,6 +70,10 @@ func (c *Containerizer) Recover(ctx context.Context, known []*mesos.ContainerID)
 	}
 	c.reportFormerSandboxes()
 	found := c.scan(nil)
+	wanted := map[string]bool{}
+	for _, id := range known(found) {
+		wanted[Key(id)] = true
+	}
 	unrestored := map[*container]error{}
 	for _, isolator := range slices.Concat(c.options.Isolators, c.former) {
 		found := filterByIsolator(isolator, found)

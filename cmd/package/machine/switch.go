@@ -120,7 +120,13 @@ func (c *card) disconnect() error {
 	if c == nil {
 		return nil
 	}
-	return c.network.inside(func() error { return ip(fmt.Sprintf("link delete port%d", c.number)) })
+	return c.network.inside(func() error {
+		port := fmt.Sprint("port", c.number)
+		if err := ip("link delete " + port); err != nil && ip("link show "+port) == nil { // It vanishes after a machine's own shutdown.
+			return err
+		}
+		return nil
+	})
 }
 
 // ip runs commands of the program ip in the network of the calling thread.

@@ -66,7 +66,7 @@ func newAgentFlags(set *flags.Set) *agentFlags {
 	set.TextVar(&options.Attributes, "attributes", "attributes of this agent that frameworks see: name:value;…")
 	set.JSONFunc("domain", "fault domain of the agent, in JSON: {\"fault_domain\":{\"region\":{\"name\":…},\"zone\":{\"name\":…}}}", flags.Into(&agent.Info.Domain, parseDomain))
 	set.TextVar(agent.ReconfigurationPolicy, "reconfiguration_policy", "allowed changes of resources and attributes across restarts: equal (none) or additive")
-	set.TextVar(agent.Recover, "recover", "recovery after a restart: reconnect to running executors, or cleanup (stop them and exit)")
+	set.TextVar(agent.Recover, "recover", "reconnect to running executors, stop them and exit, or cleanup: also give up the agent ID")
 	set.BoolVar(&agent.Strict, "strict", "exit if any checkpointed state can't be read")
 	set.TextFunc("hooks", "", "names of compiled-in hooks that receive container events, comma-separated", flags.Into(&options.Hooks, container.NewHooks))
 	set.BoolVar(&options.Systemd, "systemd_enable_support", "run containers outside the agent's systemd service, so that stopping it leaves them running")
@@ -134,7 +134,7 @@ func (f *agentFlags) check() error {
 		isolators.Check(options.Isolation), f.isolationFlags.check(&f.options), f.imageFlags.check(f.set, options), checkRights(f.set, options.Isolation), checkNetwork(options.Network),
 		f.set.OneOf("launcher", "posix", "linux"),
 		f.set.Required("master"),
-		f.set.OneOf("recover", "reconnect", "cleanup"),
+		f.set.OneOf("recover", "reconnect", "cleanup", recoverStop),
 		f.set.OneOf("reconfiguration_policy", "equal", "additive"),
 		checkSessionTimeout(f.sessionTimeout),
 		when(agent.WorkDir != "" && !filepath.IsAbs(agent.WorkDir), "flag --work_dir=%s: expected an absolute path", agent.WorkDir),

@@ -98,6 +98,9 @@ func newAgentCommand(line []string) *cobra.Command {
 	return command
 }
 
+// recoverStop is the value of --recover that stops all tasks instead of starting the agent.
+const recoverStop = "stop"
+
 // run runs the agent until it ends.
 func (f *agentFlags) run(ctx context.Context, config []*string) error {
 	log, logFile, err := prepare(f.set, config, f.loggingFlags, "agent", unusedByAgent)
@@ -107,6 +110,10 @@ func (f *agentFlags) run(ctx context.Context, config []*string) error {
 	options, err := f.find(log, logFile)
 	if err != nil {
 		return cli.UsageError{Err: err}
+	}
+	if options.Agent.GetRecover() == recoverStop {
+		log.Info().Msg("stopping all tasks")
+		return node.StopTasks(ctx, options)
 	}
 	agent, err := node.StartAgent(ctx, options)
 	if err != nil {

@@ -91,6 +91,10 @@ func runContainer() (code int, over bool) {
 		writeAll(fdAgent, failed(err))
 		return 1, true
 	}
+	// At the end of a shutdown, systemd sends SIGTERM to all processes at once. The container needs the shim during its
+	// grace period. Its first process must not inherit this.
+	setAction(syscall.SIGTERM, ignored)
+	defer setAction(syscall.SIGTERM, defaultAction)
 	state, err := spec.announce(first)
 	if err != nil {
 		// No agent can find the container, because its directory was removed.
