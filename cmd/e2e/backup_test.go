@@ -218,6 +218,14 @@ func TestRestoreToZooKeeper(t *testing.T) {
 			t.Fatalf("restore: %v", got)
 		}
 	}
+	// The registry that --force has replaced can be restored in turn.
+	saved, _ := filepath.Glob(file + ".replaced-*")
+	if len(saved) != 1 {
+		t.Fatalf("saved registries: %v", saved)
+	}
+	if got := troupe(t, nil, "restore", saved[0], "--zk="+e.zk, "--force"); got.status != 0 || !strings.Contains(got.stdout, "is saved as "+saved[0]) {
+		t.Fatalf("restore the replaced registry: %v", got)
+	}
 	for _, master := range e.masters {
 		master.restart()
 	}

@@ -28,6 +28,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/masterlog"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 func newRestoreCommand() *cobra.Command {
@@ -36,7 +37,8 @@ func newRestoreCommand() *cobra.Command {
 		Short: "Restore a backup of the registry",
 		Long: "Write a backup from `troupe backup` to the registry of a cluster. The next master that leads waits for the agents and frameworks in the backup " +
 			"to re-register. With --masters, the masters must be running; they create a new cluster from the backup. Otherwise all masters must be stopped. " +
-			"A file that --force replaces is kept next to the new one, with the suffix .replaced.",
+			"A file that --force replaces is kept next to the new one, with the suffix .replaced. A registry in ZooKeeper is saved as a backup " +
+			"next to FILE.",
 		Example: "  troupe restore registry.backup --masters=a:5050,b:5050,c:5050\n  troupe restore registry.backup --work_dir=/var/lib/troupe/master",
 		Args:    cli.Arguments(1, 1, "a file from troupe backup"),
 	}
@@ -106,7 +108,18 @@ func (r restore) run(ctx context.Context, out io.Writer, path string) error {
 	case *r.workDir != "":
 		err = r.inFile(put)
 	default:
-		err = r.inZooKeeper(ctx, put)
+		var saved string
+		err = r.inZooKeeper(ctx, func(store registry.Store) (err error) {
+			if *r.force {
+				if saved, err = saveReplaced(store, path); err != nil {
+					return fmt.Errorf("save the current registry: %w; nothing was changed", err)
+				}
+			}
+			return put(store)
+		})
+		if saved != "" {
+			defer fmt.Fprintln(out, "the former registry is saved as", saved)
+		}
 	}
 	if err != nil {
 		return err
@@ -234,6 +247,28 @@ func (r restore) replace(store registry.Store, entries []*local.Entry) error {
 		return fmt.Errorf("write registry: %w", err)
 	}
 	return nil
+}
+
+// saveReplaced writes a backup of a registry to a new file next to the restored backup, or else to the temporary
+// directory. It returns the path, which is empty for an empty registry.
+func saveReplaced(store registry.Store, restored string) (string, error) {
+	entries, err := store.Fetch()
+	if err != nil || len(entries) == 0 {
+		return "", err
+	}
+	pattern := filepath.Base(restored) + ".replaced-*"
+	file, err := os.CreateTemp(filepath.Dir(restored), pattern)
+	if err != nil {
+		if file, err = os.CreateTemp("", pattern); err != nil {
+			return "", err
+		}
+	}
+	header := &local.BackupHeader{Build: version.Number, Node: "ZooKeeper", MadeNanos: time.Now().UnixNano()}
+	if err := errors.Join(registry.WriteBackup(file, header, entries), file.Sync(), file.Close()); err != nil {
+		os.Remove(file.Name())
+		return "", err
+	}
+	return file.Name(), nil
 }
 
 // inFile opens the registry in --work_dir. With --force, it creates a new one, since the old one may be damaged.
