@@ -5,11 +5,13 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
 // A task of a pod can be started while the only other one is removed.
 func TestConcurrentCreateAndRemoveInPod(t *testing.T) {
+	hosttest.Long(t)
 	pod := directory(filepath.Join(t.TempDir(), containersFolder, "pod"))
 	if err := pod.create(&local.LaunchContainer{}); err != nil {
 		t.Fatal(err)

@@ -74,6 +74,7 @@ func TestRotate(t *testing.T) {
 
 // By default, a task that writes 1 GB leaves 50 MB.
 func TestDefaultRotation(t *testing.T) {
+	hosttest.Long(t)
 	h := newTestHost(t)
 	var err error
 	if h.options.Logger, err = NewLogger("rotate"); err != nil {

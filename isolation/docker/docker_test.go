@@ -274,6 +274,7 @@ func agentWithoutDocker(a *agent) {
 
 // Without Docker, a launch fails with a clear error, so that the framework can start the task elsewhere.
 func TestLaunchWithoutDocker(t *testing.T) {
+	hosttest.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	socket := filepath.Join(dir, "docker.sock")

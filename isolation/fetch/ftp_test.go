@@ -32,6 +32,7 @@ server.serve_forever()
 `
 
 func TestFTP(t *testing.T) {
+	hosttest.Long(t)
 	const python = "/usr/bin/python3"
 	if exec.Command(python, "-c", "import pyftpdlib").Run() != nil {
 		hosttest.Need(t, "an FTP server (package python3-pyftpdlib)")

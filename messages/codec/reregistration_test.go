@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -145,6 +146,7 @@ func reregistrationAgrees(t *testing.T, data []byte, what string) {
 
 // For any changed byte, protobuf and the decoder have the same result.
 func TestReregistrationAgreesAboutDamage(t *testing.T) {
+	hosttest.Long(t)
 	dice := rand.New(rand.NewPCG(3, 4))
 	whole := encoded(t, reported("a"))
 	for i := range 5_000 {

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/wire"
@@ -62,6 +63,7 @@ func inside(content []byte, numbers ...protowire.Number) []byte {
 // TestWeight compares the estimates with the actual memory usage. They can be higher, but must not cause valid messages
 // to be rejected.
 func TestWeight(t *testing.T) {
+	hosttest.Long(t)
 	const n = 50_000
 	for name, test := range map[string]struct {
 		data []byte
@@ -108,6 +110,7 @@ func liveHeap() int64 {
 
 // TestTooHeavy checks that unrealistic messages are rejected, and the largest realistic ones are not.
 func TestTooHeavy(t *testing.T) {
+	hosttest.Long(t)
 	const many = 2_000_000 // in 6 MB, a fifth of the permitted length
 	for name, test := range map[string]struct {
 		data []byte
