@@ -1,4 +1,4 @@
-// Package panics limits how often a runtime restarts an actor after panics.
+// Package panics limits how often a runtime restarts an actor after panics. It is not meant for use outside Troupe.
 package panics
 
 import (

@@ -1,5 +1,5 @@
 // Package watches manages the watches of an actor. All runtimes use it, so notifications have the same meaning in each
-// of them.
+// of them. It is not meant for use outside Troupe.
 package watches
 
 import (

@@ -1,4 +1,5 @@
-// Package report prints the results of benchmarks with their goals and baselines, as a table, as JSON, and in README.md.
+// Package report prints the results of benchmarks with their goals and baselines, as a table, as JSON, and in
+// README.md. It is not meant for use outside Troupe.
 package report
 
 import (

@@ -1,4 +1,5 @@
-// Package detector notifies agents and frameworks that use the native protocol of the leading master.
+// Package detector notifies agents and frameworks that use the native protocol of the leading master. It is not meant
+// for use outside Troupe.
 package detector
 
 import (

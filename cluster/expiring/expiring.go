@@ -1,4 +1,5 @@
-// Package expiring stores values for a limited time, such as the codes of unfinished logins.
+// Package expiring stores values for a limited time, such as the codes of unfinished logins. It is not meant for use
+// outside Troupe.
 package expiring
 
 import (

@@ -1,4 +1,5 @@
-// Package invitation creates the certificates of a cluster, and lets hosts join it with a token.
+// Package invitation creates the certificates of a cluster, and lets hosts join it with a token. It is not meant for
+// use outside Troupe.
 package invitation
 
 import (

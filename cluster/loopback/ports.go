@@ -1,4 +1,4 @@
-// Package loopback finds free ports for test servers.
+// Package loopback finds free ports for test servers. It is not meant for use outside Troupe.
 package loopback
 
 import (

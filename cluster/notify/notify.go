@@ -1,4 +1,5 @@
-// Package notify sends notifications about failed jobs by email, to chats, and as JSON to any server.
+// Package notify sends notifications about failed jobs by email, to chats, and as JSON to any server. It is not meant
+// for use outside Troupe.
 package notify
 
 import (

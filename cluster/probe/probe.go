@@ -1,4 +1,4 @@
-// Package probe runs health checks over HTTP, HTTPS and TCP for schedulers.
+// Package probe runs health checks over HTTP, HTTPS and TCP for schedulers. It is not meant for use outside Troupe.
 package probe
 
 import (

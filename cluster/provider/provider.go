@@ -1,4 +1,4 @@
-// Package provider authenticates users at an OpenID Connect provider.
+// Package provider authenticates users at an OpenID Connect provider. It is not meant for use outside Troupe.
 package provider
 
 import (

@@ -1,4 +1,5 @@
-// Package registry stores the registrar's entries: in memory, in a file in the master's work_dir, or in ZooKeeper.
+// Package registry stores the registrar's entries: in memory, in a file in the master's work_dir, or in ZooKeeper. It
+// is not meant for use outside Troupe.
 //
 // All stores use the same adapter, which responds to FetchEntries and StoreEntries of messages/local/registrar.proto.
 // They don't interpret the entries. Frameworks use the same stores for their state. In ZooKeeper they add a Large

@@ -1,5 +1,5 @@
 // Package reload reads files again when they change, so that changed permissions and renewed certificates apply without
-// a restart.
+// a restart. It is not meant for use outside Troupe.
 package reload
 
 import (

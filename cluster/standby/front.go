@@ -1,4 +1,5 @@
-// Package standby lets all instances of a service accept requests. Standby instances forward them to the leader.
+// Package standby lets all instances of a service accept requests. Standby instances forward them to the leader. It is
+// not meant for use outside Troupe.
 package standby
 
 import (

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -74,6 +75,26 @@ func TestImportablePackages(t *testing.T) {
 	for _, name := range listed {
 		if _, exists := found[name]; !exists {
 			t.Errorf("%s is listed, but doesn't exist", name)
+		}
+	}
+}
+
+var packageRow = regexp.MustCompile("(?m)^\\| `([\\w/]+)` \\|.*\\| \\[.*\\]\\(\\.\\./(.*)\\) \\|$")
+
+// A package is either in docs/packages.md with an example that uses it, or its documentation warns users.
+func TestPackagesForUsers(t *testing.T) {
+	const warning = "It is not meant for use outside Troupe."
+	forUsers := map[string]bool{}
+	for _, row := range packageRow.FindAllStringSubmatch(read(t, "docs/packages.md"), -1) {
+		name, example := row[1], row[2]
+		forUsers[name] = true
+		if !strings.Contains(read(t, example), `/troupe/`+name+`"`) {
+			t.Errorf("%s doesn't import %s", example, name)
+		}
+	}
+	for name, paragraph := range importablePackages(t) {
+		if strings.Contains(paragraph, warning) == forUsers[name] {
+			t.Errorf("%s must either be in docs/packages.md, or have %q in the first paragraph of its documentation", name, warning)
 		}
 	}
 }

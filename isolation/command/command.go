@@ -1,4 +1,5 @@
-// Package command converts the Mesos messages CommandInfo and Environment to the arguments of exec.
+// Package command converts the Mesos messages CommandInfo and Environment to the arguments of exec. It is not meant for
+// use outside Troupe.
 //
 //	environment, err := command.Environment(info.GetEnvironment()) // "NAME=value", …
 //	...

@@ -1,5 +1,6 @@
-// Package containerizers combines the containerizers of an agent. Containers of the type DOCKER run in a Docker engine,
-// and all others in the Mesos containerizer. The agent uses the result like a single containerizer:
+// Package containerizers combines the containerizers of an agent. It is not meant for use outside Troupe. Containers of
+// the type DOCKER run in a Docker engine, and all others in the Mesos containerizer. The agent uses the result like a
+// single containerizer:
 //
 //	adapter := container.NewAdapter(containerizers.New(mesosContainerizer, dockerContainerizer, secrets, false))
 package containerizers

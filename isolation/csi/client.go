@@ -1,5 +1,5 @@
 // Package csi calls the node service of CSI plugins (Container Storage Interface, version 1), which publish existing
-// volumes on the host.
+// volumes on the host. It is not meant for use outside Troupe.
 //
 //	plugin, err := csi.Find("/etc/csi", "nfs.csi.k8s.io", log)
 //	...

@@ -1,4 +1,4 @@
-// Package download adds stall timeouts to the downloads of files and images.
+// Package download adds stall timeouts to the downloads of files and images. It is not meant for use outside Troupe.
 //
 //	client := http.Client{Transport: download.Watched{RoundTripper: transport, Patience: time.Minute, Stalled: stalled}}
 package download

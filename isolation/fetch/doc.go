@@ -1,4 +1,5 @@
-// Package fetch downloads the URIs of a command into its sandbox before the command runs.
+// Package fetch downloads the URIs of a command into its sandbox before the command runs. It is not meant for use
+// outside Troupe.
 //
 //	fetcher, err := fetch.New(fetch.Options{CacheDir: dir, CacheSize: 2 << 30, StallTimeout: time.Minute})
 //	...

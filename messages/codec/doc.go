@@ -1,4 +1,5 @@
-// Package codec converts messages to the formats used by Mesos clients and people.
+// Package codec converts messages to the formats used by Mesos clients and people. It is not meant for use outside
+// Troupe.
 //
 //   - Mesos' JSON, which differs from protojson: proto field names, 64-bit integers as numbers, declared defaults are
 //     printed, and numbers and booleans are accepted as strings (AppendJSON, MarshalJSON, UnmarshalJSON).

@@ -1,4 +1,4 @@
-// Package lots is the former name of package offers.
+// Package lots is the former name of package offers. It is not meant for use outside Troupe.
 //
 // Deprecated: use messages/offers.
 package lots

@@ -1,4 +1,5 @@
 // Package offers reads messages that contain many offers or allocations. docs/architecture.md explains their purpose.
+// It is not meant for use outside Troupe.
 package offers
 
 import (

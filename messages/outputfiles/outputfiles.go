@@ -1,4 +1,5 @@
-// Package outputfiles defines the files with the output of tasks, which container loggers write and agents read.
+// Package outputfiles defines the files with the output of tasks, which container loggers write and agents read. It is
+// not meant for use outside Troupe.
 package outputfiles
 
 import "unsafe"

@@ -1,4 +1,5 @@
-// Package secrets removes the values of secrets from messages that are stored or shown.
+// Package secrets removes the values of secrets from messages that are stored or shown. It is not meant for use outside
+// Troupe.
 package secrets
 
 import (

@@ -1,4 +1,4 @@
-// Package stack optimizes goroutines that handle only a few messages.
+// Package stack optimizes goroutines that handle only a few messages. It is not meant for use outside Troupe.
 package stack
 
 import "runtime"

@@ -1,5 +1,5 @@
 // Package report contains code for all executors that send status updates to an agent. Each update has an ID, and is
-// stored and repeated until the agent acknowledges it.
+// stored and repeated until the agent acknowledges it. It is not meant for use outside Troupe.
 package report
 
 import (

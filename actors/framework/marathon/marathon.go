@@ -1,6 +1,6 @@
 // Package marathon contains the scheduler for Marathon's API, which keeps apps running. An app is a command with a
 // number of instances, each of which is a task. Package cluster/api/marathon converts HTTP requests to the messages of
-// messages/marathon/call.proto.
+// messages/marathon/call.proto. It is not meant for use outside Troupe.
 //
 // The scheduler doesn't maintain a list of pending actions. Every turn ends with the same step (Marathon.settle): for
 // each changed app, balance compares the existing instances with the target, and launches or kills instances

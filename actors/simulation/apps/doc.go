@@ -1,5 +1,5 @@
-// Package apps contains simulated clients of Marathon. They send random requests for apps, pods and groups, and know
-// the expected result. Its checkers detect violated guarantees:
+// Package apps contains simulated clients of Marathon. It is not meant for use outside Troupe. They send random
+// requests for apps, pods and groups, and know the expected result. Its checkers detect violated guarantees:
 //
 //	wishes.go      requested apps exist with their last definition, completely or not at all; deleted apps don't reappear
 //	capacity.go    an update never kills instances that the app's upgradeStrategy requires

@@ -1,5 +1,5 @@
 // Package workload contains frameworks for a simulated cluster. Their schedulers use the SDK, have a defined goal, and
-// report in the end whether they reached it.
+// report in the end whether they reached it. It is not meant for use outside Troupe.
 //
 //	batch    runs a number of jobs, single tasks or groups, each of which must finish; failed and lost ones are launched again
 //	service  runs a number of instances; some are deliberately killed and replaced

@@ -1,5 +1,5 @@
 // Package explain serves GET /explain, which Mesos doesn't have. It explains why a framework gets no offers, why a
-// task doesn't start or keeps failing, and why resources of an agent are idle.
+// task doesn't start or keeps failing, and why resources of an agent are idle. It is not meant for use outside Troupe.
 //
 // The package makes no decisions. The allocator reports why it doesn't offer agents to frameworks, using the same
 // rules as for its allocations. The view contains the other facts. This package summarizes both (causes.go, ends.go):

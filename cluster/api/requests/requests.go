@@ -1,4 +1,5 @@
-// Package requests forwards HTTP requests to a scheduler, which implements its own API; see framework.Requesting.
+// Package requests forwards HTTP requests to a scheduler, which implements its own API; see framework.Requesting. It is
+// not meant for use outside Troupe.
 package requests
 
 import (

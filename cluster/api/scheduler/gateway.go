@@ -1,4 +1,4 @@
-// Package scheduler handles POST /api/v1/scheduler, the API of frameworks.
+// Package scheduler handles POST /api/v1/scheduler, the API of frameworks. It is not meant for use outside Troupe.
 //
 // It validates the format, syntax and required fields of calls, and redirects clients if this master doesn't lead.
 // Valid calls are sent to the master as local.HandleSchedulerCall, and the master determines the response. The master

@@ -1,5 +1,6 @@
 // Package verbosity changes the log level of this process, permanently or temporarily. Several APIs can change it. The
-// last change applies, and the usual level is restored when its duration has passed.
+// last change applies, and the usual level is restored when its duration has passed. It is not meant for use outside
+// Troupe.
 package verbosity
 
 import (

@@ -1,4 +1,4 @@
-// Package haproxytest finds HAProxy for tests.
+// Package haproxytest finds HAProxy for tests. It is not meant for use outside Troupe.
 package haproxytest
 
 import (

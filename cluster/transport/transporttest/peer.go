@@ -1,4 +1,5 @@
-// Package transporttest connects to a node like another node, and sends arbitrary frames for tests.
+// Package transporttest connects to a node like another node, and sends arbitrary frames for tests. It is not meant for
+// use outside Troupe.
 package transporttest
 
 import (

@@ -1,4 +1,5 @@
-// Package chromium opens pages in Chromium without a window, for tests and benchmarks of the web UI.
+// Package chromium opens pages in Chromium without a window, for tests and benchmarks of the web UI. It is not meant
+// for use outside Troupe.
 package chromium
 
 import (

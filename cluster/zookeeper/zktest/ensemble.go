@@ -1,4 +1,5 @@
-// Package zktest runs real ZooKeeper servers for tests, from Debian's package zookeeper.
+// Package zktest runs real ZooKeeper servers for tests, from Debian's package zookeeper. It is not meant for use
+// outside Troupe.
 package zktest
 
 import (

@@ -1,5 +1,5 @@
 // Package imports checks the allowed dependencies between packages. There are few of them, so that each part can be
-// read, tested and replaced separately.
+// read, tested and replaced separately. It is not meant for use outside Troupe.
 package imports
 
 import (

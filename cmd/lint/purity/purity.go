@@ -1,5 +1,5 @@
 // Package purity checks that domain actors are deterministic. Otherwise, for example if an actor used a clock, a
-// goroutine or the order of a map, its recordings could not be replayed.
+// goroutine or the order of a map, its recordings could not be replayed. It is not meant for use outside Troupe.
 package purity
 
 import (

@@ -1,4 +1,5 @@
-// Package collection reports garbage collections, for which Go's runtime has no hook.
+// Package collection reports garbage collections, for which Go's runtime has no hook. It is not meant for use outside
+// Troupe.
 package collection
 
 import "github.com/troupe-project/troupe/cmd/internal/memory"

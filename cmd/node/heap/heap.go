@@ -1,4 +1,4 @@
-// Package heap lets a process that will soon need much memory use huge pages.
+// Package heap lets a process that will soon need much memory use huge pages. It is not meant for use outside Troupe.
 package heap
 
 import "github.com/troupe-project/troupe/cmd/internal/memory"

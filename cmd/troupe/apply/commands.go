@@ -1,4 +1,5 @@
-// Package apply contains the commands that compare definitions in files with a cluster, and apply them.
+// Package apply contains the commands that compare definitions in files with a cluster, and apply them. It is not meant
+// for use outside Troupe.
 package apply
 
 import (

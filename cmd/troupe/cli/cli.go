@@ -1,5 +1,5 @@
 // Package cli contains code shared by the commands of troupe: finding and accessing a cluster, looking up tasks,
-// checking arguments, and exit statuses.
+// checking arguments, and exit statuses. It is not meant for use outside Troupe.
 package cli
 
 import (

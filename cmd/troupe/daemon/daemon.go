@@ -1,6 +1,6 @@
 // Package daemon contains the commands that run nodes and the included services: master, agent, local, marathon,
 // chronos. Each flag of a daemon is defined in a single line, in masterflags.go, agentflags.go, or a file for common
-// flags.
+// flags. It is not meant for use outside Troupe.
 package daemon
 
 import (

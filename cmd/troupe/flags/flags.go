@@ -1,7 +1,7 @@
 // Package flags adds the conventions of Mesos' command lines to pflag: --work_dir equals --work-dir, --no-x sets the
 // boolean x to false, MESOS_X sets the default for --x, file:///path reads the value from a file, and durations, sizes
 // and percentages have the format of Mesos. Unambiguous variations in spelling are accepted. Errors and Values contain
-// no secrets.
+// no secrets. It is not meant for use outside Troupe.
 package flags
 
 import (

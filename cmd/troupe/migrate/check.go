@@ -1,4 +1,5 @@
-// Package migrate contains the commands that move a Mesos cluster to Troupe: read.go reads its state, and check.go evaluates it.
+// Package migrate contains the commands that move a Mesos cluster to Troupe: read.go reads its state, and check.go
+// evaluates it. It is not meant for use outside Troupe.
 package migrate
 
 import (

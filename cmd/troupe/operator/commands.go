@@ -1,5 +1,5 @@
 // Package operator contains the commands for operators, which use the operator API of masters and agents. To add one,
-// create a file like drain.go and add it to Commands.
+// create a file like drain.go and add it to Commands. It is not meant for use outside Troupe.
 package operator
 
 import "github.com/spf13/cobra"

@@ -1,4 +1,4 @@
-// Package simulate contains the command `troupe simulate`.
+// Package simulate contains the command `troupe simulate`. It is not meant for use outside Troupe.
 package simulate
 
 import (

@@ -1,6 +1,6 @@
 // Package start delays garbage collection, which short commands don't need. At the start, memory mostly contains
 // package-level tables and the flags of commands. Nearly all of it is in use, and scanning it would take as long as the
-// whole command `troupe --help`.
+// whole command `troupe --help`. It is not meant for use outside Troupe.
 package start
 
 import (

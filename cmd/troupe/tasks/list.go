@@ -1,5 +1,5 @@
 // Package tasks contains the commands that run and inspect tasks: execute, ps, logs, exec, kill and others. To add one,
-// create a file like kill.go and add it to Commands.
+// create a file like kill.go and add it to Commands. It is not meant for use outside Troupe.
 package tasks
 
 import (

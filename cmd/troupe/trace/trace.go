@@ -1,5 +1,5 @@
 // Package trace contains the subcommands of `troupe trace`, which read recordings of actors, and their common code for
-// finding, filtering and reading recordings.
+// finding, filtering and reading recordings. It is not meant for use outside Troupe.
 package trace
 
 import (

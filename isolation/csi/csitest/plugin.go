@@ -1,4 +1,4 @@
-// Package csitest contains a CSI plugin for tests.
+// Package csitest contains a CSI plugin for tests. It is not meant for use outside Troupe.
 package csitest
 
 import (

@@ -1,4 +1,5 @@
-// Package nvml lists the GPUs of a host with NVML, a library of the Nvidia driver.
+// Package nvml lists the GPUs of a host with NVML, a library of the Nvidia driver. It is not meant for use outside
+// Troupe.
 //
 //	gpus, err := nvml.List(ctx, nvml.Find())
 //

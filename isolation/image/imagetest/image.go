@@ -1,4 +1,5 @@
-// Package imagetest builds images for tests, and serves them from a registry on the loopback interface.
+// Package imagetest builds images for tests, and serves them from a registry on the loopback interface. It is not meant
+// for use outside Troupe.
 //
 //	registry := imagetest.Serve(t, nil)
 //	name := registry.Push("example:latest", imagetest.Image(t, config, imagetest.Busybox(t)))

@@ -1,5 +1,6 @@
 // Package bridge connects containers to the host without CNI plugins. It replaces Docker's network bridge: containers
-// reach each other and the networks of the host, and ports of the host lead into containers.
+// reach each other and the networks of the host, and ports of the host lead into containers. It is not meant for use
+// outside Troupe.
 //
 //	result, err := bridge.Connect(bridge.Container{ID: "c1", Namespace: "/run/…/ns", Interface: "eth0", Ports: ports})
 //	...

@@ -1,5 +1,5 @@
 // Package plain converts numbers and splits text into fields, like strconv and strings. Only the shim and the packages
-// that it imports use it.
+// that it imports use it. It is not meant for use outside Troupe.
 //
 // The replacement is necessary because of the order in which Go initializes packages. The packages strconv, strings and
 // bytes depend on unicode/utf8, which comes late in the order of import paths. A shim that imports them would start

@@ -1,5 +1,5 @@
-// Package pages disables garbage collection while packages are initialized, until package start enables it. It is
-// internal to Troupe and not meant for other programs.
+// Package pages disables garbage collection while packages are initialized, until package start enables it. It is not
+// meant for use outside Troupe.
 //
 // Its imports are minimal, so that Go initializes it before most packages that fill the heap. It is initialized after
 // the shim, which needs the collector because it runs as long as its container.

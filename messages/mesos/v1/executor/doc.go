@@ -1,2 +1,3 @@
-// Package executorv1 contains the executor API, POST /api/v1/executor on the agent. See executor.proto.
+// Package executorv1 contains the executor API, POST /api/v1/executor on the agent. See executor.proto. It is not meant
+// for use outside Troupe.
 package executorv1

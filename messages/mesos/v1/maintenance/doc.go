@@ -1,2 +1,3 @@
-// Package maintenancev1 contains the maintenance schedule and its status. See maintenance.proto.
+// Package maintenancev1 contains the maintenance schedule and its status. See maintenance.proto. It is not meant for
+// use outside Troupe.
 package maintenancev1
