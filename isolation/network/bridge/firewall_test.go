@@ -73,7 +73,7 @@ func TestFirewallIsReloaded(t *testing.T) {
 			return nil
 		})
 	}
-	command(t, `iptables-nft -S | grep -F 'troupe+'`) // iptables can still read its table.
+	command(t, `iptables-nft -S | grep -F 'troupe+'`)         // iptables can still read its table.
 	command(t, `nft list table ip troupe | nft --check -f -`) // A saved ruleset can be loaded.
 }
 
