@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
-	messages "github.com/troupe-project/troupe/messages/wire"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // admit returns a function that applies the access rules to messages of other nodes. It shows launched tasks to the
@@ -23,7 +23,7 @@ func (n *Node) admit(guard *access.Wire) func(from transport.Peer, message proto
 		if call, ok := message.(*schedulerv1.Call); ok && err == nil {
 			n.front.current.Load().Launching(context.Background(), call)
 		}
-		if consulted, ok := message.(*messages.ConsultMember); ok && err == nil {
+		if consulted, ok := message.(*wire.ConsultMember); ok && err == nil {
 			if q, ok := n.front.agreement.(*ownQuorum); ok {
 				said = q.admit(from, consulted)
 			}
@@ -57,24 +57,24 @@ func admitted(guard *access.Wire) func(from transport.Peer, message proto.Messag
 	}
 	return func(from transport.Peer, message proto.Message) (proto.Message, error) {
 		switch message := message.(type) {
-		case *messages.RegisterAgent, *messages.ReregisterAgent:
+		case *wire.RegisterAgent, *wire.ReregisterAgent:
 			return message, may(from, access.Messages, string(proto.MessageName(message)))
 		case *schedulerv1.Call:
 			return proven(from, message)
-		case *messages.Resubscribe:
+		case *wire.Resubscribe:
 			said, err := proven(from, message.GetCall())
 			if known, ok := said.(*local.HandleSchedulerCall); ok {
 				known.Returns = true
 				return known, err
 			}
 			return message, err
-		case *messages.ReportTroubles:
+		case *wire.ReportTroubles:
 			if from.Principal != "" {
 				return &local.HandleSchedulerCall{Report: message, Principal: from.Principal, FromActor: true}, nil
 			}
-		case *messages.RunTask:
+		case *wire.RunTask:
 			message.Forbidden = forbidden(guard, message.GetFramework(), message.GetTask())
-		case *messages.RunTaskGroup:
+		case *wire.RunTaskGroup:
 			message.Forbidden = forbidden(guard, message.GetFramework(), message.GetTaskGroup().GetTasks()...)
 		case *local.DeclineOffers:
 			if from.Principal != "" {

@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/libprocess/libprocesstest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
-	messages "github.com/troupe-project/troupe/messages/wire"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 func oldAgentInfo(t *testing.T) *mesos.AgentInfo {
@@ -39,7 +39,7 @@ func TestMesosAgentKeepsTasks(t *testing.T) {
 	for _, resource := range used {
 		resource.AllocationInfo = &mesos.Resource_AllocationInfo{Role: new("*")}
 	}
-	a.Tell("mesos.internal.ReregisterSlaveMessage", &messages.ReregisterAgent{
+	a.Tell("mesos.internal.ReregisterSlaveMessage", &wire.ReregisterAgent{
 		Agent: info, Version: new("1.11.0"), Frameworks: []*mesos.FrameworkInfo{framework},
 		AgentCapabilities: []*mesos.AgentInfo_Capability{{Type: mesos.AgentInfo_Capability_MULTI_ROLE.Enum()}},
 		Tasks: []*mesos.Task{{
@@ -51,7 +51,7 @@ func TestMesosAgentKeepsTasks(t *testing.T) {
 	for !taken || !pinged {
 		switch m := a.Next(); m.Name {
 		case "mesos.internal.SlaveReregisteredMessage":
-			again := &messages.AgentReregistered{}
+			again := &wire.AgentReregistered{}
 			if err := proto.Unmarshal(m.Body, again); err != nil {
 				t.Fatal(err)
 			}
@@ -73,7 +73,7 @@ func TestMesosAgentKeepsTasks(t *testing.T) {
 	a.Cut()
 	<-a.Broken
 	for {
-		m, ping := a.Next(), &messages.PingAgent{}
+		m, ping := a.Next(), &wire.PingAgent{}
 		if m.Name == "mesos.internal.PingSlaveMessage" && proto.Unmarshal(m.Body, ping) == nil && !ping.GetConnected() {
 			break
 		}
@@ -83,7 +83,7 @@ func TestMesosAgentKeepsTasks(t *testing.T) {
 func TestMesosAgentAuthenticates(t *testing.T) {
 	master := startGuardedMaster(t, kindAgent)
 	a := libprocesstest.New(t, master.Address(), "slave(1)")
-	register := &messages.RegisterAgent{Agent: oldAgentInfo(t), Version: new("1.11.0")}
+	register := &wire.RegisterAgent{Agent: oldAgentInfo(t), Version: new("1.11.0")}
 	a.Tell("mesos.internal.RegisterSlaveMessage", register) // gets no response
 	if verdict := a.Authenticate("marathon", "secret"); verdict != "AuthenticationCompletedMessage" {
 		t.Fatal(verdict)

@@ -17,7 +17,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
-	messages "github.com/troupe-project/troupe/messages/wire"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // oldAgent simulates a Mesos agent.
@@ -35,12 +35,12 @@ func registerOldAgent(t *testing.T, master *Node, version string, can ...mesos.A
 	info.Resources = append(info.Resources, &mesos.Resource{
 		Name: new("disk"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: new(1024.0)}, Role: new("*"),
 	})
-	register := &messages.RegisterAgent{Agent: info, Version: &version, ResourceVersionUuid: &messages.UUID{Value: []byte("0123456789abcdef")}}
+	register := &wire.RegisterAgent{Agent: info, Version: &version, ResourceVersionUuid: &wire.UUID{Value: []byte("0123456789abcdef")}}
 	for _, capability := range can {
 		register.AgentCapabilities = append(register.AgentCapabilities, &mesos.AgentInfo_Capability{Type: capability.Enum()})
 	}
 	a.Tell("mesos.internal.RegisterSlaveMessage", register)
-	a.hear("SlaveRegisteredMessage", &messages.AgentRegistered{})
+	a.hear("SlaveRegisteredMessage", &wire.AgentRegistered{})
 	return a
 }
 
@@ -91,7 +91,7 @@ func TestTaskGroupOnMesosAgent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := &messages.RunTaskGroup{}
+	want := &wire.RunTaskGroup{}
 	if err := proto.Unmarshal(recorded.Body, want); err != nil {
 		t.Fatal(err)
 	}
@@ -121,7 +121,7 @@ func TestTaskGroupOnMesosAgent(t *testing.T) {
 		Type:        mesos.Offer_Operation_LAUNCH_GROUP.Enum(),
 		LaunchGroup: &mesos.Offer_Operation_LaunchGroup{Executor: want.Executor, TaskGroup: group},
 	})
-	got := &messages.RunTaskGroup{}
+	got := &wire.RunTaskGroup{}
 	a.hear("RunTaskGroupMessage", got)
 	if len(got.ResourceVersionUuids) != 1 || string(got.ResourceVersionUuids[0].GetUuid().GetValue()) != "0123456789abcdef" {
 		t.Errorf("an agent aborts without its own resource version: %v", got.ResourceVersionUuids)
@@ -150,7 +150,7 @@ func TestMessagesToMesosAgentsAreComplete(t *testing.T) {
 	accept(s, registered.FrameworkId, offer, &mesos.Offer_Operation{
 		Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{TaskInfos: []*mesos.TaskInfo{both, neither, good}},
 	})
-	run := &messages.RunTask{}
+	run := &wire.RunTask{}
 	a.hear("RunTaskMessage", run)
 	if run.Task.TaskId.GetValue() != "good" || run.Task.AgentId.GetValue() != offer.AgentId.GetValue() || len(run.ResourceVersionUuids) != 1 {
 		t.Errorf("it received %v", run)
@@ -188,16 +188,16 @@ func TestOperationsAndDrainOfMesosAgent(t *testing.T) {
 	framework := devFramework(s)
 	offer := offered(t, s)
 	accept(s, framework, offer, reserveOne(offer))
-	operation := &messages.ApplyOperation{}
+	operation := &wire.ApplyOperation{}
 	a.hear("ApplyOperationMessage", operation)
 	if operation.OperationInfo.GetType() != mesos.Offer_Operation_RESERVE || string(operation.ResourceVersionUuid.GetUuid().GetValue()) != "0123456789abcdef" {
 		t.Errorf("it received the command %v", operation)
 	}
-	a.Tell("mesos.internal.UpdateOperationStatusMessage", &messages.UpdateOperationStatus{
+	a.Tell("mesos.internal.UpdateOperationStatusMessage", &wire.UpdateOperationStatus{
 		FrameworkId: framework, AgentId: offer.AgentId, OperationUuid: operation.OperationUuid,
 		Status: &mesos.OperationStatus{State: mesos.OperationState_OPERATION_FINISHED.Enum(), Uuid: &mesos.UUID{Value: []byte("fedcba9876543210")}},
 	})
-	acknowledged := &messages.AcknowledgeOperationStatus{}
+	acknowledged := &wire.AcknowledgeOperationStatus{}
 	a.hear("AcknowledgeOperationStatusMessage", acknowledged)
 	if string(acknowledged.StatusUuid.GetValue()) != "fedcba9876543210" {
 		t.Errorf("acknowledged is %v", acknowledged)
@@ -214,7 +214,7 @@ func TestOperationsAndDrainOfMesosAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	answer.Body.Close()
-	drain := &messages.DrainAgent{}
+	drain := &wire.DrainAgent{}
 	a.hear("DrainSlaveMessage", drain)
 	if drain.Config.GetMaxGracePeriod().GetNanoseconds() != 5e9 {
 		t.Errorf("it was drained with %v", drain)
@@ -231,7 +231,7 @@ func TestNoOperationsForOldestMesosAgents(t *testing.T) {
 	offer := offered(t, s)
 	accept(s, framework, offer, reserveOne(offer))
 	// The master requests the agent's actual resources.
-	for ping := (&messages.PingAgent{}); ping.Connected == nil || ping.GetConnected(); {
+	for ping := (&wire.PingAgent{}); ping.Connected == nil || ping.GetConnected(); {
 		a.hear("PingSlaveMessage", ping)
 	}
 }
@@ -252,7 +252,7 @@ func TestMesosAgentsReregisterTasks(t *testing.T) {
 	}
 	returns := func() {
 		t.Helper()
-		a.Tell("mesos.internal.ReregisterSlaveMessage", &messages.ReregisterAgent{
+		a.Tell("mesos.internal.ReregisterSlaveMessage", &wire.ReregisterAgent{
 			Agent: agent, Version: new("1.4.3"), Frameworks: []*mesos.FrameworkInfo{framework}, Tasks: []*mesos.Task{task},
 		})
 	}

@@ -11,9 +11,9 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/libprocess/libprocesstest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
-	"github.com/troupe-project/troupe/messages/mesos/v0"
+	v0 "github.com/troupe-project/troupe/messages/mesos/v0"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	messages "github.com/troupe-project/troupe/messages/wire"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // oldExecutor simulates an executor on libmesos. Its container runs a program that does nothing, because the test sends
@@ -66,9 +66,9 @@ func (e *oldExecutor) task(t *testing.T, offer *mesos.Offer, workDir string) (ta
 }
 
 // register registers the executor with its agent, which sends it the task.
-func (e *oldExecutor) register(t *testing.T) (registered *v0.ExecutorRegisteredMessage, run *messages.RunTask) {
+func (e *oldExecutor) register(t *testing.T) (registered *v0.ExecutorRegisteredMessage, run *wire.RunTask) {
 	t.Helper()
-	registered, run = &v0.ExecutorRegisteredMessage{}, &messages.RunTask{}
+	registered, run = &v0.ExecutorRegisteredMessage{}, &wire.RunTask{}
 	e.tell(t, "RegisterExecutorMessage", &v0.RegisterExecutorMessage{FrameworkId: e.framework, ExecutorId: e.id})
 	if m := e.Hear("ExecutorRegisteredMessage", registered); !strings.HasPrefix(m.From, "slave(1)@") {
 		t.Errorf("it comes from %s", m.From)
@@ -87,13 +87,13 @@ func (e *oldExecutor) tell(t *testing.T, name string, message proto.Message) {
 	e.Say("slave(1)", "mesos.internal."+name, e.ID, body)
 }
 
-func (e *oldExecutor) update(t *testing.T, task string, state mesos.TaskState, uuid string) *messages.StatusUpdate {
+func (e *oldExecutor) update(t *testing.T, task string, state mesos.TaskState, uuid string) *wire.StatusUpdate {
 	t.Helper()
-	update := &messages.StatusUpdate{
+	update := &wire.StatusUpdate{
 		FrameworkId: e.framework, ExecutorId: e.id, AgentId: e.agentID, Timestamp: new(1.0), Uuid: []byte(uuid),
 		Status: &mesos.TaskStatus{TaskId: &mesos.TaskID{Value: &task}, State: &state, Uuid: []byte(uuid), Source: mesos.TaskStatus_SOURCE_EXECUTOR.Enum()},
 	}
-	e.tell(t, "StatusUpdateMessage", &messages.ForwardStatusUpdate{Update: update, Pid: new(e.ID + "@" + e.Listener.Addr().String())})
+	e.tell(t, "StatusUpdateMessage", &wire.ForwardStatusUpdate{Update: update, Pid: new(e.ID + "@" + e.Listener.Addr().String())})
 	return update
 }
 
@@ -111,16 +111,16 @@ func TestLibmesosExecutor(t *testing.T) {
 		t.Errorf("got %v on %v", run, registered.AgentId)
 	}
 	e.update(t, "one", mesos.TaskState_TASK_RUNNING, "0123456789abcdef")
-	acknowledged := &messages.AcknowledgeStatusUpdate{}
+	acknowledged := &wire.AcknowledgeStatusUpdate{}
 	e.Hear("StatusUpdateAcknowledgementMessage", acknowledged)
 	if string(acknowledged.Uuid) != "0123456789abcdef" {
 		t.Errorf("got %v", acknowledged)
 	}
 	acknowledgeOld(e.scheduler, awaitOldUpdate(t, e.scheduler, "one", mesos.TaskState_TASK_RUNNING))
 
-	message := &messages.FrameworkMessage{AgentId: e.agentID, FrameworkId: e.framework, ExecutorId: e.id, Data: []byte("hello")}
+	message := &wire.FrameworkMessage{AgentId: e.agentID, FrameworkId: e.framework, ExecutorId: e.id, Data: []byte("hello")}
 	e.scheduler.Tell("mesos.internal.FrameworkToExecutorMessage", message)
-	heard := &messages.FrameworkMessage{}
+	heard := &wire.FrameworkMessage{}
 	if e.Hear("FrameworkToExecutorMessage", heard); !proto.Equal(heard, message) {
 		t.Errorf("the executor received %v", heard)
 	}
@@ -149,7 +149,7 @@ func TestLibmesosExecutor(t *testing.T) {
 	awaitOldUpdate(t, e.scheduler, "one", mesos.TaskState_TASK_FINISHED)
 
 	e.scheduler.Tell("mesos.internal.UnregisterFrameworkMessage", &v0.UnregisterFrameworkMessage{FrameworkId: e.framework})
-	e.Hear("ShutdownExecutorMessage", &messages.ShutdownExecutor{})
+	e.Hear("ShutdownExecutorMessage", &wire.ShutdownExecutor{})
 }
 
 // speaksWith exchanges messages between the executor and a scheduler. The driver gets the address for its messages only
@@ -157,7 +157,7 @@ func TestLibmesosExecutor(t *testing.T) {
 func (e *oldExecutor) speaksWith(t *testing.T, scheduler *libprocesstest.Scheduler, uuid string) {
 	t.Helper()
 	e.update(t, "one", mesos.TaskState_TASK_RUNNING, uuid)
-	e.Hear("StatusUpdateAcknowledgementMessage", &messages.AcknowledgeStatusUpdate{})
+	e.Hear("StatusUpdateAcknowledgementMessage", &wire.AcknowledgeStatusUpdate{})
 	update := awaitOldUpdate(t, scheduler, "one", mesos.TaskState_TASK_RUNNING)
 	for string(update.Update.Uuid) != uuid { // A new master also sends its own updates of running tasks.
 		update = awaitOldUpdate(t, scheduler, "one", mesos.TaskState_TASK_RUNNING)
@@ -169,25 +169,25 @@ func (e *oldExecutor) speaksWith(t *testing.T, scheduler *libprocesstest.Schedul
 	scheduler.Write(e.agentPID, "mesos.internal.FrameworkToExecutorMessage", straight)
 	e.hears(t, straight)
 
-	back := &messages.ExecutorMessage{AgentId: e.agentID, FrameworkId: e.framework, ExecutorId: e.id, Data: []byte("back")}
+	back := &wire.ExecutorMessage{AgentId: e.agentID, FrameworkId: e.framework, ExecutorId: e.id, Data: []byte("back")}
 	e.tell(t, "ExecutorToFrameworkMessage", back)
 	m := scheduler.Next()
 	for m.Name == "mesos.internal.ResourceOffersMessage" || m.Name == "mesos.internal.RescindResourceOfferMessage" {
 		m = scheduler.Next()
 	}
-	heard := &messages.ExecutorMessage{}
+	heard := &wire.ExecutorMessage{}
 	if err := proto.Unmarshal(m.Body, heard); err != nil || !proto.Equal(heard, back) {
 		t.Errorf("the scheduler received a %s: %v", m.Name, heard)
 	}
 }
 
-func (e *oldExecutor) message(text string) *messages.FrameworkMessage {
-	return &messages.FrameworkMessage{AgentId: e.agentID, FrameworkId: e.framework, ExecutorId: e.id, Data: []byte(text)}
+func (e *oldExecutor) message(text string) *wire.FrameworkMessage {
+	return &wire.FrameworkMessage{AgentId: e.agentID, FrameworkId: e.framework, ExecutorId: e.id, Data: []byte(text)}
 }
 
-func (e *oldExecutor) hears(t *testing.T, message *messages.FrameworkMessage) {
+func (e *oldExecutor) hears(t *testing.T, message *wire.FrameworkMessage) {
 	t.Helper()
-	heard := &messages.FrameworkMessage{}
+	heard := &wire.FrameworkMessage{}
 	if e.Hear("FrameworkToExecutorMessage", heard); !proto.Equal(heard, message) {
 		t.Errorf("the executor received %v, want %v", heard, message)
 	}

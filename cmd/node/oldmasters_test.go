@@ -17,7 +17,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/resources"
-	messages "github.com/troupe-project/troupe/messages/wire"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // oldCluster is a simulated Mesos master with a Troupe agent, on which a task runs.
@@ -35,12 +35,12 @@ func startOldCluster(t *testing.T, configure ...func(*AgentOptions)) *oldCluster
 	c := &oldCluster{t: t, master: libprocesstest.NewMaster(t), framework: oldFramework(), workDir: processtest.TempDir(t)}
 	c.agent = startBrittleAgentOf(t, c.master.Address(), c.workDir, "127.0.0.1:0", configure...)
 	register := c.master.Admit("old-S0")
-	c.master.Await("UpdateSlaveMessage", &messages.UpdateAgent{})
+	c.master.Await("UpdateSlaveMessage", &wire.UpdateAgent{})
 	c.framework.Id = &mesos.FrameworkID{Value: new("old-0000")}
 	c.task = oldTask("web", &mesos.Offer{AgentId: &mesos.AgentID{Value: new("old-S0")}}, "sleep 1000")
-	c.master.Order("RunTaskMessage", &messages.RunTask{
+	c.master.Order("RunTaskMessage", &wire.RunTask{
 		Framework: c.framework, Pid: new("@0.0.0.0:0"), Task: c.task, LaunchExecutor: new(true),
-		ResourceVersionUuids: []*messages.ResourceVersion{{Uuid: register.ResourceVersionUuid}},
+		ResourceVersionUuids: []*wire.ResourceVersion{{Uuid: register.ResourceVersionUuid}},
 	})
 	c.await(mesos.TaskState_TASK_STARTING)
 	c.await(mesos.TaskState_TASK_RUNNING)
@@ -50,12 +50,12 @@ func startOldCluster(t *testing.T, configure ...func(*AgentOptions)) *oldCluster
 // await waits for an update of the task, which must have this state, and acknowledges it.
 func (c *oldCluster) await(state mesos.TaskState) {
 	c.t.Helper()
-	update := &messages.ForwardStatusUpdate{}
+	update := &wire.ForwardStatusUpdate{}
 	c.master.Await("StatusUpdateMessage", update)
 	if got := update.Update.Status.GetState(); got != state {
 		c.t.Fatalf("the task is %v, want %v: %v", got, state, update)
 	}
-	c.master.Order("StatusUpdateAcknowledgementMessage", &messages.AcknowledgeStatusUpdate{
+	c.master.Order("StatusUpdateAcknowledgementMessage", &wire.AcknowledgeStatusUpdate{
 		AgentId: c.task.AgentId, FrameworkId: c.framework.Id, TaskId: c.task.TaskId, Uuid: update.Update.Uuid,
 	})
 }
@@ -63,7 +63,7 @@ func (c *oldCluster) await(state mesos.TaskState) {
 // returned waits until the agent registers again, and requires that it reports its task.
 func (c *oldCluster) returned() {
 	c.t.Helper()
-	again := &messages.ReregisterAgent{}
+	again := &wire.ReregisterAgent{}
 	c.master.Await("ReregisterSlaveMessage", again)
 	if again.Agent.Id.GetValue() != "old-S0" || len(again.Tasks) != 1 || again.Tasks[0].GetState() != mesos.TaskState_TASK_RUNNING || len(again.Frameworks) != 1 {
 		c.t.Errorf("it returns with %v", again)
@@ -82,19 +82,19 @@ func (c *oldCluster) restart() {
 
 func (c *oldCluster) takeBack() {
 	c.t.Helper()
-	c.master.Order("SlaveReregisteredMessage", &messages.AgentReregistered{AgentId: c.task.AgentId})
-	c.master.Await("UpdateSlaveMessage", &messages.UpdateAgent{})
+	c.master.Order("SlaveReregisteredMessage", &wire.AgentReregistered{AgentId: c.task.AgentId})
+	c.master.Await("UpdateSlaveMessage", &wire.UpdateAgent{})
 }
 
 // An agent keeps its ID and tasks when its Mesos master fails or has lost the agent, and when the agent restarts. It
 // can be drained like any other agent.
 func TestAgentWithMesosMaster(t *testing.T) {
 	c := startOldCluster(t)
-	c.master.OrderAs("slave-observer(7)", "slave(1)", "PingSlaveMessage", &messages.PingAgent{Connected: new(true)})
-	if pong := c.master.Await("PongSlaveMessage", &messages.PongAgent{}); pong.To != "slave-observer(7)" {
+	c.master.OrderAs("slave-observer(7)", "slave(1)", "PingSlaveMessage", &wire.PingAgent{Connected: new(true)})
+	if pong := c.master.Await("PongSlaveMessage", &wire.PongAgent{}); pong.To != "slave-observer(7)" {
 		t.Errorf("%s received the response", pong.To)
 	}
-	c.master.OrderAs("slave-observer(7)", "slave(1)", "PingSlaveMessage", &messages.PingAgent{Connected: new(false)})
+	c.master.OrderAs("slave-observer(7)", "slave(1)", "PingSlaveMessage", &wire.PingAgent{Connected: new(false)})
 	c.returned()
 	c.takeBack()
 
@@ -108,20 +108,20 @@ func TestAgentWithMesosMaster(t *testing.T) {
 	c.takeBack()
 
 	// The master lists a task that the agent doesn't know.
-	c.master.Order("SlaveReregisteredMessage", &messages.AgentReregistered{AgentId: c.task.AgentId, Reconciliations: []*messages.ReconcileTasks{{
+	c.master.Order("SlaveReregisteredMessage", &wire.AgentReregistered{AgentId: c.task.AgentId, Reconciliations: []*wire.ReconcileTasks{{
 		FrameworkId: c.framework.Id, Framework: c.framework,
 		Statuses: []*mesos.TaskStatus{{TaskId: &mesos.TaskID{Value: new("lost")}, State: mesos.TaskState_TASK_STAGING.Enum()}},
 	}}})
-	lost := &messages.ForwardStatusUpdate{}
+	lost := &wire.ForwardStatusUpdate{}
 	c.master.Await("StatusUpdateMessage", lost)
 	if status := lost.Update.Status; status.TaskId.GetValue() != "lost" || status.GetState() != mesos.TaskState_TASK_LOST {
 		t.Errorf("the agent's response for an unknown task is %v", status)
 	}
-	c.master.Order("StatusUpdateAcknowledgementMessage", &messages.AcknowledgeStatusUpdate{
+	c.master.Order("StatusUpdateAcknowledgementMessage", &wire.AcknowledgeStatusUpdate{
 		AgentId: c.task.AgentId, FrameworkId: c.framework.Id, TaskId: lost.Update.Status.TaskId, Uuid: lost.Update.Uuid,
 	})
 
-	c.master.Order("DrainSlaveMessage", &messages.DrainAgent{Config: &mesos.DrainConfig{MaxGracePeriod: &mesos.DurationInfo{Nanoseconds: new(int64(0))}}})
+	c.master.Order("DrainSlaveMessage", &wire.DrainAgent{Config: &mesos.DrainConfig{MaxGracePeriod: &mesos.DurationInfo{Nanoseconds: new(int64(0))}}})
 	c.await(mesos.TaskState_TASK_KILLED)
 }
 
@@ -165,9 +165,9 @@ func TestAgentAfterChangeOfMasters(t *testing.T) {
 // A master that no longer accepts an agent responds to its registration with an order to end all tasks.
 func TestRejectedAgentKeepsTasks(t *testing.T) {
 	c := startOldCluster(t)
-	c.master.OrderAs("slave-observer(1)", "slave(1)", "PingSlaveMessage", &messages.PingAgent{Connected: new(false)})
+	c.master.OrderAs("slave-observer(1)", "slave(1)", "PingSlaveMessage", &wire.PingAgent{Connected: new(false)})
 	c.returned()
-	c.master.Order("ShutdownMessage", &messages.ShutdownAgent{Message: new("Agent has been marked gone")})
+	c.master.Order("ShutdownMessage", &wire.ShutdownAgent{Message: new("Agent has been marked gone")})
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	if err := c.agent.Wait(ctx); err == nil || !strings.Contains(err.Error(), "Agent has been marked gone") {
@@ -188,7 +188,7 @@ func TestAgentAuthenticatesToMesosMaster(t *testing.T) {
 		t.Errorf("it authenticated as %v", who)
 	}
 	master.Admit("old-S0")
-	master.Await("UpdateSlaveMessage", &messages.UpdateAgent{})
+	master.Await("UpdateSlaveMessage", &wire.UpdateAgent{})
 }
 
 // A Mesos master only uses the revocable resources of messages that announce them.
@@ -203,7 +203,7 @@ func TestRevocableResourcesWithMesosMaster(t *testing.T) {
 			}
 		})
 		master.Admit("old-S0")
-		update := &messages.UpdateAgent{}
+		update := &wire.UpdateAgent{}
 		master.Await("UpdateSlaveMessage", update)
 		if update.GetUpdateOversubscribedResources() != revocable || resources.New(update.OversubscribedResources...).CPUs() > 0 != revocable {
 			t.Errorf("with revocable resources: %t; the agent sent %v", revocable, update)
@@ -245,7 +245,7 @@ func TestSchedulerMessagesWithMesosMaster(t *testing.T) {
 	former, successor := libprocesstest.New(t, c.agent.Address(), "scheduler-1"), libprocesstest.New(t, c.agent.Address(), "scheduler-2")
 	e := &oldExecutor{framework: c.framework.Id, id: &mesos.ExecutorID{Value: new("thermos")}, agentID: c.task.AgentId, agentPID: "slave(1)@" + c.agent.Address()}
 	task, up := e.task(t, &mesos.Offer{AgentId: c.task.AgentId}, filepath.Join(c.workDir, "executor"))
-	c.master.Order("RunTaskMessage", &messages.RunTask{Framework: c.framework, Pid: new(former.PID()), Task: task, LaunchExecutor: new(true)})
+	c.master.Order("RunTaskMessage", &wire.RunTask{Framework: c.framework, Pid: new(former.PID()), Task: task, LaunchExecutor: new(true)})
 	up()
 	e.Scheduler = libprocesstest.New(t, c.agent.Address(), "executor(1)")
 	e.register(t)
@@ -256,8 +256,8 @@ func TestSchedulerMessagesWithMesosMaster(t *testing.T) {
 		e.hears(t, e.message("hello"))
 	}
 	onlyHears(former, successor)
-	c.master.Order("UpdateFrameworkMessage", &messages.UpdateFramework{FrameworkId: c.framework.Id, Pid: new(successor.PID()), FrameworkInfo: c.framework})
-	c.master.Order("PingSlaveMessage", &messages.PingAgent{Connected: new(true)})
-	c.master.Await("PongSlaveMessage", &messages.PongAgent{}) // The agent has now processed the update.
+	c.master.Order("UpdateFrameworkMessage", &wire.UpdateFramework{FrameworkId: c.framework.Id, Pid: new(successor.PID()), FrameworkInfo: c.framework})
+	c.master.Order("PingSlaveMessage", &wire.PingAgent{Connected: new(true)})
+	c.master.Await("PongSlaveMessage", &wire.PongAgent{}) // The agent has now processed the update.
 	onlyHears(successor, former)
 }

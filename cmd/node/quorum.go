@@ -13,7 +13,7 @@ import (
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/proto"
 
-	member "github.com/troupe-project/troupe/actors/quorum"
+	quorumactor "github.com/troupe-project/troupe/actors/quorum"
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/quorum"
 	"github.com/troupe-project/troupe/cluster/registry"
@@ -22,7 +22,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
-	messages "github.com/troupe-project/troupe/messages/wire"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // Quorum configures masters with a built-in quorum, which need no ZooKeeper.
@@ -45,15 +45,15 @@ type ownQuorum struct {
 }
 
 // admit rejects messages of masters that are not members.
-func (q *ownQuorum) admit(from transport.Peer, message *messages.ConsultMember) proto.Message {
+func (q *ownQuorum) admit(from transport.Peer, message *wire.ConsultMember) proto.Message {
 	if q.options.Principal != "" && from.Principal != q.options.Principal {
 		return &local.RefuseMember{Address: from.Address, Reason: fmt.Sprintf("it authenticates as %q, but the masters as %q; use the same --credential for all masters",
 			from.Principal, q.options.Principal)}
 	}
 	// Any master may send HELLO: it changes nothing in a cluster, and a master that waits for its cluster to form must
 	// learn which masters count it as a member.
-	if _, known := q.known.Load(from.Address); known || message.GetKind() == messages.ConsultMember_HELLO || q.isMember(from.Address) {
-		if message.GetKind() != messages.ConsultMember_HELLO {
+	if _, known := q.known.Load(from.Address); known || message.GetKind() == wire.ConsultMember_HELLO || q.isMember(from.Address) {
+		if message.GetKind() != wire.ConsultMember_HELLO {
 			q.known.Store(from.Address, true)
 		}
 		return message
@@ -100,12 +100,12 @@ func (q *ownQuorum) begin(n *Node, options MasterOptions) error {
 		return err
 	}
 	config.ObserverPid = observer.Self().Text()
-	q.Begin(observer, n.runtime.PID(member.Name))
-	pid, err := n.runtime.Spawn(member.Name, member.Kind, config)
+	q.Begin(observer, n.runtime.PID(quorumactor.Name))
+	pid, err := n.runtime.Spawn(quorumactor.Name, quorumactor.Kind, config)
 	if err != nil {
 		return err
 	}
-	watch, err := n.runtime.Open("keeper-of-"+member.Name, endHandler(n.end))
+	watch, err := n.runtime.Open("keeper-of-"+quorumactor.Name, endHandler(n.end))
 	if err != nil {
 		return err
 	}

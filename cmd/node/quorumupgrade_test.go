@@ -10,7 +10,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/actors"
-	member "github.com/troupe-project/troupe/actors/quorum"
+	quorumactor "github.com/troupe-project/troupe/actors/quorum"
 	"github.com/troupe-project/troupe/actors/simulation"
 	"github.com/troupe-project/troupe/actors/simulation/coordination"
 	"github.com/troupe-project/troupe/cluster/quorum"
@@ -65,7 +65,7 @@ func (r *logReader) Send(_ actors.PID, msg actors.Message) { r.read, _ = msg.(*l
 // Masters of a cluster that predates cluster IDs determine the same ID, each from its own log.
 func TestClusterIDOfEarlierLogs(t *testing.T) {
 	clusterOf := func(name string) string {
-		_, _, id, err := member.Contents(formerLog(t, name))
+		_, _, id, err := quorumactor.Contents(formerLog(t, name))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -96,7 +96,7 @@ type candidate struct {
 }
 
 func (c *candidate) Receive(ctx actors.Context, msg actors.Message) {
-	self := actors.PID{Name: member.Name, Address: ctx.Self().Address}
+	self := actors.PID{Name: quorumactor.Name, Address: ctx.Self().Address}
 	switch msg := msg.(type) {
 	case *local.Started:
 		ctx.Send(self, &local.JoinElection{Master: &mesos.MasterInfo{
@@ -127,11 +127,11 @@ func TestEarlierLogsAreUsable(t *testing.T) {
 				disk, self := &coordination.LogDisk{}, &candidate{}
 				disk.Load(formerLog(t, name))
 				kinds := maps.Clone(disk.Kinds())
-				kinds[member.Kind] = actors.Spec{New: func(config actors.Message) actors.Actor { return member.New(config.(*local.QuorumConfig)) }}
+				kinds[quorumactor.Kind] = actors.Spec{New: func(config actors.Message) actors.Actor { return quorumactor.New(config.(*local.QuorumConfig)) }}
 				kinds["candidate"] = actors.Spec{New: func(actors.Message) actors.Actor { return self }}
 				world.AddNode(address, kinds).Boot(func(n *simulation.Node) {
 					log := n.Spawn("quorum-log", coordination.LogDiskKind, nil)
-					n.Spawn(member.Name, member.Kind, &local.QuorumConfig{
+					n.Spawn(quorumactor.Name, quorumactor.Kind, &local.QuorumConfig{
 						Members: formerMasters, Self: address, LogPid: log.Text(), ObserverPid: n.PID("candidate").Text()})
 					n.Spawn("candidate", "candidate", nil)
 				})

@@ -24,7 +24,7 @@ const masterName = "master"
 // agentName is the name of the agent's actor. Mesos tools use slave(1) instead, and the paths below it.
 const agentName = "agent(1)"
 
-func wire(names ...string) []string {
+func wireMessages(names ...string) []string {
 	full := make([]string, len(names))
 	for i, name := range names {
 		full[i] = "troupe.wire." + name
@@ -37,13 +37,13 @@ func wire(names ...string) []string {
 // one.
 var (
 	masterRules = []transport.Rule{
-		{From: kindAgent, To: []string{masterName}, Messages: wire("RegisterAgent", "ReregisterAgent", "UnregisterAgent", "PongAgent",
+		{From: kindAgent, To: []string{masterName}, Messages: wireMessages("RegisterAgent", "ReregisterAgent", "UnregisterAgent", "PongAgent",
 			"UpdateAgent", "ForwardStatusUpdate", "ExecutorExited", "ExecutorMessage", "UpdateOperationStatus")},
-		{From: kindMaster, To: []string{quorum.Name}, Messages: wire("ConsultMember")},
+		{From: kindMaster, To: []string{quorum.Name}, Messages: wireMessages("ConsultMember")},
 		{From: kindFramework, To: []string{masterName}, Messages: []string{"mesos.v1.scheduler.Call", "troupe.wire.Resubscribe"}},
 	}
 	agentRules = []transport.Rule{
-		{From: kindMaster, Dialled: true, To: []string{agentName}, Messages: wire("AgentRegistered", "AgentReregistered", "PingAgent", "DrainAgent",
+		{From: kindMaster, Dialled: true, To: []string{agentName}, Messages: wireMessages("AgentRegistered", "AgentReregistered", "PingAgent", "DrainAgent",
 			"ShutdownAgent", "RunTask", "RunTaskGroup", "KillTask", "AcknowledgeStatusUpdate", "ShutdownExecutor", "ShutdownFramework",
 			"UpdateFramework", "FrameworkMessage", "ApplyOperation", "AcknowledgeOperationStatus", "ReconcileOperations")},
 	}

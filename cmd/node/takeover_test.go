@@ -21,7 +21,7 @@ import (
 	"github.com/troupe-project/troupe/messages/mesos/v0"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
-	messages "github.com/troupe-project/troupe/messages/wire"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // mesosFolder writes the files that a Mesos agent leaves in its work directory.
@@ -95,7 +95,7 @@ func (f mesosFolder) leave(address string, framework *mesos.FrameworkInfo, info 
 	}
 	info.FrameworkId, info.Resources = framework.Id, given(f.t, "cpus:0.1;mem:32", "*")
 	agent, task, uuid := &mesos.AgentID{Value: new("M-S0")}, &mesos.TaskID{Value: new("web")}, []byte("0123456789abcdef")
-	running := &messages.StatusUpdate{FrameworkId: framework.Id, ExecutorId: info.ExecutorId, AgentId: agent, Timestamp: new(1.0), Uuid: uuid,
+	running := &wire.StatusUpdate{FrameworkId: framework.Id, ExecutorId: info.ExecutorId, AgentId: agent, Timestamp: new(1.0), Uuid: uuid,
 		Status: &mesos.TaskStatus{TaskId: task, State: mesos.TaskState_TASK_RUNNING.Enum(), Uuid: uuid}}
 	of := "slaves/M-S0/frameworks/" + framework.Id.GetValue()
 	executor := of + "/executors/" + info.ExecutorId.GetValue()
@@ -117,8 +117,8 @@ func (f mesosFolder) leave(address string, framework *mesos.FrameworkInfo, info 
 	f.records(run+"/tasks/web/task.info", &mesos.Task{Name: new("web"), TaskId: task, FrameworkId: framework.Id, AgentId: agent, ExecutorId: requested,
 		State: mesos.TaskState_TASK_STAGING.Enum(), Resources: given(f.t, "cpus:1;mem:64", "*")})
 	f.records(run+"/tasks/web/task.updates",
-		&messages.StatusUpdateRecord{Type: messages.StatusUpdateRecord_UPDATE.Enum(), Update: running},
-		&messages.StatusUpdateRecord{Type: messages.StatusUpdateRecord_ACK.Enum(), Uuid: uuid})
+		&wire.StatusUpdateRecord{Type: wire.StatusUpdateRecord_UPDATE.Enum(), Update: running},
+		&wire.StatusUpdateRecord{Type: wire.StatusUpdateRecord_ACK.Enum(), Uuid: uuid})
 	f.link(executor+"/runs/latest", takenContainer)
 }
 
@@ -199,7 +199,7 @@ func TestTakeOverFromMesos(t *testing.T) {
 	e.tell(t, "ReregisterExecutorMessage", &v0.ReregisterExecutorMessage{FrameworkId: e.framework, ExecutorId: e.id})
 	e.Hear("ExecutorReregisteredMessage", &v0.ExecutorReregisteredMessage{})
 	e.update(t, "web", mesos.TaskState_TASK_FINISHED, "fedcba9876543210")
-	e.Hear("StatusUpdateAcknowledgementMessage", &messages.AcknowledgeStatusUpdate{})
+	e.Hear("StatusUpdateAcknowledgementMessage", &wire.AcknowledgeStatusUpdate{})
 	update := awaitOldUpdate(t, scheduler, "web", mesos.TaskState_TASK_FINISHED)
 	// The master sends its own update about the task before the agent receives the response to its registration.
 	for update.Pid == nil {
@@ -215,7 +215,7 @@ func TestTakeOverFromMesos(t *testing.T) {
 	scheduler.Write("slave(1)@"+address, "mesos.internal.FrameworkToExecutorMessage", e.message("hello"))
 	e.hears(t, e.message("hello"))
 	scheduler.Tell("mesos.internal.UnregisterFrameworkMessage", &v0.UnregisterFrameworkMessage{FrameworkId: e.framework})
-	e.Hear("ShutdownExecutorMessage", &messages.ShutdownExecutor{})
+	e.Hear("ShutdownExecutorMessage", &wire.ShutdownExecutor{})
 	if err := program.Wait(); err == nil || !strings.Contains(err.Error(), "killed") {
 		t.Errorf("the executor ends with %v", err)
 	}

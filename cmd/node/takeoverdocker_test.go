@@ -25,7 +25,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 	"github.com/troupe-project/troupe/messages/mesos/v0"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	messages "github.com/troupe-project/troupe/messages/wire"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 const takenDockerName = "mesos-" + takenContainer
@@ -129,7 +129,7 @@ func TestTakeOverDocker(t *testing.T) {
 	defer cancel()
 	gone := engine.ContainerWait(ctx, takenDockerName, client.ContainerWaitOptions{Condition: engineapi.WaitConditionRemoved})
 	scheduler.Tell("mesos.internal.UnregisterFrameworkMessage", &v0.UnregisterFrameworkMessage{FrameworkId: e.framework})
-	e.Hear("ShutdownExecutorMessage", &messages.ShutdownExecutor{})
+	e.Hear("ShutdownExecutorMessage", &wire.ShutdownExecutor{})
 	d.program.Wait()
 	select {
 	case <-gone.Result:
@@ -151,7 +151,7 @@ func TestTakeOverDockerWithoutExecutor(t *testing.T) {
 	d.startAgent(filepath.Join(d.workDir, "missing")).Stop()
 	d.startAgent(engine.Socket)
 	// The task fails, or is lost if the removal takes longer than the re-registration timeout of executors.
-	for update := (&messages.ForwardStatusUpdate{}); !update.GetUpdate().GetStatus().GetState().IsTerminal(); {
+	for update := (&wire.ForwardStatusUpdate{}); !update.GetUpdate().GetStatus().GetState().IsTerminal(); {
 		if m := scheduler.Next(); m.Name == "mesos.internal.StatusUpdateMessage" {
 			if err := proto.Unmarshal(m.Body, update); err != nil {
 				t.Fatal(err)

@@ -23,7 +23,7 @@ import (
 	"github.com/troupe-project/troupe/messages/mesos/v0"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	executorv1 "github.com/troupe-project/troupe/messages/mesos/v1/executor"
-	messages "github.com/troupe-project/troupe/messages/wire"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // If asExecutor is set in the environment, the test binary is an HTTP executor that exits with executorStatus.
@@ -145,14 +145,14 @@ func TestTakeOverExecutorOverHTTP(t *testing.T) {
 	startBrittleAgentOf(t, master.Address(), folder.path, address, func(o *AgentOptions) {
 		o.Agent.ExecutorReregistrationTimeoutNanos = new(int64(patience))
 	})
-	offers, exited := &v0.ResourceOffersMessage{}, &messages.ExecutorExited{}
+	offers, exited := &v0.ResourceOffersMessage{}, &wire.ExecutorExited{}
 	// hear returns the next status of a task, or nil after an offer or the exit of an executor.
 	hear := func() *mesos.TaskStatus {
 		t.Helper()
 		for {
 			switch m := scheduler.Next(); m.Name {
 			case "mesos.internal.StatusUpdateMessage":
-				update := &messages.ForwardStatusUpdate{}
+				update := &wire.ForwardStatusUpdate{}
 				if err := proto.Unmarshal(m.Body, update); err != nil {
 					t.Fatal(err)
 				}

@@ -16,7 +16,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/gpu"
 	"github.com/troupe-project/troupe/isolation/image"
-	isolated "github.com/troupe-project/troupe/isolation/network"
+	"github.com/troupe-project/troupe/isolation/network"
 	"github.com/troupe-project/troupe/isolation/secret"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
@@ -43,7 +43,7 @@ type Options struct {
 	// SandboxDirectory is the path of the sandbox in containers.
 	SandboxDirectory string
 	// DNS is --default_container_dns.
-	DNS isolated.DockerDNS
+	DNS network.DockerDNS
 	// Credentials for registries: JSON in the format of ~/.docker/config.json, or the path of such a file.
 	Credentials string
 	// GPUs contains the GPUs of the host. If it is nil, containers can't use GPUs.

@@ -17,7 +17,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/container/containertest"
 	"github.com/troupe-project/troupe/isolation/container/shim"
-	calls "github.com/troupe-project/troupe/isolation/csi"
+	csiclient "github.com/troupe-project/troupe/isolation/csi"
 	"github.com/troupe-project/troupe/isolation/csi/csitest"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
@@ -184,10 +184,10 @@ func TestManagedCSIPlugin(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	manager := func() *calls.Manager {
-		return &calls.Manager{WorkDir: workDir, AgentID: func() string { return "agent-1" }, Log: zerolog.New(zerolog.NewTestWriter(t))}
+	manager := func() *csiclient.Manager {
+		return &csiclient.Manager{WorkDir: workDir, AgentID: func() string { return "agent-1" }, Log: zerolog.New(zerolog.NewTestWriter(t))}
 	}
-	socket := func(m *calls.Manager, replace bool) int {
+	socket := func(m *csiclient.Manager, replace bool) int {
 		t.Helper()
 		found, err := m.Find(t.Context(), configurations, "hostpath.test", replace)
 		if err != nil {

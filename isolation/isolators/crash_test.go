@@ -24,7 +24,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/cgroups"
 	"github.com/troupe-project/troupe/isolation/container"
-	files "github.com/troupe-project/troupe/isolation/filesystem"
+	"github.com/troupe-project/troupe/isolation/filesystem"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/image"
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
@@ -71,7 +71,7 @@ func (h agentPaths) open(log zerolog.Logger, between container.Isolator) (*conta
 	made, err := Make(allIsolators, Options{
 		WorkDir: h.work, RuntimeDir: runtimeDir, Log: log,
 		Cgroups: cgroups.Options{Hierarchy: "/sys/fs/cgroup", Root: h.group},
-		Files:   files.Options{Images: images, SandboxDirectory: "/sandbox"},
+		Files:   filesystem.Options{Images: images, SandboxDirectory: "/sandbox"},
 		Network: networks.Options{ConfigDirs: []string{filepath.Join(h.work, "networks")}, PluginDirs: []string{networktest.Plugins}},
 	})
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/cgroups"
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/container/containertest"
-	files "github.com/troupe-project/troupe/isolation/filesystem"
+	"github.com/troupe-project/troupe/isolation/filesystem"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/image"
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
@@ -48,7 +48,7 @@ func newBuiltInEngine(t *testing.T) *builtInEngine {
 	e := &builtInEngine{registry: imagetest.Serve(t, nil), options: Options{
 		WorkDir: processtest.TempDir(t), RuntimeDir: processtest.TempDir(t), Log: log,
 		Cgroups: cgroups.Options{Hierarchy: "/sys/fs/cgroup", Root: fmt.Sprintf("troupe-test/%d-%s", os.Getpid(), t.Name())},
-		Files:   files.Options{Images: store, SandboxDirectory: sandboxDirectory},
+		Files:   filesystem.Options{Images: store, SandboxDirectory: sandboxDirectory},
 	}}
 	t.Cleanup(agentPaths{group: e.options.Cgroups.Root}.removeGroups)
 	e.Agent = containertest.New(t, e.isolators(t)...)

@@ -6,10 +6,10 @@ import (
 	"github.com/troupe-project/troupe/isolation/cgroups"
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/disk"
-	files "github.com/troupe-project/troupe/isolation/filesystem"
+	"github.com/troupe-project/troupe/isolation/filesystem"
 	"github.com/troupe-project/troupe/isolation/gpu"
 	"github.com/troupe-project/troupe/isolation/linux"
-	spaces "github.com/troupe-project/troupe/isolation/namespaces"
+	"github.com/troupe-project/troupe/isolation/namespaces"
 	networks "github.com/troupe-project/troupe/isolation/network"
 )
 
@@ -61,9 +61,9 @@ func newCgroup(make func(cgroups.Options) (container.Isolator, error)) func(Opti
 
 // namespaces are the isolators for namespaces and privileges. linux/seccomp follows linux/capabilities because its
 // profiles depend on the capabilities.
-var namespaces = []Kind{
+var namespaceKinds = []Kind{
 	{Name: "namespaces/pid", About: "hides the processes of other containers", Needs: "root",
-		New: func(options Options) (container.Isolator, error) { return spaces.NewPID(options.PID) }},
+		New: func(options Options) (container.Isolator, error) { return namespaces.NewPID(options.PID) }},
 	{Name: "namespaces/ipc", About: "separates shared memory, semaphores and message queues", Needs: "root", Leaves: true,
 		New: func(options Options) (container.Isolator, error) { return options.IPC.New(options.RuntimeDir) }},
 	{Name: "linux/capabilities", About: "limits the privileges of root in a container, or grants some of them to other users", Needs: "root",
@@ -77,23 +77,23 @@ var namespaces = []Kind{
 
 // filesystem are the isolators for files. Mesos has an isolator for each kind of volume and adds them to
 // filesystem/linux automatically.
-var filesystem = []Kind{
+var filesystemKinds = []Kind{
 	{Name: "filesystem/posix", About: "provides volumes as links in the sandbox", New: included("filesystem/posix")},
 	{Name: "filesystem/linux", About: "provides volumes as mounts that only the container sees; enables container images", Needs: "root", Leaves: true,
-		New: func(options Options) (container.Isolator, error) { return files.NewLinux(options.Files) }},
+		New: func(options Options) (container.Isolator, error) { return filesystem.NewLinux(options.Files) }},
 	{Name: "linux/devices", About: "adds the devices of --allowed_devices to containers with an image", Needs: "filesystem/linux",
 		New: func(options Options) (container.Isolator, error) {
-			return files.NewDevices(options.Cgroups.AllowedDevices)
+			return filesystem.NewDevices(options.Cgroups.AllowedDevices)
 		}},
 	{Name: "docker/runtime", About: "uses the image's program, environment and working directory as defaults",
 		Needs: "filesystem/linux",
-		New:   func(options Options) (container.Isolator, error) { return files.NewDockerRuntime(options.Files) }},
+		New:   func(options Options) (container.Isolator, error) { return filesystem.NewDockerRuntime(options.Files) }},
 	{Name: "volume/host_path", About: "volumes from the host; part of filesystem/linux", New: included("volume/host_path")},
 	{Name: "volume/image", About: "volumes from an image; part of filesystem/linux", New: included("volume/image")},
 	{Name: "volume/sandbox_path", About: "volumes from the sandbox of the container or its parent; part of filesystem/linux", New: included("volume/sandbox_path")},
 	{Name: "environment_secret", About: "provides secrets as environment variables; always enabled", New: included("environment_secret")},
 	{Name: "volume/secret", About: "provides secrets as files in memory", Needs: "filesystem/linux",
-		New: func(Options) (container.Isolator, error) { return files.NewSecret(), nil }},
+		New: func(Options) (container.Isolator, error) { return filesystem.NewSecret(), nil }},
 	{Name: "docker/volume", About: "mounts volumes of Docker plugins", Needs: "filesystem/linux and the program dvdcli", Leaves: true,
 		New: func(options Options) (container.Isolator, error) {
 			return options.Files.NewDockerVolumes(options.RuntimeDir, options.Log)

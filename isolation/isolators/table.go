@@ -12,10 +12,10 @@ import (
 	"github.com/troupe-project/troupe/isolation/cgroups"
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/disk"
-	files "github.com/troupe-project/troupe/isolation/filesystem"
+	"github.com/troupe-project/troupe/isolation/filesystem"
 	"github.com/troupe-project/troupe/isolation/gpu"
 	"github.com/troupe-project/troupe/isolation/linux"
-	spaces "github.com/troupe-project/troupe/isolation/namespaces"
+	"github.com/troupe-project/troupe/isolation/namespaces"
 	networks "github.com/troupe-project/troupe/isolation/network"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -41,16 +41,16 @@ type Options struct {
 	Cgroups   cgroups.Options
 	Disk      disk.Options
 	GPU       *gpu.Pool
-	Files     files.Options
+	Files     filesystem.Options
 	Linux     linux.Options
 	Network   networks.Options
-	PID       spaces.PIDOptions
-	IPC       spaces.IPCOptions
+	PID       namespaces.PIDOptions
+	IPC       namespaces.IPCOptions
 	Log       zerolog.Logger
 }
 
 // All lists the isolators in the order in which they prepare a container.
-var All = slices.Concat([]Kind{{Name: Auto, About: "all isolators that need no settings, as far as the host and the agent's user allow", New: included(Auto)}}, posix, cgroupKinds, namespaces, filesystem, disks, gpus, network)
+var All = slices.Concat([]Kind{{Name: Auto, About: "all isolators that need no settings, as far as the host and the agent's user allow", New: included(Auto)}}, posix, cgroupKinds, namespaceKinds, filesystemKinds, disks, gpus, network)
 
 // Register adds an isolator to --isolation. It prepares containers after all others. Call it only in init functions. It
 // panics if the name is taken or invalid.

@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/container/containertest"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
-	filters "github.com/troupe-project/troupe/isolation/internal/seccomp"
+	"github.com/troupe-project/troupe/isolation/internal/seccomp"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -161,7 +161,7 @@ func TestInvalidProfiles(t *testing.T) {
 		"value 0x2 can never match the mask 0x1":    `{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["kill"],"action":"SCMP_ACT_ERRNO","args":[{"value":1,"valueTwo":2,"op":"SCMP_CMP_MASKED_EQ"}]}]}`,
 		"the index is between 0 and 5":              `{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["kill"],"action":"SCMP_ACT_ERRNO","args":[{"index":6,"op":"SCMP_CMP_EQ"}]}]}`,
 	} {
-		if _, err := filters.Compile([]byte(text), allCapabilities); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := seccomp.Compile([]byte(text), allCapabilities); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: error %v, want %q", text, err, want)
 		}
 	}

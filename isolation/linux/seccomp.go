@@ -8,13 +8,13 @@ import (
 	"sync"
 
 	"github.com/troupe-project/troupe/isolation/container"
-	filters "github.com/troupe-project/troupe/isolation/internal/seccomp"
+	"github.com/troupe-project/troupe/isolation/internal/seccomp"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
-// seccomp is the isolator linux/seccomp.
-type seccomp struct {
+// seccompIsolator is the isolator linux/seccomp.
+type seccompIsolator struct {
 	container.Defaults
 	profiles    *os.Root
 	defaultName string
@@ -42,7 +42,7 @@ func NewSeccomp(options Options) (container.Isolator, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--seccomp_config_dir: %w", err)
 	}
-	s := seccomp{profiles: profiles, defaultName: options.SeccompProfileName, last: &sync.Map{}}
+	s := seccompIsolator{profiles: profiles, defaultName: options.SeccompProfileName, last: &sync.Map{}}
 	if s.defaultName != "" {
 		if _, err := s.load(s.defaultName, allCapabilities); err != nil {
 			return nil, fmt.Errorf("--seccomp_profile_name: %w", err)
@@ -51,12 +51,12 @@ func NewSeccomp(options Options) (container.Isolator, error) {
 	return s, nil
 }
 
-func (seccomp) Name() string { return "linux/seccomp" }
+func (seccompIsolator) Name() string { return "linux/seccomp" }
 
 const allCapabilities = ^uint64(0)
 
 // Shape implements container.Shaper. Profiles depend on the capabilities, which linux/capabilities has already set.
-func (s seccomp) Shape(_ context.Context, launch *container.Launch) error {
+func (s seccompIsolator) Shape(_ context.Context, launch *container.Launch) error {
 	name, err := s.choose(launch.Order.GetContainer().GetLinuxInfo().GetSeccomp())
 	if name == "" || err != nil {
 		return err
@@ -70,7 +70,7 @@ func (s seccomp) Shape(_ context.Context, launch *container.Launch) error {
 }
 
 // choose returns the name of the container's profile, or "" for none.
-func (s seccomp) choose(asked *mesos.SeccompInfo) (string, error) {
+func (s seccompIsolator) choose(asked *mesos.SeccompInfo) (string, error) {
 	switch {
 	case asked == nil:
 		return s.defaultName, nil
@@ -84,7 +84,7 @@ func (s seccomp) choose(asked *mesos.SeccompInfo) (string, error) {
 	return asked.GetProfileName(), nil
 }
 
-func (s seccomp) load(name string, bounding uint64) ([]byte, error) {
+func (s seccompIsolator) load(name string, bounding uint64) ([]byte, error) {
 	content, err := s.profiles.ReadFile(name)
 	if err != nil {
 		return nil, fmt.Errorf("seccomp profile: %w", err)
@@ -97,7 +97,7 @@ func (s seccomp) load(name string, bounding uint64) ([]byte, error) {
 	var filter []byte
 	profile, err := text.DecodeJSON(content)
 	if err == nil {
-		filter, err = filters.Compile([]byte(profile), bounding)
+		filter, err = seccomp.Compile([]byte(profile), bounding)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("seccomp profile %s: %w", name, err)

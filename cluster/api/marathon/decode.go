@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	words "github.com/troupe-project/troupe/messages/text"
+	textutil "github.com/troupe-project/troupe/messages/text"
 )
 
 // syntaxError returns the position of invalid JSON, or nil.
@@ -175,7 +175,7 @@ func findMisspelling(at, name string, known []string) []typeError {
 	if slices.Contains(shownOnly, name) || name != strings.TrimFunc(name, func(c rune) bool { return !unicode.IsLetter(c) }) {
 		return nil
 	}
-	meant := words.Nearest(strings.NewReplacer("_", "", "-", "").Replace(name), known)
+	meant := textutil.Nearest(strings.NewReplacer("_", "", "-", "").Replace(name), known)
 	if meant == "" {
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/web"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	amounts "github.com/troupe-project/troupe/messages/resources"
+	mesosresources "github.com/troupe-project/troupe/messages/resources"
 )
 
 // queue handles /v2/queue, which lists the instances that wait to be launched, with reasons.
@@ -75,7 +75,7 @@ func unusedJSON(offers []*pb.UnusedOffer) []object {
 	for i, unused := range offers {
 		offer := unused.Offer
 		offered, attributes := []object{}, []object{}
-		for r := range amounts.New(offer.GetResources()...).All() {
+		for r := range mesosresources.New(offer.GetResources()...).All() {
 			resource := valueJSON(r.Proto())
 			resource["name"], resource["role"] = r.Name(), r.ReservationRole()
 			offered = append(offered, resource)

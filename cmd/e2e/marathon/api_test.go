@@ -19,7 +19,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon"
 	"github.com/troupe-project/troupe/cluster/api/gateway"
-	api "github.com/troupe-project/troupe/cluster/api/marathon"
+	marathonapi "github.com/troupe-project/troupe/cluster/api/marathon"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
@@ -78,7 +78,7 @@ var (
 // house contains a scheduler with its API, and implements the messenger between them.
 type house struct {
 	rt      *actortest.Runtime
-	gateway *api.Gateway
+	gateway *marathonapi.Gateway
 	answer  actors.Message // of the last call
 	tasks   []*mesos.TaskInfo
 	offers  int
@@ -89,7 +89,7 @@ func newHouse() *house {
 	h.rt = actortest.New(self, framework.New(&local.FrameworkConfig{
 		Info: &mesos.FrameworkInfo{User: new("root"), Name: new("marathon"), Roles: []string{"prod"}}, MasterPid: master.Text(),
 	}, marathon.New(marathon.Config{Role: "prod"})))
-	h.gateway = api.New(api.Config{Config: gateway.Config{Address: "marathon:8080"}, Version: "1.11.24", Now: h.rt.Now}, h, self)
+	h.gateway = marathonapi.New(marathonapi.Config{Config: gateway.Config{Address: "marathon:8080"}, Version: "1.11.24", Now: h.rt.Now}, h, self)
 	h.see(h.rt.Start())
 	return h
 }

@@ -3,6 +3,7 @@
 package imports
 
 import (
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -93,9 +94,19 @@ func run(pass *analysis.Pass) (any, error) {
 			if reason := Forbidden(from, to, isTest); reason != "" {
 				pass.Reportf(spec.Pos(), "%s must not import %s: %s", from, to, reason)
 			}
+			if name := pass.TypesInfo.PkgNameOf(spec); below(to, module) && hides(name.Name(), name.Imported().Name(), to) {
+				pass.Reportf(spec.Pos(), "the alias %s hides the name of %s: remove it, or choose one that contains the name", name.Name(), to)
+			}
 		}
 	}
 	return nil, nil
+}
+
+// hides reports whether readers can't recognize a package by its alias. Packages of messages can have the alias pb, and
+// those of the Mesos API one with the name of their folder or version.
+func hides(alias, name, importPath string) bool {
+	return alias != "_" && alias != "pb" && !strings.Contains(alias, name) && !strings.Contains(alias, path.Base(importPath)) &&
+		!below(importPath, module+"messages/mesos")
 }
 
 // Forbidden returns the reason why a package must not import another one, or "" if it may. Tests of domain actors may

@@ -61,3 +61,11 @@ func TestForbidden(t *testing.T) {
 		t.Error("actors/master must not import protoactor")
 	}
 }
+
+func TestAliases(t *testing.T) {
+	for alias, want := range map[string]bool{"access": false, "clusteraccess": false, "_": false, "identity": true} {
+		if got := hides(alias, "access", module+"cluster/access"); got != want {
+			t.Errorf("%s: got %v, want %v", alias, got, want)
+		}
+	}
+}

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	identity "github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/transport"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 )
@@ -46,7 +46,7 @@ func DefineAccessFlags(set *flags.Set) AccessFlags {
 }
 
 // Credential returns the configured credential; nil: there is none.
-func (f AccessFlags) Credential() (*identity.Credential, error) { return f.credential.Read() }
+func (f AccessFlags) Credential() (*access.Credential, error) { return f.credential.Read() }
 
 // Access contains the HTTP client for all nodes of a cluster.
 type Access struct {

@@ -9,7 +9,7 @@ import (
 	"github.com/mattn/go-isatty"
 	"github.com/rs/zerolog"
 
-	identity "github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 )
 
@@ -37,13 +37,13 @@ func defineCredentialFlag(set *flags.Set) CredentialFlag {
 
 // Read returns the credentials, or nil if there are none. Credentials in the master's address take precedence over the
 // flag.
-func (f CredentialFlag) Read() (*identity.Credential, error) {
+func (f CredentialFlag) Read() (*access.Credential, error) {
 	if f.path == nil {
 		return nil, nil
 	}
 	if f.set != nil {
 		if name, secret, given := f.set.Login(); given {
-			return &identity.Credential{Principal: name, Secret: secret}, nil
+			return &access.Credential{Principal: name, Secret: secret}, nil
 		}
 	}
 	if *f.path != "" {
@@ -54,14 +54,14 @@ func (f CredentialFlag) Read() (*identity.Credential, error) {
 		if *f.path == HostReaderFile || runtime.GOOS == "windows" {
 			warnings = zerolog.Nop()
 		}
-		one, err := identity.ReadCredential(*f.path, warnings)
+		one, err := access.ReadCredential(*f.path, warnings)
 		if err != nil {
 			return nil, fmt.Errorf("flag --credential: %w", err)
 		}
 		return one, nil
 	}
 	if name := os.Getenv(principalVariable); f.fallback && name != "" {
-		return &identity.Credential{Principal: name, Secret: os.Getenv(secretVariable)}, nil
+		return &access.Credential{Principal: name, Secret: os.Getenv(secretVariable)}, nil
 	}
 	return nil, nil
 }
@@ -80,7 +80,7 @@ func CredentialIn(variable string) CredentialFlag {
 
 // credentialTransport adds credentials to requests that have none.
 type credentialTransport struct {
-	credential identity.Credential
+	credential access.Credential
 	through    http.RoundTripper
 }
 
@@ -94,7 +94,7 @@ func (p credentialTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 }
 
 // WithCredential returns a client that adds the credentials to its requests. For nil, requests don't change.
-func WithCredential(client *http.Client, credential *identity.Credential) *http.Client {
+func WithCredential(client *http.Client, credential *access.Credential) *http.Client {
 	if credential == nil {
 		return client
 	}

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"os"
 
-	identity "github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 )
 
@@ -31,7 +31,7 @@ func Visibly(text []byte) []byte { return EscapeControls(text) }
 // Prove is the former name of WithCredential.
 //
 // Deprecated: use WithCredential.
-func Prove(client *http.Client, credential *identity.Credential) *http.Client {
+func Prove(client *http.Client, credential *access.Credential) *http.Client {
 	return WithCredential(client, credential)
 }
 

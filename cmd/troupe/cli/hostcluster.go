@@ -14,7 +14,7 @@ import (
 	"github.com/rs/zerolog"
 	"go.yaml.in/yaml/v3"
 
-	identity "github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/transport"
 )
 
@@ -86,7 +86,7 @@ func hostMembersFile(hostCluster string) string {
 
 // hostAccess returns the client and the credential of this host for a service of its cluster: one on this host, or one
 // whose certificate the cluster's authority has signed. Other services get no credential.
-func hostAccess(address string) (*http.Client, *identity.Credential) {
+func hostAccess(address string) (*http.Client, *access.Credential) {
 	at, err := url.Parse(address)
 	if err != nil || at.User != nil {
 		return http.DefaultClient, nil
@@ -106,7 +106,7 @@ func hostAccess(address string) (*http.Client, *identity.Credential) {
 	if values["credential"] == "" {
 		return client, nil
 	}
-	credential, err := identity.ReadCredential(values["credential"], zerolog.Nop())
+	credential, err := access.ReadCredential(values["credential"], zerolog.Nop())
 	if err != nil {
 		return client, nil
 	}

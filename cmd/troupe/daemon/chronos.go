@@ -14,7 +14,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/chronos"
-	identity "github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/access"
 	chronosapi "github.com/troupe-project/troupe/cluster/api/chronos"
 	"github.com/troupe-project/troupe/cluster/notify"
 	"github.com/troupe-project/troupe/cluster/predecessor"
@@ -62,7 +62,7 @@ When invoked as chronos, the program also reads /etc/chronos/conf, where the fil
 func newChronosFlags(set *flags.Set) *chronosFlags {
 	defer set.Section("")()
 	f := &chronosFlags{
-		serviceFlags: newServiceFlags(set, "chronos", identity.ChronosEndpoints),
+		serviceFlags: newServiceFlags(set, "chronos", access.ChronosEndpoints),
 		scheduler:    chronos.Config{Role: "*", CPUs: 0.1, Mem: 128, Disk: 256},
 		path:         "/chronos/state", retry: 60000, history: 10,
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	gateway "github.com/troupe-project/troupe/cluster/api"
+	clusterapi "github.com/troupe-project/troupe/cluster/api"
 	"github.com/troupe-project/troupe/cluster/dns"
 	"github.com/troupe-project/troupe/cmd/node"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
@@ -91,7 +91,7 @@ func (f *dnsFlags) run(ctx context.Context, log zerolog.Logger, tell func(server
 	}
 	if f.config.HTTPOn {
 		log.Info().Str("address", pages.Addr().String()).Msg("the API of DNS is up")
-		api := gateway.Server(server.API(f.config, cli.Build().Version))
+		api := clusterapi.Server(server.API(f.config, cli.Build().Version))
 		defer api.Close()
 		go func() { cancel(api.Serve(pages)) }()
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/miekg/dns"
 	"github.com/rs/zerolog"
 
-	names "github.com/troupe-project/troupe/cluster/dns"
+	clusterdns "github.com/troupe-project/troupe/cluster/dns"
 	"github.com/troupe-project/troupe/cluster/loopback"
 )
 
@@ -65,12 +65,12 @@ func TestNameServerStartsFirst(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() {
-		ended <- f.run(ctx, zerolog.Nop(), func(*names.Server, net.Listener) { t.Error("it found a master") })
+		ended <- f.run(ctx, zerolog.Nop(), func(*clusterdns.Server, net.Listener) { t.Error("it found a master") })
 	}()
 	for name, want := range map[string]int{"example.com.": dns.RcodeRefused, "leader.mesos.": dns.RcodeServerFailure} {
-		answer, err := dns.Exchange(new(dns.Msg).SetQuestion(name, dns.TypeA), names.Address("127.0.0.1", f.config.Port))
+		answer, err := dns.Exchange(new(dns.Msg).SetQuestion(name, dns.TypeA), clusterdns.Address("127.0.0.1", f.config.Port))
 		for err != nil && len(ended) == 0 {
-			answer, err = dns.Exchange(new(dns.Msg).SetQuestion(name, dns.TypeA), names.Address("127.0.0.1", f.config.Port))
+			answer, err = dns.Exchange(new(dns.Msg).SetQuestion(name, dns.TypeA), clusterdns.Address("127.0.0.1", f.config.Port))
 		}
 		if err != nil || answer.Rcode != want {
 			t.Errorf("%s: %v, %v", name, answer, err)
@@ -105,7 +105,7 @@ func startNameServer(t *testing.T, input string) nameServer {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended, up := make(chan error, 1), make(chan struct{})
 	go func() {
-		ended <- f.run(ctx, zerolog.Nop(), func(server *names.Server, api net.Listener) {
+		ended <- f.run(ctx, zerolog.Nop(), func(server *clusterdns.Server, api net.Listener) {
 			at.dns, at.api = server.Address(), api.Addr().String()
 			close(up)
 		})

@@ -11,7 +11,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	names "github.com/troupe-project/troupe/cluster/dns"
+	clusterdns "github.com/troupe-project/troupe/cluster/dns"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
@@ -25,7 +25,7 @@ type dnsFlags struct {
 	way            cli.AccessFlags
 	master         cli.MasterFlags
 	file           string
-	config         names.Config
+	config         clusterdns.Config
 	authentication string
 }
 
@@ -34,10 +34,10 @@ const dnsConfigFile = "config.json"
 
 func newDNSFlags(set *flags.Set) *dnsFlags {
 	defer set.Section("")()
-	f := &dnsFlags{set: set, loggingFlags: defineLoggingFlags(set), way: cli.DefineAccessFlags(set).WithoutProxy(), master: cli.DefineMasterFlags(set), config: names.DefaultConfig()}
+	f := &dnsFlags{set: set, loggingFlags: defineLoggingFlags(set), way: cli.DefineAccessFlags(set).WithoutProxy(), master: cli.DefineMasterFlags(set), config: clusterdns.DefaultConfig()}
 	c := &f.config
 	set.PathVar(&f.file, "config", "Mesos-DNS configuration file (default: "+dnsConfigFile+", if it exists)")
-	set.TextFunc("domain", c.Domain, "domain suffix of all names", flags.Into(&c.Domain, names.ParseDomain))
+	set.TextFunc("domain", c.Domain, "domain suffix of all names", flags.Into(&c.Domain, clusterdns.ParseDomain))
 	set.TextVar(&c.Listener, "listener", "IP address to listen on for DNS queries")
 	set.Uint16Var(&c.Port, "port", "DNS port")
 	set.TextVar(&c.HTTPListener, "http_listener", "IP address to listen on for API requests")
@@ -48,7 +48,10 @@ func newDNSFlags(set *flags.Set) *dnsFlags {
 	set.Uint32Var(&c.TTL, "ttl", "time to live of answers in seconds")
 	set.Uint16Var(&c.SRVRecordDefaultWeight, "srv_record_default_weight", "weight of SRV records")
 	set.TextFunc("ip_sources", "netinfo,mesos,host", "sources of task addresses, first match wins: netinfo (container networks), mesos, docker (labels), host (agent)",
-		func(text string) (err error) { c.IPSources, err = names.ParseSources(cli.SplitList(text)); return err })
+		func(text string) (err error) {
+			c.IPSources, err = clusterdns.ParseSources(cli.SplitList(text))
+			return err
+		})
 	set.BoolVar(&c.EnforceRFC952, "enforce_rfc952", "limit labels to RFC 952: at most 24 characters, starting with a letter")
 	set.TextFunc("masters", "", "masters to name master0, master1 and so on: IP:port,… (default: from --master)",
 		func(text string) error { c.Masters = cli.SplitList(text); return nil })
@@ -120,8 +123,8 @@ func (f *dnsFlags) derive() (err error) {
 
 func (f *dnsFlags) check() error {
 	c := &f.config
-	_, noListener := names.ParseResolver(c.Listener)
-	_, noPages := names.ParseResolver(c.HTTPListener)
+	_, noListener := clusterdns.ParseResolver(c.Listener)
+	_, noPages := clusterdns.ParseResolver(c.HTTPListener)
 	return errors.Join(
 		f.set.OneOf("mesos_authentication", "", "basic"),
 		f.set.OneOf("iam_config_file", ""),
@@ -155,7 +158,7 @@ func (f *dnsFlags) takeCredentials(text string) error {
 
 func parseResolvers(text string) (resolvers []string, err error) {
 	for _, item := range cli.SplitList(text) {
-		resolver, err := names.ParseResolver(item)
+		resolver, err := clusterdns.ParseResolver(item)
 		if err != nil {
 			return nil, err
 		}
@@ -174,7 +177,7 @@ func parseZones(text string) (map[string][]string, error) {
 	}
 	zones := map[string][]string{}
 	for name, list := range given {
-		zone, err := names.ParseDomain(name)
+		zone, err := clusterdns.ParseDomain(name)
 		if err != nil {
 			return nil, err
 		}
@@ -182,7 +185,7 @@ func parseZones(text string) (map[string][]string, error) {
 			return nil, fmt.Errorf("no name server for %s", name)
 		}
 		for _, item := range list {
-			resolver, err := names.ParseResolver(item)
+			resolver, err := clusterdns.ParseResolver(item)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", name, err)
 			}
@@ -203,7 +206,7 @@ func hostResolvers() ([]string, error) {
 	}
 	var found []string
 	for _, server := range host.Servers {
-		if resolver, err := names.ParseResolver(server); err == nil && !names.IsOwn(server) {
+		if resolver, err := clusterdns.ParseResolver(server); err == nil && !clusterdns.IsOwn(server) {
 			found = append(found, resolver)
 		}
 	}

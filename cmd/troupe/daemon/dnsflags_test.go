@@ -14,7 +14,7 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/spf13/pflag"
 
-	names "github.com/troupe-project/troupe/cluster/dns"
+	"github.com/troupe-project/troupe/cluster/dns"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
@@ -102,7 +102,7 @@ func TestDNSWithOldMaster(t *testing.T) {
 	if _, err := f.complete(); err != nil {
 		t.Fatal(err)
 	}
-	server := names.NewServer(f.config)
+	server := dns.NewServer(f.config)
 	follower := &dnsFollower{dnsFlags: f, zone: server.Zone, log: zerolog.Nop(), loaded: make(chan struct{})}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
@@ -127,7 +127,7 @@ func TestFailedFrameworkLookupIsRepeated(t *testing.T) {
 		http.Error(w, "broken", http.StatusInternalServerError)
 	}))
 	defer master.Close()
-	follower := &dnsFollower{dnsFlags: &dnsFlags{}, zone: names.NewZone(names.Naming{}), log: zerolog.Nop()}
+	follower := &dnsFollower{dnsFlags: &dnsFlags{}, zone: dns.NewZone(dns.Naming{}), log: zerolog.Nop()}
 	news := make(chan struct{}, 1)
 	news <- struct{}{}
 	leader := cli.Endpoint{Access: cli.Access{Scheme: "http", Client: master.Client()}, Address: strings.TrimPrefix(master.URL, "http://")}

@@ -18,7 +18,7 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/spf13/cobra"
 
-	identity "github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/invitation"
 	"github.com/troupe-project/troupe/cluster/transport"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
@@ -125,7 +125,7 @@ func checkMaster() error {
 	if !isService("is-active", "troupe-master") {
 		return errors.New("the service troupe-master isn't running; start it with `sudo systemctl enable --now troupe-master`")
 	}
-	if _, err := identity.ReadCredential(cli.HostCredentialFile, zerolog.Nop()); err != nil {
+	if _, err := access.ReadCredential(cli.HostCredentialFile, zerolog.Nop()); err != nil {
 		return fmt.Errorf("%w; list other principals in a separate file, as docs/security.md describes", err)
 	}
 	return nil

@@ -18,7 +18,7 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/spf13/cobra"
 
-	identity "github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/balancer"
 	"github.com/troupe-project/troupe/cmd/node"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
@@ -137,7 +137,7 @@ func (f *balancerFlags) client() (*http.Client, error) {
 		return client, nil
 	}
 	user, err := login(flag, text)
-	return cli.WithCredential(client, &identity.Credential{Principal: user.Principal, Secret: user.Secret}), err
+	return cli.WithCredential(client, &access.Credential{Principal: user.Principal, Secret: user.Secret}), err
 }
 
 // balancer creates the balancer according to the flags.

@@ -16,7 +16,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon"
-	identity "github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/access"
 	marathonapi "github.com/troupe-project/troupe/cluster/api/marathon"
 	"github.com/troupe-project/troupe/cluster/otlp"
 	"github.com/troupe-project/troupe/cluster/predecessor"
@@ -82,7 +82,7 @@ When invoked as marathon, the program also reads /etc/marathon/conf, where the f
 func newMarathonFlags(set *flags.Set) *marathonFlags {
 	defer set.Section("")()
 	f := &marathonFlags{
-		serviceFlags: newServiceFlags(set, "marathon", identity.MarathonEndpoints,
+		serviceFlags: newServiceFlags(set, "marathon", access.MarathonEndpoints,
 			mesos.FrameworkInfo_Capability_GPU_RESOURCES, // Otherwise agents with GPUs are not offered.
 			mesos.FrameworkInfo_Capability_REGION_AWARE), // Otherwise agents in other regions are not offered.
 		firstPort: 10000, lastPort: 20000, launchesPerOffer: 5,

@@ -16,13 +16,13 @@ import (
 	"github.com/rs/zerolog"
 	"software.sslmate.com/src/go-pkcs12"
 
-	identity "github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/invitation"
 	"github.com/troupe-project/troupe/cluster/provider"
 	"github.com/troupe-project/troupe/cmd/node"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	rights "github.com/troupe-project/troupe/isolation/linux"
+	"github.com/troupe-project/troupe/isolation/linux"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -49,28 +49,28 @@ func defineProofFlags(set *flags.Set, authorizers, credentials, usage string) *p
 	set.PathVar(&f.tokenKey, "jwt_secret_key", "file with the secret key for signing tokens (HS256)")
 	set.JSONFileVar(&f.acls, "acls", "permissions of principals, as JSON or file path: {\"permissive\":false,\"run_tasks\":[…],…}")
 	set.JSONFunc("firewall_rules", `HTTP endpoints to disable, in JSON: {"disabled_endpoints":{"paths":["/files/browse"]}}`,
-		flags.Into(&f.disabled, identity.ParseFirewallRules))
+		flags.Into(&f.disabled, access.ParseFirewallRules))
 	set.TextVar(&f.authorizers, authorizers, "authorizer: local (uses --acls) or a compiled-in one")
 	return f
 }
 
 // read reads the files in flags. The authorizer is nil if everything is permitted.
-func (f *proofFlags) read(credentialsFlag, authorizersFlag string, log zerolog.Logger) (setup identity.Setup, authorizer identity.Authorizer, err error) {
-	setup = identity.Setup{ACLs: f.acls, Log: log}
+func (f *proofFlags) read(credentialsFlag, authorizersFlag string, log zerolog.Logger) (setup access.Setup, authorizer access.Authorizer, err error) {
+	setup = access.Setup{ACLs: f.acls, Log: log}
 	var wrongCredentials, wrongReaders, wrongKey error
 	if f.credentials != "" {
-		setup.Credentials, wrongCredentials = identity.ReadCredentials(f.credentials, log)
+		setup.Credentials, wrongCredentials = access.ReadCredentials(f.credentials, log)
 	}
 	if f.readers != "" && setup.Credentials != nil {
-		var readers *identity.Credentials
-		if readers, wrongReaders = identity.ReadCredentials(f.readers, zerolog.Nop()); wrongReaders == nil { // All users of the host may read it.
+		var readers *access.Credentials
+		if readers, wrongReaders = access.ReadCredentials(f.readers, zerolog.Nop()); wrongReaders == nil { // All users of the host may read it.
 			setup.Credentials.AddReaders(readers)
 		}
 	}
 	if f.tokenKey != "" {
-		setup.Tokens, wrongKey = identity.ReadTokens(f.tokenKey, log)
+		setup.Tokens, wrongKey = access.ReadTokens(f.tokenKey, log)
 	}
-	authorizer, wrongRules := identity.NewAuthorizer(f.authorizers, setup)
+	authorizer, wrongRules := access.NewAuthorizer(f.authorizers, setup)
 	if f.authorizers == "local" {
 		authorizersFlag = "acls"
 	}
@@ -79,14 +79,14 @@ func (f *proofFlags) read(credentialsFlag, authorizersFlag string, log zerolog.L
 }
 
 // authenticators returns the listed authenticators, which the flag `demand` requires.
-func authenticators(setup identity.Setup, demand, schemes, credentialsFlag string) ([]identity.Authenticator, error) {
-	var all []identity.Authenticator
+func authenticators(setup access.Setup, demand, schemes, credentialsFlag string) ([]access.Authenticator, error) {
+	var all []access.Authenticator
 	for _, scheme := range cli.SplitList(schemes) {
-		authenticator, err := identity.NewAuthenticator(scheme, setup)
+		authenticator, err := access.NewAuthenticator(scheme, setup)
 		switch {
-		case errors.Is(err, identity.ErrNoCredentials):
+		case errors.Is(err, access.ErrNoCredentials):
 			return nil, fmt.Errorf("flag --%s requires --%s, a file with accepted credentials", demand, credentialsFlag)
-		case errors.Is(err, identity.ErrNoKey):
+		case errors.Is(err, access.ErrNoKey):
 			return nil, fmt.Errorf("flag --%s requires --jwt_secret_key, the key for signing tokens", demand)
 		case err != nil:
 			return nil, err
@@ -101,7 +101,7 @@ func authenticators(setup identity.Setup, demand, schemes, credentialsFlag strin
 
 // demand is a flag that requires authentication for a realm.
 type demand struct {
-	realm   identity.Realm
+	realm   access.Realm
 	set     bool
 	flag    string
 	schemes string
@@ -109,18 +109,18 @@ type demand struct {
 
 // closeRealms enables authentication for the realms selected by flags, including the one that is specific to this
 // daemon.
-func (f *proofFlags) closeRealms(g *identity.Guard, setup identity.Setup, credentialsFlag string, own demand) (err error) {
-	g.Disabled, g.Authenticators = f.disabled, map[identity.Realm][]identity.Authenticator{}
+func (f *proofFlags) closeRealms(g *access.Guard, setup access.Setup, credentialsFlag string, own demand) (err error) {
+	g.Disabled, g.Authenticators = f.disabled, map[access.Realm][]access.Authenticator{}
 	known := setup.Credentials
 	if !slices.Contains(cli.SplitList(f.schemes), "basic") {
 		known = nil // the secrets don't give access to the HTTP API
 	}
-	if g.Logins = identity.NewLogins(known, setup.Tokens); g.Logins != nil {
+	if g.Logins = access.NewLogins(known, setup.Tokens); g.Logins != nil {
 		g.Logins.Reserved = setup.Credentials
 	}
 	for _, demand := range []demand{
-		{identity.ReadOnly, f.readOnly, "authenticate_http_readonly", f.schemes},
-		{identity.ReadWrite, f.readWrite, "authenticate_http_readwrite", f.schemes},
+		{access.ReadOnly, f.readOnly, "authenticate_http_readonly", f.schemes},
+		{access.ReadWrite, f.readWrite, "authenticate_http_readwrite", f.schemes},
 		own,
 	} {
 		if !demand.set {
@@ -129,7 +129,7 @@ func (f *proofFlags) closeRealms(g *identity.Guard, setup identity.Setup, creden
 		if g.Authenticators[demand.realm], err = authenticators(setup, demand.flag, demand.schemes, credentialsFlag); err != nil {
 			return err
 		}
-		if g.Logins != nil && demand.realm != identity.Executor {
+		if g.Logins != nil && demand.realm != access.Executor {
 			g.Authenticators[demand.realm] = append(g.Authenticators[demand.realm], g.Logins)
 		}
 	}
@@ -153,7 +153,7 @@ type masterProofFlags struct {
 
 func defineMasterProofFlags(set *flags.Set) *masterProofFlags {
 	defer set.Section("Authentication and authorization")()
-	f := &masterProofFlags{timeout: 15 * time.Second, authenticator: identity.ByCredential, proofFlags: defineProofFlags(set, "authorizers", "credentials",
+	f := &masterProofFlags{timeout: 15 * time.Second, authenticator: access.ByCredential, proofFlags: defineProofFlags(set, "authorizers", "credentials",
 		"file with accepted credentials: {\"credentials\":[{\"principal\":…,\"secret\":…}]}, or a principal and secret per line")}
 	set.BoolVar(&f.agents, "authenticate_agents", "require agents to authenticate, with credentials or a certificate")
 	set.BoolVar(&f.frameworks, "authenticate_frameworks", "require frameworks to authenticate, except HTTP frameworks")
@@ -180,7 +180,7 @@ func (f *masterProofFlags) apply(options *node.MasterOptions, log zerolog.Logger
 	if err != nil {
 		return err
 	}
-	wire := &identity.Wire{Timeout: f.timeout, Authorizer: authorizer}
+	wire := &access.Wire{Timeout: f.timeout, Authorizer: authorizer}
 	if f.invitations != "" {
 		directory := invitation.Directory(f.invitations)
 		hosts, err := directory.Hosts(log)
@@ -201,23 +201,23 @@ func (f *masterProofFlags) apply(options *node.MasterOptions, log zerolog.Logger
 		return errors.New("flag --authorize_frameworks requires --acls")
 	}
 	schemes := cmp.Or(f.frameworkSchemes, f.schemes)
-	options.Access = &identity.Guard{Group: identity.MasterEndpoints, Prefix: "mesos-master-", Authorizer: authorizer}
-	if err = f.closeRealms(options.Access, setup, file, demand{identity.Scheduler, f.httpFrameworks, "authenticate_http_frameworks", schemes}); err != nil {
+	options.Access = &access.Guard{Group: access.MasterEndpoints, Prefix: "mesos-master-", Authorizer: authorizer}
+	if err = f.closeRealms(options.Access, setup, file, demand{access.Scheduler, f.httpFrameworks, "authenticate_http_frameworks", schemes}); err != nil {
 		return err
 	}
 	for _, scheme := range cli.SplitList(schemes) {
-		if authenticator, err := identity.NewAuthenticator(scheme, setup); err == nil { // otherwise there are no credentials to check
+		if authenticator, err := access.NewAuthenticator(scheme, setup); err == nil { // otherwise there are no credentials to check
 			options.Access.Optional = append(options.Access.Optional, authenticator)
 		}
 	}
 	if options.Access.Logins != nil {
 		options.Access.Optional = append(options.Access.Optional, options.Access.Logins)
 	}
-	if wire.Authenticator, err = identity.NewNodeAuthenticator(f.authenticator, setup); err != nil {
+	if wire.Authenticator, err = access.NewNodeAuthenticator(f.authenticator, setup); err != nil {
 		return inFlag("authenticators", err)
 	}
 	if f.rateLimits != nil {
-		if wire.RateLimits, err = identity.NewRateLimits(f.rateLimits); err != nil {
+		if wire.RateLimits, err = access.NewRateLimits(f.rateLimits); err != nil {
 			return inFlag("rate_limits", err)
 		}
 		options.Access.RateLimits = wire.RateLimits
@@ -271,12 +271,12 @@ func (f *masterProofFlags) proveMasters(options *node.MasterOptions, log zerolog
 	case options.Wire.Authenticator == nil:
 		return errors.New("flag --credential requires --credentials, which the other masters check it against")
 	}
-	own, err := identity.ReadCredential(f.credential, log)
+	own, err := access.ReadCredential(f.credential, log)
 	if err != nil {
 		return inFlag("credential", err)
 	}
 	options.Quorum.Principal = own.Principal
-	options.Wire.Own, err = identity.NewAuthenticatee(identity.ByCredential, f.credential, log)
+	options.Wire.Own, err = access.NewAuthenticatee(access.ByCredential, f.credential, log)
 	return inFlag("credential", err)
 }
 
@@ -286,14 +286,14 @@ type agentProofFlags struct {
 	executors  bool
 	credential string // path
 	proof      string
-	backoff    identity.Backoff
+	backoff    access.Backoff
 }
 
 func defineAgentProofFlags(set *flags.Set) *agentProofFlags {
 	defer set.Section("Authentication and authorization")()
 	f := &agentProofFlags{
-		proof:      identity.ByCredential,
-		backoff:    identity.Backoff{Min: 5 * time.Second, Max: time.Minute, Factor: time.Second},
+		proof:      access.ByCredential,
+		backoff:    access.Backoff{Min: 5 * time.Second, Max: time.Minute, Factor: time.Second},
 		proofFlags: defineProofFlags(set, "authorizer", "http_credentials", "file with accepted credentials, in the format of the master's --credentials"),
 	}
 	set.BoolVar(&f.executors, "authenticate_http_executors", "require HTTP executors to authenticate with a token from the agent; requires --jwt_secret_key")
@@ -308,31 +308,31 @@ func defineAgentProofFlags(set *flags.Set) *agentProofFlags {
 func (f *agentProofFlags) apply(options *node.AgentOptions, log zerolog.Logger) error {
 	const file = "http_credentials"
 	setup, authorizer, err := f.read(file, "authorizer", log)
-	own, wrongOwn := identity.NewAuthenticatee(f.proof, f.credential, log)
+	own, wrongOwn := access.NewAuthenticatee(f.proof, f.credential, log)
 	ownFlag := "credential"
-	if f.proof != identity.ByCredential {
+	if f.proof != access.ByCredential {
 		ownFlag = "authenticatee"
 	}
 	if err = errors.Join(err, inFlag(ownFlag, wrongOwn)); err != nil {
 		return err
 	}
-	options.Access = &identity.Guard{Group: identity.AgentEndpoints, Prefix: "mesos-agent-", Authorizer: authorizer}
-	setup.Masters = &identity.Masters{}
+	options.Access = &access.Guard{Group: access.AgentEndpoints, Prefix: "mesos-agent-", Authorizer: authorizer}
+	setup.Masters = &access.Masters{}
 	options.Masters = setup.Masters
-	if err = f.closeRealms(options.Access, setup, file, demand{identity.Executor, f.executors, "authenticate_http_executors", "jwt"}); err != nil {
+	if err = f.closeRealms(options.Access, setup, file, demand{access.Executor, f.executors, "authenticate_http_executors", "jwt"}); err != nil {
 		return err
 	}
 	if f.readWrite && setup.Tokens != nil && !slices.Contains(cli.SplitList(f.schemes), "jwt") {
 		// Executors use /api/v1 to launch nested containers.
-		options.Access.Authenticators[identity.ReadWrite] = append(options.Access.Authenticators[identity.ReadWrite], identity.ExecutorTokens{Tokens: setup.Tokens})
+		options.Access.Authenticators[access.ReadWrite] = append(options.Access.Authenticators[access.ReadWrite], access.ExecutorTokens{Tokens: setup.Tokens})
 	}
 	options.ExecutorTokens = setup.Tokens
-	options.Wire = &identity.Wire{Backoff: f.backoff, Authorizer: authorizer, Own: own}
+	options.Wire = &access.Wire{Backoff: f.backoff, Authorizer: authorizer, Own: own}
 	return nil
 }
 
 // defineRightsFlags defines the flags for the permissions of containers.
-func defineRightsFlags(set *flags.Set, options *rights.Options) {
+func defineRightsFlags(set *flags.Set, options *linux.Options) {
 	defer set.Section("Isolation")()
 	flags.MessageVar(set, &options.Effective, "effective_capabilities", `default capabilities of containers, in JSON: {"capabilities":["NET_RAW",…]} (with linux/capabilities)`)
 	flags.MessageVar(set, &options.Bounding, "bounding_capabilities", "maximum capabilities of containers, in JSON as in --effective_capabilities")

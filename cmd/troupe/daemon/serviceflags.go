@@ -14,7 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
-	identity "github.com/troupe-project/troupe/cluster/access"
+	clusteraccess "github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/gateway"
 	"github.com/troupe-project/troupe/cluster/client"
 	"github.com/troupe-project/troupe/cluster/election"
@@ -54,7 +54,7 @@ type serviceFlags struct {
 }
 
 // newServiceFlags returns the defaults of a framework with these capabilities, in addition to the common ones.
-func newServiceFlags(set *flags.Set, daemon string, group identity.Group, more ...mesos.FrameworkInfo_Capability_Type) serviceFlags {
+func newServiceFlags(set *flags.Set, daemon string, group clusteraccess.Group, more ...mesos.FrameworkInfo_Capability_Type) serviceFlags {
 	info := &mesos.FrameworkInfo{Name: new(daemon), User: new(""), Principal: new(""), WebuiUrl: new(""), Checkpoint: new(true)}
 	for _, capability := range append([]mesos.FrameworkInfo_Capability_Type{
 		mesos.FrameworkInfo_Capability_TASK_KILLING_STATE,
@@ -66,7 +66,7 @@ func newServiceFlags(set *flags.Set, daemon string, group identity.Group, more .
 	return serviceFlags{
 		daemon: daemon, set: set, way: cli.DefineAccessFlags(set).WithoutProxy(), master: cli.DefineMasterPlace(set),
 		loggingFlags: defineLoggingFlags(set), traceFlags: defineTraceFlags(set),
-		serviceGuard:    serviceGuard{group: group, realm: string(identity.Marathon)},
+		serviceGuard:    serviceGuard{group: group, realm: string(clusteraccess.Marathon)},
 		options:         driver.Options{Info: info, HTTP: &client.Config{}, StateDir: defaultServiceDir(daemon)},
 		failoverTimeout: 604800, refuse: 5000, settings: defaultServiceSettings(daemon, os.Args[0]), sessionTimeout: 10000,
 		config: defineConfigFlags(set, daemon),
@@ -134,7 +134,7 @@ func (f *serviceFlags) begin(log zerolog.Logger, via string) (*service, error) {
 	instance, wrongInstance := f.instance()
 	own, _ := f.way.Credential() // Access has reported errors.
 	if f.options.HTTP.Secret != "" {
-		own = &identity.Credential{Principal: f.options.Info.GetPrincipal(), Secret: f.options.HTTP.Secret}
+		own = &clusteraccess.Credential{Principal: f.options.Info.GetPrincipal(), Secret: f.options.HTTP.Secret}
 	}
 	// Reservations, volumes and changes of roles must name the principal that the master has authenticated.
 	if own != nil && !f.set.Changed("mesos_authentication_principal") {
@@ -145,7 +145,7 @@ func (f *serviceFlags) begin(log zerolog.Logger, via string) (*service, error) {
 		return nil, cli.UsageError{Err: err}
 	}
 	if f.byMasters {
-		api.Access.Authenticators[identity.Marathon] = append(api.Access.Authenticators[identity.Marathon], &identity.Masters{
+		api.Access.Authenticators[clusteraccess.Marathon] = append(api.Access.Authenticators[clusteraccess.Marathon], &clusteraccess.Masters{
 			Client: access.Client, Leader: func(ctx context.Context) (string, error) {
 				leader, err := f.master.Leader(ctx, f.way)
 				return leader.Scheme + "://" + leader.Address, err
@@ -157,7 +157,7 @@ func (f *serviceFlags) begin(log zerolog.Logger, via string) (*service, error) {
 		return nil, err
 	}
 	api.Address, api.Log = at.address, log
-	api.Service = identity.Service{Name: f.options.Info.GetName(), Principal: f.options.Info.GetPrincipal()}
+	api.Service = clusteraccess.Service{Name: f.options.Info.GetName(), Principal: f.options.Info.GetPrincipal()}
 	if api.Service.Principal == "" && own != nil { // The master assigns it to the framework.
 		api.Service.Principal = own.Principal
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	gateway "github.com/troupe-project/troupe/cluster/api"
+	clusterapi "github.com/troupe-project/troupe/cluster/api"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 )
 
@@ -161,7 +161,7 @@ func (e *apiAddress) close() {
 
 // serve answers requests until the returned function is called.
 func (e *apiAddress) serve(handler http.Handler, log zerolog.Logger) (stop func()) {
-	server := gateway.Server(handler)
+	server := clusterapi.Server(handler)
 	for _, listener := range e.listeners {
 		go func() {
 			if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	identity "github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/gateway"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
@@ -101,7 +101,7 @@ func (f *serviceFlags) readSecret() error {
 	}
 	content, err := text.ReadFile(f.secretFile)
 	f.options.HTTP.Secret = text.Trim(content)
-	return inFlag("mesos_authentication_secret_file", identity.WithoutSecret(err))
+	return inFlag("mesos_authentication_secret_file", access.WithoutSecret(err))
 }
 
 // shown returns the flags for /v2/info. Clients expect numbers and booleans if the defaults have these types.
@@ -140,7 +140,7 @@ func hostname(otherwise string) string {
 
 // serviceGuard configures access to the API.
 type serviceGuard struct {
-	group              identity.Group
+	group              access.Group
 	credentials, realm string
 	readers            string // in the format of credentials
 	byMasters          bool
@@ -160,8 +160,8 @@ func (f *serviceGuard) define(set *flags.Set) {
 // guard requires credentials from clients if any are configured, and determines who has read-only access. Standby
 // instances forward the clients' credentials. own is the credential for the master, which forwards requests of its users
 // with tokens for this principal; nil: there is none.
-func (f *serviceGuard) guard(own *identity.Credential) (api gateway.Config, err error) {
-	var accepted []identity.Authenticator
+func (f *serviceGuard) guard(own *access.Credential) (api gateway.Config, err error) {
+	var accepted []access.Authenticator
 	switch {
 	case f.credentials != "":
 		var basic realm
@@ -175,9 +175,9 @@ func (f *serviceGuard) guard(own *identity.Credential) (api gateway.Config, err 
 		return api, nil
 	}
 	if own != nil && own.Secret != "" {
-		accepted = append(accepted, identity.NewServiceTokens(own.Secret))
+		accepted = append(accepted, access.NewServiceTokens(own.Secret))
 	}
-	api.Access = &identity.Guard{Group: f.group, Authenticators: map[identity.Realm][]identity.Authenticator{identity.Marathon: accepted}}
+	api.Access = &access.Guard{Group: f.group, Authenticators: map[access.Realm][]access.Authenticator{access.Marathon: accepted}}
 	return api, nil
 }
 
@@ -187,7 +187,7 @@ func (f *serviceGuard) basic() (basic realm, reader string, err error) {
 	if err != nil {
 		return basic, "", err
 	}
-	known := []identity.Credential{user}
+	known := []access.Credential{user}
 	if f.readers != "" {
 		one, err := login("http_readonly_credentials", f.readers)
 		if err != nil {
@@ -201,21 +201,21 @@ func (f *serviceGuard) basic() (basic realm, reader string, err error) {
 	if strings.ContainsFunc(f.realm, func(c rune) bool { return c == '"' || c == '\\' || !unicode.IsPrint(c) }) {
 		return basic, "", errors.New("flag --http_realm: expected text without quotation marks and backslashes")
 	}
-	return realm{identity.Basic{Credentials: identity.NewCredentials(known...)}, f.realm}, reader, nil
+	return realm{access.Basic{Credentials: access.NewCredentials(known...)}, f.realm}, reader, nil
 }
 
 // login parses a flag with user:password.
-func login(flag, value string) (identity.Credential, error) {
+func login(flag, value string) (access.Credential, error) {
 	user, password, found := strings.Cut(value, ":")
 	if !found || user == "" || password == "" {
-		return identity.Credential{}, fmt.Errorf("flag --%s: expected user:password", flag)
+		return access.Credential{}, fmt.Errorf("flag --%s: expected user:password", flag)
 	}
-	return identity.Credential{Principal: user, Secret: password}, nil
+	return access.Credential{Principal: user, Secret: password}, nil
 }
 
 // realm is HTTP basic authentication with a custom realm name.
 type realm struct {
-	identity.Basic
+	access.Basic
 	name string
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
-	identity "github.com/troupe-project/troupe/cluster/access"
+	clusteraccess "github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/client"
 	"github.com/troupe-project/troupe/cmd/driver"
 	"github.com/troupe-project/troupe/cmd/internal/memory"
@@ -158,7 +158,7 @@ func (f *executeFlags) run(command *cobra.Command) error {
 		return err
 	}
 	if *f.principal != "" {
-		access.Client = cli.WithCredential(access.Client, &identity.Credential{Principal: *f.principal, Secret: *f.secret})
+		access.Client = cli.WithCredential(access.Client, &clusteraccess.Credential{Principal: *f.principal, Secret: *f.secret})
 	}
 	source, err := f.master.Source(access)
 	if err != nil {

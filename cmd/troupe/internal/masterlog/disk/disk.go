@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	member "github.com/troupe-project/troupe/actors/quorum"
+	quorumactor "github.com/troupe-project/troupe/actors/quorum"
 	"github.com/troupe-project/troupe/cluster/quorum"
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
@@ -21,7 +21,7 @@ type Logs struct{}
 
 // Backup implements masterlog.Access.
 func (Logs) Backup(workDir string) (registry.Backup, error) {
-	survivor, err := quorum.ReadOffline(workDir, member.Contents)
+	survivor, err := quorum.ReadOffline(workDir, quorumactor.Contents)
 	if errors.Is(err, quorum.ErrInUse) {
 		err = fmt.Errorf("%w; stop the master first, or leave out --work_dir", err)
 	}
@@ -54,7 +54,7 @@ func (Logs) Recover(out io.Writer, workDir string, dryRun bool) error {
 	if dryRun {
 		use = quorum.ReadOffline
 	}
-	survivor, err := use(workDir, member.Contents)
+	survivor, err := use(workDir, quorumactor.Contents)
 	if errors.Is(err, quorum.ErrInUse) {
 		err = fmt.Errorf("%w; stop all masters first", err)
 	}
