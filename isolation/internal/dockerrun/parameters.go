@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/internal/seccomp"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/pattern"
 )
 
 // Options contains the parameters of a container.
@@ -218,13 +218,13 @@ func (o *Options) addLimit(value string) error {
 
 // The kernel has separate values of these settings for each network and IPC namespace. Others would change the host.
 var (
-	networkSysctl = regexp.MustCompile(`^net(\.[\w-]+)+$`)
-	ipcSysctl     = regexp.MustCompile(`^(kernel\.(msgmax|msgmnb|msgmni|sem|shmall|shmmax|shmmni|shm_rmid_forced)|fs\.mqueue\.\w+)$`)
+	networkSysctl = pattern.Of(`^net(\.[\w-]+)+$`)
+	ipcSysctl     = pattern.Of(`^(kernel\.(msgmax|msgmnb|msgmni|sem|shmall|shmmax|shmmni|shm_rmid_forced)|fs\.mqueue\.\w+)$`)
 )
 
 func (o *Options) addSysctl(value string) error {
 	name, setting, found := strings.Cut(value, "=")
-	switch network, ipc := networkSysctl.MatchString(name), ipcSysctl.MatchString(name); {
+	switch network, ipc := networkSysctl().MatchString(name), ipcSysctl().MatchString(name); {
 	case !found:
 		return errors.New("expected NAME=VALUE, such as net.core.somaxconn=1024")
 	case !network && !ipc:
