@@ -159,6 +159,25 @@ apps:
 	a.run(0, []string{"nothing to change"}, "apply", "--var=db=touch up; exec sleep 1000", "shop.yaml")
 }
 
+// The same applies to a pod.
+func TestApplyFixesPod(t *testing.T) {
+	t.Parallel()
+	a := startApplied(t)
+	a.write("shop.yaml", `{id: /shop/api, cmd: exec sleep 1000, cpus: 0.1, mem: 32, dependencies: [/shop/db]}
+---
+id: /shop/db
+scheduling: {backoff: {backoff: 0.01}}
+containers:
+  - name: db
+    resources: {cpus: 0.1, mem: 32}
+    exec: {command: {shell: "${var.db}"}}
+    healthCheck: {exec: {command: {shell: test -e up}}, delaySeconds: 0, intervalSeconds: 0.1}
+`)
+	a.run(6, []string{"/shop/db: failed", "/shop/api: not complete"}, "apply", "--var=db=exit 1", "shop.yaml")
+	a.run(0, []string{"app /shop/api: running", "pod /shop/db: running"}, "apply", "--var=db=touch up; exec sleep 1000", "shop.yaml")
+	settled(t, a.marathon, "/shop/api", 1)
+}
+
 // An error in any definition prevents all changes. It names the file and the line.
 func TestInvalidFiles(t *testing.T) {
 	t.Parallel()

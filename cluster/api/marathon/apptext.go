@@ -69,7 +69,7 @@ func (g *Gateway) appendApp(text []byte, status *pb.AppStatus, e embeds) []byte 
 		rare("readinessCheckResults", objectsOf(status.Readiness))
 	}
 	if e.rollout && status.Rollout != nil {
-		rare("rollout", object{"ready": status.Rollout.Ready, "failures": status.Rollout.Failures})
+		rare("rollout", rolloutJSON(status.Rollout))
 	}
 	if !e.statsAt.IsZero() {
 		stats := taskStats(status, e.statsAt)

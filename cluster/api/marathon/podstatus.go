@@ -24,6 +24,9 @@ func (g *Gateway) podStatus(w http.ResponseWriter, r *http.Request, id string) {
 		return podStatusJSON(status, g.olderDefinitions(r.Context(), status))
 	})
 	if id != "" {
+		if g.embedsOf(r).rollout {
+			all[0]["rollout"] = rolloutJSON(found.Apps[0].Rollout)
+		}
 		web.Value(w, http.StatusOK, all[0])
 		return
 	}
@@ -31,6 +34,10 @@ func (g *Gateway) podStatus(w http.ResponseWriter, r *http.Request, id string) {
 }
 
 // olderDefinitions returns previous definitions that instances of a pod may still use, by version.
+func rolloutJSON(rollout *pb.Rollout) object {
+	return object{"ready": rollout.GetReady(), "failures": rollout.GetFailures()}
+}
+
 func (g *Gateway) olderDefinitions(ctx context.Context, status *pb.AppStatus) map[string]*pb.App {
 	older := func(record *pb.InstanceRecord) bool { return record.GetTask().GetVersion() != status.App.GetVersion() }
 	if !slices.ContainsFunc(status.Instances, older) {

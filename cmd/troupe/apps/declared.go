@@ -132,7 +132,6 @@ func isShownOnly(name string, _ any) bool { return IsStatus(name) }
 type Change struct {
 	begun    begunDeployment
 	rollouts []*rollout
-	pods     bool
 }
 
 // Begin changes apps and pods in one deployment.
@@ -144,13 +143,9 @@ func (d Declared) Begin(ctx context.Context, out io.Writer, definitions []Defini
 			body["versionInfo"] = one.VersionInfo
 		}
 		bodies = append(bodies, body)
-		if one.Pod {
-			change.pods = true
-			continue
-		}
-		r := &rollout{rollouts: d.rollouts, out: out, id: one.ID, seen: map[string]time.Time{}}
+		r := &rollout{rollouts: d.rollouts, out: out, id: one.ID, pod: one.Pod, seen: map[string]time.Time{}}
 		var err error
-		if r.before, err = d.rolloutOf(ctx, one.ID); err != nil && !cli.IsNotFound(err) {
+		if r.before, err = r.read(ctx); err != nil && !cli.IsNotFound(err) {
 			return nil, err
 		}
 		change.rollouts = append(change.rollouts, r)
@@ -167,8 +162,8 @@ func (d Declared) Begin(ctx context.Context, out io.Writer, definitions []Defini
 	return change, err
 }
 
-// fixes reports whether each deployment in the way waits for failing instances of an app in this change. Marathon
-// continues their other changes in the deployment that replaces them.
+// fixes reports whether each deployment in the way waits for failing instances of an app or pod in this change.
+// Marathon continues their other changes in the deployment that replaces them.
 func (c *Change) fixes(locked *lockedError) bool {
 	for _, id := range locked.ids {
 		if !slices.ContainsFunc(c.rollouts, func(r *rollout) bool { return r.before.Rollout.Failures > 0 && r.before.has(id) }) {
@@ -180,23 +175,16 @@ func (c *Change) fixes(locked *lockedError) bool {
 
 // Await waits until a change is complete, while so many others are awaited. It returns an error if new instances fail.
 func (d Declared) Await(ctx context.Context, change *Change, others int) error {
-	if len(change.rollouts) > 0 {
-		for _, r := range change.rollouts {
-			r.others = others
-		}
-		r, err := awaitRollouts(ctx, change.rollouts)
-		if failed, is := errors.AsType[*rolloutFailure](err); is && failed.over {
-			return cli.NotRunning(r.conclude(ctx, failed))
-		} else if is {
-			return cli.NotRunning(errors.Join(r.conclude(ctx, failed), change.concludeOthers(ctx, r)))
-		} else if err != nil {
-			return err
-		}
+	for _, r := range change.rollouts {
+		r.others = others
 	}
-	if change.pods {
-		return d.await(ctx, change.begun)
+	r, err := awaitRollouts(ctx, change.rollouts)
+	if failed, is := errors.AsType[*rolloutFailure](err); is && failed.over {
+		return cli.NotRunning(r.conclude(ctx, failed))
+	} else if is {
+		return cli.NotRunning(errors.Join(r.conclude(ctx, failed), change.concludeOthers(ctx, r)))
 	}
-	return nil
+	return err
 }
 
 // concludeOthers names the apps whose change is incomplete because another one has failed, and rolls them back if
@@ -207,12 +195,12 @@ func (c *Change) concludeOthers(ctx context.Context, failed *rollout) error {
 		if r == failed {
 			continue
 		}
-		app, err := r.rolloutOf(ctx, r.id)
+		app, err := r.read(ctx)
 		if err == nil && app.Rollout.Ready >= app.Instances {
 			continue
 		}
 		explanation := fmt.Sprintf("%s: not complete, because it is deployed together with %s.", r.id, failed.id)
-		if err == nil && *r.rollback {
+		if err == nil && *r.rollback && !r.pod {
 			var restored string
 			if restored, err = r.restore(ctx); err == nil {
 				explanation += " " + restored

@@ -44,11 +44,12 @@ func defineRollouts(set *flags.Set) rollouts {
 	}
 }
 
-// rollout is one change of an app.
+// rollout is one change of an app or a pod.
 type rollout struct {
 	rollouts
 	out    io.Writer // for messages
 	id     string
+	pod    bool
 	before shownApp
 	begun  begunDeployment
 	again  bool                 // The definition is that of an earlier change, which may be incomplete.
@@ -121,12 +122,19 @@ func (r *rollout) await(ctx context.Context) error {
 func awaitRollouts(ctx context.Context, all []*rollout) (*rollout, error) {
 	r, err := follow(ctx, slices.Clone(all))
 	if _, failed := errors.AsType[*rolloutFailure](err); err != nil && !failed && ctx.Err() != nil {
-		return r, fmt.Errorf("the deployment continues; run `troupe app cancel %s` to cancel it and roll back: %w", r.id, context.Cause(ctx))
+		var deployment shownDeployment
+		if !r.pod {
+			deployment.AffectedApps = []string{r.id}
+		}
+		return r, fmt.Errorf("the deployment continues; %s: %w", cancelAdvice(deployment), context.Cause(ctx))
 	}
 	return r, err
 }
 
 func follow(ctx context.Context, open []*rollout) (*rollout, error) {
+	if len(open) == 0 {
+		return nil, nil
+	}
 	var doing atomic.Pointer[string]
 	doing.Store(new("waiting for the deployment"))
 	timeout, others := *open[0].timeout, open[0].others
@@ -167,7 +175,7 @@ func follow(ctx context.Context, open []*rollout) (*rollout, error) {
 // look reads the state of the app, and reports whether its instances have changed.
 func (r *rollout) look(ctx context.Context) (progressed bool, err error) {
 	ready, old := r.app.Rollout.Ready, r.old()
-	if r.app, err = r.rolloutOf(ctx, r.id); cli.IsNotFound(err) {
+	if r.app, err = r.read(ctx); cli.IsNotFound(err) {
 		return false, &rolloutFailure{reason: "it was deleted meanwhile", over: true}
 	} else if err != nil {
 		return false, err
@@ -201,6 +209,9 @@ func (r *rollout) pullProgress(ctx context.Context) string {
 
 // outcome reports whether the change is complete, or why it has failed.
 func (r *rollout) outcome(ctx context.Context, app shownApp) (done bool, err error) {
+	if r.pod {
+		return r.podOutcome(app)
+	}
 	deploying := app.has(r.begun.DeploymentID)
 	if !deploying && app.Version < r.begun.Version { // An identical definition makes no new version. Versions are times.
 		r.again, r.begun.Version = true, app.Version
@@ -262,6 +273,9 @@ func (r *rollout) conclude(ctx context.Context, failed *rolloutFailure) error {
 		for _, line := range r.lastOutput(ctx, failure.TaskID) {
 			explanation += "\n  > " + cli.Printable(line)
 		}
+	}
+	if r.pod { // Marathon can't roll back pods.
+		return errors.New(explanation + "\nFix the pod, or restore its previous file, and run the command again.")
 	}
 	if *r.rollback {
 		restored, err := r.restore(ctx)
