@@ -261,6 +261,11 @@ func (a shownApp) failedCheck() string {
 }
 
 func (a shownApp) status(waits map[string]string) string {
+	for _, task := range a.Tasks {
+		if task.State == "TASK_UNREACHABLE" && len(task.LocalVolumes) > 0 {
+			return "waiting for the unreachable host " + cli.Printable(task.Host) + ", which has its persistent volumes"
+		}
+	}
 	switch {
 	case waits[a.ID] != "":
 		return waits[a.ID]
