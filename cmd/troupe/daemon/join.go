@@ -51,6 +51,9 @@ the agent.`,
 		if err != nil {
 			return err
 		}
+		if err := checkAuthorization(master, member.Daemons["master"], operatorFlags("master")); err != nil {
+			return err
+		}
 		member.Hostname = agentName(member.Hostname)
 		if err := becomeMember(command.Context(), master, member); err != nil {
 			return err
@@ -60,7 +63,7 @@ the agent.`,
 			return err
 		}
 		fmt.Fprintf(command.OutOrStdout(), "%s joined the cluster, which has %d agents\n", ownAgentName(), len(agents))
-		warnOfNames(command.Context(), command.ErrOrStderr(), agents)
+		warnOfNames(command.Context(), command.ErrOrStderr(), net.DefaultResolver, agents)
 		warnOfFlags(command.ErrOrStderr(), master, member.Daemons)
 		return nil
 	}
@@ -86,6 +89,18 @@ func checkNoCluster() error {
 	path := filepath.Join(configDir, "agent.yaml")
 	if content, _ := os.ReadFile(path); configuredHere && !strings.Contains(string(content), accessBegin) { // else from an earlier join
 		return fmt.Errorf("this host already belongs to a cluster: %s sets its master or certificate", path)
+	}
+	return nil
+}
+
+// checkAuthorization returns an error if a new master lacks the authorization flags of the inviting one. It accepts the
+// credentials of all hosts and clients, so they would have all permissions whenever it leads.
+func checkAuthorization(master string, theirs, own []string) error {
+	for _, flag := range []string{"acls", "authorizers"} {
+		if slices.Contains(theirs, flag) && !slices.Contains(own, flag) {
+			return fmt.Errorf("the master %s sets %s, and a master without it would allow everything; set the same in %s/master.yaml on this host, and run this command again",
+				master, flag, configDir)
+		}
 	}
 	return nil
 }
@@ -238,7 +253,7 @@ func awaitAgent(ctx context.Context) ([]listedAgent, error) {
 }
 
 // warnOfNames prints the agents whose names this host can't resolve.
-func warnOfNames(ctx context.Context, out io.Writer, agents []listedAgent) {
+func warnOfNames(ctx context.Context, out io.Writer, resolver *net.Resolver, agents []listedAgent) {
 	ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
 	defer cancel()
 	for _, agent := range agents {
@@ -246,7 +261,7 @@ func warnOfNames(ctx context.Context, out io.Writer, agents []listedAgent) {
 		if err != nil {
 			continue // It is disconnected.
 		}
-		if _, err := net.DefaultResolver.LookupHost(ctx, agent.Hostname); err != nil && ctx.Err() == nil {
+		if _, err := resolver.LookupHost(ctx, agent.Hostname); err != nil && ctx.Err() == nil {
 			fmt.Fprintf(out, "warning: this host can't resolve the agent %s, so it can't reach or check its tasks; add \"%s %[1]s\" to /etc/hosts\n",
 				cli.Printable(agent.Hostname), cli.Printable(ip))
 		}
