@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 	// Tests mostly wait for other processes. The flag -parallel overrides this.
 	flag.Set("test.parallel", strconv.Itoa(2*runtime.GOMAXPROCS(0)))
 	if flag.Parse(); testing.Short() {
-		flag.Set("test.run", "^TestApply$") // .ci/run has this name, too
+		flag.Set("test.run", "^(TestLocalCommand|TestExport)$") // .ci/run has these names, too
 	}
 	if binary != "" {
 		os.Exit(processtest.Main(m))

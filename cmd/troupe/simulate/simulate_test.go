@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/trace"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // simulate runs the command, and returns both of its outputs.
@@ -25,6 +26,7 @@ func simulate(args ...string) (out, errors string, err error) {
 }
 
 func TestSimulationSummary(t *testing.T) {
+	hosttest.Long(t)
 	dir := t.TempDir()
 	out, _, err := simulate("--seed=1", "--seeds=2", "--agents=3", "--frameworks=2", "--hours=0.05", "--calm=15mins", "--faults=crash", "--trace="+dir)
 	if err != nil {
