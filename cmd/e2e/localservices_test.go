@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -12,9 +13,14 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"github.com/troupe-project/troupe/cluster/balancer/haproxytest"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/isolation/image/imagetest"
+	"github.com/troupe-project/troupe/isolation/network/networktest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
@@ -180,11 +186,68 @@ func TestLocalStopsTasks(t *testing.T) {
 	}
 }
 
-// Otherwise they end ten seconds later, and their cgroups are removed without an agent.
+// After Ctrl-C, nothing of a container remains on the host. The next cluster has the same agent, and runs the app again.
+func TestInterruptedLocalLeavesNothing(t *testing.T) {
+	t.Parallel()
+	if !networktest.Alone(t) {
+		return
+	}
+	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, output)
+	}
+	image := imagetest.Serve(t, nil).Push("web", imagetest.Image(t, v1.Config{
+		Env: []string{"PATH=/bin"}, Cmd: []string{"sh", "-c", "trap exit TERM; busybox httpd -p 80; sleep 1000 & wait"},
+	}, imagetest.Busybox(t)))
+	dir := processtest.TempDir(t)
+	onHost := func() string {
+		return run(t, "/bin/sh", nil, "-c", "(ip -o link; nft list tables) | grep troupe; grep "+dir+" /proc/mounts").stdout
+	}
+	var agents []string
+	for life := range 2 {
+		d := startLocal(t, "--marathon", "--work_dir="+dir) // The default ports are free in this network.
+		d.awaitAgents(1)
+		if agents = append(agents, agentIDs(t, d)...); agents[life] != agents[0] {
+			t.Errorf("the agent's ID has changed: %v", agents)
+		}
+		app := func(args ...string) result {
+			return troupe(t, []string{"MARATHON_URL=127.0.0.1:8080", "MESOS_MASTER=" + d.address}, append([]string{"app"}, args...)...)
+		}
+		eventually(t, "Marathon answers", func() error { _, err := pageAt("127.0.0.1:8080/ping"); return err })
+		if life == 0 {
+			if got := app("run", "web", "--image="+image, "--port=80", "--cpus=0.1"); got.status != 0 {
+				t.Fatal(got)
+			}
+		}
+		eventually(t, "the app runs", func() error {
+			if found, list := onHost(), app("list").stdout; !strings.Contains(found, "table ip troupe") || !strings.Contains(found, dir) || !strings.Contains(list, "1/1") {
+				return errors.New(found + list)
+			}
+			return nil
+		})
+		d.kill(syscall.SIGINT)
+		if left := onHost(); left != "" {
+			t.Errorf("remains of the task: %s", left)
+		}
+	}
+	if err := os.RemoveAll(dir); err != nil {
+		t.Error(err)
+	}
+}
+
+// With --no_stop_tasks or after another signal, tasks end ten seconds later, and their cgroups are removed without an agent.
 func TestLocalTasksEndLater(t *testing.T) {
 	t.Parallel()
 	hosttest.NeedRoot(t, "to create cgroups")
-	d, processes := startLocalTask(t, processtest.TempDir(t))
+	for signal, args := range map[syscall.Signal][]string{syscall.SIGINT: {"--no_stop_tasks"}, syscall.SIGTERM: nil} {
+		t.Run(signal.String(), func(t *testing.T) {
+			t.Parallel()
+			testLocalTasksEndLater(t, signal, args)
+		})
+	}
+}
+
+func testLocalTasksEndLater(t *testing.T, signal syscall.Signal, args []string) {
+	d, processes := startLocalTask(t, processtest.TempDir(t), args...)
 	content, err := os.ReadFile("/proc/" + processes()[0] + "/cgroup")
 	group := regexp.MustCompile(`/mesos/\S+`).Find(content)
 	if err != nil || group == nil {
@@ -198,7 +261,11 @@ func TestLocalTasksEndLater(t *testing.T) {
 	if len(groups()) == 0 {
 		t.Errorf("no cgroup is %s", group)
 	}
-	d.kill(syscall.SIGINT)
+	signaled := time.Now()
+	d.kill(signal)
+	if len(processes()) == 0 && time.Since(signaled) < 10*time.Second {
+		t.Error("the task has ended with the cluster")
+	}
 	eventually(t, "the task's cgroups are removed", func() error {
 		if left := groups(); len(left) > 0 {
 			return fmt.Errorf("remaining: %v", left)

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -46,6 +48,8 @@ type localFlags struct {
 	marathon, balancer *bool
 	marathonAt         string // host:port, available once it answers
 	balancerPort       *uint16
+
+	started []node.AgentOptions
 }
 
 func newLocalCommand(line []string) *cobra.Command {
@@ -55,9 +59,10 @@ func newLocalCommand(line []string) *cobra.Command {
 		Long: `Run a master and agents in one process until interrupted. Their state is kept in a directory and used again on the next start. On a
 terminal only warnings are logged, unless --logging_level or --log_dir is set.
 
-With --all, also run Marathon, Chronos, DNS and a load balancer, and stop all tasks on exit. Otherwise tasks keep running for ten seconds
-after the exit, in which a new cluster in the same directory can take them over. Until then, the directory can't be deleted. To stop them
-on exit, set --stop_tasks.
+With --all, also run Marathon, Chronos, DNS and a load balancer.
+
+Ctrl-C stops the tasks, unless --no_stop_tasks is set. After other signals, tasks keep running for ten seconds, in which a new cluster in
+the same directory can take them over. Until then, the directory can't be deleted. With --stop_tasks or --all, tasks always stop on exit.
 
 With a command, run it as a task on a temporary cluster, print its output, and exit with its status. That cluster keeps its state below
 TMPDIR, whatever --work_dir says, and removes it.`,
@@ -84,7 +89,7 @@ TMPDIR, whatever --work_dir says, and removes it.`,
 		resources:    set.Text("resources", "", "resources of each agent (default: an equal share of this machine, at least one CPU)"),
 		attributes:   set.Text("attributes", "", "attributes of each agent"),
 		isolation:    set.Text("isolation", isolators.Auto, "isolators, as for troupe agent"),
-		stopTasks:    set.Bool("stop_tasks", false, "stop all tasks on exit, as with --all"),
+		stopTasks:    set.Bool("stop_tasks", false, "stop all tasks on every exit, as with --all; if false, not even after Ctrl-C"),
 	}
 	defer set.Section("Services")()
 	f.services = []localService{f.defineMarathon(set), f.defineChronos(set), f.defineDNS(set), f.defineBalancer(set)}
@@ -121,7 +126,7 @@ TMPDIR, whatever --work_dir says, and removes it.`,
 }
 
 // runCluster runs until ctx ends. leftOut lists services that could not be started.
-func (f *localFlags) runCluster(ctx context.Context, command *cobra.Command, leftOut string) error {
+func (f *localFlags) runCluster(ctx context.Context, command *cobra.Command, leftOut string) (err error) {
 	if !f.set.Changed("logging_level") && f.dir == "" && isatty.IsTerminal(os.Stderr.Fd()) {
 		f.level = "WARNING" // Users look for the address, which should not be hidden among log messages.
 	}
@@ -143,12 +148,22 @@ func (f *localFlags) runCluster(ctx context.Context, command *cobra.Command, lef
 	if err := f.checkPorts(); err != nil {
 		return err
 	}
+	interrupts := make(chan os.Signal, 1)
+	signal.Notify(interrupts, os.Interrupt)
+	defer signal.Stop(interrupts)
 	cluster, err := f.start(ctx, *f.workDir, *f.port, false, log, logFile)
 	if err != nil {
 		return err
 	}
-	defer cluster.Stop()
 	stopTasks := *f.all || *f.stopTasks
+	keepTasks := !stopTasks && f.set.Changed("stop_tasks")
+	defer func() {
+		cluster.Stop()
+		signal.Stop(interrupts) // It waits for the delivery of the signal that has ended ctx.
+		if len(interrupts) > 0 && !stopTasks && !keepTasks {
+			err = errors.Join(err, f.stopRemainingTasks(ctx))
+		}
+	}()
 	if stopTasks {
 		defer stopGracefully(cluster.Agents)
 	}
@@ -160,11 +175,25 @@ func (f *localFlags) runCluster(ctx context.Context, command *cobra.Command, lef
 		}
 		fmt.Fprintf(command.OutOrStdout(), "The API is at http://%[1]s; state is in %[2]s. Press Ctrl-C to stop.\n"+
 			"Open http://%[1]s in a browser to see the cluster.\n%[3]s%[4]s", cluster.Master.Address(), *f.workDir, addresses, leftOut)
-		if !stopTasks {
+		if keepTasks {
 			fmt.Fprintln(command.OutOrStdout(), "Tasks keep running for ten seconds after the cluster. To stop them with it, start it with --stop_tasks.")
 		}
 	}
 	return reasonForEnd(running, cluster.Wait(running))
+}
+
+// stopRemainingTasks stops the tasks of a stopped cluster, and removes their mounts and firewall rules. The agents keep
+// their IDs, and therefore their persistent volumes. Another signal ends the wait for the tasks' grace periods.
+func (f *localFlags) stopRemainingTasks(ctx context.Context) error {
+	ctx, cancel := signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM)
+	defer cancel()
+	errs := make([]error, len(f.started))
+	var all sync.WaitGroup
+	for i, agent := range f.started {
+		all.Go(func() { errs[i] = node.StopTasks(ctx, agent) })
+	}
+	all.Wait()
+	return errors.Join(errs...)
 }
 
 // maxLocalMasters is more than necessary: each write must reach more than half of them.
@@ -214,6 +243,7 @@ func (f *localFlags) start(ctx context.Context, workDir string, port uint16, isF
 		agent.Agent.ReconfigurationPolicy = new("renew")
 		agents = append(agents, agent)
 	}
+	f.started = agents
 	return node.StartClusterOf(ctx, masters, agents)
 }
 
