@@ -49,8 +49,8 @@ type site struct {
 	hosts []*host
 }
 
-// newSite lets the test continue in parallel with others, in a network of its own.
-func newSite(t *testing.T) *site {
+// parallelWithPackage lets the test continue in parallel with others. It returns the path of the package, in a new folder.
+func parallelWithPackage(t *testing.T) string {
 	t.Helper()
 	if sharedPackage == nil {
 		t.Run("package", func(t *testing.T) { // Its end restores the directory.
@@ -67,11 +67,18 @@ func newSite(t *testing.T) *site {
 		t.Skip("the package wasn't built")
 	}
 	t.Parallel()
-	s := &site{Network: machine.NewNetwork(t, "10.0.0.254"), t: t, deb: filepath.Join(t.TempDir(), "troupe.deb")}
-	if err := os.WriteFile(s.deb, sharedPackage, 0o644); err != nil {
+	deb := filepath.Join(t.TempDir(), "troupe.deb")
+	if err := os.WriteFile(deb, sharedPackage, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	return s
+	return deb
+}
+
+// newSite lets the test continue in parallel with others, in a network of its own.
+func newSite(t *testing.T) *site {
+	t.Helper()
+	deb := parallelWithPackage(t)
+	return &site{Network: machine.NewNetwork(t, "10.0.0.254"), t: t, deb: deb}
 }
 
 // serveImages starts the registry of all hosts.
