@@ -103,9 +103,9 @@ func run(pass *analysis.Pass) (any, error) {
 }
 
 // hides reports whether readers can't recognize a package by its alias. Packages of messages can have the alias pb, and
-// those of the Mesos API one with the name of their folder or version.
+// those of the Mesos API one with the name of their folder or version. Generated test programs use _test and _xtest.
 func hides(alias, name, importPath string) bool {
-	return alias != "_" && alias != "pb" && !strings.Contains(alias, name) && !strings.Contains(alias, path.Base(importPath)) &&
+	return !strings.HasPrefix(alias, "_") && alias != "pb" && !strings.Contains(alias, name) && !strings.Contains(alias, path.Base(importPath)) &&
 		!below(importPath, module+"messages/mesos")
 }
 

@@ -63,7 +63,7 @@ func TestForbidden(t *testing.T) {
 }
 
 func TestAliases(t *testing.T) {
-	for alias, want := range map[string]bool{"access": false, "clusteraccess": false, "_": false, "identity": true} {
+	for alias, want := range map[string]bool{"access": false, "clusteraccess": false, "_": false, "_test": false, "identity": true} {
 		if got := hides(alias, "access", module+"cluster/access"); got != want {
 			t.Errorf("%s: got %v, want %v", alias, got, want)
 		}
