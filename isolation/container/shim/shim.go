@@ -137,7 +137,7 @@ func runContainer() (code int, over bool) {
 		return 1, true // The file stays blank, and the agent reports an unknown status.
 	}
 	syscall.Close(exit)
-	agentExited := end.decided.Swap(true)
+	agentExited := end.decided.Swap(true) || awaitEvent(fdAgent, 0, 0) // outliveAgent may not have run since the agent exited
 	if agentExited {
 		spec.unmountFromHost(end.agentLost.Load())
 	}
