@@ -104,6 +104,7 @@ func TestWeight(t *testing.T) {
 func liveHeap() int64 {
 	var stats runtime.MemStats
 	runtime.GC()
+	runtime.GC() // Pools keep their contents for one collection, such as that of the regular expression in -run.
 	runtime.ReadMemStats(&stats)
 	return int64(stats.HeapAlloc)
 }
