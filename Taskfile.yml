@@ -100,11 +100,11 @@ tasks:
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=0 --chronos --hours=0.25 --calm=20mins {{.CLI_ARGS}}
 
   release-check:
-    desc: Run the checks that take too long for CI, before a release (root; about an hour)
+    desc: Run the checks that take too long for CI, before a release (root)
     cmds:
-      - task: simulate
-        vars: {SEEDS: 1000}
       - go test -vet=off -count=1 -timeout 90m ./cmd/package -run 'TestRelease|TestUpgradeFromRelease' -release
+      - task: simulate
+        vars: {SEEDS: 334} # for each of three kinds of cluster, so 1,000 new seeds in all
 
   promise:
     desc: Record the Go API, commands, flags, routes, columns and exit statuses of the working tree as released
