@@ -57,7 +57,7 @@ func (s Set) CheckControl(principal string) error {
 	return s.Check(TeardownFramework, principal)
 }
 
-var errNotAllUsers = errors.New("Not authorized: the ACLs (run_tasks) do not allow it for all users")
+var errNotAllUsers = errors.New("Not authorized: the ACLs (run_tasks) do not allow it for all users") //lint:ignore ST1005 like the refusals of Mesos
 
 // Allow reports whether the rights allow the action for an object. Nil allows everything.
 func Allow(r *local.Rights, object string) bool {
