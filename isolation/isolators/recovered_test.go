@@ -63,6 +63,7 @@ func TestOldCgroupsAreRemovedAfterRestart(t *testing.T) {
 
 // Only the plugins can release the address of a container, so the agent must not start without them.
 func TestRecoveredNetworksRequirePlugins(t *testing.T) {
+	hosttest.NeedRoot(t, "to have networks")
 	options := Options{RuntimeDir: t.TempDir()}
 	if _, err := ForRecovered("network/cni", "", options); err != nil {
 		t.Errorf("without containers in a network: %v", err)

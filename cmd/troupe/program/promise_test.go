@@ -14,6 +14,7 @@ import (
 
 // Released commands, their aliases, flags and defaults don't change.
 func TestReleasedCommands(t *testing.T) {
+	t.Setenv("HOME", "") // Some defaults are below it, except for root.
 	var facts []string
 	var describe func(command *cobra.Command)
 	describe = func(command *cobra.Command) {
