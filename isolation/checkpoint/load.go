@@ -102,6 +102,20 @@ func (l *loading) read(path string, message proto.Message) bool {
 	return err == nil
 }
 
+// readOwner reads the description of a framework or executor. If it was never written, the runs in its directory are
+// removed. The agent reports their tasks as dropped, so they must not appear when the description is written later.
+func (l *loading) readOwner(path string, message proto.Message) bool {
+	if l.read(path, message) {
+		return true
+	}
+	if _, err := os.Lstat(path); errors.Is(err, os.ErrNotExist) {
+		if err := os.RemoveAll(filepath.Dir(path)); err != nil {
+			l.store.log.Warn().Err(err).Msg("failed to remove an incomplete checkpoint entry")
+		}
+	}
+	return false
+}
+
 // list returns the sorted names of subdirectories, without links and removed directories.
 func (l *loading) list(path ...string) []string {
 	entries, err := os.ReadDir(filepath.Join(path...))
@@ -126,7 +140,7 @@ func (l *loading) frameworks(at run, ended *local.LoadCheckpoint_Ended) []*local
 		framework := &local.FrameworkCheckpoint{}
 		if surveyed.selected {
 			framework.Info = &mesos.FrameworkInfo{}
-			if !l.read(l.store.meta(surveyed.at.frameworkPath(), frameworkInfoFile), framework.Info) {
+			if !l.readOwner(l.store.meta(surveyed.at.frameworkPath(), frameworkInfoFile), framework.Info) {
 				continue
 			}
 		} else {
@@ -157,7 +171,7 @@ func (l *loading) executors(runs []unreadRun) []*local.ExecutorCheckpoint {
 		}
 		info, known := infos[r.at.executor]
 		if !known {
-			if info = (&mesos.ExecutorInfo{}); !l.read(l.store.meta(r.at.executorPath(), executorInfoFile), info) {
+			if info = (&mesos.ExecutorInfo{}); !l.readOwner(l.store.meta(r.at.executorPath(), executorInfoFile), info) {
 				info = nil
 			}
 			infos[r.at.executor] = info

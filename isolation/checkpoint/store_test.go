@@ -290,6 +290,28 @@ func TestDamagedFile(t *testing.T) {
 	}
 }
 
+// A run that one life of the agent didn't find must not be open in a later one, which would end its tasks a second time.
+func TestIgnoredRunsStayClosed(t *testing.T) {
+	for _, file := range []string{frameworkInfoFile, "executors/E1/" + executorInfoFile} {
+		work := ramFolder(t)
+		newAgent(t, work).storeAll()
+		if err := os.Remove(filepath.Join(work, "meta/slaves/A1/frameworks/F1", file)); err != nil {
+			t.Fatal(err)
+		}
+		a := newAgent(t, work)
+		a.load()
+		next := storeExecutor()
+		next.ContainerId = &mesos.ContainerID{Value: new("C2")}
+		a.stored(&local.StoreFramework{AgentId: agentID, Framework: frameworkInfo})
+		a.stored(next)
+		for _, run := range newAgent(t, work).load().GetFrameworks()[0].GetExecutors() {
+			if run.GetCompleted() != (run.GetContainerId().GetValue() == "C1") {
+				t.Errorf("without %s: loaded %v", file, run)
+			}
+		}
+	}
+}
+
 func TestReboot(t *testing.T) {
 	work := ramFolder(t)
 	newAgent(t, work).storeAll()

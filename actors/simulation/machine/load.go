@@ -30,6 +30,7 @@ func (d *disk) load(boot int, now time.Time) *local.CheckpointLoaded {
 	for _, id := range slices.Sorted(maps.Keys(agent.frameworks)) {
 		framework := agent.frameworks[id]
 		if framework.info == nil {
+			delete(agent.frameworks, id)
 			continue
 		}
 		loaded.Frameworks = append(loaded.Frameworks, &local.FrameworkCheckpoint{
@@ -70,6 +71,7 @@ func (d *disk) loadExecutors(at location, framework *frameworkFolder) []*local.E
 	for _, at.executor = range slices.Sorted(maps.Keys(framework.executors)) {
 		executor := framework.executors[at.executor]
 		if executor.info == nil {
+			delete(framework.executors, at.executor)
 			continue
 		}
 		runs := slices.Sorted(maps.Keys(executor.runs))
