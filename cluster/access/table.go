@@ -55,6 +55,10 @@ type Rule struct {
 	// Within are actions that are checked for each object by the code behind the guard. An endpoint that only forwards
 	// calls of the v1 API has neither Needs nor Within, because the calls have their own rules.
 	Within []rights.Action
+	// Groups means that the code behind the guard checks the caller's levels in the groups of all objects that it shows
+	// or changes (rights.Set.Level). Other entry points refuse principals that are limited to groups, unless a rule of
+	// the ACLs allows their actions.
+	Groups bool
 	// About describes an endpoint in one sentence for its page in /help.
 	About string
 }
@@ -84,6 +88,12 @@ func ByPath(path string) Rule { return Rule{Needs: []rights.Action{rights.GetEnd
 // In returns the rule with this realm.
 func (r Rule) In(realm Realm) Rule {
 	r.Realm = realm
+	return r
+}
+
+// ByGroup returns the rule for code that checks the caller's levels in groups.
+func (r Rule) ByGroup() Rule {
+	r.Groups = true
 	return r
 }
 

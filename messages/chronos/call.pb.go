@@ -7,6 +7,7 @@
 package chronos
 
 import (
+	local "github.com/troupe-project/troupe/messages/local"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -116,7 +117,8 @@ type PutJob struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Job   *Job                   `protobuf:"bytes,1,opt,name=job" json:"job,omitempty"`
 	// The job has parents instead of a schedule.
-	Dependent     bool `protobuf:"varint,2,opt,name=dependent" json:"dependent,omitempty"`
+	Dependent     bool          `protobuf:"varint,2,opt,name=dependent" json:"dependent,omitempty"`
+	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -165,11 +167,19 @@ func (x *PutJob) GetDependent() bool {
 	return false
 }
 
+func (x *PutJob) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
 // Returns the effect of changes without making them. Response: JobsPlanned.
 type PlanJobs struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Parents come before the jobs that run after them.
-	Jobs          []*PutJob `protobuf:"bytes,1,rep,name=jobs" json:"jobs,omitempty"`
+	Jobs          []*PutJob     `protobuf:"bytes,1,rep,name=jobs" json:"jobs,omitempty"`
+	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -207,6 +217,13 @@ func (*PlanJobs) Descriptor() ([]byte, []int) {
 func (x *PlanJobs) GetJobs() []*PutJob {
 	if x != nil {
 		return x.Jobs
+	}
+	return nil
+}
+
+func (x *PlanJobs) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
 	}
 	return nil
 }
@@ -330,6 +347,7 @@ func (x *PlannedJob) GetRefused() string {
 type DeleteJob struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
+	Caller        *local.Caller          `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -371,11 +389,19 @@ func (x *DeleteJob) GetName() string {
 	return ""
 }
 
+func (x *DeleteJob) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
 // Response: JobsFound, ordered by name.
 type FindJobs struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Only this job. The request is rejected if it doesn't exist.
-	Name          string `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
+	Name          string        `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
+	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -415,6 +441,13 @@ func (x *FindJobs) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *FindJobs) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
 }
 
 type JobsFound struct {
@@ -606,6 +639,7 @@ type RunJob struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
 	Arguments     string                 `protobuf:"bytes,2,opt,name=arguments" json:"arguments,omitempty"`
+	Caller        *local.Caller          `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -654,10 +688,18 @@ func (x *RunJob) GetArguments() string {
 	return ""
 }
 
+func (x *RunJob) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
 // Marks a job as successful without running it. Response: Done.
 type MarkSuccess struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
+	Caller        *local.Caller          `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -699,10 +741,18 @@ func (x *MarkSuccess) GetName() string {
 	return ""
 }
 
+func (x *MarkSuccess) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
 // Kills the runs of a job. Response: Done.
 type KillRuns struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
+	Caller        *local.Caller          `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -744,12 +794,20 @@ func (x *KillRuns) GetName() string {
 	return ""
 }
 
+func (x *KillRuns) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
 // Increases the processed amount of a run. Response: Done.
 type AddProgress struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
 	TaskId        string                 `protobuf:"bytes,2,opt,name=task_id,json=taskId" json:"task_id,omitempty"`
 	Processed     int64                  `protobuf:"varint,3,opt,name=processed" json:"processed,omitempty"`
+	Caller        *local.Caller          `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -803,6 +861,13 @@ func (x *AddProgress) GetProcessed() int64 {
 		return x.Processed
 	}
 	return 0
+}
+
+func (x *AddProgress) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
 }
 
 // Request body of the REST API.
@@ -1208,16 +1273,18 @@ var File_chronos_call_proto protoreflect.FileDescriptor
 
 const file_chronos_call_proto_rawDesc = "" +
 	"\n" +
-	"\x12chronos/call.proto\x12\x0etroupe.chronos\x1a\x11chronos/job.proto\x1a\x14chronos/record.proto\";\n" +
+	"\x12chronos/call.proto\x12\x0etroupe.chronos\x1a\x11chronos/job.proto\x1a\x14chronos/record.proto\x1a\x12local/rights.proto\";\n" +
 	"\aRefused\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\x05R\x06status\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\"\x06\n" +
-	"\x04Done\"M\n" +
+	"\x04Done\"{\n" +
 	"\x06PutJob\x12%\n" +
 	"\x03job\x18\x01 \x01(\v2\x13.troupe.chronos.JobR\x03job\x12\x1c\n" +
-	"\tdependent\x18\x02 \x01(\bR\tdependent\"6\n" +
+	"\tdependent\x18\x02 \x01(\bR\tdependent\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"d\n" +
 	"\bPlanJobs\x12*\n" +
-	"\x04jobs\x18\x01 \x03(\v2\x16.troupe.chronos.PutJobR\x04jobs\"=\n" +
+	"\x04jobs\x18\x01 \x03(\v2\x16.troupe.chronos.PutJobR\x04jobs\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"=\n" +
 	"\vJobsPlanned\x12.\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x1a.troupe.chronos.PlannedJobR\x04jobs\"\x92\x01\n" +
 	"\n" +
@@ -1225,11 +1292,13 @@ const file_chronos_call_proto_rawDesc = "" +
 	"\x06before\x18\x01 \x01(\v2\x13.troupe.chronos.JobR\x06before\x12)\n" +
 	"\x05after\x18\x02 \x01(\v2\x13.troupe.chronos.JobR\x05after\x12\x12\n" +
 	"\x04next\x18\x03 \x01(\x03R\x04next\x12\x18\n" +
-	"\arefused\x18\x04 \x01(\tR\arefused\"\x1f\n" +
+	"\arefused\x18\x04 \x01(\tR\arefused\"M\n" +
 	"\tDeleteJob\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x1e\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"L\n" +
 	"\bFindJobs\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"]\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"]\n" +
 	"\tJobsFound\x12-\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x19.troupe.chronos.JobStatusR\x04jobs\x12!\n" +
 	"\fframework_id\x18\x02 \x01(\tR\vframeworkId\"\xc0\x02\n" +
@@ -1245,18 +1314,22 @@ const file_chronos_call_proto_rawDesc = "" +
 	"\x04left\x18\t \x01(\x03R\x04left\x12\x18\n" +
 	"\aawaited\x18\n" +
 	" \x03(\tR\aawaited\x12\x14\n" +
-	"\x05retry\x18\v \x01(\x03R\x05retry\":\n" +
+	"\x05retry\x18\v \x01(\x03R\x05retry\"h\n" +
 	"\x06RunJob\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
-	"\targuments\x18\x02 \x01(\tR\targuments\"!\n" +
+	"\targuments\x18\x02 \x01(\tR\targuments\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"O\n" +
 	"\vMarkSuccess\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x1e\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"L\n" +
 	"\bKillRuns\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"X\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\x86\x01\n" +
 	"\vAddProgress\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x1c\n" +
-	"\tprocessed\x18\x03 \x01(\x03R\tprocessed\"U\n" +
+	"\tprocessed\x18\x03 \x01(\x03R\tprocessed\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"U\n" +
 	"\bProgress\x12I\n" +
 	"!num_additional_elements_processed\x18\x01 \x01(\x03R\x1enumAdditionalElementsProcessed\"\r\n" +
 	"\vFindMetrics\"\x90\x02\n" +
@@ -1321,26 +1394,35 @@ var file_chronos_call_proto_goTypes = []any{
 	nil,                  // 23: troupe.chronos.MetricsFound.GaugesEntry
 	nil,                  // 24: troupe.chronos.MetricsFound.CountersEntry
 	(*Job)(nil),          // 25: troupe.chronos.Job
-	(*Run)(nil),          // 26: troupe.chronos.Run
+	(*local.Caller)(nil), // 26: troupe.local.Caller
+	(*Run)(nil),          // 27: troupe.chronos.Run
 }
 var file_chronos_call_proto_depIdxs = []int32{
 	25, // 0: troupe.chronos.PutJob.job:type_name -> troupe.chronos.Job
-	2,  // 1: troupe.chronos.PlanJobs.jobs:type_name -> troupe.chronos.PutJob
-	5,  // 2: troupe.chronos.JobsPlanned.jobs:type_name -> troupe.chronos.PlannedJob
-	25, // 3: troupe.chronos.PlannedJob.before:type_name -> troupe.chronos.Job
-	25, // 4: troupe.chronos.PlannedJob.after:type_name -> troupe.chronos.Job
-	9,  // 5: troupe.chronos.JobsFound.jobs:type_name -> troupe.chronos.JobStatus
-	25, // 6: troupe.chronos.JobStatus.job:type_name -> troupe.chronos.Job
-	26, // 7: troupe.chronos.JobStatus.runs:type_name -> troupe.chronos.Run
-	26, // 8: troupe.chronos.JobStatus.past:type_name -> troupe.chronos.Run
-	23, // 9: troupe.chronos.MetricsFound.gauges:type_name -> troupe.chronos.MetricsFound.GaugesEntry
-	24, // 10: troupe.chronos.MetricsFound.counters:type_name -> troupe.chronos.MetricsFound.CountersEntry
-	25, // 11: troupe.chronos.Notice.job:type_name -> troupe.chronos.Job
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	26, // 1: troupe.chronos.PutJob.caller:type_name -> troupe.local.Caller
+	2,  // 2: troupe.chronos.PlanJobs.jobs:type_name -> troupe.chronos.PutJob
+	26, // 3: troupe.chronos.PlanJobs.caller:type_name -> troupe.local.Caller
+	5,  // 4: troupe.chronos.JobsPlanned.jobs:type_name -> troupe.chronos.PlannedJob
+	25, // 5: troupe.chronos.PlannedJob.before:type_name -> troupe.chronos.Job
+	25, // 6: troupe.chronos.PlannedJob.after:type_name -> troupe.chronos.Job
+	26, // 7: troupe.chronos.DeleteJob.caller:type_name -> troupe.local.Caller
+	26, // 8: troupe.chronos.FindJobs.caller:type_name -> troupe.local.Caller
+	9,  // 9: troupe.chronos.JobsFound.jobs:type_name -> troupe.chronos.JobStatus
+	25, // 10: troupe.chronos.JobStatus.job:type_name -> troupe.chronos.Job
+	27, // 11: troupe.chronos.JobStatus.runs:type_name -> troupe.chronos.Run
+	27, // 12: troupe.chronos.JobStatus.past:type_name -> troupe.chronos.Run
+	26, // 13: troupe.chronos.RunJob.caller:type_name -> troupe.local.Caller
+	26, // 14: troupe.chronos.MarkSuccess.caller:type_name -> troupe.local.Caller
+	26, // 15: troupe.chronos.KillRuns.caller:type_name -> troupe.local.Caller
+	26, // 16: troupe.chronos.AddProgress.caller:type_name -> troupe.local.Caller
+	23, // 17: troupe.chronos.MetricsFound.gauges:type_name -> troupe.chronos.MetricsFound.GaugesEntry
+	24, // 18: troupe.chronos.MetricsFound.counters:type_name -> troupe.chronos.MetricsFound.CountersEntry
+	25, // 19: troupe.chronos.Notice.job:type_name -> troupe.chronos.Job
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_chronos_call_proto_init() }

@@ -574,6 +574,7 @@ type ApplyRegistryOperation struct {
 	Correlation uint64                 `protobuf:"varint,1,opt,name=correlation" json:"correlation,omitempty"`
 	// Types that are valid to be assigned to Operation:
 	//
+	//	*ApplyRegistryOperation_SetGrantees
 	//	*ApplyRegistryOperation_AdmitAgent
 	//	*ApplyRegistryOperation_UpdateAgent
 	//	*ApplyRegistryOperation_MarkUnreachable
@@ -633,6 +634,15 @@ func (x *ApplyRegistryOperation) GetCorrelation() uint64 {
 func (x *ApplyRegistryOperation) GetOperation() isApplyRegistryOperation_Operation {
 	if x != nil {
 		return x.Operation
+	}
+	return nil
+}
+
+func (x *ApplyRegistryOperation) GetSetGrantees() *SetGrantees {
+	if x != nil {
+		if x, ok := x.Operation.(*ApplyRegistryOperation_SetGrantees); ok {
+			return x.SetGrantees
+		}
 	}
 	return nil
 }
@@ -767,6 +777,10 @@ type isApplyRegistryOperation_Operation interface {
 	isApplyRegistryOperation_Operation()
 }
 
+type ApplyRegistryOperation_SetGrantees struct {
+	SetGrantees *SetGrantees `protobuf:"bytes,30,opt,name=set_grantees,json=setGrantees,oneof"`
+}
+
 type ApplyRegistryOperation_AdmitAgent struct {
 	AdmitAgent *AdmitAgent `protobuf:"bytes,2,opt,name=admit_agent,json=admitAgent,oneof"`
 }
@@ -822,6 +836,8 @@ type ApplyRegistryOperation_CompleteFramework struct {
 type ApplyRegistryOperation_SetServices struct {
 	SetServices *KnownServices `protobuf:"bytes,15,opt,name=set_services,json=setServices,oneof"`
 }
+
+func (*ApplyRegistryOperation_SetGrantees) isApplyRegistryOperation_Operation() {}
 
 func (*ApplyRegistryOperation_AdmitAgent) isApplyRegistryOperation_Operation() {}
 
@@ -2230,7 +2246,7 @@ var File_local_registrar_proto protoreflect.FileDescriptor
 
 const file_local_registrar_proto_rawDesc = "" +
 	"\n" +
-	"\x15local/registrar.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a&mesos/v1/maintenance/maintenance.proto\x1a\x1amesos/v1/quota/quota.proto\"\x8e\x01\n" +
+	"\x15local/registrar.proto\x12\ftroupe.local\x1a\x12local/rights.proto\x1a\x14mesos/v1/mesos.proto\x1a&mesos/v1/maintenance/maintenance.proto\x1a\x1amesos/v1/quota/quota.proto\"\x8e\x01\n" +
 	"\x0fRegistrarConfig\x12\x1b\n" +
 	"\tstore_pid\x18\x01 \x01(\tR\bstorePid\x12.\n" +
 	"\x13fetch_timeout_nanos\x18\x02 \x01(\x03R\x11fetchTimeoutNanos\x12.\n" +
@@ -2281,9 +2297,10 @@ const file_local_registrar_proto_rawDesc = "" +
 	"libprocess\"`\n" +
 	"\tGoneAgent\x12!\n" +
 	"\x02id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\x02id\x120\n" +
-	"\ttimestamp\x18\x02 \x01(\v2\x12.mesos.v1.TimeInfoR\ttimestamp\"\xf5\a\n" +
+	"\ttimestamp\x18\x02 \x01(\v2\x12.mesos.v1.TimeInfoR\ttimestamp\"\xb5\b\n" +
 	"\x16ApplyRegistryOperation\x12 \n" +
-	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\x12;\n" +
+	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\x12>\n" +
+	"\fset_grantees\x18\x1e \x01(\v2\x19.troupe.local.SetGranteesH\x00R\vsetGrantees\x12;\n" +
 	"\vadmit_agent\x18\x02 \x01(\v2\x18.troupe.local.AdmitAgentH\x00R\n" +
 	"admitAgent\x12B\n" +
 	"\fupdate_agent\x18\x03 \x01(\v2\x1d.troupe.local.UpdateAgentInfoH\x00R\vupdateAgent\x12O\n" +
@@ -2451,7 +2468,8 @@ var file_local_registrar_proto_goTypes = []any{
 	(*v1.AgentID)(nil),               // 43: mesos.v1.AgentID
 	(*v1.TimeInfo)(nil),              // 44: mesos.v1.TimeInfo
 	(*v1.FrameworkInfo)(nil),         // 45: mesos.v1.FrameworkInfo
-	(*v1.FrameworkID)(nil),           // 46: mesos.v1.FrameworkID
+	(*SetGrantees)(nil),              // 46: troupe.local.SetGrantees
+	(*v1.FrameworkID)(nil),           // 47: mesos.v1.FrameworkID
 }
 var file_local_registrar_proto_depIdxs = []int32{
 	36, // 0: troupe.local.RecoverRegistry.master_info:type_name -> mesos.v1.MasterInfo
@@ -2475,49 +2493,50 @@ var file_local_registrar_proto_depIdxs = []int32{
 	44, // 18: troupe.local.RegisteredFramework.unregistered_time:type_name -> mesos.v1.TimeInfo
 	43, // 19: troupe.local.GoneAgent.id:type_name -> mesos.v1.AgentID
 	44, // 20: troupe.local.GoneAgent.timestamp:type_name -> mesos.v1.TimeInfo
-	9,  // 21: troupe.local.ApplyRegistryOperation.admit_agent:type_name -> troupe.local.AdmitAgent
-	10, // 22: troupe.local.ApplyRegistryOperation.update_agent:type_name -> troupe.local.UpdateAgentInfo
-	11, // 23: troupe.local.ApplyRegistryOperation.mark_unreachable:type_name -> troupe.local.MarkAgentUnreachable
-	12, // 24: troupe.local.ApplyRegistryOperation.mark_reachable:type_name -> troupe.local.MarkAgentReachable
-	13, // 25: troupe.local.ApplyRegistryOperation.mark_gone:type_name -> troupe.local.MarkAgentGone
-	14, // 26: troupe.local.ApplyRegistryOperation.forget_agent:type_name -> troupe.local.ForgetAgent
-	15, // 27: troupe.local.ApplyRegistryOperation.prune:type_name -> troupe.local.PruneAgents
-	16, // 28: troupe.local.ApplyRegistryOperation.set_drain:type_name -> troupe.local.SetAgentDrain
-	17, // 29: troupe.local.ApplyRegistryOperation.set_weights:type_name -> troupe.local.SetWeights
-	18, // 30: troupe.local.ApplyRegistryOperation.set_quotas:type_name -> troupe.local.SetQuotas
-	19, // 31: troupe.local.ApplyRegistryOperation.set_maintenance:type_name -> troupe.local.SetMaintenance
-	20, // 32: troupe.local.ApplyRegistryOperation.remember_framework:type_name -> troupe.local.RememberFramework
-	21, // 33: troupe.local.ApplyRegistryOperation.complete_framework:type_name -> troupe.local.CompleteFramework
-	22, // 34: troupe.local.ApplyRegistryOperation.set_services:type_name -> troupe.local.KnownServices
-	41, // 35: troupe.local.AdmitAgent.agent:type_name -> mesos.v1.AgentInfo
-	41, // 36: troupe.local.UpdateAgentInfo.agent:type_name -> mesos.v1.AgentInfo
-	43, // 37: troupe.local.MarkAgentUnreachable.agent_id:type_name -> mesos.v1.AgentID
-	44, // 38: troupe.local.MarkAgentUnreachable.timestamp:type_name -> mesos.v1.TimeInfo
-	41, // 39: troupe.local.MarkAgentReachable.agent:type_name -> mesos.v1.AgentInfo
-	43, // 40: troupe.local.MarkAgentGone.agent_id:type_name -> mesos.v1.AgentID
-	44, // 41: troupe.local.MarkAgentGone.timestamp:type_name -> mesos.v1.TimeInfo
-	43, // 42: troupe.local.ForgetAgent.agent_id:type_name -> mesos.v1.AgentID
-	43, // 43: troupe.local.PruneAgents.unreachable:type_name -> mesos.v1.AgentID
-	43, // 44: troupe.local.PruneAgents.gone:type_name -> mesos.v1.AgentID
-	43, // 45: troupe.local.SetAgentDrain.agent_id:type_name -> mesos.v1.AgentID
-	42, // 46: troupe.local.SetAgentDrain.drain_info:type_name -> mesos.v1.DrainInfo
-	40, // 47: troupe.local.SetWeights.weights:type_name -> mesos.v1.WeightInfo
-	39, // 48: troupe.local.SetQuotas.quotas:type_name -> mesos.v1.quota.QuotaConfig
-	37, // 49: troupe.local.SetMaintenance.schedules:type_name -> mesos.v1.maintenance.Schedule
-	38, // 50: troupe.local.SetMaintenance.machines:type_name -> mesos.v1.MachineInfo
-	6,  // 51: troupe.local.RememberFramework.framework:type_name -> troupe.local.RegisteredFramework
-	6,  // 52: troupe.local.CompleteFramework.framework:type_name -> troupe.local.RegisteredFramework
-	46, // 53: troupe.local.CompleteFramework.forgotten:type_name -> mesos.v1.FrameworkID
-	23, // 54: troupe.local.KnownServices.services:type_name -> troupe.local.KnownService
-	28, // 55: troupe.local.EntriesFetched.entries:type_name -> troupe.local.Entry
-	28, // 56: troupe.local.StoreEntries.put:type_name -> troupe.local.Entry
-	28, // 57: troupe.local.RegistryCopied.entries:type_name -> troupe.local.Entry
-	3,  // 58: troupe.local.RegistryShown.registry:type_name -> troupe.local.Registry
-	59, // [59:59] is the sub-list for method output_type
-	59, // [59:59] is the sub-list for method input_type
-	59, // [59:59] is the sub-list for extension type_name
-	59, // [59:59] is the sub-list for extension extendee
-	0,  // [0:59] is the sub-list for field type_name
+	46, // 21: troupe.local.ApplyRegistryOperation.set_grantees:type_name -> troupe.local.SetGrantees
+	9,  // 22: troupe.local.ApplyRegistryOperation.admit_agent:type_name -> troupe.local.AdmitAgent
+	10, // 23: troupe.local.ApplyRegistryOperation.update_agent:type_name -> troupe.local.UpdateAgentInfo
+	11, // 24: troupe.local.ApplyRegistryOperation.mark_unreachable:type_name -> troupe.local.MarkAgentUnreachable
+	12, // 25: troupe.local.ApplyRegistryOperation.mark_reachable:type_name -> troupe.local.MarkAgentReachable
+	13, // 26: troupe.local.ApplyRegistryOperation.mark_gone:type_name -> troupe.local.MarkAgentGone
+	14, // 27: troupe.local.ApplyRegistryOperation.forget_agent:type_name -> troupe.local.ForgetAgent
+	15, // 28: troupe.local.ApplyRegistryOperation.prune:type_name -> troupe.local.PruneAgents
+	16, // 29: troupe.local.ApplyRegistryOperation.set_drain:type_name -> troupe.local.SetAgentDrain
+	17, // 30: troupe.local.ApplyRegistryOperation.set_weights:type_name -> troupe.local.SetWeights
+	18, // 31: troupe.local.ApplyRegistryOperation.set_quotas:type_name -> troupe.local.SetQuotas
+	19, // 32: troupe.local.ApplyRegistryOperation.set_maintenance:type_name -> troupe.local.SetMaintenance
+	20, // 33: troupe.local.ApplyRegistryOperation.remember_framework:type_name -> troupe.local.RememberFramework
+	21, // 34: troupe.local.ApplyRegistryOperation.complete_framework:type_name -> troupe.local.CompleteFramework
+	22, // 35: troupe.local.ApplyRegistryOperation.set_services:type_name -> troupe.local.KnownServices
+	41, // 36: troupe.local.AdmitAgent.agent:type_name -> mesos.v1.AgentInfo
+	41, // 37: troupe.local.UpdateAgentInfo.agent:type_name -> mesos.v1.AgentInfo
+	43, // 38: troupe.local.MarkAgentUnreachable.agent_id:type_name -> mesos.v1.AgentID
+	44, // 39: troupe.local.MarkAgentUnreachable.timestamp:type_name -> mesos.v1.TimeInfo
+	41, // 40: troupe.local.MarkAgentReachable.agent:type_name -> mesos.v1.AgentInfo
+	43, // 41: troupe.local.MarkAgentGone.agent_id:type_name -> mesos.v1.AgentID
+	44, // 42: troupe.local.MarkAgentGone.timestamp:type_name -> mesos.v1.TimeInfo
+	43, // 43: troupe.local.ForgetAgent.agent_id:type_name -> mesos.v1.AgentID
+	43, // 44: troupe.local.PruneAgents.unreachable:type_name -> mesos.v1.AgentID
+	43, // 45: troupe.local.PruneAgents.gone:type_name -> mesos.v1.AgentID
+	43, // 46: troupe.local.SetAgentDrain.agent_id:type_name -> mesos.v1.AgentID
+	42, // 47: troupe.local.SetAgentDrain.drain_info:type_name -> mesos.v1.DrainInfo
+	40, // 48: troupe.local.SetWeights.weights:type_name -> mesos.v1.WeightInfo
+	39, // 49: troupe.local.SetQuotas.quotas:type_name -> mesos.v1.quota.QuotaConfig
+	37, // 50: troupe.local.SetMaintenance.schedules:type_name -> mesos.v1.maintenance.Schedule
+	38, // 51: troupe.local.SetMaintenance.machines:type_name -> mesos.v1.MachineInfo
+	6,  // 52: troupe.local.RememberFramework.framework:type_name -> troupe.local.RegisteredFramework
+	6,  // 53: troupe.local.CompleteFramework.framework:type_name -> troupe.local.RegisteredFramework
+	47, // 54: troupe.local.CompleteFramework.forgotten:type_name -> mesos.v1.FrameworkID
+	23, // 55: troupe.local.KnownServices.services:type_name -> troupe.local.KnownService
+	28, // 56: troupe.local.EntriesFetched.entries:type_name -> troupe.local.Entry
+	28, // 57: troupe.local.StoreEntries.put:type_name -> troupe.local.Entry
+	28, // 58: troupe.local.RegistryCopied.entries:type_name -> troupe.local.Entry
+	3,  // 59: troupe.local.RegistryShown.registry:type_name -> troupe.local.Registry
+	60, // [60:60] is the sub-list for method output_type
+	60, // [60:60] is the sub-list for method input_type
+	60, // [60:60] is the sub-list for extension type_name
+	60, // [60:60] is the sub-list for extension extendee
+	0,  // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_local_registrar_proto_init() }
@@ -2525,7 +2544,9 @@ func file_local_registrar_proto_init() {
 	if File_local_registrar_proto != nil {
 		return
 	}
+	file_local_rights_proto_init()
 	file_local_registrar_proto_msgTypes[8].OneofWrappers = []any{
+		(*ApplyRegistryOperation_SetGrantees)(nil),
 		(*ApplyRegistryOperation_AdmitAgent)(nil),
 		(*ApplyRegistryOperation_UpdateAgent)(nil),
 		(*ApplyRegistryOperation_MarkUnreachable)(nil),

@@ -28,7 +28,12 @@ type Rights struct {
 	Action string         `protobuf:"bytes,1,opt,name=action" json:"action,omitempty"`
 	Rules  []*Rights_Rule `protobuf:"bytes,2,rep,name=rules" json:"rules,omitempty"`
 	// Permission for objects that match no rule.
-	Otherwise     bool `protobuf:"varint,3,opt,name=otherwise" json:"otherwise,omitempty"`
+	Otherwise bool `protobuf:"varint,3,opt,name=otherwise" json:"otherwise,omitempty"`
+	// Objects that match no rule are also allowed if they belong to one of these groups of Marathon, or to a subgroup.
+	// Sorted.
+	Groups []string `protobuf:"bytes,4,rep,name=groups" json:"groups,omitempty"`
+	// Only for view_frameworks: the principals of the frameworks that run the tasks of these groups.
+	Services      []string `protobuf:"bytes,5,rep,name=services" json:"services,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -84,6 +89,416 @@ func (x *Rights) GetOtherwise() bool {
 	return false
 }
 
+func (x *Rights) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *Rights) GetServices() []string {
+	if x != nil {
+		return x.Services
+	}
+	return nil
+}
+
+// The sender of a request to Marathon or Chronos.
+type Caller struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty without authentication.
+	Principal string `protobuf:"bytes,1,opt,name=principal" json:"principal,omitempty"`
+	// Its levels in groups; see rights.Set.Level.
+	Rights        []*Rights `protobuf:"bytes,2,rep,name=rights" json:"rights,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Caller) Reset() {
+	*x = Caller{}
+	mi := &file_local_rights_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Caller) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Caller) ProtoMessage() {}
+
+func (x *Caller) ProtoReflect() protoreflect.Message {
+	mi := &file_local_rights_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Caller.ProtoReflect.Descriptor instead.
+func (*Caller) Descriptor() ([]byte, []int) {
+	return file_local_rights_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Caller) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *Caller) GetRights() []*Rights {
+	if x != nil {
+		return x.Rights
+	}
+	return nil
+}
+
+// A principal that has or had grants. The registry stores one entry for each.
+type Grantee struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of a user, group:NAME for a group of an identity provider, or token:NAME.
+	Principal string `protobuf:"bytes,1,opt,name=principal" json:"principal,omitempty"`
+	// Sorted by group.
+	Grants []*Grant `protobuf:"bytes,2,rep,name=grants" json:"grants,omitempty"`
+	// Only for tokens.
+	Token         *AccessToken `protobuf:"bytes,3,opt,name=token" json:"token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Grantee) Reset() {
+	*x = Grantee{}
+	mi := &file_local_rights_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Grantee) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Grantee) ProtoMessage() {}
+
+func (x *Grantee) ProtoReflect() protoreflect.Message {
+	mi := &file_local_rights_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Grantee.ProtoReflect.Descriptor instead.
+func (*Grantee) Descriptor() ([]byte, []int) {
+	return file_local_rights_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Grantee) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *Grantee) GetGrants() []*Grant {
+	if x != nil {
+		return x.Grants
+	}
+	return nil
+}
+
+func (x *Grantee) GetToken() *AccessToken {
+	if x != nil {
+		return x.Token
+	}
+	return nil
+}
+
+type Grant struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// ID of a group of Marathon, such as /shop.
+	Group string `protobuf:"bytes,1,opt,name=group" json:"group,omitempty"`
+	// viewer, deployer or admin.
+	Level         string `protobuf:"bytes,2,opt,name=level" json:"level,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Grant) Reset() {
+	*x = Grant{}
+	mi := &file_local_rights_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Grant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Grant) ProtoMessage() {}
+
+func (x *Grant) ProtoReflect() protoreflect.Message {
+	mi := &file_local_rights_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Grant.ProtoReflect.Descriptor instead.
+func (*Grant) Descriptor() ([]byte, []int) {
+	return file_local_rights_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Grant) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *Grant) GetLevel() string {
+	if x != nil {
+		return x.Level
+	}
+	return ""
+}
+
+type AccessToken struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// SHA-256 of the secret.
+	Digest []byte `protobuf:"bytes,1,opt,name=digest" json:"digest,omitempty"`
+	// In seconds since 1970. expires is 0 for a token that doesn't expire.
+	Created       int64  `protobuf:"varint,2,opt,name=created" json:"created,omitempty"`
+	Expires       int64  `protobuf:"varint,3,opt,name=expires" json:"expires,omitempty"`
+	Creator       string `protobuf:"bytes,4,opt,name=creator" json:"creator,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccessToken) Reset() {
+	*x = AccessToken{}
+	mi := &file_local_rights_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessToken) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessToken) ProtoMessage() {}
+
+func (x *AccessToken) ProtoReflect() protoreflect.Message {
+	mi := &file_local_rights_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessToken.ProtoReflect.Descriptor instead.
+func (*AccessToken) Descriptor() ([]byte, []int) {
+	return file_local_rights_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *AccessToken) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
+}
+
+func (x *AccessToken) GetCreated() int64 {
+	if x != nil {
+		return x.Created
+	}
+	return 0
+}
+
+func (x *AccessToken) GetExpires() int64 {
+	if x != nil {
+		return x.Expires
+	}
+	return 0
+}
+
+func (x *AccessToken) GetCreator() string {
+	if x != nil {
+		return x.Creator
+	}
+	return ""
+}
+
+// Replaces the entries of principals. The first one limits tokens and users of an identity provider permanently.
+type SetGrantees struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Grantees []*Grantee             `protobuf:"bytes,1,rep,name=grantees" json:"grantees,omitempty"`
+	// Principals whose entries are deleted.
+	Removed       []string `protobuf:"bytes,2,rep,name=removed" json:"removed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetGrantees) Reset() {
+	*x = SetGrantees{}
+	mi := &file_local_rights_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetGrantees) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetGrantees) ProtoMessage() {}
+
+func (x *SetGrantees) ProtoReflect() protoreflect.Message {
+	mi := &file_local_rights_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetGrantees.ProtoReflect.Descriptor instead.
+func (*SetGrantees) Descriptor() ([]byte, []int) {
+	return file_local_rights_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *SetGrantees) GetGrantees() []*Grantee {
+	if x != nil {
+		return x.Grantees
+	}
+	return nil
+}
+
+func (x *SetGrantees) GetRemoved() []string {
+	if x != nil {
+		return x.Removed
+	}
+	return nil
+}
+
+// Asks the registrar. Response: GranteesListed.
+type ListGrantees struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListGrantees) Reset() {
+	*x = ListGrantees{}
+	mi := &file_local_rights_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListGrantees) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListGrantees) ProtoMessage() {}
+
+func (x *ListGrantees) ProtoReflect() protoreflect.Message {
+	mi := &file_local_rights_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListGrantees.ProtoReflect.Descriptor instead.
+func (*ListGrantees) Descriptor() ([]byte, []int) {
+	return file_local_rights_proto_rawDescGZIP(), []int{6}
+}
+
+type GranteesListed struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Grantees []*Grantee             `protobuf:"bytes,1,rep,name=grantees" json:"grantees,omitempty"`
+	// The cluster has had a grant.
+	Enforced bool `protobuf:"varint,2,opt,name=enforced" json:"enforced,omitempty"`
+	// If not empty, the registry is unavailable for this reason.
+	Error         string `protobuf:"bytes,3,opt,name=error" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GranteesListed) Reset() {
+	*x = GranteesListed{}
+	mi := &file_local_rights_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GranteesListed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GranteesListed) ProtoMessage() {}
+
+func (x *GranteesListed) ProtoReflect() protoreflect.Message {
+	mi := &file_local_rights_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GranteesListed.ProtoReflect.Descriptor instead.
+func (*GranteesListed) Descriptor() ([]byte, []int) {
+	return file_local_rights_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *GranteesListed) GetGrantees() []*Grantee {
+	if x != nil {
+		return x.Grantees
+	}
+	return nil
+}
+
+func (x *GranteesListed) GetEnforced() bool {
+	if x != nil {
+		return x.Enforced
+	}
+	return false
+}
+
+func (x *GranteesListed) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
 type Rights_Rule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Names of objects. ROLE/% matches all roles below ROLE. If empty, the rule matches all objects.
@@ -95,7 +510,7 @@ type Rights_Rule struct {
 
 func (x *Rights_Rule) Reset() {
 	*x = Rights_Rule{}
-	mi := &file_local_rights_proto_msgTypes[1]
+	mi := &file_local_rights_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -107,7 +522,7 @@ func (x *Rights_Rule) String() string {
 func (*Rights_Rule) ProtoMessage() {}
 
 func (x *Rights_Rule) ProtoReflect() protoreflect.Message {
-	mi := &file_local_rights_proto_msgTypes[1]
+	mi := &file_local_rights_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -141,14 +556,39 @@ var File_local_rights_proto protoreflect.FileDescriptor
 
 const file_local_rights_proto_rawDesc = "" +
 	"\n" +
-	"\x12local/rights.proto\x12\ftroupe.local\"\xab\x01\n" +
+	"\x12local/rights.proto\x12\ftroupe.local\"\xdf\x01\n" +
 	"\x06Rights\x12\x16\n" +
 	"\x06action\x18\x01 \x01(\tR\x06action\x12/\n" +
 	"\x05rules\x18\x02 \x03(\v2\x19.troupe.local.Rights.RuleR\x05rules\x12\x1c\n" +
-	"\totherwise\x18\x03 \x01(\bR\totherwise\x1a:\n" +
+	"\totherwise\x18\x03 \x01(\bR\totherwise\x12\x16\n" +
+	"\x06groups\x18\x04 \x03(\tR\x06groups\x12\x1a\n" +
+	"\bservices\x18\x05 \x03(\tR\bservices\x1a:\n" +
 	"\x04Rule\x12\x18\n" +
 	"\aobjects\x18\x01 \x03(\tR\aobjects\x12\x18\n" +
-	"\aallowed\x18\x02 \x01(\bR\aallowedB<Z5github.com/troupe-project/troupe/messages/local;local\x92\x03\x02\b\x02b\beditionsp\xe8\a"
+	"\aallowed\x18\x02 \x01(\bR\aallowed\"T\n" +
+	"\x06Caller\x12\x1c\n" +
+	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12,\n" +
+	"\x06rights\x18\x02 \x03(\v2\x14.troupe.local.RightsR\x06rights\"\x85\x01\n" +
+	"\aGrantee\x12\x1c\n" +
+	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12+\n" +
+	"\x06grants\x18\x02 \x03(\v2\x13.troupe.local.GrantR\x06grants\x12/\n" +
+	"\x05token\x18\x03 \x01(\v2\x19.troupe.local.AccessTokenR\x05token\"3\n" +
+	"\x05Grant\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
+	"\x05level\x18\x02 \x01(\tR\x05level\"s\n" +
+	"\vAccessToken\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x18\n" +
+	"\acreated\x18\x02 \x01(\x03R\acreated\x12\x18\n" +
+	"\aexpires\x18\x03 \x01(\x03R\aexpires\x12\x18\n" +
+	"\acreator\x18\x04 \x01(\tR\acreator\"Z\n" +
+	"\vSetGrantees\x121\n" +
+	"\bgrantees\x18\x01 \x03(\v2\x15.troupe.local.GranteeR\bgrantees\x12\x18\n" +
+	"\aremoved\x18\x02 \x03(\tR\aremoved\"\x0e\n" +
+	"\fListGrantees\"u\n" +
+	"\x0eGranteesListed\x121\n" +
+	"\bgrantees\x18\x01 \x03(\v2\x15.troupe.local.GranteeR\bgrantees\x12\x1a\n" +
+	"\benforced\x18\x02 \x01(\bR\benforced\x12\x14\n" +
+	"\x05error\x18\x03 \x01(\tR\x05errorB<Z5github.com/troupe-project/troupe/messages/local;local\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
 var (
 	file_local_rights_proto_rawDescOnce sync.Once
@@ -162,18 +602,30 @@ func file_local_rights_proto_rawDescGZIP() []byte {
 	return file_local_rights_proto_rawDescData
 }
 
-var file_local_rights_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_local_rights_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_local_rights_proto_goTypes = []any{
-	(*Rights)(nil),      // 0: troupe.local.Rights
-	(*Rights_Rule)(nil), // 1: troupe.local.Rights.Rule
+	(*Rights)(nil),         // 0: troupe.local.Rights
+	(*Caller)(nil),         // 1: troupe.local.Caller
+	(*Grantee)(nil),        // 2: troupe.local.Grantee
+	(*Grant)(nil),          // 3: troupe.local.Grant
+	(*AccessToken)(nil),    // 4: troupe.local.AccessToken
+	(*SetGrantees)(nil),    // 5: troupe.local.SetGrantees
+	(*ListGrantees)(nil),   // 6: troupe.local.ListGrantees
+	(*GranteesListed)(nil), // 7: troupe.local.GranteesListed
+	(*Rights_Rule)(nil),    // 8: troupe.local.Rights.Rule
 }
 var file_local_rights_proto_depIdxs = []int32{
-	1, // 0: troupe.local.Rights.rules:type_name -> troupe.local.Rights.Rule
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	8, // 0: troupe.local.Rights.rules:type_name -> troupe.local.Rights.Rule
+	0, // 1: troupe.local.Caller.rights:type_name -> troupe.local.Rights
+	3, // 2: troupe.local.Grantee.grants:type_name -> troupe.local.Grant
+	4, // 3: troupe.local.Grantee.token:type_name -> troupe.local.AccessToken
+	2, // 4: troupe.local.SetGrantees.grantees:type_name -> troupe.local.Grantee
+	2, // 5: troupe.local.GranteesListed.grantees:type_name -> troupe.local.Grantee
+	6, // [6:6] is the sub-list for method output_type
+	6, // [6:6] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_local_rights_proto_init() }
@@ -187,7 +639,7 @@ func file_local_rights_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_rights_proto_rawDesc), len(file_local_rights_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -7,6 +7,7 @@
 package marathon
 
 import (
+	local "github.com/troupe-project/troupe/messages/local"
 	v1 "github.com/troupe-project/troupe/messages/mesos/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -213,7 +214,8 @@ type FindApps struct {
 	// since.
 	AsOf string `protobuf:"bytes,4,opt,name=as_of,json=asOf" json:"as_of,omitempty"`
 	// Return the number of tasks without the list.
-	WithoutTasks  bool `protobuf:"varint,5,opt,name=without_tasks,json=withoutTasks" json:"without_tasks,omitempty"`
+	WithoutTasks  bool          `protobuf:"varint,5,opt,name=without_tasks,json=withoutTasks" json:"without_tasks,omitempty"`
+	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -281,6 +283,13 @@ func (x *FindApps) GetWithoutTasks() bool {
 		return x.WithoutTasks
 	}
 	return false
+}
+
+func (x *FindApps) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
 }
 
 type AppsFound struct {
@@ -514,7 +523,8 @@ type FindVersions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
 	// The id is that of a pod.
-	Pod           bool `protobuf:"varint,2,opt,name=pod" json:"pod,omitempty"`
+	Pod           bool          `protobuf:"varint,2,opt,name=pod" json:"pod,omitempty"`
+	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -563,11 +573,20 @@ func (x *FindVersions) GetPod() bool {
 	return false
 }
 
+func (x *FindVersions) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
 type VersionsFound struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Versions []*App                 `protobuf:"bytes,1,rep,name=versions" json:"versions,omitempty"`
 	// Those whose deployment was canceled or replaced before it was complete.
-	Failed        []string `protobuf:"bytes,2,rep,name=failed" json:"failed,omitempty"`
+	Failed []string `protobuf:"bytes,2,rep,name=failed" json:"failed,omitempty"`
+	// Principals by version, as far as they are known.
+	Authors       map[string]string `protobuf:"bytes,100,rep,name=authors" json:"authors,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -616,6 +635,13 @@ func (x *VersionsFound) GetFailed() []string {
 	return nil
 }
 
+func (x *VersionsFound) GetAuthors() map[string]string {
+	if x != nil {
+		return x.Authors
+	}
+	return nil
+}
+
 // Changes apps in one deployment. Response: AppsChanged, or AppsPlanned with `dry_run`.
 type ChangeApps struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -629,7 +655,8 @@ type ChangeApps struct {
 	// --min_running_time says.
 	MinRunningTime *durationpb.Duration `protobuf:"bytes,5,opt,name=min_running_time,json=minRunningTime" json:"min_running_time,omitempty"`
 	// Only return the effect of the changes.
-	DryRun        bool `protobuf:"varint,6,opt,name=dry_run,json=dryRun" json:"dry_run,omitempty"`
+	DryRun        bool          `protobuf:"varint,6,opt,name=dry_run,json=dryRun" json:"dry_run,omitempty"`
+	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -704,6 +731,13 @@ func (x *ChangeApps) GetDryRun() bool {
 		return x.DryRun
 	}
 	return false
+}
+
+func (x *ChangeApps) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
 }
 
 type AppChange struct {
@@ -1014,7 +1048,8 @@ type KillTasks struct {
 	// The id is that of a pod, and `ids` are those of its instances.
 	Pod bool `protobuf:"varint,6,opt,name=pod" json:"pod,omitempty"`
 	// Also remove the persistent volumes and reservations of the tasks.
-	Wipe          bool `protobuf:"varint,7,opt,name=wipe" json:"wipe,omitempty"`
+	Wipe          bool          `protobuf:"varint,7,opt,name=wipe" json:"wipe,omitempty"`
+	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1098,6 +1133,13 @@ func (x *KillTasks) GetWipe() bool {
 	return false
 }
 
+func (x *KillTasks) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
 type TasksKilled struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Tasks []*Task                `protobuf:"bytes,1,rep,name=tasks" json:"tasks,omitempty"`
@@ -1154,6 +1196,7 @@ func (x *TasksKilled) GetInstances() []*InstanceRecord {
 // Response: DeploymentsFound.
 type FindDeployments struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Caller        *local.Caller          `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1186,6 +1229,13 @@ func (x *FindDeployments) ProtoReflect() protoreflect.Message {
 // Deprecated: Use FindDeployments.ProtoReflect.Descriptor instead.
 func (*FindDeployments) Descriptor() ([]byte, []int) {
 	return file_marathon_call_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *FindDeployments) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
 }
 
 type DeploymentsFound struct {
@@ -1240,6 +1290,7 @@ type CancelDeployment struct {
 	Force bool                   `protobuf:"varint,2,opt,name=force" json:"force,omitempty"`
 	// See ChangeApps.
 	MinRunningTime *durationpb.Duration `protobuf:"bytes,3,opt,name=min_running_time,json=minRunningTime" json:"min_running_time,omitempty"`
+	Caller         *local.Caller        `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1295,11 +1346,19 @@ func (x *CancelDeployment) GetMinRunningTime() *durationpb.Duration {
 	return nil
 }
 
+func (x *CancelDeployment) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
 // Response: QueueFound.
 type FindQueue struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Include the last unused offers.
-	Offers        bool `protobuf:"varint,1,opt,name=offers" json:"offers,omitempty"`
+	Offers        bool          `protobuf:"varint,1,opt,name=offers" json:"offers,omitempty"`
+	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1339,6 +1398,13 @@ func (x *FindQueue) GetOffers() bool {
 		return x.Offers
 	}
 	return false
+}
+
+func (x *FindQueue) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
 }
 
 type QueueFound struct {
@@ -1628,6 +1694,7 @@ func (x *Rejection) GetProcessed() int32 {
 type ResetDelay struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	AppId         string                 `protobuf:"bytes,1,opt,name=app_id,json=appId" json:"app_id,omitempty"`
+	Caller        *local.Caller          `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1667,6 +1734,13 @@ func (x *ResetDelay) GetAppId() string {
 		return x.AppId
 	}
 	return ""
+}
+
+func (x *ResetDelay) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
 }
 
 type DelayReset struct {
@@ -2060,6 +2134,7 @@ func (x *RemovalDue) GetTaskId() string {
 // Response: InfoFound.
 type FindInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Caller        *local.Caller          `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2092,6 +2167,13 @@ func (x *FindInfo) ProtoReflect() protoreflect.Message {
 // Deprecated: Use FindInfo.ProtoReflect.Descriptor instead.
 func (*FindInfo) Descriptor() ([]byte, []int) {
 	return file_marathon_call_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *FindInfo) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
 }
 
 type InfoFound struct {
@@ -2243,7 +2325,7 @@ var File_marathon_call_proto protoreflect.FileDescriptor
 
 const file_marathon_call_proto_rawDesc = "" +
 	"\n" +
-	"\x13marathon/call.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12marathon/app.proto\x1a\x19marathon/deployment.proto\x1a\x13marathon/task.proto\x1a\x14mesos/v1/mesos.proto\"\x91\x01\n" +
+	"\x13marathon/call.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x19marathon/deployment.proto\x1a\x13marathon/task.proto\x1a\x14mesos/v1/mesos.proto\"\x91\x01\n" +
 	"\aRefused\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\x05R\x06status\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x122\n" +
@@ -2251,13 +2333,14 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\vdeployments\x18\x04 \x03(\tR\vdeployments\"5\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
-	"\x06errors\x18\x02 \x03(\tR\x06errors\"~\n" +
+	"\x06errors\x18\x02 \x03(\tR\x06errors\"\xac\x01\n" +
 	"\bFindApps\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x12\n" +
 	"\x04pods\x18\x03 \x01(\bR\x04pods\x12\x13\n" +
 	"\x05as_of\x18\x04 \x01(\tR\x04asOf\x12#\n" +
-	"\rwithout_tasks\x18\x05 \x01(\bR\fwithoutTasks\";\n" +
+	"\rwithout_tasks\x18\x05 \x01(\bR\fwithoutTasks\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\";\n" +
 	"\tAppsFound\x12.\n" +
 	"\x04apps\x18\x01 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\"\xe5\x03\n" +
 	"\tAppStatus\x12&\n" +
@@ -2275,13 +2358,18 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\arollout\x18\v \x01(\v2\x18.troupe.marathon.RolloutR\arollout\";\n" +
 	"\aRollout\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\x05R\x05ready\x12\x1a\n" +
-	"\bfailures\x18\x02 \x01(\x05R\bfailures\"0\n" +
+	"\bfailures\x18\x02 \x01(\x05R\bfailures\"^\n" +
 	"\fFindVersions\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
-	"\x03pod\x18\x02 \x01(\bR\x03pod\"Y\n" +
+	"\x03pod\x18\x02 \x01(\bR\x03pod\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\xdc\x01\n" +
 	"\rVersionsFound\x120\n" +
 	"\bversions\x18\x01 \x03(\v2\x14.troupe.marathon.AppR\bversions\x12\x16\n" +
-	"\x06failed\x18\x02 \x03(\tR\x06failed\"\xe5\x01\n" +
+	"\x06failed\x18\x02 \x03(\tR\x06failed\x12E\n" +
+	"\aauthors\x18d \x03(\v2+.troupe.marathon.VersionsFound.AuthorsEntryR\aauthors\x1a:\n" +
+	"\fAuthorsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x93\x02\n" +
 	"\n" +
 	"ChangeApps\x124\n" +
 	"\achanges\x18\x01 \x03(\v2\x1a.troupe.marathon.AppChangeR\achanges\x12\x14\n" +
@@ -2289,7 +2377,8 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\tclient_ip\x18\x03 \x01(\tR\bclientIp\x12\x10\n" +
 	"\x03uri\x18\x04 \x01(\tR\x03uri\x12C\n" +
 	"\x10min_running_time\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x0eminRunningTime\x12\x17\n" +
-	"\adry_run\x18\x06 \x01(\bR\x06dryRun\"\x9d\x02\n" +
+	"\adry_run\x18\x06 \x01(\bR\x06dryRun\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\x9d\x02\n" +
 	"\tAppChange\x12&\n" +
 	"\x03app\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x03app\x12\x16\n" +
 	"\x06fields\x18\x02 \x03(\tR\x06fields\x12\x14\n" +
@@ -2321,7 +2410,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\rdeployment_id\x18\x01 \x01(\tR\fdeploymentId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
 	"\acreated\x18\x03 \x01(\bR\acreated\x12.\n" +
-	"\x04apps\x18\x04 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\"\xa3\x01\n" +
+	"\x04apps\x18\x04 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\"\xd1\x01\n" +
 	"\tKillTasks\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x12\x19\n" +
 	"\btask_ids\x18\x02 \x03(\tR\ataskIds\x12\x12\n" +
@@ -2329,19 +2418,23 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x05scale\x18\x04 \x01(\bR\x05scale\x12\x14\n" +
 	"\x05force\x18\x05 \x01(\bR\x05force\x12\x10\n" +
 	"\x03pod\x18\x06 \x01(\bR\x03pod\x12\x12\n" +
-	"\x04wipe\x18\a \x01(\bR\x04wipe\"y\n" +
+	"\x04wipe\x18\a \x01(\bR\x04wipe\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"y\n" +
 	"\vTasksKilled\x12+\n" +
 	"\x05tasks\x18\x01 \x03(\v2\x15.troupe.marathon.TaskR\x05tasks\x12=\n" +
-	"\tinstances\x18\x02 \x03(\v2\x1f.troupe.marathon.InstanceRecordR\tinstances\"\x11\n" +
-	"\x0fFindDeployments\"Q\n" +
+	"\tinstances\x18\x02 \x03(\v2\x1f.troupe.marathon.InstanceRecordR\tinstances\"?\n" +
+	"\x0fFindDeployments\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"Q\n" +
 	"\x10DeploymentsFound\x12=\n" +
-	"\vdeployments\x18\x01 \x03(\v2\x1b.troupe.marathon.DeploymentR\vdeployments\"}\n" +
+	"\vdeployments\x18\x01 \x03(\v2\x1b.troupe.marathon.DeploymentR\vdeployments\"\xab\x01\n" +
 	"\x10CancelDeployment\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12C\n" +
-	"\x10min_running_time\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x0eminRunningTime\"#\n" +
+	"\x10min_running_time\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x0eminRunningTime\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"Q\n" +
 	"\tFindQueue\x12\x16\n" +
-	"\x06offers\x18\x01 \x01(\bR\x06offers\">\n" +
+	"\x06offers\x18\x01 \x01(\bR\x06offers\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\">\n" +
 	"\n" +
 	"QueueFound\x120\n" +
 	"\x05items\x18\x01 \x03(\v2\x1a.troupe.marathon.QueueItemR\x05items\"\xab\x03\n" +
@@ -2367,10 +2460,11 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\tRejection\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x1a\n" +
 	"\bdeclined\x18\x02 \x01(\x05R\bdeclined\x12\x1c\n" +
-	"\tprocessed\x18\x03 \x01(\x05R\tprocessed\"#\n" +
+	"\tprocessed\x18\x03 \x01(\x05R\tprocessed\"Q\n" +
 	"\n" +
 	"ResetDelay\x12\x15\n" +
-	"\x06app_id\x18\x01 \x01(\tR\x05appId\"\f\n" +
+	"\x06app_id\x18\x01 \x01(\tR\x05appId\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\f\n" +
 	"\n" +
 	"DelayReset\"8\n" +
 	"\tLaunchDue\x12\x15\n" +
@@ -2390,9 +2484,9 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\"%\n" +
 	"\n" +
 	"RemovalDue\x12\x17\n" +
-	"\atask_id\x18\x01 \x01(\tR\x06taskId\"\n" +
-	"\n" +
-	"\bFindInfo\"M\n" +
+	"\atask_id\x18\x01 \x01(\tR\x06taskId\"8\n" +
+	"\bFindInfo\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"M\n" +
 	"\tInfoFound\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x1d\n" +
 	"\n" +
@@ -2421,7 +2515,7 @@ func file_marathon_call_proto_rawDescGZIP() []byte {
 }
 
 var file_marathon_call_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_marathon_call_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_marathon_call_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_marathon_call_proto_goTypes = []any{
 	(AppChange_Kind)(0),          // 0: troupe.marathon.AppChange.Kind
 	(*Refused)(nil),              // 1: troupe.marathon.Refused
@@ -2461,51 +2555,63 @@ var file_marathon_call_proto_goTypes = []any{
 	(*InfoFound)(nil),            // 35: troupe.marathon.InfoFound
 	(*FindMetrics)(nil),          // 36: troupe.marathon.FindMetrics
 	(*MetricsFound)(nil),         // 37: troupe.marathon.MetricsFound
-	nil,                          // 38: troupe.marathon.MetricsFound.GaugesEntry
-	nil,                          // 39: troupe.marathon.MetricsFound.CountersEntry
-	(*App)(nil),                  // 40: troupe.marathon.App
-	(*Task)(nil),                 // 41: troupe.marathon.Task
-	(*TaskFailure)(nil),          // 42: troupe.marathon.TaskFailure
-	(*ReadinessCheckResult)(nil), // 43: troupe.marathon.ReadinessCheckResult
-	(*InstanceRecord)(nil),       // 44: troupe.marathon.InstanceRecord
-	(*durationpb.Duration)(nil),  // 45: google.protobuf.Duration
-	(*Deployment)(nil),           // 46: troupe.marathon.Deployment
-	(*v1.Offer)(nil),             // 47: mesos.v1.Offer
+	nil,                          // 38: troupe.marathon.VersionsFound.AuthorsEntry
+	nil,                          // 39: troupe.marathon.MetricsFound.GaugesEntry
+	nil,                          // 40: troupe.marathon.MetricsFound.CountersEntry
+	(*local.Caller)(nil),         // 41: troupe.local.Caller
+	(*App)(nil),                  // 42: troupe.marathon.App
+	(*Task)(nil),                 // 43: troupe.marathon.Task
+	(*TaskFailure)(nil),          // 44: troupe.marathon.TaskFailure
+	(*ReadinessCheckResult)(nil), // 45: troupe.marathon.ReadinessCheckResult
+	(*InstanceRecord)(nil),       // 46: troupe.marathon.InstanceRecord
+	(*durationpb.Duration)(nil),  // 47: google.protobuf.Duration
+	(*Deployment)(nil),           // 48: troupe.marathon.Deployment
+	(*v1.Offer)(nil),             // 49: mesos.v1.Offer
 }
 var file_marathon_call_proto_depIdxs = []int32{
 	2,  // 0: troupe.marathon.Refused.details:type_name -> troupe.marathon.Problem
-	5,  // 1: troupe.marathon.AppsFound.apps:type_name -> troupe.marathon.AppStatus
-	40, // 2: troupe.marathon.AppStatus.app:type_name -> troupe.marathon.App
-	41, // 3: troupe.marathon.AppStatus.tasks:type_name -> troupe.marathon.Task
-	42, // 4: troupe.marathon.AppStatus.last_failure:type_name -> troupe.marathon.TaskFailure
-	43, // 5: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
-	44, // 6: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
-	6,  // 7: troupe.marathon.AppStatus.rollout:type_name -> troupe.marathon.Rollout
-	40, // 8: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
-	10, // 9: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
-	45, // 10: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
-	40, // 11: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
-	0,  // 12: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
-	12, // 13: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
-	40, // 14: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
-	40, // 15: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
-	5,  // 16: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
-	41, // 17: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
-	44, // 18: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
-	46, // 19: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
-	45, // 20: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
-	21, // 21: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
-	40, // 22: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
-	23, // 23: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
-	22, // 24: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
-	47, // 25: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
-	38, // 26: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
-	39, // 27: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
-	28, // [28:28] is the sub-list for method output_type
-	28, // [28:28] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	41, // 1: troupe.marathon.FindApps.caller:type_name -> troupe.local.Caller
+	5,  // 2: troupe.marathon.AppsFound.apps:type_name -> troupe.marathon.AppStatus
+	42, // 3: troupe.marathon.AppStatus.app:type_name -> troupe.marathon.App
+	43, // 4: troupe.marathon.AppStatus.tasks:type_name -> troupe.marathon.Task
+	44, // 5: troupe.marathon.AppStatus.last_failure:type_name -> troupe.marathon.TaskFailure
+	45, // 6: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
+	46, // 7: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
+	6,  // 8: troupe.marathon.AppStatus.rollout:type_name -> troupe.marathon.Rollout
+	41, // 9: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
+	42, // 10: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
+	38, // 11: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
+	10, // 12: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
+	47, // 13: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
+	41, // 14: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
+	42, // 15: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
+	0,  // 16: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
+	12, // 17: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
+	42, // 18: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
+	42, // 19: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
+	5,  // 20: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
+	41, // 21: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
+	43, // 22: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
+	46, // 23: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
+	41, // 24: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
+	48, // 25: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
+	47, // 26: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
+	41, // 27: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
+	41, // 28: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
+	21, // 29: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
+	42, // 30: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
+	23, // 31: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
+	22, // 32: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
+	49, // 33: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
+	41, // 34: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
+	41, // 35: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
+	39, // 36: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
+	40, // 37: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
+	38, // [38:38] is the sub-list for method output_type
+	38, // [38:38] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_marathon_call_proto_init() }
@@ -2522,7 +2628,7 @@ func file_marathon_call_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_call_proto_rawDesc), len(file_marathon_call_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   39,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

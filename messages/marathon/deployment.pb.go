@@ -307,6 +307,8 @@ type AppRecord struct {
 	// Definitions of the app, oldest first. The last one is the target. A period without the app is represented by its id
 	// and version only.
 	Versions []*App `protobuf:"bytes,2,rep,name=versions" json:"versions,omitempty"`
+	// By version: the principal that requested it. Versions of unauthenticated clients have none.
+	Authors map[string]string `protobuf:"bytes,100,rep,name=authors" json:"authors,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The version of the running tasks; empty if the first deployment has not started.
 	Running *string `protobuf:"bytes,3,opt,name=running" json:"running,omitempty"`
 	// Delete the app after its tasks have finished.
@@ -360,6 +362,13 @@ func (x *AppRecord) GetId() string {
 func (x *AppRecord) GetVersions() []*App {
 	if x != nil {
 		return x.Versions
+	}
+	return nil
+}
+
+func (x *AppRecord) GetAuthors() map[string]string {
+	if x != nil {
+		return x.Authors
 	}
 	return nil
 }
@@ -430,15 +439,19 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\x11min_running_times\x18\x03 \x03(\v26.troupe.marathon.DeploymentRecord.MinRunningTimesEntryR\x0fminRunningTimes\x1a]\n" +
 	"\x14MinRunningTimesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
-	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01\"\xf6\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01\"\xf5\x02\n" +
 	"\tAppRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x120\n" +
-	"\bversions\x18\x02 \x03(\v2\x14.troupe.marathon.AppR\bversions\x12\x18\n" +
+	"\bversions\x18\x02 \x03(\v2\x14.troupe.marathon.AppR\bversions\x12A\n" +
+	"\aauthors\x18d \x03(\v2'.troupe.marathon.AppRecord.AuthorsEntryR\aauthors\x12\x18\n" +
 	"\arunning\x18\x03 \x01(\tR\arunning\x12\x18\n" +
 	"\adeleted\x18\x04 \x01(\bR\adeleted\x12?\n" +
 	"\flast_failure\x18\x05 \x01(\v2\x1c.troupe.marathon.TaskFailureR\vlastFailure\x12\x1a\n" +
 	"\bfailures\x18\x06 \x01(\x05R\bfailures\x12\x16\n" +
-	"\x06failed\x18\a \x03(\tR\x06failedB=Z;github.com/troupe-project/troupe/messages/marathon;marathonb\beditionsp\xe8\a"
+	"\x06failed\x18\a \x03(\tR\x06failed\x1a:\n" +
+	"\fAuthorsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B=Z;github.com/troupe-project/troupe/messages/marathon;marathonb\beditionsp\xe8\a"
 
 var (
 	file_marathon_deployment_proto_rawDescOnce sync.Once
@@ -452,7 +465,7 @@ func file_marathon_deployment_proto_rawDescGZIP() []byte {
 	return file_marathon_deployment_proto_rawDescData
 }
 
-var file_marathon_deployment_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_marathon_deployment_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_marathon_deployment_proto_goTypes = []any{
 	(*Deployment)(nil),           // 0: troupe.marathon.Deployment
 	(*Step)(nil),                 // 1: troupe.marathon.Step
@@ -460,27 +473,29 @@ var file_marathon_deployment_proto_goTypes = []any{
 	(*DeploymentRecord)(nil),     // 3: troupe.marathon.DeploymentRecord
 	(*AppRecord)(nil),            // 4: troupe.marathon.AppRecord
 	nil,                          // 5: troupe.marathon.DeploymentRecord.MinRunningTimesEntry
-	(*ReadinessCheckResult)(nil), // 6: troupe.marathon.ReadinessCheckResult
-	(*App)(nil),                  // 7: troupe.marathon.App
-	(*TaskFailure)(nil),          // 8: troupe.marathon.TaskFailure
-	(*durationpb.Duration)(nil),  // 9: google.protobuf.Duration
+	nil,                          // 6: troupe.marathon.AppRecord.AuthorsEntry
+	(*ReadinessCheckResult)(nil), // 7: troupe.marathon.ReadinessCheckResult
+	(*App)(nil),                  // 8: troupe.marathon.App
+	(*TaskFailure)(nil),          // 9: troupe.marathon.TaskFailure
+	(*durationpb.Duration)(nil),  // 10: google.protobuf.Duration
 }
 var file_marathon_deployment_proto_depIdxs = []int32{
 	1,  // 0: troupe.marathon.Deployment.steps:type_name -> troupe.marathon.Step
 	2,  // 1: troupe.marathon.Deployment.current_actions:type_name -> troupe.marathon.Action
 	2,  // 2: troupe.marathon.Step.actions:type_name -> troupe.marathon.Action
-	6,  // 3: troupe.marathon.Action.readiness_check_results:type_name -> troupe.marathon.ReadinessCheckResult
+	7,  // 3: troupe.marathon.Action.readiness_check_results:type_name -> troupe.marathon.ReadinessCheckResult
 	0,  // 4: troupe.marathon.DeploymentRecord.deployment:type_name -> troupe.marathon.Deployment
-	7,  // 5: troupe.marathon.DeploymentRecord.before:type_name -> troupe.marathon.App
+	8,  // 5: troupe.marathon.DeploymentRecord.before:type_name -> troupe.marathon.App
 	5,  // 6: troupe.marathon.DeploymentRecord.min_running_times:type_name -> troupe.marathon.DeploymentRecord.MinRunningTimesEntry
-	7,  // 7: troupe.marathon.AppRecord.versions:type_name -> troupe.marathon.App
-	8,  // 8: troupe.marathon.AppRecord.last_failure:type_name -> troupe.marathon.TaskFailure
-	9,  // 9: troupe.marathon.DeploymentRecord.MinRunningTimesEntry.value:type_name -> google.protobuf.Duration
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	8,  // 7: troupe.marathon.AppRecord.versions:type_name -> troupe.marathon.App
+	6,  // 8: troupe.marathon.AppRecord.authors:type_name -> troupe.marathon.AppRecord.AuthorsEntry
+	9,  // 9: troupe.marathon.AppRecord.last_failure:type_name -> troupe.marathon.TaskFailure
+	10, // 10: troupe.marathon.DeploymentRecord.MinRunningTimesEntry.value:type_name -> google.protobuf.Duration
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_marathon_deployment_proto_init() }
@@ -496,7 +511,7 @@ func file_marathon_deployment_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_deployment_proto_rawDesc), len(file_marathon_deployment_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

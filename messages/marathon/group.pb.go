@@ -7,6 +7,7 @@
 package marathon
 
 import (
+	local "github.com/troupe-project/troupe/messages/local"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
@@ -35,6 +36,7 @@ type ChangeGroup struct {
 	DryRun bool `protobuf:"varint,6,opt,name=dry_run,json=dryRun" json:"dry_run,omitempty"`
 	// See ChangeApps.
 	MinRunningTime *durationpb.Duration `protobuf:"bytes,7,opt,name=min_running_time,json=minRunningTime" json:"min_running_time,omitempty"`
+	Caller         *local.Caller        `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -114,6 +116,13 @@ func (x *ChangeGroup) GetDryRun() bool {
 func (x *ChangeGroup) GetMinRunningTime() *durationpb.Duration {
 	if x != nil {
 		return x.MinRunningTime
+	}
+	return nil
+}
+
+func (x *ChangeGroup) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
 	}
 	return nil
 }
@@ -290,7 +299,8 @@ func (x *GroupRecord) GetEnforceRole() bool {
 type FindGroups struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Include the versions of this group.
-	VersionsOf    string `protobuf:"bytes,1,opt,name=versions_of,json=versionsOf" json:"versions_of,omitempty"`
+	VersionsOf    string        `protobuf:"bytes,1,opt,name=versions_of,json=versionsOf" json:"versions_of,omitempty"`
+	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -330,6 +340,13 @@ func (x *FindGroups) GetVersionsOf() string {
 		return x.VersionsOf
 	}
 	return ""
+}
+
+func (x *FindGroups) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
 }
 
 type GroupsFound struct {
@@ -398,7 +415,7 @@ var File_marathon_group_proto protoreflect.FileDescriptor
 
 const file_marathon_group_proto_rawDesc = "" +
 	"\n" +
-	"\x14marathon/group.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x13marathon/call.proto\"\x99\x02\n" +
+	"\x14marathon/group.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x13marathon/call.proto\"\xc7\x02\n" +
 	"\vChangeGroup\x122\n" +
 	"\x05group\x18\x01 \x01(\v2\x1c.troupe.marathon.GroupChangeR\x05group\x123\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1f.troupe.marathon.AppChange.KindR\x04kind\x12\x14\n" +
@@ -406,7 +423,8 @@ const file_marathon_group_proto_rawDesc = "" +
 	"\tclient_ip\x18\x04 \x01(\tR\bclientIp\x12\x10\n" +
 	"\x03uri\x18\x05 \x01(\tR\x03uri\x12\x17\n" +
 	"\adry_run\x18\x06 \x01(\bR\x06dryRun\x12C\n" +
-	"\x10min_running_time\x18\a \x01(\v2\x19.google.protobuf.DurationR\x0eminRunningTime\"\x97\x02\n" +
+	"\x10min_running_time\x18\a \x01(\v2\x19.google.protobuf.DurationR\x0eminRunningTime\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\x97\x02\n" +
 	"\vGroupChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
 	"\x04apps\x18\x02 \x03(\v2\x1a.troupe.marathon.AppChangeR\x04apps\x124\n" +
@@ -419,11 +437,12 @@ const file_marathon_group_proto_rawDesc = "" +
 	"\vGroupRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\"\n" +
 	"\fdependencies\x18\x02 \x03(\tR\fdependencies\x12!\n" +
-	"\fenforce_role\x18\x03 \x01(\bR\venforceRole\"-\n" +
+	"\fenforce_role\x18\x03 \x01(\bR\venforceRole\"[\n" +
 	"\n" +
 	"FindGroups\x12\x1f\n" +
 	"\vversions_of\x18\x01 \x01(\tR\n" +
-	"versionsOf\"y\n" +
+	"versionsOf\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"y\n" +
 	"\vGroupsFound\x124\n" +
 	"\x06groups\x18\x01 \x03(\v2\x1c.troupe.marathon.GroupRecordR\x06groups\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1a\n" +
@@ -450,20 +469,23 @@ var file_marathon_group_proto_goTypes = []any{
 	(*GroupsFound)(nil),         // 4: troupe.marathon.GroupsFound
 	(AppChange_Kind)(0),         // 5: troupe.marathon.AppChange.Kind
 	(*durationpb.Duration)(nil), // 6: google.protobuf.Duration
-	(*AppChange)(nil),           // 7: troupe.marathon.AppChange
+	(*local.Caller)(nil),        // 7: troupe.local.Caller
+	(*AppChange)(nil),           // 8: troupe.marathon.AppChange
 }
 var file_marathon_group_proto_depIdxs = []int32{
 	1, // 0: troupe.marathon.ChangeGroup.group:type_name -> troupe.marathon.GroupChange
 	5, // 1: troupe.marathon.ChangeGroup.kind:type_name -> troupe.marathon.AppChange.Kind
 	6, // 2: troupe.marathon.ChangeGroup.min_running_time:type_name -> google.protobuf.Duration
-	7, // 3: troupe.marathon.GroupChange.apps:type_name -> troupe.marathon.AppChange
-	1, // 4: troupe.marathon.GroupChange.groups:type_name -> troupe.marathon.GroupChange
-	2, // 5: troupe.marathon.GroupsFound.groups:type_name -> troupe.marathon.GroupRecord
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	7, // 3: troupe.marathon.ChangeGroup.caller:type_name -> troupe.local.Caller
+	8, // 4: troupe.marathon.GroupChange.apps:type_name -> troupe.marathon.AppChange
+	1, // 5: troupe.marathon.GroupChange.groups:type_name -> troupe.marathon.GroupChange
+	7, // 6: troupe.marathon.FindGroups.caller:type_name -> troupe.local.Caller
+	2, // 7: troupe.marathon.GroupsFound.groups:type_name -> troupe.marathon.GroupRecord
+	8, // [8:8] is the sub-list for method output_type
+	8, // [8:8] is the sub-list for method input_type
+	8, // [8:8] is the sub-list for extension type_name
+	8, // [8:8] is the sub-list for extension extendee
+	0, // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_marathon_group_proto_init() }

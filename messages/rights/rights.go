@@ -23,6 +23,16 @@ func (s Set) May(what Action, object string) bool {
 	return s.every(what, func(r *local.Rights) bool { return Allow(r, object) })
 }
 
+// MayIn is like May, for an object that belongs to a group of Marathon, such as a task. The group is empty if it has none.
+func (s Set) MayIn(what Action, object, group string) bool {
+	return s.every(what, func(r *local.Rights) bool {
+		if i := slices.IndexFunc(r.Rules, func(rule *local.Rights_Rule) bool { return isAbout(rule, object) }); i >= 0 {
+			return r.Rules[i].Allowed
+		}
+		return r.Otherwise || covers(r.Groups, group)
+	})
+}
+
 // MayAny reports whether the action may be allowed for any object.
 func (s Set) MayAny(what Action) bool { return s.every(what, AllowAny) }
 
@@ -107,7 +117,11 @@ func (s Set) Key() string {
 				key = strconv.AppendQuote(key, name)
 			}
 		}
-		key = append(strconv.AppendBool(append(key, ' '), one.Otherwise), '\n')
+		key = strconv.AppendBool(append(key, ' '), one.Otherwise)
+		for _, name := range slices.Concat(one.Groups, one.Services) {
+			key = strconv.AppendQuote(key, name)
+		}
+		key = append(key, '\n')
 	}
 	return string(key)
 }

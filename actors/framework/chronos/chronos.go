@@ -30,6 +30,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // Chronos is the scheduler. Create it with New.
@@ -57,6 +58,8 @@ type Chronos struct {
 
 	troubles framework.TroubleWatch
 	changed  bool // something has changed since the last check for problems
+	// caller is the sender of the request that is being handled; nil between turns. See access.go.
+	caller *local.Caller
 }
 
 // Config contains the settings of a Chronos scheduler. The zero value is valid.
@@ -128,6 +131,7 @@ func (c *Chronos) Receive(s *framework.Session, msg actors.Message) {
 		s.Reply(&pb.Refused{Status: unavailable, Message: "Chronos is still loading its state; try again in a moment"})
 		return
 	}
+	c.caller = rights.CallerOf(msg)
 	switch msg := msg.(type) {
 	case *pb.PutJob:
 		c.answer(s, c.putJob(s, msg))
@@ -158,6 +162,7 @@ func (c *Chronos) Receive(s *framework.Session, msg actors.Message) {
 	case *pb.KillDue:
 		c.killDue(s, msg)
 	}
+	c.caller = nil
 	c.settle(s)
 }
 

@@ -30,6 +30,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -83,6 +84,8 @@ type Marathon struct {
 	lostCalls framework.LostCalls
 	// versions are those of the cluster's nodes. They are nil in simulations and offline plans, which allow all features.
 	versions *local.ClusterVersions
+	// caller is the sender of the request that is being handled; nil between turns. See access.go.
+	caller *local.Caller
 }
 
 // Config contains the settings of a Marathon scheduler. The zero value is valid.
@@ -185,6 +188,7 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		s.Reply(&pb.Refused{Status: unavailable, Message: "Marathon is still loading its state; try again in a moment"})
 		return
 	}
+	m.caller = rights.CallerOf(msg)
 	switch msg := msg.(type) {
 	case *pb.FindApps:
 		m.findApps(s, msg)
@@ -235,6 +239,7 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 	case *pb.Probed:
 		m.probed(s, msg)
 	}
+	m.caller = nil
 	if m.restored {
 		m.settle(s)
 	}

@@ -1,0 +1,118 @@
+package rights
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/messages/local"
+)
+
+// Level is what a principal may do in a group of Marathon and in its subgroups. Each level includes the lower ones.
+type Level int
+
+// The levels.
+const (
+	// None sees nothing of the group.
+	None Level = iota
+	// Viewer sees definitions without the values of variables and files, tasks, logs, usage, and the names of secrets.
+	Viewer
+	// Deployer also changes confined apps and jobs, secrets and volumes, and runs commands in tasks.
+	Deployer
+	// Admin also manages grants and tokens. In the group /, it may do everything.
+	Admin
+)
+
+var levelNames = [...]string{"none", "viewer", "deployer", "admin"}
+
+// String returns the name of the level in commands and files.
+func (l Level) String() string { return levelNames[l] }
+
+// ParseLevel returns the level that can be granted with this name.
+func ParseLevel(name string) (Level, error) {
+	if level := Level(slices.Index(levelNames[:], name)); level > None {
+		return level, nil
+	}
+	return None, fmt.Errorf("unknown level %q: expected viewer, deployer or admin", name)
+}
+
+// action returns the entry of a Set that lists the groups with this level or a higher one.
+func (l Level) action() Action { return Action{ACL: l.String()} }
+
+// Levels returns the permissions of a principal that has these levels, by the IDs of groups.
+//
+//	who := rights.Levels(map[string]rights.Level{"/shop": rights.Deployer})
+//	who.Level("/shop/eu/web") // Deployer
+//	who.Level("/shop2")       // None
+func Levels(byGroup map[string]Level) (set Set) {
+	for level := byGroup["/"] + 1; level <= Admin; level++ {
+		entry := &local.Rights{Action: level.String()}
+		for group, has := range byGroup { // any order: they are sorted below
+			if has >= level {
+				entry.Groups = append(entry.Groups, group)
+			}
+		}
+		slices.Sort(entry.Groups)
+		set = append(set, entry)
+	}
+	return set
+}
+
+// Level returns the level for a group, or for an object whose absolute ID is a path in its group, such as an app. An
+// object without a group has the ID /.
+func (s Set) Level(id string) Level {
+	level := None
+	for level < Admin && s.MayIn((level+1).action(), "", id) {
+		level++
+	}
+	return level
+}
+
+// Require returns an error for a response with status 403 unless the user has at least this level for the ID.
+func (s Set) Require(level Level, id string) error {
+	if s.Level(id) >= level {
+		return nil
+	}
+	// It begins with a capital letter, like all errors for clients of Mesos.
+	return fmt.Errorf("%s: this requires the level %s for %s. An admin grants it with `troupe access grant`", "Not authorized", level, id)
+}
+
+// Groups returns the sorted groups in which the user has at least this level. Their subgroups are not listed.
+func (s Set) Groups(level Level) []string {
+	if s.Level("/") >= level {
+		return []string{"/"}
+	}
+	var groups []string
+	for _, one := range s {
+		if one.Action == level.String() {
+			groups = append(groups, one.Groups...)
+		}
+	}
+	slices.Sort(groups)
+	return slices.DeleteFunc(slices.Compact(groups), func(group string) bool {
+		return s.Level(group) < level || s.Level(parent(group)) >= level
+	})
+}
+
+// covers reports whether the sorted groups contain an ID or a group above it.
+func covers(groups []string, id string) bool {
+	if len(groups) == 0 || !strings.HasPrefix(id, "/") {
+		return false
+	}
+	for ; ; id = parent(id) {
+		if _, found := slices.BinarySearch(groups, id); found || id == "/" {
+			return found
+		}
+	}
+}
+
+func parent(id string) string { return id[:max(1, strings.LastIndexByte(id, '/'))] }
+
+// CallerOf returns the field `caller` of a request to Marathon or Chronos. It is nil for other messages, and for
+// requests that may do everything without a principal.
+func CallerOf(message any) *local.Caller {
+	if request, has := message.(interface{ GetCaller() *local.Caller }); has {
+		return request.GetCaller()
+	}
+	return nil
+}
