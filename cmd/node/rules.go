@@ -38,13 +38,15 @@ func wireMessages(names ...string) []string {
 var (
 	masterRules = []transport.Rule{
 		{From: kindAgent, To: []string{masterName}, Messages: wireMessages("RegisterAgent", "ReregisterAgent", "UnregisterAgent", "PongAgent",
-			"UpdateAgent", "ForwardStatusUpdate", "ExecutorExited", "ExecutorMessage", "UpdateOperationStatus")},
+			"UpdateAgent", "ForwardStatusUpdate", "ExecutorExited", "ExecutorMessage", "UpdateOperationStatus",
+			"UpdateRouter", "UpdateMembers", "TableConfirmed", "PortProbed")},
 		{From: kindMaster, To: []string{quorum.Name}, Messages: wireMessages("ConsultMember")},
 		{From: kindFramework, To: []string{masterName}, Messages: []string{"mesos.v1.scheduler.Call", "troupe.wire.Resubscribe"}},
 	}
 	agentRules = []transport.Rule{
 		{From: kindMaster, Dialled: true, To: []string{agentName}, Messages: wireMessages("AgentRegistered", "AgentReregistered", "PingAgent", "DrainAgent",
 			"ShutdownAgent", "RunTask", "RunTaskGroup", "KillTask", "AcknowledgeStatusUpdate", "ShutdownExecutor", "ShutdownFramework",
-			"UpdateFramework", "FrameworkMessage", "ApplyOperation", "AcknowledgeOperationStatus", "ReconcileOperations")},
+			"UpdateFramework", "FrameworkMessage", "ApplyOperation", "AcknowledgeOperationStatus", "ReconcileOperations",
+			"ChangeTable", "WithdrawalConfirmed", "ProbePort")},
 	}
 )

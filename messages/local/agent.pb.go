@@ -89,6 +89,8 @@ type AgentConfig struct {
 	QosCorrectionIntervalMinNanos int64 `protobuf:"varint,38,opt,name=qos_correction_interval_min_nanos,json=qosCorrectionIntervalMinNanos" json:"qos_correction_interval_min_nanos,omitempty"`
 	// Reported to the master; see version.Reported.
 	TroupeVersion string `protobuf:"bytes,39,opt,name=troupe_version,json=troupeVersion" json:"troupe_version,omitempty"`
+	// The router of the network "troupe"; see network.proto. Empty: the agent has none.
+	RouterPid     string `protobuf:"bytes,56,opt,name=router_pid,json=routerPid" json:"router_pid,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -410,6 +412,13 @@ func (x *AgentConfig) GetQosCorrectionIntervalMinNanos() int64 {
 func (x *AgentConfig) GetTroupeVersion() string {
 	if x != nil {
 		return x.TroupeVersion
+	}
+	return ""
+}
+
+func (x *AgentConfig) GetRouterPid() string {
+	if x != nil {
+		return x.RouterPid
 	}
 	return ""
 }
@@ -1239,7 +1248,7 @@ var File_local_agent_proto protoreflect.FileDescriptor
 
 const file_local_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x11local/agent.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\"\xeb\x12\n" +
+	"\x11local/agent.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\"\x8a\x13\n" +
 	"\vAgentConfig\x12'\n" +
 	"\x04info\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x04info\x12B\n" +
 	"\fcapabilities\x18\x02 \x03(\v2\x1e.mesos.v1.AgentInfo.CapabilityR\fcapabilities\x12\x18\n" +
@@ -1285,7 +1294,9 @@ const file_local_agent_proto_rawDesc = "" +
 	"\x0fload_thresholds\x18$ \x01(\v2\x1a.troupe.local.LoadAveragesR\x0eloadThresholds\x12/\n" +
 	"\x13gradual_corrections\x18% \x01(\bR\x12gradualCorrections\x12H\n" +
 	"!qos_correction_interval_min_nanos\x18& \x01(\x03R\x1dqosCorrectionIntervalMinNanos\x12%\n" +
-	"\x0etroupe_version\x18' \x01(\tR\rtroupeVersion\x1aO\n" +
+	"\x0etroupe_version\x18' \x01(\tR\rtroupeVersion\x12\x1d\n" +
+	"\n" +
+	"router_pid\x188 \x01(\tR\trouterPid\x1aO\n" +
 	"!ExecutorEnvironmentVariablesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8e\x01\n" +

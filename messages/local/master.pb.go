@@ -62,8 +62,12 @@ type MasterConfig struct {
 	MaxExecutorsPerAgent uint32 `protobuf:"varint,23,opt,name=max_executors_per_agent,json=maxExecutorsPerAgent" json:"max_executors_per_agent,omitempty"`
 	// How long no agent is marked unreachable while more than half of the agents are missing; 0: no wait.
 	AgentOutageTimeoutNanos int64 `protobuf:"varint,24,opt,name=agent_outage_timeout_nanos,json=agentOutageTimeoutNanos" json:"agent_outage_timeout_nanos,omitempty"`
-	unknownFields           protoimpl.UnknownFields
-	sizeCache               protoimpl.SizeCache
+	// "auto" or a /14 for the network "troupe"; empty: the cluster doesn't provide it.
+	NetworkRange string `protobuf:"bytes,56,opt,name=network_range,json=networkRange" json:"network_range,omitempty"`
+	// Principals of the frameworks that may use the cluster's network and secrets; empty: all.
+	ServicePrincipals []string `protobuf:"bytes,57,rep,name=service_principals,json=servicePrincipals" json:"service_principals,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 // Default values for MasterConfig fields.
@@ -277,6 +281,20 @@ func (x *MasterConfig) GetAgentOutageTimeoutNanos() int64 {
 		return x.AgentOutageTimeoutNanos
 	}
 	return 0
+}
+
+func (x *MasterConfig) GetNetworkRange() string {
+	if x != nil {
+		return x.NetworkRange
+	}
+	return ""
+}
+
+func (x *MasterConfig) GetServicePrincipals() []string {
+	if x != nil {
+		return x.ServicePrincipals
+	}
+	return nil
 }
 
 // allocator to master: the allocator restarted without state and needs it again. It makes no allocations until then.
@@ -632,7 +650,7 @@ var File_local_master_proto protoreflect.FileDescriptor
 
 const file_local_master_proto_rawDesc = "" +
 	"\n" +
-	"\x12local/master.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\"\x9e\v\n" +
+	"\x12local/master.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\"\xf2\v\n" +
 	"\fMasterConfig\x12(\n" +
 	"\x04info\x18\x01 \x01(\v2\x14.mesos.v1.MasterInfoR\x04info\x12#\n" +
 	"\rallocator_pid\x18\x02 \x01(\tR\fallocatorPid\x12#\n" +
@@ -658,7 +676,9 @@ const file_local_master_proto_rawDesc = "" +
 	"\x18registry_max_agent_count\x18\x15 \x01(\r:\x06102400B\x05\xaa\x01\x02\b\x01R\x15registryMaxAgentCount\x12\x18\n" +
 	"\acluster\x18\x16 \x01(\tR\acluster\x125\n" +
 	"\x17max_executors_per_agent\x18\x17 \x01(\rR\x14maxExecutorsPerAgent\x12;\n" +
-	"\x1aagent_outage_timeout_nanos\x18\x18 \x01(\x03R\x17agentOutageTimeoutNanos\"\x14\n" +
+	"\x1aagent_outage_timeout_nanos\x18\x18 \x01(\x03R\x17agentOutageTimeoutNanos\x12#\n" +
+	"\rnetwork_range\x188 \x01(\tR\fnetworkRange\x12-\n" +
+	"\x12service_principals\x189 \x03(\tR\x11servicePrincipals\"\x14\n" +
 	"\x12AllocatorRestarted\"\x0f\n" +
 	"\rAgentPingsDue\"3\n" +
 	"\x16AgentReregistrationDue\x12\x19\n" +

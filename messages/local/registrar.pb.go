@@ -10,6 +10,7 @@ import (
 	v1 "github.com/troupe-project/troupe/messages/mesos/v1"
 	maintenance "github.com/troupe-project/troupe/messages/mesos/v1/maintenance"
 	quota "github.com/troupe-project/troupe/messages/mesos/v1/quota"
+	routing "github.com/troupe-project/troupe/messages/routing"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -184,16 +185,18 @@ func (x *RegistryRecovered) GetError() string {
 
 // The complete registry, which the master reads at startup.
 type Registry struct {
-	state         protoimpl.MessageState  `protogen:"open.v1"`
-	LastMaster    *v1.MasterInfo          `protobuf:"bytes,1,opt,name=last_master,json=lastMaster" json:"last_master,omitempty"`
-	Agents        []*RegisteredAgent      `protobuf:"bytes,2,rep,name=agents" json:"agents,omitempty"`
-	Unreachable   []*UnreachableAgent     `protobuf:"bytes,3,rep,name=unreachable" json:"unreachable,omitempty"`
-	Gone          []*GoneAgent            `protobuf:"bytes,4,rep,name=gone" json:"gone,omitempty"`
-	Schedules     []*maintenance.Schedule `protobuf:"bytes,5,rep,name=schedules" json:"schedules,omitempty"`
-	Machines      []*v1.MachineInfo       `protobuf:"bytes,6,rep,name=machines" json:"machines,omitempty"`
-	Quotas        []*quota.QuotaConfig    `protobuf:"bytes,7,rep,name=quotas" json:"quotas,omitempty"`
-	Weights       []*v1.WeightInfo        `protobuf:"bytes,8,rep,name=weights" json:"weights,omitempty"`
-	Frameworks    []*RegisteredFramework  `protobuf:"bytes,9,rep,name=frameworks" json:"frameworks,omitempty"`
+	state       protoimpl.MessageState  `protogen:"open.v1"`
+	LastMaster  *v1.MasterInfo          `protobuf:"bytes,1,opt,name=last_master,json=lastMaster" json:"last_master,omitempty"`
+	Agents      []*RegisteredAgent      `protobuf:"bytes,2,rep,name=agents" json:"agents,omitempty"`
+	Unreachable []*UnreachableAgent     `protobuf:"bytes,3,rep,name=unreachable" json:"unreachable,omitempty"`
+	Gone        []*GoneAgent            `protobuf:"bytes,4,rep,name=gone" json:"gone,omitempty"`
+	Schedules   []*maintenance.Schedule `protobuf:"bytes,5,rep,name=schedules" json:"schedules,omitempty"`
+	Machines    []*v1.MachineInfo       `protobuf:"bytes,6,rep,name=machines" json:"machines,omitempty"`
+	Quotas      []*quota.QuotaConfig    `protobuf:"bytes,7,rep,name=quotas" json:"quotas,omitempty"`
+	Weights     []*v1.WeightInfo        `protobuf:"bytes,8,rep,name=weights" json:"weights,omitempty"`
+	Frameworks  []*RegisteredFramework  `protobuf:"bytes,9,rep,name=frameworks" json:"frameworks,omitempty"`
+	// Unset until the network "troupe" is first used.
+	Network       *routing.Allocation `protobuf:"bytes,56,opt,name=network" json:"network,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -287,6 +290,13 @@ func (x *Registry) GetWeights() []*v1.WeightInfo {
 func (x *Registry) GetFrameworks() []*RegisteredFramework {
 	if x != nil {
 		return x.Frameworks
+	}
+	return nil
+}
+
+func (x *Registry) GetNetwork() *routing.Allocation {
+	if x != nil {
+		return x.Network
 	}
 	return nil
 }
@@ -589,6 +599,7 @@ type ApplyRegistryOperation struct {
 	//	*ApplyRegistryOperation_RememberFramework
 	//	*ApplyRegistryOperation_CompleteFramework
 	//	*ApplyRegistryOperation_SetServices
+	//	*ApplyRegistryOperation_AllocateNetwork
 	Operation     isApplyRegistryOperation_Operation `protobuf_oneof:"operation"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -773,6 +784,15 @@ func (x *ApplyRegistryOperation) GetSetServices() *KnownServices {
 	return nil
 }
 
+func (x *ApplyRegistryOperation) GetAllocateNetwork() *routing.Allocation {
+	if x != nil {
+		if x, ok := x.Operation.(*ApplyRegistryOperation_AllocateNetwork); ok {
+			return x.AllocateNetwork
+		}
+	}
+	return nil
+}
+
 type isApplyRegistryOperation_Operation interface {
 	isApplyRegistryOperation_Operation()
 }
@@ -837,6 +857,10 @@ type ApplyRegistryOperation_SetServices struct {
 	SetServices *KnownServices `protobuf:"bytes,15,opt,name=set_services,json=setServices,oneof"`
 }
 
+type ApplyRegistryOperation_AllocateNetwork struct {
+	AllocateNetwork *routing.Allocation `protobuf:"bytes,56,opt,name=allocate_network,json=allocateNetwork,oneof"`
+}
+
 func (*ApplyRegistryOperation_SetGrantees) isApplyRegistryOperation_Operation() {}
 
 func (*ApplyRegistryOperation_AdmitAgent) isApplyRegistryOperation_Operation() {}
@@ -866,6 +890,8 @@ func (*ApplyRegistryOperation_RememberFramework) isApplyRegistryOperation_Operat
 func (*ApplyRegistryOperation_CompleteFramework) isApplyRegistryOperation_Operation() {}
 
 func (*ApplyRegistryOperation_SetServices) isApplyRegistryOperation_Operation() {}
+
+func (*ApplyRegistryOperation_AllocateNetwork) isApplyRegistryOperation_Operation() {}
 
 type AdmitAgent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2246,7 +2272,7 @@ var File_local_registrar_proto protoreflect.FileDescriptor
 
 const file_local_registrar_proto_rawDesc = "" +
 	"\n" +
-	"\x15local/registrar.proto\x12\ftroupe.local\x1a\x12local/rights.proto\x1a\x14mesos/v1/mesos.proto\x1a&mesos/v1/maintenance/maintenance.proto\x1a\x1amesos/v1/quota/quota.proto\"\x8e\x01\n" +
+	"\x15local/registrar.proto\x12\ftroupe.local\x1a\x12local/rights.proto\x1a\x14mesos/v1/mesos.proto\x1a&mesos/v1/maintenance/maintenance.proto\x1a\x1amesos/v1/quota/quota.proto\x1a\x15routing/routing.proto\"\x8e\x01\n" +
 	"\x0fRegistrarConfig\x12\x1b\n" +
 	"\tstore_pid\x18\x01 \x01(\tR\bstorePid\x12.\n" +
 	"\x13fetch_timeout_nanos\x18\x02 \x01(\x03R\x11fetchTimeoutNanos\x12.\n" +
@@ -2256,7 +2282,7 @@ const file_local_registrar_proto_rawDesc = "" +
 	"masterInfo\"]\n" +
 	"\x11RegistryRecovered\x122\n" +
 	"\bregistry\x18\x01 \x01(\v2\x16.troupe.local.RegistryR\bregistry\x12\x14\n" +
-	"\x05error\x18\x02 \x01(\tR\x05error\"\x80\x04\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\"\xb6\x04\n" +
 	"\bRegistry\x125\n" +
 	"\vlast_master\x18\x01 \x01(\v2\x14.mesos.v1.MasterInfoR\n" +
 	"lastMaster\x125\n" +
@@ -2269,7 +2295,8 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\aweights\x18\b \x03(\v2\x14.mesos.v1.WeightInfoR\aweights\x12A\n" +
 	"\n" +
 	"frameworks\x18\t \x03(\v2!.troupe.local.RegisteredFrameworkR\n" +
-	"frameworks\"\xb0\x01\n" +
+	"frameworks\x124\n" +
+	"\anetwork\x188 \x01(\v2\x1a.troupe.routing.AllocationR\anetwork\"\xb0\x01\n" +
 	"\x0fRegisteredAgent\x12'\n" +
 	"\x04info\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x04info\x122\n" +
 	"\n" +
@@ -2297,7 +2324,7 @@ const file_local_registrar_proto_rawDesc = "" +
 	"libprocess\"`\n" +
 	"\tGoneAgent\x12!\n" +
 	"\x02id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\x02id\x120\n" +
-	"\ttimestamp\x18\x02 \x01(\v2\x12.mesos.v1.TimeInfoR\ttimestamp\"\xb5\b\n" +
+	"\ttimestamp\x18\x02 \x01(\v2\x12.mesos.v1.TimeInfoR\ttimestamp\"\xfe\b\n" +
 	"\x16ApplyRegistryOperation\x12 \n" +
 	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\x12>\n" +
 	"\fset_grantees\x18\x1e \x01(\v2\x19.troupe.local.SetGranteesH\x00R\vsetGrantees\x12;\n" +
@@ -2318,7 +2345,8 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\x0fset_maintenance\x18\f \x01(\v2\x1c.troupe.local.SetMaintenanceH\x00R\x0esetMaintenance\x12P\n" +
 	"\x12remember_framework\x18\r \x01(\v2\x1f.troupe.local.RememberFrameworkH\x00R\x11rememberFramework\x12P\n" +
 	"\x12complete_framework\x18\x0e \x01(\v2\x1f.troupe.local.CompleteFrameworkH\x00R\x11completeFramework\x12@\n" +
-	"\fset_services\x18\x0f \x01(\v2\x1b.troupe.local.KnownServicesH\x00R\vsetServicesB\v\n" +
+	"\fset_services\x18\x0f \x01(\v2\x1b.troupe.local.KnownServicesH\x00R\vsetServices\x12G\n" +
+	"\x10allocate_network\x188 \x01(\v2\x1a.troupe.routing.AllocationH\x00R\x0fallocateNetworkB\v\n" +
 	"\toperation\"W\n" +
 	"\n" +
 	"AdmitAgent\x12)\n" +
@@ -2463,13 +2491,14 @@ var file_local_registrar_proto_goTypes = []any{
 	(*v1.MachineInfo)(nil),           // 38: mesos.v1.MachineInfo
 	(*quota.QuotaConfig)(nil),        // 39: mesos.v1.quota.QuotaConfig
 	(*v1.WeightInfo)(nil),            // 40: mesos.v1.WeightInfo
-	(*v1.AgentInfo)(nil),             // 41: mesos.v1.AgentInfo
-	(*v1.DrainInfo)(nil),             // 42: mesos.v1.DrainInfo
-	(*v1.AgentID)(nil),               // 43: mesos.v1.AgentID
-	(*v1.TimeInfo)(nil),              // 44: mesos.v1.TimeInfo
-	(*v1.FrameworkInfo)(nil),         // 45: mesos.v1.FrameworkInfo
-	(*SetGrantees)(nil),              // 46: troupe.local.SetGrantees
-	(*v1.FrameworkID)(nil),           // 47: mesos.v1.FrameworkID
+	(*routing.Allocation)(nil),       // 41: troupe.routing.Allocation
+	(*v1.AgentInfo)(nil),             // 42: mesos.v1.AgentInfo
+	(*v1.DrainInfo)(nil),             // 43: mesos.v1.DrainInfo
+	(*v1.AgentID)(nil),               // 44: mesos.v1.AgentID
+	(*v1.TimeInfo)(nil),              // 45: mesos.v1.TimeInfo
+	(*v1.FrameworkInfo)(nil),         // 46: mesos.v1.FrameworkInfo
+	(*SetGrantees)(nil),              // 47: troupe.local.SetGrantees
+	(*v1.FrameworkID)(nil),           // 48: mesos.v1.FrameworkID
 }
 var file_local_registrar_proto_depIdxs = []int32{
 	36, // 0: troupe.local.RecoverRegistry.master_info:type_name -> mesos.v1.MasterInfo
@@ -2483,60 +2512,62 @@ var file_local_registrar_proto_depIdxs = []int32{
 	39, // 8: troupe.local.Registry.quotas:type_name -> mesos.v1.quota.QuotaConfig
 	40, // 9: troupe.local.Registry.weights:type_name -> mesos.v1.WeightInfo
 	6,  // 10: troupe.local.Registry.frameworks:type_name -> troupe.local.RegisteredFramework
-	41, // 11: troupe.local.RegisteredAgent.info:type_name -> mesos.v1.AgentInfo
-	42, // 12: troupe.local.RegisteredAgent.drain_info:type_name -> mesos.v1.DrainInfo
-	43, // 13: troupe.local.UnreachableAgent.id:type_name -> mesos.v1.AgentID
-	44, // 14: troupe.local.UnreachableAgent.timestamp:type_name -> mesos.v1.TimeInfo
-	42, // 15: troupe.local.UnreachableAgent.drain_info:type_name -> mesos.v1.DrainInfo
-	45, // 16: troupe.local.RegisteredFramework.info:type_name -> mesos.v1.FrameworkInfo
-	44, // 17: troupe.local.RegisteredFramework.registered_time:type_name -> mesos.v1.TimeInfo
-	44, // 18: troupe.local.RegisteredFramework.unregistered_time:type_name -> mesos.v1.TimeInfo
-	43, // 19: troupe.local.GoneAgent.id:type_name -> mesos.v1.AgentID
-	44, // 20: troupe.local.GoneAgent.timestamp:type_name -> mesos.v1.TimeInfo
-	46, // 21: troupe.local.ApplyRegistryOperation.set_grantees:type_name -> troupe.local.SetGrantees
-	9,  // 22: troupe.local.ApplyRegistryOperation.admit_agent:type_name -> troupe.local.AdmitAgent
-	10, // 23: troupe.local.ApplyRegistryOperation.update_agent:type_name -> troupe.local.UpdateAgentInfo
-	11, // 24: troupe.local.ApplyRegistryOperation.mark_unreachable:type_name -> troupe.local.MarkAgentUnreachable
-	12, // 25: troupe.local.ApplyRegistryOperation.mark_reachable:type_name -> troupe.local.MarkAgentReachable
-	13, // 26: troupe.local.ApplyRegistryOperation.mark_gone:type_name -> troupe.local.MarkAgentGone
-	14, // 27: troupe.local.ApplyRegistryOperation.forget_agent:type_name -> troupe.local.ForgetAgent
-	15, // 28: troupe.local.ApplyRegistryOperation.prune:type_name -> troupe.local.PruneAgents
-	16, // 29: troupe.local.ApplyRegistryOperation.set_drain:type_name -> troupe.local.SetAgentDrain
-	17, // 30: troupe.local.ApplyRegistryOperation.set_weights:type_name -> troupe.local.SetWeights
-	18, // 31: troupe.local.ApplyRegistryOperation.set_quotas:type_name -> troupe.local.SetQuotas
-	19, // 32: troupe.local.ApplyRegistryOperation.set_maintenance:type_name -> troupe.local.SetMaintenance
-	20, // 33: troupe.local.ApplyRegistryOperation.remember_framework:type_name -> troupe.local.RememberFramework
-	21, // 34: troupe.local.ApplyRegistryOperation.complete_framework:type_name -> troupe.local.CompleteFramework
-	22, // 35: troupe.local.ApplyRegistryOperation.set_services:type_name -> troupe.local.KnownServices
-	41, // 36: troupe.local.AdmitAgent.agent:type_name -> mesos.v1.AgentInfo
-	41, // 37: troupe.local.UpdateAgentInfo.agent:type_name -> mesos.v1.AgentInfo
-	43, // 38: troupe.local.MarkAgentUnreachable.agent_id:type_name -> mesos.v1.AgentID
-	44, // 39: troupe.local.MarkAgentUnreachable.timestamp:type_name -> mesos.v1.TimeInfo
-	41, // 40: troupe.local.MarkAgentReachable.agent:type_name -> mesos.v1.AgentInfo
-	43, // 41: troupe.local.MarkAgentGone.agent_id:type_name -> mesos.v1.AgentID
-	44, // 42: troupe.local.MarkAgentGone.timestamp:type_name -> mesos.v1.TimeInfo
-	43, // 43: troupe.local.ForgetAgent.agent_id:type_name -> mesos.v1.AgentID
-	43, // 44: troupe.local.PruneAgents.unreachable:type_name -> mesos.v1.AgentID
-	43, // 45: troupe.local.PruneAgents.gone:type_name -> mesos.v1.AgentID
-	43, // 46: troupe.local.SetAgentDrain.agent_id:type_name -> mesos.v1.AgentID
-	42, // 47: troupe.local.SetAgentDrain.drain_info:type_name -> mesos.v1.DrainInfo
-	40, // 48: troupe.local.SetWeights.weights:type_name -> mesos.v1.WeightInfo
-	39, // 49: troupe.local.SetQuotas.quotas:type_name -> mesos.v1.quota.QuotaConfig
-	37, // 50: troupe.local.SetMaintenance.schedules:type_name -> mesos.v1.maintenance.Schedule
-	38, // 51: troupe.local.SetMaintenance.machines:type_name -> mesos.v1.MachineInfo
-	6,  // 52: troupe.local.RememberFramework.framework:type_name -> troupe.local.RegisteredFramework
-	6,  // 53: troupe.local.CompleteFramework.framework:type_name -> troupe.local.RegisteredFramework
-	47, // 54: troupe.local.CompleteFramework.forgotten:type_name -> mesos.v1.FrameworkID
-	23, // 55: troupe.local.KnownServices.services:type_name -> troupe.local.KnownService
-	28, // 56: troupe.local.EntriesFetched.entries:type_name -> troupe.local.Entry
-	28, // 57: troupe.local.StoreEntries.put:type_name -> troupe.local.Entry
-	28, // 58: troupe.local.RegistryCopied.entries:type_name -> troupe.local.Entry
-	3,  // 59: troupe.local.RegistryShown.registry:type_name -> troupe.local.Registry
-	60, // [60:60] is the sub-list for method output_type
-	60, // [60:60] is the sub-list for method input_type
-	60, // [60:60] is the sub-list for extension type_name
-	60, // [60:60] is the sub-list for extension extendee
-	0,  // [0:60] is the sub-list for field type_name
+	41, // 11: troupe.local.Registry.network:type_name -> troupe.routing.Allocation
+	42, // 12: troupe.local.RegisteredAgent.info:type_name -> mesos.v1.AgentInfo
+	43, // 13: troupe.local.RegisteredAgent.drain_info:type_name -> mesos.v1.DrainInfo
+	44, // 14: troupe.local.UnreachableAgent.id:type_name -> mesos.v1.AgentID
+	45, // 15: troupe.local.UnreachableAgent.timestamp:type_name -> mesos.v1.TimeInfo
+	43, // 16: troupe.local.UnreachableAgent.drain_info:type_name -> mesos.v1.DrainInfo
+	46, // 17: troupe.local.RegisteredFramework.info:type_name -> mesos.v1.FrameworkInfo
+	45, // 18: troupe.local.RegisteredFramework.registered_time:type_name -> mesos.v1.TimeInfo
+	45, // 19: troupe.local.RegisteredFramework.unregistered_time:type_name -> mesos.v1.TimeInfo
+	44, // 20: troupe.local.GoneAgent.id:type_name -> mesos.v1.AgentID
+	45, // 21: troupe.local.GoneAgent.timestamp:type_name -> mesos.v1.TimeInfo
+	47, // 22: troupe.local.ApplyRegistryOperation.set_grantees:type_name -> troupe.local.SetGrantees
+	9,  // 23: troupe.local.ApplyRegistryOperation.admit_agent:type_name -> troupe.local.AdmitAgent
+	10, // 24: troupe.local.ApplyRegistryOperation.update_agent:type_name -> troupe.local.UpdateAgentInfo
+	11, // 25: troupe.local.ApplyRegistryOperation.mark_unreachable:type_name -> troupe.local.MarkAgentUnreachable
+	12, // 26: troupe.local.ApplyRegistryOperation.mark_reachable:type_name -> troupe.local.MarkAgentReachable
+	13, // 27: troupe.local.ApplyRegistryOperation.mark_gone:type_name -> troupe.local.MarkAgentGone
+	14, // 28: troupe.local.ApplyRegistryOperation.forget_agent:type_name -> troupe.local.ForgetAgent
+	15, // 29: troupe.local.ApplyRegistryOperation.prune:type_name -> troupe.local.PruneAgents
+	16, // 30: troupe.local.ApplyRegistryOperation.set_drain:type_name -> troupe.local.SetAgentDrain
+	17, // 31: troupe.local.ApplyRegistryOperation.set_weights:type_name -> troupe.local.SetWeights
+	18, // 32: troupe.local.ApplyRegistryOperation.set_quotas:type_name -> troupe.local.SetQuotas
+	19, // 33: troupe.local.ApplyRegistryOperation.set_maintenance:type_name -> troupe.local.SetMaintenance
+	20, // 34: troupe.local.ApplyRegistryOperation.remember_framework:type_name -> troupe.local.RememberFramework
+	21, // 35: troupe.local.ApplyRegistryOperation.complete_framework:type_name -> troupe.local.CompleteFramework
+	22, // 36: troupe.local.ApplyRegistryOperation.set_services:type_name -> troupe.local.KnownServices
+	41, // 37: troupe.local.ApplyRegistryOperation.allocate_network:type_name -> troupe.routing.Allocation
+	42, // 38: troupe.local.AdmitAgent.agent:type_name -> mesos.v1.AgentInfo
+	42, // 39: troupe.local.UpdateAgentInfo.agent:type_name -> mesos.v1.AgentInfo
+	44, // 40: troupe.local.MarkAgentUnreachable.agent_id:type_name -> mesos.v1.AgentID
+	45, // 41: troupe.local.MarkAgentUnreachable.timestamp:type_name -> mesos.v1.TimeInfo
+	42, // 42: troupe.local.MarkAgentReachable.agent:type_name -> mesos.v1.AgentInfo
+	44, // 43: troupe.local.MarkAgentGone.agent_id:type_name -> mesos.v1.AgentID
+	45, // 44: troupe.local.MarkAgentGone.timestamp:type_name -> mesos.v1.TimeInfo
+	44, // 45: troupe.local.ForgetAgent.agent_id:type_name -> mesos.v1.AgentID
+	44, // 46: troupe.local.PruneAgents.unreachable:type_name -> mesos.v1.AgentID
+	44, // 47: troupe.local.PruneAgents.gone:type_name -> mesos.v1.AgentID
+	44, // 48: troupe.local.SetAgentDrain.agent_id:type_name -> mesos.v1.AgentID
+	43, // 49: troupe.local.SetAgentDrain.drain_info:type_name -> mesos.v1.DrainInfo
+	40, // 50: troupe.local.SetWeights.weights:type_name -> mesos.v1.WeightInfo
+	39, // 51: troupe.local.SetQuotas.quotas:type_name -> mesos.v1.quota.QuotaConfig
+	37, // 52: troupe.local.SetMaintenance.schedules:type_name -> mesos.v1.maintenance.Schedule
+	38, // 53: troupe.local.SetMaintenance.machines:type_name -> mesos.v1.MachineInfo
+	6,  // 54: troupe.local.RememberFramework.framework:type_name -> troupe.local.RegisteredFramework
+	6,  // 55: troupe.local.CompleteFramework.framework:type_name -> troupe.local.RegisteredFramework
+	48, // 56: troupe.local.CompleteFramework.forgotten:type_name -> mesos.v1.FrameworkID
+	23, // 57: troupe.local.KnownServices.services:type_name -> troupe.local.KnownService
+	28, // 58: troupe.local.EntriesFetched.entries:type_name -> troupe.local.Entry
+	28, // 59: troupe.local.StoreEntries.put:type_name -> troupe.local.Entry
+	28, // 60: troupe.local.RegistryCopied.entries:type_name -> troupe.local.Entry
+	3,  // 61: troupe.local.RegistryShown.registry:type_name -> troupe.local.Registry
+	62, // [62:62] is the sub-list for method output_type
+	62, // [62:62] is the sub-list for method input_type
+	62, // [62:62] is the sub-list for extension type_name
+	62, // [62:62] is the sub-list for extension extendee
+	0,  // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_local_registrar_proto_init() }
@@ -2561,6 +2592,7 @@ func file_local_registrar_proto_init() {
 		(*ApplyRegistryOperation_RememberFramework)(nil),
 		(*ApplyRegistryOperation_CompleteFramework)(nil),
 		(*ApplyRegistryOperation_SetServices)(nil),
+		(*ApplyRegistryOperation_AllocateNetwork)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

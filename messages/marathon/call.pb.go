@@ -76,7 +76,7 @@ func (x AppChange_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AppChange_Kind.Descriptor instead.
 func (AppChange_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{9, 0}
+	return file_marathon_call_proto_rawDescGZIP(), []int{10, 0}
 }
 
 type Refused struct {
@@ -351,7 +351,9 @@ type AppStatus struct {
 	// Only for pods.
 	Instances []*InstanceRecord `protobuf:"bytes,10,rep,name=instances" json:"instances,omitempty"`
 	// Of one app that was asked for by its id.
-	Rollout       *Rollout `protobuf:"bytes,11,opt,name=rollout" json:"rollout,omitempty"`
+	Rollout *Rollout `protobuf:"bytes,11,opt,name=rollout" json:"rollout,omitempty"`
+	// Of one app on the network "troupe" that was asked for by its id.
+	Names         *ServiceNames `protobuf:"bytes,56,opt,name=names" json:"names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -463,6 +465,76 @@ func (x *AppStatus) GetRollout() *Rollout {
 	return nil
 }
 
+func (x *AppStatus) GetNames() *ServiceNames {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+// How clients on the network "troupe" reach an app.
+type ServiceNames struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The virtual address; absent until the cluster has chosen its range.
+	Address string `protobuf:"bytes,1,opt,name=address" json:"address,omitempty"`
+	// The short names, and then the full one.
+	Names         []string `protobuf:"bytes,2,rep,name=names" json:"names,omitempty"`
+	Groups        []string `protobuf:"bytes,3,rep,name=groups" json:"groups,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ServiceNames) Reset() {
+	*x = ServiceNames{}
+	mi := &file_marathon_call_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ServiceNames) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ServiceNames) ProtoMessage() {}
+
+func (x *ServiceNames) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_call_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ServiceNames.ProtoReflect.Descriptor instead.
+func (*ServiceNames) Descriptor() ([]byte, []int) {
+	return file_marathon_call_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ServiceNames) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *ServiceNames) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *ServiceNames) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
 // Progress of an app's current configuration.
 type Rollout struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -476,7 +548,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_marathon_call_proto_msgTypes[5]
+	mi := &file_marathon_call_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -488,7 +560,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[5]
+	mi := &file_marathon_call_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -501,7 +573,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{5}
+	return file_marathon_call_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Rollout) GetReady() int32 {
@@ -531,7 +603,7 @@ type FindVersions struct {
 
 func (x *FindVersions) Reset() {
 	*x = FindVersions{}
-	mi := &file_marathon_call_proto_msgTypes[6]
+	mi := &file_marathon_call_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -543,7 +615,7 @@ func (x *FindVersions) String() string {
 func (*FindVersions) ProtoMessage() {}
 
 func (x *FindVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[6]
+	mi := &file_marathon_call_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -556,7 +628,7 @@ func (x *FindVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindVersions.ProtoReflect.Descriptor instead.
 func (*FindVersions) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{6}
+	return file_marathon_call_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FindVersions) GetId() string {
@@ -593,7 +665,7 @@ type VersionsFound struct {
 
 func (x *VersionsFound) Reset() {
 	*x = VersionsFound{}
-	mi := &file_marathon_call_proto_msgTypes[7]
+	mi := &file_marathon_call_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -605,7 +677,7 @@ func (x *VersionsFound) String() string {
 func (*VersionsFound) ProtoMessage() {}
 
 func (x *VersionsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[7]
+	mi := &file_marathon_call_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -618,7 +690,7 @@ func (x *VersionsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsFound.ProtoReflect.Descriptor instead.
 func (*VersionsFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{7}
+	return file_marathon_call_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *VersionsFound) GetVersions() []*App {
@@ -663,7 +735,7 @@ type ChangeApps struct {
 
 func (x *ChangeApps) Reset() {
 	*x = ChangeApps{}
-	mi := &file_marathon_call_proto_msgTypes[8]
+	mi := &file_marathon_call_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -675,7 +747,7 @@ func (x *ChangeApps) String() string {
 func (*ChangeApps) ProtoMessage() {}
 
 func (x *ChangeApps) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[8]
+	mi := &file_marathon_call_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -688,7 +760,7 @@ func (x *ChangeApps) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeApps.ProtoReflect.Descriptor instead.
 func (*ChangeApps) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{8}
+	return file_marathon_call_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ChangeApps) GetChanges() []*AppChange {
@@ -760,7 +832,7 @@ type AppChange struct {
 
 func (x *AppChange) Reset() {
 	*x = AppChange{}
-	mi := &file_marathon_call_proto_msgTypes[9]
+	mi := &file_marathon_call_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -772,7 +844,7 @@ func (x *AppChange) String() string {
 func (*AppChange) ProtoMessage() {}
 
 func (x *AppChange) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[9]
+	mi := &file_marathon_call_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -785,7 +857,7 @@ func (x *AppChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppChange.ProtoReflect.Descriptor instead.
 func (*AppChange) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{9}
+	return file_marathon_call_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AppChange) GetApp() *App {
@@ -840,7 +912,7 @@ type AppsPlanned struct {
 
 func (x *AppsPlanned) Reset() {
 	*x = AppsPlanned{}
-	mi := &file_marathon_call_proto_msgTypes[10]
+	mi := &file_marathon_call_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -852,7 +924,7 @@ func (x *AppsPlanned) String() string {
 func (*AppsPlanned) ProtoMessage() {}
 
 func (x *AppsPlanned) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[10]
+	mi := &file_marathon_call_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -865,7 +937,7 @@ func (x *AppsPlanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppsPlanned.ProtoReflect.Descriptor instead.
 func (*AppsPlanned) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{10}
+	return file_marathon_call_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AppsPlanned) GetChanges() []*PlannedChange {
@@ -894,7 +966,7 @@ type PlannedChange struct {
 
 func (x *PlannedChange) Reset() {
 	*x = PlannedChange{}
-	mi := &file_marathon_call_proto_msgTypes[11]
+	mi := &file_marathon_call_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -906,7 +978,7 @@ func (x *PlannedChange) String() string {
 func (*PlannedChange) ProtoMessage() {}
 
 func (x *PlannedChange) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[11]
+	mi := &file_marathon_call_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -919,7 +991,7 @@ func (x *PlannedChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedChange.ProtoReflect.Descriptor instead.
 func (*PlannedChange) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{11}
+	return file_marathon_call_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PlannedChange) GetBefore() *App {
@@ -978,7 +1050,7 @@ type AppsChanged struct {
 
 func (x *AppsChanged) Reset() {
 	*x = AppsChanged{}
-	mi := &file_marathon_call_proto_msgTypes[12]
+	mi := &file_marathon_call_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -990,7 +1062,7 @@ func (x *AppsChanged) String() string {
 func (*AppsChanged) ProtoMessage() {}
 
 func (x *AppsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[12]
+	mi := &file_marathon_call_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1003,7 +1075,7 @@ func (x *AppsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppsChanged.ProtoReflect.Descriptor instead.
 func (*AppsChanged) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{12}
+	return file_marathon_call_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AppsChanged) GetDeploymentId() string {
@@ -1056,7 +1128,7 @@ type KillTasks struct {
 
 func (x *KillTasks) Reset() {
 	*x = KillTasks{}
-	mi := &file_marathon_call_proto_msgTypes[13]
+	mi := &file_marathon_call_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1068,7 +1140,7 @@ func (x *KillTasks) String() string {
 func (*KillTasks) ProtoMessage() {}
 
 func (x *KillTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[13]
+	mi := &file_marathon_call_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1081,7 +1153,7 @@ func (x *KillTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KillTasks.ProtoReflect.Descriptor instead.
 func (*KillTasks) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{13}
+	return file_marathon_call_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *KillTasks) GetAppId() string {
@@ -1151,7 +1223,7 @@ type TasksKilled struct {
 
 func (x *TasksKilled) Reset() {
 	*x = TasksKilled{}
-	mi := &file_marathon_call_proto_msgTypes[14]
+	mi := &file_marathon_call_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1163,7 +1235,7 @@ func (x *TasksKilled) String() string {
 func (*TasksKilled) ProtoMessage() {}
 
 func (x *TasksKilled) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[14]
+	mi := &file_marathon_call_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1176,7 +1248,7 @@ func (x *TasksKilled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TasksKilled.ProtoReflect.Descriptor instead.
 func (*TasksKilled) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{14}
+	return file_marathon_call_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TasksKilled) GetTasks() []*Task {
@@ -1203,7 +1275,7 @@ type FindDeployments struct {
 
 func (x *FindDeployments) Reset() {
 	*x = FindDeployments{}
-	mi := &file_marathon_call_proto_msgTypes[15]
+	mi := &file_marathon_call_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1215,7 +1287,7 @@ func (x *FindDeployments) String() string {
 func (*FindDeployments) ProtoMessage() {}
 
 func (x *FindDeployments) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[15]
+	mi := &file_marathon_call_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1228,7 +1300,7 @@ func (x *FindDeployments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindDeployments.ProtoReflect.Descriptor instead.
 func (*FindDeployments) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{15}
+	return file_marathon_call_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FindDeployments) GetCaller() *local.Caller {
@@ -1247,7 +1319,7 @@ type DeploymentsFound struct {
 
 func (x *DeploymentsFound) Reset() {
 	*x = DeploymentsFound{}
-	mi := &file_marathon_call_proto_msgTypes[16]
+	mi := &file_marathon_call_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1259,7 +1331,7 @@ func (x *DeploymentsFound) String() string {
 func (*DeploymentsFound) ProtoMessage() {}
 
 func (x *DeploymentsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[16]
+	mi := &file_marathon_call_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1272,7 +1344,7 @@ func (x *DeploymentsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeploymentsFound.ProtoReflect.Descriptor instead.
 func (*DeploymentsFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{16}
+	return file_marathon_call_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DeploymentsFound) GetDeployments() []*Deployment {
@@ -1297,7 +1369,7 @@ type CancelDeployment struct {
 
 func (x *CancelDeployment) Reset() {
 	*x = CancelDeployment{}
-	mi := &file_marathon_call_proto_msgTypes[17]
+	mi := &file_marathon_call_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1309,7 +1381,7 @@ func (x *CancelDeployment) String() string {
 func (*CancelDeployment) ProtoMessage() {}
 
 func (x *CancelDeployment) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[17]
+	mi := &file_marathon_call_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1322,7 +1394,7 @@ func (x *CancelDeployment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDeployment.ProtoReflect.Descriptor instead.
 func (*CancelDeployment) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{17}
+	return file_marathon_call_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CancelDeployment) GetId() string {
@@ -1365,7 +1437,7 @@ type FindQueue struct {
 
 func (x *FindQueue) Reset() {
 	*x = FindQueue{}
-	mi := &file_marathon_call_proto_msgTypes[18]
+	mi := &file_marathon_call_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1377,7 +1449,7 @@ func (x *FindQueue) String() string {
 func (*FindQueue) ProtoMessage() {}
 
 func (x *FindQueue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[18]
+	mi := &file_marathon_call_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1390,7 +1462,7 @@ func (x *FindQueue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindQueue.ProtoReflect.Descriptor instead.
 func (*FindQueue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{18}
+	return file_marathon_call_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FindQueue) GetOffers() bool {
@@ -1416,7 +1488,7 @@ type QueueFound struct {
 
 func (x *QueueFound) Reset() {
 	*x = QueueFound{}
-	mi := &file_marathon_call_proto_msgTypes[19]
+	mi := &file_marathon_call_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1428,7 +1500,7 @@ func (x *QueueFound) String() string {
 func (*QueueFound) ProtoMessage() {}
 
 func (x *QueueFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[19]
+	mi := &file_marathon_call_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1441,7 +1513,7 @@ func (x *QueueFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueFound.ProtoReflect.Descriptor instead.
 func (*QueueFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{19}
+	return file_marathon_call_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *QueueFound) GetItems() []*QueueItem {
@@ -1471,7 +1543,7 @@ type QueueItem struct {
 
 func (x *QueueItem) Reset() {
 	*x = QueueItem{}
-	mi := &file_marathon_call_proto_msgTypes[20]
+	mi := &file_marathon_call_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1483,7 +1555,7 @@ func (x *QueueItem) String() string {
 func (*QueueItem) ProtoMessage() {}
 
 func (x *QueueItem) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[20]
+	mi := &file_marathon_call_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1496,7 +1568,7 @@ func (x *QueueItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueItem.ProtoReflect.Descriptor instead.
 func (*QueueItem) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{20}
+	return file_marathon_call_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *QueueItem) GetApp() *App {
@@ -1580,7 +1652,7 @@ type UnusedOffer struct {
 
 func (x *UnusedOffer) Reset() {
 	*x = UnusedOffer{}
-	mi := &file_marathon_call_proto_msgTypes[21]
+	mi := &file_marathon_call_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1592,7 +1664,7 @@ func (x *UnusedOffer) String() string {
 func (*UnusedOffer) ProtoMessage() {}
 
 func (x *UnusedOffer) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[21]
+	mi := &file_marathon_call_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1605,7 +1677,7 @@ func (x *UnusedOffer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnusedOffer.ProtoReflect.Descriptor instead.
 func (*UnusedOffer) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{21}
+	return file_marathon_call_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *UnusedOffer) GetOffer() *v1.Offer {
@@ -1641,7 +1713,7 @@ type Rejection struct {
 
 func (x *Rejection) Reset() {
 	*x = Rejection{}
-	mi := &file_marathon_call_proto_msgTypes[22]
+	mi := &file_marathon_call_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1653,7 +1725,7 @@ func (x *Rejection) String() string {
 func (*Rejection) ProtoMessage() {}
 
 func (x *Rejection) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[22]
+	mi := &file_marathon_call_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1666,7 +1738,7 @@ func (x *Rejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejection.ProtoReflect.Descriptor instead.
 func (*Rejection) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{22}
+	return file_marathon_call_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Rejection) GetReason() string {
@@ -1701,7 +1773,7 @@ type ResetDelay struct {
 
 func (x *ResetDelay) Reset() {
 	*x = ResetDelay{}
-	mi := &file_marathon_call_proto_msgTypes[23]
+	mi := &file_marathon_call_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1713,7 +1785,7 @@ func (x *ResetDelay) String() string {
 func (*ResetDelay) ProtoMessage() {}
 
 func (x *ResetDelay) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[23]
+	mi := &file_marathon_call_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1726,7 +1798,7 @@ func (x *ResetDelay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetDelay.ProtoReflect.Descriptor instead.
 func (*ResetDelay) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{23}
+	return file_marathon_call_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ResetDelay) GetAppId() string {
@@ -1751,7 +1823,7 @@ type DelayReset struct {
 
 func (x *DelayReset) Reset() {
 	*x = DelayReset{}
-	mi := &file_marathon_call_proto_msgTypes[24]
+	mi := &file_marathon_call_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1763,7 +1835,7 @@ func (x *DelayReset) String() string {
 func (*DelayReset) ProtoMessage() {}
 
 func (x *DelayReset) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[24]
+	mi := &file_marathon_call_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1776,7 +1848,7 @@ func (x *DelayReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DelayReset.ProtoReflect.Descriptor instead.
 func (*DelayReset) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{24}
+	return file_marathon_call_proto_rawDescGZIP(), []int{25}
 }
 
 // An app's launch delay is over.
@@ -1790,7 +1862,7 @@ type LaunchDue struct {
 
 func (x *LaunchDue) Reset() {
 	*x = LaunchDue{}
-	mi := &file_marathon_call_proto_msgTypes[25]
+	mi := &file_marathon_call_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1802,7 +1874,7 @@ func (x *LaunchDue) String() string {
 func (*LaunchDue) ProtoMessage() {}
 
 func (x *LaunchDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[25]
+	mi := &file_marathon_call_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1815,7 +1887,7 @@ func (x *LaunchDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchDue.ProtoReflect.Descriptor instead.
 func (*LaunchDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{25}
+	return file_marathon_call_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *LaunchDue) GetAppId() string {
@@ -1841,7 +1913,7 @@ type AskDue struct {
 
 func (x *AskDue) Reset() {
 	*x = AskDue{}
-	mi := &file_marathon_call_proto_msgTypes[26]
+	mi := &file_marathon_call_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1853,7 +1925,7 @@ func (x *AskDue) String() string {
 func (*AskDue) ProtoMessage() {}
 
 func (x *AskDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[26]
+	mi := &file_marathon_call_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1866,7 +1938,7 @@ func (x *AskDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskDue.ProtoReflect.Descriptor instead.
 func (*AskDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{26}
+	return file_marathon_call_proto_rawDescGZIP(), []int{27}
 }
 
 // Check for problems.
@@ -1878,7 +1950,7 @@ type TroublesDue struct {
 
 func (x *TroublesDue) Reset() {
 	*x = TroublesDue{}
-	mi := &file_marathon_call_proto_msgTypes[27]
+	mi := &file_marathon_call_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1890,7 +1962,7 @@ func (x *TroublesDue) String() string {
 func (*TroublesDue) ProtoMessage() {}
 
 func (x *TroublesDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[27]
+	mi := &file_marathon_call_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1903,7 +1975,7 @@ func (x *TroublesDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TroublesDue.ProtoReflect.Descriptor instead.
 func (*TroublesDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{27}
+	return file_marathon_call_proto_rawDescGZIP(), []int{28}
 }
 
 // A task has run for its min_running_time.
@@ -1916,7 +1988,7 @@ type MinRunningDue struct {
 
 func (x *MinRunningDue) Reset() {
 	*x = MinRunningDue{}
-	mi := &file_marathon_call_proto_msgTypes[28]
+	mi := &file_marathon_call_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1928,7 +2000,7 @@ func (x *MinRunningDue) String() string {
 func (*MinRunningDue) ProtoMessage() {}
 
 func (x *MinRunningDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[28]
+	mi := &file_marathon_call_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1941,7 +2013,7 @@ func (x *MinRunningDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MinRunningDue.ProtoReflect.Descriptor instead.
 func (*MinRunningDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{28}
+	return file_marathon_call_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *MinRunningDue) GetTaskId() string {
@@ -1961,7 +2033,7 @@ type KillDue struct {
 
 func (x *KillDue) Reset() {
 	*x = KillDue{}
-	mi := &file_marathon_call_proto_msgTypes[29]
+	mi := &file_marathon_call_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1973,7 +2045,7 @@ func (x *KillDue) String() string {
 func (*KillDue) ProtoMessage() {}
 
 func (x *KillDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[29]
+	mi := &file_marathon_call_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1986,7 +2058,7 @@ func (x *KillDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KillDue.ProtoReflect.Descriptor instead.
 func (*KillDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{29}
+	return file_marathon_call_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *KillDue) GetTaskId() string {
@@ -2006,7 +2078,7 @@ type ReleaseDue struct {
 
 func (x *ReleaseDue) Reset() {
 	*x = ReleaseDue{}
-	mi := &file_marathon_call_proto_msgTypes[30]
+	mi := &file_marathon_call_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2018,7 +2090,7 @@ func (x *ReleaseDue) String() string {
 func (*ReleaseDue) ProtoMessage() {}
 
 func (x *ReleaseDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[30]
+	mi := &file_marathon_call_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2031,7 +2103,7 @@ func (x *ReleaseDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseDue.ProtoReflect.Descriptor instead.
 func (*ReleaseDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{30}
+	return file_marathon_call_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReleaseDue) GetInstanceId() string {
@@ -2051,7 +2123,7 @@ type UnreachableDue struct {
 
 func (x *UnreachableDue) Reset() {
 	*x = UnreachableDue{}
-	mi := &file_marathon_call_proto_msgTypes[31]
+	mi := &file_marathon_call_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2063,7 +2135,7 @@ func (x *UnreachableDue) String() string {
 func (*UnreachableDue) ProtoMessage() {}
 
 func (x *UnreachableDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[31]
+	mi := &file_marathon_call_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2076,7 +2148,7 @@ func (x *UnreachableDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreachableDue.ProtoReflect.Descriptor instead.
 func (*UnreachableDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{31}
+	return file_marathon_call_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *UnreachableDue) GetTaskId() string {
@@ -2096,7 +2168,7 @@ type RemovalDue struct {
 
 func (x *RemovalDue) Reset() {
 	*x = RemovalDue{}
-	mi := &file_marathon_call_proto_msgTypes[32]
+	mi := &file_marathon_call_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2108,7 +2180,7 @@ func (x *RemovalDue) String() string {
 func (*RemovalDue) ProtoMessage() {}
 
 func (x *RemovalDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[32]
+	mi := &file_marathon_call_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2121,7 +2193,7 @@ func (x *RemovalDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovalDue.ProtoReflect.Descriptor instead.
 func (*RemovalDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{32}
+	return file_marathon_call_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RemovalDue) GetTaskId() string {
@@ -2141,7 +2213,7 @@ type FindInfo struct {
 
 func (x *FindInfo) Reset() {
 	*x = FindInfo{}
-	mi := &file_marathon_call_proto_msgTypes[33]
+	mi := &file_marathon_call_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2153,7 +2225,7 @@ func (x *FindInfo) String() string {
 func (*FindInfo) ProtoMessage() {}
 
 func (x *FindInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[33]
+	mi := &file_marathon_call_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2166,7 +2238,7 @@ func (x *FindInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindInfo.ProtoReflect.Descriptor instead.
 func (*FindInfo) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{33}
+	return file_marathon_call_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *FindInfo) GetCaller() *local.Caller {
@@ -2188,7 +2260,7 @@ type InfoFound struct {
 
 func (x *InfoFound) Reset() {
 	*x = InfoFound{}
-	mi := &file_marathon_call_proto_msgTypes[34]
+	mi := &file_marathon_call_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2200,7 +2272,7 @@ func (x *InfoFound) String() string {
 func (*InfoFound) ProtoMessage() {}
 
 func (x *InfoFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[34]
+	mi := &file_marathon_call_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2213,7 +2285,7 @@ func (x *InfoFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InfoFound.ProtoReflect.Descriptor instead.
 func (*InfoFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{34}
+	return file_marathon_call_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *InfoFound) GetFrameworkId() string {
@@ -2239,7 +2311,7 @@ type FindMetrics struct {
 
 func (x *FindMetrics) Reset() {
 	*x = FindMetrics{}
-	mi := &file_marathon_call_proto_msgTypes[35]
+	mi := &file_marathon_call_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2251,7 +2323,7 @@ func (x *FindMetrics) String() string {
 func (*FindMetrics) ProtoMessage() {}
 
 func (x *FindMetrics) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[35]
+	mi := &file_marathon_call_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2264,7 +2336,7 @@ func (x *FindMetrics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindMetrics.ProtoReflect.Descriptor instead.
 func (*FindMetrics) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{35}
+	return file_marathon_call_proto_rawDescGZIP(), []int{36}
 }
 
 // Values by Marathon's metric names without their prefix.
@@ -2279,7 +2351,7 @@ type MetricsFound struct {
 
 func (x *MetricsFound) Reset() {
 	*x = MetricsFound{}
-	mi := &file_marathon_call_proto_msgTypes[36]
+	mi := &file_marathon_call_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2291,7 +2363,7 @@ func (x *MetricsFound) String() string {
 func (*MetricsFound) ProtoMessage() {}
 
 func (x *MetricsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[36]
+	mi := &file_marathon_call_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2304,7 +2376,7 @@ func (x *MetricsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricsFound.ProtoReflect.Descriptor instead.
 func (*MetricsFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{36}
+	return file_marathon_call_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *MetricsFound) GetGauges() map[string]int64 {
@@ -2342,7 +2414,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\rwithout_tasks\x18\x05 \x01(\bR\fwithoutTasks\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\";\n" +
 	"\tAppsFound\x12.\n" +
-	"\x04apps\x18\x01 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\"\xe5\x03\n" +
+	"\x04apps\x18\x01 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\"\x9a\x04\n" +
 	"\tAppStatus\x12&\n" +
 	"\x03app\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x03app\x12+\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x15.troupe.marathon.TaskR\x05tasks\x12\x16\n" +
@@ -2355,7 +2427,12 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\treadiness\x18\t \x03(\v2%.troupe.marathon.ReadinessCheckResultR\treadiness\x12=\n" +
 	"\tinstances\x18\n" +
 	" \x03(\v2\x1f.troupe.marathon.InstanceRecordR\tinstances\x122\n" +
-	"\arollout\x18\v \x01(\v2\x18.troupe.marathon.RolloutR\arollout\";\n" +
+	"\arollout\x18\v \x01(\v2\x18.troupe.marathon.RolloutR\arollout\x123\n" +
+	"\x05names\x188 \x01(\v2\x1d.troupe.marathon.ServiceNamesR\x05names\"V\n" +
+	"\fServiceNames\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
+	"\x05names\x18\x02 \x03(\tR\x05names\x12\x16\n" +
+	"\x06groups\x18\x03 \x03(\tR\x06groups\";\n" +
 	"\aRollout\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\x05R\x05ready\x12\x1a\n" +
 	"\bfailures\x18\x02 \x01(\x05R\bfailures\"^\n" +
@@ -2515,7 +2592,7 @@ func file_marathon_call_proto_rawDescGZIP() []byte {
 }
 
 var file_marathon_call_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_marathon_call_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_marathon_call_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_marathon_call_proto_goTypes = []any{
 	(AppChange_Kind)(0),          // 0: troupe.marathon.AppChange.Kind
 	(*Refused)(nil),              // 1: troupe.marathon.Refused
@@ -2523,95 +2600,97 @@ var file_marathon_call_proto_goTypes = []any{
 	(*FindApps)(nil),             // 3: troupe.marathon.FindApps
 	(*AppsFound)(nil),            // 4: troupe.marathon.AppsFound
 	(*AppStatus)(nil),            // 5: troupe.marathon.AppStatus
-	(*Rollout)(nil),              // 6: troupe.marathon.Rollout
-	(*FindVersions)(nil),         // 7: troupe.marathon.FindVersions
-	(*VersionsFound)(nil),        // 8: troupe.marathon.VersionsFound
-	(*ChangeApps)(nil),           // 9: troupe.marathon.ChangeApps
-	(*AppChange)(nil),            // 10: troupe.marathon.AppChange
-	(*AppsPlanned)(nil),          // 11: troupe.marathon.AppsPlanned
-	(*PlannedChange)(nil),        // 12: troupe.marathon.PlannedChange
-	(*AppsChanged)(nil),          // 13: troupe.marathon.AppsChanged
-	(*KillTasks)(nil),            // 14: troupe.marathon.KillTasks
-	(*TasksKilled)(nil),          // 15: troupe.marathon.TasksKilled
-	(*FindDeployments)(nil),      // 16: troupe.marathon.FindDeployments
-	(*DeploymentsFound)(nil),     // 17: troupe.marathon.DeploymentsFound
-	(*CancelDeployment)(nil),     // 18: troupe.marathon.CancelDeployment
-	(*FindQueue)(nil),            // 19: troupe.marathon.FindQueue
-	(*QueueFound)(nil),           // 20: troupe.marathon.QueueFound
-	(*QueueItem)(nil),            // 21: troupe.marathon.QueueItem
-	(*UnusedOffer)(nil),          // 22: troupe.marathon.UnusedOffer
-	(*Rejection)(nil),            // 23: troupe.marathon.Rejection
-	(*ResetDelay)(nil),           // 24: troupe.marathon.ResetDelay
-	(*DelayReset)(nil),           // 25: troupe.marathon.DelayReset
-	(*LaunchDue)(nil),            // 26: troupe.marathon.LaunchDue
-	(*AskDue)(nil),               // 27: troupe.marathon.AskDue
-	(*TroublesDue)(nil),          // 28: troupe.marathon.TroublesDue
-	(*MinRunningDue)(nil),        // 29: troupe.marathon.MinRunningDue
-	(*KillDue)(nil),              // 30: troupe.marathon.KillDue
-	(*ReleaseDue)(nil),           // 31: troupe.marathon.ReleaseDue
-	(*UnreachableDue)(nil),       // 32: troupe.marathon.UnreachableDue
-	(*RemovalDue)(nil),           // 33: troupe.marathon.RemovalDue
-	(*FindInfo)(nil),             // 34: troupe.marathon.FindInfo
-	(*InfoFound)(nil),            // 35: troupe.marathon.InfoFound
-	(*FindMetrics)(nil),          // 36: troupe.marathon.FindMetrics
-	(*MetricsFound)(nil),         // 37: troupe.marathon.MetricsFound
-	nil,                          // 38: troupe.marathon.VersionsFound.AuthorsEntry
-	nil,                          // 39: troupe.marathon.MetricsFound.GaugesEntry
-	nil,                          // 40: troupe.marathon.MetricsFound.CountersEntry
-	(*local.Caller)(nil),         // 41: troupe.local.Caller
-	(*App)(nil),                  // 42: troupe.marathon.App
-	(*Task)(nil),                 // 43: troupe.marathon.Task
-	(*TaskFailure)(nil),          // 44: troupe.marathon.TaskFailure
-	(*ReadinessCheckResult)(nil), // 45: troupe.marathon.ReadinessCheckResult
-	(*InstanceRecord)(nil),       // 46: troupe.marathon.InstanceRecord
-	(*durationpb.Duration)(nil),  // 47: google.protobuf.Duration
-	(*Deployment)(nil),           // 48: troupe.marathon.Deployment
-	(*v1.Offer)(nil),             // 49: mesos.v1.Offer
+	(*ServiceNames)(nil),         // 6: troupe.marathon.ServiceNames
+	(*Rollout)(nil),              // 7: troupe.marathon.Rollout
+	(*FindVersions)(nil),         // 8: troupe.marathon.FindVersions
+	(*VersionsFound)(nil),        // 9: troupe.marathon.VersionsFound
+	(*ChangeApps)(nil),           // 10: troupe.marathon.ChangeApps
+	(*AppChange)(nil),            // 11: troupe.marathon.AppChange
+	(*AppsPlanned)(nil),          // 12: troupe.marathon.AppsPlanned
+	(*PlannedChange)(nil),        // 13: troupe.marathon.PlannedChange
+	(*AppsChanged)(nil),          // 14: troupe.marathon.AppsChanged
+	(*KillTasks)(nil),            // 15: troupe.marathon.KillTasks
+	(*TasksKilled)(nil),          // 16: troupe.marathon.TasksKilled
+	(*FindDeployments)(nil),      // 17: troupe.marathon.FindDeployments
+	(*DeploymentsFound)(nil),     // 18: troupe.marathon.DeploymentsFound
+	(*CancelDeployment)(nil),     // 19: troupe.marathon.CancelDeployment
+	(*FindQueue)(nil),            // 20: troupe.marathon.FindQueue
+	(*QueueFound)(nil),           // 21: troupe.marathon.QueueFound
+	(*QueueItem)(nil),            // 22: troupe.marathon.QueueItem
+	(*UnusedOffer)(nil),          // 23: troupe.marathon.UnusedOffer
+	(*Rejection)(nil),            // 24: troupe.marathon.Rejection
+	(*ResetDelay)(nil),           // 25: troupe.marathon.ResetDelay
+	(*DelayReset)(nil),           // 26: troupe.marathon.DelayReset
+	(*LaunchDue)(nil),            // 27: troupe.marathon.LaunchDue
+	(*AskDue)(nil),               // 28: troupe.marathon.AskDue
+	(*TroublesDue)(nil),          // 29: troupe.marathon.TroublesDue
+	(*MinRunningDue)(nil),        // 30: troupe.marathon.MinRunningDue
+	(*KillDue)(nil),              // 31: troupe.marathon.KillDue
+	(*ReleaseDue)(nil),           // 32: troupe.marathon.ReleaseDue
+	(*UnreachableDue)(nil),       // 33: troupe.marathon.UnreachableDue
+	(*RemovalDue)(nil),           // 34: troupe.marathon.RemovalDue
+	(*FindInfo)(nil),             // 35: troupe.marathon.FindInfo
+	(*InfoFound)(nil),            // 36: troupe.marathon.InfoFound
+	(*FindMetrics)(nil),          // 37: troupe.marathon.FindMetrics
+	(*MetricsFound)(nil),         // 38: troupe.marathon.MetricsFound
+	nil,                          // 39: troupe.marathon.VersionsFound.AuthorsEntry
+	nil,                          // 40: troupe.marathon.MetricsFound.GaugesEntry
+	nil,                          // 41: troupe.marathon.MetricsFound.CountersEntry
+	(*local.Caller)(nil),         // 42: troupe.local.Caller
+	(*App)(nil),                  // 43: troupe.marathon.App
+	(*Task)(nil),                 // 44: troupe.marathon.Task
+	(*TaskFailure)(nil),          // 45: troupe.marathon.TaskFailure
+	(*ReadinessCheckResult)(nil), // 46: troupe.marathon.ReadinessCheckResult
+	(*InstanceRecord)(nil),       // 47: troupe.marathon.InstanceRecord
+	(*durationpb.Duration)(nil),  // 48: google.protobuf.Duration
+	(*Deployment)(nil),           // 49: troupe.marathon.Deployment
+	(*v1.Offer)(nil),             // 50: mesos.v1.Offer
 }
 var file_marathon_call_proto_depIdxs = []int32{
 	2,  // 0: troupe.marathon.Refused.details:type_name -> troupe.marathon.Problem
-	41, // 1: troupe.marathon.FindApps.caller:type_name -> troupe.local.Caller
+	42, // 1: troupe.marathon.FindApps.caller:type_name -> troupe.local.Caller
 	5,  // 2: troupe.marathon.AppsFound.apps:type_name -> troupe.marathon.AppStatus
-	42, // 3: troupe.marathon.AppStatus.app:type_name -> troupe.marathon.App
-	43, // 4: troupe.marathon.AppStatus.tasks:type_name -> troupe.marathon.Task
-	44, // 5: troupe.marathon.AppStatus.last_failure:type_name -> troupe.marathon.TaskFailure
-	45, // 6: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
-	46, // 7: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
-	6,  // 8: troupe.marathon.AppStatus.rollout:type_name -> troupe.marathon.Rollout
-	41, // 9: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
-	42, // 10: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
-	38, // 11: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
-	10, // 12: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
-	47, // 13: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
-	41, // 14: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
-	42, // 15: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
-	0,  // 16: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
-	12, // 17: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
-	42, // 18: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
-	42, // 19: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
-	5,  // 20: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
-	41, // 21: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
-	43, // 22: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
-	46, // 23: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
-	41, // 24: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
-	48, // 25: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
-	47, // 26: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
-	41, // 27: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
-	41, // 28: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
-	21, // 29: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
-	42, // 30: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
-	23, // 31: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
-	22, // 32: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
-	49, // 33: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
-	41, // 34: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
-	41, // 35: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
-	39, // 36: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
-	40, // 37: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
-	38, // [38:38] is the sub-list for method output_type
-	38, // [38:38] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	43, // 3: troupe.marathon.AppStatus.app:type_name -> troupe.marathon.App
+	44, // 4: troupe.marathon.AppStatus.tasks:type_name -> troupe.marathon.Task
+	45, // 5: troupe.marathon.AppStatus.last_failure:type_name -> troupe.marathon.TaskFailure
+	46, // 6: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
+	47, // 7: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
+	7,  // 8: troupe.marathon.AppStatus.rollout:type_name -> troupe.marathon.Rollout
+	6,  // 9: troupe.marathon.AppStatus.names:type_name -> troupe.marathon.ServiceNames
+	42, // 10: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
+	43, // 11: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
+	39, // 12: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
+	11, // 13: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
+	48, // 14: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
+	42, // 15: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
+	43, // 16: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
+	0,  // 17: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
+	13, // 18: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
+	43, // 19: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
+	43, // 20: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
+	5,  // 21: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
+	42, // 22: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
+	44, // 23: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
+	47, // 24: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
+	42, // 25: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
+	49, // 26: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
+	48, // 27: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
+	42, // 28: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
+	42, // 29: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
+	22, // 30: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
+	43, // 31: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
+	24, // 32: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
+	23, // 33: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
+	50, // 34: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
+	42, // 35: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
+	42, // 36: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
+	40, // 37: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
+	41, // 38: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
+	39, // [39:39] is the sub-list for method output_type
+	39, // [39:39] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_marathon_call_proto_init() }
@@ -2628,7 +2707,7 @@ func file_marathon_call_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_call_proto_rawDesc), len(file_marathon_call_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   40,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

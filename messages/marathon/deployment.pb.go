@@ -317,7 +317,9 @@ type AppRecord struct {
 	// Failed tasks of the current configuration since an instance became ready.
 	Failures *int32 `protobuf:"varint,6,opt,name=failures" json:"failures,omitempty"`
 	// Versions whose deployment was canceled or replaced before it was complete.
-	Failed        []string `protobuf:"bytes,7,rep,name=failed" json:"failed,omitempty"`
+	Failed []string `protobuf:"bytes,7,rep,name=failed" json:"failed,omitempty"`
+	// Number of the app's virtual address on the network "troupe"; absent if it has none.
+	ServiceNumber *uint32 `protobuf:"varint,56,opt,name=service_number,json=serviceNumber" json:"service_number,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -408,6 +410,13 @@ func (x *AppRecord) GetFailed() []string {
 	return nil
 }
 
+func (x *AppRecord) GetServiceNumber() uint32 {
+	if x != nil && x.ServiceNumber != nil {
+		return *x.ServiceNumber
+	}
+	return 0
+}
+
 var File_marathon_deployment_proto protoreflect.FileDescriptor
 
 const file_marathon_deployment_proto_rawDesc = "" +
@@ -439,7 +448,7 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\x11min_running_times\x18\x03 \x03(\v26.troupe.marathon.DeploymentRecord.MinRunningTimesEntryR\x0fminRunningTimes\x1a]\n" +
 	"\x14MinRunningTimesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
-	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01\"\xf5\x02\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01\"\x9c\x03\n" +
 	"\tAppRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x120\n" +
 	"\bversions\x18\x02 \x03(\v2\x14.troupe.marathon.AppR\bversions\x12A\n" +
@@ -448,7 +457,8 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\adeleted\x18\x04 \x01(\bR\adeleted\x12?\n" +
 	"\flast_failure\x18\x05 \x01(\v2\x1c.troupe.marathon.TaskFailureR\vlastFailure\x12\x1a\n" +
 	"\bfailures\x18\x06 \x01(\x05R\bfailures\x12\x16\n" +
-	"\x06failed\x18\a \x03(\tR\x06failed\x1a:\n" +
+	"\x06failed\x18\a \x03(\tR\x06failed\x12%\n" +
+	"\x0eservice_number\x188 \x01(\rR\rserviceNumber\x1a:\n" +
 	"\fAuthorsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B=Z;github.com/troupe-project/troupe/messages/marathon;marathonb\beditionsp\xe8\a"

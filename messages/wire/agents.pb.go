@@ -483,7 +483,9 @@ type AgentConnection struct {
 	state                   protoimpl.MessageState `protogen:"open.v1"`
 	TotalPingTimeoutSeconds *float64               `protobuf:"fixed64,1,opt,name=total_ping_timeout_seconds,json=totalPingTimeoutSeconds" json:"total_ping_timeout_seconds,omitempty"`
 	// Name of the cluster; optional. Not in Mesos.
-	Cluster       *string `protobuf:"bytes,100,opt,name=cluster" json:"cluster,omitempty"`
+	Cluster *string `protobuf:"bytes,100,opt,name=cluster" json:"cluster,omitempty"`
+	// The master provides the network "troupe"; see network.proto. Not in Mesos.
+	Network       *bool `protobuf:"varint,101,opt,name=network" json:"network,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -530,6 +532,13 @@ func (x *AgentConnection) GetCluster() string {
 		return *x.Cluster
 	}
 	return ""
+}
+
+func (x *AgentConnection) GetNetwork() bool {
+	if x != nil && x.Network != nil {
+		return *x.Network
+	}
+	return false
 }
 
 // Asks for the state of tasks of one framework. Mesos: ReconcileTasksMessage.
@@ -1186,10 +1195,11 @@ const file_wire_agents_proto_rawDesc = "" +
 	"schedulers\x1aW\n" +
 	"\tScheduler\x128\n" +
 	"\fframework_id\x18\x01 \x02(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12\x10\n" +
-	"\x03pid\x18\x02 \x02(\tR\x03pid\"h\n" +
+	"\x03pid\x18\x02 \x02(\tR\x03pid\"\x82\x01\n" +
 	"\x0fAgentConnection\x12;\n" +
 	"\x1atotal_ping_timeout_seconds\x18\x01 \x01(\x01R\x17totalPingTimeoutSeconds\x12\x18\n" +
-	"\acluster\x18d \x01(\tR\acluster\"\xde\x01\n" +
+	"\acluster\x18d \x01(\tR\acluster\x12\x18\n" +
+	"\anetwork\x18e \x01(\bR\anetwork\"\xde\x01\n" +
 	"\x0eReconcileTasks\x128\n" +
 	"\fframework_id\x18\x01 \x02(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x120\n" +
 	"\bstatuses\x18\x02 \x03(\v2\x14.mesos.v1.TaskStatusR\bstatuses\x125\n" +

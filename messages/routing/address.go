@@ -1,0 +1,86 @@
+package routing
+
+import (
+	"encoding/binary"
+	"fmt"
+	"net/netip"
+)
+
+const (
+	// Name is the name of the network in definitions and tasks.
+	Name = "troupe"
+	// Port is the UDP port of the tunnels.
+	Port = 5052
+	// Auto is the value of --network_range with which the master chooses the range.
+	Auto = "auto"
+
+	// ServiceLabel and InstanceLabel are labels of a NetworkInfo that contain these fields of its Member.
+	ServiceLabel  = "troupe.service"
+	InstanceLabel = "troupe.instance"
+
+	// MaxHosts is the number of blocks in a range. They are followed by the /18 of the virtual addresses.
+	MaxHosts = 960
+	// MaxMembers is the number of members in a block.
+	MaxMembers = 253
+	// MaxServices is the highest number of a service.
+	MaxServices = 1<<14 - 2
+
+	rangeBits, virtualBits, blockBits = 14, 18, 24
+)
+
+// AutoRanges are the candidates for Auto. They avoid the defaults of Docker, Kubernetes and the large clouds.
+var AutoRanges = []string{"10.212.0.0/14", "10.108.0.0/14", "172.24.0.0/14"}
+
+// ParseRange parses the range of a network.
+func ParseRange(text string) (netip.Prefix, error) {
+	prefix, err := netip.ParsePrefix(text)
+	if err != nil || !prefix.Addr().Is4() || prefix.Bits() != rangeBits || prefix != prefix.Masked() || !prefix.Addr().IsGlobalUnicast() {
+		return netip.Prefix{}, fmt.Errorf("invalid network range %q: expected an IPv4 range of the size /%d, such as %s", text, rangeBits, AutoRanges[0])
+	}
+	return prefix, nil
+}
+
+// Block returns the block with an index below MaxHosts.
+func Block(network netip.Prefix, index int) netip.Prefix {
+	return netip.PrefixFrom(offset(network, index<<8), blockBits)
+}
+
+// RouterAddress returns the address of a block's router.
+func RouterAddress(block netip.Prefix) netip.Addr { return offset(block, 1) }
+
+// MemberAddress returns the address with an index below MaxMembers.
+func MemberAddress(block netip.Prefix, index int) netip.Addr { return offset(block, 2+index) }
+
+// HoldsMember reports whether the address is one for members of the block.
+func HoldsMember(block, address string) bool {
+	prefix, _ := netip.ParsePrefix(block)
+	parsed, _ := netip.ParseAddr(address)
+	return parsed.Is4() && prefix.Contains(parsed) && parsed.As4()[3] >= 2 && parsed.As4()[3] < 2+MaxMembers
+}
+
+// VirtualRange returns the part of a range that contains the addresses of services.
+func VirtualRange(network netip.Prefix) netip.Prefix {
+	return netip.PrefixFrom(offset(network, MaxHosts<<8), virtualBits)
+}
+
+// VirtualAddress returns the address of the service with a number.
+func VirtualAddress(network netip.Prefix, number uint32) netip.Addr {
+	return offset(VirtualRange(network), int(number))
+}
+
+// Overlapping returns the routes that overlap a range. Routes shorter than /8 don't count, because VPNs use them
+// instead of a default route.
+func Overlapping(network netip.Prefix, routes []string) (overlapping []string) {
+	for _, text := range routes {
+		if route, err := netip.ParsePrefix(text); err == nil && route.Bits() >= 8 && route.Overlaps(network) {
+			overlapping = append(overlapping, text)
+		}
+	}
+	return overlapping
+}
+
+func offset(prefix netip.Prefix, n int) netip.Addr {
+	address := prefix.Addr().As4()
+	binary.BigEndian.PutUint32(address[:], binary.BigEndian.Uint32(address[:])+uint32(n))
+	return netip.AddrFrom4(address)
+}

@@ -1,0 +1,10 @@
+// Package routing contains the table of the network "troupe", which the master distributes to the routers of all
+// agents, and the rules for its addresses, names and groups. It is not meant for use outside Troupe.
+//
+//	var table routing.Table
+//	table.Apply(change)
+//	db := table.Resolve([]string{"/shop"}, "db")
+//	targets := table.Targets(db.Id, nil)
+//
+// Entries are shared with messages, so they are replaced, never modified.
+package routing

@@ -1,0 +1,241 @@
+package routing
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// Table is the result of changes. The zero value is empty. Only Apply may change the fields.
+type Table struct {
+	Range     string
+	Hosts     map[string]*Host     // by agent ID
+	Members   map[string]*Member   // by address
+	Services  map[string]*Service  // by ID
+	Endpoints map[string]*Endpoint // by instance
+
+	// Addresses of members by agent ID and by service, and IDs of services by short and full name.
+	onHost, ofService, named index
+}
+
+// index contains sets of keys.
+type index map[string]map[string]bool
+
+func (x index) add(set, key string) {
+	if x[set] == nil {
+		x[set] = map[string]bool{}
+	}
+	x[set][key] = true
+}
+
+func (x index) remove(set, key string) {
+	if delete(x[set], key); len(x[set]) == 0 {
+		delete(x, set)
+	}
+}
+
+func (x index) sorted(set string) []string { return slices.Sorted(maps.Keys(x[set])) }
+
+// Touched contains the keys of the entries that were added, removed or changed, each sorted.
+type Touched struct {
+	Hosts, Members, Services, Endpoints []string
+	// Targets contains the IDs of the services whose own entry, members or endpoints changed.
+	Targets []string
+}
+
+// Apply changes the table. Its work grows with the change and the parts that it replaces, not with the table.
+func (t *Table) Apply(change *Change) Touched {
+	if t.Hosts == nil {
+		t.Hosts, t.Members, t.Services, t.Endpoints = map[string]*Host{}, map[string]*Member{}, map[string]*Service{}, map[string]*Endpoint{}
+		t.onHost, t.ofService, t.named = index{}, index{}, index{}
+	}
+	if change.GetRange() != "" {
+		t.Range = change.GetRange()
+	}
+	var touched Touched
+	t.applyHosts(change, &touched)
+	t.applyMembers(change, &touched)
+	t.applyServices(change, &touched)
+	for _, keys := range []*[]string{&touched.Hosts, &touched.Members, &touched.Services, &touched.Endpoints, &touched.Targets} {
+		slices.Sort(*keys)
+		*keys = slices.DeleteFunc(slices.Compact(*keys), func(key string) bool { return key == "" })
+	}
+	return touched
+}
+
+// update removes entries except those that are put again, and then puts entries. It calls changed for each real
+// difference, with nil for a missing entry.
+func update[E interface {
+	comparable
+	proto.Message
+}](entries map[string]E, removed []string, put []E, keyOf func(E) string, changed func(key string, before, after E)) {
+	var none E
+	kept := map[string]bool{}
+	if len(removed) > 0 {
+		for _, entry := range put {
+			kept[keyOf(entry)] = true
+		}
+	}
+	for _, key := range removed {
+		if before := entries[key]; before != none && !kept[key] {
+			delete(entries, key)
+			changed(key, before, none)
+		}
+	}
+	for _, entry := range put {
+		key := keyOf(entry)
+		if before := entries[key]; before == none || !proto.Equal(before, entry) {
+			entries[key] = entry
+			changed(key, before, entry)
+		}
+	}
+}
+
+// removals returns the keys that a change removes from entries.
+func removals[E any](entries map[string]E, all bool, listed []string) []string {
+	if all {
+		return slices.Sorted(maps.Keys(entries))
+	}
+	return listed
+}
+
+func (t *Table) applyHosts(change *Change, touched *Touched) {
+	update(t.Hosts, removals(t.Hosts, change.GetAllHosts(), change.GetRemovedHosts()), change.GetHosts(), (*Host).GetAgentId,
+		func(id string, _, _ *Host) { touched.Hosts = append(touched.Hosts, id) })
+}
+
+func (t *Table) applyMembers(change *Change, touched *Touched) {
+	removed := slices.Clone(change.GetRemovedMembers())
+	for _, id := range change.GetAllMembersOf() {
+		removed = append(removed, t.onHost.sorted(id)...)
+	}
+	for _, id := range touched.Hosts { // A host that is gone or has another block loses its members.
+		for _, address := range t.onHost.sorted(id) {
+			if !HoldsMember(t.Hosts[id].GetBlock(), address) {
+				removed = append(removed, address)
+			}
+		}
+	}
+	update(t.Members, removed, change.GetMembers(), (*Member).GetAddress, func(address string, before, after *Member) {
+		if before != nil {
+			t.onHost.remove(before.AgentId, address)
+			t.ofService.remove(before.Service, address)
+		}
+		if after != nil {
+			t.onHost.add(after.AgentId, address)
+			t.ofService.add(after.Service, address)
+		}
+		touched.Members = append(touched.Members, address)
+		touched.Targets = append(touched.Targets, before.GetService(), after.GetService())
+	})
+}
+
+func (t *Table) applyServices(change *Change, touched *Touched) {
+	all := change.GetAllServices()
+	update(t.Services, removals(t.Services, all, change.GetRemovedServices()), change.GetServices(), (*Service).GetId,
+		func(id string, before, after *Service) {
+			for _, name := range before.allNames() {
+				t.named.remove(name, id)
+			}
+			for _, name := range after.allNames() {
+				t.named.add(name, id)
+			}
+			touched.Services, touched.Targets = append(touched.Services, id), append(touched.Targets, id)
+		})
+	update(t.Endpoints, removals(t.Endpoints, all, change.GetRemovedEndpoints()), change.GetEndpoints(), (*Endpoint).GetInstance,
+		func(instance string, before, after *Endpoint) {
+			touched.Endpoints = append(touched.Endpoints, instance)
+			touched.Targets = append(touched.Targets, before.GetService(), after.GetService())
+		})
+}
+
+func (s *Service) allNames() []string {
+	if s == nil {
+		return nil
+	}
+	return append(slices.Clip(s.Names), FullName(s.Id))
+}
+
+// Snapshot returns the change that makes any table equal to this one.
+func (t *Table) Snapshot() *Change {
+	return &Change{
+		Range: t.Range, AllHosts: true, Hosts: values(t.Hosts),
+		AllMembersOf: slices.Sorted(maps.Keys(t.Hosts)), Members: values(t.Members),
+		AllServices: true, Services: values(t.Services), Endpoints: values(t.Endpoints),
+	}
+}
+
+func values[E any](entries map[string]E) []E {
+	return lookUp(entries, slices.Sorted(maps.Keys(entries)))
+}
+
+func lookUp[E any](entries map[string]E, keys []string) []E {
+	found := make([]E, len(keys))
+	for i, key := range keys {
+		found[i] = entries[key]
+	}
+	return found
+}
+
+// MembersOn returns the members of a host, sorted by the text of their addresses.
+func (t *Table) MembersOn(agentID string) []*Member {
+	return lookUp(t.Members, t.onHost.sorted(agentID))
+}
+
+// CountOn returns the number of members of a host.
+func (t *Table) CountOn(agentID string) int { return len(t.onHost[agentID]) }
+
+// MembersOf returns the members of a service, sorted like MembersOn.
+func (t *Table) MembersOf(service string) []*Member {
+	return lookUp(t.Members, t.ofService.sorted(service))
+}
+
+// Targets returns the members that get new connections to a service: the ready ones, or else the running ones, because
+// members of a database cluster become healthy only after they have met. It omits hosts for which skip, if not nil,
+// returns true.
+func (t *Table) Targets(service string, skip func(agentID string) bool) []*Member {
+	var ready, running []*Member
+	for _, member := range t.MembersOf(service) {
+		switch endpoint := t.Endpoints[member.Instance]; {
+		case endpoint.GetService() != service, member.Withdrawn, skip != nil && skip(member.AgentId):
+		case endpoint.Ready:
+			ready = append(ready, member)
+		default:
+			running = append(running, member)
+		}
+	}
+	if len(ready) > 0 {
+		return ready
+	}
+	return running
+}
+
+// Named returns the services with a short or full name, in all groups, sorted by ID.
+func (t *Table) Named(name string) []*Service {
+	return lookUp(t.Services, t.named.sorted(strings.ToLower(strings.TrimSuffix(name, "."))))
+}
+
+// Resolve returns the service that a name means for a client in these groups; nil if the client reaches none. The
+// nearest group wins, and within a group an app's own name wins over an alias.
+func (t *Table) Resolve(groups []string, name string) *Service {
+	name = strings.ToLower(strings.TrimSuffix(name, "."))
+	candidates := t.Named(name)
+	for _, group := range Visible(groups) {
+		var found *Service
+		for _, service := range candidates {
+			switch {
+			case !slices.Contains(service.Groups, group):
+			case strings.HasSuffix(service.Id, "/"+name):
+				return service
+			case found == nil:
+				found = service
+			}
+		}
+		if found != nil {
+			return found
+		}
+	}
+	return nil
+}
