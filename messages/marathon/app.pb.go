@@ -40,6 +40,14 @@ type App struct {
 	Env map[string]*structpb.Value `protobuf:"bytes,5,rep,name=env" json:"env,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Number of instances. Default: 1.
 	Instances *int32 `protobuf:"varint,6,opt,name=instances" json:"instances,omitempty"`
+	// Run one instance on every agent that the constraints allow. Leave out instances, which then reports the number of
+	// these agents.
+	EveryAgent *bool `protobuf:"varint,90,opt,name=every_agent,json=everyAgent" json:"every_agent,omitempty"`
+	// Adjust the number of instances to the load. Example: {"min": 2, "max": 10, "cpus": 0.7}
+	Autoscale *Autoscale `protobuf:"bytes,91,opt,name=autoscale" json:"autoscale,omitempty"`
+	// Priority from -100 to 100. If an instance finds no room, instances with lower priorities are stopped. Without it,
+	// this is 0.
+	Priority *int32 `protobuf:"varint,92,opt,name=priority" json:"priority,omitempty"`
 	// CPUs for each instance. Default: 1.
 	Cpus *float64 `protobuf:"fixed64,7,opt,name=cpus" json:"cpus,omitempty"`
 	// Memory for each instance, in MB. Default: 128.
@@ -192,6 +200,27 @@ func (x *App) GetEnv() map[string]*structpb.Value {
 func (x *App) GetInstances() int32 {
 	if x != nil && x.Instances != nil {
 		return *x.Instances
+	}
+	return 0
+}
+
+func (x *App) GetEveryAgent() bool {
+	if x != nil && x.EveryAgent != nil {
+		return *x.EveryAgent
+	}
+	return false
+}
+
+func (x *App) GetAutoscale() *Autoscale {
+	if x != nil {
+		return x.Autoscale
+	}
+	return nil
+}
+
+func (x *App) GetPriority() int32 {
+	if x != nil && x.Priority != nil {
+		return *x.Priority
 	}
 	return 0
 }
@@ -466,14 +495,18 @@ var File_marathon_app_proto protoreflect.FileDescriptor
 
 const file_marathon_app_proto_rawDesc = "" +
 	"\n" +
-	"\x12marathon/app.proto\x12\x0ftroupe.marathon\x1a\x1cgoogle/protobuf/struct.proto\x1a\x14marathon/parts.proto\x1a\x12marathon/pod.proto\"\x8f\x11\n" +
+	"\x12marathon/app.proto\x12\x0ftroupe.marathon\x1a\x1cgoogle/protobuf/struct.proto\x1a\x14marathon/parts.proto\x1a\x12marathon/pod.proto\x1a\x16marathon/scaling.proto\"\x86\x12\n" +
 	"\x03App\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03cmd\x18\x02 \x01(\tR\x03cmd\x12\x12\n" +
 	"\x04args\x18\x03 \x03(\tR\x04args\x12\x12\n" +
 	"\x04user\x18\x04 \x01(\tR\x04user\x12/\n" +
 	"\x03env\x18\x05 \x03(\v2\x1d.troupe.marathon.App.EnvEntryR\x03env\x12\x1c\n" +
-	"\tinstances\x18\x06 \x01(\x05R\tinstances\x12\x12\n" +
+	"\tinstances\x18\x06 \x01(\x05R\tinstances\x12\x1f\n" +
+	"\vevery_agent\x18Z \x01(\bR\n" +
+	"everyAgent\x128\n" +
+	"\tautoscale\x18[ \x01(\v2\x1a.troupe.marathon.AutoscaleR\tautoscale\x12\x1a\n" +
+	"\bpriority\x18\\ \x01(\x05R\bpriority\x12\x12\n" +
 	"\x04cpus\x18\a \x01(\x01R\x04cpus\x12\x10\n" +
 	"\x03mem\x18\b \x01(\x01R\x03mem\x12\x12\n" +
 	"\x04disk\x18\t \x01(\x01R\x04disk\x12\x12\n" +
@@ -543,52 +576,54 @@ var file_marathon_app_proto_goTypes = []any{
 	nil,                        // 1: troupe.marathon.App.EnvEntry
 	nil,                        // 2: troupe.marathon.App.LabelsEntry
 	nil,                        // 3: troupe.marathon.App.SecretsEntry
-	(*structpb.ListValue)(nil), // 4: google.protobuf.ListValue
-	(*Artifact)(nil),           // 5: troupe.marathon.Artifact
-	(*Container)(nil),          // 6: troupe.marathon.Container
-	(*HealthCheck)(nil),        // 7: troupe.marathon.HealthCheck
-	(*PortDefinition)(nil),     // 8: troupe.marathon.PortDefinition
-	(*Network)(nil),            // 9: troupe.marathon.Network
-	(*UpgradeStrategy)(nil),    // 10: troupe.marathon.UpgradeStrategy
-	(*structpb.Value)(nil),     // 11: google.protobuf.Value
-	(*VersionInfo)(nil),        // 12: troupe.marathon.VersionInfo
-	(*structpb.Struct)(nil),    // 13: google.protobuf.Struct
-	(*ReadinessCheck)(nil),     // 14: troupe.marathon.ReadinessCheck
-	(*Check)(nil),              // 15: troupe.marathon.Check
-	(*ResourceLimits)(nil),     // 16: troupe.marathon.ResourceLimits
-	(*ExecutorResources)(nil),  // 17: troupe.marathon.ExecutorResources
-	(*Residency)(nil),          // 18: troupe.marathon.Residency
-	(*Pod)(nil),                // 19: troupe.marathon.Pod
-	(*SecretSource)(nil),       // 20: troupe.marathon.SecretSource
+	(*Autoscale)(nil),          // 4: troupe.marathon.Autoscale
+	(*structpb.ListValue)(nil), // 5: google.protobuf.ListValue
+	(*Artifact)(nil),           // 6: troupe.marathon.Artifact
+	(*Container)(nil),          // 7: troupe.marathon.Container
+	(*HealthCheck)(nil),        // 8: troupe.marathon.HealthCheck
+	(*PortDefinition)(nil),     // 9: troupe.marathon.PortDefinition
+	(*Network)(nil),            // 10: troupe.marathon.Network
+	(*UpgradeStrategy)(nil),    // 11: troupe.marathon.UpgradeStrategy
+	(*structpb.Value)(nil),     // 12: google.protobuf.Value
+	(*VersionInfo)(nil),        // 13: troupe.marathon.VersionInfo
+	(*structpb.Struct)(nil),    // 14: google.protobuf.Struct
+	(*ReadinessCheck)(nil),     // 15: troupe.marathon.ReadinessCheck
+	(*Check)(nil),              // 16: troupe.marathon.Check
+	(*ResourceLimits)(nil),     // 17: troupe.marathon.ResourceLimits
+	(*ExecutorResources)(nil),  // 18: troupe.marathon.ExecutorResources
+	(*Residency)(nil),          // 19: troupe.marathon.Residency
+	(*Pod)(nil),                // 20: troupe.marathon.Pod
+	(*SecretSource)(nil),       // 21: troupe.marathon.SecretSource
 }
 var file_marathon_app_proto_depIdxs = []int32{
 	1,  // 0: troupe.marathon.App.env:type_name -> troupe.marathon.App.EnvEntry
-	4,  // 1: troupe.marathon.App.constraints:type_name -> google.protobuf.ListValue
-	5,  // 2: troupe.marathon.App.fetch:type_name -> troupe.marathon.Artifact
-	6,  // 3: troupe.marathon.App.container:type_name -> troupe.marathon.Container
-	7,  // 4: troupe.marathon.App.health_checks:type_name -> troupe.marathon.HealthCheck
-	8,  // 5: troupe.marathon.App.port_definitions:type_name -> troupe.marathon.PortDefinition
-	9,  // 6: troupe.marathon.App.networks:type_name -> troupe.marathon.Network
-	10, // 7: troupe.marathon.App.upgrade_strategy:type_name -> troupe.marathon.UpgradeStrategy
-	2,  // 8: troupe.marathon.App.labels:type_name -> troupe.marathon.App.LabelsEntry
-	11, // 9: troupe.marathon.App.unreachable_strategy:type_name -> google.protobuf.Value
-	12, // 10: troupe.marathon.App.version_info:type_name -> troupe.marathon.VersionInfo
-	13, // 11: troupe.marathon.App.ip_address:type_name -> google.protobuf.Struct
-	11, // 12: troupe.marathon.App.store_urls:type_name -> google.protobuf.Value
-	14, // 13: troupe.marathon.App.readiness_checks:type_name -> troupe.marathon.ReadinessCheck
-	15, // 14: troupe.marathon.App.check:type_name -> troupe.marathon.Check
-	16, // 15: troupe.marathon.App.resource_limits:type_name -> troupe.marathon.ResourceLimits
-	17, // 16: troupe.marathon.App.executor_resources:type_name -> troupe.marathon.ExecutorResources
-	3,  // 17: troupe.marathon.App.secrets:type_name -> troupe.marathon.App.SecretsEntry
-	18, // 18: troupe.marathon.App.residency:type_name -> troupe.marathon.Residency
-	19, // 19: troupe.marathon.App.pod:type_name -> troupe.marathon.Pod
-	11, // 20: troupe.marathon.App.EnvEntry.value:type_name -> google.protobuf.Value
-	20, // 21: troupe.marathon.App.SecretsEntry.value:type_name -> troupe.marathon.SecretSource
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	4,  // 1: troupe.marathon.App.autoscale:type_name -> troupe.marathon.Autoscale
+	5,  // 2: troupe.marathon.App.constraints:type_name -> google.protobuf.ListValue
+	6,  // 3: troupe.marathon.App.fetch:type_name -> troupe.marathon.Artifact
+	7,  // 4: troupe.marathon.App.container:type_name -> troupe.marathon.Container
+	8,  // 5: troupe.marathon.App.health_checks:type_name -> troupe.marathon.HealthCheck
+	9,  // 6: troupe.marathon.App.port_definitions:type_name -> troupe.marathon.PortDefinition
+	10, // 7: troupe.marathon.App.networks:type_name -> troupe.marathon.Network
+	11, // 8: troupe.marathon.App.upgrade_strategy:type_name -> troupe.marathon.UpgradeStrategy
+	2,  // 9: troupe.marathon.App.labels:type_name -> troupe.marathon.App.LabelsEntry
+	12, // 10: troupe.marathon.App.unreachable_strategy:type_name -> google.protobuf.Value
+	13, // 11: troupe.marathon.App.version_info:type_name -> troupe.marathon.VersionInfo
+	14, // 12: troupe.marathon.App.ip_address:type_name -> google.protobuf.Struct
+	12, // 13: troupe.marathon.App.store_urls:type_name -> google.protobuf.Value
+	15, // 14: troupe.marathon.App.readiness_checks:type_name -> troupe.marathon.ReadinessCheck
+	16, // 15: troupe.marathon.App.check:type_name -> troupe.marathon.Check
+	17, // 16: troupe.marathon.App.resource_limits:type_name -> troupe.marathon.ResourceLimits
+	18, // 17: troupe.marathon.App.executor_resources:type_name -> troupe.marathon.ExecutorResources
+	3,  // 18: troupe.marathon.App.secrets:type_name -> troupe.marathon.App.SecretsEntry
+	19, // 19: troupe.marathon.App.residency:type_name -> troupe.marathon.Residency
+	20, // 20: troupe.marathon.App.pod:type_name -> troupe.marathon.Pod
+	12, // 21: troupe.marathon.App.EnvEntry.value:type_name -> google.protobuf.Value
+	21, // 22: troupe.marathon.App.SecretsEntry.value:type_name -> troupe.marathon.SecretSource
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_marathon_app_proto_init() }
@@ -598,6 +633,7 @@ func file_marathon_app_proto_init() {
 	}
 	file_marathon_parts_proto_init()
 	file_marathon_pod_proto_init()
+	file_marathon_scaling_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

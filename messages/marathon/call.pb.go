@@ -346,6 +346,7 @@ type AppStatus struct {
 	Unhealthy   int32                  `protobuf:"varint,6,opt,name=unhealthy" json:"unhealthy,omitempty"`
 	Deployments []string               `protobuf:"bytes,7,rep,name=deployments" json:"deployments,omitempty"`
 	LastFailure *TaskFailure           `protobuf:"bytes,8,opt,name=last_failure,json=lastFailure" json:"last_failure,omitempty"`
+	Scaling     []*ScalingNote         `protobuf:"bytes,30,rep,name=scaling" json:"scaling,omitempty"`
 	// Results for the tasks that a deployment waits for.
 	Readiness []*ReadinessCheckResult `protobuf:"bytes,9,rep,name=readiness" json:"readiness,omitempty"`
 	// Only for pods.
@@ -440,6 +441,13 @@ func (x *AppStatus) GetDeployments() []string {
 func (x *AppStatus) GetLastFailure() *TaskFailure {
 	if x != nil {
 		return x.LastFailure
+	}
+	return nil
+}
+
+func (x *AppStatus) GetScaling() []*ScalingNote {
+	if x != nil {
+		return x.Scaling
 	}
 	return nil
 }
@@ -2397,7 +2405,7 @@ var File_marathon_call_proto protoreflect.FileDescriptor
 
 const file_marathon_call_proto_rawDesc = "" +
 	"\n" +
-	"\x13marathon/call.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x19marathon/deployment.proto\x1a\x13marathon/task.proto\x1a\x14mesos/v1/mesos.proto\"\x91\x01\n" +
+	"\x13marathon/call.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x19marathon/deployment.proto\x1a\x16marathon/scaling.proto\x1a\x13marathon/task.proto\x1a\x14mesos/v1/mesos.proto\"\x91\x01\n" +
 	"\aRefused\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\x05R\x06status\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x122\n" +
@@ -2414,7 +2422,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\rwithout_tasks\x18\x05 \x01(\bR\fwithoutTasks\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\";\n" +
 	"\tAppsFound\x12.\n" +
-	"\x04apps\x18\x01 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\"\x9a\x04\n" +
+	"\x04apps\x18\x01 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\"\xd2\x04\n" +
 	"\tAppStatus\x12&\n" +
 	"\x03app\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x03app\x12+\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x15.troupe.marathon.TaskR\x05tasks\x12\x16\n" +
@@ -2423,7 +2431,8 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\ahealthy\x18\x05 \x01(\x05R\ahealthy\x12\x1c\n" +
 	"\tunhealthy\x18\x06 \x01(\x05R\tunhealthy\x12 \n" +
 	"\vdeployments\x18\a \x03(\tR\vdeployments\x12?\n" +
-	"\flast_failure\x18\b \x01(\v2\x1c.troupe.marathon.TaskFailureR\vlastFailure\x12C\n" +
+	"\flast_failure\x18\b \x01(\v2\x1c.troupe.marathon.TaskFailureR\vlastFailure\x126\n" +
+	"\ascaling\x18\x1e \x03(\v2\x1c.troupe.marathon.ScalingNoteR\ascaling\x12C\n" +
 	"\treadiness\x18\t \x03(\v2%.troupe.marathon.ReadinessCheckResultR\treadiness\x12=\n" +
 	"\tinstances\x18\n" +
 	" \x03(\v2\x1f.troupe.marathon.InstanceRecordR\tinstances\x122\n" +
@@ -2640,11 +2649,12 @@ var file_marathon_call_proto_goTypes = []any{
 	(*App)(nil),                  // 43: troupe.marathon.App
 	(*Task)(nil),                 // 44: troupe.marathon.Task
 	(*TaskFailure)(nil),          // 45: troupe.marathon.TaskFailure
-	(*ReadinessCheckResult)(nil), // 46: troupe.marathon.ReadinessCheckResult
-	(*InstanceRecord)(nil),       // 47: troupe.marathon.InstanceRecord
-	(*durationpb.Duration)(nil),  // 48: google.protobuf.Duration
-	(*Deployment)(nil),           // 49: troupe.marathon.Deployment
-	(*v1.Offer)(nil),             // 50: mesos.v1.Offer
+	(*ScalingNote)(nil),          // 46: troupe.marathon.ScalingNote
+	(*ReadinessCheckResult)(nil), // 47: troupe.marathon.ReadinessCheckResult
+	(*InstanceRecord)(nil),       // 48: troupe.marathon.InstanceRecord
+	(*durationpb.Duration)(nil),  // 49: google.protobuf.Duration
+	(*Deployment)(nil),           // 50: troupe.marathon.Deployment
+	(*v1.Offer)(nil),             // 51: mesos.v1.Offer
 }
 var file_marathon_call_proto_depIdxs = []int32{
 	2,  // 0: troupe.marathon.Refused.details:type_name -> troupe.marathon.Problem
@@ -2653,44 +2663,45 @@ var file_marathon_call_proto_depIdxs = []int32{
 	43, // 3: troupe.marathon.AppStatus.app:type_name -> troupe.marathon.App
 	44, // 4: troupe.marathon.AppStatus.tasks:type_name -> troupe.marathon.Task
 	45, // 5: troupe.marathon.AppStatus.last_failure:type_name -> troupe.marathon.TaskFailure
-	46, // 6: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
-	47, // 7: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
-	7,  // 8: troupe.marathon.AppStatus.rollout:type_name -> troupe.marathon.Rollout
-	6,  // 9: troupe.marathon.AppStatus.names:type_name -> troupe.marathon.ServiceNames
-	42, // 10: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
-	43, // 11: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
-	39, // 12: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
-	11, // 13: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
-	48, // 14: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
-	42, // 15: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
-	43, // 16: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
-	0,  // 17: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
-	13, // 18: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
-	43, // 19: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
-	43, // 20: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
-	5,  // 21: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
-	42, // 22: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
-	44, // 23: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
-	47, // 24: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
-	42, // 25: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
-	49, // 26: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
-	48, // 27: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
-	42, // 28: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
-	42, // 29: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
-	22, // 30: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
-	43, // 31: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
-	24, // 32: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
-	23, // 33: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
-	50, // 34: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
-	42, // 35: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
-	42, // 36: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
-	40, // 37: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
-	41, // 38: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
-	39, // [39:39] is the sub-list for method output_type
-	39, // [39:39] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	46, // 6: troupe.marathon.AppStatus.scaling:type_name -> troupe.marathon.ScalingNote
+	47, // 7: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
+	48, // 8: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
+	7,  // 9: troupe.marathon.AppStatus.rollout:type_name -> troupe.marathon.Rollout
+	6,  // 10: troupe.marathon.AppStatus.names:type_name -> troupe.marathon.ServiceNames
+	42, // 11: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
+	43, // 12: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
+	39, // 13: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
+	11, // 14: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
+	49, // 15: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
+	42, // 16: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
+	43, // 17: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
+	0,  // 18: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
+	13, // 19: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
+	43, // 20: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
+	43, // 21: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
+	5,  // 22: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
+	42, // 23: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
+	44, // 24: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
+	48, // 25: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
+	42, // 26: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
+	50, // 27: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
+	49, // 28: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
+	42, // 29: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
+	42, // 30: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
+	22, // 31: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
+	43, // 32: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
+	24, // 33: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
+	23, // 34: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
+	51, // 35: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
+	42, // 36: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
+	42, // 37: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
+	40, // 38: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
+	41, // 39: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
+	40, // [40:40] is the sub-list for method output_type
+	40, // [40:40] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_marathon_call_proto_init() }
@@ -2700,6 +2711,7 @@ func file_marathon_call_proto_init() {
 	}
 	file_marathon_app_proto_init()
 	file_marathon_deployment_proto_init()
+	file_marathon_scaling_proto_init()
 	file_marathon_task_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

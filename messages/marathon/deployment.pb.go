@@ -314,6 +314,10 @@ type AppRecord struct {
 	// Delete the app after its tasks have finished.
 	Deleted     *bool        `protobuf:"varint,4,opt,name=deleted" json:"deleted,omitempty"`
 	LastFailure *TaskFailure `protobuf:"bytes,5,opt,name=last_failure,json=lastFailure" json:"last_failure,omitempty"`
+	// The last preemption by this app or of this app.
+	LastPreemption *Preemption `protobuf:"bytes,30,opt,name=last_preemption,json=lastPreemption" json:"last_preemption,omitempty"`
+	// With everyAgent: the ID of the agent whose instance an update is replacing.
+	UpdatingAgent *string `protobuf:"bytes,31,opt,name=updating_agent,json=updatingAgent" json:"updating_agent,omitempty"`
 	// Failed tasks of the current configuration since an instance became ready.
 	Failures *int32 `protobuf:"varint,6,opt,name=failures" json:"failures,omitempty"`
 	// Versions whose deployment was canceled or replaced before it was complete.
@@ -396,6 +400,20 @@ func (x *AppRecord) GetLastFailure() *TaskFailure {
 	return nil
 }
 
+func (x *AppRecord) GetLastPreemption() *Preemption {
+	if x != nil {
+		return x.LastPreemption
+	}
+	return nil
+}
+
+func (x *AppRecord) GetUpdatingAgent() string {
+	if x != nil && x.UpdatingAgent != nil {
+		return *x.UpdatingAgent
+	}
+	return ""
+}
+
 func (x *AppRecord) GetFailures() int32 {
 	if x != nil && x.Failures != nil {
 		return *x.Failures
@@ -421,7 +439,7 @@ var File_marathon_deployment_proto protoreflect.FileDescriptor
 
 const file_marathon_deployment_proto_rawDesc = "" +
 	"\n" +
-	"\x19marathon/deployment.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12marathon/app.proto\x1a\x13marathon/task.proto\"\xb3\x02\n" +
+	"\x19marathon/deployment.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12marathon/app.proto\x1a\x16marathon/scaling.proto\x1a\x13marathon/task.proto\"\xb3\x02\n" +
 	"\n" +
 	"Deployment\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
@@ -448,14 +466,16 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\x11min_running_times\x18\x03 \x03(\v26.troupe.marathon.DeploymentRecord.MinRunningTimesEntryR\x0fminRunningTimes\x1a]\n" +
 	"\x14MinRunningTimesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
-	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01\"\x9c\x03\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01\"\x89\x04\n" +
 	"\tAppRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x120\n" +
 	"\bversions\x18\x02 \x03(\v2\x14.troupe.marathon.AppR\bversions\x12A\n" +
 	"\aauthors\x18d \x03(\v2'.troupe.marathon.AppRecord.AuthorsEntryR\aauthors\x12\x18\n" +
 	"\arunning\x18\x03 \x01(\tR\arunning\x12\x18\n" +
 	"\adeleted\x18\x04 \x01(\bR\adeleted\x12?\n" +
-	"\flast_failure\x18\x05 \x01(\v2\x1c.troupe.marathon.TaskFailureR\vlastFailure\x12\x1a\n" +
+	"\flast_failure\x18\x05 \x01(\v2\x1c.troupe.marathon.TaskFailureR\vlastFailure\x12D\n" +
+	"\x0flast_preemption\x18\x1e \x01(\v2\x1b.troupe.marathon.PreemptionR\x0elastPreemption\x12%\n" +
+	"\x0eupdating_agent\x18\x1f \x01(\tR\rupdatingAgent\x12\x1a\n" +
 	"\bfailures\x18\x06 \x01(\x05R\bfailures\x12\x16\n" +
 	"\x06failed\x18\a \x03(\tR\x06failed\x12%\n" +
 	"\x0eservice_number\x188 \x01(\rR\rserviceNumber\x1a:\n" +
@@ -487,7 +507,8 @@ var file_marathon_deployment_proto_goTypes = []any{
 	(*ReadinessCheckResult)(nil), // 7: troupe.marathon.ReadinessCheckResult
 	(*App)(nil),                  // 8: troupe.marathon.App
 	(*TaskFailure)(nil),          // 9: troupe.marathon.TaskFailure
-	(*durationpb.Duration)(nil),  // 10: google.protobuf.Duration
+	(*Preemption)(nil),           // 10: troupe.marathon.Preemption
+	(*durationpb.Duration)(nil),  // 11: google.protobuf.Duration
 }
 var file_marathon_deployment_proto_depIdxs = []int32{
 	1,  // 0: troupe.marathon.Deployment.steps:type_name -> troupe.marathon.Step
@@ -500,12 +521,13 @@ var file_marathon_deployment_proto_depIdxs = []int32{
 	8,  // 7: troupe.marathon.AppRecord.versions:type_name -> troupe.marathon.App
 	6,  // 8: troupe.marathon.AppRecord.authors:type_name -> troupe.marathon.AppRecord.AuthorsEntry
 	9,  // 9: troupe.marathon.AppRecord.last_failure:type_name -> troupe.marathon.TaskFailure
-	10, // 10: troupe.marathon.DeploymentRecord.MinRunningTimesEntry.value:type_name -> google.protobuf.Duration
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	10, // 10: troupe.marathon.AppRecord.last_preemption:type_name -> troupe.marathon.Preemption
+	11, // 11: troupe.marathon.DeploymentRecord.MinRunningTimesEntry.value:type_name -> google.protobuf.Duration
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_marathon_deployment_proto_init() }
@@ -514,6 +536,7 @@ func file_marathon_deployment_proto_init() {
 		return
 	}
 	file_marathon_app_proto_init()
+	file_marathon_scaling_proto_init()
 	file_marathon_task_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -119,6 +119,8 @@ type Event struct {
 	Healthy        *bool                  `protobuf:"varint,26,opt,name=healthy" json:"healthy,omitempty"`
 	HealthCheck    *HealthCheck           `protobuf:"bytes,27,opt,name=health_check,json=healthCheck" json:"health_check,omitempty"`
 	Reason         *string                `protobuf:"bytes,28,opt,name=reason" json:"reason,omitempty"`
+	Instances      *int32                 `protobuf:"varint,60,opt,name=instances" json:"instances,omitempty"`
+	PreemptedBy    *string                `protobuf:"bytes,61,opt,name=preempted_by,json=preemptedBy" json:"preempted_by,omitempty"`
 	Id             *string                `protobuf:"bytes,30,opt,name=id" json:"id,omitempty"`
 	Plan           *Plan                  `protobuf:"bytes,31,opt,name=plan" json:"plan,omitempty"`
 	CurrentStep    *Step                  `protobuf:"bytes,32,opt,name=current_step,json=currentStep" json:"current_step,omitempty"`
@@ -327,6 +329,20 @@ func (x *Event) GetReason() string {
 	return ""
 }
 
+func (x *Event) GetInstances() int32 {
+	if x != nil && x.Instances != nil {
+		return *x.Instances
+	}
+	return 0
+}
+
+func (x *Event) GetPreemptedBy() string {
+	if x != nil && x.PreemptedBy != nil {
+		return *x.PreemptedBy
+	}
+	return ""
+}
+
 func (x *Event) GetId() string {
 	if x != nil && x.Id != nil {
 		return *x.Id
@@ -439,7 +455,7 @@ const file_marathon_event_proto_rawDesc = "" +
 	"\vevent_types\x18\x02 \x03(\tR\n" +
 	"eventTypes\x12\x1a\n" +
 	"\bbalancer\x18\x03 \x01(\tR\bbalancer\x12#\n" +
-	"\rbalancer_port\x18\x04 \x01(\x05R\fbalancerPort\"\xd8\a\n" +
+	"\rbalancer_port\x18\x04 \x01(\x05R\fbalancerPort\"\x99\b\n" +
 	"\x05Event\x12\x1d\n" +
 	"\n" +
 	"event_type\x18\x01 \x01(\tR\teventType\x12\x1c\n" +
@@ -468,7 +484,9 @@ const file_marathon_event_proto_rawDesc = "" +
 	"\x05alive\x18\x19 \x01(\bR\x05alive\x12\x18\n" +
 	"\ahealthy\x18\x1a \x01(\bR\ahealthy\x12?\n" +
 	"\fhealth_check\x18\x1b \x01(\v2\x1c.troupe.marathon.HealthCheckR\vhealthCheck\x12\x16\n" +
-	"\x06reason\x18\x1c \x01(\tR\x06reason\x12\x0e\n" +
+	"\x06reason\x18\x1c \x01(\tR\x06reason\x12\x1c\n" +
+	"\tinstances\x18< \x01(\x05R\tinstances\x12!\n" +
+	"\fpreempted_by\x18= \x01(\tR\vpreemptedBy\x12\x0e\n" +
 	"\x02id\x18\x1e \x01(\tR\x02id\x12)\n" +
 	"\x04plan\x18\x1f \x01(\v2\x15.troupe.marathon.PlanR\x04plan\x128\n" +
 	"\fcurrent_step\x18  \x01(\v2\x15.troupe.marathon.StepR\vcurrentStep\x12\x19\n" +

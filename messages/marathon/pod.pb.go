@@ -44,6 +44,9 @@ type Pod struct {
 	Networks []*Network `protobuf:"bytes,9,rep,name=networks" json:"networks,omitempty"`
 	// Number of instances.
 	Scaling *Scaling `protobuf:"bytes,10,opt,name=scaling" json:"scaling,omitempty"`
+	// Priority from -100 to 100. If an instance finds no room, instances with lower priorities are stopped. Without it,
+	// this is 0.
+	Priority *int32 `protobuf:"varint,30,opt,name=priority" json:"priority,omitempty"`
 	// On which agents and how quickly instances start.
 	Scheduling *Scheduling `protobuf:"bytes,11,opt,name=scheduling" json:"scheduling,omitempty"`
 	// Resources for the executor of each instance, in addition to those of the containers.
@@ -156,6 +159,13 @@ func (x *Pod) GetScaling() *Scaling {
 		return x.Scaling
 	}
 	return nil
+}
+
+func (x *Pod) GetPriority() int32 {
+	if x != nil && x.Priority != nil {
+		return *x.Priority
+	}
+	return 0
 }
 
 func (x *Pod) GetScheduling() *Scheduling {
@@ -1281,7 +1291,7 @@ var File_marathon_pod_proto protoreflect.FileDescriptor
 
 const file_marathon_pod_proto_rawDesc = "" +
 	"\n" +
-	"\x12marathon/pod.proto\x12\x0ftroupe.marathon\x1a\x1cgoogle/protobuf/struct.proto\x1a\x14marathon/parts.proto\"\xe3\a\n" +
+	"\x12marathon/pod.proto\x12\x0ftroupe.marathon\x1a\x1cgoogle/protobuf/struct.proto\x1a\x14marathon/parts.proto\"\xff\a\n" +
 	"\x03Pod\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x128\n" +
 	"\x06labels\x18\x02 \x03(\v2 .troupe.marathon.Pod.LabelsEntryR\x06labels\x12\x18\n" +
@@ -1295,7 +1305,8 @@ const file_marathon_pod_proto_rawDesc = "" +
 	"\avolumes\x18\b \x03(\v2\x1a.troupe.marathon.PodVolumeR\avolumes\x124\n" +
 	"\bnetworks\x18\t \x03(\v2\x18.troupe.marathon.NetworkR\bnetworks\x122\n" +
 	"\ascaling\x18\n" +
-	" \x01(\v2\x18.troupe.marathon.ScalingR\ascaling\x12;\n" +
+	" \x01(\v2\x18.troupe.marathon.ScalingR\ascaling\x12\x1a\n" +
+	"\bpriority\x18\x1e \x01(\x05R\bpriority\x12;\n" +
 	"\n" +
 	"scheduling\x18\v \x01(\v2\x1b.troupe.marathon.SchedulingR\n" +
 	"scheduling\x12Q\n" +

@@ -16,6 +16,9 @@ import (
 var Features = []Feature{
 	{1, "health checks with the protocol IMAGE", "healthChecks.protocol=IMAGE", Servers | Agents},
 	{1, "parameters without a Docker engine", "container.docker.parameters.key!=label", PreferredAgents},
+	{2, "apps on every agent", "everyAgent", Servers},
+	{2, "apps that scale automatically", "autoscale", Servers},
+	{2, "priorities", "priority", Servers},
 }
 
 // Feature is a field, command or kind of stored entry that requires upgraded nodes.

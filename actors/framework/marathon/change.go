@@ -25,7 +25,7 @@ type change struct {
 // unchanged reports whether the requested definition equals the existing one. It then gets no new version and no
 // deployment.
 func (c change) unchanged() bool {
-	return c.before != nil && c.after != nil && !c.restart && c.before.GetInstances() == c.after.GetInstances() && sameConfiguration(c.before, c.after)
+	return c.before != nil && c.after != nil && !c.restart && c.before.GetInstances() == c.after.GetInstances() && sameDefinition(c.before, c.after)
 }
 
 // changeApps handles all client requests that change one or several apps. Each request starts one deployment.

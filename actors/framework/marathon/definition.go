@@ -147,17 +147,33 @@ func isArchive(uri string) bool {
 
 // sameConfiguration reports whether the tasks of an app can continue if its definition changes in this way.
 func sameConfiguration(before, after *pb.App) bool {
-	plain := func(a *pb.App) *pb.App {
-		a = proto.CloneOf(a)
-		pb.Canonicalize(a)
-		indexPorts(a)
-		a.Instances, a.Version, a.VersionInfo, a.Rules = nil, nil, nil, nil
-		if isPod(a) {
-			a.Pod.Scaling = nil
-		}
-		return a
+	return proto.Equal(clearPolicies(comparableForm(before)), clearPolicies(comparableForm(after)))
+}
+
+// sameDefinition reports whether two definitions differ at most in the number of instances.
+func sameDefinition(before, after *pb.App) bool {
+	return proto.Equal(comparableForm(before), comparableForm(after))
+}
+
+// comparableForm returns a copy of a definition without its version and number of instances.
+func comparableForm(a *pb.App) *pb.App {
+	a = proto.CloneOf(a)
+	pb.Canonicalize(a)
+	indexPorts(a)
+	a.Instances, a.Version, a.VersionInfo, a.Rules = nil, nil, nil, nil
+	if isPod(a) {
+		a.Pod.Scaling = nil
 	}
-	return proto.Equal(plain(before), plain(after))
+	return a
+}
+
+// clearPolicies removes the fields that only the scheduler reads. Changing them replaces no tasks.
+func clearPolicies(a *pb.App) *pb.App {
+	a.Autoscale, a.Priority = nil, nil
+	if isPod(a) {
+		a.Pod.Priority = nil
+	}
+	return a
 }
 
 // indexPorts replaces port names in the health checks of an app by indices, as in Marathon.
