@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/internal/dockerrun"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -187,6 +188,7 @@ func (c *Containerizer) checkRequirements(order *local.LaunchContainer) error {
 	if err != nil {
 		return err
 	}
+	confined := slices.ContainsFunc(order.GetLabels().GetLabels(), func(l *mesos.Label) bool { return l.GetKey() == rights.ConfinedLabel })
 	for _, need := range []struct {
 		asked          bool
 		wish, isolator string
@@ -200,6 +202,8 @@ func (c *Containerizer) checkRequirements(order *local.LaunchContainer) error {
 		{linux.GetSeccomp() != nil, "a seccomp profile", "linux/seccomp"},
 		{linux.GetIpcMode() == mesos.LinuxInfo_PRIVATE, "an IPC namespace", "namespaces/ipc"},
 		{linux != nil && linux.ShmSize != nil, "a /dev/shm of its own", "namespaces/ipc"},
+		{confined, "confinement", "namespaces/pid"},
+		{confined, "confinement", "cgroups/devices"}, // Its image can contain device files.
 	} {
 		if need.asked && !c.has(need.isolator) {
 			return fmt.Errorf("the container asks for %s, which requires the %s isolator; this agent's --isolation does not name it",

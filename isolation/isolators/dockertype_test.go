@@ -3,6 +3,7 @@ package isolators
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/isolation/check"
+	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/container/containertest"
 	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
@@ -19,6 +21,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	agentv1 "github.com/troupe-project/troupe/messages/mesos/v1/agent"
+	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // The user of a task is one of the host if it exists there, otherwise one of the image. It owns the sandbox. Root has no
@@ -188,4 +191,21 @@ func runCheck(containers check.Containers, in *local.LaunchContainer, command *m
 		Probe: &local.RunCheck_Command{Command: command},
 	})
 	return (<-executor.sent).(*local.CheckCompleted)
+}
+
+// A confined task starts only if the agent isolates its files, processes, devices and network.
+func TestConfinedNeedsIsolators(t *testing.T) {
+	t.Parallel()
+	e := newBuiltInEngine(t)
+	image := e.registry.Push("confined:1", testImage(t, v1.Config{Cmd: []string{"true"}}))
+	all := e.isolators(t)
+	for i, missing := range []string{"filesystem/linux", "namespaces/pid", "cgroups/devices", "network/cni"} {
+		agent := containertest.New(t, slices.DeleteFunc(slices.Clone(all), func(i container.Isolator) bool { return i.Name() == missing })...)
+		order := dockerOrder(agent.Work, fmt.Sprint("confined", i), image)
+		order.Container.Docker.Network = mesos.ContainerInfo_DockerInfo_BRIDGE.Enum()
+		order.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(rights.ConfinedLabel), Value: new("true")}}}
+		if _, err := agent.Start(order); err == nil || !strings.Contains(err.Error(), "requires the "+missing+" isolator") {
+			t.Errorf("without %s: %v", missing, err)
+		}
+	}
 }

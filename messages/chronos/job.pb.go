@@ -84,6 +84,9 @@ type Job struct {
 	Schedule string `protobuf:"bytes,28,opt,name=schedule" json:"schedule,omitempty"`
 	// Time zone of the schedule. Without it, UTC. Example: Europe/Berlin
 	ScheduleTimeZone string `protobuf:"bytes,29,opt,name=schedule_time_zone,json=scheduleTimeZone" json:"schedule_time_zone,omitempty"`
+	// Allow only fields with which the runs can't become root on a host. A change by a deployer sets it, and only an admin
+	// of / can clear it. Without this field, the job keeps its value.
+	Confined *bool `protobuf:"varint,39,opt,name=confined" json:"confined,omitempty"`
 	// Statistics. Exported jobs contain them.
 	SuccessCount           int32 `protobuf:"varint,40,opt,name=success_count,json=successCount" json:"success_count,omitempty"`
 	ErrorCount             int32 `protobuf:"varint,41,opt,name=error_count,json=errorCount" json:"error_count,omitempty"`
@@ -326,6 +329,13 @@ func (x *Job) GetScheduleTimeZone() string {
 		return x.ScheduleTimeZone
 	}
 	return ""
+}
+
+func (x *Job) GetConfined() bool {
+	if x != nil && x.Confined != nil {
+		return *x.Confined
+	}
+	return false
 }
 
 func (x *Job) GetSuccessCount() int32 {
@@ -934,7 +944,7 @@ var File_chronos_job_proto protoreflect.FileDescriptor
 
 const file_chronos_job_proto_rawDesc = "" +
 	"\n" +
-	"\x11chronos/job.proto\x12\x0etroupe.chronos\x1a\x1cgoogle/protobuf/struct.proto\"\xc0\t\n" +
+	"\x11chronos/job.proto\x12\x0etroupe.chronos\x1a\x1cgoogle/protobuf/struct.proto\"\xe3\t\n" +
 	"\x03Job\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\acommand\x18\x02 \x01(\tR\acommand\x12\x1b\n" +
@@ -969,7 +979,8 @@ const file_chronos_job_proto_rawDesc = "" +
 	"\vconstraints\x18\x1a \x03(\v2\x1a.google.protobuf.ListValueR\vconstraints\x12\x18\n" +
 	"\aparents\x18\x1b \x03(\tR\aparents\x12\x1a\n" +
 	"\bschedule\x18\x1c \x01(\tR\bschedule\x12,\n" +
-	"\x12schedule_time_zone\x18\x1d \x01(\tR\x10scheduleTimeZone\x12#\n" +
+	"\x12schedule_time_zone\x18\x1d \x01(\tR\x10scheduleTimeZone\x12!\n" +
+	"\bconfined\x18' \x01(\bB\x05\xaa\x01\x02\b\x01R\bconfined\x12#\n" +
 	"\rsuccess_count\x18( \x01(\x05R\fsuccessCount\x12\x1f\n" +
 	"\verror_count\x18) \x01(\x05R\n" +
 	"errorCount\x129\n" +

@@ -98,7 +98,10 @@ type App struct {
 	// Time between SIGTERM and SIGKILL when a task is stopped. Without it, the agent decides.
 	TaskKillGracePeriodSeconds *float64 `protobuf:"fixed64,29,opt,name=task_kill_grace_period_seconds,json=taskKillGracePeriodSeconds" json:"task_kill_grace_period_seconds,omitempty"`
 	// Give the task a terminal.
-	Tty         *bool        `protobuf:"varint,30,opt,name=tty" json:"tty,omitempty"`
+	Tty *bool `protobuf:"varint,30,opt,name=tty" json:"tty,omitempty"`
+	// Allow only fields with which the tasks can't become root on a host. A change by a deployer sets it, and only an admin
+	// of / can clear it. Without this field, the app keeps its value.
+	Confined    *bool        `protobuf:"varint,33,opt,name=confined" json:"confined,omitempty"`
 	Version     *string      `protobuf:"bytes,31,opt,name=version" json:"version,omitempty"`
 	VersionInfo *VersionInfo `protobuf:"bytes,32,opt,name=version_info,json=versionInfo" json:"version_info,omitempty"`
 	// Deprecated: use portDefinitions.
@@ -393,6 +396,13 @@ func (x *App) GetTty() bool {
 	return false
 }
 
+func (x *App) GetConfined() bool {
+	if x != nil && x.Confined != nil {
+		return *x.Confined
+	}
+	return false
+}
+
 func (x *App) GetVersion() string {
 	if x != nil && x.Version != nil {
 		return *x.Version
@@ -495,7 +505,7 @@ var File_marathon_app_proto protoreflect.FileDescriptor
 
 const file_marathon_app_proto_rawDesc = "" +
 	"\n" +
-	"\x12marathon/app.proto\x12\x0ftroupe.marathon\x1a\x1cgoogle/protobuf/struct.proto\x1a\x14marathon/parts.proto\x1a\x12marathon/pod.proto\x1a\x16marathon/scaling.proto\"\x86\x12\n" +
+	"\x12marathon/app.proto\x12\x0ftroupe.marathon\x1a\x1cgoogle/protobuf/struct.proto\x1a\x14marathon/parts.proto\x1a\x12marathon/pod.proto\x1a\x16marathon/scaling.proto\"\xa2\x12\n" +
 	"\x03App\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03cmd\x18\x02 \x01(\tR\x03cmd\x12\x12\n" +
@@ -531,7 +541,8 @@ const file_marathon_app_proto_rawDesc = "" +
 	"\x0ekill_selection\x18\x1b \x01(\tR\rkillSelection\x12I\n" +
 	"\x14unreachable_strategy\x18\x1c \x01(\v2\x16.google.protobuf.ValueR\x13unreachableStrategy\x12B\n" +
 	"\x1etask_kill_grace_period_seconds\x18\x1d \x01(\x01R\x1ataskKillGracePeriodSeconds\x12\x10\n" +
-	"\x03tty\x18\x1e \x01(\bR\x03tty\x12\x18\n" +
+	"\x03tty\x18\x1e \x01(\bR\x03tty\x12\x1a\n" +
+	"\bconfined\x18! \x01(\bR\bconfined\x12\x18\n" +
 	"\aversion\x18\x1f \x01(\tR\aversion\x12?\n" +
 	"\fversion_info\x18  \x01(\v2\x1c.troupe.marathon.VersionInfoR\vversionInfo\x12\x14\n" +
 	"\x05ports\x182 \x03(\x05R\x05ports\x12\x12\n" +

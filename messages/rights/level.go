@@ -23,6 +23,9 @@ const (
 	Admin
 )
 
+// ConfinedLabel is the label, with the value true, of tasks that can't become root on their host.
+const ConfinedLabel = "troupe.confined"
+
 var levelNames = [...]string{"none", "viewer", "deployer", "admin"}
 
 // String returns the name of the level in commands and files.

@@ -19,6 +19,7 @@ var Features = []Feature{
 	{2, "apps on every agent", "everyAgent", Servers},
 	{2, "apps that scale automatically", "autoscale", Servers},
 	{2, "priorities", "priority", Servers},
+	{2, "confined definitions", "confined", Servers | Agents},
 }
 
 // Feature is a field, command or kind of stored entry that requires upgraded nodes.

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/actortest"
@@ -25,6 +26,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -56,6 +58,7 @@ var (
 //	found ID STATE        the master reports a task that was not launched here
 //	refuse CALL           reports that a call has not reached the master
 //	task N                prints the Nth launched task, one field per line
+//	as [LEVEL GROUP]      sets the grant of the client; without arguments, it may do everything
 //	wait D                advances time
 //	clock D               changes the clock by D, forward or back
 //	jobs                  prints the jobs as clients see them
@@ -91,6 +94,7 @@ func runScripts(t *testing.T, images bool) {
 
 // world is the environment of the scheduler.
 type world struct {
+	caller   *local.Caller // of requests
 	t        *testing.T
 	images   bool
 	rt       *actortest.Runtime
@@ -146,6 +150,11 @@ func (w *world) run(d *datadriven.TestData) {
 		}}})
 	case "run":
 		w.receive(client, &pb.RunJob{Name: argument(0), Arguments: argument(1)})
+	case "as":
+		if w.caller = nil; len(d.CmdArgs) > 0 {
+			level, _ := rights.ParseLevel(d.CmdArgs[0].Key)
+			w.caller = &local.Caller{Principal: "eve", Rights: rights.Levels(map[string]rights.Level{d.CmdArgs[1].Key: level})}
+		}
 	case "success":
 		w.receive(client, &pb.MarkSuccess{Name: argument(0)})
 	case "kill":
@@ -258,6 +267,9 @@ func (w *world) note(message proto.Message) {
 
 // receive delivers a message to the scheduler and handles its effects.
 func (w *world) receive(from actors.PID, message actors.Message) {
+	if field := message.ProtoReflect().Descriptor().Fields().ByName("caller"); field != nil && w.caller != nil {
+		message.ProtoReflect().Set(field, protoreflect.ValueOf(w.caller.ProtoReflect()))
+	}
 	w.note(message)
 	w.see(w.rt.Receive(from, message))
 }

@@ -35,6 +35,9 @@ func (c *Chronos) putJob(s *framework.Session, msg *pb.PutJob) *pb.Refused {
 			return refused
 		}
 	}
+	if refused := c.confine(job, before); refused != nil {
+		return refused
+	}
 	if before != nil {
 		c.unlink(before)
 		before.record = r
@@ -240,6 +243,9 @@ func (c *Chronos) runJob(s *framework.Session, msg *pb.RunJob) *pb.Refused {
 	if j == nil {
 		return noSuchJob(msg.Name)
 	}
+	if refused := c.checkArguments(j, msg.Arguments); refused != nil {
+		return refused
+	}
 	j.record.Wishes = append(j.record.Wishes, &pb.Wish{Due: s.Now().UnixMilli(), Arguments: strings.TrimSpace(msg.Arguments), ByHand: true})
 	c.markChanged(j)
 	return nil
@@ -259,6 +265,7 @@ func (c *Chronos) markSuccess(s *framework.Session, msg *pb.MarkSuccess) *pb.Ref
 // planJobs returns the effect of changes. It makes them on a copy, so that a job can follow one that doesn't exist yet.
 func (c *Chronos) planJobs(s *framework.Session, msg *pb.PlanJobs) {
 	trial := New(c.config)
+	trial.caller = c.caller
 	for _, name := range sortedKeys(c.jobs) {
 		j := newJob(c.jobs[name].record)
 		trial.jobs[name] = j

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/actors/framework/internal/confine"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/pattern"
@@ -64,6 +65,9 @@ func (c *Chronos) task(job *pb.Job, run *pb.Run, offer *mesos.Offer, taken resou
 	}
 	setCommand(command, job, run.Wish.Arguments)
 	info.Command, info.Container = command, container(job)
+	if job.GetConfined() {
+		confine.Task(info)
+	}
 	return info
 }
 

@@ -247,14 +247,16 @@ func (m *Marathon) check(p *problems, changes []change, groups map[string]*pb.Gr
 		m.config.validate(p, c.after)
 		m.checkRole(p, c, groups, force)
 		checkVolumes(p, c)
-		m.checkFeatures(p, c)
 		if c.before == nil {
 			m.checkPlace(p, c, created)
 		}
 		if !m.assignPorts(c, ports) {
 			return refuse(invalid, "All service ports from %d to %d are in use; --local_port_max can extend the range", m.config.FirstPort, m.config.LastPort)
 		}
+		m.confine(p, c)
+		m.checkFeatures(p, c)
 	}
+	m.checkClaims(p, changes)
 	m.checkExclusive(p, changes)
 	p.at = ""
 	m.checkDependencies(p, changes, groups)

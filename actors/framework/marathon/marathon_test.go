@@ -33,6 +33,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -74,6 +75,7 @@ var (
 //	hang-up               disconnects the last client
 //	refuse CALL           reports that a call has not reached the master
 //	removed               the master reports that it has removed the framework
+//	as [LEVEL GROUP]      sets the grant of the client; without arguments, it may do everything
 //	wait D                advances the clock
 //	apps                  prints the apps as clients see them
 //
@@ -111,6 +113,7 @@ func runScripts(t *testing.T, images bool) {
 
 // world is the environment of the scheduler.
 type world struct {
+	caller   *local.Caller // of requests
 	t        *testing.T
 	images   bool
 	rt       *actortest.Runtime
@@ -221,6 +224,11 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 					w.kept[entry.Key], _ = proto.Marshal(wrapperspb.Int32(int32(level)))
 				}
 			}
+		}
+	case "as":
+		if w.caller = nil; len(d.CmdArgs) > 0 {
+			level, _ := rights.ParseLevel(d.CmdArgs[0].Key)
+			w.caller = &local.Caller{Principal: "eve", Rights: rights.Levels(map[string]rights.Level{d.CmdArgs[1].Key: level})}
 		}
 	case "hang-up":
 		w.receive(client, &local.ActorTerminated{Pid: client.Text()})
@@ -452,6 +460,9 @@ func (w *world) note(message proto.Message) {
 
 // receive delivers a message to the scheduler and handles its effects.
 func (w *world) receive(from actors.PID, message actors.Message) {
+	if field := message.ProtoReflect().Descriptor().Fields().ByName("caller"); field != nil && w.caller != nil {
+		message.ProtoReflect().Set(field, protoreflect.ValueOf(w.caller.ProtoReflect()))
+	}
 	w.note(message)
 	w.see(w.rt.Receive(from, message))
 }

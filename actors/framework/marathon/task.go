@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/internal/confine"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -38,6 +39,9 @@ func (m *Marathon) taskOf(a *app, i *instance, offer *mesos.Offer, taken resourc
 	info.Check = mesosCheck(definition, ports)
 	info.KillPolicy = killPolicy(definition.GetTaskKillGracePeriodSeconds())
 	m.config.runByExecutor(definition, info)
+	if definition.GetConfined() {
+		confine.Task(info)
+	}
 	requireLevel(definition, info)
 	return info
 }

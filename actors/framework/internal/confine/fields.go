@@ -1,0 +1,56 @@
+package confine
+
+import "google.golang.org/protobuf/reflect/protoreflect"
+
+// fields classifies the fields of definitions by their names in JSON. A field is allowed if no value of it, after the
+// checks of Marathon or Chronos, gives access to a host or to another group. Only `allowed` has an effect; `excluded` shows
+// the test that a field wasn't forgotten.
+var fields = map[protoreflect.FullName]struct{ allowed, excluded string }{
+	"troupe.marathon.App": {
+		allowed: `id cmd args user env instances cpus mem disk gpus constraints backoffSeconds backoffFactor maxLaunchDelaySeconds
+			container healthChecks dependencies portDefinitions requirePorts networks upgradeStrategy labels acceptedResourceRoles role
+			killSelection unreachableStrategy taskKillGracePeriodSeconds tty version versionInfo readinessChecks check resourceLimits
+			secrets residency rules confined everyAgent autoscale priority`,
+		excluded: "executor executorResources fetch pod ports uris ipAddress storeUrls",
+	},
+	"troupe.marathon.Autoscale":        {allowed: "min max cpus mem url perInstance"},
+	"troupe.marathon.Check":            {allowed: "exec http tcp intervalSeconds timeoutSeconds delaySeconds"},
+	"troupe.marathon.Command":          {allowed: "value"},
+	"troupe.marathon.Container":        {allowed: "type docker volumes portMappings", excluded: "linuxInfo"},
+	"troupe.marathon.Docker":           {allowed: "image forcePullImage parameters pullConfig", excluded: "privileged credential network portMappings"},
+	"troupe.marathon.ExecCheck":        {allowed: "command"},
+	"troupe.marathon.HttpCheck":        {allowed: "portIndex path scheme", excluded: "port endpoint"},
+	"troupe.marathon.Network":          {allowed: "mode name labels"},
+	"troupe.marathon.Parameter":        {allowed: "key value"},
+	"troupe.marathon.PersistentVolume": {allowed: "type size maxSize profileName constraints"},
+	"troupe.marathon.PortDefinition":   {allowed: "port protocol name labels"},
+	"troupe.marathon.PortMapping":      {allowed: "containerPort hostPort servicePort protocol name labels networkNames"},
+	"troupe.marathon.PullConfig":       {allowed: "secret"},
+	"troupe.marathon.Residency":        {allowed: "relaunchEscalationTimeoutSeconds taskLostBehavior"},
+	"troupe.marathon.ResourceLimits":   {allowed: "cpus mem"},
+	"troupe.marathon.ShellOrArguments": {allowed: "shell argv"},
+	"troupe.marathon.TcpCheck":         {allowed: "portIndex", excluded: "port endpoint"},
+	"troupe.marathon.UpgradeStrategy":  {allowed: "minimumHealthCapacity maximumOverCapacity"},
+	"troupe.marathon.VersionInfo":      {allowed: "lastScalingAt lastConfigChangeAt appliedInstances"},
+	"troupe.marathon.Volume":           {allowed: "containerPath hostPath mode persistent secret", excluded: "external"},
+	"troupe.marathon.HealthCheck": {
+		allowed: `protocol path portIndex portName command gracePeriodSeconds intervalSeconds timeoutSeconds maxConsecutiveFailures
+			delaySeconds ignoreHttp1xx ipProtocol`,
+		excluded: "port",
+	},
+	"troupe.marathon.ReadinessCheck": {
+		allowed: "name protocol path portName intervalSeconds timeoutSeconds httpStatusCodesForReady preserveLastResponse",
+	},
+
+	"troupe.chronos.Job": {
+		allowed: `name command shell retries owner ownerName description cpus disk mem disabled softError dataProcessingJobType
+			environmentVariables arguments runAsUser concurrent maxCompletionTime container constraints parents schedule scheduleTimeZone
+			successCount errorCount errorsSinceLastSuccess lastSuccess lastError confined`,
+		excluded: "executor executorFlags taskInfoData fetch uris highPriority",
+	},
+	"troupe.chronos.Container":   {allowed: "type image network networkName networkInfos volumes forcePullImage parameters"},
+	"troupe.chronos.NetworkInfo": {allowed: "name protocol labels", excluded: "portMappings"},
+	"troupe.chronos.Parameter":   {allowed: "key value"},
+	"troupe.chronos.Variable":    {allowed: "name value"},
+	"troupe.chronos.Volume":      {allowed: "hostPath containerPath mode", excluded: "external"},
+}

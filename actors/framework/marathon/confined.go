@@ -1,0 +1,166 @@
+package marathon
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors/framework/internal/confine"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/routing"
+)
+
+// This file contains the rules for confined apps. Package confine lists the fields that they may use.
+
+// confine decides whether the new definition is confined, and checks it if so. Its service ports must be assigned.
+func (m *Marathon) confine(p *problems, c change) {
+	requested, limited := c.after.Confined, m.rights().Level("/") < rights.Admin
+	confined := c.after.GetConfined() || requested == nil && c.before.GetConfined()
+	c.after.Confined = nil
+	if !confined && limited && (c.before.GetConfined() || !onlyScales(c.before, c.after)) {
+		if confined = true; requested != nil {
+			p.add("/confined", "only an admin of / can apply a definition that is not confined")
+		}
+	}
+	if confined {
+		c.after.Confined = new(true)
+		validateConfined(p, c.after)
+	}
+}
+
+// onlyScales reports whether two definitions differ in nothing but the number of instances. Unlike sameConfiguration, it
+// also compares the fields that don't affect running tasks, such as the release command.
+func onlyScales(before, after *pb.App) bool {
+	if before == nil {
+		return false
+	}
+	before, after = proto.CloneOf(before), proto.CloneOf(after)
+	for _, a := range []*pb.App{before, after} {
+		pb.Canonicalize(a)
+		setInstances(a, 0)
+		a.Version, a.VersionInfo = nil, nil
+	}
+	return proto.Equal(before, after)
+}
+
+func validateConfined(p *problems, a *pb.App) {
+	report := func(path string, err error) {
+		if err != nil {
+			p.add(path, "%v", err)
+		}
+	}
+	if isPod(a) {
+		p.add("/", "a pod can't be confined, so only an admin of / can apply it; use one app for each container")
+		return
+	}
+	confine.Fields(a, report)
+	if a.GetContainer().GetType() != typeDocker {
+		p.add("/container", "a confined app needs an image in a container of type %s", typeDocker)
+	}
+	if a.GetPriority() > 0 {
+		p.add("/priority", "expected at most 0: a confined app can't displace apps with the default priority")
+	}
+	for i, network := range a.Networks {
+		if network.GetMode() != modeBridge && (network.GetMode() != modeContainer || network.GetName() != routing.Name) {
+			p.add(fmt.Sprintf("/networks(%d)", i), "a confined app needs the mode %s, or the network %s", modeBridge, routing.Name)
+		}
+	}
+	for i, parameter := range a.GetContainer().GetDocker().GetParameters() {
+		report(fmt.Sprintf("/container/docker/parameters(%d)", i), confine.Parameter(parameter.GetKey(), parameter.GetValue()))
+	}
+	for i, volume := range a.GetContainer().GetVolumes() {
+		report(fmt.Sprintf("/container/volumes(%d)/hostPath", i), confine.HostPath(volume.GetHostPath()))
+	}
+	for _, name := range sortedKeys(a.Secrets) {
+		report("/secrets/"+name, confine.Secret(a.Secrets[name].GetSource(), appid.Parent(a.GetId())))
+	}
+	for _, name := range sortedKeys(a.Labels) {
+		if setting, isForPort := balancerSetting(name); isForPort && !slices.Contains(balancerSettings, setting) {
+			p.add("/labels/"+name, "a confined app can't contain templates for HAProxy; %s", confine.Remedy)
+		}
+	}
+}
+
+// balancerSettings are the labels for ports whose values the balancer validates. The others are templates.
+var balancerSettings = strings.Fields(`GROUP ENABLED VHOST PATH BACKEND_WEIGHT PORT BIND_ADDR SSL_CERT BIND_OPTIONS MODE BALANCE STICKY
+	REDIRECT_TO_HTTPS USE_HSTS AUTH BACKEND_NETWORK_ALLOWED_ACL BACKEND_HEALTHCHECK_PORT_INDEX HTTP_BACKEND_PROXYPASS_PATH
+	HTTP_BACKEND_REVPROXY_PATH HTTP_BACKEND_REDIR`)
+
+// balancerSetting returns VHOST for the label HAPROXY_0_VHOST.
+func balancerSetting(label string) (setting string, isForPort bool) {
+	rest, isForBalancer := strings.CutPrefix(label, "HAPROXY_")
+	index, setting, _ := strings.Cut(rest, "_")
+	return setting, isForBalancer && index != "" && consistsOf(index, digits)
+}
+
+// claim is a name or number by which load balancers select an app, and the place in the definition that contains it.
+type claim struct{ what, path string }
+
+func claimsOf(a *pb.App) (claims []claim) {
+	for i, port := range servicePortsOf(a) {
+		claims = append(claims, claim{fmt.Sprint("service port ", *port), fmt.Sprintf("/container/portMappings(%d)/servicePort", i)})
+	}
+	for _, name := range sortedKeys(a.GetLabels()) {
+		setting, isForPort := balancerSetting(name)
+		for _, value := range strings.FieldsFunc(strings.ToLower(a.Labels[name]), func(r rune) bool { return r == ',' || r <= ' ' }) {
+			switch port, _ := strconv.Atoi(value); {
+			case isForPort && setting == "VHOST", name == "TROUPE_DOMAIN":
+				host, _, _ := strings.Cut(value, ":")
+				claims = append(claims, claim{"host name " + strings.TrimSuffix(host, "."), "/labels/" + name})
+			case isForPort && setting == "PORT":
+				claims = append(claims, claim{fmt.Sprint("service port ", port), "/labels/" + name})
+			case name == "HAPROXY_DEPLOYMENT_GROUP":
+				claims = append(claims, claim{"deployment group " + value, "/labels/" + name})
+			}
+		}
+	}
+	return claims
+}
+
+// checkClaims rejects confined apps that would receive the requests of an app in another group. The message doesn't name
+// that app, which the sender may not be allowed to see.
+func (m *Marathon) checkClaims(p *problems, changes []change) {
+	var groups map[string][]string // of the apps with each claim
+	for _, c := range changes {
+		if !c.after.GetConfined() {
+			continue
+		}
+		had := claimsOf(c.before)
+		for _, one := range claimsOf(c.after) {
+			if c.before.GetConfined() && slices.Contains(had, one) {
+				continue
+			}
+			if groups == nil {
+				groups = m.groupsByClaim(changes)
+			}
+			if slices.ContainsFunc(groups[one.what], func(group string) bool { return group != appid.Parent(c.id) }) {
+				p.at = c.at
+				p.add(one.path, "the %s belongs to an app of another group; choose a different one", one.what)
+			}
+		}
+	}
+}
+
+func (m *Marathon) groupsByClaim(changes []change) map[string][]string {
+	groups, changed := map[string][]string{}, map[string]bool{}
+	note := func(a *pb.App) {
+		for _, one := range claimsOf(a) {
+			groups[one.what] = append(groups[one.what], appid.Parent(a.GetId()))
+		}
+	}
+	for _, c := range changes {
+		changed[c.id] = true
+		note(c.after)
+	}
+	for _, a := range m.apps {
+		if !changed[a.id()] {
+			note(a.definition())
+		}
+	}
+	return groups
+}
