@@ -83,6 +83,9 @@ type App struct {
 	Networks []*Network `protobuf:"bytes,22,rep,name=networks" json:"networks,omitempty"`
 	// How many instances run while an update replaces them.
 	UpgradeStrategy *UpgradeStrategy `protobuf:"bytes,23,opt,name=upgrade_strategy,json=upgradeStrategy" json:"upgrade_strategy,omitempty"`
+	// Command that must succeed before instances of a new version start, such as a database migration. Example: {"cmd":
+	// "./migrate"}
+	Release *Release `protobuf:"bytes,85,opt,name=release" json:"release,omitempty"`
 	// Labels for other programs, such as load balancers. Example: {"HAPROXY_GROUP": "external"}
 	Labels map[string]string `protobuf:"bytes,24,rep,name=labels" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Use only resources of these roles. "*" stands for unreserved resources. Example: ["*"]
@@ -347,6 +350,13 @@ func (x *App) GetUpgradeStrategy() *UpgradeStrategy {
 	return nil
 }
 
+func (x *App) GetRelease() *Release {
+	if x != nil {
+		return x.Release
+	}
+	return nil
+}
+
 func (x *App) GetLabels() map[string]string {
 	if x != nil {
 		return x.Labels
@@ -505,7 +515,7 @@ var File_marathon_app_proto protoreflect.FileDescriptor
 
 const file_marathon_app_proto_rawDesc = "" +
 	"\n" +
-	"\x12marathon/app.proto\x12\x0ftroupe.marathon\x1a\x1cgoogle/protobuf/struct.proto\x1a\x14marathon/parts.proto\x1a\x12marathon/pod.proto\x1a\x16marathon/scaling.proto\"\xa2\x12\n" +
+	"\x12marathon/app.proto\x12\x0ftroupe.marathon\x1a\x1cgoogle/protobuf/struct.proto\x1a\x14marathon/parts.proto\x1a\x12marathon/pod.proto\x1a\x16marathon/scaling.proto\"\xd6\x12\n" +
 	"\x03App\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03cmd\x18\x02 \x01(\tR\x03cmd\x12\x12\n" +
@@ -534,7 +544,8 @@ const file_marathon_app_proto_rawDesc = "" +
 	"\x10port_definitions\x18\x14 \x03(\v2\x1f.troupe.marathon.PortDefinitionR\x0fportDefinitions\x12#\n" +
 	"\rrequire_ports\x18\x15 \x01(\bR\frequirePorts\x124\n" +
 	"\bnetworks\x18\x16 \x03(\v2\x18.troupe.marathon.NetworkR\bnetworks\x12K\n" +
-	"\x10upgrade_strategy\x18\x17 \x01(\v2 .troupe.marathon.UpgradeStrategyR\x0fupgradeStrategy\x128\n" +
+	"\x10upgrade_strategy\x18\x17 \x01(\v2 .troupe.marathon.UpgradeStrategyR\x0fupgradeStrategy\x122\n" +
+	"\arelease\x18U \x01(\v2\x18.troupe.marathon.ReleaseR\arelease\x128\n" +
 	"\x06labels\x18\x18 \x03(\v2 .troupe.marathon.App.LabelsEntryR\x06labels\x126\n" +
 	"\x17accepted_resource_roles\x18\x19 \x03(\tR\x15acceptedResourceRoles\x12\x12\n" +
 	"\x04role\x18\x1a \x01(\tR\x04role\x12%\n" +
@@ -595,16 +606,17 @@ var file_marathon_app_proto_goTypes = []any{
 	(*PortDefinition)(nil),     // 9: troupe.marathon.PortDefinition
 	(*Network)(nil),            // 10: troupe.marathon.Network
 	(*UpgradeStrategy)(nil),    // 11: troupe.marathon.UpgradeStrategy
-	(*structpb.Value)(nil),     // 12: google.protobuf.Value
-	(*VersionInfo)(nil),        // 13: troupe.marathon.VersionInfo
-	(*structpb.Struct)(nil),    // 14: google.protobuf.Struct
-	(*ReadinessCheck)(nil),     // 15: troupe.marathon.ReadinessCheck
-	(*Check)(nil),              // 16: troupe.marathon.Check
-	(*ResourceLimits)(nil),     // 17: troupe.marathon.ResourceLimits
-	(*ExecutorResources)(nil),  // 18: troupe.marathon.ExecutorResources
-	(*Residency)(nil),          // 19: troupe.marathon.Residency
-	(*Pod)(nil),                // 20: troupe.marathon.Pod
-	(*SecretSource)(nil),       // 21: troupe.marathon.SecretSource
+	(*Release)(nil),            // 12: troupe.marathon.Release
+	(*structpb.Value)(nil),     // 13: google.protobuf.Value
+	(*VersionInfo)(nil),        // 14: troupe.marathon.VersionInfo
+	(*structpb.Struct)(nil),    // 15: google.protobuf.Struct
+	(*ReadinessCheck)(nil),     // 16: troupe.marathon.ReadinessCheck
+	(*Check)(nil),              // 17: troupe.marathon.Check
+	(*ResourceLimits)(nil),     // 18: troupe.marathon.ResourceLimits
+	(*ExecutorResources)(nil),  // 19: troupe.marathon.ExecutorResources
+	(*Residency)(nil),          // 20: troupe.marathon.Residency
+	(*Pod)(nil),                // 21: troupe.marathon.Pod
+	(*SecretSource)(nil),       // 22: troupe.marathon.SecretSource
 }
 var file_marathon_app_proto_depIdxs = []int32{
 	1,  // 0: troupe.marathon.App.env:type_name -> troupe.marathon.App.EnvEntry
@@ -616,25 +628,26 @@ var file_marathon_app_proto_depIdxs = []int32{
 	9,  // 6: troupe.marathon.App.port_definitions:type_name -> troupe.marathon.PortDefinition
 	10, // 7: troupe.marathon.App.networks:type_name -> troupe.marathon.Network
 	11, // 8: troupe.marathon.App.upgrade_strategy:type_name -> troupe.marathon.UpgradeStrategy
-	2,  // 9: troupe.marathon.App.labels:type_name -> troupe.marathon.App.LabelsEntry
-	12, // 10: troupe.marathon.App.unreachable_strategy:type_name -> google.protobuf.Value
-	13, // 11: troupe.marathon.App.version_info:type_name -> troupe.marathon.VersionInfo
-	14, // 12: troupe.marathon.App.ip_address:type_name -> google.protobuf.Struct
-	12, // 13: troupe.marathon.App.store_urls:type_name -> google.protobuf.Value
-	15, // 14: troupe.marathon.App.readiness_checks:type_name -> troupe.marathon.ReadinessCheck
-	16, // 15: troupe.marathon.App.check:type_name -> troupe.marathon.Check
-	17, // 16: troupe.marathon.App.resource_limits:type_name -> troupe.marathon.ResourceLimits
-	18, // 17: troupe.marathon.App.executor_resources:type_name -> troupe.marathon.ExecutorResources
-	3,  // 18: troupe.marathon.App.secrets:type_name -> troupe.marathon.App.SecretsEntry
-	19, // 19: troupe.marathon.App.residency:type_name -> troupe.marathon.Residency
-	20, // 20: troupe.marathon.App.pod:type_name -> troupe.marathon.Pod
-	12, // 21: troupe.marathon.App.EnvEntry.value:type_name -> google.protobuf.Value
-	21, // 22: troupe.marathon.App.SecretsEntry.value:type_name -> troupe.marathon.SecretSource
-	23, // [23:23] is the sub-list for method output_type
-	23, // [23:23] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	12, // 9: troupe.marathon.App.release:type_name -> troupe.marathon.Release
+	2,  // 10: troupe.marathon.App.labels:type_name -> troupe.marathon.App.LabelsEntry
+	13, // 11: troupe.marathon.App.unreachable_strategy:type_name -> google.protobuf.Value
+	14, // 12: troupe.marathon.App.version_info:type_name -> troupe.marathon.VersionInfo
+	15, // 13: troupe.marathon.App.ip_address:type_name -> google.protobuf.Struct
+	13, // 14: troupe.marathon.App.store_urls:type_name -> google.protobuf.Value
+	16, // 15: troupe.marathon.App.readiness_checks:type_name -> troupe.marathon.ReadinessCheck
+	17, // 16: troupe.marathon.App.check:type_name -> troupe.marathon.Check
+	18, // 17: troupe.marathon.App.resource_limits:type_name -> troupe.marathon.ResourceLimits
+	19, // 18: troupe.marathon.App.executor_resources:type_name -> troupe.marathon.ExecutorResources
+	3,  // 19: troupe.marathon.App.secrets:type_name -> troupe.marathon.App.SecretsEntry
+	20, // 20: troupe.marathon.App.residency:type_name -> troupe.marathon.Residency
+	21, // 21: troupe.marathon.App.pod:type_name -> troupe.marathon.Pod
+	13, // 22: troupe.marathon.App.EnvEntry.value:type_name -> google.protobuf.Value
+	22, // 23: troupe.marathon.App.SecretsEntry.value:type_name -> troupe.marathon.SecretSource
+	24, // [24:24] is the sub-list for method output_type
+	24, // [24:24] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_marathon_app_proto_init() }

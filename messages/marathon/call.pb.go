@@ -76,7 +76,7 @@ func (x AppChange_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AppChange_Kind.Descriptor instead.
 func (AppChange_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{10, 0}
+	return file_marathon_call_proto_rawDescGZIP(), []int{11, 0}
 }
 
 type Refused struct {
@@ -549,7 +549,14 @@ type Rollout struct {
 	// Instances of the configuration that are ready.
 	Ready int32 `protobuf:"varint,1,opt,name=ready" json:"ready,omitempty"`
 	// Failed tasks of the configuration since one became ready.
-	Failures      int32 `protobuf:"varint,2,opt,name=failures" json:"failures,omitempty"`
+	Failures int32 `protobuf:"varint,2,opt,name=failures" json:"failures,omitempty"`
+	// The unfinished releases and the canaries for which the app's deployment waits, also those of other apps.
+	Releases []*Run          `protobuf:"bytes,20,rep,name=releases" json:"releases,omitempty"`
+	Canaries []*CanaryStatus `protobuf:"bytes,21,rep,name=canaries" json:"canaries,omitempty"`
+	// When the canaries are promoted; empty if they aren't ready or wait for PromoteDeployment.
+	PromotionAt string `protobuf:"bytes,22,opt,name=promotion_at,json=promotionAt" json:"promotion_at,omitempty"`
+	// Why the last change of the app was undone.
+	Abort         *Abort `protobuf:"bytes,23,opt,name=abort" json:"abort,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -598,6 +605,94 @@ func (x *Rollout) GetFailures() int32 {
 	return 0
 }
 
+func (x *Rollout) GetReleases() []*Run {
+	if x != nil {
+		return x.Releases
+	}
+	return nil
+}
+
+func (x *Rollout) GetCanaries() []*CanaryStatus {
+	if x != nil {
+		return x.Canaries
+	}
+	return nil
+}
+
+func (x *Rollout) GetPromotionAt() string {
+	if x != nil {
+		return x.PromotionAt
+	}
+	return ""
+}
+
+func (x *Rollout) GetAbort() *Abort {
+	if x != nil {
+		return x.Abort
+	}
+	return nil
+}
+
+type CanaryStatus struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	AppId         string                 `protobuf:"bytes,1,opt,name=app_id,json=appId" json:"app_id,omitempty"`
+	Instances     int32                  `protobuf:"varint,2,opt,name=instances" json:"instances,omitempty"`
+	Ready         int32                  `protobuf:"varint,3,opt,name=ready" json:"ready,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CanaryStatus) Reset() {
+	*x = CanaryStatus{}
+	mi := &file_marathon_call_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CanaryStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CanaryStatus) ProtoMessage() {}
+
+func (x *CanaryStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_call_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CanaryStatus.ProtoReflect.Descriptor instead.
+func (*CanaryStatus) Descriptor() ([]byte, []int) {
+	return file_marathon_call_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *CanaryStatus) GetAppId() string {
+	if x != nil {
+		return x.AppId
+	}
+	return ""
+}
+
+func (x *CanaryStatus) GetInstances() int32 {
+	if x != nil {
+		return x.Instances
+	}
+	return 0
+}
+
+func (x *CanaryStatus) GetReady() int32 {
+	if x != nil {
+		return x.Ready
+	}
+	return 0
+}
+
 // Response: VersionsFound, newest first.
 type FindVersions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -611,7 +706,7 @@ type FindVersions struct {
 
 func (x *FindVersions) Reset() {
 	*x = FindVersions{}
-	mi := &file_marathon_call_proto_msgTypes[7]
+	mi := &file_marathon_call_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -623,7 +718,7 @@ func (x *FindVersions) String() string {
 func (*FindVersions) ProtoMessage() {}
 
 func (x *FindVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[7]
+	mi := &file_marathon_call_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -636,7 +731,7 @@ func (x *FindVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindVersions.ProtoReflect.Descriptor instead.
 func (*FindVersions) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{7}
+	return file_marathon_call_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FindVersions) GetId() string {
@@ -673,7 +768,7 @@ type VersionsFound struct {
 
 func (x *VersionsFound) Reset() {
 	*x = VersionsFound{}
-	mi := &file_marathon_call_proto_msgTypes[8]
+	mi := &file_marathon_call_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -685,7 +780,7 @@ func (x *VersionsFound) String() string {
 func (*VersionsFound) ProtoMessage() {}
 
 func (x *VersionsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[8]
+	mi := &file_marathon_call_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -698,7 +793,7 @@ func (x *VersionsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsFound.ProtoReflect.Descriptor instead.
 func (*VersionsFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{8}
+	return file_marathon_call_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *VersionsFound) GetVersions() []*App {
@@ -743,7 +838,7 @@ type ChangeApps struct {
 
 func (x *ChangeApps) Reset() {
 	*x = ChangeApps{}
-	mi := &file_marathon_call_proto_msgTypes[9]
+	mi := &file_marathon_call_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -755,7 +850,7 @@ func (x *ChangeApps) String() string {
 func (*ChangeApps) ProtoMessage() {}
 
 func (x *ChangeApps) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[9]
+	mi := &file_marathon_call_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -768,7 +863,7 @@ func (x *ChangeApps) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeApps.ProtoReflect.Descriptor instead.
 func (*ChangeApps) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{9}
+	return file_marathon_call_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ChangeApps) GetChanges() []*AppChange {
@@ -840,7 +935,7 @@ type AppChange struct {
 
 func (x *AppChange) Reset() {
 	*x = AppChange{}
-	mi := &file_marathon_call_proto_msgTypes[10]
+	mi := &file_marathon_call_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -852,7 +947,7 @@ func (x *AppChange) String() string {
 func (*AppChange) ProtoMessage() {}
 
 func (x *AppChange) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[10]
+	mi := &file_marathon_call_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -865,7 +960,7 @@ func (x *AppChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppChange.ProtoReflect.Descriptor instead.
 func (*AppChange) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{10}
+	return file_marathon_call_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AppChange) GetApp() *App {
@@ -920,7 +1015,7 @@ type AppsPlanned struct {
 
 func (x *AppsPlanned) Reset() {
 	*x = AppsPlanned{}
-	mi := &file_marathon_call_proto_msgTypes[11]
+	mi := &file_marathon_call_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -932,7 +1027,7 @@ func (x *AppsPlanned) String() string {
 func (*AppsPlanned) ProtoMessage() {}
 
 func (x *AppsPlanned) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[11]
+	mi := &file_marathon_call_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -945,7 +1040,7 @@ func (x *AppsPlanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppsPlanned.ProtoReflect.Descriptor instead.
 func (*AppsPlanned) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{11}
+	return file_marathon_call_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AppsPlanned) GetChanges() []*PlannedChange {
@@ -974,7 +1069,7 @@ type PlannedChange struct {
 
 func (x *PlannedChange) Reset() {
 	*x = PlannedChange{}
-	mi := &file_marathon_call_proto_msgTypes[12]
+	mi := &file_marathon_call_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -986,7 +1081,7 @@ func (x *PlannedChange) String() string {
 func (*PlannedChange) ProtoMessage() {}
 
 func (x *PlannedChange) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[12]
+	mi := &file_marathon_call_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -999,7 +1094,7 @@ func (x *PlannedChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedChange.ProtoReflect.Descriptor instead.
 func (*PlannedChange) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{12}
+	return file_marathon_call_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PlannedChange) GetBefore() *App {
@@ -1058,7 +1153,7 @@ type AppsChanged struct {
 
 func (x *AppsChanged) Reset() {
 	*x = AppsChanged{}
-	mi := &file_marathon_call_proto_msgTypes[13]
+	mi := &file_marathon_call_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1070,7 +1165,7 @@ func (x *AppsChanged) String() string {
 func (*AppsChanged) ProtoMessage() {}
 
 func (x *AppsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[13]
+	mi := &file_marathon_call_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1083,7 +1178,7 @@ func (x *AppsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppsChanged.ProtoReflect.Descriptor instead.
 func (*AppsChanged) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{13}
+	return file_marathon_call_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *AppsChanged) GetDeploymentId() string {
@@ -1136,7 +1231,7 @@ type KillTasks struct {
 
 func (x *KillTasks) Reset() {
 	*x = KillTasks{}
-	mi := &file_marathon_call_proto_msgTypes[14]
+	mi := &file_marathon_call_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1148,7 +1243,7 @@ func (x *KillTasks) String() string {
 func (*KillTasks) ProtoMessage() {}
 
 func (x *KillTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[14]
+	mi := &file_marathon_call_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1161,7 +1256,7 @@ func (x *KillTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KillTasks.ProtoReflect.Descriptor instead.
 func (*KillTasks) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{14}
+	return file_marathon_call_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *KillTasks) GetAppId() string {
@@ -1231,7 +1326,7 @@ type TasksKilled struct {
 
 func (x *TasksKilled) Reset() {
 	*x = TasksKilled{}
-	mi := &file_marathon_call_proto_msgTypes[15]
+	mi := &file_marathon_call_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1243,7 +1338,7 @@ func (x *TasksKilled) String() string {
 func (*TasksKilled) ProtoMessage() {}
 
 func (x *TasksKilled) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[15]
+	mi := &file_marathon_call_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1256,7 +1351,7 @@ func (x *TasksKilled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TasksKilled.ProtoReflect.Descriptor instead.
 func (*TasksKilled) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{15}
+	return file_marathon_call_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TasksKilled) GetTasks() []*Task {
@@ -1275,15 +1370,17 @@ func (x *TasksKilled) GetInstances() []*InstanceRecord {
 
 // Response: DeploymentsFound.
 type FindDeployments struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Caller        *local.Caller          `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Caller *local.Caller          `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	// Return the aborts instead of the deployments in progress.
+	Aborted       bool `protobuf:"varint,1,opt,name=aborted" json:"aborted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FindDeployments) Reset() {
 	*x = FindDeployments{}
-	mi := &file_marathon_call_proto_msgTypes[16]
+	mi := &file_marathon_call_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1295,7 +1392,7 @@ func (x *FindDeployments) String() string {
 func (*FindDeployments) ProtoMessage() {}
 
 func (x *FindDeployments) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[16]
+	mi := &file_marathon_call_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1308,7 +1405,7 @@ func (x *FindDeployments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindDeployments.ProtoReflect.Descriptor instead.
 func (*FindDeployments) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{16}
+	return file_marathon_call_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FindDeployments) GetCaller() *local.Caller {
@@ -1318,16 +1415,25 @@ func (x *FindDeployments) GetCaller() *local.Caller {
 	return nil
 }
 
+func (x *FindDeployments) GetAborted() bool {
+	if x != nil {
+		return x.Aborted
+	}
+	return false
+}
+
 type DeploymentsFound struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Deployments   []*Deployment          `protobuf:"bytes,1,rep,name=deployments" json:"deployments,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Deployments []*Deployment          `protobuf:"bytes,1,rep,name=deployments" json:"deployments,omitempty"`
+	// Those after which an app hasn't been changed again, oldest first.
+	Aborts        []*Abort `protobuf:"bytes,2,rep,name=aborts" json:"aborts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeploymentsFound) Reset() {
 	*x = DeploymentsFound{}
-	mi := &file_marathon_call_proto_msgTypes[17]
+	mi := &file_marathon_call_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1339,7 +1445,7 @@ func (x *DeploymentsFound) String() string {
 func (*DeploymentsFound) ProtoMessage() {}
 
 func (x *DeploymentsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[17]
+	mi := &file_marathon_call_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1352,7 +1458,7 @@ func (x *DeploymentsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeploymentsFound.ProtoReflect.Descriptor instead.
 func (*DeploymentsFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{17}
+	return file_marathon_call_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DeploymentsFound) GetDeployments() []*Deployment {
@@ -1360,6 +1466,120 @@ func (x *DeploymentsFound) GetDeployments() []*Deployment {
 		return x.Deployments
 	}
 	return nil
+}
+
+func (x *DeploymentsFound) GetAborts() []*Abort {
+	if x != nil {
+		return x.Aborts
+	}
+	return nil
+}
+
+// Continues a deployment that waits with canaries. Response: AppsChanged.
+type PromoteDeployment struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
+	// Also if the canaries aren't ready.
+	Force         bool          `protobuf:"varint,2,opt,name=force" json:"force,omitempty"`
+	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PromoteDeployment) Reset() {
+	*x = PromoteDeployment{}
+	mi := &file_marathon_call_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PromoteDeployment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PromoteDeployment) ProtoMessage() {}
+
+func (x *PromoteDeployment) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_call_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PromoteDeployment.ProtoReflect.Descriptor instead.
+func (*PromoteDeployment) Descriptor() ([]byte, []int) {
+	return file_marathon_call_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *PromoteDeployment) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *PromoteDeployment) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
+func (x *PromoteDeployment) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
+// The canaries of a deployment have been ready for their promoteAfterSeconds.
+type PromotionDue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	DeploymentId  string                 `protobuf:"bytes,1,opt,name=deployment_id,json=deploymentId" json:"deployment_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PromotionDue) Reset() {
+	*x = PromotionDue{}
+	mi := &file_marathon_call_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PromotionDue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PromotionDue) ProtoMessage() {}
+
+func (x *PromotionDue) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_call_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PromotionDue.ProtoReflect.Descriptor instead.
+func (*PromotionDue) Descriptor() ([]byte, []int) {
+	return file_marathon_call_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *PromotionDue) GetDeploymentId() string {
+	if x != nil {
+		return x.DeploymentId
+	}
+	return ""
 }
 
 // Rolls back a deployment by a new one. With `force`, only stops it, which leaves its apps partly changed. Response:
@@ -1377,7 +1597,7 @@ type CancelDeployment struct {
 
 func (x *CancelDeployment) Reset() {
 	*x = CancelDeployment{}
-	mi := &file_marathon_call_proto_msgTypes[18]
+	mi := &file_marathon_call_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1389,7 +1609,7 @@ func (x *CancelDeployment) String() string {
 func (*CancelDeployment) ProtoMessage() {}
 
 func (x *CancelDeployment) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[18]
+	mi := &file_marathon_call_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1402,7 +1622,7 @@ func (x *CancelDeployment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDeployment.ProtoReflect.Descriptor instead.
 func (*CancelDeployment) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{18}
+	return file_marathon_call_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CancelDeployment) GetId() string {
@@ -1445,7 +1665,7 @@ type FindQueue struct {
 
 func (x *FindQueue) Reset() {
 	*x = FindQueue{}
-	mi := &file_marathon_call_proto_msgTypes[19]
+	mi := &file_marathon_call_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1457,7 +1677,7 @@ func (x *FindQueue) String() string {
 func (*FindQueue) ProtoMessage() {}
 
 func (x *FindQueue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[19]
+	mi := &file_marathon_call_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1470,7 +1690,7 @@ func (x *FindQueue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindQueue.ProtoReflect.Descriptor instead.
 func (*FindQueue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{19}
+	return file_marathon_call_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *FindQueue) GetOffers() bool {
@@ -1496,7 +1716,7 @@ type QueueFound struct {
 
 func (x *QueueFound) Reset() {
 	*x = QueueFound{}
-	mi := &file_marathon_call_proto_msgTypes[20]
+	mi := &file_marathon_call_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1508,7 +1728,7 @@ func (x *QueueFound) String() string {
 func (*QueueFound) ProtoMessage() {}
 
 func (x *QueueFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[20]
+	mi := &file_marathon_call_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1521,7 +1741,7 @@ func (x *QueueFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueFound.ProtoReflect.Descriptor instead.
 func (*QueueFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{20}
+	return file_marathon_call_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *QueueFound) GetItems() []*QueueItem {
@@ -1551,7 +1771,7 @@ type QueueItem struct {
 
 func (x *QueueItem) Reset() {
 	*x = QueueItem{}
-	mi := &file_marathon_call_proto_msgTypes[21]
+	mi := &file_marathon_call_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1563,7 +1783,7 @@ func (x *QueueItem) String() string {
 func (*QueueItem) ProtoMessage() {}
 
 func (x *QueueItem) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[21]
+	mi := &file_marathon_call_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1576,7 +1796,7 @@ func (x *QueueItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueItem.ProtoReflect.Descriptor instead.
 func (*QueueItem) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{21}
+	return file_marathon_call_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *QueueItem) GetApp() *App {
@@ -1660,7 +1880,7 @@ type UnusedOffer struct {
 
 func (x *UnusedOffer) Reset() {
 	*x = UnusedOffer{}
-	mi := &file_marathon_call_proto_msgTypes[22]
+	mi := &file_marathon_call_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1672,7 +1892,7 @@ func (x *UnusedOffer) String() string {
 func (*UnusedOffer) ProtoMessage() {}
 
 func (x *UnusedOffer) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[22]
+	mi := &file_marathon_call_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1685,7 +1905,7 @@ func (x *UnusedOffer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnusedOffer.ProtoReflect.Descriptor instead.
 func (*UnusedOffer) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{22}
+	return file_marathon_call_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *UnusedOffer) GetOffer() *v1.Offer {
@@ -1721,7 +1941,7 @@ type Rejection struct {
 
 func (x *Rejection) Reset() {
 	*x = Rejection{}
-	mi := &file_marathon_call_proto_msgTypes[23]
+	mi := &file_marathon_call_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1733,7 +1953,7 @@ func (x *Rejection) String() string {
 func (*Rejection) ProtoMessage() {}
 
 func (x *Rejection) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[23]
+	mi := &file_marathon_call_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1746,7 +1966,7 @@ func (x *Rejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejection.ProtoReflect.Descriptor instead.
 func (*Rejection) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{23}
+	return file_marathon_call_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Rejection) GetReason() string {
@@ -1781,7 +2001,7 @@ type ResetDelay struct {
 
 func (x *ResetDelay) Reset() {
 	*x = ResetDelay{}
-	mi := &file_marathon_call_proto_msgTypes[24]
+	mi := &file_marathon_call_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1793,7 +2013,7 @@ func (x *ResetDelay) String() string {
 func (*ResetDelay) ProtoMessage() {}
 
 func (x *ResetDelay) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[24]
+	mi := &file_marathon_call_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1806,7 +2026,7 @@ func (x *ResetDelay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetDelay.ProtoReflect.Descriptor instead.
 func (*ResetDelay) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{24}
+	return file_marathon_call_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ResetDelay) GetAppId() string {
@@ -1831,7 +2051,7 @@ type DelayReset struct {
 
 func (x *DelayReset) Reset() {
 	*x = DelayReset{}
-	mi := &file_marathon_call_proto_msgTypes[25]
+	mi := &file_marathon_call_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1843,7 +2063,7 @@ func (x *DelayReset) String() string {
 func (*DelayReset) ProtoMessage() {}
 
 func (x *DelayReset) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[25]
+	mi := &file_marathon_call_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1856,7 +2076,7 @@ func (x *DelayReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DelayReset.ProtoReflect.Descriptor instead.
 func (*DelayReset) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{25}
+	return file_marathon_call_proto_rawDescGZIP(), []int{28}
 }
 
 // An app's launch delay is over.
@@ -1870,7 +2090,7 @@ type LaunchDue struct {
 
 func (x *LaunchDue) Reset() {
 	*x = LaunchDue{}
-	mi := &file_marathon_call_proto_msgTypes[26]
+	mi := &file_marathon_call_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1882,7 +2102,7 @@ func (x *LaunchDue) String() string {
 func (*LaunchDue) ProtoMessage() {}
 
 func (x *LaunchDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[26]
+	mi := &file_marathon_call_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1895,7 +2115,7 @@ func (x *LaunchDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchDue.ProtoReflect.Descriptor instead.
 func (*LaunchDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{26}
+	return file_marathon_call_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *LaunchDue) GetAppId() string {
@@ -1921,7 +2141,7 @@ type AskDue struct {
 
 func (x *AskDue) Reset() {
 	*x = AskDue{}
-	mi := &file_marathon_call_proto_msgTypes[27]
+	mi := &file_marathon_call_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1933,7 +2153,7 @@ func (x *AskDue) String() string {
 func (*AskDue) ProtoMessage() {}
 
 func (x *AskDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[27]
+	mi := &file_marathon_call_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1946,7 +2166,7 @@ func (x *AskDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskDue.ProtoReflect.Descriptor instead.
 func (*AskDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{27}
+	return file_marathon_call_proto_rawDescGZIP(), []int{30}
 }
 
 // Check for problems.
@@ -1958,7 +2178,7 @@ type TroublesDue struct {
 
 func (x *TroublesDue) Reset() {
 	*x = TroublesDue{}
-	mi := &file_marathon_call_proto_msgTypes[28]
+	mi := &file_marathon_call_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1970,7 +2190,7 @@ func (x *TroublesDue) String() string {
 func (*TroublesDue) ProtoMessage() {}
 
 func (x *TroublesDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[28]
+	mi := &file_marathon_call_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1983,7 +2203,7 @@ func (x *TroublesDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TroublesDue.ProtoReflect.Descriptor instead.
 func (*TroublesDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{28}
+	return file_marathon_call_proto_rawDescGZIP(), []int{31}
 }
 
 // A task has run for its min_running_time.
@@ -1996,7 +2216,7 @@ type MinRunningDue struct {
 
 func (x *MinRunningDue) Reset() {
 	*x = MinRunningDue{}
-	mi := &file_marathon_call_proto_msgTypes[29]
+	mi := &file_marathon_call_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2008,7 +2228,7 @@ func (x *MinRunningDue) String() string {
 func (*MinRunningDue) ProtoMessage() {}
 
 func (x *MinRunningDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[29]
+	mi := &file_marathon_call_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2021,7 +2241,7 @@ func (x *MinRunningDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MinRunningDue.ProtoReflect.Descriptor instead.
 func (*MinRunningDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{29}
+	return file_marathon_call_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *MinRunningDue) GetTaskId() string {
@@ -2041,7 +2261,7 @@ type KillDue struct {
 
 func (x *KillDue) Reset() {
 	*x = KillDue{}
-	mi := &file_marathon_call_proto_msgTypes[30]
+	mi := &file_marathon_call_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2053,7 +2273,7 @@ func (x *KillDue) String() string {
 func (*KillDue) ProtoMessage() {}
 
 func (x *KillDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[30]
+	mi := &file_marathon_call_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2066,7 +2286,7 @@ func (x *KillDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KillDue.ProtoReflect.Descriptor instead.
 func (*KillDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{30}
+	return file_marathon_call_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *KillDue) GetTaskId() string {
@@ -2086,7 +2306,7 @@ type ReleaseDue struct {
 
 func (x *ReleaseDue) Reset() {
 	*x = ReleaseDue{}
-	mi := &file_marathon_call_proto_msgTypes[31]
+	mi := &file_marathon_call_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2098,7 +2318,7 @@ func (x *ReleaseDue) String() string {
 func (*ReleaseDue) ProtoMessage() {}
 
 func (x *ReleaseDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[31]
+	mi := &file_marathon_call_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2111,7 +2331,7 @@ func (x *ReleaseDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseDue.ProtoReflect.Descriptor instead.
 func (*ReleaseDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{31}
+	return file_marathon_call_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReleaseDue) GetInstanceId() string {
@@ -2131,7 +2351,7 @@ type UnreachableDue struct {
 
 func (x *UnreachableDue) Reset() {
 	*x = UnreachableDue{}
-	mi := &file_marathon_call_proto_msgTypes[32]
+	mi := &file_marathon_call_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2143,7 +2363,7 @@ func (x *UnreachableDue) String() string {
 func (*UnreachableDue) ProtoMessage() {}
 
 func (x *UnreachableDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[32]
+	mi := &file_marathon_call_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2156,7 +2376,7 @@ func (x *UnreachableDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreachableDue.ProtoReflect.Descriptor instead.
 func (*UnreachableDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{32}
+	return file_marathon_call_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *UnreachableDue) GetTaskId() string {
@@ -2176,7 +2396,7 @@ type RemovalDue struct {
 
 func (x *RemovalDue) Reset() {
 	*x = RemovalDue{}
-	mi := &file_marathon_call_proto_msgTypes[33]
+	mi := &file_marathon_call_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2188,7 +2408,7 @@ func (x *RemovalDue) String() string {
 func (*RemovalDue) ProtoMessage() {}
 
 func (x *RemovalDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[33]
+	mi := &file_marathon_call_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2201,7 +2421,7 @@ func (x *RemovalDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovalDue.ProtoReflect.Descriptor instead.
 func (*RemovalDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{33}
+	return file_marathon_call_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RemovalDue) GetTaskId() string {
@@ -2221,7 +2441,7 @@ type FindInfo struct {
 
 func (x *FindInfo) Reset() {
 	*x = FindInfo{}
-	mi := &file_marathon_call_proto_msgTypes[34]
+	mi := &file_marathon_call_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2233,7 +2453,7 @@ func (x *FindInfo) String() string {
 func (*FindInfo) ProtoMessage() {}
 
 func (x *FindInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[34]
+	mi := &file_marathon_call_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2246,7 +2466,7 @@ func (x *FindInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindInfo.ProtoReflect.Descriptor instead.
 func (*FindInfo) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{34}
+	return file_marathon_call_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *FindInfo) GetCaller() *local.Caller {
@@ -2268,7 +2488,7 @@ type InfoFound struct {
 
 func (x *InfoFound) Reset() {
 	*x = InfoFound{}
-	mi := &file_marathon_call_proto_msgTypes[35]
+	mi := &file_marathon_call_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2280,7 +2500,7 @@ func (x *InfoFound) String() string {
 func (*InfoFound) ProtoMessage() {}
 
 func (x *InfoFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[35]
+	mi := &file_marathon_call_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2293,7 +2513,7 @@ func (x *InfoFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InfoFound.ProtoReflect.Descriptor instead.
 func (*InfoFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{35}
+	return file_marathon_call_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *InfoFound) GetFrameworkId() string {
@@ -2319,7 +2539,7 @@ type FindMetrics struct {
 
 func (x *FindMetrics) Reset() {
 	*x = FindMetrics{}
-	mi := &file_marathon_call_proto_msgTypes[36]
+	mi := &file_marathon_call_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2331,7 +2551,7 @@ func (x *FindMetrics) String() string {
 func (*FindMetrics) ProtoMessage() {}
 
 func (x *FindMetrics) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[36]
+	mi := &file_marathon_call_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2344,7 +2564,7 @@ func (x *FindMetrics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindMetrics.ProtoReflect.Descriptor instead.
 func (*FindMetrics) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{36}
+	return file_marathon_call_proto_rawDescGZIP(), []int{39}
 }
 
 // Values by Marathon's metric names without their prefix.
@@ -2359,7 +2579,7 @@ type MetricsFound struct {
 
 func (x *MetricsFound) Reset() {
 	*x = MetricsFound{}
-	mi := &file_marathon_call_proto_msgTypes[37]
+	mi := &file_marathon_call_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2371,7 +2591,7 @@ func (x *MetricsFound) String() string {
 func (*MetricsFound) ProtoMessage() {}
 
 func (x *MetricsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[37]
+	mi := &file_marathon_call_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2384,7 +2604,7 @@ func (x *MetricsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricsFound.ProtoReflect.Descriptor instead.
 func (*MetricsFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{37}
+	return file_marathon_call_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *MetricsFound) GetGauges() map[string]int64 {
@@ -2405,7 +2625,7 @@ var File_marathon_call_proto protoreflect.FileDescriptor
 
 const file_marathon_call_proto_rawDesc = "" +
 	"\n" +
-	"\x13marathon/call.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x19marathon/deployment.proto\x1a\x16marathon/scaling.proto\x1a\x13marathon/task.proto\x1a\x14mesos/v1/mesos.proto\"\x91\x01\n" +
+	"\x13marathon/call.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x19marathon/deployment.proto\x1a\x16marathon/scaling.proto\x1a\x12marathon/run.proto\x1a\x13marathon/task.proto\x1a\x14mesos/v1/mesos.proto\"\x91\x01\n" +
 	"\aRefused\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\x05R\x06status\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x122\n" +
@@ -2441,10 +2661,18 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\fServiceNames\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05names\x18\x02 \x03(\tR\x05names\x12\x16\n" +
-	"\x06groups\x18\x03 \x03(\tR\x06groups\";\n" +
+	"\x06groups\x18\x03 \x03(\tR\x06groups\"\xf9\x01\n" +
 	"\aRollout\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\x05R\x05ready\x12\x1a\n" +
-	"\bfailures\x18\x02 \x01(\x05R\bfailures\"^\n" +
+	"\bfailures\x18\x02 \x01(\x05R\bfailures\x120\n" +
+	"\breleases\x18\x14 \x03(\v2\x14.troupe.marathon.RunR\breleases\x129\n" +
+	"\bcanaries\x18\x15 \x03(\v2\x1d.troupe.marathon.CanaryStatusR\bcanaries\x12!\n" +
+	"\fpromotion_at\x18\x16 \x01(\tR\vpromotionAt\x12,\n" +
+	"\x05abort\x18\x17 \x01(\v2\x16.troupe.marathon.AbortR\x05abort\"Y\n" +
+	"\fCanaryStatus\x12\x15\n" +
+	"\x06app_id\x18\x01 \x01(\tR\x05appId\x12\x1c\n" +
+	"\tinstances\x18\x02 \x01(\x05R\tinstances\x12\x14\n" +
+	"\x05ready\x18\x03 \x01(\x05R\x05ready\"^\n" +
 	"\fFindVersions\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03pod\x18\x02 \x01(\bR\x03pod\x12,\n" +
@@ -2508,11 +2736,19 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"y\n" +
 	"\vTasksKilled\x12+\n" +
 	"\x05tasks\x18\x01 \x03(\v2\x15.troupe.marathon.TaskR\x05tasks\x12=\n" +
-	"\tinstances\x18\x02 \x03(\v2\x1f.troupe.marathon.InstanceRecordR\tinstances\"?\n" +
+	"\tinstances\x18\x02 \x03(\v2\x1f.troupe.marathon.InstanceRecordR\tinstances\"Y\n" +
 	"\x0fFindDeployments\x12,\n" +
-	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"Q\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\x12\x18\n" +
+	"\aaborted\x18\x01 \x01(\bR\aaborted\"\x81\x01\n" +
 	"\x10DeploymentsFound\x12=\n" +
-	"\vdeployments\x18\x01 \x03(\v2\x1b.troupe.marathon.DeploymentR\vdeployments\"\xab\x01\n" +
+	"\vdeployments\x18\x01 \x03(\v2\x1b.troupe.marathon.DeploymentR\vdeployments\x12.\n" +
+	"\x06aborts\x18\x02 \x03(\v2\x16.troupe.marathon.AbortR\x06aborts\"g\n" +
+	"\x11PromoteDeployment\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"3\n" +
+	"\fPromotionDue\x12#\n" +
+	"\rdeployment_id\x18\x01 \x01(\tR\fdeploymentId\"\xab\x01\n" +
 	"\x10CancelDeployment\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12C\n" +
@@ -2601,7 +2837,7 @@ func file_marathon_call_proto_rawDescGZIP() []byte {
 }
 
 var file_marathon_call_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_marathon_call_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_marathon_call_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_marathon_call_proto_goTypes = []any{
 	(AppChange_Kind)(0),          // 0: troupe.marathon.AppChange.Kind
 	(*Refused)(nil),              // 1: troupe.marathon.Refused
@@ -2611,97 +2847,107 @@ var file_marathon_call_proto_goTypes = []any{
 	(*AppStatus)(nil),            // 5: troupe.marathon.AppStatus
 	(*ServiceNames)(nil),         // 6: troupe.marathon.ServiceNames
 	(*Rollout)(nil),              // 7: troupe.marathon.Rollout
-	(*FindVersions)(nil),         // 8: troupe.marathon.FindVersions
-	(*VersionsFound)(nil),        // 9: troupe.marathon.VersionsFound
-	(*ChangeApps)(nil),           // 10: troupe.marathon.ChangeApps
-	(*AppChange)(nil),            // 11: troupe.marathon.AppChange
-	(*AppsPlanned)(nil),          // 12: troupe.marathon.AppsPlanned
-	(*PlannedChange)(nil),        // 13: troupe.marathon.PlannedChange
-	(*AppsChanged)(nil),          // 14: troupe.marathon.AppsChanged
-	(*KillTasks)(nil),            // 15: troupe.marathon.KillTasks
-	(*TasksKilled)(nil),          // 16: troupe.marathon.TasksKilled
-	(*FindDeployments)(nil),      // 17: troupe.marathon.FindDeployments
-	(*DeploymentsFound)(nil),     // 18: troupe.marathon.DeploymentsFound
-	(*CancelDeployment)(nil),     // 19: troupe.marathon.CancelDeployment
-	(*FindQueue)(nil),            // 20: troupe.marathon.FindQueue
-	(*QueueFound)(nil),           // 21: troupe.marathon.QueueFound
-	(*QueueItem)(nil),            // 22: troupe.marathon.QueueItem
-	(*UnusedOffer)(nil),          // 23: troupe.marathon.UnusedOffer
-	(*Rejection)(nil),            // 24: troupe.marathon.Rejection
-	(*ResetDelay)(nil),           // 25: troupe.marathon.ResetDelay
-	(*DelayReset)(nil),           // 26: troupe.marathon.DelayReset
-	(*LaunchDue)(nil),            // 27: troupe.marathon.LaunchDue
-	(*AskDue)(nil),               // 28: troupe.marathon.AskDue
-	(*TroublesDue)(nil),          // 29: troupe.marathon.TroublesDue
-	(*MinRunningDue)(nil),        // 30: troupe.marathon.MinRunningDue
-	(*KillDue)(nil),              // 31: troupe.marathon.KillDue
-	(*ReleaseDue)(nil),           // 32: troupe.marathon.ReleaseDue
-	(*UnreachableDue)(nil),       // 33: troupe.marathon.UnreachableDue
-	(*RemovalDue)(nil),           // 34: troupe.marathon.RemovalDue
-	(*FindInfo)(nil),             // 35: troupe.marathon.FindInfo
-	(*InfoFound)(nil),            // 36: troupe.marathon.InfoFound
-	(*FindMetrics)(nil),          // 37: troupe.marathon.FindMetrics
-	(*MetricsFound)(nil),         // 38: troupe.marathon.MetricsFound
-	nil,                          // 39: troupe.marathon.VersionsFound.AuthorsEntry
-	nil,                          // 40: troupe.marathon.MetricsFound.GaugesEntry
-	nil,                          // 41: troupe.marathon.MetricsFound.CountersEntry
-	(*local.Caller)(nil),         // 42: troupe.local.Caller
-	(*App)(nil),                  // 43: troupe.marathon.App
-	(*Task)(nil),                 // 44: troupe.marathon.Task
-	(*TaskFailure)(nil),          // 45: troupe.marathon.TaskFailure
-	(*ScalingNote)(nil),          // 46: troupe.marathon.ScalingNote
-	(*ReadinessCheckResult)(nil), // 47: troupe.marathon.ReadinessCheckResult
-	(*InstanceRecord)(nil),       // 48: troupe.marathon.InstanceRecord
-	(*durationpb.Duration)(nil),  // 49: google.protobuf.Duration
-	(*Deployment)(nil),           // 50: troupe.marathon.Deployment
-	(*v1.Offer)(nil),             // 51: mesos.v1.Offer
+	(*CanaryStatus)(nil),         // 8: troupe.marathon.CanaryStatus
+	(*FindVersions)(nil),         // 9: troupe.marathon.FindVersions
+	(*VersionsFound)(nil),        // 10: troupe.marathon.VersionsFound
+	(*ChangeApps)(nil),           // 11: troupe.marathon.ChangeApps
+	(*AppChange)(nil),            // 12: troupe.marathon.AppChange
+	(*AppsPlanned)(nil),          // 13: troupe.marathon.AppsPlanned
+	(*PlannedChange)(nil),        // 14: troupe.marathon.PlannedChange
+	(*AppsChanged)(nil),          // 15: troupe.marathon.AppsChanged
+	(*KillTasks)(nil),            // 16: troupe.marathon.KillTasks
+	(*TasksKilled)(nil),          // 17: troupe.marathon.TasksKilled
+	(*FindDeployments)(nil),      // 18: troupe.marathon.FindDeployments
+	(*DeploymentsFound)(nil),     // 19: troupe.marathon.DeploymentsFound
+	(*PromoteDeployment)(nil),    // 20: troupe.marathon.PromoteDeployment
+	(*PromotionDue)(nil),         // 21: troupe.marathon.PromotionDue
+	(*CancelDeployment)(nil),     // 22: troupe.marathon.CancelDeployment
+	(*FindQueue)(nil),            // 23: troupe.marathon.FindQueue
+	(*QueueFound)(nil),           // 24: troupe.marathon.QueueFound
+	(*QueueItem)(nil),            // 25: troupe.marathon.QueueItem
+	(*UnusedOffer)(nil),          // 26: troupe.marathon.UnusedOffer
+	(*Rejection)(nil),            // 27: troupe.marathon.Rejection
+	(*ResetDelay)(nil),           // 28: troupe.marathon.ResetDelay
+	(*DelayReset)(nil),           // 29: troupe.marathon.DelayReset
+	(*LaunchDue)(nil),            // 30: troupe.marathon.LaunchDue
+	(*AskDue)(nil),               // 31: troupe.marathon.AskDue
+	(*TroublesDue)(nil),          // 32: troupe.marathon.TroublesDue
+	(*MinRunningDue)(nil),        // 33: troupe.marathon.MinRunningDue
+	(*KillDue)(nil),              // 34: troupe.marathon.KillDue
+	(*ReleaseDue)(nil),           // 35: troupe.marathon.ReleaseDue
+	(*UnreachableDue)(nil),       // 36: troupe.marathon.UnreachableDue
+	(*RemovalDue)(nil),           // 37: troupe.marathon.RemovalDue
+	(*FindInfo)(nil),             // 38: troupe.marathon.FindInfo
+	(*InfoFound)(nil),            // 39: troupe.marathon.InfoFound
+	(*FindMetrics)(nil),          // 40: troupe.marathon.FindMetrics
+	(*MetricsFound)(nil),         // 41: troupe.marathon.MetricsFound
+	nil,                          // 42: troupe.marathon.VersionsFound.AuthorsEntry
+	nil,                          // 43: troupe.marathon.MetricsFound.GaugesEntry
+	nil,                          // 44: troupe.marathon.MetricsFound.CountersEntry
+	(*local.Caller)(nil),         // 45: troupe.local.Caller
+	(*App)(nil),                  // 46: troupe.marathon.App
+	(*Task)(nil),                 // 47: troupe.marathon.Task
+	(*TaskFailure)(nil),          // 48: troupe.marathon.TaskFailure
+	(*ScalingNote)(nil),          // 49: troupe.marathon.ScalingNote
+	(*ReadinessCheckResult)(nil), // 50: troupe.marathon.ReadinessCheckResult
+	(*InstanceRecord)(nil),       // 51: troupe.marathon.InstanceRecord
+	(*Run)(nil),                  // 52: troupe.marathon.Run
+	(*Abort)(nil),                // 53: troupe.marathon.Abort
+	(*durationpb.Duration)(nil),  // 54: google.protobuf.Duration
+	(*Deployment)(nil),           // 55: troupe.marathon.Deployment
+	(*v1.Offer)(nil),             // 56: mesos.v1.Offer
 }
 var file_marathon_call_proto_depIdxs = []int32{
 	2,  // 0: troupe.marathon.Refused.details:type_name -> troupe.marathon.Problem
-	42, // 1: troupe.marathon.FindApps.caller:type_name -> troupe.local.Caller
+	45, // 1: troupe.marathon.FindApps.caller:type_name -> troupe.local.Caller
 	5,  // 2: troupe.marathon.AppsFound.apps:type_name -> troupe.marathon.AppStatus
-	43, // 3: troupe.marathon.AppStatus.app:type_name -> troupe.marathon.App
-	44, // 4: troupe.marathon.AppStatus.tasks:type_name -> troupe.marathon.Task
-	45, // 5: troupe.marathon.AppStatus.last_failure:type_name -> troupe.marathon.TaskFailure
-	46, // 6: troupe.marathon.AppStatus.scaling:type_name -> troupe.marathon.ScalingNote
-	47, // 7: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
-	48, // 8: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
+	46, // 3: troupe.marathon.AppStatus.app:type_name -> troupe.marathon.App
+	47, // 4: troupe.marathon.AppStatus.tasks:type_name -> troupe.marathon.Task
+	48, // 5: troupe.marathon.AppStatus.last_failure:type_name -> troupe.marathon.TaskFailure
+	49, // 6: troupe.marathon.AppStatus.scaling:type_name -> troupe.marathon.ScalingNote
+	50, // 7: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
+	51, // 8: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
 	7,  // 9: troupe.marathon.AppStatus.rollout:type_name -> troupe.marathon.Rollout
 	6,  // 10: troupe.marathon.AppStatus.names:type_name -> troupe.marathon.ServiceNames
-	42, // 11: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
-	43, // 12: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
-	39, // 13: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
-	11, // 14: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
-	49, // 15: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
-	42, // 16: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
-	43, // 17: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
-	0,  // 18: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
-	13, // 19: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
-	43, // 20: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
-	43, // 21: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
-	5,  // 22: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
-	42, // 23: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
-	44, // 24: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
-	48, // 25: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
-	42, // 26: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
-	50, // 27: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
-	49, // 28: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
-	42, // 29: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
-	42, // 30: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
-	22, // 31: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
-	43, // 32: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
-	24, // 33: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
-	23, // 34: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
-	51, // 35: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
-	42, // 36: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
-	42, // 37: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
-	40, // 38: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
-	41, // 39: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
-	40, // [40:40] is the sub-list for method output_type
-	40, // [40:40] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	52, // 11: troupe.marathon.Rollout.releases:type_name -> troupe.marathon.Run
+	8,  // 12: troupe.marathon.Rollout.canaries:type_name -> troupe.marathon.CanaryStatus
+	53, // 13: troupe.marathon.Rollout.abort:type_name -> troupe.marathon.Abort
+	45, // 14: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
+	46, // 15: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
+	42, // 16: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
+	12, // 17: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
+	54, // 18: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
+	45, // 19: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
+	46, // 20: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
+	0,  // 21: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
+	14, // 22: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
+	46, // 23: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
+	46, // 24: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
+	5,  // 25: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
+	45, // 26: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
+	47, // 27: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
+	51, // 28: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
+	45, // 29: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
+	55, // 30: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
+	53, // 31: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
+	45, // 32: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
+	54, // 33: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
+	45, // 34: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
+	45, // 35: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
+	25, // 36: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
+	46, // 37: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
+	27, // 38: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
+	26, // 39: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
+	56, // 40: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
+	45, // 41: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
+	45, // 42: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
+	43, // 43: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
+	44, // 44: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
+	45, // [45:45] is the sub-list for method output_type
+	45, // [45:45] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_marathon_call_proto_init() }
@@ -2712,6 +2958,7 @@ func file_marathon_call_proto_init() {
 	file_marathon_app_proto_init()
 	file_marathon_deployment_proto_init()
 	file_marathon_scaling_proto_init()
+	file_marathon_run_proto_init()
 	file_marathon_task_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2719,7 +2966,7 @@ func file_marathon_call_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_call_proto_rawDesc), len(file_marathon_call_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   41,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -169,7 +169,7 @@ func (x *Step) GetActions() []*Action {
 
 type Action struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// StartApplication, StopApplication, ScaleApplication or RestartApplication.
+	// StartApplication, StopApplication, ScaleApplication, RestartApplication, ReleaseApplication or CanaryApplication.
 	Action *string `protobuf:"bytes,1,opt,name=action" json:"action,omitempty"`
 	App    *string `protobuf:"bytes,2,opt,name=app" json:"app,omitempty"`
 	// Not stored, and only for current actions.
@@ -245,6 +245,8 @@ type DeploymentRecord struct {
 	Before []*App `protobuf:"bytes,2,rep,name=before" json:"before,omitempty"`
 	// By app: how long new instances have to run before they are ready; absent: they are ready as soon as they run.
 	MinRunningTimes map[string]*durationpb.Duration `protobuf:"bytes,3,rep,name=min_running_times,json=minRunningTimes" json:"min_running_times,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Time since which all canaries of the current step are ready; empty if they aren't.
+	CanariesReadyAt *string `protobuf:"bytes,4,opt,name=canaries_ready_at,json=canariesReadyAt" json:"canaries_ready_at,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -300,6 +302,147 @@ func (x *DeploymentRecord) GetMinRunningTimes() map[string]*durationpb.Duration 
 	return nil
 }
 
+func (x *DeploymentRecord) GetCanariesReadyAt() string {
+	if x != nil && x.CanariesReadyAt != nil {
+		return *x.CanariesReadyAt
+	}
+	return ""
+}
+
+// The reason why a deployment has ended before it updated an app, which then got its previous definition back.
+type Abort struct {
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	DeploymentId *string                `protobuf:"bytes,1,opt,name=deployment_id,json=deploymentId" json:"deployment_id,omitempty"`
+	// The app whose release or canary has failed; empty if the deployment was replaced or canceled with force.
+	AppId  *string `protobuf:"bytes,2,opt,name=app_id,json=appId" json:"app_id,omitempty"`
+	Reason *string `protobuf:"bytes,3,opt,name=reason" json:"reason,omitempty"`
+	// The failed task; empty if none was launched.
+	TaskId        *string `protobuf:"bytes,4,opt,name=task_id,json=taskId" json:"task_id,omitempty"`
+	Timestamp     *string `protobuf:"bytes,5,opt,name=timestamp" json:"timestamp,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Abort) Reset() {
+	*x = Abort{}
+	mi := &file_marathon_deployment_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Abort) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Abort) ProtoMessage() {}
+
+func (x *Abort) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_deployment_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Abort.ProtoReflect.Descriptor instead.
+func (*Abort) Descriptor() ([]byte, []int) {
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Abort) GetDeploymentId() string {
+	if x != nil && x.DeploymentId != nil {
+		return *x.DeploymentId
+	}
+	return ""
+}
+
+func (x *Abort) GetAppId() string {
+	if x != nil && x.AppId != nil {
+		return *x.AppId
+	}
+	return ""
+}
+
+func (x *Abort) GetReason() string {
+	if x != nil && x.Reason != nil {
+		return *x.Reason
+	}
+	return ""
+}
+
+func (x *Abort) GetTaskId() string {
+	if x != nil && x.TaskId != nil {
+		return *x.TaskId
+	}
+	return ""
+}
+
+func (x *Abort) GetTimestamp() string {
+	if x != nil && x.Timestamp != nil {
+		return *x.Timestamp
+	}
+	return ""
+}
+
+// Stored state of an app whose instances are being distributed evenly.
+type Rebalancing struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Upper limit for the remaining moves.
+	Moves *int32 `protobuf:"varint,1,opt,name=moves" json:"moves,omitempty"`
+	// The mark for the instances to move.
+	Mark          *Leaving `protobuf:"bytes,2,opt,name=mark" json:"mark,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Rebalancing) Reset() {
+	*x = Rebalancing{}
+	mi := &file_marathon_deployment_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Rebalancing) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Rebalancing) ProtoMessage() {}
+
+func (x *Rebalancing) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_deployment_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Rebalancing.ProtoReflect.Descriptor instead.
+func (*Rebalancing) Descriptor() ([]byte, []int) {
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Rebalancing) GetMoves() int32 {
+	if x != nil && x.Moves != nil {
+		return *x.Moves
+	}
+	return 0
+}
+
+func (x *Rebalancing) GetMark() *Leaving {
+	if x != nil {
+		return x.Mark
+	}
+	return nil
+}
+
 // Stored state of an app.
 type AppRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -324,13 +467,18 @@ type AppRecord struct {
 	Failed []string `protobuf:"bytes,7,rep,name=failed" json:"failed,omitempty"`
 	// Number of the app's virtual address on the network "troupe"; absent if it has none.
 	ServiceNumber *uint32 `protobuf:"varint,56,opt,name=service_number,json=serviceNumber" json:"service_number,omitempty"`
+	// Versions that were planned after a release or canary step, and have never been the running one.
+	Untried []string `protobuf:"bytes,20,rep,name=untried" json:"untried,omitempty"`
+	// Set until the next change of the app.
+	Abort         *Abort       `protobuf:"bytes,21,opt,name=abort" json:"abort,omitempty"`
+	Rebalancing   *Rebalancing `protobuf:"bytes,22,opt,name=rebalancing" json:"rebalancing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AppRecord) Reset() {
 	*x = AppRecord{}
-	mi := &file_marathon_deployment_proto_msgTypes[4]
+	mi := &file_marathon_deployment_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -342,7 +490,7 @@ func (x *AppRecord) String() string {
 func (*AppRecord) ProtoMessage() {}
 
 func (x *AppRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_deployment_proto_msgTypes[4]
+	mi := &file_marathon_deployment_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -355,7 +503,7 @@ func (x *AppRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppRecord.ProtoReflect.Descriptor instead.
 func (*AppRecord) Descriptor() ([]byte, []int) {
-	return file_marathon_deployment_proto_rawDescGZIP(), []int{4}
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AppRecord) GetId() string {
@@ -435,6 +583,27 @@ func (x *AppRecord) GetServiceNumber() uint32 {
 	return 0
 }
 
+func (x *AppRecord) GetUntried() []string {
+	if x != nil {
+		return x.Untried
+	}
+	return nil
+}
+
+func (x *AppRecord) GetAbort() *Abort {
+	if x != nil {
+		return x.Abort
+	}
+	return nil
+}
+
+func (x *AppRecord) GetRebalancing() *Rebalancing {
+	if x != nil {
+		return x.Rebalancing
+	}
+	return nil
+}
+
 var File_marathon_deployment_proto protoreflect.FileDescriptor
 
 const file_marathon_deployment_proto_rawDesc = "" +
@@ -457,16 +626,26 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\x06action\x18\x01 \x01(\tR\x06action\x12\x10\n" +
 	"\x03app\x18\x02 \x01(\tR\x03app\x12]\n" +
 	"\x17readiness_check_results\x18\x03 \x03(\v2%.troupe.marathon.ReadinessCheckResultR\x15readinessCheckResults\x12\x10\n" +
-	"\x03pod\x18\x04 \x01(\tR\x03pod\"\xc0\x02\n" +
+	"\x03pod\x18\x04 \x01(\tR\x03pod\"\xec\x02\n" +
 	"\x10DeploymentRecord\x12;\n" +
 	"\n" +
 	"deployment\x18\x01 \x01(\v2\x1b.troupe.marathon.DeploymentR\n" +
 	"deployment\x12,\n" +
 	"\x06before\x18\x02 \x03(\v2\x14.troupe.marathon.AppR\x06before\x12b\n" +
-	"\x11min_running_times\x18\x03 \x03(\v26.troupe.marathon.DeploymentRecord.MinRunningTimesEntryR\x0fminRunningTimes\x1a]\n" +
+	"\x11min_running_times\x18\x03 \x03(\v26.troupe.marathon.DeploymentRecord.MinRunningTimesEntryR\x0fminRunningTimes\x12*\n" +
+	"\x11canaries_ready_at\x18\x04 \x01(\tR\x0fcanariesReadyAt\x1a]\n" +
 	"\x14MinRunningTimesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
-	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01\"\x89\x04\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05value:\x028\x01\"\x92\x01\n" +
+	"\x05Abort\x12#\n" +
+	"\rdeployment_id\x18\x01 \x01(\tR\fdeploymentId\x12\x15\n" +
+	"\x06app_id\x18\x02 \x01(\tR\x05appId\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x17\n" +
+	"\atask_id\x18\x04 \x01(\tR\x06taskId\x12\x1c\n" +
+	"\ttimestamp\x18\x05 \x01(\tR\ttimestamp\"Q\n" +
+	"\vRebalancing\x12\x14\n" +
+	"\x05moves\x18\x01 \x01(\x05R\x05moves\x12,\n" +
+	"\x04mark\x18\x02 \x01(\v2\x18.troupe.marathon.LeavingR\x04mark\"\x91\x05\n" +
 	"\tAppRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x120\n" +
 	"\bversions\x18\x02 \x03(\v2\x14.troupe.marathon.AppR\bversions\x12A\n" +
@@ -478,7 +657,10 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\x0eupdating_agent\x18\x1f \x01(\tR\rupdatingAgent\x12\x1a\n" +
 	"\bfailures\x18\x06 \x01(\x05R\bfailures\x12\x16\n" +
 	"\x06failed\x18\a \x03(\tR\x06failed\x12%\n" +
-	"\x0eservice_number\x188 \x01(\rR\rserviceNumber\x1a:\n" +
+	"\x0eservice_number\x188 \x01(\rR\rserviceNumber\x12\x18\n" +
+	"\auntried\x18\x14 \x03(\tR\auntried\x12,\n" +
+	"\x05abort\x18\x15 \x01(\v2\x16.troupe.marathon.AbortR\x05abort\x12>\n" +
+	"\vrebalancing\x18\x16 \x01(\v2\x1c.troupe.marathon.RebalancingR\vrebalancing\x1a:\n" +
 	"\fAuthorsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B=Z;github.com/troupe-project/troupe/messages/marathon;marathonb\beditionsp\xe8\a"
@@ -495,39 +677,45 @@ func file_marathon_deployment_proto_rawDescGZIP() []byte {
 	return file_marathon_deployment_proto_rawDescData
 }
 
-var file_marathon_deployment_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_marathon_deployment_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_marathon_deployment_proto_goTypes = []any{
 	(*Deployment)(nil),           // 0: troupe.marathon.Deployment
 	(*Step)(nil),                 // 1: troupe.marathon.Step
 	(*Action)(nil),               // 2: troupe.marathon.Action
 	(*DeploymentRecord)(nil),     // 3: troupe.marathon.DeploymentRecord
-	(*AppRecord)(nil),            // 4: troupe.marathon.AppRecord
-	nil,                          // 5: troupe.marathon.DeploymentRecord.MinRunningTimesEntry
-	nil,                          // 6: troupe.marathon.AppRecord.AuthorsEntry
-	(*ReadinessCheckResult)(nil), // 7: troupe.marathon.ReadinessCheckResult
-	(*App)(nil),                  // 8: troupe.marathon.App
-	(*TaskFailure)(nil),          // 9: troupe.marathon.TaskFailure
-	(*Preemption)(nil),           // 10: troupe.marathon.Preemption
-	(*durationpb.Duration)(nil),  // 11: google.protobuf.Duration
+	(*Abort)(nil),                // 4: troupe.marathon.Abort
+	(*Rebalancing)(nil),          // 5: troupe.marathon.Rebalancing
+	(*AppRecord)(nil),            // 6: troupe.marathon.AppRecord
+	nil,                          // 7: troupe.marathon.DeploymentRecord.MinRunningTimesEntry
+	nil,                          // 8: troupe.marathon.AppRecord.AuthorsEntry
+	(*ReadinessCheckResult)(nil), // 9: troupe.marathon.ReadinessCheckResult
+	(*App)(nil),                  // 10: troupe.marathon.App
+	(*Leaving)(nil),              // 11: troupe.marathon.Leaving
+	(*TaskFailure)(nil),          // 12: troupe.marathon.TaskFailure
+	(*Preemption)(nil),           // 13: troupe.marathon.Preemption
+	(*durationpb.Duration)(nil),  // 14: google.protobuf.Duration
 }
 var file_marathon_deployment_proto_depIdxs = []int32{
 	1,  // 0: troupe.marathon.Deployment.steps:type_name -> troupe.marathon.Step
 	2,  // 1: troupe.marathon.Deployment.current_actions:type_name -> troupe.marathon.Action
 	2,  // 2: troupe.marathon.Step.actions:type_name -> troupe.marathon.Action
-	7,  // 3: troupe.marathon.Action.readiness_check_results:type_name -> troupe.marathon.ReadinessCheckResult
+	9,  // 3: troupe.marathon.Action.readiness_check_results:type_name -> troupe.marathon.ReadinessCheckResult
 	0,  // 4: troupe.marathon.DeploymentRecord.deployment:type_name -> troupe.marathon.Deployment
-	8,  // 5: troupe.marathon.DeploymentRecord.before:type_name -> troupe.marathon.App
-	5,  // 6: troupe.marathon.DeploymentRecord.min_running_times:type_name -> troupe.marathon.DeploymentRecord.MinRunningTimesEntry
-	8,  // 7: troupe.marathon.AppRecord.versions:type_name -> troupe.marathon.App
-	6,  // 8: troupe.marathon.AppRecord.authors:type_name -> troupe.marathon.AppRecord.AuthorsEntry
-	9,  // 9: troupe.marathon.AppRecord.last_failure:type_name -> troupe.marathon.TaskFailure
-	10, // 10: troupe.marathon.AppRecord.last_preemption:type_name -> troupe.marathon.Preemption
-	11, // 11: troupe.marathon.DeploymentRecord.MinRunningTimesEntry.value:type_name -> google.protobuf.Duration
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	10, // 5: troupe.marathon.DeploymentRecord.before:type_name -> troupe.marathon.App
+	7,  // 6: troupe.marathon.DeploymentRecord.min_running_times:type_name -> troupe.marathon.DeploymentRecord.MinRunningTimesEntry
+	11, // 7: troupe.marathon.Rebalancing.mark:type_name -> troupe.marathon.Leaving
+	10, // 8: troupe.marathon.AppRecord.versions:type_name -> troupe.marathon.App
+	8,  // 9: troupe.marathon.AppRecord.authors:type_name -> troupe.marathon.AppRecord.AuthorsEntry
+	12, // 10: troupe.marathon.AppRecord.last_failure:type_name -> troupe.marathon.TaskFailure
+	13, // 11: troupe.marathon.AppRecord.last_preemption:type_name -> troupe.marathon.Preemption
+	4,  // 12: troupe.marathon.AppRecord.abort:type_name -> troupe.marathon.Abort
+	5,  // 13: troupe.marathon.AppRecord.rebalancing:type_name -> troupe.marathon.Rebalancing
+	14, // 14: troupe.marathon.DeploymentRecord.MinRunningTimesEntry.value:type_name -> google.protobuf.Duration
+	15, // [15:15] is the sub-list for method output_type
+	15, // [15:15] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_marathon_deployment_proto_init() }
@@ -544,7 +732,7 @@ func file_marathon_deployment_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_deployment_proto_rawDesc), len(file_marathon_deployment_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -906,8 +906,10 @@ type UpgradeStrategy struct {
 	MinimumHealthCapacity *float64 `protobuf:"fixed64,1,opt,name=minimum_health_capacity,json=minimumHealthCapacity" json:"minimum_health_capacity,omitempty"`
 	// Additional instances that may run during an update, as a fraction from 0 to 1. Default: 1.
 	MaximumOverCapacity *float64 `protobuf:"fixed64,2,opt,name=maximum_over_capacity,json=maximumOverCapacity" json:"maximum_over_capacity,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// Try a new version with additional instances before any old one stops. Example: {"instances": 1}
+	Canary        *Canary `protobuf:"bytes,3,opt,name=canary" json:"canary,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UpgradeStrategy) Reset() {
@@ -954,6 +956,132 @@ func (x *UpgradeStrategy) GetMaximumOverCapacity() float64 {
 	return 0
 }
 
+func (x *UpgradeStrategy) GetCanary() *Canary {
+	if x != nil {
+		return x.Canary
+	}
+	return nil
+}
+
+type Canary struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Number of additional instances. Without it, there is one.
+	Instances *int32 `protobuf:"varint,1,opt,name=instances" json:"instances,omitempty"`
+	// How long they must be ready before the update continues. Without it, the update waits for troupe app promote.
+	PromoteAfterSeconds *float64 `protobuf:"fixed64,2,opt,name=promote_after_seconds,json=promoteAfterSeconds" json:"promote_after_seconds,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
+}
+
+func (x *Canary) Reset() {
+	*x = Canary{}
+	mi := &file_marathon_parts_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Canary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Canary) ProtoMessage() {}
+
+func (x *Canary) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_parts_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Canary.ProtoReflect.Descriptor instead.
+func (*Canary) Descriptor() ([]byte, []int) {
+	return file_marathon_parts_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Canary) GetInstances() int32 {
+	if x != nil && x.Instances != nil {
+		return *x.Instances
+	}
+	return 0
+}
+
+func (x *Canary) GetPromoteAfterSeconds() float64 {
+	if x != nil && x.PromoteAfterSeconds != nil {
+		return *x.PromoteAfterSeconds
+	}
+	return 0
+}
+
+type Release struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Command that /bin/sh runs. Without cmd and args, an app with 0 instances runs its own command, also whenever an app
+	// that depends on it changes. Example: ./migrate
+	Cmd *string `protobuf:"bytes,1,opt,name=cmd" json:"cmd,omitempty"`
+	// Program and arguments, without a shell. With an image, they are the arguments of its entrypoint.
+	Args []string `protobuf:"bytes,2,rep,name=args" json:"args,omitempty"`
+	// Time after which the command is killed and counts as failed, including the wait for resources. Without it, this is
+	// 1800.
+	TimeoutSeconds *float64 `protobuf:"fixed64,3,opt,name=timeout_seconds,json=timeoutSeconds" json:"timeout_seconds,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Release) Reset() {
+	*x = Release{}
+	mi := &file_marathon_parts_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Release) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Release) ProtoMessage() {}
+
+func (x *Release) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_parts_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Release.ProtoReflect.Descriptor instead.
+func (*Release) Descriptor() ([]byte, []int) {
+	return file_marathon_parts_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *Release) GetCmd() string {
+	if x != nil && x.Cmd != nil {
+		return *x.Cmd
+	}
+	return ""
+}
+
+func (x *Release) GetArgs() []string {
+	if x != nil {
+		return x.Args
+	}
+	return nil
+}
+
+func (x *Release) GetTimeoutSeconds() float64 {
+	if x != nil && x.TimeoutSeconds != nil {
+		return *x.TimeoutSeconds
+	}
+	return 0
+}
+
 type VersionInfo struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	LastScalingAt      *string                `protobuf:"bytes,1,opt,name=last_scaling_at,json=lastScalingAt" json:"last_scaling_at,omitempty"`
@@ -966,7 +1094,7 @@ type VersionInfo struct {
 
 func (x *VersionInfo) Reset() {
 	*x = VersionInfo{}
-	mi := &file_marathon_parts_proto_msgTypes[14]
+	mi := &file_marathon_parts_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -978,7 +1106,7 @@ func (x *VersionInfo) String() string {
 func (*VersionInfo) ProtoMessage() {}
 
 func (x *VersionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[14]
+	mi := &file_marathon_parts_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -991,7 +1119,7 @@ func (x *VersionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionInfo.ProtoReflect.Descriptor instead.
 func (*VersionInfo) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{14}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *VersionInfo) GetLastScalingAt() string {
@@ -1033,7 +1161,7 @@ type Container struct {
 
 func (x *Container) Reset() {
 	*x = Container{}
-	mi := &file_marathon_parts_proto_msgTypes[15]
+	mi := &file_marathon_parts_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1045,7 +1173,7 @@ func (x *Container) String() string {
 func (*Container) ProtoMessage() {}
 
 func (x *Container) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[15]
+	mi := &file_marathon_parts_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1058,7 +1186,7 @@ func (x *Container) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Container.ProtoReflect.Descriptor instead.
 func (*Container) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{15}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Container) GetType() string {
@@ -1108,7 +1236,7 @@ type LinuxInfo struct {
 
 func (x *LinuxInfo) Reset() {
 	*x = LinuxInfo{}
-	mi := &file_marathon_parts_proto_msgTypes[16]
+	mi := &file_marathon_parts_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1120,7 +1248,7 @@ func (x *LinuxInfo) String() string {
 func (*LinuxInfo) ProtoMessage() {}
 
 func (x *LinuxInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[16]
+	mi := &file_marathon_parts_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1133,7 +1261,7 @@ func (x *LinuxInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinuxInfo.ProtoReflect.Descriptor instead.
 func (*LinuxInfo) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{16}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *LinuxInfo) GetSeccomp() *Seccomp {
@@ -1162,7 +1290,7 @@ type Seccomp struct {
 
 func (x *Seccomp) Reset() {
 	*x = Seccomp{}
-	mi := &file_marathon_parts_proto_msgTypes[17]
+	mi := &file_marathon_parts_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1174,7 +1302,7 @@ func (x *Seccomp) String() string {
 func (*Seccomp) ProtoMessage() {}
 
 func (x *Seccomp) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[17]
+	mi := &file_marathon_parts_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1187,7 +1315,7 @@ func (x *Seccomp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Seccomp.ProtoReflect.Descriptor instead.
 func (*Seccomp) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{17}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Seccomp) GetProfileName() string {
@@ -1216,7 +1344,7 @@ type IpcInfo struct {
 
 func (x *IpcInfo) Reset() {
 	*x = IpcInfo{}
-	mi := &file_marathon_parts_proto_msgTypes[18]
+	mi := &file_marathon_parts_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1228,7 +1356,7 @@ func (x *IpcInfo) String() string {
 func (*IpcInfo) ProtoMessage() {}
 
 func (x *IpcInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[18]
+	mi := &file_marathon_parts_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1241,7 +1369,7 @@ func (x *IpcInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IpcInfo.ProtoReflect.Descriptor instead.
 func (*IpcInfo) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{18}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *IpcInfo) GetMode() string {
@@ -1282,7 +1410,7 @@ type Docker struct {
 
 func (x *Docker) Reset() {
 	*x = Docker{}
-	mi := &file_marathon_parts_proto_msgTypes[19]
+	mi := &file_marathon_parts_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1294,7 +1422,7 @@ func (x *Docker) String() string {
 func (*Docker) ProtoMessage() {}
 
 func (x *Docker) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[19]
+	mi := &file_marathon_parts_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1307,7 +1435,7 @@ func (x *Docker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Docker.ProtoReflect.Descriptor instead.
 func (*Docker) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{19}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Docker) GetImage() string {
@@ -1376,7 +1504,7 @@ type PullConfig struct {
 
 func (x *PullConfig) Reset() {
 	*x = PullConfig{}
-	mi := &file_marathon_parts_proto_msgTypes[20]
+	mi := &file_marathon_parts_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1388,7 +1516,7 @@ func (x *PullConfig) String() string {
 func (*PullConfig) ProtoMessage() {}
 
 func (x *PullConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[20]
+	mi := &file_marathon_parts_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1401,7 +1529,7 @@ func (x *PullConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullConfig.ProtoReflect.Descriptor instead.
 func (*PullConfig) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{20}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PullConfig) GetSecret() string {
@@ -1423,7 +1551,7 @@ type Parameter struct {
 
 func (x *Parameter) Reset() {
 	*x = Parameter{}
-	mi := &file_marathon_parts_proto_msgTypes[21]
+	mi := &file_marathon_parts_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1435,7 +1563,7 @@ func (x *Parameter) String() string {
 func (*Parameter) ProtoMessage() {}
 
 func (x *Parameter) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[21]
+	mi := &file_marathon_parts_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1448,7 +1576,7 @@ func (x *Parameter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parameter.ProtoReflect.Descriptor instead.
 func (*Parameter) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{21}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Parameter) GetKey() string {
@@ -1487,7 +1615,7 @@ type PortMapping struct {
 
 func (x *PortMapping) Reset() {
 	*x = PortMapping{}
-	mi := &file_marathon_parts_proto_msgTypes[22]
+	mi := &file_marathon_parts_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1499,7 +1627,7 @@ func (x *PortMapping) String() string {
 func (*PortMapping) ProtoMessage() {}
 
 func (x *PortMapping) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[22]
+	mi := &file_marathon_parts_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1512,7 +1640,7 @@ func (x *PortMapping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortMapping.ProtoReflect.Descriptor instead.
 func (*PortMapping) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{22}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PortMapping) GetContainerPort() int32 {
@@ -1584,7 +1712,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_marathon_parts_proto_msgTypes[23]
+	mi := &file_marathon_parts_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1596,7 +1724,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[23]
+	mi := &file_marathon_parts_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1609,7 +1737,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{23}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Volume) GetContainerPath() string {
@@ -1672,7 +1800,7 @@ type PersistentVolume struct {
 
 func (x *PersistentVolume) Reset() {
 	*x = PersistentVolume{}
-	mi := &file_marathon_parts_proto_msgTypes[24]
+	mi := &file_marathon_parts_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1684,7 +1812,7 @@ func (x *PersistentVolume) String() string {
 func (*PersistentVolume) ProtoMessage() {}
 
 func (x *PersistentVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[24]
+	mi := &file_marathon_parts_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1697,7 +1825,7 @@ func (x *PersistentVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PersistentVolume.ProtoReflect.Descriptor instead.
 func (*PersistentVolume) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{24}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *PersistentVolume) GetType() string {
@@ -1753,7 +1881,7 @@ type ExternalVolume struct {
 
 func (x *ExternalVolume) Reset() {
 	*x = ExternalVolume{}
-	mi := &file_marathon_parts_proto_msgTypes[25]
+	mi := &file_marathon_parts_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1765,7 +1893,7 @@ func (x *ExternalVolume) String() string {
 func (*ExternalVolume) ProtoMessage() {}
 
 func (x *ExternalVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[25]
+	mi := &file_marathon_parts_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1778,7 +1906,7 @@ func (x *ExternalVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExternalVolume.ProtoReflect.Descriptor instead.
 func (*ExternalVolume) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{25}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ExternalVolume) GetName() string {
@@ -1851,7 +1979,7 @@ type HealthCheck struct {
 
 func (x *HealthCheck) Reset() {
 	*x = HealthCheck{}
-	mi := &file_marathon_parts_proto_msgTypes[26]
+	mi := &file_marathon_parts_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1863,7 +1991,7 @@ func (x *HealthCheck) String() string {
 func (*HealthCheck) ProtoMessage() {}
 
 func (x *HealthCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[26]
+	mi := &file_marathon_parts_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1876,7 +2004,7 @@ func (x *HealthCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheck.ProtoReflect.Descriptor instead.
 func (*HealthCheck) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{26}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *HealthCheck) GetProtocol() string {
@@ -1980,7 +2108,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_marathon_parts_proto_msgTypes[27]
+	mi := &file_marathon_parts_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1992,7 +2120,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[27]
+	mi := &file_marathon_parts_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2005,7 +2133,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{27}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Command) GetValue() string {
@@ -2087,10 +2215,18 @@ const file_marathon_parts_proto_rawDesc = "" +
 	"\x06labels\x18\x03 \x03(\v2$.troupe.marathon.Network.LabelsEntryR\x06labels\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"}\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xae\x01\n" +
 	"\x0fUpgradeStrategy\x126\n" +
 	"\x17minimum_health_capacity\x18\x01 \x01(\x01R\x15minimumHealthCapacity\x122\n" +
-	"\x15maximum_over_capacity\x18\x02 \x01(\x01R\x13maximumOverCapacity\"\x95\x01\n" +
+	"\x15maximum_over_capacity\x18\x02 \x01(\x01R\x13maximumOverCapacity\x12/\n" +
+	"\x06canary\x18\x03 \x01(\v2\x17.troupe.marathon.CanaryR\x06canary\"Z\n" +
+	"\x06Canary\x12\x1c\n" +
+	"\tinstances\x18\x01 \x01(\x05R\tinstances\x122\n" +
+	"\x15promote_after_seconds\x18\x02 \x01(\x01R\x13promoteAfterSeconds\"X\n" +
+	"\aRelease\x12\x10\n" +
+	"\x03cmd\x18\x01 \x01(\tR\x03cmd\x12\x12\n" +
+	"\x04args\x18\x02 \x03(\tR\x04args\x12'\n" +
+	"\x0ftimeout_seconds\x18\x03 \x01(\x01R\x0etimeoutSeconds\"\x95\x01\n" +
 	"\vVersionInfo\x12&\n" +
 	"\x0flast_scaling_at\x18\x01 \x01(\tR\rlastScalingAt\x121\n" +
 	"\x15last_config_change_at\x18\x02 \x01(\tR\x12lastConfigChangeAt\x12+\n" +
@@ -2199,7 +2335,7 @@ func file_marathon_parts_proto_rawDescGZIP() []byte {
 	return file_marathon_parts_proto_rawDescData
 }
 
-var file_marathon_parts_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_marathon_parts_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_marathon_parts_proto_goTypes = []any{
 	(*ReadinessCheck)(nil),     // 0: troupe.marathon.ReadinessCheck
 	(*Check)(nil),              // 1: troupe.marathon.Check
@@ -2215,57 +2351,60 @@ var file_marathon_parts_proto_goTypes = []any{
 	(*PortDefinition)(nil),     // 11: troupe.marathon.PortDefinition
 	(*Network)(nil),            // 12: troupe.marathon.Network
 	(*UpgradeStrategy)(nil),    // 13: troupe.marathon.UpgradeStrategy
-	(*VersionInfo)(nil),        // 14: troupe.marathon.VersionInfo
-	(*Container)(nil),          // 15: troupe.marathon.Container
-	(*LinuxInfo)(nil),          // 16: troupe.marathon.LinuxInfo
-	(*Seccomp)(nil),            // 17: troupe.marathon.Seccomp
-	(*IpcInfo)(nil),            // 18: troupe.marathon.IpcInfo
-	(*Docker)(nil),             // 19: troupe.marathon.Docker
-	(*PullConfig)(nil),         // 20: troupe.marathon.PullConfig
-	(*Parameter)(nil),          // 21: troupe.marathon.Parameter
-	(*PortMapping)(nil),        // 22: troupe.marathon.PortMapping
-	(*Volume)(nil),             // 23: troupe.marathon.Volume
-	(*PersistentVolume)(nil),   // 24: troupe.marathon.PersistentVolume
-	(*ExternalVolume)(nil),     // 25: troupe.marathon.ExternalVolume
-	(*HealthCheck)(nil),        // 26: troupe.marathon.HealthCheck
-	(*Command)(nil),            // 27: troupe.marathon.Command
-	nil,                        // 28: troupe.marathon.PortDefinition.LabelsEntry
-	nil,                        // 29: troupe.marathon.Network.LabelsEntry
-	nil,                        // 30: troupe.marathon.PortMapping.LabelsEntry
-	(*structpb.Value)(nil),     // 31: google.protobuf.Value
-	(*structpb.ListValue)(nil), // 32: google.protobuf.ListValue
-	(*structpb.Struct)(nil),    // 33: google.protobuf.Struct
+	(*Canary)(nil),             // 14: troupe.marathon.Canary
+	(*Release)(nil),            // 15: troupe.marathon.Release
+	(*VersionInfo)(nil),        // 16: troupe.marathon.VersionInfo
+	(*Container)(nil),          // 17: troupe.marathon.Container
+	(*LinuxInfo)(nil),          // 18: troupe.marathon.LinuxInfo
+	(*Seccomp)(nil),            // 19: troupe.marathon.Seccomp
+	(*IpcInfo)(nil),            // 20: troupe.marathon.IpcInfo
+	(*Docker)(nil),             // 21: troupe.marathon.Docker
+	(*PullConfig)(nil),         // 22: troupe.marathon.PullConfig
+	(*Parameter)(nil),          // 23: troupe.marathon.Parameter
+	(*PortMapping)(nil),        // 24: troupe.marathon.PortMapping
+	(*Volume)(nil),             // 25: troupe.marathon.Volume
+	(*PersistentVolume)(nil),   // 26: troupe.marathon.PersistentVolume
+	(*ExternalVolume)(nil),     // 27: troupe.marathon.ExternalVolume
+	(*HealthCheck)(nil),        // 28: troupe.marathon.HealthCheck
+	(*Command)(nil),            // 29: troupe.marathon.Command
+	nil,                        // 30: troupe.marathon.PortDefinition.LabelsEntry
+	nil,                        // 31: troupe.marathon.Network.LabelsEntry
+	nil,                        // 32: troupe.marathon.PortMapping.LabelsEntry
+	(*structpb.Value)(nil),     // 33: google.protobuf.Value
+	(*structpb.ListValue)(nil), // 34: google.protobuf.ListValue
+	(*structpb.Struct)(nil),    // 35: google.protobuf.Struct
 }
 var file_marathon_parts_proto_depIdxs = []int32{
 	2,  // 0: troupe.marathon.Check.exec:type_name -> troupe.marathon.ExecCheck
 	4,  // 1: troupe.marathon.Check.http:type_name -> troupe.marathon.HttpCheck
 	5,  // 2: troupe.marathon.Check.tcp:type_name -> troupe.marathon.TcpCheck
 	3,  // 3: troupe.marathon.ExecCheck.command:type_name -> troupe.marathon.ShellOrArguments
-	31, // 4: troupe.marathon.ResourceLimits.cpus:type_name -> google.protobuf.Value
-	31, // 5: troupe.marathon.ResourceLimits.mem:type_name -> google.protobuf.Value
-	28, // 6: troupe.marathon.PortDefinition.labels:type_name -> troupe.marathon.PortDefinition.LabelsEntry
-	29, // 7: troupe.marathon.Network.labels:type_name -> troupe.marathon.Network.LabelsEntry
-	19, // 8: troupe.marathon.Container.docker:type_name -> troupe.marathon.Docker
-	23, // 9: troupe.marathon.Container.volumes:type_name -> troupe.marathon.Volume
-	22, // 10: troupe.marathon.Container.port_mappings:type_name -> troupe.marathon.PortMapping
-	16, // 11: troupe.marathon.Container.linux_info:type_name -> troupe.marathon.LinuxInfo
-	17, // 12: troupe.marathon.LinuxInfo.seccomp:type_name -> troupe.marathon.Seccomp
-	18, // 13: troupe.marathon.LinuxInfo.ipc_info:type_name -> troupe.marathon.IpcInfo
-	21, // 14: troupe.marathon.Docker.parameters:type_name -> troupe.marathon.Parameter
-	20, // 15: troupe.marathon.Docker.pull_config:type_name -> troupe.marathon.PullConfig
-	31, // 16: troupe.marathon.Docker.credential:type_name -> google.protobuf.Value
-	22, // 17: troupe.marathon.Docker.port_mappings:type_name -> troupe.marathon.PortMapping
-	30, // 18: troupe.marathon.PortMapping.labels:type_name -> troupe.marathon.PortMapping.LabelsEntry
-	24, // 19: troupe.marathon.Volume.persistent:type_name -> troupe.marathon.PersistentVolume
-	25, // 20: troupe.marathon.Volume.external:type_name -> troupe.marathon.ExternalVolume
-	32, // 21: troupe.marathon.PersistentVolume.constraints:type_name -> google.protobuf.ListValue
-	33, // 22: troupe.marathon.ExternalVolume.options:type_name -> google.protobuf.Struct
-	27, // 23: troupe.marathon.HealthCheck.command:type_name -> troupe.marathon.Command
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	33, // 4: troupe.marathon.ResourceLimits.cpus:type_name -> google.protobuf.Value
+	33, // 5: troupe.marathon.ResourceLimits.mem:type_name -> google.protobuf.Value
+	30, // 6: troupe.marathon.PortDefinition.labels:type_name -> troupe.marathon.PortDefinition.LabelsEntry
+	31, // 7: troupe.marathon.Network.labels:type_name -> troupe.marathon.Network.LabelsEntry
+	14, // 8: troupe.marathon.UpgradeStrategy.canary:type_name -> troupe.marathon.Canary
+	21, // 9: troupe.marathon.Container.docker:type_name -> troupe.marathon.Docker
+	25, // 10: troupe.marathon.Container.volumes:type_name -> troupe.marathon.Volume
+	24, // 11: troupe.marathon.Container.port_mappings:type_name -> troupe.marathon.PortMapping
+	18, // 12: troupe.marathon.Container.linux_info:type_name -> troupe.marathon.LinuxInfo
+	19, // 13: troupe.marathon.LinuxInfo.seccomp:type_name -> troupe.marathon.Seccomp
+	20, // 14: troupe.marathon.LinuxInfo.ipc_info:type_name -> troupe.marathon.IpcInfo
+	23, // 15: troupe.marathon.Docker.parameters:type_name -> troupe.marathon.Parameter
+	22, // 16: troupe.marathon.Docker.pull_config:type_name -> troupe.marathon.PullConfig
+	33, // 17: troupe.marathon.Docker.credential:type_name -> google.protobuf.Value
+	24, // 18: troupe.marathon.Docker.port_mappings:type_name -> troupe.marathon.PortMapping
+	32, // 19: troupe.marathon.PortMapping.labels:type_name -> troupe.marathon.PortMapping.LabelsEntry
+	26, // 20: troupe.marathon.Volume.persistent:type_name -> troupe.marathon.PersistentVolume
+	27, // 21: troupe.marathon.Volume.external:type_name -> troupe.marathon.ExternalVolume
+	34, // 22: troupe.marathon.PersistentVolume.constraints:type_name -> google.protobuf.ListValue
+	35, // 23: troupe.marathon.ExternalVolume.options:type_name -> google.protobuf.Struct
+	29, // 24: troupe.marathon.HealthCheck.command:type_name -> troupe.marathon.Command
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_marathon_parts_proto_init() }
@@ -2279,7 +2418,7 @@ func file_marathon_parts_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_parts_proto_rawDesc), len(file_marathon_parts_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   31,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -42,8 +42,11 @@ type Task struct {
 	LocalVolumes       []*LocalVolume       `protobuf:"bytes,14,rep,name=local_volumes,json=localVolumes" json:"local_volumes,omitempty"`
 	CheckResult        *CheckResult         `protobuf:"bytes,15,opt,name=check_result,json=checkResult" json:"check_result,omitempty"`
 	// Not stored; see InstanceRecord.domain.
-	Region        *string `protobuf:"bytes,16,opt,name=region" json:"region,omitempty"`
-	Zone          *string `protobuf:"bytes,17,opt,name=zone" json:"zone,omitempty"`
+	Region *string `protobuf:"bytes,16,opt,name=region" json:"region,omitempty"`
+	Zone   *string `protobuf:"bytes,17,opt,name=zone" json:"zone,omitempty"`
+	// Not stored; see InstanceRecord.canary and InstanceRecord.leaving.
+	Canary        *bool `protobuf:"varint,30,opt,name=canary" json:"canary,omitempty"`
+	Leaving       *bool `protobuf:"varint,31,opt,name=leaving" json:"leaving,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -195,6 +198,20 @@ func (x *Task) GetZone() string {
 		return *x.Zone
 	}
 	return ""
+}
+
+func (x *Task) GetCanary() bool {
+	if x != nil && x.Canary != nil {
+		return *x.Canary
+	}
+	return false
+}
+
+func (x *Task) GetLeaving() bool {
+	if x != nil && x.Leaving != nil {
+		return *x.Leaving
+	}
+	return false
 }
 
 // The last result of App.check. Exactly one field is set.
@@ -808,6 +825,10 @@ type InstanceRecord struct {
 	Reservation *string `protobuf:"bytes,14,opt,name=reservation" json:"reservation,omitempty"`
 	// The task is killed, but the instance remains and launches its next task afterwards.
 	Restarts *bool `protobuf:"varint,15,opt,name=restarts" json:"restarts,omitempty"`
+	// An additional instance of a version that has not been promoted yet.
+	Canary *bool `protobuf:"varint,30,opt,name=canary" json:"canary,omitempty"`
+	// The instance is replaced like an outdated one.
+	Leaving *Leaving `protobuf:"bytes,31,opt,name=leaving" json:"leaving,omitempty"`
 	// How long it has to run before it is ready; absent: it is ready when it runs, or has run for that long.
 	MinRunningTime *durationpb.Duration `protobuf:"bytes,16,opt,name=min_running_time,json=minRunningTime" json:"min_running_time,omitempty"`
 	unknownFields  protoimpl.UnknownFields
@@ -949,7 +970,66 @@ func (x *InstanceRecord) GetRestarts() bool {
 	return false
 }
 
+func (x *InstanceRecord) GetCanary() bool {
+	if x != nil && x.Canary != nil {
+		return *x.Canary
+	}
+	return false
+}
+
+func (x *InstanceRecord) GetLeaving() *Leaving {
+	if x != nil {
+		return x.Leaving
+	}
+	return nil
+}
+
 func (x *InstanceRecord) GetMinRunningTime() *durationpb.Duration {
+	if x != nil {
+		return x.MinRunningTime
+	}
+	return nil
+}
+
+type Leaving struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How long the replacement has to run before it is ready; absent: it is ready when it runs.
+	MinRunningTime *durationpb.Duration `protobuf:"bytes,1,opt,name=min_running_time,json=minRunningTime" json:"min_running_time,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Leaving) Reset() {
+	*x = Leaving{}
+	mi := &file_marathon_task_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Leaving) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Leaving) ProtoMessage() {}
+
+func (x *Leaving) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_task_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Leaving.ProtoReflect.Descriptor instead.
+func (*Leaving) Descriptor() ([]byte, []int) {
+	return file_marathon_task_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Leaving) GetMinRunningTime() *durationpb.Duration {
 	if x != nil {
 		return x.MinRunningTime
 	}
@@ -970,7 +1050,7 @@ type ContainerRecord struct {
 
 func (x *ContainerRecord) Reset() {
 	*x = ContainerRecord{}
-	mi := &file_marathon_task_proto_msgTypes[10]
+	mi := &file_marathon_task_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -982,7 +1062,7 @@ func (x *ContainerRecord) String() string {
 func (*ContainerRecord) ProtoMessage() {}
 
 func (x *ContainerRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_task_proto_msgTypes[10]
+	mi := &file_marathon_task_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -995,7 +1075,7 @@ func (x *ContainerRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerRecord.ProtoReflect.Descriptor instead.
 func (*ContainerRecord) Descriptor() ([]byte, []int) {
-	return file_marathon_task_proto_rawDescGZIP(), []int{10}
+	return file_marathon_task_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ContainerRecord) GetName() string {
@@ -1048,7 +1128,7 @@ type ReleaseRecord struct {
 
 func (x *ReleaseRecord) Reset() {
 	*x = ReleaseRecord{}
-	mi := &file_marathon_task_proto_msgTypes[11]
+	mi := &file_marathon_task_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1060,7 +1140,7 @@ func (x *ReleaseRecord) String() string {
 func (*ReleaseRecord) ProtoMessage() {}
 
 func (x *ReleaseRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_task_proto_msgTypes[11]
+	mi := &file_marathon_task_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1073,7 +1153,7 @@ func (x *ReleaseRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRecord.ProtoReflect.Descriptor instead.
 func (*ReleaseRecord) Descriptor() ([]byte, []int) {
-	return file_marathon_task_proto_rawDescGZIP(), []int{11}
+	return file_marathon_task_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ReleaseRecord) GetInstanceId() string {
@@ -1115,7 +1195,7 @@ type LostRecord struct {
 
 func (x *LostRecord) Reset() {
 	*x = LostRecord{}
-	mi := &file_marathon_task_proto_msgTypes[12]
+	mi := &file_marathon_task_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1127,7 +1207,7 @@ func (x *LostRecord) String() string {
 func (*LostRecord) ProtoMessage() {}
 
 func (x *LostRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_task_proto_msgTypes[12]
+	mi := &file_marathon_task_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1140,7 +1220,7 @@ func (x *LostRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostRecord.ProtoReflect.Descriptor instead.
 func (*LostRecord) Descriptor() ([]byte, []int) {
-	return file_marathon_task_proto_rawDescGZIP(), []int{12}
+	return file_marathon_task_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *LostRecord) GetTaskId() string {
@@ -1161,7 +1241,7 @@ var File_marathon_task_proto protoreflect.FileDescriptor
 
 const file_marathon_task_proto_rawDesc = "" +
 	"\n" +
-	"\x13marathon/task.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x14mesos/v1/mesos.proto\"\xdc\x04\n" +
+	"\x13marathon/task.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x14mesos/v1/mesos.proto\"\x8e\x05\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x15\n" +
 	"\x06app_id\x18\x02 \x01(\tR\x05appId\x12\x19\n" +
@@ -1181,7 +1261,9 @@ const file_marathon_task_proto_rawDesc = "" +
 	"\rlocal_volumes\x18\x0e \x03(\v2\x1c.troupe.marathon.LocalVolumeR\flocalVolumes\x12?\n" +
 	"\fcheck_result\x18\x0f \x01(\v2\x1c.troupe.marathon.CheckResultR\vcheckResult\x12\x16\n" +
 	"\x06region\x18\x10 \x01(\tR\x06region\x12\x12\n" +
-	"\x04zone\x18\x11 \x01(\tR\x04zone\"\xa7\x01\n" +
+	"\x04zone\x18\x11 \x01(\tR\x04zone\x12\x16\n" +
+	"\x06canary\x18\x1e \x01(\bR\x06canary\x12\x18\n" +
+	"\aleaving\x18\x1f \x01(\bR\aleaving\"\xa7\x01\n" +
 	"\vCheckResult\x120\n" +
 	"\x04http\x18\x01 \x01(\v2\x1c.troupe.marathon.CheckStatusR\x04http\x12.\n" +
 	"\x03tcp\x18\x02 \x01(\v2\x1c.troupe.marathon.CheckStatusR\x03tcp\x126\n" +
@@ -1230,7 +1312,7 @@ const file_marathon_task_proto_rawDesc = "" +
 	"\n" +
 	"started_at\x18\t \x01(\tR\tstartedAt\x12!\n" +
 	"\fcontainer_id\x18\n" +
-	" \x01(\tR\vcontainerId\"\xae\x06\n" +
+	" \x01(\tR\vcontainerId\"\xfa\x06\n" +
 	"\x0eInstanceRecord\x12)\n" +
 	"\x04task\x18\x01 \x01(\v2\x15.troupe.marathon.TaskR\x04task\x123\n" +
 	"\n" +
@@ -1251,11 +1333,15 @@ const file_marathon_task_proto_rawDesc = "" +
 	"\tsuspended\x18\f \x01(\bR\tsuspended\x12\x14\n" +
 	"\x05wiped\x18\r \x01(\bR\x05wiped\x12 \n" +
 	"\vreservation\x18\x0e \x01(\tR\vreservation\x12\x1a\n" +
-	"\brestarts\x18\x0f \x01(\bR\brestarts\x12C\n" +
+	"\brestarts\x18\x0f \x01(\bR\brestarts\x12\x16\n" +
+	"\x06canary\x18\x1e \x01(\bR\x06canary\x122\n" +
+	"\aleaving\x18\x1f \x01(\v2\x18.troupe.marathon.LeavingR\aleaving\x12C\n" +
 	"\x10min_running_time\x18\x10 \x01(\v2\x19.google.protobuf.DurationR\x0eminRunningTime\x1a]\n" +
 	"\vHealthEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x05R\x03key\x128\n" +
-	"\x05value\x18\x02 \x01(\v2\".troupe.marathon.HealthCheckResultR\x05value:\x028\x01\"\x84\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\".troupe.marathon.HealthCheckResultR\x05value:\x028\x01\"N\n" +
+	"\aLeaving\x12C\n" +
+	"\x10min_running_time\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x0eminRunningTime\"\x84\x01\n" +
 	"\x0fContainerRecord\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x14\n" +
@@ -1285,7 +1371,7 @@ func file_marathon_task_proto_rawDescGZIP() []byte {
 	return file_marathon_task_proto_rawDescData
 }
 
-var file_marathon_task_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_marathon_task_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_marathon_task_proto_goTypes = []any{
 	(*Task)(nil),                 // 0: troupe.marathon.Task
 	(*CheckResult)(nil),          // 1: troupe.marathon.CheckResult
@@ -1297,13 +1383,14 @@ var file_marathon_task_proto_goTypes = []any{
 	(*LastResponse)(nil),         // 7: troupe.marathon.LastResponse
 	(*TaskFailure)(nil),          // 8: troupe.marathon.TaskFailure
 	(*InstanceRecord)(nil),       // 9: troupe.marathon.InstanceRecord
-	(*ContainerRecord)(nil),      // 10: troupe.marathon.ContainerRecord
-	(*ReleaseRecord)(nil),        // 11: troupe.marathon.ReleaseRecord
-	(*LostRecord)(nil),           // 12: troupe.marathon.LostRecord
-	nil,                          // 13: troupe.marathon.InstanceRecord.HealthEntry
-	(*v1.Attribute)(nil),         // 14: mesos.v1.Attribute
-	(*v1.DomainInfo)(nil),        // 15: mesos.v1.DomainInfo
-	(*durationpb.Duration)(nil),  // 16: google.protobuf.Duration
+	(*Leaving)(nil),              // 10: troupe.marathon.Leaving
+	(*ContainerRecord)(nil),      // 11: troupe.marathon.ContainerRecord
+	(*ReleaseRecord)(nil),        // 12: troupe.marathon.ReleaseRecord
+	(*LostRecord)(nil),           // 13: troupe.marathon.LostRecord
+	nil,                          // 14: troupe.marathon.InstanceRecord.HealthEntry
+	(*v1.Attribute)(nil),         // 15: mesos.v1.Attribute
+	(*v1.DomainInfo)(nil),        // 16: mesos.v1.DomainInfo
+	(*durationpb.Duration)(nil),  // 17: google.protobuf.Duration
 }
 var file_marathon_task_proto_depIdxs = []int32{
 	4,  // 0: troupe.marathon.Task.ip_addresses:type_name -> troupe.marathon.IpAddress
@@ -1315,18 +1402,20 @@ var file_marathon_task_proto_depIdxs = []int32{
 	2,  // 6: troupe.marathon.CheckResult.command:type_name -> troupe.marathon.CheckStatus
 	7,  // 7: troupe.marathon.ReadinessCheckResult.last_response:type_name -> troupe.marathon.LastResponse
 	0,  // 8: troupe.marathon.InstanceRecord.task:type_name -> troupe.marathon.Task
-	14, // 9: troupe.marathon.InstanceRecord.attributes:type_name -> mesos.v1.Attribute
-	15, // 10: troupe.marathon.InstanceRecord.domain:type_name -> mesos.v1.DomainInfo
-	13, // 11: troupe.marathon.InstanceRecord.health:type_name -> troupe.marathon.InstanceRecord.HealthEntry
+	15, // 9: troupe.marathon.InstanceRecord.attributes:type_name -> mesos.v1.Attribute
+	16, // 10: troupe.marathon.InstanceRecord.domain:type_name -> mesos.v1.DomainInfo
+	14, // 11: troupe.marathon.InstanceRecord.health:type_name -> troupe.marathon.InstanceRecord.HealthEntry
 	6,  // 12: troupe.marathon.InstanceRecord.readiness:type_name -> troupe.marathon.ReadinessCheckResult
-	10, // 13: troupe.marathon.InstanceRecord.containers:type_name -> troupe.marathon.ContainerRecord
-	16, // 14: troupe.marathon.InstanceRecord.min_running_time:type_name -> google.protobuf.Duration
-	5,  // 15: troupe.marathon.InstanceRecord.HealthEntry.value:type_name -> troupe.marathon.HealthCheckResult
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	11, // 13: troupe.marathon.InstanceRecord.containers:type_name -> troupe.marathon.ContainerRecord
+	10, // 14: troupe.marathon.InstanceRecord.leaving:type_name -> troupe.marathon.Leaving
+	17, // 15: troupe.marathon.InstanceRecord.min_running_time:type_name -> google.protobuf.Duration
+	17, // 16: troupe.marathon.Leaving.min_running_time:type_name -> google.protobuf.Duration
+	5,  // 17: troupe.marathon.InstanceRecord.HealthEntry.value:type_name -> troupe.marathon.HealthCheckResult
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_marathon_task_proto_init() }
@@ -1340,7 +1429,7 @@ func file_marathon_task_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_task_proto_rawDesc), len(file_marathon_task_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -20,7 +20,17 @@ var Features = []Feature{
 	{2, "apps that scale automatically", "autoscale", Servers},
 	{2, "priorities", "priority", Servers},
 	{2, "confined definitions", "confined", Servers | Agents},
+	{2, "release steps", "release", Servers},
+	{2, "canaries", "upgradeStrategy.canary", Servers},
+	Runs,
+	Moves,
 }
+
+// Features of Marathon that aren't fields.
+var (
+	Runs  = Feature{2, "one-off commands of apps", "", Servers}
+	Moves = Feature{2, "moves of instances", "", Servers}
+)
 
 // Feature is a field, command or kind of stored entry that requires upgraded nodes.
 type Feature struct {

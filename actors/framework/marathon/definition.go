@@ -169,7 +169,10 @@ func comparableForm(a *pb.App) *pb.App {
 
 // clearPolicies removes the fields that only the scheduler reads. Changing them replaces no tasks.
 func clearPolicies(a *pb.App) *pb.App {
-	a.Autoscale, a.Priority = nil, nil
+	a.Autoscale, a.Priority, a.Release = nil, nil, nil
+	if a.UpgradeStrategy != nil {
+		a.UpgradeStrategy.Canary = nil
+	}
 	if isPod(a) {
 		a.Pod.Priority = nil
 	}
