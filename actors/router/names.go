@@ -1,0 +1,45 @@
+package router
+
+import (
+	"path"
+	"strings"
+
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/routing"
+)
+
+// instanceDomain is the end of the names that list the instances of a service, as in Mesos-DNS.
+const instanceDomain = "marathon.mesos"
+
+// resolve answers a DNS query of a member.
+func (r *Router) resolve(query *local.ResolveName) *local.NameResolved {
+	name, client := strings.ToLower(strings.TrimSuffix(query.Name, ".")), r.table.Members[query.Client]
+	resolved := &local.NameResolved{}
+	if strings.HasSuffix(name, "."+routing.Domain) {
+		for _, service := range r.table.Named(name) {
+			resolved.Addresses = append(resolved.Addresses, r.virtual[service.Id])
+		}
+		return resolved
+	}
+	if app, found := strings.CutSuffix(name, "."+instanceDomain); found {
+		for _, service := range r.table.Named(app + "." + routing.Domain) {
+			for _, member := range r.table.MembersOf(service.Id) {
+				if !member.Withdrawn && r.table.Endpoints[member.Instance] != nil {
+					resolved.Addresses = append(resolved.Addresses, member.Address)
+				}
+			}
+		}
+		resolved.Foreign = len(resolved.Addresses) == 0 // Mesos-DNS also knows the apps of other networks.
+		return resolved
+	}
+	own, service := client.GetService(), r.table.Resolve(client.GetGroups(), name)
+	switch {
+	case own != "" && (name == path.Base(own) || service.GetId() == own): // so that the instance can listen on its name
+		resolved.Addresses = []string{client.Address}
+	case service != nil:
+		resolved.Addresses = []string{r.virtual[service.Id]}
+	default:
+		resolved.Foreign = true
+	}
+	return resolved
+}

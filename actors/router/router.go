@@ -1,0 +1,167 @@
+// Package router contains the actor that decides how one host routes the network "troupe". It turns the table and the
+// results of probes into the wanted state of the kernel, and resolves names. It is not meant for use outside Troupe.
+//
+// In production, the actor runs in the router process (isolation/network/router), so it also works while the agent is
+// down. messages/local/network.proto and kernel.proto describe its messages.
+//
+// Guarantees:
+//   - TableApplied is sent only when the kernel has the change.
+//   - The work for a change grows with the members and services that it touches, not with the table.
+//   - A host that misses three probes gets no new connections, unless no other host has an instance.
+package router
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/wire"
+)
+
+// Kind is the kind of the actor.
+const Kind actors.Kind = "router"
+
+// Router is the actor's state.
+type Router struct {
+	agent, kernel actors.PID
+
+	agentID string
+	table   routing.Table
+	classes classes
+	// virtual contains the addresses that the kernel has for services, by their IDs.
+	virtual map[string]string
+
+	// probed contains the hosts that are probed, by the address of their routers.
+	probed map[string]*probes
+	// skipped contains the IDs of the agents that get no connections.
+	skipped    map[string]bool
+	probeTimer actors.Timer
+
+	// host is the kernel's part of the report, and reported is the last report to the agent.
+	host, reported *routing.RouterReport
+}
+
+// New returns a router with an empty table.
+func New(config *local.RouterConfig) *Router {
+	return &Router{
+		agent: actors.MustParsePID("router", config.AgentPid), kernel: actors.MustParsePID("router", config.KernelPid),
+		probed: map[string]*probes{}, skipped: map[string]bool{},
+	}
+}
+
+// Receive implements actors.Actor.
+func (r *Router) Receive(ctx actors.Context, msg actors.Message) {
+	switch msg := msg.(type) {
+	case *local.ApplyTable:
+		r.applyTable(ctx, msg)
+	case *local.TableApplied, *wire.PortProbed:
+		ctx.Send(r.agent, msg)
+	case *wire.ProbePort:
+		ctx.Send(r.kernel, msg)
+	case *local.RouterChanged:
+		r.host = msg.Report
+		r.report(ctx)
+	case *local.ProbesDue:
+		r.probe(ctx)
+	case *local.ProbeAnswered:
+		r.probeAnswered(ctx, msg)
+	case *local.ResolveName:
+		ctx.Reply(r.resolve(msg))
+	}
+}
+
+// Table returns the router's table, which must not be changed.
+func (r *Router) Table() *routing.Table { return &r.table }
+
+func (r *Router) applyTable(ctx actors.Context, msg *local.ApplyTable) {
+	formerRange := r.table.Range
+	touched := r.table.Apply(msg.Change)
+	change := &local.ChangeKernel{Correlation: msg.Correlation, All: r.virtual == nil || r.table.Range != formerRange || r.agentID != msg.AgentId}
+	r.agentID = msg.AgentId
+	if change.All {
+		r.classes, r.virtual = newClasses(), map[string]string{}
+		touched.Members, touched.Targets = slices.Sorted(maps.Keys(r.table.Members)), slices.Sorted(maps.Keys(r.table.Services))
+	}
+	if change.All || len(touched.Hosts) > 0 {
+		change.Tunnel = r.tunnel()
+	}
+	for _, address := range touched.Members {
+		r.classes.update(change, address, r.table.Members[address], r.agentID)
+	}
+	r.updateTargets(change, touched.Targets)
+	ctx.Send(r.kernel, change)
+	if r.probeTimer == 0 && len(r.table.Hosts) > 1 {
+		r.probeTimer = ctx.After(probeInterval, &local.ProbesDue{})
+	}
+}
+
+// tunnel returns the wanted state of the tunnel.
+func (r *Router) tunnel() *local.Tunnel {
+	own := r.table.Hosts[r.agentID]
+	tunnel := &local.Tunnel{Range: r.table.Range, Block: own.GetBlock()}
+	if own == nil {
+		return tunnel
+	}
+	byKey := map[string]*local.TunnelPeer{}
+	for _, id := range slices.Sorted(maps.Keys(r.table.Hosts)) {
+		host := r.table.Hosts[id]
+		key := string(host.PublicKey)
+		if key == string(own.PublicKey) {
+			continue
+		}
+		if byKey[key] == nil {
+			byKey[key] = &local.TunnelPeer{PublicKey: host.PublicKey}
+			tunnel.Peers = append(tunnel.Peers, byKey[key])
+		}
+		byKey[key].Endpoint, byKey[key].Blocks = host.Endpoint, append(byKey[key].Blocks, host.Block)
+	}
+	return tunnel
+}
+
+// updateTargets adds the targets of services to a change. Removals come first, because another service can have taken the
+// address.
+func (r *Router) updateTargets(change *local.ChangeKernel, services []string) {
+	network, err := routing.ParseRange(r.table.Range)
+	if err != nil { // All services follow when the range is known.
+		return
+	}
+	var current []*local.VirtualTargets
+	for _, id := range services {
+		address := ""
+		if service := r.table.Services[id]; service != nil {
+			address = routing.VirtualAddress(network, service.Number).String()
+			current = append(current, &local.VirtualTargets{Address: address, Targets: r.targets(id)})
+		}
+		if former := r.virtual[id]; former != "" && former != address {
+			change.Services = append(change.Services, &local.VirtualTargets{Address: former, Removed: true})
+		}
+		if delete(r.virtual, id); address != "" {
+			r.virtual[id] = address
+		}
+	}
+	change.Services = append(change.Services, current...)
+}
+
+// targets returns the addresses that get new connections to a service.
+func (r *Router) targets(service string) (addresses []string) {
+	members := r.table.Targets(service, func(agentID string) bool { return r.skipped[agentID] })
+	if len(members) == 0 { // The probes can be wrong, for example on an overloaded host. A refusal would certainly fail.
+		members = r.table.Targets(service, nil)
+	}
+	for _, member := range members {
+		addresses = append(addresses, member.Address)
+	}
+	return addresses
+}
+
+// routerAddress returns the address of a host's router; empty if it has none.
+func routerAddress(host *routing.Host) string {
+	block, err := netip.ParsePrefix(host.GetBlock())
+	if err != nil || !block.Addr().Is4() {
+		return ""
+	}
+	return routing.RouterAddress(block).String()
+}
