@@ -760,7 +760,9 @@ type Volume struct {
 	// RW, or RO to prevent changes. Default: RW.
 	Mode string `protobuf:"bytes,3,opt,name=mode" json:"mode,omitempty"`
 	// A volume of a storage system.
-	External      *ExternalVolume `protobuf:"bytes,4,opt,name=external" json:"external,omitempty"`
+	External *ExternalVolume `protobuf:"bytes,4,opt,name=external" json:"external,omitempty"`
+	// A named volume of Marathon. The job runs on its host.
+	Persistent    *PersistentVolume `protobuf:"bytes,70,opt,name=persistent" json:"persistent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -823,6 +825,58 @@ func (x *Volume) GetExternal() *ExternalVolume {
 	return nil
 }
 
+func (x *Volume) GetPersistent() *PersistentVolume {
+	if x != nil {
+		return x.Persistent
+	}
+	return nil
+}
+
+type PersistentVolume struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Absolute name of an existing volume. Example: /shop/dumps
+	Name          string `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PersistentVolume) Reset() {
+	*x = PersistentVolume{}
+	mi := &file_chronos_job_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PersistentVolume) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PersistentVolume) ProtoMessage() {}
+
+func (x *PersistentVolume) ProtoReflect() protoreflect.Message {
+	mi := &file_chronos_job_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PersistentVolume.ProtoReflect.Descriptor instead.
+func (*PersistentVolume) Descriptor() ([]byte, []int) {
+	return file_chronos_job_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *PersistentVolume) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
 type ExternalVolume struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the volume.
@@ -837,7 +891,7 @@ type ExternalVolume struct {
 
 func (x *ExternalVolume) Reset() {
 	*x = ExternalVolume{}
-	mi := &file_chronos_job_proto_msgTypes[7]
+	mi := &file_chronos_job_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -849,7 +903,7 @@ func (x *ExternalVolume) String() string {
 func (*ExternalVolume) ProtoMessage() {}
 
 func (x *ExternalVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_job_proto_msgTypes[7]
+	mi := &file_chronos_job_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -862,7 +916,7 @@ func (x *ExternalVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExternalVolume.ProtoReflect.Descriptor instead.
 func (*ExternalVolume) Descriptor() ([]byte, []int) {
-	return file_chronos_job_proto_rawDescGZIP(), []int{7}
+	return file_chronos_job_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ExternalVolume) GetName() string {
@@ -898,7 +952,7 @@ type Parameter struct {
 
 func (x *Parameter) Reset() {
 	*x = Parameter{}
-	mi := &file_chronos_job_proto_msgTypes[8]
+	mi := &file_chronos_job_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -910,7 +964,7 @@ func (x *Parameter) String() string {
 func (*Parameter) ProtoMessage() {}
 
 func (x *Parameter) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_job_proto_msgTypes[8]
+	mi := &file_chronos_job_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -923,7 +977,7 @@ func (x *Parameter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parameter.ProtoReflect.Descriptor instead.
 func (*Parameter) Descriptor() ([]byte, []int) {
-	return file_chronos_job_proto_rawDescGZIP(), []int{8}
+	return file_chronos_job_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Parameter) GetKey() string {
@@ -1018,12 +1072,17 @@ const file_chronos_job_proto_rawDesc = "" +
 	"\vPortMapping\x12\x1b\n" +
 	"\thost_port\x18\x01 \x01(\x05R\bhostPort\x12%\n" +
 	"\x0econtainer_port\x18\x02 \x01(\x05R\rcontainerPort\x12\x1a\n" +
-	"\bprotocol\x18\x03 \x01(\tR\bprotocol\"\x9c\x01\n" +
+	"\bprotocol\x18\x03 \x01(\tR\bprotocol\"\xde\x01\n" +
 	"\x06Volume\x12\x1b\n" +
 	"\thost_path\x18\x01 \x01(\tR\bhostPath\x12%\n" +
 	"\x0econtainer_path\x18\x02 \x01(\tR\rcontainerPath\x12\x12\n" +
 	"\x04mode\x18\x03 \x01(\tR\x04mode\x12:\n" +
-	"\bexternal\x18\x04 \x01(\v2\x1e.troupe.chronos.ExternalVolumeR\bexternal\"u\n" +
+	"\bexternal\x18\x04 \x01(\v2\x1e.troupe.chronos.ExternalVolumeR\bexternal\x12@\n" +
+	"\n" +
+	"persistent\x18F \x01(\v2 .troupe.chronos.PersistentVolumeR\n" +
+	"persistent\"&\n" +
+	"\x10PersistentVolume\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"u\n" +
 	"\x0eExternalVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bprovider\x18\x02 \x01(\tR\bprovider\x123\n" +
@@ -1044,7 +1103,7 @@ func file_chronos_job_proto_rawDescGZIP() []byte {
 	return file_chronos_job_proto_rawDescData
 }
 
-var file_chronos_job_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_chronos_job_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_chronos_job_proto_goTypes = []any{
 	(*Job)(nil),                // 0: troupe.chronos.Job
 	(*Fetch)(nil),              // 1: troupe.chronos.Fetch
@@ -1053,27 +1112,29 @@ var file_chronos_job_proto_goTypes = []any{
 	(*NetworkInfo)(nil),        // 4: troupe.chronos.NetworkInfo
 	(*PortMapping)(nil),        // 5: troupe.chronos.PortMapping
 	(*Volume)(nil),             // 6: troupe.chronos.Volume
-	(*ExternalVolume)(nil),     // 7: troupe.chronos.ExternalVolume
-	(*Parameter)(nil),          // 8: troupe.chronos.Parameter
-	(*structpb.ListValue)(nil), // 9: google.protobuf.ListValue
+	(*PersistentVolume)(nil),   // 7: troupe.chronos.PersistentVolume
+	(*ExternalVolume)(nil),     // 8: troupe.chronos.ExternalVolume
+	(*Parameter)(nil),          // 9: troupe.chronos.Parameter
+	(*structpb.ListValue)(nil), // 10: google.protobuf.ListValue
 }
 var file_chronos_job_proto_depIdxs = []int32{
 	1,  // 0: troupe.chronos.Job.fetch:type_name -> troupe.chronos.Fetch
 	2,  // 1: troupe.chronos.Job.environment_variables:type_name -> troupe.chronos.Variable
 	3,  // 2: troupe.chronos.Job.container:type_name -> troupe.chronos.Container
-	9,  // 3: troupe.chronos.Job.constraints:type_name -> google.protobuf.ListValue
+	10, // 3: troupe.chronos.Job.constraints:type_name -> google.protobuf.ListValue
 	4,  // 4: troupe.chronos.Container.network_infos:type_name -> troupe.chronos.NetworkInfo
 	6,  // 5: troupe.chronos.Container.volumes:type_name -> troupe.chronos.Volume
-	8,  // 6: troupe.chronos.Container.parameters:type_name -> troupe.chronos.Parameter
-	8,  // 7: troupe.chronos.NetworkInfo.labels:type_name -> troupe.chronos.Parameter
+	9,  // 6: troupe.chronos.Container.parameters:type_name -> troupe.chronos.Parameter
+	9,  // 7: troupe.chronos.NetworkInfo.labels:type_name -> troupe.chronos.Parameter
 	5,  // 8: troupe.chronos.NetworkInfo.port_mappings:type_name -> troupe.chronos.PortMapping
-	7,  // 9: troupe.chronos.Volume.external:type_name -> troupe.chronos.ExternalVolume
-	8,  // 10: troupe.chronos.ExternalVolume.options:type_name -> troupe.chronos.Parameter
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	8,  // 9: troupe.chronos.Volume.external:type_name -> troupe.chronos.ExternalVolume
+	7,  // 10: troupe.chronos.Volume.persistent:type_name -> troupe.chronos.PersistentVolume
+	9,  // 11: troupe.chronos.ExternalVolume.options:type_name -> troupe.chronos.Parameter
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_chronos_job_proto_init() }
@@ -1087,7 +1148,7 @@ func file_chronos_job_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronos_job_proto_rawDesc), len(file_chronos_job_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

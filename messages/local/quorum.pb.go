@@ -1221,6 +1221,7 @@ type InstanceCall struct {
 	//	*InstanceCall_Read
 	//	*InstanceCall_Change
 	//	*InstanceCall_Versions
+	//	*InstanceCall_Volumes
 	Call          isInstanceCall_Call `protobuf_oneof:"call"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1299,6 +1300,15 @@ func (x *InstanceCall) GetVersions() *ListVersions {
 	return nil
 }
 
+func (x *InstanceCall) GetVolumes() *ListVolumes {
+	if x != nil {
+		if x, ok := x.Call.(*InstanceCall_Volumes); ok {
+			return x.Volumes
+		}
+	}
+	return nil
+}
+
 type isInstanceCall_Call interface {
 	isInstanceCall_Call()
 }
@@ -1319,6 +1329,10 @@ type InstanceCall_Versions struct {
 	Versions *ListVersions `protobuf:"bytes,4,opt,name=versions,oneof"`
 }
 
+type InstanceCall_Volumes struct {
+	Volumes *ListVolumes `protobuf:"bytes,70,opt,name=volumes,oneof"`
+}
+
 func (*InstanceCall_Stand) isInstanceCall_Call() {}
 
 func (*InstanceCall_Read) isInstanceCall_Call() {}
@@ -1326,6 +1340,8 @@ func (*InstanceCall_Read) isInstanceCall_Call() {}
 func (*InstanceCall_Change) isInstanceCall_Call() {}
 
 func (*InstanceCall_Versions) isInstanceCall_Call() {}
+
+func (*InstanceCall_Volumes) isInstanceCall_Call() {}
 
 type InstanceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1335,6 +1351,7 @@ type InstanceResponse struct {
 	//	*InstanceResponse_Fetched
 	//	*InstanceResponse_Stored
 	//	*InstanceResponse_Versions
+	//	*InstanceResponse_Volumes
 	Answer        isInstanceResponse_Answer `protobuf_oneof:"answer"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1413,6 +1430,15 @@ func (x *InstanceResponse) GetVersions() *ClusterVersions {
 	return nil
 }
 
+func (x *InstanceResponse) GetVolumes() *ClusterVolumes {
+	if x != nil {
+		if x, ok := x.Answer.(*InstanceResponse_Volumes); ok {
+			return x.Volumes
+		}
+	}
+	return nil
+}
+
 type isInstanceResponse_Answer interface {
 	isInstanceResponse_Answer()
 }
@@ -1433,6 +1459,10 @@ type InstanceResponse_Versions struct {
 	Versions *ClusterVersions `protobuf:"bytes,4,opt,name=versions,oneof"`
 }
 
+type InstanceResponse_Volumes struct {
+	Volumes *ClusterVolumes `protobuf:"bytes,70,opt,name=volumes,oneof"`
+}
+
 func (*InstanceResponse_Standing) isInstanceResponse_Answer() {}
 
 func (*InstanceResponse_Fetched) isInstanceResponse_Answer() {}
@@ -1440,6 +1470,8 @@ func (*InstanceResponse_Fetched) isInstanceResponse_Answer() {}
 func (*InstanceResponse_Stored) isInstanceResponse_Answer() {}
 
 func (*InstanceResponse_Versions) isInstanceResponse_Answer() {}
+
+func (*InstanceResponse_Volumes) isInstanceResponse_Answer() {}
 
 // Asks the leading master for ClusterVersions.
 type ListVersions struct {
@@ -2927,7 +2959,7 @@ var File_local_quorum_proto protoreflect.FileDescriptor
 
 const file_local_quorum_proto_rawDesc = "" +
 	"\n" +
-	"\x12local/quorum.proto\x12\ftroupe.local\x1a\x15local/registrar.proto\x1a\x14mesos/v1/mesos.proto\x1a\x11wire/quorum.proto\"\x88\x02\n" +
+	"\x12local/quorum.proto\x12\ftroupe.local\x1a\x15local/registrar.proto\x1a\x13local/volumes.proto\x1a\x14mesos/v1/mesos.proto\x1a\x11wire/quorum.proto\"\x88\x02\n" +
 	"\fQuorumConfig\x12\x18\n" +
 	"\amembers\x18\x01 \x03(\tR\amembers\x12\x12\n" +
 	"\x04self\x18\x02 \x01(\tR\x04self\x12\x17\n" +
@@ -3014,18 +3046,20 @@ const file_local_quorum_proto_rawDesc = "" +
 	"\tinstances\x18\x03 \x01(\rR\tinstances\x12\x1c\n" +
 	"\telsewhere\x18\x04 \x01(\bR\telsewhere\x12\x18\n" +
 	"\arefusal\x18\x05 \x01(\tR\arefusal\x12!\n" +
-	"\fsame_address\x18\x06 \x01(\bR\vsameAddress\"\xf0\x01\n" +
+	"\fsame_address\x18\x06 \x01(\bR\vsameAddress\"\xa7\x02\n" +
 	"\fInstanceCall\x126\n" +
 	"\x05stand\x18\x01 \x01(\v2\x1e.troupe.local.RegisterInstanceH\x00R\x05stand\x12/\n" +
 	"\x04read\x18\x02 \x01(\v2\x19.troupe.local.ReadEntriesH\x00R\x04read\x125\n" +
 	"\x06change\x18\x03 \x01(\v2\x1b.troupe.local.ChangeEntriesH\x00R\x06change\x128\n" +
-	"\bversions\x18\x04 \x01(\v2\x1a.troupe.local.ListVersionsH\x00R\bversionsB\x06\n" +
-	"\x04call\"\x8a\x02\n" +
+	"\bversions\x18\x04 \x01(\v2\x1a.troupe.local.ListVersionsH\x00R\bversions\x125\n" +
+	"\avolumes\x18F \x01(\v2\x19.troupe.local.ListVolumesH\x00R\avolumesB\x06\n" +
+	"\x04call\"\xc4\x02\n" +
 	"\x10InstanceResponse\x12>\n" +
 	"\bstanding\x18\x01 \x01(\v2 .troupe.local.InstanceRegisteredH\x00R\bstanding\x128\n" +
 	"\afetched\x18\x02 \x01(\v2\x1c.troupe.local.EntriesFetchedH\x00R\afetched\x125\n" +
 	"\x06stored\x18\x03 \x01(\v2\x1b.troupe.local.EntriesStoredH\x00R\x06stored\x12;\n" +
-	"\bversions\x18\x04 \x01(\v2\x1d.troupe.local.ClusterVersionsH\x00R\bversionsB\b\n" +
+	"\bversions\x18\x04 \x01(\v2\x1d.troupe.local.ClusterVersionsH\x00R\bversions\x128\n" +
+	"\avolumes\x18F \x01(\v2\x1c.troupe.local.ClusterVolumesH\x00R\avolumesB\b\n" +
 	"\x06answer\",\n" +
 	"\fListVersions\x12\x1c\n" +
 	"\tframework\x18\x01 \x01(\tR\tframework\"\xa3\x02\n" +
@@ -3202,8 +3236,10 @@ var file_local_quorum_proto_goTypes = []any{
 	(*wire.QuorumIdentity)(nil), // 44: troupe.wire.QuorumIdentity
 	(*v1.MasterInfo)(nil),       // 45: mesos.v1.MasterInfo
 	(*Entry)(nil),               // 46: troupe.local.Entry
-	(*EntriesFetched)(nil),      // 47: troupe.local.EntriesFetched
-	(*EntriesStored)(nil),       // 48: troupe.local.EntriesStored
+	(*ListVolumes)(nil),         // 47: troupe.local.ListVolumes
+	(*EntriesFetched)(nil),      // 48: troupe.local.EntriesFetched
+	(*EntriesStored)(nil),       // 49: troupe.local.EntriesStored
+	(*ClusterVolumes)(nil),      // 50: troupe.local.ClusterVolumes
 }
 var file_local_quorum_proto_depIdxs = []int32{
 	42, // 0: troupe.local.QuorumLogRead.snapshot:type_name -> troupe.wire.LogSnapshot
@@ -3222,33 +3258,35 @@ var file_local_quorum_proto_depIdxs = []int32{
 	11, // 13: troupe.local.InstanceCall.read:type_name -> troupe.local.ReadEntries
 	12, // 14: troupe.local.InstanceCall.change:type_name -> troupe.local.ChangeEntries
 	18, // 15: troupe.local.InstanceCall.versions:type_name -> troupe.local.ListVersions
-	15, // 16: troupe.local.InstanceResponse.standing:type_name -> troupe.local.InstanceRegistered
-	47, // 17: troupe.local.InstanceResponse.fetched:type_name -> troupe.local.EntriesFetched
-	48, // 18: troupe.local.InstanceResponse.stored:type_name -> troupe.local.EntriesStored
-	19, // 19: troupe.local.InstanceResponse.versions:type_name -> troupe.local.ClusterVersions
-	20, // 20: troupe.local.ClusterVersions.servers:type_name -> troupe.local.ServerVersion
-	41, // 21: troupe.local.ClusterVersions.other_agents:type_name -> troupe.local.ClusterVersions.OtherAgentsEntry
-	27, // 22: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
-	12, // 23: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
-	24, // 24: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
-	22, // 25: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
-	23, // 26: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
-	0,  // 27: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
-	45, // 28: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
-	30, // 29: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
-	45, // 30: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
-	46, // 31: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
-	45, // 32: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
-	46, // 33: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
-	30, // 34: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
-	23, // 35: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
-	35, // 36: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
-	31, // 37: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
-	38, // [38:38] is the sub-list for method output_type
-	38, // [38:38] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	47, // 16: troupe.local.InstanceCall.volumes:type_name -> troupe.local.ListVolumes
+	15, // 17: troupe.local.InstanceResponse.standing:type_name -> troupe.local.InstanceRegistered
+	48, // 18: troupe.local.InstanceResponse.fetched:type_name -> troupe.local.EntriesFetched
+	49, // 19: troupe.local.InstanceResponse.stored:type_name -> troupe.local.EntriesStored
+	19, // 20: troupe.local.InstanceResponse.versions:type_name -> troupe.local.ClusterVersions
+	50, // 21: troupe.local.InstanceResponse.volumes:type_name -> troupe.local.ClusterVolumes
+	20, // 22: troupe.local.ClusterVersions.servers:type_name -> troupe.local.ServerVersion
+	41, // 23: troupe.local.ClusterVersions.other_agents:type_name -> troupe.local.ClusterVersions.OtherAgentsEntry
+	27, // 24: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
+	12, // 25: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
+	24, // 26: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
+	22, // 27: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
+	23, // 28: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
+	0,  // 29: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
+	45, // 30: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
+	30, // 31: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
+	45, // 32: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
+	46, // 33: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
+	45, // 34: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
+	46, // 35: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
+	30, // 36: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
+	23, // 37: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
+	35, // 38: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
+	31, // 39: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
+	40, // [40:40] is the sub-list for method output_type
+	40, // [40:40] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_local_quorum_proto_init() }
@@ -3257,17 +3295,20 @@ func file_local_quorum_proto_init() {
 		return
 	}
 	file_local_registrar_proto_init()
+	file_local_volumes_proto_init()
 	file_local_quorum_proto_msgTypes[15].OneofWrappers = []any{
 		(*InstanceCall_Stand)(nil),
 		(*InstanceCall_Read)(nil),
 		(*InstanceCall_Change)(nil),
 		(*InstanceCall_Versions)(nil),
+		(*InstanceCall_Volumes)(nil),
 	}
 	file_local_quorum_proto_msgTypes[16].OneofWrappers = []any{
 		(*InstanceResponse_Standing)(nil),
 		(*InstanceResponse_Fetched)(nil),
 		(*InstanceResponse_Stored)(nil),
 		(*InstanceResponse_Versions)(nil),
+		(*InstanceResponse_Volumes)(nil),
 	}
 	file_local_quorum_proto_msgTypes[20].OneofWrappers = []any{
 		(*QuorumCommand_BeginEpoch)(nil),

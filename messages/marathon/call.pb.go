@@ -1764,7 +1764,9 @@ type QueueItem struct {
 	LastUsedOfferAt   string                 `protobuf:"bytes,8,opt,name=last_used_offer_at,json=lastUsedOfferAt" json:"last_used_offer_at,omitempty"`
 	Rejections        []*Rejection           `protobuf:"bytes,9,rep,name=rejections" json:"rejections,omitempty"`
 	// At most one per agent, newest last.
-	LastUnused    []*UnusedOffer `protobuf:"bytes,10,rep,name=last_unused,json=lastUnused" json:"last_unused,omitempty"`
+	LastUnused []*UnusedOffer `protobuf:"bytes,10,rep,name=last_unused,json=lastUnused" json:"last_unused,omitempty"`
+	// Why its volumes keep it waiting, and what to do.
+	VolumeProblem string `protobuf:"bytes,70,opt,name=volume_problem,json=volumeProblem" json:"volume_problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1867,6 +1869,13 @@ func (x *QueueItem) GetLastUnused() []*UnusedOffer {
 		return x.LastUnused
 	}
 	return nil
+}
+
+func (x *QueueItem) GetVolumeProblem() string {
+	if x != nil {
+		return x.VolumeProblem
+	}
+	return ""
 }
 
 type UnusedOffer struct {
@@ -2759,7 +2768,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\">\n" +
 	"\n" +
 	"QueueFound\x120\n" +
-	"\x05items\x18\x01 \x03(\v2\x1a.troupe.marathon.QueueItemR\x05items\"\xab\x03\n" +
+	"\x05items\x18\x01 \x03(\v2\x1a.troupe.marathon.QueueItemR\x05items\"\xd2\x03\n" +
 	"\tQueueItem\x12&\n" +
 	"\x03app\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x03app\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x05R\x05count\x12\x14\n" +
@@ -2774,7 +2783,8 @@ const file_marathon_call_proto_rawDesc = "" +
 	"rejections\x12=\n" +
 	"\vlast_unused\x18\n" +
 	" \x03(\v2\x1c.troupe.marathon.UnusedOfferR\n" +
-	"lastUnused\"j\n" +
+	"lastUnused\x12%\n" +
+	"\x0evolume_problem\x18F \x01(\tR\rvolumeProblem\"j\n" +
 	"\vUnusedOffer\x12%\n" +
 	"\x05offer\x18\x01 \x01(\v2\x0f.mesos.v1.OfferR\x05offer\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n" +

@@ -127,6 +127,8 @@ type Event struct {
 	GroupId        *string                `protobuf:"bytes,33,opt,name=group_id,json=groupId" json:"group_id,omitempty"`
 	FrameworkId    *string                `protobuf:"bytes,40,opt,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
 	Master         *string                `protobuf:"bytes,41,opt,name=master" json:"master,omitempty"`
+	VolumeId       *string                `protobuf:"bytes,70,opt,name=volume_id,json=volumeId" json:"volume_id,omitempty"`
+	Generation     *int32                 `protobuf:"varint,71,opt,name=generation" json:"generation,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -385,6 +387,20 @@ func (x *Event) GetMaster() string {
 	return ""
 }
 
+func (x *Event) GetVolumeId() string {
+	if x != nil && x.VolumeId != nil {
+		return *x.VolumeId
+	}
+	return ""
+}
+
+func (x *Event) GetGeneration() int32 {
+	if x != nil && x.Generation != nil {
+		return *x.Generation
+	}
+	return 0
+}
+
 type Plan struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            *string                `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
@@ -455,7 +471,7 @@ const file_marathon_event_proto_rawDesc = "" +
 	"\vevent_types\x18\x02 \x03(\tR\n" +
 	"eventTypes\x12\x1a\n" +
 	"\bbalancer\x18\x03 \x01(\tR\bbalancer\x12#\n" +
-	"\rbalancer_port\x18\x04 \x01(\x05R\fbalancerPort\"\x99\b\n" +
+	"\rbalancer_port\x18\x04 \x01(\x05R\fbalancerPort\"\xd6\b\n" +
 	"\x05Event\x12\x1d\n" +
 	"\n" +
 	"event_type\x18\x01 \x01(\tR\teventType\x12\x1c\n" +
@@ -492,7 +508,11 @@ const file_marathon_event_proto_rawDesc = "" +
 	"\fcurrent_step\x18  \x01(\v2\x15.troupe.marathon.StepR\vcurrentStep\x12\x19\n" +
 	"\bgroup_id\x18! \x01(\tR\agroupId\x12!\n" +
 	"\fframework_id\x18( \x01(\tR\vframeworkId\x12\x16\n" +
-	"\x06master\x18) \x01(\tR\x06master\"]\n" +
+	"\x06master\x18) \x01(\tR\x06master\x12\x1b\n" +
+	"\tvolume_id\x18F \x01(\tR\bvolumeId\x12\x1e\n" +
+	"\n" +
+	"generation\x18G \x01(\x05R\n" +
+	"generation\"]\n" +
 	"\x04Plan\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12+\n" +

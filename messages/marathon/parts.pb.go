@@ -1694,7 +1694,7 @@ func (x *PortMapping) GetNetworkNames() []string {
 
 type Volume struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Path in the container, or a name in the sandbox for persistent volumes. Example: data
+	// Absolute path in the container, or a name in the sandbox. Example: /var/lib/postgresql/data
 	ContainerPath *string `protobuf:"bytes,1,opt,name=container_path,json=containerPath" json:"container_path,omitempty"`
 	// Path on the agent that is mounted.
 	HostPath *string `protobuf:"bytes,2,opt,name=host_path,json=hostPath" json:"host_path,omitempty"`
@@ -1786,14 +1786,21 @@ type PersistentVolume struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// root: on the disk of the work directory; path: a part of another disk; mount: a whole disk. Default: root.
 	Type *string `protobuf:"bytes,1,opt,name=type" json:"type,omitempty"`
-	// Size, in MB. Example: 512
+	// Size, in MB. It is optional for a volume with a name, which then has no limit. Example: 512
 	Size *int64 `protobuf:"varint,2,opt,name=size" json:"size,omitempty"`
 	// Maximum size of a disk for the type mount, in MB.
 	MaxSize *int64 `protobuf:"varint,3,opt,name=max_size,json=maxSize" json:"max_size,omitempty"`
 	// Profile of the disk.
 	ProfileName *string `protobuf:"bytes,4,opt,name=profile_name,json=profileName" json:"profile_name,omitempty"`
 	// Conditions for the disk: lists of "path", LIKE or UNLIKE, and a regular expression.
-	Constraints   []*structpb.ListValue `protobuf:"bytes,5,rep,name=constraints" json:"constraints,omitempty"`
+	Constraints []*structpb.ListValue `protobuf:"bytes,5,rep,name=constraints" json:"constraints,omitempty"`
+	// Name in the app's group, or an absolute name. A named volume outlives its apps, which all run on its host. Without a
+	// name, each instance has its own volume, which is deleted with the app. Example: data
+	Name *string `protobuf:"bytes,6,opt,name=name" json:"name,omitempty"`
+	// Allow several instances of the app to use the named volume at the same time.
+	Shared *bool `protobuf:"varint,7,opt,name=shared" json:"shared,omitempty"`
+	// Leave a new volume empty, instead of filling it with the files that the image has at its path. Default: false.
+	NoCopy        *bool `protobuf:"varint,8,opt,name=no_copy,json=noCopy" json:"no_copy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1861,6 +1868,27 @@ func (x *PersistentVolume) GetConstraints() []*structpb.ListValue {
 		return x.Constraints
 	}
 	return nil
+}
+
+func (x *PersistentVolume) GetName() string {
+	if x != nil && x.Name != nil {
+		return *x.Name
+	}
+	return ""
+}
+
+func (x *PersistentVolume) GetShared() bool {
+	if x != nil && x.Shared != nil {
+		return *x.Shared
+	}
+	return false
+}
+
+func (x *PersistentVolume) GetNoCopy() bool {
+	if x != nil && x.NoCopy != nil {
+		return *x.NoCopy
+	}
+	return false
 }
 
 type ExternalVolume struct {
@@ -2290,13 +2318,16 @@ const file_marathon_parts_proto_rawDesc = "" +
 	"persistent\x18\a \x01(\v2!.troupe.marathon.PersistentVolumeR\n" +
 	"persistent\x12;\n" +
 	"\bexternal\x18\b \x01(\v2\x1f.troupe.marathon.ExternalVolumeR\bexternal\x12\x16\n" +
-	"\x06secret\x18\t \x01(\tR\x06secretJ\x04\b\x04\x10\a\"\xb6\x01\n" +
+	"\x06secret\x18\t \x01(\tR\x06secretJ\x04\b\x04\x10\a\"\xfb\x01\n" +
 	"\x10PersistentVolume\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x19\n" +
 	"\bmax_size\x18\x03 \x01(\x03R\amaxSize\x12!\n" +
 	"\fprofile_name\x18\x04 \x01(\tR\vprofileName\x12<\n" +
-	"\vconstraints\x18\x05 \x03(\v2\x1a.google.protobuf.ListValueR\vconstraints\"\x9f\x01\n" +
+	"\vconstraints\x18\x05 \x03(\v2\x1a.google.protobuf.ListValueR\vconstraints\x12\x12\n" +
+	"\x04name\x18\x06 \x01(\tR\x04name\x12\x16\n" +
+	"\x06shared\x18\a \x01(\bR\x06shared\x12\x17\n" +
+	"\ano_copy\x18\b \x01(\bR\x06noCopy\"\x9f\x01\n" +
 	"\x0eExternalVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bprovider\x18\x02 \x01(\tR\bprovider\x121\n" +

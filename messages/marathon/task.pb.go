@@ -831,8 +831,10 @@ type InstanceRecord struct {
 	Leaving *Leaving `protobuf:"bytes,31,opt,name=leaving" json:"leaving,omitempty"`
 	// How long it has to run before it is ready; absent: it is ready when it runs, or has run for that long.
 	MinRunningTime *durationpb.Duration `protobuf:"bytes,16,opt,name=min_running_time,json=minRunningTime" json:"min_running_time,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// No task has shown yet that its volumes were created. They are created again if their agent is offered without them.
+	Unconfirmed   *bool `protobuf:"varint,70,opt,name=unconfirmed" json:"unconfirmed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InstanceRecord) Reset() {
@@ -989,6 +991,13 @@ func (x *InstanceRecord) GetMinRunningTime() *durationpb.Duration {
 		return x.MinRunningTime
 	}
 	return nil
+}
+
+func (x *InstanceRecord) GetUnconfirmed() bool {
+	if x != nil && x.Unconfirmed != nil {
+		return *x.Unconfirmed
+	}
+	return false
 }
 
 type Leaving struct {
@@ -1312,7 +1321,7 @@ const file_marathon_task_proto_rawDesc = "" +
 	"\n" +
 	"started_at\x18\t \x01(\tR\tstartedAt\x12!\n" +
 	"\fcontainer_id\x18\n" +
-	" \x01(\tR\vcontainerId\"\xfa\x06\n" +
+	" \x01(\tR\vcontainerId\"\x9c\a\n" +
 	"\x0eInstanceRecord\x12)\n" +
 	"\x04task\x18\x01 \x01(\v2\x15.troupe.marathon.TaskR\x04task\x123\n" +
 	"\n" +
@@ -1336,7 +1345,8 @@ const file_marathon_task_proto_rawDesc = "" +
 	"\brestarts\x18\x0f \x01(\bR\brestarts\x12\x16\n" +
 	"\x06canary\x18\x1e \x01(\bR\x06canary\x122\n" +
 	"\aleaving\x18\x1f \x01(\v2\x18.troupe.marathon.LeavingR\aleaving\x12C\n" +
-	"\x10min_running_time\x18\x10 \x01(\v2\x19.google.protobuf.DurationR\x0eminRunningTime\x1a]\n" +
+	"\x10min_running_time\x18\x10 \x01(\v2\x19.google.protobuf.DurationR\x0eminRunningTime\x12 \n" +
+	"\vunconfirmed\x18F \x01(\bR\vunconfirmed\x1a]\n" +
 	"\vHealthEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x05R\x03key\x128\n" +
 	"\x05value\x18\x02 \x01(\v2\".troupe.marathon.HealthCheckResultR\x05value:\x028\x01\"N\n" +

@@ -24,6 +24,8 @@ var Features = []Feature{
 	{2, "canaries", "upgradeStrategy.canary", Servers},
 	Runs,
 	Moves,
+	{2, "named volumes", "container.volumes.persistent.name", Servers | Agents},
+	{2, "volumes at a path of the image", "container.volumes.persistent.noCopy", Servers | Agents},
 }
 
 // Features of Marathon that aren't fields.

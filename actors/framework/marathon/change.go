@@ -191,6 +191,9 @@ func (m *Marathon) define(c change, asked *pb.AppChange, role string) *pb.App {
 func (c Config) define(of change, asked *pb.AppChange, role string, rules int32) *pb.App {
 	if isPod(asked.App) {
 		pod := proto.CloneOf(asked.App.Pod)
+		if slices.ContainsFunc(pod.Volumes, func(v *pb.PodVolume) bool { return v.Persistent != nil }) {
+			role = volumeRole(role)
+		}
 		orDefault(&pod.Role, role)
 		return c.podAsApp(of.id, pod, of.before, rules)
 	}
@@ -204,6 +207,9 @@ func (c Config) define(of change, asked *pb.AppChange, role string, rules int32)
 	after.Id, after.Version, after.VersionInfo = new(of.id), nil, nil
 	// Marathon's web UI sends an empty role if the field is not filled in.
 	if after.GetRole() == "" {
+		if resident(after) {
+			role = volumeRole(role)
+		}
 		after.Role = &role
 	}
 	for i, dependency := range after.Dependencies {
@@ -247,6 +253,7 @@ func (m *Marathon) check(p *problems, changes []change, groups map[string]*pb.Gr
 		m.config.validate(p, c.after)
 		m.checkRole(p, c, groups, force)
 		checkVolumes(p, c)
+		m.checkNamedVolumes(p, c)
 		if c.before == nil {
 			m.checkPlace(p, c, created)
 		}

@@ -25,7 +25,7 @@ func container(definition *pb.App, taskID string, ports []int32, bridge string) 
 		info.TtyInfo = &mesos.TTYInfo{}
 	}
 	for _, volume := range of.GetVolumes() {
-		if volume.Persistent == nil { // Persistent volumes are resources of the task.
+		if volume.Persistent == nil { // See mountVolumes.
 			info.Volumes = append(info.Volumes, mount(definition, volume))
 		}
 	}

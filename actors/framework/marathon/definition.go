@@ -47,7 +47,7 @@ func (c Config) addDefaults(a *pb.App) {
 	orDefault(&a.KillSelection, youngestFirst)
 	if a.UnreachableStrategy == nil {
 		a.UnreachableStrategy = c.replacedAtOnce
-		if resident(a) {
+		if stateful(a) {
 			a.UnreachableStrategy = structpb.NewStringValue(disabled)
 		}
 	}
@@ -82,7 +82,7 @@ func completeStrategy(a *pb.App) {
 	switch {
 	case a.Labels[single] == "true":
 		healthy, over = 0, 0
-	case resident(a), hasExternalVolumes(a) && a.GetRules() >= 2:
+	case resident(a), slices.ContainsFunc(a.GetContainer().GetVolumes(), isUnshared), hasExternalVolumes(a) && a.GetRules() >= 2:
 		healthy, over = 0.5, 0
 	}
 	if a.UpgradeStrategy == nil {

@@ -113,6 +113,7 @@ func (m *Marathon) deploy(s *framework.Session, changes []change, group string, 
 		record.Before = append(record.Before, before)
 		if n < len(changes) { // The definitions of the others are already stored.
 			m.apply(c, d.GetVersion())
+			m.requireVolumes(s, c.after)
 		}
 	}
 	m.sendEvent(s, "group_change_success", &pb.Event{GroupId: &group, Version: d.Version})

@@ -194,6 +194,7 @@ func (m *Marathon) follow(s *framework.Session, i *instance, status *mesos.TaskS
 		i.changeTask().CheckResult = checkResult(status.CheckStatus)
 	}
 	m.sendUpdateEvents(s, i, status)
+	m.followVolumes(i)
 	if status.GetState().IsTerminal() {
 		// If the offer was rescinded before the launch arrived, this is not a failure of the app.
 		if !i.record.GetKilling() && status.GetReason() != mesos.TaskStatus_REASON_INVALID_OFFERS {

@@ -52,6 +52,8 @@ type Marathon struct {
 	localAgents ordered.Map[string, bool]          // IDs of agents that may have another name by now; see renamed.go
 	releases    map[string]*pb.ReleaseRecord       // by the labels of the reservations
 	releasing   ordered.Map[string, actors.Timer]  // timers that end the wait for them
+	unconfirmed ordered.Map[string, bool]          // reservations of instances whose volumes may not exist
+	volumes     volumes                            // named volumes
 	past        ordered.Map[string, *pb.AppRecord] // deleted apps, oldest deletion first
 	deployments ordered.Map[string, *deployment]   // by ID
 	// locks contains the deployments by the IDs of the apps that they are changing.
@@ -112,6 +114,8 @@ type Config struct {
 	DefaultNetwork string
 	// Principal is the principal for reservations of persistent volumes; it can be empty.
 	Principal string
+	// Name is the framework's name, which marks its named volumes; empty means marathon.
+	Name string `json:",omitempty"`
 	// VariablePrefix is a prefix for the variables that contain a task's host and ports.
 	VariablePrefix string
 	// MaxApps is the maximum number of apps and pods; 0 means no limit.
@@ -208,6 +212,12 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		m.cancelDeployment(s, msg)
 	case *pb.FindQueue:
 		m.findQueue(s, msg)
+	case *pb.FindVolumes:
+		m.findVolumes(s, msg)
+	case *pb.ChangeVolume:
+		m.changeVolume(s, msg)
+	case *local.ClusterVolumes:
+		m.volumesReported(s, msg)
 	case *pb.ResetDelay:
 		m.resetDelay(s, msg)
 	case *local.ActorTerminated:
@@ -274,6 +284,7 @@ func (m *Marathon) Offers(s *framework.Session, offers []*mesos.Offer) {
 		list[n] = m.take(s, offer)
 	}
 	m.recordAgents(s, offers)
+	m.tendVolumes(s, list)
 	for _, to := range m.roles.All() {
 		own := slices.DeleteFunc(slices.Clone(list), func(one *openOffer) bool { return one.to != to })
 		if m.config.Placement != PlacementPack {

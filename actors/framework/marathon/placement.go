@@ -112,7 +112,7 @@ func (m *Marathon) finish(s *framework.Session, one *openOffer) {
 	if len(operations) == 0 {
 		m.count("mesos.offers.declined.counter")
 		refuse := m.config.Refuse
-		if one.to != nil && one.to.waiting.Len() == 0 && one.to.releases > 0 {
+		if one.to != nil && one.to.waiting.Len()+one.to.volumes == 0 && one.to.releases > 0 {
 			refuse = max(refuse, refuseIdly)
 		}
 		s.DeclineFor(refuse, one.offer)
@@ -150,6 +150,8 @@ func (m *Marathon) fit(s *framework.Session, a *app, offer *mesos.Offer, room, a
 	need := m.config.needs(definition)
 	wanted := resources.New(need...)
 	switch {
+	case !m.fitsVolumes(definition, offer):
+		return share{}, noReservation
 	case room.IsEmpty():
 		return share{}, unfulfilledRole
 	case !m.canRunInRegion(definition, placeOf(offer)), !a.allows(definition, placeOf(offer)):

@@ -169,6 +169,7 @@ func (m *Marathon) findQueue(s *framework.Session, msg *pb.FindQueue) {
 			ProcessedOffers: q.offers.processed, UnusedOffers: q.offers.unused, Rejections: q.offers.rejections(),
 			LastUnusedOfferAt: timeText(q.offers.lastUnused), LastUsedOfferAt: timeText(q.offers.lastUsed),
 		}
+		item.VolumeProblem, _ = m.volumeProblem(a)
 		if msg.Offers {
 			item.LastUnused = q.offers.unusedOffers()
 		}

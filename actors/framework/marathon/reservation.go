@@ -2,6 +2,7 @@ package marathon
 
 import (
 	"cmp"
+	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -13,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
 )
 
@@ -50,7 +52,7 @@ func (m *Marathon) ownsReservation(s *framework.Session, framework, instance str
 // free reports whether a resource is available to any instance.
 func free(r *resources.Resource) bool {
 	_, instance := ownerOf(r)
-	return instance == "" && r.Disk() == nil
+	return instance == "" && r.Disk() == nil && !namedvolume.Reserved(r)
 }
 
 // reservation returns the instance ID in the label of its reservations.
@@ -75,41 +77,61 @@ func (m *Marathon) launchResident(s *framework.Session, a *app, offer *mesos.Off
 		suffix = ""
 	}
 	i := m.newInstance(s, a, offer, found.ports, suffix)
-	for _, volume := range persistentVolumes(a.current()) {
+	for n, volume := range persistentVolumes(a.current()) {
 		uuid := s.NewID()
-		id := strings.TrimPrefix(strings.ReplaceAll(a.id(), "/", "_"), "_") + "#" + volume.GetContainerPath() + "#" + uuid
+		id := flatID(a.id()) + "#" + sandboxPath(volume.GetContainerPath(), n) + "#" + uuid
 		i.changeTask().LocalVolumes = append(i.volumes(), &pb.LocalVolume{
 			ContainerPath: volume.ContainerPath, PersistenceId: &id, RunSpecId: new(a.id()), Uuid: &uuid,
 		})
 	}
-	reservation := m.reservationFor(s, i)
-	reserved, err := found.taken.Add(resources.New(found.disks...)).PushReservation(reservation)
-	if err != nil { // Only unreserved resources were used.
-		s.Log().Error().Err(err).Msg("can't reserve resources for an instance")
-		return nil
-	}
-	var volumes []*mesos.Resource
-	task := reserved
-	for n, disk := range found.disks {
-		plain, _ := resources.New(disk).PushReservation(reservation)
-		volume := proto.CloneOf(plain.Protos()[0])
-		if volume.Disk == nil {
-			volume.Disk = &mesos.Resource_DiskInfo{}
-		}
-		local := i.volumes()[n]
-		volume.Disk.Persistence = &mesos.Resource_DiskInfo_Persistence{Id: local.PersistenceId, Principal: reservation.Principal}
-		volume.Disk.Volume = &mesos.Volume{Mode: mesos.Volume_RW.Enum(), ContainerPath: local.ContainerPath}
-		volumes = append(volumes, volume)
-		task = task.Subtract(plain).Add(resources.New(volume))
-	}
-	launch := m.operationFor(s, a, i, offer, task, found.ports, 1)
+	operations, task := m.createVolumes(s, i, found.taken, found.disks)
+	operations = append(operations, m.operationFor(s, a, i, offer, task, found.ports, 1))
 	m.add(a, i)
 	m.keepInstance(i)
-	return []*mesos.Offer_Operation{
-		reserve(reserved),
-		{Type: mesos.Offer_Operation_CREATE.Enum(), Create: &mesos.Offer_Operation_Create{Volumes: volumes}},
-		launch,
+	return operations
+}
+
+// flatID converts the ID of an app or volume to a file name.
+func flatID(id string) string { return strings.Join(segments(id), "_") }
+
+// sandboxPath returns the place of an instance's nth volume in the sandbox. mountVolumes adds an absolute path.
+func sandboxPath(containerPath string, n int) string {
+	if path.IsAbs(containerPath) {
+		return ".volume-" + strconv.Itoa(n)
 	}
+	return containerPath
+}
+
+// createVolumes returns the operations that reserve unreserved resources for an instance and create its volumes on the
+// disks, and their result.
+func (m *Marathon) createVolumes(s *framework.Session, i *instance, taken resources.Resources, disks []*mesos.Resource) ([]*mesos.Offer_Operation, resources.Resources) {
+	reservation := m.reservationFor(s, i)
+	reserved, _ := taken.Add(resources.New(disks...)).PushReservation(reservation)
+	var volumes []*mesos.Resource
+	result := reserved
+	for n, disk := range disks {
+		plain, _ := resources.New(disk).PushReservation(reservation)
+		local := i.volumes()[n]
+		volume := m.asVolume(plain, local.GetPersistenceId(), sandboxPath(local.GetContainerPath(), n))
+		volumes = append(volumes, volume)
+		result = result.Subtract(plain).Add(resources.New(volume))
+	}
+	return []*mesos.Offer_Operation{reserve(reserved), create(volumes...)}, result
+}
+
+// asVolume describes a persistent volume on a reserved disk.
+func (m *Marathon) asVolume(disk resources.Resources, id, containerPath string) *mesos.Resource {
+	volume := proto.CloneOf(disk.Protos()[0])
+	if volume.Disk == nil {
+		volume.Disk = &mesos.Resource_DiskInfo{}
+	}
+	volume.Disk.Persistence = &mesos.Resource_DiskInfo_Persistence{Id: &id, Principal: textOf(m.config.Principal)}
+	volume.Disk.Volume = &mesos.Volume{Mode: mesos.Volume_RW.Enum(), ContainerPath: &containerPath}
+	return volume
+}
+
+func create(volumes ...*mesos.Resource) *mesos.Offer_Operation {
+	return &mesos.Offer_Operation{Type: mesos.Offer_Operation_CREATE.Enum(), Create: &mesos.Offer_Operation_Create{Volumes: volumes}}
 }
 
 func reserve(what resources.Resources) *mesos.Offer_Operation {
@@ -139,6 +161,14 @@ func (m *Marathon) useReservations(s *framework.Session, offer *mesos.Offer, all
 			owners = append(owners, owner)
 		}
 	}
+	for owner := range m.unconfirmed.All() {
+		switch i := m.instances[owner]; {
+		case i == nil || !i.record.GetUnconfirmed():
+			m.unconfirmed.Delete(owner)
+		case proto.Equal(i.agent.id, offer.GetAgentId()) && m.offeredTo(offer) == m.roles.Get(i.made.role) && !slices.Contains(owners, owner):
+			owners = append(owners, owner)
+		}
+	}
 	var operations []*mesos.Offer_Operation
 	for _, owner := range owners {
 		reserved := all.Filter(func(r *resources.Resource) bool {
@@ -154,36 +184,101 @@ func (m *Marathon) useReservations(s *framework.Session, offer *mesos.Offer, all
 			}
 			continue
 		}
-		a := i.app
-		if !i.awaitsVolumes() || !a.queue.ready() {
-			continue
+		if a := i.app; i.awaitsVolumes() && a.queue.ready() {
+			more, left, why := m.relaunch(s, i, offer, reserved, room)
+			a.queue.offers.count(s, offer, why)
+			operations, room = append(operations, more...), left
 		}
-		if m.isOutdated(s, a, offer) {
-			a.queue.offers.count(s, offer, outdatedAgent)
-			continue
-		}
-		if !m.complete(a, i, reserved) {
-			a.queue.offers.count(s, offer, noReservation)
-			continue
-		}
-		ports, more, enough := m.relaunchPorts(i, reserved, room)
-		if !enough {
-			a.queue.offers.count(s, offer, insufficientPorts)
-			continue
-		}
-		a.queue.offers.count(s, offer, suits)
-		a.queue.missing--
-		m.queued.Set(a.id(), true)
-		room = room.Subtract(more)
-		if !more.IsEmpty() {
-			// Reservations made by an operator are not changed.
-			if kept, err := more.PushReservation(m.reservationFor(s, i)); err == nil {
-				operations, more = append(operations, reserve(kept)), kept
-			}
-		}
-		operations = append(operations, m.resume(s, a, i, offer, reserved.Add(more), ports))
 	}
 	return operations, room
+}
+
+// relaunch launches the next task of an instance on its reservation, and adjusts the reservation to the app's current
+// definition. It returns what remains of room, or the reason why the task has to wait.
+func (m *Marathon) relaunch(s *framework.Session, i *instance, offer *mesos.Offer, reserved, room resources.Resources) ([]*mesos.Offer_Operation, resources.Resources, reason) {
+	a := i.app
+	recreate := i.record.GetUnconfirmed() && reserved.IsEmpty()
+	switch {
+	case m.isOutdated(s, a, offer):
+		return nil, room, outdatedAgent
+	case !recreate && !m.complete(a, i, reserved):
+		return nil, room, noReservation
+	}
+	need, unreserved := resources.New(m.config.needs(a.current())...), room.Filter(resources.Unreserved)
+	var missing, surplus resources.Resources
+	switch {
+	case recreate:
+		missing = need
+	case !isPod(a.current()):
+		missing, surplus = adjustment(need, reserved)
+	}
+	if why := lacking(missing, unreserved); why != suits {
+		return nil, room, why
+	}
+	available := room
+	if recreate {
+		available = unreserved
+	}
+	ports, more, enough := m.relaunchPorts(i, reserved, available)
+	if !enough {
+		return nil, room, insufficientPorts
+	}
+	var operations []*mesos.Offer_Operation
+	left, taken := room.Subtract(more).Subtract(missing), reserved.Subtract(surplus)
+	if recreate {
+		others := resources.New(offer.GetResources()...).Unallocate().Filter(func(r *resources.Resource) bool { return r.Disk() != nil })
+		disks, enough := disksFor(a.current(), left.Add(others))
+		if !enough {
+			return nil, room, insufficientDisk
+		}
+		operations, taken = m.createVolumes(s, i, missing.Add(more), disks)
+		left = left.Subtract(resources.New(disks...))
+	} else {
+		for _, added := range []resources.Resources{more, missing} {
+			// Reservations made by an operator are not changed.
+			if kept, err := added.PushReservation(m.reservationFor(s, i)); err == nil && !added.IsEmpty() {
+				operations, added = append(operations, reserve(kept)), kept
+			}
+			taken = taken.Add(added)
+		}
+		if !surplus.IsEmpty() {
+			operations = append(operations, release(surplus)...)
+		}
+	}
+	a.queue.missing--
+	m.queued.Set(a.id(), true)
+	return append(operations, m.resume(s, a, i, offer, taken, ports)), left, suits
+}
+
+// adjustment compares the CPUs and memory that an instance needs with those that are reserved for it. It returns the
+// unreserved resources to add, and the reserved ones that it doesn't need.
+func adjustment(need, reserved resources.Resources) (missing, surplus resources.Resources) {
+	for _, one := range []struct {
+		name       string
+		difference resources.Milli
+	}{{"cpus", need.CPUs() - reserved.CPUs()}, {"mem", need.Mem() - reserved.Mem()}} {
+		if one.difference > 0 {
+			missing = missing.Add(resources.New(scalar(one.name, one.difference.Float())))
+		} else if found, enough := reserved.Find(resources.New(scalar(one.name, -one.difference.Float()))); enough {
+			surplus = surplus.Add(found)
+		}
+	}
+	return missing, surplus
+}
+
+// lacking returns the first of the wanted amounts that room doesn't contain.
+func lacking(wanted, room resources.Resources) reason {
+	switch {
+	case wanted.CPUs() > room.CPUs():
+		return insufficientCpus
+	case wanted.Mem() > room.Mem():
+		return insufficientMemory
+	case wanted.Disk() > room.Disk():
+		return insufficientDisk
+	case wanted.GPUs() > room.GPUs():
+		return insufficientGpus
+	}
+	return suits
 }
 
 // complete reports whether an offer contains everything that is reserved for an instance. The resources of a pod's
@@ -213,6 +308,9 @@ func (m *Marathon) resume(
 	m.journal.Forget(keyInstance + i.taskID)
 	again := m.instanceOf(s, a, offer, ports, next)
 	again.changeTask().LocalVolumes, again.record.Reservation = i.volumes(), textOf(i.record.GetReservation())
+	if i.record.GetUnconfirmed() && i.started == 0 {
+		again.record.Unconfirmed = new(true)
+	}
 	if again.made.role != i.made.role { // The volumes are reserved for that role.
 		made := *again.made
 		made.role, again.made = i.made.role, &made
@@ -226,13 +324,23 @@ func (m *Marathon) resume(
 }
 
 // suspend keeps an instance with volumes after its task has ended. It returns false if the instance has no volumes any
-// more, or may have none because the offer for its first task was possibly no longer valid. TASK_GONE only means that the
-// agent doesn't know the task, for example because its launch was lost. The agent still has the volumes.
+// more, or never had any because the master refused the launch of its first task.
+//
+// Any other task may have written data, even if it was never seen running: its updates can have been lost. Until a task
+// has run, it is also unknown whether the volumes were created, and the instance is unconfirmed.
 func (m *Marathon) suspend(a *app, i *instance, status *mesos.TaskStatus) bool {
-	first := strings.HasSuffix(i.taskIDs()[0], ".1") && i.started == 0
+	first := i.number() == 1 && i.started == 0 && !i.record.GetSuspended()
+	refused := status.GetState() == mesos.TaskState_TASK_ERROR || status.GetReason() == mesos.TaskStatus_REASON_INVALID_OFFERS
 	gone := status.GetState() == mesos.TaskState_TASK_GONE_BY_OPERATOR
-	if len(i.volumes()) == 0 || first || gone || a.record.GetDeleted() || i.record.GetWiped() {
+	if len(i.volumes()) == 0 || first && refused || gone || a.record.GetDeleted() || i.record.GetWiped() {
 		return false
+	}
+	switch ran := i.started != 0 || status.GetState() == mesos.TaskState_TASK_FINISHED; {
+	case ran:
+		i.change().Unconfirmed = nil
+	case first:
+		i.change().Unconfirmed = new(true)
+		m.unconfirmed.Set(i.reservation(), true)
 	}
 	few := i.change()
 	few.Suspended, few.Killing, few.Health, few.Readiness = new(true), nil, nil, nil
@@ -259,26 +367,18 @@ func (a *app) awaiting() int {
 	return n
 }
 
+// persistentVolumes returns the volumes that each instance of an app has for itself.
 func persistentVolumes(a *pb.App) []*pb.Volume {
-	return slices.DeleteFunc(slices.Clone(a.GetContainer().GetVolumes()), func(v *pb.Volume) bool { return v.Persistent == nil })
+	return slices.DeleteFunc(slices.Clone(a.GetContainer().GetVolumes()), func(v *pb.Volume) bool { return !isUnnamed(v) })
 }
 
-// disksFor finds a disk for each persistent volume. Disks of type mount are always used as a whole.
+// disksFor finds a disk for each persistent volume of an instance.
 func disksFor(a *pb.App, all resources.Resources) ([]*mesos.Resource, bool) {
 	var disks []*mesos.Resource
 	for _, volume := range persistentVolumes(a) {
-		candidates := all.Filter(func(r *resources.Resource) bool { return r.Name() == "disk" && resources.Unreserved(r) }).Protos()
-		// Prefer small disks, so that large ones remain available.
-		slices.SortStableFunc(candidates, func(a, b *mesos.Resource) int {
-			return cmp.Compare(a.GetScalar().GetValue(), b.GetScalar().GetValue())
-		})
-		at := slices.IndexFunc(candidates, func(disk *mesos.Resource) bool { return suitsVolume(volume.Persistent, disk) })
-		if at < 0 {
+		disk := diskFor(volume.Persistent, all)
+		if disk == nil {
 			return nil, false
-		}
-		disk := proto.CloneOf(candidates[at])
-		if volume.Persistent.GetType() != "mount" {
-			disk.Scalar = &mesos.Value_Scalar{Value: new(float64(volume.Persistent.GetSize()))}
 		}
 		disks = append(disks, disk)
 		all = all.Subtract(resources.New(disk))
@@ -286,14 +386,32 @@ func disksFor(a *pb.App, all resources.Resources) ([]*mesos.Resource, bool) {
 	return disks, true
 }
 
+// diskFor returns an unreserved disk for a volume; nil if there is none. Disks of type mount are always used as a whole.
+func diskFor(wanted *pb.PersistentVolume, all resources.Resources) *mesos.Resource {
+	candidates := all.Filter(func(r *resources.Resource) bool { return r.Name() == "disk" && resources.Unreserved(r) }).Protos()
+	// Prefer small disks, so that large ones remain available.
+	slices.SortStableFunc(candidates, func(a, b *mesos.Resource) int {
+		return cmp.Compare(a.GetScalar().GetValue(), b.GetScalar().GetValue())
+	})
+	at := slices.IndexFunc(candidates, func(disk *mesos.Resource) bool { return suitsVolume(wanted, disk) })
+	if at < 0 {
+		return nil
+	}
+	disk := proto.CloneOf(candidates[at])
+	if wanted.GetType() != diskMount {
+		disk.Scalar = &mesos.Value_Scalar{Value: new(float64(wanted.GetSize()))}
+	}
+	return disk
+}
+
 func suitsVolume(wanted *pb.PersistentVolume, disk *mesos.Resource) bool {
 	source, size := disk.GetDisk().GetSource(), disk.GetScalar().GetValue()
-	kind, path := "root", ""
+	kind, root := diskRoot, ""
 	switch source.GetType() {
 	case mesos.Resource_DiskInfo_Source_PATH:
-		kind, path = "path", source.GetPath().GetRoot()
+		kind, root = diskPath, source.GetPath().GetRoot()
 	case mesos.Resource_DiskInfo_Source_MOUNT:
-		kind, path = "mount", source.GetMount().GetRoot()
+		kind, root = diskMount, source.GetMount().GetRoot()
 	}
 	if kind != wanted.GetType() || size < float64(wanted.GetSize()) || wanted.MaxSize != nil && size > float64(wanted.GetMaxSize()) ||
 		wanted.GetProfileName() != source.GetProfile() {
@@ -302,7 +420,7 @@ func suitsVolume(wanted *pb.PersistentVolume, disk *mesos.Resource) bool {
 	for _, texts := range wanted.GetConstraints() {
 		list := textsOf(texts)
 		pattern, err := regexp.Compile("^(?:" + list[2] + ")$")
-		if err != nil || pattern.MatchString(path) != (list[1] == "LIKE") {
+		if err != nil || pattern.MatchString(root) != (list[1] == "LIKE") {
 			return false
 		}
 	}

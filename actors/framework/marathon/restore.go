@@ -38,6 +38,9 @@ func (m *Marathon) Restored(s *framework.Session, entries []*local.Entry) error 
 				m.readinessDue(s, i.taskID)
 				m.minRunningDue(s, i.taskID)
 			}
+			if i.record.GetUnconfirmed() {
+				m.unconfirmed.Set(i.reservation(), true)
+			}
 			if i.record.GetKilling() {
 				s.After(killRetryDelay, &pb.KillDue{TaskId: i.taskID})
 			}
@@ -97,6 +100,10 @@ func (m *Marathon) restore(s *framework.Session, entry *local.Entry) (err error)
 		if level := (&wrapperspb.Int32Value{}); decodes(level) {
 			return m.restoreLevel(strings.TrimPrefix(entry.Key, keyLevel), int(level.Value))
 		}
+	case strings.HasPrefix(entry.Key, keyVolume):
+		if volume := (&pb.VolumeRecord{}); decodes(volume) {
+			m.addVolume(volume)
+		}
 	case strings.HasPrefix(entry.Key, keyLost):
 		m.journal.Forget(entry.Key)
 	case strings.HasPrefix(entry.Key, keyRelease):
@@ -120,6 +127,7 @@ const (
 	keyInstance   = "marathon/instance/"
 	keyDeployment = "marathon/deployment/"
 	keyRelease    = "marathon/release/"
+	keyVolume     = "marathon/volume/"
 	keyLevel      = "marathon/level"
 	keyLost       = "marathon/lost/" // only stored by earlier versions
 )

@@ -18,6 +18,7 @@ import (
 type role struct {
 	waiting    ordered.Map[string, bool] // apps that can use offers
 	releases   int                       // number of reservations to remove
+	volumes    int                       // number of named volumes to create or resize
 	more       bool                      // more apps are waiting than at the last request for offers
 	suppressed bool
 }
@@ -52,6 +53,9 @@ func (m *Marathon) checkRole(p *problems, c change, groups map[string]*pb.GroupR
 	var possible []string
 	if group == "" || !m.enforced(group, groups) {
 		possible = append(possible, m.config.Role)
+		if role := volumeRole(m.config.Role); resident(a) && role != m.config.Role {
+			possible = append(possible, role)
+		}
 	}
 	for _, other := range []string{group, c.before.GetRole()} {
 		if other != "" && !slices.Contains(possible, other) {
@@ -74,7 +78,7 @@ func (m *Marathon) checkRole(p *problems, c change, groups map[string]*pb.GroupR
 		}
 	}
 	if resident(a) && a.GetRole() == "*" {
-		p.add("/role", "persistent volumes must be reserved for a role other than '*'; use a group's role, or set --mesos_role")
+		p.add("/role", "persistent volumes must be reserved for a role other than '*'; omit the role, or use that of the group")
 	}
 }
 
@@ -146,7 +150,7 @@ func (m *Marathon) reviewRoles(s *framework.Session) {
 	var names, suppressed []string
 	for name, r := range m.roles.All() {
 		switch {
-		case !used[name] && r.releases == 0:
+		case !used[name] && r.releases+r.volumes == 0:
 			m.roles.Delete(name)
 		case r.suppressed:
 			suppressed = append(suppressed, name)
@@ -172,7 +176,7 @@ func (m *Marathon) wantOffers(s *framework.Session) {
 	}
 	m.reviewRoles(s)
 	for name, r := range m.roles.All() {
-		waiting := r.releases > 0 || r.waiting.Len() > 0 || name == m.config.Role && m.localAgents.Len() > 0
+		waiting := r.releases+r.volumes > 0 || r.waiting.Len() > 0 || name == m.config.Role && m.localAgents.Len() > 0
 		switch {
 		case waiting && r.more: // Offers that were declined for other apps may suit this one.
 			m.count("mesos.calls.revive.counter")

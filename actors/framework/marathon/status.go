@@ -139,5 +139,6 @@ func (m *Marathon) findMetrics(s *framework.Session) {
 			gauges["apps.active.gauge"]++
 		}
 	}
+	m.addVolumeGauges(gauges)
 	s.Reply(&pb.MetricsFound{Gauges: gauges, Counters: maps.Clone(m.counts)})
 }

@@ -38,6 +38,8 @@ func (m *Marathon) taskOf(a *app, i *instance, offer *mesos.Offer, taken resourc
 	info.HealthCheck = mesosHealthCheck(definition, ports)
 	info.Check = mesosCheck(definition, ports)
 	info.KillPolicy = killPolicy(definition.GetTaskKillGracePeriodSeconds())
+	mountOwnVolumes(definition, i, info)
+	m.mountVolumes(definition, info, true)
 	m.config.runByExecutor(definition, info)
 	if definition.GetConfined() {
 		confine.Task(info)

@@ -74,7 +74,7 @@ func (m *Marathon) watchTroubles(s *framework.Session) {
 	for _, r := range m.roles.All() {
 		waiting = waiting || r.waiting.Len() > 0
 	}
-	m.troubles.Await(s, waiting || m.troubles.repeated || m.deployments.Len() > 0 || m.balancers.Incomplete() || m.troubles.Reported(), &pb.TroublesDue{})
+	m.troubles.Await(s, waiting || m.troubles.repeated || m.deployments.Len() > 0 || m.balancers.Incomplete() || m.volumes.open.Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
 }
 
 func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
@@ -106,7 +106,7 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 	for _, r := range m.roles.All() {
 		for id := range r.waiting.All() {
 			if a := m.apps.Get(id); a != nil && !troubled[id] && a.queue.ready() && now.Sub(a.queue.since) > usualWait {
-				add(a, a.waitTrouble())
+				add(a, m.waitTrouble(a))
 			}
 		}
 	}
@@ -126,13 +126,18 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 			}
 		}
 	}
+	found = append(found, m.volumeTroubles(troubled)...)
 	return append(found, m.missingBalancers(s)...)
 }
 
 // waitTrouble reports why an app that could be launched is waiting.
-func (a *app) waitTrouble() *trouble.Trouble {
+func (m *Marathon) waitTrouble(a *app) *trouble.Trouble {
 	q, id := &a.queue, a.id()
 	one := &trouble.Trouble{Kind: "app_waits", Severity: trouble.Severity_CRITICAL, Since: inSeconds(q.since), Next: "troupe why " + id}
+	if problem, lacks := m.volumeProblem(a); problem != "" {
+		one.Text, one.Lacks = "app "+id+" is waiting: "+problem, lacks
+		return one
+	}
 	for _, i := range a.instances {
 		if i.awaitsVolumes() && i.state == mesos.TaskState_TASK_UNREACHABLE {
 			one.Text = "app " + id + " is waiting for the unreachable host " + i.agent.host + ", which has its persistent volumes"

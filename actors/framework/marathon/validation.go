@@ -159,7 +159,7 @@ func validateStrategies(p *problems, a *pb.App) {
 	}
 	within("/upgradeStrategy/minimumHealthCapacity", strategy.GetMinimumHealthCapacity())
 	within("/upgradeStrategy/maximumOverCapacity", strategy.GetMaximumOverCapacity())
-	if resident(a) && strategy.GetMaximumOverCapacity() > 0 {
+	if (resident(a) || slices.ContainsFunc(a.GetContainer().GetVolumes(), isUnshared)) && strategy.GetMaximumOverCapacity() > 0 {
 		p.add("/upgradeStrategy/maximumOverCapacity", "expected 0: an instance with persistent volumes must end before the next one can use them")
 	}
 	if a.Labels[single] == "true" && (a.GetInstances() > 1 || strategy.GetMinimumHealthCapacity() > 0 || strategy.GetMaximumOverCapacity() > 0) {
@@ -189,7 +189,7 @@ func validateUnreachable(p *problems, a *pb.App) {
 	if inactive, expunge, _ := unreachableTimeouts(a); inactive > expunge {
 		p.add(at, "inactiveAfterSeconds must not exceed expungeAfterSeconds: a task is replaced first and given up later")
 	}
-	if resident(a) {
+	if stateful(a) {
 		p.add(at, `expected "%s": the volumes of the task are where it is`, disabled)
 	}
 }

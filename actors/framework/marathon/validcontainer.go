@@ -80,7 +80,7 @@ func validateVolumes(p *problems, a *pb.App) {
 		case countTrue(volume.HostPath != nil, volume.Persistent != nil, volume.External != nil, volume.Secret != nil) != 1:
 			p.add(at, "expected one of hostPath, persistent, external and secret")
 		case volume.Persistent != nil:
-			validatePersistent(p, at, volume)
+			validatePersistent(p, at, a, volume)
 		case volume.Secret != nil && a.Secrets[volume.GetSecret()] == nil:
 			p.add(at+"/secret", "'secrets' doesn't contain '%s'", volume.GetSecret())
 		case volume.External != nil:
@@ -173,18 +173,8 @@ func (m *Marathon) checkExclusive(p *problems, changes []change) {
 	}
 }
 
-func validatePersistent(p *problems, at string, volume *pb.Volume) {
-	if to := volume.GetContainerPath(); strings.Contains(to, "/") || to == "." {
-		p.add(at+"/containerPath", "a persistent volume is a directory in the sandbox: expected a name without '/', not '%s'", to)
-	}
-	if volume.GetMode() == "RO" {
-		p.add(at+"/mode", "expected RW: persistent volumes are always writable")
-	}
-	validateDisk(p, at+"/persistent", volume.GetPersistent())
-}
-
 func validateDisk(p *problems, at string, disk *pb.PersistentVolume) {
-	if disk.GetSize() < 1 {
+	if disk.GetSize() < 1 && (disk.Name == nil || disk.Size != nil) {
 		p.add(at+"/size", "expected a number of megabytes above 0, not %d", disk.GetSize())
 	}
 	if !slices.Contains([]string{diskRoot, diskPath, diskMount}, disk.GetType()) {

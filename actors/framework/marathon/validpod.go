@@ -27,6 +27,7 @@ func validatePodVolumes(p *problems, pod *pb.Pod, rules int32) {
 		}
 		if volume.Persistent != nil {
 			validateDisk(p, at+"/persistent", volume.Persistent)
+			validatePodDisk(p, at+"/persistent", volume.Persistent)
 		}
 		mounts := func(c *pb.PodContainer) bool {
 			return slices.ContainsFunc(c.VolumeMounts, func(m *pb.VolumeMount) bool { return m.GetName() == volume.GetName() })

@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,10 +13,21 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
-// resident reports whether the instances of an app have persistent volumes, and therefore always run on the same
-// agents.
-func resident(a *pb.App) bool {
+// stateful reports whether an app has persistent volumes, with or without a name. Its instances can't move.
+func stateful(a *pb.App) bool {
 	return slices.ContainsFunc(a.GetContainer().GetVolumes(), func(v *pb.Volume) bool { return v.Persistent != nil })
+}
+
+// resident reports whether each instance of an app has its own persistent volumes; see reservation.go.
+func resident(a *pb.App) bool { return slices.ContainsFunc(a.GetContainer().GetVolumes(), isUnnamed) }
+
+func isUnnamed(volume *pb.Volume) bool {
+	return volume.Persistent != nil && volume.Persistent.Name == nil
+}
+
+// isNamed reports whether a volume exists independently of its apps; see namedvolume.go.
+func isNamed(volume *pb.Volume) bool {
+	return volume.Persistent != nil && volume.Persistent.Name != nil
 }
 
 // hasExternalVolumes reports whether an app has volumes provided by a driver or a plugin.
@@ -23,10 +35,12 @@ func hasExternalVolumes(a *pb.App) bool {
 	return slices.ContainsFunc(a.GetContainer().GetVolumes(), func(v *pb.Volume) bool { return v.External != nil })
 }
 
-// exclusive reports whether an app has an external volume that only one task at a time can use.
+// exclusive reports whether an app has an external or named volume that only one of its tasks at a time can use.
 func exclusive(a *pb.App) bool {
-	return slices.ContainsFunc(a.GetContainer().GetVolumes(), isExclusive)
+	return slices.ContainsFunc(a.GetContainer().GetVolumes(), func(v *pb.Volume) bool { return isExclusive(v) || isUnshared(v) })
 }
+
+func isUnshared(volume *pb.Volume) bool { return isNamed(volume) && !volume.Persistent.GetShared() }
 
 func isExclusive(volume *pb.Volume) bool {
 	if volume.GetExternal().GetProvider() != "csi" {
@@ -81,6 +95,9 @@ func completeVolumes(a *pb.App) {
 		}
 		if volume.Persistent != nil {
 			orDefault(&volume.Persistent.Type, diskOf(volume.Persistent))
+			if path.IsAbs(volume.GetContainerPath()) {
+				orDefault(&volume.Persistent.NoCopy, false) // The upgrade gate recognizes such volumes by this field.
+			}
 		}
 	}
 	if !resident(a) {
@@ -94,23 +111,27 @@ func completeVolumes(a *pb.App) {
 	orDefault(&a.Residency.TaskLostBehavior, "WAIT_FOREVER")
 }
 
-// checkVolumes rejects changes of the resources reserved for instances with persistent volumes.
+// checkVolumes rejects changes that the reservations of instances with their own volumes can't follow. The CPUs and
+// memory of an app are adjusted at the next launch.
 func checkVolumes(p *problems, c change) {
 	if c.before == nil || !resident(c.before) {
 		return
 	}
 	reserved := func(a *pb.App) *pb.App {
 		kept := &pb.App{
-			Cpus: a.Cpus, Mem: a.Mem, Disk: a.Disk, Gpus: a.Gpus, ExecutorResources: a.ExecutorResources,
-			Container: &pb.Container{Volumes: persistentVolumes(a)},
+			Disk: a.Disk, Gpus: a.Gpus, ExecutorResources: a.ExecutorResources, Container: &pb.Container{Volumes: persistentVolumes(a)},
 		}
-		if isPod(a) {
-			kept.ExecutorResources = a.Pod.ExecutorResources
+		if isPod(a) { // Its resources are offered in parts, so a missing part can't be told from a change.
+			kept.Cpus, kept.Mem, kept.ExecutorResources = a.Cpus, a.Mem, a.Pod.ExecutorResources
 		}
 		return kept
 	}
-	if !proto.Equal(reserved(c.before), reserved(c.after)) {
+	switch {
+	case proto.Equal(reserved(c.before), reserved(c.after)):
+	case isPod(c.after):
 		p.add("/", "cpus, mem, disk, gpus and persistent volumes are reserved and can't be changed; create a new app instead")
+	default:
+		p.add("/", "disk, gpus and persistent volumes without a name are reserved and can't be changed; create a new app instead")
 	}
 }
 

@@ -38,3 +38,6 @@ func ResolveDependency(group, name string) string {
 	}
 	return Under(Parent(group), name)
 }
+
+// Volume returns the absolute name of a volume that an app names: data in /shop/db is /shop/data.
+func Volume(app, name string) string { return Under(Parent(app), name) }

@@ -1,0 +1,168 @@
+// Package namedvolume describes named volumes in the messages of Mesos. It is not meant for use outside Troupe.
+//
+// A named volume is a persistent volume whose reservation has a Label. No task holds it as a resource, so tasks of any
+// role and framework can use it. They refer to it with a Mount, which the agent resolves to the volume's directory.
+package namedvolume
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/resources"
+)
+
+// MaxName is the maximum length of an absolute name, which is a part of a directory's name.
+const MaxName = 200
+
+// CheckName returns an error unless an absolute name is valid.
+func CheckName(name string) error {
+	if len(name) > MaxName {
+		return fmt.Errorf("the name of a volume has %d characters, over the limit of %d", len(name), MaxName)
+	}
+	for part := range strings.SplitSeq(strings.TrimPrefix(name, "/"), "/") {
+		if part == "" || strings.Trim(part, "._-") != part || strings.Trim(part, "abcdefghijklmnopqrstuvwxyz0123456789._-") != "" {
+			return fmt.Errorf("invalid volume name '%s': expected lower-case letters, digits, hyphens, underscores and dots, with a letter or digit at both ends", name)
+		}
+	}
+	return nil
+}
+
+// Label identifies the reservation of one generation of a named volume. It is sufficient to adopt the volume.
+type Label struct {
+	// Framework is the name of the framework that manages the volume. Its ID can change.
+	Framework  string
+	Name       string
+	Generation int32
+	// Restored means that the files come from an archive.
+	Restored bool
+}
+
+const (
+	keyFramework  = "troupe.volume.framework"
+	keyName       = "troupe.volume.name"
+	keyGeneration = "troupe.volume.generation"
+	keyRestored   = "troupe.volume.restored"
+)
+
+// Proto returns the labels of the reservation.
+func (l Label) Proto() *mesos.Labels {
+	labels := &mesos.Labels{}
+	add := func(key, value string) { labels.Labels = append(labels.Labels, &mesos.Label{Key: &key, Value: &value}) }
+	add(keyFramework, l.Framework)
+	add(keyName, l.Name)
+	add(keyGeneration, strconv.Itoa(int(l.Generation)))
+	if l.Restored {
+		add(keyRestored, "true")
+	}
+	return labels
+}
+
+// LabelOf returns the label of a resource, and whether it has a valid one.
+func LabelOf(r *resources.Resource) (l Label, ok bool) {
+	for _, reservation := range r.Reservations() {
+		for _, label := range reservation.GetLabels().GetLabels() {
+			switch value := label.GetValue(); label.GetKey() {
+			case keyFramework:
+				l.Framework = value
+			case keyName:
+				l.Name = value
+			case keyGeneration:
+				number, _ := strconv.ParseInt(value, 10, 30)
+				l.Generation = int32(number)
+			case keyRestored:
+				l.Restored = true
+			}
+		}
+	}
+	return l, l.Generation > 0 && strings.HasPrefix(l.Name, "/") && CheckName(l.Name) == nil
+}
+
+// Reserved reports whether a resource is reserved for a named volume.
+func Reserved(r *resources.Resource) bool {
+	_, ok := LabelOf(r)
+	return ok
+}
+
+// Driver is the volume driver of mounts. The agent implements it itself.
+const Driver = "troupe.persistent"
+
+// Content says what a volume without files is filled with.
+type Content string
+
+// The contents.
+const (
+	// FromImage are the files that the container's image has at the path of the volume.
+	FromImage Content = "image"
+	// Empty is a directory of the container's user.
+	Empty Content = "empty"
+	// FromArchive means that the volume must have its files already. Otherwise the launch fails.
+	FromArchive Content = "archive"
+)
+
+// Mount is the reference of a container to a persistent volume of its agent.
+type Mount struct {
+	// ID is the persistence ID.
+	ID      string
+	Content Content
+	// Exclusive makes the container wait until others with the same value have stopped using the volume; it can be empty.
+	Exclusive string
+	// Limit is the size in MB for isolators that limit disk usage; 0: none.
+	Limit int64
+}
+
+// At returns the volume of a container.
+func (m Mount) At(containerPath string, readOnly bool) *mesos.Volume {
+	options := &mesos.Parameters{}
+	add := func(key, value string) {
+		options.Parameter = append(options.Parameter, &mesos.Parameter{Key: &key, Value: &value})
+	}
+	add("content", string(m.Content))
+	if m.Exclusive != "" {
+		add("exclusive", m.Exclusive)
+	}
+	if m.Limit > 0 {
+		add("limit", strconv.FormatInt(m.Limit, 10))
+	}
+	volume := &mesos.Volume{ContainerPath: &containerPath, Mode: mesos.Volume_RW.Enum(), Source: &mesos.Volume_Source{
+		Type:         mesos.Volume_Source_DOCKER_VOLUME.Enum(),
+		DockerVolume: &mesos.Volume_Source_DockerVolume{Driver: new(Driver), Name: &m.ID, DriverOptions: options},
+	}}
+	if readOnly {
+		volume.Mode = mesos.Volume_RO.Enum()
+	}
+	return volume
+}
+
+// MountOf returns the mount that a container's volume describes, and whether it is one.
+func MountOf(volume *mesos.Volume) (m Mount, ok bool) {
+	source := volume.GetSource().GetDockerVolume()
+	if source.GetDriver() != Driver {
+		return m, false
+	}
+	m.ID = source.GetName()
+	for _, option := range source.GetDriverOptions().GetParameter() {
+		switch value := option.GetValue(); option.GetKey() {
+		case "content":
+			m.Content = Content(value)
+		case "exclusive":
+			m.Exclusive = value
+		case "limit":
+			m.Limit, _ = strconv.ParseInt(value, 10, 64)
+		}
+	}
+	return m, true
+}
+
+// Add adds a volume to a container, before the first one that it would cover otherwise.
+func Add(container *mesos.ContainerInfo, volume *mesos.Volume) {
+	prefix := path.Clean(volume.GetContainerPath()) + "/"
+	at := slices.IndexFunc(container.Volumes, func(other *mesos.Volume) bool { return strings.HasPrefix(path.Clean(other.GetContainerPath()), prefix) })
+	if at < 0 {
+		at = len(container.Volumes)
+	}
+	container.Volumes = slices.Insert(container.Volumes, at, volume)
+}
