@@ -75,6 +75,9 @@ func validateConfined(p *problems, a *pb.App) {
 	}
 	for i, volume := range a.GetContainer().GetVolumes() {
 		report(fmt.Sprintf("/container/volumes(%d)/hostPath", i), confine.HostPath(volume.GetHostPath()))
+		if isNamed(volume) {
+			report(fmt.Sprintf("/container/volumes(%d)/persistent/name", i), confine.Volume(appid.Volume(a.GetId(), volume.Persistent.GetName()), appid.Parent(a.GetId())))
+		}
 	}
 	for _, name := range sortedKeys(a.Secrets) {
 		report("/secrets/"+name, confine.Secret(a.Secrets[name].GetSource(), appid.Parent(a.GetId())))

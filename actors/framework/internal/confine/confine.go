@@ -99,6 +99,15 @@ func Secret(source, group string) error {
 	return fmt.Errorf("a confined definition can use only secrets of its groups, such as %s", path.Join(group, "NAME")[1:])
 }
 
+// Volume returns an error unless the absolute name of a volume is in the definition's group, or in one above it other
+// than /.
+func Volume(name, group string) error {
+	if owner := path.Dir(name); owner == group || owner != "/" && strings.HasPrefix(group+"/", owner+"/") {
+		return nil
+	}
+	return fmt.Errorf("a confined definition can use only volumes of its groups, such as %s", path.Join(group, path.Base(name)))
+}
+
 // Task restricts the container of a confined definition. The label makes the agent check its isolators.
 func Task(task *mesos.TaskInfo) {
 	docker := task.GetContainer().GetDocker()
