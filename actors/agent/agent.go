@@ -65,6 +65,7 @@ type Agent struct {
 	garbage        garbage
 	drain          drain
 	revocable      oversubscription
+	network        network
 
 	// ended is set after the node was notified that the agent stops.
 	ended bool
@@ -96,7 +97,8 @@ func (p phase) String() string {
 func New(config *local.AgentConfig) *Agent {
 	parse := func(text string) actors.PID { return actors.MustParsePID("agent", text) }
 	return &Agent{
-		config: config, containers: parse(config.GetContainersPid()), checkpoint: parse(config.GetCheckpointPid()),
+		network: network{router: parse(config.GetRouterPid())},
+		config:  config, containers: parse(config.GetContainersPid()), checkpoint: parse(config.GetCheckpointPid()),
 		view: parse(config.GetViewPid()), node: parse(config.GetNodePid()),
 		info: config.GetInfo(), total: resources.New(config.GetInfo().GetResources()...), running: map[string]*executor{},
 	}
@@ -224,6 +226,9 @@ func (a *Agent) Receive(ctx actors.Context, msg actors.Message) {
 		a.stopNode(ctx, msg)
 
 	default:
+		if a.receiveNetwork(ctx, msg) {
+			break
+		}
 		ctx.Log().Warn().Stringer("from", ctx.Sender()).Str("message", string(msg.ProtoReflect().Descriptor().FullName())).
 			Msg("ignoring an unknown message")
 	}

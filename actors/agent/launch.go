@@ -94,7 +94,11 @@ func (a *Agent) run(ctx actors.Context, msg actors.Message, as *assignment) {
 	if as.retries(e) {
 		e = nil
 	}
-	if refusal := a.refuse(as, e); refusal != nil {
+	refusal := a.refuse(as, e)
+	if refusal == nil && e == nil {
+		refusal = a.assignAddress(as)
+	}
+	if refusal != nil {
 		a.drop(ctx, f, as, *refusal)
 		a.settleExecutor(ctx, as, e)
 		a.retireFramework(ctx, f)
@@ -102,6 +106,7 @@ func (a *Agent) run(ctx actors.Context, msg actors.Message, as *assignment) {
 	}
 	if e == nil {
 		e = a.addExecutor(ctx, f, as.executor, as.commandTask)
+		a.addMember(ctx, e)
 	}
 	a.enqueue(ctx, e, as)
 }

@@ -274,6 +274,9 @@ func (a *Agent) containersRecovered(ctx actors.Context, msg *local.ContainersRec
 	a.recovery.reconnecting = true
 	for e := range a.executors() {
 		found := e.found(msg.GetContainers())
+		if len(found) > 0 {
+			a.addMember(ctx, e)
+		}
 		switch {
 		case len(found) == 0 && e.wasWaiting():
 			e.ending = &outcome{droppedState(e.framework.info), mesos.TaskStatus_REASON_AGENT_RESTARTED,
@@ -387,6 +390,7 @@ func (a *Agent) recoveryStep(ctx actors.Context) {
 	ctx.Log().Info().Str("agent", a.id()).Msg("finished recovery")
 	ctx.Cancel(a.recovery.deadline)
 	a.setPhase(disconnected)
+	a.restoreRouter(ctx)
 	a.watchDisk(ctx)
 	a.startOversubscription(ctx)
 	if a.drain.config != nil {

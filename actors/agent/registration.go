@@ -196,7 +196,7 @@ func (a *Agent) reregisterAgent() *wire.ReregisterAgent {
 			}
 			// The master doesn't track the executors of command tasks.
 			if !e.commandTask && e.phase != executorTerminated {
-				msg.ExecutorInfos = append(msg.ExecutorInfos, e.shown)
+				msg.ExecutorInfos = append(msg.ExecutorInfos, a.asLaunched(e))
 			}
 		}
 	}
@@ -238,6 +238,7 @@ func (a *Agent) admitted(connection *wire.AgentConnection) {
 	a.registration.admitted = true
 	a.registration.pingTimeout = pingTimeout(connection)
 	a.registration.cluster = connection.GetCluster()
+	a.network.provided = connection.GetNetwork()
 }
 
 // identityWrite stores the ID that this master assigned.
@@ -293,6 +294,7 @@ func (a *Agent) enterRegistered(ctx actors.Context) {
 	a.setPhase(registered)
 	a.armPingTimeout(ctx)
 	a.updateMaster(ctx)
+	a.requestTable(ctx)
 	a.resumeUpdates(ctx)
 }
 

@@ -113,6 +113,7 @@ func (a *Agent) takeTaskStatus(ctx actors.Context, t *task, status *mesos.TaskSt
 		}
 		return
 	}
+	a.withdrawEnding(ctx, t.executor)
 	if t.terminal() {
 		t.executor.cleanedUp = from != nil && from.commandTask
 		countTerminal(ctx, t.state.GetState())

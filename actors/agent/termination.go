@@ -53,6 +53,7 @@ func (a *Agent) shutdownExecutor(ctx actors.Context, msg *wire.ShutdownExecutor)
 func (a *Agent) beginShutdown(ctx actors.Context, e *executor) {
 	ctx.Log().Info().Stringer("executor", e).Msg("shutting down executor")
 	e.phase = executorTerminating
+	a.withdrawEnding(ctx, e)
 	ctx.Cancel(e.deadline)
 	if !e.peer.IsZero() {
 		e.send(ctx, &executorv1.Event{Type: executorv1.Event_SHUTDOWN.Enum()})
@@ -159,6 +160,7 @@ func (a *Agent) executorEnded(ctx actors.Context, e *executor, ended exit) {
 	ctx.Log().Info().Stringer("executor", e).Int32("status", ended.status).Msg("executor terminated")
 	ctx.Count("slave/executors_terminated", 1)
 	e.phase = executorTerminated
+	a.removeMember(ctx, e)
 	ctx.Cancel(e.deadline)
 	ctx.Cancel(e.heartbeat)
 	if !e.peer.IsZero() {
@@ -301,6 +303,7 @@ func (a *Agent) kill(ctx actors.Context, t *task, policy *mesos.KillPolicy) {
 				mesos.TaskState_TASK_KILLED, mesos.TaskStatus_REASON_TASK_KILLED_DURING_LAUNCH, message})
 		}
 		a.shutdownUnused(ctx, e)
+	case a.awaitsWithdrawal(ctx, t, policy):
 	default:
 		t.killPolicy = cmp.Or(policy, t.killPolicy)
 		e.send(ctx, &executorv1.Event{

@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // Session gives a scheduler access to its context and to the calls of the scheduler API while it handles one message.
@@ -209,6 +210,15 @@ func (s *Session) SendMessage(agent *mesos.AgentID, executor *mesos.ExecutorID, 
 		Type:    schedulerv1.Call_MESSAGE.Enum(),
 		Message: &schedulerv1.Call_Message{AgentId: agent, ExecutorId: executor, Data: data},
 	})
+}
+
+// JoinNetwork asks the master which agents accept tasks on the network "troupe". The scheduler receives the response,
+// wire.NetworkJoined. It is not meant for use outside Troupe.
+func (s *Session) JoinNetwork(request *wire.JoinNetwork) {
+	if f := s.framework; f.link.subscribed {
+		request.FrameworkId = f.info.GetId().GetValue()
+		f.send(s, f.link.master, request)
+	}
 }
 
 // Finish ends the framework and all its tasks after the current message, when all stored changes are durable. It

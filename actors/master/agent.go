@@ -179,6 +179,7 @@ func (m *Master) newAgent(ctx actors.Context, info *mesos.AgentInfo, pid actors.
 // addAgent registers an agent with its resources and tasks, and starts to watch and ping it.
 func (m *Master) addAgent(ctx actors.Context, a *agent) {
 	m.agents.Put(a)
+	m.network.reopen = true
 	a.number = uint32(len(m.numbered))
 	m.numbered = append(m.numbered, a)
 	m.agentPages.enter(a.number, a.offered)
@@ -244,6 +245,9 @@ func (m *Master) connection() *wire.AgentConnection {
 	connection := &wire.AgentConnection{TotalPingTimeoutSeconds: proto.Float64(total.Seconds())}
 	if cluster := m.config.GetCluster(); cluster != "" {
 		connection.Cluster = &cluster
+	}
+	if m.config.GetNetworkRange() != "" {
+		connection.Network = proto.Bool(true)
 	}
 	return connection
 }

@@ -148,6 +148,7 @@ func (d *departure) stored(ctx actors.Context, m *Master, _ bool) {
 // does nothing for them afterwards.
 func (m *Master) unlistAgent(ctx actors.Context, a *agent) {
 	m.agents.Delete(a.id)
+	m.network.reopen = true
 	m.numbered[a.number] = nil
 	m.agentPages.enter(a.number, removedAgent)
 	m.forgetAddress(a)

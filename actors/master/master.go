@@ -79,6 +79,8 @@ type Master struct {
 	maintenance   *local.SetMaintenance                    // published; replaced by plan, never modified
 	machines      map[mesos.MachineName]*mesos.MachineInfo `image:"-"` // an index of maintenance
 
+	network network
+
 	weights   []*mesos.WeightInfo
 	quotas    []*quotav1.QuotaConfig
 	whitelist *local.UpdateWhitelist
@@ -145,6 +147,7 @@ func (m *Master) Receive(ctx actors.Context, msg actors.Message) {
 		m.lost(ctx, msg.GetPid())
 	case *local.NodeDisconnected:
 		m.lost(ctx, msg.GetPid())
+		m.network.disconnected(msg.GetPid())
 	case *local.UpdateWhitelist:
 		// Sent at the start and after each change.
 		m.whitelist = msg
@@ -157,6 +160,7 @@ func (m *Master) Receive(ctx actors.Context, msg actors.Message) {
 		m.receive(ctx, msg)
 	}
 	m.finishDrains(ctx)
+	m.sendTable(ctx)
 	m.divideBatches()
 	m.publishFacts(ctx)
 	m.sendQueued(ctx)
@@ -219,6 +223,9 @@ func (m *Master) receive(ctx actors.Context, msg actors.Message) {
 		m.pruneRegistry(ctx)
 
 	default:
+		if m.receiveNetwork(ctx, msg) {
+			return
+		}
 		ctx.Count("master/dropped_messages", 1)
 		ctx.Log().Warn().Str("from", ctx.Sender().String()).
 			Msgf("dropping an unexpected %s", msg.ProtoReflect().Descriptor().FullName())

@@ -68,6 +68,7 @@ func (m *Master) recover(ctx actors.Context, msg *local.RegistryRecovered) {
 	}
 	registry := msg.GetRegistry()
 	m.recoverAgents(registry)
+	m.recoverNetwork(ctx, registry.GetNetwork())
 	weights := m.recoverWeights(ctx, registry)
 	ctx.Send(m.allocator, &local.RecoverAllocator{
 		ExpectedAgents: uint32(len(registry.GetAgents())),

@@ -44,6 +44,9 @@ func (acc *acceptance) validateAnyTask(info *mesos.TaskInfo) error {
 	if err := acc.agent.validateLevel(info); err != nil {
 		return err
 	}
+	if err := acc.m.validateNetwork(acc.framework, info.GetContainer(), info.GetExecutor().GetContainer()); err != nil {
+		return err
+	}
 	if info.GetKillPolicy().GetGracePeriod().GetNanoseconds() < 0 {
 		return refusef("Task's 'kill_policy.grace_period' must be non-negative")
 	}

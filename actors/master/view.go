@@ -54,6 +54,7 @@ func (m *Master) recoveringAgent(r *recoveringAgent) {
 }
 
 func (m *Master) forgotAgent(id *mesos.AgentID, reason local.AgentForgotten_Reason) {
+	m.network.departed = append(m.network.departed, id.GetValue())
 	m.fact(&local.MasterFact_AgentForgotten{AgentForgotten: &local.AgentForgotten{AgentId: id, Reason: reason}})
 }
 

@@ -100,6 +100,8 @@ func perform(o *overlay, msg *local.ApplyRegistryOperation) (changed bool, err e
 		return rememberFramework(o, op.RememberFramework.Framework)
 	case *local.ApplyRegistryOperation_CompleteFramework:
 		return completeFramework(o, op.CompleteFramework)
+	case *local.ApplyRegistryOperation_AllocateNetwork:
+		return allocateNetwork(o, op.AllocateNetwork), nil
 	case *local.ApplyRegistryOperation_SetServices:
 		return setServices(o, op.SetServices), nil
 	}

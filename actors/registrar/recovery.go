@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	quotav1 "github.com/troupe-project/troupe/messages/mesos/v1/quota"
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
 // recoverRegistry reads all entries from the store. The request comes from a restarted master, so earlier requests are
@@ -118,6 +119,8 @@ func decodeEntry(registry *local.Registry, key string, value []byte) error {
 		return decodeInto(&registry.Gone, &local.GoneAgent{}, value)
 	case prefixFramework:
 		return decodeInto(&registry.Frameworks, &local.RegisteredFramework{}, value)
+	case prefixNetworkHost:
+		return decodeInto(&networkOf(registry).Hosts, &routing.Host{}, value)
 	case prefixWeight:
 		return decodeInto(&registry.Weights, &mesos.WeightInfo{}, value)
 	case prefixQuota:
@@ -131,6 +134,8 @@ func decodeEntry(registry *local.Registry, key string, value []byte) error {
 		err := decode(value, registry.LastMaster)
 		registry.LastMaster.ProtoReflect().SetUnknown(nil) // the services that it knew
 		return err
+	case keyNetwork: // It precedes the hosts.
+		return decode(value, networkOf(registry))
 	case keyMaintenance:
 		maintenance := &local.SetMaintenance{}
 		err := decode(value, maintenance)

@@ -89,6 +89,8 @@ type MasterConfig struct {
 	Provider *provider.Provider
 	// ServicePrincipals are the principals of frameworks whose APIs are available below /services.
 	ServicePrincipals []string
+	// Network means that the master has a range for the network "troupe".
+	Network bool
 	// Hooks are called for launched tasks. LossesPID is the adapter that calls them for lost agents.
 	Hooks     hooks.List
 	LossesPID actors.PID

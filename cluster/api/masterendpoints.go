@@ -24,6 +24,8 @@ func (m *Master) endpoints() endpoints {
 		// Not in Mesos.
 		{"/framework-troubles", access.Rule{Realm: access.Scheduler}, "POST reports the problems of a framework: framework_id and troubles.",
 			m.schedulers.Troubles},
+		{"/network", access.Rule{Realm: access.Scheduler}, "POST asks which agents accept tasks on the network troupe, and publishes a framework's services.",
+			m.joinNetwork},
 		{"/instances", access.Rule{Realm: access.Scheduler, Identify: true, Within: []rights.Action{rights.RegisterFramework}},
 			"POST lets instances of a framework elect a leader and store data: stand, read or change. versions lists those of the nodes.", m.instances},
 	}...)
@@ -69,6 +71,12 @@ func (m *Master) endpoints() endpoints {
 			m.troubles.Handler.ServeHTTP},
 		{"/trouble", access.Within(rights.ViewFramework, rights.ViewTask, rights.ViewRole, rights.GetMaintenanceStatus).In(access.ReadOnly),
 			"Problems in the cluster, most severe first, with their start time, affected objects and the command for the next step.", m.troubles.ServeHTTP},
+		{"/network/state", access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),
+			"The range and the hosts of the network troupe. table=true adds its members and services.", m.networkState},
+		{"/network/explain", access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),
+			"The first reason why an app can't reach another on the network troupe: app=ID and to=NAME:PORT.", m.explainConnection},
+		{"/network/revoke", access.Needs(rights.StartMaintenance, rights.StopMaintenance).In(access.ReadWrite),
+			"POST closes the tunnel of a host whose credentials were revoked: hostname=NAME or ip=ADDRESS.", m.closeTunnel},
 		{"/masters", access.Needs(rights.ViewFlags).In(access.ReadOnly), "All masters, beginning with the leader, and the log position of each.", m.masters},
 		{"/failed-agent", access.Needs(rights.RegisterAgent).In(access.ReadWrite), "POST reports why the agent of a host can't start: hostname and problem.",
 			m.troubles.AgentFailed},

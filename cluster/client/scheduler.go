@@ -114,6 +114,8 @@ func (s *Scheduler) Receive(messenger actors.Messenger, from actors.PID, msg act
 	case *local.ReportDelivery:
 		s.awaitQueued()
 		messenger.Send(from, &local.EventsDelivered{})
+	case *wire.JoinNetwork:
+		messenger.Send(from, s.joinNetwork(msg))
 	case *wire.ReportTroubles:
 		s.report(msg)
 	case *schedulerv1.Call:

@@ -78,6 +78,10 @@ func (o MasterOptions) complete() (MasterOptions, error) {
 	defaults := DefaultMaster()
 	o.Build.Version = cmp.Or(o.Build.Version, defaults.Build.Version)
 	o.Master = cmp.Or(o.Master, defaults.Master)
+	if len(o.ServicePrincipals) > 0 {
+		o.Master = proto.CloneOf(o.Master)
+		o.Master.ServicePrincipals = o.ServicePrincipals
+	}
 	o.Allocator = cmp.Or(o.Allocator, defaults.Allocator)
 	o.Registrar = cmp.Or(o.Registrar, defaults.Registrar)
 	return o, nil

@@ -191,8 +191,10 @@ type HandleJoinNetwork struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Request *wire.JoinNetwork      `protobuf:"bytes,1,opt,name=request" json:"request,omitempty"`
 	// As in HandleSchedulerCall.
-	Principal     string `protobuf:"bytes,2,opt,name=principal" json:"principal,omitempty"`
-	StreamId      string `protobuf:"bytes,3,opt,name=stream_id,json=streamId" json:"stream_id,omitempty"`
+	Principal string `protobuf:"bytes,2,opt,name=principal" json:"principal,omitempty"`
+	StreamId  string `protobuf:"bytes,3,opt,name=stream_id,json=streamId" json:"stream_id,omitempty"`
+	// Why the upgrade gate refuses the first use of the network; empty if it doesn't.
+	Outdated      string `protobuf:"bytes,4,opt,name=outdated" json:"outdated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -248,6 +250,13 @@ func (x *HandleJoinNetwork) GetStreamId() string {
 	return ""
 }
 
+func (x *HandleJoinNetwork) GetOutdated() string {
+	if x != nil {
+		return x.Outdated
+	}
+	return ""
+}
+
 // gateway to master. Response: routing.Network.
 type ShowNetwork struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -293,10 +302,12 @@ func (x *ShowNetwork) GetWithTable() bool {
 	return false
 }
 
-// node to master: the certificate of this agent's host was revoked, so routers close its tunnel.
+// gateway to master: the host with this name or address was revoked, so routers close its tunnel. Response:
+// CallAnswered, after the change is durable.
 type CloseTunnel struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	AgentId       string                 `protobuf:"bytes,1,opt,name=agent_id,json=agentId" json:"agent_id,omitempty"`
+	Hostname      string                 `protobuf:"bytes,1,opt,name=hostname" json:"hostname,omitempty"`
+	Ip            string                 `protobuf:"bytes,2,opt,name=ip" json:"ip,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -331,9 +342,16 @@ func (*CloseTunnel) Descriptor() ([]byte, []int) {
 	return file_local_network_proto_rawDescGZIP(), []int{5}
 }
 
-func (x *CloseTunnel) GetAgentId() string {
+func (x *CloseTunnel) GetHostname() string {
 	if x != nil {
-		return x.AgentId
+		return x.Hostname
+	}
+	return ""
+}
+
+func (x *CloseTunnel) GetIp() string {
+	if x != nil {
+		return x.Ip
 	}
 	return ""
 }
@@ -472,16 +490,18 @@ const file_local_network_proto_rawDesc = "" +
 	"\x06change\x18\x02 \x01(\v2\x16.troupe.routing.ChangeR\x06change\x12 \n" +
 	"\vcorrelation\x18\x03 \x01(\x04R\vcorrelation\"0\n" +
 	"\fTableApplied\x12 \n" +
-	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\"\x82\x01\n" +
+	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\"\x9e\x01\n" +
 	"\x11HandleJoinNetwork\x122\n" +
 	"\arequest\x18\x01 \x01(\v2\x18.troupe.wire.JoinNetworkR\arequest\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1b\n" +
-	"\tstream_id\x18\x03 \x01(\tR\bstreamId\",\n" +
+	"\tstream_id\x18\x03 \x01(\tR\bstreamId\x12\x1a\n" +
+	"\boutdated\x18\x04 \x01(\tR\boutdated\",\n" +
 	"\vShowNetwork\x12\x1d\n" +
 	"\n" +
-	"with_table\x18\x01 \x01(\bR\twithTable\"(\n" +
-	"\vCloseTunnel\x12\x19\n" +
-	"\bagent_id\x18\x01 \x01(\tR\aagentId\"\x10\n" +
+	"with_table\x18\x01 \x01(\bR\twithTable\"9\n" +
+	"\vCloseTunnel\x12\x1a\n" +
+	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x0e\n" +
+	"\x02ip\x18\x02 \x01(\tR\x02ip\"\x10\n" +
 	"\x0eTableChangeDue\"/\n" +
 	"\rWithdrawalDue\x12\x1e\n" +
 	"\n" +

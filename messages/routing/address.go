@@ -28,8 +28,8 @@ const (
 	rangeBits, virtualBits, blockBits = 14, 18, 24
 )
 
-// AutoRanges are the candidates for Auto. They avoid the defaults of Docker, Kubernetes and the large clouds.
-var AutoRanges = []string{"10.212.0.0/14", "10.108.0.0/14", "172.24.0.0/14"}
+// AutoRanges are the candidates for Auto. They avoid the built-in bridge, and the defaults of Docker, Kubernetes and the large clouds.
+var AutoRanges = []string{"10.108.0.0/14", "10.196.0.0/14", "172.24.0.0/14"}
 
 // ParseRange parses the range of a network.
 func ParseRange(text string) (netip.Prefix, error) {
@@ -44,6 +44,18 @@ func ParseRange(text string) (netip.Prefix, error) {
 func Block(network netip.Prefix, index int) netip.Prefix {
 	return netip.PrefixFrom(offset(network, index<<8), blockBits)
 }
+
+// BlockIndex returns the index of the block that contains an address; -1 if there is none.
+func BlockIndex(network netip.Prefix, address netip.Addr) int {
+	if !address.Is4() || !network.Contains(address) || VirtualRange(network).Contains(address) {
+		return -1
+	}
+	first, octets := network.Addr().As4(), address.As4()
+	return int(binary.BigEndian.Uint32(octets[:])-binary.BigEndian.Uint32(first[:])) >> 8
+}
+
+// RangeOf returns the range that contains an IPv4 address.
+func RangeOf(address netip.Addr) netip.Prefix { return netip.PrefixFrom(address, rangeBits).Masked() }
 
 // RouterAddress returns the address of a block's router.
 func RouterAddress(block netip.Prefix) netip.Addr { return offset(block, 1) }

@@ -710,7 +710,7 @@ func (x *Allocation) GetRemovedHosts() []string {
 	return nil
 }
 
-// Response to GET /network.
+// Response to GET /network/state.
 type Network struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Why apps can't join the network; empty if they can.
@@ -720,7 +720,9 @@ type Network struct {
 	// All registered agents and all hosts, sorted by ID.
 	Agents []*AgentState `protobuf:"bytes,3,rep,name=agents" json:"agents,omitempty"`
 	// The members and services; only if requested.
-	Table         *Change `protobuf:"bytes,4,opt,name=table" json:"table,omitempty"`
+	Table *Change `protobuf:"bytes,4,opt,name=table" json:"table,omitempty"`
+	// Marathon has sent its services to this master.
+	ServicesKnown bool `protobuf:"varint,5,opt,name=services_known,json=servicesKnown" json:"services_known,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -781,6 +783,13 @@ func (x *Network) GetTable() *Change {
 		return x.Table
 	}
 	return nil
+}
+
+func (x *Network) GetServicesKnown() bool {
+	if x != nil {
+		return x.ServicesKnown
+	}
+	return false
 }
 
 type AgentState struct {
@@ -940,12 +949,13 @@ const file_routing_routing_proto_rawDesc = "" +
 	"\x05range\x18\x01 \x01(\tR\x05range\x12\x1c\n" +
 	"\tpublisher\x18\x02 \x01(\tR\tpublisher\x12*\n" +
 	"\x05hosts\x18\x03 \x03(\v2\x14.troupe.routing.HostR\x05hosts\x12#\n" +
-	"\rremoved_hosts\x18\x04 \x03(\tR\fremovedHosts\"\xa3\x01\n" +
+	"\rremoved_hosts\x18\x04 \x03(\tR\fremovedHosts\"\xca\x01\n" +
 	"\aNetwork\x12 \n" +
 	"\vunavailable\x18\x01 \x01(\tR\vunavailable\x12\x14\n" +
 	"\x05range\x18\x02 \x01(\tR\x05range\x122\n" +
 	"\x06agents\x18\x03 \x03(\v2\x1a.troupe.routing.AgentStateR\x06agents\x12,\n" +
-	"\x05table\x18\x04 \x01(\v2\x16.troupe.routing.ChangeR\x05table\"\xf5\x01\n" +
+	"\x05table\x18\x04 \x01(\v2\x16.troupe.routing.ChangeR\x05table\x12%\n" +
+	"\x0eservices_known\x18\x05 \x01(\bR\rservicesKnown\"\xf5\x01\n" +
 	"\n" +
 	"AgentState\x12\x19\n" +
 	"\bagent_id\x18\x01 \x01(\tR\aagentId\x12\x1a\n" +

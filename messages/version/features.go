@@ -26,6 +26,7 @@ var Features = []Feature{
 	Moves,
 	{2, "named volumes", "container.volumes.persistent.name", Servers | Agents},
 	{2, "volumes at a path of the image", "container.volumes.persistent.noCopy", Servers | Agents},
+	Network,
 }
 
 // Features of Marathon that aren't fields.
@@ -33,6 +34,9 @@ var (
 	Runs  = Feature{2, "one-off commands of apps", "", Servers}
 	Moves = Feature{2, "moves of instances", "", Servers}
 )
+
+// Network is the network "troupe", whose first use adds entries to the registry.
+var Network = Feature{2, "service names", "", Servers}
 
 // Feature is a field, command or kind of stored entry that requires upgraded nodes.
 type Feature struct {

@@ -23,6 +23,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/internal/membership"
 	"github.com/troupe-project/troupe/actors/framework/journal"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/chronos"
@@ -31,6 +32,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // Chronos is the scheduler. Create it with New.
@@ -56,6 +58,7 @@ type Chronos struct {
 	takenOver int64
 	learning  bool
 
+	network  membership.Link
 	troubles framework.TroubleWatch
 	changed  bool // something has changed since the last check for problems
 	// caller is the sender of the request that is being handled; nil between turns. See access.go.
@@ -102,6 +105,7 @@ func New(config Config) *Chronos {
 func (c *Chronos) Subscribed(s *framework.Session, _ *schedulerv1.Event_Subscribed) {
 	c.suppressed = false
 	c.troubles.Begin(s)
+	c.network.Subscribed(s)
 	if c.learning {
 		s.After(learningTime, &pb.LaunchDue{})
 	}
@@ -159,6 +163,8 @@ func (c *Chronos) Receive(s *framework.Session, msg actors.Message) {
 		c.learning, c.more = false, true // All active runs are known now.
 	case *pb.TroublesDue:
 		c.troubles.Report(s, c.findTroubles(s))
+	case *wire.NetworkJoined, *local.JoinNetworkDue:
+		c.more = c.network.Receive(s, msg) || c.more
 	case *pb.KillDue:
 		c.killDue(s, msg)
 	}
@@ -188,6 +194,7 @@ func (c *Chronos) settle(s *framework.Session) {
 		}
 	}
 	c.journal.Write(s)
+	c.network.Send(s)
 	c.setTimer(s)
 	c.wantOffers(s)
 	c.troubles.Await(s, c.changed, &pb.TroublesDue{})

@@ -35,6 +35,9 @@ func (c *Chronos) putJob(s *framework.Session, msg *pb.PutJob) *pb.Refused {
 			return refused
 		}
 	}
+	if refused := c.checkNetwork(job, before); refused != nil {
+		return refused
+	}
 	if refused := c.confine(job, before); refused != nil {
 		return refused
 	}

@@ -1,6 +1,7 @@
 package chronos
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -57,6 +58,7 @@ func (c *Chronos) place(s *framework.Session, j *job, rooms []*room) {
 	}
 	job := j.record.Job
 	need := amounts{resources.FromFloat(job.Cpus), resources.FromFloat(job.Mem), resources.FromFloat(job.Disk)}
+	joins := networkGroups(job) != nil
 	var constraints []constraint
 	for _, list := range job.Constraints {
 		if parsed, problem := parseConstraint(list); problem == "" {
@@ -70,6 +72,9 @@ func (c *Chronos) place(s *framework.Session, j *job, rooms []*room) {
 		}
 		i := slices.IndexFunc(rooms, func(room *room) bool {
 			j.unused = unsuited(room, need, constraints)
+			if joins && !c.network.Accepts(room.offer.GetAgentId().GetValue()) {
+				j.unused = cmp.Or(c.network.Refusal(), noRouter)
+			}
 			return j.unused == ""
 		})
 		if i < 0 {
@@ -78,7 +83,7 @@ func (c *Chronos) place(s *framework.Session, j *job, rooms []*room) {
 		taken, _ := rooms[i].left.Find(resources.New(scalar("cpus", job.Cpus), scalar("mem", job.Mem), scalar("disk", job.Disk)))
 		rooms[i].left = rooms[i].left.Subtract(taken)
 		run := c.launch(s, j, wish, scheduled, rooms[i].offer)
-		rooms[i].tasks = append(rooms[i].tasks, c.task(job, run, rooms[i].offer, taken))
+		rooms[i].tasks = append(rooms[i].tasks, c.joinNetwork(c.task(job, run, rooms[i].offer, taken), job))
 	}
 }
 

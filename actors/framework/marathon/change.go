@@ -262,6 +262,10 @@ func (m *Marathon) check(p *problems, changes []change, groups map[string]*pb.Gr
 		}
 		m.confine(p, c)
 		m.checkFeatures(p, c)
+		m.checkService(p, c)
+		if refused := m.requireGroups(c); refused != nil {
+			return refused
+		}
 	}
 	m.checkClaims(p, changes)
 	m.checkExclusive(p, changes)

@@ -90,6 +90,7 @@ func (m *Marathon) register(i *instance) {
 
 func (m *Marathon) unregister(i *instance) {
 	m.removeInstance(i.agent)
+	m.noteEndpoint(i)
 	for _, id := range append(i.taskIDs(), i.id(), i.taskID, i.reservation()) {
 		delete(m.instances, id)
 	}
@@ -110,6 +111,7 @@ func (i *instance) taskIDs() []string {
 // keepInstance stores changes of an instance.
 func (m *Marathon) keepInstance(i *instance) {
 	i.app.recount = true
+	m.noteEndpoint(i)
 	m.journal.KeepSource(keyInstance+i.taskID, i)
 }
 

@@ -32,6 +32,7 @@ import (
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // Marathon is the scheduler. Create it with New.
@@ -83,6 +84,7 @@ type Marathon struct {
 	counts    map[string]int64                  // for /metrics, since this instance became the leader
 	common    common                            // of the last task
 	troubles  troubles
+	services  services
 	lostCalls framework.LostCalls
 	// versions are those of the cluster's nodes. They are nil in simulations and offline plans, which allow all features.
 	versions *local.ClusterVersions
@@ -166,6 +168,7 @@ func (m *Marathon) Subscribed(s *framework.Session, event *schedulerv1.Event_Sub
 	}
 	m.sendEvent(s, "scheduler_registered_event", &pb.Event{FrameworkId: event.GetFrameworkId().Value, Master: new(event.GetMasterInfo().GetHostname())})
 	m.troubles.Begin(s)
+	m.services.link.Subscribed(s)
 	m.noteLocalAgents(event.GetMasterInfo())
 	for _, a := range m.apps {
 		for _, i := range a.instances {
@@ -246,6 +249,8 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		m.readinessDue(s, msg.TaskId)
 	case *pb.MinRunningDue:
 		m.minRunningDue(s, msg.TaskId)
+	case *wire.NetworkJoined, *local.JoinNetworkDue:
+		m.receiveNetwork(s, msg)
 	case *pb.Probed:
 		m.probed(s, msg)
 	}
@@ -265,6 +270,7 @@ func (m *Marathon) settle(s *framework.Session) {
 		for id := range m.dirtyApps.All() {
 			m.dirtyApps.Delete(id)
 			if a := m.apps.Get(id); a != nil {
+				m.publishService(a)
 				m.balance(s, a)
 			}
 			m.noteProgress(id)
@@ -272,6 +278,7 @@ func (m *Marathon) settle(s *framework.Session) {
 		m.advance(s)
 	}
 	m.journal.Write(s)
+	m.sendServices(s)
 	m.wantOffers(s)
 	m.watchTroubles(s)
 }

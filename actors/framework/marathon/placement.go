@@ -19,6 +19,7 @@ const (
 	unfulfilledRole
 	unfulfilledConstraint
 	outdatedAgent // not in Marathon
+	noRouter      // not in Marathon
 	noReservation
 	agentMaintenance
 	insufficientCpus
@@ -35,6 +36,7 @@ var descriptions = [reasons]struct{ name, text, lacks string }{
 	unfulfilledRole:         {"UnfulfilledRole", "no resources are offered for its roles", ""},
 	unfulfilledConstraint:   {"UnfulfilledConstraint", "no offered agent meets its constraints", ""},
 	outdatedAgent:           {"OutdatedAgent", "the offered agents must be upgraded for it", ""},
+	noRouter:                {"NoRouter", "no offered agent has a router and a free address on the network troupe", ""},
 	noReservation:           {"NoCorrespondingReservationFound", "the agent with its volumes is not offered", ""},
 	agentMaintenance:        {"AgentMaintenance", "the offered agents are scheduled for maintenance", ""},
 	insufficientCpus:        {"InsufficientCpus", "no agent has enough free CPUs", "cpus"},
@@ -158,6 +160,8 @@ func (m *Marathon) fit(s *framework.Session, a *app, offer *mesos.Offer, room, a
 		return share{}, unfulfilledConstraint
 	case m.isOutdated(s, a, offer):
 		return share{}, outdatedAgent
+	case m.lacksNetwork(a, definition, offer):
+		return share{}, noRouter
 	case a.awaiting() >= a.queue.missing:
 		return share{}, noReservation
 	case inMaintenance(offer, s.Now(), m.config.Draining):

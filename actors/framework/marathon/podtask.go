@@ -52,6 +52,7 @@ func (m *Marathon) groupOf(
 	}
 	executor := executorInfo(definition, id, ports, taken.Protos(), m.config.Bridge)
 	executor.FrameworkId = s.FrameworkID()
+	m.joinNetwork(executor.Container, definition, i.taskID)
 	return &mesos.Offer_Operation{
 		Type:        mesos.Offer_Operation_LAUNCH_GROUP.Enum(),
 		LaunchGroup: &mesos.Offer_Operation_LaunchGroup{Executor: executor, TaskGroup: group},

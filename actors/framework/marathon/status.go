@@ -20,7 +20,7 @@ func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 			return
 		}
 		status := m.status(a, true)
-		status.Rollout = a.rollout()
+		status.Rollout, status.Names = a.rollout(), m.namesOf(a)
 		found.Apps = append(found.Apps, status)
 		s.Reply(found)
 		return

@@ -40,6 +40,7 @@ func (m *Marathon) taskOf(a *app, i *instance, offer *mesos.Offer, taken resourc
 	info.KillPolicy = killPolicy(definition.GetTaskKillGracePeriodSeconds())
 	mountOwnVolumes(definition, i, info)
 	m.mountVolumes(definition, info, true)
+	m.joinNetwork(info.Container, definition, id)
 	m.config.runByExecutor(definition, info)
 	if definition.GetConfined() {
 		confine.Task(info)

@@ -106,7 +106,7 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 	for _, r := range m.roles.All() {
 		for id := range r.waiting.All() {
 			if a := m.apps.Get(id); a != nil && !troubled[id] && a.queue.ready() && now.Sub(a.queue.since) > usualWait {
-				add(a, m.waitTrouble(a))
+				add(a, m.withNetworkRefusal(a, m.waitTrouble(a)))
 			}
 		}
 	}

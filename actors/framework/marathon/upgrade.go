@@ -79,6 +79,9 @@ func requireLevel(definition *pb.App, task *mesos.TaskInfo) {
 // lead, instead of running the app without the fields that it doesn't know.
 func (m *Marathon) keepLevel(a *app) {
 	level := max(levelOf(a.definition(), version.Servers), levelOf(a.current(), version.Servers))
+	if a.record.GetServiceNumber() != 0 && a.serviceDefinition() != nil {
+		level = max(level, version.Network.Level)
+	}
 	switch {
 	case level == a.level:
 	case level == 0:

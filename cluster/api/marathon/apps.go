@@ -213,8 +213,8 @@ func sendDefinitions(w http.ResponseWriter, found *pb.VersionsFound) {
 
 // embeds contains the optional parts of an app that the client requested.
 type embeds struct {
-	tasks, counts, deployments, lastFailure, readiness, rollout bool
-	statsAt                                                     time.Time // time for task statistics; zero: not requested
+	tasks, counts, deployments, lastFailure, readiness, rollout, names bool
+	statsAt                                                            time.Time // time for task statistics; zero: not requested
 }
 
 func (e embeds) wantsTasks() bool { return e.tasks || !e.statsAt.IsZero() }
@@ -229,6 +229,8 @@ func (g *Gateway) embedsOf(r *http.Request) embeds {
 			e.lastFailure = true
 		case "readiness":
 			e.readiness = true
+		case "names":
+			e.names = true
 		case "rollout":
 			e.rollout = true
 		case "taskStats":

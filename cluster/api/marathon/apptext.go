@@ -68,6 +68,9 @@ func (g *Gateway) appendApp(text []byte, status *pb.AppStatus, e embeds) []byte 
 	if e.readiness {
 		rare("readinessCheckResults", objectsOf(status.Readiness))
 	}
+	if names := status.Names; e.names && names != nil {
+		rare("names", object{"address": names.GetAddress(), "names": names.Names, "groups": names.Groups})
+	}
 	if e.rollout && status.Rollout != nil {
 		rare("rollout", rolloutJSON(status.Rollout))
 	}

@@ -54,7 +54,7 @@ func newAppRunCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		checked, err := given.addImageDefaults(command.Context(), app, way.marathonAddress)
+		checked, err := given.addImageDefaults(command, app, way.marathonAddress)
 		if err != nil {
 			return err
 		}
@@ -86,7 +86,7 @@ func newAppUpdateCommand() *cobra.Command {
 			return err
 		}
 		if len(app) == 1 {
-			return cli.UsageError{Err: errors.New("nothing to change; set --file, --command, --instances, --cpus, --mem, --env, --image, --port or --health")}
+			return cli.UsageError{Err: errors.New("nothing to change; set --file, --command, --instances, --cpus, --mem, --env, --image, --network, --port or --health")}
 		}
 		// PATCH, because PUT would create a new app if the ID is misspelled.
 		return way.rollOut(command, "PATCH", id, app)
@@ -138,7 +138,7 @@ func newAppShowCommand() *cobra.Command {
 	command.ValidArgsFunction = way.complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
-			app, err := way.app(ctx, args[0])
+			app, err := way.appWith(ctx, args[0], "?embed=app.names")
 			if err != nil {
 				return cli.Listed{}, err
 			}
@@ -151,6 +151,7 @@ func newAppShowCommand() *cobra.Command {
 
 func (a shownApp) print(out io.Writer, waits map[string]string) error {
 	fmt.Fprintf(out, "%s: %d of %d instances running, %s\n", cli.Printable(a.ID), a.TasksRunning, a.Instances, a.status(waits))
+	a.Names.print(out)
 	if failure := a.LastTaskFailure; failure.State != "" {
 		fmt.Fprintf(out, "last failure, at %s on %s: %s %s\n", failure.Timestamp, cli.Printable(failure.Host), failure.State, cli.Printable(text.FirstLine(failure.Message)))
 	}
@@ -235,6 +236,7 @@ type appFields struct {
 	HealthChecks                          []struct{ Protocol string }
 	Deployments                           []struct{ ID string }
 	Version                               string
+	Names                                 shownNames // on request
 	LastTaskFailure                       struct{ Host, Message, State, TaskID, Timestamp, Version string }
 	Rollout                               struct{ Ready, Failures int } // of the instances of this version, on request
 	Tasks                                 []struct {

@@ -16,13 +16,16 @@ import (
 
 // appFlags defines an app by a file, by flags, which take precedence, or by both.
 type appFlags struct {
-	set    *flags.Set
-	file   *string
-	values map[string]any // by flag name
-	env    *[]string
-	image  *string
-	port   *uint16
-	health *string
+	set     *flags.Set
+	file    *string
+	values  map[string]any // by flag name
+	env     *[]string
+	image   *string
+	port    *uint16
+	health  *string
+	network networkFlags
+	// hasNetwork is set by read if the file or a flag chooses the network.
+	hasNetwork *bool
 }
 
 // defineApp defines the flags with the defaults of the app; 0: no default.
@@ -33,6 +36,7 @@ func defineApp(set *flags.Set, instances uint32, cpus, mem float64) appFlags {
 		"cpus":      set.Float64("cpus", cpus, "CPUs per instance"),
 		"mem":       set.Float64("mem", mem, "memory per instance, in MB"),
 	}, env: set.FlagSet.StringArray("env", nil, "environment variable, NAME=VALUE; can be repeated"),
+		network: defineNetwork(set), hasNetwork: new(bool),
 		image:  set.Text("image", "", "Docker image for the instances"),
 		port:   set.Uint16("port", 0, "port of the program in the image; each instance gets its own port on the host that leads to it"),
 		health: set.Text("health", "", "path for HTTP health checks, such as /health")}
@@ -58,28 +62,29 @@ func (f appFlags) read(command *cobra.Command, args []string, marathon marathonA
 	if id, _ = app["id"].(string); id == "" {
 		return "", nil, cli.UsageError{Err: errors.New("missing app id: set it as an argument, or as \"id\" in the file")}
 	}
-	if err := f.addCurrent(command.Context(), app, marathon, kept); err != nil {
+	*f.hasNetwork = f.network.changed() || app["networks"] != nil
+	if err := f.addCurrent(command.Context(), app, marathon, append(kept, "networks")); err != nil {
 		return "", nil, err
 	}
 	if err := f.addParts(app); err != nil {
 		return "", nil, cli.UsageError{Err: err}
 	}
-	return id, app, nil
+	return id, app, f.network.apply(command.Context(), app, marathon)
 }
 
 // addImageDefaults makes a new app with --image behave like `docker run`: it gets its own network and the health check of
 // its image, unless the definition has others. It reports whether it added the check.
-func (f appFlags) addImageDefaults(ctx context.Context, app map[string]any, marathon marathonAddress) (checked bool, err error) {
+func (f appFlags) addImageDefaults(command *cobra.Command, app map[string]any, marathon marathonAddress) (checked bool, err error) {
 	container, _ := app["container"].(map[string]any)
 	if *f.image == "" || container["type"] != "DOCKER" {
 		return false, nil
 	}
-	if _, err := marathon.app(ctx, fmt.Sprint(app["id"])); !cli.IsNotFound(err) {
+	if _, err := marathon.app(command.Context(), fmt.Sprint(app["id"])); !cli.IsNotFound(err) {
 		return false, err
 	}
 	has := func(name string) bool { return app[name] != nil }
-	if !slices.ContainsFunc([]string{"networks", "portDefinitions", "ports", "ipAddress"}, has) && object(container, "docker")["network"] == nil {
-		app["networks"] = []any{map[string]any{"mode": "container/bridge"}}
+	if !*f.hasNetwork && !slices.ContainsFunc([]string{"portDefinitions", "ports", "ipAddress"}, has) && object(container, "docker")["network"] == nil {
+		app["networks"] = defaultNetwork(command, marathon)
 	}
 	if has("healthChecks") {
 		return false, nil
@@ -91,6 +96,7 @@ func (f appFlags) addImageDefaults(ctx context.Context, app map[string]any, mara
 // addCurrent adds those of the fields that flags change in part, unless the file contains them or the app is new.
 func (f appFlags) addCurrent(ctx context.Context, app map[string]any, marathon marathonAddress, fields []string) error {
 	changed := map[string]bool{"env": len(*f.env) > 0, "container": *f.image != "" || *f.port != 0}
+	changed["networks"] = *f.port != 0 || f.network.changed()
 	fields = slices.DeleteFunc(fields, func(name string) bool { return !changed[name] || app[name] != nil })
 	if len(fields) == 0 {
 		return nil
@@ -148,7 +154,9 @@ func (f appFlags) addParts(app map[string]any) error {
 			return errors.New("flag --port requires --image; other programs listen on the port in the variable PORT0")
 		}
 		container["portMappings"] = []any{map[string]any{"containerPort": *f.port, "hostPort": 0}}
-		app["networks"] = []any{map[string]any{"mode": "container/bridge"}}
+		if sharedEntry(app) == nil {
+			app["networks"] = bridgeNetwork()
+		}
 	}
 	if *f.health != "" {
 		if !strings.HasPrefix(*f.health, "/") {

@@ -155,6 +155,7 @@ func (w waiting) explain(app shownApp, e *explain.Explanation) {
 var shortages = map[string]struct{ text, advice string }{
 	"UnfulfilledRole":                 {"had no resources of an accepted role", "Check its acceptedResourceRoles."},
 	"OutdatedAgent":                   {"were from agents whose version doesn't support the app's definition", "Upgrade Troupe on the agents' hosts"},
+	"NoRouter":                        {"were from agents without a router or a free address on the network troupe", "Show the reason: troupe trouble"},
 	"UnfulfilledConstraint":           {"were from agents that its constraints exclude", "Compare its constraints with the agents' attributes: troupe agents"},
 	"NoCorrespondingReservationFound": {"were not from the agent with its volumes", "It can only run on that agent."},
 	"AgentMaintenance":                {"were from agents with upcoming maintenance", "Show the schedule: troupe maintenance"},

@@ -27,6 +27,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/isolators"
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
 // localFlags configure a cluster in a single process.
@@ -286,6 +287,9 @@ func (f *localFlags) masterOptions(workDir string, port uint16, log zerolog.Logg
 		}
 		if !masterFlags.set.Changed("agent_reregister_timeout") {
 			options.Master.AgentReregisterTimeoutNanos = new(int64(agentReturnTimeout))
+		}
+		if !masterFlags.set.Changed("network_range") && os.Geteuid() == 0 {
+			options.Master.NetworkRange = routing.Auto
 		}
 		all = append(all, options)
 	}

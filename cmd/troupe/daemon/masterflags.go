@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/hooks"
 	"github.com/troupe-project/troupe/cmd/node"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/units"
 )
 
@@ -77,6 +78,9 @@ func newMasterFlags(set *flags.Set) *masterFlags {
 	set.PercentageVar(master.RecoveryAgentRemovalLimit, "recovery_agent_removal_limit", "maximum share of agents missing after a failover; the master exits if it is exceeded")
 	set.BoolVar(&master.RequireAgentDomain, "require_agent_domain", "reject agents without a fault domain")
 
+	set.TextFunc("network_range", "", "addresses of the network troupe, on which apps reach each other by name: auto, or a /14; empty: no such network",
+		flags.Into(&master.NetworkRange, parseNetworkRange))
+
 	set.Section("Limits")
 	set.TextFunc("max_executors_per_agent", "", "number of executors on an agent from which it gets no more offers; each command task has its own executor",
 		flags.Into(&master.MaxExecutorsPerAgent, parseExecutorLimit))
@@ -144,4 +148,11 @@ func inFlag(name string, err error) error {
 		return nil
 	}
 	return fmt.Errorf("flag --%s: %w", name, err)
+}
+
+func parseNetworkRange(text string) (_ string, err error) {
+	if text != "" && text != routing.Auto {
+		_, err = routing.ParseRange(text)
+	}
+	return text, err
 }

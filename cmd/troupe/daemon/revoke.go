@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -25,7 +26,8 @@ func newRevokeCommand() *cobra.Command {
 		Long: `Revoke the credentials and the certificate of a host that joined the cluster with ` + "`troupe join`" + `, and all tokens of ` + "`troupe invite`" + `.
 Run this command on the host of the master where the host joined. With a new token, it can join again.
 
-The host's agent remains connected, and its tasks continue. ` + "`troupe drain --mark_gone`" + ` removes it.
+The host's agent remains connected, and its tasks continue, but its tunnel on the network troupe is closed.
+` + "`troupe drain --mark_gone`" + ` removes it.
 
 HOST can also be the name of a client from ` + "`troupe invite --client`" + `.`,
 		Example: "  sudo troupe revoke host2",
@@ -35,7 +37,7 @@ HOST can also be the name of a client from ` + "`troupe invite --client`" + `.`,
 		if err := checkMaster(); err != nil {
 			return err
 		}
-		name, isClient, err := joinedHost(args[0])
+		name, address, err := joinedHost(args[0])
 		if err != nil {
 			return err
 		}
@@ -66,6 +68,13 @@ HOST can also be the name of a client from ` + "`troupe invite --client`" + `.`,
 				errs = append(errs, fmt.Errorf("master %s still accepts %s; run this command again: %w", master.Address, name, err))
 			}
 		}
+		isClient := address == ""
+		if !isClient {
+			query := url.Values{"hostname": {name}, "ip": {address}}
+			if err := leader.Exchange(ctx, http.MethodPost, "/network/revoke?"+query.Encode(), nil, nil); err != nil && !cli.IsNotFound(err) {
+				errs = append(errs, fmt.Errorf("the tunnel of %s is still open; run this command again: %w", name, err))
+			}
+		}
 		if err := errors.Join(errs...); err != nil {
 			return err
 		}
@@ -79,16 +88,16 @@ HOST can also be the name of a client from ` + "`troupe invite --client`" + `.`,
 	return command
 }
 
-// joinedHost returns the name with which a host joined, or a client was invited.
-func joinedHost(text string) (name string, isClient bool, err error) {
+// joinedHost returns the name with which a host joined, or a client was invited. A client has no address.
+func joinedHost(text string) (name, address string, err error) {
 	joined, err := invitation.Directory(sslDir).Joined()
 	if err != nil {
-		return "", false, err
+		return "", "", err
 	}
 	for name, address := range joined {
 		if text == name || text == address && address != "" {
-			return name, address == "", nil
+			return name, address, nil
 		}
 	}
-	return "", false, cli.NotFound(fmt.Errorf("no host %s has joined at this master; hosts: %s", cli.Printable(text), cli.Printable(strings.Join(slices.Sorted(maps.Keys(joined)), ", "))))
+	return "", "", cli.NotFound(fmt.Errorf("no host %s has joined at this master; hosts: %s", cli.Printable(text), cli.Printable(strings.Join(slices.Sorted(maps.Keys(joined)), ", "))))
 }

@@ -112,6 +112,7 @@ A schedule is a cron expression, such as "30 2 * * *", or an ISO 8601 repeating 
 		"retries":          set.Uint("retries", 2, "number of retries after a failure"),
 		"runAsUser":        set.Text("user", "", "user to run the command as"),
 	}
+	network := defineNetwork(set)
 	named := map[string]string{"scheduleTimeZone": "zone", "runAsUser": "user"}
 	command.RunE = func(command *cobra.Command, args []string) error {
 		job := map[string]any{}
@@ -143,6 +144,9 @@ A schedule is a cron expression, such as "30 2 * * *", or an ISO 8601 repeating 
 			kind = "dependency"
 		case job["schedule"] == nil:
 			return cli.UsageError{Err: errors.New("flag --schedule or --after is required")}
+		}
+		if err := network.apply(command.Context(), job, way.configured); err != nil {
+			return err
 		}
 		if _, err := way.send(command.Context(), "POST", kind, job); err != nil {
 			return cli.ForScripts(err)

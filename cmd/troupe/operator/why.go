@@ -25,6 +25,7 @@ func newWhyCommand() *cobra.Command {
 		Short: "Explain why a framework, task, app, job or agent is idle or waiting",
 		Long: "Explain why a framework gets no offers, why a task does not start or keeps failing, why resources of an agent are unused, or what a\n" +
 			"Marathon app or Chronos job is waiting for. The argument is an id, a name or a hostname; everything that matches is explained.",
+		Example: "  troupe why /shop/web\n  troupe why /shop/web --to=db:5432",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 || args[0] == "" {
 				return cli.UsageError{Err: errors.New("expected one argument: the id or name of a framework, task, agent, app or job")}
@@ -35,13 +36,19 @@ func newWhyCommand() *cobra.Command {
 	set := flags.On(command.Flags())
 	marathons, chronos := apps.DefineMarathons(set), jobs.DefineChronos(set)
 	format := defineFormat(set)
+	to := set.Text("to", "", "explain why the app can't reach this NAME:PORT on the network troupe")
 	var cluster *cli.Cluster
 	cluster = cli.WithLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		asJSON, err := format()
 		if err != nil {
 			return err
 		}
-		found, err := explainName(command.Context(), leader, marathons.In(cluster), chronos.In(cluster), args[0])
+		var found []*explain.Explanation
+		if set.Changed("to") {
+			found, err = explainConnection(command.Context(), leader, args[0], *to)
+		} else {
+			found, err = explainName(command.Context(), leader, marathons.In(cluster), chronos.In(cluster), args[0])
+		}
 		if err != nil {
 			return err
 		}
@@ -81,6 +88,19 @@ func explainName(ctx context.Context, leader cli.Endpoint, marathons apps.Marath
 	}
 	return nil, cli.NotFound(fmt.Errorf("%s has no framework, task or agent %s, or its version does not support this command; "+
 		"tasks are known from their launch, so check the framework for earlier ones. For apps: %w. For jobs: %w", leader.Name(), name, without, withoutJob))
+}
+
+// explainConnection names the first step that fails between an app and a name on the network "troupe".
+func explainConnection(ctx context.Context, leader cli.Endpoint, app, to string) ([]*explain.Explanation, error) {
+	if _, err := explain.ParseConnection(app, to); err != nil {
+		return nil, cli.UsageError{Err: fmt.Errorf("flag --to: %w", err)}
+	}
+	var answer explain.Answer
+	err := leader.Get(ctx, "/network/explain?"+url.Values{"app": {app}, "to": {to}}.Encode(), &answer)
+	if refused, is := errors.AsType[*cli.HTTPError](err); is && refused.Status == http.StatusNotFound {
+		err = fmt.Errorf("%s has no network troupe; upgrade the masters", leader.Name())
+	}
+	return answer.Explanations, err
 }
 
 // lastErrorLines returns the last lines of a failed task's error output, which usually contain the cause.

@@ -1,0 +1,265 @@
+package marathon
+
+import (
+	"net/netip"
+	"slices"
+	"strconv"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/internal/membership"
+	"github.com/troupe-project/troupe/actors/ordered"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+// An app or pod on the network "troupe" is a service with a virtual address. Marathon publishes the services and their
+// running instances through the master. The number of the address stays in the app's record as long as that exists.
+
+// services is Marathon's state of the network "troupe".
+type services struct {
+	link membership.Link
+	// changed contains the task IDs of instances whose endpoints may have changed in this turn.
+	//
+	// Invariant: it is empty.
+	changed ordered.Map[string, bool]
+}
+
+// sharedNetwork returns a definition's entry for the network "troupe"; nil if it has none.
+func sharedNetwork(definition *pb.App) *pb.Network {
+	for _, network := range definition.GetNetworks() {
+		if network.GetMode() == modeContainer && network.GetName() == routing.Name {
+			return network
+		}
+	}
+	return nil
+}
+
+// networkGroups returns the groups of a definition on the network "troupe"; nil if it is not on that network.
+func networkGroups(definition *pb.App) []string {
+	network := sharedNetwork(definition)
+	if network == nil {
+		return nil
+	}
+	return routing.Groups(network.Labels[routing.GroupsLabel], appid.Parent(definition.GetId()))
+}
+
+// checkService validates the labels of the network, unless they are unchanged: a CNI network of the same name may
+// have its own rules.
+func (m *Marathon) checkService(p *problems, c change) {
+	network, before := sharedNetwork(c.after), sharedNetwork(c.before)
+	if network == nil {
+		return
+	}
+	at := "/networks(" + strconv.Itoa(slices.Index(c.after.Networks, network)) + ")/labels/"
+	differs := func(label string) bool { return before == nil || before.Labels[label] != network.Labels[label] }
+	if err := routing.CheckAliases(network.Labels[routing.AliasesLabel]); err != nil && differs(routing.AliasesLabel) {
+		p.add(at+routing.AliasesLabel, "%v", err)
+	}
+	if err := routing.CheckGroups(networkGroups(c.after)); err != nil && differs(routing.GroupsLabel) {
+		p.add(at+routing.GroupsLabel, "%v", err)
+	}
+}
+
+// requireGroups refuses a change that adds an app or its aliases to network groups in which the sender may not deploy.
+// The app's own group needs no further permission.
+func (m *Marathon) requireGroups(c change) *pb.Refused {
+	had := networkGroups(c.before)
+	if sharedNetwork(c.before).GetLabels()[routing.AliasesLabel] != sharedNetwork(c.after).GetLabels()[routing.AliasesLabel] {
+		had = nil
+	}
+	for _, group := range networkGroups(c.after) {
+		if group == appid.Parent(c.id) || slices.Contains(had, group) {
+			continue
+		}
+		if err := m.rights().Require(rights.Deployer, group); err != nil {
+			return refuse(forbidden, "%s can't join the network group %s: %v", c.id, group, err)
+		}
+	}
+	return nil
+}
+
+// serviceDefinition returns the definition that determines an app's names; nil if the app is not on the network.
+func (a *app) serviceDefinition() *pb.App {
+	for _, definition := range []*pb.App{a.current(), a.definition()} {
+		if sharedNetwork(definition) != nil {
+			return definition
+		}
+	}
+	if a.record.GetServiceNumber() != 0 && !a.record.GetDeleted() { // The app may be leaving the network.
+		for _, i := range a.instances {
+			if definition := a.at(i.made.version); sharedNetwork(definition) != nil {
+				return definition
+			}
+		}
+	}
+	return nil
+}
+
+// publishService publishes or removes the service of a changed app.
+func (m *Marathon) publishService(a *app) {
+	link, definition := &m.services.link, a.serviceDefinition()
+	if definition != nil && a.record.GetServiceNumber() == 0 {
+		if link.Join(); link.Enabled() && link.Refusal() == "" {
+			m.assignNumber(a)
+		}
+	}
+	if a.record.GetServiceNumber() == 0 {
+		return
+	}
+	wasPublished := link.Services().Services[a.id()] != nil
+	if definition == nil {
+		link.Publish(&routing.Change{RemovedServices: []string{a.id()}})
+	} else {
+		link.Publish(&routing.Change{Services: []*routing.Service{{
+			Id: a.id(), Number: a.record.GetServiceNumber(), Groups: networkGroups(definition),
+			Names: routing.Names(a.id(), sharedNetwork(definition).Labels[routing.AliasesLabel]),
+		}}})
+	}
+	if wasPublished != (definition != nil) {
+		for _, i := range a.instances {
+			m.noteEndpoint(i)
+		}
+	}
+}
+
+// assignNumber gives an app the number after the highest one, so that cached addresses of deleted apps are reused late.
+// If that is the last one, it takes the first free one.
+func (m *Marathon) assignNumber(a *app) {
+	var number uint32
+	for _, other := range m.apps {
+		number = max(number, other.record.GetServiceNumber())
+	}
+	for _, record := range m.past.All() {
+		number = max(number, record.GetServiceNumber())
+	}
+	if number++; number > routing.MaxServices {
+		if number = m.freeNumber(); number == 0 {
+			return
+		}
+	}
+	a.record.ServiceNumber = &number
+	m.keep(a)
+}
+
+// freeNumber returns the first number that no app or remembered app has; 0 if there is none.
+func (m *Marathon) freeNumber() uint32 {
+	taken := make([]bool, routing.MaxServices+1)
+	for _, a := range m.apps {
+		taken[a.record.GetServiceNumber()] = true
+	}
+	for _, record := range m.past.All() {
+		taken[record.GetServiceNumber()] = true
+	}
+	return uint32(slices.Index(taken[1:], false) + 1)
+}
+
+// restoreServices replaces the published services even if none is left, since the removal of the last one may be lost.
+func (m *Marathon) restoreServices() {
+	for _, record := range m.past.All() {
+		if record.GetServiceNumber() != 0 {
+			m.services.link.Publish(&routing.Change{})
+		}
+	}
+}
+
+// noteEndpoint marks an instance that has changed or is about to be removed.
+func (m *Marathon) noteEndpoint(i *instance) {
+	if i.app.record.GetServiceNumber() != 0 {
+		m.services.changed.Set(i.taskID, true)
+	}
+}
+
+// sendServices ends a turn. An unreachable instance remains an endpoint until it is given up, because only the master
+// may be unable to reach it.
+func (m *Marathon) sendServices(s *framework.Session) {
+	link := &m.services.link
+	if m.services.changed.Len() > 0 {
+		change := &routing.Change{}
+		for id := range m.services.changed.All() {
+			m.services.changed.Delete(id)
+			i := m.instances[id]
+			if i != nil && i.taskID == id && (i.runs() || i.isUnreachable()) && !i.record.GetKilling() && !i.record.GetInactive() &&
+				link.Services().Services[i.app.id()] != nil {
+				change.Endpoints = append(change.Endpoints, &routing.Endpoint{Instance: id, Service: i.app.id(), Ready: i.ready()})
+			} else {
+				change.RemovedEndpoints = append(change.RemovedEndpoints, id)
+			}
+		}
+		link.Publish(change)
+	}
+	link.Send(s)
+}
+
+// receiveNetwork handles the messages of the link, and requests offers for the apps that have waited for its answer.
+func (m *Marathon) receiveNetwork(s *framework.Session, msg actors.Message) {
+	if !m.services.link.Receive(s, msg) {
+		return
+	}
+	for _, a := range m.apps {
+		if a.record.GetServiceNumber() == 0 && a.serviceDefinition() != nil {
+			m.markDirty(a.id())
+		}
+	}
+	for _, r := range m.roles.All() {
+		r.more = true
+	}
+}
+
+// lacksNetwork reports whether a definition needs the network "troupe", and the agent of the offer can't provide it.
+func (m *Marathon) lacksNetwork(a *app, definition *pb.App, offer *mesos.Offer) bool {
+	if sharedNetwork(definition) == nil {
+		return false
+	}
+	link := &m.services.link
+	return !link.Accepts(offer.GetAgentId().GetValue()) || link.Enabled() && a.record.GetServiceNumber() == 0
+}
+
+// joinNetwork completes the container of a task or pod for the network "troupe". Without an instance, the container is
+// only a client.
+func (m *Marathon) joinNetwork(container *mesos.ContainerInfo, definition *pb.App, instance string) {
+	joined := routing.Joined(container)
+	if joined == nil || sharedNetwork(definition) == nil || !m.services.link.Enabled() {
+		return
+	}
+	service := ""
+	if instance != "" {
+		service = definition.GetId()
+	}
+	joined.Labels = labels(sharedNetwork(definition).Labels) // Containers of type DOCKER have none on other networks.
+	routing.Describe(joined, networkGroups(definition), service, instance)
+}
+
+// resolveService returns the ID of the app that a name means for the instances of an app; empty if there is none.
+func (m *Marathon) resolveService(from *pb.App, name string) string {
+	groups := networkGroups(from)
+	if groups == nil {
+		groups = []string{appid.Parent(from.GetId())}
+	}
+	return m.services.link.Services().Resolve(groups, name).GetId()
+}
+
+// namesOf returns how clients reach an app; nil if it is not a service.
+func (m *Marathon) namesOf(a *app) *pb.ServiceNames {
+	service := m.services.link.Services().Services[a.id()]
+	if service == nil {
+		return nil
+	}
+	names := &pb.ServiceNames{Names: append(slices.Clip(service.Names), routing.FullName(a.id())), Groups: service.Groups}
+	if whole, err := netip.ParsePrefix(m.services.link.Range()); err == nil {
+		names.Address = routing.VirtualAddress(whole, service.Number).String()
+	}
+	return names
+}
+
+// withNetworkRefusal replaces the reason why an app waits if the master refuses the network.
+func (m *Marathon) withNetworkRefusal(a *app, waits *trouble.Trouble) *trouble.Trouble {
+	if refusal := m.services.link.Refusal(); refusal != "" && sharedNetwork(a.current()) != nil {
+		waits.Text = "app " + a.id() + " is waiting: " + refusal
+	}
+	return waits
+}

@@ -1,0 +1,312 @@
+package master
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/image"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/wire"
+)
+
+// Limits for the report of a router.
+const (
+	maxReportSize = 256 << 10
+	publicKeySize = 32
+)
+
+// recoverNetwork loads the range and the blocks. It must follow recoverAgents.
+func (m *Master) recoverNetwork(ctx actors.Context, stored *routing.Allocation) {
+	n, wanted := &m.network, m.config.GetNetworkRange()
+	if stored.GetRange() == "" || wanted == "" {
+		return
+	}
+	n.addressRange, n.publisher, n.blocks = stored.Range, stored.Publisher, map[string]*routing.Host{}
+	if wanted != routing.Auto && wanted != stored.Range {
+		ctx.Log().Warn().Str("before", stored.Range).Str("now", wanted).Msg("--network_range has changed; the tasks on the network will be replaced")
+		n.addressRange = wanted
+		change := &routing.Allocation{Range: wanted}
+		for _, host := range stored.Hosts {
+			change.RemovedHosts = append(change.RemovedHosts, host.AgentId)
+		}
+		m.allocate(ctx, change, actors.PID{})
+		return
+	}
+	for _, host := range stored.Hosts {
+		n.blocks[host.AgentId] = host
+		n.departed = append(n.departed, host.AgentId) // The last master may have ended before it released the block.
+		if index := n.indexOf(host.Block); index >= n.nextBlock {
+			n.nextBlock = index + 1
+		}
+	}
+	n.publishHosts(stored)
+}
+
+// indexOf returns the index of a block; -1 if it is not in the range.
+func (n *network) indexOf(block string) int {
+	whole, _ := netip.ParsePrefix(n.addressRange)
+	parsed, _ := netip.ParsePrefix(block)
+	return routing.BlockIndex(whole, parsed.Addr())
+}
+
+// whyNoRouter returns why the sender of a report can't be a host; empty if it can.
+func whyNoRouter(report *routing.RouterReport) string {
+	switch _, err := netip.ParseAddrPort(report.GetEndpoint()); {
+	case report == nil:
+		return "its router is starting"
+	case report.Cni:
+		return "it has a CNI network named " + routing.Name
+	case report.Unavailable != "":
+		return "it can't run a router: " + report.Unavailable
+	case err != nil || len(report.PublicKey) != publicKeySize:
+		return "its router reported no valid address or key"
+	}
+	return ""
+}
+
+// routerOf returns the router of the agent that sent the current message; nil if the agent is not registered.
+func (m *Master) routerOf(ctx actors.Context, id string) *router {
+	if m.agentAt(ctx, id) == nil || m.config.GetNetworkRange() == "" {
+		return nil
+	}
+	r := m.network.routers.Get(id)
+	if r == nil || r.pid != ctx.Sender() {
+		r = &router{pid: ctx.Sender(), needsTable: true}
+		m.network.routers.Set(id, r)
+	}
+	return r
+}
+
+func (m *Master) updateRouter(ctx actors.Context, msg *wire.UpdateRouter) {
+	n, r := &m.network, m.routerOf(ctx, msg.AgentId)
+	if r == nil {
+		return
+	}
+	if r.report = msg.Report; proto.Size(msg.Report) > maxReportSize {
+		r.report = &routing.RouterReport{Unavailable: fmt.Sprintf("its report exceeds %d bytes", maxReportSize)}
+	}
+	r.needsTable = r.needsTable || msg.NeedsTable
+	n.reopen, n.due = true, n.due || r.needsTable
+	if n.addressRange != "" {
+		m.admitHosts(ctx, &routing.Allocation{}, msg.AgentId)
+	}
+}
+
+// chooseRange returns the range for a network that is not used yet; empty while no agent can run a router.
+func (m *Master) chooseRange() (string, error) {
+	var routes []string
+	var claimed netip.Addr
+	usable := false
+	for _, r := range m.network.routers.All() {
+		usable = usable || whyNoRouter(r.report) == ""
+		routes = append(routes, r.report.GetRoutes()...)
+		if r.claim.IsValid() {
+			claimed = r.claim
+		}
+	}
+	switch wanted := m.config.GetNetworkRange(); {
+	case !usable:
+		return "", nil
+	case wanted != routing.Auto:
+		return wanted, nil
+	case claimed.IsValid(): // The registry was restored from a backup that is older than the network.
+		return routing.RangeOf(claimed).String(), nil
+	}
+	for _, candidate := range routing.AutoRanges {
+		if len(routing.Overlapping(netip.MustParsePrefix(candidate), routes)) == 0 {
+			return candidate, nil
+		}
+	}
+	return "", fmt.Errorf("routes of the agents overlap each of %s; set --network_range of the masters to an unused /14", strings.Join(routing.AutoRanges, ", "))
+}
+
+// startNetwork chooses the range and assigns the first blocks, if an agent can run a router.
+func (m *Master) startNetwork(ctx actors.Context) (err error) {
+	n := &m.network
+	if n.addressRange, err = m.chooseRange(); n.addressRange == "" {
+		return err
+	}
+	ctx.Log().Info().Str("range", n.addressRange).Msg("starting the network " + routing.Name)
+	n.blocks = map[string]*routing.Host{}
+	m.admitHosts(ctx, &routing.Allocation{Range: n.addressRange}, n.routerIDs()...)
+	return nil
+}
+
+// routerIDs returns the agents with routers. Those that claim a block come first.
+func (n *network) routerIDs() []string {
+	var claiming, others []string
+	for id, r := range n.routers.All() {
+		if r.claim.IsValid() {
+			claiming = append(claiming, id)
+		} else {
+			others = append(others, id)
+		}
+	}
+	return append(claiming, others...)
+}
+
+// admitHosts gives agents a block or updates their hosts, and stores the result together with the given change.
+func (m *Master) admitHosts(ctx actors.Context, change *routing.Allocation, ids ...string) {
+	n := &m.network
+	for _, id := range ids {
+		r, a := n.routers.Get(id), m.agents.Get(id)
+		if a == nil || whyNoRouter(r.report) != "" || n.revoked[a.pid.Address] {
+			continue
+		}
+		host := &routing.Host{AgentId: id, Hostname: a.hostname(), Block: n.blocks[id].GetBlock(), Endpoint: r.report.Endpoint, PublicKey: r.report.PublicKey}
+		if proto.Equal(host, n.blocks[id]) {
+			continue
+		}
+		// A host that registers with a new ID keeps its key. WireGuard identifies peers by their keys.
+		twin := n.withKey(host)
+		if other := m.agents.Get(twin.GetAgentId()); other != nil && other.connected {
+			continue
+		}
+		if host.Block == "" {
+			if host.Block = n.freeBlock(r.claim); host.Block == "" {
+				continue
+			}
+		}
+		if twin != nil {
+			n.setHost(change, withoutKey(twin))
+		}
+		n.setHost(change, host)
+	}
+	if proto.Size(change) > 0 {
+		m.allocate(ctx, change, actors.PID{})
+	}
+}
+
+func (n *network) setHost(change *routing.Allocation, host *routing.Host) {
+	n.blocks[host.AgentId] = host
+	change.Hosts = append(change.Hosts, host)
+}
+
+// withKey returns another host with the same public key, or nil.
+func (n *network) withKey(host *routing.Host) *routing.Host {
+	for id, other := range n.blocks { // any order: keys are unique
+		if id != host.AgentId && bytes.Equal(other.PublicKey, host.PublicKey) {
+			return other
+		}
+	}
+	return nil
+}
+
+func withoutKey(host *routing.Host) *routing.Host {
+	return &routing.Host{AgentId: host.AgentId, Hostname: host.Hostname, Block: host.Block, Endpoint: host.Endpoint}
+}
+
+// freeBlock returns the block of the claimed address if it is free, or else the next free one in rotation; empty if
+// there is none.
+func (n *network) freeBlock(claim netip.Addr) string {
+	whole, taken := netip.MustParsePrefix(n.addressRange), map[string]bool{}
+	for _, host := range n.blocks { // any order: the result is a set
+		taken[host.Block] = true
+	}
+	if index := routing.BlockIndex(whole, claim); index >= 0 && !taken[routing.Block(whole, index).String()] {
+		return routing.Block(whole, index).String()
+	}
+	for range routing.MaxHosts {
+		block := routing.Block(whole, n.nextBlock%routing.MaxHosts).String()
+		if n.nextBlock = n.nextBlock%routing.MaxHosts + 1; !taken[block] {
+			return block
+		}
+	}
+	return ""
+}
+
+// releaseBlocks removes the hosts of agents that were permanently removed. Unreachable agents keep theirs.
+func (m *Master) releaseBlocks(ctx actors.Context) {
+	n, change := &m.network, &routing.Allocation{}
+	for _, id := range n.departed {
+		if m.policyOf(id) != nil {
+			continue
+		}
+		n.routers.Delete(id)
+		if n.blocks[id] != nil {
+			delete(n.blocks, id)
+			change.RemovedHosts = append(change.RemovedHosts, id)
+		}
+	}
+	if n.departed, n.reopen = nil, true; len(change.RemovedHosts) > 0 {
+		m.admitHosts(ctx, change, n.routerIDs()...) // Others may have waited for a block or a key.
+	}
+}
+
+// closeTunnel removes the agents of a revoked host from the table. They keep their blocks, since their tasks still run.
+func (m *Master) closeTunnel(ctx actors.Context, msg *local.CloseTunnel) {
+	n, change := &m.network, &routing.Allocation{}
+	matches := func(hostname, ip string) bool {
+		return hostname != "" && hostname == msg.Hostname || ip != "" && ip == msg.Ip
+	}
+	revoke := func(a *agent) {
+		if n.revoked == nil {
+			n.revoked = map[string]bool{}
+		}
+		if a != nil && a.connected {
+			n.revoked[a.pid.Address] = true
+		}
+	}
+	for a := range m.agents.All() {
+		if matches(a.hostname(), hostOf(a.pid)) {
+			revoke(a)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(n.blocks)) {
+		host, a := n.blocks[id], m.agents.Get(id)
+		endpoint, _ := netip.ParseAddrPort(host.Endpoint)
+		if matches(host.Hostname, endpoint.Addr().String()) || a != nil && n.revoked[a.pid.Address] {
+			revoke(a)
+			n.setHost(change, withoutKey(host))
+		}
+	}
+	if n.reopen = true; len(change.Hosts) == 0 {
+		m.respond(ctx, ctx.Sender(), ok)
+		return
+	}
+	m.allocate(ctx, change, ctx.Sender())
+}
+
+// disconnected ends the exclusion of a revoked agent, which needs valid credentials for its next connection.
+func (n *network) disconnected(text string) {
+	if pid, err := actors.ParsePID(text); err == nil {
+		delete(n.revoked, pid.Address)
+	}
+}
+
+// allocate stores a change, and then publishes it. If asker is zero, no response is sent.
+func (m *Master) allocate(ctx actors.Context, change *routing.Allocation, asker actors.PID) {
+	m.store(ctx, &local.ApplyRegistryOperation_AllocateNetwork{AllocateNetwork: change}, &hostsChange{change, asker})
+}
+
+// hostsChange publishes hosts after they are stored, so that no block is ever used by two agents.
+type hostsChange struct {
+	change *routing.Allocation
+	asker  actors.PID
+}
+
+var _ = image.Types(&hostsChange{})
+
+func (a *hostsChange) stored(ctx actors.Context, m *Master, _ bool) {
+	m.network.publishHosts(a.change)
+	m.respond(ctx, a.asker, ok)
+}
+
+func (n *network) publishHosts(stored *routing.Allocation) {
+	n.apply(&routing.Change{Range: stored.Range, RemovedHosts: stored.RemovedHosts})
+	for _, host := range stored.Hosts {
+		if host.PublicKey == nil {
+			n.apply(&routing.Change{RemovedHosts: []string{host.AgentId}})
+		} else {
+			n.apply(&routing.Change{Hosts: []*routing.Host{host}})
+		}
+	}
+}

@@ -1,0 +1,92 @@
+package routing
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/messages/pattern"
+)
+
+// Labels of the network in the definitions of apps and jobs. Both contain lists with commas.
+const (
+	AliasesLabel = "aliases"
+	GroupsLabel  = "groups"
+)
+
+// maxListed limits the aliases and the groups of a definition, which every router stores.
+const maxListed = 32
+
+var (
+	validAlias = pattern.Of(`^[a-z0-9_]([a-z0-9_-]{0,62})(\.[a-z0-9_][a-z0-9_-]{0,62}){0,7}$`)
+	validGroup = pattern.Of(`^(/|(/\w[\w.-]*)+)$`)
+)
+
+// Groups returns the groups in a label, or the definition's own group if there are none. A relative name is below the
+// own group.
+func Groups(label, own string) []string {
+	var groups []string
+	for _, group := range items(label) {
+		if !path.IsAbs(group) {
+			group = path.Join(own, group)
+		}
+		if group = path.Clean(group); !slices.Contains(groups, group) {
+			groups = append(groups, group)
+		}
+	}
+	if len(groups) == 0 {
+		return []string{own}
+	}
+	return groups
+}
+
+// Names returns the short names of a service with the aliases in a label.
+func Names(id, label string) []string {
+	names := []string{path.Base(id)}
+	for _, alias := range items(strings.ToLower(label)) {
+		if !slices.Contains(names, alias) {
+			names = append(names, alias)
+		}
+	}
+	return names
+}
+
+// CheckGroups validates the result of Groups.
+func CheckGroups(groups []string) error {
+	if len(groups) > maxListed {
+		return fmt.Errorf("%d groups exceed the limit of %d", len(groups), maxListed)
+	}
+	for _, group := range groups {
+		if len(group) > 255 || !validGroup().MatchString(group) {
+			return fmt.Errorf("invalid group '%s': expected a path of letters, digits, dots, dashes and underscores, such as /shop", group)
+		}
+	}
+	return nil
+}
+
+// CheckAliases validates a label with aliases.
+func CheckAliases(label string) error {
+	aliases := items(strings.ToLower(label))
+	if len(aliases) > maxListed {
+		return fmt.Errorf("%d aliases exceed the limit of %d", len(aliases), maxListed)
+	}
+	for _, alias := range aliases {
+		if len(alias) > 253 || !validAlias().MatchString(alias) {
+			return fmt.Errorf("invalid alias '%s': expected a hostname, such as postgres", alias)
+		}
+		if strings.HasSuffix(alias, ".mesos") {
+			return fmt.Errorf("invalid alias '%s': names that end with .mesos are reserved", alias)
+		}
+	}
+	return nil
+}
+
+func items(list string) (found []string) {
+	for item := range strings.SplitSeq(list, ",") {
+		if item = strings.TrimSpace(item); item != "" {
+			found = append(found, item)
+		}
+	}
+	return found
+}
