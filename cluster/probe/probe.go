@@ -1,4 +1,5 @@
-// Package probe runs health checks over HTTP, HTTPS and TCP for schedulers. It is not meant for use outside Troupe.
+// Package probe runs health checks over HTTP, HTTPS and TCP for schedulers, and measures the load of apps. It is not
+// meant for use outside Troupe.
 package probe
 
 import (
@@ -35,13 +36,15 @@ func New() *Adapter {
 			Transport: &http.Transport{
 				// Each check uses a new connection, like other clients.
 				DisableKeepAlives: true,
-				// Certificates of tasks are for other names, and the requests contain nothing confidential.
-				TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
+				TLSClientConfig:   taskTLS(),
 			},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 	}
 }
+
+// taskTLS accepts any certificate. Those of tasks are for other names, and the requests contain nothing confidential.
+func taskTLS() *tls.Config { return &tls.Config{InsecureSkipVerify: true} }
 
 // Receive implements actors.Adapter.
 func (a *Adapter) Receive(messenger actors.Messenger, from actors.PID, msg actors.Message) {

@@ -19,9 +19,12 @@ type app struct {
 	tally     tally       // counts of the instances, valid unless recount is set
 	recount   bool
 	queue     queue
-	vacant    []string // IDs of the next tasks of instances that have no task now
-	ready     int32    // number of ready instances of the current configuration when failures were last considered
-	level     int      // the value of its entry under keyLevel; 0 if there is none
+	coverage  *coverage // only with everyAgent
+	scaler    *scaler   // only with autoscale
+	attempts  attempts  // to preempt other instances
+	vacant    []string  // IDs of the next tasks of instances that have no task now
+	ready     int32     // number of ready instances of the current configuration when failures were last considered
+	level     int       // the value of its entry under keyLevel; 0 if there is none
 }
 
 func (a *app) id() string { return a.record.GetId() }

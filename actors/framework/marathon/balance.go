@@ -27,6 +27,9 @@ func (m *Marathon) balance(s *framework.Session, a *app) {
 	}
 	m.forgetFailures(a)
 	launch, kill := compare(a.current(), a.instances, m.isDeploying(a.id()))
+	if a.coverage != nil {
+		launch, kill = m.coverAgents(s, a)
+	}
 	for _, i := range kill {
 		m.decommission(s, i)
 	}

@@ -249,6 +249,8 @@ func (m *Marathon) check(p *problems, changes []change, groups map[string]*pb.Gr
 			continue
 		}
 		p.at = c.at
+		checkRequestedInstances(p, c)
+		keepComputedNumbers(c)
 		validateRequest(p, c.asked)
 		m.config.validate(p, c.after)
 		m.checkRole(p, c, groups, force)

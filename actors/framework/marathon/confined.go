@@ -65,6 +65,9 @@ func validateConfined(p *problems, a *pb.App) {
 	if a.GetPriority() > 0 {
 		p.add("/priority", "expected at most 0: a confined app can't displace apps with the default priority")
 	}
+	if policy := a.GetAutoscale(); policy != nil && policy.Url != nil && shortNameIn(policy.GetUrl()) == "" {
+		p.add("/autoscale/url", "a confined app can read only the URL of an app with its short name, such as http://web:8000/queue")
+	}
 	for i, network := range a.Networks {
 		if network.GetMode() != modeBridge && (network.GetMode() != modeContainer || network.GetName() != routing.Name) {
 			p.add(fmt.Sprintf("/networks(%d)", i), "a confined app needs the mode %s, or the network %s", modeBridge, routing.Name)

@@ -149,6 +149,9 @@ func (c constraint) allows(candidate location, others []location, instances int)
 	if !has {
 		return c.operator == "UNLIKE"
 	}
+	if c.selectsAgents() {
+		others = nil
+	}
 	counts, same := map[string]int{}, 0
 	for _, other := range others {
 		if text, ok := other.get(c.field); ok {

@@ -52,6 +52,7 @@ func (c Config) addDefaults(a *pb.App) {
 		}
 	}
 	completeStrategy(a)
+	dropUnusedPolicies(a)
 	if docker := a.GetContainer().GetDocker(); docker != nil {
 		orDefault(&docker.ForcePullImage, false)
 		orDefault(&docker.Privileged, false)

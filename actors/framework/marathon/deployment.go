@@ -79,6 +79,7 @@ func (m *Marathon) locked(changes []change) *pb.Refused {
 // deploy applies the changes of a group and starts a deployment for them. Other deployments of the changed apps are
 // canceled.
 func (m *Marathon) deploy(s *framework.Session, changes []change, group string, minRunning *durationpb.Duration) *pb.Deployment {
+	keepComputedNumbers(changes...)
 	minimums := map[string]*durationpb.Duration{}
 	for _, c := range changes {
 		if minimum := m.minRunningTime(c, minRunning); minimum > 0 && !c.unchanged() {
@@ -255,6 +256,8 @@ func (m *Marathon) isIncomplete(d *deployment, action *pb.Action) bool {
 	current := a.current()
 	count := active(a.instances)
 	switch {
+	case current.GetEveryAgent():
+		return !m.covers(a)
 	case slices.ContainsFunc(count, func(i *instance) bool { return i.stale(current) }):
 		return true
 	case action.GetAction() == scaleApplication:

@@ -172,6 +172,7 @@ func (m *Marathon) Update(s *framework.Session, status *mesos.TaskStatus) {
 	orphaned := i == nil || i.record.GetSuspended() // The last task of a suspended instance has ended or was given up.
 	if !orphaned {
 		status = i.withReachability(s, status)
+		m.noteDeparture(i, status)
 	}
 	m.countUpdate(status.GetState())
 	switch {
@@ -306,6 +307,10 @@ func (m *Marathon) scaleDown(s *framework.Session, chosen []*instance, force boo
 		}
 		after := changes[len(changes)-1].after
 		setInstances(after, max(0, after.GetInstances()-1))
+	}
+	if refused := checkScaling(changes); refused != nil {
+		s.Reply(refused)
+		return
 	}
 	if refused := m.locked(changes); refused != nil && !force {
 		s.Reply(refused)

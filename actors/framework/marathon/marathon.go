@@ -68,6 +68,11 @@ type Marathon struct {
 	dirtyApps, dirtyDeployments ordered.Map[string, bool]
 	queued                      ordered.Map[string, bool] // apps whose queues have changed in this turn
 	roles                       ordered.Map[string, *role]
+	census                      census
+	preemption                  preemption
+	autoscaled                  ordered.Map[string, *app] // apps with a scaler, by ID
+	rounds                      uint64                    // of all scalers
+	connected                   bool                      // to the master
 	// rolesChanged: roles may have been added, or are not used any more. The master knows the subscribed roles.
 	rolesChanged bool
 	partaking    []string
@@ -162,6 +167,8 @@ func (m *Marathon) Subscribed(s *framework.Session, event *schedulerv1.Event_Sub
 	for _, r := range m.roles.All() {
 		r.suppressed = false
 	}
+	m.connected, m.preemption.since = true, s.Now()
+	m.restartCensus(s)
 	m.region = event.GetMasterInfo().GetDomain().GetFaultDomain().GetRegion().GetName()
 	if leader := event.GetMasterInfo(); leader != nil {
 		m.masterURL = fmt.Sprintf("http://%s:%d/", cmp.Or(leader.GetHostname(), leader.GetAddress().GetHostname()), leader.GetPort())
@@ -233,6 +240,14 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		m.askDue(s)
 	case *pb.LaunchDue:
 		m.launchDue(msg)
+	case *pb.MeasureDue:
+		m.measureDue(s, msg)
+	case *pb.LoadMeasured:
+		m.loadMeasured(s, msg)
+	case *pb.CensusDue:
+		m.censusDue(s)
+	case *pb.PreemptionDue:
+		m.preemptionDue(s)
 	case *pb.TroublesDue:
 		m.troubles.Report(s, m.findTroubles(s))
 	case *pb.KillDue:
@@ -271,6 +286,7 @@ func (m *Marathon) settle(s *framework.Session) {
 			m.dirtyApps.Delete(id)
 			if a := m.apps.Get(id); a != nil {
 				m.publishService(a)
+				m.followPolicies(s, a)
 				m.balance(s, a)
 			}
 			m.noteProgress(id)
@@ -280,6 +296,7 @@ func (m *Marathon) settle(s *framework.Session) {
 	m.journal.Write(s)
 	m.sendServices(s)
 	m.wantOffers(s)
+	m.watchPriorities(s)
 	m.watchTroubles(s)
 }
 
@@ -292,6 +309,7 @@ func (m *Marathon) Offers(s *framework.Session, offers []*mesos.Offer) {
 	}
 	m.recordAgents(s, offers)
 	m.tendVolumes(s, list)
+	m.countOffered(s, offers)
 	for _, to := range m.roles.All() {
 		own := slices.DeleteFunc(slices.Clone(list), func(one *openOffer) bool { return one.to != to })
 		if m.config.Placement != PlacementPack {

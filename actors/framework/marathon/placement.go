@@ -22,6 +22,7 @@ const (
 	noRouter      // not in Marathon
 	noReservation
 	agentMaintenance
+	claimedAgent // not in Marathon
 	insufficientCpus
 	insufficientMemory
 	insufficientDisk
@@ -39,6 +40,7 @@ var descriptions = [reasons]struct{ name, text, lacks string }{
 	noRouter:                {"NoRouter", "no offered agent has a router and a free address on the network troupe", ""},
 	noReservation:           {"NoCorrespondingReservationFound", "the agent with its volumes is not offered", ""},
 	agentMaintenance:        {"AgentMaintenance", "the offered agents are scheduled for maintenance", ""},
+	claimedAgent:            {"ReservedForHigherPriority", "the offered agents are kept free for apps that have preempted others", ""},
 	insufficientCpus:        {"InsufficientCpus", "no agent has enough free CPUs", "cpus"},
 	insufficientMemory:      {"InsufficientMemory", "no agent has enough free memory", "mem"},
 	insufficientDisk:        {"InsufficientDisk", "no agent has enough free disk space", "disk"},
@@ -62,16 +64,20 @@ func (m *Marathon) take(s *framework.Session, offer *mesos.Offer) *openOffer {
 // place launches waiting instances on the offers to a role.
 func (m *Marathon) place(s *framework.Session, to *role, list []*openOffer) {
 	left := newOpenOffers(list)
-	for id := range to.waiting.All() {
+	for id := range to.byRank {
 		a := m.apps.Get(id)
 		if len(left.list) == 0 {
 			return
 		}
 		if !a.queue.ready() { // An earlier offer was enough.
-			to.waiting.Delete(id)
+			to.dequeue(id)
 			continue
 		}
 		m.queued.Set(id, true)
+		if a.coverage != nil {
+			m.placeOnEveryAgent(s, a, left)
+			continue
+		}
 		around := m.spreadOf(a)
 		for a.queue.ready() {
 			best, found := m.choose(s, around, left)
@@ -95,6 +101,7 @@ func (m *Marathon) launchOn(s *framework.Session, a *app, on *openOffer, found s
 	}
 	a.queue.missing--
 	on.launched++
+	m.useClaim(on.offer.GetAgentId().GetValue(), a)
 	switch {
 	case resident(a.current()):
 		on.operations = append(on.operations, m.launchResident(s, a, on.offer, found)...)
@@ -107,6 +114,7 @@ func (m *Marathon) launchOn(s *framework.Session, a *app, on *openOffer, found s
 
 // finish accepts an offer if anything is launched on it, and declines it otherwise.
 func (m *Marathon) finish(s *framework.Session, one *openOffer) {
+	m.preemption.recordSpare(s, one)
 	operations := one.operations
 	if len(one.tasks) > 0 {
 		operations = append(operations, launchOperation(one.tasks...))
@@ -114,7 +122,11 @@ func (m *Marathon) finish(s *framework.Session, one *openOffer) {
 	if len(operations) == 0 {
 		m.count("mesos.offers.declined.counter")
 		refuse := m.config.Refuse
-		if one.to != nil && one.to.waiting.Len()+one.to.volumes == 0 && one.to.releases > 0 {
+		switch {
+		case one.to == nil || one.to.waiting.Len()+one.to.volumes > 0:
+		case one.to.watched:
+			refuse = max(refuse, refuseForCensus)
+		case one.to.releases > 0:
 			refuse = max(refuse, refuseIdly)
 		}
 		s.DeclineFor(refuse, one.offer)
@@ -138,17 +150,7 @@ type share struct {
 // resources of the offer, and all contains all of its disks and GPUs.
 func (m *Marathon) fit(s *framework.Session, a *app, offer *mesos.Offer, room, all resources.Resources) (share, reason) {
 	definition := a.current()
-	if accepted := m.accepted(definition); len(accepted) > 0 {
-		room = room.Filter(func(r *resources.Resource) bool {
-			if resources.Unreserved(r) {
-				return slices.Contains(accepted, resources.AnyRole)
-			}
-			return slices.Contains(accepted, r.ReservationRole())
-		})
-	}
-	if resident(definition) { // Reserved resources can't be reserved again for an instance.
-		room = room.Filter(resources.Unreserved)
-	}
+	room = m.usable(definition, room)
 	need := m.config.needs(definition)
 	wanted := resources.New(need...)
 	switch {
@@ -166,6 +168,8 @@ func (m *Marathon) fit(s *framework.Session, a *app, offer *mesos.Offer, room, a
 		return share{}, noReservation
 	case inMaintenance(offer, s.Now(), m.config.Draining):
 		return share{}, agentMaintenance
+	case m.isClaimed(offer.GetAgentId().GetValue(), a):
+		return share{}, claimedAgent
 	case wanted.CPUs() > room.CPUs():
 		return share{}, insufficientCpus
 	case wanted.Mem() > room.Mem():
@@ -195,6 +199,22 @@ func (m *Marathon) fit(s *framework.Session, a *app, offer *mesos.Offer, room, a
 	return found, suits
 }
 
+// usable returns those of the free resources that an app may use.
+func (m *Marathon) usable(definition *pb.App, room resources.Resources) resources.Resources {
+	if accepted := m.accepted(definition); len(accepted) > 0 {
+		room = room.Filter(func(r *resources.Resource) bool {
+			if resources.Unreserved(r) {
+				return slices.Contains(accepted, resources.AnyRole)
+			}
+			return slices.Contains(accepted, r.ReservationRole())
+		})
+	}
+	if resident(definition) { // Reserved resources can't be reserved again for an instance.
+		room = room.Filter(resources.Unreserved)
+	}
+	return room
+}
+
 // needs returns the resources that an instance uses, except for ports and persistent volumes.
 func (c Config) needs(a *pb.App) []*mesos.Resource {
 	return append([]*mesos.Resource{
@@ -206,9 +226,9 @@ func (c Config) needs(a *pb.App) []*mesos.Resource {
 const labelGPUs = "GPU_SCHEDULING_BEHAVIOR"
 
 // canUseGPUAgents reports whether an app may use resources of an agent with GPUs. Apps that need GPUs can't run
-// elsewhere.
+// elsewhere, and those with everyAgent must run there, too.
 func (m *Marathon) canUseGPUAgents(definition *pb.App) bool {
-	return definition.GetGpus() > 0 || cmp.Or(definition.GetLabels()[labelGPUs], m.config.GPUs) == "unrestricted"
+	return definition.GetGpus() > 0 || definition.GetEveryAgent() || cmp.Or(definition.GetLabels()[labelGPUs], m.config.GPUs) == "unrestricted"
 }
 
 // accepted returns the roles whose reserved resources an app can use, with "*" for unreserved ones; nil means all.
@@ -231,24 +251,36 @@ func placeOf(offer *mesos.Offer) location {
 // canRunInRegion reports whether an app may run in the region of a location. Only apps with constraints for regions or
 // zones may run outside the master's region.
 func (m *Marathon) canRunInRegion(definition *pb.App, candidate location) bool {
+	return m.selectsRegion(nil, candidate) || m.selectsRegion(constraintsOf(definition), candidate)
+}
+
+// selectsRegion is like canRunInRegion, with parsed constraints.
+func (m *Marathon) selectsRegion(constraints []constraint, candidate location) bool {
 	region, _ := candidate.get(fieldRegion)
 	return region == "" || m.region == "" || region == m.region ||
-		slices.ContainsFunc(constraintsOf(definition), func(c constraint) bool { return c.field == fieldRegion || c.field == fieldZone })
+		slices.ContainsFunc(constraints, func(c constraint) bool { return c.field == fieldRegion || c.field == fieldZone })
 }
 
 // allows reports whether the app's constraints allow one more instance in a location.
 func (a *app) allows(definition *pb.App, candidate location) bool {
-	constraints := constraintsOf(definition)
-	if len(constraints) == 0 {
+	if len(definition.GetConstraints()) == 0 || a.coverage != nil { // The coverage contains only selected agents.
 		return true
 	}
-	var others []location
+	return allowedBy(constraintsOf(definition), candidate, a.locations(definition), int(definition.GetInstances()))
+}
+
+// locations returns where the instances run that count for constraints.
+func (a *app) locations(definition *pb.App) (others []location) {
 	for _, i := range a.instances {
 		if !i.stale(definition) && i.state != mesos.TaskState_TASK_UNREACHABLE {
 			others = append(others, i.agent.location)
 		}
 	}
-	return !slices.ContainsFunc(constraints, func(c constraint) bool { return !c.allows(candidate, others, int(definition.GetInstances())) })
+	return others
+}
+
+func allowedBy(constraints []constraint, candidate location, others []location, instances int) bool {
+	return !slices.ContainsFunc(constraints, func(c constraint) bool { return !c.allows(candidate, others, instances) })
 }
 
 // inMaintenance reports whether the agent's maintenance is in progress or starts within the time soon.

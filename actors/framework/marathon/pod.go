@@ -22,7 +22,7 @@ func (c Config) podAsApp(id string, pod *pb.Pod, before *pb.App, rules int32) *p
 	scheduling := pod.Scheduling
 	a := &pb.App{
 		Id: &id, Pod: pod, Labels: pod.Labels, User: pod.User, Secrets: pod.Secrets, Env: pod.Environment, Role: pod.Role,
-		Instances:      pod.Scaling.Instances,
+		Instances: pod.Scaling.Instances, Priority: pod.Priority,
 		BackoffSeconds: scheduling.Backoff.Backoff, BackoffFactor: scheduling.Backoff.BackoffFactor,
 		MaxLaunchDelaySeconds: scheduling.Backoff.MaxLaunchDelay,
 		UpgradeStrategy:       scheduling.Upgrade, KillSelection: scheduling.KillSelection, UnreachableStrategy: scheduling.UnreachableStrategy,

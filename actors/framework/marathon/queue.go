@@ -240,7 +240,7 @@ func (t *offerTally) rejections() []*pb.Rejection {
 	var list []*pb.Rejection
 	processed := t.processed
 	for why := suits + 1; why < reasons; why++ {
-		if (why == outdatedAgent || why == noRouter) && t.declined[why] == 0 {
+		if (why == outdatedAgent || why == noRouter || why == claimedAgent) && t.declined[why] == 0 {
 			continue // Clients expect Marathon's list.
 		}
 		list = append(list, &pb.Rejection{Reason: descriptions[why].name, Declined: t.declined[why], Processed: processed})

@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -21,6 +22,67 @@ type role struct {
 	volumes    int                       // number of named volumes to create or resize
 	more       bool                      // more apps are waiting than at the last request for offers
 	suppressed bool
+	watched    bool // The census needs its offers.
+	// ranks contains the waiting apps whose rank is not 0. ranked contains their IDs, highest rank first; nil after a change.
+	ranks  ordered.Map[string, int32]
+	ranked []string
+}
+
+// rank orders the waiting apps by priority. Among equals, an app with everyAgent comes first, because it has no choice
+// of agents.
+func (a *app) rank() int32 { return 2*a.priority() + int32(countTrue(a.coverage != nil)) }
+
+func (r *role) enqueue(a *app) {
+	r.waiting.Set(a.id(), true)
+	r.setRank(a.id(), a.rank())
+}
+
+func (r *role) dequeue(id string) {
+	r.waiting.Delete(id)
+	r.setRank(id, 0)
+}
+
+func (r *role) setRank(id string, rank int32) {
+	switch {
+	case r.ranks.Get(id) == rank:
+		return
+	case rank == 0:
+		r.ranks.Delete(id)
+	default:
+		r.ranks.Set(id, rank)
+	}
+	r.ranked = nil
+}
+
+// byRank iterates over the IDs of the waiting apps in the order in which they get offers. The loop may dequeue them.
+func (r *role) byRank(yield func(id string) bool) {
+	if r.ranked == nil && r.ranks.Len() > 0 {
+		for id := range r.ranks.All() {
+			r.ranked = append(r.ranked, id)
+		}
+		slices.SortStableFunc(r.ranked, func(a, b string) int { return cmp.Compare(r.ranks.Get(b), r.ranks.Get(a)) })
+	}
+	rest := r.ranked
+	for ; len(rest) > 0 && r.ranks.Get(rest[0]) > 0; rest = rest[1:] {
+		if !yield(rest[0]) {
+			return
+		}
+	}
+	for id := range r.waiting.All() {
+		if !r.ranks.Has(id) && !yield(id) {
+			return
+		}
+	}
+	slices.Values(rest)(yield)
+}
+
+func (m *Marathon) hasWaitingApps() bool {
+	for _, r := range m.roles.All() {
+		if r.waiting.Len() > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // groupRole returns the role for apps in a group; empty for apps outside of groups.
@@ -119,17 +181,18 @@ func (m *Marathon) offeredTo(offer *mesos.Offer) *role {
 // await records the roles for which an app is waiting.
 func (m *Marathon) await(id string) {
 	var wanted []string
-	if a := m.apps.Get(id); a != nil && a.queue.ready() {
+	a := m.apps.Get(id)
+	if a != nil && a.queue.ready() {
 		wanted = a.offerRoles()
 	}
 	for _, name := range wanted {
 		r := m.role(name)
 		r.more = r.more || !r.waiting.Has(id)
-		r.waiting.Set(id, true)
+		r.enqueue(a)
 	}
 	for name, r := range m.roles.All() {
 		if !slices.Contains(wanted, name) {
-			r.waiting.Delete(id)
+			r.dequeue(id)
 		}
 	}
 }
@@ -176,7 +239,10 @@ func (m *Marathon) wantOffers(s *framework.Session) {
 	}
 	m.reviewRoles(s)
 	for name, r := range m.roles.All() {
-		waiting := r.releases+r.volumes > 0 || r.waiting.Len() > 0 || name == m.config.Role && m.localAgents.Len() > 0
+		if r.watched = m.census.needsOffers(name); r.watched && r.suppressed {
+			r.more = true
+		}
+		waiting := r.watched || r.releases+r.volumes > 0 || r.waiting.Len() > 0 || name == m.config.Role && m.localAgents.Len() > 0
 		switch {
 		case waiting && r.more: // Offers that were declined for other apps may suit this one.
 			m.count("mesos.calls.revive.counter")

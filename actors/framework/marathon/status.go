@@ -21,6 +21,7 @@ func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 		}
 		status := m.status(a, true)
 		status.Rollout, status.Names = a.rollout(), m.namesOf(a)
+		status.Scaling = m.scalingNotes(s, a)
 		found.Apps = append(found.Apps, status)
 		s.Reply(found)
 		return
@@ -140,5 +141,6 @@ func (m *Marathon) findMetrics(s *framework.Session) {
 		}
 	}
 	m.addVolumeGauges(gauges)
+	m.addScalingGauges(gauges)
 	s.Reply(&pb.MetricsFound{Gauges: gauges, Counters: maps.Clone(m.counts)})
 }

@@ -17,7 +17,7 @@ import (
 type troubles struct {
 	framework.TroubleWatch
 	failing  ordered.Map[string, *failures] // by app ID
-	repeated bool                           // an app has failed again since the last check
+	repeated bool                           // an app has failed again, or has a new problem, since the last check
 }
 
 // failures counts the failures of an app that were caused by its own instances.
@@ -70,11 +70,7 @@ func (t *troubles) failed(s *framework.Session, i *instance) {
 
 // watchTroubles schedules the next check if there may be problems.
 func (m *Marathon) watchTroubles(s *framework.Session) {
-	waiting := false
-	for _, r := range m.roles.All() {
-		waiting = waiting || r.waiting.Len() > 0
-	}
-	m.troubles.Await(s, waiting || m.troubles.repeated || m.deployments.Len() > 0 || m.balancers.Incomplete() || m.volumes.open.Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
+	m.troubles.Await(s, m.hasWaitingApps() || m.troubles.repeated || m.deployments.Len() > 0 || m.balancers.Incomplete() || m.volumes.open.Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
 }
 
 func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
@@ -106,7 +102,9 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 	for _, r := range m.roles.All() {
 		for id := range r.waiting.All() {
 			if a := m.apps.Get(id); a != nil && !troubled[id] && a.queue.ready() && now.Sub(a.queue.since) > usualWait {
-				add(a, m.withNetworkRefusal(a, m.waitTrouble(a)))
+				waits := m.withNetworkRefusal(a, m.waitTrouble(a))
+				waits.Text += a.preemptionText()
+				add(a, waits)
 			}
 		}
 	}
@@ -127,11 +125,15 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 		}
 	}
 	found = append(found, m.volumeTroubles(troubled)...)
+	found = append(found, m.autoscaleTroubles()...)
 	return append(found, m.missingBalancers(s)...)
 }
 
 // waitTrouble reports why an app that could be launched is waiting.
 func (m *Marathon) waitTrouble(a *app) *trouble.Trouble {
+	if a.coverage != nil {
+		return a.uncoveredTrouble()
+	}
 	q, id := &a.queue, a.id()
 	one := &trouble.Trouble{Kind: "app_waits", Severity: trouble.Severity_CRITICAL, Since: inSeconds(q.since), Next: "troupe why " + id}
 	if problem, lacks := m.volumeProblem(a); problem != "" {

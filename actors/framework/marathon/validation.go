@@ -13,6 +13,7 @@ import (
 // validate reports errors in a complete definition.
 func (c Config) validate(p *problems, a *pb.App) {
 	validateMinRunningTime(p, a)
+	validatePriority(p, a)
 	if isPod(a) {
 		c.validatePod(p, a)
 		return
@@ -23,6 +24,8 @@ func (c Config) validate(p *problems, a *pb.App) {
 	validateAmounts(p, a)
 	validateConstraints(p, a)
 	validateStrategies(p, a)
+	validateEveryAgent(p, a)
+	c.validateAutoscale(p, a)
 	validateNetworks(p, a)
 	validatePorts(p, a)
 	validateContainer(p, a)

@@ -214,6 +214,7 @@ func sendDefinitions(w http.ResponseWriter, found *pb.VersionsFound) {
 // embeds contains the optional parts of an app that the client requested.
 type embeds struct {
 	tasks, counts, deployments, lastFailure, readiness, rollout, names bool
+	scaling                                                            bool
 	statsAt                                                            time.Time // time for task statistics; zero: not requested
 }
 
@@ -233,6 +234,8 @@ func (g *Gateway) embedsOf(r *http.Request) embeds {
 			e.names = true
 		case "rollout":
 			e.rollout = true
+		case "scaling":
+			e.scaling = true
 		case "taskStats":
 			e.statsAt = g.config.Now()
 		}

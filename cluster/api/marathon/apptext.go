@@ -74,6 +74,9 @@ func (g *Gateway) appendApp(text []byte, status *pb.AppStatus, e embeds) []byte 
 	if e.rollout && status.Rollout != nil {
 		rare("rollout", rolloutJSON(status.Rollout))
 	}
+	if e.scaling && len(status.Scaling) > 0 {
+		rare("scaling", objectsOf(status.Scaling))
+	}
 	if !e.statsAt.IsZero() {
 		stats := taskStats(status, e.statsAt)
 		rare("taskStats", stats)  // used by Marathon's web UI

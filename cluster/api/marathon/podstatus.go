@@ -27,6 +27,9 @@ func (g *Gateway) podStatus(w http.ResponseWriter, r *http.Request, id string) {
 		if g.embedsOf(r).rollout {
 			all[0]["rollout"] = rolloutJSON(found.Apps[0].Rollout)
 		}
+		if notes := found.Apps[0].Scaling; g.embedsOf(r).scaling && len(notes) > 0 {
+			all[0]["scaling"] = objectsOf(notes)
+		}
 		web.Value(w, http.StatusOK, all[0])
 		return
 	}

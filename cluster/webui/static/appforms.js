@@ -7,6 +7,7 @@ import {h} from './dom.js';
 import {seconds, time} from './format.js';
 import {appPath, hasFailed, marathon} from './marathonstate.js';
 import {read, send} from './request.js';
+import {isComputed, withoutComputed} from './scaling.js';
 
 /** @typedef {import('./marathonstate.js').App} App */
 
@@ -18,7 +19,7 @@ const parameters = (values) => `minRunningTime=10s${values.has('force') ? '&forc
 
 /** @param {App} app */
 export const scale = (app) => ask({
-  title: `Scale ${app.id}`, button: 'Scale', fields: [field('instances', 'Instances', {type: 'number', min: 0, value: app.instances, required: true}), force(app)],
+  title: `Scale ${app.id}`, button: 'Scale', fields: [field('instances', 'Instances', {type: 'number', min: app.autoscale ? app.autoscale.min ?? 1 : 0, max: app.autoscale?.max, value: app.instances, required: true}), force(app)],
   act: (values) => send('PUT', `${appPath(app.id)}?${parameters(values)}`, {instances: Number(typed(values, 'instances'))}),
 });
 
@@ -69,7 +70,7 @@ export const destroyGroup = (id) => ask({
 });
 
 /** Removes the fields that Marathon adds to a definition. @param {any} definition */
-export const withoutFacts = ({version, versionInfo, ...definition}) => definition;
+export const withoutFacts = ({version, versionInfo, ...definition}) => withoutComputed(definition);
 
 /** @param {App} app @param {any} definition an earlier one */
 export const useVersion = (app, definition) => ask({
@@ -85,7 +86,7 @@ const formOf = (app, made) => [
     field('port', 'Port', {type: 'number', min: 1, max: 65535, value: app.container?.portMappings?.[0]?.containerPort || '', placeholder: '80', hint: 'Of the program in the image. A port on the host of each instance leads there.'})),
   field('cmd', 'Command', {rows: 2, value: app.cmd, spellcheck: 'false', placeholder: 'python3 -m http.server $PORT0', hint: 'Empty: the command of the image.'}),
   h('div', {class: 'fields'},
-    field('instances', 'Instances', {type: 'number', min: 0, value: app.instances ?? 1, required: true}),
+    !isComputed(app) && field('instances', 'Instances', {type: 'number', min: 0, value: app.instances ?? 1, required: true}),
     field('cpus', 'CPUs', {type: 'number', min: 0, step: 'any', value: app.cpus ?? 0.1, required: true}),
     field('mem', 'Memory in MB', {type: 'number', min: 0, step: 'any', value: app.mem ?? 64, required: true}),
     field('disk', 'Disk in MB', {type: 'number', min: 0, step: 'any', value: app.disk ?? 0}),
@@ -122,7 +123,7 @@ export function fromForm(values, app) {
   if (path && at >= 0) made.healthChecks = checks.with(at, {...checks[at], path});
   else if (path) made.healthChecks = [...checks, {protocol: 'HTTP', path, portIndex: 0, intervalSeconds: 10, gracePeriodSeconds: 60}];
   else if (at >= 0) made.healthChecks = checks.toSpliced(at, 1);
-  return made;
+  return withoutComputed(made);
 }
 
 /** Creates an app. */

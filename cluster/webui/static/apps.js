@@ -11,6 +11,7 @@ import {appPath, hasFailed, isCurrent, marathon, stateOf, wasKilled} from './mar
 import {badge, breakable, button, facts, heading, link, logsOf, missing, notice, outputLinks, related, resourceColumns, stateBadge, terminalLink} from './parts.js';
 import {idOf, readQueue, waiting} from './queue.js';
 import {at, read} from './request.js';
+import {isComputed, scalingLabel, scalingNotes} from './scaling.js';
 import {servicesOf} from './services.js';
 import {table} from './table.js';
 import {lastHour, memory, readMemory} from './usage.js';
@@ -42,7 +43,7 @@ const noApps = 'No apps yet. Use “New app” to create one.';
 const appTable = (title, rows, changed) => table({
   title, rows, changed, empty: noApps, text: (app) => `${app.id} ${stateOf(app)[0]} ${Object.entries(app.labels ?? {}).flat().join(' ')}`,
   columns: [
-    {title: 'App', cell: (app) => appLink(app.id), by: (app) => app.id},
+    {title: 'App', cell: (app) => [appLink(app.id), scalingLabel(app)], by: (app) => app.id},
     {title: 'State', cell: appState, by: (app) => stateOf(app)[0]},
     {title: 'Running', number: true, cell: (app) => `${number(app.tasksRunning)} of ${number(app.instances)}`, by: (app) => app.tasksRunning},
     {title: 'Health', wide: true, cell: (app) => app.healthChecks?.length ? `${number(app.tasksHealthy)} healthy${app.tasksUnhealthy ? `, ${number(app.tasksUnhealthy)} unhealthy` : ''}` : '–'},
@@ -59,7 +60,7 @@ let pods = [];
 const podTable = (rows, changed) => table({
   title: 'Pods', rows, changed, empty: '', text: (pod) => `${pod.id} ${pod.status}`,
   columns: [
-    {title: 'Pod', cell: (pod) => pod.id, by: (pod) => pod.id},
+    {title: 'Pod', cell: (pod) => [pod.id, scalingLabel(pod.spec)], by: (pod) => pod.id},
     {title: 'State', cell: (pod) => badge(stateName(pod.status), pod.status === 'STABLE' ? 'good' : 'warn'), by: (pod) => pod.status},
     {title: 'Instances', number: true, cell: (pod) => `${number(pod.instances?.length ?? 0)} of ${number(pod.spec.scaling?.instances ?? 1)}`},
     {title: 'Containers', wide: true, cell: (pod) => pod.spec.containers.map((/** @type {any} */ container) => container.name).join(', ')},
@@ -133,7 +134,7 @@ function instances(app, framework) {
     task.healthCheckResults.every((/** @type {any} */ result) => result.alive) ? badge('healthy', 'good') :
       [badge('unhealthy', 'bad'), ' ', task.healthCheckResults.map((/** @type {any} */ result) => result.lastFailureCause).filter(Boolean).join('; ')];
   return table({
-    title: 'Instances', rows: app.tasks ?? [], changed: () => {}, empty: !app.tasks ? 'Loading…' : app.instances === 0 ? 'The app is suspended. Use “Scale…” to start it again.' : 'No running instances.',
+    title: 'Instances', rows: app.tasks ?? [], changed: () => {}, empty: !app.tasks ? 'Loading…' : app.instances === 0 && !isComputed(app) ? 'The app is suspended. Use “Scale…” to start it again.' : 'No running instances.',
     columns: [
       {title: 'Host', cell: (task) => !task.ports?.length ? task.host : task.ports.map((/** @type {number} */ port) => h('span', {class: 'whole'}, h('a', {href: `http://${task.host}:${port}/`}, `${task.host}:${port}`), ' '))},
       {title: 'State', cell: (task) => stateBadge(task.state)},
@@ -156,14 +157,17 @@ export function oneApp(id) {
   const used = lastHour(() => framework, taskName(id));
   /** @type {any} */
   let queued;
+  /** @type {import('./scaling.js').ScalingNote[]} */
+  let notes = [];
   /** @type {{versions: string[], definitions: any[], failed: string[]}} */
   let versions = {versions: [], definitions: [], failed: []};
   let [failed, errors] = ['', '']; // the last failed instance
   return {
     title: id,
     async read() {
-      const [{app}, queue, info, history] = await Promise.all([read(appPath(id)), readQueue(), framework ? null : read('/v2/info'), read(`${appPath(id)}/versions?embed=definitions`)]);
+      const [{app}, queue, info, history] = await Promise.all([read(`${appPath(id)}?embed=scaling`), readQueue(), framework ? null : read('/v2/info'), read(`${appPath(id)}/versions?embed=definitions`)]);
       marathon.apps.set(id, app);
+      notes = app.scaling ?? [];
       queued = queue.find((item) => idOf(item) === id);
       framework ||= info?.frameworkId;
       versions = history;
@@ -178,10 +182,11 @@ export function oneApp(id) {
       const app = marathon.apps.get(id);
       if (!app) return missing('app', id, 'It was deleted or never existed.', h('p', null, link('#/', 'View all apps')));
       return [
-        heading(['App ', id], badge(...stateOf(app)), framework && h('a', {class: 'button', href: logsOf(framework, taskName(id))}, 'Logs'), button('Scale…', () => scale(app)), button('Restart…', () => restart(app)), button('Edit…', () => edit(app)),
-          app.instances > 0 && button('Suspend…', () => suspend(app)), button('Destroy…', () => destroy(app), true)),
+        heading(['App ', id], badge(...stateOf(app)), framework && h('a', {class: 'button', href: logsOf(framework, taskName(id))}, 'Logs'), !app.everyAgent && button('Scale…', () => scale(app)), button('Restart…', () => restart(app)), button('Edit…', () => edit(app)),
+          app.instances > 0 && !isComputed(app) && button('Suspend…', () => suspend(app)), button('Destroy…', () => destroy(app), true)),
         failures(app, framework, errors),
         queued && waiting(queued),
+        scalingNotes(notes),
         used.show(),
         instances(app, framework),
         app.deployments.length > 0 && deploymentTable(marathon.deployments.filter((deployment) => deployment.affectedApps.includes(id)), changed),

@@ -14,6 +14,7 @@ export const idOf = (item) => (item.app ?? item.pod).id;
 const refusals = {
   UnfulfilledRole: 'were for another role, or had no resources for this one', UnfulfilledConstraint: 'were from agents that its constraints exclude',
   OutdatedAgent: 'were from agents that must be upgraded for it',
+  ReservedForHigherPriority: 'were from agents that are kept free for an app that has preempted others',
   NoCorrespondingReservationFound: 'had no reservation for its volumes', AgentMaintenance: 'were from agents with upcoming maintenance',
   InsufficientCpus: 'had too few CPUs', InsufficientMemory: 'had too little memory', InsufficientDisk: 'had too little disk', InsufficientGpus: 'had too few GPUs',
   InsufficientPorts: 'did not have the required ports', DeclinedScarceResources: 'had GPUs, which are reserved for apps that need them',

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/troupe-project/troupe/cmd/troupe/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -153,6 +154,9 @@ func (p planner) existing(ctx context.Context) ([]definition, error) {
 		one := definition{kind: app, id: service.ID, fields: service.Fields}
 		if service.Pod {
 			one.kind = pod
+		}
+		if apps.HasComputedInstances(one.fields) {
+			delete(one.fields, "instances")
 		}
 		found = append(found, one)
 	}

@@ -211,14 +211,16 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 		one := services[i]
 		c := change{Kind: one.kind, ID: one.id, definition: one, after: service.After, versionInfo: service.VersionInfo}
 		instances, asked := instancesOf(service.After), instancesOf(one.fields)
-		if service.Before != nil && asked >= 0 && asked != instances {
+		if service.Before != nil && asked >= 0 && asked != instances && !apps.HasComputedInstances(service.After) {
 			c.Note = fmt.Sprintf("keeps %d instances, because it was scaled; --instances=file sets the %d of the file", instances, asked)
 		}
 		c.noteHidden(service.Before)
 		switch {
 		case service.Before == nil:
 			c.Action = create
-			c.Note = count(instances, "instance")
+			if c.Note = count(instances, "instance"); service.After["everyAgent"] == true {
+				c.Note = "one instance on every agent"
+			}
 			if one.checkRemoved {
 				c.Note += "; the HEALTHCHECK of the image is ignored, because this cluster doesn't support it yet"
 			}

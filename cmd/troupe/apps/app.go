@@ -138,7 +138,7 @@ func newAppShowCommand() *cobra.Command {
 	command.ValidArgsFunction = way.complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
-			app, err := way.appWith(ctx, args[0], "?embed=app.names")
+			app, err := way.appWith(ctx, args[0], embedScaling+"&embed=app.names")
 			if err != nil {
 				return cli.Listed{}, err
 			}
@@ -152,6 +152,7 @@ func newAppShowCommand() *cobra.Command {
 func (a shownApp) print(out io.Writer, waits map[string]string) error {
 	fmt.Fprintf(out, "%s: %d of %d instances running, %s\n", cli.Printable(a.ID), a.TasksRunning, a.Instances, a.status(waits))
 	a.Names.print(out)
+	a.Scaling.print(out)
 	if failure := a.LastTaskFailure; failure.State != "" {
 		fmt.Fprintf(out, "last failure, at %s on %s: %s %s\n", failure.Timestamp, cli.Printable(failure.Host), failure.State, cli.Printable(text.FirstLine(failure.Message)))
 	}
@@ -233,6 +234,9 @@ func (a shownApp) MarshalJSON() ([]byte, error) { return a.text, nil }
 type appFields struct {
 	ID                                    string
 	Instances, TasksRunning, TasksHealthy int
+	EveryAgent                            bool
+	Autoscale                             *struct{}
+	Scaling                               scalingNotes // on request
 	HealthChecks                          []struct{ Protocol string }
 	Deployments                           []struct{ ID string }
 	Version                               string
@@ -273,6 +277,8 @@ func (a shownApp) status(waits map[string]string) string {
 		return waits[a.ID]
 	case len(a.Deployments) > 0:
 		return "deploying"
+	case a.Instances == 0 && a.computed():
+		return "idle"
 	case a.Instances == 0:
 		return "suspended"
 	case a.TasksRunning < a.Instances:

@@ -309,9 +309,9 @@ func (p marathonAddress) explainConflict(ctx context.Context, refused error) err
 
 // waiting is an app in the launch queue.
 type waiting struct {
-	App   struct{ ID string }
-	Count int
-	Delay struct {
+	App, Pod struct{ ID string }
+	Count    int
+	Delay    struct {
 		TimeLeftSeconds int
 		Overdue         bool
 	}

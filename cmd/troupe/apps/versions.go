@@ -38,6 +38,9 @@ func (p marathonAddress) versions(ctx context.Context, id string) (versions, err
 	for _, definition := range found.Definitions {
 		delete(definition, "version")
 		delete(definition, "versionInfo")
+		if HasComputedInstances(definition) {
+			delete(definition, "instances")
+		}
 	}
 	return found, nil
 }

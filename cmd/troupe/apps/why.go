@@ -68,7 +68,7 @@ func (m Marathons) Explain(ctx context.Context, leader cli.Endpoint, id string) 
 }
 
 func (p marathonAddress) explain(ctx context.Context, id string) (*explain.Explanation, error) {
-	app, err := p.app(ctx, id)
+	app, err := p.appOrPod(ctx, id)
 	if err != nil {
 		return nil, err
 	}
@@ -78,14 +78,16 @@ func (p marathonAddress) explain(ctx context.Context, id string) (*explain.Expla
 	}
 	e := &explain.Explanation{About: "app", ID: app.ID, Name: app.ID, Summary: fmt.Sprintf("%d of %d instances are running.", app.TasksRunning, app.Instances), Reasons: []*explain.Reason{}}
 	app.explainUnreachable(e)
+	defer app.Scaling.explain(e)
 	for _, item := range queue {
-		if item.App.ID == app.ID {
+		if item.App.ID == app.ID || item.Pod.ID == app.ID {
 			e.Summary = fmt.Sprintf("%d of %d instances are running, and %d %s to be launched.", app.TasksRunning, app.Instances, item.Count, map[bool]string{true: "waits", false: "wait"}[item.Count == 1])
 			item.explain(app, e)
 			return e, nil
 		}
 	}
 	switch {
+	case app.Instances == 0 && app.computed():
 	case app.Instances == 0:
 		e.Because("suspended", "it is scaled to 0 instances", "troupe app scale "+app.ID+" 1")
 	case app.TasksRunning+len(e.Reasons) < app.Instances: // Each unreachable instance has a reason.
@@ -136,7 +138,7 @@ func (w waiting) explain(app shownApp, e *explain.Explanation) {
 		return
 	}
 	offers := w.ProcessedOffersSummary
-	if offers.ProcessedOffersCount == 0 {
+	if offers.ProcessedOffersCount == 0 && !app.EveryAgent { // Such an app counts only the offers of agents without an instance.
 		e.Because("no_offers", "Marathon has received no offers since", "Run troupe why marathon, or use the name under which it is registered.")
 	}
 	for _, one := range offers.RejectSummaryLastOffers {
@@ -159,6 +161,7 @@ var shortages = map[string]struct{ text, advice string }{
 	"UnfulfilledConstraint":           {"were from agents that its constraints exclude", "Compare its constraints with the agents' attributes: troupe agents"},
 	"NoCorrespondingReservationFound": {"were not from the agent with its volumes", "It can only run on that agent."},
 	"AgentMaintenance":                {"were from agents with upcoming maintenance", "Show the schedule: troupe maintenance"},
+	"ReservedForHigherPriority":       {"were from agents that are kept free for an app that has preempted others", "This ends 30 seconds after the preempted instances have stopped."},
 	"InsufficientCpus":                {"had too few CPUs", explain.AddRoom},
 	"InsufficientMemory":              {"had too little memory", explain.AddRoom},
 	"InsufficientDisk":                {"had too little disk", explain.AddRoom},

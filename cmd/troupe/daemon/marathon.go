@@ -201,6 +201,9 @@ func (f *marathonFlags) start(ctx context.Context, log zerolog.Logger, tell func
 			if _, err := messenger.Open(marathon.Prober, probe.New()); err != nil {
 				return nil, err
 			}
+			if _, err := messenger.Open(marathon.Meter, f.meter()); err != nil {
+				return nil, err
+			}
 			gateway := marathonapi.New(api, messenger, scheduler)
 			if exporter == nil {
 				return gateway, nil

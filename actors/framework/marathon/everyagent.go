@@ -1,0 +1,202 @@
+package marathon
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/ordered"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+// An app with everyAgent has one instance on each agent of the census (census.go) that its constraints select. An agent
+// never has two, so an update stops an instance before it starts the next one.
+
+// coverage is the state of an app with everyAgent.
+type coverage struct {
+	uncovered ordered.Map[string, string] // hosts of the selected agents without an instance, by agent ID
+	// idle counts the intervals of the census in which the app could have used offers, but nothing has changed.
+	idle int
+}
+
+// idleWhenFull is the value of coverage.idle from which the uncovered agents count as full.
+const idleWhenFull = 2
+
+func validateEveryAgent(p *problems, a *pb.App) {
+	if !a.GetEveryAgent() {
+		return
+	}
+	refuseIf := func(conflict bool, what string) {
+		if conflict {
+			p.add("/everyAgent", "can't be combined with %s", what)
+		}
+	}
+	refuseIf(a.Autoscale != nil, "autoscale: the agents determine the number of instances")
+	refuseIf(resident(a), "persistent volumes; use a hostPath")
+	refuseIf(exclusive(a), "a volume that only one instance can use")
+	refuseIf(a.Labels[single] == "true", "the label "+single)
+	for n, texts := range a.GetConstraints() {
+		if c, problem := parseConstraint(textsOf(texts)); problem == "" && !c.selectsAgents() {
+			p.add(fmt.Sprintf("/constraints(%d)", n), "with everyAgent, expected IS, LIKE, UNLIKE, or CLUSTER with a value, which select agents; %s distributes instances", c.operator)
+		}
+	}
+}
+
+// selectsAgents reports whether the constraint depends only on the agent, and not on other instances.
+func (c constraint) selectsAgents() bool {
+	return c.operator == "IS" || c.pattern != nil || c.operator == "CLUSTER" && c.value != ""
+}
+
+func (m *Marathon) followEveryAgent(s *framework.Session, a *app) {
+	switch used := a.current().GetEveryAgent(); {
+	case used && a.coverage == nil:
+		a.coverage = &coverage{}
+		m.joinCensus(s, a)
+	case !used && a.coverage != nil:
+		a.coverage, a.record.UpdatingAgent = nil, nil
+		m.leaveCensus(s, a)
+	}
+}
+
+// coverAgents is the equivalent of compare for an app with everyAgent. It also updates the app's number of instances.
+func (m *Marathon) coverAgents(s *framework.Session, a *app) (launch int, kill []*instance) {
+	current, replace := a.current(), m.isDeploying(a.id())
+	occupied, reachable, served := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	var outdated []*instance
+	stable := m.census.complete && !a.queue.paused
+	for _, i := range a.instances {
+		agent := i.agent.id.GetValue()
+		occupied[agent] = true // The agent of an unreachable instance can be offered before the instance is reported.
+		if i.state != mesos.TaskState_TASK_UNREACHABLE {
+			reachable[agent], stable = true, stable && i.ready()
+		}
+		switch stale := i.stale(current); {
+		case i.record.GetKilling():
+		case stale && replace && i.ready():
+			outdated = append(outdated, i)
+		case stale && replace, !stale && served[agent]:
+			kill = append(kill, i)
+		case !stale:
+			served[agent] = true
+		}
+	}
+	m.findUncovered(a, occupied)
+	if stable && !a.awaitsUpdatingAgent() {
+		kill = append(kill, m.updateNextAgent(a, outdated)...)
+	}
+	launch = a.coverage.uncovered.Len()
+	if instances := int32(len(reachable) + launch); m.census.complete || instances > current.GetInstances() {
+		m.resize(s, a, instances, "the agents have changed")
+	}
+	return launch, kill
+}
+
+// findUncovered lists the selected agents that are not occupied by an instance.
+func (m *Marathon) findUncovered(a *app, occupied map[string]bool) {
+	current, before := a.current(), a.coverage.uncovered
+	constraints := constraintsOf(current)
+	a.coverage.uncovered = ordered.Map[string, string]{}
+	for id, agent := range m.census.agents.All() {
+		if occupied[id] || agent.absent || !allowedBy(constraints, agent.location, nil, 0) || !m.selectsRegion(constraints, agent.location) {
+			continue
+		}
+		a.coverage.uncovered.Set(id, agent.host)
+		if !before.Has(id) {
+			a.coverage.idle = 0
+		}
+	}
+}
+
+// awaitsUpdatingAgent reports whether an update has stopped an instance whose replacement was not launched yet. The
+// update must not continue then: a version that fits nowhere would stop all instances.
+func (a *app) awaitsUpdatingAgent() bool {
+	return a.coverage.uncovered.Has(a.record.GetUpdatingAgent())
+}
+
+// updateNextAgent selects the agent of the first outdated instance, and returns the outdated instances there.
+func (m *Marathon) updateNextAgent(a *app, outdated []*instance) []*instance {
+	next := ""
+	if len(outdated) > 0 {
+		next = outdated[0].agent.id.GetValue()
+	}
+	if next != a.record.GetUpdatingAgent() {
+		a.record.UpdatingAgent = textOf(next)
+		m.keep(a)
+	}
+	return slices.DeleteFunc(outdated, func(i *instance) bool { return i.agent.id.GetValue() != next })
+}
+
+// covers reports whether the deployment of an app with everyAgent is complete. Full and lost agents don't delay it.
+func (m *Marathon) covers(a *app) bool {
+	if a.coverage == nil || !m.census.complete || a.awaitsUpdatingAgent() {
+		return false
+	}
+	current := a.current()
+	pending := func(i *instance) bool {
+		return i.state != mesos.TaskState_TASK_UNREACHABLE && (i.stale(current) || !i.ready())
+	}
+	return !slices.ContainsFunc(a.instances, pending) && (a.coverage.uncovered.Len() == 0 || a.coverage.idle >= idleWhenFull)
+}
+
+// placeOnEveryAgent launches instances on the offers of uncovered agents.
+func (m *Marathon) placeOnEveryAgent(s *framework.Session, a *app, left *openOffers) {
+	for _, one := range slices.Clone(left.list) {
+		agent := one.offer.GetAgentId().GetValue()
+		if !a.coverage.uncovered.Has(agent) {
+			continue
+		}
+		found, why := m.fit(s, a, one.offer, one.room, one.all)
+		a.queue.offers.count(s, one.offer, why)
+		if why == suits {
+			m.launchOn(s, a, one, found)
+			a.coverage.uncovered.Delete(agent)
+			left.used(one, one.launched == m.config.LaunchesPerOffer)
+		}
+	}
+}
+
+// uncoveredText names the first uncovered agents, each with the reason.
+func (a *app) uncoveredText() string {
+	var list []string
+	for id, host := range a.coverage.uncovered.All() {
+		if len(list) == mostAffected {
+			return fmt.Sprintf("%s and %d more agents", strings.Join(list, ", "), a.coverage.uncovered.Len()-len(list))
+		}
+		why := "full or deactivated"
+		for _, unused := range a.queue.offers.last {
+			if unused.offer.GetAgentId().GetValue() != id {
+				continue
+			}
+			if why = descriptions[unused.why].text; descriptions[unused.why].lacks != "" {
+				why = "not enough free " + descriptions[unused.why].lacks
+			}
+		}
+		list = append(list, host+" ("+why+")")
+	}
+	return strings.Join(list, ", ")
+}
+
+func (a *app) uncoveredTrouble() *trouble.Trouble {
+	return &trouble.Trouble{
+		Kind: "agents_uncovered", Severity: trouble.Severity_WARNING, Since: inSeconds(a.queue.since), Next: "troupe why " + a.id(),
+		Text: "app " + a.id() + " should run on every agent, but has no instance on " + a.uncoveredText(),
+	}
+}
+
+func (a *app) coverageNotes() []*pb.ScalingNote {
+	if a.coverage == nil {
+		return nil
+	}
+	notes := []*pb.ScalingNote{scalingNote("every_agent", "it runs on every agent that its constraints allow", "")}
+	switch {
+	case a.current().GetInstances() == 0:
+		notes = append(notes, scalingNote("no_agents", "no such agent has been offered", "Compare its constraints with the agents' attributes: troupe agents"))
+	case a.coverage.uncovered.Len() > 0 && a.queue.ready():
+		notes = append(notes, scalingNote("agents_uncovered", "it has no instance on "+a.uncoveredText(),
+			"Give the app a higher priority, so that other instances make room. Reactivate or drain a deactivated agent."))
+	}
+	return notes
+}

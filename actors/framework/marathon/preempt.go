@@ -1,0 +1,296 @@
+package marathon
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/ordered"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/resources"
+)
+
+// Offers go to apps with higher priorities first (role.go). If an instance still finds no room, Marathon claims an agent
+// for it, and stops instances with lower priorities there (victim.go). The master knows nothing of this, and may offer
+// the room to another framework. Claims are not stored: after a failover, the order of the queue has the same effect.
+
+const (
+	maxPriority = 100
+	// preemptAfter is how long an instance must have waited.
+	preemptAfter = 30 * time.Second
+	// claimTime is how long a claim lasts after its victims have stopped.
+	claimTime = 30 * time.Second
+	// pauseAfterFailure is how long an app doesn't preempt after victims were stopped in vain.
+	pauseAfterFailure = 10 * time.Minute
+	// maxClaims limits the unused claims of an app, and thus the work of a turn.
+	maxClaims = 100
+	// Waiting apps are checked at preemptionInterval. Each turn searches victims for only one app, because a search
+	// reads all instances; the next one follows after searchInterval.
+	preemptionInterval, searchInterval = 2 * time.Second, 100 * time.Millisecond
+	// preemptionShown is how long clients see a preemption after its victim has been replaced.
+	preemptionShown = time.Hour
+)
+
+// preemption is the state for priorities. It is empty while all apps have the default.
+type preemption struct {
+	apps   ordered.Map[string, bool]       // IDs of apps with a priority other than 0
+	claims ordered.Map[string, *roomClaim] // by agent ID
+	// watching: a timer is running, and spare has been recorded since that time.
+	watching bool
+	since    time.Time
+	spare    ordered.Map[string, spareRoom] // by agent ID
+}
+
+// spareRoom contains what was left of the last offer of an agent.
+type spareRoom struct {
+	offer *mesos.Offer
+	room  resources.Resources
+	at    time.Time
+}
+
+// roomClaim keeps an agent free for an instance.
+type roomClaim struct {
+	location
+	app     string
+	victims []string  // IDs of their tasks
+	freed   time.Time // when the victims had stopped; zero before
+	used    bool      // The instance was launched, or is not needed any more.
+}
+
+// attempts is the history of an app's claims.
+type attempts struct {
+	next time.Time // earliest time of the next search for victims
+	// successes counts the used claims since the last failure. An app can have that many additional claims, so that it
+	// stops few victims if it can't use the room, for example because of a quota.
+	successes int
+	failedOn  string // host of the claim whose failure has set next
+	noVictims bool   // The last search has found no agent.
+}
+
+// recentAttempts returns the attempts of an app unless they belong to an earlier wait.
+func (a *app) recentAttempts() attempts {
+	if a.attempts.next.Before(a.queue.since) {
+		return attempts{}
+	}
+	return a.attempts
+}
+
+func validatePriority(p *problems, a *pb.App) {
+	if priority := a.GetPriority(); priority < -maxPriority || priority > maxPriority {
+		p.add("/priority", "expected a number from %d to %d, not %d", -maxPriority, maxPriority, priority)
+	}
+}
+
+// priority returns the priority of all instances of an app. A change applies at once.
+func (a *app) priority() int32 { return a.definition().GetPriority() }
+
+func (m *Marathon) followPriority(a *app) {
+	if a.priority() != 0 {
+		m.preemption.apps.Set(a.id(), true)
+	} else {
+		m.preemption.apps.Delete(a.id())
+	}
+}
+
+// watchPriorities schedules the next check while an app may have to preempt.
+func (m *Marathon) watchPriorities(s *framework.Session) {
+	if p := &m.preemption; !p.watching && p.apps.Len() > 0 && m.hasWaitingApps() {
+		p.watching, p.since = true, s.Now()
+		s.After(preemptionInterval, &pb.PreemptionDue{})
+	}
+}
+
+func (p *preemption) recordSpare(s *framework.Session, one *openOffer) {
+	if p.watching {
+		p.spare.Set(one.offer.GetAgentId().GetValue(), spareRoom{one.offer, one.room, s.Now()})
+	}
+}
+
+// isClaimed reports whether a claim of another app keeps an app off an agent.
+func (m *Marathon) isClaimed(agent string, a *app) bool {
+	c := m.preemption.claims.Get(agent)
+	if c == nil || c.app == a.id() {
+		return false
+	}
+	claimant := m.apps.Get(c.app).priority()
+	return a.priority() < claimant || a.priority() == claimant && !c.used
+}
+
+// useClaim records a launch on an agent. Only the claimant and apps with higher priorities can launch on a claimed one.
+func (m *Marathon) useClaim(agent string, a *app) {
+	if c := m.preemption.claims.Get(agent); c != nil && !c.used {
+		c.used = true
+		a.attempts.successes++
+	}
+}
+
+func (m *Marathon) preemptionDue(s *framework.Session) {
+	p, delay := &m.preemption, preemptionInterval
+	if !m.connected { // The lack of offers means nothing, and victims can't be stopped.
+		p.since, p.claims = s.Now(), ordered.Map[string, *roomClaim]{}
+	}
+	m.reviewClaims(s)
+	if p.claims.Len() == 0 && (p.apps.Len() == 0 || !m.hasWaitingApps()) {
+		*p = preemption{apps: p.apps}
+		return
+	}
+	for id, spare := range p.spare.All() {
+		if s.Now().Sub(spare.at) > preemptAfter+m.config.Refuse { // It would have been offered again.
+			p.spare.Delete(id)
+		}
+	}
+	if a, others := m.nextClaimant(s); a != nil {
+		m.preemptFor(s, a)
+		if others {
+			delay = searchInterval
+		}
+	}
+	s.After(delay, &pb.PreemptionDue{})
+}
+
+// reviewClaims ends the claims that have expired.
+func (m *Marathon) reviewClaims(s *framework.Session) {
+	for agent, c := range m.preemption.claims.All() {
+		a := m.apps.Get(c.app)
+		if a.definition() == nil {
+			m.preemption.claims.Delete(agent)
+			continue
+		}
+		c.used = c.used || a.queue.missing == 0
+		c.victims = slices.DeleteFunc(c.victims, func(id string) bool {
+			return m.instances[id] == nil || m.instances[id].state == mesos.TaskState_TASK_UNREACHABLE
+		})
+		if len(c.victims) == 0 && c.freed.IsZero() {
+			c.freed = s.Now()
+		}
+		if c.freed.IsZero() || s.Now().Sub(c.freed).Abs() < claimTime {
+			continue
+		}
+		m.preemption.claims.Delete(agent)
+		for _, r := range m.roles.All() {
+			r.more = r.more || r.waiting.Len() > 0 // The agent was declined for the waiting apps.
+		}
+		if !c.used && a.queue.ready() {
+			a.attempts = attempts{next: s.Now().Add(pauseAfterFailure), failedOn: c.host}
+			m.count("preemptions.failed.counter")
+			s.Log().Warn().Str("app", c.app).Str("host", c.host).Msg("the resources of preempted instances were not offered")
+		}
+	}
+}
+
+// nextClaimant returns the app with the highest priority among those that have waited long enough; nil if there is
+// none. Among equals, it is the one whose last search is oldest.
+func (m *Marathon) nextClaimant(s *framework.Session) (next *app, others bool) {
+	now, lowest := s.Now(), int32(0)
+	if now.Sub(m.preemption.since) < preemptAfter {
+		return nil, false
+	}
+	for id := range m.preemption.apps.All() {
+		lowest = min(lowest, m.apps.Get(id).priority())
+	}
+	for _, r := range m.roles.All() {
+		for id := range r.waiting.All() {
+			a := m.apps.Get(id)
+			q := &a.queue
+			// An app that has just launched an instance may find room for more.
+			if a.priority() <= lowest || now.Before(a.attempts.next) || now.Sub(q.offers.lastUsed) < preemptionInterval ||
+				now.Sub(q.since) < preemptAfter || now.Sub(q.until) < preemptAfter {
+				continue
+			}
+			others = next != nil
+			if next == nil || a.priority() > next.priority() || a.priority() == next.priority() && a.attempts.next.Before(next.attempts.next) {
+				next = a
+			}
+		}
+	}
+	return next, others
+}
+
+// preemptFor claims agents for the waiting instances of an app.
+func (m *Marathon) preemptFor(s *framework.Session, a *app) {
+	var claimed []location
+	for _, c := range m.preemption.claims.All() {
+		if c.app == a.id() && !c.used {
+			claimed = append(claimed, c.location)
+		}
+	}
+	a.attempts = attempts{next: s.Now().Add(preemptionInterval), successes: a.recentAttempts().successes}
+	wanted := min(a.queue.missing-a.awaiting(), 1+a.attempts.successes, maxClaims) - len(claimed)
+	if wanted <= 0 {
+		return
+	}
+	chosen := m.chooseVictims(s, a, claimed, wanted)
+	if len(chosen) == 0 && len(claimed) == 0 {
+		a.attempts.next, a.attempts.noVictims = s.Now().Add(preemptAfter), true
+	}
+	for _, on := range chosen {
+		if len(on.victims) == 0 {
+			continue // Instances that are already stopping make enough room.
+		}
+		c := &roomClaim{location: on.agent.location, app: a.id()}
+		m.preemption.claims.Set(on.agent.id.GetValue(), c)
+		for _, victim := range on.victims {
+			c.victims = append(c.victims, victim.taskID)
+			m.preempt(s, victim.instance, a)
+		}
+	}
+}
+
+// preempt stops an instance for another app. Like any instance that Marathon kills, it is replaced without a delay.
+func (m *Marathon) preempt(s *framework.Session, victim *instance, by *app) {
+	record := &pb.Preemption{
+		AppId: new(by.id()), Priority: new(by.priority()), VictimAppId: new(victim.app.id()), VictimPriority: new(victim.app.priority()),
+		Host: new(victim.agent.host), Timestamp: new(timestamp(s)),
+	}
+	for _, a := range []*app{victim.app, by} {
+		a.record.LastPreemption = record
+		m.keep(a)
+	}
+	m.count("instances.preempted.counter")
+	s.Log().Info().Str("task", victim.taskID).Str("for", by.id()).Msg("preempting an instance")
+	m.sendEvent(s, "instance_preempted_event", &pb.Event{
+		AppId: record.VictimAppId, InstanceId: new(victim.id()), TaskId: new(victim.taskID), Host: record.Host, PreemptedBy: record.AppId,
+	})
+	m.decommission(s, victim)
+	m.markDirty(victim.app.id())
+}
+
+// preemptionText adds to the problem of a waiting app what priorities have to do with it.
+func (a *app) preemptionText() string {
+	switch last := a.record.GetLastPreemption(); {
+	case a.recentAttempts().failedOn != "":
+		return "; preemption on " + a.attempts.failedOn + " has failed"
+	case last.GetVictimAppId() == a.id() && parseMoment(last.GetTimestamp()) >= momentOf(a.queue.since):
+		return "; it was preempted by " + last.GetAppId()
+	}
+	return ""
+}
+
+func (m *Marathon) priorityNotes(s *framework.Session, a *app) (notes []*pb.ScalingNote) {
+	if a.priority() != 0 {
+		notes = append(notes, scalingNote("priority", fmt.Sprintf("it has priority %d", a.priority()), ""))
+	}
+	waits := a.queue.missing > 0
+	if last := a.record.GetLastPreemption(); last != nil {
+		at := parseMoment(last.GetTimestamp())
+		text := fmt.Sprintf("at %s, %s (priority %d) preempted an instance of %s (priority %d) on %s",
+			last.GetTimestamp(), last.GetAppId(), last.GetPriority(), last.GetVictimAppId(), last.GetVictimPriority(), last.GetHost())
+		switch {
+		case waits && last.GetVictimAppId() == a.id() && at >= momentOf(a.queue.since):
+			notes = append(notes, scalingNote("preempted", text, "Add an agent, or raise the priority of "+a.id()+"."))
+		case s.Now().Sub(at.time()) < preemptionShown:
+			notes = append(notes, scalingNote("preemption", text, ""))
+		}
+	}
+	switch {
+	case waits && a.recentAttempts().failedOn != "":
+		notes = append(notes, scalingNote("preemption_failed",
+			fmt.Sprintf("the room that was made on %s was not offered; the next attempt is at %s", a.attempts.failedOn, timeText(a.attempts.next)),
+			"Another framework took the room, the role's quota is used up, or the agent is deactivated: troupe roles, troupe agents"))
+	case waits && a.recentAttempts().noVictims && a.priority() > 0:
+		notes = append(notes, scalingNote("no_victims", "stopping instances with lower priorities would not make room on any suitable agent", ""))
+	}
+	return notes
+}
