@@ -35,8 +35,8 @@ func validateEveryAgent(p *problems, a *pb.App) {
 		}
 	}
 	refuseIf(a.Autoscale != nil, "autoscale: the agents determine the number of instances")
-	refuseIf(resident(a), "persistent volumes; use a hostPath")
-	refuseIf(exclusive(a), "a volume that only one instance can use")
+	refuseIf(stateful(a), "persistent volumes; use a hostPath")
+	refuseIf(exclusive(a) && !stateful(a), "a volume that only one instance can use")
 	refuseIf(a.Labels[single] == "true", "the label "+single)
 	for n, texts := range a.GetConstraints() {
 		if c, problem := parseConstraint(textsOf(texts)); problem == "" && !c.selectsAgents() {

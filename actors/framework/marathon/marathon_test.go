@@ -115,6 +115,7 @@ func runScripts(t *testing.T, images bool) {
 type world struct {
 	caller   *local.Caller // of requests
 	t        *testing.T
+	load     load
 	images   bool
 	rt       *actortest.Runtime
 	out      strings.Builder
@@ -141,6 +142,9 @@ type world struct {
 }
 
 func (w *world) run(t *testing.T, d *datadriven.TestData) {
+	if w.runScaling(t, d) {
+		return
+	}
 	switch d.Cmd {
 	case "new":
 		if d.HasArg("prod") {
@@ -485,6 +489,8 @@ func (w *world) see(effects actortest.Effects) {
 			w.receive(store, w.keep(msg))
 		case *schedulerv1.Call:
 			w.hear(msg)
+		case *pb.MeasureLoad:
+			w.measure(msg)
 		case *pb.AppsFound:
 			w.show(msg.Apps)
 		case *pb.DeploymentsFound:
@@ -502,7 +508,7 @@ func (w *world) see(effects actortest.Effects) {
 			fmt.Fprintf(&w.out, "event %s", msg.GetEventType())
 			for _, about := range []string{
 				msg.GetAppId(), msg.GetTaskStatus(), msg.GetRunSpecId(), msg.GetCondition(), msg.GetAppDefinition().GetId(), short(msg.GetId()),
-				msg.GetGroupId(), msg.GetReason(),
+				msg.GetGroupId(), msg.GetReason(), msg.GetPreemptedBy(),
 			} {
 				if about != "" {
 					fmt.Fprintf(&w.out, " %s", about)

@@ -69,7 +69,7 @@ type eviction struct {
 
 // preemptible reports whether instances of a definition can be victims. Those with volumes can't run elsewhere.
 func preemptible(definition *pb.App) bool {
-	return definition != nil && !resident(definition) && !definition.GetEveryAgent()
+	return definition != nil && !stateful(definition) && !definition.GetEveryAgent()
 }
 
 // chooseVictims returns the best evictions for a number of instances, each on another agent. Other instances of the app
@@ -90,8 +90,8 @@ func (m *Marathon) chooseVictims(s *framework.Session, a *app, claimed []locatio
 	for _, e := range possible {
 		at := e.agent.location
 		offer := cmp.Or(m.preemption.spare.Get(e.agent.id.GetValue()).offer, &mesos.Offer{AgentId: e.agent.id})
-		if !m.selectsRegion(constraints, at) || m.isOutdated(s, a, offer) || inMaintenance(offer, s.Now(), m.config.Draining) ||
-			!allowedBy(constraints, at, others, int(definition.GetInstances())) {
+		if !m.fitsVolumes(definition, offer) || !m.selectsRegion(constraints, at) || m.isOutdated(s, a, offer) ||
+			inMaintenance(offer, s.Now(), m.config.Draining) || !allowedBy(constraints, at, others, int(definition.GetInstances())) {
 			continue
 		}
 		if chosen, others = append(chosen, e), append(others, at); len(chosen) == instances {
