@@ -90,7 +90,7 @@ func (m *Marathon) chooseVictims(s *framework.Session, a *app, claimed []locatio
 	for _, e := range possible {
 		at := e.agent.location
 		offer := cmp.Or(m.preemption.spare.Get(e.agent.id.GetValue()).offer, &mesos.Offer{AgentId: e.agent.id})
-		if !m.fitsVolumes(definition, offer) || !m.selectsRegion(constraints, at) || m.isOutdated(s, a, offer) ||
+		if !m.fitsVolumes(definition, offer) || !m.selectsRegion(constraints, at) || m.isOutdated(s, a, offer) || m.lacksNetwork(a, definition, offer) ||
 			inMaintenance(offer, s.Now(), m.config.Draining) || !allowedBy(constraints, at, others, int(definition.GetInstances())) {
 			continue
 		}
