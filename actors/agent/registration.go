@@ -143,6 +143,7 @@ func (a *Agent) registrationDue(ctx actors.Context) {
 			ResourceVersionUuid:   a.resourceVersion,
 			FormerAgentId:         a.former,
 			HearsSchedulers:       a.acceptsSchedulers(),
+			SecretAccess:          a.config.GetSecretAccess(),
 			TroupeVersion:         a.troupeVersion(),
 		})
 	} else {
@@ -181,6 +182,7 @@ func (a *Agent) reregisterAgent() *wire.ReregisterAgent {
 		Impediment:            a.disk.reported(),
 		Troubles:              a.troubles,
 		HearsSchedulers:       a.acceptsSchedulers(),
+		SecretAccess:          a.config.GetSecretAccess(),
 		TroupeVersion:         a.troupeVersion(),
 	}
 	for _, f := range a.frameworks.All() {

@@ -106,6 +106,11 @@ func (e *Executor) checkCompleted(ctx actors.Context, msg *local.CheckCompleted)
 		return
 	}
 	c.looking = false
+	if msg.GetPostponed() {
+		ctx.Log().Warn().Str("task", c.task.id()).Str("error", msg.GetError()).Msg("postponed a check")
+		c.schedule(ctx, max(c.interval, time.Second))
+		return
+	}
 	var result *mesos.CheckStatusInfo
 	if !msg.GetTimedOut() && msg.GetError() == "" {
 		result = c.resultOf(msg)

@@ -26,6 +26,7 @@ type agent struct {
 	pid     actors.PID
 
 	*software
+	secretAccess *wire.SecretAccess // only published
 	// impediment is the reason why the agent can't launch tasks; empty if it can.
 	impediment string
 	troubles   []*trouble.Trouble // other problems that the agent reported; replaced, never modified
@@ -134,6 +135,7 @@ func (s *software) can(capability mesos.AgentInfo_Capability_Type) bool {
 type selfDescription interface {
 	GetVersion() string
 	GetTroupeVersion() string
+	GetSecretAccess() *wire.SecretAccess
 	GetAgentCapabilities() []*mesos.AgentInfo_Capability
 	GetResourceVersionUuid() *wire.UUID
 	GetHearsSchedulers() bool
@@ -142,6 +144,7 @@ type selfDescription interface {
 // storeDescription stores the agent's description of itself.
 func (m *Master) storeDescription(a *agent, info *mesos.AgentInfo, pid actors.PID, said selfDescription) {
 	a.info, a.pid, a.software = info, pid, m.softwareOf(said)
+	a.secretAccess = said.GetSecretAccess()
 	a.resourceVersion = said.GetResourceVersionUuid()
 
 	number, _ := strconv.Atoi(pid.Address[strings.LastIndexByte(pid.Address, ':')+1:])

@@ -42,7 +42,7 @@ func (m *Master) changedAgent(a *agent) {
 		Agent: a.info, Pid: a.pid.String(), Version: a.version, TroupeVersion: a.troupeVersion,
 		Connected: a.connected, Active: a.active(), Deactivated: a.deactivated,
 		RegisteredTime: seconds(a.registeredTime), ReregisteredTime: seconds(a.reregisteredTime),
-		Capabilities: a.capabilities, Total: a.publishedTotal(),
+		Capabilities: a.capabilities, Total: a.publishedTotal(), SecretAccess: a.secretAccess,
 		DrainInfo: a.drain, EstimatedDrainStartTime: a.estimatedDrain,
 		Number: a.number, Offered: a.offered, InverseOffers: a.inverseOfferResponses, Impediment: a.impediment, Troubles: a.troubles,
 	}})

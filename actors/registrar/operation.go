@@ -89,6 +89,8 @@ func perform(o *overlay, msg *local.ApplyRegistryOperation) (changed bool, err e
 		return prune(o, op.Prune), nil
 	case *local.ApplyRegistryOperation_SetDrain:
 		return setDrain(o, op.SetDrain)
+	case *local.ApplyRegistryOperation_ChangeSecrets:
+		return changeSecrets(o, op.ChangeSecrets), nil
 	case *local.ApplyRegistryOperation_SetWeights:
 		return setWeights(o, op.SetWeights), nil
 	case *local.ApplyRegistryOperation_SetQuotas:

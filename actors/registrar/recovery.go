@@ -121,6 +121,8 @@ func decodeEntry(registry *local.Registry, key string, value []byte) error {
 		return decodeInto(&registry.Frameworks, &local.RegisteredFramework{}, value)
 	case prefixNetworkHost:
 		return decodeInto(&networkOf(registry).Hosts, &routing.Host{}, value)
+	case prefixSecret:
+		return decode(value, &local.StoredSecret{})
 	case prefixWeight:
 		return decodeInto(&registry.Weights, &mesos.WeightInfo{}, value)
 	case prefixQuota:
@@ -129,6 +131,8 @@ func decodeEntry(registry *local.Registry, key string, value []byte) error {
 	switch key {
 	case keyFormat:
 		return nil
+	case keyDataKey:
+		return decode(value, &local.DataKey{})
 	case keyMaster:
 		registry.LastMaster = &mesos.MasterInfo{}
 		err := decode(value, registry.LastMaster)

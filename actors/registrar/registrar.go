@@ -88,6 +88,8 @@ func (r *Registrar) Receive(ctx actors.Context, msg actors.Message) {
 		r.entriesStored(ctx, msg)
 	case *local.CopyRegistry:
 		r.copyRegistry(ctx)
+	case *local.ListSecrets:
+		r.listSecrets(ctx)
 	case *local.ShowRegistry:
 		r.showRegistry(ctx)
 	case *local.ListServices:

@@ -98,6 +98,9 @@ func NewAgent(config AgentConfig) *Agent {
 // View returns the adapter to which the agent's actor sends local.AgentViewChanged.
 func (a *Agent) View() actors.Adapter { return a.view }
 
+// ID returns the agent's ID, or "" before its first registration.
+func (a *Agent) ID() string { return a.view.Self().GetAgent().GetId().GetValue() }
+
 // SampleUsage records the resource usage of all tasks until ctx ends.
 func (a *Agent) SampleUsage(ctx context.Context) { a.usage.Run(ctx) }
 

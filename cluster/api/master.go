@@ -25,6 +25,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/hooks"
 	"github.com/troupe-project/troupe/cluster/provider"
 	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -91,6 +92,8 @@ type MasterConfig struct {
 	ServicePrincipals []string
 	// Network means that the master has a range for the network "troupe".
 	Network bool
+	// Secrets contains the stored secrets; nil: there are none.
+	Secrets *secretstore.Store
 	// Hooks are called for launched tasks. LossesPID is the adapter that calls them for lost agents.
 	Hooks     hooks.List
 	LossesPID actors.PID

@@ -51,6 +51,14 @@ func (a *Adapter) Receive(messenger actors.Messenger, from actors.PID, msg actor
 			answer.Entries, a.failed = entries, ""
 		}
 		messenger.Send(from, answer)
+	case *local.CopyRegistry: // Unlike a fetch, it doesn't begin a new series of changes.
+		a.write(messenger)
+		answer := &local.RegistryCopied{}
+		var err error
+		if answer.Entries, err = a.store.Fetch(); err != nil {
+			answer.Error = fmt.Sprintf("read registry: %v", err)
+		}
+		messenger.Send(from, answer)
 	case *local.StoreEntries:
 		if from == messenger.Self() {
 			a.write(messenger)

@@ -70,7 +70,7 @@ type AgentOptions struct {
 	// Docker configures the engine for containers of type DOCKER; nil: there is none. The agent sets its directories,
 	// fetcher and log.
 	Docker *docker.Options
-	// Secrets resolves the secrets that tasks refer to; nil: such tasks fail.
+	// Secrets resolves the secrets that tasks refer to, before the masters are asked; optional.
 	Secrets secret.Resolver
 	// OnlyDocker: containers of other types can't run.
 	OnlyDocker bool
@@ -175,6 +175,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	config.AnyPort = options.anyPort()
 	config.HearsSchedulers = true
 	config.TroupeVersion = version.Reported()
+	storedSecrets := useStoredSecrets(&options, config)
 
 	timers := metrics.NewAgentTimers()
 	containerizer, metered, err := n.openContainers(options, config, timers)
@@ -200,6 +201,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	if err != nil {
 		return err
 	}
+	storedSecrets.connect(options, toMaster, handler)
 	if options.Masters != nil {
 		options.Masters.Client = toMaster
 		options.Masters.Leader = func(context.Context) (string, error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/metrics"
 	"github.com/troupe-project/troupe/cluster/api/operator"
 	"github.com/troupe-project/troupe/cluster/invitation"
+	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/cluster/webui"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -43,6 +44,7 @@ type front struct {
 	services atomic.Pointer[termServices] // nil between terms
 	view     *openView                    // of the current handler, between terms
 	monitor  *monitor
+	secrets  atomic.Pointer[secretstore.Store] // of the current handler
 }
 
 func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -69,7 +71,8 @@ func (f *front) renew(services *operator.Services, panicked alarm) (*openView, e
 		Counters: runtime.Counters, Gauges: f.gauges, Timers: f.timers, Log: f.options.Log, Fallback: webui.Handler(), Access: f.options.guard(),
 		Hooks: f.options.Hooks, LossesPID: f.losses, ToAgents: f.toAgents, Provider: f.options.Provider, ServicePrincipals: f.options.ServicePrincipals, Network: f.options.Master.GetNetworkRange() != "", MaxSubscribers: int(f.options.MaxSubscribers), Troubles: f.monitor.all,
 		Services: services, Versions: f.versions, Masters: f.masters, CheckRegistry: registrar.Check,
-		Silent: func() map[string]time.Time { return f.node.transport.Silent(unusualSilence) },
+		Secrets: f.openSecrets(),
+		Silent:  func() map[string]time.Time { return f.node.transport.Silent(unusualSilence) },
 	}
 	if own, ok := f.agreement.(*ownQuorum); ok {
 		config.Quorum, config.Members = own.Ask, func() []string { return own.Now().GetMembers() }

@@ -49,6 +49,8 @@ type MasterOptions struct {
 	Provider *provider.Provider
 	// ServicePrincipals are the principals of frameworks whose APIs are available in the master's.
 	ServicePrincipals []string
+	// SecretKeys protect the stored secrets.
+	SecretKeys SecretKeys
 	// AnyPeerAddress allows schedulers on libmesos to specify an address of another host than the one from which they
 	// connect. The master then connects to that address.
 	AnyPeerAddress bool

@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/isolation/container"
+	"github.com/troupe-project/troupe/isolation/secret"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -56,7 +57,7 @@ func commandIn(ctx context.Context, order *local.RunCheck, containers Containers
 	if runner, ok := containers.(Runner); ok {
 		var err error
 		if order, err = runner.WithSecrets(ctx, order); err != nil {
-			return &local.CheckCompleted{Error: err.Error()}
+			return &local.CheckCompleted{Error: err.Error(), Postponed: errors.Is(err, secret.ErrUnavailable)}
 		}
 		if result := runner.RunCommand(ctx, order); result != nil {
 			return result
@@ -89,7 +90,7 @@ func run(ctx context.Context, order *local.RunCheck, containers Containers) *loc
 		result = &local.CheckCompleted{Error: "the check names no probe"}
 	}
 	result.Correlation = order.GetCorrelation()
-	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) && !result.Postponed {
 		return &local.CheckCompleted{Correlation: order.GetCorrelation(), TimedOut: true,
 			Message: "timed out after " + time.Duration(order.GetTimeoutNanos()).String()}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/container/shim"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/secret"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -25,6 +26,7 @@ type container struct {
 	key           string
 	order         *local.LaunchContainer
 	directory     directory
+	secrets       secret.Container
 	// inDocker marks an executor of mesos-agent with a Docker container; see TakeOverDocker.
 	inDocker bool
 	// fromMesos is set if mesos-agent started the container.

@@ -53,8 +53,9 @@ func withoutDocker(order *local.LaunchContainer) (*local.LaunchContainer, error)
 	if err := options.MoveImageUser(); err != nil {
 		return nil, err
 	}
+	image := &mesos.Image_Docker{Name: docker.Image, Config: info.GetMesos().GetImage().GetDocker().GetConfig()}
 	info.Mesos = &mesos.ContainerInfo_MesosInfo{Image: &mesos.Image{
-		Type: mesos.Image_DOCKER.Enum(), Docker: &mesos.Image_Docker{Name: docker.Image}, Cached: new(!docker.GetForcePullImage()),
+		Type: mesos.Image_DOCKER.Enum(), Docker: image, Cached: new(!docker.GetForcePullImage()),
 	}}
 	return order, addDockerNetwork(order)
 }

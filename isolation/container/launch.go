@@ -152,7 +152,7 @@ func (ct *container) prepare() error {
 
 // buildSpec builds the launch settings, including those of the isolators.
 func (ct *container) buildSpec(account *host.Account) error {
-	order, err := secret.Fill(ct.ctx, ct.containerizer.options.Secrets, ct.order)
+	order, err := secret.Fill(ct.secrets.Context(ct.ctx, ct.order), ct.containerizer.options.Secrets, ct.order)
 	if err != nil {
 		return err
 	}

@@ -46,6 +46,7 @@ type containerizer interface {
 	Output(ctx context.Context, id *mesos.ContainerID, each func(*agentv1.ProcessIO) error) error
 	Await(ctx context.Context, id *mesos.ContainerID) (*local.ContainerTerminated, error)
 	Remove(id *mesos.ContainerID) error
+	SecretContext(ctx context.Context, id *mesos.ContainerID) context.Context
 	LaunchSteps(id *mesos.ContainerID) container.LaunchSteps
 	ImageCheck(ctx context.Context, id *mesos.ContainerID) (*dockerrun.Check, *mesos.CommandInfo, error)
 }
@@ -123,7 +124,7 @@ func (s *Composing) Join(order *local.LaunchContainer) error {
 	if s.InDocker(parent) {
 		return takenOverError(parent)
 	}
-	order, err := secret.Fill(context.Background(), s.secrets, order)
+	order, err := secret.Fill(s.of(parent).SecretContext(context.Background(), parent), s.secrets, order)
 	if err != nil {
 		return err
 	}
@@ -201,7 +202,8 @@ func (s *Composing) NetworkOf(id *mesos.ContainerID) string {
 
 // WithSecrets implements check.Runner.
 func (s *Composing) WithSecrets(ctx context.Context, order *local.RunCheck) (*local.RunCheck, error) {
-	return secret.Fill(ctx, s.secrets, order)
+	id := order.GetContainerId()
+	return secret.Fill(s.of(id).SecretContext(ctx, id), s.secrets, order)
 }
 
 // RunCommand implements check.Runner.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/cgroups"
 	"github.com/troupe-project/troupe/isolation/container"
+	"github.com/troupe-project/troupe/isolation/secret"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -27,6 +28,7 @@ type dockerContainer struct {
 	key           string
 	order         *local.LaunchContainer
 	directory     directory
+	secrets       secret.Container
 	// ctx is canceled to abort the launch.
 	ctx    context.Context
 	cancel context.CancelFunc

@@ -23,7 +23,7 @@ func (ct *dockerContainer) launch(launched func(pid uint32, err error), ended fu
 		run            func() error
 	}{
 		{"preparing", "", ct.prepare}, {"fetching", container.StepFetch, ct.fetch}, {"pulling", container.StepPull, ct.pull},
-		{"creating", "", ct.create}, {"starting", container.StepStart, ct.start},
+		{"creating", "", ct.create}, {"creating", "", ct.ownSecrets}, {"starting", container.StepStart, ct.start},
 	}
 	var took container.LaunchSteps
 	for _, step := range steps {
@@ -113,8 +113,14 @@ func (ct *dockerContainer) prepare() error {
 	if err := container.WriteOrder(string(ct.directory), ct.order); err != nil {
 		return fmt.Errorf("record the container: %w", err)
 	}
-	ct.order, err = secret.Fill(ct.ctx, ct.containerizer.options.Secrets, ct.order) // after storing the order without secrets
-	return err
+	filled, err := secret.Fill(ct.secrets.Context(ct.ctx, ct.order), ct.containerizer.options.Secrets, ct.order) // after storing the order without secrets
+	if err != nil {
+		return err
+	}
+	ct.containerizer.mu.Lock()
+	ct.order = filled
+	ct.containerizer.mu.Unlock()
+	return ct.writeSecrets()
 }
 
 func (ct *dockerContainer) fetch() error {

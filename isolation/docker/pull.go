@@ -100,12 +100,19 @@ func (ct *dockerContainer) pullNow(name string, wanted *ocispec.Platform) error 
 	return err
 }
 
-// credentials returns the credentials for the image's registry. As in Mesos, a file that the task's URIs downloaded to
-// the sandbox takes precedence over the agent's credentials. The result can be empty.
+// credentials returns the credentials for the image's registry. The task's secret comes first. As in Mesos, a file that
+// the task's URIs downloaded to the sandbox takes precedence over the agent's credentials. The result can be empty.
 func (ct *dockerContainer) credentials(name string) (string, error) {
 	named, err := reference.ParseNormalizedNamed(name)
 	if err != nil {
 		return "", err
+	}
+	if config := ct.order.GetContainer().GetMesos().GetImage().GetDocker().GetConfig(); config != nil {
+		found, err := image.TaskCredentials(string(config.GetValue().GetData()), reference.Domain(named))
+		if err != nil {
+			return "", fmt.Errorf("the secret in pullConfig: %w", err)
+		}
+		return encode(found)
 	}
 	for _, file := range []string{".docker/config.json", ".dockercfg"} {
 		content, err := ct.readSandbox(file)

@@ -294,7 +294,9 @@ func (d directory) state() (s state, err error) {
 
 func (d directory) file(name string) string { return filepath.Join(string(d), name) }
 
-func (d directory) remove() error { return os.RemoveAll(string(d)) }
+func (d directory) remove() error {
+	return errors.Join(os.RemoveAll(d.secretsInSharedMemory()), os.RemoveAll(string(d)))
+}
 
 // ErrUnattended means that Docker containers of this agent are running, but the agent doesn't support Docker.
 var ErrUnattended = errors.New("the Docker containers of this agent are still running")

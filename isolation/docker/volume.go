@@ -96,6 +96,8 @@ func (ct *dockerContainer) addVolume(r *request, wanted *mesos.Volume, persisten
 		r.host.Mounts = append(r.host.Mounts, mount.Mount{Type: mount.TypeVolume, Source: docker.GetName(), Target: target, ReadOnly: mode == "ro",
 			VolumeOptions: &mount.VolumeOptions{DriverConfig: &mount.Driver{Name: docker.GetDriver(), Options: options}}})
 		return nil
+	case source.GetType() == mesos.Volume_Source_SECRET:
+		return ct.mountSecret(r, wanted, target)
 	case source.GetType() == mesos.Volume_Source_HOST_PATH:
 		from = source.GetHostPath().GetPath()
 	case source.GetType() == mesos.Volume_Source_SANDBOX_PATH && source.GetSandboxPath().GetType() == mesos.Volume_Source_SandboxPath_SELF:

@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/container/shim"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // secret is the isolator volume/secret.
@@ -22,7 +23,8 @@ func (secret) Name() string { return "volume/secret" }
 func (secret) Shape(_ context.Context, launch *container.Launch) error {
 	return mountVolumes(launch, mesos.Volume_Source_SECRET, func(volume *mesos.Volume, target string) (shim.Mount, error) {
 		content := hex.EncodeToString(volume.GetSource().GetSecret().GetValue().GetData())
-		return shim.Mount{Source: content, Target: target, Type: shim.Secret}, nil
+		mode, err := secrets.Mode(launch.Order.GetLabels(), launch.Order.GetContainer(), volume)
+		return shim.Mount{Source: content, Target: target, Type: shim.Secret, Options: fmt.Sprintf("%03o", uint32(mode))}, err
 	})
 }
 

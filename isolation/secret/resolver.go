@@ -1,5 +1,5 @@
-// Package secret resolves references to secrets when a container starts. The values therefore never reach masters,
-// frameworks or checkpoints.
+// Package secret resolves references to secrets when a container starts. The values therefore never reach
+// frameworks, recordings or checkpoints. They come from the agent's resolver, or from the masters (masters.go).
 //
 //	resolver, err := secret.New("file:/etc/troupe/secrets")
 //	...

@@ -459,7 +459,9 @@ type Variable struct {
 	// Name of the variable.
 	Name string `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
 	// Value of the variable.
-	Value         string `protobuf:"bytes,2,opt,name=value" json:"value,omitempty"`
+	Value string `protobuf:"bytes,2,opt,name=value" json:"value,omitempty"`
+	// Name of a secret that is the value. Example: shop/db
+	Secret        *string `protobuf:"bytes,3,opt,name=secret" json:"secret,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -508,6 +510,13 @@ func (x *Variable) GetValue() string {
 	return ""
 }
 
+func (x *Variable) GetSecret() string {
+	if x != nil && x.Secret != nil {
+		return *x.Secret
+	}
+	return ""
+}
+
 type Container struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// DOCKER or MESOS. Default: DOCKER.
@@ -525,7 +534,9 @@ type Container struct {
 	// Download the image before each run, even if the agent has it. Default: false.
 	ForcePullImage bool `protobuf:"varint,7,opt,name=force_pull_image,json=forcePullImage" json:"force_pull_image,omitempty"`
 	// Options for docker run.
-	Parameters    []*Parameter `protobuf:"bytes,8,rep,name=parameters" json:"parameters,omitempty"`
+	Parameters []*Parameter `protobuf:"bytes,8,rep,name=parameters" json:"parameters,omitempty"`
+	// Credentials for the registry.
+	PullConfig    *PullConfig `protobuf:"bytes,30,opt,name=pull_config,json=pullConfig" json:"pull_config,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -616,6 +627,58 @@ func (x *Container) GetParameters() []*Parameter {
 	return nil
 }
 
+func (x *Container) GetPullConfig() *PullConfig {
+	if x != nil {
+		return x.PullConfig
+	}
+	return nil
+}
+
+type PullConfig struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of a secret that contains a Docker configuration file. Example: shop/pull
+	Secret        string `protobuf:"bytes,1,opt,name=secret" json:"secret,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PullConfig) Reset() {
+	*x = PullConfig{}
+	mi := &file_chronos_job_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PullConfig) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PullConfig) ProtoMessage() {}
+
+func (x *PullConfig) ProtoReflect() protoreflect.Message {
+	mi := &file_chronos_job_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PullConfig.ProtoReflect.Descriptor instead.
+func (*PullConfig) Descriptor() ([]byte, []int) {
+	return file_chronos_job_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *PullConfig) GetSecret() string {
+	if x != nil {
+		return x.Secret
+	}
+	return ""
+}
+
 type NetworkInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the network.
@@ -632,7 +695,7 @@ type NetworkInfo struct {
 
 func (x *NetworkInfo) Reset() {
 	*x = NetworkInfo{}
-	mi := &file_chronos_job_proto_msgTypes[4]
+	mi := &file_chronos_job_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -644,7 +707,7 @@ func (x *NetworkInfo) String() string {
 func (*NetworkInfo) ProtoMessage() {}
 
 func (x *NetworkInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_job_proto_msgTypes[4]
+	mi := &file_chronos_job_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -657,7 +720,7 @@ func (x *NetworkInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkInfo.ProtoReflect.Descriptor instead.
 func (*NetworkInfo) Descriptor() ([]byte, []int) {
-	return file_chronos_job_proto_rawDescGZIP(), []int{4}
+	return file_chronos_job_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *NetworkInfo) GetName() string {
@@ -702,7 +765,7 @@ type PortMapping struct {
 
 func (x *PortMapping) Reset() {
 	*x = PortMapping{}
-	mi := &file_chronos_job_proto_msgTypes[5]
+	mi := &file_chronos_job_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -714,7 +777,7 @@ func (x *PortMapping) String() string {
 func (*PortMapping) ProtoMessage() {}
 
 func (x *PortMapping) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_job_proto_msgTypes[5]
+	mi := &file_chronos_job_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -727,7 +790,7 @@ func (x *PortMapping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortMapping.ProtoReflect.Descriptor instead.
 func (*PortMapping) Descriptor() ([]byte, []int) {
-	return file_chronos_job_proto_rawDescGZIP(), []int{5}
+	return file_chronos_job_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PortMapping) GetHostPort() int32 {
@@ -757,6 +820,14 @@ type Volume struct {
 	HostPath string `protobuf:"bytes,1,opt,name=host_path,json=hostPath" json:"host_path,omitempty"`
 	// Path in the container.
 	ContainerPath string `protobuf:"bytes,2,opt,name=container_path,json=containerPath" json:"container_path,omitempty"`
+	// Name of a secret, which becomes a file. Example: shop/db
+	Secret *string `protobuf:"bytes,29,opt,name=secret" json:"secret,omitempty"`
+	// Text of a configuration file, which is mounted read-only. All files of a definition can have 256 KB.
+	Content *string `protobuf:"bytes,30,opt,name=content" json:"content,omitempty"`
+	// File or folder that troupe apply reads as content, relative to the definition's file. Example: ./nginx.conf
+	File *string `protobuf:"bytes,31,opt,name=file" json:"file,omitempty"`
+	// Mode of the file, in octal. Without it, 0444 for content and 0400 for a secret. Example: "0555"
+	Permissions *string `protobuf:"bytes,32,opt,name=permissions" json:"permissions,omitempty"`
 	// RW, or RO to prevent changes. Default: RW.
 	Mode string `protobuf:"bytes,3,opt,name=mode" json:"mode,omitempty"`
 	// A volume of a storage system.
@@ -769,7 +840,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_chronos_job_proto_msgTypes[6]
+	mi := &file_chronos_job_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -781,7 +852,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_job_proto_msgTypes[6]
+	mi := &file_chronos_job_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -794,7 +865,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_chronos_job_proto_rawDescGZIP(), []int{6}
+	return file_chronos_job_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Volume) GetHostPath() string {
@@ -807,6 +878,34 @@ func (x *Volume) GetHostPath() string {
 func (x *Volume) GetContainerPath() string {
 	if x != nil {
 		return x.ContainerPath
+	}
+	return ""
+}
+
+func (x *Volume) GetSecret() string {
+	if x != nil && x.Secret != nil {
+		return *x.Secret
+	}
+	return ""
+}
+
+func (x *Volume) GetContent() string {
+	if x != nil && x.Content != nil {
+		return *x.Content
+	}
+	return ""
+}
+
+func (x *Volume) GetFile() string {
+	if x != nil && x.File != nil {
+		return *x.File
+	}
+	return ""
+}
+
+func (x *Volume) GetPermissions() string {
+	if x != nil && x.Permissions != nil {
+		return *x.Permissions
 	}
 	return ""
 }
@@ -842,7 +941,7 @@ type PersistentVolume struct {
 
 func (x *PersistentVolume) Reset() {
 	*x = PersistentVolume{}
-	mi := &file_chronos_job_proto_msgTypes[7]
+	mi := &file_chronos_job_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -854,7 +953,7 @@ func (x *PersistentVolume) String() string {
 func (*PersistentVolume) ProtoMessage() {}
 
 func (x *PersistentVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_job_proto_msgTypes[7]
+	mi := &file_chronos_job_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -867,7 +966,7 @@ func (x *PersistentVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PersistentVolume.ProtoReflect.Descriptor instead.
 func (*PersistentVolume) Descriptor() ([]byte, []int) {
-	return file_chronos_job_proto_rawDescGZIP(), []int{7}
+	return file_chronos_job_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PersistentVolume) GetName() string {
@@ -891,7 +990,7 @@ type ExternalVolume struct {
 
 func (x *ExternalVolume) Reset() {
 	*x = ExternalVolume{}
-	mi := &file_chronos_job_proto_msgTypes[8]
+	mi := &file_chronos_job_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -903,7 +1002,7 @@ func (x *ExternalVolume) String() string {
 func (*ExternalVolume) ProtoMessage() {}
 
 func (x *ExternalVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_job_proto_msgTypes[8]
+	mi := &file_chronos_job_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -916,7 +1015,7 @@ func (x *ExternalVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExternalVolume.ProtoReflect.Descriptor instead.
 func (*ExternalVolume) Descriptor() ([]byte, []int) {
-	return file_chronos_job_proto_rawDescGZIP(), []int{8}
+	return file_chronos_job_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ExternalVolume) GetName() string {
@@ -952,7 +1051,7 @@ type Parameter struct {
 
 func (x *Parameter) Reset() {
 	*x = Parameter{}
-	mi := &file_chronos_job_proto_msgTypes[9]
+	mi := &file_chronos_job_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -964,7 +1063,7 @@ func (x *Parameter) String() string {
 func (*Parameter) ProtoMessage() {}
 
 func (x *Parameter) ProtoReflect() protoreflect.Message {
-	mi := &file_chronos_job_proto_msgTypes[9]
+	mi := &file_chronos_job_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -977,7 +1076,7 @@ func (x *Parameter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parameter.ProtoReflect.Descriptor instead.
 func (*Parameter) Descriptor() ([]byte, []int) {
-	return file_chronos_job_proto_rawDescGZIP(), []int{9}
+	return file_chronos_job_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Parameter) GetKey() string {
@@ -1049,10 +1148,11 @@ const file_chronos_job_proto_rawDesc = "" +
 	"executable\x12\x14\n" +
 	"\x05cache\x18\x03 \x01(\bR\x05cache\x12\x1f\n" +
 	"\aextract\x18\x04 \x01(\bB\x05\xaa\x01\x02\b\x01R\aextract\x12 \n" +
-	"\voutput_file\x18\x05 \x01(\tR\voutput_file\"4\n" +
+	"\voutput_file\x18\x05 \x01(\tR\voutput_file\"S\n" +
 	"\bVariable\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\xcb\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\x12\x1d\n" +
+	"\x06secret\x18\x03 \x01(\tB\x05\xaa\x01\x02\b\x01R\x06secret\"\x88\x03\n" +
 	"\tContainer\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x14\n" +
 	"\x05image\x18\x02 \x01(\tR\x05image\x12\x18\n" +
@@ -1063,7 +1163,12 @@ const file_chronos_job_proto_rawDesc = "" +
 	"\x10force_pull_image\x18\a \x01(\bR\x0eforcePullImage\x129\n" +
 	"\n" +
 	"parameters\x18\b \x03(\v2\x19.troupe.chronos.ParameterR\n" +
-	"parameters\"\xb2\x01\n" +
+	"parameters\x12;\n" +
+	"\vpull_config\x18\x1e \x01(\v2\x1a.troupe.chronos.PullConfigR\n" +
+	"pullConfig\"$\n" +
+	"\n" +
+	"PullConfig\x12\x16\n" +
+	"\x06secret\x18\x01 \x01(\tR\x06secret\"\xb2\x01\n" +
 	"\vNetworkInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bprotocol\x18\x02 \x01(\tR\bprotocol\x121\n" +
@@ -1072,10 +1177,14 @@ const file_chronos_job_proto_rawDesc = "" +
 	"\vPortMapping\x12\x1b\n" +
 	"\thost_port\x18\x01 \x01(\x05R\bhostPort\x12%\n" +
 	"\x0econtainer_port\x18\x02 \x01(\x05R\rcontainerPort\x12\x1a\n" +
-	"\bprotocol\x18\x03 \x01(\tR\bprotocol\"\xde\x01\n" +
+	"\bprotocol\x18\x03 \x01(\tR\bprotocol\"\xe2\x02\n" +
 	"\x06Volume\x12\x1b\n" +
 	"\thost_path\x18\x01 \x01(\tR\bhostPath\x12%\n" +
-	"\x0econtainer_path\x18\x02 \x01(\tR\rcontainerPath\x12\x12\n" +
+	"\x0econtainer_path\x18\x02 \x01(\tR\rcontainerPath\x12\x1d\n" +
+	"\x06secret\x18\x1d \x01(\tB\x05\xaa\x01\x02\b\x01R\x06secret\x12\x1f\n" +
+	"\acontent\x18\x1e \x01(\tB\x05\xaa\x01\x02\b\x01R\acontent\x12\x19\n" +
+	"\x04file\x18\x1f \x01(\tB\x05\xaa\x01\x02\b\x01R\x04file\x12'\n" +
+	"\vpermissions\x18  \x01(\tB\x05\xaa\x01\x02\b\x01R\vpermissions\x12\x12\n" +
 	"\x04mode\x18\x03 \x01(\tR\x04mode\x12:\n" +
 	"\bexternal\x18\x04 \x01(\v2\x1e.troupe.chronos.ExternalVolumeR\bexternal\x12@\n" +
 	"\n" +
@@ -1103,38 +1212,40 @@ func file_chronos_job_proto_rawDescGZIP() []byte {
 	return file_chronos_job_proto_rawDescData
 }
 
-var file_chronos_job_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_chronos_job_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_chronos_job_proto_goTypes = []any{
 	(*Job)(nil),                // 0: troupe.chronos.Job
 	(*Fetch)(nil),              // 1: troupe.chronos.Fetch
 	(*Variable)(nil),           // 2: troupe.chronos.Variable
 	(*Container)(nil),          // 3: troupe.chronos.Container
-	(*NetworkInfo)(nil),        // 4: troupe.chronos.NetworkInfo
-	(*PortMapping)(nil),        // 5: troupe.chronos.PortMapping
-	(*Volume)(nil),             // 6: troupe.chronos.Volume
-	(*PersistentVolume)(nil),   // 7: troupe.chronos.PersistentVolume
-	(*ExternalVolume)(nil),     // 8: troupe.chronos.ExternalVolume
-	(*Parameter)(nil),          // 9: troupe.chronos.Parameter
-	(*structpb.ListValue)(nil), // 10: google.protobuf.ListValue
+	(*PullConfig)(nil),         // 4: troupe.chronos.PullConfig
+	(*NetworkInfo)(nil),        // 5: troupe.chronos.NetworkInfo
+	(*PortMapping)(nil),        // 6: troupe.chronos.PortMapping
+	(*Volume)(nil),             // 7: troupe.chronos.Volume
+	(*PersistentVolume)(nil),   // 8: troupe.chronos.PersistentVolume
+	(*ExternalVolume)(nil),     // 9: troupe.chronos.ExternalVolume
+	(*Parameter)(nil),          // 10: troupe.chronos.Parameter
+	(*structpb.ListValue)(nil), // 11: google.protobuf.ListValue
 }
 var file_chronos_job_proto_depIdxs = []int32{
 	1,  // 0: troupe.chronos.Job.fetch:type_name -> troupe.chronos.Fetch
 	2,  // 1: troupe.chronos.Job.environment_variables:type_name -> troupe.chronos.Variable
 	3,  // 2: troupe.chronos.Job.container:type_name -> troupe.chronos.Container
-	10, // 3: troupe.chronos.Job.constraints:type_name -> google.protobuf.ListValue
-	4,  // 4: troupe.chronos.Container.network_infos:type_name -> troupe.chronos.NetworkInfo
-	6,  // 5: troupe.chronos.Container.volumes:type_name -> troupe.chronos.Volume
-	9,  // 6: troupe.chronos.Container.parameters:type_name -> troupe.chronos.Parameter
-	9,  // 7: troupe.chronos.NetworkInfo.labels:type_name -> troupe.chronos.Parameter
-	5,  // 8: troupe.chronos.NetworkInfo.port_mappings:type_name -> troupe.chronos.PortMapping
-	8,  // 9: troupe.chronos.Volume.external:type_name -> troupe.chronos.ExternalVolume
-	7,  // 10: troupe.chronos.Volume.persistent:type_name -> troupe.chronos.PersistentVolume
-	9,  // 11: troupe.chronos.ExternalVolume.options:type_name -> troupe.chronos.Parameter
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	11, // 3: troupe.chronos.Job.constraints:type_name -> google.protobuf.ListValue
+	5,  // 4: troupe.chronos.Container.network_infos:type_name -> troupe.chronos.NetworkInfo
+	7,  // 5: troupe.chronos.Container.volumes:type_name -> troupe.chronos.Volume
+	10, // 6: troupe.chronos.Container.parameters:type_name -> troupe.chronos.Parameter
+	4,  // 7: troupe.chronos.Container.pull_config:type_name -> troupe.chronos.PullConfig
+	10, // 8: troupe.chronos.NetworkInfo.labels:type_name -> troupe.chronos.Parameter
+	6,  // 9: troupe.chronos.NetworkInfo.port_mappings:type_name -> troupe.chronos.PortMapping
+	9,  // 10: troupe.chronos.Volume.external:type_name -> troupe.chronos.ExternalVolume
+	8,  // 11: troupe.chronos.Volume.persistent:type_name -> troupe.chronos.PersistentVolume
+	10, // 12: troupe.chronos.ExternalVolume.options:type_name -> troupe.chronos.Parameter
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_chronos_job_proto_init() }
@@ -1148,7 +1259,7 @@ func file_chronos_job_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronos_job_proto_rawDesc), len(file_chronos_job_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -2558,6 +2558,14 @@ func appendReregisterAgent(dst []byte, m *wire.ReregisterAgent) (_ []byte, ok bo
 	if v := m.TroupeVersion; v != nil {
 		dst = protowire.AppendString(append(dst, 0xc2, 0x6), *v)
 	}
+	if v := m.SecretAccess; v != nil {
+		dst = append(dst, 0xf2, 0x6, 0)
+		begin := len(dst)
+		if dst, ok = appendOther(dst, v); !ok {
+			return dst, false
+		}
+		dst = PutLength(dst, begin)
+	}
 	return append(dst, m.ProtoReflect().GetUnknown()...), true
 }
 

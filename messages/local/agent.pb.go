@@ -9,6 +9,7 @@ package local
 import (
 	v1 "github.com/troupe-project/troupe/messages/mesos/v1"
 	trouble "github.com/troupe-project/troupe/messages/trouble"
+	wire "github.com/troupe-project/troupe/messages/wire"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -87,6 +88,8 @@ type AgentConfig struct {
 	// Kill only one revocable executor per minute, and don't offer additional revocable resources meanwhile.
 	GradualCorrections            bool  `protobuf:"varint,37,opt,name=gradual_corrections,json=gradualCorrections" json:"gradual_corrections,omitempty"`
 	QosCorrectionIntervalMinNanos int64 `protobuf:"varint,38,opt,name=qos_correction_interval_min_nanos,json=qosCorrectionIntervalMinNanos" json:"qos_correction_interval_min_nanos,omitempty"`
+	// Reported to the master; unset: the agent requests no secrets.
+	SecretAccess *wire.SecretAccess `protobuf:"bytes,70,opt,name=secret_access,json=secretAccess" json:"secret_access,omitempty"`
 	// Reported to the master; see version.Reported.
 	TroupeVersion string `protobuf:"bytes,39,opt,name=troupe_version,json=troupeVersion" json:"troupe_version,omitempty"`
 	// The router of the network "troupe"; see network.proto. Empty: the agent has none.
@@ -407,6 +410,13 @@ func (x *AgentConfig) GetQosCorrectionIntervalMinNanos() int64 {
 		return x.QosCorrectionIntervalMinNanos
 	}
 	return 0
+}
+
+func (x *AgentConfig) GetSecretAccess() *wire.SecretAccess {
+	if x != nil {
+		return x.SecretAccess
+	}
+	return nil
 }
 
 func (x *AgentConfig) GetTroupeVersion() string {
@@ -1248,7 +1258,7 @@ var File_local_agent_proto protoreflect.FileDescriptor
 
 const file_local_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x11local/agent.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\"\x8a\x13\n" +
+	"\x11local/agent.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/agents.proto\"\xca\x13\n" +
 	"\vAgentConfig\x12'\n" +
 	"\x04info\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x04info\x12B\n" +
 	"\fcapabilities\x18\x02 \x03(\v2\x1e.mesos.v1.AgentInfo.CapabilityR\fcapabilities\x12\x18\n" +
@@ -1293,7 +1303,8 @@ const file_local_agent_proto_rawDesc = "" +
 	"'oversubscribed_resources_interval_nanos\x18# \x01(\x03:\v15000000000B\x05\xaa\x01\x02\b\x01R$oversubscribedResourcesIntervalNanos\x12C\n" +
 	"\x0fload_thresholds\x18$ \x01(\v2\x1a.troupe.local.LoadAveragesR\x0eloadThresholds\x12/\n" +
 	"\x13gradual_corrections\x18% \x01(\bR\x12gradualCorrections\x12H\n" +
-	"!qos_correction_interval_min_nanos\x18& \x01(\x03R\x1dqosCorrectionIntervalMinNanos\x12%\n" +
+	"!qos_correction_interval_min_nanos\x18& \x01(\x03R\x1dqosCorrectionIntervalMinNanos\x12>\n" +
+	"\rsecret_access\x18F \x01(\v2\x19.troupe.wire.SecretAccessR\fsecretAccess\x12%\n" +
 	"\x0etroupe_version\x18' \x01(\tR\rtroupeVersion\x12\x1d\n" +
 	"\n" +
 	"router_pid\x188 \x01(\tR\trouterPid\x1aO\n" +
@@ -1376,7 +1387,8 @@ var file_local_agent_proto_goTypes = []any{
 	(*v1.AgentInfo_Capability)(nil),   // 22: mesos.v1.AgentInfo.Capability
 	(*v1.ContainerInfo)(nil),          // 23: mesos.v1.ContainerInfo
 	(*v1.Resource)(nil),               // 24: mesos.v1.Resource
-	(*trouble.Trouble)(nil),           // 25: troupe.trouble.Trouble
+	(*wire.SecretAccess)(nil),         // 25: troupe.wire.SecretAccess
+	(*trouble.Trouble)(nil),           // 26: troupe.trouble.Trouble
 }
 var file_local_agent_proto_depIdxs = []int32{
 	21, // 0: troupe.local.AgentConfig.info:type_name -> mesos.v1.AgentInfo
@@ -1385,13 +1397,14 @@ var file_local_agent_proto_depIdxs = []int32{
 	23, // 3: troupe.local.AgentConfig.default_container_info:type_name -> mesos.v1.ContainerInfo
 	24, // 4: troupe.local.AgentConfig.revocable_resources:type_name -> mesos.v1.Resource
 	1,  // 5: troupe.local.AgentConfig.load_thresholds:type_name -> troupe.local.LoadAverages
-	1,  // 6: troupe.local.LoadMeasured.load:type_name -> troupe.local.LoadAverages
-	25, // 7: troupe.local.ProblemsFound.troubles:type_name -> troupe.trouble.Trouble
-	8,  // [8:8] is the sub-list for method output_type
-	8,  // [8:8] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	25, // 6: troupe.local.AgentConfig.secret_access:type_name -> troupe.wire.SecretAccess
+	1,  // 7: troupe.local.LoadMeasured.load:type_name -> troupe.local.LoadAverages
+	26, // 8: troupe.local.ProblemsFound.troubles:type_name -> troupe.trouble.Trouble
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_local_agent_proto_init() }

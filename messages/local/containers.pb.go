@@ -1179,10 +1179,12 @@ type CheckCompleted struct {
 	Error string `protobuf:"bytes,3,opt,name=error" json:"error,omitempty"`
 	// Result by type: wait status of the COMMAND, status code of the HTTP response (0: no response), or whether the TCP
 	// connection succeeded.
-	ExitStatus    int32  `protobuf:"varint,4,opt,name=exit_status,json=exitStatus" json:"exit_status,omitempty"`
-	HttpStatus    uint32 `protobuf:"varint,5,opt,name=http_status,json=httpStatus" json:"http_status,omitempty"`
-	TcpConnected  bool   `protobuf:"varint,6,opt,name=tcp_connected,json=tcpConnected" json:"tcp_connected,omitempty"`
-	Message       string `protobuf:"bytes,7,opt,name=message" json:"message,omitempty"`
+	ExitStatus   int32  `protobuf:"varint,4,opt,name=exit_status,json=exitStatus" json:"exit_status,omitempty"`
+	HttpStatus   uint32 `protobuf:"varint,5,opt,name=http_status,json=httpStatus" json:"http_status,omitempty"`
+	TcpConnected bool   `protobuf:"varint,6,opt,name=tcp_connected,json=tcpConnected" json:"tcp_connected,omitempty"`
+	Message      string `protobuf:"bytes,7,opt,name=message" json:"message,omitempty"`
+	// The probe didn't run, because the masters can't provide its secrets now. This says nothing about the task.
+	Postponed     bool `protobuf:"varint,20,opt,name=postponed" json:"postponed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1264,6 +1266,13 @@ func (x *CheckCompleted) GetMessage() string {
 		return x.Message
 	}
 	return ""
+}
+
+func (x *CheckCompleted) GetPostponed() bool {
+	if x != nil {
+		return x.Postponed
+	}
+	return false
 }
 
 var File_local_containers_proto protoreflect.FileDescriptor
@@ -1368,7 +1377,7 @@ const file_local_containers_proto_rawDesc = "" +
 	"\x04path\x18\x04 \x01(\tR\x04path\"2\n" +
 	"\bTCPProbe\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
-	"\x04port\x18\x02 \x01(\rR\x04port\"\xe6\x01\n" +
+	"\x04port\x18\x02 \x01(\rR\x04port\"\x84\x02\n" +
 	"\x0eCheckCompleted\x12 \n" +
 	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\x12\x1b\n" +
 	"\ttimed_out\x18\x02 \x01(\bR\btimedOut\x12\x14\n" +
@@ -1378,7 +1387,8 @@ const file_local_containers_proto_rawDesc = "" +
 	"\vhttp_status\x18\x05 \x01(\rR\n" +
 	"httpStatus\x12#\n" +
 	"\rtcp_connected\x18\x06 \x01(\bR\ftcpConnected\x12\x18\n" +
-	"\amessage\x18\a \x01(\tR\amessageB<Z5github.com/troupe-project/troupe/messages/local;local\x92\x03\x02\b\x02b\beditionsp\xe8\a"
+	"\amessage\x18\a \x01(\tR\amessage\x12\x1c\n" +
+	"\tpostponed\x18\x14 \x01(\bR\tpostponedB<Z5github.com/troupe-project/troupe/messages/local;local\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
 var (
 	file_local_containers_proto_rawDescOnce sync.Once

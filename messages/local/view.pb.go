@@ -13,6 +13,7 @@ import (
 	quota "github.com/troupe-project/troupe/messages/mesos/v1/quota"
 	scheduler "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	trouble "github.com/troupe-project/troupe/messages/trouble"
+	wire "github.com/troupe-project/troupe/messages/wire"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -674,6 +675,8 @@ type AgentChanged struct {
 	Impediment string `protobuf:"bytes,16,opt,name=impediment" json:"impediment,omitempty"`
 	// Other problems that the agent reported.
 	Troubles []*trouble.Trouble `protobuf:"bytes,17,rep,name=troubles" json:"troubles,omitempty"`
+	// Unset if the agent reports none.
+	SecretAccess *wire.SecretAccess `protobuf:"bytes,40,opt,name=secret_access,json=secretAccess" json:"secret_access,omitempty"`
 	// See version.Reported; empty if the agent reports none.
 	TroupeVersion string `protobuf:"bytes,18,opt,name=troupe_version,json=troupeVersion" json:"troupe_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -825,6 +828,13 @@ func (x *AgentChanged) GetImpediment() string {
 func (x *AgentChanged) GetTroubles() []*trouble.Trouble {
 	if x != nil {
 		return x.Troubles
+	}
+	return nil
+}
+
+func (x *AgentChanged) GetSecretAccess() *wire.SecretAccess {
+	if x != nil {
+		return x.SecretAccess
 	}
 	return nil
 }
@@ -2505,7 +2515,7 @@ var File_local_view_proto protoreflect.FileDescriptor
 
 const file_local_view_proto_rawDesc = "" +
 	"\n" +
-	"\x10local/view.proto\x12\ftroupe.local\x1a\"mesos/v1/allocator/allocator.proto\x1a\x14mesos/v1/mesos.proto\x1a\x1amesos/v1/quota/quota.proto\x1a\"mesos/v1/scheduler/scheduler.proto\x1a&mesos/v1/maintenance/maintenance.proto\x1a\x11local/offer.proto\x1a\x15trouble/trouble.proto\"C\n" +
+	"\x10local/view.proto\x12\ftroupe.local\x1a\"mesos/v1/allocator/allocator.proto\x1a\x14mesos/v1/mesos.proto\x1a\x1amesos/v1/quota/quota.proto\x1a\"mesos/v1/scheduler/scheduler.proto\x1a&mesos/v1/maintenance/maintenance.proto\x1a\x11local/offer.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/agents.proto\"C\n" +
 	"\x11MasterViewChanged\x12.\n" +
 	"\x05facts\x18\x01 \x03(\v2\x18.troupe.local.MasterFactR\x05facts\"\x98\t\n" +
 	"\n" +
@@ -2541,7 +2551,7 @@ const file_local_view_proto_rawDesc = "" +
 	"\n" +
 	"leaderless\x18\x06 \x01(\tR\n" +
 	"leaderless\x12\x1c\n" +
-	"\telsewhere\x18\a \x01(\tR\telsewhere\"\x8b\x06\n" +
+	"\telsewhere\x18\a \x01(\tR\telsewhere\"\xcb\x06\n" +
 	"\fAgentChanged\x12)\n" +
 	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12\x10\n" +
 	"\x03pid\x18\x02 \x01(\tR\x03pid\x12\x18\n" +
@@ -2563,7 +2573,8 @@ const file_local_view_proto_rawDesc = "" +
 	"\n" +
 	"impediment\x18\x10 \x01(\tR\n" +
 	"impediment\x123\n" +
-	"\btroubles\x18\x11 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\x12%\n" +
+	"\btroubles\x18\x11 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\x12>\n" +
+	"\rsecret_access\x18( \x01(\v2\x19.troupe.wire.SecretAccessR\fsecretAccess\x12%\n" +
 	"\x0etroupe_version\x18\x12 \x01(\tR\rtroupeVersion\"\xb2\x01\n" +
 	"\x0fAgentRecovering\x12)\n" +
 	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12 \n" +
@@ -2772,23 +2783,24 @@ var file_local_view_proto_goTypes = []any{
 	(*OfferedAgent)(nil),                 // 36: troupe.local.OfferedAgent
 	(*allocator.InverseOfferStatus)(nil), // 37: mesos.v1.allocator.InverseOfferStatus
 	(*trouble.Trouble)(nil),              // 38: troupe.trouble.Trouble
-	(*v1.AgentID)(nil),                   // 39: mesos.v1.AgentID
-	(*v1.FrameworkInfo)(nil),             // 40: mesos.v1.FrameworkInfo
-	(*scheduler.OfferConstraints)(nil),   // 41: mesos.v1.scheduler.OfferConstraints
-	(*v1.FrameworkID)(nil),               // 42: mesos.v1.FrameworkID
-	(*v1.Task)(nil),                      // 43: mesos.v1.Task
-	(*v1.TaskStatus)(nil),                // 44: mesos.v1.TaskStatus
-	(*v1.TaskID)(nil),                    // 45: mesos.v1.TaskID
-	(*v1.ExecutorInfo)(nil),              // 46: mesos.v1.ExecutorInfo
-	(*v1.ExecutorID)(nil),                // 47: mesos.v1.ExecutorID
-	(*v1.Operation)(nil),                 // 48: mesos.v1.Operation
-	(*v1.UUID)(nil),                      // 49: mesos.v1.UUID
-	(*v1.WeightInfo)(nil),                // 50: mesos.v1.WeightInfo
-	(*quota.QuotaConfig)(nil),            // 51: mesos.v1.quota.QuotaConfig
-	(*maintenance.Schedule)(nil),         // 52: mesos.v1.maintenance.Schedule
-	(*v1.MachineInfo)(nil),               // 53: mesos.v1.MachineInfo
-	(*v1.DrainConfig)(nil),               // 54: mesos.v1.DrainConfig
-	(*v1.ContainerID)(nil),               // 55: mesos.v1.ContainerID
+	(*wire.SecretAccess)(nil),            // 39: troupe.wire.SecretAccess
+	(*v1.AgentID)(nil),                   // 40: mesos.v1.AgentID
+	(*v1.FrameworkInfo)(nil),             // 41: mesos.v1.FrameworkInfo
+	(*scheduler.OfferConstraints)(nil),   // 42: mesos.v1.scheduler.OfferConstraints
+	(*v1.FrameworkID)(nil),               // 43: mesos.v1.FrameworkID
+	(*v1.Task)(nil),                      // 44: mesos.v1.Task
+	(*v1.TaskStatus)(nil),                // 45: mesos.v1.TaskStatus
+	(*v1.TaskID)(nil),                    // 46: mesos.v1.TaskID
+	(*v1.ExecutorInfo)(nil),              // 47: mesos.v1.ExecutorInfo
+	(*v1.ExecutorID)(nil),                // 48: mesos.v1.ExecutorID
+	(*v1.Operation)(nil),                 // 49: mesos.v1.Operation
+	(*v1.UUID)(nil),                      // 50: mesos.v1.UUID
+	(*v1.WeightInfo)(nil),                // 51: mesos.v1.WeightInfo
+	(*quota.QuotaConfig)(nil),            // 52: mesos.v1.quota.QuotaConfig
+	(*maintenance.Schedule)(nil),         // 53: mesos.v1.maintenance.Schedule
+	(*v1.MachineInfo)(nil),               // 54: mesos.v1.MachineInfo
+	(*v1.DrainConfig)(nil),               // 55: mesos.v1.DrainConfig
+	(*v1.ContainerID)(nil),               // 56: mesos.v1.ContainerID
 }
 var file_local_view_proto_depIdxs = []int32{
 	4,  // 0: troupe.local.MasterViewChanged.facts:type_name -> troupe.local.MasterFact
@@ -2818,65 +2830,66 @@ var file_local_view_proto_depIdxs = []int32{
 	36, // 24: troupe.local.AgentChanged.offered:type_name -> troupe.local.OfferedAgent
 	37, // 25: troupe.local.AgentChanged.inverse_offers:type_name -> mesos.v1.allocator.InverseOfferStatus
 	38, // 26: troupe.local.AgentChanged.troubles:type_name -> troupe.trouble.Trouble
-	32, // 27: troupe.local.AgentRecovering.agent:type_name -> mesos.v1.AgentInfo
-	35, // 28: troupe.local.AgentRecovering.drain_info:type_name -> mesos.v1.DrainInfo
-	39, // 29: troupe.local.AgentForgotten.agent_id:type_name -> mesos.v1.AgentID
-	0,  // 30: troupe.local.AgentForgotten.reason:type_name -> troupe.local.AgentForgotten.Reason
-	40, // 31: troupe.local.FrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
-	41, // 32: troupe.local.FrameworkChanged.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
-	38, // 33: troupe.local.FrameworkChanged.troubles:type_name -> troupe.trouble.Trouble
-	42, // 34: troupe.local.FrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	43, // 35: troupe.local.TaskChanged.task:type_name -> mesos.v1.Task
-	1,  // 36: troupe.local.TaskChanged.shelf:type_name -> troupe.local.TaskChanged.Shelf
-	44, // 37: troupe.local.TaskChanged.status:type_name -> mesos.v1.TaskStatus
-	42, // 38: troupe.local.TaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	45, // 39: troupe.local.TaskForgotten.task_id:type_name -> mesos.v1.TaskID
-	39, // 40: troupe.local.TaskForgotten.agent_id:type_name -> mesos.v1.AgentID
-	1,  // 41: troupe.local.TaskForgotten.shelf:type_name -> troupe.local.TaskChanged.Shelf
-	39, // 42: troupe.local.ExecutorAdded.agent_id:type_name -> mesos.v1.AgentID
-	46, // 43: troupe.local.ExecutorAdded.executor:type_name -> mesos.v1.ExecutorInfo
-	39, // 44: troupe.local.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
-	42, // 45: troupe.local.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	47, // 46: troupe.local.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
-	48, // 47: troupe.local.OperationChanged.operation:type_name -> mesos.v1.Operation
-	49, // 48: troupe.local.OperationForgotten.uuid:type_name -> mesos.v1.UUID
-	50, // 49: troupe.local.RolesChanged.weights:type_name -> mesos.v1.WeightInfo
-	51, // 50: troupe.local.RolesChanged.quotas:type_name -> mesos.v1.quota.QuotaConfig
-	52, // 51: troupe.local.MaintenanceChanged.schedules:type_name -> mesos.v1.maintenance.Schedule
-	53, // 52: troupe.local.MaintenanceChanged.machines:type_name -> mesos.v1.MachineInfo
-	22, // 53: troupe.local.AgentViewChanged.facts:type_name -> troupe.local.AgentFact
-	23, // 54: troupe.local.AgentFact.agent:type_name -> troupe.local.AgentSelfChanged
-	24, // 55: troupe.local.AgentFact.framework:type_name -> troupe.local.LocalFrameworkChanged
-	25, // 56: troupe.local.AgentFact.executor:type_name -> troupe.local.LocalExecutorChanged
-	26, // 57: troupe.local.AgentFact.task:type_name -> troupe.local.LocalTaskChanged
-	27, // 58: troupe.local.AgentFact.framework_forgotten:type_name -> troupe.local.LocalFrameworkForgotten
-	28, // 59: troupe.local.AgentFact.executor_forgotten:type_name -> troupe.local.LocalExecutorForgotten
-	29, // 60: troupe.local.AgentFact.task_forgotten:type_name -> troupe.local.LocalTaskForgotten
-	17, // 61: troupe.local.AgentFact.operation:type_name -> troupe.local.OperationChanged
-	18, // 62: troupe.local.AgentFact.operation_forgotten:type_name -> troupe.local.OperationForgotten
-	32, // 63: troupe.local.AgentSelfChanged.agent:type_name -> mesos.v1.AgentInfo
-	34, // 64: troupe.local.AgentSelfChanged.total:type_name -> mesos.v1.Resource
-	54, // 65: troupe.local.AgentSelfChanged.drain_config:type_name -> mesos.v1.DrainConfig
-	33, // 66: troupe.local.AgentSelfChanged.capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	40, // 67: troupe.local.LocalFrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
-	46, // 68: troupe.local.LocalExecutorChanged.executor:type_name -> mesos.v1.ExecutorInfo
-	55, // 69: troupe.local.LocalExecutorChanged.container_id:type_name -> mesos.v1.ContainerID
-	34, // 70: troupe.local.LocalExecutorChanged.resources:type_name -> mesos.v1.Resource
-	43, // 71: troupe.local.LocalTaskChanged.task:type_name -> mesos.v1.Task
-	2,  // 72: troupe.local.LocalTaskChanged.shelf:type_name -> troupe.local.LocalTaskChanged.Shelf
-	55, // 73: troupe.local.LocalTaskChanged.container_id:type_name -> mesos.v1.ContainerID
-	42, // 74: troupe.local.LocalFrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	42, // 75: troupe.local.LocalExecutorForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	47, // 76: troupe.local.LocalExecutorForgotten.executor_id:type_name -> mesos.v1.ExecutorID
-	55, // 77: troupe.local.LocalExecutorForgotten.container_id:type_name -> mesos.v1.ContainerID
-	42, // 78: troupe.local.LocalTaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	47, // 79: troupe.local.LocalTaskForgotten.executor_id:type_name -> mesos.v1.ExecutorID
-	45, // 80: troupe.local.LocalTaskForgotten.task_id:type_name -> mesos.v1.TaskID
-	81, // [81:81] is the sub-list for method output_type
-	81, // [81:81] is the sub-list for method input_type
-	81, // [81:81] is the sub-list for extension type_name
-	81, // [81:81] is the sub-list for extension extendee
-	0,  // [0:81] is the sub-list for field type_name
+	39, // 27: troupe.local.AgentChanged.secret_access:type_name -> troupe.wire.SecretAccess
+	32, // 28: troupe.local.AgentRecovering.agent:type_name -> mesos.v1.AgentInfo
+	35, // 29: troupe.local.AgentRecovering.drain_info:type_name -> mesos.v1.DrainInfo
+	40, // 30: troupe.local.AgentForgotten.agent_id:type_name -> mesos.v1.AgentID
+	0,  // 31: troupe.local.AgentForgotten.reason:type_name -> troupe.local.AgentForgotten.Reason
+	41, // 32: troupe.local.FrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
+	42, // 33: troupe.local.FrameworkChanged.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
+	38, // 34: troupe.local.FrameworkChanged.troubles:type_name -> troupe.trouble.Trouble
+	43, // 35: troupe.local.FrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	44, // 36: troupe.local.TaskChanged.task:type_name -> mesos.v1.Task
+	1,  // 37: troupe.local.TaskChanged.shelf:type_name -> troupe.local.TaskChanged.Shelf
+	45, // 38: troupe.local.TaskChanged.status:type_name -> mesos.v1.TaskStatus
+	43, // 39: troupe.local.TaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	46, // 40: troupe.local.TaskForgotten.task_id:type_name -> mesos.v1.TaskID
+	40, // 41: troupe.local.TaskForgotten.agent_id:type_name -> mesos.v1.AgentID
+	1,  // 42: troupe.local.TaskForgotten.shelf:type_name -> troupe.local.TaskChanged.Shelf
+	40, // 43: troupe.local.ExecutorAdded.agent_id:type_name -> mesos.v1.AgentID
+	47, // 44: troupe.local.ExecutorAdded.executor:type_name -> mesos.v1.ExecutorInfo
+	40, // 45: troupe.local.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
+	43, // 46: troupe.local.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	48, // 47: troupe.local.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
+	49, // 48: troupe.local.OperationChanged.operation:type_name -> mesos.v1.Operation
+	50, // 49: troupe.local.OperationForgotten.uuid:type_name -> mesos.v1.UUID
+	51, // 50: troupe.local.RolesChanged.weights:type_name -> mesos.v1.WeightInfo
+	52, // 51: troupe.local.RolesChanged.quotas:type_name -> mesos.v1.quota.QuotaConfig
+	53, // 52: troupe.local.MaintenanceChanged.schedules:type_name -> mesos.v1.maintenance.Schedule
+	54, // 53: troupe.local.MaintenanceChanged.machines:type_name -> mesos.v1.MachineInfo
+	22, // 54: troupe.local.AgentViewChanged.facts:type_name -> troupe.local.AgentFact
+	23, // 55: troupe.local.AgentFact.agent:type_name -> troupe.local.AgentSelfChanged
+	24, // 56: troupe.local.AgentFact.framework:type_name -> troupe.local.LocalFrameworkChanged
+	25, // 57: troupe.local.AgentFact.executor:type_name -> troupe.local.LocalExecutorChanged
+	26, // 58: troupe.local.AgentFact.task:type_name -> troupe.local.LocalTaskChanged
+	27, // 59: troupe.local.AgentFact.framework_forgotten:type_name -> troupe.local.LocalFrameworkForgotten
+	28, // 60: troupe.local.AgentFact.executor_forgotten:type_name -> troupe.local.LocalExecutorForgotten
+	29, // 61: troupe.local.AgentFact.task_forgotten:type_name -> troupe.local.LocalTaskForgotten
+	17, // 62: troupe.local.AgentFact.operation:type_name -> troupe.local.OperationChanged
+	18, // 63: troupe.local.AgentFact.operation_forgotten:type_name -> troupe.local.OperationForgotten
+	32, // 64: troupe.local.AgentSelfChanged.agent:type_name -> mesos.v1.AgentInfo
+	34, // 65: troupe.local.AgentSelfChanged.total:type_name -> mesos.v1.Resource
+	55, // 66: troupe.local.AgentSelfChanged.drain_config:type_name -> mesos.v1.DrainConfig
+	33, // 67: troupe.local.AgentSelfChanged.capabilities:type_name -> mesos.v1.AgentInfo.Capability
+	41, // 68: troupe.local.LocalFrameworkChanged.framework:type_name -> mesos.v1.FrameworkInfo
+	47, // 69: troupe.local.LocalExecutorChanged.executor:type_name -> mesos.v1.ExecutorInfo
+	56, // 70: troupe.local.LocalExecutorChanged.container_id:type_name -> mesos.v1.ContainerID
+	34, // 71: troupe.local.LocalExecutorChanged.resources:type_name -> mesos.v1.Resource
+	44, // 72: troupe.local.LocalTaskChanged.task:type_name -> mesos.v1.Task
+	2,  // 73: troupe.local.LocalTaskChanged.shelf:type_name -> troupe.local.LocalTaskChanged.Shelf
+	56, // 74: troupe.local.LocalTaskChanged.container_id:type_name -> mesos.v1.ContainerID
+	43, // 75: troupe.local.LocalFrameworkForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	43, // 76: troupe.local.LocalExecutorForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	48, // 77: troupe.local.LocalExecutorForgotten.executor_id:type_name -> mesos.v1.ExecutorID
+	56, // 78: troupe.local.LocalExecutorForgotten.container_id:type_name -> mesos.v1.ContainerID
+	43, // 79: troupe.local.LocalTaskForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	48, // 80: troupe.local.LocalTaskForgotten.executor_id:type_name -> mesos.v1.ExecutorID
+	46, // 81: troupe.local.LocalTaskForgotten.task_id:type_name -> mesos.v1.TaskID
+	82, // [82:82] is the sub-list for method output_type
+	82, // [82:82] is the sub-list for method input_type
+	82, // [82:82] is the sub-list for extension type_name
+	82, // [82:82] is the sub-list for extension extendee
+	0,  // [0:82] is the sub-list for field type_name
 }
 
 func init() { file_local_view_proto_init() }

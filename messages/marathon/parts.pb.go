@@ -585,7 +585,7 @@ func (x *ExecutorResources) GetDisk() float64 {
 
 type SecretSource struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Identifier of the secret for the agents' secret resolver.
+	// Name of a secret from troupe secret set, or for the agents' secret resolver. Example: shop/db
 	Source        *string `protobuf:"bytes,1,opt,name=source" json:"source,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1705,7 +1705,13 @@ type Volume struct {
 	// A volume of a storage system.
 	External *ExternalVolume `protobuf:"bytes,8,opt,name=external" json:"external,omitempty"`
 	// Name of one of the app's secrets, which becomes a file.
-	Secret        *string `protobuf:"bytes,9,opt,name=secret" json:"secret,omitempty"`
+	Secret *string `protobuf:"bytes,9,opt,name=secret" json:"secret,omitempty"`
+	// Text of a configuration file, which is mounted read-only. All files of a definition can have 256 KB.
+	Content *string `protobuf:"bytes,30,opt,name=content" json:"content,omitempty"`
+	// File or folder that troupe apply reads as content, relative to the definition's file. Example: ./nginx.conf
+	File *string `protobuf:"bytes,31,opt,name=file" json:"file,omitempty"`
+	// Mode of the file, in octal. Without it, 0444 for content and 0400 for a secret. Example: "0555"
+	Permissions   *string `protobuf:"bytes,32,opt,name=permissions" json:"permissions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1778,6 +1784,27 @@ func (x *Volume) GetExternal() *ExternalVolume {
 func (x *Volume) GetSecret() string {
 	if x != nil && x.Secret != nil {
 		return *x.Secret
+	}
+	return ""
+}
+
+func (x *Volume) GetContent() string {
+	if x != nil && x.Content != nil {
+		return *x.Content
+	}
+	return ""
+}
+
+func (x *Volume) GetFile() string {
+	if x != nil && x.File != nil {
+		return *x.File
+	}
+	return ""
+}
+
+func (x *Volume) GetPermissions() string {
+	if x != nil && x.Permissions != nil {
+		return *x.Permissions
 	}
 	return ""
 }
@@ -2309,7 +2336,7 @@ const file_marathon_parts_proto_rawDesc = "" +
 	"\rnetwork_names\x18\a \x03(\tR\fnetworkNames\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfe\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xce\x02\n" +
 	"\x06Volume\x12%\n" +
 	"\x0econtainer_path\x18\x01 \x01(\tR\rcontainerPath\x12\x1b\n" +
 	"\thost_path\x18\x02 \x01(\tR\bhostPath\x12\x12\n" +
@@ -2318,7 +2345,10 @@ const file_marathon_parts_proto_rawDesc = "" +
 	"persistent\x18\a \x01(\v2!.troupe.marathon.PersistentVolumeR\n" +
 	"persistent\x12;\n" +
 	"\bexternal\x18\b \x01(\v2\x1f.troupe.marathon.ExternalVolumeR\bexternal\x12\x16\n" +
-	"\x06secret\x18\t \x01(\tR\x06secretJ\x04\b\x04\x10\a\"\xfb\x01\n" +
+	"\x06secret\x18\t \x01(\tR\x06secret\x12\x18\n" +
+	"\acontent\x18\x1e \x01(\tR\acontent\x12\x12\n" +
+	"\x04file\x18\x1f \x01(\tR\x04file\x12 \n" +
+	"\vpermissions\x18  \x01(\tR\vpermissionsJ\x04\b\x04\x10\a\"\xfb\x01\n" +
 	"\x10PersistentVolume\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x19\n" +

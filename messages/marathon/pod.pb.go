@@ -889,7 +889,7 @@ func (x *Lifecycle) GetKillGracePeriodSeconds() float64 {
 	return 0
 }
 
-// A directory that the containers of an instance share, unless host or secret is set.
+// A directory that the containers of an instance share, unless host, secret or content is set.
 type PodVolume struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name for volumeMounts.
@@ -898,6 +898,12 @@ type PodVolume struct {
 	Host *string `protobuf:"bytes,2,opt,name=host" json:"host,omitempty"`
 	// Name of a secret of the pod, which becomes a file.
 	Secret *string `protobuf:"bytes,3,opt,name=secret" json:"secret,omitempty"`
+	// Text of a configuration file, which is mounted read-only. All files of a definition can have 256 KB.
+	Content *string `protobuf:"bytes,30,opt,name=content" json:"content,omitempty"`
+	// File that troupe apply reads as content, relative to the definition's file. Example: ./nginx.conf
+	File *string `protobuf:"bytes,31,opt,name=file" json:"file,omitempty"`
+	// Mode of the file, in octal. Without it, 0444 for content and 0400 for a secret. Example: "0555"
+	Permissions *string `protobuf:"bytes,32,opt,name=permissions" json:"permissions,omitempty"`
 	// A directory that remains when the instance is restarted.
 	Persistent    *PersistentVolume `protobuf:"bytes,4,opt,name=persistent" json:"persistent,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -951,6 +957,27 @@ func (x *PodVolume) GetHost() string {
 func (x *PodVolume) GetSecret() string {
 	if x != nil && x.Secret != nil {
 		return *x.Secret
+	}
+	return ""
+}
+
+func (x *PodVolume) GetContent() string {
+	if x != nil && x.Content != nil {
+		return *x.Content
+	}
+	return ""
+}
+
+func (x *PodVolume) GetFile() string {
+	if x != nil && x.File != nil {
+		return *x.File
+	}
+	return ""
+}
+
+func (x *PodVolume) GetPermissions() string {
+	if x != nil && x.Permissions != nil {
+		return *x.Permissions
 	}
 	return ""
 }
@@ -1389,11 +1416,14 @@ const file_marathon_pod_proto_rawDesc = "" +
 	"mount_path\x18\x02 \x01(\tR\tmountPath\x12\x1b\n" +
 	"\tread_only\x18\x03 \x01(\bR\breadOnly\"F\n" +
 	"\tLifecycle\x129\n" +
-	"\x19kill_grace_period_seconds\x18\x01 \x01(\x01R\x16killGracePeriodSeconds\"\x8e\x01\n" +
+	"\x19kill_grace_period_seconds\x18\x01 \x01(\x01R\x16killGracePeriodSeconds\"\xde\x01\n" +
 	"\tPodVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x16\n" +
-	"\x06secret\x18\x03 \x01(\tR\x06secret\x12A\n" +
+	"\x06secret\x18\x03 \x01(\tR\x06secret\x12\x18\n" +
+	"\acontent\x18\x1e \x01(\tR\acontent\x12\x12\n" +
+	"\x04file\x18\x1f \x01(\tR\x04file\x12 \n" +
+	"\vpermissions\x18  \x01(\tR\vpermissions\x12A\n" +
 	"\n" +
 	"persistent\x18\x04 \x01(\v2!.troupe.marathon.PersistentVolumeR\n" +
 	"persistent\"`\n" +

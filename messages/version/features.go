@@ -16,6 +16,12 @@ import (
 var Features = []Feature{
 	{1, "health checks with the protocol IMAGE", "healthChecks.protocol=IMAGE", Servers | Agents},
 	{1, "parameters without a Docker engine", "container.docker.parameters.key!=label", PreferredAgents},
+	StoredSecrets,
+	{2, "secrets of apps", "secrets", PreferredAgents},
+	{2, "configuration files", "container.volumes.content", Servers | Agents},
+	{2, "permissions of files", "container.volumes.permissions", Servers | Agents},
+	{2, "configuration files of pods", "pod.volumes.content", Servers | Agents},
+	{2, "permissions of files of pods", "pod.volumes.permissions", Servers | Agents},
 	{2, "apps on every agent", "everyAgent", Servers},
 	{2, "apps that scale automatically", "autoscale", Servers},
 	{2, "priorities", "priority", Servers},
@@ -37,6 +43,8 @@ var (
 
 // Network is the network "troupe", whose first use adds entries to the registry.
 var Network = Feature{2, "service names", "", Servers}
+// StoredSecrets are the entries of `troupe secret` in the registry.
+var StoredSecrets = Feature{2, "stored secrets", "", Servers}
 
 // Feature is a field, command or kind of stored entry that requires upgraded nodes.
 type Feature struct {

@@ -48,6 +48,8 @@ type RegisterAgent struct {
 	HearsSchedulers *bool `protobuf:"varint,100,opt,name=hears_schedulers,json=hearsSchedulers" json:"hears_schedulers,omitempty"`
 	// See version.Reported. Unset for Mesos agents and those before version 0.1.0.
 	TroupeVersion *string `protobuf:"bytes,101,opt,name=troupe_version,json=troupeVersion" json:"troupe_version,omitempty"`
+	// Unset for agents that can't request secrets from the masters.
+	SecretAccess  *SecretAccess `protobuf:"bytes,110,opt,name=secret_access,json=secretAccess" json:"secret_access,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -138,6 +140,68 @@ func (x *RegisterAgent) GetTroupeVersion() string {
 	return ""
 }
 
+func (x *RegisterAgent) GetSecretAccess() *SecretAccess {
+	if x != nil {
+		return x.SecretAccess
+	}
+	return nil
+}
+
+// How an agent gets the values of secrets. Not in Mesos.
+type SecretAccess struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// SHA-256 hash of the token with which the agent requests values. The token exists only in the agent's memory.
+	TokenDigest []byte `protobuf:"bytes,1,opt,name=token_digest,json=tokenDigest" json:"token_digest,omitempty"`
+	// The agent has a --secret_resolver.
+	HasResolver   *bool `protobuf:"varint,2,opt,name=has_resolver,json=hasResolver" json:"has_resolver,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SecretAccess) Reset() {
+	*x = SecretAccess{}
+	mi := &file_wire_agents_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SecretAccess) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SecretAccess) ProtoMessage() {}
+
+func (x *SecretAccess) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_agents_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SecretAccess.ProtoReflect.Descriptor instead.
+func (*SecretAccess) Descriptor() ([]byte, []int) {
+	return file_wire_agents_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *SecretAccess) GetTokenDigest() []byte {
+	if x != nil {
+		return x.TokenDigest
+	}
+	return nil
+}
+
+func (x *SecretAccess) GetHasResolver() bool {
+	if x != nil && x.HasResolver != nil {
+		return *x.HasResolver
+	}
+	return false
+}
+
 // The agent was admitted with this agent_id. Mesos: SlaveRegisteredMessage.
 type AgentRegistered struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -149,7 +213,7 @@ type AgentRegistered struct {
 
 func (x *AgentRegistered) Reset() {
 	*x = AgentRegistered{}
-	mi := &file_wire_agents_proto_msgTypes[1]
+	mi := &file_wire_agents_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -161,7 +225,7 @@ func (x *AgentRegistered) String() string {
 func (*AgentRegistered) ProtoMessage() {}
 
 func (x *AgentRegistered) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[1]
+	mi := &file_wire_agents_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -174,7 +238,7 @@ func (x *AgentRegistered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentRegistered.ProtoReflect.Descriptor instead.
 func (*AgentRegistered) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{1}
+	return file_wire_agents_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *AgentRegistered) GetAgentId() *v1.AgentID {
@@ -213,13 +277,15 @@ type ReregisterAgent struct {
 	HearsSchedulers *bool `protobuf:"varint,103,opt,name=hears_schedulers,json=hearsSchedulers" json:"hears_schedulers,omitempty"`
 	// As in RegisterAgent.
 	TroupeVersion *string `protobuf:"bytes,104,opt,name=troupe_version,json=troupeVersion" json:"troupe_version,omitempty"`
+	// As in RegisterAgent.
+	SecretAccess  *SecretAccess `protobuf:"bytes,110,opt,name=secret_access,json=secretAccess" json:"secret_access,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReregisterAgent) Reset() {
 	*x = ReregisterAgent{}
-	mi := &file_wire_agents_proto_msgTypes[2]
+	mi := &file_wire_agents_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -231,7 +297,7 @@ func (x *ReregisterAgent) String() string {
 func (*ReregisterAgent) ProtoMessage() {}
 
 func (x *ReregisterAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[2]
+	mi := &file_wire_agents_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -244,7 +310,7 @@ func (x *ReregisterAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReregisterAgent.ProtoReflect.Descriptor instead.
 func (*ReregisterAgent) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{2}
+	return file_wire_agents_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ReregisterAgent) GetAgent() *v1.AgentInfo {
@@ -345,6 +411,13 @@ func (x *ReregisterAgent) GetTroupeVersion() string {
 	return ""
 }
 
+func (x *ReregisterAgent) GetSecretAccess() *SecretAccess {
+	if x != nil {
+		return x.SecretAccess
+	}
+	return nil
+}
+
 // A completed framework on this agent, and its last tasks there. Mesos: Archive.Framework.
 type CompletedFramework struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -357,7 +430,7 @@ type CompletedFramework struct {
 
 func (x *CompletedFramework) Reset() {
 	*x = CompletedFramework{}
-	mi := &file_wire_agents_proto_msgTypes[3]
+	mi := &file_wire_agents_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -369,7 +442,7 @@ func (x *CompletedFramework) String() string {
 func (*CompletedFramework) ProtoMessage() {}
 
 func (x *CompletedFramework) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[3]
+	mi := &file_wire_agents_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -382,7 +455,7 @@ func (x *CompletedFramework) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompletedFramework.ProtoReflect.Descriptor instead.
 func (*CompletedFramework) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{3}
+	return file_wire_agents_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *CompletedFramework) GetFrameworkInfo() *v1.FrameworkInfo {
@@ -422,7 +495,7 @@ type AgentReregistered struct {
 
 func (x *AgentReregistered) Reset() {
 	*x = AgentReregistered{}
-	mi := &file_wire_agents_proto_msgTypes[4]
+	mi := &file_wire_agents_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -434,7 +507,7 @@ func (x *AgentReregistered) String() string {
 func (*AgentReregistered) ProtoMessage() {}
 
 func (x *AgentReregistered) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[4]
+	mi := &file_wire_agents_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -447,7 +520,7 @@ func (x *AgentReregistered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentReregistered.ProtoReflect.Descriptor instead.
 func (*AgentReregistered) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{4}
+	return file_wire_agents_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *AgentReregistered) GetAgentId() *v1.AgentID {
@@ -492,7 +565,7 @@ type AgentConnection struct {
 
 func (x *AgentConnection) Reset() {
 	*x = AgentConnection{}
-	mi := &file_wire_agents_proto_msgTypes[5]
+	mi := &file_wire_agents_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -504,7 +577,7 @@ func (x *AgentConnection) String() string {
 func (*AgentConnection) ProtoMessage() {}
 
 func (x *AgentConnection) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[5]
+	mi := &file_wire_agents_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -517,7 +590,7 @@ func (x *AgentConnection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentConnection.ProtoReflect.Descriptor instead.
 func (*AgentConnection) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{5}
+	return file_wire_agents_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AgentConnection) GetTotalPingTimeoutSeconds() float64 {
@@ -555,7 +628,7 @@ type ReconcileTasks struct {
 
 func (x *ReconcileTasks) Reset() {
 	*x = ReconcileTasks{}
-	mi := &file_wire_agents_proto_msgTypes[6]
+	mi := &file_wire_agents_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -567,7 +640,7 @@ func (x *ReconcileTasks) String() string {
 func (*ReconcileTasks) ProtoMessage() {}
 
 func (x *ReconcileTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[6]
+	mi := &file_wire_agents_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -580,7 +653,7 @@ func (x *ReconcileTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconcileTasks.ProtoReflect.Descriptor instead.
 func (*ReconcileTasks) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{6}
+	return file_wire_agents_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ReconcileTasks) GetFrameworkId() *v1.FrameworkID {
@@ -621,7 +694,7 @@ type UnregisterAgent struct {
 
 func (x *UnregisterAgent) Reset() {
 	*x = UnregisterAgent{}
-	mi := &file_wire_agents_proto_msgTypes[7]
+	mi := &file_wire_agents_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -633,7 +706,7 @@ func (x *UnregisterAgent) String() string {
 func (*UnregisterAgent) ProtoMessage() {}
 
 func (x *UnregisterAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[7]
+	mi := &file_wire_agents_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -646,7 +719,7 @@ func (x *UnregisterAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterAgent.ProtoReflect.Descriptor instead.
 func (*UnregisterAgent) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{7}
+	return file_wire_agents_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *UnregisterAgent) GetAgentId() *v1.AgentID {
@@ -667,7 +740,7 @@ type PingAgent struct {
 
 func (x *PingAgent) Reset() {
 	*x = PingAgent{}
-	mi := &file_wire_agents_proto_msgTypes[8]
+	mi := &file_wire_agents_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -679,7 +752,7 @@ func (x *PingAgent) String() string {
 func (*PingAgent) ProtoMessage() {}
 
 func (x *PingAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[8]
+	mi := &file_wire_agents_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -692,7 +765,7 @@ func (x *PingAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingAgent.ProtoReflect.Descriptor instead.
 func (*PingAgent) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{8}
+	return file_wire_agents_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PingAgent) GetConnected() bool {
@@ -711,7 +784,7 @@ type PongAgent struct {
 
 func (x *PongAgent) Reset() {
 	*x = PongAgent{}
-	mi := &file_wire_agents_proto_msgTypes[9]
+	mi := &file_wire_agents_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -723,7 +796,7 @@ func (x *PongAgent) String() string {
 func (*PongAgent) ProtoMessage() {}
 
 func (x *PongAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[9]
+	mi := &file_wire_agents_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -736,7 +809,7 @@ func (x *PongAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PongAgent.ProtoReflect.Descriptor instead.
 func (*PongAgent) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{9}
+	return file_wire_agents_proto_rawDescGZIP(), []int{10}
 }
 
 // The agent's resources or operations changed. Also sent after every registration. Mesos: UpdateSlaveMessage.
@@ -758,7 +831,7 @@ type UpdateAgent struct {
 
 func (x *UpdateAgent) Reset() {
 	*x = UpdateAgent{}
-	mi := &file_wire_agents_proto_msgTypes[10]
+	mi := &file_wire_agents_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -770,7 +843,7 @@ func (x *UpdateAgent) String() string {
 func (*UpdateAgent) ProtoMessage() {}
 
 func (x *UpdateAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[10]
+	mi := &file_wire_agents_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -783,7 +856,7 @@ func (x *UpdateAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateAgent.ProtoReflect.Descriptor instead.
 func (*UpdateAgent) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{10}
+	return file_wire_agents_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *UpdateAgent) GetAgentId() *v1.AgentID {
@@ -852,7 +925,7 @@ type DrainAgent struct {
 
 func (x *DrainAgent) Reset() {
 	*x = DrainAgent{}
-	mi := &file_wire_agents_proto_msgTypes[11]
+	mi := &file_wire_agents_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -864,7 +937,7 @@ func (x *DrainAgent) String() string {
 func (*DrainAgent) ProtoMessage() {}
 
 func (x *DrainAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[11]
+	mi := &file_wire_agents_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -877,7 +950,7 @@ func (x *DrainAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainAgent.ProtoReflect.Descriptor instead.
 func (*DrainAgent) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{11}
+	return file_wire_agents_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DrainAgent) GetConfig() *v1.DrainConfig {
@@ -897,7 +970,7 @@ type ShutdownAgent struct {
 
 func (x *ShutdownAgent) Reset() {
 	*x = ShutdownAgent{}
-	mi := &file_wire_agents_proto_msgTypes[12]
+	mi := &file_wire_agents_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -909,7 +982,7 @@ func (x *ShutdownAgent) String() string {
 func (*ShutdownAgent) ProtoMessage() {}
 
 func (x *ShutdownAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[12]
+	mi := &file_wire_agents_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -922,7 +995,7 @@ func (x *ShutdownAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownAgent.ProtoReflect.Descriptor instead.
 func (*ShutdownAgent) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{12}
+	return file_wire_agents_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ShutdownAgent) GetMessage() string {
@@ -943,7 +1016,7 @@ type AgentReregistered_Scheduler struct {
 
 func (x *AgentReregistered_Scheduler) Reset() {
 	*x = AgentReregistered_Scheduler{}
-	mi := &file_wire_agents_proto_msgTypes[13]
+	mi := &file_wire_agents_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -955,7 +1028,7 @@ func (x *AgentReregistered_Scheduler) String() string {
 func (*AgentReregistered_Scheduler) ProtoMessage() {}
 
 func (x *AgentReregistered_Scheduler) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[13]
+	mi := &file_wire_agents_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -968,7 +1041,7 @@ func (x *AgentReregistered_Scheduler) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentReregistered_Scheduler.ProtoReflect.Descriptor instead.
 func (*AgentReregistered_Scheduler) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{4, 0}
+	return file_wire_agents_proto_rawDescGZIP(), []int{5, 0}
 }
 
 func (x *AgentReregistered_Scheduler) GetFrameworkId() *v1.FrameworkID {
@@ -994,7 +1067,7 @@ type UpdateAgent_Operations struct {
 
 func (x *UpdateAgent_Operations) Reset() {
 	*x = UpdateAgent_Operations{}
-	mi := &file_wire_agents_proto_msgTypes[14]
+	mi := &file_wire_agents_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1006,7 +1079,7 @@ func (x *UpdateAgent_Operations) String() string {
 func (*UpdateAgent_Operations) ProtoMessage() {}
 
 func (x *UpdateAgent_Operations) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[14]
+	mi := &file_wire_agents_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1019,7 +1092,7 @@ func (x *UpdateAgent_Operations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateAgent_Operations.ProtoReflect.Descriptor instead.
 func (*UpdateAgent_Operations) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{10, 0}
+	return file_wire_agents_proto_rawDescGZIP(), []int{11, 0}
 }
 
 func (x *UpdateAgent_Operations) GetOperations() []*v1.Operation {
@@ -1041,7 +1114,7 @@ type UpdateAgent_ResourceProvider struct {
 
 func (x *UpdateAgent_ResourceProvider) Reset() {
 	*x = UpdateAgent_ResourceProvider{}
-	mi := &file_wire_agents_proto_msgTypes[15]
+	mi := &file_wire_agents_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1053,7 +1126,7 @@ func (x *UpdateAgent_ResourceProvider) String() string {
 func (*UpdateAgent_ResourceProvider) ProtoMessage() {}
 
 func (x *UpdateAgent_ResourceProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[15]
+	mi := &file_wire_agents_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1066,7 +1139,7 @@ func (x *UpdateAgent_ResourceProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateAgent_ResourceProvider.ProtoReflect.Descriptor instead.
 func (*UpdateAgent_ResourceProvider) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{10, 1}
+	return file_wire_agents_proto_rawDescGZIP(), []int{11, 1}
 }
 
 func (x *UpdateAgent_ResourceProvider) GetInfo() *v1.ResourceProviderInfo {
@@ -1106,7 +1179,7 @@ type UpdateAgent_ResourceProviders struct {
 
 func (x *UpdateAgent_ResourceProviders) Reset() {
 	*x = UpdateAgent_ResourceProviders{}
-	mi := &file_wire_agents_proto_msgTypes[16]
+	mi := &file_wire_agents_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1118,7 +1191,7 @@ func (x *UpdateAgent_ResourceProviders) String() string {
 func (*UpdateAgent_ResourceProviders) ProtoMessage() {}
 
 func (x *UpdateAgent_ResourceProviders) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[16]
+	mi := &file_wire_agents_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1131,7 +1204,7 @@ func (x *UpdateAgent_ResourceProviders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateAgent_ResourceProviders.ProtoReflect.Descriptor instead.
 func (*UpdateAgent_ResourceProviders) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{10, 2}
+	return file_wire_agents_proto_rawDescGZIP(), []int{11, 2}
 }
 
 func (x *UpdateAgent_ResourceProviders) GetProviders() []*UpdateAgent_ResourceProvider {
@@ -1145,7 +1218,7 @@ var File_wire_agents_proto protoreflect.FileDescriptor
 
 const file_wire_agents_proto_rawDesc = "" +
 	"\n" +
-	"\x11wire/agents.proto\x12\vtroupe.wire\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x10wire/tasks.proto\"\xc2\x03\n" +
+	"\x11wire/agents.proto\x12\vtroupe.wire\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x10wire/tasks.proto\"\x82\x04\n" +
 	"\rRegisterAgent\x12)\n" +
 	"\x05agent\x18\x01 \x02(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12I\n" +
@@ -1154,12 +1227,16 @@ const file_wire_agents_proto_rawDesc = "" +
 	"\x15resource_version_uuid\x18\x05 \x01(\v2\x11.troupe.wire.UUIDR\x13resourceVersionUuid\x129\n" +
 	"\x0fformer_agent_id\x18\x06 \x01(\v2\x11.mesos.v1.AgentIDR\rformerAgentId\x12)\n" +
 	"\x10hears_schedulers\x18d \x01(\bR\x0fhearsSchedulers\x12%\n" +
-	"\x0etroupe_version\x18e \x01(\tR\rtroupeVersion\"}\n" +
+	"\x0etroupe_version\x18e \x01(\tR\rtroupeVersion\x12>\n" +
+	"\rsecret_access\x18n \x01(\v2\x19.troupe.wire.SecretAccessR\fsecretAccess\"T\n" +
+	"\fSecretAccess\x12!\n" +
+	"\ftoken_digest\x18\x01 \x01(\fR\vtokenDigest\x12!\n" +
+	"\fhas_resolver\x18\x02 \x01(\bR\vhasResolver\"}\n" +
 	"\x0fAgentRegistered\x12,\n" +
 	"\bagent_id\x18\x01 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x12<\n" +
 	"\n" +
 	"connection\x18\x02 \x01(\v2\x1c.troupe.wire.AgentConnectionR\n" +
-	"connection\"\xfb\x05\n" +
+	"connection\"\xbb\x06\n" +
 	"\x0fReregisterAgent\x12)\n" +
 	"\x05agent\x18\x02 \x02(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12$\n" +
 	"\x05tasks\x18\x03 \x03(\v2\x0e.mesos.v1.TaskR\x05tasks\x12=\n" +
@@ -1179,7 +1256,8 @@ const file_wire_agents_proto_rawDesc = "" +
 	"impediment\x123\n" +
 	"\btroubles\x18f \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\x12)\n" +
 	"\x10hears_schedulers\x18g \x01(\bR\x0fhearsSchedulers\x12%\n" +
-	"\x0etroupe_version\x18h \x01(\tR\rtroupeVersion\"\x8c\x01\n" +
+	"\x0etroupe_version\x18h \x01(\tR\rtroupeVersion\x12>\n" +
+	"\rsecret_access\x18n \x01(\v2\x19.troupe.wire.SecretAccessR\fsecretAccess\"\x8c\x01\n" +
 	"\x12CompletedFramework\x12>\n" +
 	"\x0eframework_info\x18\x01 \x02(\v2\x17.mesos.v1.FrameworkInfoR\rframeworkInfo\x12\x10\n" +
 	"\x03pid\x18\x02 \x01(\tR\x03pid\x12$\n" +
@@ -1255,86 +1333,89 @@ func file_wire_agents_proto_rawDescGZIP() []byte {
 	return file_wire_agents_proto_rawDescData
 }
 
-var file_wire_agents_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_wire_agents_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_wire_agents_proto_goTypes = []any{
 	(*RegisterAgent)(nil),                 // 0: troupe.wire.RegisterAgent
-	(*AgentRegistered)(nil),               // 1: troupe.wire.AgentRegistered
-	(*ReregisterAgent)(nil),               // 2: troupe.wire.ReregisterAgent
-	(*CompletedFramework)(nil),            // 3: troupe.wire.CompletedFramework
-	(*AgentReregistered)(nil),             // 4: troupe.wire.AgentReregistered
-	(*AgentConnection)(nil),               // 5: troupe.wire.AgentConnection
-	(*ReconcileTasks)(nil),                // 6: troupe.wire.ReconcileTasks
-	(*UnregisterAgent)(nil),               // 7: troupe.wire.UnregisterAgent
-	(*PingAgent)(nil),                     // 8: troupe.wire.PingAgent
-	(*PongAgent)(nil),                     // 9: troupe.wire.PongAgent
-	(*UpdateAgent)(nil),                   // 10: troupe.wire.UpdateAgent
-	(*DrainAgent)(nil),                    // 11: troupe.wire.DrainAgent
-	(*ShutdownAgent)(nil),                 // 12: troupe.wire.ShutdownAgent
-	(*AgentReregistered_Scheduler)(nil),   // 13: troupe.wire.AgentReregistered.Scheduler
-	(*UpdateAgent_Operations)(nil),        // 14: troupe.wire.UpdateAgent.Operations
-	(*UpdateAgent_ResourceProvider)(nil),  // 15: troupe.wire.UpdateAgent.ResourceProvider
-	(*UpdateAgent_ResourceProviders)(nil), // 16: troupe.wire.UpdateAgent.ResourceProviders
-	(*v1.AgentInfo)(nil),                  // 17: mesos.v1.AgentInfo
-	(*v1.Resource)(nil),                   // 18: mesos.v1.Resource
-	(*v1.AgentInfo_Capability)(nil),       // 19: mesos.v1.AgentInfo.Capability
-	(*UUID)(nil),                          // 20: troupe.wire.UUID
-	(*v1.AgentID)(nil),                    // 21: mesos.v1.AgentID
-	(*v1.Task)(nil),                       // 22: mesos.v1.Task
-	(*v1.ExecutorInfo)(nil),               // 23: mesos.v1.ExecutorInfo
-	(*v1.FrameworkInfo)(nil),              // 24: mesos.v1.FrameworkInfo
-	(*trouble.Trouble)(nil),               // 25: troupe.trouble.Trouble
-	(*v1.FrameworkID)(nil),                // 26: mesos.v1.FrameworkID
-	(*v1.TaskStatus)(nil),                 // 27: mesos.v1.TaskStatus
-	(*v1.DrainConfig)(nil),                // 28: mesos.v1.DrainConfig
-	(*v1.Operation)(nil),                  // 29: mesos.v1.Operation
-	(*v1.ResourceProviderInfo)(nil),       // 30: mesos.v1.ResourceProviderInfo
+	(*SecretAccess)(nil),                  // 1: troupe.wire.SecretAccess
+	(*AgentRegistered)(nil),               // 2: troupe.wire.AgentRegistered
+	(*ReregisterAgent)(nil),               // 3: troupe.wire.ReregisterAgent
+	(*CompletedFramework)(nil),            // 4: troupe.wire.CompletedFramework
+	(*AgentReregistered)(nil),             // 5: troupe.wire.AgentReregistered
+	(*AgentConnection)(nil),               // 6: troupe.wire.AgentConnection
+	(*ReconcileTasks)(nil),                // 7: troupe.wire.ReconcileTasks
+	(*UnregisterAgent)(nil),               // 8: troupe.wire.UnregisterAgent
+	(*PingAgent)(nil),                     // 9: troupe.wire.PingAgent
+	(*PongAgent)(nil),                     // 10: troupe.wire.PongAgent
+	(*UpdateAgent)(nil),                   // 11: troupe.wire.UpdateAgent
+	(*DrainAgent)(nil),                    // 12: troupe.wire.DrainAgent
+	(*ShutdownAgent)(nil),                 // 13: troupe.wire.ShutdownAgent
+	(*AgentReregistered_Scheduler)(nil),   // 14: troupe.wire.AgentReregistered.Scheduler
+	(*UpdateAgent_Operations)(nil),        // 15: troupe.wire.UpdateAgent.Operations
+	(*UpdateAgent_ResourceProvider)(nil),  // 16: troupe.wire.UpdateAgent.ResourceProvider
+	(*UpdateAgent_ResourceProviders)(nil), // 17: troupe.wire.UpdateAgent.ResourceProviders
+	(*v1.AgentInfo)(nil),                  // 18: mesos.v1.AgentInfo
+	(*v1.Resource)(nil),                   // 19: mesos.v1.Resource
+	(*v1.AgentInfo_Capability)(nil),       // 20: mesos.v1.AgentInfo.Capability
+	(*UUID)(nil),                          // 21: troupe.wire.UUID
+	(*v1.AgentID)(nil),                    // 22: mesos.v1.AgentID
+	(*v1.Task)(nil),                       // 23: mesos.v1.Task
+	(*v1.ExecutorInfo)(nil),               // 24: mesos.v1.ExecutorInfo
+	(*v1.FrameworkInfo)(nil),              // 25: mesos.v1.FrameworkInfo
+	(*trouble.Trouble)(nil),               // 26: troupe.trouble.Trouble
+	(*v1.FrameworkID)(nil),                // 27: mesos.v1.FrameworkID
+	(*v1.TaskStatus)(nil),                 // 28: mesos.v1.TaskStatus
+	(*v1.DrainConfig)(nil),                // 29: mesos.v1.DrainConfig
+	(*v1.Operation)(nil),                  // 30: mesos.v1.Operation
+	(*v1.ResourceProviderInfo)(nil),       // 31: mesos.v1.ResourceProviderInfo
 }
 var file_wire_agents_proto_depIdxs = []int32{
-	17, // 0: troupe.wire.RegisterAgent.agent:type_name -> mesos.v1.AgentInfo
-	18, // 1: troupe.wire.RegisterAgent.checkpointed_resources:type_name -> mesos.v1.Resource
-	19, // 2: troupe.wire.RegisterAgent.agent_capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	20, // 3: troupe.wire.RegisterAgent.resource_version_uuid:type_name -> troupe.wire.UUID
-	21, // 4: troupe.wire.RegisterAgent.former_agent_id:type_name -> mesos.v1.AgentID
-	21, // 5: troupe.wire.AgentRegistered.agent_id:type_name -> mesos.v1.AgentID
-	5,  // 6: troupe.wire.AgentRegistered.connection:type_name -> troupe.wire.AgentConnection
-	17, // 7: troupe.wire.ReregisterAgent.agent:type_name -> mesos.v1.AgentInfo
-	22, // 8: troupe.wire.ReregisterAgent.tasks:type_name -> mesos.v1.Task
-	23, // 9: troupe.wire.ReregisterAgent.executor_infos:type_name -> mesos.v1.ExecutorInfo
-	3,  // 10: troupe.wire.ReregisterAgent.completed_frameworks:type_name -> troupe.wire.CompletedFramework
-	18, // 11: troupe.wire.ReregisterAgent.checkpointed_resources:type_name -> mesos.v1.Resource
-	24, // 12: troupe.wire.ReregisterAgent.frameworks:type_name -> mesos.v1.FrameworkInfo
-	19, // 13: troupe.wire.ReregisterAgent.agent_capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	20, // 14: troupe.wire.ReregisterAgent.resource_version_uuid:type_name -> troupe.wire.UUID
-	25, // 15: troupe.wire.ReregisterAgent.troubles:type_name -> troupe.trouble.Trouble
-	24, // 16: troupe.wire.CompletedFramework.framework_info:type_name -> mesos.v1.FrameworkInfo
-	22, // 17: troupe.wire.CompletedFramework.tasks:type_name -> mesos.v1.Task
-	21, // 18: troupe.wire.AgentReregistered.agent_id:type_name -> mesos.v1.AgentID
-	6,  // 19: troupe.wire.AgentReregistered.reconciliations:type_name -> troupe.wire.ReconcileTasks
-	5,  // 20: troupe.wire.AgentReregistered.connection:type_name -> troupe.wire.AgentConnection
-	13, // 21: troupe.wire.AgentReregistered.schedulers:type_name -> troupe.wire.AgentReregistered.Scheduler
-	26, // 22: troupe.wire.ReconcileTasks.framework_id:type_name -> mesos.v1.FrameworkID
-	27, // 23: troupe.wire.ReconcileTasks.statuses:type_name -> mesos.v1.TaskStatus
-	24, // 24: troupe.wire.ReconcileTasks.framework:type_name -> mesos.v1.FrameworkInfo
-	21, // 25: troupe.wire.UnregisterAgent.agent_id:type_name -> mesos.v1.AgentID
-	21, // 26: troupe.wire.UpdateAgent.agent_id:type_name -> mesos.v1.AgentID
-	18, // 27: troupe.wire.UpdateAgent.oversubscribed_resources:type_name -> mesos.v1.Resource
-	14, // 28: troupe.wire.UpdateAgent.operations:type_name -> troupe.wire.UpdateAgent.Operations
-	20, // 29: troupe.wire.UpdateAgent.resource_version_uuid:type_name -> troupe.wire.UUID
-	16, // 30: troupe.wire.UpdateAgent.resource_providers:type_name -> troupe.wire.UpdateAgent.ResourceProviders
-	25, // 31: troupe.wire.UpdateAgent.troubles:type_name -> troupe.trouble.Trouble
-	28, // 32: troupe.wire.DrainAgent.config:type_name -> mesos.v1.DrainConfig
-	26, // 33: troupe.wire.AgentReregistered.Scheduler.framework_id:type_name -> mesos.v1.FrameworkID
-	29, // 34: troupe.wire.UpdateAgent.Operations.operations:type_name -> mesos.v1.Operation
-	30, // 35: troupe.wire.UpdateAgent.ResourceProvider.info:type_name -> mesos.v1.ResourceProviderInfo
-	18, // 36: troupe.wire.UpdateAgent.ResourceProvider.total_resources:type_name -> mesos.v1.Resource
-	14, // 37: troupe.wire.UpdateAgent.ResourceProvider.operations:type_name -> troupe.wire.UpdateAgent.Operations
-	20, // 38: troupe.wire.UpdateAgent.ResourceProvider.resource_version_uuid:type_name -> troupe.wire.UUID
-	15, // 39: troupe.wire.UpdateAgent.ResourceProviders.providers:type_name -> troupe.wire.UpdateAgent.ResourceProvider
-	40, // [40:40] is the sub-list for method output_type
-	40, // [40:40] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	18, // 0: troupe.wire.RegisterAgent.agent:type_name -> mesos.v1.AgentInfo
+	19, // 1: troupe.wire.RegisterAgent.checkpointed_resources:type_name -> mesos.v1.Resource
+	20, // 2: troupe.wire.RegisterAgent.agent_capabilities:type_name -> mesos.v1.AgentInfo.Capability
+	21, // 3: troupe.wire.RegisterAgent.resource_version_uuid:type_name -> troupe.wire.UUID
+	22, // 4: troupe.wire.RegisterAgent.former_agent_id:type_name -> mesos.v1.AgentID
+	1,  // 5: troupe.wire.RegisterAgent.secret_access:type_name -> troupe.wire.SecretAccess
+	22, // 6: troupe.wire.AgentRegistered.agent_id:type_name -> mesos.v1.AgentID
+	6,  // 7: troupe.wire.AgentRegistered.connection:type_name -> troupe.wire.AgentConnection
+	18, // 8: troupe.wire.ReregisterAgent.agent:type_name -> mesos.v1.AgentInfo
+	23, // 9: troupe.wire.ReregisterAgent.tasks:type_name -> mesos.v1.Task
+	24, // 10: troupe.wire.ReregisterAgent.executor_infos:type_name -> mesos.v1.ExecutorInfo
+	4,  // 11: troupe.wire.ReregisterAgent.completed_frameworks:type_name -> troupe.wire.CompletedFramework
+	19, // 12: troupe.wire.ReregisterAgent.checkpointed_resources:type_name -> mesos.v1.Resource
+	25, // 13: troupe.wire.ReregisterAgent.frameworks:type_name -> mesos.v1.FrameworkInfo
+	20, // 14: troupe.wire.ReregisterAgent.agent_capabilities:type_name -> mesos.v1.AgentInfo.Capability
+	21, // 15: troupe.wire.ReregisterAgent.resource_version_uuid:type_name -> troupe.wire.UUID
+	26, // 16: troupe.wire.ReregisterAgent.troubles:type_name -> troupe.trouble.Trouble
+	1,  // 17: troupe.wire.ReregisterAgent.secret_access:type_name -> troupe.wire.SecretAccess
+	25, // 18: troupe.wire.CompletedFramework.framework_info:type_name -> mesos.v1.FrameworkInfo
+	23, // 19: troupe.wire.CompletedFramework.tasks:type_name -> mesos.v1.Task
+	22, // 20: troupe.wire.AgentReregistered.agent_id:type_name -> mesos.v1.AgentID
+	7,  // 21: troupe.wire.AgentReregistered.reconciliations:type_name -> troupe.wire.ReconcileTasks
+	6,  // 22: troupe.wire.AgentReregistered.connection:type_name -> troupe.wire.AgentConnection
+	14, // 23: troupe.wire.AgentReregistered.schedulers:type_name -> troupe.wire.AgentReregistered.Scheduler
+	27, // 24: troupe.wire.ReconcileTasks.framework_id:type_name -> mesos.v1.FrameworkID
+	28, // 25: troupe.wire.ReconcileTasks.statuses:type_name -> mesos.v1.TaskStatus
+	25, // 26: troupe.wire.ReconcileTasks.framework:type_name -> mesos.v1.FrameworkInfo
+	22, // 27: troupe.wire.UnregisterAgent.agent_id:type_name -> mesos.v1.AgentID
+	22, // 28: troupe.wire.UpdateAgent.agent_id:type_name -> mesos.v1.AgentID
+	19, // 29: troupe.wire.UpdateAgent.oversubscribed_resources:type_name -> mesos.v1.Resource
+	15, // 30: troupe.wire.UpdateAgent.operations:type_name -> troupe.wire.UpdateAgent.Operations
+	21, // 31: troupe.wire.UpdateAgent.resource_version_uuid:type_name -> troupe.wire.UUID
+	17, // 32: troupe.wire.UpdateAgent.resource_providers:type_name -> troupe.wire.UpdateAgent.ResourceProviders
+	26, // 33: troupe.wire.UpdateAgent.troubles:type_name -> troupe.trouble.Trouble
+	29, // 34: troupe.wire.DrainAgent.config:type_name -> mesos.v1.DrainConfig
+	27, // 35: troupe.wire.AgentReregistered.Scheduler.framework_id:type_name -> mesos.v1.FrameworkID
+	30, // 36: troupe.wire.UpdateAgent.Operations.operations:type_name -> mesos.v1.Operation
+	31, // 37: troupe.wire.UpdateAgent.ResourceProvider.info:type_name -> mesos.v1.ResourceProviderInfo
+	19, // 38: troupe.wire.UpdateAgent.ResourceProvider.total_resources:type_name -> mesos.v1.Resource
+	15, // 39: troupe.wire.UpdateAgent.ResourceProvider.operations:type_name -> troupe.wire.UpdateAgent.Operations
+	21, // 40: troupe.wire.UpdateAgent.ResourceProvider.resource_version_uuid:type_name -> troupe.wire.UUID
+	16, // 41: troupe.wire.UpdateAgent.ResourceProviders.providers:type_name -> troupe.wire.UpdateAgent.ResourceProvider
+	42, // [42:42] is the sub-list for method output_type
+	42, // [42:42] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_wire_agents_proto_init() }
@@ -1349,7 +1430,7 @@ func file_wire_agents_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_agents_proto_rawDesc), len(file_wire_agents_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -55,6 +55,9 @@ func (c *Chronos) checkArguments(j *job, arguments string) *pb.Refused {
 
 func validateConfined(job *pb.Job, report func(path string, err error)) {
 	confine.Fields(job, report)
+	for _, use := range job.Secrets() {
+		report(use.Path, confine.Secret(use.Source, job.Group()))
+	}
 	if programURI(job.Command) != nil {
 		report("/command", errors.New("a confined job can't download its program; put it into the image"))
 	}

@@ -6,6 +6,7 @@ import (
 
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 const typeDocker = "DOCKER"
@@ -65,17 +66,19 @@ func container(job *pb.Job) *mesos.ContainerInfo {
 	for _, network := range of.NetworkInfos {
 		info.NetworkInfos = append(info.NetworkInfos, networkInfo(network))
 	}
-	switch {
-	case of.Type == typeDocker:
+	if of.Type == typeDocker {
 		info.Type = mesos.ContainerInfo_DOCKER.Enum()
 		info.Docker = &mesos.ContainerInfo_DockerInfo{
 			Image: &of.Image, ForcePullImage: &of.ForcePullImage, Parameters: parameters(of.Parameters),
 			Network: mesos.ContainerInfo_DockerInfo_Network(mesos.ContainerInfo_DockerInfo_Network_value[of.Network]).Enum(),
 		}
-	case of.Image != "":
-		info.Mesos = &mesos.ContainerInfo_MesosInfo{Image: &mesos.Image{
-			Type: mesos.Image_DOCKER.Enum(), Docker: &mesos.Image_Docker{Name: &of.Image}, Cached: new(!of.ForcePullImage),
-		}}
+	}
+	if of.Image != "" && (of.Type != typeDocker || of.PullConfig != nil) { // DockerInfo has no field for credentials.
+		image := &mesos.Image_Docker{Name: &of.Image}
+		if of.PullConfig != nil {
+			image.Config = secrets.Reference(of.PullConfig.Secret)
+		}
+		info.Mesos = &mesos.ContainerInfo_MesosInfo{Image: &mesos.Image{Type: mesos.Image_DOCKER.Enum(), Docker: image, Cached: new(!of.ForcePullImage)}}
 	}
 	return info
 }
@@ -84,6 +87,12 @@ func mount(of *pb.Volume) *mesos.Volume {
 	volume := &mesos.Volume{ContainerPath: &of.ContainerPath, Mode: mesos.Volume_Mode(mesos.Volume_Mode_value[of.Mode]).Enum()}
 	if of.HostPath != "" {
 		volume.HostPath = &of.HostPath
+	}
+	switch {
+	case of.Content != nil:
+		volume.Mode, volume.Source = mesos.Volume_RO.Enum(), secrets.Content(*of.Content)
+	case of.Secret != nil:
+		volume.Mode, volume.Source = mesos.Volume_RO.Enum(), &mesos.Volume_Source{Type: mesos.Volume_Source_SECRET.Enum(), Secret: secrets.Reference(*of.Secret)}
 	}
 	if external := of.External; external != nil {
 		volume.Source = &mesos.Volume_Source{Type: mesos.Volume_Source_DOCKER_VOLUME.Enum(), DockerVolume: &mesos.Volume_Source_DockerVolume{

@@ -163,7 +163,7 @@ func (c *Chronos) complete(job *pb.Job, dependent bool) *pb.Refused {
 	if slices.ContainsFunc(job.EnvironmentVariables, func(v *pb.Variable) bool { return v.Name == "" || strings.ContainsAny(v.Name, "=\x00") }) {
 		return refuse("job '%s' has an environment variable with an invalid name", job.Name)
 	}
-	if refused := completeContainer(job); refused != nil {
+	if refused := cmp.Or(completeContainer(job), checkSecrets(job)); refused != nil {
 		return refused
 	}
 	for _, list := range job.Constraints {

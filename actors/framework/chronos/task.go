@@ -39,7 +39,7 @@ const longestID = 250
 // task creates the task description for a run.
 func (c *Chronos) task(job *pb.Job, run *pb.Run, offer *mesos.Offer, taken resources.Resources) *mesos.TaskInfo {
 	info := &mesos.TaskInfo{
-		Name: new("ChronosTask:" + job.Name), TaskId: &mesos.TaskID{Value: &run.TaskId}, Resources: taken.Protos(),
+		Name: new("ChronosTask:" + job.Name), TaskId: &mesos.TaskID{Value: &run.TaskId}, Resources: taken.Protos(), Labels: scopeLabels(job),
 	}
 	if job.MaxCompletionTime > 0 {
 		info.MaxCompletionTime = &mesos.DurationInfo{Nanoseconds: new(int64(job.MaxCompletionTime) * int64(time.Second))}
@@ -106,7 +106,7 @@ func setCommand(command *mesos.CommandInfo, job *pb.Job, more string) {
 func withExecutor(info *mesos.TaskInfo, job *pb.Job, command *mesos.CommandInfo) *mesos.TaskInfo {
 	command.Value = &job.Executor
 	info.Executor = &mesos.ExecutorInfo{
-		Type: mesos.ExecutorInfo_CUSTOM.Enum(), ExecutorId: &mesos.ExecutorID{Value: &job.Name}, Command: command, Container: container(job),
+		Type: mesos.ExecutorInfo_CUSTOM.Enum(), ExecutorId: &mesos.ExecutorID{Value: &job.Name}, Command: command, Container: container(job), Labels: info.Labels,
 	}
 	info.Data = []byte(job.TaskInfoData)
 	if job.TaskInfoData == "" {
@@ -124,14 +124,14 @@ func environment(job *pb.Job, run *pb.Run, offer *mesos.Offer) *mesos.Environmen
 		{"CHRONOS_RESOURCE_DISK", decimal(job.Disk)}, {"CHRONOS_JOB_RUN_TIME", strconv.FormatInt(run.Wish.Due, 10)},
 		{"CHRONOS_JOB_RUN_ATTEMPT", strconv.Itoa(int(run.Wish.Attempt))},
 	}
-	for _, own := range job.EnvironmentVariables {
-		if !slices.ContainsFunc(variables, func(other [2]string) bool { return other[0] == own.Name }) {
-			variables = append(variables, [2]string{own.Name, own.Value})
-		}
-	}
 	environment := &mesos.Environment{}
 	for _, variable := range variables {
 		environment.Variables = append(environment.Variables, &mesos.Environment_Variable{Name: &variable[0], Value: &variable[1]})
+	}
+	for _, own := range job.EnvironmentVariables {
+		if !slices.ContainsFunc(environment.Variables, func(other *mesos.Environment_Variable) bool { return other.GetName() == own.Name }) {
+			environment.Variables = append(environment.Variables, variableOf(own))
+		}
 	}
 	return environment
 }

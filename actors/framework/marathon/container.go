@@ -32,6 +32,9 @@ func container(definition *pb.App, taskID string, ports []int32, bridge string) 
 	image := of.GetDocker()
 	if of.GetType() == typeDocker {
 		info.Type, info.Docker = mesos.ContainerInfo_DOCKER.Enum(), dockerInfo(definition, taskID, ports)
+		if image.GetPullConfig() != nil { // DockerInfo has no field for credentials.
+			info.Mesos = mesosImage(definition, image.Image, image.GetForcePullImage(), image.PullConfig)
+		}
 		if name := definition.Networks[0].Name; name != nil {
 			info.NetworkInfos = []*mesos.NetworkInfo{{Name: name}}
 		}
@@ -177,7 +180,7 @@ func (c Config) runByExecutor(a *pb.App, task *mesos.TaskInfo) {
 	task.Resources = all.Subtract(own).Protos()
 	task.Executor = &mesos.ExecutorInfo{
 		Type: mesos.ExecutorInfo_CUSTOM.Enum(), ExecutorId: &mesos.ExecutorID{Value: new("marathon-" + task.GetTaskId().GetValue())},
-		Command: command, Container: task.Container, Resources: own.Protos(), Name: task.Name,
+		Command: command, Container: task.Container, Resources: own.Protos(), Name: task.Name, Labels: scopedLabels(a, nil, appFiles(a)),
 	}
 	task.Command, task.Container = nil, nil
 }

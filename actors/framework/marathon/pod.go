@@ -243,7 +243,7 @@ func (c Config) validatePod(p *problems, a *pb.App) {
 // executorInfo describes the agent's default executor, which runs the tasks of an instance.
 func executorInfo(a *pb.App, id string, ports []int32, own []*mesos.Resource, bridge string) *mesos.ExecutorInfo {
 	info := &mesos.ExecutorInfo{
-		Type: mesos.ExecutorInfo_DEFAULT.Enum(), ExecutorId: &mesos.ExecutorID{Value: &id}, Resources: own, Labels: labels(a.GetLabels()),
+		Type: mesos.ExecutorInfo_DEFAULT.Enum(), ExecutorId: &mesos.ExecutorID{Value: &id}, Resources: own, Labels: scopedLabels(a, a.GetLabels(), nil),
 	}
 	if joined := networks(a, ports, bridge); len(joined) > 0 || a.Pod.LinuxInfo != nil {
 		info.Container = &mesos.ContainerInfo{

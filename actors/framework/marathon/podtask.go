@@ -13,6 +13,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // launchPod creates and launches an instance of a pod.
@@ -63,7 +64,7 @@ func (m *Marathon) groupOf(
 func podTask(a *pb.App, container *pb.PodContainer, id string, ports []int32, firstPort int) *mesos.TaskInfo {
 	info := &mesos.TaskInfo{
 		Name: container.Name, TaskId: &mesos.TaskID{Value: &id},
-		Labels: labels(container.Labels), Command: &mesos.CommandInfo{Shell: new(false)},
+		Labels: scopedLabels(a, container.Labels, mountedFiles(a.Pod, container)), Command: &mesos.CommandInfo{Shell: new(false)},
 		Limits:    limits(container.ResourceLimits),
 		Container: podContainer(a, container),
 	}
@@ -107,6 +108,8 @@ func podContainer(a *pb.App, container *pb.PodContainer) *mesos.ContainerInfo {
 		switch of := a.Pod.Volumes[at]; {
 		case of.Host != nil:
 			volume.HostPath = of.Host
+		case of.Content != nil:
+			volume.Source = secrets.Content(of.GetContent())
 		case of.Secret != nil:
 			volume.Source = &mesos.Volume_Source{Type: mesos.Volume_Source_SECRET.Enum(), Secret: secret(a, of.GetSecret())}
 		default:

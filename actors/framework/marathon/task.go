@@ -29,7 +29,7 @@ func (m *Marathon) taskOf(a *app, i *instance, offer *mesos.Offer, taken resourc
 		Name:   new(hostname(a.id())), TaskId: &mesos.TaskID{Value: &id}, Resources: taken.Protos(),
 		Command:   command(definition),
 		Container: container(definition, id, ports, m.config.Bridge),
-		Labels:    labels(definition.GetLabels()),
+		Labels:    scopedLabels(definition, definition.GetLabels(), appFiles(definition)),
 		Discovery: discovery(definition, ports, 0, len(ports)),
 	}
 	own := m.commonOf(a.current())

@@ -14,6 +14,7 @@ import (
 func (c Config) validate(p *problems, a *pb.App) {
 	validateMinRunningTime(p, a)
 	validatePriority(p, a)
+	validateScope(p, a)
 	if isPod(a) {
 		c.validatePod(p, a)
 		return

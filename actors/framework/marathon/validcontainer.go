@@ -37,9 +37,6 @@ func validateContainer(p *problems, a *pb.App) {
 		if docker == nil {
 			p.add(at+"/docker", "a container of type %s needs an image", typeDocker)
 		}
-		if pull != nil {
-			p.add(at+"/docker/pullConfig", "only supported for containers of type %s; agents provide Docker's credentials", typeMesos)
-		}
 		if a.GetGpus() > 0 {
 			p.add("/gpus", "only containers of type %s can use GPUs", typeMesos)
 		}
@@ -73,12 +70,12 @@ func validateVolumes(p *problems, a *pb.App) {
 			p.add(at+"/containerPath", "the path '%s' is already used by another volume", to)
 		}
 		paths = append(paths, path.Clean(to))
-		if mode := volume.GetMode(); volume.Secret == nil && mode != "RO" && mode != "RW" {
+		if mode := volume.GetMode(); !appFile(volume).IsFile() && mode != "RO" && mode != "RW" {
 			p.add(at+"/mode", "expected RO or RW, not '%s'", mode)
 		}
 		switch {
-		case countTrue(volume.HostPath != nil, volume.Persistent != nil, volume.External != nil, volume.Secret != nil) != 1:
-			p.add(at, "expected one of hostPath, persistent, external and secret")
+		case countTrue(volume.HostPath != nil, volume.Persistent != nil, volume.External != nil, volume.Secret != nil, volume.Content != nil || volume.File != nil) != 1:
+			p.add(at, "expected one of hostPath, persistent, external, secret and content")
 		case volume.Persistent != nil:
 			validatePersistent(p, at, a, volume)
 		case volume.Secret != nil && a.Secrets[volume.GetSecret()] == nil:

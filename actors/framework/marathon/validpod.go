@@ -19,8 +19,8 @@ func validatePodVolumes(p *problems, pod *pb.Pod, rules int32) {
 			p.add(at+"/name", "'%s': expected a volume name without '/'", name)
 		}
 		names.once(at+"/name", "volume ", volume.GetName())
-		if countTrue(volume.Host != nil, volume.Secret != nil, volume.Persistent != nil) > 1 {
-			p.add(at, "expected at most one of host, persistent and secret")
+		if countTrue(volume.Host != nil, volume.Secret != nil, volume.Persistent != nil, volume.Content != nil) > 1 {
+			p.add(at, "expected at most one of host, persistent, secret and content")
 		}
 		if volume.Secret != nil && pod.Secrets[volume.GetSecret()] == nil {
 			p.add(at+"/secret", "'secrets' doesn't contain '%s'", volume.GetSecret())

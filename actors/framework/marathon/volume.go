@@ -11,6 +11,7 @@ import (
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // stateful reports whether an app has persistent volumes, with or without a name. Its instances can't move.
@@ -90,7 +91,7 @@ func keepDisks(before, after *pb.App) {
 
 func completeVolumes(a *pb.App) {
 	for _, volume := range a.GetContainer().GetVolumes() {
-		if volume.Secret == nil {
+		if !appFile(volume).IsFile() {
 			orDefault(&volume.Mode, "RW")
 		}
 		if volume.Persistent != nil {
@@ -142,6 +143,8 @@ func mount(definition *pb.App, volume *pb.Volume) *mesos.Volume {
 		info.Mode = mesos.Volume_RO.Enum()
 	}
 	switch external := volume.GetExternal(); {
+	case volume.Content != nil:
+		info.Mode, info.Source = mesos.Volume_RO.Enum(), secrets.Content(volume.GetContent())
 	case volume.Secret != nil:
 		info.Mode = mesos.Volume_RO.Enum()
 		info.Source = &mesos.Volume_Source{Type: mesos.Volume_Source_SECRET.Enum(), Secret: secret(definition, volume.GetSecret())}

@@ -83,6 +83,7 @@ type handler func(g *Gateway, w http.ResponseWriter, r *http.Request, path strin
 var resources = map[string]handler{
 	"iso8601":    func(g *Gateway, w http.ResponseWriter, r *http.Request, path string) { g.put(w, r, path, false) },
 	"dependency": func(g *Gateway, w http.ResponseWriter, r *http.Request, path string) { g.put(w, r, path, true) },
+	"backup":     func(g *Gateway, w http.ResponseWriter, r *http.Request, _ string) { g.SendBackup(w, r) },
 	"plan":       (*Gateway).plan,
 	"jobs":       gateway.ReadOnly((*Gateway).jobs),
 	"job":        (*Gateway).job,

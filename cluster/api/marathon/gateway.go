@@ -106,6 +106,7 @@ var resources = map[string]handler{
 	"pods":        (*Gateway).pods,
 	"plugins":     (*Gateway).plugins,
 	"artifacts":   (*Gateway).artifacts,
+	"backup":      func(g *Gateway, w http.ResponseWriter, r *http.Request, _ []string) { g.SendBackup(w, r) },
 	"plan":        (*Gateway).plan,
 	"apply":       (*Gateway).apply,
 }

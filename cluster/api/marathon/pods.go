@@ -26,6 +26,8 @@ func (g *Gateway) pods(w http.ResponseWriter, r *http.Request, path []string) {
 		g.versions(w, r, &pb.FindVersions{Id: id, Pod: true}, rest)
 	case asked && part == "instances" && id != "":
 		g.podInstances(w, r, id, rest)
+	case asked && part == "restart" && id != "" && r.Method == http.MethodPost: // not in Marathon
+		g.change(w, r, http.StatusOK, &pb.AppChange{App: &pb.App{Id: &id, Pod: &pb.Pod{}}, Kind: pb.AppChange_RESTART})
 	case asked:
 		sendError(w, http.StatusNotFound, "Expected ::status, ::versions or ::instances, not '::"+part+"'")
 	case id == "":

@@ -56,6 +56,8 @@ type definitions struct {
 	// comments, and about fields that are set several times.
 	ignored []string
 	secrets diff.Secrets // that variables have inserted
+	// provided contains the names of the secrets that apply stores before it changes the definitions.
+	provided map[string]bool
 }
 
 func (d definitions) warn(out io.Writer) {
@@ -92,6 +94,9 @@ func readDefinitions(sources []source, variables variables, converted *compose) 
 			return definitions{}, fmt.Errorf("%s: %s is also defined in %s", one.place(), one.id, places[key])
 		}
 		places[key] = one.place()
+		if err := one.readFiles(); err != nil {
+			return definitions{}, err
+		}
 	}
 	return r.found, variables.unused()
 }

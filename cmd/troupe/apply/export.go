@@ -27,7 +27,7 @@ func newExportCommand() *cobra.Command {
 		Short: "Write all apps and jobs to files for troupe apply",
 		Long: `Write the definitions of all apps, pods, groups and jobs to YAML files, one for each: the app /shop/web to FOLDER/apps/shop/web.yaml, its
 group to FOLDER/apps/shop.yaml, and the job report to FOLDER/jobs/report.yaml. Quotas and weights are in FOLDER/roles.yaml. Fields with
-default values are left out. Only you can read the files. Existing files are not replaced.`,
+default values are left out. Configuration files are in folders such as web_files. Only you can read the files. Existing files are not replaced.`,
 		Example: "  troupe export --dir=cluster && troupe plan cluster",
 		Args:    cli.NoArguments,
 	}
@@ -48,18 +48,31 @@ default values are left out. Only you can read the files. Existing files are not
 		if at := slices.IndexFunc(found, func(one definition) bool { return hasHiddenValues(one.fields) }); at >= 0 {
 			return cli.ForScripts(hiddenError(found[at].kind, found[at].id))
 		}
-		for _, one := range found { // Nothing is written unless all files can be.
-			if path := filepath.Join(*folder, one.file()); exists(path) {
-				return fmt.Errorf("%s already exists; use an empty folder", path)
+		plain, files := make([][]string, len(found)), map[string]string{}
+		for i, one := range found { // Nothing is written unless all files can be.
+			paths := []string{filepath.Join(*folder, one.file())}
+			plain[i] = secretsIn(one.fields)
+			for name, content := range one.extractFiles() {
+				paths = append(paths, filepath.Join(filepath.Dir(paths[0]), name))
+				files[paths[len(paths)-1]] = content
+			}
+			if at := slices.IndexFunc(paths, exists); at >= 0 {
+				return fmt.Errorf("%s already exists; use an empty folder", paths[at])
 			}
 		}
-		for _, one := range found {
+		for _, path := range slices.Sorted(maps.Keys(files)) {
+			if err := writeNew(path, []byte(files[path])); err != nil {
+				return err
+			}
+			fmt.Fprintln(command.OutOrStdout(), cli.Printable(path))
+		}
+		for i, one := range found {
 			path := filepath.Join(*folder, one.file())
 			if err := writeDefinition(path, one.fields); err != nil {
 				return err
 			}
 			fmt.Fprintln(command.OutOrStdout(), cli.Printable(path))
-			if names := secretsIn(one.fields); len(names) > 0 {
+			if names := plain[i]; len(names) > 0 {
 				fmt.Fprintf(command.ErrOrStderr(), "warning: %s contains secrets in plain text: %s; replace them with ${var.NAME} before you commit it\n",
 					cli.Printable(path), cli.Printable(strings.Join(names, ", ")))
 			}
@@ -85,14 +98,18 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// writeDefinition writes a new file that only its owner can read, because any text can contain a password. It never
-// replaces a file, because users may have edited it.
 func writeDefinition(path string, fields map[string]any) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return err
-	}
 	written, err := definitionText(fields)
 	if err != nil {
+		return err
+	}
+	return writeNew(path, written)
+}
+
+// writeNew writes a new file that only its owner can read, because any text can contain a password. It never replaces a
+// file, because users may have edited it.
+func writeNew(path string, written []byte) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -234,7 +251,7 @@ func isZero(value any) bool {
 func secretsIn(fields map[string]any) []string {
 	var names []string
 	for _, difference := range cli.Differences(map[string]any{}, fields) {
-		if strings.Contains(fmt.Sprint(difference.After), cli.Hidden) {
+		if strings.Contains(fmt.Sprint(difference.After)+difference.Diff, cli.Hidden) {
 			names = append(names, difference.Path)
 		}
 	}

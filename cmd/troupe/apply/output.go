@@ -47,6 +47,9 @@ func printNotes(out io.Writer, changes []change) {
 		for _, difference := range c.Fields {
 			path, values, _ := strings.Cut(difference.String(), ": ")
 			fmt.Fprintf(fields, "    %s\t%s\n", cli.Printable(path), cli.Printable(values))
+			for line := range strings.Lines(difference.Diff) {
+				fmt.Fprintln(fields, "      "+cli.Printable(strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", "    ")))
+			}
 		}
 		fields.Flush()
 	}

@@ -92,6 +92,7 @@ func (p planner) plan(ctx context.Context, found definitions, prune bool) ([]cha
 			all, wrong = append(all, changes...), append(wrong, err)
 		}
 	}
+	wrong = append(wrong, p.checkSecrets(ctx, of(app, pod, job), found.provided))
 	if err := errors.Join(wrong...); err != nil {
 		return nil, err
 	}

@@ -35,7 +35,8 @@ func (s source) place(at *yaml.Node) string { return fmt.Sprintf("%s:%d", s.path
 var extensions = []string{".json", ".yaml", ".yml"}
 
 // readSources reads files, folders with their subfolders, and the input if a path is "-". It returns all documents. A
-// file that several paths contain is read once.
+// file that several paths contain is read once. Configuration files that definitions name are not documents, even in
+// YAML or JSON.
 func readSources(paths []string, input io.Reader) ([]source, error) {
 	search := fileSearch{seen: map[string]bool{}}
 	for _, path := range paths {
@@ -43,17 +44,24 @@ func readSources(paths []string, input io.Reader) ([]source, error) {
 			return nil, err
 		}
 	}
+	documents, failed := make([][]source, len(search.files)), make([]error, len(search.files))
+	for i, file := range search.files {
+		var content []byte
+		if content, failed[i] = cli.ReadInput(file, input); failed[i] == nil {
+			documents[i], failed[i] = parse(nameOf(file), content)
+		}
+	}
+	named := configurationFiles(slices.Concat(documents...))
 	var all []source
-	for _, file := range search.files {
-		content, err := cli.ReadInput(file, input)
-		if err != nil {
-			return nil, err
+	for i, file := range search.files {
+		isNamed := slices.ContainsFunc(named, func(pattern string) bool { return contains(pattern, file) })
+		if isNamed && !slices.Contains(paths, file) && !slices.ContainsFunc(documents[i], source.isDefinition) {
+			continue
 		}
-		found, err := parse(nameOf(file), content)
-		if err != nil {
-			return nil, err
+		if failed[i] != nil {
+			return nil, failed[i]
 		}
-		all = append(all, found...)
+		all = append(all, documents[i]...)
 	}
 	return all, nil
 }

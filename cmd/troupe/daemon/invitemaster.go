@@ -66,7 +66,7 @@ func beginQuorum(ctx context.Context, ip string) error {
 	}
 	workDir := set.Lookup("work_dir").Value.String()
 	backup := filepath.Join(workDir, "registry-of-single-master-"+time.Now().UTC().Format("20060102-150405"))
-	if err := runTroupe(ctx, "backup", backup); err != nil {
+	if err := runTroupe(ctx, "backup", "--only_masters", backup); err != nil {
 		return err
 	}
 	if err := systemctl("stop", "troupe-master"); err != nil {

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -29,18 +31,22 @@ func newJoinCommand() *cobra.Command {
 "sudo troupe invite --master", the host also becomes a master, and runs Marathon and Chronos if the inviting host does.
 
 The command stores a certificate and credentials for this host in ` + configDir + `, starts the service troupe-agent, and returns when the master lists
-the agent.`,
+the agent.
+
+With --again, a host whose masters were lost and restored on new hosts gets a new certificate and new credentials. Its agent keeps its ID,
+tasks and volumes.`,
 		Example: "  sudo troupe join host1:5050 --token=…",
 		Args:    cli.Arguments(1, 1, "the address of a master"),
 	}
 	var text string
 	flags.On(command.Flags()).TextVar(&text, "token", "token that `troupe invite` printed")
+	again := flags.On(command.Flags()).Bool("again", false, "replace the certificate and credentials of a host that has already joined")
 	command.RunE = func(command *cobra.Command, args []string) error {
 		token, err := invitation.ParseToken(text)
 		if err != nil {
 			return cli.UsageError{Err: fmt.Errorf("flag --token: %w", err)}
 		}
-		if err := checkNoCluster(); err != nil {
+		if err := checkNoCluster(*again); err != nil {
 			return err
 		}
 		master := args[0]
@@ -70,21 +76,21 @@ the agent.`,
 	return command
 }
 
-// checkNoCluster returns an error if this host already belongs to a cluster.
-func checkNoCluster() error {
+// checkNoCluster returns an error if this host already belongs to a cluster. With again, its agent may.
+func checkNoCluster(again bool) error {
 	if os.Geteuid() != 0 {
 		return errors.New("this changes the services of this host; run it with sudo")
 	}
 	set, _, _ := configured("agent", "") // Without a master, it is incomplete.
 	configuredHere := set.Changed("master") || set.Changed("ssl_cert_file")
-	services := []string{"troupe-master", "mesos-master", "mesos-slave"}
-	if configuredHere {
-		services = append(services, "troupe-agent")
-	}
-	for _, service := range services {
+	for _, service := range []string{"troupe-master", "mesos-master", "mesos-slave"} {
 		if isService("is-active", service) {
 			return fmt.Errorf("this host already belongs to a cluster; to leave it, run `sudo systemctl disable --now %s`", service)
 		}
+	}
+	if configuredHere && !again && isService("is-active", "troupe-agent") {
+		return errors.New("this host already belongs to a cluster; to leave it, run `sudo systemctl disable --now troupe-agent`. " +
+			"If its masters were restored on new hosts, add --again")
 	}
 	path := filepath.Join(configDir, "agent.yaml")
 	if content, _ := os.ReadFile(path); configuredHere && !strings.Contains(string(content), accessBegin) { // else from an earlier join
@@ -108,6 +114,9 @@ func checkAuthorization(master string, theirs, own []string) error {
 // becomeMember stores the files of a member and starts its agent, and its master if it becomes one.
 func becomeMember(ctx context.Context, master string, member *invitation.Membership) error {
 	if err := os.MkdirAll(sslDir, 0o755); err != nil {
+		return err
+	}
+	if err := setAsideAuthority(member); err != nil {
 		return err
 	}
 	if err := errors.Join(
@@ -157,6 +166,20 @@ func becomeMember(ctx context.Context, master string, member *invitation.Members
 		return err
 	}
 	return awaitVote(ctx, net.JoinHostPort(member.Address, masterPort))
+}
+
+// setAsideAuthority renames the key of another authority than the member's, which this host has from an earlier cluster.
+// It isn't deleted, because it may be the only way to decrypt that cluster's secrets.
+func setAsideAuthority(member *invitation.Membership) error {
+	path := filepath.Join(sslDir, "ca.key")
+	key, err := os.ReadFile(path)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if _, mismatch := tls.X509KeyPair(member.Authority, key); err != nil || mismatch == nil {
+		return err
+	}
+	return os.Rename(path, path+".replaced-"+time.Now().UTC().Format("20060102-150405"))
 }
 
 // awaitVote waits until a new master has received the log, and can replace another one.

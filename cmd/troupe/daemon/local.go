@@ -285,6 +285,7 @@ func (f *localFlags) masterOptions(workDir string, port uint16, log zerolog.Logg
 		if err != nil {
 			return nil, err
 		}
+		options.SecretKeys.Authority, options.SecretKeys.Shared = filepath.Join(workDir, "authority"), true
 		if !masterFlags.set.Changed("agent_reregister_timeout") {
 			options.Master.AgentReregisterTimeoutNanos = new(int64(agentReturnTimeout))
 		}

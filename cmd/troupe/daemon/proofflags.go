@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/invitation"
 	"github.com/troupe-project/troupe/cluster/provider"
+	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/cmd/node"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
@@ -149,6 +150,7 @@ type masterProofFlags struct {
 	invitations                        string // directory
 	services                           string // comma-separated principals
 	oidc                               *provider.Provider
+	secretKeys                         node.SecretKeys
 }
 
 func defineMasterProofFlags(set *flags.Set) *masterProofFlags {
@@ -162,6 +164,8 @@ func defineMasterProofFlags(set *flags.Set) *masterProofFlags {
 	set.PathVar(&f.credential, "credential", "file with the principal and secret that all masters of --masters share to authenticate to each other")
 	set.TextVar(&f.invitations, "invitations", "directory with the authority and the invitations of `troupe invite`, which lets hosts join")
 	set.TextVar(&f.services, "service_principals", "principals of frameworks whose APIs and pages are available in the master's web UI, comma-separated")
+	set.PathVar(&f.secretKeys.File, "secrets_key", "file with a random key that protects stored secrets, the same on all masters (default: the key of the authority)")
+	set.TextVar(&f.secretKeys.Authority, "secrets_authority", "directory in which a single master creates an authority to protect secrets (default: below --work_dir)")
 	f.oidc = provider.New("", "", "", "")
 	set.TextVar(&f.oidc.Issuer, "oidc_issuer", "URL of an OpenID Connect provider at which users log in; requires --jwt_secret_key")
 	set.TextVar(&f.oidc.ClientID, "oidc_client_id", "ID of this cluster at the OpenID Connect provider, as a public client")
@@ -181,7 +185,13 @@ func (f *masterProofFlags) apply(options *node.MasterOptions, log zerolog.Logger
 		return err
 	}
 	wire := &access.Wire{Timeout: f.timeout, Authorizer: authorizer}
+	if options.SecretKeys = f.secretKeys; f.secretKeys.File != "" {
+		if err := secretstore.CheckKeyFile(f.secretKeys.File); err != nil {
+			return inFlag("secrets_key", err)
+		}
+	}
 	if f.invitations != "" {
+		options.SecretKeys.Authority, options.SecretKeys.Shared = f.invitations, true
 		directory := invitation.Directory(f.invitations)
 		hosts, err := directory.Hosts(log)
 		if err != nil {

@@ -103,6 +103,18 @@ func (c Chronos) Remove(ctx context.Context, name string) error {
 	return err
 }
 
+// Jobs returns all jobs; none if the cluster has no Chronos.
+func (c Chronos) Jobs(ctx context.Context) (all []*pb.Job, err error) {
+	jobs, err := c.find(ctx, "")
+	if _, absent := errors.AsType[noChronosError](err); absent {
+		return nil, nil
+	}
+	for _, status := range jobs {
+		all = append(all, status.Job)
+	}
+	return all, err
+}
+
 // With returns the names of the jobs that have an environment variable with one of these values.
 func (c Chronos) With(ctx context.Context, variable string, has func(value string) bool) ([]string, error) {
 	jobs, err := c.find(ctx, "")

@@ -1,7 +1,6 @@
 package operator
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -27,20 +26,25 @@ func newBackupCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Back up the registry of a running cluster",
-		Long: "Back up the current registry of the leading master (agents, frameworks, weights, quota, maintenance) to a new file, for use with " +
-			"`troupe restore`. Masters with a built-in quorum include the state of Marathon and Chronos. " +
+		Long: "Back up the current registry of the leading master (agents, frameworks, weights, quota, maintenance, encrypted secrets) to a new file, for use with " +
+			"`troupe restore`. It includes the state of Marathon and Chronos. " +
 			"Tasks are not included; agents keep them. With --work_dir, read the log of one stopped master instead.",
 		Args: cli.Arguments(1, 1, "a file to write"),
 	}
 	set := flags.On(command.Flags())
 	workDir := set.Text("work_dir", "", "working directory of a stopped master with a built-in quorum")
-	cli.WithLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
-		return backUp(command.Context(), command.OutOrStdout(), leader, args[0])
-	})
+	onlyMasters := set.Bool("only_masters", false, "leave out state of Marathon and Chronos that the masters don't store")
+	var schedulers []scheduler
+	schedulers = defineSchedulers(set, cli.WithLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
+		if *onlyMasters {
+			schedulers = nil
+		}
+		return backUp(command, leader, schedulers, args[0])
+	}))
 	online := command.RunE
 	command.RunE = func(command *cobra.Command, args []string) error {
 		if *workDir != "" {
-			return backUpOffline(command.Context(), command.OutOrStdout(), *workDir, args[0])
+			return backUpOffline(command, *workDir, args[0])
 		}
 		return online(command, args)
 	}
@@ -48,8 +52,8 @@ func newBackupCommand() *cobra.Command {
 }
 
 // backUpOffline backs up the log of one master. Changes that only exist on other masters may be missing.
-func backUpOffline(ctx context.Context, out io.Writer, workDir, path string) error {
-	logs, err := masterlog.From(ctx)
+func backUpOffline(command *cobra.Command, workDir, path string) error {
+	logs, err := masterlog.From(command.Context())
 	if err != nil {
 		return err
 	}
@@ -57,29 +61,34 @@ func backUpOffline(ctx context.Context, out io.Writer, workDir, path string) err
 	if err != nil {
 		return err
 	}
-	var content bytes.Buffer
-	if err := backup.Write(&content); err != nil {
-		return err
-	}
-	return saveBackup(out, &content, path)
+	return saveBackup(command, backup, path)
 }
 
 // backupTimeout limits the duration of a backup, and is sufficient for a million agents over a slow connection.
 const backupTimeout = 10 * time.Minute
 
-func backUp(ctx context.Context, out io.Writer, leader cli.Endpoint, path string) error {
-	ctx, cancel := context.WithTimeout(ctx, backupTimeout)
+func backUp(command *cobra.Command, leader cli.Endpoint, schedulers []scheduler, path string) error {
+	ctx, cancel := context.WithTimeout(command.Context(), backupTimeout)
 	defer cancel()
 	content, err := leader.Open(ctx, http.MethodGet, "/registry/backup", nil)
 	if err != nil {
 		return err
 	}
 	defer content.Close()
-	return saveBackup(out, content, path)
+	backup, err := registry.ReadWholeBackup(content)
+	if err != nil {
+		return fmt.Errorf("invalid backup from the master: %w", err)
+	}
+	for _, one := range schedulers {
+		if err := one.addState(ctx, &backup); err != nil { // The rest is still worth saving.
+			fmt.Fprintf(command.ErrOrStderr(), "warning: the backup lacks the state of %s: %v\n", one.Flag, err)
+		}
+	}
+	return saveBackup(command, backup, path)
 }
 
 // saveBackup writes a backup to its final name only after it is completely on disk and has been verified.
-func saveBackup(out io.Writer, content io.Reader, path string) error {
+func saveBackup(command *cobra.Command, backup registry.Backup, path string) error {
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s already exists; use a new file name", path)
 	}
@@ -89,25 +98,26 @@ func saveBackup(out io.Writer, content io.Reader, path string) error {
 	}
 	defer os.Remove(file.Name())
 	defer file.Close()
-	_, err = io.Copy(file, content)
+	err = backup.Write(file)
 	if err = cmp.Or(err, file.Sync()); err != nil {
 		return fmt.Errorf("write backup: %w", err)
 	}
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
-	backup, err := registry.ReadWholeBackup(file)
-	if err != nil {
-		return fmt.Errorf("invalid backup from the master: %w", err)
+	if _, err := registry.ReadWholeBackup(file); err != nil {
+		return fmt.Errorf("verify backup: %w", err)
 	}
 	if err := os.Link(file.Name(), path); err != nil {
 		return fmt.Errorf("rename backup: %w", err)
 	}
+	out := command.OutOrStdout()
 	fmt.Fprintf(out, "%s: %s", path, describeBackup(backup.Header, backup.Entries))
 	for _, one := range backup.Frameworks {
 		fmt.Fprintf(out, "; state of %s: %d entries", one.Framework, len(one.Entries))
 	}
 	fmt.Fprintln(out)
+	warnOfKey(command.ErrOrStderr(), backup)
 	return nil
 }
 

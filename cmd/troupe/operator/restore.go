@@ -48,6 +48,7 @@ func newRestoreCommand() *cobra.Command {
 		quorum:  set.Bool("quorum", false, "restore a master of a built-in quorum (--masters); run this on each master's host with the same backup"),
 		workDir: set.Text("work_dir", "", "work directory of the only master, or of a quorum member"),
 		zk:      set.Text("zk", "", "ZooKeeper URL of the registry: zk://[user:password@]host:port,…/path, or file:///path"),
+		dataKey: set.Path("data_key", "", "file from `troupe secret export-key`, with which new --masters decrypt the secrets"),
 		force:   set.Bool("force", false, "replace all existing data in the registry"),
 	}
 	way := cli.DefineAccessFlags(set)
@@ -64,6 +65,9 @@ func newRestoreCommand() *cobra.Command {
 		if *r.masters != "" {
 			return r.atMasters(command.Context(), command.OutOrStdout(), way, args[0])
 		}
+		if *r.dataKey != "" {
+			return cli.UsageError{Err: errors.New("flag --data_key requires running --masters; restore without it, start the masters, and run `troupe secret import-key`")}
+		}
 		if *r.quorum && *r.workDir == "" {
 			return cli.UsageError{Err: errors.New("flag --quorum requires --work_dir, the directory of the master on this host")}
 		}
@@ -74,6 +78,7 @@ func newRestoreCommand() *cobra.Command {
 
 type restore struct {
 	masters     *string
+	dataKey     *string
 	workDir, zk *string
 	force       *bool
 	quorum      *bool
@@ -145,6 +150,10 @@ func (r restore) atMasters(ctx context.Context, out io.Writer, way cli.AccessFla
 	if err != nil {
 		return err
 	}
+	key, err := readDataKey(*r.dataKey, backup)
+	if err != nil {
+		return fmt.Errorf("nothing was changed: flag --data_key: %w", err)
+	}
 	access, err := way.Access()
 	if err != nil {
 		return err
@@ -183,7 +192,7 @@ func (r restore) atMasters(ctx context.Context, out io.Writer, way cli.AccessFla
 			return one.leads() && !slices.ContainsFunc(before, func(former surveyed) bool { return former.shown.Id == one.shown.Id })
 		}); i >= 0 {
 			fmt.Fprintf(out, "restored %s; %s leads the new cluster\n", describeBackup(backup.Header, backup.Entries), found[i].address)
-			return nil
+			return unlockSecrets(ctx, out, cli.Endpoint{Access: access, Address: found[i].address}, backup, key)
 		}
 		if !sleep.For(ctx, changeInterval) {
 			return cli.ForScripts(errors.New("the masters have the backup, but none is leading yet; see `troupe trouble --master=" + *r.masters + "`"))

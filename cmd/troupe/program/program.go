@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/apply"
 	"github.com/troupe-project/troupe/cmd/troupe/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 	"github.com/troupe-project/troupe/cmd/troupe/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/operator"
 	"github.com/troupe-project/troupe/cmd/troupe/simulate"
@@ -100,7 +101,9 @@ func newRootCommand(line []string) *cobra.Command {
 	}{
 		{"Run and inspect tasks:", tasks.Commands},
 		{"Manage a cluster:", func() []*cobra.Command { return append(operator.Commands(), newMigrateCommand()) }},
-		{"Run apps and scheduled jobs:", func() []*cobra.Command { return slices.Concat(apply.Commands(), apps.Commands(), jobs.Commands()) }},
+		{"Run apps and scheduled jobs:", func() []*cobra.Command {
+			return slices.Concat(apply.Commands(), apps.Commands(), jobs.Commands(), secret.Commands())
+		}},
 		{"Run daemons:", func() []*cobra.Command { return daemonCommands(line) }},
 		{"Debug and simulate:", func() []*cobra.Command { return []*cobra.Command{trace.NewCommand(), simulate.NewCommand()} }},
 	} {

@@ -16,7 +16,8 @@ import (
 const (
 	// Symlink replaces Target with a symbolic link to Source. Nothing is mounted.
 	Symlink = "symlink"
-	// Secret mounts a file in memory that only the container's user can read. Source is its content in hexadecimal.
+	// Secret mounts a file in memory that belongs to the container's user. Source is its content in hexadecimal, and
+	// Options its mode in octal; empty: 400.
 	Secret = "secret"
 	// Overlay mounts an overlay at the directory Source, like Spec.Overlay, and then binds it to Target.
 	Overlay = "overlay"
@@ -267,8 +268,15 @@ func (s *Spec) mountSecret(m Mount) error {
 		return err
 	}
 	const name = "secret"
+	mode := uint32(0)
+	for _, digit := range []byte(m.Options) {
+		mode = mode<<3 | uint32(digit-'0')
+	}
+	if m.Options == "" {
+		mode = 0o400
+	}
 	err = inDirectory(s.Directory, func() error {
-		file, err := syscall.Open(name, syscall.O_CREAT|syscall.O_EXCL|syscall.O_WRONLY|syscall.O_CLOEXEC, 0o400)
+		file, err := syscall.Open(name, syscall.O_CREAT|syscall.O_EXCL|syscall.O_WRONLY|syscall.O_CLOEXEC, mode&0o777)
 		if err != nil {
 			return err
 		}

@@ -32,7 +32,7 @@ var fields = map[protoreflect.FullName]struct{ allowed, excluded string }{
 	"troupe.marathon.TcpCheck":         {allowed: "portIndex", excluded: "port endpoint"},
 	"troupe.marathon.UpgradeStrategy":  {allowed: "minimumHealthCapacity maximumOverCapacity"},
 	"troupe.marathon.VersionInfo":      {allowed: "lastScalingAt lastConfigChangeAt appliedInstances"},
-	"troupe.marathon.Volume":           {allowed: "containerPath hostPath mode persistent secret", excluded: "external"},
+	"troupe.marathon.Volume":           {allowed: "containerPath hostPath mode persistent secret content file permissions", excluded: "external"},
 	"troupe.marathon.HealthCheck": {
 		allowed: `protocol path portIndex portName command gracePeriodSeconds intervalSeconds timeoutSeconds maxConsecutiveFailures
 			delaySeconds ignoreHttp1xx ipProtocol`,
@@ -48,10 +48,11 @@ var fields = map[protoreflect.FullName]struct{ allowed, excluded string }{
 			successCount errorCount errorsSinceLastSuccess lastSuccess lastError confined`,
 		excluded: "executor executorFlags taskInfoData fetch uris highPriority",
 	},
-	"troupe.chronos.Container":        {allowed: "type image network networkName networkInfos volumes forcePullImage parameters"},
+	"troupe.chronos.Container":        {allowed: "type image network networkName networkInfos volumes forcePullImage parameters pullConfig"},
+	"troupe.chronos.PullConfig":       {allowed: "secret"},
 	"troupe.chronos.NetworkInfo":      {allowed: "name protocol labels", excluded: "portMappings"},
 	"troupe.chronos.Parameter":        {allowed: "key value"},
-	"troupe.chronos.Variable":         {allowed: "name value"},
+	"troupe.chronos.Variable":         {allowed: "name value secret"},
+	"troupe.chronos.Volume":           {allowed: "hostPath containerPath mode persistent secret content file permissions", excluded: "external"},
 	"troupe.chronos.PersistentVolume": {allowed: "name"},
-	"troupe.chronos.Volume":           {allowed: "hostPath containerPath mode persistent", excluded: "external"},
 }

@@ -144,13 +144,16 @@ var holders = map[protoreflect.FullName]func(proto.Message, visitor){
 		}
 	}),
 	"troupe.chronos.Variable": holder(func(v *chronos.Variable, f visitor) {
-		if v.Name != groupVariable {
+		if v.Name != groupVariable && v.Secret == nil {
 			f(v.Name, v.Value, func(value string) { v.Value = value })
 		}
 	}),
 	"troupe.marathon.App":          holder(func(app *marathon.App, f visitor) { visitMap(app.Env, f) }),
 	"troupe.marathon.Pod":          holder(func(pod *marathon.Pod, f visitor) { visitMap(pod.Environment, f) }),
 	"troupe.marathon.PodContainer": holder(func(c *marathon.PodContainer, f visitor) { visitMap(c.Environment, f) }),
+	"troupe.marathon.Volume":       holder(func(v *marathon.Volume, f visitor) { visitFile(v.GetContainerPath(), &v.Content, f) }),
+	"troupe.marathon.PodVolume":    holder(func(v *marathon.PodVolume, f visitor) { visitFile(v.GetName(), &v.Content, f) }),
+	"troupe.chronos.Volume":        holder(func(v *chronos.Volume, f visitor) { visitFile(v.ContainerPath, &v.Content, f) }),
 	"mesos.v1.Parameter": holder(func(p *mesos.Parameter, f visitor) {
 		visitParameter(p.GetKey(), p.GetValue(), func(value string) { p.Value = &value }, f)
 	}),
@@ -172,6 +175,13 @@ func visitMap(variables map[string]*structpb.Value, f visitor) {
 		if text, isText := variable.GetKind().(*structpb.Value_StringValue); isText {
 			f(name, text.StringValue, func(value string) { variables[name] = structpb.NewStringValue(value) })
 		}
+	}
+}
+
+// visitFile treats the text of a configuration file like a variable, with a name that no variable can have.
+func visitFile(name string, content **string, f visitor) {
+	if *content != nil {
+		f("="+name, **content, func(value string) { *content = &value })
 	}
 }
 

@@ -10,6 +10,7 @@ authenticate_http_frameworks: true
 authenticate_http_readwrite: true
 service_principals: troupe
 network_range: auto
+secrets_authority: /etc/troupe/ssl
 # An agent is unreachable after about 15 seconds, unless most agents are missing. See also marathon.yaml.
 agent_ping_timeout: 2secs
 max_agent_ping_timeouts: 7

@@ -14,6 +14,8 @@ type Difference struct {
 	Path   string `json:"path"`
 	Before any    `json:"before"` // nil: the field is missing
 	After  any    `json:"after"`
+	// Diff contains the changed lines of a configuration file, as the hunks of a unified diff.
+	Diff string `json:"diff,omitempty"`
 }
 
 func (d Difference) String() string {
@@ -27,6 +29,8 @@ func (d Difference) String() string {
 // Differences returns the fields that differ between two definitions.
 func (s Secrets) Differences(before, after map[string]any) []Difference {
 	s = s.with(before, after)
+	before, filesBefore := withoutFiles(before)
+	after, filesAfter := withoutFiles(after)
 	var all []Difference
 	var compare func(path string, before, after any)
 	compare = func(path string, before, after any) {
@@ -45,10 +49,10 @@ func (s Secrets) Differences(before, after map[string]any) []Difference {
 			return
 		}
 		before, after = s.maskChange(path, before, after)
-		all = append(all, Difference{path[1:], before, after})
+		all = append(all, Difference{Path: path[1:], Before: before, After: after})
 	}
 	compare("", before, after)
-	return all
+	return append(all, s.fileDifferences(filesBefore, filesAfter)...)
 }
 
 // longestValue is the maximum number of characters that are shown of a value.

@@ -1,0 +1,281 @@
+package api
+
+import (
+	"crypto/sha256"
+	"crypto/subtle"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/secretstore"
+	"github.com/troupe-project/troupe/messages/codec"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/version"
+)
+
+// secretEndpoints returns the endpoints of stored secrets, which Mesos doesn't have.
+func (m *Master) secretEndpoints() []endpoint {
+	users := access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup()
+	return []endpoint{
+		{secretstore.Path, users, "The names and users of secrets; prefix=TEXT selects some. PUT /secrets/NAME sets a value, or with dry_run=true compares it. " +
+			"POST with rollback=true restores the previous one, and DELETE removes the secret, with force=true also while tasks use it.", m.withSecrets(m.secrets)},
+		{secretstore.KeyPath, users, "POST returns the wrapped data key of the secrets, or with exported=ID records its export. PUT imports the key.",
+			m.withSecrets(m.secretsKey)},
+		{secretstore.ValuesPath, access.Rule{}, "POST returns the value of a secret to the agent of a task, which authenticates with a token from its registration.",
+			m.withSecrets(m.secretForTask)},
+	}
+}
+
+// withSecrets returns a handler that needs the store of the leading master, and that sends the error of serve.
+func (m *Master) withSecrets(serve func(http.ResponseWriter, *http.Request) error) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if !m.ready(w, r) {
+			return
+		}
+		var err error = web.Refuse(http.StatusNotImplemented, "this master stores no secrets")
+		if m.config.Secrets != nil {
+			w.Header().Set("Cache-Control", "no-store")
+			err = serve(w, r)
+		}
+		if refusal, is := errors.AsType[*web.Refusal](err); is {
+			refusal.Send(w)
+		} else if refusal, is := errors.AsType[*secretstore.Error](err); is {
+			web.Refuse(refusal.Status, refusal.Text).Send(w)
+		} else if err != nil {
+			web.BadRequest("%v", err).Send(w)
+		}
+	}
+}
+
+func forbid(err error) error { return web.Refuse(http.StatusForbidden, err.Error()) }
+
+func sendMessage(w http.ResponseWriter, r *http.Request, message proto.Message) {
+	web.JSON(w, r, web.NewBody(codec.AppendJSON(nil, message)))
+}
+
+func (m *Master) secrets(w http.ResponseWriter, r *http.Request) error {
+	_, name, _ := strings.Cut(r.URL.Path, secretstore.Path)
+	name = strings.TrimPrefix(name, "/")
+	if name == "" {
+		if !web.Allow(w, r, http.MethodGet) {
+			return nil
+		}
+		return m.listSecrets(w, r)
+	}
+	if !web.Allow(w, r, http.MethodGet, http.MethodPut, http.MethodPost, http.MethodDelete) || !m.config.Access.Require(w, r) {
+		return nil
+	}
+	if err := m.mayChangeSecret(r, name); err != nil {
+		return forbid(err)
+	}
+	if err := secrets.CheckName(name); err != nil {
+		return web.Refuse(http.StatusUnprocessableEntity, err.Error())
+	}
+	switch r.Method {
+	case http.MethodGet:
+		return m.secretForService(w, r, name)
+	case http.MethodDelete:
+		return m.deleteSecret(w, r, name)
+	}
+	info, err := m.changeSecret(r, name)
+	if err == nil {
+		m.view.AddSecretUsers([]*local.SecretInfo{info}, m.config.ServicePrincipals)
+		sendMessage(w, r, info)
+	}
+	return err
+}
+
+// mayChangeSecret returns an error unless the caller may change a secret. One without a group serves only unconfined
+// apps, which belong to the admins of /.
+func (m *Master) mayChangeSecret(r *http.Request, name string) error {
+	switch owner := secrets.Owner(name); {
+	case !access.SameOrigin(r):
+		return errors.New("requests of other web sites are not allowed")
+	case secrets.IsInternal(name) && !m.isService(r):
+		return errors.New("names that begin with a dot are for the services in --service_principals")
+	case secrets.IsInternal(name), owner == "/":
+		return access.Rights(r).Require(rights.Admin, "/")
+	default:
+		return access.Rights(r).Require(rights.Deployer, owner)
+	}
+}
+
+// isService reports whether the caller is a service, as far as this cluster can tell.
+func (m *Master) isService(r *http.Request) bool {
+	return !m.config.Access.IsClosed() || slices.Contains(m.config.ServicePrincipals, m.config.Principal(r))
+}
+
+func (m *Master) listSecrets(w http.ResponseWriter, r *http.Request) error {
+	all, err := m.config.Secrets.List(r.Context())
+	if err != nil {
+		return err
+	}
+	prefix, who := web.Query(r).Get("prefix"), access.Rights(r)
+	internal := secrets.IsInternal(prefix) && m.isService(r)
+	list := &local.SecretList{Resolvers: m.view.MayHaveResolvers()}
+	list.Secrets = slices.DeleteFunc(all, func(secret *local.SecretInfo) bool {
+		return !strings.HasPrefix(secret.Name, prefix) || secrets.IsInternal(secret.Name) != internal || who.Level(secrets.Owner(secret.Name)) < rights.Viewer
+	})
+	m.view.AddSecretUsers(list.Secrets, m.config.ServicePrincipals)
+	if err := m.config.Secrets.Check(r.Context()); err != nil {
+		list.Problem = err.Error()
+	}
+	sendMessage(w, r, list)
+	return nil
+}
+
+// changeSecret sets a value or rolls it back.
+func (m *Master) changeSecret(r *http.Request, name string) (*local.SecretInfo, error) {
+	if r.Method == http.MethodPost {
+		if web.Query(r).Get("rollback") != "true" {
+			return nil, errors.New("expected PUT to set a value, or POST with rollback=true")
+		}
+		return m.config.Secrets.Rollback(r.Context(), name, m.config.Principal(r))
+	}
+	if err := m.checkSecretsGate(r); err != nil {
+		return nil, err
+	}
+	value, err := io.ReadAll(io.LimitReader(r.Body, secretstore.MaxValueBytes+1))
+	if err != nil {
+		return nil, fmt.Errorf("read the value: %w", err)
+	}
+	if web.Query(r).Get("dry_run") == "true" {
+		return m.config.Secrets.Compare(r.Context(), name, value)
+	}
+	return m.config.Secrets.Set(r.Context(), name, value, m.config.Principal(r))
+}
+
+// checkSecretsGate refuses to store entries with which a master of an earlier version couldn't lead.
+func (m *Master) checkSecretsGate(r *http.Request) error {
+	if m.config.Versions == nil {
+		return nil
+	}
+	if err := version.StoredSecrets.Check(m.config.Versions(r.Context(), "")); err != nil {
+		return web.Refuse(http.StatusConflict, err.Error())
+	}
+	return nil
+}
+
+func (m *Master) deleteSecret(w http.ResponseWriter, r *http.Request, name string) error {
+	info := &local.SecretInfo{Name: name}
+	m.view.AddSecretUsers([]*local.SecretInfo{info}, m.config.ServicePrincipals)
+	if len(info.Users) > 0 && web.Query(r).Get("force") != "true" {
+		users := web.Convert(info.Users, (*local.SecretUser).GetId)
+		return web.Refuse(http.StatusConflict, fmt.Sprintf("the secret %s is used by tasks of %s", name, strings.Join(users, ", ")))
+	}
+	if err := m.config.Secrets.Delete(r.Context(), name); err != nil {
+		return err
+	}
+	web.Empty(w, http.StatusOK)
+	return nil
+}
+
+func (m *Master) secretsKey(w http.ResponseWriter, r *http.Request) error {
+	if !web.Allow(w, r, http.MethodPost, http.MethodPut) || !m.config.Access.Require(w, r) {
+		return nil
+	}
+	if err := m.mayChangeSecret(r, ""); err != nil {
+		return forbid(err)
+	}
+	if exported := web.Query(r).Get("exported"); exported != "" {
+		return m.config.Secrets.MarkExported(r.Context(), exported)
+	}
+	if r.Method == http.MethodPut {
+		content, err := io.ReadAll(io.LimitReader(r.Body, secretstore.MaxValueBytes))
+		if err != nil {
+			return err
+		}
+		key, err := secretstore.ParseKey(content)
+		if err != nil {
+			return err
+		}
+		return m.config.Secrets.ImportKey(r.Context(), key)
+	}
+	if err := m.checkSecretsGate(r); err != nil {
+		return err
+	}
+	wrapped, err := m.config.Secrets.WrappedKey(r.Context())
+	if err == nil {
+		sendMessage(w, r, wrapped)
+	}
+	return err
+}
+
+// secretForService returns a service's own secret, or a certificate for the load balancers.
+func (m *Master) secretForService(w http.ResponseWriter, r *http.Request, name string) error {
+	refusal := forbid(errors.New("values of secrets are not shown"))
+	if !m.isService(r) {
+		return refusal
+	}
+	value, err := m.config.Secrets.Get(r.Context(), name)
+	if err != nil {
+		return err
+	}
+	if _, err := tls.X509KeyPair(value, value); err != nil && !secrets.IsInternal(name) {
+		return forbid(fmt.Errorf("the secret %s is not a certificate with its key in PEM, and other values are not shown", name))
+	}
+	return sendValue(w, r, value)
+}
+
+func (m *Master) secretForTask(w http.ResponseWriter, r *http.Request) error {
+	if !web.Allow(w, r, http.MethodPost) {
+		return nil
+	}
+	var request secretstore.TaskRequest
+	if err := json.NewDecoder(io.LimitReader(r.Body, secretstore.MaxValueBytes)).Decode(&request); err != nil {
+		return errors.New("expected the request of an agent")
+	}
+	// After a failover or a restart of the agent, its registration may still be under way.
+	digest := sha256.Sum256([]byte(request.Token))
+	if subtle.ConstantTimeCompare(digest[:], m.view.SecretToken(request.AgentID)) != 1 {
+		return web.Unavailable("no agent is registered with this token")
+	}
+	task := m.view.ActiveTask(request.AgentID, request.FrameworkID, request.TaskID, request.ExecutorID)
+	if task == nil {
+		return forbid(errors.New("the masters provide secrets only to active tasks"))
+	}
+	if principal := m.view.FrameworkInfo(request.FrameworkID).GetPrincipal(); !slices.Contains(m.config.ServicePrincipals, principal) {
+		return forbid(fmt.Errorf("the masters provide secrets only to frameworks in their --service_principals, which don't include '%s'", principal))
+	}
+	if err := secrets.CheckScope(request.Name, secrets.GroupOf(task.Labels), secrets.IsConfined(task.Labels)); err != nil {
+		return forbid(err)
+	}
+	value, err := m.config.Secrets.Get(r.Context(), secrets.Name(request.Name))
+	if err != nil {
+		return err
+	}
+	return sendValue(w, r, value)
+}
+
+// sendValue sends the value of a secret, unless it would cross a network unencrypted.
+func sendValue(w http.ResponseWriter, r *http.Request, value []byte) error {
+	if r.TLS == nil && !isFromThisHost(r) {
+		return forbid(errors.New("the masters send secrets to other hosts only over TLS; see docs/security.md"))
+	}
+	w.Header().Set("Content-Type", "application/octet-stream")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	_, _ = w.Write(value) // The client may have disconnected.
+	return nil
+}
+
+func isFromThisHost(r *http.Request) bool {
+	client, err := netip.ParseAddrPort(r.RemoteAddr)
+	if err != nil {
+		return false
+	}
+	own, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	return client.Addr().Unmap().IsLoopback() || own != nil && own.AddrPort().Addr().Unmap() == client.Addr().Unmap()
+}

@@ -1,0 +1,113 @@
+package view
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/messages/local"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/secrets"
+)
+
+// SecretToken returns the digest of the token with which a registered agent requests secrets, or nil.
+func (v *OfMaster) SecretToken(agent string) []byte {
+	return v.agentFact(agent).GetSecretAccess().GetTokenDigest()
+}
+
+// MayHaveResolvers reports whether an agent has a secret resolver, or has not reported whether it has one.
+func (v *OfMaster) MayHaveResolvers() bool {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	for node := range v.agents.Read {
+		if node.fact != nil && (node.fact.SecretAccess == nil || node.fact.SecretAccess.GetHasResolver()) {
+			return true
+		}
+	}
+	return v.recovering.Len() > 0
+}
+
+// ActiveTask returns a task on an agent that has not terminated, or nil. Without the ID of a task, it returns one of
+// those of the executor.
+func (v *OfMaster) ActiveTask(agent, framework, task, executor string) *mesos.Task {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	node := v.frameworks.Get(framework)
+	if node == nil {
+		return nil
+	}
+	active := &node.tasks[local.TaskChanged_ACTIVE]
+	if task != "" {
+		if found := active.Get(taskKey{task, agent}); found != nil && !found.GetState().IsTerminal() {
+			return found.Task
+		}
+		return nil
+	}
+	for found := range active.Read {
+		if found.ExecutorId != nil && found.ExecutorId.GetValue() == executor && found.AgentId.GetValue() == agent && !found.GetState().IsTerminal() {
+			return found.Task
+		}
+	}
+	return nil
+}
+
+// AddSecretUsers adds the apps, pods and jobs with active tasks that use each of the secrets. It looks at the frameworks
+// of these principals.
+func (v *OfMaster) AddSecretUsers(list []*local.SecretInfo, principals []string) {
+	type use struct{ secret, kind, id string }
+	byName, users := map[string]*local.SecretInfo{}, map[use]*local.SecretUser{}
+	for _, secret := range list {
+		byName[secret.Name] = secret
+	}
+	for _, task := range v.tasksWithSecrets(principals) {
+		kind, id := definitionOf(task.Task)
+		for _, name := range secrets.UsedBy(task.Labels) {
+			secret := byName[name]
+			if secret == nil || secrets.CheckScope(name, secrets.GroupOf(task.Labels), secrets.IsConfined(task.Labels)) != nil {
+				continue
+			}
+			user := users[use{name, kind, id}]
+			if user == nil {
+				user = &local.SecretUser{Kind: kind, Id: id}
+				users[use{name, kind, id}], secret.Users = user, append(secret.Users, user)
+			}
+			user.Tasks++
+			if started, ok := task.FirstTimestamp(); ok && started < secret.Changed {
+				user.Outdated++
+			}
+		}
+	}
+	for _, secret := range list {
+		slices.SortFunc(secret.Users, func(a, b *local.SecretUser) int { return cmp.Or(cmp.Compare(a.Id, b.Id), cmp.Compare(a.Kind, b.Kind)) })
+	}
+}
+
+func (v *OfMaster) tasksWithSecrets(principals []string) (found []*Task) {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	for node := range v.frameworks.Read {
+		if !slices.Contains(principals, node.fact.GetFramework().GetPrincipal()) {
+			continue
+		}
+		for _, shelf := range []local.TaskChanged_Shelf{local.TaskChanged_ACTIVE, local.TaskChanged_UNREACHABLE} {
+			for task := range node.tasks[shelf].Read {
+				if !task.GetState().IsTerminal() && len(secrets.UsedBy(task.Labels)) > 0 {
+					found = append(found, task)
+				}
+			}
+		}
+	}
+	return found
+}
+
+// definitionOf returns the app, pod or job of a task. The tasks of a pod share an executor with the ID of their instance.
+func definitionOf(task *mesos.Task) (kind, id string) {
+	id = TaskRun{LocalTaskChanged: &local.LocalTaskChanged{Task: task}}.App()
+	switch executor := task.GetExecutorId().GetValue(); {
+	case !strings.HasPrefix(id, "/"):
+		return "job", id
+	case executor != "" && strings.HasPrefix(task.TaskId.GetValue(), executor+"."):
+		return "pod", id
+	}
+	return "app", id
+}

@@ -1,0 +1,118 @@
+package secretstore
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/troupe-project/troupe/messages/codec"
+	"github.com/troupe-project/troupe/messages/local"
+)
+
+// Paths of the masters' endpoints.
+const (
+	Path       = "/secrets"
+	KeyPath    = "/secrets-key"
+	ValuesPath = "/secret-values"
+)
+
+// TaskRequest is the body with which an agent asks ValuesPath for the value of a secret.
+type TaskRequest struct {
+	Name    string `json:"name"`
+	AgentID string `json:"agent_id"`
+	// Token proves that the request comes from this agent, which has registered with its digest.
+	Token       string `json:"token"`
+	FrameworkID string `json:"framework_id"`
+	// TaskID is empty for the container of a custom executor.
+	TaskID     string `json:"task_id,omitempty"`
+	ExecutorID string `json:"executor_id"`
+}
+
+// Client is the access of agents and services to the store of the leading master. Its errors are of the type *Error.
+type Client struct {
+	// HTTP sends the requests, with the credentials of a service.
+	HTTP *http.Client
+	// Leader returns the URL of the leading master, without a path.
+	Leader func(context.Context) (string, error)
+}
+
+// ForTask returns a value to the agent of a task that may use it.
+func (c Client) ForTask(ctx context.Context, request TaskRequest) ([]byte, error) {
+	body, _ := json.Marshal(request) // It has only texts.
+	return c.send(ctx, http.MethodPost, ValuesPath, body)
+}
+
+// Get returns a value to a service: one of its own, whose name begins with a dot, or a certificate with its key.
+func (c Client) Get(ctx context.Context, name string) ([]byte, error) {
+	return c.send(ctx, http.MethodGet, pathOf(name), nil)
+}
+
+// Set stores a value.
+func (c Client) Set(ctx context.Context, name string, value []byte) error {
+	_, err := c.send(ctx, http.MethodPut, pathOf(name), value)
+	return err
+}
+
+// Delete removes a secret.
+func (c Client) Delete(ctx context.Context, name string) error {
+	_, err := c.send(ctx, http.MethodDelete, pathOf(name), nil)
+	return err
+}
+
+// Names returns the sorted names that begin with a prefix.
+func (c Client) Names(ctx context.Context, prefix string) (names []string, err error) {
+	body, err := c.send(ctx, http.MethodGet, Path+"?prefix="+url.QueryEscape(prefix), nil)
+	if err != nil {
+		return nil, err
+	}
+	list := &local.SecretList{}
+	if err := codec.UnmarshalJSON(body, list); err != nil {
+		return nil, refuse(http.StatusBadGateway, "invalid response of the leading master: %v", err)
+	}
+	for _, secret := range list.Secrets {
+		names = append(names, secret.Name)
+	}
+	return names, nil
+}
+
+func pathOf(name string) string { return (&url.URL{Path: Path + "/" + name}).EscapedPath() }
+
+const (
+	requestTimeout = 30 * time.Second
+	// longestResponse is enough for the longest list.
+	longestResponse = 16 << 20
+)
+
+func (c Client) send(ctx context.Context, method, path string, body []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	leader, err := c.Leader(ctx)
+	if err != nil {
+		return nil, refuse(http.StatusServiceUnavailable, "no leading master: %v", err)
+	}
+	request, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(leader, "/")+path, bytes.NewReader(body))
+	if err != nil {
+		return nil, refuse(http.StatusBadRequest, "%v", err)
+	}
+	response, err := c.HTTP.Do(request)
+	if err != nil {
+		return nil, refuse(http.StatusServiceUnavailable, "the leading master doesn't respond: %v", err)
+	}
+	defer response.Body.Close()
+	answer, err := io.ReadAll(io.LimitReader(response.Body, longestResponse))
+	switch {
+	case err != nil:
+		return nil, refuse(http.StatusServiceUnavailable, "read the response of the leading master: %v", err)
+	case response.StatusCode == http.StatusNotFound && !bytes.Contains(answer, []byte("secret")):
+		return nil, refuse(http.StatusNotImplemented, "the leading master stores no secrets, because it has an earlier version")
+	case response.StatusCode >= http.StatusMultipleChoices:
+		return nil, &Error{response.StatusCode, cmp.Or(strings.TrimSpace(string(answer)), response.Status)}
+	}
+	return answer, nil
+}

@@ -1,0 +1,235 @@
+package secretstore
+
+import (
+	"context"
+	"crypto/subtle"
+	"maps"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/secrets"
+)
+
+// Limits. The secrets of users and those of services each have their own number and total size.
+const (
+	MaxValueBytes = 64 << 10
+	maxSecrets    = 10_000
+	maxTotalBytes = 32 << 20 // of current and previous values
+)
+
+// registrarTimeout is longer than the time in which the registrar stores a change or fails.
+const registrarTimeout = 2 * time.Minute
+
+// Store reads and changes the secrets of a leading master. It must be the only one that changes them in the registry.
+// Its methods return errors of the type *Error, and changes are durable when they return.
+type Store struct {
+	ask        func(context.Context, actors.Message) (actors.Message, error)
+	protection Protection
+
+	mu sync.Mutex
+	// secrets is a copy of the registry's entries, which are never modified; nil: it must be read.
+	secrets map[string]*local.StoredSecret
+	stored  *local.DataKey // nil: none was needed yet
+	key     *Key           // nil: it isn't unwrapped yet
+}
+
+// New returns a store that sends its messages to the registrar with ask.
+func New(ask func(context.Context, actors.Message) (actors.Message, error), protection Protection) *Store {
+	return &Store{ask: ask, protection: protection}
+}
+
+// locked calls do with exclusive access to the loaded secrets.
+func locked[T any](ctx context.Context, s *Store, do func() (T, error)) (result T, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.secrets == nil {
+		answer, err := s.ask(ctx, &local.ListSecrets{})
+		listed, ok := answer.(*local.SecretsListed)
+		if err != nil || !ok || listed.Error != "" {
+			return result, refuse(http.StatusServiceUnavailable, "failed to read the registry: %s", reason(err, listed.GetError()))
+		}
+		s.secrets, s.stored = map[string]*local.StoredSecret{}, listed.Key
+		for _, secret := range listed.Secrets {
+			s.secrets[secret.Name] = secret
+		}
+	}
+	return do()
+}
+
+func reason(err error, reported string) string {
+	if err != nil {
+		return err.Error()
+	}
+	return reported
+}
+
+// write stores a change. It waits for the result even if the client disconnects, so that the copy stays correct.
+func (s *Store) write(ctx context.Context, change *local.ChangeSecrets) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), registrarTimeout)
+	defer cancel()
+	answer, err := s.ask(ctx, &local.ApplyRegistryOperation{Operation: &local.ApplyRegistryOperation_ChangeSecrets{ChangeSecrets: change}})
+	applied, ok := answer.(*local.RegistryOperationApplied)
+	if err != nil || !ok || applied.Error != "" {
+		s.secrets = nil
+		return refuse(http.StatusServiceUnavailable, "failed to write the registry: %s", reason(err, applied.GetError()))
+	}
+	for _, name := range change.Delete {
+		delete(s.secrets, name)
+	}
+	for _, secret := range change.Put {
+		s.secrets[secret.Name] = secret
+	}
+	if change.Key != nil {
+		s.stored = change.Key
+	}
+	return nil
+}
+
+// List returns all secrets, sorted by name.
+func (s *Store) List(ctx context.Context) ([]*local.SecretInfo, error) {
+	return locked(ctx, s, func() (list []*local.SecretInfo, _ error) {
+		for _, name := range slices.Sorted(maps.Keys(s.secrets)) {
+			list = append(list, infoOf(s.secrets[name]))
+		}
+		return list, nil
+	})
+}
+
+func infoOf(secret *local.StoredSecret) *local.SecretInfo {
+	return &local.SecretInfo{Name: secret.Name, Changed: float64(secret.ChangedNanos/1e3) / 1e6, Author: secret.Author, HasPrevious: secret.Previous != nil}
+}
+
+func (s *Store) find(name string) (*local.StoredSecret, error) {
+	if secret := s.secrets[name]; secret != nil {
+		return secret, nil
+	}
+	return nil, refuse(http.StatusNotFound, "the masters have no secret %s; set it with `troupe secret set %[1]s`", name)
+}
+
+// Get returns the current value of a secret.
+func (s *Store) Get(ctx context.Context, name string) ([]byte, error) {
+	return locked(ctx, s, func() ([]byte, error) {
+		secret, err := s.find(name)
+		if err != nil {
+			return nil, err
+		}
+		if err := s.unlock(ctx); err != nil {
+			return nil, err
+		}
+		value, err := s.key.open(name, secret.Current.GetSealed())
+		if err != nil {
+			return nil, refuse(http.StatusConflict, "the stored value of %s is damaged; set it again with `troupe secret set %[1]s`", name)
+		}
+		return value, nil
+	})
+}
+
+// Set stores a new value, and keeps the current one for Rollback. Setting the current value again changes nothing.
+func (s *Store) Set(ctx context.Context, name string, value []byte, author string) (*local.SecretInfo, error) {
+	if err := secrets.CheckName(name); err != nil {
+		return nil, refuse(http.StatusUnprocessableEntity, "%v", err)
+	}
+	if len(value) > MaxValueBytes {
+		return nil, refuse(http.StatusRequestEntityTooLarge, "the value exceeds the limit of %d KB", MaxValueBytes>>10)
+	}
+	return locked(ctx, s, func() (*local.SecretInfo, error) {
+		if err := s.provideKey(ctx, !secrets.IsInternal(name)); err != nil {
+			return nil, err
+		}
+		before := s.secrets[name]
+		if s.contains(before, value) {
+			return unchanged(before), nil
+		}
+		next := &local.StoredSecret{
+			Name: name, Current: &local.SealedValue{KeyId: s.stored.Id, Sealed: s.key.seal(name, value)}, Previous: before.GetCurrent(),
+			ChangedNanos: time.Now().UnixNano(), Author: author,
+		}
+		if err := s.checkRoom(next); err != nil {
+			return nil, err
+		}
+		return infoOf(next), s.write(ctx, &local.ChangeSecrets{Put: []*local.StoredSecret{next}})
+	})
+}
+
+// Compare reports in Unchanged whether Set would change nothing.
+func (s *Store) Compare(ctx context.Context, name string, value []byte) (*local.SecretInfo, error) {
+	return locked(ctx, s, func() (*local.SecretInfo, error) {
+		secret := s.secrets[name]
+		if secret == nil {
+			return &local.SecretInfo{Name: name}, nil
+		}
+		if err := s.unlock(ctx); err != nil {
+			return nil, err
+		}
+		if s.contains(secret, value) {
+			return unchanged(secret), nil
+		}
+		return infoOf(secret), nil
+	})
+}
+
+// contains reports whether a secret, which can be nil, has this value. The key must be unlocked.
+func (s *Store) contains(secret *local.StoredSecret, value []byte) bool {
+	current, err := s.key.open(secret.GetName(), secret.GetCurrent().GetSealed())
+	return err == nil && subtle.ConstantTimeCompare(current, value) == 1
+}
+
+func unchanged(secret *local.StoredSecret) *local.SecretInfo {
+	info := infoOf(secret)
+	info.Unchanged = true
+	return info
+}
+
+// checkRoom returns an error if a secret would exceed a limit.
+func (s *Store) checkRoom(next *local.StoredSecret) error {
+	size := func(secret *local.StoredSecret) int {
+		return len(secret.Current.GetSealed()) + len(secret.Previous.GetSealed())
+	}
+	count, total := 1, size(next)
+	for name, other := range s.secrets {
+		if name != next.Name && secrets.IsInternal(name) == secrets.IsInternal(next.Name) {
+			count, total = count+1, total+size(other)
+		}
+	}
+	if count > maxSecrets || total > maxTotalBytes {
+		return refuse(http.StatusConflict, "the masters store at most %d secrets with %d MB in all; remove unused ones with `troupe secret delete`", maxSecrets, maxTotalBytes>>20)
+	}
+	return nil
+}
+
+// Rollback makes the previous value current. A second rollback changes nothing, so a repeated command doesn't restore the
+// value that the first one withdrew.
+func (s *Store) Rollback(ctx context.Context, name, author string) (*local.SecretInfo, error) {
+	return locked(ctx, s, func() (*local.SecretInfo, error) {
+		secret, err := s.find(name)
+		switch {
+		case err != nil:
+			return nil, err
+		case secret.RolledBack:
+			return unchanged(secret), nil
+		case secret.Previous == nil:
+			return nil, refuse(http.StatusConflict, "the secret %s has no previous value", name)
+		}
+		next := proto.CloneOf(secret)
+		next.Current, next.Previous, next.RolledBack = secret.Previous, secret.Current, true
+		next.ChangedNanos, next.Author = time.Now().UnixNano(), author
+		return infoOf(next), s.write(ctx, &local.ChangeSecrets{Put: []*local.StoredSecret{next}})
+	})
+}
+
+// Delete removes a secret with both of its values. It doesn't need the data key.
+func (s *Store) Delete(ctx context.Context, name string) error {
+	_, err := locked(ctx, s, func() (any, error) {
+		if s.secrets[name] == nil {
+			return nil, refuse(http.StatusNotFound, "the masters have no secret %s", name)
+		}
+		return nil, s.write(ctx, &local.ChangeSecrets{Delete: []string{name}})
+	})
+	return err
+}

@@ -1,0 +1,74 @@
+package secret
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/troupe-project/troupe/cluster/secretstore"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/messages/codec"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/secrets"
+)
+
+// List returns the secrets that the user may see.
+func List(ctx context.Context, leader cli.Endpoint) (*local.SecretList, error) {
+	list := &local.SecretList{}
+	err := leader.Get(ctx, secretstore.Path, list)
+	if cli.IsNotFound(err) {
+		err = cli.NotFound(fmt.Errorf("%s stores no secrets: it isn't a master of Troupe, or is an older version", leader.Name()))
+	}
+	return list, err
+}
+
+// Set stores a value, without restarting anything. In the result, Unchanged means that the secret already had it.
+func Set(ctx context.Context, leader cli.Endpoint, name string, value []byte) (*local.SecretInfo, error) {
+	return change(ctx, leader, http.MethodPut, name, "", value)
+}
+
+// Compare is like Set, but changes nothing. For a missing secret, the result has only a name.
+func Compare(ctx context.Context, leader cli.Endpoint, name string, value []byte) (*local.SecretInfo, error) {
+	return change(ctx, leader, http.MethodPut, name, "?dry_run=true", value)
+}
+
+func change(ctx context.Context, leader cli.Endpoint, method, name, query string, value []byte) (*local.SecretInfo, error) {
+	if err := secrets.CheckName(name); err != nil {
+		return nil, err
+	}
+	answer, err := send(ctx, leader, method, secretstore.Path+"/"+name+query, value)
+	if err != nil || len(answer) == 0 {
+		return nil, err
+	}
+	info := &local.SecretInfo{}
+	return info, codec.UnmarshalJSON(answer, info)
+}
+
+// send returns the body of the response. Its errors begin with the master's reason, which users need most.
+func send(ctx context.Context, leader cli.Endpoint, method, path string, body []byte) ([]byte, error) {
+	answer, _, err := leader.AskWith(ctx, method, path, bytes.NewReader(body), "application/octet-stream", map[string]string{"Accept": "application/json"})
+	if refused, is := errors.AsType[*cli.HTTPError](err); is {
+		plain, _, _ := strings.Cut(path, "?")
+		if _, reason, _ := strings.Cut(refused.Error(), plain+": "); strings.Contains(reason, "secret") {
+			return nil, refusal{refused, cli.Printable(reason)}
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer answer.Close()
+	return io.ReadAll(answer)
+}
+
+// refusal shortens an error, which still determines the exit status.
+type refusal struct {
+	cause  error
+	reason string
+}
+
+func (r refusal) Error() string { return r.reason }
+func (r refusal) Unwrap() error { return r.cause }

@@ -1,0 +1,118 @@
+package secret
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cluster/secretstore"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/messages/codec"
+	"github.com/troupe-project/troupe/messages/local"
+)
+
+func newExportKeyCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "export-key FILE",
+		Short: "Write the key that decrypts the secrets in backups",
+		Long: `Write the data key, which encrypts all secrets, to a new file. Run the command as root on the host of a master.
+
+Keep the file for as long as your backups, but not in the same place: new masters need both to restore the secrets. The key never changes,
+so one export is enough. It can't issue certificates, and gives no access to the cluster.`,
+		Example: "  sudo troupe secret export-key data.key",
+		Args:    cli.Arguments(1, 1, "a file to write"),
+	}
+	set := flags.On(command.Flags())
+	own := set.Path("secrets_key", "", "the masters' key on this host, if its path differs from that on the leading master")
+	cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
+		ctx, wrapped := command.Context(), &local.WrappedDataKey{}
+		answer, err := send(ctx, leader, http.MethodPost, secretstore.KeyPath, nil)
+		if err == nil {
+			err = codec.UnmarshalJSON(answer, wrapped)
+		}
+		if err != nil {
+			return err
+		}
+		if *own != "" {
+			wrapped.Files = []string{*own}
+		}
+		key, _, err := secretstore.Unwrap(wrapped.Key, wrapped.Files)
+		if err != nil {
+			return cli.Refused(fmt.Errorf("%w\nRun this command as root on the host of a master", err))
+		}
+		if err := writeKey(args[0], key); err != nil {
+			return err
+		}
+		if _, err := send(ctx, leader, http.MethodPost, secretstore.KeyPath+"?exported="+key.ID(), nil); err != nil {
+			return fmt.Errorf("%s was written, but the masters didn't record it; repeat the command: %w", args[0], err)
+		}
+		_, err = fmt.Fprintf(command.OutOrStdout(), "%s: data key %s; copy it from this host, and keep it for as long as your backups\n", args[0], key.ID())
+		return err
+	})
+	return command
+}
+
+// writeKey creates a file that only its owner can read. It never replaces one, which may be the key of other backups.
+func writeKey(path string, key *secretstore.Key) error {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		if present, err := ReadKey(path); err == nil && *present == *key {
+			return nil
+		}
+		return fmt.Errorf("%s already exists; use a new file name", path)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(key.Marshal())
+	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
+		os.Remove(path)
+	}
+	return err
+}
+
+// ReadKey reads a file of export-key.
+func ReadKey(path string) (*secretstore.Key, error) {
+	content, err := cli.ReadInput(path, os.Stdin)
+	if err != nil {
+		return nil, err
+	}
+	key, err := secretstore.ParseKey(content)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return key, nil
+}
+
+// ImportKey gives the masters the data key of their secrets.
+func ImportKey(ctx context.Context, leader cli.Endpoint, key *secretstore.Key) error {
+	_, err := send(ctx, leader, http.MethodPut, secretstore.KeyPath, key.Marshal())
+	return err
+}
+
+func newImportKeyCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "import-key FILE",
+		Short: "Let new masters decrypt restored secrets",
+		Long:  "Give the masters the data key from `troupe secret export-key`. They need it once, after a backup was restored on other hosts.",
+		Args:  cli.Arguments(1, 1, "a file from troupe secret export-key"),
+	}
+	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
+		key, err := ReadKey(args[0])
+		if err != nil {
+			return err
+		}
+		if err := ImportKey(command.Context(), leader, key); err != nil {
+			return err
+		}
+		_, err = fmt.Fprintf(command.OutOrStdout(), "imported the data key %s\n", key.ID())
+		return err
+	})
+	return command
+}

@@ -1,0 +1,150 @@
+package secret
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cmd/troupe/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/jobs"
+	"github.com/troupe-project/troupe/messages/chronos"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/secrets"
+)
+
+// Kinds of the users of secrets.
+const (
+	kindApp = "app"
+	kindPod = "pod"
+	kindJob = "job"
+)
+
+// certificateLabel names the secret with an app's certificate. Load balancers use it, so the app needs no restart.
+const certificateLabel = "TROUPE_CERTIFICATE"
+
+// services finds the definitions that use a secret. The masters only know the tasks that are active now.
+type services struct {
+	marathon apps.Declared
+	chronos  jobs.Chronos
+}
+
+func (s *services) define(set *flags.Set, cluster *cli.Cluster) {
+	s.marathon, s.chronos = apps.DefineDeclared(set, cluster), jobs.DefineChronos(set).In(cluster)
+}
+
+// apps returns the apps and pods in the scope of a secret, each after its dependencies.
+func (s *services) apps(ctx context.Context, name string) ([]apps.Definition, error) {
+	existing, err := s.marathon.Existing(ctx)
+	if cli.IsNotFound(err) { // A cluster can have only jobs.
+		return nil, nil
+	}
+	return slices.DeleteFunc(existing.Services, func(one apps.Definition) bool {
+		return secrets.CheckScope(name, appid.Parent(one.ID), one.Fields["confined"] == true) != nil
+	}), err
+}
+
+// refersTo reports whether the tasks of an app or pod get a secret.
+func refersTo(one apps.Definition, name string) bool {
+	declared, _ := one.Fields["secrets"].(map[string]any)
+	for _, secret := range declared {
+		fields, _ := secret.(map[string]any)
+		if source, _ := fields["source"].(string); secrets.Name(source) == name {
+			return true
+		}
+	}
+	return false
+}
+
+func userOf(one apps.Definition) *local.SecretUser {
+	if one.Pod {
+		return &local.SecretUser{Kind: kindPod, Id: one.ID}
+	}
+	return &local.SecretUser{Kind: kindApp, Id: one.ID}
+}
+
+// allUsers returns the apps, pods and jobs whose definitions need a secret.
+func (s *services) allUsers(ctx context.Context, name string) (users []*local.SecretUser, err error) {
+	definitions, err := s.apps(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	for _, one := range definitions {
+		labels, _ := one.Fields["labels"].(map[string]any)
+		if certificate, _ := labels[certificateLabel].(string); refersTo(one, name) || secrets.Name(certificate) == name {
+			users = append(users, userOf(one))
+		}
+	}
+	scheduled, err := s.chronos.Jobs(ctx)
+	for _, job := range scheduled {
+		uses := slices.ContainsFunc(job.Secrets(), func(use chronos.SecretUse) bool { return secrets.Name(use.Source) == name })
+		if uses && secrets.CheckScope(name, job.Group(), job.GetConfined()) == nil {
+			users = append(users, &local.SecretUser{Kind: kindJob, Id: job.Name})
+		}
+	}
+	return users, err
+}
+
+// defineRotation makes a command change the value of a secret, and then restart its users. The function returns the
+// secret and what it has done.
+func defineRotation(command *cobra.Command, set *flags.Set, change func(*cobra.Command, cli.Endpoint, string) (*local.SecretInfo, string, error)) {
+	noRestart := set.Bool("no_restart", false, "let running tasks keep the value with which they started")
+	var at services
+	cluster := cli.AtLeader(command, set, completions, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
+		secret, done, err := change(command, leader, secrets.Name(args[0]))
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(command.OutOrStdout(), "secret %s: %s\n", secret.Name, done)
+		if *noRestart {
+			return nil
+		}
+		return at.restart(command, secret)
+	})
+	at.marathon = apps.DefineDeclared(set, cluster)
+	at.marathon.DefineRestarts(set)
+}
+
+// restart replaces the instances that may have another value. It stops at the first app that fails, so that a wrong value
+// doesn't reach the others.
+func (s *services) restart(command *cobra.Command, secret *local.SecretInfo) error {
+	ctx := command.Context()
+	const again = "`troupe secret list` shows outdated tasks; repeat the command to restart them"
+	definitions, err := s.apps(ctx, secret.Name)
+	if err != nil {
+		return fmt.Errorf("the value is stored, but no app was restarted: %w\n%s", err, again)
+	}
+	outdated := slices.DeleteFunc(slices.Clone(secret.Users), func(user *local.SecretUser) bool { return user.Outdated == 0 || user.Kind == kindJob })
+	if len(definitions) == 0 && len(outdated) > 0 {
+		return cli.Refused(fmt.Errorf("the value is stored, but Marathon wasn't found, so %s not restarted\n%s", describe(outdated), again))
+	}
+	var pending []*local.SecretUser
+	for _, one := range definitions {
+		isOutdated := slices.ContainsFunc(outdated, func(user *local.SecretUser) bool { return user.Id == one.ID })
+		if refersTo(one, secret.Name) && one.HasInstances() && (!secret.Unchanged || isOutdated) {
+			pending = append(pending, userOf(one))
+		}
+	}
+	for i, user := range pending {
+		err := s.marathon.Restart(ctx, command.ErrOrStderr(), user.Id, user.Kind == kindPod)
+		if err == nil {
+			fmt.Fprintf(command.OutOrStdout(), "%s %s: restarted\n", user.Kind, cli.Printable(user.Id))
+			continue
+		}
+		if rest := pending[i+1:]; len(rest) > 0 {
+			err = fmt.Errorf("%w\nNot restarted: %s", err, describe(rest))
+		}
+		if cli.StatusOf(cli.ForScripts(err)) != cli.StatusNotRunning {
+			return fmt.Errorf("%w\n%s", err, again)
+		}
+		if command.Name() == "set" && secret.HasPrevious {
+			return fmt.Errorf("%w\nSet another value, or go back: troupe secret rollback %s", err, secret.Name)
+		}
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,113 @@
+package secret
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/troupe-project/troupe/cluster/secretstore"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+)
+
+// source contains the flags that select the value of a secret. None contains the value itself, which would be visible in
+// the list of processes and in the shell's history.
+type source struct{ file, registry, user *string }
+
+func defineSource(set *flags.Set) source {
+	return source{
+		file:     set.Path("file", "", "file whose exact content is the value; -: standard input"),
+		registry: set.Text("registry", "", "store the value as the password for this registry of images, for pullConfig"),
+		user:     set.Text("user", "", "user name for --registry"),
+	}
+}
+
+// read returns the value to store.
+func (s source) read(command *cobra.Command, name string) ([]byte, error) {
+	if (*s.registry == "") != (*s.user == "") {
+		return nil, cli.UsageError{Err: errors.New("flags --registry and --user must be used together")}
+	}
+	value, err := s.input(command, name)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("read the value: %w", err)
+	case len(value) > secretstore.MaxValueBytes:
+		return nil, fmt.Errorf("the value exceeds the limit of %d KB", secretstore.MaxValueBytes>>10)
+	case *s.file == "" || *s.registry != "":
+		// An empty input usually comes from an unset variable or a failed command, and would break the apps.
+		if value = withoutLineEnd(value); len(value) == 0 {
+			return nil, errors.New("the value is empty; to store that, use --file with an empty file")
+		}
+	}
+	if *s.registry != "" {
+		return dockerConfig(*s.registry, *s.user, value)
+	}
+	return value, nil
+}
+
+func (s source) input(command *cobra.Command, name string) ([]byte, error) {
+	input := command.InOrStdin()
+	if *s.file != "" && *s.file != "-" {
+		file, err := os.Open(*s.file)
+		if err != nil {
+			return nil, err
+		}
+		defer file.Close()
+		input = file
+	} else if file, isFile := input.(*os.File); isFile && *s.file == "" && term.IsTerminal(int(file.Fd())) {
+		return prompt(command, int(file.Fd()), name)
+	}
+	return io.ReadAll(io.LimitReader(input, secretstore.MaxValueBytes+1))
+}
+
+// prompt reads a line from a terminal without showing it.
+func prompt(command *cobra.Command, terminal int, name string) (value []byte, err error) {
+	state, err := term.GetState(terminal)
+	if err != nil {
+		return nil, err
+	}
+	fmt.Fprintf(command.ErrOrStderr(), "Value of %s: ", name)
+	defer fmt.Fprintln(command.ErrOrStderr())
+	type line struct {
+		value []byte
+		err   error
+	}
+	typed := make(chan line, 1)
+	go func() {
+		value, err := term.ReadPassword(terminal)
+		typed <- line{value, err}
+	}()
+	select {
+	case got := <-typed:
+		return got.value, got.err
+	case <-command.Context().Done(): // Without this, the terminal would stay silent after Ctrl-C.
+		return nil, errors.Join(command.Context().Err(), term.Restore(terminal, state))
+	}
+}
+
+func withoutLineEnd(value []byte) []byte {
+	if line, found := bytes.CutSuffix(value, []byte("\n")); found {
+		return bytes.TrimSuffix(line, []byte("\r"))
+	}
+	return value
+}
+
+// dockerConfig returns a configuration file of Docker with one login.
+func dockerConfig(registry, user string, password []byte) ([]byte, error) {
+	if strings.Contains(user, ":") {
+		return nil, cli.UsageError{Err: errors.New("flag --user: expected a name without ':'; the password is read from standard input")}
+	}
+	if registry == "docker.io" {
+		registry = "https://index.docker.io/v1/" // as `docker login` writes it
+	}
+	login := map[string]string{"auth": base64.StdEncoding.EncodeToString(append([]byte(user+":"), password...))}
+	return json.Marshal(map[string]any{"auths": map[string]any{registry: login}})
+}

@@ -1,0 +1,85 @@
+package secrets
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/messages/mesos/v1"
+)
+
+// Labels that Marathon and Chronos add to tasks and executors. Masters trust them only for frameworks in
+// --service_principals.
+const (
+	// GroupLabel is the ID of the group of the app, pod or job. It is missing for the group /.
+	GroupLabel = "troupe.group"
+	// UsesLabel lists the names of the secrets that the definition refers to, comma-separated.
+	UsesLabel = "troupe.secrets"
+	// PermissionsLabel lists the octal modes of the volumes of the type SECRET, in their order, comma-separated.
+	PermissionsLabel = "troupe.permissions"
+
+	confinedLabel = "troupe.confined" // rights.ConfinedLabel, whose package imports this one
+)
+
+// IsReserved reports whether definitions can't contain a label, because masters and agents rely on it.
+func IsReserved(label string) bool {
+	return label == GroupLabel || label == UsesLabel || label == PermissionsLabel || label == confinedLabel
+}
+
+// Scope contains what masters and agents must know of a definition to provide its secrets and files.
+type Scope struct {
+	Group string
+	// Sources are those of the definition's secrets.
+	Sources []string
+	// Files are the volumes of the task's container.
+	Files []File
+}
+
+// AddTo returns the labels of a definition with those of the scope. It drops reserved labels, which definitions from
+// earlier versions can contain.
+func (s Scope) AddTo(labels *mesos.Labels) *mesos.Labels {
+	list := slices.DeleteFunc(slices.Clone(labels.GetLabels()), func(label *mesos.Label) bool { return IsReserved(label.GetKey()) })
+	add := func(key string, values ...string) {
+		if len(values) > 0 {
+			list = append(list, &mesos.Label{Key: &key, Value: new(strings.Join(values, ","))})
+		}
+	}
+	if s.Group != "/" {
+		add(GroupLabel, s.Group)
+	}
+	var names []string
+	for _, source := range s.Sources {
+		if name := Name(source); CheckName(name) == nil { // Others are only for resolvers.
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	add(UsesLabel, slices.Compact(names)...)
+	add(PermissionsLabel, modesOf(s.Files)...)
+	if len(list) == 0 {
+		return nil
+	}
+	return &mesos.Labels{Labels: list}
+}
+
+// GroupOf returns the group in the labels of a task or executor.
+func GroupOf(labels *mesos.Labels) string { return cmp.Or(valueOf(labels, GroupLabel), "/") }
+
+// IsConfined reports whether the labels are those of a confined task.
+func IsConfined(labels *mesos.Labels) bool { return valueOf(labels, confinedLabel) != "" }
+
+// UsedBy returns the names of the secrets in the labels of a task.
+func UsedBy(labels *mesos.Labels) []string { return listOf(labels, UsesLabel) }
+
+func valueOf(labels *mesos.Labels, key string) string {
+	for _, label := range labels.GetLabels() {
+		if label.GetKey() == key {
+			return label.GetValue()
+		}
+	}
+	return ""
+}
+
+func listOf(labels *mesos.Labels, key string) []string {
+	return strings.FieldsFunc(valueOf(labels, key), func(c rune) bool { return c == ',' })
+}
