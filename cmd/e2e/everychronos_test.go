@@ -30,6 +30,7 @@ var chronosRequests = []struct {
 	{"GET", "graph/csv", "", 200, "node,a,fresh,idle\nnode,b,fresh,idle\nlink,a,b\n"},
 	{"GET", "graph/dot", "", 200, "  1 -> 2;\n"},
 	{"GET", "leader", "", 200, `{"leader":"127.0.0.1:`},
+	{"GET", "backup", "", 200, `"framework":"chronos"`},
 	{"GET", "runs", "", 200, `"jobs":[`},
 	{"GET", "runs/b", "", 200, `"parents":["a"]`},
 	{"GET", "overview", "", 200, `"schedule":"R/2100-01-01T00:00:00Z/P1D","words":"every day at 00:00","next":"2100-01-01T00:00:00Z","left":-1`},
@@ -89,7 +90,7 @@ func TestChronosPaths(t *testing.T) {
 			if got, _ := ask("", "", r.method, prefix+r.path, r.body); got != http.StatusUnauthorized && r.path != "nothing" {
 				t.Errorf("%s %s: an unauthenticated client receives %d", r.method, prefix+r.path, got)
 			}
-			if got, _ := ask("reader", "other", r.method, prefix+r.path, r.body); (r.method == "GET" || r.method == "POST" && r.path == "plan") == (got == http.StatusForbidden) {
+			if got, _ := ask("reader", "other", r.method, prefix+r.path, r.body); (r.method == "GET" && r.path != "backup" || r.method == "POST" && r.path == "plan") == (got == http.StatusForbidden) {
 				t.Errorf("%s %s: a reader receives %d", r.method, prefix+r.path, got)
 			}
 			if got, text := ask("ops", "secret", r.method, prefix+r.path, r.body); got != r.status || !strings.Contains(text, r.part) {

@@ -81,6 +81,9 @@ var masterRequests = []endpointRequest{
 	{"POST", "/master/release-framework", `{"framework":"marathon"}`, http.StatusNotFound, ""},
 	{"GET", "/master/state-rows", "", ok, ""},
 	{"GET", "/master/registry/backup", "", ok, ""},
+	{"GET", "/master/secrets", "", ok, ""},
+	{"PUT", "/master/secrets-key", "no key", http.StatusBadRequest, ""},
+	{"POST", "/master/secret-values", "{}", http.StatusServiceUnavailable, ""},
 	{"POST", "/master/kill-task", "frameworkId=none&taskId=none", http.StatusBadRequest, ""},
 }
 

@@ -30,6 +30,7 @@ var marathonRequests = []marathonRequest{
 	{"GET", "/v2/leader", "", ok},
 	{"DELETE", "/v2/leader", "", http.StatusNotFound}, // there is no other instance
 	{"GET", "/v2/plugins", "", ok},
+	{"GET", "/v2/backup", "", ok},
 	{"POST", "/v2/plan", `[{"id": "/planned", "cmd": "exec sleep 1000"}]`, ok},
 	{"POST", "/v2/apply", `[{"id": "/applied", "cmd": "exec sleep 1000", "instances": 0}]`, ok},
 	{"GET", "/v2/artifacts/file", "", http.StatusNotFound}, // there is no artifact store
@@ -132,7 +133,7 @@ func TestMarathonPathsRequireAuthentication(t *testing.T) {
 				if got := ask("", "", method, target, "{}"); got != http.StatusUnauthorized {
 					t.Errorf("%s %s: an unauthenticated client receives %d", method, target, got)
 				}
-				if got := ask("reader", "other", method, target, "{}"); (method == "GET" || method == "POST" && target == "/v2/plan") == (got == http.StatusForbidden) {
+				if got := ask("reader", "other", method, target, "{}"); (method == "GET" && path != "/v2/backup" || method == "POST" && target == "/v2/plan") == (got == http.StatusForbidden) {
 					t.Errorf("%s %s: a reader receives %d", method, target, got)
 				}
 			}
@@ -143,7 +144,7 @@ func TestMarathonPathsRequireAuthentication(t *testing.T) {
 		if slices.Contains(open, r.target) {
 			nobody = r.status
 		}
-		if r.method != "GET" && r.method != "HEAD" && (r.method != "POST" || r.target != "/v2/plan") {
+		if r.method != "GET" && r.method != "HEAD" && (r.method != "POST" || r.target != "/v2/plan") || r.target == "/v2/backup" {
 			reader = http.StatusForbidden
 		}
 		for _, who := range []struct {

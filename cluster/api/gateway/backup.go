@@ -13,11 +13,11 @@ import (
 
 // SendBackup returns everything that the scheduler has stored. `troupe backup` needs it if the masters don't store it.
 func (a *API) SendBackup(w http.ResponseWriter, r *http.Request) {
-	if !a.Allowed(w, r, http.MethodGet) {
-		return
-	}
 	if access.Of(r).ReadOnly || access.Rights(r).Level("/") < rights.Admin {
 		a.SendError(w, web.Refuse(http.StatusForbidden, "Not authorized: a backup contains all definitions with their values, and requires the level admin for /"))
+		return
+	}
+	if !a.Allowed(w, r, http.MethodGet) {
 		return
 	}
 	store := a.Scheduler
