@@ -23,8 +23,8 @@ func TestFeatures(t *testing.T) {
 		path, _, _ := strings.Cut(feature.Field, "=")
 		message := (&marathon.App{}).ProtoReflect().Descriptor()
 		for name := range strings.FieldsFuncSeq(strings.TrimSuffix(path, "!"), func(c rune) bool { return c == '.' }) {
-			if message == nil || message.Fields().ByJSONName(name) == nil || message.Fields().ByJSONName(name).IsMap() {
-				t.Fatalf("%s: %s in %s is not a field, or is a map", feature.Name, name, feature.Field)
+			if message == nil || message.Fields().ByJSONName(name) == nil || message.IsMapEntry() {
+				t.Fatalf("%s: %s in %s is not a field, or is in a map", feature.Name, name, feature.Field)
 			}
 			message = message.Fields().ByJSONName(name).Message()
 		}
