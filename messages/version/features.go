@@ -43,6 +43,7 @@ var (
 
 // Network is the network "troupe", whose first use adds entries to the registry.
 var Network = Feature{2, "service names", "", Servers}
+
 // StoredSecrets are the entries of `troupe secret` in the registry.
 var StoredSecrets = Feature{2, "stored secrets", "", Servers}
 
