@@ -1062,7 +1062,10 @@ type PlannedChange struct {
 	// An earlier change is incomplete: its deployment is in progress, or its instances fail.
 	Unfinished bool `protobuf:"varint,5,opt,name=unfinished" json:"unfinished,omitempty"`
 	// Number of existing instances that are replaced, because they have another configuration.
-	Replaced      int32 `protobuf:"varint,6,opt,name=replaced" json:"replaced,omitempty"`
+	Replaced int32 `protobuf:"varint,6,opt,name=replaced" json:"replaced,omitempty"`
+	// The apps whose releases run first, and the number of canaries.
+	Releases      []string `protobuf:"bytes,20,rep,name=releases" json:"releases,omitempty"`
+	Canaries      int32    `protobuf:"varint,21,opt,name=canaries" json:"canaries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1135,6 +1138,20 @@ func (x *PlannedChange) GetUnfinished() bool {
 func (x *PlannedChange) GetReplaced() int32 {
 	if x != nil {
 		return x.Replaced
+	}
+	return 0
+}
+
+func (x *PlannedChange) GetReleases() []string {
+	if x != nil {
+		return x.Releases
+	}
+	return nil
+}
+
+func (x *PlannedChange) GetCanaries() int32 {
+	if x != nil {
+		return x.Canaries
 	}
 	return 0
 }
@@ -2719,7 +2736,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x06DELETE\x10\x03\x12\v\n" +
 	"\aRESTART\x10\x04\"G\n" +
 	"\vAppsPlanned\x128\n" +
-	"\achanges\x18\x01 \x03(\v2\x1e.troupe.marathon.PlannedChangeR\achanges\"\xd3\x01\n" +
+	"\achanges\x18\x01 \x03(\v2\x1e.troupe.marathon.PlannedChangeR\achanges\"\x8b\x02\n" +
 	"\rPlannedChange\x12,\n" +
 	"\x06before\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x06before\x12*\n" +
 	"\x05after\x18\x02 \x01(\v2\x14.troupe.marathon.AppR\x05after\x12\x18\n" +
@@ -2728,7 +2745,9 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\n" +
 	"unfinished\x18\x05 \x01(\bR\n" +
 	"unfinished\x12\x1a\n" +
-	"\breplaced\x18\x06 \x01(\x05R\breplaced\"\x96\x01\n" +
+	"\breplaced\x18\x06 \x01(\x05R\breplaced\x12\x1a\n" +
+	"\breleases\x18\x14 \x03(\tR\breleases\x12\x1a\n" +
+	"\bcanaries\x18\x15 \x01(\x05R\bcanaries\"\x96\x01\n" +
 	"\vAppsChanged\x12#\n" +
 	"\rdeployment_id\x18\x01 \x01(\tR\fdeploymentId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +

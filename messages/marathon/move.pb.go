@@ -218,7 +218,9 @@ type MovesFound struct {
 	// The apps and pods that are being rebalanced.
 	Rebalancing []string `protobuf:"bytes,2,rep,name=rebalancing" json:"rebalancing,omitempty"`
 	// For MoveInstances: the tasks of apps that are leaving.
-	Tasks         []*Task `protobuf:"bytes,3,rep,name=tasks" json:"tasks,omitempty"`
+	Tasks []*Task `protobuf:"bytes,3,rep,name=tasks" json:"tasks,omitempty"`
+	// The number of moves in the last rebalancing of each app, since this instance became the leader.
+	Moved         map[string]int32 `protobuf:"bytes,4,rep,name=moved" json:"moved,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -270,6 +272,13 @@ func (x *MovesFound) GetRebalancing() []string {
 func (x *MovesFound) GetTasks() []*Task {
 	if x != nil {
 		return x.Tasks
+	}
+	return nil
+}
+
+func (x *MovesFound) GetMoved() map[string]int32 {
+	if x != nil {
+		return x.Moved
 	}
 	return nil
 }
@@ -421,12 +430,17 @@ const file_marathon_move_proto_rawDesc = "" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"V\n" +
 	"\tFindMoves\x12\x1b\n" +
 	"\tagent_ids\x18\x01 \x03(\tR\bagentIds\x12,\n" +
-	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\x88\x01\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\x80\x02\n" +
 	"\n" +
 	"MovesFound\x12+\n" +
 	"\x05moves\x18\x01 \x03(\v2\x15.troupe.marathon.MoveR\x05moves\x12 \n" +
 	"\vrebalancing\x18\x02 \x03(\tR\vrebalancing\x12+\n" +
-	"\x05tasks\x18\x03 \x03(\v2\x15.troupe.marathon.TaskR\x05tasks\"\x93\x01\n" +
+	"\x05tasks\x18\x03 \x03(\v2\x15.troupe.marathon.TaskR\x05tasks\x12<\n" +
+	"\x05moved\x18\x04 \x03(\v2&.troupe.marathon.MovesFound.MovedEntryR\x05moved\x1a8\n" +
+	"\n" +
+	"MovedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01\"\x93\x01\n" +
 	"\x04Move\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x15\n" +
 	"\x06app_id\x18\x02 \x01(\tR\x05appId\x12\x19\n" +
@@ -449,7 +463,7 @@ func file_marathon_move_proto_rawDescGZIP() []byte {
 	return file_marathon_move_proto_rawDescData
 }
 
-var file_marathon_move_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_marathon_move_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_marathon_move_proto_goTypes = []any{
 	(*MoveInstances)(nil),       // 0: troupe.marathon.MoveInstances
 	(*Rebalance)(nil),           // 1: troupe.marathon.Rebalance
@@ -457,23 +471,25 @@ var file_marathon_move_proto_goTypes = []any{
 	(*MovesFound)(nil),          // 3: troupe.marathon.MovesFound
 	(*Move)(nil),                // 4: troupe.marathon.Move
 	(*RebalanceDue)(nil),        // 5: troupe.marathon.RebalanceDue
-	(*durationpb.Duration)(nil), // 6: google.protobuf.Duration
-	(*local.Caller)(nil),        // 7: troupe.local.Caller
-	(*Task)(nil),                // 8: troupe.marathon.Task
+	nil,                         // 6: troupe.marathon.MovesFound.MovedEntry
+	(*durationpb.Duration)(nil), // 7: google.protobuf.Duration
+	(*local.Caller)(nil),        // 8: troupe.local.Caller
+	(*Task)(nil),                // 9: troupe.marathon.Task
 }
 var file_marathon_move_proto_depIdxs = []int32{
-	6, // 0: troupe.marathon.MoveInstances.min_running_time:type_name -> google.protobuf.Duration
-	7, // 1: troupe.marathon.MoveInstances.caller:type_name -> troupe.local.Caller
-	6, // 2: troupe.marathon.Rebalance.min_running_time:type_name -> google.protobuf.Duration
-	7, // 3: troupe.marathon.Rebalance.caller:type_name -> troupe.local.Caller
-	7, // 4: troupe.marathon.FindMoves.caller:type_name -> troupe.local.Caller
+	7, // 0: troupe.marathon.MoveInstances.min_running_time:type_name -> google.protobuf.Duration
+	8, // 1: troupe.marathon.MoveInstances.caller:type_name -> troupe.local.Caller
+	7, // 2: troupe.marathon.Rebalance.min_running_time:type_name -> google.protobuf.Duration
+	8, // 3: troupe.marathon.Rebalance.caller:type_name -> troupe.local.Caller
+	8, // 4: troupe.marathon.FindMoves.caller:type_name -> troupe.local.Caller
 	4, // 5: troupe.marathon.MovesFound.moves:type_name -> troupe.marathon.Move
-	8, // 6: troupe.marathon.MovesFound.tasks:type_name -> troupe.marathon.Task
-	7, // [7:7] is the sub-list for method output_type
-	7, // [7:7] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	9, // 6: troupe.marathon.MovesFound.tasks:type_name -> troupe.marathon.Task
+	6, // 7: troupe.marathon.MovesFound.moved:type_name -> troupe.marathon.MovesFound.MovedEntry
+	8, // [8:8] is the sub-list for method output_type
+	8, // [8:8] is the sub-list for method input_type
+	8, // [8:8] is the sub-list for extension type_name
+	8, // [8:8] is the sub-list for extension extendee
+	0, // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_marathon_move_proto_init() }
@@ -488,7 +504,7 @@ func file_marathon_move_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_move_proto_rawDesc), len(file_marathon_move_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

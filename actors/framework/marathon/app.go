@@ -25,6 +25,12 @@ type app struct {
 	vacant    []string  // IDs of the next tasks of instances that have no task now
 	ready     int32     // number of ready instances of the current configuration when failures were last considered
 	level     int       // the value of its entry under keyLevel; 0 if there is none
+
+	hasCanaries bool        // It has canaries, or needs some.
+	canaries    *extra      // set while canaries wait for offers
+	leaving     *pb.Leaving // the mark of one of its leaving instances; nil if it has none
+	rebalancer  rebalancer
+	forRun      bool // It is the stand-in of a run; see extra.go.
 }
 
 func (a *app) id() string { return a.record.GetId() }

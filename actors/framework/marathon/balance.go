@@ -12,7 +12,15 @@ import (
 
 // balance launches or kills instances of an app to reach its target state.
 func (m *Marathon) balance(s *framework.Session, a *app) {
+	if a.leaving != nil {
+		a.updateLeaving()
+	}
+	if a.record.Rebalancing != nil {
+		m.continueRebalancing(s, a)
+	}
 	if a.record.GetDeleted() {
+		m.withdraw(&a.canaries)
+		m.stopRunsOf(s, a)
 		for _, i := range slices.Clone(a.instances) {
 			if i.record.GetSuspended() {
 				m.drop(s, a, i)
@@ -26,7 +34,11 @@ func (m *Marathon) balance(s *framework.Session, a *app) {
 		}
 	}
 	m.forgetFailures(a)
-	launch, kill := compare(a.current(), a.instances, m.isDeploying(a.id()))
+	regular := a.instances
+	if a.hasCanaries {
+		regular = m.balanceCanaries(s, a)
+	}
+	launch, kill := compare(a.current(), regular, m.isDeploying(a.id()))
 	if a.coverage != nil {
 		launch, kill = m.coverAgents(s, a)
 	}
@@ -49,7 +61,7 @@ func active(instances []*instance) []*instance {
 // compare returns how many instances to launch now, and which ones to kill, to reach the target state of an app. While a
 // deployment replaces instances with an outdated configuration, it keeps the minimum healthy capacity and the maximum
 // capacity of the app's upgradeStrategy. Without a deployment, outdated instances keep running, for example after a
-// deployment was canceled.
+// deployment was canceled. Leaving instances are always replaced, within the same limits.
 func compare(current *pb.App, instances []*instance, replace bool) (launch int, kill []*instance) {
 	wanted, strategy := int(current.GetInstances()), current.GetUpgradeStrategy()
 	if exclusive(current) {
@@ -68,7 +80,7 @@ func compare(current *pb.App, instances []*instance, replace bool) (launch int, 
 	var stale, fresh []*instance
 	ready, bounded := 0, strategy.GetMaximumOverCapacity() == 0
 	for _, i := range instances {
-		replaced := replace && i.stale(current)
+		replaced := replace && i.stale(current) || i.record.GetLeaving() != nil
 		// This also applies while the last replaced instance is terminating, since it still uses resources.
 		bounded = bounded || replaced
 		switch {

@@ -97,6 +97,9 @@ func (m *Marathon) admit(p *problems, changes []change, groups map[string]*pb.Gr
 	if refused := m.check(p, changes, groups, force); refused != nil {
 		return refused
 	}
+	if refused := m.authorizePrerequisites(changes, groups); refused != nil {
+		return refused
+	}
 	if refused := m.locked(changes); refused != nil && !force {
 		return refused
 	}

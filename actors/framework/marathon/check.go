@@ -105,11 +105,11 @@ func completeReadiness(a *pb.App) {
 }
 
 // A task may be running and healthy long before it can serve requests. It is ready after its readiness check has
-// succeeded once. These checks only run during deployments, which wait for them.
+// succeeded once. These checks only run during deployments and moves, which wait for them.
 
 // readinessOf returns the initial readiness state of a new task; nil if no deployment waits for it.
 func (m *Marathon) readinessOf(definition *pb.App, taskID string) *pb.ReadinessCheckResult {
-	if len(definition.GetReadinessChecks()) == 0 || !m.isDeploying(definition.GetId()) {
+	if len(definition.GetReadinessChecks()) == 0 || !m.awaitsReadiness(definition.GetId()) {
 		return nil
 	}
 	return &pb.ReadinessCheckResult{Name: definition.ReadinessChecks[0].Name, TaskId: &taskID, Ready: new(false)}
@@ -120,7 +120,7 @@ func (m *Marathon) readinessDue(s *framework.Session, taskID string) {
 	if i == nil || !i.runs() && !i.isUnreachable() || i.record.GetKilling() || i.record.GetReadiness() == nil || i.record.Readiness.GetReady() {
 		return
 	}
-	if !m.isDeploying(i.app.id()) {
+	if !m.awaitsReadiness(i.app.id()) {
 		i.record.Readiness = nil
 		m.keepInstance(i)
 		return

@@ -106,6 +106,7 @@ func (m *Marathon) planned(s *framework.Session, changes []change) *pb.AppsPlann
 			Unfinished: c.before != nil && (m.locks[c.id] != nil || m.app(c.id).fails() || m.app(c.id).queue.failedRecently(s)),
 		})
 	}
+	m.addPlannedGates(planned.Changes, changes)
 	return planned
 }
 

@@ -1,11 +1,13 @@
 package marathon
 
 import (
+	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -19,12 +21,16 @@ type deployment struct {
 	actions map[string]*pb.Action
 	open    map[string]bool
 	had     map[string]int32 // number of instances of each app before the change
+
+	releases  map[string]*run // by app ID
+	promotion actors.Timer    // set while the canaries of the current step wait for their automatic promotion
+	failure   *pb.Abort       // of a canary; nil between turns
 }
 
 func (d *deployment) id() string { return d.record.GetDeployment().GetId() }
 
 func (m *Marathon) addDeployment(record *pb.DeploymentRecord) *deployment {
-	d := &deployment{record: record, had: map[string]int32{}}
+	d := &deployment{record: record, had: map[string]int32{}, releases: map[string]*run{}}
 	for _, before := range record.GetBefore() {
 		d.had[before.GetId()] = before.GetInstances()
 	}
@@ -43,6 +49,10 @@ func (m *Marathon) updateStep(d *deployment) {
 		d.actions[action.GetApp()] = action
 		if m.isIncomplete(d, action) {
 			d.open[action.GetApp()] = true
+		}
+		if action.GetAction() == canaryApplication {
+			m.apps.Get(action.GetApp()).hasCanaries = true
+			m.markDirty(action.GetApp())
 		}
 	}
 	m.dirtyDeployments.Set(d.id(), true)
@@ -94,20 +104,25 @@ func (m *Marathon) deploy(s *framework.Session, changes []change, group string, 
 		}
 	}
 	all := slices.Concat(changes, inherited)
+	d := m.plan(all, m.groups)
+	d.Id = new(s.NewID())
+	releases := m.handOverReleases(replaced, d, all)
 	m.giveUp(s, replaced, all)
 	for _, c := range inherited { // Their versions aren't given up.
 		a := m.apps.Get(c.id)
 		a.record.Failed = slices.DeleteFunc(a.record.Failed, func(version string) bool { return version == c.after.GetVersion() })
 		m.keep(a)
 	}
-	record := &pb.DeploymentRecord{Deployment: m.plan(all, m.groups), MinRunningTimes: minimums}
-	d := record.Deployment
-	d.Id, d.Version = new(s.NewID()), new(m.version(s))
+	record := &pb.DeploymentRecord{Deployment: d, MinRunningTimes: minimums}
+	d.Version = new(m.version(s))
 	for n, c := range all {
 		if c.unchanged() {
 			continue
 		}
 		before := c.before
+		if before != nil && m.isUntried(before) { // Canceling must not return to it.
+			before = m.running(c.id)
+		}
 		if before == nil {
 			before = &pb.App{Id: new(c.id)}
 		}
@@ -118,7 +133,10 @@ func (m *Marathon) deploy(s *framework.Session, changes []change, group string, 
 		}
 	}
 	m.sendEvent(s, "group_change_success", &pb.Event{GroupId: &group, Version: d.Version})
-	m.begin(s, m.addDeployment(record), 0)
+	m.markUntried(d)
+	begun := m.addDeployment(record)
+	begun.releases = releases
+	m.begin(s, begun, 0)
 	return proto.CloneOf(d)
 }
 
@@ -129,6 +147,7 @@ func (m *Marathon) apply(c change, version string) {
 	a := m.app(c.id)
 	defer m.markDirty(c.id)
 	defer m.keep(a)
+	a.record.Abort = nil
 	// The deployment of a failing version may have succeeded, since it is complete as soon as the tasks have started.
 	if a.fails() {
 		m.noteFailed(a)
@@ -195,7 +214,7 @@ func (m *Marathon) deploymentsOf(changes []change) []*deployment {
 func (m *Marathon) begin(s *framework.Session, of *deployment, step int) {
 	d := of.record.GetDeployment()
 	if step == len(d.GetSteps()) {
-		m.end(of)
+		m.end(s, of)
 		m.count("deployments.counter")
 		m.sendEvent(s, "deployment_success", &pb.Event{Id: d.Id, Plan: m.planOf(d)})
 		return
@@ -204,8 +223,13 @@ func (m *Marathon) begin(s *framework.Session, of *deployment, step int) {
 	m.journal.Keep(keyDeployment+d.GetId(), of.record)
 	m.sendStepEvent(s, "deployment_info", d)
 	for _, action := range d.GetCurrentActions() {
-		if moves(action) {
+		switch {
+		case moves(action):
 			m.makeCurrent(s, m.apps.Get(action.GetApp()))
+		case action.GetAction() == releaseApplication:
+			m.startRelease(s, of, action.GetApp())
+		case action.GetAction() == canaryApplication:
+			m.count("canaries.started.counter")
 		}
 	}
 	m.updateStep(of)
@@ -225,29 +249,50 @@ func (m *Marathon) makeCurrent(s *framework.Session, a *app) {
 		m.sendHealthCheckEvents(s, before, next)
 	}
 	a.record.Running = next.Version
+	a.record.Untried = slices.DeleteFunc(a.record.Untried, func(version string) bool { return version == next.GetVersion() })
+	if a.hasCanaries {
+		m.keepCanaries(a)
+	}
 	m.keep(a)
 	m.markDirty(a.id())
 }
 
-// advance starts the next step of each deployment whose current step is complete.
+// advance starts the next step of each deployment whose current step is complete, and aborts those that have failed.
 func (m *Marathon) advance(s *framework.Session) {
 	for id := range m.dirtyDeployments.All() {
 		m.dirtyDeployments.Delete(id)
-		of := m.deployments.Get(id)
-		if of == nil || len(of.open) > 0 {
+		d := m.deployments.Get(id)
+		if d == nil {
 			continue
 		}
-		if len(of.record.GetDeployment().GetSteps()) > 0 {
-			m.sendStepEvent(s, "deployment_step_success", of.record.GetDeployment())
+		switch failure := cmp.Or(d.failure, d.failedRelease()); {
+		case failure != nil:
+			m.abort(s, d, failure)
+		case d.isInCanaryStep():
+			m.watchCanaries(s, d)
+		case len(d.open) == 0:
+			m.finishStep(s, d)
 		}
-		m.begin(s, of, int(of.record.GetDeployment().GetCurrentStep()))
 	}
+}
+
+func (m *Marathon) finishStep(s *framework.Session, of *deployment) {
+	d := of.record.GetDeployment()
+	if len(d.GetSteps()) > 0 {
+		m.sendStepEvent(s, "deployment_step_success", d)
+	}
+	m.begin(s, of, int(d.GetCurrentStep()))
 }
 
 // isIncomplete reports whether an action is incomplete.
 func (m *Marathon) isIncomplete(d *deployment, action *pb.Action) bool {
 	a := m.apps.Get(action.GetApp())
 	switch {
+	case action.GetAction() == releaseApplication:
+		r := d.releases[action.GetApp()]
+		return r != nil && r.record.Run.State != runSucceeded
+	case action.GetAction() == canaryApplication: // Only a promotion completes it.
+		return true
 	case a == nil || action.GetAction() == startApplication:
 		return false
 	case action.GetAction() == stopApplication:
@@ -297,38 +342,70 @@ func (m *Marathon) isDeploying(id string) bool {
 	return d != nil && d.actions[id] != nil && moves(d.actions[id])
 }
 
-func (m *Marathon) end(ended *deployment) {
+// awaitsReadiness reports whether a deployment or a move waits until the new instances of an app are ready.
+func (m *Marathon) awaitsReadiness(id string) bool {
+	return m.isDeploying(id) || m.canaryDeployment(id) != nil || m.apps.Get(id).leaving != nil
+}
+
+// end removes a deployment, and stops its releases and canaries.
+func (m *Marathon) end(s *framework.Session, ended *deployment) {
+	m.stopPromotion(s, ended)
 	m.deployments.Delete(ended.id())
 	for _, id := range affected(ended.record) {
 		if m.locks[id] == ended {
 			delete(m.locks, id)
 		}
+		if ended.actions[id].GetAction() == canaryApplication {
+			m.markDirty(id)
+		}
+	}
+	for _, id := range sortedKeys(ended.releases) {
+		m.stopRun(s, ended.releases[id], "its deployment was canceled or aborted")
 	}
 	m.journal.Forget(keyDeployment + ended.id())
 }
 
-// giveUp cancels deployments. New tasks of their apps use the latest requested definition; running tasks stay. Apps that
-// the next deployment changes keep their current definition until their step there, because the canceled one is obsolete.
+// giveUp cancels deployments. Apps that the next deployment changes keep their current definition until their step
+// there, because the canceled one is obsolete.
 func (m *Marathon) giveUp(s *framework.Session, canceled []*deployment, next []change) {
+	if len(canceled) == 0 {
+		return
+	}
 	changed := map[string]bool{}
 	for _, c := range next {
 		changed[c.id] = !c.unchanged()
 	}
 	for _, of := range canceled {
-		m.noteFailedVersions(of)
-		m.end(of)
 		m.count("deployments.dismissed.counter")
-		d := of.record.GetDeployment()
-		m.sendEvent(s, "deployment_failed", &pb.Event{Id: d.Id, Plan: m.planOf(d), Reason: new("it was replaced by another deployment, or canceled with force")})
-		for _, id := range affected(of.record) {
-			if !changed[id] {
-				m.makeCurrent(s, m.apps.Get(id))
-			}
-		}
+		m.dismiss(s, of, &pb.Abort{Reason: new("it was replaced by another deployment, or canceled with force")}, changed)
 	}
 }
 
-func (m *Marathon) findDeployments(s *framework.Session) {
+// dismiss ends a deployment early; running tasks stay. New tasks of its apps use the latest requested definition, unless
+// that is untried or the app is about to be changed.
+func (m *Marathon) dismiss(s *framework.Session, of *deployment, why *pb.Abort, changed map[string]bool) {
+	m.noteFailedVersions(of)
+	m.end(s, of)
+	d := of.record.GetDeployment()
+	why.DeploymentId, why.Timestamp = d.Id, new(timestamp(s))
+	m.sendEvent(s, "deployment_failed", &pb.Event{Id: d.Id, Plan: m.planOf(d), Reason: why.Reason})
+	for _, id := range affected(of.record) {
+		if changed[id] {
+			continue
+		}
+		a := m.apps.Get(id)
+		if m.isUntried(a.definition()) {
+			m.undo(s, a, why)
+		}
+		m.makeCurrent(s, a)
+	}
+}
+
+func (m *Marathon) findDeployments(s *framework.Session, msg *pb.FindDeployments) {
+	if msg.Aborted {
+		s.Reply(&pb.DeploymentsFound{Aborts: m.aborts()})
+		return
+	}
 	found := &pb.DeploymentsFound{}
 	for _, d := range m.deployments.All() {
 		shown := proto.CloneOf(d.record.GetDeployment())

@@ -117,6 +117,12 @@ func (i *instance) shown() *pb.Task {
 	if i.record.GetSuspended() { // Only the volumes exist.
 		task.Ports, task.Version, task.StagedAt, task.StartedAt = nil, nil, nil, nil
 	}
+	if i.record.GetCanary() {
+		task.Canary = new(true)
+	}
+	if i.record.GetLeaving() != nil {
+		task.Leaving = new(true)
+	}
 	if at := i.agent.domain.GetFaultDomain(); at != nil {
 		task.Region, task.Zone = new(at.GetRegion().GetName()), new(at.GetZone().GetName())
 	}

@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -77,6 +78,9 @@ func configurationOf(a *pb.App) string { return a.GetVersionInfo().GetLastConfig
 
 func (m *Marathon) add(a *app, i *instance) {
 	a.instances, a.recount = append(a.instances, i), true
+	if i.record != nil { // It may have been restored with a mark.
+		a.hasCanaries, a.leaving = a.hasCanaries || i.record.GetCanary(), cmp.Or(a.leaving, i.record.Leaving)
+	}
 	m.register(i)
 }
 
@@ -177,7 +181,9 @@ func (m *Marathon) Update(s *framework.Session, status *mesos.TaskStatus) {
 	m.countUpdate(status.GetState())
 	switch {
 	case orphaned:
-		m.updateOrphanedTask(s, status)
+		if !m.followRun(s, status) {
+			m.updateOrphanedTask(s, status)
+		}
 	case len(i.record.GetContainers()) > 0:
 		m.followContainer(s, i, status)
 	default:
@@ -202,6 +208,7 @@ func (m *Marathon) follow(s *framework.Session, i *instance, status *mesos.TaskS
 		// If the offer was rescinded before the launch arrived, this is not a failure of the app.
 		if !i.record.GetKilling() && status.GetReason() != mesos.TaskStatus_REASON_INVALID_OFFERS {
 			m.failed(s, a, i, status)
+			m.canaryEnded(i, status)
 		}
 		if m.suspend(a, i, status) {
 			return

@@ -57,6 +57,7 @@ type Marathon struct {
 	volumes     volumes                            // named volumes
 	past        ordered.Map[string, *pb.AppRecord] // deleted apps, oldest deletion first
 	deployments ordered.Map[string, *deployment]   // by ID
+	runs        ordered.Map[string, *run]          // by ID
 	// locks contains the deployments by the IDs of the apps that they are changing.
 	//
 	// Invariant: each of them is in deployments.
@@ -177,6 +178,7 @@ func (m *Marathon) Subscribed(s *framework.Session, event *schedulerv1.Event_Sub
 	m.troubles.Begin(s)
 	m.services.link.Subscribed(s)
 	m.noteLocalAgents(event.GetMasterInfo())
+	m.adoptRuns(s)
 	for _, a := range m.apps {
 		for _, i := range a.instances {
 			for _, id := range i.taskIDs() {
@@ -217,9 +219,31 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 	case *pb.KillTasks:
 		m.killTasks(s, msg)
 	case *pb.FindDeployments:
-		m.findDeployments(s)
+		m.findDeployments(s, msg)
 	case *pb.CancelDeployment:
 		m.cancelDeployment(s, msg)
+	case *pb.PromoteDeployment:
+		m.promoteDeployment(s, msg)
+	case *pb.PromotionDue:
+		m.promotionDue(s, msg)
+	case *pb.StartRun:
+		m.startRun(s, msg)
+	case *pb.FindRuns:
+		m.findRuns(s, msg)
+	case *pb.RenewRun:
+		m.renewRun(s, msg)
+	case *pb.DeleteRun:
+		m.deleteRun(s, msg)
+	case *pb.RunDue:
+		m.runDue(s, msg)
+	case *pb.MoveInstances:
+		m.moveInstances(s, msg)
+	case *pb.FindMoves:
+		m.findMoves(s, msg)
+	case *pb.Rebalance:
+		m.rebalance(s, msg)
+	case *pb.RebalanceDue:
+		m.rebalanceDue(s, msg)
 	case *pb.FindQueue:
 		m.findQueue(s, msg)
 	case *pb.FindVolumes:
@@ -312,6 +336,7 @@ func (m *Marathon) Offers(s *framework.Session, offers []*mesos.Offer) {
 	m.countOffered(s, offers)
 	for _, to := range m.roles.All() {
 		own := slices.DeleteFunc(slices.Clone(list), func(one *openOffer) bool { return one.to != to })
+		m.placeExtras(s, to, own)
 		if m.config.Placement != PlacementPack {
 			m.place(s, to, own)
 			continue

@@ -123,7 +123,7 @@ func (m *Marathon) finish(s *framework.Session, one *openOffer) {
 		m.count("mesos.offers.declined.counter")
 		refuse := m.config.Refuse
 		switch {
-		case one.to == nil || one.to.waiting.Len()+one.to.volumes > 0:
+		case one.to == nil || one.to.waiting.Len()+one.to.volumes+one.to.extras.Len() > 0:
 		case one.to.watched:
 			refuse = max(refuse, refuseForCensus)
 		case one.to.releases > 0:
@@ -272,7 +272,7 @@ func (a *app) allows(definition *pb.App, candidate location) bool {
 // locations returns where the instances run that count for constraints.
 func (a *app) locations(definition *pb.App) (others []location) {
 	for _, i := range a.instances {
-		if !i.stale(definition) && i.state != mesos.TaskState_TASK_UNREACHABLE {
+		if !i.stale(definition) && i.record.GetLeaving() == nil && i.state != mesos.TaskState_TASK_UNREACHABLE {
 			others = append(others, i.agent.location)
 		}
 	}

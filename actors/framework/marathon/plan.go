@@ -13,6 +13,8 @@ const (
 	stopApplication    = "StopApplication"
 	scaleApplication   = "ScaleApplication"
 	restartApplication = "RestartApplication"
+	releaseApplication = "ReleaseApplication" // not in Marathon
+	canaryApplication  = "CanaryApplication"  // not in Marathon
 )
 
 // moves reports whether the action launches or kills tasks to reach the app's target state.
@@ -20,19 +22,36 @@ func moves(action *pb.Action) bool {
 	return action.GetAction() == scaleApplication || action.GetAction() == restartApplication
 }
 
+// isGate reports whether the action tries a new version, and aborts the deployment if that fails.
+func isGate(action *pb.Action) bool {
+	return action.GetAction() == releaseApplication || action.GetAction() == canaryApplication
+}
+
+// layer contains the actions for apps that don't depend on each other, in the order of their steps.
+type layer struct{ releases, canaries, updates []*pb.Action }
+
 // plan orders the changes: deleted apps are stopped first, then new apps are created, and finally all apps are scaled
-// or updated, each after its dependencies.
+// or updated, each after its dependencies, its release and its canaries.
 func (m *Marathon) plan(changes []change, groups map[string]*pb.GroupRecord) *pb.Deployment {
 	d := &pb.Deployment{}
-	var stop, start []*pb.Action
-	var layers [][]*pb.Action
-	apps := map[string]*pb.App{}
-	for _, c := range changes {
-		if c.after != nil {
-			apps[c.id] = c.after
-		}
+	g := graphOf(changes, groups)
+	prerequisites := m.prerequisites(changes, g)
+	if len(prerequisites) > 0 {
+		g = newGraph(g.apps, groups)
 	}
-	depths, _ := newGraph(apps, groups).walk() // Changes with cycles are rejected earlier.
+	depths, _ := g.walk() // Changes with cycles are rejected earlier.
+	var stop, start []*pb.Action
+	var layers []layer
+	layerOf := func(id string) *layer {
+		for len(layers) <= depths[id] {
+			layers = append(layers, layer{})
+		}
+		return &layers[depths[id]]
+	}
+	for _, id := range sortedKeys(prerequisites) {
+		l := layerOf(id)
+		l.releases = append(l.releases, action(releaseApplication, id))
+	}
 	for _, c := range changes {
 		if c.unchanged() {
 			continue
@@ -50,20 +69,44 @@ func (m *Marathon) plan(changes []change, groups map[string]*pb.GroupRecord) *pb
 			if c.before == nil {
 				start = append(start, action(startApplication, c.id))
 			}
-			layer := depths[c.id]
-			for len(layers) <= layer {
-				layers = append(layers, nil)
+			l := layerOf(c.id)
+			if prerequisites[c.id] == "" && m.needsRelease(c) {
+				l.releases = append(l.releases, action(releaseApplication, c.id))
 			}
-			layers[layer] = append(layers[layer], action(kindOf(c), c.id))
+			if m.needsCanaries(c) {
+				l.canaries = append(l.canaries, action(canaryApplication, c.id))
+			}
+			l.updates = append(l.updates, action(kindOf(c), c.id))
 		}
 	}
-	for _, actions := range append([][]*pb.Action{stop, start}, layers...) {
+	steps := [][]*pb.Action{stop, start}
+	for _, l := range layers {
+		steps = append(steps, l.releases, l.canaries, l.updates)
+	}
+	for _, actions := range steps {
 		if len(actions) > 0 {
 			d.Steps = append(d.Steps, &pb.Step{Actions: actions})
 		}
 	}
 	d.TotalSteps = new(int32(len(d.Steps)))
 	return d
+}
+
+// graphOf returns the dependencies between the new definitions.
+func graphOf(changes []change, groups map[string]*pb.GroupRecord) *graph {
+	apps := map[string]*pb.App{}
+	for _, c := range changes {
+		if c.after != nil {
+			apps[c.id] = c.after
+		}
+	}
+	return newGraph(apps, groups)
+}
+
+func hasAction(steps []*pb.Step, kind, id string) bool {
+	return slices.ContainsFunc(steps, func(step *pb.Step) bool {
+		return slices.ContainsFunc(step.Actions, func(a *pb.Action) bool { return a.GetAction() == kind && a.GetApp() == id })
+	})
 }
 
 // affected returns the apps and pods that the deployment changes.

@@ -159,13 +159,13 @@ func (m *Marathon) resumeQueue(a *app) {
 
 func (m *Marathon) findQueue(s *framework.Session, msg *pb.FindQueue) {
 	found := &pb.QueueFound{}
-	for _, a := range m.apps {
+	for _, a := range m.queues() {
 		q := &a.queue
 		if q.missing == 0 {
 			continue
 		}
 		item := &pb.QueueItem{
-			App: a.definition(), Count: int32(q.missing), Since: q.since.UTC().Format(timeFormat),
+			App: m.apps.Get(a.id()).definition(), Count: int32(q.missing), Since: q.since.UTC().Format(timeFormat),
 			ProcessedOffers: q.offers.processed, UnusedOffers: q.offers.unused, Rejections: q.offers.rejections(),
 			LastUnusedOfferAt: timeText(q.offers.lastUnused), LastUsedOfferAt: timeText(q.offers.lastUsed),
 		}

@@ -47,6 +47,7 @@ func (m *Marathon) Restored(s *framework.Session, entries []*local.Entry) error 
 			}
 		}
 	}
+	m.resumeRuns(s)
 	for _, instance := range sortedKeys(m.releases) {
 		m.releaseSoon(s, instance)
 	}
@@ -97,6 +98,10 @@ func (m *Marathon) restore(s *framework.Session, entry *local.Entry) (err error)
 		if d := (&pb.DeploymentRecord{}); decodes(d) {
 			m.addDeployment(d)
 		}
+	case strings.HasPrefix(entry.Key, keyRun):
+		if r := (&run{record: &pb.RunRecord{}}); decodes(r.record) {
+			m.runs.Set(r.id(), r)
+		}
 	case strings.HasPrefix(entry.Key, keyLevel):
 		if level := (&wrapperspb.Int32Value{}); decodes(level) {
 			return m.restoreLevel(strings.TrimPrefix(entry.Key, keyLevel), int(level.Value))
@@ -129,6 +134,7 @@ const (
 	keyDeployment = "marathon/deployment/"
 	keyRelease    = "marathon/release/"
 	keyVolume     = "marathon/volume/"
+	keyRun        = "marathon/run/"
 	keyLevel      = "marathon/level"
 	keyLost       = "marathon/lost/" // only stored by earlier versions
 )
@@ -143,6 +149,7 @@ func (i *instance) Whole() proto.Message { return i.whole() }
 // their instances are kept.
 func (m *Marathon) Removed(s *framework.Session) {
 	s.Log().Warn().Int("apps", len(m.apps)).Int("tasks", len(m.instances)).Msg("all tasks have been removed; restarting the apps")
+	m.loseRuns(s)
 	ended := &mesos.TaskStatus{State: mesos.TaskState_TASK_KILLED.Enum()}
 	for _, a := range m.apps {
 		for _, i := range slices.Clone(a.instances) {

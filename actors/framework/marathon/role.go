@@ -26,6 +26,7 @@ type role struct {
 	// ranks contains the waiting apps whose rank is not 0. ranked contains their IDs, highest rank first; nil after a change.
 	ranks  ordered.Map[string, int32]
 	ranked []string
+	extras ordered.Map[string, *extra]
 }
 
 // rank orders the waiting apps by priority. Among equals, an app with everyAgent comes first, because it has no choice
@@ -213,7 +214,7 @@ func (m *Marathon) reviewRoles(s *framework.Session) {
 	var names, suppressed []string
 	for name, r := range m.roles.All() {
 		switch {
-		case !used[name] && r.releases+r.volumes == 0:
+		case !used[name] && r.releases+r.volumes+r.extras.Len() == 0:
 			m.roles.Delete(name)
 		case r.suppressed:
 			suppressed = append(suppressed, name)
@@ -242,7 +243,7 @@ func (m *Marathon) wantOffers(s *framework.Session) {
 		if r.watched = m.census.needsOffers(name); r.watched && r.suppressed {
 			r.more = true
 		}
-		waiting := r.watched || r.releases+r.volumes > 0 || r.waiting.Len() > 0 || name == m.config.Role && m.localAgents.Len() > 0
+		waiting := r.watched || r.releases+r.volumes+r.extras.Len() > 0 || r.waiting.Len() > 0 || name == m.config.Role && m.localAgents.Len() > 0
 		switch {
 		case waiting && r.more: // Offers that were declined for other apps may suit this one.
 			m.count("mesos.calls.revive.counter")

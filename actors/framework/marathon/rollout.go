@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -21,18 +22,10 @@ const labelMinRunningTime = "TROUPE_MIN_RUNNING_TIME"
 // minRunningTime returns how long new instances of a changed app have to run before they are ready. It is 0 if the
 // change replaces no running instances. Scaling an app completes its unfinished update, if any, with the same time.
 func (m *Marathon) minRunningTime(c change, requested *durationpb.Duration) time.Duration {
-	// An image may have no check, and is then healthy as soon as it runs.
-	checked := slices.ContainsFunc(c.after.GetHealthChecks(), func(check *pb.HealthCheck) bool { return !isOfImage(check) })
-	if c.after == nil || c.before.GetInstances() == 0 || checked || len(c.after.GetReadinessChecks()) > 0 {
+	if c.after == nil || c.before.GetInstances() == 0 || isChecked(c.after) {
 		return 0
 	}
-	minimum := m.config.MinRunningTime
-	if requested != nil {
-		minimum = requested.AsDuration()
-	}
-	if label, own := c.after.GetLabels()[labelMinRunningTime]; own {
-		minimum, _ = time.ParseDuration(label)
-	}
+	minimum := m.minRunningTimeOf(c.after, requested)
 	if kindOf(c) != restartApplication {
 		if !slices.ContainsFunc(m.apps.Get(c.id).instances, func(i *instance) bool { return i.stale(c.before) }) {
 			return 0
@@ -44,6 +37,26 @@ func (m *Marathon) minRunningTime(c change, requested *durationpb.Duration) time
 	return max(minimum, 0)
 }
 
+// isChecked reports whether checks determine when an instance is ready. An image may have no check, and is then healthy as
+// soon as it runs.
+func isChecked(a *pb.App) bool {
+	return len(a.GetReadinessChecks()) > 0 || slices.ContainsFunc(a.GetHealthChecks(), func(check *pb.HealthCheck) bool { return !isOfImage(check) })
+}
+
+// minRunningTimeOf returns how long an instance that replaces another one has to run before it is ready.
+func (m *Marathon) minRunningTimeOf(a *pb.App, requested *durationpb.Duration) time.Duration {
+	switch label, own := a.GetLabels()[labelMinRunningTime]; {
+	case isChecked(a):
+		return 0
+	case own:
+		minimum, _ := time.ParseDuration(label)
+		return minimum
+	case requested != nil:
+		return requested.AsDuration()
+	}
+	return m.config.MinRunningTime
+}
+
 func validateMinRunningTime(p *problems, a *pb.App) {
 	label, given := a.GetLabels()[labelMinRunningTime]
 	if minimum, err := time.ParseDuration(label); given && (err != nil || minimum < 0) {
@@ -51,12 +64,14 @@ func validateMinRunningTime(p *problems, a *pb.App) {
 	}
 }
 
-// awaitMinRunningTime sets the minimum running time of a new instance if its deployment has one.
+// awaitMinRunningTime sets the minimum running time of a new instance if its deployment or a move has one.
 func (m *Marathon) awaitMinRunningTime(i *instance) {
-	if id := i.app.id(); m.isDeploying(id) {
-		if minimum := m.locks[id].record.GetMinRunningTimes()[id]; minimum != nil {
-			i.change().MinRunningTime = minimum
-		}
+	id, minimum := i.app.id(), i.app.leaving.GetMinRunningTime()
+	if d := m.locks[id]; d != nil && len(d.record.MinRunningTimes) > 0 && (m.isDeploying(id) || m.canaryDeployment(id) != nil) {
+		minimum = cmp.Or(d.record.MinRunningTimes[id], minimum)
+	}
+	if minimum != nil {
+		i.change().MinRunningTime = minimum
 	}
 }
 
@@ -132,10 +147,6 @@ func (a *app) readyInstances() int32 {
 		}
 	}
 	return n
-}
-
-func (a *app) rollout() *pb.Rollout {
-	return &pb.Rollout{Ready: a.readyInstances(), Failures: a.record.GetFailures()}
 }
 
 // noteFailed marks the latest version of an app as failed.

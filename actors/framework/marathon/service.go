@@ -216,7 +216,7 @@ func (m *Marathon) lacksNetwork(a *app, definition *pb.App, offer *mesos.Offer) 
 		return false
 	}
 	link := &m.services.link
-	return !link.Accepts(offer.GetAgentId().GetValue()) || link.Enabled() && a.record.GetServiceNumber() == 0
+	return !link.Accepts(offer.GetAgentId().GetValue()) || link.Enabled() && !a.forRun && a.record.GetServiceNumber() == 0
 }
 
 // joinNetwork completes the container of a task or pod for the network "troupe". Without an instance, the container is

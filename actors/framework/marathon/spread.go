@@ -100,6 +100,8 @@ func (m *Marathon) spreadOf(a *app) *spread {
 		case i.state == mesos.TaskState_TASK_UNREACHABLE || i.record.GetKilling():
 		case i.stale(a.current()):
 			sp.former[i.agent.id.GetValue()]++
+		case i.record.GetLeaving() != nil: // Its replacement avoids the agent, but not the zone.
+			sp.agents[i.agent.id.GetValue()]++
 		default:
 			sp.add(i.agent.id.GetValue(), i.agent.location)
 		}

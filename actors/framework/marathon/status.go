@@ -16,11 +16,11 @@ func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 	if msg.Id != "" {
 		a := m.apps.Get(appid.Absolute(msg.Id))
 		if a.definition() == nil || isPod(a.definition()) != msg.Pods {
-			s.Reply(noSuch(appid.Absolute(msg.Id), msg.Pods))
+			s.Reply(m.noSuchApp(appid.Absolute(msg.Id), msg.Pods))
 			return
 		}
 		status := m.status(a, true)
-		status.Rollout, status.Names = a.rollout(), m.namesOf(a)
+		status.Rollout, status.Names = m.rollout(a), m.namesOf(a)
 		status.Scaling = m.scalingNotes(s, a)
 		found.Apps = append(found.Apps, status)
 		s.Reply(found)
@@ -142,5 +142,6 @@ func (m *Marathon) findMetrics(s *framework.Session) {
 	}
 	m.addVolumeGauges(gauges)
 	m.addScalingGauges(gauges)
+	m.addRolloutGauges(gauges)
 	s.Reply(&pb.MetricsFound{Gauges: gauges, Counters: maps.Clone(m.counts)})
 }

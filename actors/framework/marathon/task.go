@@ -39,8 +39,12 @@ func (m *Marathon) taskOf(a *app, i *instance, offer *mesos.Offer, taken resourc
 	info.Check = mesosCheck(definition, ports)
 	info.KillPolicy = killPolicy(definition.GetTaskKillGracePeriodSeconds())
 	mountOwnVolumes(definition, i, info)
-	m.mountVolumes(definition, info, true)
-	m.joinNetwork(info.Container, definition, id)
+	m.mountVolumes(definition, info, !a.forRun)
+	member := id
+	if a.forRun { // It is only a client of the app's network.
+		member = ""
+	}
+	m.joinNetwork(info.Container, definition, member)
 	m.config.runByExecutor(definition, info)
 	if definition.GetConfined() {
 		confine.Task(info)

@@ -110,6 +110,12 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 	}
 	for _, d := range m.deployments.All() {
 		for _, id := range sortedKeys(d.open) {
+			if a := m.apps.Get(id); isGate(d.actions[id]) {
+				if waits := m.gateTrouble(s, d, a); waits != nil && !troubled[id] {
+					add(a, waits)
+				}
+				continue
+			}
 			begun, _ := time.Parse(timeFormat, d.record.GetDeployment().GetVersion())
 			if a := m.apps.Get(id); a != nil && !troubled[id] && now.Sub(begun) > usualWait+d.record.GetMinRunningTimes()[id].AsDuration() && len(a.instances) > 0 {
 				waits := &trouble.Trouble{
@@ -146,18 +152,29 @@ func (m *Marathon) waitTrouble(a *app) *trouble.Trouble {
 			return one
 		}
 	}
-	worst := suits
-	for why := suits + 1; why < reasons; why++ {
-		if q.offers.declined[why] > q.offers.declined[worst] || worst == suits && q.offers.declined[why] > 0 {
-			worst = why
-		}
-	}
+	worst := q.offers.worst()
 	if worst == suits {
 		one.Kind, one.Text = "no_offers", "app "+id+" is waiting and has received no offers"
 		return one
 	}
 	one.Text, one.Lacks = "app "+id+" is waiting: "+descriptions[worst].text, descriptions[worst].lacks
 	return one
+}
+
+// worst returns the most frequent reason why offers were declined; suits if none were.
+func (t *offerTally) worst() reason {
+	worst := suits
+	for why := suits + 1; why < reasons; why++ {
+		if t.declined[why] > t.declined[worst] {
+			worst = why
+		}
+	}
+	return worst
+}
+
+// waitReason describes why the next task of an app isn't launched.
+func (a *app) waitReason() string {
+	return cmp.Or(descriptions[a.queue.offers.worst()].text, "no resources were offered yet")
 }
 
 // ready returns the number of ready instances.

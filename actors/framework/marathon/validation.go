@@ -15,6 +15,7 @@ func (c Config) validate(p *problems, a *pb.App) {
 	validateMinRunningTime(p, a)
 	validatePriority(p, a)
 	validateScope(p, a)
+	validateCanary(p, a)
 	if isPod(a) {
 		c.validatePod(p, a)
 		return
@@ -37,6 +38,7 @@ func (c Config) validate(p *problems, a *pb.App) {
 	validateHealthChecks(p, a)
 	validateReadinessChecks(p, a)
 	validateCheck(p, a)
+	validateRelease(p, a)
 	if len(a.StoreUrls) > 0 {
 		p.add("/storeUrls", "is no longer supported; use 'fetch' to download artifacts")
 	}

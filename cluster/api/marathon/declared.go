@@ -35,6 +35,9 @@ func (g *Gateway) plan(w http.ResponseWriter, r *http.Request, _ []string) {
 	list := make([]object, len(planned.Changes))
 	for i, change := range planned.Changes {
 		list[i] = object{"after": declaredJSON(change.After), "same": change.Same, "restart": change.Restart, "replaced": change.Replaced, "unfinished": change.Unfinished}
+		if len(change.Releases) > 0 || change.Canaries > 0 {
+			list[i]["releases"], list[i]["canaries"] = append([]string{}, change.Releases...), change.Canaries
+		}
 		if change.Before != nil {
 			list[i]["before"], list[i]["versionInfo"] = declaredJSON(change.Before), objectOf(change.Before.GetVersionInfo())
 		}

@@ -107,6 +107,8 @@ var resources = map[string]handler{
 	"plugins":     (*Gateway).plugins,
 	"artifacts":   (*Gateway).artifacts,
 	"backup":      func(g *Gateway, w http.ResponseWriter, r *http.Request, _ []string) { g.SendBackup(w, r) },
+	"runs":        (*Gateway).runs,
+	"moves":       (*Gateway).moves,
 	"plan":        (*Gateway).plan,
 	"apply":       (*Gateway).apply,
 }

@@ -33,7 +33,7 @@ func objectOf(m proto.Message, always ...string) object {
 // definitionJSON returns an app's definition, from which clients can create the same app again. An empty list of ports
 // is included, because a missing list means one port.
 func definitionJSON(app *pb.App) object {
-	always := []string{"labels"}
+	always := []string{"labels", "release"} // An empty release differs from none.
 	if onHost(app) {
 		always = append(always, "portDefinitions")
 	}

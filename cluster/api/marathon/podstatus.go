@@ -38,7 +38,11 @@ func (g *Gateway) podStatus(w http.ResponseWriter, r *http.Request, id string) {
 
 // olderDefinitions returns previous definitions that instances of a pod may still use, by version.
 func rolloutJSON(rollout *pb.Rollout) object {
-	return object{"ready": rollout.GetReady(), "failures": rollout.GetFailures()}
+	shown := objectOf(rollout)
+	if rollout.GetPromotionAt() == "" {
+		delete(shown, "promotionAt")
+	}
+	return shown
 }
 
 func (g *Gateway) olderDefinitions(ctx context.Context, status *pb.AppStatus) map[string]*pb.App {

@@ -122,6 +122,14 @@ func valueJSON(of interface {
 
 // deployments handles /v2/deployments.
 func (g *Gateway) deployments(w http.ResponseWriter, r *http.Request, path []string) {
+	if len(path) == 2 && path[1] == "promote" {
+		g.promote(w, r, path[0])
+		return
+	}
+	if len(path) == 0 && flag(r, "aborted", false) {
+		g.aborts(w, r)
+		return
+	}
 	if len(path) == 0 {
 		if found, ok := gateway.Find[*pb.DeploymentsFound](g.API, w, r, &pb.FindDeployments{}); ok {
 			shown := objectsOf(found.Deployments, "affectedApps", "affectedPods", "currentActions")

@@ -65,7 +65,8 @@ func (g *Gateway) sendTasks(w http.ResponseWriter, r *http.Request, of *pb.FindA
 
 func (g *Gateway) killListed(w http.ResponseWriter, r *http.Request) {
 	var list struct {
-		IDs []string `json:"ids"`
+		IDs      []string `json:"ids"`
+		AgentIDs []string `json:"agentIds"` // only with replace
 	}
 	if !g.readInto(w, r, &list) {
 		return
@@ -75,6 +76,10 @@ func (g *Gateway) killListed(w http.ResponseWriter, r *http.Request) {
 			sendError(w, http.StatusBadRequest, "Invalid task id '"+id+"'. /v2/tasks lists the existing tasks")
 			return
 		}
+	}
+	if flag(r, "replace", false) {
+		g.replaceListed(w, r, list.IDs, list.AgentIDs)
+		return
 	}
 	g.kill(w, r, &pb.KillTasks{TaskIds: list.IDs}, func(killed []*pb.Task) any { return object{"tasks": tasksJSON(killed)} })
 }
@@ -114,6 +119,10 @@ func (g *Gateway) kill(w http.ResponseWriter, r *http.Request, call *pb.KillTask
 	call.Scale, call.Force, call.Wipe = flag(r, "scale", false), flag(r, "force", false), flag(r, "wipe", false)
 	if call.Scale && call.Wipe {
 		sendError(w, http.StatusBadRequest, "You cannot use scale and wipe at the same time.")
+		return
+	}
+	if flag(r, "replace", false) { // The client expects that the tasks keep running for now.
+		sendError(w, http.StatusBadRequest, "replace is only supported by POST /v2/tasks/delete")
 		return
 	}
 	if call.Scale {

@@ -37,7 +37,8 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 	if err := p.applyGroups(ctx, out, of(group), "enforceRole"); err != nil {
 		return err
 	}
-	all := []error{p.applyServices(ctx, out, of(app, pod)), p.applyGroups(ctx, out, of(group), "dependencies")}
+	paused, err := p.applyServices(ctx, out, of(app, pod))
+	all := []error{err, p.applyGroups(ctx, out, of(group), "dependencies")}
 	for _, c := range of(job) {
 		if ctx.Err() != nil {
 			all = append(all, notDone(c))
@@ -50,6 +51,10 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 	}
 	for _, c := range changes {
 		if c.Action != remove {
+			continue
+		}
+		if paused { // The old version may still need it.
+			fmt.Fprintln(out, c.title()+": not removed; apply the files again after the promotion")
 			continue
 		}
 		var err error
@@ -133,11 +138,11 @@ func (p planner) applyGroups(ctx context.Context, out io.Writer, changes []chang
 }
 
 // applyServices starts one deployment for each group of apps and pods that depend on each other, so that one whose
-// instances fail doesn't block the others.
-func (p planner) applyServices(ctx context.Context, out io.Writer, changes []change) error {
+// instances fail doesn't block the others. paused reports whether one of them waits for the promotion of canaries.
+func (p planner) applyServices(ctx context.Context, out io.Writer, changes []change) (paused bool, err error) {
 	var all []error
 	var printing sync.Mutex
-	finish := func(connected []change, err error) {
+	finish := func(connected []change, begun *apps.Change, err error) {
 		printing.Lock()
 		defer printing.Unlock()
 		if err != nil {
@@ -148,6 +153,8 @@ func (p planner) applyServices(ctx context.Context, out io.Writer, changes []cha
 			state := "running"
 			if p.marathon.IsDetached() {
 				state = "deploying"
+			} else if waits := begun.Paused(c.ID); waits != "" {
+				state, paused = waits, true
 			}
 			fmt.Fprintln(out, c.title()+": "+state)
 		}
@@ -157,21 +164,21 @@ func (p planner) applyServices(ctx context.Context, out io.Writer, changes []cha
 	waiting.SetLimit(awaited)
 	for _, connected := range groups {
 		if ctx.Err() != nil {
-			finish(connected, notDone(connected...))
+			finish(connected, nil, notDone(connected...))
 			continue
 		}
 		begun, err := p.marathon.Begin(ctx, out, toApply(connected), p.force)
 		if err != nil || p.marathon.IsDetached() {
-			finish(connected, err)
+			finish(connected, begun, err)
 			continue
 		}
 		waiting.Go(func() error {
-			finish(connected, p.marathon.Await(ctx, begun, len(groups)-1))
+			finish(connected, begun, p.marathon.Await(ctx, begun, len(groups)-1))
 			return nil
 		})
 	}
 	waiting.Wait()
-	return errors.Join(all...)
+	return paused, errors.Join(all...)
 }
 
 func toApply(changes []change) []apps.Definition {

@@ -242,6 +242,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 				c.Action = scale
 			}
 		}
+		c.Note = strings.TrimPrefix(strings.Join(append([]string{c.Note}, service.Gates(one.id)...), "; "), "; ")
 		changes = append(changes, c)
 	}
 	return changes, nil

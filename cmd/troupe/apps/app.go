@@ -33,6 +33,7 @@ Commands that change an app wait until the change is deployed, and show what it 
 	parent.AddCommand(
 		newAppRunCommand(), newAppListCommand(), newAppShowCommand(), newAppScaleCommand(),
 		newAppUpdateCommand(), newAppVersionsCommand(), newAppRollbackCommand(), newAppCancelCommand(), newAppLogsCommand(), newAppBlueGreenCommand(),
+		newAppPromoteCommand(), newAppRebalanceCommand(),
 		newAppChangeCommand("restart", "Replace all instances of an app", "POST", "/restart"),
 		newAppChangeCommand("delete", "Delete an app and stop its instances", "DELETE", ""),
 	)
@@ -138,7 +139,7 @@ func newAppShowCommand() *cobra.Command {
 	command.ValidArgsFunction = way.complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
-			app, err := way.appWith(ctx, args[0], embedScaling+"&embed=app.names")
+			app, err := way.appWith(ctx, args[0], embedScaling+"&embed=app.names&embed=app.rollout")
 			if err != nil {
 				return cli.Listed{}, err
 			}
@@ -156,6 +157,7 @@ func (a shownApp) print(out io.Writer, waits map[string]string) error {
 	if failure := a.LastTaskFailure; failure.State != "" {
 		fmt.Fprintf(out, "last failure, at %s on %s: %s %s\n", failure.Timestamp, cli.Printable(failure.Host), failure.State, cli.Printable(text.FirstLine(failure.Message)))
 	}
+	a.printRollout(out)
 	if len(a.Tasks) == 0 {
 		return nil
 	}
@@ -242,10 +244,11 @@ type appFields struct {
 	Version                               string
 	Names                                 shownNames // on request
 	LastTaskFailure                       struct{ Host, Message, State, TaskID, Timestamp, Version string }
-	Rollout                               struct{ Ready, Failures int } // of the instances of this version, on request
+	Rollout                               progress // on request
 	Tasks                                 []struct {
 		ID, State, Host, Version string
 		Ports                    []int
+		Canary, Leaving          bool
 		LocalVolumes             []any
 		HealthCheckResults       []struct {
 			Alive            bool
@@ -273,6 +276,8 @@ func (a shownApp) status(waits map[string]string) string {
 		}
 	}
 	switch {
+	case a.Rollout.isAtGate():
+		return cli.Printable(a.gate())
 	case waits[a.ID] != "":
 		return waits[a.ID]
 	case len(a.Deployments) > 0:

@@ -30,7 +30,7 @@ type marathonAddress struct {
 	quiet *bool // as force
 }
 
-var marathon = cli.Service{Flag: "marathon", Default: "127.0.0.1:8080", Sign: "/v2/info"}
+var marathon = cli.Marathon
 
 func defineMarathonPlace(set *flags.Set) marathonAddress {
 	return marathonAddress{Service: marathon.Define(set)}
@@ -80,8 +80,11 @@ func (p marathonAddress) report(command *cobra.Command, id string) error {
 	if *p.quiet {
 		return nil
 	}
-	app, err := p.app(command.Context(), id)
+	app, err := p.rolloutOf(command.Context(), id)
 	state := fmt.Sprintf("%s, %d of %d instances", app.status(nil), app.TasksRunning, app.Instances)
+	if app.Rollout.awaitsPromotion() {
+		state = app.status(nil) + ". " + promotionAdvice(app.ID)
+	}
 	if cli.IsNotFound(err) {
 		state, err = "deleted", nil
 	}

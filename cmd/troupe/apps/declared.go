@@ -52,6 +52,8 @@ type PlannedService struct {
 	Replaced      int            // number of existing instances that are replaced
 	Unfinished    bool           // An earlier change is incomplete.
 	VersionInfo   map[string]any // of the existing one
+	Releases      []string       // apps whose releases run first
+	Canaries      int
 }
 
 // Invalid is a mistake in one of the definitions.
@@ -166,7 +168,9 @@ func (d Declared) Begin(ctx context.Context, out io.Writer, definitions []Defini
 // Marathon continues their other changes in the deployment that replaces them.
 func (c *Change) fixes(locked *lockedError) bool {
 	for _, id := range locked.ids {
-		if !slices.ContainsFunc(c.rollouts, func(r *rollout) bool { return r.before.Rollout.Failures > 0 && r.before.has(id) }) {
+		if !slices.ContainsFunc(c.rollouts, func(r *rollout) bool {
+			return r.before.Rollout.Failures > 0 && !r.before.Rollout.isAtGate() && r.before.has(id)
+		}) {
 			return false
 		}
 	}
@@ -179,7 +183,9 @@ func (d Declared) Await(ctx context.Context, change *Change, others int) error {
 		r.others = others
 	}
 	r, err := awaitRollouts(ctx, change.rollouts)
-	if failed, is := errors.AsType[*rolloutFailure](err); is && failed.over {
+	if failed, is := errors.AsType[*rolloutFailure](err); is && failed.abort != nil {
+		return cli.NotRunning(change.concludeAbort(ctx, r, failed))
+	} else if is && failed.over {
 		return cli.NotRunning(r.conclude(ctx, failed))
 	} else if is {
 		return cli.NotRunning(errors.Join(r.conclude(ctx, failed), change.concludeOthers(ctx, r)))

@@ -15,7 +15,7 @@ func (r *rollout) read(ctx context.Context) (shownApp, error) {
 			Version string
 			Scaling struct{ Instances int }
 		}
-		Rollout            struct{ Ready, Failures int }
+		Rollout            progress
 		TerminationHistory []struct{ Message string }
 	}
 	if err := r.call(ctx, "GET", (&Definition{ID: r.id, Pod: true}).path()+"::status?embed=pod.rollout", nil, &status); err != nil {

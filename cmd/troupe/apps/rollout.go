@@ -74,11 +74,17 @@ func (f rollouts) rollOut(command *cobra.Command, method, id string, body any) e
 	if r.begun, err = r.begin(ctx, method, body); err != nil {
 		return err
 	}
-	if !*f.detach {
+	return r.finish(command)
+}
+
+// finish waits for a change that has begun, and prints its result.
+func (r *rollout) finish(command *cobra.Command) (err error) {
+	ctx := command.Context()
+	if !*r.detach {
 		err = r.await(ctx)
 	}
 	if err == nil {
-		return f.report(command, id)
+		return r.report(command, r.id)
 	}
 	failed, isFailure := errors.AsType[*rolloutFailure](err)
 	if !isFailure {
@@ -99,14 +105,15 @@ func (r *rollout) begin(ctx context.Context, method string, body any) (begunDepl
 
 // stuck reports whether the deployment in progress affects only this app, and makes no progress because its tasks fail.
 func (a shownApp) stuck(locked *lockedError) bool {
-	return a.Rollout.Failures > 0 && locked.isOwn()
+	return a.Rollout.Failures > 0 && !a.Rollout.isAtGate() && locked.isOwn()
 }
 
 // rolloutFailure is the reason why a change has not led to running instances.
 type rolloutFailure struct {
 	reason string
 	app    shownApp
-	over   bool // Another change has replaced this one.
+	over   bool   // Another change has replaced this one.
+	abort  *abort // set if Marathon has undone it
 }
 
 func (f *rolloutFailure) Error() string { return f.reason }
@@ -163,6 +170,12 @@ func follow(ctx context.Context, open []*rollout) (*rollout, error) {
 		r := open[max(0, slices.IndexFunc(open, func(r *rollout) bool { return reason(r) != "" }))] // The others wait for it.
 		status := cmp.Or(reason(r), fmt.Sprintf("%d old instances still running", r.old()))
 		doing.Store(new(fmt.Sprintf("%s: %d of %d new instances ready; %s", r.id, r.app.Rollout.Ready, r.app.Instances, cli.Printable(status))))
+		if gate := r.app.gate(); gate != "" {
+			if status = gate; reason(r) != "" && len(r.app.Rollout.Canaries) > 0 {
+				status += "; " + reason(r)
+			}
+			doing.Store(new(r.id + ": " + cli.Printable(status)))
+		}
 		if timeout > 0 && time.Since(since) > timeout {
 			return r, &rolloutFailure{reason: fmt.Sprintf("no progress for %v: %s", timeout, status), app: r.app}
 		}
@@ -175,7 +188,10 @@ func follow(ctx context.Context, open []*rollout) (*rollout, error) {
 // look reads the state of the app, and reports whether its instances have changed.
 func (r *rollout) look(ctx context.Context) (progressed bool, err error) {
 	ready, old := r.app.Rollout.Ready, r.old()
-	if r.app, err = r.read(ctx); cli.IsNotFound(err) {
+	r.app, err = r.read(ctx)
+	if aborted := r.aborted(ctx, cli.IsNotFound(err)); aborted != nil {
+		return false, aborted
+	} else if cli.IsNotFound(err) {
 		return false, &rolloutFailure{reason: "it was deleted meanwhile", over: true}
 	} else if err != nil {
 		return false, err
@@ -186,7 +202,7 @@ func (r *rollout) look(ctx context.Context) (progressed bool, err error) {
 		r.pull, r.pullRead = r.pullProgress(ctx), time.Now()
 	}
 	r.done, err = r.outcome(ctx, r.app)
-	return r.app.Rollout.Ready != ready || r.old() != old, err
+	return r.app.Rollout.Ready != ready || r.old() != old || r.app.Rollout.isBounded(), err
 }
 
 // old returns the number of running instances of other versions.
@@ -209,7 +225,7 @@ func (r *rollout) pullProgress(ctx context.Context) string {
 
 // outcome reports whether the change is complete, or why it has failed.
 func (r *rollout) outcome(ctx context.Context, app shownApp) (done bool, err error) {
-	if r.pod {
+	if r.pod && !app.Rollout.isAtGate() {
 		return r.podOutcome(app)
 	}
 	deploying := app.has(r.begun.DeploymentID)
@@ -218,6 +234,9 @@ func (r *rollout) outcome(ctx context.Context, app shownApp) (done bool, err err
 		if len(app.Deployments) > 0 {
 			r.begun.DeploymentID, deploying = app.Deployments[0].ID, true
 		}
+	}
+	if deploying && app.Rollout.isAtGate() { // Marathon aborts the deployment if the gate fails.
+		return app.Rollout.awaitsPromotion(), nil
 	}
 	failure := app.LastTaskFailure
 	hasFailed := failure.Version == r.begun.Version
@@ -268,6 +287,9 @@ func (r *rollout) failureText(app shownApp) string {
 // conclude rolls back if requested, and explains the failure: the last output, which instances still serve, and what to
 // do.
 func (r *rollout) conclude(ctx context.Context, failed *rolloutFailure) error {
+	if failed.abort != nil {
+		return r.explainAbort(ctx, failed)
+	}
 	explanation := r.id + ": " + failed.reason
 	if failed.over {
 		return errors.New(explanation)
@@ -286,6 +308,9 @@ func (r *rollout) conclude(ctx context.Context, failed *rolloutFailure) error {
 			return fmt.Errorf("%s\nRollback failed: %w", explanation, err)
 		}
 		return errors.New(explanation + "\n" + restored)
+	}
+	if failed.app.Rollout.isAtGate() {
+		return fmt.Errorf("%s\nThe deployment continues, and no old instance has stopped. To abort it: troupe app cancel %s", explanation, r.id)
 	}
 	serving, before := len(failed.app.running(r.begun.Version, false)), r.before.TasksRunning
 	switch {

@@ -79,6 +79,7 @@ func (p marathonAddress) explain(ctx context.Context, id string) (*explain.Expla
 	e := &explain.Explanation{About: "app", ID: app.ID, Name: app.ID, Summary: fmt.Sprintf("%d of %d instances are running.", app.TasksRunning, app.Instances), Reasons: []*explain.Reason{}}
 	app.explainUnreachable(e)
 	defer app.Scaling.explain(e)
+	defer app.explainRollout(e)
 	for _, item := range queue {
 		if item.App.ID == app.ID || item.Pod.ID == app.ID {
 			e.Summary = fmt.Sprintf("%d of %d instances are running, and %d %s to be launched.", app.TasksRunning, app.Instances, item.Count, map[bool]string{true: "waits", false: "wait"}[item.Count == 1])
@@ -94,7 +95,7 @@ func (p marathonAddress) explain(ctx context.Context, id string) (*explain.Expla
 		e.Because("starting", "the other instances are starting", "List them: troupe app show "+app.ID+". Then explain one: troupe why TASK")
 	case app.failedCheck() != "":
 		e.Because("unhealthy", "its health check fails: "+app.failedCheck(), "Check that it listens on the port of the health check. Show its output: troupe app logs "+app.ID)
-	case len(app.Deployments) > 0:
+	case len(app.Deployments) > 0 && !app.Rollout.isAtGate():
 		e.Because("deploying", "a deployment is in progress", "It ends when all instances are healthy.")
 	}
 	if failed, err := time.Parse(time.RFC3339, app.LastTaskFailure.Timestamp); err == nil && time.Since(failed) < recently {

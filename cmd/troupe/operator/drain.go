@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cmd/troupe/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -25,6 +26,9 @@ func newDrainCommand() *cobra.Command {
 		Long: `Drain agents: stop their tasks and make no new offers until they are reactivated. The command waits until all tasks have stopped; draining
 continues if it is interrupted.
 
+With --move, Marathon first replaces the instances of its apps on other agents, within the limits of each upgradeStrategy, and one-off
+commands and releases can finish. If an instance can't move, it keeps running, the agent stays deactivated, and the exit status is 6.
+
 With --mark_gone, agents that are disconnected or unreachable are removed at once. Their tasks and persistent volumes count as lost.`,
 		Args: cli.Arguments(1, cli.Any, "ids or hostnames of agents"),
 	}
@@ -34,14 +38,29 @@ With --mark_gone, agents that are disconnected or unreachable are removed at onc
 	gone := set.Bool("mark_gone", false, "permanently remove the agents from the cluster when they are drained")
 	detach := set.Bool("detach", false, "don't wait until the agents are drained")
 	all := set.Bool("all", false, "apply a hostname to all agents of that host")
-	cli.AtLeader(command, set, agentNames, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
+	move := set.Bool("move", false, "replace the instances of apps on other agents before they stop")
+	marathon, timeout := apps.DefineMarathons(set), apps.DefineMoveTimeout(set)
+	var cluster *cli.Cluster
+	cluster = cli.AtLeader(command, set, agentNames, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		ctx := command.Context()
+		switch {
+		case *move && *detach:
+			return cli.UsageError{Err: errors.New("--move and --detach can't be used together, because this command drains the agents after the moves")}
+		case !*move && set.Changed("timeout"):
+			return cli.UsageError{Err: errors.New("flag --timeout requires --move")}
+		}
 		chosen, absent, err := chooseToDrain(ctx, leader, args, *gone)
 		if err != nil {
 			return err
 		}
 		if err := checkUnambiguous(chosen, args); err != nil && !*all {
 			return err
+		}
+		if *move {
+			present := slices.DeleteFunc(slices.Clone(chosen), func(a *agent) bool { return absent[agentID(a)] })
+			if err := moveInstances(ctx, leader, marathon.In(cluster), present, *timeout); err != nil {
+				return err
+			}
 		}
 		for _, a := range chosen {
 			drain := &masterv1.Call_DrainAgent{AgentId: a.GetAgentInfo().GetId(), MarkGone: gone}

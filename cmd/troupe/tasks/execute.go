@@ -52,6 +52,8 @@ type executeFlags struct {
 	exitStatus *string
 	instances  *uint
 	detach     *bool
+	app        *string
+	marathon   cli.Service
 
 	upload upload
 }
@@ -65,7 +67,7 @@ const (
 
 func newExecuteCommand() *cobra.Command {
 	command := &cobra.Command{
-		Use:   "execute --name=NAME --command=COMMAND",
+		Use:   "execute --name=NAME --command=COMMAND | execute --app=ID -- PROGRAM [ARGUMENT...]",
 		Short: "Run a one-off task and show its status",
 		Long: `Run one task, several instances of it, or a task group, on the first agents with enough resources, and show status updates. The tasks
 are killed when this program exits. While no agent has enough resources, the reason is printed to standard error.
@@ -73,10 +75,19 @@ are killed when this program exits. While no agent has enough resources, the rea
 --exit_status selects the exit status:
   failure  1 if a task failed
   task     that of the command, or 128 plus the number of the signal that killed it
-  none     always 0, as with mesos-execute`,
+  none     always 0, as with mesos-execute
+
+With --app, Marathon runs the command with the image, variables, secrets, files, named volumes and networks of that app. This program prints
+the output and exits with the status of the command.`,
 		Example: `  troupe execute --name=hello --command='echo hello'   run a command and show its status
-  troupe execute --name=shell -it --command=bash       open a shell on any agent`,
-		Args: cli.NoArguments,
+  troupe execute --name=shell -it --command=bash       open a shell on any agent
+  troupe execute --app=/shop/web -it -- ./console      run a program with the settings of an app`,
+		Args: func(command *cobra.Command, args []string) error {
+			if command.Flags().Changed("app") {
+				return nil
+			}
+			return cli.NoArguments(command, args)
+		},
 	}
 	set := flags.On(command.Flags())
 	f := &executeFlags{
@@ -103,6 +114,9 @@ are killed when this program exits. While no agent has enough resources, the rea
 	flags.MessageVar(set, &f.taskGroup, "task_group", "TaskGroupInfo in JSON, or a file with it", "agent_id")
 	set.JSONFunc("env", "environment variables, as a JSON object", flags.Into(&f.environment, flags.Variables))
 	set.JSONFunc("labels", "labels of the task, as a JSON object", flags.Into(&f.labels, flags.Variables))
+	f.app = set.Text("app", "", "app of Marathon whose settings the command uses")
+	f.marathon = cli.Marathon.DefineAddress(set)
+	f.marathon.Cluster = cli.ClusterOf(set, f.master, f.way)
 	set.Section("Container")
 	f.containerizer = set.Text("containerizer", "mesos", "containerizer: mesos or docker")
 	f.dockerImage = set.Text("docker_image", "", "Docker image for the container")
@@ -131,7 +145,10 @@ are killed when this program exits. While no agent has enough resources, the rea
 		program:   set.Text("hadoop", "hadoop", "Hadoop client that uploads the package"),
 	}
 
-	command.RunE = func(command *cobra.Command, _ []string) error {
+	command.RunE = func(command *cobra.Command, args []string) error {
+		if set.Changed("app") {
+			return f.runWithApp(command, args)
+		}
 		return f.run(command)
 	}
 	return command

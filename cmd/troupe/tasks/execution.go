@@ -306,6 +306,9 @@ type terminalSession struct {
 	stop   context.CancelFunc
 }
 
+// echoInterval is the time between reads of a terminal's output. Users wait for the echo of each character.
+const echoInterval = 30 * time.Millisecond
+
 // newDialogue connects the terminal to the only task of a job.
 func newDialogue(ctx context.Context, way cli.Access, e *Execution) (*terminalSession, error) {
 	switch {
@@ -318,7 +321,7 @@ func newDialogue(ctx context.Context, way cli.Access, e *Execution) (*terminalSe
 	}
 	c := &terminalSession{way: way, output: outputOverHTTP(ctx, way, false)}
 	c.ctx, c.stop = context.WithCancel(ctx)
-	c.output.Interval = 30 * time.Millisecond // Users wait for the echo of each character.
+	c.output.Interval = echoInterval
 	e.Quiet, e.Watch = true, c.watch
 	return c, nil
 }

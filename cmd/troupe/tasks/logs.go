@@ -156,19 +156,29 @@ func (l *Logs) Print(ctx context.Context, leader cli.Endpoint, framework, id, la
 
 // LastWords returns the last lines of a task's error output, as far as they are still available.
 func LastWords(ctx context.Context, leader cli.Endpoint, framework, id string, lines int) []string {
+	return lastLines(ctx, leader, framework, id, lines, "stderr")
+}
+
+// LastOutput is like LastWords, but begins with the last lines of the standard output.
+func LastOutput(ctx context.Context, leader cli.Endpoint, id string, lines int) []string {
+	return lastLines(ctx, leader, "", id, lines, "stdout", "stderr")
+}
+
+func lastLines(ctx context.Context, leader cli.Endpoint, framework, id string, lines int, files ...string) (last []string) {
 	ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
 	defer cancel()
 	box, err := findSandbox(ctx, leader, framework, id)
 	if err != nil {
 		return nil
 	}
-	var words strings.Builder
-	log := output{agent: box.agent, file: path.Join(box.directory, "stderr"), lines: lines}
-	err = log.copyTo(ctx, &words)
-	if err != nil || ctx.Err() != nil || words.Len() == 0 {
-		return nil
+	for _, name := range files {
+		var words strings.Builder
+		log := output{agent: box.agent, file: path.Join(box.directory, name), lines: lines}
+		if log.copyTo(ctx, &words) == nil && ctx.Err() == nil && words.Len() > 0 {
+			last = append(last, strings.Split(strings.TrimSuffix(words.String(), "\n"), "\n")...)
+		}
 	}
-	return strings.Split(strings.TrimSuffix(words.String(), "\n"), "\n")
+	return last
 }
 
 // exclusive is one of several writers for the same terminal.

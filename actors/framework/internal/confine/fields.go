@@ -10,7 +10,7 @@ var fields = map[protoreflect.FullName]struct{ allowed, excluded string }{
 		allowed: `id cmd args user env instances cpus mem disk gpus constraints backoffSeconds backoffFactor maxLaunchDelaySeconds
 			container healthChecks dependencies portDefinitions requirePorts networks upgradeStrategy labels acceptedResourceRoles role
 			killSelection unreachableStrategy taskKillGracePeriodSeconds tty version versionInfo readinessChecks check resourceLimits
-			secrets residency rules confined everyAgent autoscale priority`,
+			secrets residency rules confined everyAgent autoscale priority release`,
 		excluded: "executor executorResources fetch pod ports uris ipAddress storeUrls",
 	},
 	"troupe.marathon.Autoscale":        {allowed: "min max cpus mem url perInstance"},
@@ -30,7 +30,9 @@ var fields = map[protoreflect.FullName]struct{ allowed, excluded string }{
 	"troupe.marathon.ResourceLimits":   {allowed: "cpus mem"},
 	"troupe.marathon.ShellOrArguments": {allowed: "shell argv"},
 	"troupe.marathon.TcpCheck":         {allowed: "portIndex", excluded: "port endpoint"},
-	"troupe.marathon.UpgradeStrategy":  {allowed: "minimumHealthCapacity maximumOverCapacity"},
+	"troupe.marathon.UpgradeStrategy":  {allowed: "minimumHealthCapacity maximumOverCapacity canary"},
+	"troupe.marathon.Canary":           {allowed: "instances promoteAfterSeconds"},
+	"troupe.marathon.Release":          {allowed: "cmd args timeoutSeconds"},
 	"troupe.marathon.VersionInfo":      {allowed: "lastScalingAt lastConfigChangeAt appliedInstances"},
 	"troupe.marathon.Volume":           {allowed: "containerPath hostPath mode persistent secret content file permissions", excluded: "external"},
 	"troupe.marathon.HealthCheck": {

@@ -1,0 +1,95 @@
+package marathon
+
+import (
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/rights"
+)
+
+// Release and canary steps are gates: the versions that a deployment would start after one are untried until their own
+// step begins. Two rules keep an untried version from running, however the deployment ends:
+//
+//   - A change that is based on an untried version, such as scaling it, gets the gates again (isNewVersion).
+//   - If the deployment ends early and no change continues it, the app gets its running version back (undo).
+
+// isUntried reports whether a stored definition was planned after a gate and has never been the running one.
+func (m *Marathon) isUntried(definition *pb.App) bool {
+	record := m.past.Get(definition.GetId())
+	if a := m.apps.Get(definition.GetId()); a != nil {
+		record = a.record
+	}
+	return slices.Contains(record.GetUntried(), definition.GetVersion())
+}
+
+// isNewVersion reports whether a change starts a configuration that has to pass the app's gates. Scaling, restarts and
+// rollbacks don't. Their definitions are copies of stored ones, or equal to the running one.
+func (m *Marathon) isNewVersion(c change) bool {
+	if c.unchanged() || c.after.Version != nil && !m.isUntried(c.after) {
+		return false
+	}
+	running := m.running(c.id)
+	return running == nil || !sameConfiguration(running, c.after)
+}
+
+// running returns the definition of an app's new tasks; nil if there is none.
+func (m *Marathon) running(id string) *pb.App {
+	if a := m.apps.Get(id); a != nil {
+		return a.current()
+	}
+	return nil
+}
+
+// markUntried marks the versions that a deployment starts after its first gate.
+func (m *Marathon) markUntried(d *pb.Deployment) {
+	first := slices.IndexFunc(d.Steps, func(step *pb.Step) bool { return isGate(step.Actions[0]) })
+	if first < 0 {
+		return
+	}
+	for _, step := range d.Steps[first:] {
+		for _, action := range step.Actions {
+			a := m.apps.Get(action.GetApp())
+			if !moves(action) || m.isUntried(a.definition()) || a.definition().GetVersion() == a.record.GetRunning() {
+				continue
+			}
+			stored := slices.DeleteFunc(a.record.Untried, func(version string) bool { return a.at(version) == nil })
+			a.record.Untried = append(stored, a.definition().GetVersion())
+			m.keep(a)
+		}
+	}
+}
+
+// abort ends a deployment whose release or canary has failed.
+func (m *Marathon) abort(s *framework.Session, d *deployment, failure *pb.Abort) {
+	s.Log().Warn().Str("deployment", d.id()).Str("reason", failure.GetReason()).Msg("deployment aborted")
+	m.count("deployments.aborted.counter")
+	m.dismiss(s, d, failure, nil)
+}
+
+// undo makes the running version of an app its latest definition again. A new app is deleted.
+func (m *Marathon) undo(s *framework.Session, a *app, why *pb.Abort) {
+	previous := a.current()
+	c := change{id: a.id(), before: a.definition(), after: proto.CloneOf(previous)}
+	m.apply(c, m.version(s))
+	if previous != nil {
+		c.after.VersionInfo = previous.VersionInfo // The file that has failed doesn't count as applied.
+	}
+	a.record.Abort = why
+}
+
+// aborts returns the reasons why apps were not updated, as far as the sender of the request may see them.
+func (m *Marathon) aborts() []*pb.Abort {
+	var all []*pb.Abort
+	seen := map[string]bool{}
+	for _, record := range m.histories("/") {
+		if abort := record.Abort; abort != nil && !seen[abort.GetDeploymentId()] && m.rights().Level(record.GetId()) >= rights.Viewer {
+			all, seen[abort.GetDeploymentId()] = append(all, abort), true
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *pb.Abort) int { return strings.Compare(a.GetTimestamp(), b.GetTimestamp()) })
+	return all
+}

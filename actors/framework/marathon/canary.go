@@ -1,0 +1,243 @@
+package marathon
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/rights"
+)
+
+// The canary step of a deployment starts additional instances of an app's new version, while the old version remains the
+// current one. All canaries of a step are promoted together, which ends the step. They are regular instances afterward.
+
+func validateCanary(p *problems, a *pb.App) {
+	const at = "/upgradeStrategy/canary"
+	canary := a.GetUpgradeStrategy().GetCanary()
+	switch {
+	case canary == nil:
+		return
+	case isPod(a):
+		p.add("/scheduling/upgrade/canary", "pods can't have canaries")
+	case isPinned(a):
+		p.add(at, "an app with a persistent or exclusive volume can't have canaries, because they couldn't use its data")
+	case a.Labels[single] == "true":
+		p.add(at, "an app with the label %s can't have additional instances", single)
+	}
+	if canary.Instances != nil && canary.GetInstances() < 1 {
+		p.add(at+"/instances", "expected 1 or more, not %d", canary.GetInstances())
+	}
+	if !(canary.GetPromoteAfterSeconds() >= 0) {
+		p.add(at+"/promoteAfterSeconds", "expected 0 or more, not %v", canary.GetPromoteAfterSeconds())
+	}
+}
+
+// canariesOf returns the number of canaries for a definition. The update keeps all of them.
+func canariesOf(a *pb.App) int32 {
+	if canary := a.GetUpgradeStrategy().GetCanary(); canary != nil {
+		return min(cmp.Or(canary.GetInstances(), 1), a.GetInstances())
+	}
+	return 0
+}
+
+// needsCanaries reports whether a change replaces instances with a version that canaries try first.
+func (m *Marathon) needsCanaries(c change) bool {
+	return canariesOf(c.after) > 0 && m.running(c.id).GetInstances() > 0 && m.isNewVersion(c)
+}
+
+// isInCanaryStep reports whether the current step of a deployment tries canaries. Steps don't mix such actions with others.
+func (d *deployment) isInCanaryStep() bool {
+	actions := d.record.GetDeployment().GetCurrentActions()
+	return len(actions) > 0 && actions[0].GetAction() == canaryApplication
+}
+
+// canaryDeployment returns the deployment that currently tries canaries of an app; nil if there is none.
+func (m *Marathon) canaryDeployment(id string) *deployment {
+	if d := m.locks[id]; d != nil && d.actions[id].GetAction() == canaryApplication {
+		return d
+	}
+	return nil
+}
+
+// isCanaryOf reports whether the instance is a canary of this definition.
+func (i *instance) isCanaryOf(definition *pb.App) bool {
+	return i.record.GetCanary() && i.made.version == definition.GetVersion()
+}
+
+// balanceCanaries launches or kills the canaries of an app, and returns its other instances.
+func (m *Marathon) balanceCanaries(s *framework.Session, a *app) []*instance {
+	d, missing := m.canaryDeployment(a.id()), 0
+	if d != nil {
+		missing = int(canariesOf(a.definition()))
+		m.dirtyDeployments.Set(d.id(), true)
+	}
+	var regular []*instance
+	for _, i := range slices.Clone(a.instances) {
+		switch wanted := d != nil && i.isCanaryOf(a.definition()); {
+		case !i.record.GetCanary():
+			regular = append(regular, i)
+		case wanted && i.hasFailedCheck():
+			d.failCanary(i, "became unhealthy: "+i.whyNotHealthy())
+		case i.record.GetKilling():
+		case wanted && missing > 0 && !i.record.GetInactive() && i.record.GetLeaving() == nil:
+			missing--
+		default:
+			m.decommission(s, i)
+		}
+	}
+	a.hasCanaries = d != nil || len(regular) < len(a.instances)
+	if a.canaries == nil || a.canaries.standIn.queue.missing != missing || a.canaries.standIn.current().GetVersion() != a.definition().GetVersion() || missing == 0 {
+		m.withdraw(&a.canaries)
+		if missing > 0 {
+			a.canaries = m.request(s, &extra{key: a.id()}, a.definition(), missing)
+		}
+	}
+	return regular
+}
+
+// hasFailedCheck reports whether a health check fails that has succeeded before, or has failed so often that the instance
+// is killed.
+func (i *instance) hasFailedCheck() bool {
+	for _, result := range i.record.GetHealth() { // any order: this checks whether one exists
+		if result.GetConsecutiveFailures() > 0 && (result.GetFirstSuccess() != "" || i.record.GetKilling()) {
+			return true
+		}
+	}
+	return false
+}
+
+func (m *Marathon) launchCanary(s *framework.Session, standIn *app, offer *mesos.Offer, found share) *mesos.TaskInfo {
+	a := m.apps.Get(standIn.id())
+	i := m.newInstance(s, standIn, offer, found.ports, taskSuffix)
+	i.app, i.change().Canary = a, new(true)
+	m.add(a, i)
+	m.keepInstance(i)
+	m.markDirty(a.id())
+	standIn.instances = a.instances
+	return m.taskOf(standIn, i, offer, found.taken, found.ports)
+}
+
+// canaryEnded handles a canary whose task has ended by itself. One that was never launched is replaced.
+func (m *Marathon) canaryEnded(i *instance, status *mesos.TaskStatus) {
+	if d := m.canaryDeployment(i.app.id()); d != nil && i.isCanaryOf(i.app.definition()) && !i.wasNotLaunched(status) {
+		d.failCanary(i, "ended: "+cmp.Or(status.GetMessage(), status.GetState().String()))
+	}
+}
+
+// failCanary makes the deployment abort before the turn ends.
+func (d *deployment) failCanary(i *instance, how string) {
+	if d.failure == nil {
+		d.failure = &pb.Abort{AppId: new(i.app.id()), TaskId: new(i.taskID), Reason: new("a canary of " + i.app.id() + " " + how)}
+	}
+}
+
+// keepCanaries makes the canaries of the app's current version regular instances.
+func (m *Marathon) keepCanaries(a *app) {
+	for _, i := range a.instances {
+		if i.isCanaryOf(a.current()) {
+			i.record.Canary = nil
+			m.keepInstance(i)
+		}
+	}
+}
+
+// canaryStatuses returns the progress of the apps in a canary step, and whether all their canaries are ready.
+func (m *Marathon) canaryStatuses(d *deployment) (statuses []*pb.CanaryStatus, ready bool) {
+	ready = true
+	for _, action := range d.record.GetDeployment().GetCurrentActions() {
+		a := m.apps.Get(action.GetApp())
+		status := &pb.CanaryStatus{AppId: a.id(), Instances: canariesOf(a.definition())}
+		for _, i := range a.instances {
+			if i.isCanaryOf(a.definition()) && i.ready() {
+				status.Ready++
+			}
+		}
+		statuses, ready = append(statuses, status), ready && status.Ready >= status.Instances
+	}
+	return statuses, ready
+}
+
+// promotionDelay returns how long the canaries of the current step must be ready. automatic is false if one of their apps
+// waits for a client.
+func (m *Marathon) promotionDelay(d *deployment) (delay time.Duration, automatic bool) {
+	for _, action := range d.record.GetDeployment().GetCurrentActions() {
+		canary := m.apps.Get(action.GetApp()).definition().GetUpgradeStrategy().GetCanary()
+		if canary.PromoteAfterSeconds == nil {
+			return 0, false
+		}
+		delay = max(delay, seconds(canary.GetPromoteAfterSeconds()))
+	}
+	return delay, true
+}
+
+// watchCanaries records since when all canaries of the current step are ready, and schedules their promotion.
+func (m *Marathon) watchCanaries(s *framework.Session, d *deployment) {
+	_, ready := m.canaryStatuses(d)
+	delay, automatic := m.promotionDelay(d)
+	switch since := parseMoment(d.record.GetCanariesReadyAt()); {
+	case !ready:
+		m.stopPromotion(s, d)
+		return
+	case since == 0:
+		d.record.CanariesReadyAt = new(timestamp(s))
+		m.journal.Keep(keyDeployment+d.id(), d.record)
+		m.sendCanaryEvents(s, "canary_ready_event", d)
+	default: // They may have failed while no instance was leading.
+		delay = max(remaining(s, delay, since), reconciliationTime)
+	}
+	if automatic && d.promotion == 0 {
+		d.promotion = s.After(delay, &pb.PromotionDue{DeploymentId: d.id()})
+	}
+}
+
+func (m *Marathon) stopPromotion(s *framework.Session, d *deployment) {
+	if d.promotion != 0 {
+		s.Cancel(d.promotion)
+		d.promotion = 0
+	}
+	if d.record.CanariesReadyAt != nil {
+		d.record.CanariesReadyAt = nil
+		m.journal.Keep(keyDeployment+d.id(), d.record)
+	}
+}
+
+func (m *Marathon) promotionDue(s *framework.Session, msg *pb.PromotionDue) {
+	if d := m.deployments.Get(msg.DeploymentId); d != nil && d.promotion != 0 {
+		m.promote(s, d)
+	}
+}
+
+func (m *Marathon) promoteDeployment(s *framework.Session, msg *pb.PromoteDeployment) {
+	d := m.deployments.Get(msg.Id)
+	if d == nil {
+		s.Reply(refuse(notFound, "DeploymentPlan %s does not exist", msg.Id))
+		return
+	}
+	switch refused := m.require(rights.Deployer, affected(d.record)...); {
+	case refused != nil:
+		s.Reply(refused)
+	case !d.isInCanaryStep():
+		s.Reply(refuse(conflict, "The deployment %s has no canaries that wait for promotion", msg.Id))
+	case d.record.CanariesReadyAt == nil && !msg.Force:
+		s.Reply(refuse(conflict, "The canaries of the deployment %s aren't ready yet; wait, or promote them with force", msg.Id))
+	default:
+		m.promote(s, d)
+		m.journal.Answer(s, &pb.AppsChanged{DeploymentId: d.id(), Version: d.record.GetDeployment().GetVersion()})
+	}
+}
+
+func (m *Marathon) promote(s *framework.Session, d *deployment) {
+	m.stopPromotion(s, d)
+	m.count("canaries.promoted.counter")
+	m.sendCanaryEvents(s, "canary_promoted_event", d)
+	m.finishStep(s, d)
+}
+
+func (m *Marathon) sendCanaryEvents(s *framework.Session, kind string, d *deployment) {
+	for _, action := range d.record.GetDeployment().GetCurrentActions() {
+		m.sendEvent(s, kind, &pb.Event{Id: new(d.id()), AppId: action.App, Version: m.apps.Get(action.GetApp()).definition().Version})
+	}
+}

@@ -1,0 +1,124 @@
+package marathon
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+// This file shows releases, canaries and moves to clients.
+
+// rollout returns the progress of an app and of its deployment.
+func (m *Marathon) rollout(a *app) *pb.Rollout {
+	rollout := &pb.Rollout{Ready: a.readyInstances(), Failures: a.record.GetFailures(), Abort: a.record.Abort}
+	d := m.locks[a.id()]
+	if d == nil {
+		return rollout
+	}
+	for _, id := range sortedKeys(d.releases) {
+		if r := d.releases[id]; !r.hasResult() && m.rights().Level(id) >= rights.Viewer {
+			rollout.Releases = append(rollout.Releases, m.shownRun(r))
+		}
+	}
+	if d.isInCanaryStep() {
+		statuses, _ := m.canaryStatuses(d)
+		for _, status := range statuses {
+			if m.rights().Level(status.AppId) >= rights.Viewer {
+				rollout.Canaries = append(rollout.Canaries, status)
+			}
+		}
+		if delay, automatic := m.promotionDelay(d); automatic && d.record.CanariesReadyAt != nil {
+			rollout.PromotionAt = timeText(parseMoment(d.record.GetCanariesReadyAt()).time().Add(delay))
+		}
+	}
+	return rollout
+}
+
+// addPlannedGates adds the releases and canaries to the planned changes.
+func (m *Marathon) addPlannedGates(planned []*pb.PlannedChange, changes []change) {
+	prerequisites, releases := m.prerequisites(changes, graphOf(changes, m.groups)), map[string][]string{}
+	for _, id := range sortedKeys(prerequisites) {
+		releases[prerequisites[id]] = append(releases[prerequisites[id]], id)
+	}
+	for n, c := range changes {
+		if planned[n].Releases = releases[c.id]; prerequisites[c.id] == "" && m.needsRelease(c) {
+			planned[n].Releases = append(planned[n].Releases, c.id)
+		}
+		if m.needsCanaries(c) {
+			planned[n].Canaries = canariesOf(c.after)
+		}
+	}
+}
+
+// noSuchApp is like noSuch, but explains why a new app has disappeared.
+func (m *Marathon) noSuchApp(id string, pod bool) *pb.Refused {
+	refused, record := noSuch(id, pod), m.past.Get(id)
+	if abort := record.GetAbort(); abort != nil && m.rights().Level(id) >= rights.Viewer {
+		refused.Message += "; it was not created, because " + abort.GetReason()
+	}
+	return refused
+}
+
+// gateTrouble returns the problem of an app whose deployment waits at a gate; nil if the gate makes progress by itself.
+func (m *Marathon) gateTrouble(s *framework.Session, d *deployment, a *app) *trouble.Trouble {
+	id := a.id()
+	request, what := a.canaries, "a canary"
+	if r := d.releases[id]; d.actions[id].GetAction() == releaseApplication {
+		request, what = r.request, "the release"
+		if other := m.releaseInTheWay(r); other != nil && other.hasResult() && s.Now().Sub(parseMoment(other.record.Run.EndedAt).time()) > usualWait {
+			return &trouble.Trouble{
+				Kind: "deployment_waits", Severity: trouble.Severity_WARNING, Since: inSeconds(parseMoment(r.record.Run.CreatedAt).time()),
+				Text: "the release of app " + id + " is waiting: " + m.waitReason(r), Next: "troupe why " + id,
+			}
+		}
+	}
+	if request != nil && s.Now().Sub(request.standIn.queue.since) > usualWait {
+		waits := request.standIn.waitTrouble()
+		waits.Severity, waits.Text = trouble.Severity_WARNING, what+" of "+waits.Text
+		return waits
+	}
+	since, _ := time.Parse(timeFormat, d.record.GetCanariesReadyAt())
+	if since.IsZero() || d.promotion != 0 {
+		return nil
+	}
+	return &trouble.Trouble{
+		Kind: "deployment_waits", Severity: trouble.Severity_NOTICE, Since: inSeconds(since),
+		Text: fmt.Sprintf("the canaries of app %s are ready and not promoted", id), Next: "troupe app promote " + id,
+	}
+}
+
+// addRolloutGauges adds the gauges of the features that are or were in use, so that other clusters have only Marathon's
+// metrics.
+func (m *Marathon) addRolloutGauges(gauges map[string]int64) {
+	var runs, canaries, leaving int64
+	for r := range m.runs.Values() {
+		if !r.isOver() {
+			runs++
+		}
+	}
+	for _, a := range m.apps {
+		if !a.hasCanaries && a.leaving == nil {
+			continue
+		}
+		for _, i := range a.instances {
+			if i.record.GetCanary() {
+				canaries++
+			}
+			if i.record.GetLeaving() != nil {
+				leaving++
+			}
+		}
+	}
+	add := func(gauge string, value int64, counter string) {
+		if value > 0 || m.counts[counter] > 0 {
+			gauges[gauge] = value
+		}
+	}
+	add("runs.active.gauge", runs, "runs.started.counter")
+	add("instances.canary.gauge", canaries, "canaries.started.counter")
+	add("instances.leaving.gauge", leaving, "instances.moved.counter")
+}

@@ -1,0 +1,144 @@
+package marathon
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/rights"
+)
+
+// The release step of a deployment runs a command with the new version of an app before any instance has that version.
+
+// defaultReleaseTimeout is in seconds.
+const defaultReleaseTimeout = 1800
+
+func validateRelease(p *problems, a *pb.App) {
+	release := a.GetRelease()
+	if release == nil {
+		return
+	}
+	validateRunCommand(p, "/release", release.Cmd, release.Args)
+	if runsItself(a) && (a.GetInstances() > 0 || a.GetEveryAgent() || a.Autoscale != nil) {
+		p.add("/release", "expected cmd or args; only an app with 0 instances runs its own command as the release")
+	}
+	if release.TimeoutSeconds != nil && !(release.GetTimeoutSeconds() > 0) {
+		p.add("/release/timeoutSeconds", "expected more than 0, not %v", release.GetTimeoutSeconds())
+	}
+}
+
+func validateRunCommand(p *problems, at string, cmd *string, args []string) {
+	switch {
+	case cmd == nil:
+	case len(args) > 0:
+		p.add(at+"/args", "cmd and args can't be used together")
+	case strings.TrimSpace(*cmd) == "":
+		p.add(at+"/cmd", "must not be empty")
+	}
+}
+
+// runsItself reports whether an app consists only of its release. It is then a prerequisite of the apps that depend on
+// it, and runs before each of their new versions.
+func runsItself(a *pb.App) bool {
+	return a.GetRelease() != nil && a.Release.Cmd == nil && len(a.Release.Args) == 0
+}
+
+// prerequisites returns the apps that run because an app that depends on them gets a new version, each with the ID of the
+// first such app. It adds their definitions to the graph. The deployment doesn't lock them, so several deployments may run
+// one of them, one after the other.
+func (m *Marathon) prerequisites(changes []change, g *graph) map[string]string {
+	found, deleted := map[string]string{}, map[string]bool{}
+	for _, c := range changes {
+		if c.after == nil {
+			deleted[c.id] = true
+		}
+	}
+	var visit func(id string, c change)
+	visit = func(id string, c change) {
+		for _, dependency := range g.direct(id) {
+			members := append([]string{dependency}, g.members(dependency)...)
+			for a := range m.apps.Below(dependency) {
+				members = append(members, a.id())
+			}
+			for _, member := range members {
+				definition := cmp.Or(g.apps[member], m.apps.Get(member).definition())
+				if runsItself(definition) && !deleted[member] && found[member] == "" && m.isNewVersion(c) {
+					found[member], g.apps[member] = c.id, definition
+					visit(member, c)
+				}
+			}
+		}
+	}
+	for _, c := range changes {
+		if c.after != nil {
+			visit(c.id, c)
+		}
+	}
+	return found
+}
+
+// needsRelease reports whether a change runs the app's own release.
+func (m *Marathon) needsRelease(c change) bool {
+	return c.after.GetRelease() != nil && m.isNewVersion(c)
+}
+
+// authorizePrerequisites refuses changes that would run an app which the sender may not deploy.
+func (m *Marathon) authorizePrerequisites(changes []change, groups map[string]*pb.GroupRecord) *pb.Refused {
+	if m.rights().Level("/") >= rights.Deployer {
+		return nil
+	}
+	return m.require(rights.Deployer, sortedKeys(m.prerequisites(changes, graphOf(changes, groups)))...)
+}
+
+// startRelease starts the release of an app for the current step.
+func (m *Marathon) startRelease(s *framework.Session, d *deployment, id string) {
+	definition := m.apps.Get(id).definition()
+	release := definition.GetRelease()
+	if release == nil || d.releases[id] != nil { // A prerequisite may have been changed since the deployment was planned.
+		return
+	}
+	d.releases[id] = m.addRun(s, runDefinition(definition, release.GetCmd(), release.Args), &pb.Run{
+		DeploymentId: d.id(), TimeoutSeconds: cmp.Or(release.GetTimeoutSeconds(), defaultReleaseTimeout),
+	})
+}
+
+// failedRelease returns the reason to abort a deployment if a release of its current step has failed.
+func (d *deployment) failedRelease() *pb.Abort {
+	if len(d.releases) == 0 {
+		return nil
+	}
+	for _, action := range d.record.GetDeployment().GetCurrentActions() {
+		if r := d.releases[action.GetApp()]; r != nil && action.GetAction() == releaseApplication && r.record.Run.State == runFailed {
+			of := r.record.Run
+			return &pb.Abort{AppId: new(of.AppId), TaskId: textOf(of.TaskId), Reason: new("the release of " + of.AppId + " failed: " + of.Message)}
+		}
+	}
+	return nil
+}
+
+// handOverReleases gives the releases of replaced deployments to the next one if it would only repeat them. Scaling an
+// app, or fixing another one, then doesn't interrupt a migration.
+func (m *Marathon) handOverReleases(replaced []*deployment, next *pb.Deployment, changes []change) map[string]*run {
+	taken := map[string]*run{}
+	for _, d := range replaced {
+		for _, id := range sortedKeys(d.releases) {
+			r, a := d.releases[id], m.apps.Get(id)
+			if r.record.Run.State == runFailed || a.definition() == nil || !hasAction(next.Steps, releaseApplication, id) || taken[id] != nil {
+				continue
+			}
+			after := a.definition()
+			if at := slices.IndexFunc(changes, func(c change) bool { return c.id == id }); at >= 0 {
+				after = changes[at].after
+			}
+			// A finished prerequisite runs again for the next version of the apps that depend on it.
+			if ran := a.at(r.record.Run.Version); ran != nil && sameDefinition(ran, after) && !(runsItself(after) && r.hasResult()) {
+				delete(d.releases, id)
+				taken[id], r.record.Run.DeploymentId = r, next.GetId()
+				m.journal.Keep(keyRun+r.id(), r.record)
+			}
+		}
+	}
+	return taken
+}

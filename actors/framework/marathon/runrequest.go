@@ -1,0 +1,150 @@
+package marathon
+
+import (
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/structpb"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/version"
+)
+
+// This file handles the requests of /v2/runs.
+
+// maxOneOffs limits the unfinished one-off commands of one app.
+const maxOneOffs = 100
+
+func (m *Marathon) startRun(s *framework.Session, msg *pb.StartRun) {
+	definition, refused := m.oneOffDefinition(msg)
+	if refused != nil {
+		s.Reply(refused)
+		return
+	}
+	m.answerWithRun(s, m.addRun(s, definition, &pb.Run{TimeoutSeconds: msg.TimeoutSeconds, Detached: msg.Detached}))
+}
+
+// oneOffDefinition returns the definition for a one-off command, or the reason why it can't run.
+func (m *Marathon) oneOffDefinition(msg *pb.StartRun) (*pb.App, *pb.Refused) {
+	id := appid.Absolute(msg.AppId)
+	if refused := m.require(rights.Deployer, id); refused != nil {
+		return nil, refused
+	}
+	a := m.apps.Get(id)
+	switch {
+	case a.definition() == nil || isPod(a.definition()):
+		return nil, noSuch(id, false)
+	case a.current() == nil:
+		return nil, refuse(conflict, "App '%s' has no released version yet; wait for its deployment", id)
+	case !a.current().GetConfined() && m.rights().Level("/") < rights.Admin:
+		return nil, refuse(forbidden, "Not authorized: %s is not confined, so only an admin of / can run commands with its settings", id)
+	case m.oneOffsOf(id) >= maxOneOffs:
+		return nil, refuse(conflict, "App '%s' already has %d unfinished one-off commands, which is the limit; /v2/runs lists them", id, maxOneOffs)
+	}
+	definition := runDefinition(a.current(), msg.Cmd, msg.Args)
+	if msg.Tty {
+		definition.Tty = new(true)
+	}
+	if definition.Env == nil && len(msg.Env) > 0 {
+		definition.Env = map[string]*structpb.Value{}
+	}
+	for name, value := range msg.Env { // any order: the result is a map
+		definition.Env[name] = structpb.NewStringValue(value)
+	}
+	p := &problems{}
+	validateRunCommand(p, "", textOf(msg.Cmd), msg.Args)
+	validateEnvironment(p, definition)
+	if !(msg.TimeoutSeconds >= 0) {
+		p.add("/timeoutSeconds", "expected 0 or more, not %v", msg.TimeoutSeconds)
+	}
+	if refused := p.refusal(); refused != nil {
+		return nil, refused
+	}
+	return definition, m.checkUpgraded(version.Runs)
+}
+
+func (m *Marathon) oneOffsOf(id string) (n int) {
+	for r := range m.runs.Values() {
+		if r.record.Run.AppId == id && !r.isRelease() && !r.isOver() {
+			n++
+		}
+	}
+	return n
+}
+
+// checkUpgraded refuses a request until all servers support its feature.
+func (m *Marathon) checkUpgraded(feature version.Feature) *pb.Refused {
+	if m.versions == nil {
+		return nil
+	}
+	if err := feature.Check(m.versions); err != nil {
+		return refuse(invalid, "%v", err)
+	}
+	return nil
+}
+
+// requestedRun returns a run if it exists and the sender has the level for its app. Otherwise it responds with an error.
+func (m *Marathon) requestedRun(s *framework.Session, id string, level rights.Level) *run {
+	r := m.runs.Get(id)
+	if r == nil || m.rights().Level(r.record.Run.AppId) < rights.Viewer {
+		s.Reply(refuse(notFound, "Run '%s' does not exist", id))
+		return nil
+	}
+	if refused := m.require(level, r.record.Run.AppId); refused != nil {
+		s.Reply(refused)
+		return nil
+	}
+	return r
+}
+
+func (m *Marathon) findRuns(s *framework.Session, msg *pb.FindRuns) {
+	if msg.Id != "" {
+		if r := m.requestedRun(s, msg.Id, rights.Viewer); r != nil {
+			m.answerWithRun(s, r)
+		}
+		return
+	}
+	found := &pb.RunsFound{}
+	for _, r := range m.sortedRuns() {
+		if id := r.record.Run.AppId; (msg.AppId == "" || id == appid.Absolute(msg.AppId)) && m.rights().Level(id) >= rights.Viewer {
+			found.Runs = append(found.Runs, m.shownRun(r))
+		}
+	}
+	s.Reply(found)
+}
+
+func (m *Marathon) renewRun(s *framework.Session, msg *pb.RenewRun) {
+	if r := m.requestedRun(s, msg.Id, rights.Deployer); r != nil {
+		r.renew(s)
+		m.answerWithRun(s, r)
+	}
+}
+
+func (m *Marathon) deleteRun(s *framework.Session, msg *pb.DeleteRun) {
+	r := m.requestedRun(s, msg.Id, rights.Deployer)
+	if r == nil {
+		return
+	}
+	if m.canForget(r) {
+		m.forgetRun(r)
+	}
+	m.stopRun(s, r, "it was killed on request")
+	if msg.Force {
+		m.giveUpRun(s, r)
+	}
+	m.answerWithRun(s, r)
+}
+
+func (m *Marathon) answerWithRun(s *framework.Session, r *run) {
+	m.journal.Answer(s, &pb.RunsFound{Runs: []*pb.Run{m.shownRun(r)}})
+}
+
+// shownRun returns a run as clients see it.
+func (m *Marathon) shownRun(r *run) *pb.Run {
+	shown := proto.CloneOf(r.record.Run)
+	if shown.State == runWaiting {
+		shown.Message = m.waitReason(r)
+	}
+	return shown
+}

@@ -1,0 +1,44 @@
+package marathon
+
+import (
+	"net/http"
+
+	"github.com/troupe-project/troupe/cluster/api/gateway"
+	"github.com/troupe-project/troupe/cluster/api/web"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// moves handles /v2/moves and /v2/moves/rebalance/ID, which Marathon doesn't have.
+func (g *Gateway) moves(w http.ResponseWriter, r *http.Request, path []string) {
+	switch {
+	case len(path) == 0:
+		if found, ok := gateway.Find[*pb.MovesFound](g.API, w, r, &pb.FindMoves{AgentIds: r.URL.Query()["agentId"]}); ok {
+			web.Value(w, http.StatusOK, objectOf(found, "moves", "rebalancing"))
+		}
+	case path[0] != "rebalance":
+		sendError(w, http.StatusNotFound, "URI not found")
+	case g.Allowed(w, r, http.MethodPost):
+		minimum, ok := minRunningTime(w, r)
+		if !ok {
+			return
+		}
+		if found, ok := gateway.Ask[*pb.MovesFound](g.API, w, r, &pb.Rebalance{Id: *join(path[1:]), MinRunningTime: minimum}); ok {
+			web.Value(w, http.StatusOK, objectOf(found, "moves", "rebalancing"))
+		}
+	}
+}
+
+// replaceListed handles /v2/tasks/delete?replace=true.
+func (g *Gateway) replaceListed(w http.ResponseWriter, r *http.Request, tasks, agents []string) {
+	if flag(r, "scale", false) || flag(r, "wipe", false) {
+		sendError(w, http.StatusBadRequest, "replace can't be used with scale or wipe")
+		return
+	}
+	minimum, ok := minRunningTime(w, r)
+	if !ok {
+		return
+	}
+	if found, ok := gateway.Ask[*pb.MovesFound](g.API, w, r, &pb.MoveInstances{TaskIds: tasks, AgentIds: agents, MinRunningTime: minimum}); ok {
+		web.Value(w, http.StatusOK, object{"tasks": tasksJSON(found.Tasks), "moves": objectsOf(found.Moves)})
+	}
+}

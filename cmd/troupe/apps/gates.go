@@ -1,0 +1,244 @@
+package apps
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cluster/api/explain"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/tasks"
+	"github.com/troupe-project/troupe/messages/text"
+)
+
+// progress is the state of an app's new instances, and of the releases and canaries for which its deployment waits.
+type progress struct {
+	Ready, Failures int
+	Releases        []struct{ AppID, State, Message, TaskID, Host string }
+	Canaries        []canaries
+	PromotionAt     string
+	Abort           *abort
+}
+
+type canaries struct {
+	AppID            string
+	Instances, Ready int
+}
+
+// abort is the reason why a deployment was undone.
+type abort struct{ DeploymentID, AppID, Reason, TaskID, Timestamp string }
+
+// isAtGate reports whether the deployment waits for a release or canaries. Ready and Failures then refer to old instances.
+func (p progress) isAtGate() bool { return len(p.Releases)+len(p.Canaries) > 0 }
+
+// awaitsPromotion reports whether only `troupe app promote` continues the deployment.
+func (p progress) awaitsPromotion() bool {
+	return len(p.Canaries) > 0 && p.PromotionAt == "" && !slices.ContainsFunc(p.Canaries, canaries.areIncomplete)
+}
+
+func (c canaries) areIncomplete() bool { return c.Ready < c.Instances }
+
+// isBounded reports whether Marathon ends the current wait by itself, so the timeout of a command doesn't apply.
+func (p progress) isBounded() bool {
+	for _, release := range p.Releases {
+		if release.State != "waiting" {
+			return true
+		}
+	}
+	return p.PromotionAt != ""
+}
+
+// gate describes the release or canaries for which the deployment of an app waits; empty if there are none.
+func (a shownApp) gate() string {
+	p := a.Rollout
+	of := func(id string) string {
+		if id == a.ID {
+			return ""
+		}
+		return " of " + id
+	}
+	switch at := slices.IndexFunc(p.Canaries, canaries.areIncomplete); {
+	case len(p.Releases) > 0 && p.Releases[0].State == "waiting":
+		return "the release" + of(p.Releases[0].AppID) + " is waiting: " + p.Releases[0].Message
+	case len(p.Releases) > 0:
+		return "the release" + of(p.Releases[0].AppID) + " is " + p.Releases[0].State + " on " + p.Releases[0].Host
+	case len(p.Canaries) == 0:
+		return ""
+	case at >= 0:
+		return fmt.Sprintf("%d of %d canaries%s ready", p.Canaries[at].Ready, p.Canaries[at].Instances, of(p.Canaries[at].AppID))
+	}
+	ready := "canaries ready"
+	if !slices.ContainsFunc(p.Canaries, func(c canaries) bool { return c.AppID == a.ID }) {
+		ready = "canaries" + of(p.Canaries[0].AppID) + " ready"
+	}
+	if p.PromotionAt != "" {
+		return ready + ", promotion at " + p.PromotionAt
+	}
+	return ready + ", waiting for promotion"
+}
+
+func promotionAdvice(id string) string {
+	return fmt.Sprintf("Continue with `troupe app promote %s`, or abort with `troupe app cancel %[1]s`.", cli.Printable(id))
+}
+
+// aborted returns the failure of a rollout whose deployment was aborted; nil if it wasn't. The app may have been deleted
+// with the abort.
+func (r *rollout) aborted(ctx context.Context, deleted bool) *rolloutFailure {
+	all := []*abort{r.app.Rollout.Abort}
+	if deleted && r.call(ctx, "GET", "/v2/deployments?aborted=true", nil, &all) != nil {
+		return nil
+	}
+	for _, a := range all {
+		if a != nil && a.DeploymentID == r.begun.DeploymentID {
+			return &rolloutFailure{reason: cli.Printable(text.FirstLine(a.Reason)), over: true, abort: a}
+		}
+	}
+	return nil
+}
+
+// abortedLines is how many lines of each output file of a failed release or canary are printed.
+const abortedLines = 20
+
+// explainAbort returns the error for an aborted deployment, with the last output of the task that has failed.
+func (r *rollout) explainAbort(ctx context.Context, failed *rolloutFailure) error {
+	explanation := r.id + ": the deployment was aborted: " + failed.reason
+	if leader, err := r.leader(ctx); err == nil && failed.abort.TaskID != "" {
+		for _, line := range tasks.LastOutput(ctx, leader, failed.abort.TaskID, abortedLines) {
+			explanation += "\n  > " + cli.Printable(line)
+		}
+	}
+	if r.before.ID == "" {
+		return errors.New(explanation + "\nThe app was not created. Fix it and run the command again.")
+	}
+	return errors.New(explanation + "\nThe app has its previous definition. Fix it and run the command again.")
+}
+
+// concludeAbort explains an abort for the app that has caused it, and names the others that were undone.
+func (c *Change) concludeAbort(ctx context.Context, first *rollout, failed *rolloutFailure) error {
+	if at := slices.IndexFunc(c.rollouts, func(r *rollout) bool { return r.id == failed.abort.AppID }); at >= 0 {
+		first = c.rollouts[at]
+	}
+	all := []error{first.explainAbort(ctx, failed)}
+	for _, r := range c.rollouts {
+		var err error
+		if r.app, err = r.read(ctx); r != first && r.aborted(ctx, cli.IsNotFound(err)) != nil {
+			all = append(all, fmt.Errorf("%s: not changed, because it is deployed together with %s", r.id, first.id))
+		}
+	}
+	return errors.Join(all...)
+}
+
+// printRollout prints the last abort of an app, and its canaries and leaving instances.
+func (a shownApp) printRollout(out io.Writer) {
+	if abort := a.Rollout.Abort; abort != nil {
+		fmt.Fprintf(out, "last deployment aborted at %s: %s\n", abort.Timestamp, cli.Printable(text.FirstLine(abort.Reason)))
+	}
+	for _, release := range a.Rollout.Releases {
+		if release.TaskID != "" {
+			fmt.Fprintf(out, "release: %s on %s\n", cli.Printable(release.TaskID), cli.Printable(release.Host))
+		}
+	}
+	for _, task := range a.Tasks {
+		if task.Canary {
+			fmt.Fprintf(out, "canary: %s on %s\n", cli.Printable(task.ID), cli.Printable(task.Host))
+		}
+		if task.Leaving {
+			fmt.Fprintf(out, "leaving: %s on %s\n", cli.Printable(task.ID), cli.Printable(task.Host))
+		}
+	}
+}
+
+// explainRollout adds the reasons that concern releases, canaries and moves.
+func (a shownApp) explainRollout(e *explain.Explanation) {
+	switch p := a.Rollout; {
+	case len(p.Releases) > 0:
+		advice := "Abort the deployment: troupe app cancel " + a.ID
+		if task := p.Releases[0].TaskID; task != "" {
+			advice = "Show its output: " + text.ShellLine("troupe", "logs", "--follow", task)
+		}
+		e.Because("release", a.gate(), advice)
+	case len(p.Canaries) > 0:
+		e.Because("canary", a.gate(), promotionAdvice(a.ID))
+	case p.Abort != nil:
+		e.Because("failed", "its last deployment was aborted at "+p.Abort.Timestamp+": "+text.FirstLine(p.Abort.Reason),
+			"It has its previous definition. Fix the new one and apply it again.").Task = p.Abort.TaskID
+	}
+	for _, task := range a.Tasks {
+		if task.Leaving {
+			e.Because("leaving", "an instance is leaving "+task.Host, "It stops when its upgradeStrategy allows that, normally when its replacement is ready.").Task = task.ID
+		}
+	}
+}
+
+func newAppPromoteCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "promote ID",
+		Short: "Continue a deployment whose canaries are ready",
+		Long: `Continue the deployment of an app whose canaries are ready, and wait until it is complete. The canaries become regular instances. This
+also promotes the canaries of other apps in the same step of the deployment. To abort instead, use troupe app cancel.`,
+		Args: cli.Arguments(1, 1, "an app id"),
+	}
+	set := flags.On(command.Flags())
+	way := defineRollouts(set)
+	set.Lookup("force").Usage = "promote the canaries even if they aren't ready"
+	command.ValidArgsFunction = way.complete
+	command.RunE = func(command *cobra.Command, args []string) error {
+		ctx := command.Context()
+		app, err := way.rolloutOf(ctx, args[0])
+		switch {
+		case err != nil:
+			return err
+		case len(app.Rollout.Canaries) == 0:
+			return cli.ForScripts(cli.Refused(fmt.Errorf("%s has no canaries to promote: %s", app.ID, cmp.Or(app.gate(), "it is "+app.status(nil)))))
+		case slices.ContainsFunc(app.Rollout.Canaries, canaries.areIncomplete) && !*way.force:
+			return cli.ForScripts(cli.Refused(fmt.Errorf("%s: only %s; wait, or use --force", app.ID, app.gate())))
+		}
+		r := &rollout{rollouts: way, out: command.ErrOrStderr(), id: args[0], before: app, seen: map[string]time.Time{}}
+		path := fmt.Sprintf("/v2/deployments/%s/promote?force=%t", url.PathEscape(app.Deployments[0].ID), *way.force)
+		if err := way.call(ctx, "POST", path, nil, &r.begun); err != nil {
+			return err
+		}
+		return r.finish(command)
+	}
+	return command
+}
+
+// Paused describes the state of an app or pod whose deployment waits for the promotion of canaries; empty if it doesn't.
+func (c *Change) Paused(id string) string {
+	if c == nil {
+		return ""
+	}
+	for _, r := range c.rollouts {
+		if r.id == id && r.app.Rollout.awaitsPromotion() {
+			return cli.Printable(r.app.gate()) + ". " + promotionAdvice(r.app.Rollout.Canaries[0].AppID)
+		}
+	}
+	return ""
+}
+
+// Gates describes the releases and canaries of a planned change; empty if it has none.
+func (s PlannedService) Gates(id string) []string {
+	var gates []string
+	for _, app := range s.Releases {
+		if app == id {
+			gates = append(gates, "runs its release first")
+		} else {
+			gates = append(gates, "runs "+app+" first")
+		}
+	}
+	switch {
+	case s.Canaries == 1:
+		gates = append(gates, "starts with 1 canary")
+	case s.Canaries > 1:
+		gates = append(gates, fmt.Sprintf("starts with %d canaries", s.Canaries))
+	}
+	return gates
+}

@@ -1,0 +1,238 @@
+package tasks
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/mattn/go-isatty"
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+)
+
+// With --app, `troupe execute` is not a framework. Marathon runs the command with the settings of the app.
+
+const (
+	// renewalInterval is well below the minute after which Marathon kills a run whose client has disconnected.
+	renewalInterval = 10 * time.Second
+	// runInterval is the interval between checks of a run.
+	runInterval = 200 * time.Millisecond
+)
+
+// notWithApp are the flags whose values come from the app.
+var notWithApp = strings.Fields(`name resources shell instances exit_status task task_group labels containerizer docker_image appc_image networks
+	volumes rlimits effective_capabilities bounding_capabilities role checkpoint partition_aware framework_capabilities principal secret package`)
+
+// appRun is a run in Marathon's API.
+type appRun struct {
+	ID, AppID, State, Message, TaskID string
+	Active                            bool
+}
+
+func (r appRun) hasResult() bool { return r.State == "succeeded" || r.State == "failed" }
+
+// runClient follows one run.
+type runClient struct {
+	marathon cli.Service
+	run      appRun
+}
+
+func (f *executeFlags) checkWithApp(args []string) error {
+	if at := slices.IndexFunc(notWithApp, f.set.Changed); at >= 0 {
+		return fmt.Errorf("flag --%s can't be used with --app, which provides the settings of the task", notWithApp[at])
+	}
+	switch {
+	case *f.command != "" && len(args) > 0:
+		return errors.New("flag --command can't be used with a program after --")
+	case *f.detach && (*f.interactive || *f.follow):
+		return errors.New("flag --detach can't be used with --interactive or --follow")
+	case *f.interactive && !*f.tty:
+		return errors.New("flag --interactive requires --tty")
+	case *f.interactive && (!isatty.IsTerminal(os.Stdin.Fd()) || !isatty.IsTerminal(os.Stdout.Fd())):
+		return errors.New("flag --interactive requires a terminal for input and output")
+	}
+	return f.set.Refused()
+}
+
+// runWithApp runs a command with the settings of an app, prints its output, and returns its exit status.
+func (f *executeFlags) runWithApp(command *cobra.Command, args []string) error {
+	if err := f.checkWithApp(args); err != nil {
+		return cli.UsageError{Err: err}
+	}
+	ctx := command.Context()
+	leader, err := f.master.Leader(ctx, f.way)
+	if err != nil {
+		return err
+	}
+	env := map[string]string{}
+	if name := os.Getenv("TERM"); *f.interactive && name != "" {
+		env["TERM"] = name
+	}
+	maps.Copy(env, f.environment)
+	c := &runClient{marathon: f.marathon}
+	err = c.send(ctx, http.MethodPost, "/v2/runs", map[string]any{
+		"appId": *f.app, "cmd": *f.command, "args": args, "env": env, "tty": *f.tty, "timeoutSeconds": f.killAfter.Seconds(), "detached": *f.detach,
+	})
+	if err != nil {
+		return err
+	}
+	defer c.renew(ctx)()
+	err = c.awaitStart(ctx, *f.timeout)
+	if err == nil && *f.detach && c.run.State != "failed" {
+		_, err = fmt.Fprintln(command.OutOrStdout(), c.run.TaskID)
+		return err
+	}
+	if err == nil {
+		err = c.follow(ctx, command, leader, *f.interactive)
+	}
+	if err != nil {
+		return c.abandon(ctx, err)
+	}
+	if c.run.State == "succeeded" {
+		return nil
+	}
+	if status, ran := ExitStatusOf(&mesos.TaskStatus{Message: &c.run.Message}); ran && status != 0 {
+		return cli.ExitStatus(status)
+	}
+	return fmt.Errorf("the command failed: %s", cli.Printable(c.run.Message))
+}
+
+func (c *runClient) path() string { return "/v2/runs/" + url.PathEscape(c.run.ID) }
+
+// send sends a request whose response is the run.
+func (c *runClient) send(ctx context.Context, method, path string, body any) error {
+	answer, err := c.marathon.Send(ctx, method, path, body)
+	refused, isRefused := errors.AsType[*cli.ServiceError](err)
+	if err == nil {
+		return json.Unmarshal(answer, &c.run)
+	}
+	var reason struct {
+		Message string
+		Details []struct {
+			Path   string
+			Errors []string
+		}
+	}
+	switch {
+	case !isRefused || json.Unmarshal(refused.Body, &reason) != nil || reason.Message == "":
+		return err
+	case reason.Message == "URI not found":
+		return fmt.Errorf("%s can't run one-off commands: it isn't Troupe's Marathon, or is an older version", c.marathon.Name())
+	}
+	for _, detail := range reason.Details {
+		reason.Message += "; " + detail.Path + ": " + strings.Join(detail.Errors, ", ")
+	}
+	return errors.New(cli.Printable(reason.Message))
+}
+
+// renew keeps the run alive until the returned function is called. Checks of the run report any failures.
+func (c *runClient) renew(ctx context.Context) (stop func()) {
+	ctx, stop = context.WithCancel(ctx)
+	go func(path string) {
+		for sleep.For(ctx, renewalInterval) {
+			c.marathon.Send(ctx, http.MethodPut, path, nil)
+		}
+	}(c.path())
+	return stop
+}
+
+// await checks the run until a condition holds. It tolerates failed requests for the duration of a failover.
+func (c *runClient) await(ctx context.Context, done func() (bool, error)) error {
+	for answered := time.Now(); ; {
+		if over, err := done(); over || err != nil {
+			return err
+		}
+		if !sleep.For(ctx, runInterval) {
+			return context.Cause(ctx)
+		}
+		if err := c.send(ctx, http.MethodGet, c.path(), nil); err == nil {
+			answered = time.Now()
+		} else if time.Since(answered) > cli.FailoverTime {
+			return err
+		}
+	}
+}
+
+func (c *runClient) awaitStart(ctx context.Context, timeout time.Duration) error {
+	var status atomic.Pointer[string]
+	status.Store(new("waiting"))
+	defer cli.ShowActivity(func() string { return *status.Load() })()
+	began := time.Now()
+	return c.await(ctx, func() (bool, error) {
+		status.Store(new(cli.Printable(strings.TrimSuffix(c.run.State+": "+c.run.Message, ": "))))
+		if c.run.State == "waiting" && timeout > 0 && time.Since(began) > timeout {
+			return false, fmt.Errorf("the command was not launched within %v: %s", timeout, cli.Printable(c.run.Message))
+		}
+		return c.run.State == "running" || c.run.hasResult(), nil
+	})
+}
+
+// follow copies the output of the run's task, and optionally connects the terminal to it, until the run has a result. The
+// command continues if its output can't be read.
+func (c *runClient) follow(ctx context.Context, command *cobra.Command, leader cli.Endpoint, interactive bool) error {
+	if c.run.TaskID == "" {
+		return nil
+	}
+	ended := func() (bool, error) { return c.run.hasResult(), nil }
+	box, err := findSandbox(ctx, leader, "", c.run.TaskID)
+	if err != nil {
+		if interactive && !c.run.hasResult() {
+			return err
+		}
+		if !cli.IsNotFound(err) || c.run.State != "failed" { // Otherwise it has never started.
+			fmt.Fprintf(command.ErrOrStderr(), "warning: can't read the output of %s: %v\n", c.run.TaskID, err)
+		}
+		return c.await(ctx, ended)
+	}
+	copier := &TaskOutput{Interval: remoteInterval}
+	if container := box.task.Container(); interactive && container != nil && !c.run.hasResult() {
+		screen, err := takeScreen()
+		if err != nil {
+			return err
+		}
+		defer screen.Restore()
+		talking, stop := context.WithCancel(ctx)
+		defer stop()
+		go execSession{agent: box.agent, id: container, input: os.Stdin}.talkOn(talking, screen)
+		copier.Interval = echoInterval
+	}
+	over := make(chan struct{})
+	var copying sync.WaitGroup
+	for name, out := range map[string]io.Writer{"stdout": command.OutOrStdout(), "stderr": command.ErrOrStderr()} {
+		log := output{agent: box.agent, file: path.Join(box.directory, name), lines: -1}
+		copying.Go(func() {
+			err := copier.follow(func(out io.Writer) error { return log.copyTo(ctx, out) }, out, over)
+			if err != nil && ctx.Err() == nil && !cli.IsNotFound(err) {
+				fmt.Fprintf(os.Stderr, "warning: can't read the %s of %s: %v\n", name, box.task.ID, err)
+			}
+		})
+	}
+	defer copying.Wait()
+	defer close(over)
+	return c.await(ctx, ended)
+}
+
+// abandon kills the run after an error or an interrupt.
+func (c *runClient) abandon(ctx context.Context, cause error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.ToolTimeout)
+	defer cancel()
+	if err := c.send(ctx, http.MethodDelete, c.path(), nil); err != nil {
+		return fmt.Errorf("%w; the command may still be running: %s", cause, c.run.ID)
+	}
+	return fmt.Errorf("%w; the command was killed", cause)
+}
