@@ -39,6 +39,14 @@ var marathonRequests = []marathonRequest{
 	{"DELETE", "/v2/queue//web/delay", "", http.StatusNotFound}, // the app is not delayed
 	{"GET", "/v2/deployments", "", ok},
 	{"DELETE", "/v2/deployments/none", "", http.StatusNotFound},
+	{"POST", "/v2/deployments/none/promote", "", http.StatusNotFound},
+	{"GET", "/v2/runs", "", ok},
+	{"POST", "/v2/runs", `{"appId": "/none", "cmd": "true"}`, http.StatusNotFound},
+	{"GET", "/v2/runs/none", "", http.StatusNotFound},
+	{"PUT", "/v2/runs/none", "", http.StatusNotFound},
+	{"DELETE", "/v2/runs/none", "", http.StatusNotFound},
+	{"GET", "/v2/moves", "", ok},
+	{"POST", "/v2/moves/rebalance", "", ok},
 
 	{"GET", "/v2/apps", "", ok},
 	{"HEAD", "/v2/apps", "", ok},

@@ -98,6 +98,16 @@ var settings = map[string]string{
 	"configuration": `mkdir -p /etc/troupe /etc/mesos
 		echo zk://10.0.0.1:2181/mesos > /etc/mesos/zk
 		sed -n '/^` + "```yaml/,/^```/{/^```/" + `d;p}' $REPOSITORY/docs/configuration.md > /etc/troupe/master.yaml`,
+	"deployments": startMaster + `
+		for n in 1 2; do
+			setsid troupe agent --master=127.0.0.1:5050 --work_dir=/var/lib/troupe/agent$n --hostname=host$n --port=505$n > /run/agent$n.log 2>&1 &
+		done
+		serve troupe marathon --master=127.0.0.1:5050
+		for version in 1 2; do
+			echo "{id: /shop/web, cmd: exec sleep ${version}000, instances: 2, cpus: 0.1, mem: 32, env: {DATABASE_URL: db},
+				labels: {TROUPE_MIN_RUNNING_TIME: 1s}, upgradeStrategy: {canary: {}}}" > web.yaml
+			troupe apply web.yaml
+		done`,
 	"dns":    startMaster,
 	"docker": startDocker + startMaster,
 	"exec": `serve troupe local

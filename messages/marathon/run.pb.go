@@ -254,7 +254,7 @@ func (x *Run) GetDetached() bool {
 type RunRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Run   *Run                   `protobuf:"bytes,1,opt,name=run" json:"run,omitempty"`
-	// The definition of the task; only until it has started.
+	// The definition of the task; only until it has ended.
 	Definition *App `protobuf:"bytes,2,opt,name=definition" json:"definition,omitempty"`
 	// Number of launches. Only a launch that the master has rejected is repeated.
 	Launches      int32 `protobuf:"varint,3,opt,name=launches" json:"launches,omitempty"`

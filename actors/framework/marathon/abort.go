@@ -36,6 +36,16 @@ func (m *Marathon) isNewVersion(c change) bool {
 	return running == nil || !sameConfiguration(running, c.after)
 }
 
+func (m *Marathon) hasUntried(d *deployment) bool {
+	return slices.ContainsFunc(affected(d.record), func(id string) bool { return m.isUntried(m.apps.Get(id).definition()) })
+}
+
+// abandons reports whether a change drops an untried version without a new one. The apps that are deployed together with
+// it may need that version.
+func (m *Marathon) abandons(c change) bool {
+	return m.isUntried(c.before) && !c.unchanged() && (c.after == nil || !m.isNewVersion(c))
+}
+
 // running returns the definition of an app's new tasks; nil if there is none.
 func (m *Marathon) running(id string) *pb.App {
 	if a := m.apps.Get(id); a != nil {

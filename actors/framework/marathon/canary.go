@@ -45,7 +45,11 @@ func canariesOf(a *pb.App) int32 {
 
 // needsCanaries reports whether a change replaces instances with a version that canaries try first.
 func (m *Marathon) needsCanaries(c change) bool {
-	return canariesOf(c.after) > 0 && m.running(c.id).GetInstances() > 0 && m.isNewVersion(c)
+	if canariesOf(c.after) == 0 {
+		return false
+	}
+	running := m.running(c.id)
+	return running.GetInstances() > 0 && !running.GetEveryAgent() && m.isNewVersion(c)
 }
 
 // isInCanaryStep reports whether the current step of a deployment tries canaries. Steps don't mix such actions with others.

@@ -63,16 +63,20 @@ func setInstances(a *pb.App, instances int32) {
 }
 
 // inheritedChanges returns the incomplete changes of replaced deployments that changes from files continue. The fix of an
-// app then also completes the apps that were waiting for it, whose files already equal their definitions.
+// app then also completes the apps that were waiting for it, whose files already equal their definitions. Other
+// changes continue a deployment that has untried versions, unless they abandon it.
 func (m *Marathon) inheritedChanges(replaced []*deployment, changes []change) (inherited []change) {
-	changed := map[string]bool{}
+	if len(replaced) == 0 {
+		return nil
+	}
+	changed, declared := map[string]bool{}, true
 	for _, c := range changes {
-		if !c.asked.GetDeclared() {
-			return nil
-		}
-		changed[c.id] = !c.unchanged()
+		changed[c.id], declared = !c.unchanged(), declared && c.asked.GetDeclared()
 	}
 	for _, d := range replaced {
+		if !declared && (!m.hasUntried(d) || slices.ContainsFunc(changes, m.abandons)) {
+			continue
+		}
 		pending := map[string]string{} // actions by app ID
 		plan := d.record.GetDeployment()
 		for _, step := range plan.GetSteps()[max(0, plan.GetCurrentStep()-1):] {

@@ -24,7 +24,7 @@ type deployment struct {
 
 	releases  map[string]*run // by app ID
 	promotion actors.Timer    // set while the canaries of the current step wait for their automatic promotion
-	failure   *pb.Abort       // of a canary; nil between turns
+	failure   *pb.Abort       // aborts it; nil between turns
 }
 
 func (d *deployment) id() string { return d.record.GetDeployment().GetId() }

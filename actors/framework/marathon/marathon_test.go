@@ -234,6 +234,8 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 			level, _ := rights.ParseLevel(d.CmdArgs[0].Key)
 			w.caller = &local.Caller{Principal: "eve", Rights: rights.Levels(map[string]rights.Level{d.CmdArgs[1].Key: level})}
 		}
+	case "promote", "cancel", "renew", "stop", "rejected", "move", "command", "steps":
+		w.rollOut(t, d)
 	case "hang-up":
 		w.receive(client, &local.ActorTerminated{Pid: client.Text()})
 	case "wait":
@@ -477,7 +479,9 @@ func (w *world) see(effects actortest.Effects) {
 		if effect.Kind != actortest.Sent {
 			continue
 		}
-		w.note(effect.Msg)
+		if w.note(effect.Msg); w.showRollout(effect.Msg) {
+			continue
+		}
 		switch msg := effect.Msg.(type) {
 		case *local.FetchEntries:
 			w.receive(store, w.everything())

@@ -230,6 +230,9 @@ func (m *Marathon) evictFrom(s *framework.Session, name string) {
 		m.keepInstance(i)
 		m.decommission(s, i)
 	}
+	for _, r := range m.runsOn(name) {
+		m.stopRun(s, r, "its volume "+name+" was replaced")
+	}
 	m.wakeUsers(name)
 }
 

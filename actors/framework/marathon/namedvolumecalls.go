@@ -145,6 +145,11 @@ func (m *Marathon) refuseMounted(name string) *pb.Refused {
 			return refuse(conflict, "Volume %s is in use by %s on %s; stop it first with `troupe app scale %[2]s 0`", name, i.app.id(), i.agent.host)
 		}
 	}
+	for _, r := range m.runsOn(name) {
+		if !r.hasResult() {
+			return refuse(conflict, "Volume %s is in use by the task %s; wait for its end, or kill it", name, r.record.Run.TaskId)
+		}
+	}
 	return nil
 }
 

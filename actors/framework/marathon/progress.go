@@ -77,7 +77,7 @@ func (m *Marathon) gateTrouble(s *framework.Session, d *deployment, a *app) *tro
 		}
 	}
 	if request != nil && s.Now().Sub(request.standIn.queue.since) > usualWait {
-		waits := request.standIn.waitTrouble()
+		waits := m.waitTrouble(request.standIn)
 		waits.Severity, waits.Text = trouble.Severity_WARNING, what+" of "+waits.Text
 		return waits
 	}

@@ -96,7 +96,10 @@ func (m *Marathon) authorizePrerequisites(changes []change, groups map[string]*p
 func (m *Marathon) startRelease(s *framework.Session, d *deployment, id string) {
 	definition := m.apps.Get(id).definition()
 	release := definition.GetRelease()
-	if release == nil || d.releases[id] != nil { // A prerequisite may have been changed since the deployment was planned.
+	if definition == nil { // A prerequisite may have been changed since the deployment was planned.
+		d.failure = &pb.Abort{AppId: &id, Reason: new(id + " was deleted before its release")}
+	}
+	if release == nil || d.releases[id] != nil {
 		return
 	}
 	d.releases[id] = m.addRun(s, runDefinition(definition, release.GetCmd(), release.Args), &pb.Run{

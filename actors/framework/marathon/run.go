@@ -164,9 +164,6 @@ func (m *Marathon) launchRun(s *framework.Session, r *run, offer *mesos.Offer, f
 func (m *Marathon) setRunState(s *framework.Session, r *run, state, message string) {
 	of := r.record.Run
 	of.State, of.Message = state, message
-	if state != runWaiting && state != runStarting {
-		r.record.Definition = nil
-	}
 	m.journal.Keep(keyRun+of.Id, r.record)
 	m.sendEvent(s, "run_changed_event", &pb.Event{
 		Id: new(of.Id), AppId: new(of.AppId), Version: new(of.Version), Condition: &state, TaskId: textOf(of.TaskId), Host: textOf(of.Host), Message: textOf(message),
@@ -181,6 +178,9 @@ func (m *Marathon) followRun(s *framework.Session, status *mesos.TaskStatus) (ha
 		return false
 	}
 	of, message := r.record.Run, cmp.Or(status.GetMessage(), status.GetState().String())
+	if state := status.GetState(); state == mesos.TaskState_TASK_RUNNING || state == mesos.TaskState_TASK_FINISHED {
+		m.noteUsedVolumes(r)
+	}
 	switch state := status.GetState(); {
 	case status.GetReason() == mesos.TaskStatus_REASON_INVALID_OFFERS && of.State == runStarting: // No agent has received it.
 		of.TaskId, of.AgentId, of.Host, of.Active = "", "", "", false
@@ -263,7 +263,7 @@ func (m *Marathon) giveUpRun(s *framework.Session, r *run) {
 
 // closeRun records that a run with a result has no task, which allows the next release.
 func (m *Marathon) closeRun(s *framework.Session, r *run) {
-	r.record.Run.Active = false
+	r.record.Run.Active, r.record.Definition = false, nil
 	m.journal.Keep(keyRun+r.id(), r.record)
 	m.runs.Delete(r.id()) // Finished runs are in the order of their ends.
 	m.runs.Set(r.id(), r)
@@ -340,6 +340,23 @@ func (m *Marathon) stopRunsOf(s *framework.Session, a *app) {
 			m.stopRun(s, r, "the app was deleted")
 		}
 	}
+}
+
+// noteUsedVolumes records that the named volumes of a run may contain data.
+func (m *Marathon) noteUsedVolumes(r *run) {
+	for _, name := range volumeNames(r.record.Definition) {
+		if g := m.volumes.current(name); g != nil && g.AgentId == r.record.Run.AgentId && !g.Used {
+			g.Used = true
+			m.keepVolume(g)
+		}
+	}
+}
+
+// runsOn returns the runs whose tasks have mounted a named volume.
+func (m *Marathon) runsOn(volume string) []*run {
+	return slices.DeleteFunc(m.sortedRuns(), func(r *run) bool {
+		return !r.record.Run.Active || !slices.Contains(volumeNames(r.record.Definition), volume)
+	})
 }
 
 // resumeRuns continues the restored runs.

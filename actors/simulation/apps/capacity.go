@@ -53,6 +53,7 @@ func (t *tape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg actors.Me
 	case *local.EntriesFetched:
 		t.promises.restore(msg.GetEntries())
 	case *schedulerv1.Event:
+		t.releases.updated(msg.GetUpdate().GetStatus())
 		if status := msg.GetUpdate().GetStatus(); status.GetState() == mesos.TaskState_TASK_GONE && !t.runs(status.GetTaskId().GetValue()) {
 			t.SaidGone(status.GetTaskId().GetValue())
 		}
@@ -62,6 +63,11 @@ func (t *tape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg actors.Me
 func (t *tape) Sent(_ actors.PID, msg actors.Message) {
 	switch msg := msg.(type) {
 	case *schedulerv1.Call:
+		for _, operation := range msg.GetAccept().GetOperations() {
+			for _, task := range operation.GetLaunch().GetTaskInfos() {
+				t.launched(task)
+			}
+		}
 		task := msg.GetKill().GetTaskId().GetValue()
 		if id := instanceOf(task); id != "" && t.promises.has(id, task) {
 			t.end(id)
@@ -137,12 +143,16 @@ func (t *tape) TurnEnded(string) {
 			continue
 		}
 		if left, promised := t.promises.left(app.GetId()), promisedBy(app); left < promised {
-			t.fail("capacity", "killing %s leaves %d instances of %s, but %d are guaranteed", id, left, app.GetId(), promised)
+			checker := "capacity"
+			if record.Leaving != nil {
+				checker = "moves"
+			}
+			t.fail(checker, "killing %s leaves %d instances of %s, but %d are guaranteed", id, left, app.GetId(), promised)
 		}
 	}
 }
 
-// serves reports whether an instance was ready before it was killed.
+// serves reports whether an instance was ready before it was killed. Canaries are additional.
 func serves(of *pb.InstanceRecord) bool {
 	for _, check := range of.GetHealth() { // any order: this checks whether one exists
 		if !check.GetAlive() {
@@ -150,7 +160,7 @@ func serves(of *pb.InstanceRecord) bool {
 		}
 	}
 	return of.GetTask().GetState() == mesos.TaskState_TASK_RUNNING.String() && len(of.GetHealth()) == int(of.GetHealthChecks()) &&
-		(of.Readiness == nil || of.Readiness.GetReady()) && !of.GetInactive()
+		(of.Readiness == nil || of.Readiness.GetReady()) && !of.GetInactive() && !of.GetCanary()
 }
 
 func (p *promises) left(app string) int {

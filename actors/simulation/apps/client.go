@@ -22,6 +22,8 @@ type Client struct {
 	Tasks, Agents func(yield func(id string) bool)
 	// Dice determine the requests.
 	Dice *actors.Dice
+	// TeamDice determine the requests about releases, canaries and moves.
+	TeamDice *actors.Dice
 
 	possible    []wishes          // the possible expected states; several while a request is unanswered
 	past        map[string][]past // by app: earlier versions
@@ -31,12 +33,16 @@ type Client struct {
 	resting     bool
 	sight       sight
 	promises    promises
+	releases    releases
 	err         error
 }
 
 // NewClient returns a client without apps.
 func NewClient() *Client {
-	return &Client{possible: []wishes{{}}, past: map[string][]past{}, deployments: map[string]wishes{}, disowned: map[string]bool{}}
+	return &Client{
+		possible: []wishes{{}}, past: map[string][]past{}, deployments: map[string]wishes{}, disowned: map[string]bool{},
+		releases: releases{tasks: map[string]release{}, released: map[int]bool{}},
+	}
 }
 
 // Rest stops all changes. The last requested state must then be reached.
@@ -61,6 +67,7 @@ const (
 func (c *Client) Kinds() map[actors.Kind]actors.Spec {
 	return map[actors.Kind]actors.Spec{
 		callerKind: {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return &caller{Client: c} }},
+		teamKind:   {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return &team{Client: c} }},
 		proberKind: {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return prober{c} }},
 	}
 }
@@ -74,6 +81,7 @@ type Spawner interface {
 func (c *Client) Spawn(node Spawner) {
 	node.Spawn(marathon.Prober, proberKind, nil)
 	node.Spawn("caller", callerKind, nil)
+	node.Spawn("team", teamKind, nil)
 }
 
 // caller sends requests to one life of the scheduler, one at a time.
@@ -178,7 +186,7 @@ func (c *Client) disown(asked *request) {
 	kill, _ := asked.message.(*pb.KillTasks)
 	for task := range c.Tasks {
 		_, stays := asked.after[0][appOf(task)]
-		if !stays || kill.GetWipe() && (kill.GetAppId() == appOf(task) || slices.Contains(kill.GetTaskIds(), task)) {
+		if !stays && instanceOf(task) != "" || kill.GetWipe() && (kill.GetAppId() == appOf(task) || slices.Contains(kill.GetTaskIds(), task)) {
 			c.disowned[task] = true
 		}
 	}
@@ -193,6 +201,7 @@ func (c *Client) runs(task string) bool { return slices.Contains(slices.Collect(
 
 // Look must be called regularly. It checks that apps with a single instance never have two running, on any agents.
 func (c *Client) Look() {
+	c.lookAtReleases()
 	running := map[string]string{}
 	for task := range c.Tasks {
 		app := appOf(task)

@@ -2,7 +2,8 @@
 // requests for apps, pods and groups, and know the expected result. Its checkers detect violated guarantees:
 //
 //	wishes.go      requested apps exist with their last definition, completely or not at all; deleted apps don't reappear
-//	capacity.go    an update never kills instances that the app's upgradeStrategy requires
+//	capacity.go    an update or a move never kills instances that the app's upgradeStrategy requires
+//	releases.go    no instance starts before its release has succeeded; an app never has two release tasks
 //	client.go      an app with a single instance never has two running at the same time
 //	verdict.go     at rest, exactly the expected instances run, and each deployment has finished or reports a reason
 //

@@ -126,7 +126,9 @@ func (c *Client) look(seen sight) {
 	}
 	found := wishes{}
 	for _, status := range seen.apps {
-		found[status.GetApp().GetId()] = wishOf(status.App)
+		if id := status.GetApp().GetId(); !isTeams(id) {
+			found[id] = wishOf(status.App)
+		}
 	}
 	for _, possible := range c.possible {
 		if maps.Equal(found, possible) {

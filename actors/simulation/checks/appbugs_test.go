@@ -51,6 +51,29 @@ var appBugs = []*bug{
 		},
 	},
 	{
+		name: "takes a failed release for a success", checker: "release", says: "before its release has succeeded",
+		plant: func() mistake {
+			return mistake{received: misreadRuns(mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_FINISHED)}
+		},
+	},
+	{
+		name: "considers a release ended while it is still ending", checker: "releases", says: "two release tasks",
+		plant: func() mistake {
+			return mistake{received: misreadRuns(mesos.TaskState_TASK_KILLING, mesos.TaskState_TASK_KILLED)}
+		},
+	},
+	{
+		name: "stops a leaving instance at once", checker: "moves", says: "are guaranteed",
+		plant: func() mistake {
+			return mistake{sent: func(msg actors.Message) []actors.Message {
+				if event, ok := msg.(*pb.Event); ok && event.GetEventType() == "instance_leaving_event" {
+					return as(&schedulerv1.Call{Type: schedulerv1.Call_KILL.Enum(), Kill: &schedulerv1.Call_Kill{TaskId: &mesos.TaskID{Value: event.TaskId}}})
+				}
+				return as(msg)
+			}}
+		},
+	},
+	{
 		// A client misses the app, or Marathon can't start again because its state is incomplete.
 		name: "does not store an app", checker: "apps", breaksToo: "capacity",
 		plant: func() mistake {
@@ -91,6 +114,16 @@ var appBugs = []*bug{
 			})}
 		},
 	},
+}
+
+// misreadRuns replaces a state in the updates of runs.
+func misreadRuns(state, mistaken mesos.TaskState) func(actors.Message) []actors.Message {
+	return change(func(event *schedulerv1.Event) []actors.Message {
+		if status := event.GetUpdate().GetStatus(); status.GetState() == state && strings.Contains(status.GetTaskId().GetValue(), ".run-") {
+			status.State = &mistaken
+		}
+		return as(event)
+	})
 }
 
 // runApps simulates Marathon with a seed, with or without a bug, and returns the violation found by its clients.

@@ -11,6 +11,7 @@ import {appPath, hasFailed, isCurrent, marathon, stateOf, wasKilled} from './mar
 import {badge, breakable, button, facts, heading, link, logsOf, missing, notice, outputLinks, related, resourceColumns, stateBadge, terminalLink} from './parts.js';
 import {idOf, readQueue, waiting} from './queue.js';
 import {at, read} from './request.js';
+import {gates, marks, runTable} from './rollout.js';
 import {isComputed, scalingLabel, scalingNotes} from './scaling.js';
 import {servicesOf} from './services.js';
 import {table} from './table.js';
@@ -137,7 +138,7 @@ function instances(app, framework) {
     title: 'Instances', rows: app.tasks ?? [], changed: () => {}, empty: !app.tasks ? 'Loading…' : app.instances === 0 && !isComputed(app) ? 'The app is suspended. Use “Scale…” to start it again.' : 'No running instances.',
     columns: [
       {title: 'Host', cell: (task) => !task.ports?.length ? task.host : task.ports.map((/** @type {number} */ port) => h('span', {class: 'whole'}, h('a', {href: `http://${task.host}:${port}/`}, `${task.host}:${port}`), ' '))},
-      {title: 'State', cell: (task) => stateBadge(task.state)},
+      {title: 'State', cell: (task) => [stateBadge(task.state), marks(task)]},
       {title: 'Health', cell: health},
       {title: 'Started', wide: true, cell: (task) => ago(seconds(task.startedAt ?? task.stagedAt))},
       {title: 'Task', wide: true, cell: (task) => h('code', null, task.id)},
@@ -161,16 +162,22 @@ export function oneApp(id) {
   let notes = [];
   /** @type {{versions: string[], definitions: any[], failed: string[]}} */
   let versions = {versions: [], definitions: [], failed: []};
+  /** @type {import('./rollout.js').Rollout} */
+  let rollout = {};
+  /** @type {import('./rollout.js').Run[]} */
+  let runs = [];
   let [failed, errors] = ['', '']; // the last failed instance
   return {
     title: id,
     async read() {
-      const [{app}, queue, info, history] = await Promise.all([read(`${appPath(id)}?embed=scaling`), readQueue(), framework ? null : read('/v2/info'), read(`${appPath(id)}/versions?embed=definitions`)]);
+      const [{app}, queue, info, history] = await Promise.all([read(`${appPath(id)}?embed=scaling&embed=rollout`), readQueue(), framework ? null : read('/v2/info'), read(`${appPath(id)}/versions?embed=definitions`)]);
       marathon.apps.set(id, app);
       notes = app.scaling ?? [];
       queued = queue.find((item) => idOf(item) === id);
       framework ||= info?.frameworkId;
       versions = history;
+      rollout = app.rollout ?? {};
+      ({runs} = await read(`/v2/runs?${new URLSearchParams({appId: id})}`).catch(() => ({runs: []}))); // Earlier versions of Marathon have none.
       const last = app.lastTaskFailure;
       if (hasFailed(app) && last.taskId !== failed && servicesOf('marathon').length > 0) { // Only the master's pages can read files.
         errors = await lastErrors(framework, last).catch(() => '');
@@ -185,14 +192,17 @@ export function oneApp(id) {
         heading(['App ', id], badge(...stateOf(app)), framework && h('a', {class: 'button', href: logsOf(framework, taskName(id))}, 'Logs'), !app.everyAgent && button('Scale…', () => scale(app)), button('Restart…', () => restart(app)), button('Edit…', () => edit(app)),
           app.instances > 0 && !isComputed(app) && button('Suspend…', () => suspend(app)), button('Destroy…', () => destroy(app), true)),
         failures(app, framework, errors),
+        gates(rollout),
         queued && waiting(queued),
         scalingNotes(notes),
         used.show(),
         instances(app, framework),
         app.deployments.length > 0 && deploymentTable(marathon.deployments.filter((deployment) => deployment.affectedApps.includes(id)), changed),
+        runTable(runs, framework, changed),
         facts([
           ['Command', app.cmd && h('code', null, app.cmd)], ['Image', app.container?.docker?.image], ['Resources per instance', amountsText({...amounts(), ...Object.fromEntries(measured.map(({name}) => [name, app[name] ?? 0]))})],
           ['Service port', servicePorts(app) && `${servicePorts(app)} on the load balancer`],
+          ['Release', app.release && h('code', null, app.release.cmd ?? app.release.args?.join(' ') ?? 'its own command')],
           ['Labels', labelsOf(app)],
           ['Health checks', app.healthChecks?.map((check) => `${check.protocol} ${check.path ?? check.command?.value ?? ''}`).join(', ')],
         ]),

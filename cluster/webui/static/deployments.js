@@ -9,11 +9,13 @@ import {appPath, marathon} from './marathonstate.js';
 import {breakable, button, heading, link} from './parts.js';
 import {idOf, readQueue, waiting} from './queue.js';
 import {read, send} from './request.js';
+import {canaryButtons} from './rollout.js';
 import {table} from './table.js';
 
 /** Descriptions of the actions in /v2/deployments. @type {Record<string, string>} */
 const actions = {
   StartApplication: 'start', StopApplication: 'stop', ScaleApplication: 'scale', RestartApplication: 'replace instances of', StartPod: 'start', StopPod: 'stop', ScalePod: 'scale', RestartPod: 'replace instances of',
+  ReleaseApplication: 'run the release of', CanaryApplication: 'try canaries of',
 };
 
 /** Describes what a rollback changes. @param {string[]} apps */
@@ -42,7 +44,7 @@ export const deploymentTable = (rows, changed) => table({
     {title: 'Action', cell: ({currentActions}) => breakable(currentActions.map((/** @type {any} */ {action, app, pod}) => `${actions[action] ?? action} ${app ?? pod}`).join(', '))},
     {title: 'Step', cell: ({currentStep, totalSteps}) => h('span', {class: 'step'}, `${currentStep} of ${totalSteps}`, h('div', {class: 'bar', 'aria-hidden': 'true'}, h('progress', {class: 'offered', max: totalSteps, value: currentStep - 1})))},
     {title: 'Started', wide: true, cell: ({version}) => ago(seconds(version))},
-    {title: 'Change', cell: (deployment) => h('span', {class: 'actions'}, button('Roll back…', () => rollBack(deployment)), button('Stop…', () => stop(deployment), true))},
+    {title: 'Change', cell: (deployment) => h('span', {class: 'actions'}, canaryButtons(deployment) ?? [button('Roll back…', () => rollBack(deployment)), button('Stop…', () => stop(deployment), true)])},
   ],
 });
 

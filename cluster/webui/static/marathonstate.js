@@ -6,7 +6,7 @@ import {at, read} from './request.js';
 /**
  * @typedef {{id: string, instances: number, cpus: number, mem: number, disk: number, gpus: number, cmd?: string, container?: any, labels?: Record<string, string>,
  *   env?: any, healthChecks?: any[], portDefinitions?: {port: number}[], version: string, versionInfo?: {lastConfigChangeAt: string}, tasks?: any[], deployments: {id: string}[], lastTaskFailure?: any,
- *   tasksRunning: number, tasksStaged: number, tasksHealthy: number, tasksUnhealthy: number, everyAgent?: boolean, autoscale?: any}} App
+ *   tasksRunning: number, tasksStaged: number, tasksHealthy: number, tasksUnhealthy: number, everyAgent?: boolean, autoscale?: any, release?: {cmd?: string, args?: string[]}}} App
  */
 
 export const marathon = {
@@ -78,7 +78,7 @@ const appsOf = (event) => event.appId ? [event.appId] : event.plan?.affectedApps
   step.actions.map((/** @type {any} */ action) => action.app)) ?? (event.appDefinition ? [event.appDefinition.id] : []);
 
 const kinds = ['status_update_event', 'app_terminated_event', 'api_post_event', 'health_status_changed_event', 'failed_health_check_event',
-  'app_resized_event',
+  'app_resized_event', 'instance_leaving_event',
   'deployment_info', 'deployment_success', 'deployment_failed', 'deployment_step_success', 'deployment_step_failure', 'group_change_success'];
 
 /** Stops the current subscription. */

@@ -156,15 +156,15 @@ func (l *Logs) Print(ctx context.Context, leader cli.Endpoint, framework, id, la
 
 // LastWords returns the last lines of a task's error output, as far as they are still available.
 func LastWords(ctx context.Context, leader cli.Endpoint, framework, id string, lines int) []string {
-	return lastLines(ctx, leader, framework, id, lines, "stderr")
+	return lastLinesOf(ctx, leader, framework, id, lines, "stderr")
 }
 
 // LastOutput is like LastWords, but begins with the last lines of the standard output.
 func LastOutput(ctx context.Context, leader cli.Endpoint, id string, lines int) []string {
-	return lastLines(ctx, leader, "", id, lines, "stdout", "stderr")
+	return lastLinesOf(ctx, leader, "", id, lines, "stdout", "stderr")
 }
 
-func lastLines(ctx context.Context, leader cli.Endpoint, framework, id string, lines int, files ...string) (last []string) {
+func lastLinesOf(ctx context.Context, leader cli.Endpoint, framework, id string, lines int, files ...string) (last []string) {
 	ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
 	defer cancel()
 	box, err := findSandbox(ctx, leader, framework, id)

@@ -1,0 +1,106 @@
+package marathon_test
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/datadriven"
+
+	"github.com/troupe-project/troupe/actors"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+)
+
+// rollOut runs the script commands for runs, canaries and moves:
+//
+//	promote APP [force]   promotes the canaries of the app's deployment
+//	cancel APP [force]    cancels the app's deployment
+//	renew N               renews the run of the Nth task
+//	stop N [force]        deletes the run of the Nth task
+//	rejected N            the master reports that the offer for the Nth task was no longer valid
+//	move N...             marks these tasks as leaving
+//	command N             prints the command of the Nth task
+//	steps                 prints the remaining steps of all deployments
+func (w *world) rollOut(t *testing.T, d *datadriven.TestData) {
+	var tasks []string
+	var first *mesos.TaskInfo
+	for _, arg := range d.CmdArgs {
+		if n, err := strconv.Atoi(arg.Key); err == nil && n <= len(w.tasks) {
+			tasks, first = append(tasks, w.tasks[n-1].GetTaskId().GetValue()), cmp.Or(first, w.tasks[n-1])
+		}
+	}
+	run := strings.TrimRight(first.GetTaskId().GetValue(), "0123456789")
+	switch run = strings.TrimSuffix(run, "."); d.Cmd {
+	case "promote":
+		w.receive(client, &pb.PromoteDeployment{Id: w.deploymentOf(d.CmdArgs[0].Key), Force: d.HasArg("force")})
+	case "cancel":
+		w.receive(client, &pb.CancelDeployment{Id: w.deploymentOf(d.CmdArgs[0].Key), Force: d.HasArg("force")})
+	case "renew":
+		w.receive(client, &pb.RenewRun{Id: run})
+	case "stop":
+		w.receive(client, &pb.DeleteRun{Id: run, Force: d.HasArg("force")})
+	case "move":
+		w.receive(client, &pb.MoveInstances{TaskIds: tasks})
+	case "steps":
+		for _, effect := range w.rt.Receive(client, &pb.FindDeployments{}) {
+			if found, ok := effect.Msg.(*pb.DeploymentsFound); ok {
+				w.showSteps(found.Deployments)
+			}
+		}
+	case "command":
+		fmt.Fprintln(&w.out, first.GetCommand().GetValue())
+	case "rejected":
+		w.tell(&schedulerv1.Event{Type: schedulerv1.Event_UPDATE.Enum(), Update: &schedulerv1.Event_Update{Status: &mesos.TaskStatus{
+			TaskId: first.TaskId, State: mesos.TaskState_TASK_DROPPED.Enum(), Reason: mesos.TaskStatus_REASON_INVALID_OFFERS.Enum(),
+		}}})
+	}
+}
+
+func (w *world) showSteps(deployments []*pb.Deployment) {
+	for _, d := range deployments {
+		for _, step := range d.Steps[d.GetCurrentStep()-1:] {
+			for _, action := range step.Actions {
+				fmt.Fprintln(&w.out, action.GetAction(), action.GetApp())
+			}
+		}
+	}
+}
+
+func (w *world) deploymentOf(app string) string {
+	for _, effect := range w.rt.Receive(client, &pb.FindApps{Id: app}) {
+		if found, ok := effect.Msg.(*pb.AppsFound); ok {
+			return strings.Join(found.Apps[0].Deployments, "")
+		}
+	}
+	return ""
+}
+
+// showRollout prints the responses about runs and moves, and reports whether msg is one.
+func (w *world) showRollout(msg actors.Message) bool {
+	line := func(words ...string) { fmt.Fprintln(&w.out, strings.Join(strings.Fields(strings.Join(words, " ")), " ")) }
+	switch msg := msg.(type) {
+	case *pb.RunsFound:
+		for _, run := range msg.Runs {
+			line(run.AppId, "'"+run.Cmd+"'", run.State, map[bool]string{true: "(active)"}[run.Active], run.Message)
+		}
+	case *pb.MovesFound:
+		for _, move := range msg.Moves {
+			line(move.AppId, move.Host, move.State, move.Reason)
+		}
+		for _, app := range msg.Rebalancing {
+			line("rebalancing", app)
+		}
+	case *pb.DeploymentsFound:
+		for _, abort := range msg.Aborts {
+			line("aborted:", abort.GetReason())
+		}
+		return len(msg.Aborts) > 0
+	default:
+		return false
+	}
+	return true
+}

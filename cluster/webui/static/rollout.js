@@ -1,0 +1,56 @@
+// Releases, canaries, aborted deployments and runs of an app.
+
+import {ask} from './dialog.js';
+import {h} from './dom.js';
+import {ago, number, seconds} from './format.js';
+import {badge, button, notice, outputLinks} from './parts.js';
+import {send} from './request.js';
+import {table} from './table.js';
+
+/**
+ * @typedef {{id: string, appId: string, deploymentId: string, cmd: string, args?: string[], state: string, message: string, taskId: string, agentId: string,
+ *   host: string, createdAt: string}} Run
+ * @typedef {{releases?: Run[], canaries?: {appId: string, instances: number, ready: number}[], promotionAt?: string, abort?: {reason: string, timestamp: string}}} Rollout
+ */
+
+/** @param {string} id of a deployment */
+const promote = (id) => ask({
+  title: 'Promote the canaries?', button: 'Promote', about: 'The update continues, and replaces all old instances.',
+  act: () => send('POST', `/v2/deployments/${encodeURIComponent(id)}/promote`),
+});
+
+/** @param {string} id of a deployment */
+const abort = (id) => ask({
+  title: 'Abort the deployment?', button: 'Abort', danger: true, about: 'The canaries stop, and all apps of the deployment get their previous definitions back.',
+  act: () => send('DELETE', `/v2/deployments/${encodeURIComponent(id)}`),
+});
+
+/** The buttons of a deployment that tries canaries; null for others. @param {any} deployment */
+export const canaryButtons = ({id, currentActions}) => currentActions[0]?.action !== 'CanaryApplication' ? null :
+  [button('Promote…', () => promote(id)), button('Abort…', () => abort(id), true)];
+
+/** Describes what the deployment of an app waits for, or why the last one was aborted. @param {Rollout} rollout */
+export const gates = ({releases = [], canaries = [], promotionAt, abort: aborted}) => [
+  aborted && notice(h('strong', null, 'The last deployment was aborted '), ago(seconds(aborted.timestamp)), `: ${aborted.reason}`),
+  releases.map(({appId, state, message, host}) => h('p', null, badge('release', 'warn'), ` The release of ${appId} is ${state}${host ? ` on ${host}.` : `: ${message}.`}`)),
+  canaries.map(({appId, instances, ready}) => h('p', null, badge('canary', 'warn'), ` ${number(ready)} of ${number(instances)} canaries of ${appId} ready. `,
+    promotionAt ? `They are promoted at ${new Date(promotionAt).toLocaleTimeString()}.` : 'No old instance stops before they are promoted.')),
+];
+
+/** The marks of an instance. @param {{canary?: boolean, leaving?: boolean}} task */
+export const marks = ({canary, leaving}) => [canary && [' ', badge('canary', 'warn')], leaving && [' ', badge('leaving', 'warn')]];
+
+/** @type {Record<string, string>} */
+const runKinds = {succeeded: 'good', failed: 'bad'};
+
+/** @param {Run[]} runs oldest first @param {string} framework @param {() => void} changed */
+export const runTable = (runs, framework, changed) => runs.length > 0 && table({
+  title: 'Releases and one-off commands', rows: [...runs].reverse(), changed, empty: '',
+  columns: [
+    {title: 'Command', cell: (run) => h('code', null, run.cmd || run.args?.join(' ') || 'that of the image')},
+    {title: 'Kind', wide: true, cell: (run) => run.deploymentId ? 'release' : 'one-off'},
+    {title: 'State', cell: (run) => [badge(run.state, runKinds[run.state] ?? 'warn'), run.state !== 'succeeded' && ` ${run.message}`]},
+    {title: 'Created', wide: true, cell: (run) => ago(seconds(run.createdAt))},
+    {title: 'Output', cell: (run) => run.taskId && outputLinks(framework, run.agentId, run.taskId)},
+  ],
+});
