@@ -81,7 +81,9 @@ func (w *world) deploymentOf(app string) string {
 
 // showRollout prints the responses about runs and moves, and reports whether msg is one.
 func (w *world) showRollout(msg actors.Message) bool {
-	line := func(words ...string) { fmt.Fprintln(&w.out, strings.Join(strings.Fields(strings.Join(words, " ")), " ")) }
+	line := func(words ...string) {
+		fmt.Fprintln(&w.out, strings.Join(strings.Fields(strings.Join(words, " ")), " "))
+	}
 	switch msg := msg.(type) {
 	case *pb.RunsFound:
 		for _, run := range msg.Runs {
