@@ -39,6 +39,8 @@ type AgentConfig struct {
 	Build  state.Build
 	// Containers provides data that only the containerizer has.
 	Containers operator.Containers
+	// Volumes provides the archives of named volumes; optional.
+	Volumes Volumes
 	// MemoryGroup returns the memory cgroup of a process, and the bytes of its inactive file cache; optional.
 	MemoryGroup func(pid uint32) (group string, inactiveFile uint64, err error)
 	// Heartbeat is the interval of heartbeats in the output streams of containers; 0: 30 seconds.
@@ -209,6 +211,8 @@ func (a *Agent) endpoints() endpoints {
 		{"/usage-history", taskUsage, usageHistoryHelp, a.usage.ServeHTTP},
 		{"/forward", inside, "Connects a client to a port in a container, with container_id=ID&port=NUMBER and the header Upgrade: tcp.", a.reads.Forward},
 		{"/container-file", inside, "Reads or writes a file in a running container, with container_id=ID&path=PATH.", a.reads.File},
+		{"/volume-archive", access.Rule{Realm: access.ReadWrite, Identify: true}.ByGroup(),
+			"Reads the files of a named volume as a tar archive, or fills a new one with PUT: id=PERSISTENCE_ID.", a.volumeArchive},
 		{"/containerizer/debug", access.ByPath("").In(access.ReadOnly), "Pending operations of the containerizer.", get(a.pending)},
 	}...)
 	all.shared = append(all.shared, endpoint{

@@ -25,7 +25,7 @@ func (m *Master) instances(w http.ResponseWriter, r *http.Request) {
 		refusal = web.ReadCall(w, r, call, m.config.BodyLimit)
 	}
 	onlyRecorded := call.GetStand().GetElectedElsewhere()
-	if refusal == nil && m.config.Quorum == nil && !onlyRecorded && call.GetVersions() == nil {
+	if refusal == nil && m.config.Quorum == nil && !onlyRecorded && call.GetVersions() == nil && call.GetVolumes() == nil {
 		refusal = refuseNoQuorum()
 	}
 	if refusal == nil && !access.Rights(r).MayAny(rights.RegisterFramework) {
@@ -47,6 +47,10 @@ func (m *Master) instances(w http.ResponseWriter, r *http.Request) {
 	}
 	if list := call.GetVersions(); list != nil {
 		web.Message(w, r, media, &local.InstanceResponse{Answer: &local.InstanceResponse_Versions{Versions: m.versions(r.Context(), list.Framework)}})
+		return
+	}
+	if list := call.GetVolumes(); list != nil {
+		web.Message(w, r, media, &local.InstanceResponse{Answer: &local.InstanceResponse_Volumes{Volumes: m.namedVolumes(access.Rights(r), list.Framework)}})
 		return
 	}
 	if onlyRecorded {
@@ -101,6 +105,8 @@ func instanceQuestion(call *local.InstanceCall, principal string) (actors.Messag
 		framework, question = call.Change.Framework, call.Change
 	case *local.InstanceCall_Versions:
 		framework, question = call.Versions.Framework, call.Versions
+	case *local.InstanceCall_Volumes:
+		framework, question = call.Volumes.Framework, call.Volumes
 	default:
 		return nil, web.BadRequest("Expecting 'stand', 'read', 'change' or 'versions'")
 	}

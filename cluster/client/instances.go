@@ -122,6 +122,12 @@ func (i *Instances) Versions() (*local.ClusterVersions, error) {
 	return answer.GetVersions(), err
 }
 
+// Volumes returns the framework's named volumes on the connected agents.
+func (i *Instances) Volumes() (*local.ClusterVolumes, error) {
+	answer, err := i.ask(&local.InstanceCall{Call: &local.InstanceCall_Volumes{Volumes: &local.ListVolumes{Framework: i.framework}}})
+	return answer.GetVolumes(), err
+}
+
 // Close cancels pending requests.
 func (i *Instances) Close() { i.way.Close() }
 

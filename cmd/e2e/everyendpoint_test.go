@@ -109,6 +109,7 @@ var agentRequests = []endpointRequest{
 	{"POST", "/logging/toggle?level=1&duration=1ms", "", ok, ""},
 	{"POST", "/slave(1)/forward?port=80", "", http.StatusBadRequest, ""},
 	{"GET", "/slave(1)/container-file?container_id=none&path=/a", "", http.StatusNotFound, ""},
+	{"GET", "/slave(1)/volume-archive", "", http.StatusBadRequest, ""},
 }
 
 // TestEveryEndpoint requests all endpoints in /help and compares the responses with recorded ones.

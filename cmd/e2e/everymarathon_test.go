@@ -35,6 +35,12 @@ var marathonRequests = []marathonRequest{
 	{"POST", "/v2/apply", `[{"id": "/applied", "cmd": "exec sleep 1000", "instances": 0}]`, ok},
 	{"GET", "/v2/artifacts/file", "", http.StatusNotFound}, // there is no artifact store
 	{"GET", "/v2/events", "", ok},
+	{"GET", "/v2/volumes", "", ok},
+	{"PUT", "/v2/volumes/data", `{"host": "none"}`, ok},
+	{"GET", "/v2/volumes/data", "", ok},
+	{"POST", "/v2/volumes/data::restore", `{"host": "none"}`, ok},
+	{"POST", "/v2/volumes/data@2::commit", "", http.StatusConflict}, // no agent has created it
+	{"DELETE", "/v2/volumes/data", "", ok},
 	{"GET", "/v2/queue", "", ok},
 	{"DELETE", "/v2/queue//web/delay", "", http.StatusNotFound}, // the app is not delayed
 	{"GET", "/v2/deployments", "", ok},

@@ -59,6 +59,8 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 	if err != nil {
 		return opened, nil, err
 	}
+	volumes := &volume.Mounts{UsersDir: filepath.Join(runtimeDir, "volume-users"), Volumes: store.Volumes}
+	options.Disk.Mounted = volumes.Limited
 	at := isolators.Options{
 		WorkDir: config.WorkDir, RuntimeDir: runtimeDir, GPU: gpus, Files: files, Resources: options.Resources, Cgroups: options.Cgroups,
 		Disk: options.Disk, Linux: options.Rights, Network: options.Network, PID: options.PID, IPC: options.IPC, Log: options.Log,
@@ -92,7 +94,7 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 			return opened, nil, fmt.Errorf("flag --volume_gid_range: %w", err)
 		}
 	}
-	dockerContainerizer, err := n.openDocker(options, store, config.WorkDir, runtimeDir, fetcher, gpus, timers.DockerPull.Observe)
+	dockerContainerizer, err := n.openDocker(options, store, volumes, config.WorkDir, runtimeDir, fetcher, gpus, timers.DockerPull.Observe)
 	if err != nil {
 		return opened, nil, err
 	}
@@ -103,6 +105,7 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 		RecoveryTimeout: max(time.Duration(config.GetRecoveryTimeoutNanos()), time.Nanosecond),
 		Completed:       store.Sentinel,
 		RestoreVolumes:  store.RestoreVolumes,
+		Volumes:         volumes,
 		Unwritten:       store.Refuses,
 		Place:           place,
 		Sandboxes:       n.nestedSandboxes(options),
@@ -120,6 +123,7 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 	}
 	metered = append(metered, mesosContainerizer.Gauges)
 	containerizer := containerizers.New(mesosContainerizer, dockerContainerizer, options.Secrets, options.OnlyDocker)
+	volumes.Exists = containerizer.Exists
 	if config.CheckpointPid, err = n.open("checkpoint", checkpoint.NewAdapter(store)); err != nil {
 		return opened, nil, err
 	}
@@ -133,7 +137,7 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 	if dockerContainerizer != nil {
 		finders = append(finders, missingEngine(dockerContainerizer.Ping))
 	}
-	return containers{containerizer, finders, files.Images, config.GetSwitchUser(), store.Foreign, recovery, isolators.Describe(isolation)}, metered, nil
+	return containers{containerizer, volumes, finders, files.Images, config.GetSwitchUser(), store.Foreign, recovery, isolators.Describe(isolation)}, metered, nil
 }
 
 // nestedSandboxes returns a function that reports the sandboxes of nested containers to the agent; nil: the agent
@@ -179,6 +183,7 @@ func (o AgentOptions) place() func(shim int) error {
 // containers is the containerizer for the HTTP API.
 type containers struct {
 	*containerizers.Composing
+	volumes *volume.Mounts
 	finders []finder // for dependencies that are missing on the host
 	images  *image.Store
 	// switchUser: commands run as the user that they specify. Otherwise all commands run as the agent's user, as tasks
@@ -297,7 +302,7 @@ func (c containers) Status(ctx context.Context, id *mesos.ContainerID) (*mesos.C
 
 // openDocker creates the agent's Docker containerizer, if it is configured.
 func (n *Node) openDocker(
-	options AgentOptions, store *checkpoint.Store, workDir, runtimeDir string, fetcher container.Fetcher, gpus *gpu.Pool, pulled func(time.Duration),
+	options AgentOptions, store *checkpoint.Store, volumes *volume.Mounts, workDir, runtimeDir string, fetcher container.Fetcher, gpus *gpu.Pool, pulled func(time.Duration),
 ) (*docker.Containerizer, error) {
 	if options.Docker == nil {
 		return nil, docker.CheckUnattended(runtimeDir)
@@ -307,7 +312,7 @@ func (n *Node) openDocker(
 	engine.SandboxDirectory, engine.Cgroups, engine.EnableCFS = options.sandboxDirectory(), options.Cgroups.Hierarchy, options.Cgroups.EnableCFS
 	engine.DNS = options.Network.DockerDNS
 	engine.Secrets, engine.Hooks, engine.Logger, engine.GPUs = options.Secrets, options.Hooks, options.Logger, gpus
-	engine.Pulled, engine.RestoreVolumes = pulled, store.RestoreVolumes
+	engine.Pulled, engine.RestoreVolumes, engine.Volumes = pulled, store.RestoreVolumes, volumes
 	containerizer, err := docker.New(engine)
 	if err != nil {
 		return nil, err

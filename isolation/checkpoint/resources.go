@@ -71,6 +71,9 @@ func (s *Store) applyTarget() error {
 	return syncDirectory(s.meta(resourcesFolder))
 }
 
+// Volumes returns the persistent volumes whose directories exist, by directory.
+func (s *Store) Volumes() (map[string]*resources.Resource, error) { return s.currentVolumes() }
+
 // currentVolumes returns the volumes in the current state. If the state is damaged, it returns none, so that no volume
 // is removed. An unused directory is better than lost data.
 func (s *Store) currentVolumes() (map[string]*resources.Resource, error) {

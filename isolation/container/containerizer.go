@@ -51,6 +51,8 @@ type Options struct {
 	RuntimeDir string
 	// WorkDir contains persistent volumes (package volume).
 	WorkDir string
+	// Volumes provides the persistent volumes to which containers refer. If it is nil, such references are errors.
+	Volumes *volume.Mounts
 	// RestoreVolumes is called at the start of a launch, before persistent volumes are used. Its reports go to the
 	// task's stderr. It is optional.
 	RestoreVolumes func(order *local.LaunchContainer, report func(line string)) error

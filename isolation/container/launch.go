@@ -198,6 +198,9 @@ func (ct *container) buildSpec(account *host.Account) error {
 	if err := ct.ownVolumesAsImageUser(); err != nil {
 		return fmt.Errorf("set the owner of a volume: %w", err)
 	}
+	if err := ct.attachVolumes(); err != nil {
+		return err
+	}
 	if err := followMounts(ct.spec.Mounts, sandbox, ownerOf(ct.spec)); err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/volume"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
 )
 
@@ -51,7 +52,7 @@ func (ct *container) volumes() ([]shim.Mount, error) {
 		mounts = append(mounts, Bind(source, volume.path, volume.readOnly))
 	}
 	for _, volume := range ct.order.GetContainer().GetVolumes() {
-		if volume.GetImage() != nil || ct.containerizer.has(mountedBy[volume.GetSource().GetType()].isolator) {
+		if _, own := namedvolume.MountOf(volume); !own && (volume.GetImage() != nil || ct.containerizer.has(mountedBy[volume.GetSource().GetType()].isolator)) {
 			continue // mounted by an isolator
 		}
 		mount, err := ct.volumeMount(volume)
@@ -239,7 +240,10 @@ func (ct *container) volumeSource(volume *mesos.Volume) (base, below string, err
 	if source.GetType() == mesos.Volume_Source_HOST_PATH {
 		hostPath = source.GetHostPath().GetPath()
 	}
+	mount, isPersistent := namedvolume.MountOf(volume)
 	switch {
+	case isPersistent:
+		return ct.mountSource(mount)
 	case volume.GetImage() != nil:
 	case source.GetType() == mesos.Volume_Source_SANDBOX_PATH:
 		return ct.sandboxSource(source.GetSandboxPath())

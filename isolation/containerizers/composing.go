@@ -101,6 +101,12 @@ func (s *Composing) Status(id *mesos.ContainerID) (*mesos.ContainerStatus, bool)
 	return s.of(id).Status(id)
 }
 
+// Exists reports whether a container is starting or hasn't terminated yet.
+func (s *Composing) Exists(id *mesos.ContainerID) bool {
+	_, known := s.Containerizer.Status(id)
+	return known || s.docker.Exists(id)
+}
+
 // LaunchSteps returns the steps of a container's launch.
 func (s *Composing) LaunchSteps(id *mesos.ContainerID) container.LaunchSteps {
 	return s.of(id).LaunchSteps(id)

@@ -31,6 +31,8 @@ type Options struct {
 	Interval time.Duration
 	// Changes returns the directories with a container's changes to its images. It is nil if images aren't supported.
 	Changes func(*mesos.ContainerID) []string
+	// Mounted returns the persistent volumes with a limit that a container uses without holding them. It is optional.
+	Mounted func(*mesos.ContainerInfo) []*mesos.Resource
 	Log     zerolog.Logger
 }
 
@@ -49,6 +51,9 @@ type isolator struct {
 func newIsolator(options Options) isolator {
 	if options.Interval <= 0 {
 		options.Interval = 15 * time.Second
+	}
+	if options.Mounted == nil {
+		options.Mounted = func(*mesos.ContainerInfo) []*mesos.Resource { return nil }
 	}
 	return isolator{Options: options, containers: map[string]*usage{}}
 }
@@ -85,6 +90,7 @@ type usage struct {
 	exceeded chan *container.Limitation
 	changed  chan struct{} // signals new limits; only for disk/du
 	cancel   context.CancelFunc
+	mounted  []*mesos.Resource // see Options.Mounted
 
 	// Guarded by isolator.mu:
 	sandbox     string
@@ -100,7 +106,7 @@ func (d *du) Prepare(_ context.Context, order *local.LaunchContainer) error { re
 func (d *du) Restore(order *local.LaunchContainer) error { return d.begin(order) }
 
 func (d *du) begin(order *local.LaunchContainer) error {
-	id := order.GetContainerId()
+	id, mounted := order.GetContainerId(), d.Mounted(order.GetContainer())
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if id.GetParent() != nil {
@@ -109,13 +115,13 @@ func (d *du) begin(order *local.LaunchContainer) error {
 		}
 		return nil
 	}
-	directories, err := findLimitedDirectories(d.WorkDir, order.GetSandbox(), order.GetResources())
+	directories, err := findLimitedDirectories(d.WorkDir, order.GetSandbox(), slices.Concat(order.GetResources(), mounted))
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	u := &usage{
-		exceeded: make(chan *container.Limitation, 1), changed: make(chan struct{}, 1), cancel: cancel,
+		exceeded: make(chan *container.Limitation, 1), changed: make(chan struct{}, 1), cancel: cancel, mounted: mounted,
 		sandbox: order.GetSandbox(), members: []*mesos.ContainerID{id}, directories: directories,
 	}
 	d.containers[container.Key(id)] = u
@@ -131,7 +137,7 @@ func (d *du) Update(_ context.Context, id *mesos.ContainerID, resources []*mesos
 	if u == nil {
 		return nil
 	}
-	directories, err := findLimitedDirectories(d.WorkDir, u.sandbox, resources)
+	directories, err := findLimitedDirectories(d.WorkDir, u.sandbox, slices.Concat(resources, u.mounted))
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -68,7 +69,7 @@ func (x *xfs) begin(order *local.LaunchContainer) error {
 		return nil // It uses the sandbox of its parent.
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	q := &usage{sandbox: order.GetSandbox(), exceeded: make(chan *container.Limitation, 1), cancel: cancel}
+	q := &usage{sandbox: order.GetSandbox(), exceeded: make(chan *container.Limitation, 1), cancel: cancel, mounted: x.Mounted(order.GetContainer())}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.containers[container.Key(order.GetContainerId())] = q
@@ -83,7 +84,7 @@ func (x *xfs) begin(order *local.LaunchContainer) error {
 
 // change applies new disk resources to a container. The caller holds x.mu.
 func (x *xfs) change(q *usage, held []*mesos.Resource) error {
-	directories, err := findLimitedDirectories(x.WorkDir, q.sandbox, held)
+	directories, err := findLimitedDirectories(x.WorkDir, q.sandbox, slices.Concat(held, q.mounted))
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/image"
 	"github.com/troupe-project/troupe/isolation/network"
 	"github.com/troupe-project/troupe/isolation/secret"
+	"github.com/troupe-project/troupe/isolation/volume"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -29,6 +30,8 @@ type Options struct {
 	// WorkDir contains persistent volumes. It also distinguishes this agent's containers from those of other agents
 	// with the same engine.
 	WorkDir string
+	// Volumes provides the persistent volumes to which containers refer. If it is nil, such references are errors.
+	Volumes *volume.Mounts
 	// RestoreVolumes is called at the start of a launch, before persistent volumes are used. Its reports go to the
 	// task's stderr. It is optional.
 	RestoreVolumes func(order *local.LaunchContainer, report func(line string)) error

@@ -133,6 +133,9 @@ func (ct *dockerContainer) create() error {
 	if err != nil {
 		return err
 	}
+	if err := ct.attachVolumes(options); err != nil {
+		return err
+	}
 	if err := ct.chooseRotation(); err != nil {
 		return err
 	}

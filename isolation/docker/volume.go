@@ -37,8 +37,12 @@ func (ct *dockerContainer) addVolumes(r *request) error {
 			Target: filepath.Join(inside, info.GetContainerPath()), ReadOnly: info.GetMode() == mesos.Volume_RO})
 	}
 	r.host.Mounts = append(r.host.Mounts, persistent...)
-	for _, wanted := range ct.order.GetContainer().GetVolumes() {
-		resolved, err := followVolumes(wanted, ct.order.GetContainer().GetVolumes())
+	volumes, err := ct.resolveVolumes()
+	if err != nil {
+		return err
+	}
+	for _, wanted := range volumes {
+		resolved, err := followVolumes(wanted, volumes)
 		if err == nil {
 			err = ct.addVolume(r, resolved, persistent)
 		}
@@ -62,6 +66,9 @@ func followVolumes(wanted *mesos.Volume, all []*mesos.Volume) (*mesos.Volume, er
 		resolved := &mesos.Volume{ContainerPath: wanted.ContainerPath, Mode: wanted.Mode, Source: outer.Source}
 		if outer.GetMode() == mesos.Volume_RO {
 			resolved.Mode = outer.Mode
+		}
+		if filepath.Base(hostPath(outer)) == volume.Data && hasLinkBelow(hostPath(outer), rest) {
+			return nil, fmt.Errorf("'%s' contains a symbolic link, which the engine would follow on the host", hostPath(wanted))
 		}
 		if hostPath(outer) != "" {
 			resolved.HostPath, resolved.Source = new(filepath.Join(hostPath(outer), rest)), nil

@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/container/shim"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
 
@@ -34,7 +35,7 @@ func mountVolumes(launch *container.Launch, kind mesos.Volume_Source_Type, mount
 		return nil
 	}
 	for _, volume := range launch.Order.GetContainer().GetVolumes() {
-		if volume.GetSource().GetType() != kind {
+		if _, isPersistent := namedvolume.MountOf(volume); isPersistent || volume.GetSource().GetType() != kind {
 			continue
 		}
 		var mounted shim.Mount

@@ -933,7 +933,7 @@ func (x *Volume) GetPersistent() *PersistentVolume {
 
 type PersistentVolume struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Absolute name of an existing volume. Example: /shop/dumps
+	// Name of an existing volume: absolute, or in the job's group. Example: /shop/dumps
 	Name          string `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -5,6 +5,7 @@
 package namedvolume
 
 import (
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -14,6 +15,9 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 )
+
+// ErrConflict means that an agent refuses a backup or a restore because of the volume's state.
+var ErrConflict = errors.New("the volume is in use, or has or lacks files")
 
 // MaxName is the maximum length of an absolute name, which is a part of a directory's name.
 const MaxName = 200

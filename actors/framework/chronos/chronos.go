@@ -39,17 +39,18 @@ import (
 type Chronos struct {
 	config Config
 
-	restored bool
-	jobs     map[string]*job
-	children map[string]map[string]bool   // names, by name of the parent
-	runs     map[string]*job              // by task ID
-	doomed   ordered.Map[string, *pb.Run] // unneeded runs that must be killed, by task ID
-	dirty    ordered.Map[string, bool]    `image:"own"` // jobs changed in this turn
-	waiting  ordered.Map[string, bool]    `image:"own"` // jobs that wait for an offer
-	agenda   agenda
-	clock    int64 // time of the previous turn, in milliseconds since 1970
-	journal  journal.Journal
-	counts   map[string]int64 // for /metrics, since this instance became the leader
+	restored  bool
+	jobs      map[string]*job
+	children  map[string]map[string]bool   // names, by name of the parent
+	runs      map[string]*job              // by task ID
+	doomed    ordered.Map[string, *pb.Run] // unneeded runs that must be killed, by task ID
+	dirty     ordered.Map[string, bool]    `image:"own"` // jobs changed in this turn
+	waiting   ordered.Map[string, bool]    `image:"own"` // jobs that wait for an offer
+	agenda    agenda
+	locations locations
+	clock     int64 // time of the previous turn, in milliseconds since 1970
+	journal   journal.Journal
+	counts    map[string]int64 // for /metrics, since this instance became the leader
 	// more: more jobs are waiting than at the last request for offers. suppressed: the master sends no offers.
 	more, suppressed bool
 	lostCalls        framework.LostCalls
@@ -157,6 +158,10 @@ func (c *Chronos) Receive(s *framework.Session, msg actors.Message) {
 		c.findMetrics(s)
 	case *pb.JobsDue:
 		c.jobsDue(s, msg)
+	case *pb.VolumesLocated:
+		c.volumesLocated(s, msg)
+	case *pb.VolumesDue:
+		c.volumesDue(s)
 	case *pb.AskDue:
 		c.askDue(s)
 	case *pb.LaunchDue:

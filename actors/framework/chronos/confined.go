@@ -75,5 +75,8 @@ func validateConfined(job *pb.Job, report func(path string, err error)) {
 	}
 	for i, volume := range of.Volumes {
 		report(fmt.Sprintf("/container/volumes(%d)/hostPath", i), confine.HostPath(volume.HostPath))
+		if volume.Persistent != nil {
+			report(fmt.Sprintf("/container/volumes(%d)/persistent/name", i), confine.Volume(volumeName(job, volume), job.Group()))
+		}
 	}
 }

@@ -33,6 +33,9 @@ func completeContainer(job *pb.Job) *pb.Refused {
 		if volume.ContainerPath == "" && wrong == "" {
 			wrong = "a volume has no containerPath"
 		}
+		if wrong == "" {
+			wrong = checkNamedVolume(job, volume)
+		}
 	}
 	if of.Image == "" && of.Type == typeDocker && wrong == "" {
 		wrong = "no image is specified"
@@ -58,7 +61,9 @@ func container(job *pb.Job) *mesos.ContainerInfo {
 	}
 	info := &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum()}
 	for _, volume := range of.Volumes {
-		info.Volumes = append(info.Volumes, mount(volume))
+		if volume.Persistent == nil { // See mountVolumes.
+			info.Volumes = append(info.Volumes, mount(volume))
+		}
 	}
 	if of.NetworkName != "" {
 		info.NetworkInfos = append(info.NetworkInfos, &mesos.NetworkInfo{Name: &of.NetworkName})

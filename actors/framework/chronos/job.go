@@ -99,6 +99,9 @@ func (c *Chronos) review(s *framework.Session, j *job) {
 		c.waiting.Set(j.name(), true)
 		j.queued, c.more = now, true
 	}
+	if wish != nil {
+		c.locateVolumes(s, j)
+	}
 	c.wakeAt(j, j.later(now))
 }
 

@@ -53,7 +53,7 @@ func (c *Chronos) Offers(s *framework.Session, offers []*mesos.Offer) {
 
 // place launches the runs that a job needs, as long as there are enough resources.
 func (c *Chronos) place(s *framework.Session, j *job, rooms []*room) {
-	if len(rooms) == 0 {
+	if rooms = c.roomsWithVolumes(j, rooms); len(rooms) == 0 {
 		return
 	}
 	job := j.record.Job

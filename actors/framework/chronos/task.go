@@ -65,6 +65,7 @@ func (c *Chronos) task(job *pb.Job, run *pb.Run, offer *mesos.Offer, taken resou
 	}
 	setCommand(command, job, run.Wish.Arguments)
 	info.Command, info.Container = command, container(job)
+	c.mountVolumes(job, info.Container)
 	if job.GetConfined() {
 		confine.Task(info)
 	}

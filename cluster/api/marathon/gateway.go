@@ -111,6 +111,7 @@ var resources = map[string]handler{
 	"moves":       (*Gateway).moves,
 	"plan":        (*Gateway).plan,
 	"apply":       (*Gateway).apply,
+	"volumes":     (*Gateway).volumes,
 }
 
 // All resources require authentication, except for those that show whether Marathon responds. Guard.Admit authorizes

@@ -61,6 +61,9 @@ func itemJSON(item *pb.QueueItem) object {
 		"delay":                  object{"timeLeftSeconds": int(item.SecondsLeft), "overdue": item.SecondsLeft == 0},
 		"processedOffersSummary": offers,
 	}
+	if item.VolumeProblem != "" {
+		shown["volumeProblem"] = item.VolumeProblem
+	}
 	if item.App.Pod != nil {
 		shown["pod"] = podJSON(item.App)
 	} else {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -170,6 +171,13 @@ A definition describes an app completely: fields that are missing in the file ge
 	common := defineCommon(set)
 	command.Args = common.paths
 	common.marathon.DefineChanges(set)
+	yes := command.Flags().BoolP("yes", "y", false, "delete volumes without asking for confirmation")
+	apply := func(ctx context.Context, out io.Writer, changes []change) error {
+		if err := common.confirmVolumes(ctx, changes, *yes); err != nil {
+			return err
+		}
+		return common.apply(ctx, out, changes)
+	}
 	command.RunE = func(command *cobra.Command, args []string) error {
 		var saved *savedPlan
 		if len(args) > 0 {
@@ -194,13 +202,13 @@ A definition describes an app completely: fields that are missing in the file ge
 			if err := common.checkJobs(command.Context(), changes); err != nil {
 				return cli.ForScripts(err)
 			}
-			return cli.ForScripts(common.apply(command.Context(), out, changes))
+			return cli.ForScripts(apply(command.Context(), out, changes))
 		}
 		changes, err := common.changes(command, set, args)
 		if err != nil {
 			return cli.ForScripts(err)
 		}
-		return cli.ForScripts(common.apply(command.Context(), out, changes))
+		return cli.ForScripts(apply(command.Context(), out, changes))
 	}
 	return command
 }

@@ -36,6 +36,8 @@ type change struct {
 	Restarts int `json:"restarts"`
 	// Note explains the change; it can be empty.
 	Note string `json:"note,omitempty"`
+	// Volumes are the persistent volumes that a removal deletes.
+	Volumes []string `json:"deletedVolumes,omitempty"`
 
 	// unfinished means that an earlier change to this definition is incomplete. apply waits for it.
 	unfinished bool
@@ -387,7 +389,7 @@ func (p planner) unlisted(ctx context.Context, found definitions, existing apps.
 		add(job, name)
 	}
 	slices.SortFunc(changes, func(a, b change) int { return cmp.Compare(a.ID, b.ID) })
-	return changes, nil
+	return changes, p.noteVolumes(ctx, changes)
 }
 
 func count(n int, what string) string {

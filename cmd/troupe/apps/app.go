@@ -37,7 +37,7 @@ Commands that change an app wait until the change is deployed, and show what it 
 		newAppChangeCommand("restart", "Replace all instances of an app", "POST", "/restart"),
 		newAppChangeCommand("delete", "Delete an app and stop its instances", "DELETE", ""),
 	)
-	return []*cobra.Command{parent}
+	return []*cobra.Command{parent, newVolumeCommand()}
 }
 
 func newAppRunCommand() *cobra.Command {
@@ -87,7 +87,7 @@ func newAppUpdateCommand() *cobra.Command {
 			return err
 		}
 		if len(app) == 1 {
-			return cli.UsageError{Err: errors.New("nothing to change; set --file, --command, --instances, --cpus, --mem, --env, --image, --network, --port or --health")}
+			return cli.UsageError{Err: errors.New("nothing to change; set --file, --command, --instances, --cpus, --mem, --env, --image, --volume, --network, --port or --health")}
 		}
 		// PATCH, because PUT would create a new app if the ID is misspelled.
 		return way.rollOut(command, "PATCH", id, app)
@@ -144,6 +144,9 @@ func newAppShowCommand() *cobra.Command {
 				return cli.Listed{}, err
 			}
 			waits, err := way.waits(ctx)
+			if err == nil {
+				app.volumes, err = way.namedVolumes(ctx, app)
+			}
 			return cli.Listed{Objects: app, Names: []string{app.ID}, Table: func(out io.Writer) error { return app.print(out, waits) }}, err
 		})
 	}
@@ -158,6 +161,9 @@ func (a shownApp) print(out io.Writer, waits map[string]string) error {
 		fmt.Fprintf(out, "last failure, at %s on %s: %s %s\n", failure.Timestamp, cli.Printable(failure.Host), failure.State, cli.Printable(text.FirstLine(failure.Message)))
 	}
 	a.printRollout(out)
+	for _, volume := range a.volumes {
+		fmt.Fprintln(out, "volume", volume)
+	}
 	if len(a.Tasks) == 0 {
 		return nil
 	}
@@ -211,7 +217,16 @@ func newAppChangeCommand(name, short, method, below string) *cobra.Command {
 	command := &cobra.Command{Use: name + " ID", Short: short, Args: cli.Arguments(1, 1, "an app id")}
 	way := defineMarathonChange(flags.On(command.Flags()))
 	command.ValidArgsFunction = way.complete
+	yes := new(true)
+	if method == "DELETE" {
+		yes = defineYes(command)
+	}
 	command.RunE = func(command *cobra.Command, args []string) error {
+		if !*yes {
+			if err := way.confirmDeletion(command.Context(), args[0]); err != nil {
+				return err
+			}
+		}
 		return way.changeApp(command, args[0], method, appPath(args[0], below), nil)
 	}
 	return command
@@ -220,7 +235,8 @@ func newAppChangeCommand(name, short, method, below string) *cobra.Command {
 // shownApp is an app with its text in the API, for --output=json.
 type shownApp struct {
 	appFields
-	text json.RawMessage
+	text    json.RawMessage
+	volumes []Volume // its named volumes, if they were read
 }
 
 // UnmarshalJSON implements json.Unmarshaler.

@@ -312,9 +312,10 @@ func (p marathonAddress) explainConflict(ctx context.Context, refused error) err
 
 // waiting is an app in the launch queue.
 type waiting struct {
-	App, Pod struct{ ID string }
-	Count    int
-	Delay    struct {
+	App, Pod      struct{ ID string }
+	Count         int
+	VolumeProblem string
+	Delay         struct {
 		TimeLeftSeconds int
 		Overdue         bool
 	}
@@ -343,6 +344,10 @@ func (p marathonAddress) waits(ctx context.Context) (map[string]string, error) {
 	for _, item := range queue {
 		if !item.Delay.Overdue {
 			waits[item.App.ID] = fmt.Sprintf("delayed for %v because its tasks fail", time.Duration(item.Delay.TimeLeftSeconds+1)*time.Second)
+			continue
+		}
+		if item.VolumeProblem != "" {
+			waits[item.App.ID] = "waiting: " + cli.Printable(item.VolumeProblem)
 			continue
 		}
 		text := "waiting for offers"

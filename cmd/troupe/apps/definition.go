@@ -21,6 +21,7 @@ type appFlags struct {
 	values  map[string]any // by flag name
 	env     *[]string
 	image   *string
+	volumes *[]string
 	port    *uint16
 	health  *string
 	network networkFlags
@@ -37,9 +38,10 @@ func defineApp(set *flags.Set, instances uint32, cpus, mem float64) appFlags {
 		"mem":       set.Float64("mem", mem, "memory per instance, in MB"),
 	}, env: set.FlagSet.StringArray("env", nil, "environment variable, NAME=VALUE; can be repeated"),
 		network: defineNetwork(set), hasNetwork: new(bool),
-		image:  set.Text("image", "", "Docker image for the instances"),
-		port:   set.Uint16("port", 0, "port of the program in the image; each instance gets its own port on the host that leads to it"),
-		health: set.Text("health", "", "path for HTTP health checks, such as /health")}
+		image:   set.Text("image", "", "Docker image for the instances"),
+		volumes: set.FlagSet.StringArray("volume", nil, "named volume, [NAME:]PATH[:SIZE][:ro], by default with the app's name and no limit; can be repeated"),
+		port:    set.Uint16("port", 0, "port of the program in the image; each instance gets its own port on the host that leads to it"),
+		health:  set.Text("health", "", "path for HTTP health checks, such as /health")}
 }
 
 // read returns the app in the API's format, and its ID, which may be the command's argument. Of the fields in kept, flags
@@ -95,7 +97,7 @@ func (f appFlags) addImageDefaults(command *cobra.Command, app map[string]any, m
 
 // addCurrent adds those of the fields that flags change in part, unless the file contains them or the app is new.
 func (f appFlags) addCurrent(ctx context.Context, app map[string]any, marathon marathonAddress, fields []string) error {
-	changed := map[string]bool{"env": len(*f.env) > 0, "container": *f.image != "" || *f.port != 0}
+	changed := map[string]bool{"env": len(*f.env) > 0, "container": *f.image != "" || *f.port != 0 || len(*f.volumes) > 0}
 	changed["networks"] = *f.port != 0 || f.network.changed()
 	fields = slices.DeleteFunc(fields, func(name string) bool { return !changed[name] || app[name] != nil })
 	if len(fields) == 0 {
@@ -157,6 +159,9 @@ func (f appFlags) addParts(app map[string]any) error {
 		if sharedEntry(app) == nil {
 			app["networks"] = bridgeNetwork()
 		}
+	}
+	if err := addVolumes(app, *f.volumes); err != nil {
+		return err
 	}
 	if *f.health != "" {
 		if !strings.HasPrefix(*f.health, "/") {

@@ -77,6 +77,10 @@ func (p marathonAddress) explain(ctx context.Context, id string) (*explain.Expla
 		return nil, err
 	}
 	e := &explain.Explanation{About: "app", ID: app.ID, Name: app.ID, Summary: fmt.Sprintf("%d of %d instances are running.", app.TasksRunning, app.Instances), Reasons: []*explain.Reason{}}
+	if app.volumes, err = p.namedVolumes(ctx, app); err != nil {
+		return nil, err
+	}
+	defer explainVolumes(e, app.volumes)
 	app.explainUnreachable(e)
 	defer app.Scaling.explain(e)
 	defer app.explainRollout(e)
@@ -110,6 +114,10 @@ func (a shownApp) explainUnreachable(e *explain.Explanation) {
 		if task.State != "TASK_UNREACHABLE" {
 			continue
 		}
+		if len(a.volumes) > 0 { // Giving up the instance doesn't help, because the next one needs the same host.
+			e.Because("unreachable", "an instance is on the unreachable host "+task.Host+", which has its volumes", "Start the host.").Task = task.ID
+			continue
+		}
 		reason, loss := "an instance is on the unreachable host "+task.Host, ""
 		if len(task.LocalVolumes) > 0 {
 			reason, loss = "an instance waits for the unreachable host "+task.Host+", which has its persistent volumes", " and its data"
@@ -136,6 +144,10 @@ func (w waiting) explain(app shownApp, e *explain.Explanation) {
 		e.Because("delay", fmt.Sprintf("its instances fail, so the next one is delayed for %v", left), "A change of the app ends the delay.").
 			Until = time.Now().Add(left).UTC().Format(time.RFC3339)
 		app.explainFailure(e)
+		return
+	}
+	if w.VolumeProblem != "" {
+		explainVolume(e, w.VolumeProblem)
 		return
 	}
 	offers := w.ProcessedOffersSummary

@@ -172,11 +172,14 @@ func (s *SeveralTasks) Error() string {
 	return text
 }
 
-// Best returns the healthy task that has run longest.
+// Best returns the healthy and reachable task that has run longest.
 func (s *SeveralTasks) Best() TaskState {
 	return slices.MinFunc(s.tasks, func(a, b TaskState) int {
 		order := func(t TaskState) (is int) {
-			if t.isUnhealthy() || t.runningSince().IsZero() {
+			switch {
+			case t.State == mesos.TaskState_TASK_UNREACHABLE.String():
+				is = 2
+			case t.isUnhealthy() || t.runningSince().IsZero():
 				is = 1
 			}
 			return is

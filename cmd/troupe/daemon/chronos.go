@@ -34,6 +34,7 @@ type chronosFlags struct {
 	disableAfter, history uint32
 	notices               notify.Options
 	slack, mattermost     string
+	marathon              cli.Service // for named volumes
 }
 
 func newChronosCommand(line []string) *cobra.Command {
@@ -83,6 +84,7 @@ func newChronosFlags(set *flags.Set) *chronosFlags {
 	set.DurationVar(&f.scheduler.MinUnreachableTime, "min_unreachable_time", "how long a run must be unreachable before the next one may replace it")
 	set.Uint32Var(&f.disableAfter, "disable_after_failures", "number of consecutive failures after which a job is disabled; 0: never")
 	set.Uint32Var(&f.history, "job_history_limit", "number of finished runs to keep per job")
+	f.marathon = cli.Service{Flag: "marathon", Cluster: cli.ClusterOf(set, f.master, f.way)}.DefineAddress(set)
 
 	set.Section("High availability")
 	set.TextVar(&f.hosts, "zk_hosts", "ZooKeeper servers for leader election and job storage: host:port,…")
@@ -103,7 +105,7 @@ func newChronosFlags(set *flags.Set) *chronosFlags {
 	set.TextVar(&f.notices.Mail.Password, "mail_password", "password for the mail server")
 	set.BoolVar(&f.notices.Mail.TLS, "mail_ssl", "connect to the mail server over TLS; otherwise STARTTLS is used if offered")
 
-	set.Secret("zk_auth", "http_notification_url", "http_notification_credentials", "slack_url", "mattermost_url", "mail_password")
+	set.Secret("marathon", "zk_auth", "http_notification_url", "http_notification_credentials", "slack_url", "mattermost_url", "mail_password")
 	f.defineUnused(unusedByChronos)
 	return f
 }
@@ -160,6 +162,9 @@ func (f *chronosFlags) start(ctx context.Context, log zerolog.Logger, tell func(
 	return s.lead(ctx, func() framework.Scheduler { return chronos.New(f.scheduler) },
 		func(caller actors.Messenger, scheduler actors.PID) (http.Handler, error) {
 			if _, err := caller.Open(chronos.Notifier, notify.New(f.notices)); err != nil {
+				return nil, err
+			}
+			if _, err := caller.Open(chronos.Locator, volumeLocator{ctx, f.marathon}); err != nil {
 				return nil, err
 			}
 			return chronosapi.New(s.api, caller, scheduler), nil

@@ -88,7 +88,7 @@ func newMarathonFlags(set *flags.Set) *marathonFlags {
 		firstPort: 10000, lastPort: 20000, launchesPerOffer: 5,
 		scheduler: marathon.Config{Role: "*", DefaultRoles: "any", GPUs: "restricted", Executor: "//cmd", Bridge: "mesos-bridge", Placement: "spread"}, newGroups: "off",
 	}
-	f.gated = true
+	f.gated, f.volumes = true, true
 	info := f.options.Info
 	set.Gather(f.check)
 	f.define()
@@ -139,6 +139,9 @@ func (f *marathonFlags) derive() {
 	info := f.options.Info
 	info.Checkpoint = new(info.GetCheckpoint() && !f.withoutCheckpoint)
 	f.scheduler.Principal, info.Roles = info.GetPrincipal(), []string{f.scheduler.Role}
+	if info.GetName() != "marathon" { // The default is left out of recordings.
+		f.scheduler.Name = info.GetName()
+	}
 	f.scheduler.Draining, f.scheduler.EnforceNewGroups = time.Duration(f.draining)*time.Second, f.newGroups == "top"
 	f.scheduler.FirstPort, f.scheduler.LastPort = int32(f.firstPort), int32(f.lastPort)
 	f.scheduler.MaxApps, f.scheduler.LaunchesPerOffer = int(f.maxApps), int(f.launchesPerOffer)

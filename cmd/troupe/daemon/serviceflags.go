@@ -33,12 +33,13 @@ import (
 // serviceFlags are the common flags of framework daemons with an API, such as Marathon. They configure the master, the
 // storage, the API's address and the election.
 type serviceFlags struct {
-	daemon string // prefix of its variables and directories
-	gated  bool   // The scheduler needs the versions in the cluster; see version.Features.
-	set    *flags.Set
-	unused flags.AllUnused
-	way    cli.AccessFlags
-	master cli.MasterPlace
+	daemon  string // prefix of its variables and directories
+	gated   bool   // The scheduler needs the versions in the cluster; see version.Features.
+	volumes bool   // It also needs the named volumes.
+	set     *flags.Set
+	unused  flags.AllUnused
+	way     cli.AccessFlags
+	master  cli.MasterPlace
 	*loggingFlags
 	*traceFlags
 	serviceListen

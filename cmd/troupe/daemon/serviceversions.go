@@ -44,6 +44,7 @@ func (s *service) followVersions(ctx context.Context, messenger actors.Messenger
 				masters.Follow(net.JoinHostPort(host, strconv.Itoa(int(now.Leader.GetPort()))))
 			}
 		})()
+		var volumes volumeReports
 		for began := time.Now(); ; {
 			if versions, err := masters.Versions(); err == nil && len(versions.GetServers()) > 0 {
 				if versions.UsualVersion == "" { // A master of an earlier version doesn't report the agents.
@@ -52,6 +53,9 @@ func (s *service) followVersions(ctx context.Context, messenger actors.Messenger
 				if !proto.Equal(versions, known) {
 					known = versions
 					messenger.Send(scheduler, known)
+				}
+				if s.volumes {
+					volumes.poll(masters, messenger, scheduler)
 				}
 				answered()
 			}

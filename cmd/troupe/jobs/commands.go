@@ -102,6 +102,8 @@ A schedule is a cron expression, such as "30 2 * * *", or an ISO 8601 repeating 
 	way := defineChange(set)
 	file := command.Flags().String("file", "", "file with the job definition in Chronos' JSON; -: standard input")
 	after := command.Flags().StringSlice("after", nil, "run after these jobs, instead of on a schedule")
+	image := command.Flags().String("image", "", "Docker image to run the command in")
+	volumes := command.Flags().StringArray("volume", nil, "named volume, NAME:PATH[:ro]; the job runs on its host; can be repeated")
 	values := map[string]any{
 		"command":          set.Text("command", "", "shell command to run"),
 		"schedule":         set.Text("schedule", "", "cron expression or ISO 8601 repeating interval"),
@@ -133,6 +135,9 @@ A schedule is a cron expression, such as "30 2 * * *", or an ISO 8601 repeating 
 		}
 		if len(*after) > 0 {
 			job["parents"] = *after
+		}
+		if err := addContainer(job, *image, *volumes); err != nil {
+			return cli.UsageError{Err: err}
 		}
 		kind := "iso8601"
 		switch {

@@ -1,0 +1,80 @@
+package marathon
+
+import (
+	"bytes"
+	"encoding/json"
+	"net/http"
+	"strings"
+
+	"github.com/troupe-project/troupe/cluster/api/gateway"
+	"github.com/troupe-project/troupe/cluster/api/web"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// volumes handles /v2/volumes, which Marathon doesn't have:
+//
+//	GET    /v2/volumes               all generations of all named volumes
+//	GET    /v2/volumes/ID            one generation: NAME or NAME@GENERATION
+//	PUT    /v2/volumes/NAME          creates a volume: host, size
+//	POST   /v2/volumes/NAME::restore adds a generation that isn't used yet: host, size, empty
+//	POST   /v2/volumes/ID::commit    makes that generation the current one
+//	DELETE /v2/volumes/ID            destroys a generation
+func (g *Gateway) volumes(w http.ResponseWriter, r *http.Request, path []string) {
+	if len(path) == 0 {
+		if found, ok := gateway.Find[*pb.VolumesFound](g.API, w, r, &pb.FindVolumes{}); ok {
+			web.Value(w, http.StatusOK, object{"volumes": web.Convert(found.Volumes, volumeJSON)})
+		}
+		return
+	}
+	id, action, _ := strings.Cut("/"+strings.Join(path, "/"), "::")
+	change, methods := &pb.ChangeVolume{Id: id}, []string{http.MethodPost}
+	switch action {
+	case "":
+		methods = []string{http.MethodGet, http.MethodPut, http.MethodDelete}
+	case "restore":
+		change.Kind = pb.ChangeVolume_RESTORE
+	case "commit":
+		change.Kind = pb.ChangeVolume_COMMIT
+	default:
+		sendError(w, http.StatusNotFound, "URI not found")
+		return
+	}
+	switch {
+	case !g.Allowed(w, r, methods...):
+		return
+	case r.Method == http.MethodDelete:
+		change.Kind = pb.ChangeVolume_DELETE
+	case r.Method != http.MethodPut && r.Method != http.MethodPost:
+		if found, ok := gateway.Ask[*pb.VolumesFound](g.API, w, r, &pb.FindVolumes{Id: id}); ok {
+			web.Value(w, http.StatusOK, object{"volume": volumeJSON(found.Volumes[0])})
+		}
+		return
+	case change.Kind != pb.ChangeVolume_COMMIT && !g.readVolume(w, r, change):
+		return
+	}
+	if volume, ok := gateway.Ask[*pb.VolumeStatus](g.API, w, r, change); ok {
+		web.Value(w, http.StatusOK, object{"volume": volumeJSON(volume)})
+	}
+}
+
+func volumeJSON(volume *pb.VolumeStatus) object {
+	shown := objectOf(volume, "apps")
+	shown["size"] = volume.Size // The default value would be a text.
+	return shown
+}
+
+// readVolume reads the settings of a new generation. A misspelled one is an error, because it would put data elsewhere.
+func (g *Gateway) readVolume(w http.ResponseWriter, r *http.Request, change *pb.ChangeVolume) bool {
+	var settings struct {
+		Host  string
+		Size  int64
+		Empty bool
+	}
+	ok := g.read(w, r, func(body []byte) error {
+		decoder := json.NewDecoder(bytes.NewReader(body))
+		decoder.DisallowUnknownFields()
+		return decoder.Decode(&settings)
+	})
+	change.Host, change.Size, change.Empty = settings.Host, settings.Size, settings.Empty
+	return ok
+}

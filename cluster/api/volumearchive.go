@@ -1,0 +1,103 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"net/http"
+
+	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/rights"
+)
+
+// Volumes provides the archives of an agent's named volumes by their persistence IDs. Its errors can be
+// fs.ErrNotExist, fs.ErrInvalid for an archive, and namedvolume.ErrConflict.
+type Volumes interface {
+	Name(ctx context.Context, id string) (string, error)
+	Backup(ctx context.Context, id string, to io.Writer) error
+	Restore(ctx context.Context, id string, archive io.Reader) error
+}
+
+// volumeArchive handles /volume-archive, which Mesos doesn't have.
+func (a *Agent) volumeArchive(w http.ResponseWriter, r *http.Request) {
+	if !web.Allow(w, r, http.MethodGet, http.MethodPut) {
+		return
+	}
+	id := web.Query(r).Get("id")
+	switch {
+	case id == "":
+		web.BadRequest("Expecting 'id=value' in query, with the persistence ID of a named volume.\n").Send(w)
+		return
+	case a.config.Volumes == nil || !a.recovered(): // Until then, it is unknown which containers use the volume.
+		web.Unavailable("Agent has not finished recovery").Send(w)
+		return
+	}
+	name, err := a.config.Volumes.Name(r.Context(), id)
+	if err != nil {
+		name = "/" // Only those who may use all volumes learn which ones exist.
+	}
+	if refused := access.Rights(r).Require(rights.Deployer, name); refused != nil {
+		web.Refuse(http.StatusForbidden, refused.Error()).Send(w)
+		return
+	}
+	web.Long(w, r)
+	out := &archiveWriter{ResponseWriter: w}
+	switch {
+	case err != nil:
+	case r.Method == http.MethodPut:
+		err = a.config.Volumes.Restore(r.Context(), id, r.Body)
+	default:
+		err = a.config.Volumes.Backup(r.Context(), id, out)
+	}
+	switch {
+	case err == nil && !out.begun:
+		web.Empty(w, http.StatusOK)
+	case err == nil:
+	case out.begun:
+		a.config.Log.Warn().Err(err).Str("volume", name).Msg("backup of a volume failed")
+		panic(http.ErrAbortHandler) // so that the client notices the incomplete archive
+	case errors.Is(err, namedvolume.ErrConflict):
+		web.Refuse(http.StatusConflict, err.Error()).Send(w)
+	case errors.Is(err, fs.ErrInvalid):
+		web.BadRequest("%v", err).Send(w)
+	case errors.Is(err, fs.ErrNotExist):
+		web.Refuse(http.StatusNotFound, err.Error()).Send(w)
+	default:
+		web.Refuse(http.StatusInternalServerError, err.Error()).Send(w)
+	}
+}
+
+// archiveWriter begins the response with the first bytes of an archive. Until then, an error can be sent instead.
+type archiveWriter struct {
+	http.ResponseWriter
+	begun bool
+}
+
+func (w *archiveWriter) Write(p []byte) (int, error) {
+	if !w.begun {
+		w.begun = true
+		w.Header().Set("Content-Type", "application/x-tar")
+		w.Header().Set("X-Content-Type-Options", "nosniff")
+	}
+	return w.ResponseWriter.Write(p)
+}
+
+// namedVolumes returns the named volumes of a framework on all connected agents.
+func (m *Master) namedVolumes(who rights.Set, framework string) *local.ClusterVolumes {
+	found := &local.ClusterVolumes{Incomplete: len(m.view.RecoveringAgents(nil)) > 0}
+	for _, agent := range m.view.Agents(nil) {
+		volumes := agent.Total.Filter(func(r *resources.Resource) bool {
+			label, ok := namedvolume.LabelOf(r)
+			return ok && label.Framework == framework && resources.PersistentVolumes(r) && who.May(rights.RegisterFramework, r.ReservationRole())
+		})
+		if agent.Fact.GetConnected() && !volumes.IsEmpty() {
+			found.Agents = append(found.Agents, &local.AgentVolumes{AgentId: agent.ID(), Host: agent.Fact.Agent.GetHostname(), Volumes: volumes.Protos()})
+		}
+	}
+	return found
+}

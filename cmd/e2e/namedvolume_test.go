@@ -1,0 +1,220 @@
+package e2e
+
+import (
+	"archive/tar"
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"syscall"
+	"testing"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"github.com/troupe-project/troupe/isolation/docker/dockertest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/isolation/image/imagetest"
+	"github.com/troupe-project/troupe/isolation/process/processtest"
+)
+
+// volumeCluster has two hosts, host1 and host2, and a Marathon without a role.
+type volumeCluster struct {
+	t                *testing.T
+	master, marathon *daemon
+	hosts            map[string]*daemon
+}
+
+func startVolumeCluster(t *testing.T, agentFlags ...string) *volumeCluster {
+	c := &volumeCluster{t: t, hosts: map[string]*daemon{}}
+	c.master = start(t, "master", "--work_dir="+processtest.TempDir(t), "--allocation_interval=10ms", "--agent_ping_timeout=2secs", "--max_agent_ping_timeouts=3")
+	for host, disk := range map[string]string{"host1": "2048", "host2": "1024"} { // New volumes prefer host1.
+		directory := processtest.TempDir(t)
+		hosttest.LetOthersIn(t, directory)
+		c.hosts[host] = start(t, "agent", append([]string{"--master=" + c.master.address, "--work_dir=" + directory, "--hostname=" + host,
+			"--resources=cpus:4;mem:1024;ports:[31000-31100];disk:" + disk, "--registration_backoff_factor=10ms"}, agentFlags...)...)
+	}
+	c.master.awaitAgents(2)
+	c.marathon = startMarathon(t, c.master, "--decline_offer_duration=100")
+	return c
+}
+
+// try runs a command, and returns an error unless it has this result and its output matches the pattern.
+func (c *volumeCluster) try(succeeds bool, pattern string, args ...string) error {
+	got := troupe(c.t, []string{"MESOS_MASTER=" + c.master.address}, args...)
+	if (got.status == 0) != succeeds && args[0] != "trouble" || !regexp.MustCompile(pattern).MatchString(got.stdout+got.stderr) {
+		return fmt.Errorf("troupe %q: %v\nwant success %t and %q", args, got, succeeds, pattern)
+	}
+	return nil
+}
+
+func (c *volumeCluster) succeeds(pattern string, args ...string) {
+	c.t.Helper()
+	if err := c.try(true, pattern, args...); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *volumeCluster) fails(pattern string, args ...string) {
+	c.t.Helper()
+	if err := c.try(false, pattern, args...); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *volumeCluster) await(pattern string, args ...string) {
+	c.t.Helper()
+	eventually(c.t, "the output matches", func() error { return c.try(true, pattern, args...) })
+}
+
+// startedOnce is a health check that lets updates finish without the minimum running time.
+const startedOnce = `"healthChecks": [{"protocol": "COMMAND", "command": {"value": "true"}, "delaySeconds": 0, "intervalSeconds": 1}]`
+
+func writeTemporary(t *testing.T, content []byte) string {
+	name := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(name, content, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return name
+}
+
+// A named volume keeps its files through all changes of its apps, moves by a restore, and survives Marathon's state.
+func TestNamedVolumeOutlivesAppsAndHosts(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	c := startVolumeCluster(t)
+	checked := writeTemporary(t, []byte(`{"cpus": 0.1, "mem": 32, "portDefinitions": [], `+startedOnce+`}`))
+	runDB := func() {
+		c.succeeds("", "app", "run", "shop/db", "--file="+checked, "--volume=data:files:64MB", "--command=printf x >> files/rows; exec sleep 1000")
+	}
+	rows := func(app, want string) { c.await("^"+want+"$", "exec", app, "--", "cat", "files/rows") }
+
+	runDB()
+	c.succeeds(`volume /shop/data: ready on host1, generation 1, 64 ?M`, "app", "show", "shop/db")
+	c.succeeds("", "app", "update", "shop/db", "--mem=64", "--volume=files:100MB")
+	rows("shop/db", "xx")
+	c.await(`/shop/data +ready +host1 +100 ?M\S* +/shop/db\n$`, "volume", "list")
+	c.succeeds("deleted", "app", "delete", "shop/db")
+	runDB()
+	rows("shop/db", "xxx")
+	c.succeeds("", "app", "run", "shop/reader", "--file="+checked, "--volume=data:files", "--command=exec sleep 1000")
+	rows("shop/reader", "xxx")
+	c.fails("in use by /shop/db, /shop/reader", "volume", "delete", "shop/data")
+	c.succeeds("", "app", "delete", "shop/reader")
+
+	backup := filepath.Join(t.TempDir(), "db.tar")
+	c.fails("in use by a task.*troupe app scale /shop/db 0", "volume", "backup", "shop/data", backup)
+	c.fails("in use by /shop/db on host1", "volume", "restore", "shop/data", "--empty")
+	c.succeeds("", "app", "scale", "shop/db", "0")
+	c.await("saved to", "volume", "backup", "shop/data", backup)
+	archive, _ := os.ReadFile(backup)
+	var escape bytes.Buffer
+	writer := tar.NewWriter(&escape)
+	writer.WriteHeader(&tar.Header{Name: "../outside"})
+	writer.Close()
+	c.fails("complete tar file(?s:.*)not replaced", "volume", "restore", "shop/data", writeTemporary(t, archive[:len(archive)-1024]), "--host=host2")
+	c.fails("leaves the volume", "volume", "restore", "shop/data", writeTemporary(t, escape.Bytes()), "--host=host2")
+	c.fails(`no agent on "host3"`, "volume", "restore", "shop/data", backup, "--host=host3")
+	c.await(`APPS\n/shop/data +ready +host1 .*\n$`, "volume", "list")
+	c.succeeds("", "app", "scale", "shop/db", "1")
+	rows("shop/db", "xxxx")
+
+	c.hosts["host1"].kill(syscall.SIGKILL) // Its task keeps running.
+	c.await("unreachable host host1(?s:.*)troupe volume restore /shop/data FILE --host=HOST", "why", "/shop/db")
+	c.await("volume /shop/data is on host1, which is not available", "trouble")
+	c.succeeds("ready on host2(?s:.*)/shop/data@1 on host1 is kept", "volume", "restore", "shop/data", backup, "--host=host2")
+	c.await("TASK_RUNNING +host2", "app", "show", "shop/db")
+	rows("shop/db", "xxxx") // three from the backup
+	c.hosts["host1"].restart()
+	c.await("xxxx", "volume", "backup", "shop/data@1", "-") // after its task was killed
+
+	c.succeeds("", "app", "delete", "shop/db")
+	c.marathon.kill(syscall.SIGKILL)
+	c.marathon = startMarathon(t, c.master, "--decline_offer_duration=100") // without its state
+	c.await(`/shop/data@1 +replaced +host1 .*\n/shop/data +ready +host2`, "volume", "list")
+	runDB()
+	rows("shop/db", "xxxxx")
+	c.succeeds("/shop/data@1: deleted", "volume", "delete", "shop/data@1")
+	c.fails("does not exist", "volume", "backup", "shop/data@1", backup)
+}
+
+// A job runs on the host of its volume, and `troupe trouble` reports it when it waits or fails.
+func TestJobWritesToNamedVolume(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	c := startVolumeCluster(t)
+	start(t, "chronos", "--master="+c.master.address, "--work_dir="+processtest.TempDir(t), "--decline_offer_duration=100")
+	c.await("", "job", "add", "dump", "--schedule=@yearly", "--retries=0", "--volume=shop/dumps:dumps",
+		"--command=set -C; echo rows of $HOST > dumps/db.sql") // The second run fails.
+	c.succeeds("", "job", "run", "dump")
+	c.await("job dump is due but waiting: volume /shop/dumps doesn't exist", "trouble")
+	c.succeeds("ready on host2", "volume", "create", "shop/dumps", "--host=host2")
+	c.succeeds("ready on host2", "volume", "create", "shop/dumps", "--host=host2")
+	c.fails("already exists on host2", "volume", "create", "shop/dumps", "--host=host1")
+	c.await("rows of host2", "volume", "backup", "shop/dumps", "-")
+	c.succeeds("", "job", "run", "dump")
+	c.await("job dump has failed, last on host2", "trouble")
+	c.fails("in use by the jobs dump", "volume", "delete", "shop/dumps")
+	c.succeeds("", "job", "delete", "dump")
+	c.succeeds("/shop/dumps: deleted", "volume", "delete", "shop/dumps")
+}
+
+// With each engine, a new volume gets the files of the image once, and keeps their owners through a move.
+func TestVolumeIsFilledFromImage(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	hosttest.NeedRoot(t, "to unpack and mount images")
+	owned := func(entry *imagetest.Entry, mode int64) *imagetest.Entry {
+		entry.Uid, entry.Gid, entry.Mode = 999, 998, mode
+		return entry
+	}
+	image := imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}, User: "db", Volumes: map[string]struct{}{"/srv/db": {}}}, imagetest.Busybox(t),
+		imagetest.Layer(t, imagetest.File("etc/passwd", "root:x:0:0::/:/bin/sh\ndb:x:999:998::/:/bin/sh\n"), imagetest.Folder("srv"),
+			owned(imagetest.Folder("srv/db"), 0o700), owned(imagetest.File("srv/db/rows", "i"), 0o640)))
+	check := func(t *testing.T, image string, flags ...string) {
+		c := startVolumeCluster(t, flags...)
+		definition := func(volumes string) string {
+			return "--file=" + writeTemporary(t, fmt.Appendf(nil, `{"cpus": 0.1, "mem": 32, "portDefinitions": [], "cmd": "printf x >> /srv/db/rows && exec sleep 1000",
+				"container": {"type": "DOCKER", "docker": {"image": %q}, "volumes": [%s]}, %s}`, image, volumes, startedOnce))
+		}
+		files := func(app, want string) {
+			c.await("^999:998:700 999:998:640 "+want+"$", "exec", app, "--", "sh", "-c", `echo -n $(stat -c %u:%g:%a /srv/db /srv/db/rows; cat /srv/db/rows)`)
+		}
+		c.succeeds("", "app", "run", "db", definition(""), "--volume=/srv/db:64MB", "--volume=other:/missing")
+		files("db", "ix")
+		c.succeeds("^999:998\n$", "exec", "db", "--", "stat", "-c", "%u:%g", "/missing")
+		c.succeeds("", "app", "update", "db", "--mem=64")
+		files("db", "ixx")
+
+		c.succeeds("", "app", "scale", "db", "0")
+		backup := filepath.Join(t.TempDir(), "db.tar")
+		c.await("saved", "volume", "backup", "db", backup)
+		c.succeeds("", "volume", "restore", "db", backup, "--host=host2")
+		c.succeeds("", "volume", "restore", "other", "--empty", "--host=host2")
+		c.succeeds("", "app", "scale", "db", "1")
+		files("db", "ixxx")
+		c.succeeds("", "app", "scale", "db", "0")
+		c.succeeds("generation 3", "volume", "restore", "db", "--empty")
+		c.succeeds("", "app", "scale", "db", "1")
+		files("db", "ix")
+
+		c.succeeds("", "app", "run", "shop/own", definition(`{"containerPath": "/srv/db", "persistent": {"size": 8}}`))
+		c.succeeds("", "app", "update", "shop/own", "--mem=64", "--cpus=0.05")
+		files("shop/own", "ixx")
+		group := filepath.Join(t.TempDir(), "shop.yaml")
+		if err := os.WriteFile(group, []byte("id: /shop\napps: [{id: web, cmd: sleep 1}]\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c.succeeds(`- app /shop/own +deletes its volumes and their data: /srv/db on host\d`, "plan", "--prune", group)
+	}
+	t.Run("built-in engine", func(t *testing.T) {
+		t.Parallel()
+		check(t, imagetest.Serve(t, nil).Push("db:1", image), "--isolation=filesystem/linux,docker/runtime", "--image_providers=docker")
+	})
+	t.Run("Docker", func(t *testing.T) {
+		t.Parallel()
+		engine := dockertest.Start(t)
+		engine.Load("db:1", image)
+		check(t, "db:1", "--containerizers=docker,mesos", "--docker_socket="+engine.Socket)
+	})
+}

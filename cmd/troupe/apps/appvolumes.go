@@ -1,0 +1,145 @@
+package apps
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/cluster/api/explain"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+)
+
+// addVolumes adds the volumes of --volume to an app. One that the app has at the same path is changed instead.
+func addVolumes(app map[string]any, values []string) error {
+	defaultName := path.Base(appid.Absolute(fmt.Sprint(app["id"])))
+	for _, value := range values {
+		flag, err := cli.ParseVolumeFlag(value)
+		if err != nil {
+			return err
+		}
+		if strings.IndexAny(flag.Name, "/.~") == 0 {
+			return fmt.Errorf("flag --volume=%s: expected the name of a volume in the app's group; a path of the host needs hostPath in a file", value)
+		}
+		container := object(app, "container")
+		volumes, _ := container["volumes"].([]any)
+		var volume map[string]any
+		stateful := false
+		for _, other := range volumes {
+			other, _ := other.(map[string]any)
+			disk, _ := other["persistent"].(map[string]any)
+			stateful = stateful || disk != nil
+			if path.Clean(fmt.Sprint(other["containerPath"])) == path.Clean(flag.Path) {
+				volume = other
+			} else if flag.Name == "" && disk["name"] == defaultName {
+				defaultName = "" // Another path must not show the same files by accident.
+			}
+		}
+		if volume == nil {
+			volume = map[string]any{"containerPath": flag.Path}
+			container["volumes"] = append(volumes, volume)
+		}
+		disk := object(volume, "persistent")
+		former, _ := disk["name"].(string)
+		if disk["name"] = cmp.Or(flag.Name, former, defaultName); disk["name"] == "" {
+			return fmt.Errorf("flag --volume=%s: a second volume needs a name, as in NAME:%s", value, flag.Path)
+		}
+		if flag.Size > 0 {
+			disk["size"] = flag.Size
+		}
+		volume["mode"] = map[bool]string{false: "RW", true: "RO"}[flag.ReadOnly]
+		if !stateful { // An existing app has the defaults of apps without volumes.
+			orDefault(app, "unreachableStrategy", "disabled")
+			orDefault(app, "upgradeStrategy", map[string]any{"minimumHealthCapacity": 0.5, "maximumOverCapacity": 0})
+		}
+	}
+	return nil
+}
+
+func orDefault(fields map[string]any, name string, value any) {
+	if fields[name] == nil {
+		fields[name] = value
+	}
+}
+
+// namedVolumes returns the named volumes of an app. It asks Marathon only if the definition has any.
+func (p marathonAddress) namedVolumes(ctx context.Context, app shownApp) ([]Volume, error) {
+	var definition struct {
+		Container struct {
+			Volumes []struct{ Persistent struct{ Name string } }
+		}
+	}
+	json.Unmarshal(app.text, &definition) // It was decoded before.
+	if !slices.ContainsFunc(definition.Container.Volumes, func(v struct{ Persistent struct{ Name string } }) bool { return v.Persistent.Name != "" }) {
+		return nil, nil
+	}
+	volumes, err := VolumesOf(ctx, p.Service)
+	return slices.DeleteFunc(volumes, func(v Volume) bool { return !slices.Contains(v.Apps, app.ID) }), err
+}
+
+// explainVolumes adds the problems of an app's named volumes that the explanation doesn't contain yet.
+func explainVolumes(e *explain.Explanation, volumes []Volume) {
+	for _, volume := range volumes {
+		if volume.Problem != "" {
+			explainVolume(e, volume.Problem)
+		}
+	}
+}
+
+// explainVolume adds a problem that Marathon has described. Its last sentence or clause can be advice.
+func explainVolume(e *explain.Explanation, problem string) {
+	reason, advice, found := strings.Cut(problem, ". ")
+	if !found {
+		reason, advice, _ = strings.Cut(problem, "; ")
+	}
+	advice = cmp.Or(advice, "Show the volumes: troupe volume list")
+	if !slices.ContainsFunc(e.Reasons, func(other *explain.Reason) bool { return other.Text == reason }) {
+		e.Because("volume", reason, strings.ToUpper(advice[:1])+advice[1:])
+	}
+}
+
+// ownVolumes returns the persistent volumes without a name that are deleted with an app or a pod, such as "data on host1".
+func (p marathonAddress) ownVolumes(ctx context.Context, id string, pod bool) (volumes []string, err error) {
+	type instance struct {
+		Host, AgentHostname string
+		LocalVolumes        []struct{ ContainerPath string }
+	}
+	var found struct {
+		App       struct{ Tasks []instance }
+		Instances []instance
+	}
+	path := appPath(id, "")
+	if pod {
+		path = (&Definition{ID: id, Pod: true}).path() + "::status"
+	}
+	if err := p.call(ctx, "GET", path, nil, &found); err != nil && !cli.IsNotFound(err) {
+		return nil, err
+	}
+	for _, one := range append(found.App.Tasks, found.Instances...) {
+		for _, volume := range one.LocalVolumes {
+			volumes = append(volumes, volume.ContainerPath+" on "+cmp.Or(one.Host, one.AgentHostname))
+		}
+	}
+	return volumes, nil
+}
+
+// OwnVolumes returns the persistent volumes that are deleted with an app or a pod, such as "data on host1".
+func (d Declared) OwnVolumes(ctx context.Context, id string, pod bool) ([]string, error) {
+	return d.ownVolumes(ctx, id, pod)
+}
+
+// confirmDeletion asks on a terminal before an app with volumes without a name is deleted.
+func (p marathonAddress) confirmDeletion(ctx context.Context, id string) error {
+	if !cli.IsAttended() {
+		return nil
+	}
+	volumes, err := p.ownVolumes(ctx, id, false)
+	if err != nil || len(volumes) == 0 {
+		return err
+	}
+	return cli.Confirm(cli.Printable(fmt.Sprintf("This also deletes the volumes of %s and their data: %s. Continue?", appid.Absolute(id), strings.Join(volumes, ", "))))
+}

@@ -1,0 +1,216 @@
+package apps
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+)
+
+func newVolumeBackupCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "backup NAME[@GENERATION] FILE",
+		Short: "Save the files of a volume as a tar archive",
+		Long: `Save the files of a volume as a tar archive, with their owners and modes. FILE can be - for standard output.
+
+No task may use the volume, so scale its apps to 0 first. Tasks that start during the backup wait for it.`,
+		Example: `  troupe volume backup shop/data db.tar
+  troupe volume backup shop/dumps - | tar -xO ./db.sql`,
+		Args: cli.Arguments(2, 2, "a volume name and a file"),
+	}
+	way := defineMarathonPlace(flags.On(command.Flags()))
+	command.ValidArgsFunction = way.completeVolume
+	command.RunE = func(command *cobra.Command, args []string) error {
+		ctx, out, file := command.Context(), command.OutOrStdout(), args[1]
+		if file == "-" && cli.IsScreen(out) {
+			return cli.UsageError{Err: errors.New("standard output is a terminal; redirect it, or name a file")}
+		}
+		volume, err := way.volume(ctx, "GET", args[0], "", nil)
+		if err != nil {
+			return cli.ForScripts(err)
+		}
+		archive, err := way.transfer(ctx, volume, "GET", nil)
+		if err != nil {
+			return cli.ForScripts(err)
+		}
+		defer archive.Close()
+		if file == "-" {
+			_, err = io.Copy(out, archive)
+			return incomplete(err)
+		}
+		size, err := save(file, archive)
+		if err == nil {
+			_, err = fmt.Fprintf(out, "%s: saved to %s, %s\n", cli.Printable(volume.ID), file, cli.Megabytes(float64(size+1<<20-1)/(1<<20)))
+		}
+		return incomplete(err)
+	}
+	return command
+}
+
+func incomplete(err error) error {
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return errors.New("the agent has interrupted the backup; its log contains the reason")
+	}
+	return err
+}
+
+// save writes a file that only its owner can read. An existing one is replaced only when the new one is complete.
+func save(name string, content io.Reader) (int64, error) {
+	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() { // such as a pipe
+		file, err := os.OpenFile(name, os.O_WRONLY, 0)
+		if err != nil {
+			return 0, err
+		}
+		size, err := io.Copy(file, content)
+		return size, cmp.Or(err, file.Close())
+	}
+	file, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*.part")
+	if err != nil {
+		return 0, err
+	}
+	defer os.Remove(file.Name())
+	size, err := io.Copy(file, content)
+	if err := cmp.Or(err, file.Sync(), file.Close()); err != nil {
+		return 0, err
+	}
+	return size, os.Rename(file.Name(), name)
+}
+
+// transfer reads or writes the archive of a volume on its agent. It takes as long as the size requires.
+func (p marathonAddress) transfer(ctx context.Context, volume Volume, method string, archive io.Reader) (io.ReadCloser, error) {
+	if !volume.Available {
+		return nil, cli.NotRunning(errors.New(cli.Printable(cmp.Or(volume.Problem, "volume "+volume.ID+" is on "+volume.Host+", which is not available"))))
+	}
+	leader, err := p.leader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	agent, err := leader.AgentOf(ctx, cli.TaskState{AgentID: volume.AgentID})
+	if err != nil {
+		return nil, fmt.Errorf("find the agent on %s: %w", cli.Printable(volume.Host), err)
+	}
+	target := url.URL{Scheme: agent.Scheme, Host: agent.Address, Path: "/volume-archive", RawQuery: url.Values{"id": {volume.PersistenceID}}.Encode()}
+	request, err := http.NewRequestWithContext(ctx, method, target.String(), archive)
+	if err != nil {
+		return nil, err
+	}
+	request.Header.Set("Accept-Encoding", "identity")
+	response, err := agent.Client.Do(request)
+	if err != nil {
+		return nil, fmt.Errorf("transfer the archive to or from agent %s: %w", agent.Address, errors.Unwrap(err))
+	}
+	if response.StatusCode == http.StatusOK {
+		return response.Body, nil
+	}
+	defer response.Body.Close()
+	text, _ := io.ReadAll(io.LimitReader(response.Body, 4096)) // An incomplete message is still useful.
+	reason := cmp.Or(strings.TrimSpace(string(text)), response.Status)
+	if response.StatusCode == http.StatusConflict && strings.HasSuffix(reason, "in use by a task") {
+		reason += "; wait for its job, or stop its app"
+		if len(volume.Apps) > 0 {
+			reason += " with `troupe app scale " + volume.Apps[0] + " 0`"
+		}
+	}
+	if err = errors.New(cli.Printable(volume.Name + ": " + reason)); response.StatusCode < http.StatusInternalServerError {
+		err = cli.Refused(err)
+	}
+	return nil, err
+}
+
+func newVolumeRestoreCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "restore NAME FILE | restore NAME --empty",
+		Short: "Replace a volume by a new one with the files of an archive",
+		Long: `Fill a new generation of a volume from a tar archive, which can be compressed with gzip. FILE can be - for standard input. With
+--host, this moves the volume and its apps, even if its former host is lost.
+
+The apps use the new generation once it is complete. The former one is kept as NAME@GENERATION, and is never used again. While an
+instance runs on the volume, the restore is refused.`,
+		Example: `  troupe volume restore shop/data db.tar --host=host2
+  troupe volume restore shop/data --empty --host=host2`,
+		Args: cli.Arguments(1, 2, "a volume name"),
+	}
+	set := flags.On(command.Flags())
+	way := defineMarathonPlace(set)
+	read := defineVolumeSettings(set, way, "its present host, if that is available", "its present size")
+	empty := command.Flags().Bool("empty", false, "use no archive; the first task fills the volume from its image")
+	command.ValidArgsFunction = way.completeVolume
+	command.RunE = func(command *cobra.Command, args []string) error {
+		ctx, out := command.Context(), command.OutOrStdout()
+		var archive io.Reader
+		switch {
+		case *empty == (len(args) == 2):
+			return cli.UsageError{Err: errors.New("expected either a file or --empty")}
+		case *empty:
+		case args[1] == "-":
+			archive = command.InOrStdin()
+		default:
+			file, err := os.Open(args[1])
+			if err != nil {
+				return err
+			}
+			defer file.Close()
+			archive = file
+		}
+		settings, err := read(ctx)
+		if err != nil {
+			return cli.ForScripts(err)
+		}
+		volume, err := way.restoreVolume(ctx, args[0], settings, archive)
+		if err != nil {
+			return cli.ForScripts(err)
+		}
+		fmt.Fprintln(out, volume)
+		return way.printKept(ctx, out, volume.Name)
+	}
+	return command
+}
+
+// RestoreVolume creates a named volume with the files of a tar archive. If the volume exists, it is replaced.
+func (d Declared) RestoreVolume(ctx context.Context, name string, settings VolumeSettings, archive io.Reader) (Volume, error) {
+	return d.restoreVolume(ctx, name, settings, archive)
+}
+
+// restoreVolume adds a generation, fills it unless the archive is nil, and makes it the current one.
+func (p marathonAddress) restoreVolume(ctx context.Context, name string, settings VolumeSettings, archive io.Reader) (Volume, error) {
+	settings.Empty = archive == nil
+	volume, err := p.volume(ctx, "POST", name, "::restore", settings)
+	if err != nil {
+		return volume, err
+	}
+	volume, err = p.awaitVolume(ctx, volume, func(v Volume) bool { return v.Available || v.State != "restoring" })
+	if err == nil && volume.State != "restoring" {
+		err = errors.New("another restore of the volume has replaced this one")
+	}
+	if err == nil && archive != nil {
+		var answer io.ReadCloser
+		if answer, err = p.transfer(ctx, volume, "PUT", io.NopCloser(archive)); err == nil {
+			answer.Close()
+		}
+	}
+	if err != nil {
+		p.abandon(ctx, volume.ID)
+		return volume, fmt.Errorf("%w\n%s was not replaced", err, cli.Printable(volume.Name))
+	}
+	return p.volume(ctx, "POST", volume.ID, "::commit", nil)
+}
+
+// abandon deletes the generation of a failed restore. If that fails too, the next restore deletes it.
+func (p marathonAddress) abandon(ctx context.Context, id string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.ToolTimeout)
+	defer cancel()
+	if volume, err := p.volume(ctx, "GET", id, "", nil); err == nil && volume.State == "restoring" {
+		p.volume(ctx, "DELETE", id, "", nil)
+	}
+}

@@ -1,0 +1,94 @@
+package container
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/troupe-project/troupe/isolation/container/shim"
+	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/volume"
+	"github.com/troupe-project/troupe/messages/namedvolume"
+)
+
+// mountSource is volumeSource for a reference to a persistent volume. Its files may not exist before attachVolumes.
+func (ct *container) mountSource(mount namedvolume.Mount) (base, below string, err error) {
+	base, _, err = ct.containerizer.options.Volumes.Find(ct.ctx, mount.ID)
+	return base, volume.Data, err
+}
+
+// attachVolumes makes the persistent volumes to which the container refers ready for its start. The isolators must have
+// provided its image and its user.
+func (ct *container) attachVolumes() error {
+	for _, wanted := range ct.order.GetContainer().GetVolumes() {
+		mount, ok := namedvolume.MountOf(wanted)
+		if !ok {
+			continue
+		}
+		say := func(line string) { WriteMessage(ct.order, line) }
+		err := ct.containerizer.options.Volumes.Attach(ct.ctx, ct.id, mount, say, func(root *os.Root) error {
+			if path := wanted.GetContainerPath(); mount.Content == namedvolume.FromImage && ct.spec.Root != "" && filepath.IsAbs(path) {
+				source, err := openInImage(ct.spec, path)
+				if err == nil {
+					defer source.Close()
+					return copyFiles(root, source)
+				}
+				if !errors.Is(err, unix.ENOENT) {
+					return fmt.Errorf("open the path in the image: %w", err)
+				}
+			}
+			if !ct.spec.SwitchUser {
+				return nil
+			}
+			return root.Chown(".", int(ct.spec.UID), int(ct.spec.GID))
+		})
+		if err != nil {
+			return fmt.Errorf("volume '%s': %w", wanted.GetContainerPath(), err)
+		}
+	}
+	return nil
+}
+
+// openInImage opens a directory in the root file system of a container that hasn't started. Only its shim mounts the
+// overlay, so this function mounts it in a namespace that ends with the thread.
+func openInImage(spec *shim.Spec, path string) (directory *os.Root, err error) {
+	err = host.RunInThread(func() error {
+		if spec.Overlay != "" {
+			if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
+				return err
+			}
+			if err := errors.Join(unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""), unix.Chdir(spec.Root)); err != nil {
+				return fmt.Errorf("prepare the mount of the image: %v", err)
+			}
+			if err := unix.Mount("overlay", ".", "overlay", unix.MS_NODEV|unix.MS_RDONLY, spec.Overlay); err != nil {
+				return fmt.Errorf("mount the image: %v", err) // not wrapped: ENOENT would mean that the path is missing
+			}
+			defer unix.Unmount(spec.Root, unix.MNT_DETACH)
+		}
+		root, err := os.Open(spec.Root)
+		if err != nil {
+			return fmt.Errorf("open the image: %v", err)
+		}
+		defer root.Close()
+		fd, err := unix.Openat2(int(root.Fd()), path, &unix.OpenHow{Flags: unix.O_DIRECTORY | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_MAGICLINKS})
+		if err != nil {
+			return err
+		}
+		defer unix.Close(fd)
+		directory, err = os.OpenRoot("/proc/self/fd/" + strconv.Itoa(fd))
+		return err
+	})
+	return directory, err
+}
+
+func copyFiles(to, from *os.Root) error {
+	reader, writer := io.Pipe()
+	defer reader.Close()
+	go func() { writer.CloseWithError(volume.Pack(writer, from)) }()
+	return volume.Unpack(to, reader, false)
+}

@@ -1,0 +1,144 @@
+package docker
+
+import (
+	"archive/tar"
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/containerd/errdefs"
+	types "github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
+	"github.com/moby/sys/user"
+
+	"github.com/troupe-project/troupe/isolation/container"
+	"github.com/troupe-project/troupe/isolation/volume"
+	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/namedvolume"
+)
+
+// resolveVolumes returns the container's volumes, with paths of the host instead of references to persistent volumes.
+func (ct *dockerContainer) resolveVolumes() ([]*mesos.Volume, error) {
+	all := slices.Clone(ct.order.GetContainer().GetVolumes())
+	for i, wanted := range all {
+		if mount, ok := namedvolume.MountOf(wanted); ok {
+			directory, _, err := ct.containerizer.options.Volumes.Find(ct.ctx, mount.ID)
+			if err != nil {
+				return nil, fmt.Errorf("volume '%s': %w", wanted.GetContainerPath(), err)
+			}
+			all[i] = &mesos.Volume{ContainerPath: wanted.ContainerPath, Mode: wanted.Mode, HostPath: new(filepath.Join(directory, volume.Data))}
+		}
+	}
+	return all, nil
+}
+
+// attachVolumes makes the persistent volumes to which the container refers ready for its start.
+func (ct *dockerContainer) attachVolumes(options *client.ContainerCreateOptions) error {
+	for _, wanted := range ct.order.GetContainer().GetVolumes() {
+		mount, ok := namedvolume.MountOf(wanted)
+		if !ok {
+			continue
+		}
+		path := wanted.GetContainerPath()
+		if mount.Content != namedvolume.FromImage || !filepath.IsAbs(path) {
+			path = ""
+		}
+		say := func(line string) { container.WriteMessage(ct.order, line) }
+		err := ct.containerizer.options.Volumes.Attach(ct.ctx, ct.id, mount, say, func(root *os.Root) error { return ct.fill(root, path, options) })
+		if err != nil {
+			return fmt.Errorf("volume '%s': %w", wanted.GetContainerPath(), err)
+		}
+	}
+	return nil
+}
+
+// fill copies a directory of the image. Without one, it gives root to the container's user.
+//
+// The engine only returns files of containers, so fill creates one without mounts, and never starts it. It has the name
+// and labels of the real one, so that it is removed in the same way if the launch or the agent fails.
+func (ct *dockerContainer) fill(root *os.Root, path string, options *client.ContainerCreateOptions) error {
+	var account string
+	err := ct.callWithRetry("create a container", func(ctx context.Context, api *client.Client) error {
+		config := &types.Config{Image: options.Config.Image, Labels: options.Config.Labels, User: options.Config.User, Entrypoint: []string{"true"}}
+		_, err := api.ContainerCreate(ctx, client.ContainerCreateOptions{Name: ct.name(), Config: config, Platform: options.Platform})
+		if err != nil && !errdefs.IsConflict(err) { // An earlier attempt can have created it.
+			return err
+		}
+		created, err := api.ContainerInspect(ctx, ct.name(), client.ContainerInspectOptions{})
+		if err == nil {
+			account = created.Container.Config.User
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	// The copy takes as long as its size requires, so it has no timeout.
+	err = ct.containerizer.engine.do(ct.ctx, func(ctx context.Context, api *client.Client) error {
+		if path != "" {
+			copied, err := api.CopyFromContainer(ctx, ct.name(), client.CopyFromContainerOptions{SourcePath: filepath.Clean(path) + "/."})
+			if err == nil {
+				defer copied.Content.Close()
+				return volume.Unpack(root, copied.Content, true)
+			}
+			if !errdefs.IsNotFound(err) {
+				return err
+			}
+		}
+		if os.Geteuid() != 0 {
+			return root.Chmod(".", 0o777) // Only root can give it to the container's user.
+		}
+		owner, err := user.GetExecUser(account, nil, ct.readFile(ctx, api, "/etc/passwd"), ct.readFile(ctx, api, "/etc/group"))
+		if err != nil {
+			return err
+		}
+		return root.Chown(".", owner.Uid, owner.Gid)
+	})
+	// If the container remained, the launch would take it for the real one.
+	return cmp.Or(err, ct.callWithRetry("remove a container", func(ctx context.Context, api *client.Client) error {
+		_, err := api.ContainerRemove(ctx, ct.name(), client.ContainerRemoveOptions{Force: true, RemoveVolumes: true})
+		if errdefs.IsNotFound(err) {
+			return nil
+		}
+		return err
+	}))
+}
+
+// readFile returns the beginning of a file in the container; it is empty if there is no such file.
+func (ct *dockerContainer) readFile(ctx context.Context, api *client.Client, path string) io.Reader {
+	var content bytes.Buffer
+	if copied, err := api.CopyFromContainer(ctx, ct.name(), client.CopyFromContainerOptions{SourcePath: path}); err == nil {
+		defer copied.Content.Close()
+		archive := tar.NewReader(copied.Content)
+		if _, err := archive.Next(); err == nil {
+			io.CopyN(&content, archive, 1<<20)
+		}
+	}
+	return &content
+}
+
+// hasLinkBelow reports whether a relative path in a directory leads through a symbolic link.
+func hasLinkBelow(directory, path string) bool {
+	for ; path != "."; path = filepath.Dir(path) {
+		if info, err := os.Lstat(filepath.Join(directory, path)); err == nil && info.Mode()&os.ModeSymlink != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// Exists reports whether a container is starting or hasn't terminated yet.
+func (c *Containerizer) Exists(id *mesos.ContainerID) bool {
+	ct := c.find(id)
+	if ct == nil {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return ct.outcome == nil && ct.end == nil
+}

@@ -1,0 +1,330 @@
+package volume
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/resources"
+)
+
+// Containers that refer to a persistent volume with a namedvolume.Mount see only one folder of its directory:
+//
+//	data       the files; it exists only when they are complete
+//	partial    files that are being copied from an image or an archive
+const (
+	Data    = "data"
+	partial = "partial"
+)
+
+// problem is an error of a kind that callers distinguish, with its own text.
+type problem struct {
+	kind error
+	text string
+}
+
+func (p problem) Error() string { return p.text }
+func (p problem) Unwrap() error { return p.kind }
+
+var errNoVolume = problem{fs.ErrNotExist, "the volume doesn't exist on this agent"}
+
+func conflict(text string) error { return problem{namedvolume.ErrConflict, text} }
+
+// Mounts provides the volumes to which containers refer, and their archives. All fields are required.
+type Mounts struct {
+	// UsersDir contains a file for each container that uses a volume. It may be lost in a reboot.
+	UsersDir string
+	// Volumes returns the agent's persistent volumes by directory.
+	Volumes func() (map[string]*resources.Resource, error)
+	// Exists reports whether a container is starting or still has processes.
+	Exists func(*mesos.ContainerID) bool
+
+	mu     sync.Mutex
+	locked map[string]bool // by persistence ID
+}
+
+const (
+	// creationTimeout is how long a volume may take to appear. The master reports its creation before the agent has
+	// stored it.
+	creationTimeout = 5 * time.Second
+	pollInterval    = 50 * time.Millisecond
+)
+
+func pause(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(pollInterval):
+		return nil
+	}
+}
+
+// Find returns the directory and the resource of the volume with a persistence ID.
+func (m *Mounts) Find(ctx context.Context, id string) (string, *resources.Resource, error) {
+	if m == nil {
+		return "", nil, errNoVolume
+	}
+	for began := time.Now(); ; {
+		all, err := m.Volumes()
+		if err != nil {
+			return "", nil, err
+		}
+		var found []string
+		for directory, r := range all {
+			if r.PersistenceID() == id {
+				found = append(found, directory)
+			}
+		}
+		switch {
+		case len(found) == 1:
+			directory, err := filepath.EvalSymlinks(found[0])
+			return directory, all[found[0]], err
+		case len(found) > 1:
+			return "", nil, fmt.Errorf("several roles have a volume with the ID %s", id)
+		case time.Since(began) > creationTimeout:
+			return "", nil, fmt.Errorf("%w: %s", errNoVolume, id)
+		}
+		if err := pause(ctx); err != nil {
+			return "", nil, err
+		}
+	}
+}
+
+// Limited returns the volumes with a limit to which a container refers, with the limits as their sizes.
+func (m *Mounts) Limited(info *mesos.ContainerInfo) (limited []*mesos.Resource) {
+	seen := map[string]bool{}
+	for _, volume := range info.GetVolumes() {
+		mount, _ := namedvolume.MountOf(volume)
+		if mount.Limit <= 0 || seen[mount.ID] {
+			continue
+		}
+		seen[mount.ID] = true
+		if _, r, err := m.Find(context.Background(), mount.ID); err == nil { // Otherwise the launch fails.
+			limited = append(limited, &mesos.Resource{
+				Name: new("disk"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: new(float64(mount.Limit))},
+				Reservations: r.Reservations(), Disk: r.Disk(),
+			})
+		}
+	}
+	return limited
+}
+
+func (m *Mounts) tryLock(id string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.locked[id] {
+		return false
+	}
+	if m.locked == nil {
+		m.locked = map[string]bool{}
+	}
+	m.locked[id] = true
+	return true
+}
+
+func (m *Mounts) unlock(id string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.locked, id)
+}
+
+// users returns the namedvolume.Mount.Exclusive of the containers that use a locked volume, by their IDs.
+func (m *Mounts) users(id string) (map[string]string, error) {
+	folder := filepath.Join(m.UsersDir, id)
+	entries, err := os.ReadDir(folder)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	users := map[string]string{}
+	for _, entry := range entries {
+		file := filepath.Join(folder, entry.Name())
+		container, _ := url.PathUnescape(entry.Name())
+		if !m.Exists(&mesos.ContainerID{Value: &container}) {
+			os.Remove(file) // The next call tries again.
+			continue
+		}
+		exclusive, err := os.ReadFile(file)
+		if err != nil {
+			return nil, err
+		}
+		users[container] = string(exclusive)
+	}
+	return users, nil
+}
+
+// Attach records that a container uses a volume. It first waits for a backup, and for the containers that the mount
+// excludes; say receives the reason. If the volume has no files yet, fill creates them in an empty directory.
+func (m *Mounts) Attach(ctx context.Context, container *mesos.ContainerID, mount namedvolume.Mount, say func(string), fill func(*os.Root) error) error {
+	directory, _, err := m.Find(ctx, mount.ID)
+	if err != nil {
+		return err
+	}
+	for container.GetParent() != nil {
+		container = container.GetParent()
+	}
+	if err := m.awaitTurn(ctx, container.GetValue(), mount, say); err != nil {
+		return err
+	}
+	defer m.unlock(mount.ID)
+	switch filled, err := isFilled(directory); {
+	case err != nil:
+		return err
+	case filled:
+	case mount.Content == namedvolume.FromArchive:
+		return errors.New("its restore was not completed; restore it again")
+	default:
+		if err := fillOnce(directory, fill); err != nil {
+			return fmt.Errorf("fill the new volume: %w", err)
+		}
+	}
+	folder := filepath.Join(m.UsersDir, mount.ID)
+	if err := os.MkdirAll(folder, 0o700); err != nil {
+		return err
+	}
+	file := filepath.Join(folder, url.PathEscape(container.GetValue()))
+	if _, err := os.Stat(file); err == nil && mount.Exclusive == "" { // The container mounts the volume twice.
+		return nil
+	}
+	return os.WriteFile(file, []byte(mount.Exclusive), 0o600)
+}
+
+// awaitTurn locks a volume as soon as a container may use it.
+func (m *Mounts) awaitTurn(ctx context.Context, container string, mount namedvolume.Mount, say func(string)) error {
+	for said := ""; ; {
+		reason := "its backup, or another container that fills it"
+		if m.tryLock(mount.ID) {
+			users, err := m.users(mount.ID)
+			reason = ""
+			for other, exclusive := range users {
+				if other != container && exclusive != "" && exclusive == mount.Exclusive {
+					reason = "the previous instance of " + exclusive + " to stop"
+				}
+			}
+			if err == nil && reason == "" {
+				return nil
+			}
+			m.unlock(mount.ID)
+			if err != nil {
+				return err
+			}
+		}
+		if reason != said {
+			said = reason
+			say("Volume " + mount.ID + " is in use; waiting for " + reason)
+		}
+		if err := pause(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+func isFilled(directory string) (bool, error) {
+	info, err := os.Lstat(filepath.Join(directory, Data))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return false, nil
+	case err == nil && !info.IsDir(): // A task that holds the volume as a resource can replace the folder by a link.
+		return false, fmt.Errorf("%s is not a directory", filepath.Join(directory, Data))
+	}
+	return err == nil, err
+}
+
+// fillOnce creates the files of a locked volume. They appear together, after they are on disk.
+func fillOnce(directory string, fill func(*os.Root) error) (err error) {
+	folder := filepath.Join(directory, partial)
+	if err := cmp.Or(os.RemoveAll(folder), os.Mkdir(folder, 0o755)); err != nil {
+		return err
+	}
+	defer os.RemoveAll(folder) // A full disk gets its space back.
+	root, err := os.OpenRoot(folder)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	parent, err := os.Open(directory)
+	if err != nil {
+		return err
+	}
+	defer parent.Close()
+	if err := fill(root); err != nil {
+		return err
+	}
+	if err := unix.Syncfs(int(parent.Fd())); err != nil {
+		return err
+	}
+	return cmp.Or(os.Rename(folder, filepath.Join(directory, Data)), parent.Sync())
+}
+
+// Name returns the name of the named volume with a persistence ID.
+func (m *Mounts) Name(ctx context.Context, id string) (string, error) {
+	_, r, err := m.Find(ctx, id)
+	if err != nil {
+		return "", err
+	}
+	label, ok := namedvolume.LabelOf(r)
+	if !ok {
+		return "", fmt.Errorf("%w: %s has no name", errNoVolume, id)
+	}
+	return label.Name, nil
+}
+
+// Backup writes the archive of a volume that is not in use. Containers that start meanwhile wait for it.
+func (m *Mounts) Backup(ctx context.Context, id string, to io.Writer) error {
+	return m.alone(ctx, id, func(directory string, filled bool) error {
+		if !filled {
+			return conflict("the volume has no files, because no task has used it yet")
+		}
+		root, err := os.OpenRoot(filepath.Join(directory, Data))
+		if err != nil {
+			return err
+		}
+		defer root.Close()
+		return Pack(to, root)
+	})
+}
+
+// Restore fills a new volume from an archive. If that fails, the volume stays without files.
+func (m *Mounts) Restore(ctx context.Context, id string, archive io.Reader) error {
+	return m.alone(ctx, id, func(directory string, filled bool) error {
+		if filled {
+			return conflict("the volume already has files, which a restore never overwrites")
+		}
+		return fillOnce(directory, func(root *os.Root) error { return Unpack(root, archive, false) })
+	})
+}
+
+// alone calls a function while nothing else uses a volume.
+func (m *Mounts) alone(ctx context.Context, id string, use func(directory string, filled bool) error) error {
+	directory, _, err := m.Find(ctx, id)
+	if err != nil {
+		return err
+	}
+	if !m.tryLock(id) {
+		return conflict("the volume is in use by a starting task, another backup or a restore")
+	}
+	defer m.unlock(id)
+	users, err := m.users(id)
+	if err != nil {
+		return err
+	}
+	if len(users) > 0 {
+		return conflict("the volume is in use by a task")
+	}
+	filled, err := isFilled(directory)
+	if err != nil {
+		return err
+	}
+	return use(directory, filled)
+}
