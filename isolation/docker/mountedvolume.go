@@ -1,12 +1,9 @@
 package docker
 
 import (
-	"archive/tar"
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,7 +11,6 @@ import (
 	"github.com/containerd/errdefs"
 	types "github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
-	"github.com/moby/sys/user"
 
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/volume"
@@ -62,16 +58,11 @@ func (ct *dockerContainer) attachVolumes(options *client.ContainerCreateOptions)
 // The engine only returns files of containers, so fill creates one without mounts, and never starts it. It has the name
 // and labels of the real one, so that it is removed in the same way if the launch or the agent fails.
 func (ct *dockerContainer) fill(root *os.Root, path string, options *client.ContainerCreateOptions) error {
-	var account string
 	err := ct.callWithRetry("create a container", func(ctx context.Context, api *client.Client) error {
 		config := &types.Config{Image: options.Config.Image, Labels: options.Config.Labels, User: options.Config.User, Entrypoint: []string{"true"}}
 		_, err := api.ContainerCreate(ctx, client.ContainerCreateOptions{Name: ct.name(), Config: config, Platform: options.Platform})
-		if err != nil && !errdefs.IsConflict(err) { // An earlier attempt can have created it.
-			return err
-		}
-		created, err := api.ContainerInspect(ctx, ct.name(), client.ContainerInspectOptions{})
-		if err == nil {
-			account = created.Container.Config.User
+		if errdefs.IsConflict(err) {
+			return nil // An earlier attempt has created it.
 		}
 		return err
 	})
@@ -93,8 +84,8 @@ func (ct *dockerContainer) fill(root *os.Root, path string, options *client.Cont
 		if os.Geteuid() != 0 {
 			return root.Chmod(".", 0o777) // Only root can give it to the container's user.
 		}
-		owner, err := user.GetExecUser(account, nil, ct.readFile(ctx, api, "/etc/passwd"), ct.readFile(ctx, api, "/etc/group"))
-		if err != nil {
+		owner, err := ct.findUser(ctx, api)
+		if owner == nil {
 			return err
 		}
 		return root.Chown(".", owner.Uid, owner.Gid)
@@ -107,19 +98,6 @@ func (ct *dockerContainer) fill(root *os.Root, path string, options *client.Cont
 		}
 		return err
 	}))
-}
-
-// readFile returns the beginning of a file in the container; it is empty if there is no such file.
-func (ct *dockerContainer) readFile(ctx context.Context, api *client.Client, path string) io.Reader {
-	var content bytes.Buffer
-	if copied, err := api.CopyFromContainer(ctx, ct.name(), client.CopyFromContainerOptions{SourcePath: path}); err == nil {
-		defer copied.Content.Close()
-		archive := tar.NewReader(copied.Content)
-		if _, err := archive.Next(); err == nil {
-			io.CopyN(&content, archive, 1<<20)
-		}
-	}
-	return &content
 }
 
 // hasLinkBelow reports whether a relative path in a directory leads through a symbolic link.

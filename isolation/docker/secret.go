@@ -108,16 +108,10 @@ func (ct *dockerContainer) ownSecrets() error {
 		return nil
 	}
 	return ct.callWithRetry("find the user of a container", func(ctx context.Context, api *client.Client) error {
-		created, err := api.ContainerInspect(ctx, ct.name(), client.ContainerInspectOptions{})
-		if err != nil || created.Container.Config == nil || created.Container.Config.User == "" {
+		owner, err := ct.findUser(ctx, api)
+		if owner == nil {
 			return err
 		}
-		passwd, errUsers := ct.readFile(ctx, api, "/etc/passwd")
-		groups, errGroups := ct.readFile(ctx, api, "/etc/group")
-		if err := errors.Join(errUsers, errGroups); err != nil {
-			return err
-		}
-		owner, err := user.GetExecUser(created.Container.Config.User, &user.ExecUser{}, bytes.NewReader(passwd), bytes.NewReader(groups))
 		for path := range volumes {
 			if err == nil {
 				err = os.Chown(path, owner.Uid, owner.Gid)
@@ -125,6 +119,20 @@ func (ct *dockerContainer) ownSecrets() error {
 		}
 		return err
 	})
+}
+
+// findUser returns the user of the created container; nil if it has none and runs as root.
+func (ct *dockerContainer) findUser(ctx context.Context, api *client.Client) (*user.ExecUser, error) {
+	created, err := api.ContainerInspect(ctx, ct.name(), client.ContainerInspectOptions{})
+	if err != nil || created.Container.Config == nil || created.Container.Config.User == "" {
+		return nil, err
+	}
+	passwd, errUsers := ct.readFile(ctx, api, "/etc/passwd")
+	groups, errGroups := ct.readFile(ctx, api, "/etc/group")
+	if err := errors.Join(errUsers, errGroups); err != nil {
+		return nil, err
+	}
+	return user.GetExecUser(created.Container.Config.User, &user.ExecUser{}, bytes.NewReader(passwd), bytes.NewReader(groups))
 }
 
 // readFile returns the beginning of a file in the container; nil if it is missing.

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
@@ -48,7 +49,8 @@ type Chronos struct {
 	waiting   ordered.Map[string, bool]    `image:"own"` // jobs that wait for an offer
 	agenda    agenda
 	locations locations
-	clock     int64 // time of the previous turn, in milliseconds since 1970
+	levels    ordered.Map[string, int32] // stored under keyLevel, by job
+	clock     int64                      // time of the previous turn, in milliseconds since 1970
 	journal   journal.Journal
 	counts    map[string]int64 // for /metrics, since this instance became the leader
 	// more: more jobs are waiting than at the last request for offers. suppressed: the master sends no offers.
@@ -309,6 +311,10 @@ func (c *Chronos) restore(s *framework.Session, entry *local.Entry) (former *pb.
 	case strings.HasPrefix(entry.Key, keyJob):
 		if j := newJob(&pb.JobRecord{}); decodes(j.record) {
 			c.jobs[j.name()] = j
+		}
+	case strings.HasPrefix(entry.Key, keyLevel):
+		if level := (&wrapperspb.Int32Value{}); decodes(level) {
+			err = c.restoreLevel(strings.TrimPrefix(entry.Key, keyLevel), level.Value)
 		}
 	case strings.HasPrefix(entry.Key, keyDoomed):
 		if run := (&pb.Run{}); decodes(run) {

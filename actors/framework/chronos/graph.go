@@ -127,5 +127,6 @@ func (c *Chronos) deleteJob(s *framework.Session, msg *pb.DeleteJob) *pb.Refused
 	delete(c.jobs, msg.Name)
 	c.waiting.Delete(msg.Name)
 	c.journal.Forget(keyJob + msg.Name)
+	c.keepLevel(msg.Name, nil)
 	return nil
 }

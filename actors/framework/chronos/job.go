@@ -45,6 +45,7 @@ const (
 // markChanged marks a job to be stored and checked at the end of the turn.
 func (c *Chronos) markChanged(j *job) {
 	c.journal.Keep(keyJob+j.name(), j.record)
+	c.keepLevel(j.name(), j.record.Job)
 	c.dirty.Set(j.name(), true)
 }
 
