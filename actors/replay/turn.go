@@ -207,7 +207,11 @@ func (t *turn) same(payload *tracepb.Payload, msg actors.Message) bool {
 		return false
 	}
 	t.buffer = encoded
-	return bytes.Equal(encoded, payload.GetContent()) || t.sameContent(payload, trace.Marshal(msg))
+	if bytes.Equal(encoded, payload.GetContent()) || t.sameContent(payload, trace.Marshal(msg)) {
+		return true
+	}
+	recorded, err := trace.Unmarshal(payload)
+	return err == nil && t.sameContent(payload, trace.Marshal(trace.AdoptMasks(msg, recorded)))
 }
 
 func (t *turn) sameContent(recorded, came *tracepb.Payload) bool {

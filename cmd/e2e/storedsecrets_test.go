@@ -399,7 +399,7 @@ func TestSecretsAfterFailover(t *testing.T) {
 	for name, startMasters := range map[string]func(t *testing.T, dir string, args ...string) *electorate{
 		"quorum": startQuorumWith,
 		"ZooKeeper": func(t *testing.T, _ string, args ...string) *electorate {
-			return elect(t, zktest.Start(t, 1), 2, 0, args...)
+			return elect(t, zktest.Start(t, 1), 3, 0, args...)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

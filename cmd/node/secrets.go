@@ -67,7 +67,11 @@ func (o MasterOptions) protection() secretstore.Protection {
 // openSecrets returns the store for a new handler. It reads the registry when it is first used.
 func (f *front) openSecrets() *secretstore.Store {
 	runtime := f.node.runtime
-	store := secretstore.New(func(ctx context.Context, question actors.Message) (actors.Message, error) {
+	var store *secretstore.Store
+	store = secretstore.New(func(ctx context.Context, question actors.Message) (actors.Message, error) {
+		if f.secrets.Load() != store { // A slow request must not write behind the store of a later term.
+			return nil, errors.New("the master's term has ended")
+		}
 		return runtime.Messenger().Ask(ctx, runtime.PID(registrarName), question)
 	}, f.options.protection())
 	f.secrets.Store(store)

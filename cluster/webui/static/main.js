@@ -18,6 +18,7 @@ import {offerList} from './offers.js';
 import {notFound} from './parts.js';
 import {may, readRights} from './rights.js';
 import {roleList} from './roles.js';
+import {secretList} from './secrets.js';
 import {browse} from './sandbox.js';
 import {search, searchBox} from './search.js';
 import {logOut, readServices, readUser, servicesOf} from './services.js';
@@ -30,7 +31,7 @@ const apps = ['apps', 'Apps', 'group', 'deployments'];
 const jobs = ['jobs', 'Jobs', 'calendar', 'graph'];
 
 const menu = () => [['', 'Overview'], ...servicesOf('marathon').length > 0 ? [apps] : [], ...servicesOf('chronos').length > 0 ? [jobs] : [], ['tasks', 'Tasks', 'logs'],
-  ['agents', 'Agents'], ['frameworks', 'Frameworks'], ['roles', 'Roles'], ['offers', 'Offers'], ['maintenance', 'Maintenance'], ['flags', 'Flags', 'log', 'masters']];
+  ['agents', 'Agents'], ['frameworks', 'Frameworks'], ['secrets', 'Secrets'], ['roles', 'Roles'], ['offers', 'Offers'], ['maintenance', 'Maintenance'], ['flags', 'Flags', 'log', 'masters']];
 
 /** Whether the current page belongs to this entry of the menu. @param {string[]} entry */
 const isIn = (entry) => entry.includes(place().parts[0]);
@@ -47,6 +48,7 @@ function find(path, query) {
     case 'search': return search(query.get('for') ?? '');
     case 'offers': return offerList;
     case 'roles': return roleList;
+    case 'secrets': return secretList;
     case 'maintenance': return maintenance;
     case 'flags': return flagList;
     case 'log': return masterLog();

@@ -13,7 +13,7 @@ import (
 )
 
 // assignment matches the value of a setting in a configuration file that is named like a secret.
-var assignment = pattern.Of(`((?i:PASSW|PASS\b|SECRET|TOKEN|KEY\b)[\w.-]*["']?\s*[:=\s]\s*)\S.*`)
+var assignment = pattern.Of(`((?i:PASSW|REQUIREPASS|SECRET|TOKEN|KEY\b)[\w.-]*["']?\s*[:=\s]\s*)\S.*`)
 
 // withoutFiles returns a definition without the content of its volumes, and these contents by the paths in the container.
 // Volumes of pods have names instead.

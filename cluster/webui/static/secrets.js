@@ -1,0 +1,78 @@
+// The list of stored secrets. Values can be set, but are never shown.
+
+import {ask, field, typed} from './dialog.js';
+import {h} from './dom.js';
+import {ago} from './format.js';
+import {badge, button, heading, link, notice, to} from './parts.js';
+import {read, request, send} from './request.js';
+import {table} from './table.js';
+
+/** @typedef {{kind: string, id: string, tasks?: number, outdated?: number}} User */
+/** @typedef {{name: string, changed: number, author?: string, users?: User[]}} Secret */
+
+/** In the format of /secrets. @type {{secrets?: Secret[], problem?: string}|undefined} */
+let list;
+
+/** @param {string} path */
+const escaped = (path) => path.split('/').map(encodeURIComponent).join('/');
+
+/** Begins to replace the instances that have another value. @param {Secret} secret */
+async function restartUsers({users = []}) {
+  const failed = [];
+  for (const {kind, id} of users.filter((user) => user.kind !== 'job' && user.outdated)) {
+    const path = kind === 'pod' ? `/v2/pods${escaped(id)}::restart` : `/v2/apps${escaped(id)}/restart`;
+    try {
+      await send('POST', `${path}?minRunningTime=10s`);
+    } catch (error) {
+      failed.push(`${id}: ${/** @type {Error} */ (error).message}`);
+    }
+  }
+  if (failed.length > 0) throw new Error(['The value is stored, but these apps were not restarted:', ...failed].join('\n'));
+}
+
+/** @param {Secret} [secret] */
+const set = (secret) => ask({
+  title: secret ? `New value of ${secret.name}` : 'New secret', button: 'Set', wide: true,
+  about: 'The masters store the value in encrypted form. It can’t be shown again.',
+  fields: [
+    !secret && field('name', 'Name', {required: true, autocomplete: 'off', hint: 'shop/db is for the apps and jobs in the group /shop.'}),
+    field('value', 'Value', {rows: 4, required: true, autocomplete: 'off', spellcheck: 'false', hint: 'A line end at the end is removed.'}),
+    field('restart', 'Restart the apps that use it', {type: 'checkbox', checked: true}),
+  ],
+  async act(values) {
+    const name = secret?.name ?? typed(values, 'name').replace(/^\//, '');
+    if (!secret && list?.secrets?.some((other) => other.name === name)) throw new Error(`The secret ${name} already exists. Change its value in the list.`);
+    const body = String(values.get('value')).replaceAll('\r\n', '\n').replace(/\n$/, '');
+    const stored = await (await request(`/secrets/${escaped(name)}`, {method: 'PUT', body})).json();
+    if (values.has('restart')) await restartUsers(stored);
+  },
+});
+
+/** @param {User} user */
+function userLink({kind, id, outdated}) {
+  const name = kind === 'job' ? link(to('jobs', id), `job ${id}`) : link(kind === 'pod' ? '#/apps' : `#/apps${escaped(id)}`, id);
+  return [name, !!outdated && [' ', badge(`${outdated} outdated`, 'warn')]];
+}
+
+/** @type {import('./shell.js').Page} */
+export const secretList = {
+  title: 'Secrets',
+  async read() {
+    list = await read('/secrets');
+  },
+  show: (changed) => [
+    heading('Secrets', undefined, button('New secret…', () => set())),
+    list?.problem && notice(`Tasks with secrets can’t start: ${list.problem}`),
+    !list ? h('p', {class: 'empty'}, 'Loading…') : table({
+      title: 'Stored secrets', rows: list.secrets ?? [], changed, empty: 'No secrets.',
+      text: (secret) => [secret.name, ...(secret.users ?? []).map(({id}) => id)].join(' '),
+      columns: [
+        {title: 'Name', cell: ({name}) => h('strong', null, name), by: ({name}) => name},
+        {title: 'Changed', cell: (secret) => ago(secret.changed), by: (secret) => secret.changed},
+        {title: 'Author', wide: true, cell: ({author}) => author ?? '–', by: ({author}) => author ?? ''},
+        {title: 'Used by', cell: ({users}) => users?.map((user, i) => [i > 0 && ', ', userLink(user)]) ?? '–'},
+        {title: 'Change', cell: (secret) => button('Set value…', () => set(secret))},
+      ],
+    }),
+  ],
+};
