@@ -44,6 +44,9 @@ func Variables(environment *mesos.Environment) ([]string, error) {
 				return nil, fmt.Errorf("environment variable %s refers to an unresolved secret", name)
 			}
 			value = string(variable.GetSecret().GetValue().GetData())
+			if strings.ContainsRune(value, 0) { // The error of a Docker engine would contain the value.
+				return nil, fmt.Errorf("the secret for the environment variable %s contains a null byte; mount it as a file", name)
+			}
 		}
 		at, known := position[name]
 		if !known {
