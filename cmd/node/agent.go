@@ -159,7 +159,7 @@ func StopTasks(ctx context.Context, options AgentOptions) error {
 	if err != nil {
 		return err
 	}
-	return containerizer.StopAll(ctx)
+	return errors.Join(containerizer.StopAll(ctx), options.removeRouter())
 }
 
 func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
@@ -177,6 +177,10 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	config.TroupeVersion = version.Reported()
 	storedSecrets := useStoredSecrets(&options, config)
 
+	startRouter, err := n.openRouter(&options, config)
+	if err != nil {
+		return err
+	}
 	timers := metrics.NewAgentTimers()
 	containerizer, metered, err := n.openContainers(options, config, timers)
 	if err != nil {
@@ -224,6 +228,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	if err != nil {
 		return err
 	}
+	startRouter()
 	// Without this message, the agent would mistake the end of its executors' actors for the end of their tasks, and
 	// report the tasks as failed.
 	n.endMainActor = func(ctx context.Context) {

@@ -1,6 +1,7 @@
 package network
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,107 +20,131 @@ import (
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/network/bridge"
 	"github.com/troupe-project/troupe/isolation/network/internal/firewall"
+	"github.com/troupe-project/troupe/isolation/network/internal/resolvconf"
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
-// builtInPlugin is the type of the plugin that the agent contains. Configurations can also use it under another network
+// bridgePlugin is the type of a plugin that the agent contains. Configurations can also use it under another network
 // name. The agent treats it like other plugins, except that it runs no program.
-const builtInPlugin = "troupe-bridge"
+const bridgePlugin = "troupe-bridge"
 
-// builtInNetwork is the network for containers in bridge mode, unless a configuration defines one with this name.
-func builtInNetwork() *libcni.NetworkConfigList {
+// builtInPlugins contains the plugin for each network that needs no configuration. A configuration with the same name
+// replaces the network.
+var builtInPlugins = map[string]string{container.BridgeNetwork: bridgePlugin, routing.Name: routerPlugin}
+
+func builtInNetwork(name string) *libcni.NetworkConfigList {
 	list, err := libcni.ConfListFromBytes(fmt.Appendf(nil,
-		`{"cniVersion": "1.0.0", "name": %q, "plugins": [{"type": %q, "capabilities": {"portMappings": true}}]}`, container.BridgeNetwork, builtInPlugin))
+		`{"cniVersion": "1.0.0", "name": %q, "plugins": [{"type": %q, "capabilities": {"portMappings": true}}]}`, name, builtInPlugins[name]))
 	if err != nil {
 		panic(err) // The text is constant.
 	}
 	return list
 }
 
-// findPlugin returns the path of a plugin, or the name of the built-in one.
+// findPlugin returns the path of a plugin, or the name of a built-in one.
 func findPlugin(plugin string, directories []string) (string, error) {
-	if plugin == builtInPlugin {
+	if plugin == bridgePlugin || plugin == routerPlugin {
 		return plugin, nil
 	}
 	return invoke.FindInPath(plugin, directories)
 }
 
-// runBuiltIn runs the built-in plugin with the input and the environment of a CNI plugin.
-func runBuiltIn(input []byte, environment []string) ([]byte, error) {
+// call is the input and the environment of a built-in plugin.
+type call struct {
+	isDeletion        bool
+	id, on, namespace string
+
+	CNIVersion    string
+	RuntimeConfig struct{ PortMappings []portMapping }
+	Args          map[string]json.RawMessage
+}
+
+// runBuiltIn runs a built-in plugin with the input and the environment of a CNI plugin.
+func (o *Options) runBuiltIn(ctx context.Context, plugin string, input []byte, environment []string) ([]byte, error) {
 	variables := map[string]string{}
 	for _, variable := range environment {
 		name, value, _ := strings.Cut(variable, "=")
 		variables[name] = value
 	}
-	id, on := variables["CNI_CONTAINERID"], variables["CNI_IFNAME"]
+	c := &call{id: variables["CNI_CONTAINERID"], on: variables["CNI_IFNAME"], namespace: variables["CNI_NETNS"]}
 	switch variables["CNI_COMMAND"] {
 	case "DEL":
-		return nil, bridge.Disconnect(id, on)
+		c.isDeletion = true
 	case "ADD":
-	default:
-		return nil, fmt.Errorf("%s doesn't support the command %s", builtInPlugin, variables["CNI_COMMAND"])
-	}
-	var configuration struct {
-		CNIVersion    string
-		RuntimeConfig struct{ PortMappings []portMapping }
-	}
-	if err := json.Unmarshal(input, &configuration); err != nil {
-		return nil, err
-	}
-	wanted := bridge.Container{ID: id, Interface: on, Namespace: variables["CNI_NETNS"]}
-	for _, port := range configuration.RuntimeConfig.PortMappings {
-		if port.HostPort > 1<<16-1 || port.ContainerPort > 1<<16-1 || port.HostPort == 0 || port.ContainerPort == 0 {
-			return nil, fmt.Errorf("port mapping %d:%d: expected ports from 1 to 65535", port.HostPort, port.ContainerPort)
+		if err := c.parse(input); err != nil {
+			return nil, err
 		}
-		wanted.Ports = append(wanted.Ports, bridge.Port{Host: uint16(port.HostPort), Container: uint16(port.ContainerPort), Protocol: port.Protocol})
+	default:
+		return nil, fmt.Errorf("%s doesn't support the command %s", plugin, variables["CNI_COMMAND"])
 	}
-	address, gateway, err := bridge.Connect(wanted)
-	if err != nil {
-		return nil, err
+	if plugin == routerPlugin {
+		return o.runRouterPlugin(ctx, c)
 	}
+	return runBridgePlugin(c)
+}
+
+func (c *call) parse(input []byte) error {
+	if err := json.Unmarshal(input, c); err != nil {
+		return err
+	}
+	for _, port := range c.RuntimeConfig.PortMappings {
+		if port.HostPort > 1<<16-1 || port.ContainerPort > 1<<16-1 || port.HostPort == 0 || port.ContainerPort == 0 {
+			return fmt.Errorf("port mapping %d:%d: expected ports from 1 to 65535", port.HostPort, port.ContainerPort)
+		}
+	}
+	return nil
+}
+
+// result returns the output of a plugin that has created the interface.
+func (c *call) result(address, gateway netip.Addr, dns types.DNS) ([]byte, error) {
 	result := &current.Result{
-		CNIVersion: current.ImplementedSpecVersion, Interfaces: []*current.Interface{{Name: on, Sandbox: wanted.Namespace}}, DNS: hostResolvers(gateway),
+		CNIVersion: current.ImplementedSpecVersion, Interfaces: []*current.Interface{{Name: c.on, Sandbox: c.namespace}}, DNS: dns,
 		IPs: []*current.IPConfig{{Interface: current.Int(0), Gateway: gateway.AsSlice(), Address: net.IPNet{IP: address.AsSlice(), Mask: net.CIDRMask(32, 32)}}},
 	}
-	converted, err := result.GetAsVersion(configuration.CNIVersion)
+	converted, err := result.GetAsVersion(c.CNIVersion)
 	if err != nil {
 		return nil, err
 	}
 	return json.Marshal(converted)
 }
 
-// resolverFiles are the configurations of the host's name servers. The first one can refer to a server on 127.0.0.53,
-// which containers can't reach. The second one contains the servers that systemd-resolved uses.
-var resolverFiles = []string{"/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"}
+func runBridgePlugin(c *call) ([]byte, error) {
+	if c.isDeletion {
+		return nil, bridge.Disconnect(c.id, c.on)
+	}
+	wanted := bridge.Container{ID: c.id, Interface: c.on, Namespace: c.namespace}
+	for _, port := range c.RuntimeConfig.PortMappings {
+		wanted.Ports = append(wanted.Ports, bridge.Port{Host: uint16(port.HostPort), Container: uint16(port.ContainerPort), Protocol: port.Protocol})
+	}
+	address, gateway, err := bridge.Connect(wanted)
+	if err != nil {
+		return nil, err
+	}
+	return c.result(address, gateway, hostResolvers(gateway))
+}
+
+// resolvedFile contains the servers that systemd-resolved uses. The host's own file can refer to its stub on 127.0.0.53,
+// which containers can't reach.
+const resolvedFile = "/run/systemd/resolve/resolv.conf"
 
 // hostResolvers returns the name servers of the host if its /etc/resolv.conf doesn't work in containers. They reach
 // a server on the host's loopback interface at their gateway.
 func hostResolvers(gateway netip.Addr) types.DNS {
-	for n, file := range resolverFiles {
-		content, _ := os.ReadFile(file)
-		dns := types.DNS{}
-		for line := range strings.Lines(string(content)) {
-			switch words := strings.Fields(line); {
-			case len(words) < 2:
-			case words[0] == "nameserver":
-				if address, err := netip.ParseAddr(words[1]); err == nil && !address.IsLoopback() {
-					dns.Nameservers = append(dns.Nameservers, words[1])
-				}
-			case words[0] == "search":
-				dns.Search = words[1:]
-			case words[0] == "options":
-				dns.Options = words[1:]
-			}
-		}
-		if n == 0 && firewall.LocalNameServer().IsValid() {
-			dns.Nameservers = slices.Insert(dns.Nameservers, 0, gateway.String())
-			return dns
-		}
-		if len(dns.Nameservers) > 0 && n == 0 {
-			return types.DNS{} // The container uses the host's file.
-		}
-		if len(dns.Nameservers) > 0 {
-			return dns
-		}
+	withoutLoopback := func(dns types.DNS) types.DNS {
+		dns.Nameservers = slices.DeleteFunc(slices.Clone(dns.Nameservers), func(server string) bool { return netip.MustParseAddr(server).IsLoopback() })
+		return dns
+	}
+	configured := resolvconf.Read(resolvconf.File)
+	dns := withoutLoopback(configured)
+	if resolvconf.LocalServer(configured).IsValid() {
+		dns.Nameservers = slices.Insert(dns.Nameservers, 0, gateway.String())
+		return dns
+	}
+	if len(dns.Nameservers) > 0 {
+		return types.DNS{} // The container uses the host's file.
+	}
+	if dns = withoutLoopback(resolvconf.Read(resolvedFile)); len(dns.Nameservers) > 0 {
+		return dns
 	}
 	return types.DNS{}
 }
@@ -129,7 +154,7 @@ func bridged(folder string) (connections []firewall.Container) {
 	attachments, _ := readRecord(folder) // Networks logs the error.
 	for _, a := range attachments {
 		addresses := a.info().GetIpAddresses()
-		if !a.isBuiltIn() || len(addresses) == 0 {
+		if !a.usesOnly(bridgePlugin) || len(addresses) == 0 {
 			continue
 		}
 		c := firewall.Container{ID: filepath.Base(folder), Interface: a.Interface}
@@ -158,13 +183,13 @@ func needsPlugins(directory string) error {
 }
 
 func areBuiltIn(attachments []attachment) bool {
-	return !slices.ContainsFunc(attachments, func(a attachment) bool { return !a.isBuiltIn() })
+	return !slices.ContainsFunc(attachments, func(a attachment) bool { return !a.usesOnly(bridgePlugin) && !a.usesOnly(routerPlugin) })
 }
 
-// isBuiltIn reports whether the attachment uses only the built-in plugin.
-func (a *attachment) isBuiltIn() bool {
+// usesOnly reports whether all plugins of the attachment have a type.
+func (a *attachment) usesOnly(kind string) bool {
 	return !slices.ContainsFunc(a.Plugins, func(text json.RawMessage) bool {
 		var plugin struct{ Type string }
-		return json.Unmarshal(text, &plugin) != nil || plugin.Type != builtInPlugin
+		return json.Unmarshal(text, &plugin) != nil || plugin.Type != kind
 	})
 }

@@ -40,7 +40,11 @@ type Options struct {
 	// Metrics is --network_cni_metrics. It enables traffic statistics for containers.
 	Metrics bool
 	Ports   PortOptions
-	Log     zerolog.Logger
+	// TunnelPort is --network_port, the UDP port for the network "troupe"; 0 for the one after the agent's port.
+	TunnelPort uint16
+	// Router connects containers to that network. The agent sets it.
+	Router Router
+	Log    zerolog.Logger
 }
 
 // cni is the isolator network/cni. It stores its state in one folder per container.
@@ -236,7 +240,7 @@ func (i *cni) add(ctx context.Context, name string, a *attachment) (*current.Res
 
 // newClient returns a CNI client that caches the results of plugins in the container's folder.
 func (i *cni) newClient(name string) *libcni.CNIConfig {
-	return libcni.NewCNIConfigWithCacheDir(i.PluginDirs, filepath.Join(i.directory, name), &plugins{timeout: i.PluginTimeout})
+	return libcni.NewCNIConfigWithCacheDir(i.PluginDirs, filepath.Join(i.directory, name), &plugins{timeout: i.PluginTimeout, options: &i.Options})
 }
 
 func (i *cni) arguments(name string, a *attachment) *libcni.RuntimeConf {
@@ -265,7 +269,7 @@ func (i *cni) Networks(id *mesos.ContainerID, info *mesos.ContainerInfo) []*meso
 	var infos []*mesos.NetworkInfo
 	for _, a := range attachments {
 		info := a.info()
-		if a.isBuiltIn() { // Other hosts can't reach this address. Without one, DNS and frameworks use the host's.
+		if a.usesOnly(bridgePlugin) { // Other hosts can't reach this address. Without one, DNS and frameworks use the host's.
 			info.IpAddresses = nil
 		}
 		infos = append(infos, info)

@@ -68,8 +68,8 @@ func (c catalog) find(name string) (*libcni.NetworkConfigList, error) {
 	if network := c.networks[name]; network != nil {
 		return network, nil
 	}
-	if name == container.BridgeNetwork {
-		return builtInNetwork(), nil
+	if builtInPlugins[name] != "" {
+		return builtInNetwork(name), nil
 	}
 	known := "this agent has " + strings.Join(slices.Compact(slices.Sorted(slices.Values(append(slices.Collect(maps.Keys(c.networks)), container.BridgeNetwork)))), ", ")
 	return nil, errors.Join(append([]error{fmt.Errorf("unknown CNI network '%s': %s", name, known)}, c.invalid...)...)

@@ -33,7 +33,7 @@ func (i *cni) writeFiles(folder, hostname string, attachments []attachment, resu
 	for n, result := range results {
 		from := result.DNS
 		configured := i.DNS.ForNetwork(attachments[n].Network)
-		if len(from.Nameservers) == 0 || attachments[n].isBuiltIn() && len(configured.Nameservers) > 0 { // The bridge only repeats the host's.
+		if len(from.Nameservers) == 0 || attachments[n].usesOnly(bridgePlugin) && len(configured.Nameservers) > 0 { // The bridge only repeats the host's.
 			from = configured
 		}
 		dns.Nameservers = append(dns.Nameservers, from.Nameservers...)

@@ -27,6 +27,8 @@ type plugins struct {
 	version.PluginDecoder
 	// timeout limits each call.
 	timeout time.Duration
+	// options are those of the built-in plugins.
+	options *Options
 }
 
 // FindInPath implements invoke.Exec.
@@ -37,8 +39,8 @@ func (*plugins) FindInPath(plugin string, paths []string) (string, error) {
 // ExecPlugin implements invoke.Exec. The agent's environment can contain secrets, so plugins only get its PATH, which
 // they need to find iptables.
 func (p *plugins) ExecPlugin(ctx context.Context, path string, input []byte, environment []string) ([]byte, error) {
-	if path == builtInPlugin {
-		return runBuiltIn(input, environment)
+	if path == bridgePlugin || path == routerPlugin {
+		return p.options.runBuiltIn(ctx, path, input, environment)
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()

@@ -762,9 +762,11 @@ type Attachment struct {
 	Id      string `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
 	Address string `protobuf:"bytes,2,opt,name=address" json:"address,omitempty"`
 	// The file of its network namespace, and the name of the interface in it.
-	Namespace     string           `protobuf:"bytes,3,opt,name=namespace" json:"namespace,omitempty"`
-	Interface     string           `protobuf:"bytes,4,opt,name=interface" json:"interface,omitempty"`
-	Ports         []*PublishedPort `protobuf:"bytes,5,rep,name=ports" json:"ports,omitempty"`
+	Namespace string           `protobuf:"bytes,3,opt,name=namespace" json:"namespace,omitempty"`
+	Interface string           `protobuf:"bytes,4,opt,name=interface" json:"interface,omitempty"`
+	Ports     []*PublishedPort `protobuf:"bytes,5,rep,name=ports" json:"ports,omitempty"`
+	// It can't connect to addresses outside the network, or resolve their names.
+	Internal      bool `protobuf:"varint,6,opt,name=internal" json:"internal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -832,6 +834,13 @@ func (x *Attachment) GetPorts() []*PublishedPort {
 		return x.Ports
 	}
 	return nil
+}
+
+func (x *Attachment) GetInternal() bool {
+	if x != nil {
+		return x.Internal
+	}
+	return false
 }
 
 type PublishedPort struct {
@@ -1070,14 +1079,15 @@ const file_local_kernel_proto_rawDesc = "" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\"p\n" +
 	"\x10AttachContainers\x12 \n" +
 	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\x12:\n" +
-	"\vattachments\x18\x02 \x03(\v2\x18.troupe.local.AttachmentR\vattachments\"\xa5\x01\n" +
+	"\vattachments\x18\x02 \x03(\v2\x18.troupe.local.AttachmentR\vattachments\"\xc1\x01\n" +
 	"\n" +
 	"Attachment\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1c\n" +
 	"\tnamespace\x18\x03 \x01(\tR\tnamespace\x12\x1c\n" +
 	"\tinterface\x18\x04 \x01(\tR\tinterface\x121\n" +
-	"\x05ports\x18\x05 \x03(\v2\x1b.troupe.local.PublishedPortR\x05ports\"]\n" +
+	"\x05ports\x18\x05 \x03(\v2\x1b.troupe.local.PublishedPortR\x05ports\x12\x1a\n" +
+	"\binternal\x18\x06 \x01(\bR\binternal\"]\n" +
 	"\rPublishedPort\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\rR\x04host\x12\x1c\n" +
 	"\tcontainer\x18\x02 \x01(\rR\tcontainer\x12\x1a\n" +

@@ -90,6 +90,7 @@ func defineNetworkFlags(set *flags.Set, options *network.Options) {
 		}
 		return err
 	})
+	set.Uint16Var(&options.TunnelPort, "network_port", "UDP port of the tunnel for the network troupe; 0: the one after --port")
 	set.BoolVar(&options.Persist, "network_cni_root_dir_persist", "keep the network state of containers across reboots")
 	set.BoolVar(&options.Metrics, "network_cni_metrics", "collect metrics of containers' network interfaces")
 	set.BoolVar(&options.Ports.Enforce, "enforce_container_ports", "kill tasks that listen on unassigned ports, instead of only logging them (with network/ports)")

@@ -18,6 +18,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -47,6 +48,9 @@ var Subnets = []netip.Prefix{
 // prefix begins the names of all interfaces on the host.
 const prefix = "troupe"
 
+// IsLink reports whether a name is a result of Link.
+func IsLink(name string) bool { return strings.HasPrefix(name, prefix) }
+
 func hash(id, on string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(id+"/"+on))) }
 
 // Link returns the name of the host's interface for the interface on of a container.
@@ -68,20 +72,23 @@ func SetLog(logger zerolog.Logger) {
 	log = logger
 }
 
-// Add creates the entries of containers, and maintains them until Remove. It can be repeated.
+// Add creates the entries of containers, and maintains them until Remove. It can be repeated, also with other ports.
 func Add(added ...Container) error {
 	if err := cmp.Or(validate(added), watch()); err != nil {
 		return err
 	}
 	defer lock()()
-	isWatched := len(containers) > 0
+	onlyAdds := len(containers) > 0 // Otherwise, the table may be missing.
 	for _, c := range added {
+		if _, isKnown := containers[Link(c.ID, c.Interface)]; isKnown {
+			onlyAdds = false
+		}
 		containers[Link(c.ID, c.Interface)] = c
 		if err := allowLoopback(Link(c.ID, c.Interface)); err != nil {
 			return err
 		}
 	}
-	if isWatched && len(added) == 1 && changeElements(added[0], (*nftables.Conn).SetAddElements) == nil {
+	if onlyAdds && len(added) == 1 && changeElements(added[0], (*nftables.Conn).SetAddElements) == nil {
 		updateRelays()
 		redirectFlows(added)
 	} else if err := repair(); err != nil {

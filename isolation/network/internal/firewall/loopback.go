@@ -3,30 +3,13 @@ package firewall
 import (
 	"errors"
 	"fmt"
-	"net/netip"
 	"os"
-	"strings"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 )
-
-// LocalNameServer returns the first name server of the host if it has a loopback address, which containers can't reach
-// directly. The stub of systemd-resolved doesn't count, because it ignores queries that arrive on other interfaces.
-func LocalNameServer() netip.Addr {
-	content, _ := os.ReadFile("/etc/resolv.conf")
-	for line := range strings.Lines(string(content)) {
-		if words := strings.Fields(line); len(words) > 1 && words[0] == "nameserver" {
-			if server, err := netip.ParseAddr(words[1]); err == nil && server.Is4() && server.IsLoopback() && words[1] != "127.0.0.53" {
-				return server
-			}
-			break
-		}
-	}
-	return netip.Addr{}
-}
 
 // allowLoopback lets an interface carry the translated connections of 127.0.0.0/8: those to published ports, and to the
 // name server. A filter of traffic control keeps the container from sending such packets itself. Unlike the rule in the

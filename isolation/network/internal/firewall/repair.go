@@ -17,6 +17,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
+
+	"github.com/troupe-project/troupe/isolation/network/internal/resolvconf"
 )
 
 // repairDelay is the time between a change of the host's network and the repair. It combines the changes of a reload.
@@ -113,12 +115,12 @@ type host struct {
 	// uplinks are the other interfaces, unless the host is a router. They must forward packets, but only to containers.
 	// ip_forward stays 0, so it still shows that the host isn't a router after a restart of the agent.
 	uplinks []string
-	// nameServer is the result of LocalNameServer.
+	// nameServer is the result of resolvconf.LocalServer.
 	nameServer netip.Addr
 }
 
 func readHost() (host, error) {
-	h := host{routed: map[netip.Addr]bool{}, nameServer: LocalNameServer()}
+	h := host{routed: map[netip.Addr]bool{}, nameServer: resolvconf.LocalServer(resolvconf.Read(resolvconf.File))}
 	interfaces, err := net.Interfaces()
 	if err != nil {
 		return h, err
@@ -198,20 +200,27 @@ func writeTable(conn *nftables.Conn, h host) (restored []Container, err error) {
 // the own containers. If two containers have the same port, the first one keeps it.
 func wantedElements(h host, current map[*nftables.Set]elements) map[*nftables.Set]elements {
 	wanted := map[*nftables.Set]elements{portMap: {}, addressSet: {}, uplinkSet: {}}
+	others := maps.Clone(h.routed)
 	for _, c := range containers {
-		if h.routed[c.Address] {
+		if delete(others, c.Address); h.routed[c.Address] {
 			maps.Copy(wanted[portMap], portElements(c))
 			maps.Copy(wanted[addressSet], addressElement(c))
 		}
 	}
-	isRouted := func(data string) bool { return h.routed[netip.AddrFrom4([4]byte([]byte(data)))] }
+	addressIn := func(data string) netip.Addr { return netip.AddrFrom4([4]byte([]byte(data))) }
+	ownPorts := map[[2]string]bool{}
+	for _, c := range containers {
+		for key, target := range portElements(c) {
+			ownPorts[[2]string{key, target}] = h.routed[c.Address]
+		}
+	}
 	for key, target := range current[portMap] {
-		if isRouted(target) {
+		if others[addressIn(target)] || ownPorts[[2]string{key, target}] {
 			wanted[portMap][key] = target
 		}
 	}
 	for key := range current[addressSet] {
-		if isRouted(key) {
+		if h.routed[addressIn(key)] {
 			wanted[addressSet][key] = ""
 		}
 	}

@@ -1,0 +1,187 @@
+package router
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/network/internal/firewall"
+	"github.com/troupe-project/troupe/messages/local"
+)
+
+// dockerNameServer is where Docker serves DNS. The configurations of many images name it, such as those for nginx.
+var dockerNameServer = netip.AddrFrom4([4]byte{127, 0, 0, 11})
+
+// containers is the wanted state of the interfaces and published ports of containers.
+type containers struct {
+	attachments []*local.Attachment
+	ports       []firewall.Port // of the host, each leading to the same port of the uplink
+	// written means that the interfaces exist, except those with errors, and published that the host has the ports.
+	written, published bool
+	errors             map[string]string // by ID
+}
+
+func (k *kernel) setAttachments(attachments []*local.Attachment) {
+	isInternal := map[netip.Addr]bool{}
+	var ports []firewall.Port
+	published := map[destination]netip.AddrPort{}
+	for _, a := range attachments {
+		address, ok := parseAddress(a.Address)
+		if !ok {
+			continue
+		}
+		isInternal[address] = a.Internal
+		for _, port := range a.Ports { // The latest container gets a port: the task that had it before has ended.
+			published[destination{protocol: protocols[port.Protocol], port: uint16(port.Host)}] = netip.AddrPortFrom(address, uint16(port.Container))
+			ports = append(ports, firewall.Port{Host: uint16(port.Host), Container: uint16(port.Host), Protocol: port.Protocol})
+		}
+	}
+	for _, port := range k.filter.setContainers(isInternal, published) {
+		port.address = k.uplink.address
+		k.flows.restrict(port, nil)
+	}
+	k.containers = containers{attachments: attachments, ports: ports, published: k.containers.published && slices.Equal(ports, k.containers.ports)}
+}
+
+// attachmentErrors returns the reasons why containers have no interface or ports, by their IDs.
+func (k *kernel) attachmentErrors() map[string]string {
+	if k.containers.written && k.containers.published {
+		return k.containers.errors
+	}
+	all := map[string]string{}
+	for _, a := range k.containers.attachments {
+		all[a.Id] = "the router isn't ready: " + cmp.Or(k.problem, "its host has no addresses")
+	}
+	return all
+}
+
+func (k *kernel) writeContainers() error {
+	if !k.containers.written {
+		if err := k.space.do(k.writeInterfaces); err != nil {
+			return fmt.Errorf("change the interfaces of containers: %w", err)
+		}
+		k.containers.written = true
+	}
+	if !k.containers.published {
+		if err := firewall.Add(firewall.Container{ID: k.Dir, Interface: uplinkName, Address: k.uplink.address, Ports: k.containers.ports}); err != nil {
+			return fmt.Errorf("publish ports on the host: %w", err)
+		}
+		k.containers.published = true
+	}
+	return nil
+}
+
+// writeInterfaces runs in the namespace. An interface is complete when it has its address as alias.
+func (k *kernel) writeInterfaces() error {
+	links, err := memberLinks()
+	if err != nil {
+		return err
+	}
+	k.containers.errors = map[string]string{}
+	missing := map[string]*local.Attachment{}
+	for _, a := range k.containers.attachments {
+		if address, _ := parseAddress(a.Address); k.block.Contains(address) {
+			missing[memberLink(a.Id)] = a
+		} else {
+			k.containers.errors[a.Id] = fmt.Sprintf("the address %s is not in the block %s of this host", a.Address, k.block)
+		}
+	}
+	for _, link := range links {
+		if a := missing[link.Attrs().Name]; a != nil && link.Attrs().Alias == a.Address {
+			delete(missing, link.Attrs().Name)
+		} else if err := netlink.LinkDel(link); err != nil && !errors.Is(err, unix.ENODEV) {
+			return err
+		}
+	}
+	for name, a := range missing {
+		if err := k.connect(name, a); err != nil {
+			k.containers.errors[a.Id] = fmt.Sprintf("create the interface %s: %v", a.Interface, err)
+		}
+	}
+	return nil
+}
+
+func memberLink(id string) string {
+	return fmt.Sprintf("%s%x", memberPrefix, sha256.Sum256([]byte(id)))[:unix.IFNAMSIZ-1]
+}
+
+func memberLinks() ([]netlink.Link, error) {
+	links, err := netlink.LinkList()
+	for errors.Is(err, netlink.ErrDumpInterrupted) { // A container has just exited.
+		links, err = netlink.LinkList()
+	}
+	return slices.DeleteFunc(links, func(link netlink.Link) bool { return !strings.HasPrefix(link.Attrs().Name, memberPrefix) }), err
+}
+
+// hasContainers reports whether an interface is left. The kernel removes it with the namespace of its container.
+func (k *kernel) hasContainers() bool {
+	var links []netlink.Link
+	err := k.space.do(func() (err error) {
+		links, err = memberLinks()
+		return err
+	})
+	return err != nil || len(links) > 0
+}
+
+// connect creates the pair of interfaces for a container. It runs in the namespace.
+func (k *kernel) connect(name string, a *local.Attachment) error {
+	space, err := os.Open(a.Namespace)
+	if err != nil {
+		return err
+	}
+	defer space.Close()
+	address, gateway := netip.MustParseAddr(a.Address), k.layout().gateway
+	link := &netlink.Veth{LinkAttrs: linkAttributes(name, k.uplink.mtu), PeerName: a.Interface, PeerNamespace: netlink.NsFd(space.Fd())}
+	if err := netlink.LinkAdd(link); err != nil {
+		return err
+	}
+	err = cmp.Or(
+		firewall.Set("conf/"+name+"/route_localnet", "1"), // for dockerNameServer
+		netlink.AddrAdd(link, &netlink.Addr{IPNet: single(gateway)}),
+		netlink.LinkSetUp(link),
+		netlink.RouteReplace(&netlink.Route{LinkIndex: link.Index, Dst: single(address), Scope: netlink.SCOPE_LINK}),
+		host.RunInNetwork(a.Namespace, func() error { return k.setUpContainer(a.Interface, address, gateway) }),
+	)
+	if err != nil {
+		return err
+	}
+	return netlink.LinkSetAlias(link, a.Address)
+}
+
+// setUpContainer configures the interface in a container. Only the route to the network has the MTU of the tunnel, so
+// other traffic isn't slowed down.
+func (k *kernel) setUpContainer(name string, address, gateway netip.Addr) error {
+	link, err := netlink.LinkByName(name)
+	if err != nil {
+		return err
+	}
+	via := func(to *net.IPNet, table, mtu int) error {
+		return netlink.RouteAdd(&netlink.Route{LinkIndex: link.Attrs().Index, Dst: to, Gw: gateway.AsSlice(), Src: address.AsSlice(), Table: table, MTU: mtu})
+	}
+	err = cmp.Or(
+		firewall.Set("ip_unprivileged_port_start", "0"), // as on the bridge
+		firewall.Set("conf/"+name+"/route_localnet", "1"),
+		netlink.AddrAdd(link, &netlink.Addr{IPNet: single(address)}),
+		netlink.LinkSetUp(link),
+		netlink.RouteAdd(&netlink.Route{LinkIndex: link.Attrs().Index, Dst: single(gateway), Scope: netlink.SCOPE_LINK}),
+		via(ipNet(k.network), unix.RT_TABLE_MAIN, k.mtu),
+		via(single(dockerNameServer), unix.RT_TABLE_LOCAL, 0),
+	)
+	if err != nil {
+		return err
+	}
+	if err := via(nil, unix.RT_TABLE_MAIN, 0); !errors.Is(err, unix.EEXIST) { // Otherwise, another network has the default route.
+		return err
+	}
+	return nil
+}

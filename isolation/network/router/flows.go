@@ -1,0 +1,90 @@
+package router
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
+)
+
+// cleanInterval is the minimum time between two searches for stale flows, each of which reads all connections.
+const cleanInterval = 500 * time.Millisecond
+
+// destination is a virtual address with all its ports, or a published port.
+type destination struct {
+	address  netip.Addr
+	protocol byte
+	port     uint16
+}
+
+// flows makes the kernel forget translations to removed targets. Otherwise a steady UDP sender would keep its target
+// permanently, and a TCP client would repeat its first packet to a dead host. Established TCP connections continue.
+type flows struct {
+	// unwritten waits until the filter has the new targets.
+	unwritten remainingTargets
+	wake      chan struct{}
+
+	mu      sync.Mutex
+	pending remainingTargets
+}
+
+type remainingTargets map[destination][]netip.Addr
+
+func startFlows(space namespace, log zerolog.Logger) *flows {
+	f := &flows{unwritten: remainingTargets{}, pending: remainingTargets{}, wake: make(chan struct{}, 1)}
+	go func() {
+		for range f.wake {
+			f.mu.Lock()
+			remaining := f.pending
+			f.pending = remainingTargets{}
+			f.mu.Unlock()
+			err := space.do(func() error {
+				_, err := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, remaining)
+				return err
+			})
+			if err != nil {
+				log.Warn().Err(err).Msg("failed to delete flows to removed instances")
+			}
+			time.Sleep(cleanInterval)
+		}
+	}()
+	return f
+}
+
+// restrict marks the flows to a destination for deletion, except those with one of the targets.
+func (f *flows) restrict(to destination, targets []netip.Addr) { f.unwritten[to] = targets }
+
+// clean deletes the marked flows in the background.
+func (f *flows) clean() {
+	if len(f.unwritten) == 0 {
+		return
+	}
+	f.mu.Lock()
+	maps.Copy(f.pending, f.unwritten)
+	f.mu.Unlock()
+	f.unwritten = remainingTargets{}
+	select {
+	case f.wake <- struct{}{}:
+	default:
+	}
+}
+
+// MatchConntrackFlow implements netlink.CustomConntrackFilter.
+func (r remainingTargets) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
+	if tcp, ok := flow.ProtoInfo.(*netlink.ProtoInfoTCP); flow.Forward.Protocol == unix.IPPROTO_TCP && (!ok || tcp.State != nl.TCP_CONNTRACK_SYN_SENT) {
+		return false
+	}
+	address, _ := netip.AddrFromSlice(flow.Forward.DstIP.To4())
+	target, _ := netip.AddrFromSlice(flow.Reverse.SrcIP.To4())
+	targets, changed := r[destination{address: address}]
+	if !changed {
+		targets, changed = r[destination{address, flow.Forward.Protocol, flow.Forward.DstPort}]
+	}
+	return changed && !slices.Contains(targets, target)
+}
