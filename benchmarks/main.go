@@ -39,6 +39,7 @@ var benchmarks = []benchmark{
 	{"reregister", "agents with running tasks return to a restarted master", measureReregister},
 	{"failover", "the leading master is killed, with ZooKeeper and with the built-in quorum", measureFailover},
 	{"marathon", "Marathon with 10,000 apps, a single app, and a failover", measureMarathon},
+	{"https", "the built-in proxy beside HAProxy, and a changed route among 1,000 domains", measureHTTPS},
 	{"webui", "the first page of the web UI in Chromium, with 10,000 tasks", measureWebUI},
 }
 

@@ -89,6 +89,10 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 				r = r.WithContext(With(r.Context(), who))
 			}
 		}
+		if Of(r).IsBalancer() {
+			protectFromBalancer(endpoint, next, w, r)
+			return
+		}
 		if !g.allows(Of(r), rule, endpoint) {
 			refuse(w, http.StatusForbidden)
 			return

@@ -30,6 +30,9 @@ var plans = []string{"v2/plan", "v1/scheduler/plan", "scheduler/plan"}
 // The principal of the returned request is ReadOnly unless it may change the service. The request is canceled if the
 // principal loses a permission, which ends event streams. Call done after the response.
 func (g *Guard) Admit(r *http.Request, to Service, path string) (admitted *http.Request, done func(), err error) {
+	if decided, err := g.admitToRoutes(r, to, path); decided {
+		return r, func() {}, err
+	}
 	who := Of(r)
 	who.ReadOnly = who.ReadOnly || r.Header.Get(ReadOnlyHeader) != ""
 	noRead, noChange := g.decide(who, to)

@@ -186,6 +186,7 @@ listen stats
 	routes := routesOf(services, remark)
 	if o.HTTP != 0 {
 		o.writeFrontend(text, "HTTP_FRONTEND_HEAD", o.HTTP)
+		o.domains.writeChallenges(text)
 		writeRoutes(text, "HTTP_FRONTEND_ACL", routes)
 	}
 	if o.HTTPS != 0 {
@@ -210,6 +211,9 @@ func (o *Options) writeFrontend(text *document, template string, port uint16) {
 	certificates := make([]string, len(o.Certificates))
 	for i, file := range o.Certificates {
 		certificates[i] = "crt '" + o.certificateFile(file) + "'"
+	}
+	if o.domains.dir != "" {
+		certificates = append(certificates, "crt '"+o.domains.dir+"'")
 	}
 	text.print(fill(o.template(template), map[string]string{
 		"bindAddr": bracketed(o.Listener), "servicePort": strconv.Itoa(int(port)), "sslCerts": strings.Join(certificates, " "),

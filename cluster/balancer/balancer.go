@@ -32,6 +32,8 @@ type Balancer struct {
 	Log       zerolog.Logger
 	// Up is called when HAProxy is ready; optional.
 	Up func()
+	// Domains returns the certificates that Marathon has obtained; optional.
+	Domains func() Domains
 
 	names  names
 	warned map[Warning]bool
@@ -100,6 +102,11 @@ func (b *Balancer) Configuration(ctx context.Context, apps []App) Configuration 
 	if options.Certificates = b.goodCertificates; b.Proxy == nil {
 		options.Certificates, _ = listed(b.Certificates)
 	}
+	if b.Domains != nil {
+		if options.domains = b.Domains(); len(options.Certificates) == 0 && options.domains.dir == "" {
+			options.HTTPS = 0
+		}
+	}
 	configuration := Configure(apps, options, nil)
 	if refused := b.refusals(configuration.Ports); len(refused) > 0 {
 		configuration = Configure(apps, options, refused)
@@ -147,7 +154,7 @@ func (b *Balancer) load(ctx context.Context, apps []App) (again time.Duration, e
 			b.Up()
 		}
 	}
-	if len(b.Certificates) > 0 && (again == 0 || again > reloadInterval) {
+	if (len(b.Certificates) > 0 || b.Domains != nil) && (again == 0 || again > reloadInterval) {
 		again = reloadInterval
 	}
 	return again, nil

@@ -33,6 +33,8 @@ type Options struct {
 	// Templates are the operator's custom parts of the configuration. With TemplateLabels, apps can have their own.
 	Templates      Templates
 	TemplateLabels bool
+
+	domains Domains
 }
 
 // Warning is a message for the owner of an app.

@@ -163,7 +163,7 @@ func (s *service) apply(all map[string]string) (remarks []string) {
 			remarks = append(remarks, fmt.Sprintf("%s%s has no effect without %s%s", own, one.name, missing, one.ifInvalid(s)))
 		}
 	}
-	if s.redirect && needsHost(s) == "" && s.options.HTTP != 0 && len(s.options.Certificates) == 0 {
+	if s.redirect && needsHost(s) == "" && s.options.HTTP != 0 && len(s.options.Certificates) == 0 && s.options.domains.dir == "" {
 		remarks = append(remarks, own+"REDIRECT_TO_HTTPS redirects to a closed port: the balancer serves HTTPS only with --ssl-certs")
 	}
 	return remarks

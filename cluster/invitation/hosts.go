@@ -66,6 +66,11 @@ func (h *Hosts) Secret(principal string) (secret string, readOnly bool) {
 	return hex.EncodeToString(mac.Sum(nil)[:20]), isReader
 }
 
+// IsHost reports whether a principal is that with which a host makes changes.
+func IsHost(principal string) bool {
+	return strings.HasPrefix(principal, changer) && strings.HasSuffix(principal, domain)
+}
+
 // Credentials returns the content of the files with the two credentials of a host.
 func (h *Hosts) Credentials(name string) (changes, reads []byte) {
 	line := func(principal string) []byte {

@@ -20,10 +20,10 @@ type browser struct {
 }
 
 // openBrowser starts Chromium without a window. It ends with the test.
-func openBrowser(t *testing.T) *browser {
+func openBrowser(t *testing.T, flags ...string) *browser {
 	t.Helper()
 	said := &log{}
-	page, err := chromium.Open(t.TempDir(), said)
+	page, err := chromium.Open(t.TempDir(), said, flags...)
 	if errors.Is(err, exec.ErrNotFound) {
 		hosttest.Need(t, "chromium")
 	}

@@ -41,6 +41,7 @@ var marathonRequests = []marathonRequest{
 	{"POST", "/v2/volumes/data::restore", `{"host": "none"}`, ok},
 	{"POST", "/v2/volumes/data@2::commit", "", http.StatusConflict}, // no agent has created it
 	{"DELETE", "/v2/volumes/data", "", ok},
+	{"GET", "/v2/routes", "", http.StatusForbidden}, // only for load balancers
 	{"GET", "/v2/queue", "", ok},
 	{"DELETE", "/v2/queue//web/delay", "", http.StatusNotFound}, // the app is not delayed
 	{"GET", "/v2/deployments", "", ok},
@@ -147,7 +148,7 @@ func TestMarathonPathsRequireAuthentication(t *testing.T) {
 				if got := ask("", "", method, target, "{}"); got != http.StatusUnauthorized {
 					t.Errorf("%s %s: an unauthenticated client receives %d", method, target, got)
 				}
-				if got := ask("reader", "other", method, target, "{}"); (method == "GET" && path != "/v2/backup" || method == "POST" && target == "/v2/plan") == (got == http.StatusForbidden) {
+				if got := ask("reader", "other", method, target, "{}"); (method == "GET" && path != "/v2/backup" && path != "/v2/routes" || method == "POST" && target == "/v2/plan") == (got == http.StatusForbidden) {
 					t.Errorf("%s %s: a reader receives %d", method, target, got)
 				}
 			}

@@ -54,6 +54,7 @@ contents:
   - {src: cmd/package/files/troupe-chronos.service, dst: /usr/lib/systemd/system/troupe-chronos.service}
   - {src: cmd/package/files/troupe-tasks.service, dst: /usr/lib/systemd/system/troupe-tasks.service}
   - {src: cmd/package/files/troupe-dns.service, dst: /usr/lib/systemd/system/troupe-dns.service}
+  - {src: cmd/package/files/troupe-lb.service, dst: /usr/lib/systemd/system/troupe-lb.service}
   - {src: cmd/package/files/defaults/, dst: /usr/share/troupe/}
 
   # The program names of Mesos.

@@ -353,6 +353,8 @@ type AppStatus struct {
 	Instances []*InstanceRecord `protobuf:"bytes,10,rep,name=instances" json:"instances,omitempty"`
 	// Of one app that was asked for by its id.
 	Rollout *Rollout `protobuf:"bytes,11,opt,name=rollout" json:"rollout,omitempty"`
+	// Of one app that was asked for by its id.
+	Domains []*DomainStatus `protobuf:"bytes,58,rep,name=domains" json:"domains,omitempty"`
 	// Of one app on the network "troupe" that was asked for by its id.
 	Names         *ServiceNames `protobuf:"bytes,56,opt,name=names" json:"names,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -469,6 +471,13 @@ func (x *AppStatus) GetInstances() []*InstanceRecord {
 func (x *AppStatus) GetRollout() *Rollout {
 	if x != nil {
 		return x.Rollout
+	}
+	return nil
+}
+
+func (x *AppStatus) GetDomains() []*DomainStatus {
+	if x != nil {
+		return x.Domains
 	}
 	return nil
 }
@@ -2651,7 +2660,7 @@ var File_marathon_call_proto protoreflect.FileDescriptor
 
 const file_marathon_call_proto_rawDesc = "" +
 	"\n" +
-	"\x13marathon/call.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x19marathon/deployment.proto\x1a\x16marathon/scaling.proto\x1a\x12marathon/run.proto\x1a\x13marathon/task.proto\x1a\x14mesos/v1/mesos.proto\"\x91\x01\n" +
+	"\x13marathon/call.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x19marathon/deployment.proto\x1a\x16marathon/scaling.proto\x1a\x12marathon/run.proto\x1a\x14marathon/route.proto\x1a\x13marathon/task.proto\x1a\x14mesos/v1/mesos.proto\"\x91\x01\n" +
 	"\aRefused\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\x05R\x06status\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x122\n" +
@@ -2668,7 +2677,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\rwithout_tasks\x18\x05 \x01(\bR\fwithoutTasks\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\";\n" +
 	"\tAppsFound\x12.\n" +
-	"\x04apps\x18\x01 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\"\xd2\x04\n" +
+	"\x04apps\x18\x01 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\"\x8b\x05\n" +
 	"\tAppStatus\x12&\n" +
 	"\x03app\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x03app\x12+\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x15.troupe.marathon.TaskR\x05tasks\x12\x16\n" +
@@ -2682,7 +2691,8 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\treadiness\x18\t \x03(\v2%.troupe.marathon.ReadinessCheckResultR\treadiness\x12=\n" +
 	"\tinstances\x18\n" +
 	" \x03(\v2\x1f.troupe.marathon.InstanceRecordR\tinstances\x122\n" +
-	"\arollout\x18\v \x01(\v2\x18.troupe.marathon.RolloutR\arollout\x123\n" +
+	"\arollout\x18\v \x01(\v2\x18.troupe.marathon.RolloutR\arollout\x127\n" +
+	"\adomains\x18: \x03(\v2\x1d.troupe.marathon.DomainStatusR\adomains\x123\n" +
 	"\x05names\x188 \x01(\v2\x1d.troupe.marathon.ServiceNamesR\x05names\"V\n" +
 	"\fServiceNames\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
@@ -2920,11 +2930,12 @@ var file_marathon_call_proto_goTypes = []any{
 	(*ScalingNote)(nil),          // 49: troupe.marathon.ScalingNote
 	(*ReadinessCheckResult)(nil), // 50: troupe.marathon.ReadinessCheckResult
 	(*InstanceRecord)(nil),       // 51: troupe.marathon.InstanceRecord
-	(*Run)(nil),                  // 52: troupe.marathon.Run
-	(*Abort)(nil),                // 53: troupe.marathon.Abort
-	(*durationpb.Duration)(nil),  // 54: google.protobuf.Duration
-	(*Deployment)(nil),           // 55: troupe.marathon.Deployment
-	(*v1.Offer)(nil),             // 56: mesos.v1.Offer
+	(*DomainStatus)(nil),         // 52: troupe.marathon.DomainStatus
+	(*Run)(nil),                  // 53: troupe.marathon.Run
+	(*Abort)(nil),                // 54: troupe.marathon.Abort
+	(*durationpb.Duration)(nil),  // 55: google.protobuf.Duration
+	(*Deployment)(nil),           // 56: troupe.marathon.Deployment
+	(*v1.Offer)(nil),             // 57: mesos.v1.Offer
 }
 var file_marathon_call_proto_depIdxs = []int32{
 	2,  // 0: troupe.marathon.Refused.details:type_name -> troupe.marathon.Problem
@@ -2937,46 +2948,47 @@ var file_marathon_call_proto_depIdxs = []int32{
 	50, // 7: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
 	51, // 8: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
 	7,  // 9: troupe.marathon.AppStatus.rollout:type_name -> troupe.marathon.Rollout
-	6,  // 10: troupe.marathon.AppStatus.names:type_name -> troupe.marathon.ServiceNames
-	52, // 11: troupe.marathon.Rollout.releases:type_name -> troupe.marathon.Run
-	8,  // 12: troupe.marathon.Rollout.canaries:type_name -> troupe.marathon.CanaryStatus
-	53, // 13: troupe.marathon.Rollout.abort:type_name -> troupe.marathon.Abort
-	45, // 14: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
-	46, // 15: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
-	42, // 16: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
-	12, // 17: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
-	54, // 18: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
-	45, // 19: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
-	46, // 20: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
-	0,  // 21: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
-	14, // 22: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
-	46, // 23: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
-	46, // 24: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
-	5,  // 25: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
-	45, // 26: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
-	47, // 27: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
-	51, // 28: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
-	45, // 29: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
-	55, // 30: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
-	53, // 31: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
-	45, // 32: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
-	54, // 33: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
-	45, // 34: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
-	45, // 35: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
-	25, // 36: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
-	46, // 37: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
-	27, // 38: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
-	26, // 39: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
-	56, // 40: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
-	45, // 41: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
-	45, // 42: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
-	43, // 43: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
-	44, // 44: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
-	45, // [45:45] is the sub-list for method output_type
-	45, // [45:45] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	52, // 10: troupe.marathon.AppStatus.domains:type_name -> troupe.marathon.DomainStatus
+	6,  // 11: troupe.marathon.AppStatus.names:type_name -> troupe.marathon.ServiceNames
+	53, // 12: troupe.marathon.Rollout.releases:type_name -> troupe.marathon.Run
+	8,  // 13: troupe.marathon.Rollout.canaries:type_name -> troupe.marathon.CanaryStatus
+	54, // 14: troupe.marathon.Rollout.abort:type_name -> troupe.marathon.Abort
+	45, // 15: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
+	46, // 16: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
+	42, // 17: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
+	12, // 18: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
+	55, // 19: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
+	45, // 20: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
+	46, // 21: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
+	0,  // 22: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
+	14, // 23: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
+	46, // 24: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
+	46, // 25: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
+	5,  // 26: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
+	45, // 27: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
+	47, // 28: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
+	51, // 29: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
+	45, // 30: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
+	56, // 31: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
+	54, // 32: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
+	45, // 33: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
+	55, // 34: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
+	45, // 35: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
+	45, // 36: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
+	25, // 37: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
+	46, // 38: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
+	27, // 39: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
+	26, // 40: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
+	57, // 41: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
+	45, // 42: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
+	45, // 43: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
+	43, // 44: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
+	44, // 45: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
+	46, // [46:46] is the sub-list for method output_type
+	46, // [46:46] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_marathon_call_proto_init() }
@@ -2988,6 +3000,7 @@ func file_marathon_call_proto_init() {
 	file_marathon_deployment_proto_init()
 	file_marathon_scaling_proto_init()
 	file_marathon_run_proto_init()
+	file_marathon_route_proto_init()
 	file_marathon_task_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

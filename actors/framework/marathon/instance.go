@@ -31,6 +31,8 @@ type instance struct {
 	reach     actors.Timer       // runs while the instance is unreachable
 	// removal is set while the agent, which has been removed from the cluster, may still be killing the instance.
 	removal actors.Timer
+	// withdrawing means that its kill waits for the load balancers; see withdrawal.go.
+	withdrawing bool
 }
 
 // id returns the instance ID, which is the same for all tasks of the instance.
@@ -143,6 +145,7 @@ func (m *Marathon) kill(s *framework.Session, i *instance) {
 	}
 	i.change().Killing = new(true)
 	m.keepInstance(i)
+	m.leaveRoutes(s, i)
 	m.killDue(s, &pb.KillDue{TaskId: i.taskID})
 	m.handleUnreachable(s, i.app, i)
 }
@@ -157,6 +160,9 @@ func (m *Marathon) decommission(s *framework.Session, i *instance) {
 }
 
 func (i *instance) requestKill(s *framework.Session) {
+	if i.withdrawing {
+		return
+	}
 	for _, id := range i.taskIDs() {
 		s.Kill(id)
 	}

@@ -91,6 +91,7 @@ type Marathon struct {
 	common    common                            // of the last task
 	troubles  troubles
 	services  services
+	ingress   ingress
 	lostCalls framework.LostCalls
 	// versions are those of the cluster's nodes. They are nil in simulations and offline plans, which allow all features.
 	versions *local.ClusterVersions
@@ -142,6 +143,8 @@ type Config struct {
 	MinUnreachableTime time.Duration `json:",omitempty"`
 	// NoBackoffAfter is how long an instance must have run to be replaced without a delay when it exits; 0 means never.
 	NoBackoffAfter time.Duration `json:",omitempty"`
+	// ACMEDirectory is the URL at which the Certifier orders certificates for domains; empty means that it doesn't.
+	ACMEDirectory string `json:",omitempty"`
 
 	// replacedAtOnce is the default unreachableStrategy of apps. New creates it once for all apps.
 	replacedAtOnce *structpb.Value
@@ -177,6 +180,7 @@ func (m *Marathon) Subscribed(s *framework.Session, event *schedulerv1.Event_Sub
 	m.sendEvent(s, "scheduler_registered_event", &pb.Event{FrameworkId: event.GetFrameworkId().Value, Master: new(event.GetMasterInfo().GetHostname())})
 	m.troubles.Begin(s)
 	m.services.link.Subscribed(s)
+	m.awaitBalancers(s)
 	m.noteLocalAgents(event.GetMasterInfo())
 	m.adoptRuns(s)
 	for _, a := range m.apps {
@@ -185,6 +189,7 @@ func (m *Marathon) Subscribed(s *framework.Session, event *schedulerv1.Event_Sub
 				s.Adopt(id, i.agent.id)
 			}
 			if i.record.GetKilling() {
+				m.leaveRoutes(s, i)
 				i.requestKill(s)
 			}
 		}
@@ -260,6 +265,16 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		s.Reply(&pb.InfoFound{FrameworkId: s.FrameworkID().GetValue(), MasterUrl: m.masterURL})
 	case *pb.FindMetrics:
 		m.findMetrics(s)
+	case *pb.FetchRoutes:
+		m.fetchRoutes(s, msg)
+	case *pb.RoutesDue:
+		m.sendRoutes(s, m.ingress.balancers.Get(msg.Balancer))
+	case *pb.WithdrawalsDue:
+		m.withdrawalsDue()
+	case *pb.FindCertificate:
+		m.findCertificate(s, msg)
+	case *pb.CertificateTended:
+		m.certificateTended(s, msg)
 	case *pb.AskDue:
 		m.askDue(s)
 	case *pb.LaunchDue:
@@ -314,9 +329,11 @@ func (m *Marathon) settle(s *framework.Session) {
 				m.balance(s, a)
 			}
 			m.noteProgress(id)
+			m.reroute(id)
 		}
 		m.advance(s)
 	}
+	m.settleRoutes(s)
 	m.journal.Write(s)
 	m.sendServices(s)
 	m.wantOffers(s)

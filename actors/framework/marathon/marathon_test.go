@@ -113,6 +113,7 @@ func runScripts(t *testing.T, images bool) {
 
 // world is the environment of the scheduler.
 type world struct {
+	entry    entry
 	caller   *local.Caller // of requests
 	t        *testing.T
 	load     load
@@ -157,6 +158,9 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 		w.clock, _ = time.ParseDuration(argument(t, d, "at"))
 		if d.HasArg("no_backoff_after") {
 			w.settings.NoBackoffAfter, _ = time.ParseDuration(argument(t, d, "no_backoff_after"))
+		}
+		if d.HasArg("acme") {
+			w.settings.ACMEDirectory = "https://acme.test"
 		}
 		w.start(d.HasArg("restart"))
 	case "app", "pod":
@@ -264,7 +268,9 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 	case "pods":
 		w.receive(client, &pb.FindApps{Pods: true})
 	default:
-		d.Fatalf(t, "unknown command %s", d.Cmd)
+		if !w.runEntry(t, d) {
+			d.Fatalf(t, "unknown command %s", d.Cmd)
+		}
 	}
 }
 
@@ -479,7 +485,7 @@ func (w *world) see(effects actortest.Effects) {
 		if effect.Kind != actortest.Sent {
 			continue
 		}
-		if w.note(effect.Msg); w.showRollout(effect.Msg) {
+		if w.note(effect.Msg); w.showRollout(effect.Msg) || w.seeEntry(effect.PID, effect.Msg) {
 			continue
 		}
 		switch msg := effect.Msg.(type) {

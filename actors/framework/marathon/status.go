@@ -22,6 +22,7 @@ func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 		status := m.status(a, true)
 		status.Rollout, status.Names = m.rollout(a), m.namesOf(a)
 		status.Scaling = m.scalingNotes(s, a)
+		status.Domains = m.domainStatuses(s, a)
 		found.Apps = append(found.Apps, status)
 		s.Reply(found)
 		return

@@ -70,7 +70,7 @@ func (t *troubles) failed(s *framework.Session, i *instance) {
 
 // watchTroubles schedules the next check if there may be problems.
 func (m *Marathon) watchTroubles(s *framework.Session) {
-	m.troubles.Await(s, m.hasWaitingApps() || m.troubles.repeated || m.deployments.Len() > 0 || m.balancers.Incomplete() || m.volumes.open.Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
+	m.troubles.Await(s, m.hasWaitingApps() || m.ingress.domains.Len() > 0 || m.troubles.repeated || m.deployments.Len() > 0 || m.balancers.Incomplete() || m.volumes.open.Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
 }
 
 func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
@@ -132,6 +132,7 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 	}
 	found = append(found, m.volumeTroubles(troubled)...)
 	found = append(found, m.autoscaleTroubles()...)
+	found = append(found, m.domainTroubles(s)...)
 	return append(found, m.missingBalancers(s)...)
 }
 

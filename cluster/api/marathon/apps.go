@@ -213,6 +213,7 @@ func sendDefinitions(w http.ResponseWriter, found *pb.VersionsFound) {
 
 // embeds contains the optional parts of an app that the client requested.
 type embeds struct {
+	domains                                                            bool
 	tasks, counts, deployments, lastFailure, readiness, rollout, names bool
 	scaling                                                            bool
 	statsAt                                                            time.Time // time for task statistics; zero: not requested
@@ -232,6 +233,8 @@ func (g *Gateway) embedsOf(r *http.Request) embeds {
 			e.readiness = true
 		case "names":
 			e.names = true
+		case "domains":
+			e.domains = true
 		case "rollout":
 			e.rollout = true
 		case "scaling":

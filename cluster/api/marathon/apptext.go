@@ -62,6 +62,9 @@ func (g *Gateway) appendApp(text []byte, status *pb.AppStatus, e embeds) []byte 
 		}
 		text = append(text, ']')
 	}
+	if e.domains && len(status.Domains) > 0 {
+		rare("domains", objectsOf(status.Domains))
+	}
 	if e.lastFailure && status.LastFailure != nil {
 		rare("lastTaskFailure", objectOf(status.LastFailure))
 	}

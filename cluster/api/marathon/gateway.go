@@ -4,6 +4,7 @@
 package marathon
 
 import (
+	"context"
 	"net/http"
 	"strings"
 	"time"
@@ -32,6 +33,8 @@ type Config struct {
 	Abdicate func()
 	// Now is the scheduler's clock, which the times of tasks refer to; nil: time.Now.
 	Now func() time.Time
+	// Certificate returns a certificate with its key as PEM. It is required if apps have domains with HTTPS.
+	Certificate func(context.Context, *pb.CertificateName) ([]byte, error)
 }
 
 // Gateway is the handler of the API. Create it with New.
@@ -103,6 +106,7 @@ var resources = map[string]handler{
 	"groups":      (*Gateway).groups,
 	"leader":      (*Gateway).leader,
 	"events":      gateway.ReadOnly((*Gateway).events),
+	"routes":      gateway.ReadOnly((*Gateway).routes),
 	"pods":        (*Gateway).pods,
 	"plugins":     (*Gateway).plugins,
 	"artifacts":   (*Gateway).artifacts,

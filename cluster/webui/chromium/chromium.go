@@ -27,8 +27,8 @@ type Page struct {
 }
 
 // Open starts Chromium, which stores its data in dir and writes its log to log. It runs until Close is called. The error
-// is exec.ErrNotFound if Chromium is not installed.
-func Open(dir string, log io.Writer) (*Page, error) {
+// is exec.ErrNotFound if Chromium is not installed. The flags replace those with the same names.
+func Open(dir string, log io.Writer, flags ...string) (*Page, error) {
 	program, err := exec.LookPath("chromium")
 	if err != nil {
 		return nil, err
@@ -44,7 +44,8 @@ func Open(dir string, log io.Writer) (*Page, error) {
 	// The browser only loads pages of this machine, and the sandbox doesn't work as root.
 	command := exec.Command(program, "--headless", "--no-sandbox", "--disable-gpu", "--log-level=3", "--disable-dev-shm-usage", "--no-first-run",
 		"--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-default-apps",
-		"--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE 127.0.0.1", "--user-data-dir="+dir, "--remote-debugging-pipe", "about:blank")
+		"--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE 127.0.0.1", "--user-data-dir="+dir, "--remote-debugging-pipe")
+	command.Args = append(append(command.Args, flags...), "about:blank")
 	command.ExtraFiles = []*os.File{fromCaller, toCaller} // file descriptors 3 and 4, as Chromium expects
 	command.Stderr = log
 	err = command.Start()

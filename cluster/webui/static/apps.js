@@ -4,6 +4,7 @@ import {changeList, differences} from './changes.js';
 import {cluster} from './cluster.js';
 import {create, destroy, destroyGroup, edit, killInstance, restart, scale, scaleGroup, suspend, useVersion} from './appforms.js';
 import {deploymentList, deploymentTable} from './deployments.js';
+import {domainList} from './domains.js';
 import {h} from './dom.js';
 import {address} from './files.js';
 import {ago, amounts, amountsText, bytes, measured, megabytes, number, seconds, stateKind, stateName} from './format.js';
@@ -170,7 +171,7 @@ export function oneApp(id) {
   return {
     title: id,
     async read() {
-      const [{app}, queue, info, history] = await Promise.all([read(`${appPath(id)}?embed=scaling&embed=rollout`), readQueue(), framework ? null : read('/v2/info'), read(`${appPath(id)}/versions?embed=definitions`)]);
+      const [{app}, queue, info, history] = await Promise.all([read(`${appPath(id)}?embed=scaling&embed=rollout&embed=domains`), readQueue(), framework ? null : read('/v2/info'), read(`${appPath(id)}/versions?embed=definitions`)]);
       marathon.apps.set(id, app);
       notes = app.scaling ?? [];
       queued = queue.find((item) => idOf(item) === id);
@@ -200,6 +201,7 @@ export function oneApp(id) {
         app.deployments.length > 0 && deploymentTable(marathon.deployments.filter((deployment) => deployment.affectedApps.includes(id)), changed),
         runTable(runs, framework, changed),
         facts([
+          ['Domains', domainList(app.domains)],
           ['Command', app.cmd && h('code', null, app.cmd)], ['Image', app.container?.docker?.image], ['Resources per instance', amountsText({...amounts(), ...Object.fromEntries(measured.map(({name}) => [name, app[name] ?? 0]))})],
           ['Service port', servicePorts(app) && `${servicePorts(app)} on the load balancer`],
           ['Release', app.release && h('code', null, app.release.cmd ?? app.release.args?.join(' ') ?? 'its own command')],

@@ -45,6 +45,7 @@ func newAppRunCommand() *cobra.Command {
 		Use:   "run ID --command=COMMAND | run --file=APP.json",
 		Short: "Create an app, or change an existing one",
 		Example: `  troupe app run web --command='python3 -m http.server $PORT0' --instances=2 --cpus=0.1 --mem=64
+  troupe app run shop --image=nginx --port=80 --domain=shop.example.com
   troupe app run --file=web.json`,
 		Args: cli.Arguments(0, 1, ""),
 	}
@@ -87,7 +88,7 @@ func newAppUpdateCommand() *cobra.Command {
 			return err
 		}
 		if len(app) == 1 {
-			return cli.UsageError{Err: errors.New("nothing to change; set --file, --command, --instances, --cpus, --mem, --env, --image, --volume, --network, --port or --health")}
+			return cli.UsageError{Err: errors.New("nothing to change; set --file, --command, --instances, --cpus, --mem, --env, --image, --volume, --network, --domain, --port or --health")}
 		}
 		// PATCH, because PUT would create a new app if the ID is misspelled.
 		return way.rollOut(command, "PATCH", id, app)
@@ -139,7 +140,7 @@ func newAppShowCommand() *cobra.Command {
 	command.ValidArgsFunction = way.complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
-			app, err := way.appWith(ctx, args[0], embedScaling+"&embed=app.names&embed=app.rollout")
+			app, err := way.appWith(ctx, args[0], embedScaling+"&embed=app.names&embed=app.rollout&"+embedDomains)
 			if err != nil {
 				return cli.Listed{}, err
 			}
@@ -157,6 +158,7 @@ func (a shownApp) print(out io.Writer, waits map[string]string) error {
 	fmt.Fprintf(out, "%s: %d of %d instances running, %s\n", cli.Printable(a.ID), a.TasksRunning, a.Instances, a.status(waits))
 	a.Names.print(out)
 	a.Scaling.print(out)
+	a.Domains.print(out)
 	if failure := a.LastTaskFailure; failure.State != "" {
 		fmt.Fprintf(out, "last failure, at %s on %s: %s %s\n", failure.Timestamp, cli.Printable(failure.Host), failure.State, cli.Printable(text.FirstLine(failure.Message)))
 	}
@@ -258,7 +260,9 @@ type appFields struct {
 	HealthChecks                          []struct{ Protocol string }
 	Deployments                           []struct{ ID string }
 	Version                               string
-	Names                                 shownNames // on request
+	Names                                 shownNames   // on request
+	Domains                               shownDomains // on request
+	Labels                                map[string]string
 	LastTaskFailure                       struct{ Host, Message, State, TaskID, Timestamp, Version string }
 	Rollout                               progress // on request
 	Tasks                                 []struct {

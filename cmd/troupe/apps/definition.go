@@ -25,6 +25,7 @@ type appFlags struct {
 	port    *uint16
 	health  *string
 	network networkFlags
+	domains domainFlags
 	// hasNetwork is set by read if the file or a flag chooses the network.
 	hasNetwork *bool
 }
@@ -37,6 +38,7 @@ func defineApp(set *flags.Set, instances uint32, cpus, mem float64) appFlags {
 		"cpus":      set.Float64("cpus", cpus, "CPUs per instance"),
 		"mem":       set.Float64("mem", mem, "memory per instance, in MB"),
 	}, env: set.FlagSet.StringArray("env", nil, "environment variable, NAME=VALUE; can be repeated"),
+		domains: defineDomains(set),
 		network: defineNetwork(set), hasNetwork: new(bool),
 		image:   set.Text("image", "", "Docker image for the instances"),
 		volumes: set.FlagSet.StringArray("volume", nil, "named volume, [NAME:]PATH[:SIZE][:ro], by default with the app's name and no limit; can be repeated"),
@@ -65,7 +67,7 @@ func (f appFlags) read(command *cobra.Command, args []string, marathon marathonA
 		return "", nil, cli.UsageError{Err: errors.New("missing app id: set it as an argument, or as \"id\" in the file")}
 	}
 	*f.hasNetwork = f.network.changed() || app["networks"] != nil
-	if err := f.addCurrent(command.Context(), app, marathon, append(kept, "networks")); err != nil {
+	if err := f.addCurrent(command.Context(), app, marathon, append(kept, "networks", "labels")); err != nil {
 		return "", nil, err
 	}
 	if err := f.addParts(app); err != nil {
@@ -99,6 +101,7 @@ func (f appFlags) addImageDefaults(command *cobra.Command, app map[string]any, m
 func (f appFlags) addCurrent(ctx context.Context, app map[string]any, marathon marathonAddress, fields []string) error {
 	changed := map[string]bool{"env": len(*f.env) > 0, "container": *f.image != "" || *f.port != 0 || len(*f.volumes) > 0}
 	changed["networks"] = *f.port != 0 || f.network.changed()
+	changed["labels"] = f.domains.changed()
 	fields = slices.DeleteFunc(fields, func(name string) bool { return !changed[name] || app[name] != nil })
 	if len(fields) == 0 {
 		return nil
@@ -133,6 +136,7 @@ func object(in map[string]any, name string) map[string]any {
 
 // addParts adds settings that are not plain values in the API. The rest of the app's variables and container stays.
 func (f appFlags) addParts(app map[string]any) error {
+	f.domains.apply(app)
 	if len(*f.env) > 0 {
 		variables := object(app, "env")
 		for _, variable := range *f.env {

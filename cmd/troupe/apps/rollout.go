@@ -84,7 +84,7 @@ func (r *rollout) finish(command *cobra.Command) (err error) {
 		err = r.await(ctx)
 	}
 	if err == nil {
-		return r.report(command, r.id)
+		return cmp.Or(r.report(command, r.id), r.reportDomains(command, r.id))
 	}
 	failed, isFailure := errors.AsType[*rolloutFailure](err)
 	if !isFailure {

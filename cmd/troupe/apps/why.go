@@ -58,6 +58,12 @@ func (m Marathons) Explain(ctx context.Context, leader cli.Endpoint, id string) 
 	for _, place := range places {
 		ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
 		explanation, err := place.explain(ctx, id)
+		if err != nil && !cli.IsNotFound(err) && m.service.Configured().Address == "" {
+			// Marathon may require a credential. The master forwards requests with the identity of its user.
+			if forwarded, other := (marathonAddress{Service: m.service}).explain(ctx, id); other == nil || cli.IsNotFound(other) {
+				explanation, err = forwarded, other
+			}
+		}
 		cancel()
 		if err == nil {
 			return explanation, nil
@@ -68,7 +74,7 @@ func (m Marathons) Explain(ctx context.Context, leader cli.Endpoint, id string) 
 }
 
 func (p marathonAddress) explain(ctx context.Context, id string) (*explain.Explanation, error) {
-	app, err := p.appOrPod(ctx, id)
+	app, err := p.appOrDomain(ctx, id)
 	if err != nil {
 		return nil, err
 	}
@@ -81,6 +87,7 @@ func (p marathonAddress) explain(ctx context.Context, id string) (*explain.Expla
 		return nil, err
 	}
 	defer explainVolumes(e, app.volumes)
+	defer app.Domains.explain(e)
 	app.explainUnreachable(e)
 	defer app.Scaling.explain(e)
 	defer app.explainRollout(e)

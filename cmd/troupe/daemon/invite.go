@@ -39,7 +39,7 @@ const (
 const masterPort = "5050"
 
 // troupeServices are the services that restart when access to the cluster changes.
-var troupeServices = []string{"troupe-master", "troupe-agent", "troupe-marathon", "troupe-chronos", "troupe-dns"}
+var troupeServices = []string{"troupe-master", "troupe-agent", "troupe-marathon", "troupe-chronos", "troupe-dns", "troupe-lb"}
 
 func newInviteCommand() *cobra.Command {
 	command := &cobra.Command{

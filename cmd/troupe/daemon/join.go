@@ -138,7 +138,7 @@ func becomeMember(ctx context.Context, master string, member *invitation.Members
 		}
 		master, services = strings.Join(masters, ","), []string{"troupe-master", "troupe-agent"}
 	}
-	var others []string
+	others := []string{"troupe-lb"}
 	for _, name := range append(slices.Clone(schedulers), "dns") {
 		if _, runs := member.Daemons[name]; runs {
 			services = append(services, "troupe-"+name)

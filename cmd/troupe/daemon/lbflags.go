@@ -39,6 +39,7 @@ type balancerFlags struct {
 	noVirtualHosts               bool
 	templates                    string // directory
 	dry, healthy                 *bool
+	domains                      *domainFlags
 }
 
 func newBalancerFlags(set *flags.Set) *balancerFlags {
@@ -47,6 +48,7 @@ func newBalancerFlags(set *flags.Set) *balancerFlags {
 		options: balancer.Options{Listener: "0.0.0.0", HTTP: 80, HTTPS: 443, AppID: 9091, Stats: 9090},
 	}
 	o := &f.options
+	f.domains = defineDomainFlags(set)
 	set.Gather(f.check)
 	set.TextFuncP("marathon", "m", "", "Marathon URL, http://host:port; comma-separated or repeated for several instances (default: "+
 		defaultMarathon+")", f.addMarathons)
@@ -71,7 +73,7 @@ func newBalancerFlags(set *flags.Set) *balancerFlags {
 	set.Uint16Var(&o.HTTP, "http_port", "HTTP port for virtual hosts")
 	set.Uint16Var(&o.HTTPS, "https_port", "HTTPS port for virtual hosts")
 	set.Uint16Var(&o.AppID, "app_id_port", "port that routes by the header X-Marathon-App-Id; 0: none")
-	set.Uint16Var(&o.Stats, "stats_port", "port of HAProxy's statistics page and metrics; 0: none")
+	set.Uint16Var(&o.Stats, "stats_port", "port of the metrics, and of HAProxy's statistics page; 0: none")
 	set.Secret("auth_credentials")
 	set.Alias("log_level", "logging_level")
 	set.BoolP("sse", "s", true, "")
@@ -99,21 +101,34 @@ func (f *balancerFlags) addMarathons(text string) error {
 func (f *balancerFlags) check() error {
 	o := &f.options
 	o.Healthy = *f.healthy
+	_, wrongListener := netip.ParseAddr(o.Listener)
+	common := errors.Join(unusedByBalancer.Check(f.set), f.set.OneOf("proxy", "haproxy", proxyBuiltin),
+		when(wrongListener != nil, "flag --listener=%s: expected an IP address", o.Listener))
+	if f.domains.proxy == proxyBuiltin {
+		return errors.Join(common, f.checkBuiltin())
+	}
 	if f.noVirtualHosts {
 		o.HTTP, o.HTTPS = 0, 0
 	}
-	if len(o.Certificates) == 0 {
+	if len(o.Certificates) == 0 && !f.domains.certificates {
 		o.HTTPS = 0
 	}
-	_, wrongListener := netip.ParseAddr(o.Listener)
-	return errors.Join(unusedByBalancer.Check(f.set),
+	return errors.Join(common,
 		when(len(o.Groups) == 0, "flag --group is required; --group='*' serves all apps"),
-		when(wrongListener != nil, "flag --listener=%s: expected an IP address", o.Listener),
 		inFlag("haproxy_config", balancer.File(f.file).Check()))
 }
 
 // client returns the HTTP client for Marathon.
 func (f *balancerFlags) client() (*http.Client, error) {
+	client, err := f.anonymousClient()
+	if err != nil {
+		return nil, err
+	}
+	user, err := f.marathonCredential()
+	return cli.WithCredential(client, user), err
+}
+
+func (f *balancerFlags) anonymousClient() (*http.Client, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	if f.authority != "" {
 		certificates, err := os.ReadFile(f.authority)
@@ -125,7 +140,12 @@ func (f *balancerFlags) client() (*http.Client, error) {
 			return nil, fmt.Errorf("flag --marathon_ca_cert: no certificate in %s", f.authority)
 		}
 	}
-	client, flag, text := &http.Client{Transport: transport}, "auth_credentials", f.credentials
+	return &http.Client{Transport: transport}, nil
+}
+
+// marathonCredential returns nil if there is none.
+func (f *balancerFlags) marathonCredential() (*access.Credential, error) {
+	flag, text := "auth_credentials", f.credentials
 	if f.credentialsFile != "" {
 		content, err := os.ReadFile(f.credentialsFile)
 		if err != nil {
@@ -134,10 +154,10 @@ func (f *balancerFlags) client() (*http.Client, error) {
 		flag, text = "marathon_auth_credential_file", strings.TrimSpace(string(content))
 	}
 	if text == "" {
-		return client, nil
+		return nil, nil
 	}
 	user, err := login(flag, text)
-	return cli.WithCredential(client, &access.Credential{Principal: user.Principal, Secret: user.Secret}), err
+	return &user, err
 }
 
 // balancer creates the balancer according to the flags.
@@ -178,16 +198,20 @@ func (f *balancerFlags) balancer(log zerolog.Logger) (*balancer.Balancer, error)
 func newBalancerCommand(line []string) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "lb",
-		Short: "Load-balance Marathon apps with HAProxy, as marathon-lb does",
+		Short: "Load-balance Marathon apps, with the built-in proxy or HAProxy",
 		Long: `Load-balance requests to Marathon apps with HAProxy. The marathon-lb labels of an app select its host names and ports.
 
-HAProxy must be installed. Its configuration is updated whenever tasks start or stop, without dropping requests.`,
+HAProxy must be installed. Its configuration is updated whenever tasks start or stop, without dropping requests.
+
+With --proxy=builtin, serve the domains of apps (troupe app run --domain) by HTTPS instead, without HAProxy. The service troupe-lb does this.`,
 		Example: `  troupe lb --marathon=http://10.0.0.1:8080 --group=external
-  troupe lb --marathon=http://10.0.0.1:8080 --group='*' --dry`,
+  troupe lb --marathon=http://10.0.0.1:8080 --group='*' --dry
+  troupe lb --proxy=builtin`,
 	}
 	if onlyListed(command, line) {
 		return command
 	}
+	command.AddCommand(newBalancerCredentialCommand())
 	f := newBalancerFlags(flags.On(command.Flags()))
 	command.Args = func(command *cobra.Command, args []string) error {
 		// marathon-lb accepts several addresses after one --marathon.
@@ -199,12 +223,16 @@ HAProxy must be installed. Its configuration is updated whenever tasks start or 
 		return f.addMarathons(strings.Join(args, ","))
 	}
 	command.RunE = func(command *cobra.Command, _ []string) error {
-		if err := f.set.Refused(); err != nil {
+		if _, err := f.set.Complete(nil, f.domains.config...); err != nil {
 			return cli.UsageError{Err: err}
 		}
 		log, _, err := f.open("lb")
 		if err != nil {
 			return cli.UsageError{Err: err}
+		}
+		if f.domains.proxy == proxyBuiltin {
+			surviveHangup(log)
+			return f.runBuiltin(command.Context(), log)
 		}
 		b, err := f.balancer(log)
 		if err != nil {
@@ -213,6 +241,13 @@ HAProxy must be installed. Its configuration is updated whenever tasks start or 
 		b.User, b.Group = unprivileged()
 		if *f.dry {
 			return printConfiguration(command, b)
+		}
+		if f.domains.certificates {
+			stop, err := f.shareCertificates(command.Context(), b)
+			if err != nil {
+				return cli.UsageError{Err: err}
+			}
+			defer stop()
 		}
 		surviveHangup(log)
 		node.LimitHeap()

@@ -107,12 +107,13 @@ const localNoBackoffAfter = 10 * time.Second
 // defineMarathon defines the Marathon of a local cluster.
 func (f *localFlags) defineMarathon(set *flags.Set) localService {
 	port := set.Uint16("marathon_port", 8080, "Marathon API port; 0: any")
+	domains := defineLocalDomains(set)
 	f.marathon = set.Bool("marathon", false, "run Marathon on the cluster")
 	return localService{
 		name: "Marathon", flag: "marathon", wanted: f.marathon,
 		ports: func() []localPort { return []localPort{{flag: "marathon_port", number: *port}} },
 		run: func(ctx context.Context, master string, log zerolog.Logger, tell func(where string)) error {
-			line := append(f.framework("marathon", master, *port), "--zk=")
+			line := append(f.framework("marathon", master, *port), "--zk=", "--acme_directory=")
 			if *f.balancer {
 				line = append(line, fmt.Sprintf("--local_port_min=%d", *f.balancerPort+1), fmt.Sprintf("--local_port_max=%d", *f.balancerPort+appPorts))
 			}
@@ -123,7 +124,12 @@ func (f *localFlags) defineMarathon(set *flags.Set) localService {
 			if !marathon.set.Changed("no_backoff_after") {
 				marathon.scheduler.NoBackoffAfter = localNoBackoffAfter
 			}
+			ctx, cancel := context.WithCancel(ctx)
+			var serving sync.WaitGroup
+			defer serving.Wait()
+			defer cancel()
 			return marathon.start(ctx, log, func(at string) {
+				serving.Go(func() { domains.serve(ctx, marathon, at, *f.ip, filepath.Join(*f.workDir, "domains"), log) })
 				f.marathonAt = at
 				tell(fmt.Sprintf("http://%s; try `troupe app run hello --command='while echo hello; do sleep 1; done' --marathon=%[1]s`", at))
 			})

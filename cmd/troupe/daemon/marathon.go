@@ -38,6 +38,7 @@ type marathonFlags struct {
 	serviceFlags
 
 	scheduler           marathon.Config
+	acme                acmeFlags
 	mostRequests        uint
 	withoutCheckpoint   bool
 	maxApps             uint
@@ -129,6 +130,7 @@ func newMarathonFlags(set *flags.Set) *marathonFlags {
 	set.UintVar(&f.mostRequests, "http_max_concurrent_requests", "maximum number of concurrent API requests, beyond which clients get status 503; 0: unlimited")
 	set.TextVar(&f.origins, "access_control_allow_origin", "web origins that may read from the API (CORS), comma-separated, such as http://ui:80; *: all")
 
+	f.acme.define(set)
 	f.defineUnused(unusedByMarathon)
 	set.Alias("max_tasks_per_offer", "max_instances_per_offer")
 	return f
@@ -145,6 +147,7 @@ func (f *marathonFlags) derive() {
 	f.scheduler.Draining, f.scheduler.EnforceNewGroups = time.Duration(f.draining)*time.Second, f.newGroups == "top"
 	f.scheduler.FirstPort, f.scheduler.LastPort = int32(f.firstPort), int32(f.lastPort)
 	f.scheduler.MaxApps, f.scheduler.LaunchesPerOffer = int(f.maxApps), int(f.launchesPerOffer)
+	f.scheduler.ACMEDirectory = f.acme.directory
 	f.scheduler.Refuse = time.Duration(f.refuse) * time.Millisecond
 }
 
@@ -152,7 +155,7 @@ func (f *marathonFlags) derive() {
 func (f *marathonFlags) check() error {
 	_, wrongInstance := f.instance()
 	_, wrongGuard := f.guard(nil)
-	return errors.Join(unusedByMarathon.Check(f.set), f.traceFlags.check(), f.readSecret(), wrongInstance, wrongGuard,
+	return errors.Join(unusedByMarathon.Check(f.set), f.traceFlags.check(), f.readSecret(), wrongInstance, wrongGuard, f.acme.check(),
 		f.set.OneOf("new_group_enforce_role", "off", "top"),
 		f.set.OneOf("placement", "spread", marathon.PlacementPack),
 		f.set.OneOf("gpu_scheduling_behavior", "restricted", "unrestricted"),
@@ -207,6 +210,14 @@ func (f *marathonFlags) start(ctx context.Context, log zerolog.Logger, tell func
 			if _, err := messenger.Open(marathon.Meter, f.meter()); err != nil {
 				return nil, err
 			}
+			certifier, err := f.acme.certifier(s)
+			if err == nil {
+				_, err = messenger.Open(marathon.Certifier, certifier)
+			}
+			if err != nil {
+				return nil, err
+			}
+			api.Certificate = certifier.Certificate
 			gateway := marathonapi.New(api, messenger, scheduler)
 			if exporter == nil {
 				return gateway, nil

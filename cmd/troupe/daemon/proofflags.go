@@ -207,6 +207,11 @@ func (f *masterProofFlags) apply(options *node.MasterOptions, log zerolog.Logger
 		}
 		options.Join = &invitation.Server{Directory: directory, Hosts: hosts, Credential: cmp.Or(f.credential, shared), Log: log}
 	}
+	if setup.Credentials != nil {
+		setup.Credentials.AddBalancers(func(principal string) bool {
+			return invitation.IsHost(principal) || slices.Contains(cli.SplitList(f.services), principal)
+		})
+	}
 	if f.authorizeFrameworks && authorizer == nil {
 		return errors.New("flag --authorize_frameworks requires --acls")
 	}

@@ -121,6 +121,8 @@ type service struct {
 	instance *driver.Instance // nil for a single instance
 	front    *standby.Front
 	log      zerolog.Logger
+	// term ends when this instance stops leading. lead sets it before it creates the API.
+	term context.Context
 }
 
 // begin opens the listener. Requests forwarded between instances have the header via.
@@ -172,7 +174,7 @@ func (f *serviceFlags) begin(log zerolog.Logger, via string) (*service, error) {
 	front.TLS = at.peers
 	f.derive(at)
 	f.options.HTTP.Masters, f.options.HTTP.Client, f.options.HTTP.Scheme = cli.MastersOverHTTP(*f.master.Value), access.Client, access.Scheme
-	return &service{f, at, api, instance, front, log}, nil
+	return &service{f, at, api, instance, front, log, nil}, nil
 }
 
 // derive sets the framework's description for the master. Empty values are omitted.
@@ -200,12 +202,14 @@ func (s *service) lead(ctx context.Context, newScheduler func() framework.Schedu
 	options := s.options
 	options.Recording, options.Log = s.recording, s.log
 	options.Serve = func(messenger actors.Messenger, scheduler actors.PID) (func(), error) {
+		term, end := context.WithCancel(ctx)
+		s.term = term
 		api, err := newAPI(messenger, scheduler)
 		if err != nil {
+			end()
 			return nil, err
 		}
 		s.log.Info().Str("address", s.url()).Msg("the API is up")
-		term, end := context.WithCancel(ctx)
 		if s.gated {
 			api = s.followVersions(term, messenger, scheduler, api)
 		}

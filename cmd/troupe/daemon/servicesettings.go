@@ -201,7 +201,9 @@ func (f *serviceGuard) basic() (basic realm, reader string, err error) {
 	if strings.ContainsFunc(f.realm, func(c rune) bool { return c == '"' || c == '\\' || !unicode.IsPrint(c) }) {
 		return basic, "", errors.New("flag --http_realm: expected text without quotation marks and backslashes")
 	}
-	return realm{access.Basic{Credentials: access.NewCredentials(known...)}, f.realm}, reader, nil
+	credentials := access.NewCredentials(known...)
+	credentials.AddBalancers(func(principal string) bool { return principal == user.Principal })
+	return realm{access.Basic{Credentials: credentials}, f.realm}, reader, nil
 }
 
 // login parses a flag with user:password.

@@ -24,7 +24,7 @@ func newWhyCommand() *cobra.Command {
 		Use:   "why FRAMEWORK|TASK|AGENT|APP|JOB",
 		Short: "Explain why a framework, task, app, job or agent is idle or waiting",
 		Long: "Explain why a framework gets no offers, why a task does not start or keeps failing, why resources of an agent are unused, or what a\n" +
-			"Marathon app or Chronos job is waiting for. The argument is an id, a name or a hostname; everything that matches is explained.",
+			"Marathon app or Chronos job is waiting for. The argument is an id, a name, a hostname or a domain; everything that matches is explained.",
 		Example: "  troupe why /shop/web\n  troupe why /shop/web --to=db:5432",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 || args[0] == "" {

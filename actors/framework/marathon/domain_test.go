@@ -1,0 +1,160 @@
+package marathon_test
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/datadriven"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/framework/marathon"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// entry is the part of the world that serves domains. Its commands in scripts are:
+//
+//	balancer HOST [frozen|stop] [busy=HOST] [down=HOST]
+//	                      connects a balancer, which confirms all routes at once unless it is frozen. It reports the
+//	                      instance on a host as busy or down.
+//	authority [elsewhere] [refuses] [unavailable]
+//	                      sets the outcome of orders: the domain doesn't answer, or the ACME server doesn't issue
+//	                      certificates. They are valid for three hours.
+//	pass D                advances the clock in steps, between which the balancers respond
+//	domains ID            prints the domains of an app
+type entry struct {
+	balancers                       map[string]*pb.FetchRoutes // next requests, by host; nil: frozen
+	addresses                       map[string]string          // of the last instance on each host
+	elsewhere, refuses, unavailable bool
+	stored                          map[string]*pb.CertificateTended // by domain
+	polled                          map[string]time.Time             // last request of each balancer
+	showing                         bool
+}
+
+// runEntry reports whether it knows the command.
+func (w *world) runEntry(t *testing.T, d *datadriven.TestData) bool {
+	e := &w.entry
+	if e.balancers == nil {
+		e.balancers, e.addresses, e.stored = map[string]*pb.FetchRoutes{}, map[string]string{}, map[string]*pb.CertificateTended{}
+		e.polled = map[string]time.Time{}
+	}
+	switch d.Cmd {
+	case "balancer":
+		host := d.CmdArgs[0].Key
+		next := &pb.FetchRoutes{Term: e.balancers[host].GetTerm(), Number: e.balancers[host].GetNumber(), Stopping: d.HasArg("stop")}
+		next.Balancer, next.Wait = &pb.Balancer{Host: host, HttpPort: 80, HttpsPort: 443}, durationpb.New(time.Minute)
+		next.Busy, next.Down = []string{e.addresses[argument(t, d, "busy")]}, []string{e.addresses[argument(t, d, "down")]}
+		if e.balancers[host] = next; d.HasArg("frozen") || next.Stopping {
+			delete(e.balancers, host)
+		}
+		if !d.HasArg("frozen") {
+			e.polled[host] = w.rt.Now()
+			w.receive(actors.PID{Name: "balancer-" + host, Address: self.Address}, next)
+		}
+	case "authority":
+		e.elsewhere, e.refuses, e.unavailable = d.HasArg("elsewhere"), d.HasArg("refuses"), d.HasArg("unavailable")
+	case "pass":
+		duration, err := time.ParseDuration(d.CmdArgs[0].Key)
+		if err != nil {
+			d.Fatalf(t, "%v", err)
+		}
+		for ; duration > 0; duration -= 9 * time.Second {
+			w.see(w.rt.Advance(min(duration, 9*time.Second)))
+		}
+	case "domains":
+		e.showing = true
+		w.receive(client, &pb.FindApps{Id: d.CmdArgs[0].Key})
+		e.showing = false
+	default:
+		return false
+	}
+	return true
+}
+
+// hostPort matches the random port of an instance.
+var hostPort = regexp.MustCompile(`:31\d\d\d\b`)
+
+// seeEntry reports whether it has handled a message.
+func (w *world) seeEntry(to actors.PID, msg actors.Message) bool {
+	switch msg := msg.(type) {
+	case *pb.RoutesFetched:
+		w.applyRoutes(to, msg)
+	case *pb.TendCertificate:
+		w.receive(actors.PID{Name: marathon.Certifier, Address: self.Address}, w.tend(msg))
+	case *pb.AppsFound:
+		if !w.entry.showing {
+			return false
+		}
+		for _, d := range msg.Apps[0].Domains {
+			fmt.Fprintln(&w.out, strings.TrimSpace(d.Url+" "+d.Expires))
+			for _, problem := range d.Problems {
+				fmt.Fprintln(&w.out, hostPort.ReplaceAllString(strings.TrimSpace("- "+problem.Text+". "+problem.Advice), ""))
+			}
+		}
+	default:
+		return false
+	}
+	return true
+}
+
+func (w *world) applyRoutes(to actors.PID, fetched *pb.RoutesFetched) {
+	host := strings.TrimPrefix(to.Name, "balancer-")
+	last := w.entry.balancers[host]
+	if last == nil || fetched.Term == last.Term && fetched.Number < last.Number {
+		return
+	}
+	if fetched.Term != last.Term || fetched.Number != last.Number {
+		line := host + " gets"
+		if fetched.Complete {
+			line += " only"
+		}
+		for _, route := range fetched.Routes {
+			for _, d := range route.Domains {
+				line += fmt.Sprint(" ", d.Name, d.Backends, d.Certificate)
+				for _, address := range d.Backends {
+					w.entry.addresses[strings.Split(address, ":")[0]] = address
+				}
+			}
+		}
+		fmt.Fprintln(&w.out, hostPort.ReplaceAllString(line, ""))
+	} else if w.rt.Now().Equal(w.entry.polled[host]) { // This response ends a request that the script has replaced.
+		return
+	}
+	next := proto.CloneOf(last)
+	next.Term, next.Number = fetched.Term, fetched.Number
+	w.entry.balancers[host], w.entry.polled[host] = next, w.rt.Now()
+	w.receive(to, next)
+}
+
+// tend does what the adapter would do.
+func (w *world) tend(msg *pb.TendCertificate) *pb.CertificateTended {
+	e, now := &w.entry, w.rt.Now()
+	stored := &pb.CertificateTended{Name: msg.Name, Thumbprint: "print"}
+	proto.Merge(stored, e.stored[msg.Name.Domain])
+	if stored.CheckFailure = ""; msg.Step == pb.TendCertificate_LOAD {
+		return stored
+	}
+	if e.elsewhere {
+		stored.CheckFailure = msg.Name.Domain + " points to 192.0.2.1"
+	}
+	switch {
+	case e.elsewhere && msg.Step == pb.TendCertificate_ORDER:
+		return stored
+	case e.unavailable:
+		fmt.Fprintln(&w.out, now.Format(time.TimeOnly), "attempt")
+		return &pb.CertificateTended{Name: msg.Name, Error: "connection refused"}
+	case e.elsewhere, e.refuses:
+		stored.Failure = &pb.OrderFailure{Time: timestamppb.New(now), Reason: "refused", Unchecked: e.elsewhere}
+	default:
+		stored.Certificate, stored.Failure = "#"+now.Format("15:04"), nil
+		stored.NotBefore, stored.NotAfter = timestamppb.New(now), timestamppb.New(now.Add(3*time.Hour))
+	}
+	fmt.Fprintln(&w.out, now.Format("15:04"), "order for", msg.Name.Domain)
+	e.stored[msg.Name.Domain] = stored
+	return stored
+}

@@ -1,0 +1,194 @@
+package marathon
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/text"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+const (
+	// expiryWarning is how long before its expiry a certificate is reported.
+	expiryWarning = 14 * 24 * time.Hour
+	startBalancer = "sudo systemctl enable --now troupe-lb"
+	minuteFormat  = "2006-01-02 15:04 UTC"
+)
+
+// domainStatuses returns the domains of an app, with the reasons why they don't work.
+func (m *Marathon) domainStatuses(s *framework.Session, a *app) (statuses []*pb.DomainStatus) {
+	g, now := &m.ingress, s.Now()
+	r := g.routes.Get(a.id())
+	if r == nil {
+		return nil
+	}
+	for _, spec := range r.specs {
+		d := g.domains.Get(spec.name)
+		c := &d.certificate
+		status := &pb.DomainStatus{Name: spec.name, Url: urlOf(spec.name, c.source, g.serving(now))}
+		statuses = append(statuses, status)
+		if d.owner() != a.id() {
+			status.Problems = []*pb.DomainProblem{{Cause: "domain_taken", Text: "it belongs to " + m.describeOwner(d.owner()), Advice: "Remove it from one of the apps."}}
+			continue
+		}
+		if c.stored.GetCertificate() != "" {
+			status.Expires = c.stored.NotAfter.AsTime().Format(time.RFC3339)
+		}
+		if c.source == pb.Domain_ACME {
+			status.Directory = m.config.ACMEDirectory
+		}
+		served := r.sent.Domains[slices.IndexFunc(r.sent.Domains, func(one *pb.Domain) bool { return one.Name == spec.name })]
+		status.Problems = g.routeProblems(now, r, served)
+		if problem := c.explain(now, spec.name); problem != nil && (!problem.Pending || g.serving(now) != nil) {
+			status.Problems = append(status.Problems, problem)
+		}
+	}
+	return statuses
+}
+
+// urlOf returns the address of a domain at a balancer, which may be nil.
+func urlOf(domain string, source pb.Domain_Source, at *pb.Balancer) string {
+	scheme, port, usual := "https", at.GetHttpsPort(), int32(443)
+	if source == pb.Domain_NONE {
+		scheme, port, usual = "http", at.GetHttpPort(), 80
+	}
+	if port != 0 && port != usual {
+		domain += ":" + strconv.Itoa(int(port))
+	}
+	return scheme + "://" + domain
+}
+
+// routeProblems returns the reasons why requests for a domain don't reach an instance.
+func (g *ingress) routeProblems(now time.Time, r *route, served *pb.Domain) (found []*pb.DomainProblem) {
+	switch {
+	case !g.distributed(now, r.number), g.serving(now) == nil && now.Before(g.withdrawals.notBefore):
+		found = append(found, &pb.DomainProblem{Cause: "route_pending", Text: "the load balancers haven't confirmed its route yet", Pending: true})
+	case g.serving(now) == nil:
+		found = append(found, &pb.DomainProblem{Cause: "no_balancer", Text: "no load balancer is running", Advice: "Start one on each host that the domain points to: " + startBalancer})
+	}
+	if len(served.Backends) == 0 {
+		found = append(found, &pb.DomainProblem{Cause: "no_ready_instance", Text: "no ready instance has its port, so requests get status 503"})
+	}
+	for b := range g.balancers.Values() {
+		host := b.last.Balancer.GetHost()
+		if !b.connected(now) {
+			continue
+		}
+		if at := slices.IndexFunc(served.Backends, func(address string) bool { return slices.Contains(b.last.Down, address) }); at >= 0 {
+			found = append(found, &pb.DomainProblem{
+				Cause: "instance_down", Text: "the load balancer on " + host + " can't connect to the instance at " + served.Backends[at],
+				Advice: "Check that the app listens on this port, on all addresses. For an instance without a host port, " + host + " must run an agent.",
+			})
+		}
+		if slices.Contains(b.last.Lacking, served.Name) {
+			found = append(found, &pb.DomainProblem{
+				Cause: "certificate_not_received", Text: "the load balancer on " + host + " hasn't received the certificate yet",
+				Advice: "Show its log: " + balancerLog(host), Pending: true,
+			})
+		}
+	}
+	return found
+}
+
+func balancerLog(host string) string {
+	return text.ShellLine("ssh", host) + " journalctl --unit=troupe-lb --lines=20"
+}
+
+// explain returns why the certificate is missing or needs attention; nil if it doesn't.
+func (c *certificate) explain(now time.Time, domain string) *pb.DomainProblem {
+	has, failure := c.stored.GetCertificate() != "", c.stored.GetFailure()
+	lack := "it has no certificate: "
+	if has {
+		lack = "its certificate can't be renewed: "
+	}
+	replace := "Store a certificate chain with its key: cat fullchain.pem key.pem | " + text.ShellLine("troupe", "secret", "set", c.secret)
+	switch {
+	case c.source == pb.Domain_NONE:
+	case c.source == pb.Domain_OWN && c.problem != "":
+		return &pb.DomainProblem{Cause: "certificate_invalid", Text: lack + c.problem, Advice: replace}
+	case c.source == pb.Domain_OWN && has:
+		if c.expiresSoon(now) {
+			return &pb.DomainProblem{Cause: "certificate_expires", Text: "its certificate " + c.expiry(now), Advice: replace}
+		}
+	case has && now.Before(c.renewal()):
+	case c.problem != "":
+		return &pb.DomainProblem{Cause: "order_interrupted", Text: lack + c.problem, Advice: "Marathon tries again within a minute."}
+	case c.stored.GetCheckFailure() != "":
+		return &pb.DomainProblem{
+			Cause: "domain_elsewhere", Text: lack + c.stored.CheckFailure,
+			Advice: "Point all A and AAAA records of " + domain + " to hosts that run troupe-lb, and open their port 80. Marathon checks again within a minute.",
+		}
+	case failure != nil && now.Before(c.nextOrder()):
+		return &pb.DomainProblem{Cause: "order_failed", Text: lack + "the order failed: " + failure.Reason, Advice: "Marathon orders again at " + c.nextOrder().Format(minuteFormat) + "."}
+	case !has:
+		return &pb.DomainProblem{Cause: "certificate_pending", Text: "its certificate is being obtained", Pending: true}
+	}
+	return nil
+}
+
+// expiresSoon reports whether the expiry needs attention. An ordered certificate with a short lifetime is always close
+// to it, so it counts only if its renewal is overdue.
+func (c *certificate) expiresSoon(now time.Time) bool {
+	if c.stored.GetCertificate() == "" {
+		return false
+	}
+	left := c.stored.NotAfter.AsTime().Sub(now)
+	return left < expiryWarning && (c.source == pb.Domain_OWN || left < c.stored.NotAfter.AsTime().Sub(c.renewal())/2)
+}
+
+func (c *certificate) expiry(now time.Time) string {
+	end := c.stored.NotAfter.AsTime()
+	if now.After(end) {
+		return "expired at " + end.Format(minuteFormat)
+	}
+	return "expires at " + end.Format(minuteFormat)
+}
+
+// domainTroubles reports missing balancers, and certificates that are missing or expire soon.
+func (m *Marathon) domainTroubles(s *framework.Session) (found []*trouble.Trouble) {
+	g, now := &m.ingress, s.Now()
+	if g.domains.Len() == 0 {
+		return nil
+	}
+	g.news = true // Certificates become due as time passes.
+	g.forgetBalancers(now)
+	for b := range g.balancers.Values() {
+		if host := b.last.Balancer.GetHost(); !b.connected(now) {
+			found = append(found, &trouble.Trouble{
+				Kind: "balancer_gone", Severity: trouble.Severity_WARNING, Since: inSeconds(b.seen), Next: balancerLog(host),
+				Text: "load balancer on " + host + " is disconnected; it is down, or doesn't learn of new instances and certificates (forgotten after a day)",
+			})
+		}
+	}
+	if g.serving(now) == nil && !now.Before(g.withdrawals.notBefore) {
+		none := &trouble.Trouble{Kind: "no_balancer", Severity: trouble.Severity_CRITICAL, Next: startBalancer, Text: "apps have domains, but no load balancer is connected"}
+		for id := range g.routes.All() {
+			if none.AffectedCount++; none.AffectedCount <= mostAffected {
+				none.Affected = append(none.Affected, "app "+id)
+			}
+		}
+		found = append(found, none)
+	}
+	for name, d := range g.domains.All() {
+		c := &d.certificate
+		problem, soon := c.explain(now, name), c.expiresSoon(now)
+		if !soon && (problem == nil || problem.Pending) {
+			continue
+		}
+		one := &trouble.Trouble{Severity: trouble.Severity_WARNING, Next: "troupe why " + d.owner(), Affected: []string{"app " + d.owner()}, AffectedCount: 1}
+		if soon {
+			one.Kind, one.Text = "certificate_expires", fmt.Sprintf("certificate of %s %s", name, c.expiry(now))
+		} else {
+			one.Kind, one.Text = "certificate_failing", fmt.Sprintf("domain %s: %s", name, problem.Text)
+		}
+		if c.stored.GetCertificate() == "" || now.After(c.stored.NotAfter.AsTime()) {
+			one.Severity = trouble.Severity_CRITICAL
+		}
+		found = append(found, one)
+	}
+	return found
+}

@@ -1,0 +1,79 @@
+package marathon
+
+import (
+	"net/http"
+	"net/netip"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/troupe-project/troupe/cluster/api/gateway"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// maxBalancerQuery limits what the scheduler keeps of each balancer.
+const maxBalancerQuery = 128 << 10
+
+// routes handles /v2/routes, which only load balancers may read. Its parameters are the fields of FetchRoutes.
+func (g *Gateway) routes(w http.ResponseWriter, r *http.Request, path []string) {
+	switch {
+	case len(path) == 2 && path[0] == "certificates":
+		g.certificate(w, r, strings.ToValidUTF8(path[1], "?"))
+		return
+	case len(path) > 0:
+		sendError(w, http.StatusNotFound, "URI not found")
+		return
+	}
+	query := r.URL.Query()
+	for _, values := range query {
+		for i := range values {
+			values[i] = strings.ToValidUTF8(values[i], "?")
+		}
+	}
+	if host := query.Get("host"); host == "" || len(host) > 255 || len(r.URL.RawQuery) > maxBalancerQuery {
+		sendError(w, http.StatusUnprocessableEntity, "Expected the parameter 'host' with the name of the load balancer's host, and a query of at most 128 KB")
+		return
+	}
+	number := func(name string, bits int) uint64 {
+		value, _ := strconv.ParseUint(query.Get(name), 10, bits) // The default of each is 0.
+		return value
+	}
+	wait, _ := time.ParseDuration(query.Get("wait"))
+	fetched, ok := gateway.Ask[*pb.RoutesFetched](g.API, w, r, &pb.FetchRoutes{
+		Balancer: &pb.Balancer{Host: query.Get("host"), Name: query.Get("name"), HttpPort: int32(number("http_port", 16)), HttpsPort: int32(number("https_port", 16))},
+		Term:     query.Get("term"), Number: number("number", 64), Wait: durationpb.New(wait), Stopping: flag(r, "stopping", false),
+		Busy: query["busy"], Down: query["down"], Lacking: query["lacking"],
+	})
+	if !ok {
+		return
+	}
+	content, err := protojson.Marshal(fetched)
+	if err != nil {
+		sendError(w, http.StatusInternalServerError, err.Error())
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.Write(content)
+}
+
+// certificate sends the certificate of a domain with its key. The key doesn't pass through the scheduler.
+func (g *Gateway) certificate(w http.ResponseWriter, r *http.Request, domain string) {
+	name, ok := gateway.Ask[*pb.CertificateName](g.API, w, r, &pb.FindCertificate{Domain: domain})
+	if !ok {
+		return
+	}
+	if client, _ := netip.ParseAddrPort(r.RemoteAddr); r.TLS == nil && !client.Addr().IsLoopback() {
+		sendError(w, http.StatusForbidden, "Keys are only sent over TLS or to this host; start Marathon with --ssl_keystore_path")
+		return
+	}
+	content, err := g.config.Certificate(r.Context(), name)
+	if err != nil {
+		sendError(w, http.StatusServiceUnavailable, err.Error())
+		return
+	}
+	w.Header().Set("Content-Type", "application/x-pem-file")
+	w.Write(content)
+}

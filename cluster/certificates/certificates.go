@@ -1,0 +1,154 @@
+// Package certificates obtains the certificates of domains for Marathon. It is not meant for use outside Troupe.
+//
+// Marathon's scheduler decides when to order a certificate, and sends TendCertificate to an Adapter. The adapter talks
+// to the ACME server and to the masters' store of secrets, and responds without keys. The store is the only state, so
+// the next leader finds each certificate, continues an interrupted order, and respects the pause after a failed one.
+package certificates
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/rs/zerolog"
+	"golang.org/x/crypto/acme"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cluster/secretstore"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/text"
+)
+
+// Config contains the settings of an Adapter.
+type Config struct {
+	Store secretstore.Client
+	// Directory is the URL of the ACME server, and Client sends requests to it.
+	Directory string
+	Client    *http.Client
+	// Resolver and ChallengePort locate a domain as the ACME server does.
+	Resolver      *net.Resolver
+	ChallengePort uint16
+	Log           zerolog.Logger
+}
+
+// Adapter responds to TendCertificate. Create it with New.
+type Adapter struct {
+	Config
+	term context.Context
+
+	mu         sync.Mutex
+	account    *acme.Client // nil until it is loaded
+	thumbprint string
+	swept      time.Time
+
+	registering sync.Mutex
+	registered  bool
+}
+
+// New returns an adapter that works until the term of its leader ends.
+func New(term context.Context, config Config) *Adapter { return &Adapter{Config: config, term: term} }
+
+// stepTimeout limits an order, which takes a few seconds.
+const stepTimeout = 3 * time.Minute
+
+// Receive implements actors.Adapter. The scheduler limits the number of concurrent requests.
+func (a *Adapter) Receive(messenger actors.Messenger, from actors.PID, msg actors.Message) {
+	request, ok := msg.(*pb.TendCertificate)
+	if !ok {
+		return
+	}
+	go func() {
+		ctx, cancel := context.WithTimeout(a.term, stepTimeout)
+		defer cancel()
+		result, err := a.tend(ctx, request)
+		if err != nil {
+			result = &pb.CertificateTended{Error: oneLine(err)}
+		}
+		result.Name = request.Name
+		messenger.Send(from, result)
+	}()
+}
+
+// oneLine returns an error, which can contain text of other servers, in a form for tables and messages.
+func oneLine(err error) string {
+	return fmt.Sprintf("%.500s", string([]rune(text.FirstLine(err.Error()))))
+}
+
+func (a *Adapter) tend(ctx context.Context, request *pb.TendCertificate) (*pb.CertificateTended, error) {
+	domain := request.Name.GetDomain()
+	if request.Name.GetSecret() != "" {
+		content, err := a.Certificate(ctx, request.Name)
+		return describe(content), err
+	}
+	if err := a.loadAccount(ctx); err != nil {
+		return nil, fmt.Errorf("load the key of the ACME account: %w", err)
+	}
+	stored, err := a.load(ctx, domain)
+	if err != nil {
+		return nil, err
+	}
+	var checkFailure error
+	if request.Step != pb.TendCertificate_LOAD && describe([]byte(stored.PEM)).Certificate == request.Replaces {
+		if stored.Order == nil {
+			checkFailure = a.check(ctx, domain)
+		}
+		if checkFailure == nil || request.Step == pb.TendCertificate_ORDER_UNCHECKED {
+			if err := a.order(ctx, domain, stored, checkFailure != nil); err != nil {
+				a.Log.Warn().Str("domain", domain).Err(err).Msg("order of a certificate interrupted")
+				return nil, err
+			}
+		}
+	}
+	result := describe([]byte(stored.PEM))
+	result.Thumbprint = a.thumbprint
+	if checkFailure != nil && result.Certificate == request.Replaces {
+		result.CheckFailure = oneLine(checkFailure)
+	}
+	if failure := stored.Failure; failure != nil {
+		result.Failure = &pb.OrderFailure{Time: timestamppb.New(failure.Time), Reason: failure.Reason, Unchecked: failure.Unchecked}
+	}
+	return result, nil
+}
+
+// describe returns the public facts of a certificate with its key; none if it is missing or invalid.
+func describe(pem []byte) *pb.CertificateTended {
+	pair, err := tls.X509KeyPair(pem, pem)
+	if err != nil {
+		return &pb.CertificateTended{}
+	}
+	return &pb.CertificateTended{
+		Certificate: pb.CertificateDigest(pair.Certificate[0]), NotBefore: timestamppb.New(pair.Leaf.NotBefore), NotAfter: timestamppb.New(pair.Leaf.NotAfter),
+	}
+}
+
+// Certificate returns the certificate chain of a domain and its key, as PEM.
+func (a *Adapter) Certificate(ctx context.Context, name *pb.CertificateName) ([]byte, error) {
+	if name.Secret == "" {
+		stored, err := a.load(ctx, name.Domain)
+		if err != nil {
+			return nil, err
+		}
+		if stored.PEM == "" {
+			return nil, errors.New(name.Domain + " has no certificate yet")
+		}
+		return []byte(stored.PEM), nil
+	}
+	content, err := a.Store.Get(ctx, name.Secret)
+	if err != nil {
+		return nil, fmt.Errorf("read the secret %s: %w", name.Secret, err)
+	}
+	pair, err := tls.X509KeyPair(content, content)
+	if err == nil {
+		err = pair.Leaf.VerifyHostname(name.Domain)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the secret %s: %w", name.Secret, err)
+	}
+	return content, nil
+}

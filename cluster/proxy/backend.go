@@ -1,0 +1,188 @@
+package proxy
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/rs/zerolog"
+	"golang.org/x/sys/unix"
+
+	"github.com/troupe-project/troupe/cluster/sleep"
+)
+
+const (
+	// connectTimeout allows for one lost packet, and lookupTimeout is added for the first connection to a host name.
+	connectTimeout = 1500 * time.Millisecond
+	lookupTimeout  = 2 * time.Second
+	// silenceTimeout is the time after which a host that doesn't acknowledge data counts as lost.
+	silenceTimeout = 2 * time.Second
+	// probeInterval is the pause between connection attempts to an instance that is down.
+	probeInterval = 250 * time.Millisecond
+	// backendIdleTimeout is shorter than the timeouts of common servers, which begin at two seconds. A POST that is sent
+	// while the server closes the connection can't be repeated.
+	backendIdleTimeout = 1500 * time.Millisecond
+	maxIdleConnections = 512 // per instance
+	maxResponseHeader  = 256 << 10
+)
+
+// keepAlive detects within four seconds that a host is lost while a request waits for its response.
+var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 2 * time.Second, Interval: time.Second, Count: 2}
+
+// backend is the port of an instance.
+type backend struct {
+	address string
+	log     zerolog.Logger
+	// plain speaks HTTP/1.1, and multiplexed HTTP/2 without TLS, for gRPC.
+	plain, multiplexed *http.Transport
+	active             atomic.Int64 // number of requests in progress
+	// retired: it is in no route. down: it gets requests only if there is no other one, until probe succeeds.
+	retired, down, closed atomic.Bool
+	// resolved is the address of the first connection. An instance never moves, so it doesn't depend on DNS afterwards.
+	resolved atomic.Pointer[string]
+
+	connections sync.Map // of *backendConnection
+}
+
+func newBackend(address string, log zerolog.Logger) *backend {
+	b := &backend{address: address, log: log}
+	if _, err := netip.ParseAddrPort(address); err == nil {
+		b.resolved.Store(&address)
+	}
+	transport := func() *http.Transport {
+		return &http.Transport{
+			DialContext: b.dial, DisableCompression: true, MaxIdleConnsPerHost: maxIdleConnections, IdleConnTimeout: backendIdleTimeout,
+			MaxResponseHeaderBytes: maxResponseHeader, ExpectContinueTimeout: time.Second, Protocols: &http.Protocols{},
+		}
+	}
+	b.plain, b.multiplexed = transport(), transport()
+	b.plain.Protocols.SetHTTP1(true)
+	b.multiplexed.Protocols.SetUnencryptedHTTP2(true)
+	b.multiplexed.HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: receiveWindow}
+	return b
+}
+
+func isGRPC(r *http.Request) bool {
+	rest, found := strings.CutPrefix(r.Header.Get("Content-Type"), "application/grpc")
+	return found && r.ProtoMajor > 1 && !strings.HasPrefix(rest, "-web")
+}
+
+func (b *backend) roundTrip(r *http.Request) (*http.Response, error) {
+	transport := b.plain
+	if isGRPC(r) {
+		transport = b.multiplexed
+	}
+	response, err := transport.RoundTrip(r)
+	if err != nil && errors.Is(err, syscall.ETIMEDOUT) {
+		b.markDown(err)
+	}
+	return response, err
+}
+
+// dialError means that the instance has received nothing.
+type dialError struct{ error }
+
+func (b *backend) connect(ctx context.Context) (*net.TCPConn, error) {
+	dialer, address := net.Dialer{Timeout: connectTimeout + lookupTimeout, KeepAliveConfig: keepAlive}, b.address
+	if resolved := b.resolved.Load(); resolved != nil {
+		dialer.Timeout, address = connectTimeout, *resolved
+	}
+	conn, err := dialer.DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	b.resolved.Store(new(conn.RemoteAddr().String()))
+	return conn.(*net.TCPConn), nil
+}
+
+func (b *backend) dial(ctx context.Context, _, _ string) (net.Conn, error) {
+	conn, err := b.connect(ctx)
+	if err != nil {
+		if ctx.Err() == nil {
+			b.markDown(err)
+		}
+		return nil, dialError{err}
+	}
+	tracked := &backendConnection{conn, b}
+	b.connections.Store(tracked, nil)
+	return tracked, nil
+}
+
+func (b *backend) markDown(reason error) {
+	if b.down.CompareAndSwap(false, true) {
+		b.log.Warn().Str("instance", b.address).Err(reason).Msg("instance doesn't respond; preferring others")
+		go b.probe()
+	}
+}
+
+// probe waits until the instance accepts connections again, so that no request has to find out.
+func (b *backend) probe() {
+	for sleep.For(context.Background(), probeInterval) && !b.closed.Load() {
+		if conn, err := b.connect(context.Background()); err == nil {
+			conn.Close()
+			b.down.Store(false)
+			b.log.Info().Str("instance", b.address).Msg("instance accepts connections again")
+			return
+		}
+	}
+}
+
+func (b *backend) close() {
+	b.closed.Store(true)
+	b.plain.CloseIdleConnections()
+	b.multiplexed.CloseIdleConnections()
+}
+
+// backendConnection is a connection to an instance that closeSilent can find.
+type backendConnection struct {
+	*net.TCPConn
+	backend *backend
+}
+
+// Close implements net.Conn.
+func (c *backendConnection) Close() error {
+	c.backend.connections.Delete(c)
+	return c.TCPConn.Close()
+}
+
+// isSilent reports whether the host doesn't acknowledge sent data. The kernel would retry for 15 minutes. Its own limit,
+// TCP_USER_TIMEOUT, would also end an upload to an instance that only pauses reading.
+func (c *backendConnection) isSilent() (silent bool) {
+	if raw, err := c.SyscallConn(); err == nil {
+		raw.Control(func(socket uintptr) {
+			info, err := unix.GetsockoptTCPInfo(int(socket), unix.IPPROTO_TCP, unix.TCP_INFO)
+			silent = err == nil && info.Retransmits >= 3 && time.Duration(info.Last_ack_recv)*time.Millisecond >= silenceTimeout
+		})
+	}
+	return silent
+}
+
+var errSilent = errors.New("its host doesn't acknowledge data")
+
+// closeSilent closes connections to lost hosts until ctx ends. Their requests go to other instances.
+func (p *Proxy) closeSilent(ctx context.Context) {
+	for sleep.For(ctx, silenceTimeout/4) {
+		var all []*backend
+		p.mu.Lock()
+		for _, b := range p.backends {
+			all = append(all, b)
+		}
+		p.mu.Unlock()
+		for _, b := range all {
+			for key := range b.connections.Range {
+				if conn := key.(*backendConnection); conn.isSilent() {
+					b.markDown(errSilent)
+					conn.SetLinger(0) // If the host returns, it must not receive a request that another instance has processed.
+					conn.Close()
+				}
+			}
+		}
+	}
+}

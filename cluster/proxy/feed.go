@@ -1,0 +1,213 @@
+package proxy
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/troupe-project/troupe/cluster/sleep"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/text"
+)
+
+// Consumer uses the routes of a Feed. Its methods are not called concurrently.
+type Consumer interface {
+	// Use replaces the routes, which are by app ID, and the thumbprint for ACME challenges. It must not change them.
+	Use(routes map[string]*pb.Route, thumbprint string)
+	// Report sets the fields Busy and Down of the next request.
+	Report(*pb.FetchRoutes)
+}
+
+// Feed follows the routes and certificates in Marathon. While Marathon is unavailable, the last ones remain valid.
+type Feed struct {
+	Client *http.Client
+	// Find returns the URL of Marathon's API. It is called again after each failure.
+	Find func(context.Context) (string, error)
+	// Host and Name identify the balancer.
+	Host, Name string
+	// Dir is the directory for the copy.
+	Dir string
+	Log zerolog.Logger
+
+	marathon     atomic.Pointer[string]             // result of Find; nil after a failure
+	current      atomic.Pointer[snapshot]           // never nil after Start
+	ports        atomic.Pointer[[2]int]             // HTTP and HTTPS
+	certificates sync.Map                           // of *certificate, by domain
+	contact      atomic.Int64                       // time of the last response, in seconds
+	interrupt    atomic.Pointer[context.CancelFunc] // of the current request
+}
+
+// snapshot contains all routes. It doesn't change.
+type snapshot struct {
+	routes     map[string]*pb.Route // by app ID
+	thumbprint string
+}
+
+const (
+	// routesWait is how long Marathon delays a response without changes. With shortWait, it learns soon that the last
+	// request to an instance has ended, or that a certificate has arrived.
+	routesWait, shortWait = 2 * time.Second, 100 * time.Millisecond
+	answerTimeout         = 3 * time.Second
+	retryDelay            = 500 * time.Millisecond
+	// maxReported limits the lists in the URL of a request.
+	maxReported = 200
+	maxResponse = 256 << 20
+)
+
+// Start passes the routes of the copy to the consumer, and follows Marathon until ctx ends. The returned channel is
+// closed when the consumer has routes from either source; with nonEmpty, when it has at least one.
+func (f *Feed) Start(ctx context.Context, background *sync.WaitGroup, to Consumer, nonEmpty bool) <-chan struct{} {
+	known, toSave, toFetch := make(chan struct{}), make(chan struct{}, 1), make(chan struct{}, 1)
+	announce := sync.OnceFunc(func() { close(known) })
+	use := func(next *snapshot) {
+		f.current.Store(next)
+		if to.Use(next.routes, next.thumbprint); !nonEmpty || len(next.routes) > 0 {
+			announce()
+		}
+	}
+	f.current.Store(&snapshot{})
+	if saved := f.load(); saved != nil {
+		use(saved)
+	}
+	background.Go(func() { f.keepCopy(ctx, toSave) })
+	background.Go(func() { f.keepCertificates(ctx, toFetch, func() { notify(toSave) }) })
+	background.Go(func() {
+		f.follow(ctx, to, func(next *snapshot) {
+			use(next)
+			notify(toSave)
+			notify(toFetch)
+		})
+	})
+	return known
+}
+
+func notify(news chan<- struct{}) {
+	select {
+	case news <- struct{}{}:
+	default:
+	}
+}
+
+// SetPorts reports to Marathon that the balancer serves at these ports.
+func (f *Feed) SetPorts(http, https int) {
+	f.ports.Store(&[2]int{http, https})
+	if interrupt := f.interrupt.Load(); interrupt != nil {
+		(*interrupt)()
+	}
+}
+
+// follow requests changes until ctx ends. Each request confirms the previous response.
+func (f *Feed) follow(ctx context.Context, to Consumer, use func(*snapshot)) {
+	last, failure := &pb.RoutesFetched{}, ""
+	for ctx.Err() == nil {
+		request, interrupt := context.WithCancel(ctx)
+		f.interrupt.Store(&interrupt)
+		fetched := &pb.RoutesFetched{}
+		content, err := f.get(request, "/v2/routes?"+f.query(to, last).Encode(), routesWait+answerTimeout)
+		if err == nil {
+			err = protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(content, fetched)
+		}
+		interrupted := request.Err() != nil
+		interrupt()
+		switch {
+		case err == nil:
+			if failure != "" || last.Term != fetched.Term {
+				f.Log.Info().Msg("following the routes of Marathon")
+			}
+			f.contact.Store(time.Now().Unix())
+			if fetched.Term != last.Term || fetched.Number != last.Number {
+				use(f.current.Load().with(fetched))
+			}
+			last, failure = fetched, ""
+		case !interrupted:
+			if failure != err.Error() {
+				f.Log.Warn().Err(err).Msg("failed to fetch routes; keeping the last ones and retrying")
+			}
+			failure = err.Error()
+			sleep.For(ctx, retryDelay)
+		}
+	}
+	if f.marathon.Load() != nil { // Otherwise, Marathon reports the balancer as lost.
+		f.get(context.WithoutCancel(ctx), "/v2/routes?"+url.Values{"host": {f.Host}, "name": {f.Name}, "stopping": {"true"}}.Encode(), time.Second)
+	}
+}
+
+// query returns the parameters of the next request; see FetchRoutes.
+func (f *Feed) query(to Consumer, last *pb.RoutesFetched) url.Values {
+	report, wait := &pb.FetchRoutes{}, routesWait
+	to.Report(report)
+	for _, domain := range f.lacking() {
+		report.Lacking = append(report.Lacking, domain.Name)
+	}
+	if len(report.Busy)+len(report.Lacking) > 0 {
+		wait = shortWait
+	}
+	some := func(list []string) []string { return list[:min(len(list), maxReported)] }
+	query := url.Values{
+		"host": {f.Host}, "name": {f.Name}, "term": {last.Term}, "number": {strconv.FormatUint(last.Number, 10)}, "wait": {wait.String()},
+		"busy": some(report.Busy), "down": some(report.Down), "lacking": some(report.Lacking),
+	}
+	if ports := f.ports.Load(); ports != nil {
+		query.Set("http_port", strconv.Itoa(ports[0]))
+		query.Set("https_port", strconv.Itoa(ports[1]))
+	}
+	return query
+}
+
+// with returns the routes after a response.
+func (s *snapshot) with(fetched *pb.RoutesFetched) *snapshot {
+	next := &snapshot{routes: map[string]*pb.Route{}, thumbprint: s.thumbprint}
+	if !fetched.Complete {
+		maps.Copy(next.routes, s.routes)
+	}
+	for _, route := range fetched.Routes {
+		next.routes[route.AppId] = route
+	}
+	if isToken(fetched.Thumbprint) {
+		next.thumbprint = fetched.Thumbprint
+	}
+	return next
+}
+
+// get returns the body of a response of Marathon.
+func (f *Feed) get(caller context.Context, path string, timeout time.Duration) (content []byte, err error) {
+	marathon := f.marathon.Load()
+	if marathon == nil {
+		found, err := f.Find(caller)
+		if err != nil {
+			return nil, err
+		}
+		marathon = &found
+		f.marathon.Store(marathon)
+	}
+	defer func() {
+		if err != nil && caller.Err() == nil {
+			f.marathon.CompareAndSwap(marathon, nil)
+		}
+	}()
+	ctx, cancel := context.WithTimeout(caller, timeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, *marathon+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	response, err := f.Client.Do(request)
+	if failed, ok := err.(*url.Error); ok { // Its text contains the query.
+		return nil, fmt.Errorf("%s: %w", request.URL.Host, failed.Err)
+	}
+	defer response.Body.Close()
+	if content, err = io.ReadAll(io.LimitReader(response.Body, maxResponse)); err == nil && response.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s%s returned %s: %.300s", request.URL.Host, request.URL.Path, response.Status, text.FirstLine(string(content)))
+	}
+	return content, err
+}

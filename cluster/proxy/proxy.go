@@ -1,0 +1,173 @@
+// Package proxy is the built-in load balancer, which serves the domains of Marathon's apps. It is not meant for use
+// outside Troupe.
+//
+// A Feed follows the routes and certificates in Marathon, and keeps a copy on disk. A Server accepts connections, and
+// its Proxy passes each request to a ready instance:
+//
+//	server := &proxy.Server{Feed: &proxy.Feed{…}, Listen: listen, MaxConnections: 10_000}
+//	err := server.Run(ctx)
+//
+// The proxy reports to Marathon which removed instances still process its requests, and Marathon kills them afterwards.
+// If an instance fails, requests go to another one as long as this can't repeat an effect.
+package proxy
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// Proxy is the HTTP handler for all domains.
+type Proxy struct {
+	log      zerolog.Logger
+	table    atomic.Pointer[table]
+	requests limiter
+	metrics  *metrics
+	// certified reports whether a domain has a certificate.
+	certified func(domain string) bool
+	// securePort is the HTTPS port for redirects, such as :8443; empty for the usual one.
+	securePort string
+	stall      time.Duration
+
+	mu sync.Mutex
+	// backends contains those of the table, and retired ones with requests in progress, by address.
+	backends map[string]*backend
+}
+
+// table contains the routes. It doesn't change after it has been published.
+type table struct {
+	sites      map[string]*site // by domain
+	thumbprint string
+}
+
+// site is a domain with its instances.
+type site struct {
+	route    *pb.Domain
+	app      *appMetrics
+	backends []*backend
+	turn     atomic.Uint32
+}
+
+// newProxy returns a proxy without routes that processes at most maxRequests at the same time.
+func newProxy(log zerolog.Logger, maxRequests int, certified func(domain string) bool) *Proxy {
+	p := &Proxy{log: log, requests: limiter{limit: maxRequests}, metrics: newMetrics(), certified: certified, stall: stallTimeout, backends: map[string]*backend{}}
+	p.table.Store(&table{})
+	return p
+}
+
+// Use implements Consumer.
+func (p *Proxy) Use(routes map[string]*pb.Route, thumbprint string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	former := p.table.Load()
+	next, used := &table{sites: make(map[string]*site, len(former.sites)), thumbprint: thumbprint}, make(map[*backend]bool, len(p.backends))
+	for id, route := range routes {
+		for _, domain := range route.Domains {
+			one := former.sites[domain.Name]
+			if one == nil || one.route != domain {
+				one = &site{route: domain, app: p.metrics.of(id)}
+				for _, address := range domain.Backends {
+					if p.backends[address] == nil {
+						p.backends[address] = newBackend(address, p.log)
+					}
+					one.backends = append(one.backends, p.backends[address])
+				}
+			}
+			for _, b := range one.backends {
+				used[b] = true
+				b.retired.Store(false)
+			}
+			next.sites[domain.Name] = one
+		}
+	}
+	p.table.Store(next)
+	for _, b := range p.backends {
+		b.retired.Store(!used[b])
+	}
+	p.metrics.keep(routes)
+}
+
+// Report implements Consumer. It also releases retired backends without requests.
+func (p *Proxy) Report(to *pb.FetchRoutes) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for address, b := range p.backends {
+		switch {
+		case !b.retired.Load():
+			if b.down.Load() {
+				to.Down = append(to.Down, address)
+			}
+		case b.active.Load() > 0:
+			to.Busy = append(to.Busy, address)
+		default:
+			b.close()
+			delete(p.backends, address)
+		}
+	}
+}
+
+// ServeHTTP implements http.Handler.
+func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.ContentLength != 0 && r.ProtoMajor == 1 { // The server reads the body even if the handler doesn't.
+		http.NewResponseController(w).SetReadDeadline(time.Now().Add(p.stall))
+	}
+	domain, routes := domainOf(r.Host), p.table.Load()
+	to := routes.sites[domain]
+	switch {
+	case to == nil:
+		p.metrics.unrouted.Inc()
+		p.respond(w, http.StatusNotFound, "no app has this domain")
+	case r.Method == http.MethodConnect:
+		p.respond(w, http.StatusMethodNotAllowed, "CONNECT is not supported")
+	case r.TLS != nil || to.route.Source == pb.Domain_NONE:
+		p.forward(w, r, domain, to.app)
+	case to.route.Source == pb.Domain_ACME && routes.thumbprint != "" && challengeToken(r.URL.Path) != "":
+		p.respond(w, http.StatusOK, challengeToken(r.URL.Path)+"."+routes.thumbprint)
+	case !p.certified(domain):
+		p.respond(w, http.StatusServiceUnavailable, "this domain has no certificate yet")
+	default:
+		w.Header().Set("Location", "https://"+domain+p.securePort+r.URL.RequestURI())
+		p.respond(w, http.StatusPermanentRedirect, "use HTTPS")
+	}
+}
+
+// domainOf returns the name in a Host header or a TLS handshake as the routes contain it.
+func domainOf(host string) string {
+	if strings.Contains(host, ":") {
+		host, _, _ = net.SplitHostPort(host)
+	}
+	return strings.ToLower(strings.TrimSuffix(host, "."))
+}
+
+// challengeToken returns the token in the path of an HTTP-01 challenge; empty for other paths.
+func challengeToken(path string) string {
+	if token, found := strings.CutPrefix(path, pb.ChallengePath); found && isToken(token) {
+		return token
+	}
+	return ""
+}
+
+// isToken reports whether a text is in Base64 for URLs, as tokens and thumbprints are.
+func isToken(text string) bool {
+	return text != "" && strings.Trim(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_") == ""
+}
+
+// respond sends a response of the proxy itself.
+func (p *Proxy) respond(w http.ResponseWriter, status int, text string) {
+	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(p.stall))
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.WriteHeader(status)
+	if status != http.StatusOK {
+		text += "\n"
+	}
+	fmt.Fprint(w, text)
+}

@@ -1,0 +1,127 @@
+package proxy
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/rs/zerolog"
+)
+
+// Server serves the domains of a feed.
+type Server struct {
+	Feed *Feed
+	// Listen opens the ports for HTTP and HTTPS. It is called when the routes are known, because clients try another
+	// host only if they can't connect.
+	Listen func() (plain, secure *net.TCPListener, err error)
+	// OnDemand delays Listen until an app has a domain.
+	OnDemand bool
+	// Stats serves /metrics and /health; optional.
+	Stats net.Listener
+	// MaxConnections limits both the connections of clients and the requests in progress.
+	MaxConnections int
+	Log            zerolog.Logger
+
+	stall time.Duration // replaces stallTimeout in tests
+}
+
+// shutdownTimeout is the time that requests in progress get at the end.
+const shutdownTimeout = 10 * time.Second
+
+// Run serves until ctx ends. It fails only if it can't listen.
+func (s *Server) Run(ctx context.Context) error {
+	p := newProxy(s.Log, s.MaxConnections, func(domain string) bool { return s.Feed.certificate(domain) != nil })
+	if s.stall > 0 {
+		p.stall = s.stall
+	}
+	clients := &connections{limiter: limiter{limit: s.MaxConnections}, refused: p.metrics.refusedConnections.Inc}
+	p.metrics.gauge("connections", "Open connections of clients.", func() float64 { return float64(clients.count()) })
+	p.metrics.gauge("domains", "Domains with a route.", func() float64 { return float64(len(p.table.Load().sites)) })
+	p.metrics.gauge("marathon_contact_seconds", "Time of the last response of Marathon since 1970.", func() float64 { return float64(s.Feed.contact.Load()) })
+
+	// Marathon must wait for requests in progress during the shutdown, so the feed ends last.
+	following, stop := context.WithCancel(context.WithoutCancel(ctx))
+	var background sync.WaitGroup
+	defer background.Wait()
+	defer stop()
+	known := s.Feed.Start(following, &background, p, s.OnDemand)
+	background.Go(func() { p.closeSilent(following) })
+	open := make(chan struct{})
+	if s.Stats != nil {
+		stats := &http.Server{Handler: statsHandler(p, open), ReadHeaderTimeout: headerTimeout, WriteTimeout: stallTimeout, IdleTimeout: idleTimeout}
+		defer stats.Close()
+		go stats.Serve(s.Stats)
+	}
+	select {
+	case <-known:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	plain, secure, err := s.Listen()
+	if err != nil {
+		return err
+	}
+	plainPort, securePort := plain.Addr().(*net.TCPAddr).Port, secure.Addr().(*net.TCPAddr).Port
+	if securePort != 443 {
+		p.securePort = ":" + strconv.Itoa(securePort)
+	}
+	server, failed := s.httpServer(p), make(chan error, 2)
+	go func() { failed <- server.Serve(limitedListener{plain, clients}) }()
+	go func() { failed <- server.ServeTLS(limitedListener{secure, clients}, "", "") }()
+	close(open)
+	s.Feed.SetPorts(plainPort, securePort)
+	s.Log.Info().Stringer("http", plain.Addr()).Stringer("https", secure.Addr()).Msg("balancer started")
+	select {
+	case err = <-failed:
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	last, cancel := context.WithTimeout(following, shutdownTimeout)
+	defer cancel()
+	if server.Shutdown(last) != nil {
+		server.Close()
+	}
+	return err
+}
+
+var errNoCertificate = errors.New("no certificate for this name")
+
+func (s *Server) httpServer(p *Proxy) *http.Server {
+	return &http.Server{
+		Handler: p, ConnState: noteState, ErrorLog: discard, // Scanners cause failed handshakes all the time.
+		ReadHeaderTimeout: min(headerTimeout, p.stall), IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeader,
+		HTTP2: &http.HTTP2Config{
+			MaxConcurrentStreams: maxStreams, MaxReadFrameSize: 16 << 10, WriteByteTimeout: p.stall,
+			MaxReceiveBufferPerConnection: receiveWindow, MaxReceiveBufferPerStream: receiveWindow,
+		},
+		TLSConfig: &tls.Config{
+			MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"},
+			GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+				if found := s.Feed.certificate(domainOf(hello.ServerName)); found != nil {
+					return &found.pair, nil
+				}
+				return nil, errNoCertificate
+			},
+		},
+	}
+}
+
+// statsHandler serves the metrics, and a health check that succeeds when the ports are open.
+func statsHandler(p *Proxy, open <-chan struct{}) http.Handler {
+	pages := http.NewServeMux()
+	pages.Handle("GET /metrics", promhttp.HandlerFor(p.metrics.registry, promhttp.HandlerOpts{}))
+	pages.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) {
+		select {
+		case <-open:
+		default:
+			http.Error(w, "waiting for the routes", http.StatusServiceUnavailable)
+		}
+	})
+	return pages
+}

@@ -1,0 +1,168 @@
+package apps
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cluster/api/explain"
+	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// domainFlags set the labels with which load balancers serve an app.
+type domainFlags struct {
+	set         *flags.Set
+	domains     *[]string
+	certificate *string
+}
+
+func defineDomains(set *flags.Set) domainFlags {
+	return domainFlags{
+		set: set,
+		domains: set.FlagSet.StringArray("domain", nil,
+			"domain to serve by HTTPS, NAME[:PORT]; can be repeated; empty: none. Accepts the terms of the certificate authority"),
+		certificate: set.Text("certificate", "", "secret with your own certificate and key for the domains; empty: order one"),
+	}
+}
+
+func (f domainFlags) changed() bool { return f.set.Changed("domain") || f.set.Changed("certificate") }
+
+// apply replaces the labels of the flags that are set. The other labels stay.
+func (f domainFlags) apply(app map[string]any) {
+	put := func(label, value string) {
+		if labels := object(app, "labels"); value == "" {
+			delete(labels, label)
+		} else {
+			labels[label] = value
+		}
+	}
+	if f.set.Changed("domain") {
+		list := strings.Join(cli.SplitList(strings.Join(*f.domains, ",")), ",")
+		if put(pb.DomainLabel, list); list == "" {
+			put(pb.CertificateLabel, "")
+		}
+	}
+	if f.set.Changed("certificate") {
+		put(pb.CertificateLabel, *f.certificate)
+	}
+}
+
+// shownDomain is a DomainStatus.
+type shownDomain struct {
+	Name, URL, Expires, Directory string
+	Problems                      []domainProblem
+}
+
+type domainProblem struct {
+	Cause, Text, Advice string
+	Pending             bool
+}
+
+type shownDomains []shownDomain
+
+const embedDomains = "embed=app.domains"
+
+func (all shownDomains) pending() bool {
+	return slices.ContainsFunc(all, func(d shownDomain) bool {
+		return slices.ContainsFunc(d.Problems, func(p domainProblem) bool { return p.Pending })
+	})
+}
+
+func (all shownDomains) print(out io.Writer) {
+	for _, d := range all {
+		line := "domain: " + d.URL
+		if day, _, has := strings.Cut(d.Expires, "T"); has {
+			line += " (certificate valid until " + day + ")"
+		}
+		fmt.Fprintln(out, cli.Printable(line))
+		for _, problem := range d.Problems {
+			fmt.Fprintln(out, cli.Printable("  "+problem.Text))
+		}
+	}
+}
+
+func (all shownDomains) explain(e *explain.Explanation) {
+	for _, d := range all {
+		if len(d.Problems) == 0 {
+			e.Summary += " It is served at " + d.URL + "."
+		}
+		for _, problem := range d.Problems {
+			e.Because(problem.Cause, "domain "+d.Name+": "+problem.Text, problem.Advice)
+		}
+	}
+}
+
+// domainsWait limits the wait for routes and certificates after a change.
+const domainsWait = time.Minute
+
+// reportDomains prints the addresses of an app after a change, when they work or can't work yet. The change has
+// succeeded in either case.
+func (f rollouts) reportDomains(command *cobra.Command, id string) error {
+	ctx, warnings := command.Context(), command.ErrOrStderr()
+	app, err := f.appWith(ctx, id, "?"+embedDomains)
+	if err != nil || app.Labels[pb.DomainLabel] == "" {
+		return nil // report has handled errors.
+	}
+	if len(app.Domains) == 0 {
+		fmt.Fprintln(warnings, "warning: the domains have no effect, because this version of Marathon doesn't support them; upgrade it")
+	}
+	if at := slices.IndexFunc(app.Domains, func(d shownDomain) bool { return d.Directory != "" }); at >= 0 && command.Flags().Changed("domain") {
+		fmt.Fprintf(warnings, "Certificates are ordered from %s, whose terms of service you accept with --domain.\n", cli.Printable(app.Domains[at].Directory))
+	}
+	if !*f.detach {
+		if app, err = f.awaitDomains(ctx, app); err != nil {
+			return err
+		}
+	}
+	for _, d := range app.Domains {
+		if !*f.quiet {
+			fmt.Fprintln(command.OutOrStdout(), cli.Printable(d.URL))
+		}
+		for _, problem := range d.Problems {
+			if !*f.detach || problem.Cause == "no_balancer" { // Otherwise, the instances haven't started yet.
+				fmt.Fprintln(warnings, cli.Printable(strings.TrimSpace("warning: "+d.Name+": "+problem.Text+". "+problem.Advice)))
+			}
+		}
+	}
+	return nil
+}
+
+func (f rollouts) awaitDomains(ctx context.Context, app shownApp) (_ shownApp, err error) {
+	defer cli.ShowActivity(func() string { return "waiting for routes and certificates" })()
+	for began := time.Now(); err == nil && app.Domains.pending() && time.Since(began) < domainsWait; {
+		if !sleep.For(ctx, lookAgain) {
+			return app, context.Cause(ctx)
+		}
+		app, err = f.appWith(ctx, app.ID, "?"+embedDomains)
+	}
+	return app, err
+}
+
+// appOrDomain returns the app with this ID or, if there is none, with this domain.
+func (p marathonAddress) appOrDomain(ctx context.Context, name string) (shownApp, error) {
+	app, notFound := p.appOrPod(ctx, name)
+	if !cli.IsNotFound(notFound) || !strings.Contains(name, ".") || strings.Contains(name, "/") {
+		return app, notFound
+	}
+	var found struct{ Apps []shownApp }
+	if err := p.call(ctx, "GET", "/v2/apps?label="+pb.DomainLabel, nil, &found); err != nil {
+		return app, err
+	}
+	for _, one := range found.Apps {
+		for _, item := range cli.SplitList(one.Labels[pb.DomainLabel]) {
+			if domain, _, _ := strings.Cut(strings.TrimSpace(item), ":"); strings.EqualFold(domain, name) {
+				return p.appOrPod(ctx, one.ID)
+			}
+		}
+	}
+	return app, cli.NotFound(errors.New("no app has the ID or the domain " + name))
+}

@@ -1,0 +1,89 @@
+package daemon
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+
+	"golang.org/x/crypto/acme"
+
+	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/certificates"
+	"github.com/troupe-project/troupe/cluster/secretstore"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+)
+
+// acmeFlags configure how Marathon orders certificates for domains.
+type acmeFlags struct {
+	directory, authority, resolver string
+	challengePort                  uint16
+}
+
+func (f *acmeFlags) define(set *flags.Set) {
+	defer set.Section("Certificates for domains")()
+	f.directory, f.challengePort = acme.LetsEncryptURL, 80
+	set.TextVar(&f.directory, "acme_directory", "URL of the ACME server, whose terms you accept by giving an app a domain; empty: plain HTTP")
+	set.PathVar(&f.authority, "acme_ca_file", "CA certificates (PEM) to verify the ACME server with (default: the system's)")
+	set.TextVar(&f.resolver, "acme_resolver", "name server, as host:port, for the check of a domain before its order (default: the system's)")
+	set.Uint16Var(&f.challengePort, "acme_http_port", "port at which the ACME server requests challenges")
+}
+
+func (f *acmeFlags) check() error {
+	directory, err := url.Parse(f.directory)
+	_, _, wrongResolver := net.SplitHostPort(f.resolver)
+	_, wrongAuthority := f.client()
+	return errors.Join(wrongAuthority,
+		when(f.directory != "" && (err != nil || directory.Scheme != "https" || directory.Host == ""), "flag --acme_directory=%s: expected https://host/path", f.directory),
+		when(f.resolver != "" && wrongResolver != nil, "flag --acme_resolver=%s: expected host:port", f.resolver))
+}
+
+func (f *acmeFlags) client() (*http.Client, error) {
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	if f.authority != "" {
+		content, err := os.ReadFile(f.authority)
+		if err != nil {
+			return nil, inFlag("acme_ca_file", err)
+		}
+		transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
+		if !transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(content) {
+			return nil, fmt.Errorf("flag --acme_ca_file: no certificate in %s", f.authority)
+		}
+	}
+	return &http.Client{Transport: transport}, nil
+}
+
+// certifier returns the adapter for the current term of a service.
+func (f *acmeFlags) certifier(s *service) (*certificates.Adapter, error) {
+	client, err := f.client()
+	if err != nil {
+		return nil, err
+	}
+	resolver := net.DefaultResolver
+	if f.resolver != "" {
+		resolver = &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return (&net.Dialer{}).DialContext(ctx, network, f.resolver)
+		}}
+	}
+	return certificates.New(s.term, certificates.Config{
+		Store: s.secrets(), Directory: f.directory, Client: client, Resolver: resolver, ChallengePort: f.challengePort, Log: s.log,
+	}), nil
+}
+
+// secrets returns the service's client for the secrets of the masters.
+func (s *service) secrets() secretstore.Client {
+	client := s.options.HTTP.Client
+	if secret := s.options.HTTP.Secret; secret != "" {
+		client = cli.WithCredential(client, &access.Credential{Principal: s.options.Info.GetPrincipal(), Secret: secret})
+	}
+	return secretstore.Client{HTTP: client, Leader: func(ctx context.Context) (string, error) {
+		leader, err := s.master.Leader(ctx, s.way)
+		return leader.Scheme + "://" + leader.Address, err
+	}}
+}

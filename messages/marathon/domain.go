@@ -1,0 +1,21 @@
+package marathon
+
+import (
+	"crypto/sha256"
+	"fmt"
+)
+
+// Labels of apps that load balancers serve by name.
+const (
+	// DomainLabel contains a list of NAME[:PORT], separated by commas. PORT is the number or the name of a port.
+	DomainLabel = "TROUPE_DOMAIN"
+	// CertificateLabel names the secret with the certificate and key for these domains. Without it, they are ordered.
+	CertificateLabel = "TROUPE_CERTIFICATE"
+)
+
+// ChallengePath is the path of ACME's HTTP-01 challenges, without their token. Load balancers answer each with the token,
+// a dot and the thumbprint of the account, so they need not know the current orders.
+const ChallengePath = "/.well-known/acme-challenge/"
+
+// CertificateDigest identifies a certificate in routes. der is the first certificate of its chain.
+func CertificateDigest(der []byte) string { return fmt.Sprintf("%.16x", sha256.Sum256(der)) }
