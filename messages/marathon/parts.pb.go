@@ -2156,7 +2156,9 @@ func (x *HealthCheck) GetPortName() string {
 type Command struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Command that /bin/sh runs.
-	Value         *string `protobuf:"bytes,1,opt,name=value" json:"value,omitempty"`
+	Value *string `protobuf:"bytes,1,opt,name=value" json:"value,omitempty"`
+	// Program and arguments, without a shell. Example: ["pg_isready", "-q"]
+	Argv          []string `protobuf:"bytes,2,rep,name=argv" json:"argv,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2196,6 +2198,13 @@ func (x *Command) GetValue() string {
 		return *x.Value
 	}
 	return ""
+}
+
+func (x *Command) GetArgv() []string {
+	if x != nil {
+		return x.Argv
+	}
+	return nil
 }
 
 var File_marathon_parts_proto protoreflect.FileDescriptor
@@ -2380,9 +2389,10 @@ const file_marathon_parts_proto_rawDesc = "" +
 	"\x0eignore_http1xx\x18\v \x01(\bR\rignoreHttp1xx\x12\x1f\n" +
 	"\vip_protocol\x18\f \x01(\tR\n" +
 	"ipProtocol\x12\x1b\n" +
-	"\tport_name\x18\r \x01(\tR\bportName\"\x1f\n" +
+	"\tport_name\x18\r \x01(\tR\bportName\"3\n" +
 	"\aCommand\x12\x14\n" +
-	"\x05value\x18\x01 \x01(\tR\x05valueB=Z;github.com/troupe-project/troupe/messages/marathon;marathonb\beditionsp\xe8\a"
+	"\x05value\x18\x01 \x01(\tR\x05value\x12\x12\n" +
+	"\x04argv\x18\x02 \x03(\tR\x04argvB=Z;github.com/troupe-project/troupe/messages/marathon;marathonb\beditionsp\xe8\a"
 
 var (
 	file_marathon_parts_proto_rawDescOnce sync.Once

@@ -25,6 +25,7 @@ var Features = []Feature{
 	{2, "apps on every agent", "everyAgent", Servers},
 	{2, "apps that scale automatically", "autoscale", Servers},
 	{2, "priorities", "priority", Servers},
+	{2, "health checks without a shell", "healthChecks.command.argv", Servers},
 	{2, "confined definitions", "confined", Servers | Agents},
 	{2, "release steps", "release", Servers},
 	{2, "canaries", "upgradeStrategy.canary", Servers},

@@ -54,7 +54,7 @@ func executorsCheck(definition *pb.App, check *pb.HealthCheck, ports []int32) *m
 		return info
 	}
 	if check.GetProtocol() == "COMMAND" {
-		info.Type, info.Command = mesos.HealthCheck_COMMAND.Enum(), &mesos.CommandInfo{Value: check.GetCommand().Value}
+		info.Type, info.Command = mesos.HealthCheck_COMMAND.Enum(), shellOrArguments(&pb.ShellOrArguments{Shell: check.Command.Value, Argv: check.Command.Argv})
 		return info
 	}
 	// The executor runs inside the container, so it uses the container port.

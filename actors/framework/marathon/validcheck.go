@@ -38,7 +38,7 @@ func validateHealthCheck(p *problems, at string, a *pb.App, check *pb.HealthChec
 		p.add(at+"/protocol", "IMAGE requires a container of type %s", typeDocker)
 	case isOfImage(check) && check.Command != nil:
 		p.add(at+"/command", "IMAGE runs the command of the image; use the protocol COMMAND for another one")
-	case check.GetProtocol() == "COMMAND" && check.GetCommand().GetValue() == "":
+	case check.GetProtocol() == "COMMAND" && (check.GetCommand().GetValue() == "") == (len(check.GetCommand().GetArgv()) == 0):
 		p.add(at+"/command", "expected {\"value\": \"…\"} with the command to run")
 	case !runsCommand(check):
 		validateCheckedPort(p, at, a, check.Port, check.PortIndex, check.GetPortName())

@@ -15,7 +15,7 @@ var fields = map[protoreflect.FullName]struct{ allowed, excluded string }{
 	},
 	"troupe.marathon.Autoscale":        {allowed: "min max cpus mem url perInstance"},
 	"troupe.marathon.Check":            {allowed: "exec http tcp intervalSeconds timeoutSeconds delaySeconds"},
-	"troupe.marathon.Command":          {allowed: "value"},
+	"troupe.marathon.Command":          {allowed: "value argv"},
 	"troupe.marathon.Container":        {allowed: "type docker volumes portMappings", excluded: "linuxInfo"},
 	"troupe.marathon.Docker":           {allowed: "image forcePullImage parameters pullConfig", excluded: "privileged credential network portMappings"},
 	"troupe.marathon.ExecCheck":        {allowed: "command"},
