@@ -313,30 +313,19 @@ func TestCompose(t *testing.T) {
 	t.Parallel()
 	a := &applied{t: t, folder: t.TempDir()}
 	a.write("docker-compose.yml", composeFile)
-	a.run(0, []string{"id: /shop\n", "image: nginx:1.27", "servicePort: 8080", "instances: 2", "EMPTY: $HOME", "dependencies:\n      - db", "mem: 128", "resourceLimits:\n      mem: 256",
-		"value: exec curl -f http://localhost", "intervalSeconds: 90", "cmd: exec docker-entrypoint.sh postgres -c max_connections=100", "size: 512", "role: shop",
-		"docker-compose.yml:9: service web: the variable DB_URL refers to db, whose DNS name is db.shop.marathon.mesos here"},
+	a.run(0, []string{"id: /shop\n", "image: nginx:1.27", "servicePort: 8080", "instances: 2", "EMPTY: $HOME", "dependencies:\n      - db", "mem: 128", "mem: 256",
+		"intervalSeconds: 90", "value: docker-entrypoint.sh", "- max_connections=100", "size: 512", "name: troupe"},
 		"import", "compose", "--group=/shop", "--volume-size=512", "docker-compose.yml")
 	a.write("own.yaml", "id: /own\ncmd: exec sleep 1\n")
 	compose := "--compose=" + filepath.Join(a.folder, "docker-compose.yml")
 	a.run(0, []string{"3 valid definitions"}, "plan", "--offline", compose, "own.yaml")
+	a.run(0, []string{"3 valid definitions"}, "plan", "--offline", "docker-compose.yml", "own.yaml")
+	a.run(1, []string{"docker-compose.yml:1: this is a Compose file"}, "plan", "--offline", a.folder)
 	a.write("docker-compose.yml", strings.Replace(composeFile, "replicas: 2", "replicas: -2", 1))
-	a.run(1, []string{"docker-compose.yml:7: service web: expected a number"}, "plan", "--offline", compose, "own.yaml")
+	a.run(1, []string{"docker-compose.yml:2: ", "instances: expected 0 or more"}, "plan", "--offline", compose, "own.yaml")
 
-	a.write("bad.yml", `services:
-  api: {build: .}
-  web:
-    image: web
-    cap_add: [NET_ADMIN]
-    restart: "no"
-    prots: [80]
-    depends_on: {api: {condition: service_completed_successfully}}
-    environment: {KEY: "${KEY:?set it}"}
-`)
-	a.run(1, []string{"bad.yml:9: variable KEY has no value: set it"}, "import", "compose", "bad.yml")
-	a.env = []string{"KEY=1"}
-	a.run(1, []string{"bad.yml:2: service api: images are not built here", "bad.yml:5: service web: cap_add has no equivalent", "bad.yml:6: service web: an app is always restarted",
-		"bad.yml:7: service web: unknown field prots (did you mean ports?)", "bad.yml:8: service web: an app can't wait for the end of api"}, "import", "compose", "bad.yml")
+	a.write("bad.yml", "services:\n  api: {build: .}\n  web:\n    image: web\n    prots: [80]\n")
+	a.run(1, []string{"bad.yml:2: service api: images are not built here", "bad.yml:5: service web: unknown field prots (did you mean ports?)"}, "import", "compose", "bad.yml")
 	a.run(0, []string{"bad.yml:5: left out: ", "id: web"}, "import", "compose", "--skip", "bad.yml")
 }
 

@@ -37,6 +37,9 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 	if err := p.applyGroups(ctx, out, of(group), "enforceRole"); err != nil {
 		return err
 	}
+	if err := p.applyData(ctx, out, of(storedSecret, filledVolume)); err != nil {
+		return err
+	}
 	paused, err := p.applyServices(ctx, out, of(app, pod))
 	all := []error{err, p.applyGroups(ctx, out, of(group), "dependencies")}
 	for _, c := range of(job) {
@@ -48,6 +51,12 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 	}
 	if err := errors.Join(all...); err != nil {
 		return err
+	}
+	if err := p.restartOutdated(ctx, out, of(storedSecret)); err != nil {
+		return err
+	}
+	if p.project != nil && !p.marathon.IsDetached() {
+		defer p.printAddresses(ctx, out)
 	}
 	for _, c := range changes {
 		if c.Action != remove {
@@ -189,7 +198,7 @@ func toApply(changes []change) []apps.Definition {
 	return all
 }
 
-// connect groups changes of apps that depend on each other, directly or through others.
+// connect groups changes of apps that depend on each other or share a volume, directly or through others.
 func connect(changes []change) [][]change {
 	leader := make([]int, len(changes)) // index of another change in the same group, or of itself
 	for i := range leader {
@@ -217,6 +226,17 @@ func connect(changes []change) [][]change {
 			for _, j := range within[needed] {
 				leader[max(find(i), find(j))] = min(find(i), find(j))
 				within[needed] = within[needed][:1] // They are connected now, so the first one stands for all.
+			}
+		}
+	}
+	users := map[string]int{} // Marathon chooses the host of a new volume for all apps that it knows.
+	for i, c := range changes {
+		for _, volume := range listAt(c.after, "container", "volumes") {
+			if name, isNamed := field(volume, "persistent", "name").(string); isNamed {
+				if j, isShared := users[appid.Volume(c.ID, name)]; isShared {
+					leader[max(find(i), find(j))] = min(find(i), find(j))
+				}
+				users[appid.Volume(c.ID, name)] = i
 			}
 		}
 	}

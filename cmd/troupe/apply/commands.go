@@ -72,19 +72,18 @@ func (c *common) changes(command *cobra.Command, set *flags.Set, paths []string)
 	if err != nil {
 		return nil, err
 	}
-	var converted *compose
-	if *c.composeFile != "" {
-		if converted, err = c.compose.read(*c.composeFile, command); err != nil {
-			return nil, err
-		}
+	sources, converted, err := c.convertCompose(command, paths, sources)
+	if err != nil {
+		return nil, err
 	}
+	c.project = converted
 	found, err := readDefinitions(sources, values, converted)
 	if err != nil {
 		return nil, err
 	}
 	found.warn(command.ErrOrStderr())
 	if len(found.all) == 0 && !*c.allowEmpty {
-		if converted != nil {
+		if *c.composeFile != "" {
 			paths = append(slices.Clone(paths), *c.composeFile)
 		}
 		return nil, fmt.Errorf("no definitions in %s; if that is intended, set --allow-empty", strings.Join(paths, ", "))
@@ -100,6 +99,37 @@ func (c *common) changes(command *cobra.Command, set *flags.Set, paths []string)
 		return changes, writeJSON(command.OutOrStdout(), changes)
 	}
 	return changes, printChanges(command.OutOrStdout(), changes)
+}
+
+// convertCompose converts the Compose files among the sources, or the one of --compose, and returns the other sources.
+func (c *common) convertCompose(command *cobra.Command, paths []string, sources []source) (others []source, converted *compose, err error) {
+	var documents []source
+	for _, one := range sources {
+		switch {
+		case !isCompose(one):
+			others = append(others, one)
+		case *c.composeFile != "" || !slices.ContainsFunc(paths, func(path string) bool { return nameOf(path) == one.path }):
+			return nil, nil, one.errorf(one.node, "this is a Compose file; name the files of one project themselves, as in `troupe apply %s`", one.path)
+		default:
+			documents = append(documents, one)
+		}
+	}
+	switch {
+	case *c.composeFile != "": // It stands for exactly one file, like the flag -f of Compose.
+		documents, err = readComposeFiles([]string{*c.composeFile}, command.InOrStdin())
+	case documents == nil:
+		return others, nil, nil
+	default:
+		documents, err = withOverride(command, documents)
+	}
+	if err == nil {
+		converted, err = c.compose.read(command, documents)
+	}
+	if err == nil && !c.withoutCluster {
+		defer converted.printNotes(command.ErrOrStderr())
+		err = converted.adapt(command.Context(), c.planner)
+	}
+	return others, converted, err
 }
 
 // check reports all mistakes in the definitions, without a cluster.
@@ -125,7 +155,7 @@ func (c *common) paths(command *cobra.Command, args []string) error {
 }
 
 const definitionFormats = `Each file contains Marathon's definitions of apps, pods and groups, or Chronos' definitions of jobs, in YAML or JSON. A folder stands for
-all files in it and its subfolders; - is standard input.`
+all files in it and its subfolders; - is standard input. The services of a Compose file become a group of apps.`
 
 func newPlanCommand() *cobra.Command {
 	command := &cobra.Command{
@@ -134,7 +164,7 @@ func newPlanCommand() *cobra.Command {
 		Long:  "Compare definitions in files with the cluster, and show what `troupe apply` would change.\n\n" + definitionFormats,
 		Example: `  troupe plan shop/
   troupe plan --var=tag=1.5 --detailed-exitcode shop/
-  troupe plan --compose=docker-compose.yml --group=/shop`,
+  troupe plan compose.yaml`,
 	}
 	set := flags.On(command.Flags())
 	common := defineCommon(set)
@@ -165,7 +195,7 @@ A definition describes an app completely: fields that are missing in the file ge
 		Example: `  troupe apply shop/
   troupe plan --save=shop.plan shop/ && troupe apply shop.plan
   troupe apply --prune --var=tag=1.5 shop/
-  troupe apply --compose=docker-compose.yml --group=/shop`,
+  troupe apply compose.yaml`,
 	}
 	set := flags.On(command.Flags())
 	common := defineCommon(set)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -56,8 +57,8 @@ type definitions struct {
 	// comments, and about fields that are set several times.
 	ignored []string
 	secrets diff.Secrets // that variables have inserted
-	// provided contains the names of the secrets that apply stores before it changes the definitions.
-	provided map[string]bool
+	// provided contains the secrets that apply stores before it changes the definitions, by name.
+	provided map[string][]byte
 }
 
 func (d definitions) warn(out io.Writer) {
@@ -83,6 +84,7 @@ func readDefinitions(sources []source, variables variables, converted *compose) 
 	if converted != nil {
 		r.found.all, r.found.groups = append(r.found.all, converted.apps...), append(r.found.groups, converted.group)
 		r.found.secrets.Merge(converted.secrets)
+		r.found.provided = converted.values
 	}
 	places := map[string]string{}
 	for _, one := range r.found.all {
@@ -346,6 +348,20 @@ func resolved(node *yaml.Node) *yaml.Node {
 		return node.Alias
 	}
 	return node
+}
+
+// pairs iterates over the names and values of a mapping.
+func pairs(node *yaml.Node) iter.Seq2[*yaml.Node, *yaml.Node] {
+	return func(yield func(name, value *yaml.Node) bool) {
+		if node == nil || node.Kind != yaml.MappingNode {
+			return
+		}
+		for i := 0; i+1 < len(node.Content); i += 2 {
+			if !yield(node.Content[i], node.Content[i+1]) {
+				return
+			}
+		}
+	}
 }
 
 // member returns the value of a field; nil if there is none. Of several, the last one counts.

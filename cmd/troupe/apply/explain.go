@@ -22,18 +22,18 @@ import (
 //go:embed schema.json
 var schemaText []byte
 
-// schema is a part of the JSON Schema.
-type schema struct {
+// schemaNode is a part of the JSON Schema.
+type schemaNode struct {
 	Ref                  string `json:"$ref"`
-	AllOf                []schema
+	AllOf                []schemaNode
 	Type                 any // a name, or a list of names
 	Description          string
 	Default              any
 	Examples             []any
-	Properties           map[string]schema
-	Items                *schema
+	Properties           map[string]schemaNode
+	Items                *schemaNode
 	AdditionalProperties json.RawMessage // a schema, or false
-	Definitions          map[string]schema
+	Definitions          map[string]schemaNode
 }
 
 func newSchemaCommand() *cobra.Command {
@@ -100,23 +100,23 @@ func completeField(command *cobra.Command, args []string, typed string) ([]strin
 	})(command, args, typed)
 }
 
-func readSchema() (all schema, err error) { return all, json.Unmarshal(schemaText, &all) }
+func readSchema() (all schemaNode, err error) { return all, json.Unmarshal(schemaText, &all) }
 
 // roots are the definitions that people look up by name.
 var roots = []string{app, pod, group, job}
 
 // at returns the schema of a field such as app.container.docker. Lists have the fields of their members.
-func (s schema) at(path string) (schema, error) {
+func (s schemaNode) at(path string) (schemaNode, error) {
 	root, rest, _ := strings.Cut(path, ".")
 	if !slices.Contains(roots, root) {
-		return schema{}, fmt.Errorf("unknown definition %q; expected %s, and optionally a field, as in app.upgradeStrategy", root, strings.Join(roots, ", "))
+		return schemaNode{}, fmt.Errorf("unknown definition %q; expected %s, and optionally a field, as in app.upgradeStrategy", root, strings.Join(roots, ", "))
 	}
 	found, at := s.Definitions[root], root
 	for name := range strings.FieldsFuncSeq(rest, func(r rune) bool { return r == '.' }) {
 		fields := s.fieldsOf(found)
 		next, known := fields[name]
 		if !known {
-			return schema{}, fmt.Errorf("%s has no field %s%s", at, name, cli.DidYouMean(name, slices.Sorted(maps.Keys(fields))))
+			return schemaNode{}, fmt.Errorf("%s has no field %s%s", at, name, cli.DidYouMean(name, slices.Sorted(maps.Keys(fields))))
 		}
 		found, at = next, at+"."+name
 	}
@@ -124,9 +124,9 @@ func (s schema) at(path string) (schema, error) {
 }
 
 // fieldsOf returns the fields of an object, or of the members of a list or a map.
-func (s schema) fieldsOf(of schema) map[string]schema {
+func (s schemaNode) fieldsOf(of schemaNode) map[string]schemaNode {
 	for {
-		var member schema
+		var member schemaNode
 		switch {
 		case of.Properties != nil:
 			return of.Properties
@@ -145,7 +145,7 @@ func (s schema) fieldsOf(of schema) map[string]schema {
 }
 
 // kind describes the type of a value.
-func (of schema) kind() string {
+func (of schemaNode) kind() string {
 	switch {
 	case of.Items != nil:
 		return "list"
@@ -158,7 +158,7 @@ func (of schema) kind() string {
 	return "text"
 }
 
-func (s schema) explain(out io.Writer, path string, found schema) error {
+func (s schemaNode) explain(out io.Writer, path string, found schemaNode) error {
 	fmt.Fprintf(out, "%s (%s)\n", path, found.kind())
 	if found.Description != "" {
 		fmt.Fprintf(out, "\n%s\n", found.Description)

@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -36,7 +37,7 @@ func (s source) resolve(file string) string {
 	if file = filepath.FromSlash(file); filepath.IsAbs(file) {
 		return filepath.Clean(file)
 	}
-	return filepath.Join(filepath.Dir(s.path), file)
+	return filepath.Join(cmp.Or(s.folder, filepath.Dir(s.path)), file)
 }
 
 // readFiles replaces the field `file` of each volume by `content`. A folder becomes one volume for each file in it. The
@@ -44,14 +45,14 @@ func (s source) resolve(file string) string {
 func (d definition) readFiles() error {
 	holder, at := d.volumes()
 	volumes, _ := holder["volumes"].([]any)
-	left := fileBudget{secrets.MaxFiles, secrets.MaxFileBytes}
+	left := newFileBudget()
 	for i := range len(volumes) {
 		volume, _ := volumes[i].(map[string]any)
 		file, isFile := volume["file"].(string)
 		if !isFile {
 			continue
 		}
-		read, err := d.readVolume(volume, d.source.resolve(file), &left)
+		read, err := d.readVolume(volume, d.source.resolve(file), left)
 		if err != nil {
 			return d.source.errorf(find(d.node, fmt.Sprintf("%s(%d)/file", at, i)), "%s %s: %w", d.kind, d.id, err)
 		}
@@ -74,6 +75,9 @@ func (d definition) readVolume(volume map[string]any, file string, left *fileBud
 	add := func(file string) (map[string]any, error) {
 		added := maps.Clone(volume)
 		delete(added, "file")
+		if info, err := os.Stat(file); err == nil && info.Mode()&0o100 != 0 && added["permissions"] == nil {
+			added["permissions"] = "0555"
+		}
 		content, err := left.read(file)
 		added["content"], read = content, append(read, added)
 		return added, err
@@ -104,6 +108,8 @@ func (d definition) readVolume(volume map[string]any, file string, left *fileBud
 
 // fileBudget is what a definition may still read.
 type fileBudget struct{ files, bytes int }
+
+func newFileBudget() *fileBudget { return &fileBudget{secrets.MaxFiles, secrets.MaxFileBytes} }
 
 func (b *fileBudget) read(file string) (string, error) {
 	if info, err := os.Stat(file); err == nil && !info.Mode().IsRegular() {

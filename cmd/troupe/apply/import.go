@@ -2,8 +2,11 @@ package apply
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
@@ -15,53 +18,104 @@ import (
 // composeFlags configure the conversion of a Compose file.
 type composeFlags struct {
 	group      *string
-	volumeSize *uint
+	volumeSize *int // in MB
 	skip       *bool
 }
 
 func defineCompose(set *flags.Set) composeFlags {
 	defer set.Section("Compose files")()
-	return composeFlags{
-		group:      set.Text("group", "", "group for the apps of a Compose file (default: the name of its project)"),
-		volumeSize: set.Uint("volume-size", 1024, "size of each named volume, in MB"),
-		skip:       set.Bool("skip", false, "leave out settings of a Compose file that have no equivalent, instead of reporting an error"),
-	}
+	f := composeFlags{volumeSize: new(int)}
+	f.group = set.Text("group", "", "group for the apps of a Compose file (default: the name of its project)")
+	set.TextFunc("volume-size", "", "size of each new named volume, in MB or with a unit (default: no limit)", func(text string) error {
+		size, err := cli.ParseMegabytes(text)
+		*f.volumeSize = int(size)
+		return err
+	})
+	f.skip = set.Bool("skip", false, "leave out settings of a Compose file that have no equivalent, instead of reporting an error")
+	return f
 }
 
-// read converts a file, or standard input if the path is "-", and prints what the user should know.
-func (f composeFlags) read(path string, command *cobra.Command) (*compose, error) {
-	c := &compose{group: *f.group, volumeSize: int(*f.volumeSize), skip: *f.skip}
-	content, err := cli.ReadInput(path, command.InOrStdin())
-	if err != nil {
+// read converts the documents of a project, and prints what the user should know.
+func (f composeFlags) read(command *cobra.Command, documents []source) (*compose, error) {
+	c := &compose{documents: documents, group: *f.group, volumeSize: *f.volumeSize, skip: *f.skip}
+	var err error
+	if c.folder, err = filepath.Abs(filepath.Dir(documents[0].path)); err != nil {
 		return nil, err
 	}
-	if c.folder, err = filepath.Abs(filepath.Dir(path)); err != nil {
-		return nil, err
-	}
-	err = c.read(nameOf(path), content, os.Environ())
+	defer c.printNotes(command.ErrOrStderr())
+	return c, c.read(command.Context(), os.Environ())
+}
+
+func (c *compose) printNotes(out io.Writer) {
 	for _, note := range c.notes {
-		fmt.Fprintln(command.ErrOrStderr(), "note: "+cli.Printable(note))
+		fmt.Fprintln(out, "note: "+cli.Printable(note))
 	}
-	return c, err
+	c.notes = nil
+}
+
+// readComposeFiles returns the documents of files, of which later ones override earlier ones.
+func readComposeFiles(paths []string, input io.Reader) ([]source, error) {
+	if i := slices.IndexFunc(paths, isFolder); i >= 0 {
+		return nil, fmt.Errorf("%s is a folder; name the Compose file in it", paths[i])
+	}
+	documents, err := readSources(paths, input)
+	if err == nil && len(documents) == 0 {
+		err = fmt.Errorf("%s: no services; expected a Compose file", nameOf(paths[0]))
+	}
+	return documents, err
+}
+
+// withOverride adds the file that Compose reads in addition to a single one with a standard name.
+func withOverride(command *cobra.Command, documents []source) ([]source, error) {
+	path := documents[0].path
+	name := strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
+	if documents[len(documents)-1].path != path || name != "compose" && name != "docker-compose" {
+		return documents, nil
+	}
+	for _, extension := range []string{".yaml", ".yml"} {
+		if override := filepath.Join(filepath.Dir(path), name+".override"+extension); exists(override) {
+			fmt.Fprintf(command.ErrOrStderr(), "note: %s is included, as with Docker Compose\n", cli.Printable(override))
+			more, err := readSources([]string{override}, nil)
+			return append(documents, more...), err
+		}
+	}
+	return documents, nil
+}
+
+func isFolder(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
 }
 
 func newImportCommand() *cobra.Command {
 	parent := &cobra.Command{Use: "import", Short: "Convert definitions of other tools to files for troupe apply"}
 	command := &cobra.Command{
-		Use:   "compose FILE",
+		Use:   "compose FILE...",
 		Short: "Convert a Compose file to a group of apps",
-		Long: `Convert the services of a Compose file to apps, and print them as a YAML file for troupe apply. Variables are resolved as by Compose.
+		Long: `Convert the services of a Compose file to apps, and print them as a YAML file for troupe apply. Variables are resolved as by Compose, and
+later files override earlier ones. Save the result in the folder of the first file, because it can refer to files there.
 
 Settings without an equivalent are errors that name the line. --skip leaves them out.`,
 		Example: "  troupe import compose docker-compose.yml --group=/shop > shop.yaml",
-		Args:    cli.Arguments(1, 1, "a Compose file"),
+		Args:    cli.Arguments(1, cli.Any, "a Compose file"),
 	}
 	settings := defineCompose(flags.On(command.Flags()))
 	command.RunE = func(command *cobra.Command, args []string) error {
-		c, err := settings.read(args[0], command)
+		documents, err := readComposeFiles(args, command.InOrStdin())
+		if err == nil {
+			documents, err = withOverride(command, documents)
+		}
 		if err != nil {
 			return err
 		}
+		c, err := settings.read(command, documents)
+		if err != nil {
+			return err
+		}
+		for _, name := range sortedKeys(c.values) {
+			c.note(documents[0].path, "store the secret with: troupe secret set %s", name)
+		}
+		c.printNotes(command.ErrOrStderr())
 		written, err := c.file()
 		if err == nil {
 			_, err = command.OutOrStdout().Write(written)

@@ -61,6 +61,8 @@ type planner struct {
 	withoutCluster bool
 	// secrets are those of the definitions that are being compared.
 	secrets diff.Secrets
+	// project is nil without a Compose file.
+	project *compose
 }
 
 // plan returns all changes, in the order in which they are made.
@@ -83,8 +85,8 @@ func (p planner) plan(ctx context.Context, found definitions, prune bool) ([]cha
 		}
 	}
 	groups := func(_ context.Context, all []definition) ([]change, error) { return planGroups(existing, all), nil }
-	var all []change
-	var wrong []error
+	all, err := p.planData(ctx)
+	wrong := []error{err}
 	for _, part := range []struct {
 		plan  func(context.Context, []definition) ([]change, error)
 		kinds []string

@@ -44,6 +44,9 @@ func save(path string, changes []change, force bool) error {
 	}
 	plan := savedPlan{Format: planFormat, Force: force, Changes: []savedChange{}}
 	for _, c := range changes {
+		if c.Kind == storedSecret || c.Kind == filledVolume {
+			return fmt.Errorf("a saved plan can't contain the data of the %s; apply the Compose file itself", c.title())
+		}
 		if c.isOne() {
 			plan.Changes = append(plan.Changes, savedChange{c.Kind, c.ID, c.Action, c.definition.fields, c.after, c.versionInfo, c.before})
 		}

@@ -19,7 +19,7 @@ import (
 
 // checkSecrets reports references to secrets that the masters wouldn't provide. Marathon and Chronos accept them, because
 // an agent's resolver can know any name. provided contains the secrets that apply stores itself.
-func (p planner) checkSecrets(ctx context.Context, all []definition, provided map[string]bool) error {
+func (p planner) checkSecrets(ctx context.Context, all []definition, provided map[string][]byte) error {
 	usesSecrets := func(one definition) bool { _, uses := one.secretUses(); return len(uses) > 0 }
 	if p.withoutCluster || !slices.ContainsFunc(all, usesSecrets) {
 		return nil
@@ -43,7 +43,7 @@ func (p planner) checkSecrets(ctx context.Context, all []definition, provided ma
 		group, uses := one.secretUses()
 		for _, use := range uses {
 			name := secrets.Name(use.Source)
-			if provided[name] || !stored[name] && list.Resolvers {
+			if _, isProvided := provided[name]; isProvided || !stored[name] && list.Resolvers {
 				continue
 			}
 			err := secrets.CheckScope(name, group, false) // Marathon and Chronos check the stricter rule for confined ones.

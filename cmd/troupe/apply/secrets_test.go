@@ -12,8 +12,12 @@ func TestPlansHideSecretVariables(t *testing.T) {
 	read := func(text, password string) definitions {
 		t.Helper()
 		if strings.HasPrefix(text, "services:") {
-			converted := &compose{folder: t.TempDir(), group: "/shop"}
-			if err := converted.read("compose.yaml", []byte(text), []string{"DB_PASSWORD=" + password}); err != nil {
+			documents, err := parse("compose.yaml", []byte(text))
+			if err != nil {
+				t.Fatal(err)
+			}
+			converted := &compose{documents: documents, folder: t.TempDir(), group: "/shop"}
+			if err := converted.read(t.Context(), []string{"DB_PASSWORD=" + password}); err != nil {
 				t.Fatal(err)
 			}
 			found, err := readDefinitions(nil, variables{}, converted)

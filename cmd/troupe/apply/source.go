@@ -21,6 +21,8 @@ import (
 type source struct {
 	path string // as in messages
 	node *yaml.Node
+	// folder is the base of the paths in the document; empty: that of the file.
+	folder string
 }
 
 // errorf returns an error with the position of a node.

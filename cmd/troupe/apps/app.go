@@ -219,11 +219,14 @@ func newAppChangeCommand(name, short, method, below string) *cobra.Command {
 	command := &cobra.Command{Use: name + " ID", Short: short, Args: cli.Arguments(1, 1, "an app id")}
 	way := defineMarathonChange(flags.On(command.Flags()))
 	command.ValidArgsFunction = way.complete
-	yes := new(true)
+	yes, isGroup := new(true), new(false)
 	if method == "DELETE" {
-		yes = defineYes(command)
+		yes, isGroup = defineYes(command), command.Flags().Bool("group", false, "delete the group with this ID, and all its apps and pods")
 	}
 	command.RunE = func(command *cobra.Command, args []string) error {
+		if *isGroup {
+			return way.deleteGroup(command, args[0], *yes)
+		}
 		if !*yes {
 			if err := way.confirmDeletion(command.Context(), args[0]); err != nil {
 				return err

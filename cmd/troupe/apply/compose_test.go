@@ -1,0 +1,127 @@
+package apply
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/datadriven"
+	"github.com/compose-spec/compose-go/v2/schema"
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+)
+
+// TestComposeScripts runs testdata/compose/*.txt in the folder shop:
+//
+//	file NAME              writes the input to a file
+//	convert [skip] [env=(NAME=VALUE,…)] [only=(FIELD,…)] [former]
+//	                       converts the input as compose.yaml, checks the result by Marathon's rules, and prints the notes
+//	                       and the apps. With former, the apps exist as in the file former.json.
+func TestComposeScripts(t *testing.T) {
+	datadriven.Walk(t, "testdata/compose", func(t *testing.T, path string) {
+		folder := filepath.Join(t.TempDir(), "shop")
+		write := func(name, content string) string {
+			name = filepath.Join(folder, name)
+			if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+				t.Fatal(err)
+			}
+			if err := os.WriteFile(name, []byte(content), 0o644); err != nil {
+				t.Fatal(err)
+			}
+			return name
+		}
+		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+			if d.Cmd == "file" {
+				write(d.CmdArgs[0].Key, d.Input)
+				return ""
+			}
+			output, err := convertScript(t, d, write("compose.yaml", d.Input))
+			if err != nil {
+				output += err.Error() + "\n"
+			}
+			return strings.ReplaceAll(output, folder+"/", "")
+		})
+	})
+}
+
+func convertScript(t *testing.T, d *datadriven.TestData, path string) (string, error) {
+	values := func(name string) []string {
+		argument, _ := d.Arg(name)
+		return argument.Vals
+	}
+	var out strings.Builder
+	command := &cobra.Command{}
+	command.SetErr(&out)
+	documents, err := readComposeFiles([]string{path}, nil)
+	if err == nil {
+		documents, err = withOverride(command, documents)
+	}
+	if err != nil {
+		return out.String(), err
+	}
+	c := &compose{documents: documents, folder: filepath.Dir(path), skip: d.HasArg("skip")}
+	err = c.read(t.Context(), values("env"))
+	if c.printNotes(&out); err != nil {
+		return out.String(), err
+	}
+	if d.HasArg("former") {
+		var before object
+		content, _ := os.ReadFile(filepath.Join(c.folder, "former.json"))
+		if err := json.Unmarshal(content, &before); err != nil {
+			t.Fatal(err)
+		}
+		keepFormer(c.apps[0].fields, before)
+	}
+	found, err := readDefinitions(nil, variables{}, c)
+	if err != nil {
+		return out.String(), err
+	}
+	for _, one := range c.apps {
+		for _, name := range values("only") {
+			if value := field(one.fields, strings.Split(name, ".")...); value != nil {
+				text, _ := json.Marshal(value)
+				fmt.Fprintf(&out, "%s %s: %s\n", one.id, name, text)
+			}
+		}
+	}
+	for _, name := range sortedKeys(c.values) {
+		fmt.Fprintf(&out, "secret %s: %s\n", name, c.values[name])
+	}
+	checker, stop, err := definePlanner(flags.On(command.Flags())).offline()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stop()
+	_, err = checker.plan(t.Context(), found, false)
+	return out.String(), err
+}
+
+// No key is dropped silently: each one is converted, refused by its name, or documented as having no effect.
+func TestEveryComposeKeyIsClassified(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/compose.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, ineffective, _ := strings.Cut(string(page), "## Keys without an effect")
+	for _, key := range schema.AttributePaths() {
+		var classes []string
+		for _, list := range append(sortedKeys(refusedKeys), mappedKeys, ineffectiveKeys) {
+			if lists(list, string(key)) {
+				classes = append(classes, list)
+			}
+		}
+		if len(classes) != 1 {
+			t.Errorf("%s is in %d lists of composekeys.go", key, len(classes))
+		}
+	}
+	for _, entry := range strings.Fields(ineffectiveKeys) {
+		parts := strings.Split(strings.TrimSuffix(strings.TrimPrefix(entry, "~"), ".**"), ".")
+		if !strings.Contains(ineffective, "`"+parts[len(parts)-1]+"`") {
+			t.Errorf("docs/compose.md doesn't say that %s has no effect", entry)
+		}
+	}
+}

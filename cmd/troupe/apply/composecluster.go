@@ -1,0 +1,108 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/messages/routing"
+)
+
+// This file adapts the apps of a Compose project to a cluster.
+
+// adapt changes the apps as the cluster requires, or returns why they can't run there.
+func (c *compose) adapt(ctx context.Context, p planner) error {
+	existing, err := p.marathon.Existing(ctx)
+	if err != nil {
+		return err
+	}
+	stored := map[string]object{}
+	for _, service := range existing.Services {
+		stored[service.ID] = service.Fields
+	}
+	// A stack that doesn't use the network stays as it is, because its services could otherwise not reach each other.
+	staysOnBridge := false
+	for _, one := range c.apps {
+		if before := stored[one.id]; before != nil && field(before, "labels", composeLabel) == nil {
+			keepFormer(one.fields, before)
+			c.note(one.place(), "%s keeps its volumes, role, network and ports, because an earlier version has created it; see docs/compose.md", one.id)
+			staysOnBridge = staysOnBridge || !joinsNetwork(before)
+		}
+	}
+	joining := slices.DeleteFunc(slices.Clone(c.apps), func(one definition) bool { return !joinsNetwork(one.fields) })
+	if len(joining) == 0 {
+		return nil
+	}
+	reason := errors.New("the other apps of its stack don't use the network " + routing.Name)
+	if !staysOnBridge {
+		if reason = p.marathon.CheckNetwork(ctx); !errors.Is(reason, cli.ErrNoNetwork) {
+			return nil // If the masters can't be asked, Marathon decides.
+		}
+		if len(c.apps) > 1 {
+			return cli.Refused(fmt.Errorf("the services of %s must reach each other by name, but %w. For a local cluster, run `sudo troupe local`", c.group, reason))
+		}
+	}
+	for _, one := range joining {
+		useBridge(one.fields)
+		c.note(one.place(), "%s uses the bridge, where other apps can't reach it by name: %v", one.id, reason)
+	}
+	return nil
+}
+
+// field returns a value in nested objects, or nil.
+func field(value any, names ...string) any {
+	for _, name := range names {
+		outer, _ := value.(object)
+		value = outer[name]
+	}
+	return value
+}
+
+func listAt(value any, names ...string) []any {
+	list, _ := field(value, names...).([]any)
+	return list
+}
+
+func joinsNetwork(app object) bool {
+	return slices.ContainsFunc(listAt(app, "networks"), func(network any) bool { return field(network, "name") == routing.Name })
+}
+
+// useBridge moves an app to the bridge, where every listed port would be published.
+func useBridge(app object) {
+	app["networks"] = []any{object{"mode": "container/bridge"}}
+	if container, _ := app["container"].(object); container != nil {
+		container["portMappings"] = slices.DeleteFunc(append([]any{}, listAt(container, "portMappings")...), func(port any) bool { return field(port, "hostPort") == nil })
+	}
+}
+
+// keepFormer gives an app the fields with which a release up to 9d8de443 has stored it, and that its data or its clients
+// depend on. Volumes at other paths are added.
+func keepFormer(app, before object) {
+	for _, name := range []string{"role", "networks", "portDefinitions", "upgradeStrategy"} {
+		if delete(app, name); before[name] != nil {
+			app[name] = before[name]
+		}
+	}
+	if labels, _ := app["labels"].(object); labels != nil {
+		delete(labels, composeLabel)
+	}
+	container, _ := app["container"].(object)
+	if container == nil {
+		return
+	}
+	volumes := slices.Clone(listAt(before, "container", "volumes"))
+	for _, volume := range listAt(container, "volumes") {
+		target := fmt.Sprint(field(volume, "containerPath"))
+		isCovered := slices.ContainsFunc(volumes, func(kept any) bool {
+			return strings.HasPrefix(target+"/", path.Clean(fmt.Sprint(field(kept, "containerPath")))+"/")
+		})
+		if !isCovered && field(volume, "persistent") == nil && path.IsAbs(target) {
+			volumes = append(volumes, volume)
+		}
+	}
+	container["volumes"], container["portMappings"] = append([]any{}, volumes...), append([]any{}, listAt(before, "container", "portMappings")...)
+}

@@ -1,0 +1,221 @@
+package apply
+
+import (
+	"archive/tar"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+
+	"github.com/troupe-project/troupe/cmd/troupe/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+)
+
+// This file plans and makes the changes that a Compose project needs in addition to its apps: it stores secrets, and fills
+// new volumes from folders.
+
+// Kinds of these changes. Their values stay in the project, so a plan with them can't be saved.
+const (
+	storedSecret = "secret"
+	filledVolume = "volume"
+)
+
+// planData returns the changes of secrets and volumes.
+func (p planner) planData(ctx context.Context) ([]change, error) {
+	if p.project == nil || p.withoutCluster {
+		return nil, nil
+	}
+	volumes, err := p.planVolumes(ctx)
+	secrets, other := p.planSecrets(ctx)
+	return append(secrets, volumes...), errors.Join(err, other)
+}
+
+func (p planner) planSecrets(ctx context.Context) (changes []change, err error) {
+	if err := errors.Join(p.project.unreadable...); err != nil || len(p.project.values) == 0 {
+		return nil, err
+	}
+	leader, err := p.leader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range sortedKeys(p.project.values) {
+		info, err := secret.Compare(ctx, leader, name, p.project.values[name])
+		if err != nil {
+			return nil, fmt.Errorf("secret %s: %w", name, err)
+		}
+		c := change{Kind: storedSecret, ID: name, Action: modify, Note: "changed"}
+		switch {
+		case info.Unchanged && len(outdatedApps(info)) == 0:
+			continue
+		case info.Unchanged:
+			c.Note = "instances still have an earlier value"
+		case info.Changed == 0:
+			c.Action, c.Note = create, ""
+		}
+		changes = append(changes, c)
+	}
+	return changes, nil
+}
+
+// outdatedApps returns the apps with tasks that have an earlier value of a secret.
+func outdatedApps(info *local.SecretInfo) (ids []string) {
+	for _, user := range info.GetUsers() {
+		if user.Outdated > 0 && user.Kind == app {
+			ids = append(ids, user.Id)
+		}
+	}
+	return ids
+}
+
+func (p planner) planVolumes(ctx context.Context) (changes []change, err error) {
+	if len(p.project.folders)+len(p.project.external) == 0 {
+		return nil, nil
+	}
+	existing, err := p.marathon.Volumes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	exists := func(name string) bool {
+		return slices.ContainsFunc(existing, func(v apps.Volume) bool { return v.ID == name })
+	}
+	for _, name := range sortedKeys(p.project.external) {
+		if !exists(name) {
+			err = errors.Join(err, fmt.Errorf("%s: the external volume %s doesn't exist; create it with: troupe volume create %[2]s", p.project.external[name], name))
+		}
+	}
+	for _, name := range sortedKeys(p.project.folders) {
+		if !exists(name) {
+			changes = append(changes, change{Kind: filledVolume, ID: name, Action: create, Note: "filled from " + p.project.relative(p.project.folders[name])})
+		}
+	}
+	return changes, err
+}
+
+// applyData stores secrets and fills volumes. All volumes are created on one host, because a service can use several.
+func (p planner) applyData(ctx context.Context, out io.Writer, changes []change) error {
+	for _, c := range changes {
+		var err error
+		if c.Kind == filledVolume {
+			err = p.fillVolume(ctx, c.ID)
+		} else if leader, unknown := p.leader(ctx); unknown != nil {
+			err = unknown
+		} else {
+			_, err = secret.Set(ctx, leader, c.ID, p.project.values[c.ID])
+		}
+		if err := p.report(out, c, err); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p planner) fillVolume(ctx context.Context, name string) error {
+	existing, err := p.marathon.Volumes(ctx)
+	if err != nil {
+		return err
+	}
+	settings := apps.VolumeSettings{Size: int64(p.project.volumeSize)}
+	for _, other := range existing {
+		if other.ID == name {
+			return errors.New("it was created meanwhile, and is not replaced")
+		}
+		if other.IsCurrent() && appid.Parent(other.Name) == p.project.group {
+			settings.Host = other.Host
+		}
+	}
+	archive, writer := io.Pipe()
+	defer archive.Close()
+	go func() { writer.CloseWithError(writeArchive(writer, p.project.folders[name])) }()
+	_, err = p.marathon.RestoreVolume(ctx, name, settings, archive)
+	return err
+}
+
+// writeArchive writes a folder in the format tar, with the owners and modes of its files.
+func writeArchive(to io.Writer, folder string) error {
+	info, err := os.Stat(folder)
+	if err != nil {
+		return err
+	}
+	header, err := tar.FileInfoHeader(info, "")
+	if err != nil {
+		return err
+	}
+	archive := tar.NewWriter(to)
+	header.Name = "./"
+	if err := cmp.Or(archive.WriteHeader(header), archive.AddFS(os.DirFS(folder))); err != nil {
+		return fmt.Errorf("read %s: %w", folder, err)
+	}
+	return archive.Close()
+}
+
+// restartOutdated restarts the apps that apply hasn't replaced since it stored their secrets.
+func (p planner) restartOutdated(ctx context.Context, out io.Writer, stored []change) error {
+	for _, c := range stored {
+		leader, err := p.leader(ctx)
+		if err != nil {
+			return err
+		}
+		info, err := secret.Compare(ctx, leader, c.ID, p.project.values[c.ID])
+		if err != nil {
+			return fmt.Errorf("%s: %w", c.title(), err)
+		}
+		for _, id := range outdatedApps(info) {
+			if err := p.marathon.Restart(ctx, out, id, false); err != nil {
+				return fmt.Errorf("app %s: %w", id, err)
+			}
+			fmt.Fprintln(out, "app "+cli.Printable(id)+": restarted")
+		}
+	}
+	return nil
+}
+
+// printAddresses lists the published ports of a project's instances.
+func (p planner) printAddresses(ctx context.Context, out io.Writer) {
+	for _, one := range p.project.apps {
+		published := slices.DeleteFunc(slices.Clone(listAt(one.fields, "container", "portMappings")), func(port any) bool { return field(port, "hostPort") == nil })
+		if len(published) == 0 {
+			continue
+		}
+		var shown struct {
+			App struct {
+				Tasks []struct {
+					Host  string
+					Ports []int
+				}
+			}
+		}
+		answer, err := p.marathon.Send(ctx, "GET", "/v2/apps"+one.id, nil)
+		if err != nil || json.Unmarshal(answer, &shown) != nil {
+			continue // The change is complete, and `troupe app show` lists the ports too.
+		}
+		for _, task := range shown.App.Tasks {
+			for i, port := range task.Ports[:min(len(task.Ports), len(published))] {
+				host, _ := field(published[i], "hostIp").(string)
+				address := net.JoinHostPort(cmp.Or(host, task.Host), strconv.Itoa(port))
+				fmt.Fprintf(out, "app %s: %s://%s\n", one.id, schemeOf(published[i]), cli.Printable(address))
+			}
+		}
+	}
+}
+
+// schemeOf guesses the protocol of a port mapping from its port in the container.
+func schemeOf(mapping any) string {
+	switch port := fmt.Sprint(field(mapping, "containerPort")); {
+	case field(mapping, "protocol") == "udp":
+		return "udp"
+	case port == "443" || port == "8443":
+		return "https"
+	case slices.Contains([]string{"22", "25", "53", "1883", "3306", "5432", "5672", "6379", "9092", "11211", "27017"}, port):
+		return "tcp"
+	}
+	return "http"
+}

@@ -1,0 +1,265 @@
+package apply
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/dotenv"
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/template"
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/sirupsen/logrus"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/messages/pattern"
+	"github.com/troupe-project/troupe/messages/text"
+)
+
+// This file loads a project with Compose's own loader. The loader doesn't know lines, so they are looked up in the
+// documents of the files that the user has named.
+
+// load sets the project, and returns the keys in it that composeKeys doesn't accept.
+func (c *compose) load(ctx context.Context, environ []string) (others []loader.UnsupportedAttribute, err error) {
+	defer c.collectWarnings()()
+	dotenv.RegisterFormat(dotenv.DotEnv, parseEnvFile)
+	dotenv.RegisterFormat("raw", parseRawEnvFile)
+	details := types.ConfigDetails{WorkingDir: c.folder}
+	if details.Environment, err = c.environment(environ); err != nil {
+		return nil, err
+	}
+	if details.ConfigFiles, err = c.configFiles(); err != nil {
+		return nil, err
+	}
+	common := func(o *loader.Options) {
+		name := details.Environment["COMPOSE_PROJECT_NAME"]
+		if o.SetProjectName(loader.NormalizeProjectName(name), name != ""); name == "" {
+			o.SetProjectName("project", false) // It remains if the folder has no usable name.
+			if name = loader.NormalizeProjectName(filepath.Base(c.folder)); name != "" {
+				o.SetProjectName(name, false)
+			}
+		}
+		o.Profiles = strings.FieldsFunc(details.Environment["COMPOSE_PROFILES"], func(r rune) bool { return r == ',' || r == ' ' })
+		o.Interpolate.Substitute = c.substitute
+	}
+	load := func(option func(*loader.Options)) (project *types.Project, err error) {
+		defer func() {
+			if reason := recover(); reason != nil { // Parts of the loader run before its validation.
+				err = fmt.Errorf("invalid Compose file: %v", reason)
+			}
+		}()
+		own := details
+		own.Environment = maps.Clone(details.Environment)
+		return loader.LoadWithContext(ctx, own, common, option)
+	}
+	c.project, err = load(loader.WithSupportedAttributes(acceptedKeys(), func(found []loader.UnsupportedAttribute) { others = found }))
+	if err == nil {
+		c.written, err = load(func(o *loader.Options) {
+			o.ResolvePaths, o.SkipResolveEnvironment, o.SkipResolveLabels, o.SkipConsistencyCheck = false, true, true, true
+		})
+	}
+	if err != nil {
+		return nil, c.located(err)
+	}
+	return others, nil
+}
+
+// configFiles returns the input of the loader. Unknown keys are reported here, because the loader stops at the first one.
+func (c *compose) configFiles() (files []types.ConfigFile, err error) {
+	for _, document := range c.documents {
+		c.removeUnknown(document, document.node, "", "")
+		for name, service := range pairs(member(document.node, "services")) {
+			c.removeUnknown(document, resolved(service), "services.*.", "service "+name.Value+": ")
+		}
+		content, err := yaml.Marshal(document.node)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", document.path, err)
+		}
+		files = append(files, types.ConfigFile{Filename: filepath.Join(c.folder, filepath.Base(document.path)), Content: content})
+	}
+	return files, nil
+}
+
+func (c *compose) removeUnknown(from source, node *yaml.Node, path, prefix string) {
+	known := keysBelow(path)
+	for i := 0; node.Kind == yaml.MappingNode && i < len(node.Content); i += 2 {
+		if name := node.Content[i]; !slices.Contains(known, name.Value) && !strings.HasPrefix(name.Value, "x-") {
+			c.refuse(from.place(name), "%sunknown field %s%s", prefix, name.Value, cli.DidYouMean(name.Value, known))
+			name.Value = "x-" + name.Value // Its value can contain anchors.
+		}
+	}
+}
+
+// environment returns the variables for interpolation: those in .env and, with precedence, those of the command.
+func (c *compose) environment(environ []string) (types.Mapping, error) {
+	own, inFile := types.NewMapping(environ), types.Mapping{}
+	path := filepath.Join(c.folder, ".env")
+	content, err := cli.ReadInput(path, nil)
+	if errors.Is(err, fs.ErrNotExist) || isFolder(path) { // Python's virtual environments have this name, too.
+		return own, nil
+	}
+	if err == nil {
+		err = parseEnvFile(bytes.NewReader(content), path, inFile, own.Resolve)
+	}
+	return own.Merge(inFile), err
+}
+
+// largestEnvFile is the limit for a file with variables, in bytes.
+const largestEnvFile = 1 << 20
+
+// readEnvFile returns the text of a file in any encoding that editors save.
+func readEnvFile(from io.Reader, path string) (string, error) {
+	content, err := io.ReadAll(io.LimitReader(from, largestEnvFile+1))
+	if len(content) > largestEnvFile {
+		err = fmt.Errorf("it exceeds %d MB", largestEnvFile>>20)
+	}
+	plain := ""
+	if err == nil {
+		plain, err = text.Decode(content)
+	}
+	if err != nil {
+		return "", fmt.Errorf("read %s: %w", path, err)
+	}
+	return plain, nil
+}
+
+func parseEnvFile(from io.Reader, path string, into map[string]string, lookUp func(string) (string, bool)) error {
+	plain, err := readEnvFile(from, path)
+	if err != nil {
+		return err
+	}
+	found, err := dotenv.UnmarshalWithLookup(plain, func(name string) (string, bool) {
+		if value, isSet := lookUp(name); isSet {
+			return value, true
+		}
+		value, isSet := into[name]
+		return value, isSet
+	})
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	maps.Copy(into, found)
+	return nil
+}
+
+// parseRawEnvFile reads the format of `docker run --env-file`, which has no quotes and no variables.
+func parseRawEnvFile(from io.Reader, path string, into map[string]string, lookUp func(string) (string, bool)) error {
+	plain, err := readEnvFile(from, path)
+	for line := range strings.Lines(plain) {
+		name, value, isSet := strings.Cut(strings.TrimLeft(strings.TrimRight(line, "\r\n"), " \t"), "=")
+		if !isSet {
+			value, isSet = lookUp(name)
+		}
+		if isSet && name != "" && name[0] != '#' {
+			into[name] = value
+		}
+	}
+	return err
+}
+
+// substitute replaces the variables in a text, and remembers the values of secrets, so that plans can hide them.
+func (c *compose) substitute(given string, lookUp template.Mapping) (string, error) {
+	if !strings.Contains(given, "$") {
+		return given, nil
+	}
+	for name, variable := range template.ExtractVariables(map[string]any{"": given}, template.DefaultPattern) {
+		value, _ := lookUp(name)
+		c.secrets.Add(name, value, value)
+		c.secrets.Add(name, variable.DefaultValue, variable.DefaultValue)
+	}
+	return template.Substitute(given, lookUp)
+}
+
+// collectWarnings turns the warnings of the loader into notes, until stop is called.
+func (c *compose) collectWarnings() (stop func()) {
+	log := logrus.StandardLogger()
+	hooks, out := log.ReplaceHooks(logrus.LevelHooks{logrus.WarnLevel: {loaderWarnings{c}}}), log.Out
+	log.SetOutput(io.Discard)
+	return func() {
+		log.ReplaceHooks(hooks)
+		log.SetOutput(out)
+	}
+}
+
+type loaderWarnings struct{ *compose }
+
+func (loaderWarnings) Levels() []logrus.Level { return []logrus.Level{logrus.WarnLevel} }
+
+func (w loaderWarnings) Fire(entry *logrus.Entry) error {
+	if !strings.Contains(entry.Message, "`version` is obsolete") {
+		w.note(w.documents[0].path, "%s", entry.Message)
+	}
+	return nil
+}
+
+// keyInError matches the key or service that an error of the loader names.
+var keyInError = pattern.Of(`\b((?:services|networks|volumes|secrets|configs)[.\[][^\s:']+)|service "([^"]+)"`)
+
+// located adds the file and, if possible, the line to an error of the loader.
+func (c *compose) located(err error) error {
+	message := c.secrets.MaskValues(err.Error())
+	if rest, isInvalid := strings.CutPrefix(message, "validating "); isInvalid {
+		path, reason, _ := strings.Cut(rest, ": ")
+		if slices.ContainsFunc(c.documents, func(d source) bool { return filepath.Base(d.path) == filepath.Base(path) }) {
+			message = reason
+		}
+	}
+	place := c.documents[0].path
+	if match := keyInError().FindStringSubmatch(message); match != nil && match[1] != "" {
+		place = c.place(strings.NewReplacer("[", ".", "]", "").Replace(match[1]))
+	} else if match != nil {
+		place = c.place("services." + match[2])
+	}
+	return fmt.Errorf("%s: %s", place, cli.Printable(message))
+}
+
+// place returns the file and line of a key such as services.web.ports.0, or of the nearest key above it.
+func (c *compose) place(key string) string {
+	from, node := c.locate(key)
+	return from.place(node)
+}
+
+func (c *compose) locate(key string) (from source, found *yaml.Node) {
+	shortest := len(key) + 1
+	for _, document := range slices.Backward(c.documents) { // Later files override earlier ones.
+		if node, rest := descend(document.node, key+"."); len(rest) < shortest || found == nil {
+			from, found, shortest = document, node, len(rest)
+		}
+	}
+	return from, found
+}
+
+// descend follows a path in which each name ends with a dot. Names can also contain dots. It returns the node with the
+// line of the last name that exists, and the rest of the path.
+func descend(node *yaml.Node, path string) (*yaml.Node, string) {
+	below := func(name string, line, value *yaml.Node) (*yaml.Node, string, bool) {
+		rest, matches := strings.CutPrefix(path, name+".")
+		if !matches {
+			return nil, "", false
+		}
+		if deeper, left := descend(resolved(value), rest); left != rest {
+			return deeper, left, true
+		}
+		return line, rest, true
+	}
+	for name, value := range pairs(node) {
+		if found, rest, matches := below(name.Value, name, value); matches {
+			return found, rest
+		}
+	}
+	for i := 0; node.Kind == yaml.SequenceNode && i < len(node.Content); i++ {
+		if found, rest, matches := below(strconv.Itoa(i), node.Content[i], node.Content[i]); matches {
+			return found, rest
+		}
+	}
+	return node, path
+}

@@ -1,0 +1,353 @@
+package apply
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/compose-spec/compose-go/v2/types"
+)
+
+// object is an object in the JSON form of a definition.
+type object = map[string]any
+
+// composeService is a service that is converted to an app.
+type composeService struct {
+	*compose
+	types.ServiceConfig
+	deploy types.DeployConfig // empty if the service has none
+
+	app, container, docker object
+	// exclusive means that two instances can't run on one host, or shouldn't overlap.
+	exclusive bool
+}
+
+// convert converts a service with all of its settings.
+func (c *compose) convert(config types.ServiceConfig) {
+	s := &composeService{compose: c, ServiceConfig: config, docker: object{"image": config.Image}}
+	id := c.idOf(s.Name)
+	switch {
+	case appName(s.Name) == "":
+		s.invalid("", "expected a name with letters or digits")
+		return
+	case slices.ContainsFunc(c.apps, func(other definition) bool { return other.id == id }):
+		s.invalid("", "another service also becomes the app %s; rename one", id)
+		return
+	case s.Image == "":
+		s.without("build", "images are not built here; push the image to a registry, and set image")
+		return
+	case s.Build != nil:
+		s.remark("build", "the image %s is pulled, not built", s.Image)
+	}
+	if s.Deploy != nil {
+		s.deploy = *s.Deploy
+	}
+	s.container = object{"docker": s.docker}
+	s.app = object{"id": id, "container": s.container}
+	for _, step := range []func(){
+		s.setProgram, s.setEnvironment, s.setParameters, s.setResources, s.setHealthCheck, s.setDependencies, s.setNetwork, s.setPorts,
+		s.setVolumes, s.setFiles, s.setInstances, s.setPlacement, s.setStrategy, s.setExtension,
+	} {
+		step()
+	}
+	from, node := c.locate("services." + s.Name)
+	from.folder = c.folder
+	c.apps = append(c.apps, definition{kind: app, id: id, fields: s.app, source: from, node: node, fromCompose: true})
+}
+
+// placeOf returns the file and line of one of the service's keys.
+func (s *composeService) placeOf(key string) string {
+	return s.place(strings.TrimSuffix("services."+s.Name+"."+key, "."))
+}
+
+// invalid reports a mistake, which --skip doesn't hide.
+func (s *composeService) invalid(key, format string, args ...any) {
+	s.wrong = append(s.wrong, fmt.Errorf("%s: service %s: %w", s.placeOf(key), s.Name, fmt.Errorf(format, args...)))
+}
+
+// without reports a value that has no equivalent.
+func (s *composeService) without(key, format string, args ...any) {
+	s.refuse(s.placeOf(key), "service %s: %s", s.Name, fmt.Sprintf(format, args...))
+}
+
+func (s *composeService) remark(key, format string, args ...any) {
+	s.note(s.placeOf(key), "service %s: %s", s.Name, fmt.Sprintf(format, args...))
+}
+
+// add appends a value to a list in an object.
+func add(to object, list string, value any) {
+	values, _ := to[list].([]any)
+	to[list] = append(values, value)
+}
+
+// parameter adds an option of `docker run` for each value that isn't empty.
+func (s *composeService) parameter(key string, values ...string) {
+	for _, value := range values {
+		if value != "" {
+			add(s.docker, "parameters", object{"key": key, "value": value})
+		}
+	}
+}
+
+func (s *composeService) setProgram() {
+	arguments := s.Command
+	if s.Entrypoint != nil { // As with `docker run`, the parameter has one word, and an empty one clears the image's.
+		first := ""
+		if len(s.Entrypoint) > 0 {
+			first, arguments = s.Entrypoint[0], slices.Concat(s.Entrypoint[1:], s.Command)
+		}
+		add(s.docker, "parameters", object{"key": "entrypoint", "value": first})
+	}
+	for _, argument := range arguments {
+		add(s.app, "args", argument)
+	}
+	if s.Tty {
+		s.app["tty"] = true
+	}
+	if s.StopGracePeriod != nil {
+		s.app["taskKillGracePeriodSeconds"] = max(1, wholeSeconds(s.StopGracePeriod))
+	} else {
+		s.app["taskKillGracePeriodSeconds"] = 10 // Docker's default
+	}
+	if s.PullPolicy == types.PullPolicyAlways {
+		s.docker["forcePullImage"] = true
+	}
+}
+
+func wholeSeconds(d *types.Duration) float64 { return math.Ceil(time.Duration(*d).Seconds()) }
+
+func (s *composeService) setEnvironment() {
+	env, labels := object{}, object{composeLabel: composeRules}
+	for name, value := range s.Environment {
+		if value != nil {
+			env[name] = *value
+		}
+	}
+	for _, some := range []types.Labels{s.Labels, s.deploy.Labels} {
+		for name, value := range some {
+			labels[name] = value
+		}
+	}
+	if s.app["labels"] = labels; len(env) > 0 {
+		s.app["env"] = env
+	}
+}
+
+// setParameters converts the keys that are options of `docker run`.
+func (s *composeService) setParameters() {
+	s.parameter("user", s.User) // The field `user` of an app prefers a user of the host.
+	if s.WorkingDir != "" {
+		s.parameter("workdir", path.Join("/", s.WorkingDir))
+	}
+	s.parameter("stop-signal", s.StopSignal)
+	s.parameter("cap-add", s.CapAdd...)
+	s.parameter("cap-drop", s.CapDrop...)
+	s.parameter("group-add", s.GroupAdd...)
+	s.parameter("tmpfs", s.Tmpfs...)
+	if s.Init != nil && *s.Init {
+		s.parameter("init", "true")
+	}
+	if s.ReadOnly {
+		s.parameter("read-only", "true")
+	}
+	if s.Privileged {
+		s.docker["privileged"] = true
+	}
+	if s.ShmSize > 0 {
+		s.parameter("shm-size", fmt.Sprint(int64(s.ShmSize)))
+	}
+	for _, device := range s.Devices {
+		s.parameter("device", device.Source+":"+cmp.Or(device.Target, device.Source)+":"+cmp.Or(device.Permissions, "rwm"))
+	}
+	for _, name := range sortedKeys(s.Sysctls) {
+		s.parameter("sysctl", name+"="+s.Sysctls[name])
+	}
+	for _, name := range sortedKeys(s.Ulimits) {
+		limit := s.Ulimits[name]
+		s.parameter("ulimit", fmt.Sprintf("%s=%d:%d", name, cmp.Or(limit.Single, limit.Soft), cmp.Or(limit.Single, limit.Hard)))
+	}
+	for i, option := range s.SecurityOpt {
+		switch name, value, _ := strings.Cut(strings.Replace(option, ":", "=", 1), "="); {
+		case name == "no-new-privileges", name == "seccomp" && value == "unconfined":
+			s.parameter("security-opt", option)
+		case name == "label", name == "apparmor" && (value == "unconfined" || value == "docker-default"): // Containers have neither.
+		default:
+			s.without(fmt.Sprint("security_opt.", i), "security_opt %s has no equivalent", option)
+		}
+	}
+	for _, namespace := range [][2]string{{"pid", s.Pid}, {"ipc", s.Ipc}} {
+		switch key, value := namespace[0], namespace[1]; value {
+		case "", "private", "shareable":
+		case "host":
+			s.parameter(key, value)
+		default:
+			s.without(key, "%s: %s has no equivalent; services can run on different hosts", key, value)
+		}
+	}
+}
+
+// The resources that a service reserves unless it has reservations. As with Docker, a limit reserves nothing.
+const smallCPUs, smallMem = 0.05, 64
+
+func (s *composeService) setResources() {
+	limit, request := types.Resource{NanoCPUs: types.NanoCPUs(s.CPUS), MemoryBytes: s.MemLimit, Pids: s.PidsLimit}, types.Resource{MemoryBytes: s.MemReservation}
+	if s.CPUQuota > 0 {
+		limit.NanoCPUs = types.NanoCPUs(s.CPUQuota) / types.NanoCPUs(cmp.Or(s.CPUPeriod, 100_000))
+	}
+	for own, deployed := range map[*types.Resource]*types.Resource{&limit: s.deploy.Resources.Limits, &request: s.deploy.Resources.Reservations} {
+		if deployed != nil {
+			own.NanoCPUs, own.MemoryBytes, own.Pids = cmp.Or(deployed.NanoCPUs, own.NanoCPUs), cmp.Or(deployed.MemoryBytes, own.MemoryBytes), cmp.Or(deployed.Pids, own.Pids)
+		}
+	}
+	if limit.Pids > 0 {
+		s.parameter("pids-limit", fmt.Sprint(limit.Pids))
+	}
+	limits := object{}
+	set := func(name string, request, limit, small float64) {
+		if limits[name] = limit; limit <= 0 {
+			limits[name], limit = "unlimited", math.Inf(1)
+		}
+		s.app[name] = min(cmp.Or(max(request, 0), small), limit)
+	}
+	cpus := func(of types.Resource) float64 { return math.Round(float64(of.NanoCPUs)*1000) / 1000 }
+	mem := func(of types.Resource) float64 { return math.Ceil(float64(of.MemoryBytes) / (1 << 20)) }
+	set("cpus", cpus(request), cpus(limit), smallCPUs)
+	set("mem", mem(request), mem(limit), smallMem)
+	s.app["resourceLimits"] = limits
+}
+
+// setHealthCheck adds the check of the file or of the image. As with Docker, an unhealthy instance is never killed.
+func (s *composeService) setHealthCheck() {
+	given := cmp.Or(s.HealthCheck, &types.HealthCheckConfig{})
+	check := object{"protocol": "IMAGE", "maxConsecutiveFailures": 0}
+	switch test := given.Test; {
+	case given.Disable, len(test) > 0 && test[0] == "NONE":
+		return
+	case len(test) > 1:
+		maps.Copy(check, object{"protocol": "COMMAND", "delaySeconds": 0, "gracePeriodSeconds": 0, "intervalSeconds": 30, "timeoutSeconds": 30})
+		if check["command"] = (object{"argv": test[1:]}); test[0] == "CMD-SHELL" {
+			check["command"] = object{"value": strings.Join(test[1:], " ")}
+		}
+	}
+	for name, value := range map[string]*types.Duration{"intervalSeconds": given.Interval, "timeoutSeconds": given.Timeout, "gracePeriodSeconds": given.StartPeriod} {
+		if value != nil && *value > 0 {
+			check[name] = wholeSeconds(value)
+		}
+	}
+	s.app["healthChecks"] = []any{check}
+}
+
+func (s *composeService) setDependencies() {
+	for _, name := range sortedKeys(s.DependsOn) {
+		if other, runs := s.project.Services[name]; runs && other.Image != "" {
+			add(s.app, "dependencies", path.Base(s.idOf(name)))
+		}
+	}
+}
+
+// isAwaited reports whether another service waits until this one has finished.
+func (s *composeService) isAwaited() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(s.project.Services)), func(other types.ServiceConfig) bool {
+		return other.DependsOn[s.Name].Condition == types.ServiceConditionCompletedSuccessfully
+	})
+}
+
+func (s *composeService) setInstances() {
+	policy := cmp.Or(s.deploy.RestartPolicy, &types.RestartPolicy{})
+	if policy.Delay != nil {
+		s.app["backoffSeconds"] = wholeSeconds(policy.Delay)
+	}
+	switch mode := s.deploy.Mode; {
+	case s.isAwaited(), mode == "replicated-job":
+		s.app["instances"], s.app["release"] = 0, object{}
+		delete(s.app, "healthChecks")
+		return
+	case mode == "global":
+		s.app["everyAgent"] = true
+	case mode == "" || mode == "replicated":
+		s.app["instances"] = s.GetScale()
+	default:
+		s.without("deploy.mode", "mode %s has no equivalent", mode)
+	}
+	if s.Restart == "no" || policy.Condition == "none" {
+		s.remark("restart", "it is restarted when it exits; to run it once for each version, add x-troupe: {instances: 0, release: {}}")
+	}
+}
+
+// swarmFields are the fields of constraints for the properties of Swarm's nodes. Their labels are attributes of agents.
+var swarmFields = map[string]string{"node.hostname": "@hostname"}
+
+func (s *composeService) setPlacement() {
+	field := func(property string) string {
+		if label, isLabel := strings.CutPrefix(property, "node.labels."); isLabel {
+			return label
+		}
+		return swarmFields[property]
+	}
+	for i, constraint := range s.deploy.Placement.Constraints {
+		key := fmt.Sprint("deploy.placement.constraints.", i)
+		property, value, _ := strings.Cut(constraint, "=")
+		property, negated := strings.CutSuffix(property, "!")
+		property, value = strings.TrimSpace(property), strings.TrimSpace(strings.TrimPrefix(value, "="))
+		switch {
+		case property == "node.role", property == "node.platform.os" && value == "linux" && !negated:
+			s.remark(key, "%s has no effect: all agents are alike", constraint)
+		case field(property) == "":
+			s.without(key, "the constraint %s has no equivalent; use node.hostname or node.labels.NAME", constraint)
+		case negated:
+			add(s.app, "constraints", []any{field(property), "UNLIKE", regexp.QuoteMeta(value)})
+		default:
+			add(s.app, "constraints", []any{field(property), "LIKE", regexp.QuoteMeta(value)})
+		}
+	}
+	for i, preference := range s.deploy.Placement.Preferences {
+		if field(preference.Spread) == "" {
+			s.without(fmt.Sprint("deploy.placement.preferences.", i), "spread: %s has no equivalent; use node.labels.NAME", preference.Spread)
+			continue
+		}
+		add(s.app, "constraints", []any{field(preference.Spread), "GROUP_BY"})
+	}
+	if most := s.deploy.Placement.MaxReplicas; most > 0 && s.app["everyAgent"] == nil {
+		add(s.app, "constraints", []any{"@hostname", "MAX_PER", strconv.FormatUint(most, 10)})
+		s.exclusive = true
+	}
+}
+
+// setStrategy decides whether an update stops an instance before it starts the next one. Otherwise, old instances serve
+// until new ones are healthy.
+func (s *composeService) setStrategy() {
+	update := cmp.Or(s.deploy.UpdateConfig, &types.UpdateConfig{})
+	instances, _ := s.app["instances"].(int)
+	if instances == 0 {
+		return
+	}
+	step := 1.0
+	if update.Parallelism != nil {
+		step = min(float64(cmp.Or(*update.Parallelism, uint64(instances))), float64(instances))
+	}
+	switch share := step / float64(instances); {
+	case update.Order == "stop-first", s.exclusive:
+		s.app["upgradeStrategy"] = object{"minimumHealthCapacity": math.Floor((1-share)*1000) / 1000, "maximumOverCapacity": 0}
+	case update.Parallelism != nil:
+		s.app["upgradeStrategy"] = object{"minimumHealthCapacity": 1, "maximumOverCapacity": math.Ceil(share*1000) / 1000}
+	}
+}
+
+// setExtension sets the fields of the app that x-troupe contains, such as autoscale. null removes a field.
+func (s *composeService) setExtension() {
+	given, isSet := s.Extensions["x-troupe"]
+	fields, isObject := given.(object)
+	if _, renames := fields["id"]; isSet && !isObject || renames {
+		s.invalid("x-troupe", "expected fields of an app other than id, such as {priority: 10}")
+		return
+	}
+	maps.Copy(s.app, fields)
+	maps.DeleteFunc(s.app, func(_ string, value any) bool { return value == nil })
+}

@@ -1,0 +1,286 @@
+package apply
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+)
+
+// This file converts the volumes, configuration files and secrets of a service. Paths of the project don't exist on the
+// agents, so their files become part of the definition, and their folders become named volumes.
+
+func (s *composeService) setVolumes() {
+	for i, volume := range s.Volumes {
+		key := fmt.Sprint("volumes.", i)
+		volume.Target = path.Join("/", volume.Target)
+		switch {
+		case volume.Type == types.VolumeTypeTmpfs:
+			s.parameter("tmpfs", volume.Target+tmpfsOptions(cmp.Or(volume.Tmpfs, &types.ServiceVolumeTmpfs{})))
+		case volume.Type == types.VolumeTypeVolume && volume.Source == "": // It is a directory that ends with the container.
+			if s.ReadOnly {
+				s.parameter("tmpfs", volume.Target+":exec")
+			}
+		case volume.Type == types.VolumeTypeVolume:
+			s.mountVolume(key, volume)
+		case volume.Type != types.VolumeTypeBind:
+			s.without(key, "a volume of the type %s has no equivalent", volume.Type)
+		case s.isOfProject(s.ServiceConfig, i):
+			s.mountProjectPath(key, volume)
+		default:
+			s.mountHostPath(key, volume)
+		}
+	}
+}
+
+func tmpfsOptions(of *types.ServiceVolumeTmpfs) string {
+	var options []string
+	if of.Size > 0 {
+		options = append(options, fmt.Sprint("size=", int64(of.Size)))
+	}
+	if of.Mode != 0 {
+		options = append(options, fmt.Sprintf("mode=%o", of.Mode))
+	}
+	return strings.TrimSuffix(":"+strings.Join(options, ","), ":")
+}
+
+// mount adds a volume at the target of a mount, with the fields for its source.
+func (s *composeService) mount(at types.ServiceVolumeConfig, fields object) {
+	fields["containerPath"], fields["mode"] = at.Target, "RW"
+	if at.ReadOnly {
+		fields["mode"] = "RO"
+	}
+	add(s.container, "volumes", fields)
+}
+
+// isOfProject reports whether a service's nth volume is a path on this machine instead of one on the agent: a relative
+// one, or one in the project's folder, such as $PWD/data.
+func (c *compose) isOfProject(service types.ServiceConfig, n int) bool {
+	volume, written := service.Volumes[n], c.written.Services[service.Name].Volumes
+	if volume.Type != types.VolumeTypeBind {
+		return false
+	}
+	_, isInside := below(c.folder, volume.Source)
+	return n < len(written) && !path.IsAbs(filepath.ToSlash(written[n].Source)) || isInside && filepath.Dir(c.folder) != c.folder
+}
+
+// below returns a path relative to a folder, if it is the folder or in it.
+func below(folder, path string) (rest string, isInside bool) {
+	rest, err := filepath.Rel(folder, path)
+	return filepath.ToSlash(rest), err == nil && filepath.IsLocal(rest)
+}
+
+func (s *composeService) mountHostPath(key string, volume types.ServiceVolumeConfig) {
+	if volume.Bind != nil && strings.Contains(volume.Bind.Propagation, "shared") {
+		s.without(key, "the propagation %s has no equivalent", volume.Bind.Propagation)
+	}
+	switch {
+	case path.Base(volume.Source) == "docker.sock":
+		s.remark(key, "Docker's socket doesn't show the containers of Troupe, and exists only on hosts with Docker")
+	case !volume.ReadOnly:
+		s.remark(key, "%s is a path on the host that runs the service; with several hosts, use a named volume or deploy.placement", volume.Source)
+		s.exclusive = true
+	}
+	s.mount(volume, object{"hostPath": volume.Source})
+}
+
+func (s *composeService) mountVolume(key string, volume types.ServiceVolumeConfig) {
+	config, options := s.project.Volumes[volume.Source], cmp.Or(volume.Volume, &types.ServiceVolumeVolume{})
+	name := appName(volume.Source)
+	switch driver := config.DriverOpts; {
+	case bool(config.External):
+		name = "/" + appName(cmp.Or(config.Name, volume.Source))
+		s.external[name] = s.place("volumes." + volume.Source)
+	case config.Driver != "" && config.Driver != "local":
+		s.refuse(s.place("volumes."+volume.Source+".driver"), "volume %s: the driver %s has no equivalent; an app can use it as an external volume",
+			volume.Source, config.Driver)
+		return
+	case len(driver) == 0:
+	case driver["type"] == "tmpfs":
+		s.parameter("tmpfs", strings.TrimSuffix(volume.Target+":"+driver["o"], ":"))
+		return
+	case slices.ContainsFunc(strings.Split(driver["o"], ","), func(option string) bool { return option == "bind" || option == "rbind" }):
+		volume.Source = path.Join(driver["device"], options.Subpath)
+		if _, isInside := below(s.folder, volume.Source); !isInside {
+			s.mountHostPath(key, volume)
+			return
+		}
+		s.fill(key, name, driver["device"])
+	default:
+		s.refuse(s.place("volumes."+volume.Source+".driver_opts"), "volume %s: these driver_opts have no equivalent; mount it on the hosts, and name its path",
+			volume.Source)
+		return
+	}
+	s.mountNamed(volume, name, options.Subpath, options.NoCopy)
+}
+
+// mountNamed mounts a named volume, or a folder in it.
+func (s *composeService) mountNamed(at types.ServiceVolumeConfig, name, subpath string, noCopy bool) {
+	persistent := object{"name": name}
+	if s.volumeSize > 0 && !path.IsAbs(name) {
+		persistent["size"] = s.volumeSize
+	}
+	if s.GetScale() > 1 {
+		persistent["shared"] = true
+	}
+	if subpath = path.Clean(subpath); subpath == "." {
+		if noCopy {
+			persistent["noCopy"] = true
+		}
+		s.mount(at, object{"persistent": persistent})
+		return
+	}
+	whole := "volume-" + path.Base(name) // in the sandbox
+	volumes, _ := s.container["volumes"].([]any)
+	if !slices.ContainsFunc(volumes, func(other any) bool { return other.(object)["containerPath"] == whole }) {
+		s.mount(types.ServiceVolumeConfig{Target: whole}, object{"persistent": persistent})
+	}
+	s.mount(at, object{"hostPath": path.Join(whole, subpath)})
+}
+
+// fill notes the folder whose files a new volume gets.
+func (s *composeService) fill(key, name, folder string) {
+	name = appid.Under(s.group, name)
+	if entries, _ := os.ReadDir(folder); len(entries) > 0 {
+		s.folders[name] = folder
+		s.remark(key, "%s becomes the volume %s, which is filled from it once; later changes of the folder have no effect", s.relative(folder), name)
+	} else {
+		s.remark(key, "%s becomes the volume %s", s.relative(folder), name)
+	}
+}
+
+// relative returns a path as the files of Troupe and Compose write it.
+func (c *compose) relative(absolute string) string {
+	rest, err := filepath.Rel(c.folder, absolute)
+	switch {
+	case err != nil:
+		return absolute
+	case rest == "." || strings.HasPrefix(rest, ".."):
+		return filepath.ToSlash(rest)
+	}
+	return "./" + filepath.ToSlash(rest)
+}
+
+func (s *composeService) mountProjectPath(key string, volume types.ServiceVolumeConfig) {
+	if info, err := os.Stat(volume.Source); err == nil && !info.IsDir() {
+		if !volume.ReadOnly {
+			s.remark(key, "%s is mounted read-only, as a configuration file", s.relative(volume.Source))
+		}
+		s.mountFile(key, volume.Source, volume.Target, nil)
+		return
+	}
+	outer := s.outermostVolume(volume.Source)
+	if outer == "" {
+		s.parameter("tmpfs", volume.Target+":mode=755,size=64k") // It hides the files of the image, like a mounted folder.
+		s.mountFile(key, volume.Source, volume.Target, nil)
+		return
+	}
+	name := cmp.Or(appName(strings.ReplaceAll(s.relative(outer), "../", "")), "project")
+	if _, isTaken := s.project.Volumes[name]; isTaken {
+		name += "-folder"
+	}
+	s.fill(key, name, outer)
+	subpath, _ := below(outer, volume.Source)
+	s.mountNamed(volume, name, subpath, false)
+}
+
+// outermostVolume returns the folder whose volume contains a folder of the project, so that services see each other's
+// files. It is empty if the folder consists of configuration files.
+func (c *compose) outermostVolume(folder string) (outermost string) {
+	for _, service := range c.project.Services {
+		for i, other := range service.Volumes {
+			_, contains := below(other.Source, folder)
+			if !contains || !c.isOfProject(service, i) || outermost != "" && len(other.Source) >= len(outermost) {
+				continue
+			}
+			if !other.ReadOnly || c.checkFiles(other.Source) != nil {
+				outermost = other.Source
+			}
+		}
+	}
+	return outermost
+}
+
+// mountFile adds a configuration file, or all files in a folder.
+func (s *composeService) mountFile(key, source, target string, mode *types.FileMode) {
+	if err := s.checkFiles(source); err != nil {
+		s.without(key, "%v", err)
+		return
+	}
+	s.mountReadOnly(target, mode, object{"file": s.relative(source)})
+}
+
+func (s *composeService) mountReadOnly(target string, mode *types.FileMode, fields object) {
+	if fields["containerPath"] = target; mode != nil {
+		fields["permissions"] = fmt.Sprintf("%04o", uint32(*mode)&0o555)
+	}
+	add(s.container, "volumes", fields)
+}
+
+// setFiles converts configs and secrets. Their files belong to root, so all users can read them if the service names
+// another owner.
+func (s *composeService) setFiles() {
+	modeOf := func(reference types.FileReferenceConfig) *types.FileMode {
+		if reference.Mode == nil || reference.UID != "" || reference.GID != "" {
+			return new(*cmp.Or(reference.Mode, new(types.FileMode)) | 0o444)
+		}
+		return reference.Mode
+	}
+	for i, reference := range s.Configs {
+		config, target := s.project.Configs[reference.Source], path.Join("/", cmp.Or(reference.Target, reference.Source))
+		if mode := modeOf(types.FileReferenceConfig(reference)); config.File != "" {
+			s.mountFile(fmt.Sprint("configs.", i), config.File, target, mode)
+		} else if !config.External {
+			s.mountReadOnly(target, mode, object{"content": config.Content})
+		}
+	}
+	sources := object{}
+	for i, reference := range s.Secrets {
+		target := cmp.Or(reference.Target, reference.Source)
+		if !path.IsAbs(target) {
+			target = path.Join("/run/secrets", target)
+		}
+		sources[reference.Source] = object{"source": s.readSecret(fmt.Sprint("secrets.", i), reference.Source)}
+		s.mountReadOnly(target, modeOf(types.FileReferenceConfig(reference)), object{"secret": reference.Source})
+	}
+	if len(sources) > 0 {
+		s.app["secrets"] = sources
+	}
+}
+
+// readSecret returns the name of a secret in the cluster, and notes its value unless it is external.
+func (s *composeService) readSecret(key, source string) (name string) {
+	secret := s.project.Secrets[source]
+	if secret.External {
+		return path.Join(s.group, strings.ToLower(cmp.Or(secret.Name, source)))[1:]
+	}
+	name = path.Join(s.group, strings.ToLower(source))[1:]
+	value, isSet := s.project.Environment[secret.Environment]
+	switch {
+	case secret.File != "":
+		content, err := cli.ReadInput(secret.File, nil)
+		if err != nil {
+			s.unreadable = append(s.unreadable, fmt.Errorf("%s: secret %s: %w", s.placeOf(key), source, err))
+		}
+		s.values[name] = content
+	case isSet:
+		s.values[name] = []byte(value)
+	default:
+		s.unreadable = append(s.unreadable, fmt.Errorf("%s: secret %s: the variable %s is not set", s.placeOf(key), source, secret.Environment))
+	}
+	return name
+}
+
+// checkFiles returns an error unless a file, or the files in a folder, can be part of a definition.
+func (c *compose) checkFiles(path string) error {
+	_, err := definition{source: c.documents[0]}.readVolume(object{}, path, newFileBudget())
+	return err
+}
