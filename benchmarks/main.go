@@ -32,6 +32,7 @@ var benchmarks = []benchmark{
 	{"execute", "troupe execute, and tasks from ACCEPT to their last status", measureExecute},
 	{"footprint", "start and memory of daemons, memory per running task", measureFootprint},
 	{"containers", "isolated containers: start, usage and recovery (root)", measureContainers},
+	{"network", "connections between apps, changes of their routes, and the router's memory (root)", measureNetwork},
 	{"offers", "offers per second that frameworks receive and decode", measureOffers},
 	{"allocation", "one cycle of the allocator over all agents", measureAllocation},
 	{"tasks", "tasks per second from offer to acknowledged final status", measureTasks},

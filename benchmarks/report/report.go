@@ -72,6 +72,8 @@ func (m Measurement) cells() []string {
 	switch {
 	case m.Goal == 0 && m.GoalRatio == 0:
 		return cells
+	case m.GoalRatio > 0 && m.Rate:
+		cells[4], met = "≥ "+number(m.GoalRatio)+"×", ratio >= m.GoalRatio
 	case m.GoalRatio > 0:
 		cells[4], met = "≤ "+number(m.GoalRatio)+"×", ratio <= m.GoalRatio
 	case m.Rate:

@@ -312,6 +312,11 @@ func (c *Container) SetReady(ready bool) {
 	c.host.cluster.Apply(&routing.Change{Endpoints: []*routing.Endpoint{{Instance: c.Member.Instance, Service: c.Member.Service, Ready: ready}}})
 }
 
+// GiveUp removes the endpoint of the container, which remains a member.
+func (c *Container) GiveUp() {
+	c.host.cluster.Apply(&routing.Change{RemovedEndpoints: []string{c.Member.Instance}})
+}
+
 // Stop removes the container and its member.
 func (c *Container) Stop() {
 	c.host.Router.Leave(context.Background(), c.Member.Instance)
