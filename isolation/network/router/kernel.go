@@ -146,7 +146,7 @@ func (k *kernel) writeRules() error {
 
 // checkUplink restores the interface and the routes on the host, which a network manager may have removed.
 func (k *kernel) checkUplink() {
-	if !k.isConfigured() || k.uplink.hasRoutes(k.network, k.block) {
+	if !k.isConfigured() || k.uplink.addRoutes(k.network, k.block, k.mtu) == nil {
 		return
 	}
 	uplink, err := openUplink(k.space, k.Dir)

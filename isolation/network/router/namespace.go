@@ -130,39 +130,48 @@ func findUplink(space namespace, dir string) (found uplink, err error) {
 		}
 		return err
 	})
-	if err == nil && !(found.gateway.IsValid() && found.hasRoutes(netip.PrefixFrom(found.address, 32))) {
-		err = errors.New("a route of the interface is missing")
+	if err != nil {
+		return found, err
+	}
+	routes, err := found.routes()
+	if err == nil && !slices.ContainsFunc(routes, func(route netlink.Route) bool { return prefixOf(route.Dst).Addr() == found.address }) {
+		err = errors.New("the host has no route to the router")
 	}
 	return found, err
 }
 
 func (u uplink) routes() ([]netlink.Route, error) {
-	return netlink.RouteListFiltered(netlink.FAMILY_V4, &netlink.Route{LinkIndex: u.index}, netlink.RT_FILTER_OIF)
+	for {
+		routes, err := netlink.RouteListFiltered(netlink.FAMILY_V4, &netlink.Route{LinkIndex: u.index}, netlink.RT_FILTER_OIF)
+		if !errors.Is(err, netlink.ErrDumpInterrupted) {
+			return routes, err
+		}
+	}
 }
 
-// hasRoutes reports whether the host routes destinations to the router. It returns true if that is unknown.
-func (u uplink) hasRoutes(destinations ...netip.Prefix) bool {
-	routes, err := u.routes()
-	return err != nil || !slices.ContainsFunc(destinations, func(destination netip.Prefix) bool {
-		return !slices.ContainsFunc(routes, func(route netlink.Route) bool { return prefixOf(route.Dst) == destination })
-	})
-}
-
-// setRoutes lets the host reach the network. If it has several routers, each gets the packets for its block, and the
-// oldest one all others.
+// setRoutes replaces the routes of the host through the router.
 func (u uplink) setRoutes(network, block netip.Prefix, mtu int) error {
 	routes, err := u.routes()
 	for _, route := range routes {
-		if to := prefixOf(route.Dst); route.Gw != nil && to != network && to != block {
+		if to := prefixOf(route.Dst); route.Gw != nil && (to != network && to != block || route.MTU != mtu) {
 			err = errors.Join(err, netlink.RouteDel(&route))
 		}
 	}
+	return errors.Join(err, u.addRoutes(network, block, mtu))
+}
+
+// addRoutes adds the missing routes with which the host reaches the network. If it has several routers, each gets the
+// packets for its block, and the oldest one all others.
+func (u uplink) addRoutes(network, block netip.Prefix, mtu int) error {
 	for _, to := range []netip.Prefix{network, block} {
-		err = errors.Join(err, netlink.RouteReplace(&netlink.Route{
+		err := netlink.RouteAdd(&netlink.Route{
 			LinkIndex: u.index, Dst: ipNet(to), Gw: u.address.AsSlice(), Src: u.gateway.AsSlice(), MTU: mtu, Priority: 1000 + u.index,
-		}))
+		})
+		if err != nil && !errors.Is(err, unix.EEXIST) {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 func linkAttributes(name string, mtu int) netlink.LinkAttrs {

@@ -2,6 +2,7 @@ package router
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -21,9 +22,10 @@ import (
 )
 
 const (
-	// hostInterval is the time between two checks of the host's routes, and retryInterval that between two checks of a
-	// kernel that lacks features.
+	// The host's routes are read every hostInterval, but only every idleInterval while no router runs. A kernel that lacks
+	// features is checked again after retryInterval.
 	hostInterval  = 3 * time.Second
+	idleInterval  = 30 * time.Second
 	retryInterval = time.Minute
 	// maxRoutes limits the report of a host with a full routing table.
 	maxRoutes = 1000
@@ -50,6 +52,9 @@ func (r *Router) watchHost() {
 		}
 		r.host = report
 		r.report()
+		idle, cancel := context.WithTimeout(r.ctx, idleInterval)
+		r.await(idle, r.isNeeded)
+		cancel()
 		r.mu.Unlock()
 		if !r.pause(hostInterval) {
 			return

@@ -46,8 +46,7 @@ func TestTwoHosts(t *testing.T) {
 	var moved *routertest.Container
 	s.followUDP(client.Namespace, netip.AddrPortFrom(virtual, 5432), sees(db, client.Address), func() string {
 		moved = s.server(a, "/shop/db")
-		// The instance was given up, but still runs, as on a host that returns.
-		s.Apply(&routing.Change{RemovedEndpoints: []string{db.Member.Instance}})
+		db.GiveUp() // It still runs, as on a host that returns.
 		return sees(moved, client.Address)
 	})
 	s.expectServers(client, virtual, moved)
@@ -263,6 +262,7 @@ func TestOnAnotherKernel(t *testing.T) {
 		net/netfilter/nf_conntrack net/netfilter/nf_nat net/netfilter/nf_conntrack_netlink net/netfilter/nft_nat net/netfilter/nft_chain_nat
 		net/netfilter/nft_masq net/netfilter/nft_ct net/netfilter/nft_numgen net/netfilter/nft_reject net/ipv4/netfilter/nf_reject_ipv4
 		net/ipv4/netfilter/nft_reject_ipv4 net/netfilter/nft_fib net/ipv4/netfilter/nft_fib_ipv4 drivers/net/veth drivers/net/tun
+		net/sched/sch_ingress net/sched/cls_bpf
 		net/ipv4/udp_tunnel net/ipv6/ip6_udp_tunnel lib/crypto/libchacha arch/x86/crypto/chacha-x86_64 arch/x86/crypto/poly1305-x86_64
 		lib/crypto/libchacha20poly1305 lib/crypto/libcurve25519-generic arch/x86/crypto/curve25519-x86_64 drivers/net/wireguard/wireguard`)
 	for n := range modules {

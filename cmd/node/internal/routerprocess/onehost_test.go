@@ -101,12 +101,13 @@ func TestHostAndOutside(t *testing.T) {
 
 	// A reload of the firewall, and a network manager that removes foreign routes.
 	s.run(h.Namespace, `nft 'flush ruleset; add table inet firewall; add chain inet firewall forward { type filter hook forward priority 0; policy drop; }'`)
-	if got := ask(internal.Namespace, "tcp", db.Address, 5432); got == "refused" {
-		t.Errorf("between members during a reload: %s", got)
-	}
+	s.expect(internal.Namespace, "tcp", db.Address, 5432, sees(db, internal.Address))
 	s.run(h.Namespace, "ip route flush root "+routertest.Range.String())
 	s.awaitAnswer(s.Outside, "tcp", h.Endpoint.Addr(), 31000, sees(db, outside))
 	s.awaitAnswer(h.Namespace, "tcp", db.Address, 5432, sees(db, db.Gateway))
+
+	s.run(h.Namespace, "ip link delete $(ip -o link | grep -o 'troupe[0-9a-f]*')")
+	s.awaitAnswer(s.Outside, "tcp", h.Endpoint.Addr(), 31000, sees(db, outside))
 
 	var successor *routertest.Container
 	s.followUDP(s.Outside, netip.AddrPortFrom(h.Endpoint.Addr(), 31000), sees(db, outside), func() string {
@@ -233,6 +234,25 @@ func TestRoutesOfTheHost(t *testing.T) {
 	s.awaitReport(h, "report the routes", func(report *routing.RouterReport) bool {
 		return slices.Equal(report.Routes, []string{"10.109.0.0/16", "192.168.0.0/24"})
 	})
+}
+
+// An agent returns after its block was given to another one.
+func TestNewBlock(t *testing.T) {
+	t.Parallel()
+	s := newScene(t)
+	h := s.AddHost(1500)
+	former, formerBlock := s.server(h, "/shop/db"), h.Block
+	h.Block = routing.Block(routertest.Range, 7)
+	s.Apply(&routing.Change{Hosts: []*routing.Host{{AgentId: h.ID, Block: h.Block.String()}}})
+	db, client := s.server(h, "/shop/db"), s.job(h, "/shop")
+	s.expectServers(client, s.resolve(client, "db"), db)
+	s.expect(h.Namespace, "tcp", db.Address, 5432, sees(db, db.Gateway))
+	if left := s.run(former.Namespace, "ip link"); strings.Contains(string(left), "eth0") {
+		t.Errorf("a container of the former block is still connected:\n%s", left)
+	}
+	if routes := s.run(h.Namespace, "ip route"); strings.Contains(string(routes), formerBlock.String()) {
+		t.Errorf("the host routes the former block:\n%s", routes)
+	}
 }
 
 func TestInvalidAttachments(t *testing.T) {

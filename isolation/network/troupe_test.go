@@ -1,0 +1,30 @@
+package network
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/troupe-project/troupe/isolation/container/containertest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/isolation/network/networktest"
+	"github.com/troupe-project/troupe/isolation/process/processtest"
+	"github.com/troupe-project/troupe/messages/routing"
+)
+
+// A CNI network named troupe replaces the built-in one, which needs an address from the agent.
+func TestConfigurationReplacesTheNetworkTroupe(t *testing.T) {
+	hosttest.NeedRoot(t, "to create networks")
+	options := Options{ConfigDirs: []string{t.TempDir()}, PluginDirs: []string{networktest.Plugins}}
+	isolator, err := NewCNI(processtest.TempDir(t), options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := containertest.New(t, isolator)
+	if _, err := a.Start(join(a.Shell("built-in", "true"), routing.Name)); options.Defines(routing.Name) || err == nil || !strings.Contains(err.Error(), "--network_range") {
+		t.Errorf("without an address: %v", err)
+	}
+	networktest.Bridge(t, options.ConfigDirs[0], routing.Name, 56)
+	if out := a.Run(join(a.Shell("configured", addresses), routing.Name)); !options.Defines(routing.Name) || !strings.Contains(out, "eth0 10.56.0.") {
+		t.Errorf("the container sees %q", out)
+	}
+}
