@@ -44,12 +44,16 @@ type tape struct {
 	*Client
 	asked bool     // a client has requested to kill certain instances
 	ended []string // instances killed in this turn
+	// preempting is the time of a turn in which Marathon searches for victims; empty in other turns.
+	preempting string
 }
 
-func (t *tape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg actors.Message) {
+func (t *tape) Received(_ actors.PID, _ actors.Timer, now time.Time, msg actors.Message) {
 	_, t.asked = msg.(*pb.KillTasks)
-	t.ended = t.ended[:0]
+	t.ended, t.preempting = t.ended[:0], ""
 	switch msg := msg.(type) {
+	case *pb.PreemptionDue:
+		t.preempting = now.UTC().Format("2006-01-02T15:04:05.000Z")
 	case *local.EntriesFetched:
 		t.promises.restore(msg.GetEntries())
 	case *schedulerv1.Event:
@@ -136,6 +140,10 @@ func (p *promises) learn(stored *local.StoreEntries) (ending []string) {
 
 // TurnEnded counts the remaining instances of the affected apps.
 func (t *tape) TurnEnded(string) {
+	if t.preempting != "" {
+		t.checkVictims(t.preempting)
+		return
+	}
 	for _, id := range t.ended {
 		record := t.promises.instances[id]
 		app := t.promises.apps[record.GetTask().GetAppId()]
@@ -178,6 +186,9 @@ func promisedBy(app *pb.AppRecord) int {
 	for _, definition := range app.Versions {
 		if definition.GetVersion() != app.GetRunning() {
 			continue
+		}
+		if definition.GetEveryAgent() {
+			return 0 // An update stops an instance first.
 		}
 		wanted, strategy := float64(definition.GetInstances()), definition.GetUpgradeStrategy()
 		least := int(math.Ceil(wanted * strategy.GetMinimumHealthCapacity()))

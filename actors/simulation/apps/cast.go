@@ -18,11 +18,19 @@ type role struct {
 	poor bool
 	// single: two of its instances must never run at the same time.
 	single bool
+	// computed: Marathon determines the number of its instances.
+	computed bool
+	// greedy: its instances compete for agents by their priorities, so the app may be incomplete at the end.
+	greedy bool
 }
 
 // cast contains all possible apps.
 var cast = []role{
 	{id: "/web", most: 8},
+	{id: "/logs", most: 1, computed: true, define: onEveryAgent},
+	{id: "/worker", most: 5, computed: true, define: autoscaled},
+	{id: "/greedy/app", most: 8, greedy: true},
+	{id: "/greedy/pod", most: 5, greedy: true, pod: true},
 	{id: "/shop/cart", most: 4, define: func(a *pb.App) {
 		a.HealthChecks = []*pb.HealthCheck{{Protocol: new("MESOS_TCP"), IntervalSeconds: new(10.0)}}
 	}},

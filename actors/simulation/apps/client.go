@@ -61,6 +61,7 @@ func (c *Client) fail(checker, format string, args ...any) {
 const (
 	callerKind actors.Kind = "caller"
 	proberKind actors.Kind = "prober"
+	meterKind  actors.Kind = "meter"
 )
 
 // Kinds returns the client's actors, for the scheduler's node.
@@ -68,6 +69,7 @@ func (c *Client) Kinds() map[actors.Kind]actors.Spec {
 	return map[actors.Kind]actors.Spec{
 		callerKind: {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return &caller{Client: c} }},
 		teamKind:   {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return &team{Client: c} }},
+		meterKind:  {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return meter{c} }},
 		proberKind: {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return prober{c} }},
 	}
 }
@@ -80,6 +82,7 @@ type Spawner interface {
 // Spawn starts these actors for one life of the scheduler, whose actor must have the name SchedulerName.
 func (c *Client) Spawn(node Spawner) {
 	node.Spawn(marathon.Prober, proberKind, nil)
+	node.Spawn(marathon.Meter, meterKind, nil)
 	node.Spawn("caller", callerKind, nil)
 	node.Spawn("team", teamKind, nil)
 }

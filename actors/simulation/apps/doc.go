@@ -5,6 +5,7 @@
 //	capacity.go    an update or a move never kills instances that the app's upgradeStrategy requires
 //	releases.go    no instance starts before its release has succeeded; an app never has two release tasks
 //	client.go      an app with a single instance never has two running at the same time
+//	scaling.go     a victim of a preemption has a lower priority; at rest, an app with everyAgent runs once on each agent
 //	verdict.go     at rest, exactly the expected instances run, and each deployment has finished or reports a reason
 //
 // A Client survives the node of its Marathon instance, like users who remember previous responses.

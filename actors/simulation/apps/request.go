@@ -18,7 +18,7 @@ func (c *Client) draw() *request {
 	switch n := c.Dice.Intn(20); {
 	case !there || n < 5:
 		return c.put(now, force, r)
-	case n < 8:
+	case n < 8 && !r.computed:
 		return c.scale(now, force, r)
 	case n == 8:
 		asked := &pb.App{Id: &r.id}
@@ -61,10 +61,14 @@ func change(now wishes, force bool, changed wishes, gone []string, asked ...*pb.
 func (c *Client) put(now wishes, force bool, roles ...role) *request {
 	changed, asked := wishes{}, []*pb.AppChange(nil)
 	for _, r := range roles {
-		if _, twice := changed[r.id]; twice {
+		// The deployment of a greedy app may never end, and would block the others.
+		if _, twice := changed[r.id]; twice || len(changed) > 0 && (r.greedy || roles[0].greedy) {
 			continue
 		}
 		one := c.define(r)
+		if r.greedy {
+			c.prioritize(one.App)
+		}
 		if changed[r.id] = wishOf(one.App); r.pod {
 			changed[r.id] = wish{wishOf(one.App).commands, one.App.Pod.Scaling.GetInstances()}
 		}
@@ -103,7 +107,7 @@ func (c *Client) kill(now wishes, force bool, r role) *request {
 	for _, status := range c.sight.apps {
 		if tasks := status.GetTasks(); status.App.GetId() == r.id && len(tasks) > 0 && c.Dice.Intn(2) == 0 {
 			msg.AppId, msg.TaskIds = "", []string{tasks[c.Dice.Intn(len(tasks))].GetId()}
-			if msg.Scale = !msg.Wipe && c.Dice.Intn(2) == 0; msg.Scale { // It may have ended by now.
+			if msg.Scale = !msg.Wipe && !r.computed && c.Dice.Intn(2) == 0; msg.Scale { // It may have ended by now.
 				after = append(after, now.with(wishes{r.id: {now[r.id].commands, max(0, now[r.id].instances-1)}}))
 			}
 		}

@@ -29,8 +29,11 @@ func (c *Client) Finish(now time.Time) error {
 // judge checks that an app has its last requested state.
 func (c *Client) judge(status *pb.AppStatus) {
 	a := status.App
-	if roleOf(a.GetId()).poor || c.outOfReach(status) {
+	if r := roleOf(a.GetId()); r.poor || r.greedy && c.waiting(a.GetId()) != nil || c.outOfReach(status) {
 		return
+	}
+	if a.GetEveryAgent() {
+		c.judgeCoverage(status)
 	}
 	checks := len(a.GetHealthChecks()) > 0
 	if status.Running != a.GetInstances() || checks && status.Healthy != status.Running {
@@ -62,6 +65,9 @@ func (c *Client) waiting(id string) *pb.QueueItem {
 func (c *Client) judgeDeployment(d *pb.Deployment) {
 	for _, action := range d.GetCurrentActions() {
 		at := slices.IndexFunc(c.sight.apps, func(status *pb.AppStatus) bool { return status.GetApp().GetId() == action.GetApp() })
+		if id := action.GetApp() + action.GetPod(); roleOf(id).greedy && c.waiting(id) != nil {
+			return
+		}
 		if roleOf(action.GetApp()).poor || at >= 0 && c.outOfReach(c.sight.apps[at]) {
 			return
 		}

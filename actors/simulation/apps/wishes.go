@@ -39,6 +39,9 @@ func wishOf(a *pb.App) wish {
 	for _, container := range a.GetPod().GetContainers() {
 		commands = append(commands, container.GetExec().GetCommand().GetShell())
 	}
+	if roleOf(a.GetId()).computed {
+		return wish{strings.Join(commands, "|"), 0}
+	}
 	return wish{strings.Join(commands, "|"), a.GetInstances()}
 }
 

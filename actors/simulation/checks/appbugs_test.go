@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework/marathon"
 	"github.com/troupe-project/troupe/actors/simulation/checks"
@@ -97,6 +99,10 @@ var appBugs = []*bug{
 		},
 	},
 	{
+		name: "reverses the order of priorities", checker: "priority", says: "which is not higher", faults: "master",
+		plant: func() mistake { return mistake{received: reversePriorities, sent: reversePriorities} },
+	},
+	{
 		name: "misses the readiness of a task", checker: "deployments", says: "has not finished",
 		plant: func() mistake {
 			return mistake{received: drop(func(probed *pb.Probed) bool { return probed.Readiness })}
@@ -124,6 +130,42 @@ func misreadRuns(state, mistaken mesos.TaskState) func(actors.Message) []actors.
 		}
 		return as(event)
 	})
+}
+
+// reversePriorities negates the priorities in requests and in the store, so that only Marathon's decisions are affected.
+func reversePriorities(msg actors.Message) []actors.Message {
+	reverse := func(a *pb.App) {
+		if a.Priority != nil {
+			a.Priority = new(-a.GetPriority())
+		}
+		if a.GetPod().GetPriority() != 0 {
+			a.Pod.Priority = new(-a.Pod.GetPriority())
+		}
+	}
+	var entries []*local.Entry
+	switch original := msg.(type) {
+	case *pb.ChangeApps:
+		request := proto.CloneOf(original)
+		for _, change := range request.Changes {
+			reverse(change.App)
+		}
+		msg = request
+	case *local.StoreEntries:
+		stored := proto.CloneOf(original)
+		msg, entries = stored, stored.Put
+	case *local.EntriesFetched:
+		fetched := proto.CloneOf(original)
+		msg, entries = fetched, fetched.Entries
+	}
+	for _, entry := range entries {
+		if record := (&pb.AppRecord{}); strings.HasPrefix(entry.Key, "marathon/app") && proto.Unmarshal(entry.Value, record) == nil {
+			for _, version := range record.Versions {
+				reverse(version)
+			}
+			entry.Value, _ = proto.MarshalOptions{Deterministic: true}.Marshal(record)
+		}
+	}
+	return as(msg)
 }
 
 // runApps simulates Marathon with a seed, with or without a bug, and returns the violation found by its clients.
