@@ -41,6 +41,7 @@ var benchmarks = []benchmark{
 	{"failover", "the leading master is killed, with ZooKeeper and with the built-in quorum", measureFailover},
 	{"marathon", "Marathon with 10,000 apps, a single app, and a failover", measureMarathon},
 	{"https", "the built-in proxy beside HAProxy, and a changed route among 1,000 domains", measureHTTPS},
+	{"apply", "troupe apply with 1,000 and with 10,000 apps", measureApply},
 	{"webui", "the first page of the web UI in Chromium, with 10,000 tasks", measureWebUI},
 }
 

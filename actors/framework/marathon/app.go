@@ -26,6 +26,8 @@ type app struct {
 	ready     int32     // number of ready instances of the current configuration when failures were last considered
 	level     int       // the value of its entry under keyLevel; 0 if there is none
 
+	servicePorts []int32 // its entries in the portIndex
+
 	hasCanaries bool        // It has canaries, or needs some.
 	canaries    *extra      // set while canaries wait for offers
 	leaving     *pb.Leaving // the mark of one of its leaving instances; nil if it has none
@@ -82,6 +84,7 @@ func (a *app) uses(version string) bool {
 func (m *Marathon) keep(a *app) {
 	m.journal.Keep(keyApp+a.id(), a.record)
 	m.keepLevel(a)
+	m.indexServicePorts(a)
 }
 
 // app returns an app and creates it if necessary. A deleted app keeps its stored history.

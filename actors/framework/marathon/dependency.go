@@ -110,18 +110,45 @@ func (m *Marathon) checkDependencies(p *problems, changes []change, groups map[s
 	if !depends {
 		return
 	}
-	apps := map[string]*pb.App{}
-	for _, a := range m.apps {
-		if a.definition() != nil {
-			apps[a.id()] = a.definition()
+	if _, cycle := newGraph(m.reachableApps(changes, groups), groups).walk(); cycle != nil {
+		p.add("/dependencies", "Dependency graph has cyclic dependencies. Each of these depends on the next one: %s", strings.Join(cycle, ", "))
+	}
+}
+
+// reachableApps returns the definitions after a change that can be part of a new cycle: the changed apps, those in
+// changed groups, and everything that they depend on.
+func (m *Marathon) reachableApps(changes []change, groups map[string]*pb.GroupRecord) map[string]*pb.App {
+	g, seen := &graph{apps: map[string]*pb.App{}, groups: groups}, map[string]bool{}
+	var open []string
+	add := func(id string, definition *pb.App) {
+		if !seen[id] && definition != nil {
+			g.apps[id], open = definition, append(open, id)
+		}
+		seen[id] = true
+	}
+	expanded := map[string]bool{}
+	expand := func(id string) { // of an app or a group
+		if expanded[id] {
+			return
+		}
+		expanded[id] = true
+		add(id, m.apps.Get(id).definition())
+		for a := range m.apps.Below(id) {
+			add(a.id(), a.definition())
 		}
 	}
 	for _, c := range changes {
-		if apps[c.id] = c.after; c.after == nil {
-			delete(apps, c.id)
+		add(c.id, c.after)
+	}
+	for id, group := range groups { // any order: the result is a set
+		if group != m.groups[id] {
+			expand(id)
 		}
 	}
-	if _, cycle := newGraph(apps, groups).walk(); cycle != nil {
-		p.add("/dependencies", "Dependency graph has cyclic dependencies. Each of these depends on the next one: %s", strings.Join(cycle, ", "))
+	for ; len(open) > 0; open = open[1:] {
+		for _, dependency := range g.direct(open[0]) {
+			expand(dependency)
+		}
 	}
+	return g.apps
 }

@@ -89,6 +89,8 @@ type Marathon struct {
 	frontends ordered.Map[string, *frontend]    // ports of balancers, by host
 	counts    map[string]int64                  // for /metrics, since this instance became the leader
 	common    common                            // of the last task
+	needs     cachedNeeds                       `image:"-"`
+	ports     portIndex
 	troubles  troubles
 	services  services
 	ingress   ingress
@@ -161,6 +163,7 @@ func New(config Config) *Marathon {
 	config.Bridge = cmp.Or(config.Bridge, "mesos-bridge")
 	config.replacedAtOnce = atOnce()
 	m := &Marathon{config: config, instances: map[string]*instance{}, agents: map[string]*agent{}, releases: map[string]*pb.ReleaseRecord{}, groups: map[string]*pb.GroupRecord{}, locks: map[string]*deployment{}, counts: map[string]int64{}}
+	m.ports = portIndex{map[int32]int{}, config.FirstPort}
 	m.role(config.Role)
 	m.partaking = []string{config.Role}
 	return m

@@ -117,6 +117,7 @@ type world struct {
 	caller   *local.Caller // of requests
 	t        *testing.T
 	load     load
+	actor    *drawing // nil with images
 	images   bool
 	rt       *actortest.Runtime
 	out      strings.Builder
@@ -355,6 +356,8 @@ func (w *world) allocation(d *datadriven.TestData) *mesos.Resource_AllocationInf
 type drawing struct {
 	actors.Actor
 	lives int
+	// around runs each turn, unless it is nil.
+	around func(msg actors.Message, turn func())
 }
 
 func (d *drawing) Receive(ctx actors.Context, msg actors.Message) {
@@ -362,6 +365,10 @@ func (d *drawing) Receive(ctx actors.Context, msg actors.Message) {
 		for range 100 * d.lives {
 			ctx.NewID()
 		}
+	}
+	if d.around != nil {
+		d.around(msg, func() { d.Actor.Receive(ctx, msg) })
+		return
 	}
 	d.Actor.Receive(ctx, msg)
 }
@@ -375,7 +382,8 @@ func (w *world) start(again bool) {
 	}
 	scheduler := marathon.New(w.config())
 	if !w.images {
-		w.rt = actortest.New(self, &drawing{framework.New(config, scheduler), w.lives})
+		w.actor = &drawing{Actor: framework.New(config, scheduler), lives: w.lives}
+		w.rt = actortest.New(self, w.actor)
 		w.rt.SetClock(w.clock)
 		w.lives++
 		w.see(w.rt.Start())

@@ -151,8 +151,7 @@ type share struct {
 func (m *Marathon) fit(s *framework.Session, a *app, offer *mesos.Offer, room, all resources.Resources) (share, reason) {
 	definition := a.current()
 	room = m.usable(definition, room)
-	need := m.config.needs(definition)
-	wanted := resources.New(need...)
+	wanted := m.needsOf(definition)
 	switch {
 	case !m.fitsVolumes(definition, offer):
 		return share{}, noReservation
@@ -184,7 +183,7 @@ func (m *Marathon) fit(s *framework.Session, a *app, offer *mesos.Offer, room, a
 		return share{}, insufficientPorts
 	}
 	found := share{ports: ports}
-	found.taken, enough = room.Find(resources.New(append(need, portsResource(ports))...))
+	found.taken, enough = room.Find(resources.New(append(m.config.needs(definition), portsResource(ports))...))
 	if !enough { // The total includes resources that only suit special requests, such as separate disks.
 		return share{}, insufficientDisk
 	}
@@ -213,6 +212,20 @@ func (m *Marathon) usable(definition *pb.App, room resources.Resources) resource
 		room = room.Filter(resources.Unreserved)
 	}
 	return room
+}
+
+// cachedNeeds contains the needs of the definition that was last compared with an offer.
+type cachedNeeds struct {
+	definition *pb.App
+	resources  resources.Resources
+}
+
+// needsOf returns the resources that Config.needs lists. Converting them would take half of the time of fit.
+func (m *Marathon) needsOf(definition *pb.App) resources.Resources {
+	if m.needs.definition != definition {
+		m.needs = cachedNeeds{definition, resources.New(m.config.needs(definition)...)}
+	}
+	return m.needs.resources
 }
 
 // needs returns the resources that an instance uses, except for ports and persistent volumes.

@@ -192,7 +192,35 @@ func servicePortsOf(a *pb.App) []*int32 {
 	return ports
 }
 
-// servicePorts tracks the service ports in use while changes are processed.
+// portIndex counts the service ports in the latest definitions of all apps, so that a request doesn't read each app.
+type portIndex struct {
+	users map[int32]int
+	next  int32 // all lower assignable ports are in use
+}
+
+// indexServicePorts updates the index after the definition of an app may have changed.
+func (m *Marathon) indexServicePorts(a *app) {
+	ports, index := servicePortsOf(a.definition()), &m.ports
+	if slices.EqualFunc(ports, a.servicePorts, func(port *int32, indexed int32) bool { return *port == indexed }) {
+		return
+	}
+	for _, port := range a.servicePorts {
+		if index.users[port]--; index.users[port] == 0 {
+			delete(index.users, port)
+			index.next = max(m.config.FirstPort, min(index.next, port))
+		}
+	}
+	a.servicePorts = nil
+	for _, port := range ports {
+		a.servicePorts = append(a.servicePorts, *port)
+		index.users[*port]++
+	}
+	for index.users[index.next] > 0 {
+		index.next++
+	}
+}
+
+// servicePorts tracks the additional service ports in use while changes are processed.
 type servicePorts struct {
 	taken map[int32]bool
 	next  int32 // all lower assignable ports are in use
@@ -200,18 +228,12 @@ type servicePorts struct {
 
 func (m *Marathon) servicePorts(changes []change) *servicePorts {
 	taken := map[int32]bool{}
-	take := func(a *pb.App) {
-		for _, port := range servicePortsOf(a) {
+	for _, c := range changes {
+		for _, port := range servicePortsOf(c.after) {
 			taken[*port] = true
 		}
 	}
-	for _, a := range m.apps {
-		take(a.definition())
-	}
-	for _, c := range changes {
-		take(c.after)
-	}
-	return &servicePorts{taken, m.config.FirstPort}
+	return &servicePorts{taken, m.ports.next}
 }
 
 // assignPorts assigns a service port wherever none is specified: the previous one, unless another port of the app uses
@@ -229,7 +251,7 @@ func (m *Marathon) assignPorts(c change, ports *servicePorts) bool {
 			*port = *had[i]
 			continue
 		}
-		for ports.taken[ports.next] {
+		for ports.taken[ports.next] || m.ports.users[ports.next] > 0 {
 			ports.next++
 		}
 		if ports.next > m.config.LastPort {

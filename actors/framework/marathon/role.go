@@ -204,17 +204,10 @@ func (m *Marathon) reviewRoles(s *framework.Session) {
 		return
 	}
 	m.rolesChanged = false
-	used := map[string]bool{m.config.Role: true}
-	for _, a := range m.apps {
-		used[a.definition().GetRole()], used[a.current().GetRole()] = true, true
-		for _, i := range a.instances {
-			used[i.made.role] = true
-		}
-	}
 	var names, suppressed []string
 	for name, r := range m.roles.All() {
 		switch {
-		case !used[name] && r.releases+r.volumes+r.extras.Len() == 0:
+		case name != m.config.Role && r.releases+r.volumes+r.extras.Len() == 0 && !m.usesRole(name):
 			m.roles.Delete(name)
 		case r.suppressed:
 			suppressed = append(suppressed, name)
@@ -227,6 +220,20 @@ func (m *Marathon) reviewRoles(s *framework.Session) {
 		m.partaking = names
 		s.TakePart(names, suppressed)
 	}
+}
+
+// usesRole reports whether a definition or an instance has a role.
+func (m *Marathon) usesRole(name string) bool {
+	uses := func(a *app) bool {
+		return a.definition().GetRole() == name || a.current().GetRole() == name ||
+			slices.ContainsFunc(a.instances, func(i *instance) bool { return i.made.role == name })
+	}
+	for a := range m.apps.Below("/" + name) { // It is usually the role of this group.
+		if uses(a) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(m.apps, uses)
 }
 
 // wantOffers tells the master which roles need offers.

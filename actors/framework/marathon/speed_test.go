@@ -58,6 +58,25 @@ func benchmarkLaunches(b *testing.B, settings marathon.Config) {
 	b.ReportMetric(float64((processorTime(b)-began).Microseconds())/float64(b.N*apps*instances), "cpu-µs/launch")
 }
 
+// BenchmarkRequests creates apps with one request each, like `troupe apply`. The time for a request must not depend on
+// the number of apps.
+func BenchmarkRequests(b *testing.B) {
+	for _, apps := range []int{1000, 10_000} {
+		b.Run(fmt.Sprint(apps), func(b *testing.B) {
+			began := processorTime(b)
+			for b.Loop() {
+				w := &world{kept: map[string][]byte{}}
+				w.start(false)
+				for n := range apps {
+					app := &pb.App{Id: new(fmt.Sprintf("/group-%d/app-%d", n/100, n)), Cmd: new("serve"), Dependencies: []string{"/db"}}
+					w.receive(client, &pb.ChangeApps{Changes: []*pb.AppChange{{Whole: true, App: app}}})
+				}
+			}
+			b.ReportMetric(float64((processorTime(b)-began).Microseconds())/float64(b.N*apps), "cpu-µs/request")
+		})
+	}
+}
+
 // processorTime returns the CPU time of this process, which doesn't depend on the load of the machine.
 func processorTime(b *testing.B) time.Duration {
 	var usage unix.Rusage

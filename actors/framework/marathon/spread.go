@@ -26,8 +26,9 @@ type openOffer struct {
 	tasks      []*mesos.TaskInfo
 	launched   int
 	zone       string
-	free       float64 // sum of the shares of CPUs and memory, relative to the largest offers
-	unfit      *app    // last app for which the offer was not suitable
+	cpus, mem  resources.Milli // in room
+	free       float64         // sum of the shares of CPUs and memory, relative to the largest offers
+	unfit      *app            // last app for which the offer was not suitable
 }
 
 // openOffers contains the offers of a turn that can take more instances, with the most free resources first.
@@ -53,7 +54,8 @@ func newOpenOffers(list []*openOffer) *openOffers {
 }
 
 func (h *openOffers) measure(one *openOffer) {
-	one.free = float64(one.room.CPUs())/float64(max(h.cpus, 1)) + float64(one.room.Mem())/float64(max(h.mem, 1))
+	one.cpus, one.mem = one.room.CPUs(), one.room.Mem()
+	one.free = float64(one.cpus)/float64(max(h.cpus, 1)) + float64(one.mem)/float64(max(h.mem, 1))
 }
 
 func compareFree(a, b *openOffer) int { return cmp.Compare(b.free, a.free) }
@@ -86,6 +88,7 @@ type spread struct {
 	agents, former map[string]int // by ID
 	zones          map[string]int
 	least          placementCost // lower bound for all offers
+	declined       int           // number of unsuitable offers in this turn
 	searched       int           // No better agent is known for up to this number of instances on one agent.
 }
 
@@ -124,6 +127,11 @@ func (sp *spread) costOf(one *openOffer, emptiest int) placementCost {
 	return placementCost{sp.agents[agent], sp.zones[one.zone] - emptiest, sp.former[agent]}
 }
 
+// judgedOffers is the number of unsuitable offers in a turn after which an app skips those that are too small, without
+// recording a reason. In a full cluster of 1,000 agents with 100 waiting apps, this makes a turn ten times as fast. Apps
+// with volumes need the reason for one certain agent.
+const judgedOffers = 20
+
 // choose returns the best offer for one more instance; nil if none is suitable.
 func (m *Marathon) choose(s *framework.Session, sp *spread, from *openOffers) (best *openOffer, found share) {
 	emptiest := -1
@@ -133,8 +141,10 @@ func (m *Marathon) choose(s *framework.Session, sp *spread, from *openOffers) (b
 		}
 	}
 	var least placementCost
+	need, pinned := m.needsOf(sp.app.current()), stateful(sp.app.current())
+	cpus, mem := need.CPUs(), need.Mem()
 	for _, one := range from.list {
-		if one.unfit == sp.app {
+		if one.unfit == sp.app || sp.declined >= judgedOffers && !pinned && (one.cpus < cpus || one.mem < mem) {
 			continue
 		}
 		crowded := sp.costOf(one, emptiest)
@@ -145,6 +155,7 @@ func (m *Marathon) choose(s *framework.Session, sp *spread, from *openOffers) (b
 		if why != suits {
 			sp.app.queue.offers.count(s, one.offer, why)
 			one.unfit = sp.app
+			sp.declined++
 			continue
 		}
 		best, found, least = one, fits, crowded

@@ -104,7 +104,7 @@ func (m *Marathon) chooseVictims(s *framework.Session, a *app, claimed []locatio
 // findCandidates groups the instances that could be stopped for an app by agent. The app needs the fixed ports.
 func (m *Marathon) findCandidates(claimant *app, fixed []int32) (all []*eviction) {
 	definition := claimant.current()
-	need, accepted := amountsOf(resources.New(m.config.needs(definition)...)), m.accepted(definition)
+	need, accepted := amountsOf(m.needsOf(definition)), m.accepted(definition)
 	for _, volume := range persistentVolumes(definition) {
 		need = need.plus(amountsOf(resources.New(scalar("disk", float64(volume.GetPersistent().GetSize())))))
 	}
@@ -119,7 +119,7 @@ func (m *Marathon) findCandidates(claimant *app, fixed []int32) (all []*eviction
 			}
 			if i.made != made {
 				own := a.at(i.made.version)
-				made, frees = i.made, amountsOf(resources.New(m.config.needs(own)...))
+				made, frees = i.made, amountsOf(m.needsOf(own))
 				// An app that accepts only reserved resources can't use those of another role.
 				movable = preemptible(own) && (len(accepted) == 0 || slices.Contains(accepted, resources.AnyRole) || slices.Contains(accepted, made.role))
 			}
