@@ -37,6 +37,7 @@ func validateEveryAgent(p *problems, a *pb.App) {
 	refuseIf(a.Autoscale != nil, "autoscale: the agents determine the number of instances")
 	refuseIf(stateful(a), "persistent volumes; use a hostPath")
 	refuseIf(exclusive(a) && !stateful(a), "a volume that only one instance can use")
+	refuseIf(a.GetUpgradeStrategy().GetCanary() != nil, "canaries: an agent has only one instance")
 	refuseIf(a.Labels[single] == "true", "the label "+single)
 	for n, texts := range a.GetConstraints() {
 		if c, problem := parseConstraint(textsOf(texts)); problem == "" && !c.selectsAgents() {

@@ -33,6 +33,7 @@ func (m *Marathon) request(s *framework.Session, x *extra, definition *pb.App, t
 func (m *Marathon) withdraw(x **extra) {
 	if *x != nil {
 		m.role((*x).standIn.current().GetRole()).extras.Delete((*x).key)
+		(*x).standIn.queue.missing = 0 // for its claims
 		*x = nil
 	}
 }
@@ -67,6 +68,7 @@ func (m *Marathon) placeExtra(s *framework.Session, x *extra, offers []*openOffe
 		}
 		a.queue.offers.count(s, on.offer, suits)
 		a.queue.missing--
+		m.useClaim(on.offer.GetAgentId().GetValue(), a)
 		on.room, on.all = on.room.Subtract(found.taken), on.all.Subtract(found.taken)
 		var task *mesos.TaskInfo
 		if x.run != nil {

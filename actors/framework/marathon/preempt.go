@@ -53,7 +53,7 @@ type spareRoom struct {
 // roomClaim keeps an agent free for an instance.
 type roomClaim struct {
 	location
-	app     string
+	app     *app      // or the stand-in of its release or canaries
 	victims []string  // IDs of their tasks
 	freed   time.Time // when the victims had stopped; zero before
 	used    bool      // The instance was launched, or is not needed any more.
@@ -96,11 +96,13 @@ func (m *Marathon) followPriority(a *app) {
 
 // watchPriorities schedules the next check while an app may have to preempt.
 func (m *Marathon) watchPriorities(s *framework.Session) {
-	if p := &m.preemption; !p.watching && p.apps.Len() > 0 && m.hasWaitingApps() {
+	if p := &m.preemption; !p.watching && p.apps.Len() > 0 && m.hasClaimants() {
 		p.watching, p.since = true, s.Now()
 		s.After(preemptionInterval, &pb.PreemptionDue{})
 	}
 }
+
+func (m *Marathon) hasClaimants() bool { return m.hasWaitingApps() || m.waitingExtras() != nil }
 
 func (p *preemption) recordSpare(s *framework.Session, one *openOffer) {
 	if p.watching {
@@ -111,10 +113,10 @@ func (p *preemption) recordSpare(s *framework.Session, one *openOffer) {
 // isClaimed reports whether a claim of another app keeps an app off an agent.
 func (m *Marathon) isClaimed(agent string, a *app) bool {
 	c := m.preemption.claims.Get(agent)
-	if c == nil || c.app == a.id() {
+	if c == nil || c.app.id() == a.id() {
 		return false
 	}
-	claimant := m.apps.Get(c.app).priority()
+	claimant := c.app.priority()
 	return a.priority() < claimant || a.priority() == claimant && !c.used
 }
 
@@ -132,7 +134,7 @@ func (m *Marathon) preemptionDue(s *framework.Session) {
 		p.since, p.claims = s.Now(), ordered.Map[string, *roomClaim]{}
 	}
 	m.reviewClaims(s)
-	if p.claims.Len() == 0 && (p.apps.Len() == 0 || !m.hasWaitingApps()) {
+	if p.claims.Len() == 0 && (p.apps.Len() == 0 || !m.hasClaimants()) {
 		*p = preemption{apps: p.apps}
 		return
 	}
@@ -153,7 +155,7 @@ func (m *Marathon) preemptionDue(s *framework.Session) {
 // reviewClaims ends the claims that have expired.
 func (m *Marathon) reviewClaims(s *framework.Session) {
 	for agent, c := range m.preemption.claims.All() {
-		a := m.apps.Get(c.app)
+		a := c.app
 		if a.definition() == nil {
 			m.preemption.claims.Delete(agent)
 			continue
@@ -170,18 +172,18 @@ func (m *Marathon) reviewClaims(s *framework.Session) {
 		}
 		m.preemption.claims.Delete(agent)
 		for _, r := range m.roles.All() {
-			r.more = r.more || r.waiting.Len() > 0 // The agent was declined for the waiting apps.
+			r.more = r.more || r.waiting.Len()+r.extras.Len() > 0 // The agent was declined for the waiting apps.
 		}
 		if !c.used && a.queue.ready() {
 			a.attempts = attempts{next: s.Now().Add(pauseAfterFailure), failedOn: c.host}
 			m.count("preemptions.failed.counter")
-			s.Log().Warn().Str("app", c.app).Str("host", c.host).Msg("the resources of preempted instances were not offered")
+			s.Log().Warn().Str("app", a.id()).Str("host", c.host).Msg("the resources of preempted instances were not offered")
 		}
 	}
 }
 
 // nextClaimant returns the app with the highest priority among those that have waited long enough; nil if there is
-// none. Among equals, it is the one whose last search is oldest.
+// none. Among equals, it is the one whose last search is oldest. It can be the stand-in of a release or of canaries.
 func (m *Marathon) nextClaimant(s *framework.Session) (next *app, others bool) {
 	now, lowest := s.Now(), int32(0)
 	if now.Sub(m.preemption.since) < preemptAfter {
@@ -190,19 +192,22 @@ func (m *Marathon) nextClaimant(s *framework.Session) (next *app, others bool) {
 	for id := range m.preemption.apps.All() {
 		lowest = min(lowest, m.apps.Get(id).priority())
 	}
-	for _, r := range m.roles.All() {
+	waiting := m.waitingExtras()
+	for r := range m.roles.Values() {
 		for id := range r.waiting.All() {
-			a := m.apps.Get(id)
-			q := &a.queue
-			// An app that has just launched an instance may find room for more.
-			if a.priority() <= lowest || now.Before(a.attempts.next) || now.Sub(q.offers.lastUsed) < preemptionInterval ||
-				now.Sub(q.since) < preemptAfter || now.Sub(q.until) < preemptAfter {
-				continue
-			}
-			others = next != nil
-			if next == nil || a.priority() > next.priority() || a.priority() == next.priority() && a.attempts.next.Before(next.attempts.next) {
-				next = a
-			}
+			waiting = append(waiting, m.apps.Get(id))
+		}
+	}
+	for _, a := range waiting {
+		q := &a.queue
+		// An app that has just launched an instance may find room for more.
+		if a.priority() <= lowest || now.Before(a.attempts.next) || now.Sub(q.offers.lastUsed) < preemptionInterval ||
+			now.Sub(q.since) < preemptAfter || now.Sub(q.until) < preemptAfter {
+			continue
+		}
+		others = next != nil
+		if next == nil || a.priority() > next.priority() || a.priority() == next.priority() && a.attempts.next.Before(next.attempts.next) {
+			next = a
 		}
 	}
 	return next, others
@@ -212,7 +217,7 @@ func (m *Marathon) nextClaimant(s *framework.Session) (next *app, others bool) {
 func (m *Marathon) preemptFor(s *framework.Session, a *app) {
 	var claimed []location
 	for _, c := range m.preemption.claims.All() {
-		if c.app == a.id() && !c.used {
+		if c.app == a && !c.used {
 			claimed = append(claimed, c.location)
 		}
 	}
@@ -229,11 +234,11 @@ func (m *Marathon) preemptFor(s *framework.Session, a *app) {
 		if len(on.victims) == 0 {
 			continue // Instances that are already stopping make enough room.
 		}
-		c := &roomClaim{location: on.agent.location, app: a.id()}
+		c := &roomClaim{location: on.agent.location, app: a}
 		m.preemption.claims.Set(on.agent.id.GetValue(), c)
 		for _, victim := range on.victims {
 			c.victims = append(c.victims, victim.taskID)
-			m.preempt(s, victim.instance, a)
+			m.preempt(s, victim.instance, m.apps.Get(a.id()))
 		}
 	}
 }

@@ -61,7 +61,7 @@ type eviction struct {
 	victims  []candidate
 	shortage amounts // what the instance lacks after the victims have stopped
 	ports    []int32 // the ports that the app needs and that stopping instances release
-	blocked  bool    // An instance that can't be stopped holds such a port.
+	blocked  bool    // The app can't use the agent, whichever instances stop.
 	stopping bool    // Instances are already stopping there.
 	offered  bool    // The agent was offered recently, so it is certainly active.
 	highest  int32   // priority among the victims
@@ -86,7 +86,10 @@ func (m *Marathon) chooseVictims(s *framework.Session, a *app, claimed []locatio
 	slices.SortStableFunc(possible, func(a, b *eviction) int {
 		return cmp.Or(cmp.Compare(a.highest, b.highest), cmp.Compare(len(a.victims), len(b.victims)), countTrue(b.offered)-countTrue(a.offered))
 	})
-	constraints, others := constraintsOf(definition), append(a.locations(definition), claimed...)
+	constraints, others := constraintsOf(definition), claimed
+	if !a.forRun {
+		others = append(others, m.apps.Get(a.id()).locations(definition)...)
+	}
 	for _, e := range possible {
 		at := e.agent.location
 		offer := cmp.Or(m.preemption.spare.Get(e.agent.id.GetValue()).offer, &mesos.Offer{AgentId: e.agent.id})
@@ -128,7 +131,8 @@ func (m *Marathon) findCandidates(claimant *app, fixed []int32) (all []*eviction
 				e = &eviction{agent: i.agent, shortage: need, highest: -maxPriority - 1}
 				byAgent[i.agent.id.GetValue()], all = e, append(all, e)
 			}
-			e.blocked = e.blocked || frees[gpuAmount] > 0 && !m.canUseGPUAgents(definition)
+			// The agent of a leaving instance is usually deactivated.
+			e.blocked = e.blocked || i.record.GetLeaving() != nil || frees[gpuAmount] > 0 && !m.canUseGPUAgents(definition)
 			e.add(candidate{i, a.priority(), frees}, movable, claimant.priority(), fixed)
 		}
 	}
