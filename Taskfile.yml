@@ -98,6 +98,7 @@ tasks:
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=10 --frameworks=5 --hours=0.25 --pause=3secs --twice {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=3 --quorum --hours=0.25 --pause=3secs {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=0 --chronos --hours=0.25 --calm=20mins {{.CLI_ARGS}}
+      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=4 --frameworks=0 --marathon --network --hours=0.1 --calm=20mins {{.CLI_ARGS}}
 
   release-check:
     desc: Run the checks that take too long for CI, before a release (root)

@@ -217,6 +217,13 @@ func (a *Agent) assignAddress(as *assignment) *outcome {
 	if joined == nil || n.router.IsZero() || !n.provided || n.report.GetCni() {
 		return nil
 	}
+	if len(joined.Groups) == 0 { // The framework means a CNI network, which other hosts may have.
+		if n.block == "" {
+			return nil
+		}
+		return &outcome{mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED,
+			"The task can't join the network " + routing.Name + ", because its NetworkInfo has no groups"}
+	}
 	// The framework's knowledge of the network is outdated, like an offer can be. The task has not failed.
 	refusal := func(format string, args ...any) *outcome {
 		return &outcome{droppedState(as.framework), mesos.TaskStatus_REASON_INVALID_OFFERS,
@@ -227,8 +234,6 @@ func (a *Agent) assignAddress(as *assignment) *outcome {
 		return refusal("the agent can't run a router: %s", n.report.Unavailable)
 	case n.block == "":
 		return refusal("the agent has no block of addresses")
-	case len(joined.Groups) == 0:
-		return refusal("its NetworkInfo has no groups")
 	}
 	address := n.freeAddress()
 	if address == "" {

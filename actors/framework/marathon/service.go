@@ -104,7 +104,8 @@ func (a *app) serviceDefinition() *pb.App {
 func (m *Marathon) publishService(a *app) {
 	link, definition := &m.services.link, a.serviceDefinition()
 	if definition != nil && a.record.GetServiceNumber() == 0 {
-		if link.Join(); link.Enabled() && link.Refusal() == "" {
+		link.Publish(&routing.Change{}) // The master refuses a second Marathon before it launches anything.
+		if link.Enabled() && link.Refusal() == "" {
 			m.assignNumber(a)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
 // role is a possible app with its special properties.
@@ -102,17 +103,28 @@ func (c *Client) define(r role) *pb.AppChange {
 	}
 	a := &pb.App{
 		Id: &r.id, Cmd: new(c.command(r.poor)), Instances: instances, Cpus: new(0.5), Mem: new(64.0), UpgradeStrategy: strategy,
-		MaxLaunchDelaySeconds: new(60.0),
+		MaxLaunchDelaySeconds: new(60.0), Networks: c.networks(),
 	}
 	if r.define != nil {
 		r.define(a)
 	}
+	if c.Network && len(a.PortDefinitions) > 0 {
+		a.Container = &pb.Container{PortMappings: []*pb.PortMapping{{Name: a.PortDefinitions[0].Name, ContainerPort: new(int32(80)), HostPort: new(int32(0))}}}
+		a.PortDefinitions = nil
+	}
 	return &pb.AppChange{App: a, Whole: true}
+}
+
+func (c *Client) networks() []*pb.Network {
+	if !c.Network {
+		return nil
+	}
+	return []*pb.Network{{Mode: new("container"), Name: new(routing.Name)}}
 }
 
 func (c *Client) definePod(r role, instances *int32, strategy *pb.UpgradeStrategy) *pb.AppChange {
 	pod := &pb.Pod{
-		Id: &r.id, Scaling: &pb.Scaling{Instances: instances},
+		Id: &r.id, Scaling: &pb.Scaling{Instances: instances}, Networks: c.networks(),
 		Scheduling: &pb.Scheduling{Upgrade: strategy, Backoff: &pb.Backoff{MaxLaunchDelay: new(60.0)}},
 	}
 	for _, name := range []string{"front", "back"} {

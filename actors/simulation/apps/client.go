@@ -24,6 +24,8 @@ type Client struct {
 	Dice *actors.Dice
 	// TeamDice determine the requests about releases, canaries and moves.
 	TeamDice *actors.Dice
+	// Network puts the apps on the network "troupe".
+	Network bool
 
 	possible    []wishes          // the possible expected states; several while a request is unanswered
 	past        map[string][]past // by app: earlier versions

@@ -35,6 +35,7 @@ type agentHost struct {
 	*simulation.Node
 	machine  *machine.Machine
 	hostname string
+	router   *routerHost // nil without Options.Network
 	// saidDown means that an operator has reported the machine as down to the master. It may still be running, but
 	// unreachable.
 	saidDown bool
@@ -50,6 +51,9 @@ func (c *Cluster) addAgent(i int) *agentHost {
 	executor.Register(func(kind actors.Kind, spec actors.Spec) { kinds[kind] = spec })
 	kinds[agentKind] = actors.SpecOf(actors.EndProcess, agent.New)
 	kinds[keeperKind] = keeperSpec(func() *simulation.Node { return h.Node }, "")
+	if c.Options.Network {
+		c.addRouter(h, kinds)
+	}
 	h.Node = c.World.AddNode(address(10, i, agentPort), kinds)
 	c.keep(h.Node)
 	h.Boot(func(n *simulation.Node) {
@@ -58,7 +62,13 @@ func (c *Cluster) addAgent(i int) *agentHost {
 		config.ContainersPid = n.Spawn("containers", machine.Containers, nil).Text()
 		config.ChecksPid = n.Spawn("checks", machine.Checks, nil).Text()
 		config.NodePid = n.Spawn("keeper", keeperKind, nil).Text()
+		if h.router != nil {
+			config.RouterPid = n.PID("router").Text()
+		}
 		self := n.Spawn(agentName, agentKind, config)
+		if h.router != nil {
+			spawnRouter(n)
+		}
 		n.Spawn("detector", coordination.DetectorKind, c.detectorConfig(self))
 	})
 	return h

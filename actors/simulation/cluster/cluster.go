@@ -43,11 +43,16 @@ func New(options Options) (*Cluster, error) {
 	options.Recorders = slices.Clone(options.Recorders)
 	if options.Marathon {
 		c.apps = apps.NewClient()
+		c.apps.Network = options.Network
 		options.Recorders = append(options.Recorders, c.apps)
 	}
 	if options.Chronos {
 		c.jobs = jobs.NewClient()
 		options.Recorders = append(options.Recorders, c.jobs)
+	}
+	network := &networkChecker{cluster: c}
+	if options.Network {
+		options.Recorders = append(options.Recorders, network)
 	}
 	if options.Quorum {
 		options.Recorders = append(options.Recorders, logRules{c})
@@ -70,6 +75,9 @@ func New(options Options) (*Cluster, error) {
 	}
 	if c.apps != nil {
 		c.addMarathon()
+	}
+	if options.Network {
+		network.watch()
 	}
 	if c.jobs != nil {
 		c.addChronos()

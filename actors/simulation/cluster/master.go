@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/actors/simulation/coordination"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/routing"
 	pb "github.com/troupe-project/troupe/messages/simulation"
 )
 
@@ -73,6 +74,9 @@ func (c *Cluster) contenderConfig(n *simulation.Node) *pb.ContenderConfig {
 	if c.Options.MasterConfig != nil {
 		settings := proto.CloneOf(c.Options.MasterConfig)
 		settings.Info, config.Master = config.Master.Info, settings
+	}
+	if c.Options.Network && config.Master.NetworkRange == "" {
+		config.Master.NetworkRange = routing.Auto
 	}
 	return config
 }

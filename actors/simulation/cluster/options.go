@@ -24,6 +24,8 @@ type Options struct {
 	Marathon bool
 	// Chronos adds Chronos, with clients that request jobs. It is not included in Frameworks.
 	Chronos bool
+	// Network adds a router to each agent, and puts Marathon's apps on the network "troupe".
+	Network bool
 	// Storm is the duration of the phase with faults. Calm is the time to converge afterwards.
 	Storm, Calm time.Duration
 	// Faults contains the kinds of faults during the storm. It can be empty.

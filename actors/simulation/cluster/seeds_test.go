@@ -42,6 +42,7 @@ func TestFormerFailures(t *testing.T) {
 func parseSeed(t *testing.T, line string) cluster.Options {
 	t.Helper()
 	options := cluster.Options{Calm: cluster.DefaultCalm}
+	line, options.Network = strings.CutSuffix(line, " network")
 	line, options.Marathon = strings.CutSuffix(line, " marathon")
 	line, options.Quorum = strings.CutSuffix(line, " quorum")
 	line, options.Chronos = strings.CutSuffix(line, " chronos")

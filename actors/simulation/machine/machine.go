@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
 // The kinds of a machine's actors. Spawn each of them once in every life of the node, with any name and without a
@@ -147,4 +148,15 @@ func (m *Machine) Tasks(yield func(id string) bool) {
 			return
 		}
 	}
+}
+
+// Members returns the containers on the network "troupe" that have not exited, by container ID.
+func (m *Machine) Members() map[string]*routing.Member {
+	members := map[string]*routing.Member{}
+	for key, ct := range m.containers { // any order: the result is a map
+		if member := routing.MemberOf(ct.order.GetContainer(), m.AgentID(), key); member != nil && !ct.exited {
+			members[key] = member
+		}
+	}
+	return members
 }

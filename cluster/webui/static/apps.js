@@ -168,10 +168,12 @@ export function oneApp(id) {
   /** @type {import('./rollout.js').Run[]} */
   let runs = [];
   let [failed, errors] = ['', '']; // the last failed instance
+  /** @type {{address: string, names: string[], groups: string[]}|undefined} */
+  let names; // on the network troupe
   return {
     title: id,
     async read() {
-      const [{app}, queue, info, history] = await Promise.all([read(`${appPath(id)}?embed=scaling&embed=rollout&embed=domains`), readQueue(), framework ? null : read('/v2/info'), read(`${appPath(id)}/versions?embed=definitions`)]);
+      const [{app: {names: found, ...app}}, queue, info, history] = await Promise.all([read(`${appPath(id)}?embed=scaling&embed=rollout&embed=domains&embed=names`), readQueue(), framework ? null : read('/v2/info'), read(`${appPath(id)}/versions?embed=definitions`)]);
       marathon.apps.set(id, app);
       notes = app.scaling ?? [];
       queued = queue.find((item) => idOf(item) === id);
@@ -179,6 +181,7 @@ export function oneApp(id) {
       versions = history;
       rollout = app.rollout ?? {};
       ({runs} = await read(`/v2/runs?${new URLSearchParams({appId: id})}`).catch(() => ({runs: []}))); // Earlier versions of Marathon have none.
+      names = found;
       const last = app.lastTaskFailure;
       if (hasFailed(app) && last.taskId !== failed && servicesOf('marathon').length > 0) { // Only the master's pages can read files.
         errors = await lastErrors(framework, last).catch(() => '');
@@ -203,6 +206,7 @@ export function oneApp(id) {
         facts([
           ['Domains', domainList(app.domains)],
           ['Command', app.cmd && h('code', null, app.cmd)], ['Image', app.container?.docker?.image], ['Resources per instance', amountsText({...amounts(), ...Object.fromEntries(measured.map(({name}) => [name, app[name] ?? 0]))})],
+          ['Names', names && `${names.names.join(', ')}${names.address && ` (${names.address})`}`], ['Network groups', names?.groups.join(', ')],
           ['Service port', servicePorts(app) && `${servicePorts(app)} on the load balancer`],
           ['Release', app.release && h('code', null, app.release.cmd ?? app.release.args?.join(' ') ?? 'its own command')],
           ['Labels', labelsOf(app)],

@@ -162,6 +162,9 @@ func (f *simulateFlags) command(o cluster.Options) string {
 	if o.Marathon {
 		line += " --marathon"
 	}
+	if o.Network {
+		line += " --network"
+	}
 	if o.Chronos {
 		line += " --chronos"
 	}

@@ -31,6 +31,7 @@ type simulateFlags struct {
 	faults, trace               *string
 	twice, encode               *bool
 	quorum, marathon, chronos   *bool
+	network                     *bool
 }
 
 func NewCommand() *cobra.Command {
@@ -53,6 +54,7 @@ status 1, the reason, and a recording of the run (see "troupe trace").`,
 		quorum:     set.Bool("quorum", false, "use masters with a built-in quorum (--masters) instead of a service such as ZooKeeper"),
 		marathon:   set.Bool("marathon", false, "include Marathon, and clients that change apps"),
 		chronos:    set.Bool("chronos", false, "include Chronos, and clients that change jobs"),
+		network:    set.Bool("network", false, "put the apps of --marathon on the network troupe, and check the routers"),
 		hours:      set.Float64("hours", 0.5, "duration of fault injection, in hours of virtual time"),
 		calm:       set.Duration("calm", cluster.DefaultCalm, "time after the last fault within which the cluster must recover"),
 		pause:      set.Duration("pause", cluster.DefaultPause, "average time between faults"),
@@ -79,7 +81,7 @@ func (f *simulateFlags) options() (cluster.Options, error) {
 	options := cluster.Options{
 		Masters: int(*f.masters), Agents: int(*f.agents), Frameworks: int(*f.frameworks),
 		Storm: time.Duration(*f.hours * float64(time.Hour)), Calm: *f.calm, Pause: *f.pause, Encode: *f.encode,
-		Quorum: *f.quorum, Marathon: *f.marathon, Chronos: *f.chronos,
+		Quorum: *f.quorum, Marathon: *f.marathon, Chronos: *f.chronos, Network: *f.network,
 	}
 	if hours := *f.hours; math.IsNaN(hours) || math.Abs(hours) > math.MaxInt64/float64(time.Hour) {
 		return options, fmt.Errorf("flag --hours=%g: value is too large", hours)
@@ -92,6 +94,8 @@ func (f *simulateFlags) options() (cluster.Options, error) {
 		options.Faults = options.Faults.Possible(options)
 	}
 	switch {
+	case options.Network && !options.Marathon:
+		return options, errors.New("flag --network requires --marathon")
 	case *f.seeds == 0:
 		return options, errors.New("flag --seeds=0: must be greater than zero")
 	case *f.seed+uint64(*f.seeds)-1 < *f.seed:

@@ -1,8 +1,8 @@
 // Package membership connects a scheduler with the network "troupe": it asks the master which agents accept tasks on
 // the network, and publishes the scheduler's services.
 //
-// The scheduler calls Join when it has a task for the network, passes its messages to Receive, calls Subscribed after
-// each subscription, and ends each turn with Send.
+// The scheduler passes its messages to Receive, calls Subscribed after each subscription, and ends each turn with Send.
+// Requests start with the first call of Accepts or Publish.
 package membership
 
 import (
@@ -46,9 +46,6 @@ type Link struct {
 	// haste is the number of further requests that follow after a short pause.
 	haste int
 }
-
-// Join starts the requests.
-func (l *Link) Join() { l.joined = true }
 
 // Enabled reports whether the master has answered that the cluster provides the network.
 func (l *Link) Enabled() bool { return l.answered && !l.disabled }
