@@ -274,9 +274,7 @@ func (a *Agent) containersRecovered(ctx actors.Context, msg *local.ContainersRec
 	a.recovery.reconnecting = true
 	for e := range a.executors() {
 		found := e.found(msg.GetContainers())
-		if len(found) > 0 {
-			a.addMember(ctx, e)
-		}
+		a.addMember(ctx, e) // also without a container, so that its end removes it from the router's saved table
 		switch {
 		case len(found) == 0 && e.wasWaiting():
 			e.ending = &outcome{droppedState(e.framework.info), mesos.TaskStatus_REASON_AGENT_RESTARTED,

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -79,7 +80,7 @@ func (c *connectionCheck) network(network *routing.Network) bool {
 		c.e.Summary = "It can't be checked."
 		return c.fail("no_services", "See `troupe trouble`.", "Marathon has not sent its apps to the leading master; routers use the ones that they know")
 	case c.table.Services[c.From] == nil:
-		return c.fail("not_on_network", "Run `"+command("app", "update", c.From, "--network="+routing.Name)+"`.", "%s is not an app on the network %s", c.From, routing.Name)
+		return c.fail("not_on_network", "Run `"+command("app", "update", c.From)+" --network="+routing.Name+"`.", "%s is not an app on the network %s", c.From, routing.Name)
 	}
 	return true
 }
@@ -92,7 +93,7 @@ func (c *connectionCheck) name(who rights.Set) bool {
 	for _, other := range c.table.Named(c.Name) {
 		if who.Level(other.Id) >= rights.Viewer {
 			shared := strings.Join(append(slices.Clip(groups), other.Groups[0]), ",")
-			return c.fail("other_group", "To let it join that group, run `"+command("app", "update", c.From, "--network_groups="+shared)+"`.",
+			return c.fail("other_group", "To let it join that group, run `"+command("app", "update", c.From)+" "+text.ShellLine("--network_groups="+shared)+"`.",
 				"%s is %s in the group %s, but %s reaches only %s", c.Name, other.Id, strings.Join(other.Groups, ", "), c.From, strings.Join(routing.Visible(groups), ", "))
 		}
 	}

@@ -64,7 +64,7 @@ func NetworkTroubles(network *routing.Network) (found []*trouble.Trouble) {
 	}
 	if hosts := slices.DeleteFunc(slices.Clone(network.Agents), func(a *routing.AgentState) bool { return a.Host == nil }); len(slow) > 0 && len(hosts) > 1 {
 		add("tunnel_slow", trouble.Severity_NOTICE, slow, "sudo modprobe wireguard"+trouble.OnThatHost,
-			"the kernel of %s has no WireGuard, so traffic to other hosts uses the slower wireguard-go", listOf(slow))
+			"the kernel of %s has no WireGuard, so traffic to other hosts uses the slower wireguard-go; load the module, and restart the agent", listOf(slow))
 	}
 	return found
 }

@@ -38,7 +38,7 @@ func (s Service) CheckNetwork(ctx context.Context) error {
 // certain.
 func (s Service) RequireNetwork(ctx context.Context) error {
 	if err := s.CheckNetwork(ctx); errors.Is(err, ErrNoNetwork) {
-		return Refused(err)
+		return err
 	}
 	return nil
 }
