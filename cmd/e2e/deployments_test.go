@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -41,7 +42,7 @@ func TestReleasesAndCanaries(t *testing.T) {
 
 	define("0", fail, serve)
 	expect(6, "The app was not created.", "apply", file)
-	expect(3, "it was not created, because the release of /shop/web failed", "why", "/shop/web")
+	expect(0, "it was not created, because the release of /shop/web failed: Command exited with status 1\n  > no such table", "why", "/shop/web")
 	define("1", "true", serve)
 	expect(0, "app /shop/web: running", "apply", file)
 	first := settled(t, marathon, "/shop/web", 2).taskIDs()
@@ -81,18 +82,23 @@ func TestReleasesAndCanaries(t *testing.T) {
 	expect(5, "has no canaries to promote", "app", "promote", "/shop/web")
 
 	expect(0, "canaries ready", "apply", file)
-	expect(0, "running, 2 of 2", "app", "promote", "/shop/web")
+	expect(5, "troupe app promote /shop/web", "app", "scale", "/shop/web", "3")
+	expect(0, "canaries ready", "app", "scale", "--force", "/shop/web", "3")
+	expect(0, "running, 3 of 3", "app", "promote", "/shop/web")
 	expect(0, "4\n", "execute", "--app=/shop/web", "--command=echo $BUILD")
 	expect(0, "nothing to change", "plan", file)
+	task := strings.TrimSpace(expect(0, "shop_web.run-", "execute", "--app=/shop/web", "--detach", "--", "sleep", "1000"))
+	expect(0, "one-off command: "+task, "app", "show", "/shop/web")
 
 	// An empty release is part of the definition.
 	write(t, file, `{id: /shop/migrate, cmd: "true", instances: 0, cpus: 0.1, mem: 32, release: {}}`)
 	expect(0, "", "apply", file)
 	folder := filepath.Join(t.TempDir(), "exported")
-	expect(0, "", "export", folder)
+	expect(0, "", "export", "--dir="+folder)
 	expect(0, "nothing to change", "plan", folder)
-	if exported, err := os.ReadFile(filepath.Join(folder, "shop", "migrate.yaml")); !strings.Contains(string(exported), "release: {}") || strings.Contains(string(exported), "backoff") {
-		t.Errorf("exported %s (%v), want an empty release and no defaults", exported, err)
+	if exported, err := os.ReadFile(filepath.Join(folder, "apps", "shop", "migrate.yaml")); !strings.Contains(string(exported), "release: {}") ||
+		!strings.Contains(string(exported), "instances: 0") || strings.Contains(string(exported), "backoff") {
+		t.Errorf("exported %s (%v), want an empty release, 0 instances, and no defaults", exported, err)
 	}
 }
 
@@ -133,7 +139,9 @@ func TestCanariesInWebUI(t *testing.T) {
 // An app with one instance answers all requests while its agent is drained. Later, instances return to that agent.
 func TestDrainWithMovesAndRebalance(t *testing.T) {
 	t.Parallel()
-	hosttest.Need(t, "python3")
+	if _, err := exec.LookPath("python3"); err != nil {
+		hosttest.Need(t, "python3")
+	}
 	master, _ := cluster(t, 0)
 	startIn(t, master, ownPorts(t), "--attributes=name:a")
 	master.awaitAgents(1)

@@ -96,7 +96,7 @@ func (m *Marathon) aborts() []*pb.Abort {
 	var all []*pb.Abort
 	seen := map[string]bool{}
 	for _, record := range m.histories("/") {
-		if abort := record.Abort; abort != nil && !seen[abort.GetDeploymentId()] && m.rights().Level(record.GetId()) >= rights.Viewer {
+		if abort := record.Abort; abort != nil && !seen[abort.GetDeploymentId()] && m.levelFor(record.GetId()) >= rights.Viewer {
 			all, seen[abort.GetDeploymentId()] = append(all, abort), true
 		}
 	}

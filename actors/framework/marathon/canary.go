@@ -24,6 +24,8 @@ func validateCanary(p *problems, a *pb.App) {
 		p.add("/scheduling/upgrade/canary", "pods can't have canaries")
 	case isPinned(a):
 		p.add(at, "an app with a persistent or exclusive volume can't have canaries, because they couldn't use its data")
+	case a.GetEveryAgent():
+		p.add(at, "an app with everyAgent can't have canaries, because each agent has exactly one instance")
 	case a.Labels[single] == "true":
 		p.add(at, "an app with the label %s can't have additional instances", single)
 	}
@@ -220,7 +222,7 @@ func (m *Marathon) promoteDeployment(s *framework.Session, msg *pb.PromoteDeploy
 		s.Reply(refuse(notFound, "DeploymentPlan %s does not exist", msg.Id))
 		return
 	}
-	switch refused := m.require(rights.Deployer, affected(d.record)...); {
+	switch refused := m.requireFor(rights.Deployer, affected(d.record)...); {
 	case refused != nil:
 		s.Reply(refused)
 	case !d.isInCanaryStep():

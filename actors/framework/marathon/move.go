@@ -56,7 +56,7 @@ func (m *Marathon) moveInstances(s *framework.Session, msg *pb.MoveInstances) {
 	}
 	for _, id := range msg.TaskIds {
 		if i := m.instances[id]; i != nil && refused == nil && !slices.Contains(chosen, i) {
-			chosen, refused = append(chosen, i), m.require(rights.Deployer, i.app.id())
+			chosen, refused = append(chosen, i), m.requireFor(rights.Deployer, i.app.id())
 		}
 	}
 	if refused != nil {
@@ -107,7 +107,7 @@ func (m *Marathon) findMoves(s *framework.Session, msg *pb.FindMoves) {
 		}
 	}
 	for _, a := range m.apps {
-		if (a.record.Rebalancing != nil || a.rebalancer.moved > 0) && m.rights().Level(a.id()) >= rights.Viewer {
+		if (a.record.Rebalancing != nil || a.rebalancer.moved > 0) && m.levelFor(a.id()) >= rights.Viewer {
 			found.Moved[a.id()] = a.rebalancer.moved
 			if a.record.Rebalancing != nil {
 				found.Rebalancing = append(found.Rebalancing, a.id())
@@ -122,7 +122,7 @@ func (m *Marathon) findMoves(s *framework.Session, msg *pb.FindMoves) {
 			}
 		}
 	}
-	found.Moves = slices.DeleteFunc(found.Moves, func(move *pb.Move) bool { return m.rights().Level(move.AppId) < rights.Viewer })
+	found.Moves = slices.DeleteFunc(found.Moves, func(move *pb.Move) bool { return m.levelFor(move.AppId) < rights.Viewer })
 	s.Reply(found)
 }
 

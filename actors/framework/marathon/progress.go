@@ -20,14 +20,14 @@ func (m *Marathon) rollout(a *app) *pb.Rollout {
 		return rollout
 	}
 	for _, id := range sortedKeys(d.releases) {
-		if r := d.releases[id]; !r.hasResult() && m.rights().Level(id) >= rights.Viewer {
+		if r := d.releases[id]; !r.hasResult() && m.levelFor(id) >= rights.Viewer {
 			rollout.Releases = append(rollout.Releases, m.shownRun(r))
 		}
 	}
 	if d.isInCanaryStep() {
 		statuses, _ := m.canaryStatuses(d)
 		for _, status := range statuses {
-			if m.rights().Level(status.AppId) >= rights.Viewer {
+			if m.levelFor(status.AppId) >= rights.Viewer {
 				rollout.Canaries = append(rollout.Canaries, status)
 			}
 		}
@@ -57,7 +57,7 @@ func (m *Marathon) addPlannedGates(planned []*pb.PlannedChange, changes []change
 // noSuchApp is like noSuch, but explains why a new app has disappeared.
 func (m *Marathon) noSuchApp(id string, pod bool) *pb.Refused {
 	refused, record := noSuch(id, pod), m.past.Get(id)
-	if abort := record.GetAbort(); abort != nil && m.rights().Level(id) >= rights.Viewer {
+	if abort := record.GetAbort(); abort != nil && m.levelFor(id) >= rights.Viewer {
 		refused.Message += "; it was not created, because " + abort.GetReason()
 	}
 	return refused

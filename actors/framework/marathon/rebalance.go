@@ -38,9 +38,7 @@ func (m *Marathon) rebalance(s *framework.Session, msg *pb.Rebalance) {
 	if a := m.apps.Get(id); a.definition() != nil {
 		apps = []*app{a}
 	}
-	if id == "/" { // All apps of the sender.
-		apps = slices.DeleteFunc(apps, func(a *app) bool { return m.rights().Level(a.id()) < rights.Deployer })
-	}
+	apps = slices.DeleteFunc(apps, func(a *app) bool { return m.levelFor(a.id()) < rights.Deployer })
 	refused := m.checkUpgraded(version.Moves)
 	switch {
 	case id != "/" && m.require(rights.Deployer, id) != nil:

@@ -55,16 +55,29 @@ func (m *Marathon) prerequisites(changes []change, g *graph) map[string]string {
 			deleted[c.id] = true
 		}
 	}
+	candidates := map[string][]*pb.App{} // by app or group, on which thousands of apps may depend
+	candidatesIn := func(dependency string) []*pb.App {
+		list, known := candidates[dependency]
+		if known {
+			return list
+		}
+		members := append([]string{dependency}, g.members(dependency)...)
+		for a := range m.apps.Below(dependency) {
+			members = append(members, a.id())
+		}
+		for _, member := range members {
+			if definition := cmp.Or(g.apps[member], m.apps.Get(member).definition()); runsItself(definition) && !deleted[member] {
+				list = append(list, definition)
+			}
+		}
+		candidates[dependency] = list
+		return list
+	}
 	var visit func(id string, c change)
 	visit = func(id string, c change) {
 		for _, dependency := range g.direct(id) {
-			members := append([]string{dependency}, g.members(dependency)...)
-			for a := range m.apps.Below(dependency) {
-				members = append(members, a.id())
-			}
-			for _, member := range members {
-				definition := cmp.Or(g.apps[member], m.apps.Get(member).definition())
-				if runsItself(definition) && !deleted[member] && found[member] == "" && m.isNewVersion(c) {
+			for _, definition := range candidatesIn(dependency) {
+				if member := definition.GetId(); found[member] == "" && m.isNewVersion(c) {
 					found[member], g.apps[member] = c.id, definition
 					visit(member, c)
 				}
@@ -89,7 +102,7 @@ func (m *Marathon) authorizePrerequisites(changes []change, groups map[string]*p
 	if m.rights().Level("/") >= rights.Deployer {
 		return nil
 	}
-	return m.require(rights.Deployer, sortedKeys(m.prerequisites(changes, graphOf(changes, groups)))...)
+	return m.requireFor(rights.Deployer, sortedKeys(m.prerequisites(changes, graphOf(changes, groups)))...)
 }
 
 // startRelease starts the release of an app for the current step.

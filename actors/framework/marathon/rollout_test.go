@@ -2,10 +2,13 @@ package marathon_test
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
+	"os"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/datadriven"
 
@@ -105,4 +108,27 @@ func (w *world) showRollout(msg actors.Message) bool {
 		return false
 	}
 	return true
+}
+
+// testdata/former/rollouts.json is the state that the first version with runs, canaries and moves stored: a running
+// release, a ready canary that is promoted after a minute, and a leaving instance.
+func TestStoredRollouts(t *testing.T) {
+	w := &world{t: t}
+	content, err := os.ReadFile("testdata/former/rollouts.json")
+	if err == nil {
+		err = json.Unmarshal(content, &w.kept)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.start(true)
+	w.receive(client, &pb.FindRuns{})
+	w.receive(client, &pb.FindMoves{})
+	w.see(w.rt.Advance(time.Minute))
+	w.receive(client, &pb.FindDeployments{})
+	for _, want := range []string{"/web 'migrate' running (active)", "/worker h1 moving", "ReleaseApplication /web", "RestartApplication /api"} {
+		if !strings.Contains(w.out.String(), want) {
+			t.Errorf("got:\n%s\nwant %q", &w.out, want)
+		}
+	}
 }

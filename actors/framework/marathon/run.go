@@ -46,6 +46,9 @@ type run struct {
 	request *extra // set while it waits for an offer
 	lease   actors.Timer
 	removal actors.Timer // set while a task that the master doesn't know may still be running
+	// adopted: the framework has subscribed again since the launch. A new master may reject a repeated call whose task it
+	// doesn't know yet.
+	adopted bool
 }
 
 func (r *run) id() string      { return r.record.Run.Id }
@@ -182,7 +185,7 @@ func (m *Marathon) followRun(s *framework.Session, status *mesos.TaskStatus) (ha
 		m.noteUsedVolumes(r)
 	}
 	switch state := status.GetState(); {
-	case status.GetReason() == mesos.TaskStatus_REASON_INVALID_OFFERS && of.State == runStarting: // No agent has received it.
+	case status.GetReason() == mesos.TaskStatus_REASON_INVALID_OFFERS && of.State == runStarting && !r.adopted: // No agent has received it.
 		of.TaskId, of.AgentId, of.Host, of.Active = "", "", "", false
 		m.setRunState(s, r, runWaiting, "")
 		m.queueRun(s, r)
@@ -382,6 +385,7 @@ func (m *Marathon) sortedRuns() []*run {
 func (m *Marathon) adoptRuns(s *framework.Session) {
 	for r := range m.runs.Values() {
 		if of := r.record.Run; of.Active {
+			r.adopted = true
 			s.Adopt(of.TaskId, &mesos.AgentID{Value: new(of.AgentId)})
 		}
 	}

@@ -28,7 +28,7 @@ func (m *Marathon) startRun(s *framework.Session, msg *pb.StartRun) {
 // oneOffDefinition returns the definition for a one-off command, or the reason why it can't run.
 func (m *Marathon) oneOffDefinition(msg *pb.StartRun) (*pb.App, *pb.Refused) {
 	id := appid.Absolute(msg.AppId)
-	if refused := m.require(rights.Deployer, id); refused != nil {
+	if refused := m.requireFor(rights.Deployer, id); refused != nil {
 		return nil, refused
 	}
 	a := m.apps.Get(id)
@@ -84,14 +84,27 @@ func (m *Marathon) checkUpgraded(feature version.Feature) *pb.Refused {
 	return nil
 }
 
+// levelFor returns the level of the request's sender in the group of an app.
+func (m *Marathon) levelFor(app string) rights.Level { return m.rights().Level(appid.Parent(app)) }
+
+// requireFor returns a refusal unless the sender has the level in the groups of all these apps.
+func (m *Marathon) requireFor(level rights.Level, apps ...string) *pb.Refused {
+	for _, app := range apps {
+		if refused := m.require(level, appid.Parent(app)); refused != nil {
+			return refused
+		}
+	}
+	return nil
+}
+
 // requestedRun returns a run if it exists and the sender has the level for its app. Otherwise it responds with an error.
 func (m *Marathon) requestedRun(s *framework.Session, id string, level rights.Level) *run {
 	r := m.runs.Get(id)
-	if r == nil || m.rights().Level(r.record.Run.AppId) < rights.Viewer {
+	if r == nil || m.levelFor(r.record.Run.AppId) < rights.Viewer {
 		s.Reply(refuse(notFound, "Run '%s' does not exist", id))
 		return nil
 	}
-	if refused := m.require(level, r.record.Run.AppId); refused != nil {
+	if refused := m.requireFor(level, r.record.Run.AppId); refused != nil {
 		s.Reply(refused)
 		return nil
 	}
@@ -107,7 +120,7 @@ func (m *Marathon) findRuns(s *framework.Session, msg *pb.FindRuns) {
 	}
 	found := &pb.RunsFound{}
 	for _, r := range m.sortedRuns() {
-		if id := r.record.Run.AppId; (msg.AppId == "" || id == appid.Absolute(msg.AppId)) && m.rights().Level(id) >= rights.Viewer {
+		if id := r.record.Run.AppId; (msg.AppId == "" || id == appid.Absolute(msg.AppId)) && m.levelFor(id) >= rights.Viewer {
 			found.Runs = append(found.Runs, m.shownRun(r))
 		}
 	}

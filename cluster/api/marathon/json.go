@@ -33,12 +33,15 @@ func objectOf(m proto.Message, always ...string) object {
 // definitionJSON returns an app's definition, from which clients can create the same app again. An empty list of ports
 // is included, because a missing list means one port.
 func definitionJSON(app *pb.App) object {
-	always := []string{"labels", "release"} // An empty release differs from none.
+	always := []string{"labels"}
 	if onHost(app) {
 		always = append(always, "portDefinitions")
 	}
 	shown := objectOf(app, always...)
 	shown["networks"] = objectsOf(app.Networks)
+	if app.Release != nil { // An empty one differs from none.
+		shown["release"] = objectOf(app.Release)
+	}
 	delete(shown, "rules")
 	return shown
 }

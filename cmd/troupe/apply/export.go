@@ -229,7 +229,8 @@ func (p planner) shorten(ctx context.Context, all []definition) error {
 		short[i] = maps.Clone(one.fields)
 		maps.DeleteFunc(short[i], func(name string, value any) bool {
 			_, isEssential := skeletons[i][name]
-			return !isEssential && reflect.DeepEqual(value, completed[i].After[name]) || isZero(value) && name != "release"
+			isRelease := one.fields["release"] != nil && (name == "release" || name == "instances") // An empty one requires 0 instances.
+			return !isEssential && reflect.DeepEqual(value, completed[i].After[name]) || isZero(value) && !isRelease
 		})
 	}
 	planned, _, err := p.marathon.Plan(ctx, short, true)

@@ -144,6 +144,7 @@ func newAppShowCommand() *cobra.Command {
 			if err != nil {
 				return cli.Listed{}, err
 			}
+			app.oneOffs = way.oneOffs(ctx, app.ID)
 			waits, err := way.waits(ctx)
 			if err == nil {
 				app.volumes, err = way.namedVolumes(ctx, app)
@@ -242,6 +243,7 @@ type shownApp struct {
 	appFields
 	text    json.RawMessage
 	volumes []Volume // its named volumes, if they were read
+	oneOffs []string // only for `troupe app show`
 }
 
 // UnmarshalJSON implements json.Unmarshaler.

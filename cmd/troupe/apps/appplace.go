@@ -176,6 +176,7 @@ type shownDeployment struct {
 	AffectedApps            []string
 	AffectedPods            []string
 	CurrentStep, TotalSteps int
+	CurrentActions          []struct{ Action string }
 }
 
 // lookAgain is the interval at which a command checks whether a deployment is complete.
@@ -226,7 +227,7 @@ func (p marathonAddress) await(ctx context.Context, begun begunDeployment) error
 	defer cli.ShowActivity(func() string { return *what.Load() })()
 	advice := "`troupe app list` shows its progress"
 	interrupted := func() error { return fmt.Errorf("the deployment continues; %s: %w", advice, context.Cause(ctx)) }
-	for {
+	for gated := false; ; {
 		var deployments []shownDeployment
 		err := p.call(ctx, "GET", "/v2/deployments", nil, &deployments)
 		if ctx.Err() != nil {
@@ -236,9 +237,13 @@ func (p marathonAddress) await(ctx context.Context, begun begunDeployment) error
 			return err
 		}
 		at := slices.IndexFunc(deployments, func(d shownDeployment) bool { return d.ID == begun.DeploymentID })
-		if at < 0 {
+		switch {
+		case at < 0 && gated:
+			return p.checkAborted(ctx, begun.DeploymentID)
+		case at < 0, p.gateOf(ctx, deployments[at]).Rollout.awaitsPromotion():
 			return nil
 		}
+		gated = gated || deployments[at].isAtGate()
 		advice = cancelAdvice(deployments[at])
 		waits, err := p.waits(ctx)
 		if err != nil && ctx.Err() == nil {
@@ -306,6 +311,9 @@ func (p marathonAddress) explainConflict(ctx context.Context, refused error) err
 		return refused
 	}
 	next := cancelAdvice(locked.deployments[0])
+	if app := p.gateOf(ctx, locked.deployments[0]); app.Rollout.awaitsPromotion() {
+		next = "its canaries are ready: run `troupe app promote " + cli.Printable(app.ID) + "` to continue it, " + next
+	}
 	locked.error = fmt.Errorf("%s. %s, or use --force to replace it with this change", text, strings.ToUpper(next[:1])+next[1:])
 	return cli.ForScripts(cli.Refused(locked))
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/tasks"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -89,12 +91,19 @@ func promotionAdvice(id string) string {
 	return fmt.Sprintf("Continue with `troupe app promote %s`, or abort with `troupe app cancel %[1]s`.", cli.Printable(id))
 }
 
+// aborts returns the known aborts, oldest first; nil if they can't be read. Other versions of Marathon return deployments
+// instead.
+func (p marathonAddress) aborts(ctx context.Context) (all []*abort) {
+	p.call(ctx, "GET", "/v2/deployments?aborted=true", nil, &all)
+	return slices.DeleteFunc(all, func(a *abort) bool { return a.DeploymentID == "" })
+}
+
 // aborted returns the failure of a rollout whose deployment was aborted; nil if it wasn't. The app may have been deleted
 // with the abort.
 func (r *rollout) aborted(ctx context.Context, deleted bool) *rolloutFailure {
 	all := []*abort{r.app.Rollout.Abort}
-	if deleted && r.call(ctx, "GET", "/v2/deployments?aborted=true", nil, &all) != nil {
-		return nil
+	if deleted {
+		all = r.aborts(ctx)
 	}
 	for _, a := range all {
 		if a != nil && a.DeploymentID == r.begun.DeploymentID {
@@ -136,7 +145,7 @@ func (c *Change) concludeAbort(ctx context.Context, first *rollout, failed *roll
 	return errors.Join(all...)
 }
 
-// printRollout prints the last abort of an app, and its canaries and leaving instances.
+// printRollout prints the last abort of an app, and its runs, canaries and leaving instances.
 func (a shownApp) printRollout(out io.Writer) {
 	if abort := a.Rollout.Abort; abort != nil {
 		fmt.Fprintf(out, "last deployment aborted at %s: %s\n", abort.Timestamp, cli.Printable(text.FirstLine(abort.Reason)))
@@ -145,6 +154,9 @@ func (a shownApp) printRollout(out io.Writer) {
 		if release.TaskID != "" {
 			fmt.Fprintf(out, "release: %s on %s\n", cli.Printable(release.TaskID), cli.Printable(release.Host))
 		}
+	}
+	for _, line := range a.oneOffs {
+		fmt.Fprintln(out, cli.Printable(line))
 	}
 	for _, task := range a.Tasks {
 		if task.Canary {
@@ -176,6 +188,62 @@ func (a shownApp) explainRollout(e *explain.Explanation) {
 			e.Because("leaving", "an instance is leaving "+task.Host, "It stops when its upgradeStrategy allows that, normally when its replacement is ready.").Task = task.ID
 		}
 	}
+}
+
+// explainNotCreated explains a new app that an abort has deleted. For other apps, it returns the error of the request.
+func (p marathonAddress) explainNotCreated(ctx context.Context, id string, missing error) (*explain.Explanation, error) {
+	if !cli.IsNotFound(missing) || !strings.Contains(missing.Error(), "not created") {
+		return nil, missing
+	}
+	for _, a := range slices.Backward(p.aborts(ctx)) {
+		if strings.HasSuffix(missing.Error(), a.Reason) {
+			e := &explain.Explanation{About: "app", ID: appid.Absolute(id), Name: appid.Absolute(id), Summary: "It doesn't exist."}
+			e.Because("failed", "it was not created, because "+text.FirstLine(a.Reason), "Fix its definition and apply it again.").Task = a.TaskID
+			return e, nil
+		}
+	}
+	return nil, missing
+}
+
+// oneOffs returns a line for each unfinished one-off command of an app. Other versions of Marathon have none.
+func (p marathonAddress) oneOffs(ctx context.Context, id string) (lines []string) {
+	var found struct {
+		Runs []struct{ ID, DeploymentID, State, Message, TaskID, Host, EndedAt string }
+	}
+	p.call(ctx, "GET", "/v2/runs?"+url.Values{"appId": {id}}.Encode(), nil, &found)
+	for _, run := range found.Runs {
+		switch {
+		case run.DeploymentID != "" || run.EndedAt != "":
+		case run.TaskID == "":
+			lines = append(lines, "one-off command: "+run.ID+" is waiting: "+run.Message)
+		default:
+			lines = append(lines, "one-off command: "+run.TaskID+" on "+run.Host)
+		}
+	}
+	return lines
+}
+
+// isAtGate reports whether the deployment waits for a release or canaries.
+func (d shownDeployment) isAtGate() bool {
+	return len(d.CurrentActions) > 0 && slices.Contains([]string{"ReleaseApplication", "CanaryApplication"}, d.CurrentActions[0].Action)
+}
+
+// gateOf returns an app of a deployment that waits at a gate, with the state of the gate; otherwise an empty app.
+func (p marathonAddress) gateOf(ctx context.Context, d shownDeployment) (app shownApp) {
+	if d.isAtGate() && len(d.AffectedApps) > 0 {
+		app, _ = p.rolloutOf(ctx, d.AffectedApps[0])
+	}
+	return app
+}
+
+// checkAborted returns an error if a deployment that has ended was aborted.
+func (p marathonAddress) checkAborted(ctx context.Context, deployment string) error {
+	for _, a := range p.aborts(ctx) {
+		if a.DeploymentID == deployment {
+			return cli.ForScripts(cli.NotRunning(errors.New("the deployment was aborted: " + cli.Printable(text.FirstLine(a.Reason)))))
+		}
+	}
+	return nil
 }
 
 func newAppPromoteCommand() *cobra.Command {

@@ -76,7 +76,7 @@ func (m Marathons) Explain(ctx context.Context, leader cli.Endpoint, id string) 
 func (p marathonAddress) explain(ctx context.Context, id string) (*explain.Explanation, error) {
 	app, err := p.appOrDomain(ctx, id)
 	if err != nil {
-		return nil, err
+		return p.explainNotCreated(ctx, id, err)
 	}
 	queue, err := p.queue(ctx)
 	if err != nil {
