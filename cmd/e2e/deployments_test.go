@@ -93,6 +93,8 @@ func TestReleasesAndCanaries(t *testing.T) {
 	// An empty release is part of the definition.
 	write(t, file, `{id: /shop/migrate, cmd: "true", instances: 0, cpus: 0.1, mem: 32, release: {}}`)
 	expect(0, "", "apply", file)
+	write(t, file, `{id: /shop/web, cmd: exec sleep 1000, cpus: 0.1, mem: 32, dependencies: [migrate], labels: {TROUPE_MIN_RUNNING_TIME: 0s}}`)
+	expect(0, "runs /shop/migrate first", "apply", file)
 	folder := filepath.Join(t.TempDir(), "exported")
 	expect(0, "", "export", "--dir="+folder)
 	expect(0, "nothing to change", "plan", folder)
@@ -168,8 +170,9 @@ func TestDrainWithMovesAndRebalance(t *testing.T) {
 	}
 	expect(0, "leaving: "+fixed[0], "app", "show", "fixed")
 	expect(0, "deactivated", "agents")
-	expect(0, "", "app", "delete", "fixed")
+	expect(0, "drained", "drain", a)
 	expect(0, "drained", "drain", "--move", a)
+	expect(0, "", "app", "delete", "fixed")
 
 	expect(0, "", "app", "scale", "web", "2")
 	expect(0, "", "reactivate", a)
@@ -178,6 +181,8 @@ func TestDrainWithMovesAndRebalance(t *testing.T) {
 		t.Errorf("both instances are on %s", tasks[0].SlaveID)
 	}
 	expect(0, "nothing to move", "app", "rebalance", "web")
+	expect(0, "drained", "drain", "--move", a)
+	settled(t, marathon, "/web", 2)
 }
 
 // requestUntilDone returns an error as soon as no instance of an app answers. Like a client of a load balancer, it tries
