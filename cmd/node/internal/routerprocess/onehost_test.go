@@ -127,6 +127,14 @@ func TestHostAndOutside(t *testing.T) {
 	last.Stop()
 	h.StopAgent()
 	s.awaitNoRouter(h)
+
+	// The last container exits after its agent.
+	h.StartAgent()
+	s.Apply(s.Table.Snapshot())
+	last = s.server(h, "/shop/db", ports...)
+	h.StopAgent()
+	s.run(last.Namespace, "ip link delete eth0")
+	s.awaitNoRouter(h)
 }
 
 func (s scene) awaitNoRouter(h *routertest.Host) {
