@@ -73,6 +73,8 @@ func (op operation) fail(ctx actors.Context, reason string) {
 // changed.
 func perform(o *overlay, msg *local.ApplyRegistryOperation) (changed bool, err error) {
 	switch op := msg.Operation.(type) {
+	case *local.ApplyRegistryOperation_SetGrantees:
+		return setGrantees(o, op.SetGrantees), nil
 	case *local.ApplyRegistryOperation_AdmitAgent:
 		return admitAgent(o, op.AdmitAgent)
 	case *local.ApplyRegistryOperation_UpdateAgent:

@@ -111,6 +111,8 @@ func decodeRegistry(entries map[string][]byte) (*local.Registry, error) {
 func decodeEntry(registry *local.Registry, key string, value []byte) error {
 	prefix, _, _ := strings.Cut(key, "/")
 	switch prefix + "/" {
+	case prefixGrantee:
+		return decode(value, &local.Grantee{})
 	case prefixAgent:
 		return decodeInto(&registry.Agents, &local.RegisteredAgent{}, value)
 	case prefixUnreachable:
@@ -133,6 +135,8 @@ func decodeEntry(registry *local.Registry, key string, value []byte) error {
 		return nil
 	case keyDataKey:
 		return decode(value, &local.DataKey{})
+	case keyGrants:
+		return checkGrantsFormat(value)
 	case keyMaster:
 		registry.LastMaster = &mesos.MasterInfo{}
 		err := decode(value, registry.LastMaster)

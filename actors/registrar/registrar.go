@@ -94,6 +94,8 @@ func (r *Registrar) Receive(ctx actors.Context, msg actors.Message) {
 		r.showRegistry(ctx)
 	case *local.ListServices:
 		r.listServices(ctx)
+	case *local.ListGrantees:
+		r.listGrantees(ctx)
 	case *local.RegistryTimeoutDue:
 		r.registryTimeoutDue(ctx, msg)
 	}

@@ -133,10 +133,13 @@ func rightsOf(authorizer Authorizer, who Principal, actions []rights.Action) (se
 				set = append(set, one)
 			}
 		}
-		if authorizer == nil {
-			continue
+		var one *local.Rights
+		if authorizer != nil {
+			one = authorizer.Rights(who, action)
 		}
-		one := authorizer.Rights(who, action)
+		if who.limits != nil && who.masters == nil { // Otherwise, the masters have done this.
+			one = who.limits.apply(action, one)
+		}
 		if rights.AllowAll(one) {
 			continue
 		}
@@ -152,6 +155,9 @@ func rightsOf(authorizer Authorizer, who Principal, actions []rights.Action) (se
 func allows(authorizer Authorizer, who Principal, rule Rule, path string) bool {
 	set := rightsOf(authorizer, who, rule.Needs)
 	return !slices.ContainsFunc(rule.Needs, func(action rights.Action) bool {
+		if action == rights.GetEndpoint && rule.Groups {
+			return !set.MaySomewhere(action, cmp.Or(rule.Path, path))
+		}
 		if action == rights.GetEndpoint {
 			return !set.May(action, cmp.Or(rule.Path, path))
 		}

@@ -14,6 +14,7 @@ import (
 	"io/fs"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/rs/zerolog"
@@ -46,6 +47,9 @@ func ReadCredentials(path string, log zerolog.Logger) (*Credentials, error) {
 			return nil, err
 		}
 		list, err := parseCredentials(content)
+		if slices.ContainsFunc(list, func(one Credential) bool { return IsToken(one.Principal) }) {
+			err = errors.New("a principal begins with " + tokenPrefix + "; the masters store tokens themselves")
+		}
 		if err != nil {
 			return nil, fmt.Errorf("credentials in %s: %w", path, err)
 		}
@@ -143,7 +147,7 @@ func (c Credential) check() error {
 		return errors.New(`"principal" has leading or trailing blanks`)
 	case c.Secret == "":
 		return errors.New(`"secret" is missing`)
-	case strings.Contains(c.Principal, ":"):
+	case strings.Contains(strings.TrimPrefix(c.Principal, tokenPrefix), ":"):
 		return errors.New(`"principal" contains a colon, which HTTP authentication does not allow`)
 	}
 	return nil
@@ -209,6 +213,14 @@ func (c *Credentials) AddReaders(readers *Credentials) {
 			return string(one.secret), true
 		}
 		return "", true
+	})
+}
+
+// isAdded reports whether a principal is that of a host or a reader, which are not in the file.
+func (c *Credentials) isAdded(principal string) bool {
+	return c != nil && c.table()[principal] == nil && slices.ContainsFunc(c.others, func(secretOf func(string) (string, bool)) bool {
+		secret, _ := secretOf(principal)
+		return secret != ""
 	})
 }
 

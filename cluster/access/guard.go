@@ -13,6 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
 )
@@ -44,6 +46,10 @@ type Guard struct {
 	Disabled []string
 	// RateLimits limits the calls of frameworks; nil: unlimited.
 	RateLimits *RateLimits
+	// Grants limits principals to groups, and accepts tokens; nil: this is not a master.
+	Grants *Grants
+	// Log receives the audit trail: one line for each change, command in a task, and refusal.
+	Log zerolog.Logger
 
 	throttle Throttle
 }
@@ -63,10 +69,14 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 	if rule.Realm == Open {
 		authenticators = nil
 	}
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r = g.withSession(r)
+	return http.HandlerFunc(func(plain http.ResponseWriter, r *http.Request) {
+		w, r := g.audit(plain, g.withSession(r), rule, endpoint)
 		if len(authenticators) > 0 {
 			who, challenges := g.identify(authenticators, g.Prefix+string(rule.Realm), r)
+			if w.principal = who.Name; who.IsZero() && who.undecided {
+				respond(w, http.StatusServiceUnavailable, "No leader elected: "+errUndecided.Error())
+				return
+			}
 			if who.IsZero() {
 				if r.Header.Get(PageHeader) != "" {
 					challenges = []string{`Session realm="` + g.Prefix + string(rule.Realm) + `"`}
@@ -86,6 +96,7 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 			r = r.WithContext(With(r.Context(), who))
 		} else if rule.Identify {
 			if who, _ := g.identify(g.Optional, "", r); who.Name != "" {
+				w.principal = who.Name
 				r = r.WithContext(With(r.Context(), who))
 			}
 		}
@@ -93,29 +104,52 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 			protectFromBalancer(endpoint, next, w, r)
 			return
 		}
+		if err := g.checkLimits(Of(r), rule); err != nil && rule.Realm != Marathon { // Admit decides for services.
+			respond(w, http.StatusForbidden, err.Error())
+			return
+		}
 		if !g.allows(Of(r), rule, endpoint) {
 			refuse(w, http.StatusForbidden)
 			return
+		}
+		if rule.Realm != Scheduler || Of(r).limited {
+			var done func()
+			r, done = g.watchGrants(r)
+			defer done()
 		}
 		if set := g.within(r, rule); set != nil {
 			r = r.WithContext(withRights(r.Context(), set))
 		}
 		next.ServeHTTP(w, r)
+		w.finish(http.StatusOK)
 	})
 }
 
-// identify tries the authenticators in order, and returns the first authenticated principal.
+// identify tries the authenticators in order, and returns the first authenticated principal with its grants. If these
+// are needed but unknown, only undecided is set.
 func (g *Guard) identify(authenticators []Authenticator, realm string, r *http.Request) (who Principal, challenges []string) {
 	if proof := r.Header.Get("Authorization"); proof != "" {
 		client, _ := netip.ParseAddrPort(r.RemoteAddr) // The zero value, for an invalid address, is treated as one host.
 		digest := sha256.Sum256([]byte(proof))
 		g.throttle.Slow(r.Context(), client.Addr(), digest)
-		defer func() { g.throttle.Note(client.Addr(), digest, !who.IsZero()) }()
+		defer func() { g.throttle.Note(client.Addr(), digest, !who.IsZero() || who.undecided) }()
+	}
+	if g.Grants != nil {
+		authenticators = append([]Authenticator{g.Grants}, authenticators...)
 	}
 	for _, authenticator := range authenticators {
 		who, err := authenticator.Authenticate(r)
+		if who.secretless && slices.ContainsFunc(authenticators, isMasters) {
+			continue // Only the masters know the grants of a provider's user.
+		}
+		if err == nil && who.masters == nil {
+			who, err = g.Grants.limit(r, who)
+		}
 		if err == nil {
 			return who, nil
+		}
+		if err == errUndecided {
+			return Principal{undecided: true}, nil
 		}
 		if challenge := authenticator.Challenge(realm, err); challenge != "" {
 			challenges = append(challenges, challenge)
@@ -124,12 +158,33 @@ func (g *Guard) identify(authenticators []Authenticator, realm string, r *http.R
 	return Principal{}, challenges
 }
 
+func isMasters(authenticator Authenticator) bool {
+	_, is := authenticator.(*Masters)
+	return is
+}
+
+// EnforcesGrants reports whether a master or an agent requires authentication for all data of tasks, and knows the
+// grants of its clients.
+func (g *Guard) EnforcesGrants() bool {
+	knows := func(realm Realm) bool {
+		return len(g.Authenticators[realm]) > 0 && (g.Grants != nil || slices.ContainsFunc(g.Authenticators[realm], isMasters))
+	}
+	return g != nil && knows(ReadOnly) && knows(ReadWrite)
+}
+
 // Allows reports whether the sender of the request may make a call with this name.
 func (g *Guard) Allows(r *http.Request, group Group, call string) bool {
+	// A command in a task is logged once, at its launch.
+	record := recordOf(r)
+	record.action = call
+	record.changes = group != SchedulerCalls && !isRead(call) && !strings.HasPrefix(call, "WAIT_") && !strings.HasPrefix(call, "ATTACH_")
 	if Of(r).ReadOnly && !isRead(call) {
 		return false
 	}
 	rule, _ := Find(group, call)
+	if group != SchedulerCalls && g.checkLimits(Of(r), rule) != nil { // A framework can only act for itself.
+		return false
+	}
 	return g.allows(Of(r), rule, "")
 }
 
@@ -157,6 +212,9 @@ func (g *Guard) Rights(r *http.Request, group Group, call string) rights.Set {
 func (g *Guard) within(r *http.Request, rule Rule) rights.Set {
 	who := Of(r)
 	set := rightsOf(g.Authorizer, who, rule.Within)
+	if rule.Groups && rule.Realm != Marathon {
+		set = append(set, rights.Levels(g.ownLevels(who))...)
+	}
 	if !slices.Contains(rule.Within, rights.ViewTask) && !slices.Contains(rule.Within, rights.ViewExecutor) {
 		return set
 	}
@@ -240,7 +298,7 @@ func (g *Guard) May(r *http.Request) []string {
 	terminal, _ := Find(MasterEndpoints, "/terminal")
 	for _, rule := range slices.Concat(slices.Collect(maps.Values(table()[MasterCalls])), slices.Collect(maps.Values(table()[SchedulerCalls])), []Rule{terminal}) {
 		for _, action := range slices.Concat(rule.Needs, rule.Within) {
-			if g == nil || g.Authorizer == nil || rights.AllowAny(g.Authorizer.Rights(Of(r), action)) {
+			if rightsOf(g.authorizer(), Of(r), []rights.Action{action}).MayAny(action) || highest(Of(r).Grants()) >= action.Level() && action.Level() < rights.Admin {
 				names = append(names, action.Name)
 			}
 		}
@@ -267,6 +325,14 @@ type Principal struct {
 	// there, which apply in addition to the daemon's own ACLs.
 	masters   *Masters
 	atMasters rights.Set
+
+	// limited principals have only the permissions of explicit rules and of their limits; see Grants.
+	limited bool
+	limits  *limits
+	// token is the digest of a token's secret. secretless is set for the login of a user without a credential.
+	token      []byte
+	secretless bool
+	undecided  bool
 }
 
 // IsZero reports whether the client is not authenticated.

@@ -40,6 +40,8 @@ type Logins struct {
 	tokens      *Tokens      // nil: there is no --jwt_secret_key
 	// Reserved are the principals that users of an identity provider can't have; nil: none.
 	Reserved *Credentials
+	// Grants contains the tokens, which can log in at the leading master; nil: there are none.
+	Grants *Grants
 
 	codes   expiring.Map[[sha256.Size]byte, Principal] // by their digests
 	revoked expiring.Map[string, struct{}]             // IDs of tokens whose user has logged out
@@ -53,10 +55,19 @@ func NewLogins(credentials *Credentials, tokens *Tokens) *Logins {
 	return &Logins{credentials: credentials, tokens: tokens}
 }
 
-// HasSecret reports whether a principal has a credential.
-func (l *Logins) HasSecret(principal string) bool { return l.Reserved.secret(principal) != nil }
+// HasSecret reports whether a principal has a credential, or is reserved for a token or a group.
+func (l *Logins) HasSecret(principal string) bool {
+	return l.Reserved.secret(principal) != nil || IsToken(principal) || strings.HasPrefix(principal, groupPrefix)
+}
 
 func (l *Logins) key(principal string) ([]byte, error) {
+	if IsToken(principal) {
+		digest := l.Grants.digestOf(principal)
+		if digest == nil {
+			return nil, errTokenInvalid
+		}
+		return authCode(sha256.New, tokenLoginSalt(), string(digest)), nil
+	}
 	if secret := l.credentials.secret(principal); secret != nil {
 		return authCode(sha256.New, secret, loginKey), nil
 	}
@@ -122,7 +133,13 @@ func (l *Logins) Verify(token string) (Principal, error) {
 	if _, revoked := l.revoked.Get(claims.ID); revoked {
 		return Principal{}, jwt.ErrTokenExpired
 	}
-	return Principal{Name: claims.Subject, Groups: claims.Groups, Expires: claims.ExpiresAt.Time, ReadOnly: l.credentials.isReader(claims.Subject)}, nil
+	who := Principal{Name: claims.Subject, Groups: claims.Groups, Expires: claims.ExpiresAt.Time, ReadOnly: l.credentials.isReader(claims.Subject)}
+	if IsToken(who.Name) {
+		who.token = l.Grants.digestOf(who.Name)
+	} else {
+		who.secretless = l.credentials.secret(who.Name) == nil && !l.HasSecret(who.Name)
+	}
+	return who, nil
 }
 
 func (l *Logins) parse(token string) (*loginClaims, error) {
@@ -166,6 +183,12 @@ func (l *Logins) Redeem(text string) Principal {
 // ForService returns a token with which a master forwards requests of a user to a service. Only the service, which has
 // this secret, accepts it. ok is false if the service's principal has no credential.
 func (l *Logins) ForService(service, user string) (token string, ok bool) {
+	return l.forService(service, user, "")
+}
+
+// forService returns a token that is only valid together with this value of grantsHeader. Services of earlier versions,
+// which would ignore the header, therefore reject it.
+func (l *Logins) forService(service, user, grants string) (token string, ok bool) {
 	if l == nil {
 		return "", false
 	}
@@ -175,16 +198,16 @@ func (l *Logins) ForService(service, user string) (token string, ok bool) {
 	}
 	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.RegisteredClaims{
 		Subject: user, ExpiresAt: jwt.NewNumericDate(time.Now().Add(serviceTokenValidity)),
-	}).SignedString(authCode(sha256.New, secret, serviceKey))
+	}).SignedString(authCode(sha256.New, secret, serviceKey+grants))
 	return token, err == nil
 }
 
 // ServiceTokens verifies the tokens of ForService in the service with this secret.
-type ServiceTokens struct{ key []byte }
+type ServiceTokens struct{ secret []byte }
 
 // NewServiceTokens returns the authenticator for the service with this secret.
 func NewServiceTokens(secret string) ServiceTokens {
-	return ServiceTokens{authCode(sha256.New, []byte(secret), serviceKey)}
+	return ServiceTokens{[]byte(secret)}
 }
 
 // Authenticate implements Authenticator.
@@ -193,8 +216,8 @@ func (t ServiceTokens) Authenticate(r *http.Request) (Principal, error) {
 	if token == "" {
 		return Principal{}, errNoProof
 	}
-	claims := &jwt.RegisteredClaims{}
-	_, err := jwt.ParseWithClaims(token, claims, func(*jwt.Token) (any, error) { return t.key, nil },
+	claims, key := &jwt.RegisteredClaims{}, authCode(sha256.New, t.secret, serviceKey+r.Header.Get(grantsHeader))
+	_, err := jwt.ParseWithClaims(token, claims, func(*jwt.Token) (any, error) { return key, nil },
 		jwt.WithValidMethods([]string{jwt.SigningMethodHS256.Alg()}), jwt.WithExpirationRequired())
 	if err != nil {
 		return Principal{}, tokenError(err)

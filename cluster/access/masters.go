@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // Masters authenticates clients of other daemons by asking the leading master. These daemons therefore accept the same
@@ -33,8 +34,8 @@ type accepted struct {
 }
 
 const (
-	// recheckInterval is how long a revoked credential can remain valid.
-	recheckInterval = 5 * time.Second
+	// recheckInterval is how long a revoked credential can remain valid. A stream can last twice as long.
+	recheckInterval = 2 * time.Second
 	// leaderlessValidity is how long accepted credentials remain valid while no master responds.
 	leaderlessValidity = time.Hour
 	askTimeout         = 10 * time.Second
@@ -44,6 +45,10 @@ const (
 
 // Authenticate implements Authenticator.
 func (m *Masters) Authenticate(r *http.Request) (Principal, error) {
+	return m.authenticate(r, askTimeout)
+}
+
+func (m *Masters) authenticate(r *http.Request, timeout time.Duration) (Principal, error) {
 	proof := r.Header.Get("Authorization")
 	if proof == "" || m.Leader == nil {
 		return Principal{}, errNoProof
@@ -55,7 +60,7 @@ func (m *Masters) Authenticate(r *http.Request) (Principal, error) {
 	if time.Since(known.at) < recheckInterval {
 		return known.who, nil
 	}
-	who, err := m.ask(r.Context(), proof)
+	who, err := m.ask(r.Context(), proof, timeout)
 	if err != nil && r.Context().Err() != nil { // Otherwise, a revoked client could disconnect early to avoid the check.
 		return Principal{}, err
 	}
@@ -75,14 +80,14 @@ func (m *Masters) Authenticate(r *http.Request) (Principal, error) {
 	return who, nil
 }
 
-func (m *Masters) ask(ctx context.Context, proof string) (who Principal, err error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+func (m *Masters) ask(ctx context.Context, proof string, timeout time.Duration) (who Principal, err error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	leader, err := m.Leader(ctx)
 	if err != nil {
 		return who, fmt.Errorf("find the leading master: %w", err)
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, leader+"/rights?acls=true", nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, leader+"/rights?acls=true&grants=true", nil)
 	if err != nil {
 		return who, err
 	}
@@ -104,14 +109,19 @@ func (m *Masters) ask(ctx context.Context, proof string) (who Principal, err err
 		Groups    []string          `json:"groups"`
 		ReadOnly  bool              `json:"read_only"`
 		ACLs      []json.RawMessage `json:"acls"`
+		// Grants is present for limited principals.
+		Grants map[string]rights.Level `json:"grants"`
 	}
-	if err := json.NewDecoder(io.LimitReader(response.Body, 1<<20)).Decode(&answer); err != nil {
+	if err := json.NewDecoder(io.LimitReader(response.Body, 16<<20)).Decode(&answer); err != nil {
 		return who, fmt.Errorf("read the response of the leading master: %w", err)
 	}
 	if answer.Principal == "" { // This master doesn't require authentication, so it has verified nothing.
 		return who, errUnproved
 	}
 	who = Principal{Name: answer.Principal, Groups: answer.Groups, ReadOnly: answer.ReadOnly, masters: m}
+	if answer.Grants != nil {
+		who.limited, who.limits = true, &limits{levels: answer.Grants}
+	}
 	for _, text := range answer.ACLs {
 		one := &local.Rights{}
 		if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(text, one); err != nil {

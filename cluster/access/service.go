@@ -2,7 +2,9 @@ package access
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -15,6 +17,9 @@ import (
 type Service struct {
 	// Name and Principal are those of the framework. ACLs refer to them.
 	Name, Principal string
+	// Groups means that the service checks the caller's levels in groups for the requested path. Otherwise, only the level
+	// in / counts.
+	Groups bool
 }
 
 // ReadOnlyHeader marks a request that a master forwards for a user who may not make changes. It needs no signature,
@@ -24,41 +29,103 @@ const ReadOnlyHeader = "Troupe-Read-Only"
 // plans are the paths of services at which a POST changes nothing.
 var plans = []string{"v2/plan", "v1/scheduler/plan", "scheduler/plan"}
 
+// grantsHeader contains the levels of a limited user in a request that a master forwards, as JSON. Like ReadOnlyHeader,
+// it only removes permissions.
+const grantsHeader = "Troupe-Grants"
+
+// longestGrants keeps requests within the 64 KB that services accept for headers.
+const longestGrants = 48 << 10
+
 // Admit decides a request for a path of a service's API. It is the only decision for masters and services, so that a
 // request has the same result at every port. Call it behind Protect.
 //
-// The principal of the returned request is ReadOnly unless it may change the service. The request is canceled if the
-// principal loses a permission, which ends event streams. Call done after the response.
+// Rights returns the levels for the returned request, and its principal is ReadOnly unless it may change something. The
+// request is canceled if the principal loses a permission, which ends event streams. Call done after the response.
 func (g *Guard) Admit(r *http.Request, to Service, path string) (admitted *http.Request, done func(), err error) {
 	if decided, err := g.admitToRoutes(r, to, path); decided {
 		return r, func() {}, err
 	}
-	who := Of(r)
-	who.ReadOnly = who.ReadOnly || r.Header.Get(ReadOnlyHeader) != ""
-	noRead, noChange := g.decide(who, to)
-	if noRead != nil {
-		return nil, nil, noRead
+	reads := onlyReads(r.Method, path)
+	NoteChange(r, !reads)
+	who, err := forwarded(r, Of(r), g != nil && g.Grants != nil)
+	if err != nil {
+		return nil, nil, err
 	}
-	if noChange != nil && !onlyReads(r.Method, path) {
-		return nil, nil, noChange
+	levels, err := g.decide(who, to, reads)
+	if err != nil {
+		return nil, nil, err
 	}
-	who.ReadOnly = noChange != nil
-	ctx, cancel := context.WithCancel(With(r.Context(), who))
+	asked := who
+	if who.ReadOnly = highest(levels) < rights.Deployer; who.limited {
+		who.limits = &limits{levels: levels}
+	}
+	ctx, cancel := context.WithCancel(withRights(With(r.Context(), who), rights.Levels(levels)))
 	admitted = r.WithContext(ctx)
-	watcher := time.AfterFunc(recheckInterval, func() { g.watch(admitted, to, cancel) })
+	watcher := time.AfterFunc(recheckInterval, func() { g.watch(admitted, asked, to, levels, cancel) })
 	return admitted, func() { watcher.Stop(); cancel() }, nil
 }
 
-// decide returns the reasons why a principal may not read from a service and may not change it; nil: it may.
-func (g *Guard) decide(who Principal, to Service) (noRead, noChange error) {
-	set := rightsOf(g.authorizer(), who, []rights.Action{rights.GetEndpoint, rights.RunTask, rights.TeardownFramework})
+// forwarded applies the headers that a master has added. They can't replace the grants that a principal already has.
+func forwarded(r *http.Request, who Principal, atMaster bool) (Principal, error) {
+	who.ReadOnly = who.ReadOnly || r.Header.Get(ReadOnlyHeader) != ""
+	// A service has no ACLs for the principals that it verifies itself, so the header can't give them more than they have.
+	if grants := r.Header.Get(grantsHeader); grants != "" && who.masters == nil && !who.limited && !atMaster {
+		who.limited, who.limits = true, &limits{}
+		if err := json.Unmarshal([]byte(grants), &who.limits.levels); err != nil {
+			return who, fmt.Errorf("invalid header %s: %w", grantsHeader, err)
+		}
+	}
+	return who, nil
+}
+
+// decide returns the levels of a principal, or the reason why it may not make a request.
+func (g *Guard) decide(who Principal, to Service, reads bool) (map[string]rights.Level, error) {
+	levels, noChange := g.levels(who, to)
+	set := rightsOf(g.authorizer(), who, []rights.Action{rights.GetEndpoint})
+	if who.limited {
+		set = onlyRules(set)
+	}
 	if err := set.CheckService(to.Name); err != nil {
-		return err, err
+		return nil, err
 	}
+	needed, has := rights.Deployer, highest(levels)
+	if !to.Groups {
+		needed, has = rights.Admin, levels["/"]
+	}
+	if reads {
+		needed = rights.Viewer
+	}
+	switch {
+	case has >= needed:
+		return levels, nil
+	case noChange != nil && !reads:
+		return nil, noChange
+	case to.Groups && has > rights.None:
+		return nil, errors.New("Not Authorized to perform this action: " + who.Name + " may only read. An admin grants the level deployer with `troupe access grant`")
+	}
+	return nil, who.lacks(needed)
+}
+
+// Forward adds the principal and the permissions of an admitted request to a request to the service with this principal.
+func (g *Guard) Forward(admitted, to *http.Request, service string) error {
+	who, grants := Of(admitted), ""
 	if who.ReadOnly {
-		return nil, errors.New("Not Authorized to perform this action: " + who.Name + " may only read")
+		to.Header.Set(ReadOnlyHeader, "true")
 	}
-	return nil, set.CheckControl(to.Principal)
+	if who.limited && who.limits.levels["/"] < rights.Admin {
+		encoded, _ := json.Marshal(who.limits.levels) // Texts and levels can always be encoded.
+		if grants = string(encoded); len(grants) > longestGrants {
+			return fmt.Errorf("%s has too many grants (%d); replace them by grants for groups above them", who.Name, len(who.limits.levels))
+		}
+		to.Header.Set(grantsHeader, grants)
+	}
+	if g == nil || who.Name == "" {
+		return nil
+	}
+	if token, ok := g.Logins.forService(service, who.Name, grants); ok {
+		to.Header.Set("Authorization", "Bearer "+token)
+	}
+	return nil
 }
 
 func onlyReads(method, path string) bool {
@@ -66,20 +133,19 @@ func onlyReads(method, path string) bool {
 	return method == http.MethodGet || method == http.MethodHead || method == http.MethodPost && slices.Contains(plans, path)
 }
 
-// watch cancels an admitted request when its principal has lost a permission.
-func (g *Guard) watch(r *http.Request, to Service, cancel func()) {
+// watch cancels an admitted request when its principal has lost a permission. Protect watches the grants of a master.
+func (g *Guard) watch(r *http.Request, who Principal, to Service, admitted map[string]rights.Level, cancel func()) {
 	defer cancel()
 	ticker := time.NewTicker(recheckInterval)
 	defer ticker.Stop()
-	for admitted := Of(r); ; {
-		who := admitted
+	for {
 		if who.masters != nil {
 			var err error
 			if who, err = who.masters.Authenticate(r); err != nil {
 				return
 			}
 		}
-		if noRead, noChange := g.decide(who, to); noRead != nil || noChange != nil && !admitted.ReadOnly {
+		if levels, err := g.decide(who, to, true); err != nil || !includes(levels, admitted) {
 			return
 		}
 		select {
@@ -89,3 +155,6 @@ func (g *Guard) watch(r *http.Request, to Service, cancel func()) {
 		}
 	}
 }
+
+// OnlyReads reports whether a request at the port of a service changes nothing.
+func OnlyReads(r *http.Request) bool { return onlyReads(r.Method, r.URL.Path) }

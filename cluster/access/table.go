@@ -59,6 +59,10 @@ type Rule struct {
 	// or changes (rights.Set.Level). Other entry points refuse principals that are limited to groups, unless a rule of
 	// the ACLs allows their actions.
 	Groups bool
+	// Forwards means that the endpoint converts requests to calls, which have their own rules.
+	Forwards bool
+	// Anybody means that the entry point reveals and changes nothing of any group, so principals without a grant may use it.
+	Anybody bool
 	// About describes an endpoint in one sentence for its page in /help.
 	About string
 }

@@ -32,6 +32,8 @@ type Wire struct {
 	Patience Backoff
 	// Authorizer determines the permissions of principals; nil: everything is allowed.
 	Authorizer Authorizer
+	// Grants limits the principals of users, who must not register agents or frameworks; nil: this is not a master.
+	Grants *Grants
 	// RateLimits limits the calls of frameworks; nil: unlimited.
 	RateLimits *RateLimits
 	// Throttle delays attempts to guess secrets.
@@ -58,7 +60,7 @@ func (w *Wire) Demands(kind string) bool { return slices.Contains(w.Demanded, ki
 // Allows reports whether a node with this principal may send a message or call with this name.
 func (w *Wire) Allows(principal string, group Group, name string) bool {
 	rule, _ := Find(group, name)
-	return w == nil || allows(w.Authorizer, Principal{Name: principal}, rule, "")
+	return w == nil || len(rule.Needs) == 0 || allows(w.Authorizer, w.Grants.ofNode(principal), rule, "")
 }
 
 // Rights returns the permissions of the node for the actions within a call with this name.
@@ -67,7 +69,10 @@ func (w *Wire) Rights(principal string, group Group, name string) rights.Set {
 		return nil
 	}
 	rule, _ := Find(group, name)
-	return rightsOf(w.Authorizer, Principal{Name: principal}, rule.Within)
+	if len(rule.Within) == 0 {
+		return nil
+	}
+	return rightsOf(w.Authorizer, w.Grants.ofNode(principal), rule.Within)
 }
 
 // VerdictTimeout returns how long to wait for the result of the authentication after this number of failures.

@@ -132,7 +132,8 @@ func (a *Agent) Master() string {
 func (a *Agent) prepare() {
 	a.common = common{
 		watch: web.NewWatch(a.counters.Add, a.config.Log), routes: web.NewRoutes("slave(1)"), fallback: a.config.Fallback, group: access.AgentEndpoints,
-		build: a.config.Build, flags: a.config.Flags, unused: a.config.Unused, files: files.NewTree(files.Join(a.view, logFile("/slave/log", a.config.LogFile))),
+		enforcesGrants: a.config.Access.EnforcesGrants(),
+		build:          a.config.Build, flags: a.config.Flags, unused: a.config.Unused, files: files.NewTree(files.Join(a.view, logFile("/slave/log", a.config.LogFile))),
 		processes: []string{"agent-garbage-collector(1)", "slave(1)", "task-status-update-manager(1)"},
 		metrics:   a.metrics, prometheus: metrics.Prometheus(a.Metrics, a.view.Timers.All()), timers: a.view.Timers.All(),
 		nodeCounters: a.config.Counters, nodeGauges: a.config.Gauges,
@@ -188,22 +189,22 @@ func init() {
 
 // endpoints returns all endpoints of an agent.
 func (a *Agent) endpoints() endpoints {
-	all := a.commonEndpoints(access.Within(access.Files...).In(access.ReadOnly)) // the path determines which of the actions is required
-	containers := access.Rule{Realm: access.ReadOnly, Needs: access.ByPath("").Needs, Within: []rights.Action{rights.ViewContainer}}
+	all := a.commonEndpoints(access.Within(access.Files...).In(access.ReadOnly).ByGroup()) // the path determines which of the actions is required
+	containers := access.Rule{Realm: access.ReadOnly, Needs: access.ByPath("").Needs, Within: []rights.Action{rights.ViewContainer}, Groups: true}
 	// The usage of tasks, which Mesos doesn't have, requires the permissions for both /monitor/statistics and /state.
-	taskUsage := access.Rule{Realm: access.ReadOnly, Needs: containers.Needs, Path: "/monitor/statistics", Within: []rights.Action{
+	taskUsage := access.Rule{Realm: access.ReadOnly, Needs: containers.Needs, Path: "/monitor/statistics", Groups: true, Within: []rights.Action{
 		rights.ViewContainer, rights.ViewFramework, rights.ViewExecutor, rights.ViewTask,
 	}}
 	usageMetrics := taskUsage
 	usageMetrics.Path = "/metrics/snapshot"
-	inside := access.Within(rights.LaunchNestedSession, rights.LaunchSessionUnder).In(access.ReadWrite)
+	inside := access.Within(rights.LaunchNestedSession, rights.LaunchSessionUnder).In(access.ReadWrite).ByGroup()
 	all.apart = append(all.apart, endpoint{
 		"/api/v1/executor", access.Rule{Realm: access.Executor, Executors: true}, "The v1 executor API: SUBSCRIBE opens a stream of events, other calls report.",
 		a.executors.ServeHTTP})
 	all.own = append(all.own, []endpoint{
 		// Each call has its own rule.
-		{"/api/v1", access.Rule{Realm: access.ReadWrite, Executors: true}, "The v1 operator API: one call in a POST, in JSON or protobuf.", a.reads.ServeHTTP},
-		{"/state", access.Within(append([]rights.Action{rights.ViewFlags}, access.Cluster...)...).In(access.ReadOnly),
+		{"/api/v1", access.Rule{Realm: access.ReadWrite, Executors: true}.ByGroup(), "The v1 operator API: one call in a POST, in JSON or protobuf.", a.reads.ServeHTTP},
+		{"/state", access.Within(append([]rights.Action{rights.ViewFlags}, access.Cluster...)...).In(access.ReadOnly).ByGroup(),
 			"All agents, frameworks, tasks and executors that the daemon knows.", a.state},
 		{"/containers", containers, "Containers on this agent with their status and usage. container_id=ID selects one.", a.containers},
 		{"/monitor/statistics", containers, "Resource usage of the executors on this agent.", a.statistics},

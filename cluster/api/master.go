@@ -82,6 +82,8 @@ type MasterConfig struct {
 	Timers *metrics.MasterTimers
 	// Access protects all endpoints; nil: no protection.
 	Access *access.Guard
+	// Grants contains the grants and tokens; nil: this master doesn't lead.
+	Grants *access.Store
 	// Principal returns the authenticated principal of a client, or ""; nil: the one that Access authenticated.
 	Principal func(r *http.Request) string
 	// ToAgents contains the settings for requests to agents.
@@ -119,6 +121,7 @@ type Master struct {
 	troubles   *explain.Troubles
 	toServices http.RoundTripper
 	tickets    expiring.Map[string, *terminal]
+	probes     agentProbes
 }
 
 // NewMaster creates the handler. All requests are rejected until View has been opened as an adapter and has received
@@ -195,21 +198,36 @@ func logFile(virtual, real string) files.Fixed {
 }
 
 // rights returns the caller's permissions, so that a UI can hide actions that would be rejected. Mesos doesn't have
-// this endpoint. With acls=true, it also returns the rules, for daemons that accept the master's credentials.
+// this endpoint. With acls=true, it also returns the rules, for daemons that accept the master's credentials. With
+// grants=true, it returns the levels by group, and the grants of a limited principal.
 func (m *Master) rights(w http.ResponseWriter, r *http.Request) {
 	if !web.Allow(w, r, http.MethodGet, http.MethodHead) {
 		return
 	}
+	who, query := access.Of(r), web.Query(r)
+	switch {
+	case who.IsUndecided() && query.Get("acls") == "true":
+		web.Unavailable("No leader elected").Send(w)
+		return
+	case who.IsLimited() && query.Get("grants") != "true": // A daemon of an earlier version would ignore the limits.
+		web.Refuse(http.StatusForbidden, who.Name+" is limited to groups, which the client doesn't support; upgrade it").Send(w)
+		return
+	}
 	body := state.Text([]byte{'{'}, "principal", m.config.Principal(r))
 	body = state.Texts(body, "actions", m.config.Access.May(r), func(name string) string { return name })
-	who := access.Of(r)
+	if query.Get("grants") == "true" {
+		body = append(state.Field(body, "levels"), web.PlainJSON(m.config.Access.Levels(r))...)
+	}
+	if who.IsLimited() {
+		body = append(state.Field(body, "grants"), web.PlainJSON(who.Grants())...)
+	}
 	if len(who.Groups) > 0 {
 		body = state.Texts(body, "groups", who.Groups, func(name string) string { return name })
 	}
 	if who.ReadOnly {
 		body = append(body, `,"read_only":true`...)
 	}
-	if web.Query(r).Get("acls") == "true" {
+	if query.Get("acls") == "true" {
 		body = state.List(body, "acls", m.config.Access.AllRights(r), func(dst []byte, one *local.Rights) []byte { return codec.AppendJSON(dst, one) })
 	}
 	web.JSON(w, r, web.NewBody(append(body, '}')))

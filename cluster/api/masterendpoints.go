@@ -13,16 +13,16 @@ func init() {
 
 // endpoints returns all endpoints of a master. Endpoints without a realm don't require authentication in Mesos, either.
 func (m *Master) endpoints() endpoints {
-	changes := access.Rule{Realm: access.ReadWrite} // each call of the v1 API has its own rule
+	changes := access.Rule{Realm: access.ReadWrite, Forwards: true} // each call of the v1 API has its own rule
 	// The stored data of frameworks contains secrets, such as passwords in environment variables of Marathon's apps. A
 	// framework's own principal can read its data. Other principals must be allowed to view and control all frameworks.
 	stored := access.Needs(append([]rights.Action{rights.RegisterFramework, rights.RunTask, rights.TeardownFramework}, access.Cluster...)...)
 	all := m.commonEndpoints(access.Rule{Realm: access.ReadOnly, Needs: access.Files[1:]})
 	all.apart = append(all.apart, []endpoint{
-		{"/api/v1/scheduler", access.Rule{Realm: access.Scheduler}, "The v1 scheduler API: SUBSCRIBE opens a stream of events, other calls change something.",
+		{"/api/v1/scheduler", access.Rule{Realm: access.Scheduler, Forwards: true}, "The v1 scheduler API: SUBSCRIBE opens a stream of events, other calls change something.",
 			m.schedulers.ServeHTTP},
 		// Not in Mesos.
-		{"/framework-troubles", access.Rule{Realm: access.Scheduler}, "POST reports the problems of a framework: framework_id and troubles.",
+		{"/framework-troubles", access.Rule{Realm: access.Scheduler, Forwards: true}, "POST reports the problems of a framework: framework_id and troubles.",
 			m.schedulers.Troubles},
 		{"/network", access.Rule{Realm: access.Scheduler}, "POST asks which agents accept tasks on the network troupe, and publishes a framework's services.",
 			m.joinNetwork},
@@ -35,23 +35,23 @@ func (m *Master) endpoints() endpoints {
 		"The registry, which the next leading master will read.", m.registry})
 	all.own = append(all.own, []endpoint{
 		{"/redirect", access.Rule{}, "Redirects to the leading master.", m.redirect},
-		{"/api/v1", changes, "The v1 operator API: one call in a POST, in JSON or protobuf.", m.calls.ServeHTTP},
-		{"/state", access.Within(append([]rights.Action{rights.ViewFlags}, access.Cluster...)...).In(access.ReadOnly),
+		{"/api/v1", changes.ByGroup(), "The v1 operator API: one call in a POST, in JSON or protobuf.", m.calls.ServeHTTP},
+		{"/state", access.Within(append([]rights.Action{rights.ViewFlags}, access.Cluster...)...).In(access.ReadOnly).ByGroup(),
 			"All agents, frameworks, tasks and executors that the daemon knows.", m.read(m.shared(m.state))},
-		{"/state-summary", access.Within(access.Cluster...).In(access.ReadOnly), "The state with numbers of tasks instead of tasks.",
+		{"/state-summary", access.Within(access.Cluster...).In(access.ReadOnly).ByGroup(), "The state with numbers of tasks instead of tasks.",
 			m.read(m.shared(m.stateSummary))},
-		{"/frameworks", access.Within(access.Cluster...).In(access.ReadOnly), "Frameworks. framework_id=ID selects one.", m.read(m.frameworks)},
-		{"/slaves", access.Within(rights.ViewRole).In(access.ReadOnly), "Agents. slave_id=ID selects one, and impeded=true those that can't launch tasks.",
+		{"/frameworks", access.Within(access.Cluster...).In(access.ReadOnly).ByGroup(), "Frameworks. framework_id=ID selects one.", m.read(m.frameworks)},
+		{"/slaves", access.Within(rights.ViewRole).In(access.ReadOnly).ByGroup(), "Agents. slave_id=ID selects one, and impeded=true those that can't launch tasks.",
 			m.read(m.agents)},
-		{"/tasks", access.Within(rights.ViewFramework, rights.ViewTask).In(access.ReadOnly),
+		{"/tasks", access.Within(rights.ViewFramework, rights.ViewTask).In(access.ReadOnly).ByGroup(),
 			"Tasks of all frameworks, newest first. Parameters: limit, offset, order=asc, framework_id and task_id.", m.read(m.tasks)},
-		{"/roles", access.Within(rights.ViewRole, rights.GetQuota, rights.ViewFramework).In(access.ReadOnly),
+		{"/roles", access.Within(rights.ViewRole, rights.GetQuota, rights.ViewFramework).In(access.ReadOnly).ByGroup(),
 			"Roles with their weight, quota, frameworks and resources.", m.read(m.roles)},
 
 		// POST, PUT and DELETE are converted to calls of the v1 API.
-		{"/quota", access.Within(rights.GetQuota).In(access.ReadWrite), "Quota guarantees. POST sets one, and DELETE /quota/ROLE removes it.",
+		{"/quota", access.Within(rights.GetQuota).In(access.ReadWrite).ByGroup(), "Quota guarantees. POST sets one, and DELETE /quota/ROLE removes it.",
 			m.get(message(m.view.QuotaStatus), method{http.MethodPost, m.calls.SetQuota}, method{http.MethodDelete, m.calls.RemoveQuota})},
-		{"/weights", access.Within(rights.ViewRole).In(access.ReadWrite), "Weights of roles. PUT changes them.",
+		{"/weights", access.Within(rights.ViewRole).In(access.ReadWrite).ByGroup(), "Weights of roles. PUT changes them.",
 			m.get(m.weights, method{http.MethodPut, m.calls.UpdateWeights})},
 		{"/maintenance/schedule", access.Within(rights.GetMaintenanceSchedule).In(access.ReadWrite), "The maintenance schedule. POST replaces it.",
 			m.get(message(m.view.Schedule), method{http.MethodPost, m.calls.UpdateSchedule})},
@@ -67,10 +67,10 @@ func (m *Master) endpoints() endpoints {
 
 		// The following endpoints are not in Mesos. Explanations contain frameworks, tasks and roles. A principal that
 		// may remove a framework may also kill its tasks. A backup contains everything.
-		{"/explain", access.Within(rights.ViewFramework, rights.ViewTask, rights.ViewRole, rights.GetMaintenanceStatus).In(access.ReadOnly),
+		{"/explain", access.Within(rights.ViewFramework, rights.ViewTask, rights.ViewRole, rights.GetMaintenanceStatus).In(access.ReadOnly).ByGroup(),
 			"Reasons why a framework gets no offers, a task doesn't start or an agent is idle: framework=ID, task=ID or agent=ID.",
 			m.troubles.Handler.ServeHTTP},
-		{"/trouble", access.Within(rights.ViewFramework, rights.ViewTask, rights.ViewRole, rights.GetMaintenanceStatus).In(access.ReadOnly),
+		{"/trouble", access.Within(rights.ViewFramework, rights.ViewTask, rights.ViewRole, rights.GetMaintenanceStatus).In(access.ReadOnly).ByGroup(),
 			"Problems in the cluster, most severe first, with their start time, affected objects and the command for the next step.", m.troubles.ServeHTTP},
 		{"/network/state", access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),
 			"The range and the hosts of the network troupe. table=true adds its members and services.", m.networkState},
@@ -93,27 +93,31 @@ func (m *Master) endpoints() endpoints {
 		{"/release-framework", stored.In(access.ReadWrite),
 			"POST allows another principal to take over the name and stored data of a framework, or deletes the data: framework and delete_entries.",
 			m.releaseFramework},
-		{"/state-rows", access.Within(access.Cluster...).In(access.ReadOnly),
+		{"/state-rows", access.Within(access.Cluster...).In(access.ReadOnly).ByGroup(),
 			"A summary of the cluster for tables, with one JSON array per line. SUBSCRIBE continues from its header Troupe-Next-Event.", m.calls.Rows},
 		{"/kill-task", access.Within(rights.TeardownFramework).In(access.ReadWrite), "POST kills a task: frameworkId, taskId and optionally gracePeriod.",
 			m.calls.KillTask},
 		{"/registry/backup", stored.And(rights.ViewFlags, rights.ViewRole, rights.GetQuota, rights.GetMaintenanceSchedule).In(access.ReadWrite),
 			"The registry as a file for `troupe restore`.", m.backup},
 		// Files of agents, which check the permissions themselves.
-		{"/agent-files", access.Within(rights.AccessSandbox).In(access.ReadOnly),
+		{"/agent-files", access.Within(rights.AccessSandbox).In(access.ReadOnly).ByGroup(),
 			"/agent-files/{browse,read,download}: forwards requests to /files/… of the agent with agent=ID.", m.agentFiles},
-		{"/task-usage", access.Within(rights.ViewTask).In(access.ReadOnly), taskUsageHelp, m.taskUsage},
-		{"/usage-history", access.Within(rights.ViewTask).In(access.ReadOnly), usageHistoryHelp, m.usageHistory},
+		{"/task-usage", access.Within(rights.ViewTask).In(access.ReadOnly).ByGroup(), taskUsageHelp, m.taskUsage},
+		{"/usage-history", access.Within(rights.ViewTask).In(access.ReadOnly).ByGroup(), usageHistoryHelp, m.usageHistory},
 		// Services, such as Marathon, and the login of the web UI.
-		{"/services", access.Rule{Realm: access.ReadOnly, Identify: true, Within: []rights.Action{rights.GetEndpoint}},
+		{"/services", access.Rule{Realm: access.ReadOnly, Identify: true, Within: []rights.Action{rights.GetEndpoint}}.ByGroup(),
 			"The services of --service_principals, and below /services/NAME/ the API of each.", m.services},
-		{"/session", access.Rule{Identify: true}, "The login of the web UI. POST logs in with principal and secret, and DELETE logs out.", m.session},
-		{"/terminal", access.Rule{Identify: true, Within: append([]rights.Action{rights.ViewFramework, rights.ViewTask}, terminalRights...)},
+		{"/session", access.Rule{Identify: true, Anybody: true}, "The login of the web UI. POST logs in with principal and secret, and DELETE logs out.", m.session},
+		{"/terminal", access.Rule{Identify: true, Within: append([]rights.Action{rights.ViewFramework, rights.ViewTask}, terminalRights...)}.ByGroup(),
 			"POST returns a ticket for a terminal in a task: task_id and optionally framework_id. A WebSocket with the ticket is the terminal.", m.terminal},
-		{"/login-code", access.Rule{Realm: access.ReadOnly, Identify: true}, "POST returns a code with which the caller can log in to the web UI once.",
+		{"/login-code", access.Rule{Realm: access.ReadOnly, Identify: true, Anybody: true}, "POST returns a code with which the caller can log in to the web UI once.",
 			m.loginCode},
-		// The caller's own permissions.
-		{"/rights", access.Rule{Realm: access.ReadOnly, Identify: true}, "The caller's principal, and the actions that the ACLs allow it for at least some objects.",
+		// Permissions.
+		{"/access", access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),
+			"The grants in the caller's groups. POST changes some: a list with principal, level and group. The level none revokes a grant.", m.access},
+		{"/tokens", access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup(),
+			"The tokens of the groups that the caller administers. POST creates one: name, grants and validity in seconds. DELETE /tokens/NAME revokes it.", m.tokens},
+		{"/rights", access.Rule{Realm: access.ReadOnly, Identify: true, Anybody: true}, "The caller's principal, and the actions that the ACLs allow it for at least some objects.",
 			m.rights},
 	}...)
 	return all

@@ -45,7 +45,7 @@ func (m *Master) findServices(who rights.Set) []service {
 			Name: info.GetName(), Kind: webui.ServiceKind(info.GetName()), Path: "/services/" + url.PathEscape(info.GetName()) + "/",
 			URL: info.GetWebuiUrl(), FrameworkID: info.GetId().GetValue(), principal: info.GetPrincipal(), registered: max(fact.RegisteredTime, fact.ReregisteredTime),
 		}
-		if one.URL != "" && slices.Contains(m.config.ServicePrincipals, one.principal) && who.CheckService(one.Name) == nil {
+		if one.URL != "" && slices.Contains(m.config.ServicePrincipals, one.principal) && mayUse(who, one.Name) {
 			found = append(found, one)
 		}
 	}
@@ -53,6 +53,12 @@ func (m *Master) findServices(who rights.Set) []service {
 		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(b.registered, a.registered))
 	})
 	return slices.CompactFunc(found, func(a, b service) bool { return a.Name == b.Name })
+}
+
+// mayUse reports whether a user may read from a service. Only Marathon and Chronos know groups.
+func mayUse(who rights.Set, name string) bool {
+	return who.CheckService(name) == nil || who.MayIn(rights.GetEndpoint, "/services/"+name, "/") ||
+		webui.ServiceKind(name) != "" && who.MaySomewhere(rights.GetEndpoint, "/services/"+name)
 }
 
 // services handles /services, which Mesos doesn't have: the list of services, and below it their APIs.
@@ -82,13 +88,13 @@ func (m *Master) services(w http.ResponseWriter, r *http.Request) {
 	all := m.findServices(nil)
 	if place := slices.IndexFunc(all, func(one service) bool { return one.Name == name }); place >= 0 {
 		to = all[place]
-	} else if access.Rights(r).CheckService(name) == nil { // Other users must not learn whether it exists.
+	} else if mayUse(access.Rights(r), name) { // Other users must not learn whether it exists.
 		text := "There is no service '" + name + "'. A service is a connected framework whose principal is in --service_principals of the masters"
 		web.Refuse(http.StatusNotFound, text).Send(w)
 		return
 	}
 	path, _ := url.PathUnescape(rest) // splitServicePath has validated it
-	r, done, err := m.config.Access.Admit(r, access.Service{Name: name, Principal: to.principal}, path)
+	r, done, err := m.config.Access.Admit(r, access.Service{Name: name, Principal: to.principal, Groups: webui.ServiceKind(name) != ""}, path)
 	if err != nil {
 		web.Refuse(http.StatusForbidden, err.Error()).Send(w)
 		return
@@ -160,13 +166,9 @@ func (m *Master) passToService(w http.ResponseWriter, r *http.Request, to servic
 		web.Refuse(http.StatusBadGateway, "The service "+to.Name+" has an invalid address: "+err.Error()).Send(w)
 		return
 	}
-	if user := access.Name(r); user != "" {
-		if token, ok := m.config.Access.ForService(to.principal, user); ok {
-			request.Header.Set("Authorization", "Bearer "+token)
-		}
-	}
-	if access.Of(r).ReadOnly {
-		request.Header.Set(access.ReadOnlyHeader, "true")
+	if err := m.config.Access.Forward(r, request, to.principal); err != nil {
+		web.Refuse(http.StatusForbidden, err.Error()).Send(w)
+		return
 	}
 	timeout := time.AfterFunc(serviceTimeout, cancel)
 	answer, err := m.toServices.RoundTrip(request) // without redirects, which could lead anywhere

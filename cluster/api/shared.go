@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/access"
@@ -30,6 +31,8 @@ type common struct {
 	files         *files.Tree
 	// processes are actors to list in addition to libprocess processes.
 	processes []string
+	// enforcesGrants is reported to the leading master.
+	enforcesGrants bool
 
 	metrics    func(*web.Output)
 	prometheus http.Handler
@@ -56,7 +59,7 @@ func (c *common) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (c *common) commonEndpoints(files access.Rule) endpoints {
 	return endpoints{
 		apart: []endpoint{
-			{"/health", access.Rule{}, "Returns status 200 while the daemon responds.", health},
+			{"/health", access.Rule{}, "Returns status 200 while the daemon responds.", c.health},
 		},
 		own: []endpoint{
 			{"/flags", access.Needs(rights.ViewFlags).In(access.ReadOnly), "The flags of the daemon. flags_without_effect has the reasons why some are not used.",
@@ -117,7 +120,10 @@ func (c *common) snapshot(w http.ResponseWriter, r *http.Request) {
 }
 
 // health responds while the process is running. It accepts all methods.
-func health(w http.ResponseWriter, r *http.Request) {
+func (c *common) health(w http.ResponseWriter, r *http.Request) {
+	if r.Header.Get(enforcesHeader) != "" {
+		w.Header().Set(enforcesHeader, strconv.FormatBool(c.enforcesGrants))
+	}
 	if r.Header.Get(version.Header) != "" {
 		w.Header().Set(version.Header, version.Reported())
 	}

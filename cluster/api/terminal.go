@@ -27,7 +27,7 @@ const (
 	// ticketValidity is the time in which a page must use its ticket.
 	ticketValidity = 30 * time.Second
 	// loginCheck is the interval at which terminals check that the user's login and permissions are still valid.
-	loginCheck = 5 * time.Second
+	loginCheck = 2 * time.Second
 	// terminalPing detects browsers that have disappeared, and keeps proxies from closing the connection.
 	terminalPing = 20 * time.Second
 	// longestInput is the maximum size of a message from a browser, such as pasted text.
@@ -45,7 +45,7 @@ type terminal struct {
 	asked     *http.Request // for the ticket, with the user's credentials
 	agent     string        // host:port
 	container *mesos.ContainerID
-	user      string // of the task
+	owner     rights.Owner // of the task
 }
 
 // terminal handles /terminal, which Mesos doesn't have. POST returns a ticket for a terminal in a running task. A
@@ -70,7 +70,7 @@ func (m *Master) terminal(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	query, who := web.Query(r), access.Rights(r)
-	task, user := m.view.RunningTask(who, query.Get("framework_id"), query.Get("task_id"))
+	task, owner := m.view.RunningTask(who, query.Get("framework_id"), query.Get("task_id"))
 	container := containerOf(task)
 	if container == nil {
 		web.Refuse(http.StatusNotFound, "There is no running task '"+query.Get("task_id")+"'").Send(w)
@@ -81,7 +81,7 @@ func (m *Master) terminal(w http.ResponseWriter, r *http.Request) {
 		web.Unavailable("The agent of the task is not connected at the moment").Send(w)
 		return
 	}
-	opened := &terminal{r.Clone(context.Background()), agent, container, user}
+	opened := &terminal{r.Clone(context.Background()), agent, container, owner}
 	if err := opened.check(who); err != nil {
 		web.Refuse(http.StatusForbidden, err.Error()).Send(w)
 		return
@@ -104,7 +104,7 @@ func containerOf(task *mesos.Task) (found *mesos.ContainerID) {
 
 func (t *terminal) check(who rights.Set) error {
 	for _, action := range terminalRights {
-		if err := who.Check(action, t.user); err != nil {
+		if err := who.CheckFor(action, t.owner); err != nil {
 			return err
 		}
 	}

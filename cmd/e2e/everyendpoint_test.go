@@ -70,6 +70,8 @@ var masterRequests = []endpointRequest{
 	{"POST", "/master/framework-troubles", `{"framework_id":{"value":"none"}}`, http.StatusBadRequest, ""},
 	{"POST", "/master/instances", `{"read":{"framework":"marathon"}}`, http.StatusNotFound, ""},
 	{"GET", "/master/rights", "", ok, ""},
+	{"GET", "/master/access", "", ok, ""},
+	{"GET", "/master/tokens", "", ok, ""},
 	{"GET", "/master/services", "", ok, ""},
 	{"GET", "/master/services/none/v2/apps", "", http.StatusNotFound, ""},
 	{"GET", "/master/session", "", ok, ""},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/registrar"
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api"
 	"github.com/troupe-project/troupe/cluster/api/metrics"
 	"github.com/troupe-project/troupe/cluster/api/operator"
@@ -60,8 +61,8 @@ func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // renew replaces the handler. If its view panics, it calls panicked: otherwise, clients would permanently see the last
-// state. services is nil between terms.
-func (f *front) renew(services *operator.Services, panicked alarm) (*openView, error) {
+// state. services and grants are nil between terms.
+func (f *front) renew(services *operator.Services, grants *access.Store, panicked alarm) (*openView, error) {
 	f.serial++
 	runtime := f.node.runtime
 	config := api.MasterConfig{
@@ -70,6 +71,7 @@ func (f *front) renew(services *operator.Services, panicked alarm) (*openView, e
 		Flags: f.options.Flags, Unused: f.options.Unused, Build: f.options.Build, LogFile: f.options.LogFile,
 		Counters: runtime.Counters, Gauges: f.gauges, Timers: f.timers, Log: f.options.Log, Fallback: webui.Handler(), Access: f.options.guard(),
 		Hooks: f.options.Hooks, LossesPID: f.losses, ToAgents: f.toAgents, Provider: f.options.Provider, ServicePrincipals: f.options.ServicePrincipals, Network: f.options.Master.GetNetworkRange() != "", MaxSubscribers: int(f.options.MaxSubscribers), Troubles: f.monitor.all,
+		Grants:   grants,
 		Services: services, Versions: f.versions, Masters: f.masters, CheckRegistry: registrar.Check,
 		Secrets: f.openSecrets(),
 		Silent:  func() map[string]time.Time { return f.node.transport.Silent(unusualSilence) },
@@ -122,7 +124,7 @@ func (v *openView) close() {
 func (f *front) lead(t *term) (string, error) {
 	f.leave()
 	services := &operator.Services{}
-	view, err := f.renew(services, t.fail)
+	view, err := f.renew(services, f.openGrants(t), t.fail)
 	if err != nil {
 		return "", err
 	}
@@ -135,7 +137,7 @@ func (f *front) lead(t *term) (string, error) {
 // elsewhere is the result of agreement.otherMasters.
 func (f *front) stand(self, leader *mesos.MasterInfo, leaderless, elsewhere string) error {
 	if f.view == nil {
-		view, err := f.renew(nil, f.node.end)
+		view, err := f.renew(nil, nil, f.node.end)
 		if err != nil {
 			return err
 		}

@@ -91,6 +91,7 @@ func (n *Node) startMaster(ctx context.Context, options MasterOptions) error {
 	if n.front.agreement, err = agree(options); err != nil {
 		return err
 	}
+	n.front.followGrants()
 	n.front.monitor = n.monitor(nil, n.front.finders()...)
 	if len(options.Hooks) > 0 {
 		losses, err := n.runtime.Open("hooks", options.Hooks.Losses(options.Log))

@@ -78,7 +78,7 @@ func groupSchema() object {
 			"if": object{"type": "array"}, "then": object{"items": refer("document")},
 			"else": object{"if": required("containers"), "then": refer("pod"),
 				"else": object{"if": required("schedule", "parents"), "then": refer("job"),
-					"else": object{"if": required("apps", "pods", "groups", "jobs", "quotas", "weights", "reservations"), "then": refer("group"), "else": refer("app")}}},
+					"else": object{"if": required("apps", "pods", "groups", "jobs", "access", "quotas", "weights", "reservations"), "then": refer("group"), "else": refer("app")}}},
 		},
 		"group": object{
 			"type": "object", "description": "Apps, pods and jobs whose IDs begin with that of the group, and settings of roles.", "additionalProperties": false,
@@ -91,6 +91,8 @@ func groupSchema() object {
 				"groups":       list("group", "Subgroups."),
 				"dependencies": object{"type": "array", "items": words, "description": "Apps and groups that must run before the apps of this group start."},
 				"enforceRole":  object{"type": "boolean", "description": "Whether the apps of this top-level group must have its name as their role."},
+				"access": object{"type": "object", "additionalProperties": object{"type": "string", "enum": []string{"viewer", "deployer", "admin"}},
+					"description": `Levels in the group by principal, such as {"group:dev": "deployer"}. Unlisted users lose their grants; unlisted tokens keep them.`},
 				"quotas": byRole(object{"type": "object", "additionalProperties": false, "properties": object{"guarantee": words, "limit": words}},
 					`Quotas by role, such as {"shop": {"guarantee": "cpus:4;mem:4096", "limit": "cpus:8"}}.`),
 				"weights": byRole(object{"type": "number"}, `Weights by role, such as {"shop": 2}. The default is 1.`),

@@ -4,8 +4,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/pattern"
 )
 
 // Level is what a principal may do in a group of Marathon and in its subgroups. Each level includes the lower ones.
@@ -37,6 +40,33 @@ func ParseLevel(name string) (Level, error) {
 		return level, nil
 	}
 	return None, fmt.Errorf("unknown level %q: expected viewer, deployer or admin", name)
+}
+
+// MarshalText implements encoding.TextMarshaler.
+func (l Level) MarshalText() ([]byte, error) { return []byte(l.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler. It also accepts none.
+func (l *Level) UnmarshalText(name []byte) (err error) {
+	if *l = None; string(name) != None.String() {
+		*l, err = ParseLevel(string(name))
+	}
+	return err
+}
+
+// longestName is the maximum length of a principal or a group in a grant.
+const longestName = 200
+
+var groupID = pattern.Of(`^(/|(/[a-z0-9]([a-z0-9.-]*[a-z0-9])?)+)$`)
+
+// CheckGrant returns an error if the principal or the group of a grant is malformed.
+func CheckGrant(principal, group string) error {
+	switch name := strings.TrimPrefix(strings.TrimPrefix(principal, "group:"), "token:"); {
+	case name == "" || name != strings.TrimSpace(name) || len(principal) > longestName || strings.ContainsFunc(name, unicode.IsControl) || !utf8.ValidString(name):
+		return fmt.Errorf("invalid principal %.60q: expected a user, group:NAME or token:NAME with at most %d characters", principal, longestName)
+	case len(group) > longestName || !groupID().MatchString(group):
+		return fmt.Errorf("invalid group %.60q: expected a path such as /shop, with at most %d lowercase letters, digits, hyphens and dots", group, longestName)
+	}
+	return nil
 }
 
 // action returns the entry of a Set that lists the groups with this level or a higher one.

@@ -25,12 +25,7 @@ func (s Set) May(what Action, object string) bool {
 
 // MayIn is like May, for an object that belongs to a group of Marathon, such as a task. The group is empty if it has none.
 func (s Set) MayIn(what Action, object, group string) bool {
-	return s.every(what, func(r *local.Rights) bool {
-		if i := slices.IndexFunc(r.Rules, func(rule *local.Rights_Rule) bool { return isAbout(rule, object) }); i >= 0 {
-			return r.Rules[i].Allowed
-		}
-		return r.Otherwise || covers(r.Groups, group)
-	})
+	return s.every(what, func(r *local.Rights) bool { return allowOr(r, object, covers(r.Groups, group)) })
 }
 
 // MayAny reports whether the action may be allowed for any object.

@@ -2,7 +2,9 @@ package rights
 
 import (
 	"cmp"
+	"slices"
 
+	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 )
@@ -11,17 +13,19 @@ import (
 
 // SeesFramework reports whether the user may see a framework.
 func (s Set) SeesFramework(info *mesos.FrameworkInfo) bool {
-	return s.May(ViewFramework, info.GetUser())
+	return s.every(ViewFramework, func(r *local.Rights) bool {
+		return allowOr(r, info.GetUser(), covers(r.Groups, "/") || len(r.Groups) > 0 && slices.Contains(r.Services, info.GetPrincipal()))
+	})
 }
 
 // SeesTask reports whether the user may see a task of a visible framework.
 func (s Set) SeesTask(task *mesos.Task, of *mesos.FrameworkInfo) bool {
-	return s.May(ViewTask, cmp.Or(task.GetUser(), of.GetUser()))
+	return len(s) == 0 || s.MayFor(ViewTask, TaskOwner(task, of))
 }
 
 // SeesExecutor reports whether the user may see an executor of a visible framework.
 func (s Set) SeesExecutor(info *mesos.ExecutorInfo, of *mesos.FrameworkInfo) bool {
-	return s.May(ViewExecutor, UserOf(info, of))
+	return len(s) == 0 || s.MayFor(ViewExecutor, ExecutorOwner(info, of))
 }
 
 // HiddenValue replaces the value of an environment variable that the user may not see. Marathon and Chronos reject
@@ -40,7 +44,7 @@ func UserOf(info *mesos.ExecutorInfo, of *mesos.FrameworkInfo) string {
 }
 
 // SeesRole reports whether the user may see a role.
-func (s Set) SeesRole(role string) bool { return s.May(ViewRole, role) }
+func (s Set) SeesRole(role string) bool { return s.MayRole(ViewRole, role) }
 
 // SeesResource reports whether the user may see a resource. This requires permission for all roles to which it is
 // reserved or allocated.

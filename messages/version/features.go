@@ -22,6 +22,7 @@ var Features = []Feature{
 	{2, "permissions of files", "container.volumes.permissions", Servers | Agents},
 	{2, "configuration files of pods", "pod.volumes.content", Servers | Agents},
 	{2, "permissions of files of pods", "pod.volumes.permissions", Servers | Agents},
+	Grants,
 	{2, "apps on every agent", "everyAgent", Servers},
 	{2, "apps that scale automatically", "autoscale", Servers},
 	{2, "priorities", "priority", Servers},
@@ -44,6 +45,8 @@ var (
 
 // Network is the network "troupe", whose first use adds entries to the registry.
 var Network = Feature{2, "service names", "", Servers}
+// Grants is the feature of `troupe access` and `troupe token`.
+var Grants = Feature{2, "grants and tokens", "", Servers}
 
 // StoredSecrets are the entries of `troupe secret` in the registry.
 var StoredSecrets = Feature{2, "stored secrets", "", Servers}

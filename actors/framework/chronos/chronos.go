@@ -139,6 +139,10 @@ func (c *Chronos) Receive(s *framework.Session, msg actors.Message) {
 		return
 	}
 	c.caller = rights.CallerOf(msg)
+	if refused := c.authorize(msg); refused != nil {
+		msg = nil
+		s.Reply(refused)
+	}
 	switch msg := msg.(type) {
 	case *pb.PutJob:
 		c.answer(s, c.putJob(s, msg))

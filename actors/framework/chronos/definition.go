@@ -11,12 +11,16 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/chronos"
+	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/schedule"
 )
 
 // putJob creates or changes a job. Its history is kept, and active runs continue.
 func (c *Chronos) putJob(s *framework.Session, msg *pb.PutJob) *pb.Refused {
-	job := proto.CloneOf(msg.Job) // The original message was sent.
+	job := proto.CloneOf(msg.Job)                                      // The original message was sent.
+	if refused := c.authorizeJob(job, rights.Viewer); refused != nil { // for plans
+		return refused
+	}
 	if c.jobs[job.Name] == nil && !isName(job.Name) {
 		return refuse("the job's name is invalid: '%s'. Allowed names: '([\\w.-]+)'", job.Name)
 	}

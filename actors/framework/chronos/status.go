@@ -21,7 +21,9 @@ func (c *Chronos) findJobs(s *framework.Session, msg *pb.FindJobs) {
 	}
 	found := &pb.JobsFound{FrameworkId: s.FrameworkID().GetValue()}
 	for _, name := range names {
-		found.Jobs = append(found.Jobs, c.status(c.jobs[name]))
+		if j := c.jobs[name]; c.sees(j) {
+			found.Jobs = append(found.Jobs, c.status(j))
+		}
 	}
 	s.Reply(found)
 }

@@ -30,6 +30,10 @@ func (c change) unchanged() bool {
 
 // changeApps handles all client requests that change one or several apps. Each request starts one deployment.
 func (m *Marathon) changeApps(s *framework.Session, msg *pb.ChangeApps) {
+	if refused := m.authorizeRequest(msg); refused != nil {
+		s.Reply(refused)
+		return
+	}
 	changes, refused := m.changesOf(msg)
 	switch {
 	case refused != nil:
@@ -94,6 +98,9 @@ func (m *Marathon) refuseChange(s *framework.Session, group string, refused *pb.
 
 // admit returns an error if the changes are invalid or currently not possible.
 func (m *Marathon) admit(p *problems, changes []change, groups map[string]*pb.GroupRecord, force bool) *pb.Refused {
+	if refused := m.authorize(changes); refused != nil {
+		return refused
+	}
 	if refused := m.check(p, changes, groups, force); refused != nil {
 		return refused
 	}

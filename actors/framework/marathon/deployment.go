@@ -147,6 +147,7 @@ func (m *Marathon) apply(c change, version string) {
 	a := m.app(c.id)
 	defer m.markDirty(c.id)
 	defer m.keep(a)
+	defer m.noteAuthor(a, version)
 	a.record.Abort = nil
 	// The deployment of a failing version may have succeeded, since it is complete as soon as the tasks have started.
 	if a.fails() {
@@ -418,7 +419,9 @@ func (m *Marathon) findDeployments(s *framework.Session, msg *pb.FindDeployments
 		for _, step := range shown.Steps {
 			named(step.Actions, shown.AffectedPods)
 		}
-		found.Deployments = append(found.Deployments, shown)
+		if shown = m.visiblePart(shown); shown != nil {
+			found.Deployments = append(found.Deployments, shown)
+		}
 	}
 	s.Reply(found)
 }
@@ -427,6 +430,10 @@ func (m *Marathon) cancelDeployment(s *framework.Session, msg *pb.CancelDeployme
 	canceled := m.deployments.Get(msg.Id)
 	if canceled == nil {
 		s.Reply(refuse(notFound, "DeploymentPlan %s does not exist", msg.Id))
+		return
+	}
+	if refused := m.authorizeCancel(canceled); refused != nil {
+		s.Reply(refused)
 		return
 	}
 	if msg.Force {

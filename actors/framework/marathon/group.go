@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // Groups mostly exist through the paths of apps. The stored record only contains that a group was created, and its
@@ -28,7 +29,10 @@ type regrouping struct {
 
 func (m *Marathon) changeGroup(s *framework.Session, msg *pb.ChangeGroup) {
 	id := appid.Absolute(msg.Group.GetId())
-	switch exists := m.hasGroup(id); {
+	switch exists, refused := m.hasGroup(id), m.authorizeGroup(id, msg); {
+	case refused != nil:
+		s.Reply(refused)
+		return
 	case exists && msg.Kind == pb.AppChange_CREATE:
 		m.refuseChange(s, id, refuse(conflict, "Group %s is already created. Use PUT to change this group.", id))
 		return
@@ -63,6 +67,10 @@ func (m *Marathon) changeGroup(s *framework.Session, msg *pb.ChangeGroup) {
 		m.scaleGroup(next, id, msg.Group.GetScaleBy())
 	default:
 		m.unfold(s, next, msg.Group, "/", "")
+	}
+	if refused := m.authorizeRegrouping(next); refused != nil {
+		s.Reply(refused)
+		return
 	}
 	if refused := m.admit(&next.problems, next.changes, m.regrouped(next), msg.Force); refused != nil && msg.DryRun {
 		s.Reply(refused)
@@ -291,9 +299,15 @@ func (m *Marathon) hasGroup(id string) bool {
 func (m *Marathon) findGroups(s *framework.Session, msg *pb.FindGroups) {
 	found := &pb.GroupsFound{Version: m.latest.Format(timeFormat)}
 	for _, id := range sortedKeys(m.groups) {
-		found.Groups = append(found.Groups, m.groups[id])
+		if m.rights().Level(id) >= rights.Viewer {
+			found.Groups = append(found.Groups, m.groups[id])
+		}
 	}
 	if group := appid.Absolute(msg.VersionsOf); msg.VersionsOf != "" {
+		if refused := m.require(rights.Viewer, group); refused != nil {
+			s.Reply(refused)
+			return
+		}
 		if !m.hasGroup(group) {
 			s.Reply(refuse(notFound, "Group '%s' does not exist", group))
 			return

@@ -88,7 +88,7 @@ func (m *Marathon) statusesAt(msg *pb.FindApps) []*pb.AppStatus {
 	var found []*pb.AppStatus
 	for _, record := range m.histories(appid.Absolute(msg.Group)) {
 		then := definitionAt(record, msg.AsOf)
-		if then == nil || isPod(then) != msg.Pods {
+		if then == nil || isPod(then) != msg.Pods || !m.sees(record.GetId()) {
 			continue
 		}
 		status := &pb.AppStatus{}

@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // queue is the state of an app that waits for suitable offers, or for the end of a delay after failed tasks.
@@ -142,6 +143,9 @@ func (m *Marathon) launchDue(msg *pb.LaunchDue) {
 }
 
 func (m *Marathon) resetDelay(s *framework.Session, msg *pb.ResetDelay) {
+	if m.refusesApp(s, rights.Deployer, msg.AppId) {
+		return
+	}
 	a := m.apps.Get(msg.AppId)
 	if a == nil || a.queue.missing == 0 {
 		s.Reply(refuse(notFound, "Application %s not found in tasks queue.", msg.AppId))
@@ -161,7 +165,7 @@ func (m *Marathon) findQueue(s *framework.Session, msg *pb.FindQueue) {
 	found := &pb.QueueFound{}
 	for _, a := range m.queues() {
 		q := &a.queue
-		if q.missing == 0 {
+		if q.missing == 0 || !m.sees(a.definition().GetId()) {
 			continue
 		}
 		item := &pb.QueueItem{
@@ -171,7 +175,7 @@ func (m *Marathon) findQueue(s *framework.Session, msg *pb.FindQueue) {
 		}
 		item.VolumeProblem, _ = m.volumeProblem(a)
 		if msg.Offers {
-			item.LastUnused = q.offers.unusedOffers()
+			item.LastUnused = m.visibleOffers(q.offers.unusedOffers())
 		}
 		if q.paused {
 			item.SecondsLeft = max(0, q.until.Sub(s.Now()).Seconds())

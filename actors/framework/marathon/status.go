@@ -9,11 +9,15 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/rights"
 )
 
 func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 	found := &pb.AppsFound{}
 	if msg.Id != "" {
+		if m.refusesApp(s, rights.Viewer, msg.Id) {
+			return
+		}
 		a := m.apps.Get(appid.Absolute(msg.Id))
 		if a.definition() == nil || isPod(a.definition()) != msg.Pods {
 			s.Reply(m.noSuchApp(appid.Absolute(msg.Id), msg.Pods))
@@ -31,7 +35,7 @@ func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 		s.Reply(&pb.AppsFound{Apps: m.statusesAt(msg)})
 		return
 	}
-	for a := range m.apps.Below(appid.Absolute(msg.Group)) {
+	for a := range m.visibleApps(appid.Absolute(msg.Group)) {
 		if a.definition() != nil && isPod(a.definition()) == msg.Pods {
 			found.Apps = append(found.Apps, m.status(a, !msg.WithoutTasks))
 		}
@@ -96,6 +100,9 @@ func tallyOf(instances []*instance) tally {
 }
 
 func (m *Marathon) findVersions(s *framework.Session, msg *pb.FindVersions) {
+	if m.refusesApp(s, rights.Viewer, msg.Id) {
+		return
+	}
 	a := m.apps.Get(appid.Absolute(msg.Id))
 	if a.definition() == nil || isPod(a.definition()) != msg.Pod {
 		s.Reply(noSuch(appid.Absolute(msg.Id), msg.Pod))
@@ -103,7 +110,7 @@ func (m *Marathon) findVersions(s *framework.Session, msg *pb.FindVersions) {
 	}
 	newestFirst := slices.DeleteFunc(slices.Clone(a.record.GetVersions()), absent)
 	slices.Reverse(newestFirst)
-	s.Reply(&pb.VersionsFound{Versions: newestFirst, Failed: slices.Clone(a.record.GetFailed())})
+	s.Reply(&pb.VersionsFound{Versions: newestFirst, Failed: slices.Clone(a.record.GetFailed()), Authors: maps.Clone(a.record.GetAuthors())})
 }
 
 // count increments a counter. The name is that of the metric in Marathon without its prefix.

@@ -4,6 +4,7 @@ package chronos
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -21,7 +22,7 @@ type Gateway struct{ *gateway.API }
 
 // New returns the API of a scheduler, which it accesses through the messenger.
 func New(config gateway.Config, messenger actors.Messenger, scheduler actors.PID) *Gateway {
-	return &Gateway{&gateway.API{Config: config, Messenger: messenger, Scheduler: scheduler, SendError: sendFailure}}
+	return &Gateway{&gateway.API{Config: config, Messenger: messenger, Scheduler: scheduler, Routes: access.ChronosEndpoints, SendError: sendFailure}}
 }
 
 // ViaHeader is the header of requests that a standby has forwarded to the leader.
@@ -42,13 +43,17 @@ func Standing(front *standby.Front) http.Handler {
 // prefixes are the path prefixes of Chronos 3 and 2.
 var prefixes = []string{"/v1/scheduler", "/scheduler"}
 
+// byGroup are the resources whose requests to the scheduler check the caller's levels in groups. The others require a
+// level in /.
+var byGroup = []string{"calendar", "dependency", "graph", "iso8601", "job", "jobs", "overview", "plan", "runs", "schedule", "stats", "task"}
+
 // All resources require authentication, except for /ping. Guard.Admit authorizes the requests.
 func init() {
 	access.Define(access.ChronosEndpoints, func() map[string]access.Rule {
 		rules := map[string]access.Rule{"/ping": {}, "/metrics": {Realm: access.Marathon}}
 		for _, prefix := range prefixes {
 			for name := range resources {
-				rules[prefix+"/"+name] = access.Rule{Realm: access.Marathon}
+				rules[prefix+"/"+name] = access.Rule{Realm: access.Marathon, Groups: slices.Contains(byGroup, name)}
 			}
 		}
 		return rules
@@ -99,6 +104,9 @@ var resources = map[string]handler{
 
 // change sends a change to the scheduler, and confirms it to the client.
 func (g *Gateway) change(w http.ResponseWriter, r *http.Request, call proto.Message) {
+	if put, ok := call.(*pb.PutJob); ok {
+		access.Note(r, put.Job.GetName())
+	}
 	if _, ok := gateway.Ask[*pb.Done](g.API, w, r, call); ok {
 		w.WriteHeader(http.StatusNoContent)
 	}

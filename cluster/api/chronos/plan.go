@@ -31,9 +31,7 @@ func (g *Gateway) plan(w http.ResponseWriter, r *http.Request, _ string) {
 		}
 		call.Jobs = append(call.Jobs, &pb.PutJob{Job: job, Dependent: len(job.Parents) > 0})
 	}
-	if access.Of(r).ReadOnly { // The result must not depend on whether the client has guessed a value.
-		call = variables.Hide(call)
-	}
+	call = variables.HideFrom(access.Rights(r), call) // The result must not depend on whether the client has guessed a value.
 	changes := []object{}
 	if len(wrong) == 0 {
 		planned, ok := gateway.Ask[*pb.JobsPlanned](g.API, w, r, call)

@@ -150,6 +150,9 @@ func missing(query url.Values) string {
 
 func (h *Handler) explain(ctx context.Context, who rights.Set, query url.Values) (explanations []*Explanation, err error) {
 	s := h.snapshot(who)
+	if who.SeesOnlyGroups() { // The allocator's reasons name the roles of other groups.
+		return s.explainTasks(query.Get("task")), nil
+	}
 	if key := query.Get("framework"); key != "" {
 		if explanations, err = h.frameworks(ctx, s, key); err != nil {
 			return nil, err

@@ -95,7 +95,11 @@ func (t *Troubles) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // troubles returns all troubles at this time.
 func (s *snapshot) troubles(now time.Time) []*trouble.Trouble {
 	var all []*trouble.Trouble
-	for _, find := range kinds {
+	visible := kinds
+	if s.who.SeesOnlyGroups() { // The problems of hosts can name the tasks of other groups.
+		visible = []func(*snapshot, time.Time) []*trouble.Trouble{leaderlessCluster, missingFrameworks, reportedByFrameworks, slowTasks}
+	}
+	for _, find := range visible {
 		all = append(all, find(s, now)...)
 	}
 	sortTroubles(all)
@@ -167,7 +171,7 @@ func (t *Troubles) explainWaiting(ctx context.Context, s *snapshot, all []*troub
 				all[at].Next = command("why", host)
 				continue
 			}
-			if reported.Kind == kindNoOffers {
+			if reported.Kind == kindNoOffers && !s.who.SeesOnlyGroups() {
 				if why, err := t.framework(ctx, s, f); err == nil && len(why.Reasons) > 0 {
 					first := slices.MinFunc(why.Reasons, func(a, b *Reason) int { return rank(a.Cause) - rank(b.Cause) })
 					all[at].Text += ": " + first.Text

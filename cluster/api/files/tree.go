@@ -65,7 +65,7 @@ func (t *Tree) open(virtual string) (*os.File, error) {
 		if !found {
 			real, found = t.attachments.Volume(prefix)
 		}
-		if found && !t.attachments.Shows(t.who, prefix) {
+		if found && !t.attachments.Shows(t.who, virtual) {
 			return nil, fs.ErrPermission
 		}
 		if found {

@@ -53,6 +53,8 @@ type API struct {
 	Config
 	Messenger actors.Messenger
 	Scheduler actors.PID
+	// Routes contains the rules of the API's endpoints.
+	Routes access.Group
 	// SendError sends an error in the API's format. The error can be a Refused message of the scheduler.
 	SendError func(w http.ResponseWriter, err error)
 }
@@ -64,7 +66,10 @@ func (a *API) Serve(endpoint string, w http.ResponseWriter, r *http.Request, han
 			who.ReadOnly = true
 			r = r.WithContext(access.With(r.Context(), who))
 		}
-		r, done, err := a.Access.Admit(r, a.Service, r.URL.Path)
+		service := a.Service
+		rule, _ := access.Find(a.Routes, endpoint)
+		service.Groups = rule.Groups
+		r, done, err := a.Access.Admit(r, service, r.URL.Path)
 		if err != nil {
 			a.SendError(w, web.Refuse(http.StatusForbidden, err.Error()))
 			return
@@ -108,10 +113,15 @@ type refused interface {
 }
 
 // Ask sends a call to the scheduler. If it doesn't return the expected response, an error is sent to the client, and ok
-// is false. For clients that may only read, the response doesn't contain the values of variables.
+// is false. The response contains the values of variables only for the groups in which the client may deploy.
 func Ask[Answer proto.Message](a *API, w http.ResponseWriter, r *http.Request, call proto.Message) (answer Answer, ok bool) {
-	readOnly := access.Of(r).ReadOnly
-	if !readOnly && variables.AreHidden(call) {
+	who := access.Rights(r)
+	if err := addCaller(call, r); err != nil {
+		a.SendError(w, web.Refuse(http.StatusForbidden, err.Error()))
+		return answer, false
+	}
+	// The plans of other clients contain hidden values on purpose.
+	if (who.Level("/") >= rights.Deployer || !access.OnlyReads(r)) && variables.AreHidden(call) {
 		a.SendError(w, web.Refuse(http.StatusUnprocessableEntity, "A variable has the value "+rights.HiddenValue+
 			", because the definition was read without the permission to change it. Set the real value, or read the definition again"))
 		return answer, false
@@ -131,8 +141,8 @@ func Ask[Answer proto.Message](a *API, w http.ResponseWriter, r *http.Request, c
 		a.SendError(w, refused)
 	case !ok:
 		a.SendError(w, web.Refuse(http.StatusInternalServerError, "unexpected response of the scheduler"))
-	case readOnly:
-		answer = variables.Hide(answer)
+	default:
+		answer = variables.HideFrom(who, answer)
 	}
 	return answer, ok
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/gateway"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -159,6 +160,7 @@ func (g *Gateway) deploy(w http.ResponseWriter, r *http.Request, force bool, cha
 	if !ok {
 		return nil, false
 	}
+	access.Note(r, web.Convert(changes, func(change *pb.AppChange) string { return change.App.GetId() })...)
 	return gateway.Ask[*pb.AppsChanged](g.API, w, r, &pb.ChangeApps{
 		Changes: changes, Force: flag(r, "force", force), ClientIp: clientIP(r), Uri: r.URL.Path, MinRunningTime: minimum,
 	})
@@ -208,7 +210,11 @@ func sendDefinitions(w http.ResponseWriter, found *pb.VersionsFound) {
 	for i, definition := range found.Versions {
 		names[i], definitions[i] = definition.GetVersion(), definitionJSON(definition)
 	}
-	web.Value(w, http.StatusOK, object{"versions": names, "definitions": definitions, "failed": append([]string{}, found.Failed...)})
+	shown := object{"versions": names, "definitions": definitions, "failed": append([]string{}, found.Failed...)}
+	if len(found.Authors) > 0 {
+		shown["authors"] = found.Authors
+	}
+	web.Value(w, http.StatusOK, shown)
 }
 
 // embeds contains the optional parts of an app that the client requested.

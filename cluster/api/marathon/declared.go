@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -15,6 +16,8 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/internal/variables"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // plan handles /v2/plan, and apply handles /v2/apply, which Marathon doesn't have. Both accept a list of apps and pods,
@@ -25,8 +28,15 @@ func (g *Gateway) plan(w http.ResponseWriter, r *http.Request, _ []string) {
 	if !ok {
 		return
 	}
-	if access.Of(r).ReadOnly {
-		changes = g.withStoredValues(r.Context(), changes)
+	mayOnlyView := func(change *pb.AppChange) bool {
+		return access.Rights(r).Level(appid.Parent(appid.Absolute(change.App.GetId()))) < rights.Deployer
+	}
+	if slices.ContainsFunc(changes, mayOnlyView) {
+		for i, stored := range g.withStoredValues(r.Context(), changes) {
+			if mayOnlyView(stored) {
+				changes[i] = stored
+			}
+		}
 	}
 	planned, ok := gateway.Ask[*pb.AppsPlanned](g.API, w, r, &pb.ChangeApps{Changes: changes, DryRun: true})
 	if !ok {

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/internal/variables"
 	"github.com/troupe-project/troupe/messages/calls"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/rights"
 )
 
 const (
@@ -68,7 +69,8 @@ func (g *Gateway) events(w http.ResponseWriter, r *http.Request, _ []string) {
 	defer messenger.Close()
 	// No watch is needed, because the framework runs in the same process.
 	listen := &pb.Listen{RemoteAddress: &r.RemoteAddr, EventTypes: r.URL.Query()["event_type"]}
-	if host, ok := strings.CutPrefix(r.Header.Get(calls.ServiceHeader), "lb "); ok {
+	who := access.Rights(r)
+	if host, ok := strings.CutPrefix(r.Header.Get(calls.ServiceHeader), "lb "); ok && who.Level("/") >= rights.Viewer {
 		listen.Balancer = &host
 		if port, err := strconv.ParseUint(r.Header.Get(calls.ServicePortHeader), 10, 16); err == nil {
 			listen.BalancerPort = new(int32(port))
@@ -91,10 +93,9 @@ func (g *Gateway) events(w http.ResponseWriter, r *http.Request, _ []string) {
 			if !more {
 				return
 			}
-			if access.Of(r).ReadOnly {
-				event = variables.Hide(event)
+			if event = eventTo(who, event, r.RemoteAddr); event != nil {
+				alive = send(g.frames.of(variables.HideFrom(who, event)))
 			}
-			alive = send(g.frames.of(event))
 		case <-ticker.C:
 			alive = send([]byte("\r\n"))
 		case <-r.Context().Done():

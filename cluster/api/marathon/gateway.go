@@ -6,6 +6,7 @@ package marathon
 import (
 	"context"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -52,7 +53,7 @@ func New(config Config, messenger actors.Messenger, scheduler actors.PID) *Gatew
 		config.Now = time.Now
 	}
 	return &Gateway{
-		API:    &gateway.API{Config: config.Config, Messenger: messenger, Scheduler: scheduler, SendError: sendFailure},
+		API:    &gateway.API{Config: config.Config, Messenger: messenger, Scheduler: scheduler, Routes: access.MarathonEndpoints, SendError: sendFailure},
 		config: config, began: time.Now(),
 		definitions: texts[pb.App]{limit: 20_000, encode: func(app *pb.App) []byte { return web.PlainJSON(definitionJSON(app)) }},
 		frames:      texts[pb.Event]{limit: outstanding, encode: frame},
@@ -118,13 +119,17 @@ var resources = map[string]handler{
 	"volumes":     (*Gateway).volumes,
 }
 
+// byGroup are the resources whose handlers or requests to the scheduler check the caller's levels in groups. The others
+// require a level in /.
+var byGroup = []string{"apps", "apply", "deployments", "events", "groups", "info", "plan", "plugins", "pods", "queue", "runs", "tasks", "volumes"}
+
 // All resources require authentication, except for those that show whether Marathon responds. Guard.Admit authorizes
 // the requests.
 func init() {
 	access.Define(access.MarathonEndpoints, func() map[string]access.Rule {
 		rules := map[string]access.Rule{}
 		for name := range resources {
-			rules["/v2/"+name] = access.Rule{Realm: access.Marathon}
+			rules["/v2/"+name] = access.Rule{Realm: access.Marathon, Groups: slices.Contains(byGroup, name)}
 		}
 		for name := range roots {
 			rules["/"+name] = access.Rule{Realm: access.Marathon}

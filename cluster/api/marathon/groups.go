@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/gateway"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -41,6 +42,7 @@ func (g *Gateway) groups(w http.ResponseWriter, r *http.Request, path []string) 
 			group.Id = appid.Under(id, group.Id)
 		}
 		call.Group = group
+		access.Note(r, group.Id)
 	case http.MethodPatch:
 		g.patchGroup(w, r, id)
 		return

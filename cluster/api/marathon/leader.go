@@ -11,11 +11,13 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/gateway"
 	"github.com/troupe-project/troupe/cluster/api/verbosity"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/standby"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // leaderHeader is the header with the leader in all responses, and ViaHeader the header of requests that a standby has
@@ -76,6 +78,7 @@ func (g *Gateway) info(w http.ResponseWriter, r *http.Request, _ []string) {
 	marathon, server, ensemble := object{}, object{}, object{}
 	for name, value := range g.config.Flags {
 		switch {
+		case access.Rights(r).Level("/") < rights.Viewer:
 		case name == "zk" || strings.HasPrefix(name, "zk_"):
 			ensemble[name] = value
 		case name == "http_port" || name == "https_port":

@@ -55,8 +55,8 @@ func (a *Agent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	kind := q.call.GetType()
 	known := agentCalls()[kind]
-	if q.refusal == nil && !a.allows(r, q.call) {
-		q.refusal = web.Refuse(http.StatusForbidden, "")
+	if q.refusal == nil {
+		q.refusal = a.authorize(r, q.call)
 	}
 	if q.refusal == nil && !known.streams {
 		q.media, q.refusal = web.Negotiate(r)

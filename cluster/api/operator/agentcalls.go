@@ -36,7 +36,9 @@ type containerRights struct {
 
 func aboutContainer(c containerRights, answer func(*Agent, *agentQuestion)) agentCall {
 	needed := slices.DeleteFunc([]rights.Action{c.within, c.launches, c.standalone}, func(a rights.Action) bool { return a == rights.Action{} })
-	return agentCall{rule: access.Within(slices.Compact(needed)...), answer: answer, container: c}
+	rule := access.Within(slices.Compact(needed)...)
+	rule.Groups = c.within.Level() < rights.Admin
+	return agentCall{rule: rule, answer: answer, container: c}
 }
 
 func (c agentCall) inStreams() agentCall {
@@ -59,7 +61,7 @@ var agentCalls = sync.OnceValue(func() map[agentv1.Call_Type]agentCall {
 		A = *Agent
 		Q = *agentQuestion
 	)
-	anybody, needs, within := access.Rule{}, access.Needs, access.Within
+	anybody, public, needs, within := access.Rule{}, access.Rule{Anybody: true}, access.Needs, access.Within
 	// Four calls are previous names of others, for nested containers only.
 	launch := aboutContainer(containerRights{rights.LaunchUnderParent, rights.LaunchNested, rights.LaunchStandalone}, (*Agent).launch)
 	kill := aboutContainer(containerRights{within: rights.KillNested, standalone: rights.KillStandalone}, (*Agent).kill)
@@ -67,8 +69,8 @@ var agentCalls = sync.OnceValue(func() map[agentv1.Call_Type]agentCall {
 	wait := containerRights{within: rights.WaitNested, standalone: rights.WaitStandalone}
 	return map[agentv1.Call_Type]agentCall{
 		agentv1.Call_UNKNOWN:     {rule: anybody},
-		agentv1.Call_GET_HEALTH:  {rule: anybody, answer: func(_ A, q Q) { q.response.GetHealth = &agentv1.Response_GetHealth{Healthy: new(true)} }},
-		agentv1.Call_GET_VERSION: {rule: anybody, answer: func(a A, q Q) { q.response.GetVersion = &agentv1.Response_GetVersion{VersionInfo: version(a.Build)} }},
+		agentv1.Call_GET_HEALTH:  {rule: public, answer: func(_ A, q Q) { q.response.GetHealth = &agentv1.Response_GetHealth{Healthy: new(true)} }},
+		agentv1.Call_GET_VERSION: {rule: public, answer: func(a A, q Q) { q.response.GetVersion = &agentv1.Response_GetVersion{VersionInfo: version(a.Build)} }},
 		agentv1.Call_GET_METRICS: {rule: access.ByPath("/metrics/snapshot"), answer: func(a A, q Q) { q.response.GetMetrics = &agentv1.Response_GetMetrics{Metrics: metricList(a.Metrics())} }},
 		agentv1.Call_GET_FLAGS:   {rule: needs(rights.ViewFlags), answer: func(a A, q Q) { q.response.GetFlags = &agentv1.Response_GetFlags{Flags: flags(a.Flags)} }},
 		agentv1.Call_GET_LOGGING_LEVEL: {rule: anybody, answer: func(_ A, q Q) {
@@ -77,27 +79,27 @@ var agentCalls = sync.OnceValue(func() map[agentv1.Call_Type]agentCall {
 		agentv1.Call_SET_LOGGING_LEVEL: {rule: needs(rights.SetLogLevel), answer: func(_ A, q Q) {
 			q.setLoggingLevel(q.call.SetLoggingLevel.GetLevel(), q.call.SetLoggingLevel.GetDuration())
 		}},
-		agentv1.Call_LIST_FILES: {rule: within(access.Files...), answer: func(a A, q Q) {
+		agentv1.Call_LIST_FILES: {rule: within(access.Files...).ByGroup(), answer: func(a A, q Q) {
 			q.response.ListFiles = &agentv1.Response_ListFiles{FileInfos: q.listFiles(a.Files, q.call.ListFiles.GetPath())}
 		}},
-		agentv1.Call_READ_FILE: {rule: within(access.Files...), answer: func(a A, q Q) {
+		agentv1.Call_READ_FILE: {rule: within(access.Files...).ByGroup(), answer: func(a A, q Q) {
 			data, size := q.readFile(a.Files, q.call.ReadFile.GetPath(), q.call.ReadFile.GetOffset(), q.call.ReadFile.Length)
 			q.response.ReadFile = &agentv1.Response_ReadFile{Data: data, Size: size}
 		}},
 
-		agentv1.Call_GET_STATE: {rule: within(access.Cluster...), answer: func(a A, q Q) {
+		agentv1.Call_GET_STATE: {rule: within(access.Cluster...).ByGroup(), answer: func(a A, q Q) {
 			q.response.GetState = &agentv1.Response_GetState{GetTasks: a.tasks(q.who), GetExecutors: a.executors(q.who), GetFrameworks: a.frameworks(q.who)}
 		}},
-		agentv1.Call_GET_AGENT:      {rule: within(rights.ViewRole), answer: func(a A, q Q) { q.response.GetAgent = a.agent(q.who) }},
-		agentv1.Call_GET_FRAMEWORKS: {rule: within(rights.ViewFramework), answer: func(a A, q Q) { q.response.GetFrameworks = a.frameworks(q.who) }},
-		agentv1.Call_GET_EXECUTORS:  {rule: within(rights.ViewFramework, rights.ViewExecutor), answer: func(a A, q Q) { q.response.GetExecutors = a.executors(q.who) }},
-		agentv1.Call_GET_TASKS: {rule: within(rights.ViewFramework, rights.ViewTask, rights.ViewExecutor), answer: func(a A, q Q) {
+		agentv1.Call_GET_AGENT:      {rule: within(rights.ViewRole).ByGroup(), answer: func(a A, q Q) { q.response.GetAgent = a.agent(q.who) }},
+		agentv1.Call_GET_FRAMEWORKS: {rule: within(rights.ViewFramework).ByGroup(), answer: func(a A, q Q) { q.response.GetFrameworks = a.frameworks(q.who) }},
+		agentv1.Call_GET_EXECUTORS:  {rule: within(rights.ViewFramework, rights.ViewExecutor).ByGroup(), answer: func(a A, q Q) { q.response.GetExecutors = a.executors(q.who) }},
+		agentv1.Call_GET_TASKS: {rule: within(rights.ViewFramework, rights.ViewTask, rights.ViewExecutor).ByGroup(), answer: func(a A, q Q) {
 			q.response.GetTasks = a.tasks(q.who)
 		}},
 		agentv1.Call_GET_OPERATIONS: {rule: within(rights.ViewRole), answer: func(a A, q Q) {
 			q.response.GetOperations = &agentv1.Response_GetOperations{Operations: a.View.Operations(q.who)}
 		}},
-		agentv1.Call_GET_CONTAINERS: {rule: within(rights.ViewContainer, rights.ViewStandaloneContainer), answer: func(a A, q Q) {
+		agentv1.Call_GET_CONTAINERS: {rule: within(rights.ViewContainer, rights.ViewStandaloneContainer).ByGroup(), answer: func(a A, q Q) {
 			q.response.GetContainers = a.containers(q.r.Context(), q.who, q.call.GetContainers)
 		}},
 

@@ -134,8 +134,8 @@ func (a *Agent) attachInput(w http.ResponseWriter, r *http.Request, next func() 
 		return
 	}
 	id := first.GetContainerId()
-	if !a.allows(r, &agentv1.Call{Type: agentv1.Call_ATTACH_CONTAINER_INPUT.Enum(), AttachContainerInput: first}) {
-		web.Refuse(http.StatusForbidden, "").Send(w)
+	if refusal := a.authorize(r, &agentv1.Call{Type: agentv1.Call_ATTACH_CONTAINER_INPUT.Enum(), AttachContainerInput: first}); refusal != nil {
+		refusal.Send(w)
 		return
 	}
 	if _, err := a.Containers.Status(r.Context(), id); err != nil {
@@ -154,6 +154,10 @@ func (a *Agent) attachInput(w http.ResponseWriter, r *http.Request, next func() 
 		}
 		if err != nil {
 			web.BadRequest("Failed to validate agent::Call: %v", err).Send(w)
+			return
+		}
+		if r.Context().Err() != nil {
+			web.Refuse(http.StatusForbidden, "The permission has ended").Send(w)
 			return
 		}
 		if err := a.Containers.Input(id, input.GetProcessIo()); err != nil {

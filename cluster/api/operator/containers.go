@@ -88,7 +88,7 @@ func (a *Agent) Running(ctx context.Context, who rights.Set, chosen func(*local.
 		if executor.State == "TERMINATED" || !chosen(executor) {
 			continue
 		}
-		if user, _ := a.View.UserOf(executor.ContainerId.GetValue()); !who.May(rights.ViewContainer, user) {
+		if owner, _ := a.View.OwnerOf(executor.ContainerId.GetValue()); !who.MayFor(rights.ViewContainer, owner) {
 			continue
 		}
 		list = append(list, Container{Executor: executor})
@@ -119,11 +119,11 @@ func (a *Agent) others(ctx context.Context, who rights.Set, asked *agentv1.Call_
 	var list []*agentv1.Response_GetContainers_Container
 	for _, id := range a.Containers.List() {
 		root := view.RootOf(id)
-		user, isExecutors := a.View.UserOf(root.GetValue())
+		owner, isExecutors := a.View.OwnerOf(root.GetValue())
 		switch {
 		case id.GetParent() == nil && isExecutors, id.GetParent() != nil && !asked.GetShowNested():
 			continue
-		case isExecutors && !who.May(rights.ViewContainer, user):
+		case isExecutors && !who.MayFor(rights.ViewContainer, owner):
 			continue
 		case !isExecutors && (!asked.GetShowStandalone() || !who.SeesAll(rights.ViewStandaloneContainer)):
 			continue
@@ -182,30 +182,50 @@ func (a *Agent) kill(q *agentQuestion) {
 	}
 }
 
-// allows reports whether the sender of the request may make a call. As in Mesos, an executor token allows everything
-// for the containers within the executor's own, and nothing else. It doesn't allow running commands as another user,
-// because all processes in the container can read it.
-func (a *Agent) allows(r *http.Request, call *agentv1.Call) bool {
+// authorize returns a refusal unless the sender of the request may make a call. As in Mesos, an executor token allows
+// everything for the containers within the executor's own, and nothing else. It doesn't allow running commands as another
+// user, because all processes in the container can read it.
+func (a *Agent) authorize(r *http.Request, call *agentv1.Call) *web.Refusal {
 	id, command := containerOf(call)
 	root := view.RootOf(id)
+	var owner rights.Owner
+	isExecutors := false
+	if id != nil {
+		owner, isExecutors = a.View.OwnerOf(root.GetValue())
+		access.Note(r, cmp.Or(a.executorIn(root).GetExecutor().GetExecutorId().GetValue(), root.GetValue()))
+	}
+	launched := owner
+	launched.User = cmp.Or(command.GetUser(), owner.User)
 	if who := access.Of(r); who.IsUnnamed() {
-		own, _ := a.View.UserOf(root.GetValue())
-		becomes := cmp.Or(command.GetUser(), own)
-		return id != nil && root.GetValue() == who.Container() && (becomes == own || own == "root")
+		return forbiddenUnless(id != nil && root.GetValue() == who.Container() && (launched == owner || owner.User == "root"))
 	}
 	name := call.GetType().String()
 	if !a.Access.Allows(r, access.AgentCalls, name) {
-		return false
+		return forbiddenUnless(false)
+	}
+	if call.GetType() == agentv1.Call_ATTACH_CONTAINER_INPUT && id == root { // No launch has been logged for this input.
+		access.NoteChange(r, true)
 	}
 	who, needed := a.Access.Rights(r, access.AgentCalls, name), agentCalls()[call.GetType()].container
-	if id == nil || len(who) == 0 {
-		return true
+	switch {
+	case id == nil || len(who) == 0:
+		return nil
+	case !isExecutors:
+		return forbiddenUnless(who.SeesAll(needed.standalone))
 	}
-	user, isExecutors := a.View.UserOf(root.GetValue())
-	if !isExecutors {
-		return who.SeesAll(needed.standalone)
+	err := cmp.Or(who.CheckFor(needed.within, owner), who.CheckFor(needed.launches, launched))
+	if err != nil && access.Of(r).IsLimited() && who.Level(owner.Group) >= rights.Viewer {
+		return web.Refuse(http.StatusForbidden, err.Error())
 	}
-	return who.May(needed.within, user) && who.May(needed.launches, cmp.Or(command.GetUser(), user))
+	return forbiddenUnless(err == nil)
+}
+
+// forbiddenUnless returns the refusal of Mesos, which has no text.
+func forbiddenUnless(allowed bool) *web.Refusal {
+	if allowed {
+		return nil
+	}
+	return web.Refuse(http.StatusForbidden, "")
 }
 
 // containerOf returns the container that a call refers to, and the command that it contains; nil if there is none, or

@@ -10,8 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	agentv1 "github.com/troupe-project/troupe/messages/mesos/v1/agent"
 )
@@ -37,8 +39,8 @@ func (a *Agent) inside(w http.ResponseWriter, r *http.Request) (*mesos.Container
 	}
 	id := parseContainer(text)
 	session := &agentv1.Call_LaunchNestedContainerSession{ContainerId: &mesos.ContainerID{Value: new("inside"), Parent: id}}
-	if !a.allows(r, &agentv1.Call{Type: agentv1.Call_LAUNCH_NESTED_CONTAINER_SESSION.Enum(), LaunchNestedContainerSession: session}) {
-		web.Refuse(http.StatusForbidden, "").Send(w)
+	if refusal := a.authorize(r, &agentv1.Call{Type: agentv1.Call_LAUNCH_NESTED_CONTAINER_SESSION.Enum(), LaunchNestedContainerSession: session}); refusal != nil {
+		refusal.Send(w)
 		return nil, nil
 	}
 	if _, err := a.Containers.Status(r.Context(), id); err != nil {
@@ -64,11 +66,11 @@ func (a *Agent) Forward(w http.ResponseWriter, r *http.Request) {
 		web.BadRequest("Expecting 'port=number' in query, and the header 'Upgrade: tcp'.\n").Send(w)
 		return
 	}
-	id, access := a.inside(w, r)
-	if access == nil {
+	id, inside := a.inside(w, r)
+	if inside == nil {
 		return
 	}
-	to, err := access.Dial(r.Context(), id, uint16(port))
+	to, err := inside.Dial(r.Context(), id, uint16(port))
 	if err != nil {
 		web.Refuse(http.StatusBadGateway, "Failed to connect to the container: "+err.Error()).Send(w)
 		return
@@ -81,6 +83,7 @@ func (a *Agent) Forward(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer client.Close()
+	defer access.OnRevocation(r, func() { client.Close(); to.Close() })()
 	client.SetDeadline(time.Time{})
 	if _, err := io.WriteString(client, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n"); err != nil {
 		return
@@ -125,7 +128,7 @@ func (a *Agent) File(w http.ResponseWriter, r *http.Request) {
 	if access == nil {
 		return
 	}
-	sandbox := a.sandboxOf(id)
+	sandbox := a.executorIn(id).GetDirectory()
 	if r.Method == http.MethodPut {
 		web.Long(w, r)
 		if err := access.WriteFile(id, sandbox, query.Get("path"), query.Get("name"), fs.FileMode(mode), r.Body); err != nil {
@@ -161,14 +164,14 @@ func refusalOfFile(err error) *web.Refusal {
 	return web.BadRequest("%s", err.Error())
 }
 
-// sandboxOf returns the sandbox of the executor to which a container belongs; empty if there is none.
-func (a *Agent) sandboxOf(id *mesos.ContainerID) string {
+// executorIn returns the executor to which a container belongs; nil if there is none.
+func (a *Agent) executorIn(id *mesos.ContainerID) *local.LocalExecutorChanged {
 	root := view.RootOf(id).GetValue()
 	executors, _ := a.View.Executors(nil)
 	for _, executor := range executors {
 		if executor.ContainerId.GetValue() == root {
-			return executor.Directory
+			return executor
 		}
 	}
-	return ""
+	return nil
 }

@@ -37,11 +37,11 @@ var masterCalls = sync.OnceValue(func() map[masterv1.Call_Type]masterCall {
 		M = *Master
 		Q = *masterQuestion
 	)
-	anybody, needs, within := access.Rule{}, access.Needs, access.Within
+	anybody, public, needs, within := access.Rule{}, access.Rule{Anybody: true}, access.Needs, access.Within
 	return map[masterv1.Call_Type]masterCall{
 		masterv1.Call_UNKNOWN:     {anybody, func(_ M, q Q) { q.refusal = web.Refuse(http.StatusNotImplemented, "") }, nil},
-		masterv1.Call_GET_HEALTH:  {anybody, func(_ M, q Q) { q.response.GetHealth = &masterv1.Response_GetHealth{Healthy: new(true)} }, nil},
-		masterv1.Call_GET_VERSION: {anybody, func(m M, q Q) { q.response.GetVersion = &masterv1.Response_GetVersion{VersionInfo: version(m.Build)} }, nil},
+		masterv1.Call_GET_HEALTH:  {public, func(_ M, q Q) { q.response.GetHealth = &masterv1.Response_GetHealth{Healthy: new(true)} }, nil},
+		masterv1.Call_GET_VERSION: {public, func(m M, q Q) { q.response.GetVersion = &masterv1.Response_GetVersion{VersionInfo: version(m.Build)} }, nil},
 		masterv1.Call_GET_METRICS: {access.ByPath("/metrics/snapshot"), func(m M, q Q) {
 			q.response.GetMetrics = &masterv1.Response_GetMetrics{Metrics: metricList(m.Metrics())}
 		}, nil},
@@ -60,22 +60,22 @@ var masterCalls = sync.OnceValue(func() map[masterv1.Call_Type]masterCall {
 			q.response.ReadFile = &masterv1.Response_ReadFile{Data: data, Size: size}
 		}, nil},
 
-		masterv1.Call_GET_STATE:      {within(access.Cluster...), (*Master).state, nil},
-		masterv1.Call_SUBSCRIBE:      {within(access.Cluster...), (*Master).subscribe, nil},
-		masterv1.Call_GET_MASTER:     {anybody, func(m M, q Q) { q.response.GetMaster = m.master() }, nil},
-		masterv1.Call_GET_AGENTS:     {within(rights.ViewRole, rights.ViewProvider), func(m M, q Q) { q.response.GetAgents = m.agents(q.who) }, nil},
-		masterv1.Call_GET_FRAMEWORKS: {within(rights.ViewFramework), func(m M, q Q) { q.response.GetFrameworks = frameworks(m.View.Frameworks(q.who)) }, nil},
-		masterv1.Call_GET_EXECUTORS: {within(rights.ViewFramework, rights.ViewExecutor), func(m M, q Q) {
+		masterv1.Call_GET_STATE:      {within(access.Cluster...).ByGroup(), (*Master).state, nil},
+		masterv1.Call_SUBSCRIBE:      {within(access.Cluster...).ByGroup(), (*Master).subscribe, nil},
+		masterv1.Call_GET_MASTER:     {public, func(m M, q Q) { q.response.GetMaster = m.master() }, nil},
+		masterv1.Call_GET_AGENTS:     {within(rights.ViewRole, rights.ViewProvider).ByGroup(), func(m M, q Q) { q.response.GetAgents = m.agents(q.who) }, nil},
+		masterv1.Call_GET_FRAMEWORKS: {within(rights.ViewFramework).ByGroup(), func(m M, q Q) { q.response.GetFrameworks = frameworks(m.View.Frameworks(q.who)) }, nil},
+		masterv1.Call_GET_EXECUTORS: {within(rights.ViewFramework, rights.ViewExecutor).ByGroup(), func(m M, q Q) {
 			registered, _ := m.View.Frameworks(q.who)
 			q.response.GetExecutors = executors(registered)
 		}, nil},
-		masterv1.Call_GET_TASKS: {within(rights.ViewFramework, rights.ViewTask), func(m M, q Q) { q.response.GetTasks = tasks(m.View.Frameworks(q.who)) }, nil},
+		masterv1.Call_GET_TASKS: {within(rights.ViewFramework, rights.ViewTask).ByGroup(), func(m M, q Q) { q.response.GetTasks = tasks(m.View.Frameworks(q.who)) }, nil},
 		masterv1.Call_GET_OPERATIONS: {within(rights.ViewRole), func(m M, q Q) {
 			q.response.GetOperations = &masterv1.Response_GetOperations{Operations: m.View.Operations(q.who)}
 		}, nil},
-		masterv1.Call_GET_ROLES:   {within(rights.ViewRole, rights.ViewFramework), func(m M, q Q) { q.response.GetRoles = m.roles(q.who) }, nil},
-		masterv1.Call_GET_WEIGHTS: {within(rights.ViewRole), func(m M, q Q) { q.response.GetWeights = m.weights(q.who) }, nil},
-		masterv1.Call_GET_QUOTA:   {within(rights.GetQuota), func(m M, q Q) { q.response.GetQuota = &masterv1.Response_GetQuota{Status: m.View.QuotaStatus(q.who)} }, nil},
+		masterv1.Call_GET_ROLES:   {within(rights.ViewRole, rights.ViewFramework).ByGroup(), func(m M, q Q) { q.response.GetRoles = m.roles(q.who) }, nil},
+		masterv1.Call_GET_WEIGHTS: {within(rights.ViewRole).ByGroup(), func(m M, q Q) { q.response.GetWeights = m.weights(q.who) }, nil},
+		masterv1.Call_GET_QUOTA:   {within(rights.GetQuota).ByGroup(), func(m M, q Q) { q.response.GetQuota = &masterv1.Response_GetQuota{Status: m.View.QuotaStatus(q.who)} }, nil},
 		masterv1.Call_GET_MAINTENANCE_SCHEDULE: {within(rights.GetMaintenanceSchedule), func(m M, q Q) {
 			q.response.GetMaintenanceSchedule = &masterv1.Response_GetMaintenanceSchedule{Schedule: m.View.Schedule(q.who)}
 		}, nil},

@@ -117,7 +117,9 @@ func (m *Master) subscribe(q *masterQuestion) {
 		return
 	}
 	defer leave()
-	defer m.Subscribers.Services.follow(r)()
+	if !access.Of(r).IsLimited() { // A user must not make the master expect a service.
+		defer m.Subscribers.Services.follow(r)()
+	}
 	transport.Subscribed(ctx)
 	events := m.View.Subscribe()
 	defer events.Close()

@@ -175,7 +175,7 @@ func (h *History) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if task == nil {
 			continue
 		}
-		if user, _ := h.View.UserOf(task.ContainerId.GetValue()); !who.May(rights.ViewContainer, user) {
+		if owner, _ := h.View.OwnerOf(task.ContainerId.GetValue()); !who.MayFor(rights.ViewContainer, owner) {
 			continue
 		}
 		if one := h.of(taskKey{query.Framework, id}, query.Samples); one != nil {

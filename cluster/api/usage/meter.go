@@ -45,7 +45,7 @@ func (m *Meter) read(ctx context.Context, who rights.Set) []*reading {
 	tasks := slices.DeleteFunc(m.View.TaskRuns(local.LocalTaskChanged_LAUNCHED), func(run view.TaskRun) bool {
 		executor := run.Executor.GetExecutor()
 		return !who.SeesFramework(run.Framework) || !who.SeesExecutor(executor, run.Framework) || !who.SeesTask(run.Task, run.Framework) ||
-			!who.May(rights.ViewContainer, rights.UserOf(executor, run.Framework))
+			!who.MayFor(rights.ViewContainer, rights.ExecutorOwner(executor, run.Framework))
 	})
 	results := make([]*reading, len(tasks))
 	// Reading a container's statistics from the kernel takes some time, so it uses all CPUs.

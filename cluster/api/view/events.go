@@ -61,6 +61,14 @@ func (e *Event) To(who rights.Set) *Event {
 		if seen := withVisibleValues(who, e.of, e.Fact); seen != e.Fact {
 			return &Event{Type: e.Type, Fact: seen}
 		}
+	case masterv1.Event_FRAMEWORK_ADDED, masterv1.Event_FRAMEWORK_UPDATED:
+		if who.SeesOnlyGroups() {
+			return &Event{Type: e.Type, Framework: e.Framework.to(who)}
+		}
+	case masterv1.Event_FRAMEWORK_REMOVED:
+		if who.SeesOnlyGroups() {
+			return &Event{Type: e.Type, Fact: &local.MasterFact{Fact: &local.MasterFact_Framework{Framework: factTo(who, e.Fact.GetFramework())}}}
+		}
 	case masterv1.Event_AGENT_ADDED:
 		if seen := e.Agent.to(who); seen != e.Agent {
 			return &Event{Type: e.Type, Fact: e.Fact, Agent: seen}

@@ -166,7 +166,7 @@ func (s *roleSum) role(name string, v *OfMaster) *Role {
 
 // to omits the role's quota and frameworks if the reader may not view them. The caller must hold the lock of the view.
 func (r *Role) to(who rights.Set, v *OfMaster) *Role {
-	if !who.May(rights.GetQuota, r.Name) {
+	if !who.MayRole(rights.GetQuota, r.Name) {
 		r.Guarantee, r.Limit, r.Consumed = nil, nil, nil
 	}
 	if !who.SeesAll(rights.ViewFramework) {
@@ -232,7 +232,7 @@ func (v *OfMaster) QuotaStatus(who rights.Set) *quotav1.QuotaStatus {
 	defer v.mu.RUnlock()
 	status := &quotav1.QuotaStatus{}
 	for _, role := range slices.Sorted(maps.Keys(v.quotas)) {
-		if !who.May(rights.GetQuota, role) {
+		if !who.MayRole(rights.GetQuota, role) {
 			continue
 		}
 		quota := v.quotas[role]

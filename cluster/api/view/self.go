@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/metrics"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
@@ -253,16 +254,16 @@ func (r *localRun) visible(who rights.Set, of *localFramework) iter.Seq[*local.L
 	}
 }
 
-// UserOf returns the user of the executor in a container. known is false if the executor doesn't exist anymore.
-func (v *OfAgent) UserOf(container string) (user string, known bool) {
+// OwnerOf returns the owner of the executor in a container. known is false if the executor doesn't exist anymore.
+func (v *OfAgent) OwnerOf(container string) (owner rights.Owner, known bool) {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
 	for framework, run := range v.visibleRuns(nil) {
 		if run.fact.ContainerId.GetValue() == container {
-			return rights.UserOf(run.fact.Executor, framework.fact.GetFramework()), true
+			return rights.ExecutorOwner(run.fact.Executor, framework.fact.GetFramework()), true
 		}
 	}
-	return "", false
+	return owner, false
 }
 
 // Shows reports whether a reader may view a virtual path in a sandbox. If the executor was removed from the history,
@@ -271,22 +272,28 @@ func (v *OfAgent) Shows(who rights.Set, virtual string) bool {
 	if who.SeesAll(rights.AccessSandbox) {
 		return true
 	}
-	for ; virtual != "/" && virtual != "."; virtual = path.Dir(virtual) {
-		if directory, found := v.Attached(virtual); found {
-			user, known := v.ownerOf(directory)
-			return known && who.May(rights.AccessSandbox, user)
+	for sandbox := virtual; sandbox != "/" && sandbox != "."; sandbox = path.Dir(sandbox) {
+		if directory, found := v.Attached(sandbox); found {
+			owner, known := v.ownerOf(directory)
+			// Other files can belong to volumes, so a grant shows them only to users who may also enter the task.
+			enters := who.Level(owner.Group) >= rights.Deployer && owner.Confined
+			return known && (who.May(rights.AccessSandbox, owner.User) ||
+				who.MayFor(rights.AccessSandbox, owner) && (enters || logPath().MatchString(virtual[len(sandbox):])))
 		}
 	}
 	return false
 }
 
-func (v *OfAgent) ownerOf(sandbox string) (user string, known bool) {
+// logPath matches a sandbox, those of the tasks of a pod in it, and their current and rotated output.
+var logPath = pattern.Of(`^(/(containers|tasks)(/[^/]+)?)?(/std(out|err)(\.[0-9]+)?(\.gz)?)?$`)
+
+func (v *OfAgent) ownerOf(sandbox string) (owner rights.Owner, known bool) {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
 	run := v.runIn(sandbox)
 	if run == nil {
-		return "", false
+		return owner, false
 	}
 	framework := v.frameworks.Get(run.fact.Executor.GetFrameworkId().GetValue())
-	return rights.UserOf(run.fact.Executor, framework.fact.GetFramework()), true
+	return rights.ExecutorOwner(run.fact.Executor, framework.fact.GetFramework()), true
 }

@@ -23,9 +23,9 @@ func (v *OfAgent) Frameworks(who rights.Set) (active, completed []*mesos.Framewo
 	defer v.mu.RUnlock()
 	for framework := range v.visible(who) {
 		if framework.fact.Completed {
-			completed = append(completed, framework.fact.Framework)
+			completed = append(completed, who.VisibleInfo(framework.fact.Framework))
 		} else {
-			active = append(active, framework.fact.Framework)
+			active = append(active, who.VisibleInfo(framework.fact.Framework))
 		}
 	}
 	return active, completed
@@ -131,7 +131,7 @@ func (f *localFramework) appendTo(dst []byte, who rights.Set) []byte {
 			active = state.AppendLocalExecutor(state.Separate(active), run.fact, run.shown(who, f))
 		}
 	}
-	return state.AppendLocalFramework(dst, f.fact.Framework, append(active, ']'), append(completed, ']'))
+	return state.AppendLocalFramework(dst, who.VisibleInfo(f.fact.Framework), append(active, ']'), append(completed, ']'))
 }
 
 // Running returns the number of active tasks by state. Queued tasks count as staging.

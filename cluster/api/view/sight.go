@@ -10,9 +10,11 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/api/internal/variables"
 	"github.com/troupe-project/troupe/cluster/api/state"
+	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/trouble"
 )
 
 // Readers with limited permissions get the same records as others, except for hidden ones. Responses are shared between
@@ -41,12 +43,28 @@ func (f *Framework) to(who rights.Set) *Framework {
 		}
 	}
 	seen.Executors = slices.DeleteFunc(slices.Clone(f.Executors), func(e *Executor) bool { return !who.SeesExecutor(e.Info, info) })
+	if who.SeesOnlyGroups() {
+		seen.Fact, seen.Offers = factTo(who, f.Fact), nil
+		seen.Used, seen.Offered = who.Visible(f.Used), who.Visible(f.Offered)
+	}
 	if !who.SeesVariables(info) {
 		for i, e := range seen.Executors {
 			seen.Executors[i] = &Executor{Info: variables.Hide(e.Info), AgentID: e.AgentID, amount: e.amount}
 		}
 	}
 	return &seen
+}
+
+// factTo returns the description of a service without the roles and the problems of other groups.
+func factTo(who rights.Set, fact *local.FrameworkChanged) *local.FrameworkChanged {
+	seen := proto.CloneOf(fact)
+	seen.Framework, seen.OfferConstraints = who.VisibleInfo(seen.Framework), nil
+	seen.Troubles = slices.DeleteFunc(seen.Troubles, func(one *trouble.Trouble) bool {
+		one.Others = 0
+		id, isApp := strings.CutPrefix(strings.Join(one.Affected, ""), "app ")
+		return !isApp || len(one.Affected) > 1 || who.Level(path.Dir(id)) < rights.Viewer
+	})
+	return seen
 }
 
 // visibleTasks returns the tasks as a reader may view them. all is set if nothing is hidden; otherwise, nil elements are
@@ -143,22 +161,22 @@ func (v *OfMaster) ShowsSandbox(who rights.Set, virtual string) bool {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
 	node := v.findFramework(cmp.Or(after("frameworks"), after("framework")))
-	return node != nil && node.fact != nil && who.May(rights.AccessSandbox, node.userOf(cmp.Or(after("executors"), after("executor"))))
+	return node != nil && node.fact != nil && who.MayFor(rights.AccessSandbox, node.executorOwner(cmp.Or(after("executors"), after("executor"))))
 }
 
-// userOf returns the user of an executor, or of a command task.
-func (n *frameworkNode) userOf(executor string) string {
+// executorOwner returns the owner of an executor, or of a command task.
+func (n *frameworkNode) executorOwner(executor string) rights.Owner {
 	for known := range n.executors.Read {
 		if known.Info.GetExecutorId().GetValue() == executor {
-			return rights.UserOf(known.Info, n.fact.Framework)
+			return rights.ExecutorOwner(known.Info, n.fact.Framework)
 		}
 	}
 	for shelf := range n.tasks {
 		for task := range n.tasks[shelf].Read {
 			if ownerOf(task.Task) == executor {
-				return cmp.Or(task.GetUser(), n.fact.Framework.GetUser())
+				return rights.TaskOwner(task.Task, n.fact.Framework)
 			}
 		}
 	}
-	return n.fact.Framework.GetUser()
+	return rights.Owner{User: n.fact.Framework.GetUser(), Group: rights.GroupOf(executor, nil)}
 }

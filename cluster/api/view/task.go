@@ -1,7 +1,6 @@
 package view
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -255,18 +254,18 @@ func (v *OfMaster) AgentsOf(who rights.Set, framework string, tasks ...string) m
 	return agents
 }
 
-// RunningTask returns a running task that a reader may view, and its user; nil: there is none. The framework's ID can be
+// RunningTask returns a running task that a reader may view, and its owner; nil: there is none. The framework's ID can be
 // empty.
-func (v *OfMaster) RunningTask(who rights.Set, framework, task string) (found *mesos.Task, user string) {
+func (v *OfMaster) RunningTask(who rights.Set, framework, task string) (found *mesos.Task, owner rights.Owner) {
 	if task == "" {
-		return nil, ""
+		return nil, owner
 	}
 	for _, one := range v.tasks(who, framework, func(id string) bool { return id == task }) {
 		if one.GetState() == mesos.TaskState_TASK_RUNNING {
-			return one.Task, cmp.Or(one.GetUser(), v.FrameworkInfo(one.GetFrameworkId().GetValue()).GetUser())
+			return one.Task, rights.TaskOwner(one.Task, v.FrameworkInfo(one.GetFrameworkId().GetValue()))
 		}
 	}
-	return nil, ""
+	return nil, owner
 }
 
 // countedTasks contains the numbers of tasks that a reader may view. nil is used for readers who may view all tasks,

@@ -8,7 +8,7 @@ let allowed;
 /** @param {() => void} changed */
 export async function readRights(changed) {
   try {
-    allowed = new Set((await read('/rights')).actions);
+    allowed = new Set((await read('/rights?grants=true')).actions);
   } catch {
     allowed = undefined;
   }

@@ -31,6 +31,9 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 		}
 		return some
 	}
+	if err := p.applyAccess(ctx, out, of(groupAccess)); err != nil {
+		return err
+	}
 	if err := p.applyRoles(ctx, out, of(quota, weight, reservation)); err != nil {
 		return err
 	}

@@ -131,7 +131,7 @@ func (r *reader) read(from source, node *yaml.Node, above string) error {
 		return r.add(from, node, above, pod, (&marathon.Pod{}).ProtoReflect().Descriptor())
 	case has("schedule", "parents"):
 		return r.add(from, node, above, job, (&chronos.Job{}).ProtoReflect().Descriptor())
-	case has(groupParts...), has(roleParts...):
+	case has(groupParts...), has(roleParts...), has(groupAccess):
 		return r.readGroup(from, node, above)
 	case has("cmd", "args", "container", "instances"):
 		return r.add(from, node, above, app, (&marathon.App{}).ProtoReflect().Descriptor())
@@ -139,7 +139,7 @@ func (r *reader) read(from source, node *yaml.Node, above string) error {
 		return from.errorf(node, "this is a definition for Kubernetes; expected an app, pod, job or group")
 	}
 	return from.errorf(node, "unknown kind of definition: an app has a cmd, args or container, a pod has containers, a job has a schedule or parents, "+
-		"and a group has apps, pods, jobs, groups, quotas, weights or reservations")
+		"and a group has apps, pods, jobs, groups, access, quotas, weights or reservations")
 }
 
 func (r *reader) readGroup(from source, node *yaml.Node, above string) error {
@@ -150,7 +150,10 @@ func (r *reader) readGroup(from source, node *yaml.Node, above string) error {
 			return from.errorf(given, "%w", err)
 		}
 		id = appid.Under(above, name)
-		r.found.groups = append(r.found.groups, id)
+		if slices.ContainsFunc(groupParts, func(part string) bool { return member(node, part) != nil }) || member(node, groupAccess) == nil {
+			// A document with only the grants must not prune the apps.
+			r.found.groups = append(r.found.groups, id)
+		}
 	}
 	own := map[string]any{}
 	for name, value := range pairs(node) {
@@ -161,10 +164,14 @@ func (r *reader) readGroup(from source, node *yaml.Node, above string) error {
 			err = r.read(from, value, id)
 		case slices.Contains(roleParts, name.Value):
 			err = r.readRoles(from, strings.TrimSuffix(name.Value, "s"), resolved(value))
+		case name.Value == groupAccess && member(node, "id") == nil:
+			err = from.errorf(name, "access: the group needs an id; / stands for the whole cluster")
+		case name.Value == groupAccess:
+			err = r.readAccess(from, id, resolved(value))
 		case name.Value == "dependencies" || name.Value == "enforceRole":
 			own[name.Value], err = r.value(from, value, nil)
 		case name.Value != "id" && name.Value != "$schema" && name.Value != "version": // Marathon returns the version.
-			known := slices.Concat([]string{"id", "dependencies", "enforceRole"}, groupParts, roleParts)
+			known := slices.Concat([]string{"id", "dependencies", "enforceRole", groupAccess}, groupParts, roleParts)
 			err = from.errorf(name, "unknown field %s of a group%s; expected %s", name.Value, cli.DidYouMean(name.Value, known), strings.Join(known, ", "))
 		}
 		if err != nil {

@@ -26,8 +26,9 @@ func newExportCommand() *cobra.Command {
 		Use:   "export --dir=FOLDER",
 		Short: "Write all apps and jobs to files for troupe apply",
 		Long: `Write the definitions of all apps, pods, groups and jobs to YAML files, one for each: the app /shop/web to FOLDER/apps/shop/web.yaml, its
-group to FOLDER/apps/shop.yaml, and the job report to FOLDER/jobs/report.yaml. Quotas and weights are in FOLDER/roles.yaml. Fields with
-default values are left out. Configuration files are in folders such as web_files. Only you can read the files. Existing files are not replaced.`,
+group to FOLDER/apps/shop.yaml, and the job report to FOLDER/jobs/report.yaml. Quotas and weights are in FOLDER/roles.yaml, and grants in
+FOLDER/access.yaml. Fields with default values are left out. Configuration files are in folders such as web_files.
+Only you can read the files. Existing files are not replaced.`,
 		Example: "  troupe export --dir=cluster && troupe plan cluster",
 		Args:    cli.NoArguments,
 	}
@@ -87,6 +88,8 @@ func (d definition) file() string {
 	switch d.kind {
 	case job:
 		return filepath.Join("jobs", d.id+".yaml")
+	case groupAccess:
+		return "access.yaml"
 	case quota:
 		return "roles.yaml"
 	}
@@ -197,6 +200,11 @@ func (p planner) existing(ctx context.Context) ([]definition, error) {
 	if roles := settings.Roles(); len(roles) > 0 {
 		found = append(found, definition{kind: quota, id: "roles", fields: roles})
 	}
+	granted, err := p.existingAccess(ctx)
+	if err != nil {
+		return nil, err
+	}
+	found = append(found, granted...)
 	scheduled, err := p.chronos.Definitions(ctx)
 	if cli.IsNotFound(err) {
 		err = nil

@@ -90,7 +90,7 @@ func (p planner) plan(ctx context.Context, found definitions, prune bool) ([]cha
 	for _, part := range []struct {
 		plan  func(context.Context, []definition) ([]change, error)
 		kinds []string
-	}{{p.planRoles, []string{quota, weight, reservation}}, {groups, []string{group}}, {p.planServices, []string{app, pod}}, {p.planJobs, []string{job}}} {
+	}{{p.planAccess, []string{groupAccess}}, {p.planRoles, []string{quota, weight, reservation}}, {groups, []string{group}}, {p.planServices, []string{app, pod}}, {p.planJobs, []string{job}}} {
 		if some := of(part.kinds...); some != nil {
 			changes, err := part.plan(ctx, some)
 			all, wrong = append(all, changes...), append(wrong, err)

@@ -21,6 +21,8 @@ type versions struct {
 	Definitions []map[string]any
 	// Failed contains the versions whose deployment was not completed.
 	Failed []string
+	// Authors contains the principals by version, as far as they are known.
+	Authors map[string]string
 }
 
 func (p marathonAddress) versions(ctx context.Context, id string) (versions, error) {
@@ -84,13 +86,14 @@ type shownVersion struct {
 	Version string           `json:"version"`
 	Result  string           `json:"result"`
 	Changes []cli.Difference `json:"changes"`
+	Author  string           `json:"author,omitempty"`
 }
 
 // described returns all versions with their results; deploying means that the newest has none yet.
 func (v versions) described(deploying bool) []shownVersion {
 	all := make([]shownVersion, len(v.Versions))
 	for i, version := range v.Versions {
-		all[i] = shownVersion{Version: version, Result: "worked", Changes: []cli.Difference{}}
+		all[i] = shownVersion{Version: version, Result: "worked", Author: v.Authors[version], Changes: []cli.Difference{}}
 		switch {
 		case slices.Contains(v.Failed, version):
 			all[i].Result = "failed"
@@ -106,7 +109,12 @@ func (v versions) described(deploying bool) []shownVersion {
 
 func printVersions(out io.Writer, all []shownVersion) error {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "VERSION\tRESULT\tCHANGES")
+	header := "VERSION\tRESULT\tCHANGES"
+	hasAuthors := slices.ContainsFunc(all, func(version shownVersion) bool { return version.Author != "" })
+	if hasAuthors {
+		header += "\tAUTHOR"
+	}
+	fmt.Fprintln(table, header)
 	for i, version := range all {
 		var changes []string
 		for _, difference := range version.Changes {
@@ -119,8 +127,11 @@ func printVersions(out io.Writer, all []shownVersion) error {
 			changes = []string{"restarted"}
 		}
 		for _, change := range changes {
-			fmt.Fprintf(table, "%s\t%s\t%s\n", version.Version, version.Result, cli.Printable(change))
-			version.Version, version.Result = "", ""
+			if change = cli.Printable(change); hasAuthors {
+				change += "\t" + cli.Printable(version.Author)
+			}
+			fmt.Fprintf(table, "%s\t%s\t%s\n", version.Version, version.Result, change)
+			version.Version, version.Result, version.Author = "", "", ""
 		}
 	}
 	return table.Flush()

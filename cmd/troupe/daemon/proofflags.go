@@ -117,7 +117,7 @@ func (f *proofFlags) closeRealms(g *access.Guard, setup access.Setup, credential
 		known = nil // the secrets don't give access to the HTTP API
 	}
 	if g.Logins = access.NewLogins(known, setup.Tokens); g.Logins != nil {
-		g.Logins.Reserved = setup.Credentials
+		g.Logins.Reserved, g.Logins.Grants = setup.Credentials, g.Grants
 	}
 	for _, demand := range []demand{
 		{access.ReadOnly, f.readOnly, "authenticate_http_readonly", f.schemes},
@@ -185,6 +185,7 @@ func (f *masterProofFlags) apply(options *node.MasterOptions, log zerolog.Logger
 		return err
 	}
 	wire := &access.Wire{Timeout: f.timeout, Authorizer: authorizer}
+	wire.Grants = &access.Grants{Credentials: setup.Credentials, Services: cli.SplitList(f.services), Provider: f.oidc.Issuer != ""}
 	if options.SecretKeys = f.secretKeys; f.secretKeys.File != "" {
 		if err := secretstore.CheckKeyFile(f.secretKeys.File); err != nil {
 			return inFlag("secrets_key", err)
@@ -216,7 +217,7 @@ func (f *masterProofFlags) apply(options *node.MasterOptions, log zerolog.Logger
 		return errors.New("flag --authorize_frameworks requires --acls")
 	}
 	schemes := cmp.Or(f.frameworkSchemes, f.schemes)
-	options.Access = &access.Guard{Group: access.MasterEndpoints, Prefix: "mesos-master-", Authorizer: authorizer}
+	options.Access = &access.Guard{Group: access.MasterEndpoints, Prefix: "mesos-master-", Authorizer: authorizer, Grants: wire.Grants, Log: log}
 	if err = f.closeRealms(options.Access, setup, file, demand{access.Scheduler, f.httpFrameworks, "authenticate_http_frameworks", schemes}); err != nil {
 		return err
 	}
@@ -331,7 +332,7 @@ func (f *agentProofFlags) apply(options *node.AgentOptions, log zerolog.Logger) 
 	if err = errors.Join(err, inFlag(ownFlag, wrongOwn)); err != nil {
 		return err
 	}
-	options.Access = &access.Guard{Group: access.AgentEndpoints, Prefix: "mesos-agent-", Authorizer: authorizer}
+	options.Access = &access.Guard{Group: access.AgentEndpoints, Prefix: "mesos-agent-", Authorizer: authorizer, Log: log}
 	setup.Masters = &access.Masters{}
 	options.Masters = setup.Masters
 	if err = f.closeRealms(options.Access, setup, file, demand{access.Executor, f.executors, "authenticate_http_executors", "jwt"}); err != nil {

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -160,6 +161,8 @@ func (f *serviceFlags) begin(log zerolog.Logger, via string) (*service, error) {
 		return nil, err
 	}
 	api.Address, api.Log = at.address, log
+	api.Access = cmp.Or(api.Access, &clusteraccess.Guard{Group: f.group})
+	api.Access.Log = log
 	api.Service = clusteraccess.Service{Name: f.options.Info.GetName(), Principal: f.options.Info.GetPrincipal()}
 	if api.Service.Principal == "" && own != nil { // The master assigns it to the framework.
 		api.Service.Principal = own.Principal

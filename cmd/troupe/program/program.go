@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/apply"
 	"github.com/troupe-project/troupe/cmd/troupe/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/grants"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 	"github.com/troupe-project/troupe/cmd/troupe/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/operator"
@@ -100,7 +101,9 @@ func newRootCommand(line []string) *cobra.Command {
 		commands func() []*cobra.Command
 	}{
 		{"Run and inspect tasks:", tasks.Commands},
-		{"Manage a cluster:", func() []*cobra.Command { return append(operator.Commands(), newMigrateCommand()) }},
+		{"Manage a cluster:", func() []*cobra.Command {
+			return slices.Concat(operator.Commands(), grants.Commands(), []*cobra.Command{newMigrateCommand()})
+		}},
 		{"Run apps and scheduled jobs:", func() []*cobra.Command {
 			return slices.Concat(apply.Commands(), apps.Commands(), jobs.Commands(), secret.Commands())
 		}},

@@ -1,0 +1,138 @@
+package access
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/rights"
+)
+
+// Limits of the stored entries. The grants of a principal must fit into the header of a request to a service.
+const (
+	mostGrantees   = 10_000 // including tokens, and users whose grants were revoked
+	mostGrantsEach = 100
+	mostTokens     = 1_000
+)
+
+// ChangeError is the reason why a change of grants or tokens was refused.
+type ChangeError struct {
+	// Status is that of the HTTP response.
+	Status int
+	Text   string
+}
+
+func (e *ChangeError) Error() string { return e.Text }
+
+func invalid(format string, args ...any) error {
+	return &ChangeError{http.StatusUnprocessableEntity, fmt.Sprintf(format, args...)}
+}
+
+func forbidden(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &ChangeError{http.StatusForbidden, err.Error()}
+}
+
+// Grant is the level of a principal in a group. In a change, the level none revokes it.
+type Grant struct {
+	Principal string       `json:"principal"`
+	Level     rights.Level `json:"level"`
+	Group     string       `json:"group"`
+}
+
+// editor changes a copy of the stored entries on behalf of a request's sender.
+type editor struct {
+	grants   *Grants // nil without authentication
+	caller   rights.Set
+	grantees map[string]*local.Grantee
+}
+
+// edit stores the changes that an editor makes, unless one of them fails or the sender would lock itself out.
+func (g *Guard) edit(r *http.Request, store *Store, dryRun bool, change func(*editor) error) error {
+	return store.update(r.Context(), dryRun, func(grantees map[string]*local.Grantee) error {
+		e, who := &editor{grantees: grantees}, Of(r)
+		if g != nil && g.Grants != nil {
+			e.grants = g.Grants
+			who = e.grants.limitBy(store.loaded.Load(), who) // It may have lost a grant while it waited for the store.
+		}
+		e.caller = rights.Levels(g.ownLevels(who))
+		before := len(grantees)
+		if err := change(e); err != nil {
+			return err
+		}
+		if len(grantees) > mostGrantees && len(grantees) > before {
+			return invalid("at most %d users, groups and tokens can have grants; give them to groups of the identity provider instead", mostGrantees)
+		}
+		if e.grants == nil || e.caller.Level("/") < rights.Admin || len(grantees) == 0 && !who.limited {
+			return nil
+		}
+		if g.ownLevels(e.grants.limitBy(newGrantTable(true, grantees), who))["/"] < rights.Admin {
+			return invalid("after this change, %s would no longer be an admin of /; first run `troupe access grant %[1]s admin /`, or ask another admin", who.Name)
+		}
+		return nil
+	})
+}
+
+// ChangeGrants makes all changes or none. With dryRun, it only checks them.
+func (g *Guard) ChangeGrants(r *http.Request, store *Store, changes []Grant, dryRun bool) error {
+	return g.edit(r, store, dryRun, func(e *editor) error {
+		for _, change := range changes {
+			if err := e.set(change); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (e *editor) set(change Grant) error {
+	if err := rights.CheckGrant(change.Principal, change.Group); err != nil {
+		return invalid("%v", err)
+	}
+	if err := e.caller.Require(rights.Admin, change.Group); err != nil {
+		return forbidden(err)
+	}
+	grantee := proto.CloneOf(e.grantees[change.Principal])
+	if grantee == nil {
+		if change.Level == rights.None {
+			return nil
+		}
+		if err := e.checkFirst(change.Principal); err != nil {
+			return err
+		}
+		grantee = &local.Grantee{Principal: change.Principal}
+	}
+	grantee.Grants = slices.DeleteFunc(grantee.Grants, func(one *local.Grant) bool { return one.Group == change.Group })
+	if change.Level > rights.None {
+		grantee.Grants = append(grantee.Grants, &local.Grant{Group: change.Group, Level: change.Level.String()})
+		slices.SortFunc(grantee.Grants, func(a, b *local.Grant) int { return strings.Compare(a.Group, b.Group) })
+	}
+	if len(grantee.Grants) > mostGrantsEach {
+		return invalid("%s would have more than %d grants; give it one for a group above them", change.Principal, mostGrantsEach)
+	}
+	// The empty entry of a user stays, because the user would otherwise regain the permissions of the ACLs.
+	if e.grantees[change.Principal] = grantee; len(grantee.Grants) == 0 && strings.HasPrefix(change.Principal, groupPrefix) {
+		delete(e.grantees, change.Principal)
+	}
+	return nil
+}
+
+// checkFirst returns an error if the caller may not give a principal its first grant, which limits it permanently.
+func (e *editor) checkFirst(name string) error {
+	switch {
+	case IsToken(name):
+		return invalid("%s doesn't exist; create it with `troupe token create %s`", name, strings.TrimPrefix(name, tokenPrefix))
+	case e.grants.isSystem(name):
+		return invalid("%s is the principal of a host, a service or a reader, and can't get a grant; create a token or a credential for the user", name)
+	case e.grants == nil || e.caller.Level("/") == rights.Admin || strings.HasPrefix(name, groupPrefix):
+	case e.grants.Credentials.secret(name) != nil || !e.grants.Provider:
+		return &ChangeError{http.StatusForbidden, "Not authorized: only an admin of / can give " + name + " its first grant, because that ends its other permissions"}
+	}
+	return nil
+}

@@ -1,0 +1,178 @@
+package access
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/rights"
+)
+
+// levels returns the levels of a principal in the groups of a service. It combines grants and ACLs: the permission to
+// change the service is Admin in /, and the one to read from it is Viewer. The error is the reason why a rule or a
+// read-only credential prevents all changes.
+func (g *Guard) levels(who Principal, to Service) (levels map[string]rights.Level, noChange error) {
+	set := rightsOf(g.authorizer(), who, []rights.Action{rights.GetEndpoint, rights.RunTask, rights.TeardownFramework})
+	levels = map[string]rights.Level{}
+	if who.limits != nil && set.MaySomewhere(rights.GetEndpoint, servicePath(to.Name)) {
+		levels = maps.Clone(who.limits.levels)
+	}
+	if set.CheckService(to.Name) == nil {
+		levels["/"] = max(levels["/"], rights.Viewer)
+	}
+	switch noChange = set.CheckControl(to.Principal); {
+	case who.ReadOnly:
+		noChange = errors.New("Not Authorized to perform this action: " + who.Name + " may only read")
+	case noChange == nil:
+		levels["/"] = rights.Admin
+	case who.limited:
+		noChange = onlyRules(set).CheckControl(to.Principal)
+	}
+	if noChange != nil {
+		for group, level := range levels {
+			levels[group] = min(level, rights.Viewer)
+		}
+	}
+	return levels, noChange
+}
+
+func servicePath(name string) string { return "/services/" + name }
+
+// onlyRules returns permissions that allow everything that no rule denies.
+func onlyRules(set rights.Set) (rules rights.Set) {
+	for _, one := range set {
+		rules = append(rules, &local.Rights{Action: one.Action, Rules: one.Rules, Otherwise: true})
+	}
+	return rules
+}
+
+// Levels returns the levels of a request's sender by group, for the objects that masters store, such as grants.
+func (g *Guard) Levels(r *http.Request) map[string]rights.Level { return g.ownLevels(Of(r)) }
+
+func (g *Guard) ownLevels(who Principal) map[string]rights.Level {
+	marathon := Service{Name: "marathon"}
+	if g != nil && g.Grants != nil && len(g.Grants.Services) > 0 {
+		marathon.Principal = g.Grants.Services[0]
+	}
+	who.ReadOnly = who.ReadOnly || who.Name == "" && g.IsClosed()
+	levels, _ := g.levels(who, marathon)
+	return levels
+}
+
+// highest returns the highest of the levels.
+func highest(levels map[string]rights.Level) (most rights.Level) {
+	for _, level := range levels {
+		most = max(most, level)
+	}
+	return most
+}
+
+// checkLimits returns an error if a limited principal may not use an entry point, whatever its objects.
+func (g *Guard) checkLimits(who Principal, rule Rule) error {
+	if !who.limited || rule.Anybody || who.limits.levels["/"] == rights.Admin || rule.Groups && highest(who.limits.levels) > rights.None {
+		return nil
+	}
+	actions := slices.Concat(rule.Needs, rule.Within)
+	if len(actions) == 0 && (rule.Forwards || rule.Groups) {
+		actions = Actions()
+	}
+	if slices.ContainsFunc(actions, rightsOf(g.authorizer(), who, actions).MayAny) {
+		return nil
+	}
+	return who.lacks(rights.Admin)
+}
+
+// lacks returns the error for a limited principal that needs a level in all groups.
+func (p Principal) lacks(level rights.Level) error {
+	if highest(p.Grants()) == rights.None {
+		return errors.New("Not authorized: " + p.Name + " has no grant. An admin gives one with `troupe access grant " + p.Name + " viewer GROUP`")
+	}
+	return rights.Levels(nil).Require(level, "/")
+}
+
+// IsLimited reports whether only grants and explicit rules of the ACLs allow the principal anything.
+func (p Principal) IsLimited() bool { return p.limited }
+
+// IsUndecided reports whether a master has accepted the principal without knowing its grants, because no master leads.
+func (p Principal) IsUndecided() bool { return p.undecided }
+
+// Grants returns the levels of a limited principal by group, before the ACLs apply. The caller must not modify them.
+func (p Principal) Grants() map[string]rights.Level {
+	if p.limits == nil {
+		return nil
+	}
+	return p.limits.levels
+}
+
+// watchGrants returns a request that is canceled when its sender loses a grant, which ends streams and terminals. Call
+// done after the response.
+func (g *Guard) watchGrants(r *http.Request) (watched *http.Request, done func()) {
+	admitted := Of(r)
+	if admitted.Name == "" || admitted.masters == nil && (g.Grants == nil || g.Grants.isSystem(admitted.Name)) {
+		return r, func() {}
+	}
+	// A hijacked connection can outlast the context of its request: the server cancels it when the client stops sending.
+	granted, revoke := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(context.WithValue(r.Context(), grantedKey{}, granted))
+	watcher := time.AfterFunc(recheckInterval, func() {
+		ticker := time.NewTicker(recheckInterval)
+		defer ticker.Stop()
+		for again := r.WithContext(granted); g.keepsGrants(again, admitted); {
+			select {
+			case <-ticker.C:
+			case <-granted.Done():
+				return
+			}
+		}
+		revoke()
+		cancel()
+	})
+	return r.WithContext(ctx), func() { watcher.Stop(); revoke(); cancel() }
+}
+
+type grantedKey struct{}
+
+// OnRevocation calls end if the sender of a request loses a grant, for handlers that have hijacked their connection. Call
+// stop before the handler returns.
+func OnRevocation(r *http.Request, end func()) (stop func() bool) {
+	granted, watched := r.Context().Value(grantedKey{}).(context.Context)
+	if !watched {
+		granted = context.Background()
+	}
+	return context.AfterFunc(granted, end)
+}
+
+// keepsGrants reports whether a principal still has all levels that it had at the beginning of a request.
+func (g *Guard) keepsGrants(r *http.Request, admitted Principal) bool {
+	var now Principal
+	var err error
+	if admitted.masters != nil {
+		now, err = admitted.masters.Authenticate(r)
+	} else {
+		now, err = g.Grants.limit(r, admitted)
+	}
+	switch {
+	case err != nil:
+		return !admitted.limited
+	case !now.limited:
+		return true
+	case !admitted.limited:
+		return now.limits.levels["/"] == rights.Admin
+	}
+	return includes(now.limits.levels, admitted.limits.levels)
+}
+
+// includes reports whether the first levels allow everything that the second ones do.
+func includes(now, before map[string]rights.Level) bool {
+	has := rights.Levels(now)
+	for group, level := range before {
+		if has.Level(group) < level {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,194 @@
+package api
+
+import (
+	"encoding/json"
+	"errors"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/version"
+)
+
+// access handles /access, which Mesos doesn't have. Viewers of a group see its grants, so that they can plan its file.
+func (m *Master) access(w http.ResponseWriter, r *http.Request) {
+	if !m.ready(w, r) || !web.Allow(w, r, http.MethodGet, http.MethodPost) {
+		return
+	}
+	if r.Method == http.MethodPost {
+		m.changeGrants(w, r)
+		return
+	}
+	grantees, enforced, err := m.config.Grants.List(r.Context())
+	if err != nil {
+		sendChangeError(w, err)
+		return
+	}
+	grants := []access.Grant{}
+	for _, grantee := range grantees {
+		grants = append(grants, visibleGrants(access.Rights(r), grantee)...)
+	}
+	web.Value(w, http.StatusOK, map[string]any{"enforced": enforced, "grants": grants})
+}
+
+func visibleGrants(who rights.Set, of *local.Grantee) []access.Grant {
+	grants := []access.Grant{}
+	for _, grant := range of.Grants {
+		if level, _ := rights.ParseLevel(grant.Level); who.Level(grant.Group) >= rights.Viewer {
+			grants = append(grants, access.Grant{Principal: of.Principal, Level: level, Group: grant.Group})
+		}
+	}
+	return grants
+}
+
+func (m *Master) changeGrants(w http.ResponseWriter, r *http.Request) {
+	var asked []struct {
+		Principal, Group string
+		Level            *rights.Level
+	}
+	if !m.readAccessChange(w, r, &asked) {
+		return
+	}
+	changes := make([]access.Grant, len(asked))
+	for i, one := range asked {
+		if one.Level == nil { // It must not revoke a grant by accident.
+			web.BadRequest("Expecting 'level' in each change: viewer, deployer, admin or none").Send(w)
+			return
+		}
+		changes[i] = access.Grant{Principal: one.Principal, Level: *one.Level, Group: one.Group}
+	}
+	dryRun := web.Query(r).Get("dry_run") == "true"
+	access.NoteChange(r, !dryRun)
+	access.Note(r, web.Convert(changes, describeGrant)...)
+	if err := m.config.Access.ChangeGrants(r, m.config.Grants, changes, dryRun); err != nil {
+		sendChangeError(w, err)
+		return
+	}
+	web.Value(w, http.StatusOK, struct{}{})
+}
+
+func describeGrant(grant access.Grant) string {
+	return grant.Principal + " " + grant.Level.String() + " " + grant.Group
+}
+
+// mayChangeAccess reports whether the sender of a request is an admin of any group. Otherwise it responds.
+func (m *Master) mayChangeAccess(w http.ResponseWriter, r *http.Request) bool {
+	switch {
+	case !m.config.Access.Require(w, r):
+	case !access.SameOrigin(r):
+		web.Refuse(http.StatusForbidden, "Requests of other web sites are not allowed").Send(w)
+	case len(access.Rights(r).Groups(rights.Admin)) == 0:
+		web.Refuse(http.StatusForbidden, "Not authorized: only admins of a group can change its grants and tokens").Send(w)
+	default:
+		return true
+	}
+	return false
+}
+
+// readAccessChange decodes the body of a change, if the caller may make one and the cluster supports it. Otherwise it responds.
+func (m *Master) readAccessChange(w http.ResponseWriter, r *http.Request, into any) bool {
+	if !m.mayChangeAccess(w, r) {
+		return false
+	}
+	const largest = 1 << 20
+	decoder := json.NewDecoder(http.MaxBytesReader(w, r.Body, largest))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(into); err != nil {
+		web.BadRequest("Invalid request: %v", err).Send(w)
+		return false
+	}
+	// Once grants are enforced, a daemon of an earlier version must not prevent a revocation.
+	if _, enforced, _ := m.config.Grants.List(r.Context()); !enforced && m.config.Versions != nil {
+		if err := version.Grants.Check(m.config.Versions(r.Context(), "")); err != nil {
+			web.Refuse(http.StatusConflict, err.Error()).Send(w)
+			return false
+		}
+	}
+	return true
+}
+
+func sendChangeError(w http.ResponseWriter, err error) {
+	status := http.StatusServiceUnavailable
+	if refused, is := errors.AsType[*access.ChangeError](err); is {
+		status = refused.Status
+	}
+	web.Refuse(status, err.Error()).Send(w)
+}
+
+// tokens handles /tokens, which Mesos doesn't have.
+func (m *Master) tokens(w http.ResponseWriter, r *http.Request) {
+	_, name, _ := strings.Cut(r.URL.Path, "/tokens")
+	methods := []string{http.MethodGet, http.MethodPost}
+	if name = strings.Trim(name, "/"); name != "" {
+		methods = []string{http.MethodDelete}
+	}
+	if !m.ready(w, r) || !web.Allow(w, r, methods...) {
+		return
+	}
+	switch {
+	case r.Method == http.MethodPost:
+		m.createToken(w, r)
+	case r.Method != http.MethodDelete:
+		m.listTokens(w, r)
+	case m.mayChangeAccess(w, r):
+		if err := m.config.Access.RevokeToken(r, m.config.Grants, name); err != nil {
+			sendChangeError(w, err)
+			return
+		}
+		web.Value(w, http.StatusOK, struct{}{})
+	}
+}
+
+func (m *Master) listTokens(w http.ResponseWriter, r *http.Request) {
+	grantees, _, err := m.config.Grants.List(r.Context())
+	if err != nil {
+		sendChangeError(w, err)
+		return
+	}
+	who, tokens := access.Rights(r), []access.TokenInfo{}
+	for _, one := range grantees {
+		if token := one.Token; token != nil && access.Administers(who, access.Name(r), one) {
+			_, name, _ := strings.Cut(one.Principal, ":")
+			tokens = append(tokens, access.TokenInfo{Name: name, Grants: visibleGrants(who, one), Created: token.Created, Expires: token.Expires, Creator: token.Creator})
+		}
+	}
+	web.Value(w, http.StatusOK, map[string]any{"tokens": tokens})
+}
+
+func (m *Master) createToken(w http.ResponseWriter, r *http.Request) {
+	var asked struct {
+		Name   string
+		Grants []access.Grant
+		// Validity is in seconds; 0: the token doesn't expire.
+		Validity uint32
+	}
+	if !m.readAccessChange(w, r, &asked) {
+		return
+	}
+	access.Note(r, web.Convert(asked.Grants, func(grant access.Grant) string {
+		grant.Principal = "token:" + asked.Name
+		return describeGrant(grant)
+	})...)
+	credential, err := m.config.Access.CreateToken(r, m.config.Grants, asked.Name, asked.Grants, time.Duration(asked.Validity)*time.Second)
+	if err != nil {
+		sendChangeError(w, err)
+		return
+	}
+	w.Header().Set("Cache-Control", "no-store")
+	web.Value(w, http.StatusOK, credential)
+}
+
+// OtherLeader returns the host:port of the leading master, or "" if there is none or this master leads.
+func (m *Master) OtherLeader() string {
+	leader := m.view.Self().GetLeader()
+	if leader == nil || m.config.Grants != nil {
+		return ""
+	}
+	return net.JoinHostPort(leader.GetHostname(), strconv.Itoa(int(leader.GetPort())))
+}

@@ -1,0 +1,122 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/troupe-project/troupe/cluster/api/view"
+	"github.com/troupe-project/troupe/messages/text"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+// enforcesHeader in a request to /health asks whether the daemon applies grants. Earlier versions don't answer.
+const enforcesHeader = "Troupe-Enforces-Grants"
+
+// agentProbes contains what the agents have answered. Their flags change only with a restart, after which they register
+// again.
+type agentProbes struct {
+	mu       sync.Mutex
+	enforces map[registration]bool
+}
+
+type registration struct {
+	agent string
+	time  float64
+}
+
+func registrationOf(agent *view.Agent) registration {
+	return registration{agent.ID(), max(agent.Fact.RegisteredTime, agent.Fact.ReregisteredTime)}
+}
+
+// concurrentProbes limits the connections to agents. Those that aren't reached in time are asked at the next check.
+const concurrentProbes = 16
+
+// Unprotected returns the daemons at which a user can bypass the grants, once the cluster has had one.
+func (m *Master) Unprotected(ctx context.Context) (found []*trouble.Trouble) {
+	if m.config.Grants == nil || !m.view.Self().GetRecovered() {
+		return nil
+	}
+	if _, enforced, _ := m.config.Grants.List(ctx); !enforced {
+		return nil
+	}
+	report := func(daemon, remedy string) {
+		found = append(found, &trouble.Trouble{
+			Kind: "grants_unenforced", Severity: trouble.Severity_CRITICAL, Next: "troupe access list",
+			Text: fmt.Sprintf("%s doesn't enforce grants, so users can bypass them; run `sudo troupe invite`, or %s", text.FirstLine(daemon), remedy),
+		})
+	}
+	if !m.config.Access.EnforcesGrants() {
+		report("the leading master", "set --authenticate_http_readonly and --authenticate_http_readwrite")
+	}
+	for _, one := range m.findServices(nil) {
+		if one.Kind != "" && m.isOpen(ctx, one) {
+			report(one.Name, "set --http_master_credentials")
+		}
+	}
+	for _, host := range m.unprotectedAgents(ctx) {
+		report("agent "+host, "upgrade it, add master to --http_authenticators, and set --authenticate_http_readonly and --authenticate_http_readwrite")
+	}
+	return found
+}
+
+// isOpen reports whether a service responds to a client without credentials.
+func (m *Master) isOpen(ctx context.Context, one service) bool {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimRight(one.URL, "/")+"/metrics", nil)
+	if err != nil {
+		return false
+	}
+	response, err := m.toServices.RoundTrip(request)
+	if err != nil {
+		return false
+	}
+	response.Body.Close()
+	return response.StatusCode == http.StatusOK
+}
+
+// unprotectedAgents returns the hosts of the agents that are known not to enforce grants.
+func (m *Master) unprotectedAgents(ctx context.Context) (hosts []string) {
+	m.probes.mu.Lock()
+	defer m.probes.mu.Unlock()
+	agents := m.view.Agents(nil)
+	answered, enforces := make([]bool, len(agents)), make([]bool, len(agents))
+	var probes errgroup.Group
+	probes.SetLimit(concurrentProbes)
+	for i, agent := range agents {
+		if enforces[i], answered[i] = m.probes.enforces[registrationOf(agent)]; !answered[i] && agent.Fact.Connected && ctx.Err() == nil {
+			probes.Go(func() error {
+				enforces[i], answered[i] = m.probe(ctx, agent)
+				return nil
+			})
+		}
+	}
+	probes.Wait()
+	m.probes.enforces = map[registration]bool{}
+	for i, agent := range agents {
+		if answered[i] {
+			if m.probes.enforces[registrationOf(agent)] = enforces[i]; !enforces[i] {
+				hosts = append(hosts, agent.Fact.Agent.GetHostname())
+			}
+		}
+	}
+	return hosts
+}
+
+func (m *Master) probe(ctx context.Context, agent *view.Agent) (enforces, answered bool) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+m.agentAddress(agent.ID())+"/health", nil)
+	if err != nil {
+		return false, false
+	}
+	request.Header.Set(enforcesHeader, "?")
+	request.Close = true // A master must not keep a connection to each agent.
+	response, err := m.config.ToAgents.send(request, request)
+	if err != nil {
+		return false, false
+	}
+	response.Body.Close()
+	return response.Header.Get(enforcesHeader) == "true", true
+}

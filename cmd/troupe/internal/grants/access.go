@@ -1,0 +1,205 @@
+// Package grants contains the commands `troupe access` and `troupe token`, and the requests for grants that `troupe apply`
+// also makes.
+package grants
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/rights"
+)
+
+// Commands returns the commands of this package.
+func Commands() []*cobra.Command { return []*cobra.Command{newAccessCommand(), newTokenCommand()} }
+
+// List returns the grants in the user's groups, sorted by group and principal.
+func List(ctx context.Context, leader cli.Endpoint) ([]access.Grant, error) {
+	var answer struct{ Grants []access.Grant }
+	err := leader.Get(ctx, "/access", &answer)
+	slices.SortFunc(answer.Grants, func(a, b access.Grant) int {
+		return cmp.Or(cli.Natural(a.Group, b.Group), cli.Natural(a.Principal, b.Principal))
+	})
+	return answer.Grants, unsupported(err)
+}
+
+// Change makes all changes or none. With dryRun, the master only checks them.
+func Change(ctx context.Context, leader cli.Endpoint, changes []access.Grant, dryRun bool) error {
+	return post(ctx, leader, fmt.Sprintf("/access?dry_run=%t", dryRun), changes, nil)
+}
+
+func post(ctx context.Context, leader cli.Endpoint, path string, body, into any) error {
+	text, err := json.Marshal(body)
+	if err != nil {
+		return err
+	}
+	return unsupported(leader.Exchange(ctx, http.MethodPost, path, bytes.NewReader(text), into))
+}
+
+// unsupported explains the response of a master that doesn't have the endpoint.
+func unsupported(err error) error {
+	if answer, is := errors.AsType[*cli.HTTPError](err); is && answer.Status == http.StatusNotFound {
+		return cli.NotFound(errors.New("this cluster doesn't support grants and tokens; upgrade its masters"))
+	}
+	return err
+}
+
+func newAccessCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "access",
+		Short: "Give users viewer, deployer or admin access to groups",
+		Long: `Give users, groups of an identity provider (group:NAME) and tokens (token:NAME) a level in a group and its subgroups:
+
+  viewer    sees definitions without their values, tasks, logs, usage and the names of secrets
+  deployer  also changes confined apps and jobs, secrets and volumes, and runs commands in tasks
+  admin     also manages grants and tokens; in the group /, everything else
+
+After the first grant, users of the identity provider have no other permissions, except for those in rules of the ACLs.`,
+	}
+	command.AddCommand(newListCommand(), newGrantCommand(), newRevokeCommand(), newWhoamiCommand())
+	return command
+}
+
+// defineList makes a command print the result of fetch in the format of --output.
+func defineList(command *cobra.Command, fetch func(ctx context.Context, leader cli.Endpoint, args []string) (cli.Listed, error)) {
+	set := flags.On(command.Flags())
+	listing := cli.DefineListing(set)
+	cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
+		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) { return fetch(ctx, leader, args) })
+	})
+}
+
+func listed[T any](all []T, columns []cli.Column[T], name func(T) string) cli.Listed {
+	list := cli.Listed{Objects: append([]T{}, all...), Table: func(out io.Writer) error { return cli.WriteTable(out, columns, all, false) }}
+	for _, one := range all {
+		list.Names = append(list.Names, name(one))
+	}
+	return list
+}
+
+func listedGrants(all []access.Grant) cli.Listed {
+	principal := func(grant access.Grant) string { return grant.Principal }
+	return listed(all, []cli.Column[access.Grant]{
+		{Name: "GROUP", Text: func(grant access.Grant) string { return grant.Group }},
+		{Name: "PRINCIPAL", Text: principal},
+		{Name: "LEVEL", Text: func(grant access.Grant) string { return grant.Level.String() }},
+	}, principal)
+}
+
+func newListCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "list [GROUP]",
+		Short: "List the grants in your groups, or those that apply within one",
+		Args:  cli.Arguments(0, 1, ""),
+	}
+	defineList(command, func(ctx context.Context, leader cli.Endpoint, args []string) (cli.Listed, error) {
+		all, err := List(ctx, leader)
+		if len(args) > 0 {
+			group := appid.Absolute(args[0])
+			all = slices.DeleteFunc(all, func(grant access.Grant) bool {
+				return grant.Group != group && !appid.Inside(grant.Group, group) && !appid.Inside(group, grant.Group)
+			})
+		}
+		return listedGrants(all), err
+	})
+	return command
+}
+
+func newWhoamiCommand() *cobra.Command {
+	command := &cobra.Command{Use: "whoami", Short: "Show your principal and your levels in groups", Args: cli.NoArguments}
+	defineList(command, func(ctx context.Context, leader cli.Endpoint, _ []string) (cli.Listed, error) {
+		var own struct {
+			Principal string
+			Levels    map[string]rights.Level
+		}
+		err := leader.Get(ctx, "/rights?grants=true", &own)
+		if len(own.Levels) == 0 {
+			own.Levels = map[string]rights.Level{"/": rights.None}
+		}
+		var all []access.Grant
+		for _, group := range slices.Sorted(maps.Keys(own.Levels)) {
+			all = append(all, access.Grant{Principal: cmp.Or(own.Principal, "(anonymous)"), Level: own.Levels[group], Group: group})
+		}
+		return listedGrants(all), err
+	})
+	return command
+}
+
+func newGrantCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:     "grant PRINCIPAL LEVEL GROUP",
+		Short:   "Set the level of a principal in a group",
+		Long:    "Set the level of a principal in a group. With its first grant, a user permanently loses the permissions that credentials have by default.",
+		Example: "  troupe access grant group:shop-dev deployer /shop\n  troupe access grant ann@example.com admin /",
+		Args:    cli.Arguments(3, 3, "a principal, a level and a group, as in ann deployer /shop"),
+	}
+	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
+		level, err := rights.ParseLevel(args[1])
+		grant := access.Grant{Principal: args[0], Level: level, Group: appid.Absolute(args[2])}
+		if err := cmp.Or(err, checkGrant(args[0], args[2])); err != nil {
+			return cli.UsageError{Err: err}
+		}
+		if err := Change(command.Context(), leader, []access.Grant{grant}, false); err != nil {
+			return err
+		}
+		_, err = fmt.Fprintf(command.OutOrStdout(), "%s is now %s of %s\n", grant.Principal, level, grant.Group)
+		return err
+	})
+	return command
+}
+
+// checkGrant doesn't take an empty group for /, because an unset variable in a script must not open the whole cluster.
+func checkGrant(principal, group string) error {
+	if group != "" {
+		group = appid.Absolute(group)
+	}
+	return rights.CheckGrant(principal, group)
+}
+
+func newRevokeCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:     "revoke PRINCIPAL GROUP",
+		Short:   "Remove the grant of a principal in a group",
+		Example: "  troupe access revoke group:shop-dev /shop",
+		Args:    cli.Arguments(2, 2, "a principal and a group, as in ann /shop"),
+	}
+	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
+		if err := checkGrant(args[0], args[1]); err != nil {
+			return cli.UsageError{Err: err}
+		}
+		principal, group := args[0], appid.Absolute(args[1])
+		all, err := List(command.Context(), leader)
+		if err != nil {
+			return err
+		}
+		exists, inherited := false, ""
+		for _, grant := range all {
+			exists = exists || grant.Principal == principal && grant.Group == group
+			if grant.Principal == principal && appid.Inside(group, grant.Group) {
+				inherited += fmt.Sprintf("; it remains %s through its grant for %s", grant.Level, grant.Group)
+			}
+		}
+		if !exists { // A misspelled name must not look like a success.
+			return cli.NotFound(fmt.Errorf("%s has no grant for %s%s; see `troupe access list`", principal, group, inherited))
+		}
+		if err := Change(command.Context(), leader, []access.Grant{{Principal: principal, Group: group}}, false); err != nil {
+			return err
+		}
+		_, err = fmt.Fprintf(command.OutOrStdout(), "revoked the grant of %s for %s%s\n", principal, group, inherited)
+		return err
+	})
+	return command
+}
