@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -65,7 +64,7 @@ func (g *Grants) isSystem(name string) bool {
 	if g == nil {
 		return false
 	}
-	return slices.Contains(g.Services, name) || strings.HasPrefix(name, "lb+") || g.Credentials.isAdded(name)
+	return slices.Contains(g.Services, name) || g.Credentials.isAdded(name)
 }
 
 // standbyTimeout is how long a standby master waits for the decision of the leader.
@@ -73,7 +72,7 @@ const standbyTimeout = time.Second
 
 // limit returns a principal that this master has authenticated, with its current grants.
 func (g *Grants) limit(r *http.Request, who Principal) (Principal, error) {
-	if g == nil || who.Name == "" || g.isSystem(who.Name) {
+	if g == nil || who.Name == "" || g.isSystem(who.Name) && !who.secretless {
 		return who, nil
 	}
 	if table, err := g.store.Load().table(r.Context()); err == nil {

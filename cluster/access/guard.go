@@ -212,7 +212,10 @@ func (g *Guard) Rights(r *http.Request, group Group, call string) rights.Set {
 func (g *Guard) within(r *http.Request, rule Rule) rights.Set {
 	who := Of(r)
 	set := rightsOf(g.Authorizer, who, rule.Within)
-	if rule.Groups && rule.Realm != Marathon {
+	if who.limited && slices.Contains(rule.Within, rights.ViewFramework) && !slices.Contains(rule.Within, rights.ViewRole) {
+		set = append(set, rightsOf(g.Authorizer, who, []rights.Action{rights.ViewRole})...) // A service has the roles of all groups.
+	}
+	if rule.Groups && rule.Realm != Marathon || rule.Realm == ReadOnly || rule.Realm == ReadWrite { // Admit adds them for services.
 		set = append(set, rights.Levels(g.ownLevels(who))...)
 	}
 	if !slices.Contains(rule.Within, rights.ViewTask) && !slices.Contains(rule.Within, rights.ViewExecutor) {

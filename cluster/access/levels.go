@@ -78,7 +78,7 @@ func (g *Guard) checkLimits(who Principal, rule Rule) error {
 	}
 	actions := slices.Concat(rule.Needs, rule.Within)
 	if len(actions) == 0 && (rule.Forwards || rule.Groups) {
-		actions = Actions()
+		actions = slices.DeleteFunc(Actions(), func(action rights.Action) bool { return rule.Forwards && action == rights.GetEndpoint })
 	}
 	if slices.ContainsFunc(actions, rightsOf(g.authorizer(), who, actions).MayAny) {
 		return nil
@@ -112,7 +112,7 @@ func (p Principal) Grants() map[string]rights.Level {
 // done after the response.
 func (g *Guard) watchGrants(r *http.Request) (watched *http.Request, done func()) {
 	admitted := Of(r)
-	if admitted.Name == "" || admitted.masters == nil && (g.Grants == nil || g.Grants.isSystem(admitted.Name)) {
+	if admitted.Name == "" || admitted.masters == nil && (g.Grants == nil || g.Grants.isSystem(admitted.Name) && !admitted.limited) {
 		return r, func() {}
 	}
 	// A hijacked connection can outlast the context of its request: the server cancels it when the client stops sending.

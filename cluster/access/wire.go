@@ -60,7 +60,14 @@ func (w *Wire) Demands(kind string) bool { return slices.Contains(w.Demanded, ki
 // Allows reports whether a node with this principal may send a message or call with this name.
 func (w *Wire) Allows(principal string, group Group, name string) bool {
 	rule, _ := Find(group, name)
-	return w == nil || len(rule.Needs) == 0 || allows(w.Authorizer, w.Grants.ofNode(principal), rule, "")
+	if w == nil || len(rule.Needs) == 0 && name != "SUBSCRIBE" {
+		return true
+	}
+	who := w.Grants.ofNode(principal)
+	if who.limited && !rightsOf(w.Authorizer, who, rule.Within).MayAny(rights.RegisterFramework) {
+		return false // The master checks each role, but a framework can have none.
+	}
+	return allows(w.Authorizer, who, rule, "")
 }
 
 // Rights returns the permissions of the node for the actions within a call with this name.

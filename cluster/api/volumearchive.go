@@ -41,6 +41,8 @@ func (a *Agent) volumeArchive(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		name = "/" // Only those who may use all volumes learn which ones exist.
 	}
+	access.Note(r, name)
+	access.NoteChange(r, true) // Reading reveals the data, like a command in a task.
 	if refused := access.Rights(r).Require(rights.Deployer, name); refused != nil {
 		web.Refuse(http.StatusForbidden, refused.Error()).Send(w)
 		return

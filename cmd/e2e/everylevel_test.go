@@ -22,6 +22,7 @@ const (
 	// rootViewers doesn't include the deployers and admins of a group, nor does groupDeployers include it.
 	rootViewers
 	rootAdmins
+	nobody
 )
 
 // audiences contains a principal for each level; see testFirstGrant. Except for the last two, they have it in /shop.
@@ -40,13 +41,15 @@ type routeLevels struct{ reads, changes audience }
 // all of them. Add one only if the handler checks groups; testRoutes then checks that it reveals nothing of other groups.
 var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 	access.MasterEndpoints: {
-		{everybody, everybody}:       "/session /login-code /rights",
-		{groupViewers, groupViewers}: "/api/v1 /state /state-summary /state-rows /frameworks /slaves /tasks /roles /explain /trouble /agent-files /task-usage /usage-history /services /terminal /quota /weights",
-		{groupViewers, groupAdmins}:  "/access /tokens",
-		{rootViewers, rootViewers}:   "/metrics /metrics/snapshot",
+		{everybody, everybody}:         "/session /login-code /rights",
+		{groupViewers, groupViewers}:   "/api/v1 /state /state-summary /state-rows /frameworks /slaves /tasks /roles /explain /trouble /agent-files /task-usage /usage-history /services /terminal /network/state /network/explain /quota /weights",
+		{groupViewers, groupAdmins}:    "/access /tokens",
+		{groupViewers, groupDeployers}: "/secrets",
+		{groupViewers, rootAdmins}:     "/secrets-key",
+		{rootViewers, rootViewers}:     "/metrics /metrics/snapshot",
 	},
 	access.AgentEndpoints: {
-		{groupViewers, groupViewers}: "/api/v1 /state /containers /monitor/statistics /task-usage /usage-history /metrics/tasks /files/browse /files/read /files/download /forward /container-file",
+		{groupViewers, groupViewers}: "/api/v1 /state /containers /monitor/statistics /task-usage /usage-history /metrics/tasks /files/browse /files/read /files/download /forward /container-file /volume-archive",
 		{rootViewers, rootViewers}:   "/metrics /metrics/snapshot",
 	},
 	access.MasterCalls: {
@@ -54,12 +57,13 @@ var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 		{rootViewers, rootViewers}:   "GET_METRICS",
 	},
 	access.AgentCalls: {
-		{groupViewers, groupViewers}: "GET_HEALTH GET_VERSION GET_STATE GET_AGENT GET_FRAMEWORKS GET_EXECUTORS GET_TASKS GET_CONTAINERS",
+		{groupViewers, groupViewers}: "GET_HEALTH GET_VERSION GET_STATE GET_AGENT GET_FRAMEWORKS GET_EXECUTORS GET_TASKS GET_CONTAINERS LIST_FILES READ_FILE",
 		{rootViewers, rootViewers}:   "GET_METRICS",
 	},
 	access.MarathonEndpoints: {
-		{groupViewers, groupDeployers}: "/v2/apps /v2/apply /v2/deployments /v2/events /v2/groups /v2/info /v2/plan /v2/plugins /v2/pods /v2/queue /v2/runs /v2/tasks /v2/volumes",
+		{groupViewers, groupDeployers}: "/v2/apps /v2/apply /v2/deployments /v2/events /v2/groups /v2/info /v2/moves /v2/plan /v2/plugins /v2/pods /v2/queue /v2/runs /v2/tasks /v2/volumes",
 		{rootViewers, rootAdmins}:      "/config /logging /metrics /v2/artifacts /v2/leader",
+		{nobody, nobody}:               "/v2/routes",
 	},
 	access.ChronosEndpoints: {
 		{groupViewers, groupDeployers}: "/calendar /dependency /graph /iso8601 /job /jobs /overview /plan /runs /schedule /stats /task",
@@ -78,7 +82,9 @@ func levelsOf(group access.Group, route string) routeLevels {
 }
 
 // leaks reports whether a text names something of the groups in which the users of /shop have no grant.
-func leaks(text string) bool { return strings.Contains(text, "blog") || strings.Contains(text, "shop2") }
+func leaks(text string) bool {
+	return strings.Contains(text, "blog") || strings.Contains(text, "shop2")
+}
 
 // try makes a request as every user, and checks the decision and the content of the response.
 func (c *shared) try(t *testing.T, least audience, method, address, body string) {
@@ -88,6 +94,7 @@ func (c *shared) try(t *testing.T, least audience, method, address, body string)
 			continue // Its changes would succeed.
 		}
 		status, text := c.ask(t, name, method, address, body)
+		address, _, _ := strings.Cut(address, "?")
 		switch refused := status == http.StatusForbidden; {
 		case !least.admits(user) && !refused, least.admits(user) && refused, status == http.StatusUnauthorized:
 			t.Errorf("%s %s %s as %s: %d %.200s", method, address, body, name, status, text)
@@ -101,6 +108,9 @@ func (c *shared) try(t *testing.T, least audience, method, address, body string)
 
 // testRoutes tries every route and call of every daemon with every level.
 func (c *shared) testRoutes(t *testing.T) {
+	if status, text := c.ask(t, "ops", "PUT", c.master.address+"/secrets/blog/db", "blog-password"); status != ok {
+		t.Fatal(status, text)
+	}
 	own := c.tasks["shop"]
 	query := "?framework_id=" + own.framework + "&task_id=" + own.id + "&task=" + own.id + "&embed=apps.tasks&embed=lastUnusedOffers&limit=-1&grants=true"
 	for node, group := range map[*daemon]access.Group{c.master: access.MasterEndpoints, c.agent: access.AgentEndpoints} {
@@ -110,7 +120,11 @@ func (c *shared) testRoutes(t *testing.T) {
 			}
 			levels := levelsOf(group, route)
 			c.try(t, levels.reads, "GET", node.address+route+query, "")
-			if route != "/session" && route != "/terminal" { // They refuse the empty request, and testObjects has one for a task.
+			switch route {
+			case "/secrets":
+				c.try(t, levels.changes, "PUT", node.address+route+"/shop/db", "value")
+			case "/session", "/terminal": // They refuse the empty request, and testObjects has one for a task.
+			default:
 				c.try(t, levels.changes, "POST", node.address+route, "")
 			}
 		}
@@ -176,8 +190,10 @@ func (c *shared) testObjects(t *testing.T) {
 		return apps + tasks + jobs
 	}
 	before, own, other := state(), c.tasks["shop"], c.tasks["blog"]
-	var deployments []struct{ ID string }
-	c.marathon.request("GET", "/v2/deployments", "", ok, &deployments)
+	var blog struct {
+		App struct{ Deployments []struct{ ID string } }
+	}
+	c.marathon.request("GET", "/v2/apps/blog/waiting", "", ok, &blog)
 	app := func(id string) string { return fmt.Sprintf(confinedApp, id, "image") }
 	job := func(name, group string) string {
 		return fmt.Sprintf(`{"name": %q, "schedule": "0 0 1 1 *", "container": {"image": "a", "network": "BRIDGE"}, "environmentVariables": [{"name": "TROUPE_GROUP", "value": %q}]}`, name, group)
@@ -203,7 +219,7 @@ func (c *shared) testObjects(t *testing.T) {
 			{"PATCH", "/v2/groups/shop", `{"enforceRole": false}`, forbidden},
 			{"DELETE", "/v2/apps/blog/web", "", forbidden}, {"POST", "/v2/apps/blog/web/restart", "", forbidden}, {"DELETE", "/v2/pods/blog/pair", "", forbidden},
 			{"DELETE", "/v2/apps/blog/web/tasks", "", forbidden}, {"POST", "/v2/tasks/delete", `{"ids": ["` + own.id + `", "` + other.id + `"]}`, forbidden},
-			{"DELETE", "/v2/queue/blog/waiting/delay", "", forbidden}, {"DELETE", "/v2/deployments/" + deployments[0].ID, "", forbidden},
+			{"DELETE", "/v2/queue/blog/waiting/delay", "", forbidden}, {"DELETE", "/v2/deployments/" + blog.App.Deployments[0].ID, "", forbidden},
 		},
 		c.chronos: {
 			{"GET", "/v1/scheduler/job/blog-report", "", noSuchJob}, {"PUT", "/v1/scheduler/job/blog-report", "", noSuchJob},
@@ -218,6 +234,7 @@ func (c *shared) testObjects(t *testing.T) {
 			{"GET", "/agent-files/read?offset=0&agent=" + other.agent + "&path=" + other.sandbox() + "/stdout", "", forbidden},
 			{"GET", "/agent-files/read?offset=0&agent=" + own.agent + "&path=" + own.sandbox() + "/stdout", "", ok},
 			{"POST", "/access", `[{"principal": "group:a", "level": "viewer", "group": "/shop"}, {"principal": "group:a", "level": "viewer", "group": "/blog"}]`, forbidden},
+			{"PUT", "/secrets/blog/db", "value", forbidden}, {"DELETE", "/secrets/blog/db", "", forbidden},
 			{"POST", "/quota", `{"role": "shop", "guarantee": [{"name": "cpus", "type": "SCALAR", "scalar": {"value": 1}}]}`, forbidden},
 			{"PUT", "/weights", `[{"role": "shop", "weight": 9}]`, forbidden},
 		},

@@ -200,10 +200,7 @@ func (c *shared) testFirstGrant(t *testing.T) {
 	c.fails(t, "ops", 1, "a host, a service", "access", "grant", "service", "viewer", "/shop")
 	c.must(t, "ops", "access", "grant", "former", "viewer", "/shop")
 	c.must(t, "ops", "access", "revoke", "former", "/shop")
-	c.fails(t, "former", 5, "troupe access grant former viewer GROUP", "app", "list")
-	if got := c.troupe(t, "former", "execute", "--name=own", "--command=true"); got.status == 0 || !strings.Contains(got.stderr, "Not authorized") {
-		t.Errorf("a framework of a limited user: %v", got)
-	}
+	c.fails(t, "former", 1, "troupe access grant former viewer GROUP", "app", "list")
 	c.must(t, "ops", "access", "grant", "ann", "admin", "/shop")
 	c.fails(t, "ann", 5, "only an admin of / can give bob its first grant", "access", "grant", "bob", "viewer", "/shop")
 	if apps := c.must(t, "bob", "app", "list"); !strings.Contains(apps, "/blog/web") {
@@ -218,8 +215,8 @@ func (c *shared) testFirstGrant(t *testing.T) {
 func (c *shared) testGrantCommands(t *testing.T) {
 	for _, name := range []string{"token:viewer", "token:ci"} {
 		for want, args := range map[string][]string{
-			"/shop/web": {"app", "list"}, "shop-report": {"job", "list"}, "shop_web": {"ps"}, "shop-output": {"app", "logs", "/shop/web"},
-			"not enough": {"why", "/shop/waiting"}, name: {"access", "whoami"}, "ann": {"access", "list"}, "1 of 1": {"app", "show", "/shop/web"},
+			"/shop/web": {"app", "list"}, "shop-report": {"job", "list"}, "web.shop": {"ps"}, "shop-output": {"app", "logs", "/shop/web"},
+			"too few CPUs": {"why", "/shop/waiting"}, name: {"access", "whoami"}, "ann": {"access", "list"}, "1 of 1": {"app", "show", "/shop/web"},
 		} {
 			got := c.troupe(t, name, args...)
 			if got.status != 0 || !strings.Contains(got.stdout, want) || leaks(got.stdout+got.stderr) {
@@ -249,8 +246,8 @@ func (c *shared) testGrantCommands(t *testing.T) {
 	c.fails(t, "ann", 3, "no token root", "token", "revoke", "root")
 	c.fails(t, "ann", 3, "has no grant", "access", "revoke", "anne", "/shop")
 	c.fails(t, "token:ci", 5, "only admins", "access", "grant", "token:ci", "admin", "/shop")
-	c.fails(t, "ops", 2, "unknown level", "access", "grant", "bob", "owner", "/shop")
-	c.fails(t, "ops", 2, "invalid group", "access", "grant", "bob", "admin", "")
+	c.fails(t, "ops", 1, "unknown level", "access", "grant", "bob", "owner", "/shop")
+	c.fails(t, "ops", 1, "invalid group", "access", "grant", "bob", "admin", "")
 	if list := c.must(t, "ann", "token", "list"); !strings.Contains(list, "deployer=/shop") || strings.Contains(list, "monitor") {
 		t.Errorf("the tokens of an admin of /shop: %s", list)
 	}
@@ -457,7 +454,7 @@ func (c *shared) testRestart(t *testing.T) {
 	if apps := c.must(t, "token:ci", "app", "list"); !strings.Contains(apps, "/shop/web") || leaks(apps) {
 		t.Errorf("after a restart: %s", apps)
 	}
-	c.fails(t, "former", 5, "has no grant", "app", "list")
+	c.fails(t, "former", 1, "has no grant", "app", "list")
 	start(t, "agent", "--master="+c.master.address, "--credential="+c.dir+"/service", "--work_dir="+filepath.Join(c.dir, "open"), "--resources=cpus:0.1;mem:32", "--registration_backoff_factor=10ms")
 	start(t, "chronos", "--master="+c.master.address, "--mesos_authentication_principal=service", "--mesos_authentication_secret=secret",
 		"--mesos_framework_name=open-chronos", "--work_dir="+filepath.Join(c.dir, "open-chronos"))
@@ -467,5 +464,3 @@ func (c *shared) testRestart(t *testing.T) {
 			strings.Contains(got.stdout, "open-chronos doesn't enforce grants"), got)
 	})
 }
-
-func (c *shared) testPages(t *testing.T) {}

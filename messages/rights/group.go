@@ -10,16 +10,15 @@ import (
 
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // This file relates the objects of Mesos to the groups of Marathon, in which principals have grants.
 
-const groupLabel = "troupe.group"
-
 // GroupOf returns the group of a task or an executor with this ID; / if it has none. Those that an earlier version of
 // Marathon has started lack the label, but their IDs contain the path of their app.
 func GroupOf(id string, labels *mesos.Labels) string {
-	if group := label(labels, groupLabel); group != "" {
+	if group := secrets.GroupOf(labels); group != "/" {
 		return group
 	}
 	path, _, found := strings.Cut(id, ".instance-")
@@ -27,15 +26,6 @@ func GroupOf(id string, labels *mesos.Labels) string {
 		return "/"
 	}
 	return parent("/" + strings.ReplaceAll(path, "_", "/"))
-}
-
-func label(labels *mesos.Labels, key string) string {
-	for _, one := range labels.GetLabels() {
-		if one.GetKey() == key {
-			return one.GetValue()
-		}
-	}
-	return ""
 }
 
 // Owner contains the properties of a task or an executor on which permissions depend.
@@ -55,7 +45,7 @@ func ExecutorOwner(info *mesos.ExecutorInfo, of *mesos.FrameworkInfo) Owner {
 }
 
 func ownerOf(user, id string, labels *mesos.Labels) Owner {
-	return Owner{user, GroupOf(id, labels), label(labels, ConfinedLabel) == "true"}
+	return Owner{user, GroupOf(id, labels), secrets.IsConfined(labels)}
 }
 
 // MayFor reports whether the action is allowed for a task or an executor. A grant allows deployers to enter it only if it

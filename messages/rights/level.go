@@ -110,6 +110,10 @@ func (s Set) Require(level Level, id string) error {
 	return fmt.Errorf("%s: this requires the level %s for %s. An admin grants it with `troupe access grant`", "Not authorized", level, id)
 }
 
+// Confines reports whether the user's changes in a group must be confined. A viewer makes none, and gets the plan of an
+// admin of /.
+func (s Set) Confines(group string) bool { return s.Level("/") < Admin && s.Level(group) >= Deployer }
+
 // Groups returns the sorted groups in which the user has at least this level. Their subgroups are not listed.
 func (s Set) Groups(level Level) []string {
 	if s.Level("/") >= level {

@@ -45,6 +45,7 @@ var (
 
 // Network is the network "troupe", whose first use adds entries to the registry.
 var Network = Feature{2, "service names", "", Servers}
+
 // Grants is the feature of `troupe access` and `troupe token`.
 var Grants = Feature{2, "grants and tokens", "", Servers}
 

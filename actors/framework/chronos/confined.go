@@ -21,7 +21,7 @@ func (c *Chronos) confine(job *pb.Job, existing *job) *pb.Refused {
 	if existing != nil {
 		before = existing.record.Job
 	}
-	requested, limited := job.Confined, c.rights().Level("/") < rights.Admin
+	requested, limited := job.Confined, c.rights().Confines(job.Group())
 	confined := job.GetConfined() || requested == nil && before.GetConfined()
 	job.Confined = nil
 	if !confined && limited && (before == nil || !proto.Equal(definitionOf(before), definitionOf(job))) {

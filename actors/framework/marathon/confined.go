@@ -11,7 +11,6 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/internal/confine"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
-	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -19,7 +18,7 @@ import (
 
 // confine decides whether the new definition is confined, and checks it if so. Its service ports must be assigned.
 func (m *Marathon) confine(p *problems, c change) {
-	requested, limited := c.after.Confined, m.rights().Level("/") < rights.Admin
+	requested, limited := c.after.Confined, m.rights().Confines(appid.Parent(c.id))
 	confined := c.after.GetConfined() || requested == nil && c.before.GetConfined()
 	c.after.Confined = nil
 	if !confined && limited && (c.before.GetConfined() || !onlyScales(c.before, c.after)) {

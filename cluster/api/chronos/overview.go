@@ -19,6 +19,8 @@ type row struct {
 	Name        string `json:"name"`
 	Description string `json:"description,omitempty"`
 	Owner       string `json:"owner,omitempty"`
+	// Group is empty for /.
+	Group string `json:"group,omitempty"`
 	// Schedule is the original schedule. Words is its description in English, if there is one.
 	Schedule string `json:"schedule,omitempty"`
 	Words    string `json:"words,omitempty"`
@@ -54,14 +56,14 @@ func (g *Gateway) overview(w http.ResponseWriter, r *http.Request, path string) 
 	if !ok {
 		return
 	}
-	web.Value(w, http.StatusOK, object{"jobs": web.Convert(found.Jobs, rowOf), "cluster": g.ClusterName()})
+	web.Value(w, http.StatusOK, gateway.WithLevels(r, object{"jobs": web.Convert(found.Jobs, rowOf), "cluster": g.ClusterName()}))
 }
 
 func rowOf(status *pb.JobStatus) row {
 	job := status.Job
 	shown := row{
 		Name: job.Name, Description: job.Description, Owner: cmp.Or(job.OwnerName, job.Owner), Schedule: status.Schedule, Zone: job.ScheduleTimeZone,
-		Left: status.Left, Parents: job.Parents, Awaited: status.Awaited, Disabled: job.Disabled, Queued: status.Queued, Unused: status.Unused,
+		Group: strings.TrimSuffix(job.Group(), "/"), Left: status.Left, Parents: job.Parents, Awaited: status.Awaited, Disabled: job.Disabled, Queued: status.Queued, Unused: status.Unused,
 		Retry: status.Retry, Running: len(status.Runs), Failures: job.ErrorsSinceLastSuccess,
 	}
 	if len(status.Past) > 0 {

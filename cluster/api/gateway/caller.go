@@ -26,3 +26,11 @@ func addCaller(call proto.Message, r *http.Request) error {
 	}
 	return nil
 }
+
+// WithLevels adds the levels of a limited user to a response, so that the web UI shows only the buttons that work.
+func WithLevels(r *http.Request, response Object) Object {
+	if who := access.Of(r); who.IsLimited() {
+		response["levels"] = who.Grants()
+	}
+	return response
+}

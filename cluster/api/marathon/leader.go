@@ -101,7 +101,7 @@ func (g *Gateway) info(w http.ResponseWriter, r *http.Request, _ []string) {
 	if cluster := g.ClusterName(); cluster != "" {
 		info["cluster"] = cluster
 	}
-	web.Value(w, http.StatusOK, info)
+	web.Value(w, http.StatusOK, gateway.WithLevels(r, info))
 }
 
 func (g *Gateway) ping(w http.ResponseWriter, r *http.Request, _ []string) {

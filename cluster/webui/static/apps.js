@@ -14,6 +14,7 @@ import {idOf, readQueue, waiting} from './queue.js';
 import {at, read} from './request.js';
 import {gates, marks, runTable} from './rollout.js';
 import {isComputed, scalingLabel, scalingNotes} from './scaling.js';
+import {mayAnywhere, mayChange, mayEnter, mayIn} from './rights.js';
 import {servicesOf} from './services.js';
 import {table} from './table.js';
 import {lastHour, memory, readMemory} from './usage.js';
@@ -39,11 +40,11 @@ const labelsOf = ({labels = {}}) => breakable(Object.entries(labels).map(([key, 
 /** Returns the name of an app's tasks. @param {string} id */
 const taskName = (id) => id.split('/').filter(Boolean).reverse().join('.');
 
-const noApps = 'No apps yet. Use “New app” to create one.';
+const noApps = () => mayAnywhere('deployer') ? 'No apps yet. Use “New app” to create one.' : 'No apps in your groups.';
 
 /** @param {string} title @param {App[]} rows @param {() => void} changed */
 const appTable = (title, rows, changed) => table({
-  title, rows, changed, empty: noApps, text: (app) => `${app.id} ${stateOf(app)[0]} ${Object.entries(app.labels ?? {}).flat().join(' ')}`,
+  title, rows, changed, empty: noApps(), text: (app) => `${app.id} ${stateOf(app)[0]} ${Object.entries(app.labels ?? {}).flat().join(' ')}`,
   columns: [
     {title: 'App', cell: (app) => [appLink(app.id), scalingLabel(app)], by: (app) => app.id},
     {title: 'State', cell: appState, by: (app) => stateOf(app)[0]},
@@ -86,7 +87,7 @@ export const appList = () => ({
 export const groupOf = (id) => ({
   title: id,
   show: (changed) => [
-    heading(['Group ', id], undefined, button('Scale…', () => scaleGroup(id)), button('Destroy…', () => destroyGroup(id), true)),
+    heading(['Group ', id], undefined, mayIn('deployer', id) && [button('Scale…', () => scaleGroup(id)), button('Destroy…', () => destroyGroup(id), true)]),
     appTable('Apps in the group', [...marathon.apps.values()].filter((app) => app.id.startsWith(`${id}/`)), changed),
   ],
 });
@@ -115,17 +116,18 @@ function failures(app, framework, errors) {
     old > 0 && `\n${number(old)} ${old === 1 ? 'instance of the previous version is' : 'instances of the previous version are'} still running.`);
 }
 
-/** @param {App} app @param {{versions: string[], definitions: any[], failed: string[]}} history @param {() => void} changed */
-const versionTable = (app, {versions, definitions, failed}, changed) => table({
+/** @param {App} app @param {{versions: string[], definitions: any[], failed: string[], authors?: Record<string, string>}} history @param {() => void} changed */
+const versionTable = (app, {versions, definitions, failed, authors}, changed) => table({
   title: 'Versions', rows: versions.map((version, i) => ({version, i})), changed, empty: 'Loading…', columns: [
     {title: 'Created', cell: ({version}) => h('span', {title: `Version ${version}`}, ago(seconds(version)))},
+    ...authors ? [{title: 'Author', cell: (/** @type {{version: string}} */ {version}) => authors[version] ?? '–'}] : [],
     {title: 'Result', cell: ({version}) => failed.includes(version) ? badge('unfinished', 'bad') : version !== app.version || stateOf(app)[1] !== 'bad' && app.deployments.length === 0 ? badge('worked', 'good') : badge(...stateOf(app))},
     {title: 'Changes', cell({i}) {
       if (i === versions.length - 1) return 'created';
       const all = differences(definitions[i + 1], definitions[i]);
       return all.length > 0 ? changeList(all) : 'restarted';
     }},
-    {title: 'Action', cell: ({version, i}) => version === app.version ? 'current' : button('Roll back…', () => useVersion(app, definitions[i]))},
+    {title: 'Action', cell: ({version, i}) => version === app.version ? 'current' : mayChange(app.id) && button('Roll back…', () => useVersion(app, definitions[i]))},
   ],
 });
 
@@ -144,8 +146,8 @@ function instances(app, framework) {
       {title: 'Started', wide: true, cell: (task) => ago(seconds(task.startedAt ?? task.stagedAt))},
       {title: 'Task', wide: true, cell: (task) => h('code', null, task.id)},
       {title: 'Output', cell: (task) => outputLinks(framework, task.slaveId, task.id)},
-      ...servicesOf('marathon').length > 0 ? [{title: 'Terminal', wide: true, cell: (/** @type {any} */ task) => task.state === 'TASK_RUNNING' && terminalLink(framework, task.id)}] : [],
-      {title: 'Change', wide: true, cell: (task) => button('Kill…', () => killInstance(app, task), true)},
+      ...servicesOf('marathon').length > 0 ? [{title: 'Terminal', wide: true, cell: (/** @type {any} */ task) => task.state === 'TASK_RUNNING' && mayEnter(app.id, !!(/** @type {any} */ (app).confined)) && terminalLink(framework, task.id)}] : [],
+      {title: 'Change', wide: true, cell: (task) => mayChange(app.id) && button('Kill…', () => killInstance(app, task), true)},
     ],
   });
 }
@@ -193,8 +195,8 @@ export function oneApp(id) {
       const app = marathon.apps.get(id);
       if (!app) return missing('app', id, 'It was deleted or never existed.', h('p', null, link('#/', 'View all apps')));
       return [
-        heading(['App ', id], badge(...stateOf(app)), framework && h('a', {class: 'button', href: logsOf(framework, taskName(id))}, 'Logs'), !app.everyAgent && button('Scale…', () => scale(app)), button('Restart…', () => restart(app)), button('Edit…', () => edit(app)),
-          app.instances > 0 && !isComputed(app) && button('Suspend…', () => suspend(app)), button('Destroy…', () => destroy(app), true)),
+        heading(['App ', id], badge(...stateOf(app)), framework && h('a', {class: 'button', href: logsOf(framework, taskName(id))}, 'Logs'), !app.everyAgent && mayChange(id) && [button('Scale…', () => scale(app)), button('Restart…', () => restart(app)), button('Edit…', () => edit(app)),
+          app.instances > 0 && !isComputed(app) && button('Suspend…', () => suspend(app)), button('Destroy…', () => destroy(app), true)]),
         failures(app, framework, errors),
         gates(rollout),
         queued && waiting(queued),

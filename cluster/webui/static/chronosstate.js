@@ -4,11 +4,12 @@ import {h} from './dom.js';
 import {stateName, time} from './format.js';
 import {badge} from './parts.js';
 import {read} from './request.js';
+import {noteLevels} from './rights.js';
 
 /**
  * @typedef {{name: string, description?: string, owner?: string, schedule?: string, words?: string, zone?: string, next?: string, left: number,
  *   parents?: string[], awaited?: string[], disabled?: boolean, queued?: boolean, unused?: string, retry?: number, running?: number, failures?: number,
- *   last?: {state: string, ended: number, message?: string}}} Job
+ *   group?: string, last?: {state: string, ended: number, message?: string}}} Job
  */
 
 export const chronos = {
@@ -26,7 +27,8 @@ export const api = '/v1/scheduler';
 /** Every page reads the jobs regularly, because there are no events. */
 export async function readJobs() {
   try {
-    const {jobs, cluster} = await read(`${api}/overview`);
+    const {jobs, cluster, levels} = await read(`${api}/overview`);
+    noteLevels(levels);
     chronos.jobs = new Map(jobs.map((/** @type {Job} */ job) => [job.name, job]));
     [chronos.known, chronos.trouble, chronos.cluster] = [true, '', cluster];
   } catch (error) {

@@ -10,6 +10,7 @@ import {breakable, button, heading, link} from './parts.js';
 import {idOf, readQueue, waiting} from './queue.js';
 import {read, send} from './request.js';
 import {canaryButtons} from './rollout.js';
+import {mayChange} from './rights.js';
 import {table} from './table.js';
 
 /** Descriptions of the actions in /v2/deployments. @type {Record<string, string>} */
@@ -44,7 +45,7 @@ export const deploymentTable = (rows, changed) => table({
     {title: 'Action', cell: ({currentActions}) => breakable(currentActions.map((/** @type {any} */ {action, app, pod}) => `${actions[action] ?? action} ${app ?? pod}`).join(', '))},
     {title: 'Step', cell: ({currentStep, totalSteps}) => h('span', {class: 'step'}, `${currentStep} of ${totalSteps}`, h('div', {class: 'bar', 'aria-hidden': 'true'}, h('progress', {class: 'offered', max: totalSteps, value: currentStep - 1})))},
     {title: 'Started', wide: true, cell: ({version}) => ago(seconds(version))},
-    {title: 'Change', cell: (deployment) => h('span', {class: 'actions'}, canaryButtons(deployment) ?? [button('Roll back…', () => rollBack(deployment)), button('Stop…', () => stop(deployment), true)])},
+    {title: 'Change', cell: (deployment) => [...deployment.affectedApps, ...deployment.affectedPods].every(mayChange) && h('span', {class: 'actions'}, canaryButtons(deployment) ?? [button('Roll back…', () => rollBack(deployment)), button('Stop…', () => stop(deployment), true)])},
   ],
 });
 

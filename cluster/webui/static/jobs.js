@@ -8,6 +8,7 @@ import {drawing, graph, relatives} from './graph.js';
 import {create, disable, edit, enable, kill, remove, runNow} from './jobforms.js';
 import {badge, button, facts, heading, link, logsOf, missing, notice, outputLinks, related, stateBadge, to} from './parts.js';
 import {read} from './request.js';
+import {mayAnywhere, mayIn} from './rights.js';
 import {table} from './table.js';
 
 /** @typedef {import('./chronosstate.js').Job} Job */
@@ -35,7 +36,7 @@ export const jobList = {
   title: 'Jobs', read: readJobs,
   show: (changed) => [heading('Jobs', undefined, related(['#/calendar', 'Calendar'], ['#/graph', 'Dependencies'])), table({
     title: 'All jobs', rows: [...chronos.jobs.values()], changed,
-    empty: 'No jobs yet. Use “New job” to create one.',
+    empty: mayAnywhere('deployer') ? 'No jobs yet. Use “New job” to create one.' : 'No jobs in your groups.',
     text: (job) => [job.name, job.description, job.owner, job.words, job.schedule, stateOf(job)[0], lastResult(job)[0], ...job.parents ?? []].join(' '),
     columns: [
       {title: 'Job', cell: (job) => link(to('jobs', job.name), job.name), by: (job) => job.name},
@@ -43,7 +44,7 @@ export const jobList = {
       {title: 'Next run', cell: nextOf, by: (job) => job.next ? Date.parse(job.next) : Infinity},
       {title: 'Last run', cell: (job) => [badge(...lastResult(job)), job.last && h('span', {class: 'wide'}, ' ', ago(job.last.ended / 1000))], by: (job) => job.last?.ended ?? 0},
       {title: 'State', cell: jobState, by: (job) => stateOf(job)[0]},
-      {title: 'Change', wide: true, cell: (job) => button('Run…', () => runNow(job.name))},
+      {title: 'Change', wide: true, cell: (job) => mayIn('deployer', job.group ?? '/') && button('Run…', () => runNow(job.name))},
     ],
   })],
 };
@@ -93,9 +94,9 @@ export function oneJob(name) {
       const around = relatives(name);
       const failed = job.last && lastResult(job)[1] === 'bad' && job.last;
       return [
-        heading(['Job ', name], jobState(job), h('a', {class: 'button', href: logsOf(framework, `ChronosTask:${name}`)}, 'Logs'), button('Run…', () => runNow(name)), found.runs.length > 0 && button('Kill…', () => kill(name), true),
+        heading(['Job ', name], jobState(job), h('a', {class: 'button', href: logsOf(framework, `ChronosTask:${name}`)}, 'Logs'), mayIn('deployer', job.group ?? '/') && [button('Run…', () => runNow(name)), found.runs.length > 0 && button('Kill…', () => kill(name), true),
           button('Edit…', () => edit(found)), job.disabled ? (job.parents || job.left !== 0) && button('Enable…', () => enable(found)) : button('Disable…', () => disable(found)),
-          button('Delete…', () => remove(name), true)),
+          button('Delete…', () => remove(name), true)]),
         definition.description && h('p', null, definition.description),
         job.queued && h('p', {class: 'notice hint'}, job.unused ? `The job is due and waiting for resources: ${lackOf(job)} in the last offers.` : 'The job is due and waiting for an offer. Check that agents have free resources.'),
         failed && notice(h('strong', null, 'Last run failed '), ago(failed.ended / 1000), `: ${failed.message || lastResult(job)[0]} `, found.past.slice(-1).map((/** @type {any} */ run) => outputLinks(framework, run.agentId, run.taskId)),

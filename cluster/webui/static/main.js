@@ -1,5 +1,6 @@
 // The master's pages.
 
+import {accessPage} from './access.js';
 import {agentList, oneAgent} from './agents.js';
 import {create as createApp} from './appforms.js';
 import {appPages} from './apps.js';
@@ -16,7 +17,7 @@ import {maintenance} from './maintenance.js';
 import {flagList, masterList, masterLog, readFlags} from './master.js';
 import {offerList} from './offers.js';
 import {notFound} from './parts.js';
-import {may, readRights} from './rights.js';
+import {may, mayAnywhere, operates, readRights} from './rights.js';
 import {roleList} from './roles.js';
 import {secretList} from './secrets.js';
 import {browse} from './sandbox.js';
@@ -30,8 +31,12 @@ import {lastOutput, oneTask, ownerLink, taskLink, taskList} from './tasks.js';
 const apps = ['apps', 'Apps', 'group', 'deployments'];
 const jobs = ['jobs', 'Jobs', 'calendar', 'graph'];
 
+/** The name of the user who is logged in. */
+const user = /** @type {HTMLElement} */ (document.getElementById('user'));
+
 const menu = () => [['', 'Overview'], ...servicesOf('marathon').length > 0 ? [apps] : [], ...servicesOf('chronos').length > 0 ? [jobs] : [], ['tasks', 'Tasks', 'logs'],
-  ['agents', 'Agents'], ['frameworks', 'Frameworks'], ['secrets', 'Secrets'], ['roles', 'Roles'], ['offers', 'Offers'], ['maintenance', 'Maintenance'], ['flags', 'Flags', 'log', 'masters']];
+  ['agents', 'Agents'], ['frameworks', 'Frameworks'], ['secrets', 'Secrets'], ['roles', 'Roles'], ...user.hidden ? [] : [['access', 'Access']],
+  ...operates() ? [['offers', 'Offers'], ['maintenance', 'Maintenance'], ['flags', 'Flags', 'log', 'masters']] : []];
 
 /** Whether the current page belongs to this entry of the menu. @param {string[]} entry */
 const isIn = (entry) => entry.includes(place().parts[0]);
@@ -47,6 +52,7 @@ function find(path, query) {
     case '': case 'home': return overview;
     case 'search': return search(query.get('for') ?? '');
     case 'offers': return offerList;
+    case 'access': return accessPage();
     case 'roles': return roleList;
     case 'secrets': return secretList;
     case 'maintenance': return maintenance;
@@ -90,17 +96,19 @@ function showButton() {
   const [text, create] = /** @type {[string, () => void]} */ (isIn(apps) ? ['New app', createApp] : isIn(jobs) ? ['New job', createJob] : ['Run a command', launch]);
   button.textContent = text;
   button.onclick = create;
-  button.hidden = create === launch && !may('REGISTER_FRAMEWORK', 'RUN_TASK');
+  button.hidden = create === launch ? !may('REGISTER_FRAMEWORK', 'RUN_TASK') : !mayAnywhere('deployer');
 }
 
 if (isIn(apps) || isIn(jobs) || isIn(['search'])) await readServices(() => {}); // These pages send requests to them.
 const changed = run({name: () => brand.textContent ?? '', menu, find, source: () => isIn(apps) ? marathon : isIn(jobs) ? chronos : cluster});
 searchBox();
 showButton();
-readRights(() => {
+const updateRights = () => readRights(() => {
   showButton();
   changed();
 });
+updateRights();
+setInterval(() => document.hidden || updateRights(), 10_000);
 follow(changed);
 setInterval(tidy, 5000);
 
@@ -121,7 +129,9 @@ setInterval(updateServices, 10_000);
 
 const leave = /** @type {HTMLElement} */ (document.getElementById('logout'));
 leave.onclick = logOut;
-readUser().then((user) => {
-  leave.hidden = !user;
-  leave.title = `You are logged in as ${user}.`;
+readUser().then((name) => {
+  user.hidden = leave.hidden = !name;
+  user.textContent = name;
+  user.title = leave.title = `You are logged in as ${name}.`;
+  changed();
 });

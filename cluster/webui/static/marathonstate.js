@@ -2,6 +2,7 @@
 
 import {seconds} from './format.js';
 import {at, read} from './request.js';
+import {noteLevels} from './rights.js';
 
 /**
  * @typedef {{id: string, instances: number, cpus: number, mem: number, disk: number, gpus: number, cmd?: string, container?: any, labels?: Record<string, string>,
@@ -49,7 +50,8 @@ const few = 20;
 export const appPath = (id) => `/v2/apps${id.split('/').map(encodeURIComponent).join('/')}`;
 
 async function readAll() {
-  const [{apps}, deployments, {cluster}] = await Promise.all([read('/v2/apps?embed=apps.lastTaskFailure'), read('/v2/deployments'), read('/v2/info')]);
+  const [{apps}, deployments, {cluster, levels}] = await Promise.all([read('/v2/apps?embed=apps.lastTaskFailure'), read('/v2/deployments'), read('/v2/info')]);
+  noteLevels(levels);
   marathon.cluster = cluster;
   marathon.apps = new Map(apps.map((/** @type {App} */ app) => {
     const {tasks} = marathon.apps.get(app.id) ?? {}; // These are only returned for a single app.

@@ -5,8 +5,9 @@ import {chart, Samples} from './chart.js';
 import {call} from './cluster.js';
 import {h} from './dom.js';
 import {ago, measured, number} from './format.js';
-import {badge, bar, facts, heading, link, notice} from './parts.js';
+import {badge, bar, facts, heading, notice} from './parts.js';
 import {read} from './request.js';
+import {operates, seesOnlyGroups} from './rights.js';
 import {allTasks} from './tasks.js';
 import {readTroubles, troubles} from './troubles.js';
 
@@ -47,7 +48,11 @@ async function readMaster() {
 }
 
 async function readMetrics() {
-  samples.add(metrics = await read('/metrics/snapshot'));
+  try {
+    if (!seesOnlyGroups()) samples.add(metrics = await read('/metrics/snapshot'));
+  } catch (error) {
+    if (/** @type {any} */ (error).status !== 403) throw error; // The rest of the page is still useful.
+  }
 }
 
 /** @type {import('./shell.js').Page} */
@@ -66,7 +71,7 @@ export const overview = {
         h('a', {href: to}, badge(count(metrics?.[`master/${name}`] ?? 0, title), kind)))),
       allTasks(changed),
       about && facts([
-        ['Leading master', link('#/masters', `${about.master_info.hostname}:${about.master_info.port}`)], ['Elected', ago(about.elected_time)],
+        ['Leading master', h(operates() ? 'a' : 'span', {href: operates() && '#/masters'}, `${about.master_info.hostname}:${about.master_info.port}`)], ['Elected', ago(about.elected_time)],
         ['Started', ago(about.start_time)], ['Version', about.version],
       ]),
     ];

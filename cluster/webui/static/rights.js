@@ -2,18 +2,56 @@
 
 import {read} from './request.js';
 
+/** @typedef {'viewer'|'deployer'|'admin'} Level */
+
+/** Each level includes the ones before it. @type {Level[]} */
+export const levelNames = ['viewer', 'deployer', 'admin'];
+
 /** The permitted actions, with the names from ACLs; undefined if they are unknown, so that the master decides. @type {Set<string>|undefined} */
 let allowed;
+
+/** The user's levels by group; undefined if they are unknown or unlimited. @type {Record<string, Level>|undefined} */
+let levels;
+
+/** Whether only grants give the user permissions. */
+let limited = false;
 
 /** @param {() => void} changed */
 export async function readRights(changed) {
   try {
-    allowed = new Set((await read('/rights?grants=true')).actions);
+    const own = await read('/rights?grants=true');
+    [allowed, levels, limited] = [new Set(own.actions), own.levels, !!own.grants];
   } catch {
-    allowed = undefined;
+    // The last known rights stay.
   }
   changed();
 }
 
+/** Sets the levels that a service has reported, for pages that the master doesn't serve. @param {Record<string, Level>|undefined} reported */
+export function noteLevels(reported) {
+  if (!allowed) levels = reported;
+}
+
 /** @param {...string} actions */
 export const may = (...actions) => !allowed || actions.every((action) => allowed?.has(action));
+
+/** Returns the groups in which the user has at least this level. @param {Level} level */
+export const groupsWith = (level) => !levels ? ['/'] : Object.keys(levels).filter((group) => levelNames.indexOf(levels?.[group] ?? level) >= levelNames.indexOf(level)).sort();
+
+/** Whether the user has the level in a group. @param {Level} level @param {string} group */
+export const mayIn = (level, group) => groupsWith(level).some((granted) => granted === '/' || `${group}/`.startsWith(`${granted}/`));
+
+/** Whether the user has the level in any group. @param {Level} level */
+export const mayAnywhere = (level) => groupsWith(level).length > 0;
+
+/** Whether the user may change an app or a pod. @param {string} id */
+export const mayChange = (id) => mayIn('deployer', id.replace(/\/[^/]*$/, '') || '/');
+
+/** Whether the user may open a terminal in the tasks of a group. @param {string} group @param {boolean} confined */
+export const mayEnter = (group, confined) => may('LAUNCH_NESTED_CONTAINER_SESSION') && (!limited || mayIn('admin', '/') || confined && mayIn('deployer', group));
+
+/** Whether the user sees only some groups, and therefore nothing that describes the whole cluster. */
+export const seesOnlyGroups = () => limited && !mayIn('viewer', '/');
+
+/** Whether the user may use the pages for operators, such as maintenance and flags. */
+export const operates = () => !limited || mayIn('admin', '/');

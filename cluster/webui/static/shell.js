@@ -1,6 +1,7 @@
 // Shows the page for the current address, and updates it after changes.
 
 import {h, morph} from './dom.js';
+import {mayAnywhere} from './rights.js';
 
 /**
  * @typedef {{title: string, read?: (changed: () => void) => Promise<any>, early?: boolean, leave?: () => void, show: (changed: () => void) => any}} Page
@@ -48,6 +49,7 @@ export function run({name, menu, find, source}) {
     const {known, trouble: problem} = source();
     connection.textContent = problem ? `${problem.replace(/\.?$/, '.')} Reconnecting…` : known ? 'Live' : 'Connecting…';
     connection.className = problem ? 'bad' : '';
+    if (!document.getElementById('search')) element('launch').hidden = !mayAnywhere('deployer'); // On the master's pages, it depends on the page.
     const [section] = place().parts;
     const entries = menu();
     const before = nav.textContent;

@@ -1,8 +1,6 @@
 package variables
 
 import (
-	"slices"
-
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -18,17 +16,7 @@ func HideFrom[M proto.Message](who rights.Set, message M) M {
 		return message
 	}
 	if found, isList := any(message).(*marathon.AppsFound); isList {
-		hidden := shallowCopy(found)
-		hidden.Apps = slices.Clone(found.Apps)
-		for i, status := range found.Apps {
-			if !deploys(who, status.App) {
-				if app := hiddenApp(status.App); app != status.App {
-					hidden.Apps[i] = shallowCopy(status)
-					hidden.Apps[i].App = app
-				}
-			}
-		}
-		return any(hidden).(M)
+		return any(hideInApps(found, func(app *marathon.App) bool { return deploys(who, app) })).(M)
 	}
 	hidden := Hide(message)
 	if any(hidden) != any(message) {

@@ -28,7 +28,7 @@ import (
 // variables, and never modifies it.
 func Hide[M proto.Message](message M) M {
 	if found, isList := any(message).(*marathon.AppsFound); isList {
-		return any(hideInApps(found)).(M)
+		return any(hideInApps(found, func(*marathon.App) bool { return false })).(M)
 	}
 	if !contains(message, func(string) bool { return true }) {
 		return message
@@ -65,10 +65,13 @@ func contains(message proto.Message, matches func(value string) bool) (found boo
 
 // hideInApps returns the same copy of a definition each time, because the API caches the encodings of up to ten
 // thousand apps by their addresses.
-func hideInApps(found *marathon.AppsFound) *marathon.AppsFound {
+func hideInApps(found *marathon.AppsFound, except func(*marathon.App) bool) *marathon.AppsFound {
 	hidden := shallowCopy(found)
 	hidden.Apps = slices.Clone(found.Apps)
 	for i, status := range found.Apps {
+		if except(status.App) {
+			continue
+		}
 		if app := hiddenApp(status.App); app != status.App {
 			hidden.Apps[i] = shallowCopy(status)
 			hidden.Apps[i].App = app

@@ -1,0 +1,71 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// The pages show who is logged in, only this user's groups, and only the buttons that work.
+func (c *shared) testPages(t *testing.T) {
+	b := openBrowser(t)
+	b.must("Page.navigate", map[string]any{"url": "http://" + c.master.address + "/"}, nil)
+	logIn := func(name, secret string) {
+		b.awaitText("User name", "Password")
+		b.fill("principal", name)
+		b.fill("secret", secret)
+		b.press("Log in")
+		b.awaitText("Live", name, "Access")
+		b.awaitGone("Maintenance")
+	}
+	visit := func(address, shown string, buttons ...string) {
+		t.Helper()
+		b.eval("location.hash = '" + address + "'")
+		b.awaitText(shown)
+		eventually(t, "the page has the right buttons", func() error {
+			got := b.eval(`[...new Set([...document.querySelectorAll('button')].filter((b) => b.checkVisibility() && /…$|^New|^Run/.test(b.textContent)).map((b) => b.textContent))].join()`)
+			return errorUnless(got == strings.Join(buttons, ","), address, got)
+		})
+		if text := b.text(); leaks(text) || strings.Contains(text, "permission") {
+			t.Errorf("%s: %s", address, text)
+		}
+		if folder := os.Getenv("PICTURES"); folder != "" {
+			b.photograph(filepath.Join(folder, strings.NewReplacer("#", "access", "/", "-").Replace(address)+".png"))
+		}
+	}
+
+	logIn("token:viewer", c.secrets["token:viewer"])
+	visit("#/", "web.shop")
+	visit("#/apps", "waiting")
+	visit("#/apps/shop/api", "token:ci")
+	visit("#/jobs", "shop-report")
+	visit("#/agents/"+c.tasks["shop"].agent, "web.shop")
+	visit("#/frameworks", "marathon")
+	visit("#/roles", "shop")
+	visit("#/access", "ann")
+	b.eval("location.hash = '#/'")
+	b.press("Log out")
+
+	logIn("ann", "secret")
+	visit("#/apps/shop/web", "Instances", "New app", "Scale…", "Restart…", "Edit…", "Suspend…", "Destroy…", "Kill…")
+	if terminals := b.eval(`document.querySelectorAll('a[href*=terminal]').length + ''`); terminals != "0" {
+		t.Errorf("an unconfined app has %s terminals", terminals)
+	}
+	visit("#/jobs", "shop-report", "New job", "Run…")
+	b.eval("location.hash = '#/access'")
+	b.press("Grant access…")
+	b.fill("principal", "group:<b>support")
+	b.press("Grant")
+	b.awaitText("group:<b>support")
+	b.press("Create token…")
+	b.fill("name", "nightly")
+	b.press("Create")
+	visit("#/access", "token:nightly troupe_", "Grant access…", "Create token…", "Change…", "Revoke…", "Revoke token…")
+	b.pressIn("group:<b>support", "Revoke…")
+	b.press("Revoke")
+	b.awaitGone("group:<b>support")
+	if list := c.must(t, "ops", "access", "list"); strings.Contains(list, "support") || !strings.Contains(list, "token:nightly") {
+		t.Errorf("after the changes: %s", list)
+	}
+}
