@@ -76,6 +76,7 @@ func TestCommandsOfNetwork(t *testing.T) {
 	c.await("APP", "app list")
 
 	c.expect(0, "", "app run /shop/web"+small)
+	c.expect(0, "hostPort", "app show /shop/web --output=json") // PORT0 is published, as on the bridge.
 	c.expect(0, "no app on the network troupe has the name or alias db", "why /shop/web --to=db:80")
 	c.expect(0, "", "app run /data/db --instances=0 --network_aliases=postgres"+small)
 	c.await("db is /data/db in the group /data, but /shop/web reaches only /shop", "why /shop/web --to=db:80")

@@ -73,6 +73,18 @@ func TestNamesInGroups(t *testing.T) {
 	}
 }
 
+// The release command of a new app reaches the apps of its group, but is not an instance.
+func TestReleaseIsClient(t *testing.T) {
+	s := newScene(t, 2)
+	s.run("/shop/db", 1, "", "")
+	s.put("/shop/web", `"release": {"cmd": "sleep 20"}`, "")
+	s.pass(10 * time.Second)
+	if h := s.agents[0]; s.resolves("shop_web", "db") != "/shop/db" || len(h.table().MembersOf("/shop/web")) > 0 {
+		t.Errorf("during the release: %v", h.table().Snapshot())
+	}
+	s.awaitTargets("/shop/web", 1)
+}
+
 func TestInvalidNetworkLabels(t *testing.T) {
 	s := newScene(t, 1)
 	for labels, want := range map[string]string{ // any order: each is refused

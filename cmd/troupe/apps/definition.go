@@ -90,6 +90,9 @@ func (f appFlags) addImageDefaults(command *cobra.Command, app map[string]any, m
 	if !*f.hasNetwork && !slices.ContainsFunc([]string{"portDefinitions", "ports", "ipAddress"}, has) && object(container, "docker")["network"] == nil {
 		app["networks"] = defaultNetwork(command, marathon)
 	}
+	if sharedEntry(app) != nil && (!*f.hasNetwork || f.network.changed()) && container["portMappings"] == nil {
+		container["portMappings"] = []any{map[string]any{"name": "default", "hostPort": 0}} // as on the bridge
+	}
 	if has("healthChecks") {
 		return false, nil
 	}
