@@ -24,8 +24,6 @@ func validateCanary(p *problems, a *pb.App) {
 		p.add("/scheduling/upgrade/canary", "pods can't have canaries")
 	case isPinned(a):
 		p.add(at, "an app with a persistent or exclusive volume can't have canaries, because they couldn't use its data")
-	case a.GetEveryAgent():
-		p.add(at, "an app with everyAgent can't have canaries, because each agent has exactly one instance")
 	case a.Labels[single] == "true":
 		p.add(at, "an app with the label %s can't have additional instances", single)
 	}
