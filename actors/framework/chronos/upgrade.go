@@ -15,7 +15,7 @@ const keyLevel = "chronos/level/"
 
 // levelOf returns the level that a job requires of Chronos; 0 if any version will do.
 func levelOf(job *pb.Job) int32 {
-	if hasNamedVolumes(job) {
+	if hasNamedVolumes(job) || hasSecretsOrFiles(job) {
 		return 2
 	}
 	return 0
