@@ -159,7 +159,10 @@ func (r restore) atMasters(ctx context.Context, out io.Writer, way cli.AccessFla
 		return err
 	}
 	var masters []cli.Endpoint
-	for _, address := range cli.SplitList(*r.masters) {
+	for i, address := range cli.SplitList(*r.masters) {
+		if i == 0 {
+			access = accessTo(ctx, access, address)
+		}
 		master, err := access.Endpoint(address)
 		if err != nil {
 			return cli.UsageError{Err: fmt.Errorf("flag --masters: %w", err)}
@@ -198,6 +201,16 @@ func (r restore) atMasters(ctx context.Context, out io.Writer, way cli.AccessFla
 			return cli.ForScripts(errors.New("the masters have the backup, but none is leading yet; see `troupe trouble --master=" + *r.masters + "`"))
 		}
 	}
+}
+
+// accessTo returns the TLS settings and the credential of this host's cluster if the user has set none, and the master
+// accepts them.
+func accessTo(ctx context.Context, given cli.Access, master string) cli.Access {
+	secure, known := given.WithHostTLS(master)
+	if given.Scheme == "http" && known && ownView(ctx, cli.Endpoint{Access: secure, Address: master}).shown != nil {
+		return secure
+	}
+	return given
 }
 
 // checkMasters returns an error if a restore on the listed masters, which are the first ones, would have no effect.
