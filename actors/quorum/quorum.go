@@ -30,8 +30,8 @@ const (
 
 // Quorum is one member.
 type Quorum struct {
-	// listed contains the addresses that this member was started with, and address is its own. A cluster begins with
-	// the listed members. Later, the log contains the members.
+	// listed contains the addresses that this member was started with, or those of a restore, and address is its own.
+	// A cluster begins with the listed members. Later, the log contains the members.
 	listed  []string
 	address string
 	all     []*member // from the log and from listed, sorted by address

@@ -3,6 +3,7 @@ package quorum
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/local"
@@ -61,6 +62,9 @@ func (q *Quorum) restore(ctx actors.Context, msg *local.RestoreQuorum) {
 	}
 	write.Identity, write.KeepFormer = &wire.QuorumIdentity{Member: new(ctx.NewID())}, true
 	q.leaveRaft(ctx, "a backup is restored on this master")
+	if slices.Contains(msg.Members, q.address) {
+		q.listed = slices.Compact(slices.Sorted(slices.Values(msg.Members)))
+	}
 	q.waits, q.aside, q.joined, q.foreign, q.restorer = nil, nil, false, "", ctx.Sender()
 	q.writeIdentity(ctx, write)
 }

@@ -88,7 +88,7 @@ func (m *Master) endpoints() endpoints {
 		{"/quorum/init", access.Needs(rights.StartMaintenance, rights.StopMaintenance).In(access.ReadWrite),
 			"POST creates a cluster although some masters can't be started: without, a list of their host:port.", m.initQuorum},
 		{"/quorum/restore", access.Needs(rights.StartMaintenance, rights.StopMaintenance, rights.UpdateQuota, rights.UpdateWeight).In(access.ReadWrite),
-			"POST restores a backup into this master's log. force=true replaces an existing registry and requires id, a new UUID that is the same for all masters.",
+			"POST restores a backup into this master's log. force=true replaces an existing registry and requires id, a new UUID that is the same for all masters. Each member names one of the masters.",
 			m.restoreQuorum},
 		{"/release-framework", stored.In(access.ReadWrite),
 			"POST allows another principal to take over the name and stored data of a framework, or deletes the data: framework and delete_entries.",

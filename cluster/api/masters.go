@@ -88,6 +88,13 @@ func (m *Master) restoreQuorum(w http.ResponseWriter, r *http.Request) {
 		web.BadRequest("The backup can't be restored: %v", err).Send(w)
 		return
 	}
+	question.Members = query["member"]
+	for _, address := range question.Members {
+		if _, _, err := net.SplitHostPort(address); err != nil {
+			web.BadRequest("Expecting host:port in 'member'").Send(w)
+			return
+		}
+	}
 	m.askQuorum(w, r, question)
 }
 

@@ -2798,7 +2798,10 @@ type RestoreQuorum struct {
 	// The name is a hash of the entries.
 	State *QuorumState `protobuf:"bytes,1,opt,name=state" json:"state,omitempty"`
 	// Restore even if the master belongs to a cluster or has another backup.
-	Force         bool `protobuf:"varint,2,opt,name=force" json:"force,omitempty"`
+	Force bool `protobuf:"varint,2,opt,name=force" json:"force,omitempty"`
+	// Addresses of the masters with which the new cluster begins; empty: those that this master was started with. These
+	// differ among masters that were added one by one.
+	Members       []string `protobuf:"bytes,3,rep,name=members" json:"members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2845,6 +2848,13 @@ func (x *RestoreQuorum) GetForce() bool {
 		return x.Force
 	}
 	return false
+}
+
+func (x *RestoreQuorum) GetMembers() []string {
+	if x != nil {
+		return x.Members
+	}
+	return nil
 }
 
 type QuorumHeartbeatDue struct {
@@ -3166,10 +3176,11 @@ const file_local_quorum_proto_rawDesc = "" +
 	"\aproblem\x18\a \x01(\tR\aproblem\"&\n" +
 	"\n" +
 	"InitQuorum\x12\x18\n" +
-	"\awithout\x18\x01 \x03(\tR\awithout\"V\n" +
+	"\awithout\x18\x01 \x03(\tR\awithout\"p\n" +
 	"\rRestoreQuorum\x12/\n" +
 	"\x05state\x18\x01 \x01(\v2\x19.troupe.local.QuorumStateR\x05state\x12\x14\n" +
-	"\x05force\x18\x02 \x01(\bR\x05force\"\x14\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\x12\x18\n" +
+	"\amembers\x18\x03 \x03(\tR\amembers\"\x14\n" +
 	"\x12QuorumHeartbeatDue\"\r\n" +
 	"\vCampaignDue\"\x10\n" +
 	"\x0eQuorumRetryDueB<Z5github.com/troupe-project/troupe/messages/local;local\x92\x03\x02\b\x02b\beditionsp\xe8\a"

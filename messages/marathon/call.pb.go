@@ -2660,7 +2660,7 @@ var File_marathon_call_proto protoreflect.FileDescriptor
 
 const file_marathon_call_proto_rawDesc = "" +
 	"\n" +
-	"\x13marathon/call.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x19marathon/deployment.proto\x1a\x16marathon/scaling.proto\x1a\x12marathon/run.proto\x1a\x14marathon/route.proto\x1a\x13marathon/task.proto\x1a\x14mesos/v1/mesos.proto\"\x91\x01\n" +
+	"\x13marathon/call.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x19marathon/deployment.proto\x1a\x16marathon/scaling.proto\x1a\x14marathon/route.proto\x1a\x12marathon/run.proto\x1a\x13marathon/task.proto\x1a\x14mesos/v1/mesos.proto\"\x91\x01\n" +
 	"\aRefused\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\x05R\x06status\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x122\n" +
@@ -2999,8 +2999,8 @@ func file_marathon_call_proto_init() {
 	file_marathon_app_proto_init()
 	file_marathon_deployment_proto_init()
 	file_marathon_scaling_proto_init()
-	file_marathon_run_proto_init()
 	file_marathon_route_proto_init()
+	file_marathon_run_proto_init()
 	file_marathon_task_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -179,7 +180,7 @@ func (r restore) atMasters(ctx context.Context, out io.Writer, way cli.AccessFla
 	}
 	path = "/quorum/restore"
 	if *r.force {
-		path += "?force=true&id=" + uuid.NewString()
+		path += "?" + url.Values{"force": {"true"}, "id": {uuid.NewString()}, "member": membersOf(before)}.Encode()
 	}
 	for _, master := range masters {
 		if err := sendBackup(ctx, master, path, content.Bytes()); err != nil {
@@ -201,6 +202,18 @@ func (r restore) atMasters(ctx context.Context, out io.Writer, way cli.AccessFla
 			return cli.ForScripts(errors.New("the masters have the backup, but none is leading yet; see `troupe trouble --master=" + *r.masters + "`"))
 		}
 	}
+}
+
+// membersOf returns the addresses that any of the masters has for the members of its cluster. The flags of masters that
+// joined one by one list only the earlier ones.
+func membersOf(all []surveyed) (addresses []string) {
+	for _, one := range all {
+		for _, member := range one.shown.GetMembers() {
+			addresses = append(addresses, member.Address)
+		}
+	}
+	slices.Sort(addresses)
+	return slices.Compact(addresses)
 }
 
 // accessTo returns the TLS settings and the credential of this host's cluster if the user has set none, and the master
