@@ -8,7 +8,6 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // The canary step of a deployment starts additional instances of an app's new version, while the old version remains the
@@ -220,7 +219,7 @@ func (m *Marathon) promoteDeployment(s *framework.Session, msg *pb.PromoteDeploy
 		s.Reply(refuse(notFound, "DeploymentPlan %s does not exist", msg.Id))
 		return
 	}
-	switch refused := m.requireFor(rights.Deployer, affected(d.record)...); {
+	switch refused := m.authorizeCancel(d); {
 	case refused != nil:
 		s.Reply(refused)
 	case !d.isInCanaryStep():
