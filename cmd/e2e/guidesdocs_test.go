@@ -108,6 +108,12 @@ var settings = map[string]string{
 				labels: {TROUPE_MIN_RUNNING_TIME: 1s}, upgradeStrategy: {canary: {}}}" > web.yaml
 			troupe apply web.yaml
 		done`,
+	"volumes": startMaster + `
+		for n in 1 2; do
+			setsid troupe agent --master=127.0.0.1:5050 --work_dir=/var/lib/troupe/agent$n --hostname=host$n --port=505$n > /run/agent$n.log 2>&1 &
+		done
+		serve troupe marathon --master=127.0.0.1:5050
+		troupe app run shop/db --command='echo row >> files/rows; exec sleep 1000' --cpus=0.1 --mem=32 --volume=data:files`,
 	"dns":    startMaster,
 	"docker": startDocker + startMaster,
 	"exec": `serve troupe local

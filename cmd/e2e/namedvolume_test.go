@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -11,6 +12,8 @@ import (
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+	"github.com/moby/moby/client"
 
 	"github.com/troupe-project/troupe/isolation/docker/dockertest"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
@@ -87,7 +90,7 @@ func TestNamedVolumeOutlivesAppsAndHosts(t *testing.T) {
 	runDB := func() {
 		c.succeeds("", "app", "run", "shop/db", "--file="+checked, "--volume=data:files:64MB", "--command=printf x >> files/rows; exec sleep 1000")
 	}
-	rows := func(app, want string) { c.await("^"+want+"$", "exec", app, "--", "cat", "files/rows") }
+	rows := func(app, want string) { c.await("^"+want+"(using .*\n)?$", "exec", app, "--", "cat", "files/rows") }
 
 	runDB()
 	c.succeeds(`volume /shop/data: ready on host1, generation 1, 64 ?M`, "app", "show", "shop/db")
@@ -217,4 +220,113 @@ func TestVolumeIsFilledFromImage(t *testing.T) {
 		engine.Load("db:1", image)
 		check(t, "db:1", "--containerizers=docker,mesos", "--docker_socket="+engine.Socket)
 	})
+}
+
+// PostgreSQL, with an entrypoint like that of the official image, keeps its rows through an update, a crash and a move.
+func TestPostgreSQLKeepsRows(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	hosttest.NeedRoot(t, "to unpack and mount images")
+	debian, err := tarball.LayerFromFile("/usr/local/lib/troupe-layers/postgres.tar.gz")
+	if err != nil {
+		hosttest.Need(t, "the layer of PostgreSQL (.ci/setup): "+err.Error())
+	}
+	entrypoint, err := os.ReadFile("../package/testdata/application/postgres-entrypoint")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const data = "/var/lib/postgresql/data"
+	image := imagetest.Image(t, v1.Config{
+		Env: []string{"PATH=/usr/bin:/bin", "PGDATA=" + data}, Volumes: map[string]struct{}{data: {}},
+		Entrypoint: []string{"sh", "/entrypoint"}, Cmd: []string{"postgres", "-c", "listen_addresses="}, StopSignal: "SIGINT",
+	}, debian, imagetest.Layer(t, imagetest.File("entrypoint", string(entrypoint)), imagetest.File("etc/group", "root:x:0:\npostgres:x:999:\n"),
+		imagetest.File("etc/passwd", "root:x:0:0::/root:/bin/sh\npostgres:x:999:999::/var/lib/postgresql:/bin/sh\n")))
+	// The application test covers the built-in engine.
+	engine := dockertest.Start(t)
+	engine.Load("postgres:1", image)
+	c := startVolumeCluster(t, "--containerizers=docker,mesos", "--docker_socket="+engine.Socket)
+	sql := func(want, query string) {
+		c.await(want, "exec", "db", "--", "sh", "-c", `PGPASSWORD=secret $(echo /usr/lib/postgresql/*/bin/psql) -U postgres -tAc "$0"`, query)
+	}
+	c.succeeds("", "app", "run", "db", "--file="+writeTemporary(t, []byte(`{"portDefinitions": [], `+startedOnce+`}`)),
+		"--image=postgres:1", "--env=POSTGRES_PASSWORD=secret", "--mem=256", "--volume="+data+":200MB")
+	sql("SELECT 3", "CREATE TABLE rows AS SELECT generate_series(1, 3)")
+	c.succeeds("", "app", "update", "db", "--mem=512")
+	sql("INSERT", "INSERT INTO rows VALUES (4)")
+	c.hosts["host1"].kill(syscall.SIGKILL)
+	running, err := engine.ContainerList(t.Context(), client.ContainerListOptions{})
+	if err != nil || len(running.Items) != 1 {
+		t.Fatalf("got %v, %v", running, err)
+	}
+	if _, err := engine.ContainerKill(t.Context(), running.Items[0].ID, client.ContainerKillOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	c.hosts["host1"].restart()
+	sql("^4\n", "SELECT count(*) FROM rows")
+
+	backup := filepath.Join(t.TempDir(), "db.tar")
+	c.succeeds("", "app", "scale", "db", "0")
+	c.await("saved", "volume", "backup", "db", backup)
+	c.succeeds("", "volume", "restore", "db", backup, "--host=host2")
+	c.succeeds("", "app", "scale", "db", "1")
+	sql("^4\n", "SELECT count(*) FROM rows")
+}
+
+// Commands on a terminal and the web UI ask before they delete data.
+func TestDeletionOfVolumesIsConfirmed(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	c := startVolumeCluster(t)
+	master := "--master=" + c.master.address
+	for id, disk := range map[string]string{"/shop/own": `"size": 8`, "/shop/db": `"name": "data"`} {
+		c.marathon.request("POST", "/v2/apps", fmt.Sprintf(`{"id": %q, "cmd": "exec sleep 1000", "cpus": 0.1, "mem": 32, "portDefinitions": [],
+			"container": {"volumes": [{"containerPath": "files", "persistent": {%s}}]}}`, id, disk), http.StatusCreated, nil)
+		settled(t, c.marathon, id, 1)
+	}
+	c.succeeds("", "app", "scale", "shop/own", "0")
+	c.succeeds("", "volume", "create", "spare", "--size=1GB", "--host=host1")
+	group := filepath.Join(t.TempDir(), "shop.yaml")
+	if err := os.WriteFile(group, []byte("id: /shop\napps: []\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for question, args := range map[string][]string{
+		"deletes the volumes of /shop/own and their data: files on host":           {"app", "delete", "shop/own"},
+		"Removing app /shop/own deletes its volumes and their data: files on host": {"apply", "--prune", group},
+		"Delete /spare on host1 and all its data?":                                 {"volume", "delete", "spare"},
+	} {
+		p := sitDown(t, append(args, master)...)
+		p.sees(question)
+		p.types("\r")
+		p.sees("nothing was changed")
+		p.leavesWith(1)
+	}
+	p := sitDown(t, "volume", "delete", "spare", master)
+	p.sees("[y/N]")
+	p.types("y\r")
+	p.sees("/spare: deleted")
+	p.leavesWith(0)
+
+	b := openBrowser(t)
+	b.must("Page.navigate", map[string]any{"url": "http://" + c.marathon.address + "/#/apps/shop/own"}, nil)
+	b.awaitText("App /shop/own")
+	b.press("Destroy…")
+	b.awaitText("Also delete these volumes and their data: files of /shop/own")
+	b.fits("app-destroy-volumes", os.Getenv("PICTURES"))
+	if valid := b.eval("String(document.querySelector('dialog form').checkValidity())"); valid != "false" {
+		t.Error("the app can be destroyed without a confirmation for its volumes")
+	}
+	b.eval("document.querySelector('dialog [name=volumes]').click()")
+	b.press("Destroy")
+	b.awaitGone("/shop/own")
+	b.click("Volumes")
+	b.awaitText("Named volumes", "/shop/data", "ready", "no limit")
+	c.hosts["host1"].kill(syscall.SIGKILL)
+	c.hosts["host2"].kill(syscall.SIGKILL)
+	b.awaitText("unavailable", "troupe volume restore /shop/data FILE")
+	b.fits("volumes", os.Getenv("PICTURES"))
+	b.click("/shop/db")
+	b.awaitText("App /shop/db", "troupe volume restore /shop/data FILE")
+	b.fits("app-volumes", os.Getenv("PICTURES"))
+	c.hosts["host1"].restart() // so that they end their tasks
+	c.hosts["host2"].restart()
 }

@@ -246,16 +246,32 @@ func (u *unpacker) add(header *tar.Header, content io.Reader) error {
 		}
 		return u.root.Link(target, name)
 	case tar.TypeSymlink:
-		return cmp.Or(u.root.Symlink(header.Linkname, name), u.setOwner(header))
+		return cmp.Or(u.root.Symlink(header.Linkname, name), u.setOwner(header), u.inParent(name, setTime(header)))
 	case tar.TypeFifo:
-		parent, err := u.root.Open(path.Dir(name))
-		if err != nil {
+		create := func(parent int, base string) error { return unix.Mkfifoat(parent, base, 0o600) }
+		if err := u.inParent(name, create); err != nil {
 			return err
 		}
-		defer parent.Close()
-		return cmp.Or(unix.Mkfifoat(int(parent.Fd()), path.Base(name), 0o600), u.setOwner(header), u.root.Chmod(name, header.FileInfo().Mode().Perm()))
+		return cmp.Or(u.setOwner(header), u.root.Chmod(name, header.FileInfo().Mode().Perm()), u.inParent(name, setTime(header)))
 	}
 	return fmt.Errorf("%w: unknown type of entry %q", errArchive, header.Typeflag)
+}
+
+// inParent makes a system call that os.Root lacks.
+func (u *unpacker) inParent(name string, call func(parent int, base string) error) error {
+	parent, err := u.root.Open(path.Dir(name))
+	if err != nil {
+		return err
+	}
+	defer parent.Close()
+	return call(int(parent.Fd()), path.Base(name))
+}
+
+func setTime(header *tar.Header) func(parent int, base string) error {
+	return func(parent int, base string) error {
+		at := unix.NsecToTimespec(header.ModTime.UnixNano())
+		return unix.UtimesNanoAt(parent, base, []unix.Timespec{at, at}, unix.AT_SYMLINK_NOFOLLOW)
+	}
 }
 
 // write copies the content of a file, and leaves holes for blocks of zeros.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -56,6 +57,7 @@ var (
 //	offer HOST RESOURCES [attributes=…]        offers the resources of an agent
 //	update N STATE [agent] [reason=…]  status of the Nth launched task, from the master or, with `agent`, from an agent
 //	found ID STATE        the master reports a task that was not launched here
+//	located               Marathon's answer about named volumes
 //	refuse CALL           reports that a call has not reached the master
 //	task N                prints the Nth launched task, one field per line
 //	as [LEVEL GROUP]      sets the grant of the client; without arguments, it may do everything
@@ -190,6 +192,12 @@ func (w *world) run(d *datadriven.TestData) {
 			status.Reason = mesos.TaskStatus_Reason(mesos.TaskStatus_Reason_value["REASON_"+reason]).Enum()
 		}
 		w.tell(&schedulerv1.Event{Type: schedulerv1.Event_UPDATE.Enum(), Update: &schedulerv1.Event_Update{Status: status}})
+	case "located": // Marathon's named volumes, in text format
+		located := &pb.VolumesLocated{}
+		if err := prototext.Unmarshal([]byte(d.Input), located); err != nil {
+			d.Fatalf(w.t, "%v", err)
+		}
+		w.see(w.rt.Receive(client, located))
 	case "refuse":
 		w.receive(master, &wire.SchedulerCallRefused{
 			Type: schedulerv1.Call_Type(schedulerv1.Call_Type_value[argument(0)]).Enum(), Status: new(uint32(503)), Message: new("connection refused"),
@@ -332,6 +340,8 @@ func (w *world) see(effects actortest.Effects) {
 			fmt.Fprintf(&w.out, "notice: %s\n%s\n", msg.Subject, strings.TrimSpace(msg.Message))
 		case *wire.ReportTroubles:
 			w.report(msg.Troubles)
+		case *pb.LocateVolumes:
+			fmt.Fprintln(&w.out, "locate volumes")
 		case *pb.Done:
 			w.out.WriteString("done\n")
 		default:

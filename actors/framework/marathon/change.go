@@ -201,7 +201,7 @@ func (m *Marathon) define(c change, asked *pb.AppChange, role string) *pb.App {
 func (c Config) define(of change, asked *pb.AppChange, role string, rules int32) *pb.App {
 	if isPod(asked.App) {
 		pod := proto.CloneOf(asked.App.Pod)
-		if slices.ContainsFunc(pod.Volumes, func(v *pb.PodVolume) bool { return v.Persistent != nil }) {
+		if slices.ContainsFunc(pod.Volumes, func(v *pb.PodVolume) bool { return v.Persistent != nil && v.Persistent.Name == nil }) {
 			role = volumeRole(role)
 		}
 		orDefault(&pod.Role, role)

@@ -206,6 +206,10 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		m.versions = versions
 		return
 	}
+	if report, ok := msg.(*local.ClusterVolumes); ok && !m.restored {
+		m.volumes.report = report
+		return
+	}
 	if listen, ok := msg.(*pb.Listen); ok {
 		m.addListener(s, listen) // Clients can also connect before the state is loaded, so they don't miss any events.
 	} else if !m.restored {
@@ -291,6 +295,7 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 	case *pb.PreemptionDue:
 		m.preemptionDue(s)
 	case *pb.TroublesDue:
+		m.doubtVolumes(s)
 		m.troubles.Report(s, m.findTroubles(s))
 	case *pb.KillDue:
 		m.killDue(s, msg)

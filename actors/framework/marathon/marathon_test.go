@@ -241,6 +241,10 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 		}
 	case "promote", "cancel", "renew", "stop", "rejected", "move", "command", "steps":
 		w.rollOut(t, d)
+	case "report": // the master's list of the named volumes on these hosts; HOST=AGENT gives one another ID
+		w.reportVolumes(d)
+	case "lose": // The last operations on a host have not reached it.
+		delete(w.reserved, "S-"+d.CmdArgs[0].Key)
 	case "hang-up":
 		w.receive(client, &local.ActorTerminated{Pid: client.Text()})
 	case "wait":
@@ -526,7 +530,7 @@ func (w *world) see(effects actortest.Effects) {
 			fmt.Fprintf(&w.out, "event %s", msg.GetEventType())
 			for _, about := range []string{
 				msg.GetAppId(), msg.GetTaskStatus(), msg.GetRunSpecId(), msg.GetCondition(), msg.GetAppDefinition().GetId(), short(msg.GetId()),
-				msg.GetGroupId(), msg.GetReason(), msg.GetPreemptedBy(),
+				msg.GetGroupId(), msg.GetReason(), msg.GetVolumeId(), msg.GetPreemptedBy(),
 			} {
 				if about != "" {
 					fmt.Fprintf(&w.out, " %s", about)
@@ -545,6 +549,9 @@ func (w *world) see(effects actortest.Effects) {
 		case *pb.QueueFound:
 			for _, item := range msg.Items {
 				fmt.Fprintf(&w.out, "%s: %d wait, for another %vs", item.App.GetId(), item.Count, item.SecondsLeft)
+				if item.VolumeProblem != "" {
+					fmt.Fprintf(&w.out, " (%s)", item.VolumeProblem)
+				}
 				for _, r := range item.Rejections {
 					if r.Declined > 0 {
 						fmt.Fprintf(&w.out, ", %s %d of %d", r.Reason, r.Declined, r.Processed)
@@ -566,6 +573,10 @@ func (w *world) see(effects actortest.Effects) {
 				fmt.Fprintf(&w.out, "%s: same %t, restart %t, %d replaced, %d -> %d instances, since %s\n", change.After.GetId(), change.Same, change.Restart,
 					change.Replaced, change.Before.GetInstances(), change.After.GetInstances(), change.Before.GetVersionInfo().GetLastConfigChangeAt())
 			}
+		case *pb.VolumesFound:
+			w.showVolumes(msg.Volumes...)
+		case *pb.VolumeStatus:
+			w.showVolumes(msg)
 		case *pb.AppsChanged:
 			fmt.Fprintf(&w.out, "deployment %s\n", short(msg.DeploymentId))
 		default:

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"path"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -32,8 +34,8 @@ type volumes struct {
 	byName ordered.Map[string, []*pb.VolumeRecord]
 	// open contains the generations that need offers, by UUID. The counters of the roles include them.
 	open ordered.Map[string, openVolume]
-	// incomplete means that agents with unknown volumes may still register with the master.
-	incomplete bool
+	// report is the last one of the master; nil in simulations. It can arrive before the state is restored.
+	report *local.ClusterVolumes
 }
 
 type openVolume struct {
@@ -207,6 +209,17 @@ func (m *Marathon) instancesOn(name string) (instances []*instance) {
 	return instances
 }
 
+// runOn returns a run that uses a volume or waits for it; nil if there is none. Runs that have failed don't count, since
+// their agent may be lost.
+func (m *Marathon) runOn(name string) *run {
+	for r := range m.runs.Values() {
+		if !r.hasResult() && slices.Contains(volumeNames(r.record.Definition), name) {
+			return r
+		}
+	}
+	return nil
+}
+
 // replaceVolume makes a generation the current one. The instances on the former one end, even if their agent doesn't respond.
 func (m *Marathon) replaceVolume(s *framework.Session, g *pb.VolumeRecord) {
 	switch former := m.volumes.current(g.Name); {
@@ -236,14 +249,15 @@ func (m *Marathon) evictFrom(s *framework.Session, name string) {
 	m.wakeUsers(name)
 }
 
-// wakeUsers requests offers for the apps that may have waited for a volume.
+// wakeUsers requests offers for the apps and runs that may have waited for a volume.
 func (m *Marathon) wakeUsers(name string) {
 	for _, r := range m.roles.All() {
 		for id := range r.waiting.All() {
 			if a := m.apps.Get(id); a != nil && slices.Contains(volumeNames(a.current()), name) {
-				r.more, a.queue.offers = true, offerTally{}
+				a.queue.offers = offerTally{} // Its reasons refer to the former place.
 			}
 		}
+		r.more = true
 	}
 }
 
@@ -258,19 +272,41 @@ func (m *Marathon) followVolumes(i *instance) {
 		case i.runs() && !g.Used:
 			g.Used = true
 			m.keepVolume(g)
-		case g.Present && mayHaveLostVolume(i):
+		case g.Present && mayHaveLost(g, i):
 			g.Present = false // until it is offered again, possibly by an agent with a new ID
 			m.keepVolume(g)
 		}
 	}
 }
 
-func mayHaveLostVolume(i *instance) bool {
+// mayHaveLost reports whether the state of an instance suggests that its agent is lost, or never created the volume.
+func mayHaveLost(g *pb.VolumeRecord, i *instance) bool {
 	switch i.state {
 	case mesos.TaskState_TASK_UNREACHABLE, mesos.TaskState_TASK_LOST, mesos.TaskState_TASK_GONE, mesos.TaskState_TASK_GONE_BY_OPERATOR:
 		return true
 	}
-	return i.state.IsTerminal() && i.started == 0
+	return i.state == mesos.TaskState_TASK_FAILED && !g.Used
+}
+
+// doubtVolumes looks for the volumes of apps that wait in vain, because their agent may have a new ID. The master's
+// reports make this unnecessary.
+func (m *Marathon) doubtVolumes(s *framework.Session) {
+	if m.volumes.report != nil || m.volumes.byName.Len() == 0 {
+		return
+	}
+	for _, a := range m.apps {
+		if !a.queue.ready() || s.Now().Sub(a.queue.since) < time.Minute {
+			continue
+		}
+		for _, name := range volumeNames(a.current()) {
+			if g := m.volumes.current(name); g.GetPresent() && !slices.ContainsFunc(a.queue.offers.last, func(u unusedOffer) bool {
+				return u.offer.GetAgentId().GetValue() == g.AgentId && s.Now().Sub(u.at) < time.Minute
+			}) {
+				g.Present, a.queue.since = false, s.Now()
+				m.keepVolume(g)
+			}
+		}
+	}
 }
 
 // volumeAgent returns the agent on which the tasks of a definition must run, if it has named volumes. The ID is empty

@@ -138,12 +138,15 @@ func (m *Marathon) createOnRequest(s *framework.Session, name, role string, disk
 	return g, nil
 }
 
-// refuseMounted returns an error if instances are known to use a volume. They could write data that a restore would hide.
+// refuseMounted returns an error if tasks are known to use a volume. They could write data that a restore would hide.
 func (m *Marathon) refuseMounted(name string) *pb.Refused {
 	for _, i := range m.instancesOn(name) {
 		if i.state != mesos.TaskState_TASK_UNREACHABLE {
 			return refuse(conflict, "Volume %s is in use by %s on %s; stop it first with `troupe app scale %[2]s 0`", name, i.app.id(), i.agent.host)
 		}
+	}
+	if r := m.runOn(name); r != nil && r.record.Run.Active {
+		return refuse(conflict, "Volume %s is in use by the run %s; wait until it has ended", name, r.id())
 	}
 	for _, r := range m.runsOn(name) {
 		if !r.hasResult() {
@@ -176,6 +179,9 @@ func (m *Marathon) commitVolume(s *framework.Session, g *pb.VolumeRecord) *pb.Re
 func (m *Marathon) deleteVolume(s *framework.Session, g *pb.VolumeRecord) *pb.Refused {
 	if users := m.usersByVolume()[g.Name]; g.State == pb.VolumeRecord_CURRENT && len(users) > 0 {
 		return refuse(conflict, "Volume %s is in use by %s; delete these apps or remove the volume from them first", g.Name, strings.Join(appIDs(users), ", "))
+	}
+	if r := m.runOn(g.Name); g.State == pb.VolumeRecord_CURRENT && r != nil {
+		return refuse(conflict, "Volume %s is in use by the run %s; wait until it has ended", g.Name, r.id())
 	}
 	if g.Id == "" {
 		m.forgetVolume(g)

@@ -73,7 +73,9 @@ func (m *Marathon) frameworkName() string { return cmp.Or(m.config.Name, "marath
 
 // volumesReported compares the records with the volumes that the master knows.
 func (m *Marathon) volumesReported(s *framework.Session, report *local.ClusterVolumes) {
-	m.volumes.incomplete = report.Incomplete
+	if m.volumes.report = report; report == nil {
+		return
+	}
 	agents := map[string][]string{} // by persistence ID
 	for _, agent := range report.Agents {
 		for _, volume := range agent.Volumes {
@@ -251,7 +253,7 @@ func companions(name string, users map[string][]*app) (apps []*app) {
 
 // awaitsAgents reports whether an agent that hasn't registered yet may have an unknown volume with the name of a new one.
 func (m *Marathon) awaitsAgents(g *pb.VolumeRecord) bool {
-	return m.volumes.incomplete && g.State == pb.VolumeRecord_CURRENT
+	return m.volumes.report.GetIncomplete() && g.State == pb.VolumeRecord_CURRENT
 }
 
 // suitsHost reports whether the apps that name a new generation can run on the agent of an offer. A host that the client
@@ -270,6 +272,7 @@ func (m *Marathon) suitsHost(s *framework.Session, g *pb.VolumeRecord, users []*
 	for _, a := range users {
 		definition := a.definition()
 		if !m.canRunInRegion(definition, place) || one.all.GPUs() > 0 && !m.canUseGPUAgents(definition) ||
+			sharedNetwork(definition) != nil && !m.services.link.Accepts(agentID) ||
 			slices.ContainsFunc(constraintsOf(definition), func(c constraint) bool { return !c.allows(place, nil, 1) }) {
 			return false
 		}

@@ -52,6 +52,7 @@ func (m *Marathon) Restored(s *framework.Session, entries []*local.Entry) error 
 	for _, instance := range sortedKeys(m.releases) {
 		m.releaseSoon(s, instance)
 	}
+	m.volumesReported(s, m.volumes.report)
 	m.settle(s)
 	return nil
 }

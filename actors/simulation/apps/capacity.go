@@ -68,6 +68,7 @@ func (t *tape) Sent(_ actors.PID, msg actors.Message) {
 	switch msg := msg.(type) {
 	case *schedulerv1.Call:
 		for _, operation := range msg.GetAccept().GetOperations() {
+			t.checkVolumes(operation)
 			for _, task := range operation.GetLaunch().GetTaskInfos() {
 				t.launched(task)
 			}

@@ -47,6 +47,7 @@ var cast = []role{
 		a.UpgradeStrategy = &pb.UpgradeStrategy{MinimumHealthCapacity: new(0.0), MaximumOverCapacity: new(0.0)}
 		a.UnreachableStrategy = structpb.NewStringValue("disabled")
 	}},
+	{id: storeID, most: 1, single: true, define: withNamedVolume},
 	{id: "/spread", most: 3, define: func(a *pb.App) {
 		a.Constraints = []*structpb.ListValue{{Values: []*structpb.Value{structpb.NewStringValue("hostname"), structpb.NewStringValue("UNIQUE")}}}
 		a.UnreachableStrategy = patience(60, 600)
@@ -73,6 +74,7 @@ func patience(inactive, expunge float64) *structpb.Value {
 }
 
 func withVolume(a *pb.App) {
+	a.Mem = new(float64(32 * (1 + len(a.GetCmd())%3))) // The reservations follow it.
 	a.UpgradeStrategy.MaximumOverCapacity = new(0.0)
 	a.Container = &pb.Container{Volumes: []*pb.Volume{{ContainerPath: new("data"), Persistent: &pb.PersistentVolume{Size: new(int64(64))}}}}
 }

@@ -26,6 +26,8 @@ type Client struct {
 	TeamDice *actors.Dice
 	// Network puts the apps on the network "troupe".
 	Network bool
+	// VolumeDice determine the requests about the named volume.
+	VolumeDice *actors.Dice
 
 	possible    []wishes          // the possible expected states; several while a request is unanswered
 	past        map[string][]past // by app: earlier versions
@@ -36,6 +38,7 @@ type Client struct {
 	sight       sight
 	promises    promises
 	releases    releases
+	generations generations
 	err         error
 }
 
@@ -43,7 +46,8 @@ type Client struct {
 func NewClient() *Client {
 	return &Client{
 		possible: []wishes{{}}, past: map[string][]past{}, deployments: map[string]wishes{}, disowned: map[string]bool{},
-		releases: releases{tasks: map[string]release{}, released: map[int]bool{}},
+		generations: generations{mounted: map[string]int32{}, kept: map[string]bool{}},
+		releases:    releases{tasks: map[string]release{}, released: map[int]bool{}},
 	}
 }
 
@@ -70,6 +74,7 @@ const (
 func (c *Client) Kinds() map[actors.Kind]actors.Spec {
 	return map[actors.Kind]actors.Spec{
 		callerKind: {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return &caller{Client: c} }},
+		keeperKind: {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return &keeper{Client: c} }},
 		teamKind:   {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return &team{Client: c} }},
 		meterKind:  {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return meter{c} }},
 		proberKind: {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return prober{c} }},
@@ -87,6 +92,7 @@ func (c *Client) Spawn(node Spawner) {
 	node.Spawn(marathon.Meter, meterKind, nil)
 	node.Spawn("caller", callerKind, nil)
 	node.Spawn("team", teamKind, nil)
+	node.Spawn("keeper", keeperKind, nil)
 }
 
 // caller sends requests to one life of the scheduler, one at a time.

@@ -6,6 +6,7 @@
 //	releases.go    no instance starts before its release has succeeded; an app never has two release tasks
 //	client.go      an app with a single instance never has two running at the same time
 //	scaling.go     a victim of a preemption has a lower priority; at rest, an app with everyAgent runs once on each agent
+//	volumes.go     an instance never returns to a replaced volume, and only a request destroys a named volume
 //	verdict.go     at rest, exactly the expected instances run, and each deployment has finished or reports a reason
 //
 // A Client survives the node of its Marathon instance, like users who remember previous responses.

@@ -22,6 +22,7 @@ func (c *Client) Finish(now time.Time) error {
 	for _, status := range c.sight.apps {
 		c.judge(status)
 	}
+	c.judgeVolumes()
 	c.judgeTasks()
 	return c.err
 }

@@ -2,6 +2,7 @@ package checks_test
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -84,6 +85,18 @@ var appBugs = []*bug{
 				if len(stored.Put) > 0 && strings.HasPrefix(stored.Put[0].Key, "marathon/app") && seldom() {
 					stored.Put = stored.Put[1:]
 				}
+				return as(stored)
+			})}
+		},
+	},
+	{
+		name: "does not store that a volume was replaced", checker: "generations", says: "is launched on the replaced volume",
+		plant: func() mistake {
+			return mistake{sent: change(func(stored *local.StoreEntries) []actors.Message {
+				stored.Put = slices.DeleteFunc(stored.Put, func(entry *local.Entry) bool {
+					volume := &pb.VolumeRecord{}
+					return strings.HasPrefix(entry.Key, "marathon/volume/") && proto.Unmarshal(entry.Value, volume) == nil && volume.State == pb.VolumeRecord_REPLACED
+				})
 				return as(stored)
 			})}
 		},

@@ -158,6 +158,7 @@ const marathonRole = "services"
 func (c *Cluster) addMarathon() {
 	c.apps.Clock, c.apps.Tasks, c.apps.Agents, c.apps.Dice = c.World.Now, c.tasks, c.agentIDs, c.World.Dice("apps")
 	c.apps.TeamDice = c.World.Dice("team")
+	c.apps.VolumeDice = c.World.Dice("volumes")
 	kinds := c.apps.Kinds()
 	kinds[marathon.Kind] = marathon.Spec()
 	c.addService(&frameworkHost{}, kinds, marathonRole, marathon.New(marathon.Config{Role: marathonRole}), func(n *simulation.Node) { c.apps.Spawn(n) })

@@ -8,6 +8,7 @@ import {seconds, time} from './format.js';
 import {appPath, hasFailed, marathon} from './marathonstate.js';
 import {read, send} from './request.js';
 import {isComputed, withoutComputed} from './scaling.js';
+import {volumeWarning} from './volumes.js';
 
 /** @typedef {import('./marathonstate.js').App} App */
 
@@ -37,7 +38,7 @@ export const restart = (app) => ask({
 
 /** @param {App} app */
 export const destroy = (app) => ask({
-  title: `Destroy ${app.id}?`, button: 'Destroy', danger: true, about: 'All instances are stopped, and the app’s configuration is deleted. This can’t be undone.', fields: force(app),
+  title: `Destroy ${app.id}?`, button: 'Destroy', danger: true, about: 'All instances are stopped, and the app’s configuration is deleted. This can’t be undone.', fields: [volumeWarning([app]), force(app)],
   async act(values) {
     await send('DELETE', `${appPath(app.id)}?${parameters(values)}`);
     location.hash = '#/apps';
@@ -61,8 +62,9 @@ export const scaleGroup = (id) => ask({
 });
 
 /** @param {string} id */
-export const destroyGroup = (id) => ask({
+export const destroyGroup = async (id) => ask({
   title: `Destroy group ${id}?`, button: 'Destroy', danger: true, about: 'All apps in the group are stopped and deleted. This can’t be undone.',
+  fields: volumeWarning([...marathon.apps.values()].filter((app) => app.id.startsWith(`${id}/`)), (await read('/v2/pods')).filter((/** @type {any} */ pod) => pod.id.startsWith(`${id}/`))),
   async act() {
     await send('DELETE', groupPath(id));
     location.hash = '#/apps';

@@ -18,6 +18,7 @@ import {mayAnywhere, mayChange, mayEnter, mayIn} from './rights.js';
 import {servicesOf} from './services.js';
 import {table} from './table.js';
 import {lastHour, memory, readMemory} from './usage.js';
+import {readVolumes, volumeList, volumeTable} from './volumes.js';
 
 /** @typedef {import('./marathonstate.js').App} App */
 /** @typedef {import('./shell.js').Page} Page */
@@ -80,7 +81,7 @@ export const appList = () => ({
   async read() {
     [pods] = await Promise.all([read('/v2/pods/::status'), readMemory(servicesOf('marathon')[0]?.framework_id)]);
   },
-  show: (changed) => [heading('Apps', undefined, related(['#/deployments', 'Deployments'], ...otherMarathons())), appTable('All apps', [...marathon.apps.values()], changed), pods.length > 0 && podTable(pods, changed)],
+  show: (changed) => [heading('Apps', undefined, related(['#/deployments', 'Deployments'], ['#/volumes', 'Volumes'], ...otherMarathons())), appTable('All apps', [...marathon.apps.values()], changed), pods.length > 0 && podTable(pods, changed)],
 });
 
 /** @param {string} id @returns {Page} */
@@ -169,6 +170,8 @@ export function oneApp(id) {
   let rollout = {};
   /** @type {import('./rollout.js').Run[]} */
   let runs = [];
+  /** @type {import('./volumes.js').Volume[]} */
+  let volumes = [];
   let [failed, errors] = ['', '']; // the last failed instance
   /** @type {{address: string, names: string[], groups: string[]}|undefined} */
   let names; // on the network troupe
@@ -181,6 +184,7 @@ export function oneApp(id) {
       queued = queue.find((item) => idOf(item) === id);
       framework ||= info?.frameworkId;
       versions = history;
+      volumes = await readVolumes(app);
       rollout = app.rollout ?? {};
       ({runs} = await read(`/v2/runs?${new URLSearchParams({appId: id})}`).catch(() => ({runs: []}))); // Earlier versions of Marathon have none.
       names = found;
@@ -203,6 +207,7 @@ export function oneApp(id) {
         scalingNotes(notes),
         used.show(),
         instances(app, framework),
+        volumes.length > 0 && volumeTable('Volumes', volumes, changed),
         app.deployments.length > 0 && deploymentTable(marathon.deployments.filter((deployment) => deployment.affectedApps.includes(id)), changed),
         runTable(runs, framework, changed),
         facts([
@@ -229,5 +234,6 @@ export function appPages([first, ...rest]) {
     case 'apps': return rest.length > 0 ? oneApp(id) : appList();
     case 'group': return groupOf(id);
     case 'deployments': return deploymentList;
+    case 'volumes': return volumeList;
   }
 }

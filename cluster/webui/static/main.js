@@ -28,7 +28,7 @@ import {lastOutput, oneTask, ownerLink, taskLink, taskList} from './tasks.js';
 
 /** @typedef {import('./shell.js').Page} Page */
 
-const apps = ['apps', 'Apps', 'group', 'deployments'];
+const apps = ['apps', 'Apps', 'group', 'deployments', 'volumes'];
 const jobs = ['jobs', 'Jobs', 'calendar', 'graph'];
 
 /** The name of the user who is logged in. */

@@ -27,7 +27,8 @@ export function waiting(item, whose) {
   const reasons = offers.rejectSummaryLastOffers.filter((/** @type {any} */ reason) => reason.declined > 0);
   return h('div', {class: 'notice hint'}, h('strong', null, `${number(item.count)} ${item.count === 1 ? 'instance' : 'instances'}`, whose && [' of ', whose], item.count === 1 ? ' is' : ' are', ' waiting to be launched'), h('ul', null,
     left > 0 && h('li', null, `The last instances failed, so the next one is delayed for ${duration(left)}.`),
-    left === 0 && offers.processedOffersCount === 0 && h('li', null, 'Waiting for an offer. If none arrives, check that agents have free resources.'),
-    left === 0 && reasons.map((/** @type {any} */ reason) =>
+    left === 0 && item.volumeProblem && h('li', null, `Reason: ${item.volumeProblem.replaceAll('`', '')}.`),
+    left === 0 && !item.volumeProblem && offers.processedOffersCount === 0 && h('li', null, 'Waiting for an offer. If none arrives, check that agents have free resources.'),
+    left === 0 && !item.volumeProblem && reasons.map((/** @type {any} */ reason) =>
       h('li', null, `${number(reason.declined)} of the last ${number(reason.processed)} offers ${refusals[reason.reason] ?? `were refused: ${reason.reason}`}.`))));
 }

@@ -50,12 +50,12 @@ func (s *service) followVersions(ctx context.Context, messenger actors.Messenger
 				if versions.UsualVersion == "" { // A master of an earlier version doesn't report the agents.
 					versions.UsualVersion, versions.UsualAgents, versions.OtherAgents = known.UsualVersion, known.UsualAgents, known.OtherAgents
 				}
+				if s.volumes { // first, because named volumes are neither created nor used while the versions are unknown
+					volumes.poll(masters, messenger, scheduler)
+				}
 				if !proto.Equal(versions, known) {
 					known = versions
 					messenger.Send(scheduler, known)
-				}
-				if s.volumes {
-					volumes.poll(masters, messenger, scheduler)
 				}
 				answered()
 			}
