@@ -173,7 +173,9 @@ func (m *Marathon) findQueue(s *framework.Session, msg *pb.FindQueue) {
 			ProcessedOffers: q.offers.processed, UnusedOffers: q.offers.unused, Rejections: q.offers.rejections(),
 			LastUnusedOfferAt: timeText(q.offers.lastUnused), LastUsedOfferAt: timeText(q.offers.lastUsed),
 		}
-		item.VolumeProblem, _ = m.volumeProblem(a)
+		if !q.paused {
+			item.VolumeProblem, _ = m.volumeProblem(a)
+		}
 		if msg.Offers {
 			item.LastUnused = m.visibleOffers(q.offers.unusedOffers())
 		}

@@ -92,7 +92,7 @@ func (c *Client) Spawn(node Spawner) {
 	node.Spawn(marathon.Meter, meterKind, nil)
 	node.Spawn("caller", callerKind, nil)
 	node.Spawn("team", teamKind, nil)
-	node.Spawn("keeper", keeperKind, nil)
+	node.Spawn("volume-keeper", keeperKind, nil)
 }
 
 // caller sends requests to one life of the scheduler, one at a time.

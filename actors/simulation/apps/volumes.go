@@ -33,7 +33,7 @@ type generations struct {
 	kept map[string]bool
 }
 
-const keeperKind actors.Kind = "keeper"
+const keeperKind actors.Kind = "volume-keeper"
 
 // keeper restores and deletes the named volume during one life of the scheduler.
 type keeper struct {

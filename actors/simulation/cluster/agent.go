@@ -17,6 +17,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 	pb "github.com/troupe-project/troupe/messages/simulation"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // agentName is the name of the agent's actor on its node, and agentKind its kind.
@@ -58,6 +59,9 @@ func (c *Cluster) addAgent(i int) *agentHost {
 	c.keep(h.Node)
 	h.Boot(func(n *simulation.Node) {
 		config := agentConfig(n, h.hostname)
+		if c.Options.Marathon { // Some of its tasks need an upgraded agent.
+			config.TroupeVersion = version.Reported()
+		}
 		config.CheckpointPid = n.Spawn("checkpoint", machine.Checkpoint, nil).Text()
 		config.ContainersPid = n.Spawn("containers", machine.Containers, nil).Text()
 		config.ChecksPid = n.Spawn("checks", machine.Checks, nil).Text()
@@ -94,7 +98,7 @@ func agentConfig(n *simulation.Node, hostname string) *local.AgentConfig {
 		Info: &mesos.AgentInfo{
 			Hostname: &hostname, Port: new(int32(port)), Resources: agentResources(),
 		},
-		Capabilities: agent.Capabilities(), Version: version, Endpoint: n.Address(), Ip: host, WorkDir: workDir,
+		Capabilities: agent.Capabilities(), Version: mesosVersion, Endpoint: n.Address(), Ip: host, WorkDir: workDir,
 		RegistrationBackoffFactorNanos: new(int64(agentFlap)),
 		Strict:                         true,
 		SwitchUser:                     true,

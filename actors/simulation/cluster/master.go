@@ -64,7 +64,7 @@ func (c *Cluster) contenderConfig(n *simulation.Node) *pb.ContenderConfig {
 			},
 		},
 		Master: &local.MasterConfig{Info: &mesos.MasterInfo{
-			Pid: new("master@" + n.Address()), Hostname: new(n.Address()), Version: new(version), Ip: new(uint32(0)), Port: new(uint32(5050)),
+			Pid: new("master@" + n.Address()), Hostname: new(n.Address()), Version: new(mesosVersion), Ip: new(uint32(0)), Port: new(uint32(5050)),
 			Capabilities: []*mesos.MasterInfo_Capability{
 				{Type: mesos.MasterInfo_Capability_AGENT_UPDATE.Enum()}, {Type: mesos.MasterInfo_Capability_AGENT_DRAINING.Enum()},
 				{Type: mesos.MasterInfo_Capability_QUOTA_V2.Enum()},
@@ -81,5 +81,5 @@ func (c *Cluster) contenderConfig(n *simulation.Node) *pb.ContenderConfig {
 	return config
 }
 
-// version is the version that nodes report.
-const version = "1.12.0"
+// mesosVersion is the version that nodes report.
+const mesosVersion = "1.12.0"
