@@ -58,7 +58,8 @@ func (c *Credentials) AddBalancers(isHost func(principal string) bool) {
 
 // protectFromBalancer passes the request of a balancer only to the endpoints at which Admit decides it.
 func protectFromBalancer(endpoint string, next http.Handler, w http.ResponseWriter, r *http.Request) {
-	if endpoint == "/"+routesPath || endpoint == "/services" && strings.Contains(r.URL.Path, "/"+routesPath) {
+	_, below, _ := strings.Cut(r.URL.Path, "/services/")
+	if service, _, _ := strings.Cut(below, "/"); endpoint == "/"+routesPath || endpoint == "/services" && service != "" {
 		next.ServeHTTP(w, r)
 		return
 	}

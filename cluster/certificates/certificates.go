@@ -59,20 +59,21 @@ const stepTimeout = 3 * time.Minute
 
 // Receive implements actors.Adapter. The scheduler limits the number of concurrent requests.
 func (a *Adapter) Receive(messenger actors.Messenger, from actors.PID, msg actors.Message) {
-	request, ok := msg.(*pb.TendCertificate)
-	if !ok {
-		return
+	if request, ok := msg.(*pb.TendCertificate); ok {
+		go func() { messenger.Send(from, a.respond(request)) }()
 	}
-	go func() {
-		ctx, cancel := context.WithTimeout(a.term, stepTimeout)
-		defer cancel()
-		result, err := a.tend(ctx, request)
-		if err != nil {
-			result = &pb.CertificateTended{Error: oneLine(err)}
-		}
-		result.Name = request.Name
-		messenger.Send(from, result)
-	}()
+}
+
+func (a *Adapter) respond(request *pb.TendCertificate) *pb.CertificateTended {
+	ctx, cancel := context.WithTimeout(a.term, stepTimeout)
+	defer cancel()
+	result, err := a.tend(ctx, request)
+	if err != nil {
+		temporary := errors.Is(err, secretstore.ErrUnavailable) || errors.Is(err, secretstore.ErrConflict)
+		result = &pb.CertificateTended{Error: oneLine(err), Invalid: request.Name.GetSecret() != "" && !temporary}
+	}
+	result.Name = request.Name
+	return result
 }
 
 // oneLine returns an error, which can contain text of other servers, in a form for tables and messages.

@@ -90,6 +90,7 @@ func (f *Feed) keepCertificates(ctx context.Context, news <-chan struct{}, chang
 			failure = err.Error()
 			f.Log.Warn().Err(err).Msg("failed to fetch a certificate; retrying")
 		}
+		f.fetchFails.Store(failure != "")
 		changed()
 		if retry = nil; len(f.lacking()) > 0 {
 			retry = time.After(certificateRetry)

@@ -44,6 +44,7 @@ type Feed struct {
 	ports        atomic.Pointer[[2]int]             // HTTP and HTTPS
 	certificates sync.Map                           // of *certificate, by domain
 	contact      atomic.Int64                       // time of the last response, in seconds
+	fetchFails   atomic.Bool                        // The last attempt to fetch certificates has failed.
 	interrupt    atomic.Pointer[context.CancelFunc] // of the current request
 }
 
@@ -149,7 +150,7 @@ func (f *Feed) query(to Consumer, last *pb.RoutesFetched) url.Values {
 	for _, domain := range f.lacking() {
 		report.Lacking = append(report.Lacking, domain.Name)
 	}
-	if len(report.Busy)+len(report.Lacking) > 0 {
+	if len(report.Busy) > 0 || len(report.Lacking) > 0 && !f.fetchFails.Load() {
 		wait = shortWait
 	}
 	some := func(list []string) []string { return list[:min(len(list), maxReported)] }

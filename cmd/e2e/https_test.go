@@ -295,7 +295,7 @@ func TestHTTPS(t *testing.T) {
 	if err := e.marathons.leader(t).get("/v2/apps/shop/web", &app); err != nil {
 		t.Fatal(err)
 	}
-	e.must("drain", app.App.Tasks[0].SlaveID)
+	e.must("drain", "--move", app.App.Tasks[0].SlaveID)
 	stop()
 
 	t.Run("redirect and forged header", func(t *testing.T) {
@@ -353,10 +353,12 @@ func checkBalancerPermissions(t *testing.T, e *entrance, domain string) {
 			want(http.StatusForbidden, user(name), "GET", marathon+"//v2//routes?host=mine")
 			want(http.StatusUnauthorized, user(name).ForBalancer(), "GET", marathon+key)
 		}
+		want(http.StatusForbidden, balancer, "GET", marathon+"/v2/apps/v2/routes")
+		want(http.StatusForbidden, balancer, "DELETE", marathon+key)
 		for _, path := range access.Entrances(access.MarathonEndpoints) {
 			if rule, _ := access.Find(access.MarathonEndpoints, path); rule.Realm != access.Open && path != "/v2/routes" {
 				want(http.StatusForbidden, balancer, "GET", marathon+path)
-				want(http.StatusForbidden, balancer, "POST", marathon+path+"/v2/routes")
+				want(http.StatusForbidden, balancer, "POST", marathon+path)
 			}
 		}
 	}

@@ -748,8 +748,10 @@ func (x *TendCertificate) GetReplaces() string {
 type CertificateTended struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  *CertificateName       `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
-	// Why the step couldn't be completed, although the authority hasn't refused anything. No other fields are set.
+	// Why the step couldn't be completed, although the authority hasn't refused anything. Only `invalid` can also be set.
 	Error string `protobuf:"bytes,2,opt,name=error" json:"error,omitempty"`
+	// The error remains until the team's secret is corrected.
+	Invalid bool `protobuf:"varint,9,opt,name=invalid" json:"invalid,omitempty"`
 	// Digest of the certificate; empty: there is none.
 	Certificate string                 `protobuf:"bytes,3,opt,name=certificate" json:"certificate,omitempty"`
 	NotBefore   *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=not_before,json=notBefore" json:"not_before,omitempty"`
@@ -805,6 +807,13 @@ func (x *CertificateTended) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *CertificateTended) GetInvalid() bool {
+	if x != nil {
+		return x.Invalid
+	}
+	return false
 }
 
 func (x *CertificateTended) GetCertificate() string {
@@ -1113,10 +1122,11 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\x04Step\x12\b\n" +
 	"\x04LOAD\x10\x00\x12\t\n" +
 	"\x05ORDER\x10\x01\x12\x13\n" +
-	"\x0fORDER_UNCHECKED\x10\x02\"\xf3\x02\n" +
+	"\x0fORDER_UNCHECKED\x10\x02\"\x8d\x03\n" +
 	"\x11CertificateTended\x124\n" +
 	"\x04name\x18\x01 \x01(\v2 .troupe.marathon.CertificateNameR\x04name\x12\x14\n" +
-	"\x05error\x18\x02 \x01(\tR\x05error\x12 \n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\x12\x18\n" +
+	"\ainvalid\x18\t \x01(\bR\ainvalid\x12 \n" +
 	"\vcertificate\x18\x03 \x01(\tR\vcertificate\x129\n" +
 	"\n" +
 	"not_before\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tnotBefore\x127\n" +

@@ -33,8 +33,9 @@ type certificate struct {
 	secret string // only for OWN
 	// stored is the last result without an error; nil until the first one.
 	stored *pb.CertificateTended
-	// problem is the error of the last step.
+	// problem is the error of the last step; invalid means that the team's secret is its cause.
 	problem string
+	invalid bool
 	tending bool
 	// next is the earliest time of the next step, and pause the last delay after a step without a result.
 	next  time.Time
@@ -132,7 +133,7 @@ func (m *Marathon) certificateTended(s *framework.Session, msg *pb.CertificateTe
 // record stores the result of a step, and sets the time of the next one.
 func (c *certificate) record(now time.Time, result *pb.CertificateTended) {
 	first := c.stored == nil
-	c.tending, c.problem = false, result.Error
+	c.tending, c.problem, c.invalid = false, result.Error, result.Invalid
 	if result.Error == "" {
 		c.stored = result
 		if result.CheckFailure == "" {

@@ -108,15 +108,15 @@ func (c *certificate) explain(now time.Time, domain string) *pb.DomainProblem {
 	replace := "Store a certificate chain with its key: cat fullchain.pem key.pem | " + text.ShellLine("troupe", "secret", "set", c.secret)
 	switch {
 	case c.source == pb.Domain_NONE:
-	case c.source == pb.Domain_OWN && c.problem != "":
-		return &pb.DomainProblem{Cause: "certificate_invalid", Text: lack + c.problem, Advice: replace}
+	case c.invalid:
+		return &pb.DomainProblem{Cause: "certificate_invalid", Text: "its own certificate can't be used: " + c.problem, Advice: replace}
 	case c.source == pb.Domain_OWN && has:
 		if c.expiresSoon(now) {
 			return &pb.DomainProblem{Cause: "certificate_expires", Text: "its certificate " + c.expiry(now), Advice: replace}
 		}
 	case has && now.Before(c.renewal()):
 	case c.problem != "":
-		return &pb.DomainProblem{Cause: "order_interrupted", Text: lack + c.problem, Advice: "Marathon tries again within a minute."}
+		return &pb.DomainProblem{Cause: "certificate_unavailable", Text: lack + c.problem, Advice: "Marathon tries again within a minute."}
 	case c.stored.GetCheckFailure() != "":
 		return &pb.DomainProblem{
 			Cause: "domain_elsewhere", Text: lack + c.stored.CheckFailure,
