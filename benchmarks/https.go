@@ -41,6 +41,9 @@ type entryHost struct {
 func measureHTTPS(ctx context.Context, e *environment) []report.Measurement {
 	haproxy, err := exec.LookPath("haproxy")
 	if err != nil {
+		haproxy, err = exec.LookPath("/usr/local/lib/troupe-haproxy/usr/sbin/haproxy") // from `task setup`
+	}
+	if err != nil {
 		check(errors.New("install haproxy"))
 	}
 	master, _, stop := e.startCluster(ctx)

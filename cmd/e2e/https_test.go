@@ -343,7 +343,8 @@ func checkBalancerPermissions(t *testing.T, e *entrance, domain string) {
 		return access.Credential{Principal: name, Secret: "secret-of-" + name}
 	}
 	balancer, key := user("troupe").ForBalancer(), "/v2/routes/certificates/"+domain
-	// GRANTS
+	e.must("access", "grant", "admin", "admin", "/")
+	e.must("access", "grant", "dev", "deployer", "/shop")
 	for _, marathon := range []string{e.master.address + "/services/marathon", e.marathons.leader(t).address} {
 		if got := want(http.StatusOK, balancer, "GET", marathon+key); !strings.Contains(got, "PRIVATE KEY") {
 			t.Errorf("the balancer got %q", got)

@@ -92,23 +92,28 @@ func (c *certificate) due(now time.Time) (step pb.TendCertificate_Step, due bool
 	return pb.TendCertificate_ORDER, true
 }
 
-// tendCertificates starts the steps that are due. Orders wait until the balancers can answer their challenges.
+// tendCertificates starts the steps that are due. Orders wait until the balancers can answer their challenges. The
+// longest wait comes first, so that failing domains can't occupy the adapter.
 func (m *Marathon) tendCertificates(s *framework.Session) {
 	g, now := &m.ingress, s.Now()
-	for name, d := range g.domains.All() {
-		if g.tending >= maxTending {
+	for g.tending < maxTending {
+		var first *certificate
+		var request *pb.TendCertificate
+		for name, d := range g.domains.All() {
+			c := &d.certificate
+			step, due := c.due(now)
+			if !due || first != nil && !c.next.Before(first.next) ||
+				step != pb.TendCertificate_LOAD && (g.serving(now) == nil || !g.distributed(now, max(d.number, g.thumbprintNumber))) {
+				continue
+			}
+			first, request = c, &pb.TendCertificate{Name: &pb.CertificateName{Domain: name, Secret: c.secret}, Step: step, Replaces: c.stored.GetCertificate()}
+		}
+		if first == nil {
 			return
 		}
-		c := &d.certificate
-		step, due := c.due(now)
-		if !due || step != pb.TendCertificate_LOAD && (g.serving(now) == nil || !g.distributed(now, max(d.number, g.thumbprintNumber))) {
-			continue
-		}
-		c.tending = true
+		first.tending = true
 		g.tending++
-		s.Send(actors.PID{Name: Certifier, Address: s.Self().Address}, &pb.TendCertificate{
-			Name: &pb.CertificateName{Domain: name, Secret: c.secret}, Step: step, Replaces: c.stored.GetCertificate(),
-		})
+		s.Send(actors.PID{Name: Certifier, Address: s.Self().Address}, request)
 	}
 }
 

@@ -25,7 +25,7 @@ import (
 //	authority [elsewhere] [refuses] [unavailable]
 //	                      sets the outcome of orders: the domain doesn't answer, or the ACME server doesn't issue
 //	                      certificates. They are valid for three hours.
-//	pass D                advances the clock in steps, between which the balancers respond
+//	elapse D              advances the clock in steps, between which the balancers respond
 //	domains ID            prints the domains of an app
 type entry struct {
 	balancers                       map[string]*pb.FetchRoutes // next requests, by host; nil: frozen
@@ -58,7 +58,7 @@ func (w *world) runEntry(t *testing.T, d *datadriven.TestData) bool {
 		}
 	case "authority":
 		e.elsewhere, e.refuses, e.unavailable = d.HasArg("elsewhere"), d.HasArg("refuses"), d.HasArg("unavailable")
-	case "pass":
+	case "elapse":
 		duration, err := time.ParseDuration(d.CmdArgs[0].Key)
 		if err != nil {
 			d.Fatalf(t, "%v", err)

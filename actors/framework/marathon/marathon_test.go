@@ -160,6 +160,9 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 		if d.HasArg("no_backoff_after") {
 			w.settings.NoBackoffAfter, _ = time.ParseDuration(argument(t, d, "no_backoff_after"))
 		}
+		if w.images { // Each life draws the same IDs, so balancers wouldn't notice the new term.
+			clear(w.entry.balancers)
+		}
 		if d.HasArg("acme") {
 			w.settings.ACMEDirectory = "https://acme.test"
 		}

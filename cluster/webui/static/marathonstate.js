@@ -7,7 +7,7 @@ import {noteLevels} from './rights.js';
 /**
  * @typedef {{id: string, instances: number, cpus: number, mem: number, disk: number, gpus: number, cmd?: string, container?: any, labels?: Record<string, string>,
  *   env?: any, healthChecks?: any[], portDefinitions?: {port: number}[], version: string, versionInfo?: {lastConfigChangeAt: string}, tasks?: any[], deployments: {id: string}[], lastTaskFailure?: any,
- *   tasksRunning: number, tasksStaged: number, tasksHealthy: number, tasksUnhealthy: number, everyAgent?: boolean, autoscale?: any, release?: {cmd?: string, args?: string[]}}} App
+ *   domains?: any[], tasksRunning: number, tasksStaged: number, tasksHealthy: number, tasksUnhealthy: number, everyAgent?: boolean, autoscale?: any, release?: {cmd?: string, args?: string[]}}} App
  */
 
 export const marathon = {
