@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -24,10 +25,13 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/balancer/haproxytest"
 	"github.com/troupe-project/troupe/cluster/certificates/pebbletest"
+	"github.com/troupe-project/troupe/isolation/image/imagetest"
+	"github.com/troupe-project/troupe/isolation/network/networktest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
@@ -469,4 +473,32 @@ func TestLocalDomain(t *testing.T) {
 	if link := b.eval(`document.querySelector('main a[target=_blank][href*="localhost"]').href`); link != address+"/" {
 		t.Errorf("the page links to %s, want %s", link, address)
 	}
+}
+
+// The proxy reaches instances on the network troupe at a port that the host doesn't publish.
+func TestDomainOnNetwork(t *testing.T) {
+	t.Parallel()
+	if !networktest.Alone(t) {
+		return
+	}
+	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, output)
+	}
+	image := imagetest.Serve(t, nil).Push("web", imagetest.Image(t, v1.Config{
+		Env: []string{"PATH=/bin"}, Cmd: []string{"sh", "-c", "trap exit TERM; busybox httpd -p 80 -h /www; sleep 1000 & wait"},
+	}, imagetest.Busybox(t), imagetest.Layer(t, imagetest.Folder("www"), imagetest.File("www/index.html", "hello"))))
+	d := startLocal(t, "--marathon", "--work_dir="+processtest.TempDir(t)) // The default ports are free in this network.
+	defer d.kill(syscall.SIGINT)
+	d.awaitAgents(1)
+	c := networkCommands{t, d.address}
+	c.await("APP", "app list")
+	c.expect(0, "http://shop.localhost:8000", "app run shop --network=troupe --domain=shop.localhost:80 --cpus=0.1 --mem=32 --image="+image)
+	eventually(t, "the page is served", func() error {
+		request, _ := http.NewRequest("GET", "http://127.0.0.1:8000", nil)
+		request.Host = "shop.localhost:8000"
+		if got, err := bodyOrError(http.DefaultClient.Do(request)); got != "hello" {
+			return fmt.Errorf("got %q, %w", got, err)
+		}
+		return nil
+	})
 }
