@@ -84,7 +84,7 @@ func newAgentFlags(set *flags.Set) *agentFlags {
 	f.modules = defineModuleFlags(set, "modules of Mesos, in JSON; only settings of container loggers and oversubscription are used")
 	f.loggerFlags = defineLoggerFlags(set, f.modules)
 	set.TextVar(&options.TaskLogLinks, "task_log_links", "directory for links to the output of tasks, for log collectors (see docs/logging.md)")
-	set.TextFunc("secret_resolver", "", "source of secrets for tasks, before those of the masters: "+secret.Help(), flags.Into(&options.Secrets, secret.New))
+	set.TextFunc("secret_resolver", "", "first source of secrets for tasks: "+secret.Help(), flags.Into(&options.Secrets, secret.New))
 
 	set.Section("Isolation")
 	set.TextVar(&options.Isolation, "isolation", "isolators for containers, comma-separated (see docs/isolation.md); auto: all that the host supports")

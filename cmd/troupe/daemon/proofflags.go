@@ -164,8 +164,6 @@ func defineMasterProofFlags(set *flags.Set) *masterProofFlags {
 	set.PathVar(&f.credential, "credential", "file with the principal and secret that all masters of --masters share to authenticate to each other")
 	set.TextVar(&f.invitations, "invitations", "directory with the authority and the invitations of `troupe invite`, which lets hosts join")
 	set.TextVar(&f.services, "service_principals", "principals of frameworks whose APIs and pages are available in the master's web UI, comma-separated")
-	set.PathVar(&f.secretKeys.File, "secrets_key", "file with a random key that protects stored secrets, the same on all masters (default: the key of the authority)")
-	set.TextVar(&f.secretKeys.Authority, "secrets_authority", "directory in which a single master creates an authority to protect secrets (default: below --work_dir)")
 	f.oidc = provider.New("", "", "", "")
 	set.TextVar(&f.oidc.Issuer, "oidc_issuer", "URL of an OpenID Connect provider at which users log in; requires --jwt_secret_key")
 	set.TextVar(&f.oidc.ClientID, "oidc_client_id", "ID of this cluster at the OpenID Connect provider, as a public client")
@@ -175,6 +173,9 @@ func defineMasterProofFlags(set *flags.Set) *masterProofFlags {
 	set.TextVar(&f.frameworkSchemes, "http_framework_authenticators", "HTTP authentication schemes for frameworks (default: --http_authenticators)")
 	flags.MessageVar(set, &f.rateLimits, "rate_limits", `API rate limits by principal, in JSON: {"limits":[{"principal":…,"qps":100,"capacity":1000}],…}`)
 	set.DurationVar(&f.timeout, "authentication_v0_timeout", "timeout for agents and frameworks to authenticate")
+	set.Section("Registry")
+	set.PathVar(&f.secretKeys.File, "secrets_key", "file with a random key that protects stored secrets, the same on all masters (default: the key of the authority)")
+	set.TextVar(&f.secretKeys.Authority, "secrets_authority", "directory in which a single master creates an authority to protect secrets (default: below --work_dir)")
 	return f
 }
 
