@@ -148,6 +148,10 @@ func messages() map[string]Rule {
 		"troupe.wire.ExecutorExited":        {},
 		"troupe.wire.ExecutorMessage":       {},
 		"troupe.wire.UpdateOperationStatus": {},
+		"troupe.wire.UpdateRouter":          {},
+		"troupe.wire.UpdateMembers":         {},
+		"troupe.wire.TableConfirmed":        {},
+		"troupe.wire.PortProbed":            {},
 		"troupe.wire.ConsultMember":         {}, // only from masters, whose addresses are known
 		"troupe.wire.Resubscribe":           {}, // has a rule as a call
 		"mesos.v1.scheduler.Call":           {}, // see schedulerCalls

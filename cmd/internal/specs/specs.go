@@ -11,12 +11,14 @@ import (
 	"github.com/troupe-project/troupe/actors/master"
 	"github.com/troupe-project/troupe/actors/quorum"
 	"github.com/troupe-project/troupe/actors/registrar"
+	"github.com/troupe-project/troupe/actors/router"
 )
 
 // All returns the actors of masters and agents.
 func All() map[actors.Kind]actors.Spec {
 	kinds := Master()
 	maps.Copy(kinds, Agent())
+	kinds[router.Kind] = actors.SpecOf(actors.EndProcess, router.New) // It runs in its own process.
 	return kinds
 }
 
