@@ -40,6 +40,7 @@ var benchmarks = []benchmark{
 	{"reregister", "agents with running tasks return to a restarted master", measureReregister},
 	{"failover", "the leading master is killed, with ZooKeeper and with the built-in quorum", measureFailover},
 	{"marathon", "Marathon with 10,000 apps, a single app, and a failover", measureMarathon},
+	{"teams", "the list of apps for users who are limited to some of 1,000 groups", measureTeams},
 	{"https", "the built-in proxy beside HAProxy, and a changed route among 1,000 domains", measureHTTPS},
 	{"apply", "troupe apply with 1,000 and with 10,000 apps", measureApply},
 	{"webui", "the first page of the web UI in Chromium, with 10,000 tasks", measureWebUI},
@@ -86,7 +87,7 @@ func newCommand() *cobra.Command {
 	flags.BoolVar(&o.write, "write", false, "update the results in benchmarks/README.md and README.md")
 	flags.StringVar(&o.binary, "binary", "", "troupe binary to measure (default: built from this tree)")
 	flags.IntVar(&o.agents, "agents", standard.agents, "number of agents in allocation, state and reregister")
-	flags.IntVar(&o.tasks, "tasks", standard.tasks, "number of running tasks in state, reregister and marathon")
+	flags.IntVar(&o.tasks, "tasks", standard.tasks, "number of running tasks in state, reregister, marathon and teams")
 	root.AddCommand(newPlayCommand())
 	return root
 }

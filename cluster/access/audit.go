@@ -25,7 +25,8 @@ type auditKey struct{}
 // audit starts the record of a request. Its object is the path without the query, which can contain values.
 func (g *Guard) audit(w http.ResponseWriter, r *http.Request, rule Rule, endpoint string) (*auditRecord, *http.Request) {
 	record := &auditRecord{
-		ResponseWriter: w, log: &g.Log, address: r.RemoteAddr, action: r.Method, object: r.URL.Path, hasProof: r.Header.Get("Authorization") != "",
+		ResponseWriter: w, log: &g.Log, address: r.RemoteAddr, action: r.Method, object: r.URL.Path,
+		hasProof: r.Header.Get("Authorization") != "" || endpoint == "/session", // A login has it in its body.
 		// The endpoints of Mesos that only read accept all methods. Admit decides for services, and Allows for calls.
 		changes: !onlyReads(r.Method, "") && endpoint != "/api/v1" && (rule.Realm == ReadWrite || rule.Groups && len(rule.Within) == 0),
 	}

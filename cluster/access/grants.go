@@ -31,8 +31,8 @@ type Grants struct {
 
 	store atomic.Pointer[Store]
 	// enforced and limited contain what this process has learned, for times without a leading master.
-	enforced atomic.Bool
-	limited  sync.Map // names of principals
+	enforced  atomic.Bool
+	unlimited sync.Map // names of principals
 }
 
 // Lead makes the store of a term the source of all decisions; nil: the term has ended.
@@ -40,13 +40,15 @@ func (g *Grants) Lead(store *Store) {
 	if g == nil {
 		return
 	}
-	if ended := g.store.Swap(store); ended != nil {
-		if table := ended.loaded.Load(); table != nil && table.enforced {
-			g.enforced.Store(true)
-			for name := range table.grantees {
-				g.limited.Store(name, true)
-			}
-		}
+	if ended := g.store.Swap(store); ended.IsEnforced() {
+		g.enforced.Store(true)
+	}
+}
+
+// LearnEnforced lets a standby find out whether the cluster has had a grant, unless it already knows that.
+func (g *Grants) LearnEnforced(askLeader func() bool) {
+	if g != nil && !g.enforced.Load() && askLeader() {
+		g.enforced.Store(true)
 	}
 }
 
@@ -57,7 +59,7 @@ type limits struct {
 }
 
 // errUndecided means that the grants of a principal are unknown.
-var errUndecided = errors.New("permissions can't be checked while no master leads; try again in a moment")
+var errUndecided = errors.New("permissions can't be checked while no master leads; try again in a moment, or use the credential of a host or a service")
 
 // isSystem reports whether a principal belongs to a host or a service. These are never limited.
 func (g *Grants) isSystem(name string) bool {
@@ -76,23 +78,30 @@ func (g *Grants) limit(r *http.Request, who Principal) (Principal, error) {
 		return who, nil
 	}
 	if table, err := g.store.Load().table(r.Context()); err == nil {
-		return g.limitBy(table, who), nil
+		return g.remember(g.limitBy(table, who)), nil
 	}
-	decided, err := g.Leader.authenticate(r, standbyTimeout)
-	if err == nil && decided.Name == who.Name {
-		if decided.limited {
-			g.enforced.Store(true)
-			g.limited.Store(who.Name, true)
+	if decided, err := g.Leader.authenticate(r, standbyTimeout); err == nil && decided.Name == who.Name {
+		if g.remember(decided).limited {
 			return decided, nil
 		}
 		return who, nil
 	}
-	if _, limited := g.limited.Load(who.Name); limited || IsToken(who.Name) || g.enforced.Load() && g.isProvided(who) {
+	// Operators must be able to inspect and repair masters without a leader.
+	if _, known := g.unlimited.Load(who.Name); IsToken(who.Name) || g.enforced.Load() && (!known || g.isProvided(who)) {
 		return Principal{}, errUndecided
 	}
-	// Operators must be able to inspect and repair masters without a leader.
 	who.undecided = true
 	return who, nil
+}
+
+func (g *Grants) remember(who Principal) Principal {
+	if who.limited {
+		g.enforced.Store(true)
+		g.unlimited.Delete(who.Name)
+	} else if !who.secretless {
+		g.unlimited.LoadOrStore(who.Name, true)
+	}
+	return who
 }
 
 func (g *Grants) isProvided(who Principal) bool { return g.Provider && who.secretless }

@@ -240,6 +240,15 @@ func TestStandbyAsksTheLeader(t *testing.T) {
 		standby.Grants.Leader.Leader = func(context.Context) (string, error) { return "", errors.New("no leader") }
 		hosttest.Advance(2 * time.Hour)
 		check("without a leader", "200/200 503/503 503/503 503/503 ")
+
+		// This standby has never seen the users, but knows that there are grants.
+		standby = newLeader(t, "")
+		standby.Grants.Lead(nil)
+		standby.Grants.LearnEnforced(l.store.IsEnforced)
+		check("with unknown users", "503/503 503/503 503/503 503/503 ")
+		if got := status(standby.Guard, basic("service"), "/quorum/restore"); got != http.StatusOK {
+			t.Errorf("the credential of a service: %d", got)
+		}
 	})
 }
 

@@ -177,12 +177,13 @@ func (g *Guard) Allows(r *http.Request, group Group, call string) bool {
 	// A command in a task is logged once, at its launch.
 	record := recordOf(r)
 	record.action = call
-	record.changes = group != SchedulerCalls && !isRead(call) && !strings.HasPrefix(call, "WAIT_") && !strings.HasPrefix(call, "ATTACH_")
+	forOperators := group == MasterCalls || group == AgentCalls // Frameworks and executors can only act for themselves.
+	record.changes = forOperators && !isRead(call) && !strings.HasPrefix(call, "WAIT_") && !strings.HasPrefix(call, "ATTACH_")
 	if Of(r).ReadOnly && !isRead(call) {
 		return false
 	}
 	rule, _ := Find(group, call)
-	if group != SchedulerCalls && g.checkLimits(Of(r), rule) != nil { // A framework can only act for itself.
+	if forOperators && g.checkLimits(Of(r), rule) != nil {
 		return false
 	}
 	return g.allows(Of(r), rule, "")

@@ -44,6 +44,15 @@ func newGrantTable(enforced bool, grantees map[string]*local.Grantee) *grantTabl
 	return table
 }
 
+// IsEnforced reports whether the cluster is known to have had a grant. It doesn't wait for the registry.
+func (s *Store) IsEnforced() bool {
+	if s == nil {
+		return false
+	}
+	table := s.loaded.Load()
+	return table != nil && table.enforced
+}
+
 const (
 	// recoveryWait is how long a request waits for a new leader to recover its registry.
 	recoveryWait = 2 * time.Second

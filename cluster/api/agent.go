@@ -132,7 +132,7 @@ func (a *Agent) Master() string {
 func (a *Agent) prepare() {
 	a.common = common{
 		watch: web.NewWatch(a.counters.Add, a.config.Log), routes: web.NewRoutes("slave(1)"), fallback: a.config.Fallback, group: access.AgentEndpoints,
-		enforcesGrants: a.config.Access.EnforcesGrants(),
+		enforcesGrants: a.config.Access.EnforcesGrants,
 		build:          a.config.Build, flags: a.config.Flags, unused: a.config.Unused, files: files.NewTree(files.Join(a.view, logFile("/slave/log", a.config.LogFile))),
 		processes: []string{"agent-garbage-collector(1)", "slave(1)", "task-status-update-manager(1)"},
 		metrics:   a.metrics, prometheus: metrics.Prometheus(a.Metrics, a.view.Timers.All()), timers: a.view.Timers.All(),

@@ -31,8 +31,8 @@ type common struct {
 	files         *files.Tree
 	// processes are actors to list in addition to libprocess processes.
 	processes []string
-	// enforcesGrants is reported to the leading master.
-	enforcesGrants bool
+	// enforcesGrants is reported by agents to the leading master, and by the leading master to the others.
+	enforcesGrants func() bool
 
 	metrics    func(*web.Output)
 	prometheus http.Handler
@@ -122,7 +122,7 @@ func (c *common) snapshot(w http.ResponseWriter, r *http.Request) {
 // health responds while the process is running. It accepts all methods.
 func (c *common) health(w http.ResponseWriter, r *http.Request) {
 	if r.Header.Get(enforcesHeader) != "" {
-		w.Header().Set(enforcesHeader, strconv.FormatBool(c.enforcesGrants))
+		w.Header().Set(enforcesHeader, strconv.FormatBool(c.enforcesGrants()))
 	}
 	if r.Header.Get(version.Header) != "" {
 		w.Header().Set(version.Header, version.Reported())

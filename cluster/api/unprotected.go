@@ -36,8 +36,15 @@ func registrationOf(agent *view.Agent) registration {
 // concurrentProbes limits the connections to agents. Those that aren't reached in time are asked at the next check.
 const concurrentProbes = 16
 
-// Unprotected returns the daemons at which a user can bypass the grants, once the cluster has had one.
+// Unprotected returns the daemons at which a user can bypass the grants, once the cluster has had one. A standby only
+// finds out whether it has, so that it doesn't trust unknown users while no master leads.
 func (m *Master) Unprotected(ctx context.Context) (found []*trouble.Trouble) {
+	if leader := m.OtherLeader(); leader != "" && m.config.Access.IsClosed() {
+		m.config.Access.Grants.LearnEnforced(func() bool {
+			enforces, _ := m.probe(ctx, leader)
+			return enforces
+		})
+	}
 	if m.config.Grants == nil || !m.view.Self().GetRecovered() {
 		return nil
 	}
@@ -89,7 +96,7 @@ func (m *Master) unprotectedAgents(ctx context.Context) (hosts []string) {
 	for i, agent := range agents {
 		if enforces[i], answered[i] = m.probes.enforces[registrationOf(agent)]; !answered[i] && agent.Fact.Connected && ctx.Err() == nil {
 			probes.Go(func() error {
-				enforces[i], answered[i] = m.probe(ctx, agent)
+				enforces[i], answered[i] = m.probe(ctx, m.agentAddress(agent.ID()))
 				return nil
 			})
 		}
@@ -106,8 +113,8 @@ func (m *Master) unprotectedAgents(ctx context.Context) (hosts []string) {
 	return hosts
 }
 
-func (m *Master) probe(ctx context.Context, agent *view.Agent) (enforces, answered bool) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+m.agentAddress(agent.ID())+"/health", nil)
+func (m *Master) probe(ctx context.Context, address string) (enforces, answered bool) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/health", nil)
 	if err != nil {
 		return false, false
 	}

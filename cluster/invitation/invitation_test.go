@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -104,6 +105,18 @@ func TestJoin(t *testing.T) {
 }
 
 // A new master receives the daemons of its invitation, and never a file with the credentials of users.
+// The holder of an invitation must not get the credentials of a client by choosing its name.
+func TestJoinWithNameOfClient(t *testing.T) {
+	own, address := cluster(t)
+	token, err := own.Invite(time.Now(), false)
+	if err := errors.Join(err, own.AddClient("laptop")); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Join(t.Context(), address, token, "laptop"); err == nil || !strings.Contains(err.Error(), "name of a client") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestJoinAsMaster(t *testing.T) {
 	own, address := cluster(t)
 	token, err := own.InviteMasters(time.Now(), map[string][]string{"marathon": {"mesos_role"}})

@@ -159,6 +159,15 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusForbidden)
 		return
 	}
+	joined, _ := s.Joined()                                         // admit reports a damaged file.
+	if before, known := joined[asked.Name]; known && before == "" { // The host would get the client's credentials.
+		s.Log.Warn().Str("client", address).Str("host", text.FirstLine(asked.Name)).Msg("refused to let a host join with the name of a client")
+		http.Error(w, text.FirstLine(asked.Name)+" is the name of a client from `troupe invite --client`; give this host another name", http.StatusForbidden)
+		return
+	} else if known && before != address {
+		s.Log.Warn().Str("host", text.FirstLine(asked.Name)).Str("address", address).Str("before", before).
+			Msg("a host joins with the name of another one, and shares its credentials")
+	}
 	member, err := s.admit(asked.Name, address, invited)
 	if err != nil {
 		s.Log.Error().Str("client", address).Err(err).Msg("failed to let a host join")

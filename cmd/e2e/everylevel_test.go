@@ -195,9 +195,7 @@ func (c *shared) testObjects(t *testing.T) {
 	}
 	c.marathon.request("GET", "/v2/apps/blog/waiting", "", ok, &blog)
 	app := func(id string) string { return fmt.Sprintf(confinedApp, id, "image") }
-	job := func(name, group string) string {
-		return fmt.Sprintf(`{"name": %q, "schedule": "0 0 1 1 *", "container": {"image": "a", "network": "BRIDGE"}, "environmentVariables": [{"name": "TROUPE_GROUP", "value": %q}]}`, name, group)
-	}
+	job := func(name, group string) string { return fmt.Sprintf(confinedJob, name, group) }
 	const forbidden, notFound, noSuchJob = http.StatusForbidden, http.StatusNotFound, http.StatusBadRequest
 	usage := "?framework_id=" + other.framework + "&task_id=" + other.id
 	inside := func(task sharedTask) string { return `{"value": "new", "parent": {"value": "` + task.container + `"}}` }

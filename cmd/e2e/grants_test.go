@@ -36,6 +36,8 @@ jobs:
 // confinedApp is an app that a deployer may create.
 const confinedApp = `{"id": %q, "instances": 0, "container": {"docker": {"image": %q}}, "networks": [{"mode": "container/bridge"}]}`
 
+const confinedJob = `{"name": %q, "schedule": "0 0 1 1 *", "container": {"image": "a", "network": "BRIDGE"}, "environmentVariables": [{"name": "TROUPE_GROUP", "value": %q}]}`
+
 // shared is a cluster without ACLs in which three teams have the groups /shop, /shop2 and /blog.
 type shared struct {
 	team
@@ -182,6 +184,7 @@ func TestGrants(t *testing.T) {
 	t.Run("first grant", c.testFirstGrant)
 	t.Run("routes", c.testRoutes)
 	t.Run("objects", c.testObjects)
+	t.Run("several levels", c.testSeveralLevels)
 	t.Run("events", c.testEvents)
 	t.Run("commands", c.testGrantCommands)
 	t.Run("files", c.testAccessFiles)
@@ -210,6 +213,39 @@ func (c *shared) testFirstGrant(t *testing.T) {
 	c.token(t, "ann", "ci", "--deployer=/shop", "--expires=90days")
 	c.token(t, "ops", "monitor", "--viewer=/")
 	c.token(t, "ops", "root", "--admin=/", "--expires=never")
+}
+
+// A user has the permissions of each group separately.
+func (c *shared) testSeveralLevels(t *testing.T) {
+	name := c.token(t, "ops", "mixed", "--deployer=/shop,/shop2", "--viewer=/blog")
+	for _, address := range []string{c.marathon.address + "/v2/apps", c.marathon.address + "/v2/queue", c.marathon.address + "/v2/pods", c.chronos.address + "/v1/scheduler/jobs"} {
+		if _, text := c.ask(t, name, "GET", address, ""); !strings.Contains(text, "shop-password") || !strings.Contains(text, "blog") || strings.Contains(text, "blog-password") {
+			t.Errorf("%s: %s", address, text)
+		}
+	}
+	guess := filepath.Join(c.dir, "guess.yaml")
+	write(t, guess, strings.ReplaceAll(strings.ReplaceAll(groupFile, "NAME-password", "guess"), "NAME", "blog"))
+	if right, wrong := c.troupe(t, name, "plan", filepath.Join(c.dir, "blog.yaml")), c.troupe(t, name, "plan", guess); right != wrong || !strings.Contains(right.stdout, "not compared") {
+		t.Errorf("plan with the right values: %v\nwith wrong ones: %v", right, wrong)
+	}
+	for _, step := range []struct {
+		name, group string
+		status      int
+	}{
+		{name, "/shop", http.StatusNoContent}, {name, "/blog", http.StatusForbidden}, {"token:ci", "/shop2", http.StatusForbidden},
+		{name, "/shop2", http.StatusNoContent}, {"token:ci", "/shop", http.StatusForbidden},
+	} {
+		if status, text := c.ask(t, step.name, "POST", c.chronos.address+"/v1/scheduler/iso8601", fmt.Sprintf(confinedJob, "moving", step.group)); status != step.status {
+			t.Errorf("%s moves a job to %s: %d %s", step.name, step.group, status, text)
+		}
+	}
+	c.marathon.request("PATCH", "/v2/groups/shop2", `{"enforceRole": true}`, ok, nil)
+	for method, body := range map[string]string{"PUT": `{"enforceRole": false}`, "DELETE": ""} {
+		if status, text := c.ask(t, name, method, c.marathon.address+"/v2/groups/shop2?force=true", body); status != http.StatusForbidden {
+			t.Errorf("%s of a group with enforceRole: %d %s", method, status, text)
+		}
+	}
+	c.must(t, "ops", "token", "revoke", "mixed")
 }
 
 func (c *shared) testGrantCommands(t *testing.T) {
@@ -311,6 +347,8 @@ func (c *shared) testAudit(t *testing.T) {
 		"exec", c.tasks["blog"].id, "echo", "typed-argument"); got.status != 0 {
 		t.Errorf("exec: %v", got)
 	}
+	c.must(t, "token:once", "weights", "set", "audited=2")
+	c.ask(t, "token:ci", "PUT", c.master.address+"/secrets/shop/audited", "secret-value")
 	c.ask(t, "token:ci", "DELETE", c.marathon.address+"/v2/apps/blog/audited?force=query-value", "")
 	for _, test := range []struct {
 		*daemon
@@ -319,6 +357,8 @@ func (c *shared) testAudit(t *testing.T) {
 		{c.master, []string{"token:ci", "127.0.0.1:", "POST", "/services/marathon/v2/apply", "200"}},
 		{c.marathon, []string{"token:ci", "/v2/apply /shop/api", "200"}},
 		{c.master, []string{"ops", "token:once admin /"}},
+		{c.master, []string{"token:once", "UPDATE_WEIGHTS", "role=audited"}},
+		{c.master, []string{"token:ci", "PUT", "/secrets/shop/audited", "200"}},
 		{c.agent, []string{"token:once"}},
 		{c.agent, []string{"token:once", "LAUNCH_NESTED_CONTAINER_SESSION", c.tasks["blog"].id}},
 		{c.marathon, []string{"token:ci", "DELETE", "/blog/audited", "403"}},
@@ -331,7 +371,7 @@ func (c *shared) testAudit(t *testing.T) {
 		})
 	}
 	for _, d := range []*daemon{c.master, c.agent, c.marathon, c.chronos} {
-		for _, value := range []string{"api-key", "-password", "typed-argument", "query-value", "troupe_"} {
+		for _, value := range []string{"api-key", "-password", "typed-argument", "query-value", "secret-value", "troupe_"} {
 			if lines := audited(d, value); lines != nil {
 				t.Errorf("the audit trail of the %s contains %s: %q", d.name, value, lines)
 			}

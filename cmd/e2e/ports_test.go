@@ -312,7 +312,7 @@ func (c *team) testDecisions(t *testing.T) {
 		switch {
 		case name == "":
 			return http.StatusUnauthorized
-		case name == "stranger", name != "ops" && (!reads || strings.Contains(path, "/backup")):
+		case name == "stranger", strings.HasPrefix(path, "/v2/routes"), name != "ops" && (!reads || strings.Contains(path, "/backup")):
 			return http.StatusForbidden
 		}
 		return 0

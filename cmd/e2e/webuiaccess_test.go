@@ -13,9 +13,11 @@ func (c *shared) testPages(t *testing.T) {
 	b.must("Page.navigate", map[string]any{"url": "http://" + c.master.address + "/"}, nil)
 	logIn := func(name, secret string) {
 		b.awaitText("User name", "Password")
-		b.fill("principal", name)
-		b.fill("secret", secret)
-		b.press("Log in")
+		b.eval(`(() => {
+			const form = document.querySelector('form');
+			[form.principal.value, form.secret.value] = ['` + name + `', '` + secret + `'];
+			form.requestSubmit();
+		})()`)
 		b.awaitText("Live", name, "Access")
 		b.awaitGone("Maintenance")
 	}
@@ -43,6 +45,7 @@ func (c *shared) testPages(t *testing.T) {
 	visit("#/agents/"+c.tasks["shop"].agent, "web.shop")
 	visit("#/frameworks", "marathon")
 	visit("#/roles", "shop")
+	visit("#/secrets", "shop/db")
 	visit("#/access", "ann")
 	b.eval("location.hash = '#/'")
 	b.press("Log out")
@@ -53,6 +56,7 @@ func (c *shared) testPages(t *testing.T) {
 		t.Errorf("an unconfined app has %s terminals", terminals)
 	}
 	visit("#/jobs", "shop-report", "New job", "Run…")
+	visit("#/secrets", "shop/db", "New secret…", "Set value…")
 	b.eval("location.hash = '#/access'")
 	b.press("Grant access…")
 	b.fill("principal", "group:<b>support")

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/web"
@@ -26,6 +27,7 @@ import (
 
 // change sends a call to the master's actor, which determines the response.
 func (m *Master) change(w http.ResponseWriter, r *http.Request, call *masterv1.Call) {
+	access.Note(r, objectsOf(call.ProtoReflect())...)
 	if check := masterCalls()[call.GetType()].check; check != nil {
 		if refusal := check(call); refusal != nil {
 			refusal.Send(w)
@@ -33,6 +35,29 @@ func (m *Master) change(w http.ResponseWriter, r *http.Request, call *masterv1.C
 		}
 	}
 	m.Ask(w, r, &local.HandleOperatorCall{Call: call, Principal: m.Principal(r), Rights: m.Access.Rights(r, access.MasterCalls, call.GetType().String())})
+}
+
+// objectsOf returns the agents, frameworks, tasks, roles and machines that a change names, for the audit trail.
+func objectsOf(message protoreflect.Message) (objects []string) {
+	for field, value := range message.Range {
+		switch name := string(field.Name()); {
+		case name == "role" || name == "hostname":
+			objects = append(objects, name+"="+value.String())
+		case field.Message() == nil || field.IsMap():
+		case field.IsList():
+			for i := range value.List().Len() {
+				objects = append(objects, objectsOf(value.List().Get(i).Message())...)
+			}
+		default:
+			if id, isID := value.Message().Interface().(interface{ GetValue() string }); isID {
+				objects = append(objects, name+"="+id.GetValue())
+			} else {
+				objects = append(objects, objectsOf(value.Message())...)
+			}
+		}
+	}
+	slices.Sort(objects)
+	return slices.Compact(objects)
 }
 
 // checkQuotas rejects quotas for misspelled resource names, which would have no effect.
@@ -205,6 +230,7 @@ func (m *Master) KillTask(w http.ResponseWriter, r *http.Request) {
 		refusal.Send(w)
 		return
 	}
+	access.Note(r, objectsOf(kill.ProtoReflect())...)
 	m.Ask(w, r, kill)
 }
 

@@ -20,7 +20,9 @@ let limited = false;
 export async function readRights(changed) {
   try {
     const own = await read('/rights?grants=true');
-    [allowed, levels, limited] = [new Set(own.actions), own.levels, !!own.grants];
+    [allowed, limited] = [new Set(own.actions), !!own.grants];
+    // ACLs can allow changes of one service and not of another. An anonymous user is asked to log in.
+    levels = limited || own.read_only || own.principal && !may('RUN_TASK') ? own.levels : undefined;
   } catch {
     // The last known rights stay.
   }

@@ -5,6 +5,7 @@ import {h} from './dom.js';
 import {ago} from './format.js';
 import {badge, button, heading, link, notice, to} from './parts.js';
 import {read, request, send} from './request.js';
+import {mayAnywhere, mayChange} from './rights.js';
 import {table} from './table.js';
 
 /** @typedef {{kind: string, id: string, tasks?: number, outdated?: number}} User */
@@ -61,7 +62,7 @@ export const secretList = {
     list = await read('/secrets');
   },
   show: (changed) => [
-    heading('Secrets', undefined, button('New secret…', () => set())),
+    heading('Secrets', undefined, mayAnywhere('deployer') && button('New secret…', () => set())),
     list?.problem && notice(`Tasks with secrets can’t start: ${list.problem}`),
     !list ? h('p', {class: 'empty'}, 'Loading…') : table({
       title: 'Stored secrets', rows: list.secrets ?? [], changed, empty: 'No secrets.',
@@ -71,7 +72,7 @@ export const secretList = {
         {title: 'Changed', cell: (secret) => ago(secret.changed), by: (secret) => secret.changed},
         {title: 'Author', wide: true, cell: ({author}) => author ?? '–', by: ({author}) => author ?? ''},
         {title: 'Used by', cell: ({users}) => users?.map((user, i) => [i > 0 && ', ', userLink(user)]) ?? '–'},
-        {title: 'Change', cell: (secret) => button('Set value…', () => set(secret))},
+        {title: 'Change', cell: (secret) => mayChange(`/${secret.name}`) && button('Set value…', () => set(secret))},
       ],
     }),
   ],

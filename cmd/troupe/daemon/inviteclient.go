@@ -68,6 +68,10 @@ func (f clientFlags) invite(ctx context.Context, out io.Writer, ip net.IP) error
 	if err != nil {
 		return err
 	}
+	joined, _ := directory.Joined() // AddClient reports a damaged file.
+	if address, known := joined[*f.name]; known && address == "" && *f.readOnly {
+		fmt.Fprintf(os.Stderr, "warning: %s was invited before; its earlier credential remains valid until you run `sudo troupe revoke %[1]s`\n", *f.name)
+	}
 	if err := directory.AddClient(*f.name); err != nil {
 		return err
 	}
