@@ -71,14 +71,17 @@ func highest(levels map[string]rights.Level) (most rights.Level) {
 	return most
 }
 
-// checkLimits returns an error if a limited principal may not use an entry point, whatever its objects.
+// checkLimits returns an error if a principal's levels don't allow an entry point, whatever its objects.
 func (g *Guard) checkLimits(who Principal, rule Rule) error {
+	if rule.Groups && !rule.Forwards && rule.Realm != Marathon && len(rule.Needs)+len(rule.Within) == 0 && highest(g.ownLevels(who)) == rights.None {
+		return who.lacks(rights.Viewer) // Only levels decide here.
+	}
 	if !who.limited || rule.Anybody || who.limits.levels["/"] == rights.Admin || rule.Groups && highest(who.limits.levels) > rights.None {
 		return nil
 	}
 	actions := slices.Concat(rule.Needs, rule.Within)
 	if len(actions) == 0 && (rule.Forwards || rule.Groups) {
-		actions = slices.DeleteFunc(Actions(), func(action rights.Action) bool { return rule.Forwards && action == rights.GetEndpoint })
+		actions = slices.DeleteFunc(Actions(), func(action rights.Action) bool { return !rule.Groups && action == rights.GetEndpoint })
 	}
 	if slices.ContainsFunc(actions, rightsOf(g.authorizer(), who, actions).MayAny) {
 		return nil
@@ -88,7 +91,7 @@ func (g *Guard) checkLimits(who Principal, rule Rule) error {
 
 // lacks returns the error for a limited principal that needs a level in all groups.
 func (p Principal) lacks(level rights.Level) error {
-	if highest(p.Grants()) == rights.None {
+	if p.limited && highest(p.Grants()) == rights.None {
 		return errors.New("Not authorized: " + p.Name + " has no grant. An admin gives one with `troupe access grant " + p.Name + " viewer GROUP`")
 	}
 	return rights.Levels(nil).Require(level, "/")

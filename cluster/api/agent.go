@@ -203,7 +203,7 @@ func (a *Agent) endpoints() endpoints {
 		a.executors.ServeHTTP})
 	all.own = append(all.own, []endpoint{
 		// Each call has its own rule.
-		{"/api/v1", access.Rule{Realm: access.ReadWrite, Executors: true}.ByGroup(), "The v1 operator API: one call in a POST, in JSON or protobuf.", a.reads.ServeHTTP},
+		{"/api/v1", access.Rule{Realm: access.ReadWrite, Executors: true, Forwards: true}.ByGroup(), "The v1 operator API: one call in a POST, in JSON or protobuf.", a.reads.ServeHTTP},
 		{"/state", access.Within(append([]rights.Action{rights.ViewFlags}, access.Cluster...)...).In(access.ReadOnly).ByGroup(),
 			"All agents, frameworks, tasks and executors that the daemon knows.", a.state},
 		{"/containers", containers, "Containers on this agent with their status and usage. container_id=ID selects one.", a.containers},

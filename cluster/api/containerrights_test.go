@@ -17,7 +17,6 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	agentv1 "github.com/troupe-project/troupe/messages/mesos/v1/agent"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
@@ -62,7 +61,7 @@ func TestDeployersEnterOnlyConfinedTasks(t *testing.T) {
 		}}, nil
 	}})
 	accepted := []access.Authenticator{access.Basic{Credentials: grants.Credentials}}
-	a := NewAgent(AgentConfig{Containers: recordedContainers{&agentv1.Response_GetContainers{}}, Access: &access.Guard{
+	a := NewAgent(AgentConfig{Containers: goldenAgent(t).config.Containers, Access: &access.Guard{
 		Group: access.AgentEndpoints, Grants: grants, Authenticators: map[access.Realm][]access.Authenticator{access.ReadOnly: accepted, access.ReadWrite: accepted},
 	}})
 	framework := &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: new("f")}, Name: new("marathon"), User: new("root")}

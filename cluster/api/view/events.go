@@ -67,7 +67,9 @@ func (e *Event) To(who rights.Set) *Event {
 		}
 	case masterv1.Event_FRAMEWORK_REMOVED:
 		if who.SeesOnlyGroups() {
-			return &Event{Type: e.Type, Fact: &local.MasterFact{Fact: &local.MasterFact_Framework{Framework: factTo(who, e.Fact.GetFramework())}}}
+			seen := proto.CloneOf(e.Fact)
+			seen.GetFramework().Framework = who.VisibleInfo(e.of)
+			return &Event{Type: e.Type, Fact: seen}
 		}
 	case masterv1.Event_AGENT_ADDED:
 		if seen := e.Agent.to(who); seen != e.Agent {
