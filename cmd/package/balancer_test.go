@@ -25,10 +25,12 @@ func TestBalancerService(t *testing.T) {
 	first.MustRun(`echo 'acme_directory: ""' >> /etc/troupe/marathon.yaml`)
 	first.enter("getting-started", "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon")
 	first.enter("https", "sudo systemctl enable --now troupe-lb")
-	first.Await("troupe secret set shop/tls < /root/shop.pem")
-	first.Await(`troupe app run /shop/web --domain=shop.example.com --certificate=shop/tls --cpus=0.1 --mem=32 --health=/ ` +
+	first.Await(`troupe app run /shop/web --cpus=0.1 --mem=32 --health=/ ` +
 		`--command='exec perl -MIO::Socket::INET -e '\''$s = IO::Socket::INET->new(LocalPort => $ENV{PORT0}, Listen => 9);` +
 		` while ($c = $s->accept) { while (<$c>) { last if /^\r/ } print $c "HTTP/1.0 200 OK\r\n\r\nhello\n"; close $c }'\'''`)
+	first.MustRun("cd /home/eve; sed '/END CERTIFICATE/q' /root/shop.pem > fullchain.pem; sed '1,/END CERTIFICATE/d' /root/shop.pem > key.pem")
+	first.enter("https", "cat fullchain.pem key.pem | troupe secret set shop/tls")
+	first.enter("https", "troupe app update /shop/web --domain=shop.example.com --certificate=shop/tls")
 	const served = "curl -sfL --cacert /root/shop.pem --connect-to ::127.0.0.1: http://shop.example.com | grep hello"
 	first.Await(served)
 

@@ -4,7 +4,7 @@ import {changeList, differences} from './changes.js';
 import {cluster} from './cluster.js';
 import {create, destroy, destroyGroup, edit, killInstance, restart, scale, scaleGroup, suspend, useVersion} from './appforms.js';
 import {deploymentList, deploymentTable} from './deployments.js';
-import {domainList} from './domains.js';
+import {domainTable} from './domains.js';
 import {h} from './dom.js';
 import {address} from './files.js';
 import {ago, amounts, amountsText, bytes, measured, megabytes, number, seconds, stateKind, stateName} from './format.js';
@@ -206,12 +206,12 @@ export function oneApp(id) {
         queued && waiting(queued),
         scalingNotes(notes),
         used.show(),
+        app.domains && domainTable(app.domains),
         instances(app, framework),
         volumes.length > 0 && volumeTable('Volumes', volumes, changed),
         app.deployments.length > 0 && deploymentTable(marathon.deployments.filter((deployment) => deployment.affectedApps.includes(id)), changed),
         runTable(runs, framework, changed),
         facts([
-          ['Domains', domainList(app.domains)],
           ['Command', app.cmd && h('code', null, app.cmd)], ['Image', app.container?.docker?.image], ['Resources per instance', amountsText({...amounts(), ...Object.fromEntries(measured.map(({name}) => [name, app[name] ?? 0]))})],
           ['Names', names && `${names.names.join(', ')}${names.address && ` (${names.address})`}`], ['Network groups', names?.groups.join(', ')],
           ['Service port', servicePorts(app) && `${servicePorts(app)} on the load balancer`],

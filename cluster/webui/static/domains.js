@@ -2,11 +2,20 @@
 
 import {h} from './dom.js';
 import {badge} from './parts.js';
+import {table} from './table.js';
 
 /** @typedef {{name: string, url: string, expires?: string, problems?: {text: string, advice?: string, pending?: boolean}[]}} Domain */
 
-/** Returns the domains with links, and the reasons why they don't work; nothing if there are none. @param {Domain[]} [domains] */
-export const domainList = (domains) => domains?.map(({url, expires, problems = []}) => h('div', null,
-  h('a', {href: /^https?:\/\//.test(url) && url, target: '_blank', rel: 'noopener noreferrer'}, url),
-  expires && ` · certificate valid until ${expires.slice(0, 10)}`,
-  problems.map(({text, advice, pending}) => h('div', null, pending ? badge('Pending', 'warn') : badge('Problem', 'bad'), ` ${text}. ${advice ?? ''}`))));
+/** @param {Domain} domain */
+const state = ({problems = []}) => problems.length === 0 ? badge('served', 'good') : problems.map(({text, advice, pending}) =>
+  h('div', null, pending ? badge('pending', 'warn') : badge('problem', 'bad'), ` ${text}. ${advice ?? ''}`));
+
+/** Returns the domains with links, and the reasons why they don't work. @param {Domain[]} domains */
+export const domainTable = (domains) => table({
+  title: 'Domains', rows: domains, changed: () => {}, empty: '',
+  columns: [
+    {title: 'Address', cell: ({url}) => h('a', {class: 'whole', href: /^https?:\/\//.test(url) && url, target: '_blank', rel: 'noopener noreferrer'}, url)},
+    {title: 'State', cell: state},
+    {title: 'Certificate expires', wide: true, cell: ({expires}) => expires?.slice(0, 10) ?? '–'},
+  ],
+});

@@ -91,13 +91,17 @@ func (all shownDomains) print(out io.Writer) {
 }
 
 func (all shownDomains) explain(e *explain.Explanation) {
+	var working []string
 	for _, d := range all {
 		if len(d.Problems) == 0 {
-			e.Summary += " It is served at " + d.URL + "."
+			working = append(working, d.URL)
 		}
 		for _, problem := range d.Problems {
 			e.Because(problem.Cause, "domain "+d.Name+": "+problem.Text, problem.Advice)
 		}
+	}
+	if len(working) > 0 {
+		e.Summary += " It is served at " + strings.Join(working, ", ") + "."
 	}
 }
 

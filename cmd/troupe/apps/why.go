@@ -60,7 +60,9 @@ func (m Marathons) Explain(ctx context.Context, leader cli.Endpoint, id string) 
 		explanation, err := place.explain(ctx, id)
 		if err != nil && !cli.IsNotFound(err) && m.service.Configured().Address == "" {
 			// Marathon may require a credential. The master forwards requests with the identity of its user.
-			if forwarded, other := (marathonAddress{Service: m.service}).explain(ctx, id); other == nil || cli.IsNotFound(other) {
+			through := marathonAddress{Service: m.service}
+			through.Credential = cli.CredentialFlag{} // It is only for an address that the user has named.
+			if forwarded, other := through.explain(ctx, id); other == nil || cli.IsNotFound(other) {
 				explanation, err = forwarded, other
 			}
 		}
