@@ -16,6 +16,6 @@ export const domainTable = (domains) => table({
   columns: [
     {title: 'Address', cell: ({url}) => h('a', {class: 'whole', href: /^https?:\/\//.test(url) && url, target: '_blank', rel: 'noopener noreferrer'}, url)},
     {title: 'State', cell: state},
-    {title: 'Certificate expires', wide: true, cell: ({expires}) => expires?.slice(0, 10) ?? '–'},
+    {title: 'Certificate expires', wide: true, cell: ({expires}) => expires?.slice(0, 10) || '–'},
   ],
 });
