@@ -26,14 +26,14 @@ func (c *shared) testPages(t *testing.T) {
 		b.eval("location.hash = '" + address + "'")
 		b.awaitText(shown)
 		eventually(t, "the page has the right buttons", func() error {
-			got := b.eval(`[...new Set([...document.querySelectorAll('button')].filter((b) => b.checkVisibility() && /…$|^New|^Run/.test(b.textContent)).map((b) => b.textContent))].join()`)
+			got := b.eval(`[...new Set([...document.querySelectorAll('button')].filter((b) => b.checkVisibility() && /…$|^New |^Run a/.test(b.textContent)).map((b) => b.textContent))].join()`)
 			return errorUnless(got == strings.Join(buttons, ","), address, got)
 		})
 		if text := b.text(); leaks(text) || strings.Contains(text, "permission") {
 			t.Errorf("%s: %s", address, text)
 		}
 		if folder := os.Getenv("PICTURES"); folder != "" {
-			b.photograph(filepath.Join(folder, strings.NewReplacer("#", "access", "/", "-").Replace(address)+".png"))
+			b.photograph(filepath.Join(folder, strings.NewReplacer("#", "access", "/", "-").Replace(address)+".webp"))
 		}
 	}
 

@@ -49,7 +49,8 @@ export function run({name, menu, find, source}) {
     const {known, trouble: problem} = source();
     connection.textContent = problem ? `${problem.replace(/\.?$/, '.')} Reconnecting…` : known ? 'Live' : 'Connecting…';
     connection.className = problem ? 'bad' : '';
-    if (!document.getElementById('search')) element('launch').hidden = !mayAnywhere('deployer'); // On the master's pages, it depends on the page.
+    const create = document.querySelector('header:not(:has(#search)) #launch'); // On the master's pages, it depends on the page.
+    create?.toggleAttribute('hidden', !mayAnywhere('deployer'));
     const [section] = place().parts;
     const entries = menu();
     const before = nav.textContent;

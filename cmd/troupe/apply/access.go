@@ -61,6 +61,9 @@ func compareAccess(stored []access.Grant, one definition) (before map[string]any
 }
 
 func (p planner) storedGrants(ctx context.Context) (leader cli.Endpoint, stored []access.Grant, err error) {
+	if p.withoutCluster {
+		return leader, nil, nil
+	}
 	if leader, err = p.leader(ctx); err == nil {
 		stored, err = grants.List(ctx, leader)
 	}
@@ -69,13 +72,11 @@ func (p planner) storedGrants(ctx context.Context) (leader cli.Endpoint, stored 
 
 // planAccess compares the grants of groups, and lets the master check the changes.
 func (p planner) planAccess(ctx context.Context, all []definition) (changes []change, err error) {
-	var leader cli.Endpoint
-	var stored, needed []access.Grant
-	if !p.withoutCluster {
-		if leader, stored, err = p.storedGrants(ctx); err != nil {
-			return nil, err
-		}
+	leader, stored, err := p.storedGrants(ctx)
+	if err != nil {
+		return nil, err
 	}
+	var needed []access.Grant
 	for _, one := range all {
 		before, own := compareAccess(stored, one)
 		if c, differs := compared(one, before, one.fields); differs {
@@ -123,7 +124,7 @@ func (p planner) applyAccess(ctx context.Context, out io.Writer, changes []chang
 // can't restore. It returns nothing if there are none.
 func (p planner) existingAccess(ctx context.Context) ([]definition, error) {
 	_, stored, err := p.storedGrants(ctx)
-	if cli.IsNotFound(err) {
+	if cli.IsNotFound(err) || cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused { // The user sees no group.
 		return nil, nil
 	}
 	byGroup := map[string]map[string]any{}
