@@ -190,6 +190,7 @@ func TestGrants(t *testing.T) {
 	t.Run("files", c.testAccessFiles)
 	t.Run("audit", c.testAudit)
 	t.Run("web UI", c.testPages)
+	t.Run("volumes", c.testVolumes)
 	t.Run("revocation", c.testRevocation)
 	t.Run("restart", c.testRestart)
 }

@@ -5,9 +5,11 @@ import (
 	"bytes"
 	"fmt"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -286,7 +288,7 @@ func TestDeletionOfVolumesIsConfirmed(t *testing.T) {
 	c.succeeds("", "app", "scale", "shop/own", "0")
 	c.succeeds("", "volume", "create", "spare", "--size=1GB", "--host=host1")
 	group := filepath.Join(t.TempDir(), "shop.yaml")
-	if err := os.WriteFile(group, []byte("id: /shop\napps: []\n"), 0o600); err != nil {
+	if err := os.WriteFile(group, []byte("id: /shop\napps: [{id: web, cmd: sleep 1}]\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for question, args := range map[string][]string{
@@ -318,7 +320,7 @@ func TestDeletionOfVolumesIsConfirmed(t *testing.T) {
 	b.eval("document.querySelector('dialog [name=volumes]').click()")
 	b.press("Destroy")
 	b.awaitGone("/shop/own")
-	b.click("Volumes")
+	b.clickOn("nav a", "Volumes")
 	b.awaitText("Named volumes", "/shop/data", "ready", "no limit")
 	c.hosts["host1"].kill(syscall.SIGKILL)
 	c.hosts["host2"].kill(syscall.SIGKILL)
@@ -329,4 +331,49 @@ func TestDeletionOfVolumesIsConfirmed(t *testing.T) {
 	b.fits("app-volumes", os.Getenv("PICTURES"))
 	c.hosts["host1"].restart() // so that they end their tasks
 	c.hosts["host2"].restart()
+}
+
+// Only deployers of a volume's group read and replace its files. Marathon and Chronos need no settings for their principal.
+func (c *shared) testVolumes(t *testing.T) {
+	c.must(t, "token:ci", "volume", "create", "shop/dumps", "--size=4MB")
+	c.must(t, "ops", "volume", "create", "blog/posts", "--size=4MB")
+	c.fails(t, "token:ci", 1, "requires the level deployer for /blog/other", "volume", "create", "blog/other")
+	if list := c.must(t, "token:viewer", "volume", "list"); !strings.Contains(list, "/shop/dumps") || strings.Contains(list, "blog") {
+		t.Errorf("a viewer of /shop sees %s", list)
+	}
+	c.must(t, "ops", "job", "add", "dump", "--schedule=@yearly", "--mem=32", "--disk=1", "--volume=shop/dumps:dumps", "--command=echo rows > dumps/db.sql")
+	c.must(t, "ops", "job", "run", "dump")
+	backup := filepath.Join(t.TempDir(), "dumps.tar")
+	eventually(t, "the job has written its file", func() error {
+		got := c.troupe(t, "token:ci", "volume", "backup", "shop/dumps", backup)
+		archive, _ := os.ReadFile(backup)
+		return errorUnless(bytes.Contains(archive, []byte("rows")), got)
+	})
+	c.fails(t, "token:viewer", 5, "deployer", "volume", "backup", "shop/dumps", backup)
+	c.fails(t, "token:viewer", 1, "the level deployer", "volume", "restore", "shop/dumps", backup)
+	var other struct{ Volume struct{ PersistenceID string } }
+	if err := c.marathon.get("/v2/volumes/blog/posts", &other); err != nil {
+		t.Fatal(err)
+	}
+	for _, method := range []string{"GET", "PUT"} {
+		if status, text := c.ask(t, "token:ci", method, c.agent.address+"/volume-archive?id="+url.QueryEscape(other.Volume.PersistenceID), ""); status != http.StatusForbidden {
+			t.Errorf("%s of another group's volume: %d %s", method, status, text)
+		}
+	}
+	c.must(t, "token:ci", "volume", "restore", "shop/dumps", backup)
+	c.must(t, "ops", "job", "delete", "dump")
+	c.must(t, "token:ci", "volume", "delete", "shop/dumps@1")
+}
+
+// A local cluster keeps its volumes when it is restarted with other settings, which gives its agent a new ID.
+func TestLocalClusterKeepsVolumes(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	flags := []string{"--port=0", "--marathon", "--marathon_port=0", "--stop_tasks", "--isolation=posix/cpu,posix/mem", "--work_dir=" + processtest.TempDir(t)}
+	c := &volumeCluster{t: t, master: startLocal(t, flags...)}
+	c.succeeds("", "app", "run", "db", "--cpus=0.1", "--mem=32", "--volume=files", "--command=printf x >> files/rows; exec sleep 1000")
+	c.await("^x", "exec", "db", "--", "cat", "files/rows")
+	c.master.kill(syscall.SIGINT)
+	c.master = startLocal(t, append(flags, "--attributes=rack:b")...)
+	c.await("^xx", "exec", "db", "--", "cat", "files/rows")
 }

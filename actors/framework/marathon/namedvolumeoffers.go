@@ -88,7 +88,7 @@ func (m *Marathon) volumesReported(s *framework.Session, report *local.ClusterVo
 			switch {
 			case g.State == pb.VolumeRecord_DELETED && remaining(s, releaseTimeout, parseMoment(g.DeletedAt)) == 0:
 				m.forgetVolume(g)
-			case g.Present && !slices.Contains(agents[g.Id], g.AgentId):
+			case g.Present && !report.Incomplete && !slices.Contains(agents[g.Id], g.AgentId):
 				g.Present = false
 				m.keepVolume(g)
 			}

@@ -12,6 +12,7 @@ import {read, send} from './request.js';
 import {canaryButtons} from './rollout.js';
 import {mayChange} from './rights.js';
 import {table} from './table.js';
+import {volumeWarning} from './volumes.js';
 
 /** Descriptions of the actions in /v2/deployments. @type {Record<string, string>} */
 const actions = {
@@ -21,8 +22,8 @@ const actions = {
 
 /** Describes what a rollback changes. @param {string[]} apps */
 const planned = (apps) => Promise.all(apps.slice(0, 5).map(async (id) => {
-  const {definitions: [, before]} = await read(`${appPath(id)}/versions?embed=definitions`);
-  return h('div', null, h('h3', null, id), before ? await plan(withoutFacts(before)) : h('p', null, 'The app is new, and is removed.'));
+  const {definitions: [now, before]} = await read(`${appPath(id)}/versions?embed=definitions`);
+  return h('div', null, h('h3', null, id), before ? await plan(withoutFacts(before)) : [h('p', null, 'The app is new, and is removed.'), volumeWarning([now])]);
 }));
 
 /** @param {any} deployment */

@@ -202,6 +202,7 @@ func newAppCancelCommand() *cobra.Command {
 	}
 	way := defineMarathonChange(flags.On(command.Flags()))
 	command.ValidArgsFunction = way.complete
+	yes := defineYes(command)
 	command.RunE = func(command *cobra.Command, args []string) error {
 		app, err := way.app(command.Context(), args[0])
 		if err != nil {
@@ -209,6 +210,11 @@ func newAppCancelCommand() *cobra.Command {
 		}
 		if len(app.Deployments) == 0 {
 			return cli.NotFound(fmt.Errorf("no deployment of %s in progress", app.ID))
+		}
+		if !*yes && !*way.force {
+			if err := way.confirmCancel(command.Context(), app.ID); err != nil {
+				return err
+			}
 		}
 		return way.changeApp(command, args[0], "DELETE", "/v2/deployments/"+url.PathEscape(app.Deployments[0].ID), nil)
 	}

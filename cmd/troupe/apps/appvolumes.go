@@ -143,3 +143,15 @@ func (p marathonAddress) confirmDeletion(ctx context.Context, id string) error {
 	}
 	return cli.Confirm(cli.Printable(fmt.Sprintf("This also deletes the volumes of %s and their data: %s. Continue?", appid.Absolute(id), strings.Join(volumes, ", "))))
 }
+
+// confirmCancel is confirmDeletion for the rollback of a deployment, which deletes an app that it has created.
+func (p marathonAddress) confirmCancel(ctx context.Context, id string) error {
+	if !cli.IsAttended() {
+		return nil
+	}
+	found, err := p.versions(ctx, id)
+	if err != nil || len(found.Versions) > 1 {
+		return err
+	}
+	return p.confirmDeletion(ctx, id)
+}

@@ -150,6 +150,9 @@ func (f *chronosFlags) start(ctx context.Context, log zerolog.Logger, tell func(
 			KeyFormer: chronos.KeyFormer, KeyTakeover: chronos.KeyTakeover,
 		}).Succeed
 	}
+	if secret := f.options.HTTP.Secret; secret != "" { // The masters forward the requests for volumes to Marathon.
+		f.set.SetLogin(f.options.HTTP.Principal, secret)
+	}
 	f.options.Info.Roles = []string{f.scheduler.Role}
 	f.scheduler.Retry, f.scheduler.Refuse = time.Duration(f.retry)*time.Millisecond, time.Duration(f.refuse)*time.Millisecond
 	for _, chat := range []string{f.slack, f.mattermost} {
