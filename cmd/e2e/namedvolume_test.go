@@ -312,7 +312,7 @@ func TestDeletionOfVolumesIsConfirmed(t *testing.T) {
 	b.must("Page.navigate", map[string]any{"url": "http://" + c.marathon.address + "/#/apps/shop/own"}, nil)
 	b.awaitText("App /shop/own")
 	b.press("Destroy…")
-	b.awaitText("Also delete these volumes and their data: files of /shop/own")
+	b.awaitText("these volumes and their data are deleted: files of /shop/own")
 	b.fits("app-destroy-volumes", os.Getenv("PICTURES"))
 	if valid := b.eval("String(document.querySelector('dialog form').checkValidity())"); valid != "false" {
 		t.Error("the app can be destroyed without a confirmation for its volumes")
@@ -351,7 +351,9 @@ func (c *shared) testVolumes(t *testing.T) {
 	})
 	c.fails(t, "token:viewer", 5, "deployer", "volume", "backup", "shop/dumps", backup)
 	c.fails(t, "token:viewer", 1, "the level deployer", "volume", "restore", "shop/dumps", backup)
-	var other struct{ Volume struct{ PersistenceID string } }
+	var other struct {
+		Volume struct{ PersistenceID string }
+	}
 	if err := c.marathon.get("/v2/volumes/blog/posts", &other); err != nil {
 		t.Fatal(err)
 	}
@@ -376,4 +378,24 @@ func TestLocalClusterKeepsVolumes(t *testing.T) {
 	c.master.kill(syscall.SIGINT)
 	c.master = startLocal(t, append(flags, "--attributes=rack:b")...)
 	c.await("^xx", "exec", "db", "--", "cat", "files/rows")
+}
+
+// An agent that enforces disk quotas limits a named volume to its size. One without a size has no limit.
+func TestSizeOfNamedVolumeIsLimit(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	c := startVolumeCluster(t, "--isolation=posix/cpu,posix/mem,disk/du", "--enforce_container_disk_quota", "--container_disk_watch_interval=200ms")
+	for id, size := range map[string]string{"limited": `, "size": 1`, "unlimited": ""} {
+		c.marathon.request("POST", "/v2/apps", fmt.Sprintf(`{"id": %q, "cmd": "head -c 40M /dev/zero > files/rows; exec sleep 1000", "cpus": 0.1, "mem": 64,
+			"backoffSeconds": 300, "container": {"volumes": [{"containerPath": "files", "persistent": {"name": %[1]q%s}}]}}`, id, size), http.StatusCreated, nil)
+	}
+	c.await(`exceeds quota \(1MB\)`, "app", "show", "limited")
+	c.await("^41943040 ", "exec", "unlimited", "--", "wc", "-c", "files/rows")
+	c.succeeds("1 of 1 instances running, running\nvolume /unlimited: ready on host., generation 1, no limit", "app", "show", "unlimited")
+	var metrics struct {
+		Gauges map[string]struct{ Value int }
+	}
+	if err := c.marathon.get("/metrics", &metrics); err != nil || metrics.Gauges["marathon.volumes.ready.gauge"].Value != 2 {
+		t.Errorf("got %v, %v", metrics, err)
+	}
 }

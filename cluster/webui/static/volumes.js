@@ -2,7 +2,7 @@
 
 import {field} from './dialog.js';
 import {h} from './dom.js';
-import {ago, megabytes, seconds} from './format.js';
+import {ago, capital, megabytes, seconds} from './format.js';
 import {badge, breakable, heading, link, notice} from './parts.js';
 import {read} from './request.js';
 import {table} from './table.js';
@@ -24,7 +24,7 @@ export const readVolumes = async (app) => persistent(app).some((volume) => volum
 
 /** Shows volumes and their problems. @param {string} title @param {Volume[]} rows @param {() => void} changed */
 export const volumeTable = (title, rows, changed) => [
-  rows.filter(({problem}) => problem).map(({problem}) => notice(problem.split('`').map((part, i) => i % 2 ? h('code', null, part) : part))),
+  rows.filter(({problem}) => problem).map(({problem}) => notice(`${capital(problem)}.`.split('`').map((part, i) => i % 2 ? h('code', null, part) : part))),
   table({
     title, rows, changed, text: ({id, host, state}) => `${id} ${host} ${state}`,
     empty: 'No named volumes. An app gets one with “troupe app run --volume”, or with a name in its persistent volume.',
@@ -62,6 +62,6 @@ export function volumeWarning(apps, pods = []) {
   ];
   return [
     apps.some((app) => persistent(app).some((volume) => volume.persistent.name)) && h('p', null, 'Named volumes and their data are kept.'),
-    lost.length > 0 && field('volumes', `Also delete these volumes and their data: ${lost.join(', ')}`, {type: 'checkbox', required: true}),
+    lost.length > 0 && field('volumes', `I understand that these volumes and their data are deleted: ${lost.join(', ')}`, {type: 'checkbox', required: true}),
   ];
 }
