@@ -151,7 +151,7 @@ func (c *Cluster) watchTroubles() {
 	c.World.After(time.Second, c.watchTroubles)
 }
 
-// marathonRole is Marathon's role. Persistent volumes require a role other than "*".
+// marathonRole is Marathon's role, for which it reserves volumes.
 const marathonRole = "services"
 
 // addMarathon adds Marathon to the cluster, with clients that request apps.
