@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/units"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -83,7 +84,7 @@ func (m *Masters) LeaderlessReason() string {
 	case len(now.Missing) > 0 && int(now.Present) <= all/2:
 		host, _, _ := net.SplitHostPort(now.Missing[0])
 		return trouble.See(fmt.Sprintf("%d of %d masters are required, but %s can't be reached", all/2+1, all, strings.Join(now.Missing, ", ")),
-			"ssh", host, "systemctl", "status", "mesos-master")
+			"ssh", host, "systemctl", "status", units.Of("master"))
 	}
 	return "the masters are electing a leader"
 }

@@ -42,7 +42,7 @@ func TestLeaderlessReason(t *testing.T) {
 		{nil, "the masters are electing a leader"}, // The member hasn't reported anything yet.
 		{&local.LeadershipChanged{Present: 2, Missing: []string{"b:5050"}}, "the masters are electing a leader"},
 		{&local.LeadershipChanged{Present: 1, Missing: []string{"a:5050", "b:5050"}},
-			"2 of 3 masters are required, but a:5050, b:5050 can't be reached; see `ssh a systemctl status mesos-master`"},
+			"2 of 3 masters are required, but a:5050, b:5050 can't be reached; see `ssh a systemctl status troupe-master`"},
 		{&local.LeadershipChanged{Leader: &mesos.MasterInfo{}}, ""},
 	} {
 		if test.now != nil {

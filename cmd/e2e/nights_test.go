@@ -282,7 +282,7 @@ func TestTroubleNameServers(t *testing.T) {
 	n := night{t, []string{"MESOS_MASTER=" + master.address}}
 	n.quiet()
 	names.kill(syscall.SIGKILL)
-	n.tells("DNS server", "is disconnected", "systemctl status mesos-dns")
+	n.tells("DNS server", "is disconnected", "systemctl status troupe-dns")
 	names.restart()
 	n.quiet()
 }
@@ -342,7 +342,7 @@ func TestTroubleLostServices(t *testing.T) {
 				return err
 			}
 			kinds := fmt.Sprint(found.Troubles)
-			if !strings.Contains(kinds, "dns_gone") || !strings.Contains(kinds, "instance_missing") || !strings.Contains(kinds, "systemctl status marathon") {
+			if !strings.Contains(kinds, "dns_gone") || !strings.Contains(kinds, "instance_missing") || !strings.Contains(kinds, "systemctl status troupe-marathon") {
 				return errors.New(kinds)
 			}
 			return nil

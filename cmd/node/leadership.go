@@ -10,6 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/troupe-project/troupe/cluster/units"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -120,7 +121,7 @@ func (f *front) frequentLeaderChanges(context.Context) []*trouble.Trouble {
 		return nil
 	}
 	return []*trouble.Trouble{{
-		Kind: "restless_leaders", Severity: trouble.Severity_WARNING, Next: "journalctl --unit=mesos-master --lines=50" + trouble.OnThatHost,
+		Kind: "restless_leaders", Severity: trouble.Severity_WARNING, Next: "journalctl --unit=" + units.Of("master") + " --lines=50" + trouble.OnThatHost,
 		Text: fmt.Sprintf("the leading master has changed %d times within %v; the logs of the masters contain the reasons", len(since)-1, time.Since(since[0]).Round(time.Second)),
 	}}
 }

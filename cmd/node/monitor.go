@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cluster/transport"
+	"github.com/troupe-project/troupe/cluster/units"
 	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -236,7 +237,9 @@ func (q *ownQuorum) wrongClock(to api.ToAgents) finder {
 }
 
 // raiseFileLimit applies to files and connections, because both use file descriptors.
-const raiseFileLimit = "systemctl show --property=LimitNOFILE mesos-master mesos-slave" + trouble.OnThatHost
+func raiseFileLimit() string {
+	return "systemctl show --property=LimitNOFILE " + units.Of("master") + " " + units.Of("agent") + trouble.OnThatHost
+}
 
 // nearFileLimit warns shortly before the process reaches its limit of open files and connections.
 func nearFileLimit(context.Context) []*trouble.Trouble {
@@ -249,7 +252,7 @@ func nearFileLimit(context.Context) []*trouble.Trouble {
 		return nil
 	}
 	return []*trouble.Trouble{{
-		Kind: "many_files", Severity: trouble.Severity_CRITICAL, Next: raiseFileLimit,
+		Kind: "many_files", Severity: trouble.Severity_CRITICAL, Next: raiseFileLimit(),
 		Text: fmt.Sprintf("it has almost reached its limit of %d open files and connections", limit.Cur),
 	}}
 }
@@ -261,7 +264,7 @@ func (n *Node) nearConnectionLimit(context.Context) []*trouble.Trouble {
 		return nil
 	}
 	return []*trouble.Trouble{{
-		Kind: "many_connections", Severity: trouble.Severity_CRITICAL, Next: raiseFileLimit,
+		Kind: "many_connections", Severity: trouble.Severity_CRITICAL, Next: raiseFileLimit(),
 		Text: fmt.Sprintf("it accepts only %d more connections of at most %d, and then refuses agents, frameworks and tools", max(0, left), limit),
 	}}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/quorum"
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cluster/transport"
+	"github.com/troupe-project/troupe/cluster/units"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/text"
@@ -169,7 +170,7 @@ func (q *ownQuorum) missing(context.Context) (found []*trouble.Trouble) {
 	if len(silent) > 0 {
 		host, _, _ := net.SplitHostPort(silent[0])
 		found = append(found, &trouble.Trouble{
-			Kind: "master_missing", Severity: trouble.Severity_WARNING, Next: text.ShellLine("ssh", host) + " systemctl status mesos-master",
+			Kind: "master_missing", Severity: trouble.Severity_WARNING, Next: text.ShellLine("ssh", host) + " systemctl status " + units.Of("master"),
 			Text: "no response from master " + strings.Join(silent, ", "),
 		})
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/api/operator"
+	"github.com/troupe-project/troupe/cluster/units"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -100,7 +101,7 @@ func missingService(gone trouble.Missing) *trouble.Trouble {
 	name, address := text.FirstLine(gone.Name[:at]), text.FirstLine(gone.Name[at+1:])
 	found := &trouble.Trouble{Severity: trouble.Severity_WARNING, Since: float64(gone.Since.UnixMicro()) / 1e6}
 	if name == "dns" {
-		found.Kind, found.Next = "dns_gone", text.ShellLine("ssh", host, "systemctl status mesos-dns")
+		found.Kind, found.Next = "dns_gone", text.ShellLine("ssh", host, "systemctl status "+units.Of("dns"))
 		found.Text = "DNS server " + address + " is disconnected; its clients can't resolve tasks (if it was removed, this message ends after a day)"
 		return found
 	}
@@ -108,7 +109,7 @@ func missingService(gone trouble.Missing) *trouble.Trouble {
 	if !isInstance {
 		return nil
 	}
-	found.Kind, found.Next = "instance_missing", text.ShellLine("ssh", host, text.ShellLine("systemctl", "status", framework))
+	found.Kind, found.Next = "instance_missing", text.ShellLine("ssh", host, text.ShellLine("systemctl", "status", units.Of(framework)))
 	found.Text = fmt.Sprintf("instance of %s on %s doesn't respond and can't take over (if it was removed, this message ends after a day)", framework, host)
 	return found
 }

@@ -40,7 +40,7 @@ func TestMissingServices(t *testing.T) {
 		return found
 	}
 	want := map[string]string{
-		"DNS server ns2:53 is disconnec": "dns_gone ssh ns2 'systemctl status mesos-dns'",
+		"DNS server ns2:53 is disconnec": "dns_gone ssh ns2 'systemctl status troupe-dns'",
 		"instance of my app on s1 doesn": `instance_missing ssh s1 'systemctl status '\''my app'\'''`,
 	}
 	if got := missing(now); fmt.Sprint(got) != fmt.Sprint(want) {

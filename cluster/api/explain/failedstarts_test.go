@@ -32,7 +32,7 @@ func TestFailedStarts(t *testing.T) {
 			t.Errorf("there are\n%s\nwant\n%s", got, want)
 		}
 	}
-	const journal = " [] ssh host-of-S1 journalctl --unit=mesos-slave --output=cat --lines=5\n"
+	const journal = " [] ssh host-of-S1 journalctl --unit=troupe-agent --output=cat --lines=5\n"
 	h.starts.add(failedStart{"host-of-S1", "an earlier problem", time.Now().Add(-time.Hour)})
 	expect("WARNING agent_disconnected: agent host-of-S1 doesn't respond" + journal)
 	if status := report("host-of-S1.example", "unknown flags: cpu"); status != http.StatusOK {

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/api/view"
+	"github.com/troupe-project/troupe/cluster/units"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -111,14 +112,14 @@ func agentLog(host string) string {
 	if host == "" {
 		return ""
 	}
-	return lastMessages(host, "mesos-slave")
+	return lastMessages(host, units.Of("agent"))
 }
 
 func lastMessages(host, unit string) string {
 	return text.ShellLine("ssh", host) + " journalctl --unit=" + unit + " --output=cat --lines=5"
 }
 
-// packagedFrameworks have a systemd unit of the same name.
+// packagedFrameworks have a systemd unit.
 var packagedFrameworks = []string{"marathon", "chronos"}
 
 // returnTime is the time after a failover from which missing agents are reported. Most re-register within seconds.
@@ -317,7 +318,7 @@ func missingFrameworks(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 		if info := f.Fact.Framework; cause != "" {
 			gone.Text += " (" + cause + ")"
 		} else if slices.Contains(packagedFrameworks, info.GetName()) && info.GetHostname() != "" {
-			gone.Next = lastMessages(info.GetHostname(), info.GetName())
+			gone.Next = lastMessages(info.GetHostname(), units.Of(info.GetName()))
 		}
 		if len(active) > 0 {
 			gone.Text += "; its tasks continue, but failed ones aren't replaced"

@@ -66,25 +66,25 @@ func TestTroubles(t *testing.T) {
 		"all is well": {facts: []any{agentFact("S1"), frameworkFact("F", "shop"), running}},
 		"no master leads": {self: &local.MasterChanged{Leaderless: "one of three ZooKeeper servers is there"},
 			want: "CRITICAL no_leader: no master leads: one of three ZooKeeper servers is there; running tasks continue, but no new ones start [] troupe masters\n"},
-		"two of three masters are off": {self: &local.MasterChanged{Leaderless: "2 of 3 masters are required, but a:5050, b:5050 can't be reached; see `ssh a systemctl status mesos-master`"},
+		"two of three masters are off": {self: &local.MasterChanged{Leaderless: "2 of 3 masters are required, but a:5050, b:5050 can't be reached; see `ssh a systemctl status troupe-master`"},
 			want: "CRITICAL no_leader: no master leads: 2 of 3 masters are required, but a:5050, b:5050 can't be reached; running tasks continue, but no new ones start " +
-				"[] ssh a systemctl status mesos-master\n"},
+				"[] ssh a systemctl status troupe-master\n"},
 		"the master that was asked is cut off": {self: &local.MasterChanged{Leaderless: "its disk is full", Elsewhere: "b:5050,c:5050"},
 			want: "CRITICAL no_leader: this master doesn't know whether another one leads: its disk is full [] troupe trouble --master=b:5050,c:5050\n"},
 		"a host is off": {facts: []any{agentFact("S1"), frameworkFact("F", "shop"), lost, &local.AgentForgotten{
 			AgentId: &mesos.AgentID{Value: proto.String("S1")}, Reason: local.AgentForgotten_UNREACHABLE, Hostname: "db 1"}},
-			want: "CRITICAL agent_unreachable: agent db 1 is unreachable; its tasks may still be running [web of shop] ssh 'db 1' journalctl --unit=mesos-slave --output=cat --lines=5\n"},
+			want: "CRITICAL agent_unreachable: agent db 1 is unreachable; its tasks may still be running [web of shop] ssh 'db 1' journalctl --unit=troupe-agent --output=cat --lines=5\n"},
 		"an idle host is off": {facts: []any{&local.AgentForgotten{AgentId: &mesos.AgentID{Value: proto.String("S1")}, Reason: local.AgentForgotten_UNREACHABLE}},
 			want: "WARNING agent_unreachable: agent S1 is unreachable; its tasks may still be running [] troupe why S1\n"},
 		"an agent does not answer": {facts: []any{agentFact("S1", func(a *local.AgentChanged) { a.Connected = false }), frameworkFact("F", "shop"), running},
-			want: "CRITICAL agent_disconnected: agent host-of-S1 doesn't respond [web of shop] ssh host-of-S1 journalctl --unit=mesos-slave --output=cat --lines=5\n"},
+			want: "CRITICAL agent_disconnected: agent host-of-S1 doesn't respond [web of shop] ssh host-of-S1 journalctl --unit=troupe-agent --output=cat --lines=5\n"},
 		"a disk is full": {facts: []any{agentFact("S1", func(a *local.AgentChanged) { a.Impediment = "its disk is full" })},
 			want: "CRITICAL agent_impeded: agent host-of-S1 can't launch tasks: its disk is full [] troupe why host-of-S1\n"},
 		"a disk has no inodes": {facts: []any{agentFact("S1", func(a *local.AgentChanged) {
 			a.Impediment = trouble.DiskProblem(&fs.PathError{Op: "write below", Path: "/var/lib/mesos", Err: trouble.ErrNoInodes}, "/var/lib/mesos")
 		})}, want: "CRITICAL agent_impeded: agent host-of-S1 can't launch tasks: write below /var/lib/mesos: no inodes left [] ssh host-of-S1 df -i /var/lib/mesos\n"},
 		"an agent has not come back": {facts: []any{&local.AgentRecovering{Agent: agentFact("S1").Agent}},
-			want: "WARNING agent_missing: agent host-of-S1 hasn't re-registered since the master failover [] ssh host-of-S1 journalctl --unit=mesos-slave --output=cat --lines=5\n"},
+			want: "WARNING agent_missing: agent host-of-S1 hasn't re-registered since the master failover [] ssh host-of-S1 journalctl --unit=troupe-agent --output=cat --lines=5\n"},
 		"an agent is drained": {facts: []any{agentFact("S1", func(a *local.AgentChanged) { a.DrainInfo = &mesos.DrainInfo{State: mesos.DrainState_DRAINED.Enum()} })},
 			want: "NOTICE agent_draining: agent host-of-S1 is drained and gets no tasks [] troupe reactivate host-of-S1\n"},
 		"one of two agents of a host is drained": {facts: []any{
@@ -100,7 +100,7 @@ func TestTroubles(t *testing.T) {
 		"a command of the web UI":                           {facts: []any{agentFact("S1"), command, running}},
 		"Marathon doesn't start": {facts: []any{agentFact("S1"), stoppedMarathon(), running},
 			want: "CRITICAL framework_gone: framework marathon is disconnected; its tasks continue, but failed ones aren't replaced [web of marathon] " +
-				"ssh s1 journalctl --unit=marathon --output=cat --lines=5\n"},
+				"ssh s1 journalctl --unit=troupe-marathon --output=cat --lines=5\n"},
 		"a framework can't keep its state": {facts: []any{agentFact("S1"), ended("shop"), running},
 			want: "CRITICAL framework_gone: framework shop is disconnected (its disk is full); its tasks continue, but failed ones aren't replaced [web of shop] troupe why shop\n"},
 		"a framework without tasks can't keep its state": {facts: []any{ended("cron")},

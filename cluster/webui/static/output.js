@@ -6,7 +6,7 @@ import {Log} from './log.js';
 import {notice} from './parts.js';
 
 /** The source of each log, by its path. @type {Record<string, [string, string]>} */
-const writers = {'/master/log': ['master', 'mesos-master'], '/slave/log': ['agent', 'mesos-slave']};
+const writers = {'/master/log': ['master', 'troupe-master'], '/slave/log': ['agent', 'troupe-agent']};
 
 /** Explains why a file or folder doesn't exist, and what to do. @param {Error & {status?: number}} error @param {string} path */
 export function explain(error, path) {

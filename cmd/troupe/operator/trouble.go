@@ -75,7 +75,7 @@ func troubles(ctx context.Context, place cli.MasterFlags, way cli.AccessFlags) (
 	if leaderless == nil {
 		found, err := troublesOf(ctx, leader)
 		if _, refused := errors.AsType[*cli.HTTPError](err); err != nil && !refused {
-			err = fmt.Errorf("no master responds; check the log of a master, such as with journalctl --unit=mesos-master: %w", err)
+			err = fmt.Errorf("no master responds; check the log of a master, such as with journalctl --unit=troupe-master --unit=mesos-master: %w", err)
 		}
 		return found, err
 	}
