@@ -46,10 +46,10 @@ environment variables, the configuration file and defaults.`,
 
 func newConfigShowCommand() *cobra.Command {
 	command := &cobra.Command{Use: "show master|agent|marathon|chronos", Short: "Print each flag with its value", Args: oneDaemon}
-	file := command.Flags().String("config", "", "configuration file to read instead of the daemon's")
+	files := defineFileFlags(command)
 	origin := command.Flags().Bool("origin", false, "print the source of each value")
 	command.RunE = func(command *cobra.Command, args []string) error {
-		set, _, err := configured(args[0], *file)
+		set, _, err := configuredWith(args[0], files()...)
 		if err != nil {
 			fmt.Fprintf(command.ErrOrStderr(), "The %s would not start; run `troupe config check %[1]s` for the reasons.\n", args[0])
 		}
@@ -68,16 +68,31 @@ func newConfigShowCommand() *cobra.Command {
 
 func newConfigCheckCommand() *cobra.Command {
 	command := &cobra.Command{Use: "check master|agent|marathon|chronos", Short: "Report all configuration errors with their line numbers", Args: oneDaemon}
-	file := command.Flags().String("config", "", "configuration file to read instead of the daemon's")
+	files := defineFileFlags(command)
 	command.RunE = func(command *cobra.Command, args []string) error {
-		set, files, err := configured(args[0], *file)
-		if err = errors.Join(err, set.Located(files())); err != nil {
+		set, readFiles, err := configuredWith(args[0], files()...)
+		if err = errors.Join(err, set.Located(readFiles())); err != nil {
 			fmt.Fprintln(command.ErrOrStderr(), err)
 			return cli.ExitStatus(1)
 		}
 		return nil
 	}
 	return command
+}
+
+// defineFileFlags defines --config and --defaults, and returns a function that lists those that are set for a daemon.
+func defineFileFlags(command *cobra.Command) func() []string {
+	file := command.Flags().String("config", "", "configuration file to read instead of the daemon's")
+	defaults := command.Flags().String("defaults", "", "file with further defaults; the troupe-* services use /usr/share/troupe/DAEMON.yaml")
+	return func() (line []string) {
+		if *file != "" {
+			line = append(line, "--config="+*file)
+		}
+		if *defaults != "" {
+			line = append(line, "--defaults="+*defaults)
+		}
+		return line
+	}
 }
 
 func oneDaemon(_ *cobra.Command, args []string) error {
@@ -87,15 +102,8 @@ func oneDaemon(_ *cobra.Command, args []string) error {
 	return cli.UsageError{Err: fmt.Errorf("expected one argument: master, agent, marathon or chronos")}
 }
 
-// configured returns the flags of a daemon with their configured values, and a function that reads the files in these
+// configuredWith returns the flags of a daemon with their configured values, and a function that reads the files in these
 // flags. The error describes invalid values.
-func configured(daemon, file string) (set *flags.Set, files func() error, err error) {
-	if file != "" {
-		return configuredWith(daemon, "--config="+file)
-	}
-	return configuredWith(daemon)
-}
-
 func configuredWith(daemon string, line ...string) (set *flags.Set, files func() error, err error) {
 	set = flags.On(pflag.NewFlagSet(daemon, pflag.ContinueOnError))
 	complete, files := completion(set, daemon)

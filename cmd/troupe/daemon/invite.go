@@ -119,7 +119,7 @@ func checkMaster() error {
 	_, hasCertificate := os.Stat(filepath.Join(sslDir, "ca.crt"))
 	_, hasKey := os.Stat(filepath.Join(sslDir, "ca.key"))
 	if hasCertificate == nil && errors.Is(hasKey, os.ErrNotExist) {
-		set, _, _ := configured("agent", "")
+		set, _, _ := configuredWith("agent")
 		return fmt.Errorf("this host joined the cluster only as an agent; run this command on the host of its master, %s", set.Lookup("master").Value)
 	}
 	if !isService("is-active", "troupe-master") {

@@ -81,7 +81,7 @@ func checkNoCluster(again bool) error {
 	if os.Geteuid() != 0 {
 		return errors.New("this changes the services of this host; run it with sudo")
 	}
-	set, _, _ := configured("agent", "") // Without a master, it is incomplete.
+	set, _, _ := configuredWith("agent") // Without a master, it is incomplete.
 	configuredHere := set.Changed("master") || set.Changed("ssl_cert_file")
 	for _, service := range []string{"troupe-master", "mesos-master", "mesos-slave"} {
 		if isService("is-active", service) {
@@ -251,7 +251,7 @@ type listedAgent struct {
 }
 
 func ownAgentName() string {
-	set, _, _ := configured("agent", "") // The agent reports errors.
+	set, _, _ := configuredWith("agent") // The agent reports errors.
 	return set.Lookup("hostname").Value.String()
 }
 
