@@ -11,8 +11,9 @@ import (
 	"github.com/troupe-project/troupe/cmd/package/machine"
 )
 
-// longPages need much time or several hosts. They are only tested with PAGES=all.
-var longPages = []string{"README", "chronos", "extending", "frameworks", "high-availability", "isolation", "marathon", "simulation"}
+// longPages need much time or several hosts. They are only tested with PAGES=all, so none of them may be
+// a task page of the manual.
+var longPages = []string{"README", "extending", "frameworks", "isolation", "mesos-marathon", "simulation", "zookeeper"}
 
 // Every command in the documentation works as described, on separate machines for each page.
 func TestCommandsInTheDocs(t *testing.T) {
@@ -37,7 +38,7 @@ func TestCommandsInTheDocs(t *testing.T) {
 			if isPackaged {
 				repository = packages(t) // building it may require downloads
 			}
-			if slices.Contains([]string{"chronos", "high-availability", "marathon"}, name) {
+			if name == "zookeeper" {
 				enterHostsOfGuides(t)
 			} else {
 				machine.EnterNetwork(t)
@@ -65,15 +66,49 @@ func TestCommandsInTheDocs(t *testing.T) {
 // packaged contains the pages for hosts with the installed package or before its installation, with the services that
 // are already running there.
 var packaged = map[string]string{
-	"api":             installed,
+	"access": images + services("marathon") +
+		"echo '{id: /shop/web, cpus: 0.1, container: {docker: {image: nginx}}, networks: [{mode: container/bridge}]}' > shop.yaml",
+	"backups":         services(),
+	"compose":         images + services("marathon") + "echo 'services: {web: {image: nginx}}' > compose.yaml",
 	"getting-started": "",
-	"operating":       "mkdir -p /etc/mesos-slave && echo host1 > /etc/mesos-slave/hostname && " + installed,
-	"security":        installed,
-	"troubleshooting": installed,
-	"upgrading":       "",
+	// The host can't reach any ACME server.
+	"https": images + "echo 'acme_directory: https://127.0.0.1:1/directory' > /etc/troupe/marathon.yaml\n" + services("marathon") +
+		"troupe cert --dir=. shop.example.com; mv shop.example.com.crt fullchain.pem; mv shop.example.com.key key.pem",
+	"mesos":          "",
+	"mesos-security": "apt-get install -y ./dist/*.deb && systemctl start mesos-master mesos-slave",
+	"network": images + services("marathon", "chronos") +
+		"troupe app run /shop/api --image=shop:1 --network=bridge --cpus=0.1 --detach",
+	"operating":       services(),
+	"secrets":         services("marathon") + "echo first | troupe secret set shop/db; echo second | tee password > token",
+	"troubleshooting": services(),
+	"upgrading":       services(),
 }
 
-const installed = "apt-get install -y ./dist/*.deb && systemctl start mesos-master mesos-slave"
+// services installs the package, and starts the master, the agent and further troupe-* services.
+func services(more ...string) string {
+	script := `apt-get install -y ./dist/*.deb
+		echo 'hostname: host1' >> /etc/troupe/agent.yaml
+		systemctl start troupe-master troupe-agent
+		`
+	for _, name := range more {
+		script += fmt.Sprintf(`systemctl start troupe-%s
+			until troupe frameworks | grep -E '^%[1]s +active'; do sleep 0.1; done
+			`, name)
+	}
+	return script
+}
+
+// images provides the images that pages name. Each one serves HTTP at the port of the original.
+const images = `mkdir -p /etc/troupe /srv/images /srv/image/bin
+	echo 'docker_registry: /srv/images' > /etc/troupe/agent.yaml
+	(cd /srv/image; cp /root/busybox bin; ln -s busybox bin/sh; tar -cf layer.tar bin
+	echo '[{"Config": "config.json", "Layers": ["layer.tar"]}]' > manifest.json
+	for image in nginx=80 redis=6379 shop=8000; do
+		printf '{"os": "linux", "architecture": "%s", "config": {"Cmd": ["/bin/sh", "-c", "/bin/busybox httpd -f -p %s & trap exit TERM; wait"]},
+			"rootfs": {"type": "layers", "diff_ids": ["sha256:%.64s"]}}' $(dpkg --print-architecture) ${image#*=} "$(sha256sum layer.tar)" > config.json
+		tar -cf /srv/images/${image%=*}.tar manifest.json config.json layer.tar
+	done)
+	`
 
 // withPackage starts a new machine on which the package can be installed, after running a script.
 func withPackage(t *testing.T, repository aptRepository, host, before string) *machine.Machine {
@@ -82,6 +117,7 @@ func withPackage(t *testing.T, repository aptRepository, host, before string) *m
 	for _, deb := range debs {
 		m.Put(deb, "/root/dist/"+filepath.Base(deb))
 	}
+	m.Put("/bin/busybox", "/root/busybox")
 	m.MustRun(before)
 	if before != "" {
 		m.Await("curl -sf 127.0.0.1:5050/slaves | jq -e '.slaves[0].active'")
@@ -91,12 +127,13 @@ func withPackage(t *testing.T, repository aptRepository, host, before string) *m
 
 // settings contains the prerequisites of the other pages, apart from the program.
 var settings = map[string]string{
+	"api": "serve troupe local",
 	"apply": `serve troupe local --marathon --chronos --agents=2
 		troupe app run greeter --command='exec sleep 1000' --cpus=0.1 --mem=32`,
 	"balancer": `mkdir -p /etc/haproxy; ` + installHAProxy + `
 		serve troupe marathon --master=127.0.0.1:5050`,
-	"configuration": `mkdir -p /etc/troupe /etc/mesos
-		echo zk://10.0.0.1:2181/mesos > /etc/mesos/zk
+	"configuration": `mkdir -p /etc/troupe /usr/share/troupe
+		echo 'work_dir: /var/lib/mesos' > /usr/share/troupe/master.yaml
 		sed -n '/^` + "```yaml/,/^```/{/^```/" + `d;p}' $REPOSITORY/docs/configuration.md > /etc/troupe/master.yaml`,
 	"deployments": startMaster + `
 		for n in 1 2; do
@@ -128,12 +165,17 @@ var settings = map[string]string{
 		mknod /dev/nvidia0 c 1 3; mknod /dev/nvidiactl c 1 3
 		printf '#!/bin/sh\necho one GPU' > /usr/bin/nvidia-smi; chmod +x /usr/bin/nvidia-smi
 		echo '{"cniVersion": "0.4.0", "name": "blue", "type": "bridge", "ipam": {"type": "host-local", "subnet": "10.1.0.0/24"}}' > /etc/cni/net.d/blue.conf`,
-	"marathon": `echo 127.0.0.2 old >> /etc/hosts
+	"marathon": `serve troupe local --marathon --agents=2
+		mkdir -p /etc/troupe; echo troupe secret > /etc/troupe/credential`,
+	"chronos": "serve troupe local --chronos",
+	"mesos-marathon": `echo 127.0.0.2 old >> /etc/hosts
+		serve troupe marathon --master=127.0.0.1:5050 --http_address=127.0.0.1
 		setsid troupe marathon --master=127.0.0.1:5050 --http_address=127.0.0.2 --framework_name=old --work_dir=/var/lib/old > /run/old.log 2>&1 &
 		curl http://old:8080/v2/apps -d '{"id": "/shop/till", "cmd": "sleep 1000", "cpus": 0.1, "mem": 32}'
 		mkdir -p /etc/marathon; echo secret > /etc/marathon/password
 		troupe cert --dir=keys old
 		openssl pkcs12 -export -in keys/old.crt -inkey keys/old.key -passout pass:secret -out /etc/marathon/keystore.p12`,
+	"quotas":   "serve troupe local",
 	"platform": installHAProxy,
 	"python": `serve troupe local
 		sed -n '/^` + "```python/,/^```/{/^```/" + `d;p}' $REPOSITORY/docs/python.md > scheduler.py`,

@@ -10,10 +10,11 @@ import (
 // The Go code in the documentation must match files that are compiled and tested.
 func TestGoInDocs(t *testing.T) {
 	for page, files := range map[string][]string{
+		"README.md":          {"cmd/examples/greeter/main.go", "cmd/examples/greeter/main_test.go"},
 		"docs/frameworks.md": {"cmd/examples/greeter/main.go"},
 		"docs/executors.md":  {"cmd/examples/job.go"},
-		"docs/extending.md":  {"cmd/examples/extended/main.go", "cmd/node/listener_example_test.go"},
-		"docs/simulation.md": {"actors/simulation/cluster/example_test.go", "actors/simulation/example_test.go"},
+		"docs/extending.md":  {"cmd/examples/extended/main.go"},
+		"docs/simulation.md": {"actors/simulation/cluster/example_test.go"},
 	} {
 		var compiled string
 		for _, file := range files {

@@ -42,7 +42,7 @@ func TestReleaseIsReproducible(t *testing.T) {
 		t.Skip("builds for all platforms; run it with -release")
 	}
 	t.Chdir("../..")
-	build := shown(t, "downloads", "go run ./cmd/package --release")
+	build := shown(t, "../CONTRIBUTING", "go run ./cmd/package --release")
 	first, second := t.TempDir(), t.TempDir()
 	shell(t, ".", "umask 022; git clone --quiet . "+first+"; cd "+first+"; TZ=UTC "+build)
 	shell(t, ".", "umask 077; git clone --quiet . "+second+"; cd "+second+"; git tag v0.0.1; echo x > cmd/package/files/defaults/untracked.yaml; TZ=Asia/Tokyo "+build)

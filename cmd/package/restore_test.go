@@ -33,16 +33,16 @@ END`)
 	if len(strings.Fields(before)) != 2 {
 		t.Fatalf("the running tasks are %q", before)
 	}
-	lost.MustRun(shown(t, "secrets", "troupe secret export-key data.key"))
-	lost.MustRun(shown(t, "secrets", "troupe backup cluster.backup"))
+	lost.MustRun(shown(t, "backups", "troupe secret export-key data.key"))
+	lost.MustRun(shown(t, "backups", "troupe backup cluster.backup"))
 	for _, file := range []string{"cluster.backup", "data.key"} {
 		first.MustRun("base64 -d > " + file + " <<'END'\n" + strings.TrimSpace(lost.MustRun("base64 "+file)) + "\nEND")
 	}
 	lost.PowerOff()
 
-	first.MustRun(shown(t, "secrets", "systemctl enable --now troupe-master troupe-agent troupe-marathon"))
-	second.MustRun(first.MustRun(shown(t, "secrets", "troupe invite --master")))
-	first.MustRun(shown(t, "secrets", "troupe restore cluster.backup --data_key=data.key --force --masters=") + "10.0.0.3:5050,10.0.0.4:5050")
+	first.MustRun(shown(t, "backups", "systemctl enable --now troupe-master troupe-agent troupe-marathon"))
+	second.MustRun(first.MustRun(shown(t, "backups", "troupe invite --master")))
+	first.MustRun(shown(t, "backups", "troupe restore cluster.backup --data_key=data.key --force --masters=") + "10.0.0.3:5050,10.0.0.4:5050")
 	join := strings.TrimSpace(first.MustRun("troupe invite"))
 	agent.MustRun(join + " 2>&1 | grep 'add --again'")
 	agent.MustRun(join + " --again")

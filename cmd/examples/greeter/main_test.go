@@ -9,6 +9,8 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/actortest"
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/replay/replaytest"
+	"github.com/troupe-project/troupe/cmd/driver"
 	"github.com/troupe-project/troupe/cmd/node"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 	"github.com/troupe-project/troupe/messages/local"
@@ -39,6 +41,23 @@ func TestGreeting(t *testing.T) {
 	if err != nil || string(output) != "greeted\n" {
 		t.Errorf("%q, %v", output, err)
 	}
+}
+
+// The greeter makes the same decisions when its recording is replayed.
+func TestReplay(t *testing.T) {
+	cluster, err := node.StartCluster(t.Context(), node.MasterOptions{}, []node.AgentOptions{node.DefaultAgent(processtest.TempDir(t))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(cluster.Stop)
+	recording := t.TempDir()
+	options := driver.Options{
+		Info: &mesos.FrameworkInfo{Name: new("greeter")}, Wire: cluster.Master.Address(), Recording: driver.Recording{Dir: recording},
+	}
+	if _, err := driver.Run(t.Context(), options, &greeter{}); err != nil {
+		t.Fatal(err)
+	}
+	replaytest.Check(t, recording, framework.Spec(func() framework.Scheduler { return &greeter{} }))
 }
 
 func TestFailedGreeting(t *testing.T) {

@@ -15,16 +15,19 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 )
 
-// generatedRow is the beginning of the rows in docs/compatibility.md that this test generates.
-const generatedRow = "| flags and calls: "
+// generatedHead is the beginning of the table in docs/compatibility.md that this test generates.
+const generatedHead = "| program | flags or calls | in Troupe |\n|---|---|---|\n"
 
 // docs/compatibility.md lists all flags and calls that differ from those of the original programs. All flags of Mesos are
 // defined, so that none is rejected without a reason.
 func TestCompatibilityPage(t *testing.T) {
 	var rows []string
 	row := func(area, effect, reason string, names []string) {
+		if reason != "" {
+			effect += ": " + reason
+		}
 		if len(names) > 0 {
-			rows = append(rows, fmt.Sprintf("%s%s | `%s` | %s | %s |", generatedRow, area, strings.Join(names, "`, `"), effect, reason))
+			rows = append(rows, fmt.Sprintf("| %s | `%s` | %s |", area, strings.Join(names, "`, `"), effect))
 		}
 	}
 	original := originalFlags(t)
@@ -42,7 +45,7 @@ func TestCompatibilityPage(t *testing.T) {
 			names := slices.Sorted(maps.Keys(group.Defaults))
 			effect := "no effect"
 			if group.Rejected {
-				effect = "rejected, except for the default"
+				effect = "rejected"
 			}
 			for i, name := range names {
 				unused[name], names[i] = true, "--"+name
@@ -74,13 +77,12 @@ func TestCompatibilityPage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	first := strings.Index(string(content), generatedRow)
-	last := strings.LastIndex(string(content), generatedRow)
+	first := strings.Index(string(content), generatedHead)
 	if first < 0 {
 		t.Fatalf("%s has no generated rows", path)
 	}
-	end := last + strings.IndexByte(string(content[last:]), '\n')
-	generated := strings.Join(rows, "\n")
+	end := first + strings.Index(string(content[first:]), "\n\n")
+	generated := generatedHead + strings.Join(rows, "\n")
 	if string(content[first:end]) == generated {
 		return
 	}

@@ -3,7 +3,7 @@
 //
 // Each release has a recording in testdata, made by the code of that release with record.sh. The schedulers in
 // scheduler*_test.go stand for users' frameworks. Never change a recording or a scheduler: a difference means that the
-// SDK has broken its promise. "Change the decisions of an actor" in docs/traces.md shows how to keep it.
+// SDK has broken its promise. "Change the decisions of an actor" in CONTRIBUTING.md shows how to keep it.
 package released
 
 import (
@@ -48,7 +48,7 @@ func checkReplay(t *testing.T, path string) {
 	case err != nil:
 		t.Fatal(err)
 	case result.Difference != nil:
-		t.Fatalf("%s\nRecordings of users' frameworks must always replay: see \"Change the decisions of an actor\" in docs/traces.md.", result.Difference)
+		t.Fatalf("%s\nRecordings of users' frameworks must always replay: see \"Change the decisions of an actor\" in CONTRIBUTING.md.", result.Difference)
 	case result.Messages < 2000:
 		t.Fatalf("too few messages were replayed:\n%s", result)
 	}
