@@ -4,6 +4,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -56,6 +57,7 @@ func interfaceAddresses() []net.IP {
 			network, ok := address.(*net.IPNet)
 			switch {
 			case !ok || !reachable(network.IP) || i.Flags&net.FlagUp == 0:
+			case strings.HasPrefix(i.Name, "troupe"): // It leads to one container.
 			case isBridge(i.Name):
 				bridges = append(bridges, network.IP)
 			default:
