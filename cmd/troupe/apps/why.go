@@ -2,8 +2,10 @@ package apps
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"time"
 
@@ -39,12 +41,20 @@ func (m Marathons) places(ctx context.Context, leader cli.Endpoint) ([]marathonA
 	}
 	var places []marathonAddress
 	for _, address := range found {
-		places = append(places, marathonAt(address))
+		place := marathonAt(address)
+		place.Client = http.DefaultClient // The host's credential would replace the one that the user has chosen.
+		places = append(places, place)
 	}
 	if len(places) == 0 {
 		return nil, errors.New("no Marathon among the frameworks; set --marathon to its address")
 	}
 	return places, nil
+}
+
+// isUntrusted reports whether a request has failed only because it didn't use the cluster's authority.
+func isUntrusted(err error) bool {
+	_, is := errors.AsType[*tls.CertificateVerificationError](err)
+	return is
 }
 
 // Explain returns what an app is waiting for, in the format of the masters' explanations. The error is the reason why
@@ -62,7 +72,7 @@ func (m Marathons) Explain(ctx context.Context, leader cli.Endpoint, id string) 
 			// Marathon may require a credential. The master forwards requests with the identity of its user.
 			through := marathonAddress{Service: m.service}
 			through.Credential = cli.CredentialFlag{} // It is only for an address that the user has named.
-			if forwarded, other := through.explain(ctx, id); other == nil || cli.IsNotFound(other) {
+			if forwarded, other := through.explain(ctx, id); other == nil || cli.IsNotFound(other) || isUntrusted(err) {
 				explanation, err = forwarded, other
 			}
 		}
