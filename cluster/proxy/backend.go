@@ -89,6 +89,8 @@ func (b *backend) roundTrip(r *http.Request) (*http.Response, error) {
 // dialError means that the instance has received nothing.
 type dialError struct{ error }
 
+func (e dialError) Unwrap() error { return e.error }
+
 func (b *backend) connect(ctx context.Context) (*net.TCPConn, error) {
 	dialer, address := net.Dialer{Timeout: connectTimeout + lookupTimeout, KeepAliveConfig: keepAlive}, b.address
 	if resolved := b.resolved.Load(); resolved != nil {

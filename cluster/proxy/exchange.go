@@ -10,7 +10,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
+
+	"github.com/troupe-project/troupe/cluster/sleep"
 )
 
 const (
@@ -98,6 +101,9 @@ func isForwarding(name string) bool {
 	return strings.HasPrefix(name, "x-forwarded-") || name == "x-real-ip"
 }
 
+// routeWait is how long a request waits for a route to its instances. After a boot, the agent's router creates it.
+const routeWait = 5 * time.Second
+
 // RoundTrip implements http.RoundTripper. It tries other instances while this is safe.
 func (x *exchange) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := x.prepareBody(r); err != nil {
@@ -110,7 +116,7 @@ func (x *exchange) RoundTrip(r *http.Request) (*http.Response, error) {
 		if b == nil {
 			break
 		}
-		if len(tried) > 0 {
+		if err != errNoInstance {
 			x.app.retries.Inc()
 			r = r.WithContext(r.Context()) // The transport may still read the previous one.
 			if r.GetBody != nil {
@@ -123,6 +129,9 @@ func (x *exchange) RoundTrip(r *http.Request) (*http.Response, error) {
 			return response, nil
 		}
 		x.release()
+		if errors.Is(err, syscall.ENETUNREACH) && time.Since(x.began) < routeWait && sleep.For(r.Context(), routeWait/100) {
+			continue
+		}
 		tried = append(tried, b)
 		_, unsent = errors.AsType[dialError](err)
 		if r.Context().Err() != nil || x.body.isStarted() || !unsent && (x.body != nil || !isIdempotent(r)) {
