@@ -1,78 +1,122 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 )
 
-// instance is a task in Marathon's API.
-type instance struct {
-	ID, Host, State    string
-	Ports              []int
-	HealthCheckResults []struct{ Alive bool }
-}
+// domain is that of the application in the tutorial.
+const domain = "shop.example.com"
 
-func (i instance) serves() bool {
-	return i.State == "TASK_RUNNING" && len(i.HealthCheckResults) > 0 && i.HealthCheckResults[0].Alive
-}
-
-// client uses the web app from outside the cluster. Like a load balancer, it reads the instances from Marathon, and tries
-// the next one if an instance doesn't respond. Every request writes a row.
+// client uses the web app from outside the cluster, by HTTPS. Like a browser with several A records, it tries another host
+// only if a connection can't be opened. It never repeats a request.
 type client struct {
-	http      *http.Client
-	marathons []string // URLs with a credential
+	site *site
+	http *http.Client
 
-	mu           sync.Mutex
-	preferred    int        // the index of the Marathon that has responded last
-	known        []instance // of the web app
-	acknowledged []int
-	failures     []error
-	version      string // of the instance that has responded last
+	mu       sync.Mutex
+	entries  []string // the addresses of the domain; the first one is tried first
+	requests []request
 }
 
-func newClient(s *site) *client {
-	authority := x509.NewCertPool()
-	authority.AppendCertsFromPEM([]byte(s.hosts[0].MustRun("cat /etc/troupe/ssl/ca.crt")))
-	c := &client{http: &http.Client{Timeout: 20 * time.Second, Transport: &http.Transport{
-		TLSClientConfig: &tls.Config{RootCAs: authority}, DisableKeepAlives: true,
-		DialContext: func(ctx context.Context, protocol, address string) (net.Conn, error) {
-			ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-			defer cancel()
-			return s.Dial(ctx, protocol, address)
-		},
-	}}}
-	for _, h := range s.hosts {
-		principal, secret, _ := strings.Cut(strings.TrimSpace(h.MustRun("cat /etc/troupe/credential")), " ")
-		c.marathons = append(c.marathons, "https://"+principal+":"+secret+"@"+h.address+":8443")
-	}
+// request is the result of an attempt to write a row.
+type request struct {
+	row   int
+	began time.Time
+	err   error
+	// Version and Host are those of the instance. entry is the host that has accepted the connection, and certificate
+	// the serial number of its certificate.
+	Version, Host      string
+	entry, certificate string
+}
+
+func newClient(s *site, authorities *x509.CertPool) *client {
+	c := &client{site: s}
+	c.http = &http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{
+		TLSClientConfig: &tls.Config{RootCAs: authorities}, DisableKeepAlives: true, DialContext: c.dial,
+	}}
 	return c
 }
 
-// start sends up to ten requests per second until the test ends.
+// addEntry adds an address of the domain.
+func (c *client) addEntry(address string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.entries = append(c.entries, address)
+}
+
+// dial connects to the hosts in turn.
+func (c *client) dial(ctx context.Context, protocol, _ string) (net.Conn, error) {
+	c.mu.Lock()
+	c.entries = slices.Concat(c.entries[1:], c.entries[:1])
+	entries := c.entries
+	c.mu.Unlock()
+	var errs []error
+	for i, entry := range entries {
+		patience := 300 * time.Millisecond
+		if i == len(entries)-1 {
+			patience = 5 * time.Second
+		}
+		ctx, cancel := context.WithTimeout(ctx, patience)
+		connection, err := c.site.Dial(ctx, protocol, entry+":443")
+		cancel()
+		if errs = append(errs, err); err == nil {
+			return connection, nil
+		}
+	}
+	return nil, errors.Join(errs...)
+}
+
+// start sends up to five requests per second until the test ends. A request that hangs doesn't delay the next one.
 func (c *client) start(t *testing.T) {
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	running.Go(func() {
 		for row := 1; t.Context().Err() == nil; row++ {
-			c.write(t.Context(), row)
-			<-time.After(100 * time.Millisecond)
+			written := make(chan struct{})
+			running.Go(func() {
+				defer close(written)
+				c.write(t.Context(), row)
+			})
+			select {
+			case <-written:
+				<-time.After(200 * time.Millisecond)
+			case <-time.After(time.Second):
+			}
 		}
 	})
 }
 
-func (c *client) call(ctx context.Context, method, url string, answer any) error {
-	request, err := http.NewRequestWithContext(ctx, method, url, nil)
+func (c *client) write(ctx context.Context, row int) {
+	r := request{row: row, began: time.Now()}
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) {
+		r.entry, _, _ = net.SplitHostPort(got.Conn.RemoteAddr().String())
+		r.certificate = got.Conn.(*tls.Conn).ConnectionState().PeerCertificates[0].SerialNumber.String()
+	}})
+	r.err = c.call(ctx, http.MethodPost, fmt.Sprint("/rows/", row), &r)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.requests = append(c.requests, r)
+}
+
+// errStorage means that the web app has responded, but can't use PostgreSQL or Redis.
+var errStorage = errors.New("storage is unavailable")
+
+func (c *client) call(ctx context.Context, method, path string, answer any) error {
+	request, err := http.NewRequestWithContext(ctx, method, "https://"+domain+path, nil)
 	if err != nil {
 		return err
 	}
@@ -81,95 +125,44 @@ func (c *client) call(ctx context.Context, method, url string, answer any) error
 		return err
 	}
 	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s %s: %s", method, request.URL.Redacted(), response.Status)
+	body, err := io.ReadAll(response.Body)
+	switch {
+	case err != nil:
+		return err
+	case bytes.HasPrefix(body, []byte("storage: ")):
+		return fmt.Errorf("%w: %s", errStorage, body)
+	case response.StatusCode != http.StatusOK:
+		return fmt.Errorf("%s %s: %s: %s", method, path, response.Status, body)
 	}
-	return json.NewDecoder(response.Body).Decode(answer)
+	return json.Unmarshal(body, answer)
 }
 
-// instances returns the tasks of an app, from the first Marathon that responds.
-func (c *client) instances(ctx context.Context, app string) ([]instance, error) {
-	c.mu.Lock()
-	first := c.preferred
-	c.mu.Unlock()
-	var errs []error
-	for i := range c.marathons {
-		at := (first + i) % len(c.marathons)
-		var answer struct{ App struct{ Tasks []instance } }
-		ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
-		err := c.call(ctx, http.MethodGet, c.marathons[at]+"/v2/apps/"+app, &answer)
-		cancel()
-		if err == nil {
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			c.preferred = at
-			return answer.App.Tasks, nil
-		}
-		errs = append(errs, err)
-	}
-	return nil, errors.Join(errs...)
-}
-
-// request sends a request to the web app, beginning with its nth instance. If all known instances fail, it asks Marathon
-// for the current ones.
-func (c *client) request(ctx context.Context, n int, method, path string, answer any) error {
-	c.mu.Lock()
-	known := c.known
-	c.mu.Unlock()
-	errs := []error{errors.New("no instance responds")}
-	try := func(all []instance) bool {
-		for i := range all {
-			one := all[(n+i)%len(all)]
-			err := c.call(ctx, method, fmt.Sprintf("http://%s:%d%s", one.Host, one.Ports[0], path), answer)
-			if err == nil {
-				return true
-			}
-			errs = append(errs, err)
-		}
-		return false
-	}
-	done := try(known)
-	if done && len(errs) == 1 && n%10 != 0 {
-		return nil
-	}
-	current, err := c.instances(ctx, "shop/web")
-	if err == nil {
-		current = slices.DeleteFunc(current, func(i instance) bool { return !i.serves() })
-		c.mu.Lock()
-		c.known = current
-		c.mu.Unlock()
-	}
-	if done || try(current) {
-		return nil
-	}
-	return errors.Join(append(errs, err)...)
-}
-
-func (c *client) write(ctx context.Context, row int) {
-	var answer struct{ Version string }
-	err := c.request(ctx, row, http.MethodPut, fmt.Sprint("/rows/", row), &answer)
+// since returns the completed requests that began after a time: those that were acknowledged, and those that failed.
+func (c *client) since(start time.Time) (acknowledged, failed []request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err != nil {
-		c.failures = append(c.failures, err)
-		return
+	for _, r := range c.requests {
+		switch {
+		case r.began.Before(start):
+		case r.err == nil:
+			acknowledged = append(acknowledged, r)
+		default:
+			failed = append(failed, r)
+		}
 	}
-	c.acknowledged, c.version = append(c.acknowledged, row), answer.Version
+	return acknowledged, failed
 }
 
-// results returns the acknowledged rows and the failed requests so far, and the version that has responded last.
-func (c *client) results() (acknowledged []int, failures []error, version string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return slices.Clone(c.acknowledged), slices.Clone(c.failures), c.version
-}
-
-// lostRows returns the acknowledged rows that the database doesn't have.
-func (c *client) lostRows(ctx context.Context) ([]int, error) {
-	acknowledged, _, _ := c.results()
-	var stored struct{ Rows []int }
-	if err := c.request(ctx, 0, http.MethodGet, "/rows", &stored); err != nil {
+// lostRows returns the rows of these requests that the database doesn't have.
+func (c *client) lostRows(ctx context.Context, acknowledged []request) (lost []int, err error) {
+	var stored []int
+	if err := c.call(ctx, http.MethodGet, "/rows", &stored); err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(acknowledged, func(row int) bool { return slices.Contains(stored.Rows, row) }), nil
+	for _, r := range acknowledged {
+		if !slices.Contains(stored, r.row) {
+			lost = append(lost, r.row)
+		}
+	}
+	return lost, nil
 }

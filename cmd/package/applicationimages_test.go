@@ -1,8 +1,10 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -15,7 +17,7 @@ import (
 // layers is the folder in which .ci/setup stores layers with Debian's packages.
 const layers = "/usr/local/lib/troupe-layers"
 
-// applicationImages returns the images of docs/application.md by their names.
+// applicationImages returns the images of docs/tutorial.md by their names.
 func applicationImages(t *testing.T) map[string]v1.Image {
 	debian := func(name string) v1.Layer {
 		layer, err := tarball.LayerFromFile(filepath.Join(layers, name+".tar.gz"))
@@ -32,9 +34,13 @@ func applicationImages(t *testing.T) map[string]v1.Image {
 		return imagetest.File(name, string(content))
 	}
 	const path = "PATH=/usr/bin:/bin"
+	postgresPath := path
+	for version := 15; version < 20; version++ { // The version depends on Debian's release.
+		postgresPath = strings.Replace(postgresPath, "=", fmt.Sprintf("=/usr/lib/postgresql/%d/bin:", version), 1)
+	}
 	images := map[string]v1.Image{
 		"postgres": imagetest.Image(t, v1.Config{
-			Env: []string{path, "PGDATA=/var/lib/postgresql/data"}, Volumes: map[string]struct{}{"/var/lib/postgresql/data": {}},
+			Env: []string{postgresPath, "PGDATA=/var/lib/postgresql/data"}, Volumes: map[string]struct{}{"/var/lib/postgresql/data": {}},
 			Entrypoint: []string{"sh", "/postgres-entrypoint"}, Cmd: []string{"postgres"}, StopSignal: "SIGINT",
 		}, debian("postgres"), imagetest.Layer(t, file("postgres-entrypoint"),
 			imagetest.File("etc/passwd", "root:x:0:0::/root:/bin/sh\npostgres:x:999:999::/var/lib/postgresql:/bin/sh\n"),
@@ -42,9 +48,11 @@ func applicationImages(t *testing.T) map[string]v1.Image {
 		)),
 		"redis": imagetest.Image(t, v1.Config{Env: []string{path}, Cmd: []string{"redis-server", "--protected-mode", "no"}}, debian("redis")),
 	}
-	python, shop := debian("python"), imagetest.Layer(t, file("shop.py"))
-	for _, version := range []string{"1", "2"} {
-		images["shop:"+version] = imagetest.Image(t, v1.Config{Env: []string{path, "VERSION=" + version}, Cmd: []string{"python3", "/shop.py"}}, python, shop)
+	program := file("shop")
+	program.Header.Name, program.Header.Mode = "usr/bin/shop", 0o755
+	python, shop := debian("python"), imagetest.Layer(t, program)
+	for _, version := range []string{"1", "2", "broken"} {
+		images["shop:"+version] = imagetest.Image(t, v1.Config{Env: []string{path, "VERSION=" + version}, Cmd: []string{"shop"}}, python, shop)
 	}
 	return images
 }

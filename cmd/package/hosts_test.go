@@ -121,9 +121,9 @@ func (s *site) addHost() *host {
 	s.hosts = append(s.hosts, h)
 	h.MustRun("useradd --create-home --shell=/bin/bash eve; echo 'eve ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/eve")
 	h.Put(s.deb, "/home/eve/dist/troupe_1.0.0.deb")
-	h.enter("application", "sudo apt-get install -y ./dist/troupe_*.deb")
-	h.enter("application", "sudo usermod --append --groups=troupe $USER")
-	h.enter("application", "echo 'docker_registry: http://10.0.0.254:5000' | sudo tee --append /etc/troupe/agent.yaml")
+	h.enter(tutorial, "sudo apt-get install -y ./dist/troupe_*.deb")
+	h.enter(tutorial, "sudo usermod --append --groups=troupe $USER")
+	h.enter(tutorial, "echo 'docker_registry: http://10.0.0.254:5000' | sudo tee --append /etc/troupe/agent.yaml")
 	return h
 }
 

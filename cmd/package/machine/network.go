@@ -51,9 +51,15 @@ func Connect(t testing.TB, first *Machine, firstAddress string, second *Machine,
 // IP runs a command of the host's program ip in the network of a machine.
 func (m *Machine) IP(line string) {
 	m.t.Helper()
-	arguments := append([]string{"--target=" + strconv.Itoa(m.init.Process.Pid), "--net", "ip"}, strings.Fields(line)...)
+	m.RunInNetwork("ip " + line)
+}
+
+// RunInNetwork runs a program of the host, such as nft, in the network of a machine.
+func (m *Machine) RunInNetwork(line string) {
+	m.t.Helper()
+	arguments := append([]string{"--target=" + strconv.Itoa(m.init.Process.Pid), "--net"}, strings.Fields(line)...)
 	if output, err := exec.Command("nsenter", arguments...).CombinedOutput(); err != nil {
-		m.t.Fatalf("ip %s: %v: %s", line, err, output)
+		m.t.Fatalf("%s: %v: %s", line, err, output)
 	}
 }
 

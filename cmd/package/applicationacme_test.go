@@ -1,0 +1,72 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"time"
+
+	"github.com/troupe-project/troupe/cluster/certificates/pebbletest"
+)
+
+// authority stands for Let's Encrypt. Pebble's goroutines run outside the site's network, so two proxies connect them: one
+// for the hosts' orders, and one for Pebble's requests for challenges.
+type authority struct {
+	*pebbletest.Server
+	certificate []byte // of the proxy for orders
+}
+
+const authorityAddress = "10.0.0.254:14000"
+
+// newAuthority starts an authority whose first certificate is due for renewal after two minutes.
+func newAuthority(s *site) *authority {
+	a := &authority{certificate: pebbletest.SelfSigned(s.t, time.Now().Add(time.Hour), "10.0.0.254")}
+	started := make(chan struct{})
+	go func() {
+		defer close(started)
+		challenges := httptest.NewServer(&httputil.ReverseProxy{
+			Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(&url.URL{Scheme: "http", Host: domain}) },
+			Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, protocol, _ string) (net.Conn, error) {
+				return s.Dial(ctx, protocol, "10.0.0.1:80")
+			}},
+		})
+		s.t.Cleanup(challenges.Close)
+		a.Server = pebbletest.Start(s.t, pebbletest.Options{HTTPPort: challenges.Listener.Addr().(*net.TCPAddr).Port})
+	}()
+	<-started
+	a.Point(domain, "127.0.0.1")
+	a.RenewAfter(2 * time.Minute)
+
+	directory, _ := url.Parse(a.Directory)
+	orders := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "https", Host: directory.Host})
+	orders.Transport = &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+	pair, err := tls.X509KeyPair(a.certificate, a.certificate)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	listener, err := tls.Listen("tcp", authorityAddress, &tls.Config{Certificates: []tls.Certificate{pair}})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	server := &http.Server{Handler: orders}
+	s.t.Cleanup(func() { server.Close() })
+	go server.Serve(listener)
+	return a
+}
+
+// configure makes a host use the authority, and resolve the domain to itself.
+func (a *authority) configure(h *host) {
+	h.MustRun("cat > /etc/troupe/acme.pem <<END\n" + string(a.certificate) + "END\n" +
+		"printf '%s\\n' 'acme_directory: https://" + authorityAddress + "/dir' 'acme_ca_file: /etc/troupe/acme.pem' >> /etc/troupe/marathon.yaml\n" +
+		"echo '" + h.address + " " + domain + "' >> /etc/hosts\n" +
+		"cat > /etc/roots.pem <<END\n" + string(a.RootPEM) + "END")
+}
+
+// awaitCertificate waits until a host serves the domain. Only then would its address be added to DNS.
+func (a *authority) awaitCertificate(h *host) {
+	h.Await("curl --fail --silent --show-error --cacert /etc/roots.pem https://" + domain + "/health")
+}

@@ -1,0 +1,116 @@
+package main
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// This file contains the steps of TestApplication in which services and hosts stop.
+
+// leader returns the host of the leading master.
+func (a *application) leader(from *host) *host {
+	line := from.await(guide, "troupe masters", " leads ")
+	return a.hosts[slices.IndexFunc(a.hosts, func(h *host) bool { return strings.HasPrefix(line, h.address+":") })]
+}
+
+// other returns a host other than h.
+func (a *application) other(h *host) *host { return a.hosts[(slices.Index(a.hosts, h)+1)%len(a.hosts)] }
+
+func (a *application) failOver() {
+	h := a.leader(a.hosts[0])
+	h.MustRun("systemctl kill --signal=KILL troupe-master")
+	a.other(h).await(guide, "troupe masters", "^"+h.address+":5050 +follows ")
+	for _, h := range a.hosts { // One of them leads.
+		h.MustRun("systemctl restart troupe-marathon")
+		h.await("getting-started", "troupe app list", "^/prod/web ")
+	}
+	a.awaitHealth(h)
+}
+
+// awaitHealth waits until the cluster has no problem. Elections can add up to a warning that lasts for minutes, and a
+// kernel without WireGuard causes a notice.
+func (a *application) awaitHealth(from *host) {
+	from.Await(`troupe trouble -o json | jq -e '.troubles // [] | map(select(.kind != "restless_leaders" and .kind != "tunnel_slow")) | debug == []'`)
+}
+
+// reloadFirewalls does what a restart of Debian's nftables.service does.
+func (a *application) reloadFirewalls() {
+	for _, h := range a.hosts {
+		h.RunInNetwork("nft flush ruleset")
+	}
+	a.awaitRequests("continue", func(all []request) bool { return len(all) >= 15 })
+}
+
+// maintain drains and reboots a host. The commands name host2, and are typed on another host.
+func (a *application) maintain(h *host) {
+	other := a.other(h)
+	command := func(documented string) string {
+		return strings.Replace(shown(a.t, guide, documented), "10.0.0.2", h.address, 1)
+	}
+	if move := command("troupe drain 10.0.0.2 --move"); h == a.hosts[0] {
+		other.refused(move, 6, "/prod/db")
+		other.enter(guide, "troupe drain 10.0.0.1")
+	} else {
+		other.MustRun(asUser(move))
+	}
+	h.shutDown()
+	a.awaitReturn(h, func() { other.MustRun(asUser(command("troupe reactivate 10.0.0.2"))) })
+}
+
+// awaitReturn boots a host, and waits until it takes part in the cluster again.
+func (a *application) awaitReturn(h *host, booted func()) {
+	h.PowerOn()
+	h.await(guide, "troupe masters", "^"+h.address+":5050 +(follows|leads) ")
+	booted()
+	h.await("getting-started", "troupe agents", "^"+h.address+" +active ")
+	a.awaitInstances(h, "prod/logs", "run on all hosts", onHosts(a.hosts...))
+	a.awaitHealth(h)
+}
+
+// loseWebHost switches off a host without a database. The promised times are tested on a virtual clock. Here a busy machine
+// may take longer, but requests must succeed before the instance is replaced.
+func (a *application) loseWebHost() {
+	a.rebalance()
+	redis := a.awaitInstances(a.hosts[0], "prod/redis", "run", func(all []instance) bool { return len(all) == 1 })
+	h := a.hosts[1]
+	if redis[0].Host == h.address {
+		h = a.hosts[2]
+	}
+	other, began := a.other(h), time.Now()
+	h.PowerOff()
+	a.awaitInstances(other, "prod/web", "be replaced", func(all []instance) bool {
+		return len(all) == 3 && !slices.ContainsFunc(all, func(i instance) bool { return i.Host == h.address })
+	})
+	a.t.Logf("the instance is replaced after %.0f s", time.Since(began).Seconds())
+	if _, failed := a.client.since(began.Add(15 * time.Second)); len(failed) > 0 {
+		a.t.Errorf("requests still fail 15 s after the loss of %s: %v", h.name, failed)
+	}
+	other.await(guide, "troupe trouble", "agent "+h.address+" is (unreachable|disconnected)")
+	a.awaitReturn(h, func() {})
+}
+
+// loseDatabase loses the first host with the database's volume. It returns after the dump was loaded on another one.
+func (a *application) loseDatabase() {
+	lost, h := a.hosts[0], a.hosts[2]
+	a.lostFrom = time.Now()
+	if acknowledged, _ := a.client.since(time.Time{}); len(acknowledged) > 0 {
+		a.lostFrom = acknowledged[len(acknowledged)-1].began
+	}
+	h.enter(guide, "troupe job run dump")
+	h.await("getting-started", "troupe job list", "^dump .* succeeded")
+
+	lost.PowerOff()
+	h.await("getting-started", "troupe job list", "^dump ")
+	h.enter(guide, "troupe job run dump")
+	h.await(guide, "troupe trouble", "job dump ")
+	h.Await("troupe why prod/db | grep 'troupe volume restore'")
+	h.enter(guide, "troupe volume restore prod/data --empty --host=10.0.0.3")
+	h.Await("troupe exec prod/db -- pg_isready")
+	h.MustRun(asUser("set -o pipefail; " + shown(a.t, guide, "troupe volume backup prod/dumps - | tar -xO ./db.sql | troupe exec -i prod/db -- psql --username=postgres")))
+	a.lostUntil = time.Now()
+
+	lost.PowerOn()
+	h.Await("troupe volume list | grep '^/prod/data@1 '")
+	a.awaitInstances(h, "prod/db", "stay on the new volume", onHosts(h))
+}

@@ -1,0 +1,138 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// This file contains the steps of TestApplication in which the team changes its application.
+
+// deploy starts the application on the first host, and the client.
+func (a *application) deploy() {
+	a.acme = newAuthority(a.site)
+	a.client = newClient(a.site, a.acme.Roots)
+	h := a.addHost()
+	a.acme.configure(h)
+	h.enter(tutorial, "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon troupe-chronos troupe-lb")
+	h.await("getting-started", "troupe app list", "^")
+	a.save(h, tutorial, "shop/prod.yaml")
+	h.enter(tutorial, "head -c 24 /dev/urandom | base64 | troupe secret set prod/db")
+	h.enter(tutorial, "troupe apply --var=version=1 shop")
+	a.acme.awaitCertificate(h)
+	a.acme.RenewAfter(0)
+	a.client.addEntry(h.address)
+	a.client.start(a.t)
+	a.awaitVersions("1")
+}
+
+// invite prepares the first host for others. It restarts the services, but the tasks keep running.
+func (a *application) invite() {
+	first := a.hosts[0]
+	a.save(first, guide, "shop/support.yaml")
+	first.MustRun(asUser("troupe plan --offline --var=version=1 shop"))
+	first.MustRun(asUser(`sed '/^jobs:/,$d' shop/support.yaml | troupe apply --var=version=1 -`)) // The job's volume needs host2.
+	const processes = "pgrep --full 'bin/shop$'"
+	before := first.MustRun(processes)
+	a.join = first.enter(tutorial, "sudo troupe invite --master")
+	if after := first.MustRun(processes); after != before {
+		a.t.Errorf("the web app's instances were the processes %s, and are %s", before, after)
+	}
+}
+
+// grow makes the cluster one that tolerates the loss of any host.
+func (a *application) grow() {
+	first := a.hosts[0]
+	for range 2 {
+		h := a.addHost()
+		a.acme.configure(h)
+		if output := h.MustRun(asUser(a.join)); !strings.HasPrefix(output, h.address+" joined the cluster") || strings.Contains(output, "warning") {
+			a.t.Errorf("%s joins with the output %s", h.name, output)
+		}
+		h.enter(tutorial, "sudo systemctl enable --now troupe-lb")
+		a.acme.awaitCertificate(h)
+		a.client.addEntry(h.address)
+	}
+	a.awaitInstances(first, "prod/logs", "reach the new hosts", onHosts(a.hosts...))
+	a.rebalance()
+	a.awaitHealth(a.hosts[2])
+
+	first.enter(guide, "troupe volume create prod/dumps --host=10.0.0.2")
+	first.MustRun(asUser("troupe apply --var=version=1 shop"))
+}
+
+// rebalance waits until every host serves the domain, and has an instance that writes to the database.
+func (a *application) rebalance() {
+	a.hosts[0].enter(tutorial, "troupe app rebalance prod/web")
+	instances := a.awaitInstances(a.hosts[0], "prod/web", "be spread", onHosts(a.hosts...))
+	a.awaitRequests(fmt.Sprint("pass through all hosts to ", instances), func(all []request) bool {
+		entries, hosts := distinct(all, func(r request) string { return r.entry }), distinct(all, func(r request) string { return r.Host })
+		return len(strings.Fields(entries)) == len(a.hosts) && len(strings.Fields(hosts)) == len(a.hosts)
+	})
+}
+
+func (a *application) failMigration() {
+	h, anyNumber := a.hosts[0], func([]instance) bool { return true }
+	before := a.awaitInstances(h, "prod/web", "run", anyNumber)
+	h.refused("troupe apply --var=version=broken shop/prod.yaml", 6, `relation "missing" does not exist`)
+	if after := a.awaitInstances(h, "prod/web", "run", anyNumber); !slices.Equal(before, after) {
+		a.t.Errorf("the instances were %v, and are %v", before, after)
+	}
+	if output := h.MustRun(asUser("troupe plan --var=version=1 shop")); !strings.Contains(output, "nothing to change") {
+		a.t.Errorf("the failed migration has changed the definitions: %s", output)
+	}
+}
+
+// release starts version 2, whose requests fail without its migration.
+func (a *application) release() {
+	h := a.hosts[0]
+	h.enter(tutorial, "troupe apply --var=version=2 shop")
+	a.awaitVersions("1 2")
+	h.enter(tutorial, "troupe app cancel prod/web")
+	a.awaitVersions("1")
+	h.enter(tutorial, "troupe apply --var=version=2 shop")
+	a.awaitVersions("1 2")
+	h.enter(tutorial, "troupe app promote prod/web")
+	a.awaitVersions("2")
+}
+
+func (a *application) scaleWorker() {
+	a.awaitInstances(a.hosts[0], "prod/worker", "be few", func(all []instance) bool { return len(all) <= 1 })
+	if err := a.client.call(a.t.Context(), "POST", "/queue/290", new(int)); err != nil {
+		a.t.Fatal(err)
+	}
+	a.awaitInstances(a.hosts[0], "prod/worker", "follow the queue", func(all []instance) bool { return len(all) == 3 })
+}
+
+func (a *application) renew() {
+	acknowledged, _ := a.client.since(time.Time{})
+	former := acknowledged[0].certificate
+	a.awaitRequests("get a new certificate from all hosts", func(all []request) bool {
+		renewed := slices.DeleteFunc(all, func(r request) bool { return r.certificate == former })
+		return len(strings.Fields(distinct(renewed, func(r request) string { return r.entry }))) == len(a.hosts)
+	})
+	if issued := a.acme.Issued(); issued != 2 {
+		a.t.Errorf("%d certificates were issued, want the first one and its renewal", issued)
+	}
+}
+
+func (a *application) changePassword() {
+	h := a.hosts[1]
+	h.MustRun(asUser(strings.Join([]string{
+		"set -e -o pipefail",
+		shown(a.t, guide, "password=$(head -c 24 /dev/urandom | base64)"),
+		shown(a.t, guide, `echo "ALTER ROLE postgres PASSWORD '$password'" | troupe exec -i prod/db -- psql --username=postgres`),
+		shown(a.t, guide, `echo "$password" | troupe secret set prod/db`),
+		`echo "$password" > password`,
+	}, "\n")))
+	// Apart from the file that was just written, the password is only in the memory of the tasks.
+	password := strings.TrimSpace(h.MustRun("cat /home/eve/password; rm /home/eve/password"))
+	for _, h := range a.hosts {
+		const places = "/home /etc/troupe /var/log /var/lib/mesos/meta /var/lib/mesos/slaves /var/lib/mesos/quorum /var/lib/mesos/traces"
+		search := "grep --recursive --devices=skip --no-messages --files-with-matches --fixed-strings -e " + password + " " + places
+		if found, _, _ := h.Run(search + "; journalctl | grep --fixed-strings -e " + password); found != "" {
+			a.t.Errorf("%s has the password in %s", h.name, found)
+		}
+	}
+}
