@@ -77,8 +77,8 @@ func TestDeployersEnterOnlyConfinedTasks(t *testing.T) {
 		for pair := range slices.Chunk(one.labels, 2) {
 			info.Labels.Labels = append(info.Labels.Labels, &mesos.Label{Key: &pair[0], Value: &pair[1]})
 		}
-		sandbox := t.TempDir()
-		if err := errors.Join(os.WriteFile(sandbox+"/stdout", nil, 0o644), os.WriteFile(sandbox+"/data", nil, 0o644)); err != nil {
+		sandbox := t.TempDir() + "/frameworks/f/executors/" + one.id + "/runs/" + container
+		if err := errors.Join(os.MkdirAll(sandbox, 0o755), os.WriteFile(sandbox+"/stdout", nil, 0o644), os.WriteFile(sandbox+"/data", nil, 0o644)); err != nil {
 			t.Fatal(err)
 		}
 		facts = append(facts, executorFact(info, localExecutor{ID: one.id, Container: container, Directory: sandbox}, "RUNNING"))
