@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
+	"path"
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/web"
@@ -43,7 +44,7 @@ func (a *Agent) volumeArchive(w http.ResponseWriter, r *http.Request) {
 	}
 	access.Note(r, name)
 	access.NoteChange(r, true) // Reading reveals the data, like a command in a task.
-	if refused := access.Rights(r).Require(rights.Deployer, name); refused != nil {
+	if refused := access.Rights(r).Require(rights.Deployer, path.Dir(name)); refused != nil {
 		web.Refuse(http.StatusForbidden, refused.Error()).Send(w)
 		return
 	}

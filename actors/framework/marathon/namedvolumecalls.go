@@ -32,7 +32,7 @@ func (m *Marathon) findVolumes(s *framework.Session, msg *pb.FindVolumes) {
 	}
 	for name, generations := range m.volumes.byName.All() {
 		for _, g := range generations {
-			if g.State != pb.VolumeRecord_DELETED && m.rights().Level(name) >= rights.Viewer {
+			if g.State != pb.VolumeRecord_DELETED && m.rights().Level(appid.Parent(name)) >= rights.Viewer {
 				found.Volumes = append(found.Volumes, m.volumeStatus(g, users))
 			}
 		}
@@ -45,7 +45,7 @@ func (m *Marathon) findVolumes(s *framework.Session, msg *pb.FindVolumes) {
 func (m *Marathon) lookUpVolume(id string, level rights.Level) (*pb.VolumeRecord, *pb.Refused) {
 	name, generation, numbered := strings.Cut(id, "@")
 	name = appid.Absolute(name)
-	if refused := m.require(level, name); refused != nil {
+	if refused := m.require(level, appid.Parent(name)); refused != nil {
 		return nil, refused
 	}
 	g := m.volumes.current(name)
@@ -80,7 +80,7 @@ func (m *Marathon) changeVolume(s *framework.Session, msg *pb.ChangeVolume) {
 // addGeneration handles CREATE and RESTORE.
 func (m *Marathon) addGeneration(s *framework.Session, msg *pb.ChangeVolume) (*pb.VolumeRecord, *pb.Refused) {
 	name := appid.Absolute(msg.Id)
-	if refused := m.require(rights.Deployer, name); refused != nil {
+	if refused := m.require(rights.Deployer, appid.Parent(name)); refused != nil {
 		return nil, refused
 	}
 	if err := namedvolume.CheckName(name); err != nil {

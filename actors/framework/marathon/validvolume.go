@@ -65,7 +65,7 @@ func (m *Marathon) checkNamedVolumes(p *problems, c change) {
 		if slices.Contains(had, name) {
 			continue
 		}
-		if err := m.rights().Require(rights.Deployer, name); err != nil {
+		if err := m.rights().Require(rights.Deployer, appid.Parent(name)); err != nil {
 			p.add(at+"/name", "%v", err)
 			continue
 		}
