@@ -337,7 +337,7 @@ func TestDeletionOfVolumesIsConfirmed(t *testing.T) {
 func (c *shared) testVolumes(t *testing.T) {
 	c.must(t, "token:ci", "volume", "create", "shop/dumps", "--size=4MB")
 	c.must(t, "ops", "volume", "create", "blog/posts", "--size=4MB")
-	c.fails(t, "token:ci", 1, "requires the level deployer for /blog/other", "volume", "create", "blog/other")
+	c.fails(t, "token:ci", 1, "requires the level deployer for /blog.", "volume", "create", "blog/other")
 	if list := c.must(t, "token:viewer", "volume", "list"); !strings.Contains(list, "/shop/dumps") || strings.Contains(list, "blog") {
 		t.Errorf("a viewer of /shop sees %s", list)
 	}
