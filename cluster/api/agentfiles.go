@@ -70,7 +70,7 @@ func (m *Master) agentFiles(w http.ResponseWriter, r *http.Request) {
 	if what == "download" {
 		download = path.Base(query.Get("path"))
 	}
-	m.passToAgent(w, r, query.Get("agent"), "/files/"+what, download, "path", "offset", "length", "cursor", "lines", "since", "encoding")
+	m.passToAgent(w, r, query.Get("agent"), "/files/"+what, download, "path", "offset", "length", "cursor", "lines", "since", "times", "encoding")
 }
 
 // passToAgent forwards a request with some of its parameters to a path of an agent. If download is not empty, browsers

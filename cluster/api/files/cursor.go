@@ -169,7 +169,8 @@ func closeAll(found []generation) {
 
 // readCursor handles /files/read?path&cursor, which Mesos doesn't have. The parameter cursor is that of the previous
 // response. If it is empty, the output begins with the last lines, or with the offset in the current file. The parameter
-// since, in seconds since 1970, omits what was written earlier.
+// since, in seconds since 1970, omits what was written earlier. With the parameter times, the response says when the lines
+// were written, if this is known.
 func (t *Tree) readCursor(w http.ResponseWriter, r *http.Request, virtual string, offset, length int64) {
 	query, tree := web.Query(r), t.To(access.Rights(r))
 	lines, refusal := number(r, "lines")
@@ -214,6 +215,10 @@ func (t *Tree) readCursor(w http.ResponseWriter, r *http.Request, virtual string
 		refusalOf(err).Send(w)
 		return
 	}
+	var times []lineTime
+	if query.Has("times") && len(data) > 0 {
+		times = tree.timesOf(virtual, data, from)
+	}
 	content := base64.StdEncoding.EncodeToString(data)
 	if query.Get("encoding") != "base64" {
 		whole := withoutPartialRune(data)
@@ -222,6 +227,9 @@ func (t *Tree) readCursor(w http.ResponseWriter, r *http.Request, virtual string
 	}
 	dst := state.Text([]byte{'{'}, "data", content)
 	dst = state.Text(dst, "cursor", from.String())
+	if len(times) > 0 {
+		dst = appendTimes(dst, times)
+	}
 	if lost {
 		dst = append(dst, `,"lost":true`...)
 	}

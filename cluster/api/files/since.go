@@ -13,12 +13,7 @@ import (
 // since returns the cursor before the output that was written at a time, in seconds since 1970, or later. It requires
 // that the container logger has recorded the times; otherwise the error is ErrNotFound.
 func (t *Tree) since(virtual string, from int64) (cursor, error) {
-	file, _, err := t.openFile(path.Join(path.Dir(virtual), outputfiles.TimesName(path.Base(virtual))))
-	if err != nil {
-		return cursor{}, err
-	}
-	defer file.Close()
-	marks, err := readMarks(file)
+	marks, err := t.marksOf(virtual)
 	if err != nil {
 		return cursor{}, err
 	}
@@ -43,6 +38,16 @@ func (t *Tree) since(virtual string, from int64) (cursor, error) {
 		begin = cursor{found[at].identity, mark.Offset}
 	}
 	return begin, nil
+}
+
+// marksOf returns the times that the container logger has recorded for an output.
+func (t *Tree) marksOf(virtual string) ([]outputfiles.Mark, error) {
+	file, _, err := t.openFile(path.Join(path.Dir(virtual), outputfiles.TimesName(path.Base(virtual))))
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return readMarks(file)
 }
 
 // readMarks reads the times of an output. While its logger removes old marks, some are duplicated. The file belongs to the
