@@ -23,7 +23,7 @@ import (
 
 // Troubles serves GET /trouble, which Mesos doesn't have. It returns the problems in the cluster, most severe first.
 // The kinds of problems are defined in troublekinds.go. Without a leading master, each master responds with what it
-// knows.
+// knows. With group=cause, many apps or jobs with the same problem share one entry.
 type Troubles struct {
 	*Handler
 	// Own returns problems detected by this master's node, such as a missing ZooKeeper server. Nil: there is no
@@ -87,13 +87,22 @@ func (t *Troubles) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
 	s := t.visibleSnapshot(access.Rights(r))
-	all := s.troubles(time.Now())
+	all := s.everyTrouble(time.Now())
+	var shared []*trouble.Trouble
+	if web.Query(r).Get("group") == "cause" {
+		all, shared = byCause(all)
+	}
+	all = shortened(all)
 	t.explainWaiting(ctx, s, all)
+	mentionOthers(shared)
 	web.JSON(w, r, web.NewBody(codec.AppendJSON(nil, &trouble.Troubles{Troubles: all})))
 }
 
-// troubles returns all troubles at this time.
-func (s *snapshot) troubles(now time.Time) []*trouble.Trouble {
+// troubles returns the troubles at this time, with a limited number of each kind.
+func (s *snapshot) troubles(now time.Time) []*trouble.Trouble { return shortened(s.everyTrouble(now)) }
+
+// everyTrouble returns all troubles at this time, most severe first.
+func (s *snapshot) everyTrouble(now time.Time) []*trouble.Trouble {
 	var all []*trouble.Trouble
 	visible := kinds
 	if s.who.SeesOnlyGroups() { // The problems of hosts can name the tasks of other groups.
@@ -103,7 +112,7 @@ func (s *snapshot) troubles(now time.Time) []*trouble.Trouble {
 		all = append(all, find(s, now)...)
 	}
 	sortTroubles(all)
-	return shortened(all)
+	return all
 }
 
 // mostOfKind is the maximum number of individually listed troubles of a kind. After the loss of a rack, operators

@@ -32,7 +32,11 @@ func newTroubleCommand() *cobra.Command {
 			return err
 		}
 		show := func(ctx context.Context, out io.Writer, colours bool) error {
-			found, err := troubles(ctx, master, way)
+			path := "/trouble?group=cause"
+			if asJSON { // Programs get an entry for each app.
+				path = "/trouble"
+			}
+			found, err := troubles(ctx, master, way, path)
 			if err != nil {
 				return err
 			}
@@ -69,11 +73,11 @@ func defineFormat(set *flags.Set) (asJSON func() (bool, error)) {
 }
 
 // troubles queries the leader or, if there is none, any master that answers.
-func troubles(ctx context.Context, place cli.MasterFlags, way cli.AccessFlags) (*trouble.Troubles, error) {
+func troubles(ctx context.Context, place cli.MasterFlags, way cli.AccessFlags, path string) (*trouble.Troubles, error) {
 	defer cli.ShowActivity(func() string { return "looking for the leading master" })()
 	leader, leaderless := place.Leader(ctx, way)
 	if leaderless == nil {
-		found, err := troublesOf(ctx, leader)
+		found, err := troublesOf(ctx, leader, path)
 		if _, refused := errors.AsType[*cli.HTTPError](err); err != nil && !refused {
 			err = fmt.Errorf("no master responds; check the log of a master, such as with journalctl --unit=troupe-master --unit=mesos-master: %w", err)
 		}
@@ -90,7 +94,7 @@ func troubles(ctx context.Context, place cli.MasterFlags, way cli.AccessFlags) (
 	answers := make(chan answer, len(masters))
 	for _, master := range masters { // at the same time: a failed host delays its answer
 		go func() {
-			found, err := troublesOf(ctx, master)
+			found, err := troublesOf(ctx, master, path)
 			answers <- answer{found, err}
 		}()
 	}
@@ -105,11 +109,11 @@ func troubles(ctx context.Context, place cli.MasterFlags, way cli.AccessFlags) (
 	return nil, errors.Join(silent...)
 }
 
-func troublesOf(ctx context.Context, master cli.Endpoint) (*trouble.Troubles, error) {
+func troublesOf(ctx context.Context, master cli.Endpoint, path string) (*trouble.Troubles, error) {
 	ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
 	defer cancel()
 	found := &trouble.Troubles{}
-	if err := master.Get(ctx, "/trouble", found); err != nil {
+	if err := master.Get(ctx, path, found); err != nil {
 		return nil, err
 	}
 	return found, nil
