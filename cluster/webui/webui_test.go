@@ -126,14 +126,15 @@ func TestMarathon(t *testing.T) {
 	}
 }
 
-// TestFilesAreSmall checks that all pages together are smaller than 300 KB, without xterm.js, which only terminals load.
+// TestFilesAreSmall checks that all pages together are smaller than 300 KB, without the libraries, which are
+// loaded only for terminals and charts.
 func TestFilesAreSmall(t *testing.T) {
 	sum := int64(0)
 	err := fs.WalkDir(embedded, "static", func(_ string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		if entry.Name() == "xterm" {
+		if entry.Name() == "xterm" || entry.Name() == "uplot" {
 			return fs.SkipDir
 		}
 		info, err := entry.Info()

@@ -78,6 +78,9 @@ func TestFirstSessionInBrowser(t *testing.T) {
 	b.awaitText("Search for web", "/web\tapp\tfailing")
 	b.click("/web")
 	b.click("Logs")
+	b.awaitText("ERROR: <i>no configuration")
+	b.awaitGone("serving") // Only the failing instance is selected.
+	b.eval(`(() => { const task = document.querySelector('main select[aria-label=Task]'); task.value = ''; task.onchange({target: task}); })()`)
 	b.awaitText("serving", "ERROR: <i>no configuration")
 	b.eval(`(() => { const level = document.querySelector('main select'); level.value = '2'; level.onchange({target: level}); })()`)
 	b.awaitGone("serving")

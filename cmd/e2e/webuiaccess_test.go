@@ -18,8 +18,11 @@ func (c *shared) testPages(t *testing.T) {
 			[form.principal.value, form.secret.value] = ['` + name + `', '` + secret + `'];
 			form.requestSubmit();
 		})()`)
-		b.awaitText("Live", name, "Access")
+		b.awaitText("Live", name)
+		b.clickOn("nav summary", "More")
+		b.awaitText("Access")
 		b.awaitGone("Maintenance")
+		b.key("Escape", 27)
 	}
 	visit := func(address, shown string, buttons ...string) {
 		t.Helper()
@@ -32,6 +35,7 @@ func (c *shared) testPages(t *testing.T) {
 		if text := b.text(); leaks(text) || strings.Contains(text, "permission") {
 			t.Errorf("%s: %s", address, text)
 		}
+		b.accessible(address)
 		if folder := os.Getenv("PICTURES"); folder != "" {
 			b.photograph(filepath.Join(folder, strings.NewReplacer("#", "access", "/", "-").Replace(address)+".webp"))
 		}

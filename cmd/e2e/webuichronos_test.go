@@ -150,6 +150,7 @@ func TestWebUIPicturesOfChronos(t *testing.T) {
 			t.Errorf("%s has %v without a name", page.name, found)
 		}
 		b.fits(page.name, os.Getenv("PICTURES"))
+		b.accessible(page.name)
 	}
 }
 

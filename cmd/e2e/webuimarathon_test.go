@@ -123,9 +123,13 @@ func TestAppUsageAndRecentLogs(t *testing.T) {
 	b.awaitText("Last failure", "Command exited with status 3 stdout stderr\n<i>no configuration")
 	b.eval("location.hash = '#/apps/web'")
 	b.awaitText("Usage in the last hour", "of 32 MB requested", "of 0.1 requested", "1 instance exited")
-	if charts := b.eval("[...document.querySelectorAll('.hour polyline')].map((line) => line.closest('svg').getAttribute('aria-label').split(/[: ]/)[0]).join()"); charts != "Memory,CPUs,1" {
-		t.Errorf("charts with data: %s", charts)
-	}
+	eventually(t, "both charts are drawn, with a deployment and a restart", func() error {
+		got := b.eval(`[...document.querySelectorAll('time-plot:has(canvas)')].map(({dataset}) => {
+			const {deployments, restarts} = JSON.parse(dataset.chart);
+			return [dataset.key, deployments.length, restarts.length];
+		}).join()`)
+		return errorUnless(got == "Memory,1,1,CPUs,1,1", "charts", got)
+	})
 	b.fits("app-usage", os.Getenv("PICTURES"))
 
 	b.click("Logs")

@@ -14,8 +14,8 @@ import (
 )
 
 // TestWebUIPictures opens every page with realistic data, wide and narrow, light and dark: everything fits into the
-// window, each page has a heading, and each control a name. With PICTURES=FOLDER, it saves screenshots there, as used
-// in docs/images.
+// window, each page has a heading, each control has a name, and axe finds nothing. With PICTURES=FOLDER, it saves
+// screenshots there, some of which are in docs/images.
 func TestWebUIPictures(t *testing.T) {
 	t.Parallel()
 	b := openBrowser(t)
@@ -31,7 +31,8 @@ func TestWebUIPictures(t *testing.T) {
 	marathon := &daemon{t: t, address: address(4), scheme: "http", client: master.client}
 	eventually(t, "Marathon answers", func() error { return marathon.get("/v2/info", &struct{}{}) })
 	for _, app := range []string{
-		`{"id": "/shop/web", "cmd": "while :; do echo INFO GET / 200; sleep 1; done", "instances": 4, "cpus": 0.5, "mem": 128, "labels": {"team": "shop"}, "env": {"DB_PASSWORD": "old"}}`,
+		`{"id": "/shop/web", "cmd": "while :; do echo INFO GET / 200; sleep 1; done", "instances": 4, "cpus": 0.5, "mem": 128,
+			"labels": {"team": "shop", "TROUPE_DOMAIN": "shop.localhost"}, "env": {"DB_PASSWORD": "old", "MODE": "production"}}`,
 		`{"id": "/shop/cart", "cmd": "exec sleep 1000", "instances": 2, "cpus": 0.25, "mem": 64, "labels": {"team": "shop"}}`,
 		`{"id": "/reports/nightly", "cmd": "exec sleep 1000", "instances": 2, "cpus": 16, "mem": 64}`,
 	} {
@@ -39,7 +40,7 @@ func TestWebUIPictures(t *testing.T) {
 	}
 	settled(t, marathon, "/shop/web", 4)
 	settled(t, marathon, "/shop/cart", 2)
-	marathon.request("PUT", "/v2/apps/shop/web", `{"env": {"DB_PASSWORD": "new"}}`, 200, nil)
+	marathon.request("PUT", "/v2/apps/shop/web", `{"env": {"DB_PASSWORD": "new", "MODE": "production"}}`, 200, nil)
 	web := settled(t, marathon, "/shop/web", 4)
 	chronos := &daemon{t: t, address: address(5), scheme: "http", client: master.client}
 	for name, schedule := range map[string]string{"backup": "30 2 * * *", "cleanup": "0 * * * *", "report": "0 6 * * 1"} {
@@ -84,6 +85,8 @@ func TestWebUIPictures(t *testing.T) {
 		{"maintenance", master.address + "/#/maintenance", "Machines"},
 		{"flags", master.address + "/#/flags", "--allocation_interval"},
 		{"masters", master.address + "/#/masters", "leading"},
+		{"secrets", master.address + "/#/secrets", "Stored secrets"},
+		{"volumes", master.address + "/#/volumes", "Named volumes"},
 		{"log-missing", master.address + "/#/log", "Log of this master"},
 		{"search", master.address + "/#/search?for=cart", "Tasks 2"},
 		{"agent-own", address(1) + "/", "Active tasks"},
@@ -97,7 +100,7 @@ func TestWebUIPictures(t *testing.T) {
 		{"app", master.address + "/#/apps/shop/web", "Usage in the last hour"},
 	}
 	b.must("Page.navigate", map[string]any{"url": "http://" + master.address}, nil)
-	b.awaitText("Offers")
+	b.awaitText("Apps", "Jobs", "Run a command")
 	for _, link := range strings.Fields(b.eval("[...document.querySelectorAll('nav a')].map((link) => link.hash).join(' ')")) {
 		if !slices.ContainsFunc(pages, func(page page) bool { return page.address == master.address+"/"+link }) {
 			t.Errorf("the menu contains %s, which is not tested: add it to `pages`", link)
@@ -112,6 +115,7 @@ func TestWebUIPictures(t *testing.T) {
 			t.Errorf("%s has %v without a name", page.name, found)
 		}
 		b.fits(page.name, folder)
+		b.accessible(page.name)
 	}
 }
 
@@ -142,7 +146,7 @@ const misfits = `[
 	!document.querySelector('main h1') && 'there is no heading',
 	document.querySelector('main > pre') && document.documentElement.scrollHeight > innerHeight && 'the end of the log is below the window',
 	...[...document.querySelectorAll('.scroll')].map((table) => table.scrollWidth > table.clientWidth && table.getAttribute('aria-label') + ' is wider'),
-	...[...document.querySelectorAll('nav [aria-current]')].map((here) => here.getBoundingClientRect().right > innerWidth && 'the menu hides where one is'),
+	...[...document.querySelectorAll('nav :is(a, summary)')].map((entry) => entry.getBoundingClientRect().right > innerWidth && 'the menu hides ' + entry.textContent),
 ].filter(Boolean).join(', ')`
 
 func (b *browser) photograph(file string) {
@@ -154,7 +158,7 @@ func (b *browser) photograph(file string) {
 	}
 }
 
-// On narrow screens, the current entry of the menu remains visible when entries for services are added before it.
+// On narrow screens, the whole menu remains visible when entries for services are added.
 func TestWebUIMenuGrows(t *testing.T) {
 	t.Parallel()
 	master := start(t, "master", "--work_dir="+processtest.TempDir(t), "--service_principals=marathon")
@@ -164,7 +168,7 @@ func TestWebUIMenuGrows(t *testing.T) {
 	b.awaitText("Log of this master")
 	start(t, "marathon", "--master="+master.address, "--work_dir="+processtest.TempDir(t), "--mesos_authentication_principal=marathon")
 	b.awaitText("Apps")
-	eventually(t, "the current entry is visible", func() error {
+	eventually(t, "the menu is visible", func() error {
 		if wrong := b.eval(misfits); wrong != "" {
 			return errors.New(wrong)
 		}

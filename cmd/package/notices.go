@@ -45,8 +45,10 @@ func copyright(program string) ([]byte, error) {
 		path, folder, _ := strings.Cut(strings.TrimSpace(line), "\t")
 		folders[path] = folder
 	}
-	if err := addNotices(out, "xterm.js", "cluster/webui/static/xterm"); err != nil {
-		return nil, err
+	for _, library := range [][2]string{{"uPlot", "uplot"}, {"xterm.js", "xterm"}} {
+		if err := addNotices(out, library[0], "cluster/webui/static/"+library[1]); err != nil {
+			return nil, err
+		}
 	}
 	for _, module := range info.Deps {
 		if err := addNotices(out, module.Path+" "+module.Version, folders[module.Path]); err != nil {

@@ -165,7 +165,7 @@ func TestSBOM(t *testing.T) {
 	if err := json.Unmarshal([]byte(shell(t, ".", "cat "+path)), &bill); err != nil || bill.BOMFormat != "CycloneDX" {
 		t.Fatal(bill, err)
 	}
-	for _, prefix := range []string{"pkg:golang/stdlib@1.", "pkg:golang/github.com/google/go-containerregistry@v", "pkg:npm/%40xterm/xterm@"} {
+	for _, prefix := range []string{"pkg:golang/stdlib@1.", "pkg:golang/github.com/google/go-containerregistry@v", "pkg:npm/%40xterm/xterm@", "pkg:npm/uplot@"} {
 		found := slices.DeleteFunc(slices.Clone(bill.Components), func(c struct{ PURL string }) bool { return !strings.HasPrefix(c.PURL, prefix) })
 		if len(found) != 1 {
 			t.Errorf("the components for %s are %v, want one", prefix, found)

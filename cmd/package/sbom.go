@@ -71,7 +71,7 @@ var npmOrigin = pattern.Of(`^.*unmodified file of (\S+) (\S+)`)
 
 // webLibraries returns the npm packages from which the web UI contains files.
 func webLibraries() (libraries []cdx.Component, err error) {
-	scripts, err := filepath.Glob("cluster/webui/static/xterm/*.js")
+	scripts, err := filepath.Glob("cluster/webui/static/*/*.js")
 	if err != nil {
 		return nil, err
 	}

@@ -52,4 +52,4 @@ function find([first, ...rest], query) {
   return overview;
 }
 
-run({name: () => daemonOf('Agent', self?.cluster), menu: () => [['', 'Overview'], ['flags', 'Flags'], ['log', 'Log']], find, source: () => ({known: !!self, trouble: ''})});
+run({name: () => daemonOf('Agent', self?.cluster), menu: () => ({entries: [['', 'Overview'], ['flags', 'Flags'], ['log', 'Log']]}), find, source: () => ({known: !!self, trouble: ''})});

@@ -19,7 +19,7 @@ const encoded = (value) => JSON.stringify(value, (_, part) => isObject(part) ? O
 const isObject = (value) => typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /** Returns a value without secrets. Lists of variables contain their names beside the values. @param {string} name @param {any} value @returns {any} */
-function masked(name, value) {
+export function masked(name, value) {
   if (value === undefined || value === null) return undefined;
   if (Array.isArray(value)) return value.map((member) => masked(name, member));
   if (isObject(value)) return Object.fromEntries(Object.entries(value).map(([member, part]) => [member, masked(member === 'value' ? `${name} ${value.name ?? ''}` : member, part)]));

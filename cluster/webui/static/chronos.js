@@ -8,7 +8,7 @@ import {notFound} from './parts.js';
 import {run} from './shell.js';
 
 run({
-  name: () => daemonOf('Chronos', chronos.cluster), menu: () => [['jobs', 'Jobs'], ['calendar', 'Calendar'], ['graph', 'Dependencies']],
+  name: () => daemonOf('Chronos', chronos.cluster), menu: () => ({entries: [['jobs', 'Jobs'], ['calendar', 'Calendar'], ['graph', 'Dependencies']]}),
   find: (path, query) => jobPages(path, query) ?? notFound('View all jobs'), source: () => chronos,
 });
 /** @type {HTMLElement} */ (document.getElementById('launch')).onclick = create;

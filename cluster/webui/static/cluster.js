@@ -209,7 +209,7 @@ async function readState(signal, changed) {
   return response.headers.get('Troupe-Next-Event') ?? '';
 }
 
-const lost = 'The master is not responding. This page shows the last known state; running tasks continue. If another master is leading now, open its page.';
+const lost = 'The master is not responding. This page shows the last known state; running tasks continue.';
 
 /** Returns when the page is visible. */
 async function visible() {

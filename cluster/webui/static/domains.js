@@ -1,14 +1,19 @@
 // The domains of an app.
 
 import {h} from './dom.js';
+import {capital} from './format.js';
 import {badge} from './parts.js';
 import {table} from './table.js';
 
 /** @typedef {{name: string, url: string, expires?: string, problems?: {text: string, advice?: string, pending?: boolean}[]}} Domain */
 
+/** Returns the names in the labels of an app, without their ports. @param {{labels?: Record<string, string>}} app */
+export const domainsOf = ({labels = {}}) => [...new Set(Object.entries(labels).filter(([key]) => /^(TROUPE_DOMAIN|HAPROXY_\d+_VHOST)$/.test(key))
+  .flatMap(([, list]) => list.split(',')).map((item) => item.split(':')[0].trim()).filter(Boolean))];
+
 /** @param {Domain} domain */
 const state = ({problems = []}) => problems.length === 0 ? badge('served', 'good') : problems.map(({text, advice, pending}) =>
-  h('div', null, pending ? badge('pending', 'warn') : badge('problem', 'bad'), ` ${text}. ${advice ?? ''}`));
+  h('div', null, pending ? badge('pending', 'warn') : badge('problem', 'bad'), ` ${capital(text)}. ${advice ?? ''}`));
 
 /** Returns the domains with links, and the reasons why they don't work. @param {Domain[]} domains */
 export const domainTable = (domains) => table({
@@ -16,6 +21,6 @@ export const domainTable = (domains) => table({
   columns: [
     {title: 'Address', cell: ({url}) => h('a', {class: 'whole', href: /^https?:\/\//.test(url) && url, target: '_blank', rel: 'noopener noreferrer'}, url)},
     {title: 'State', cell: state},
-    {title: 'Certificate expires', wide: true, cell: ({expires}) => expires?.slice(0, 10) || '–'},
+    {title: 'Certificate expires', wide: true, cell: ({expires}) => expires?.slice(0, 10)},
   ],
 });

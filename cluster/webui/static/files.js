@@ -22,7 +22,8 @@ const piece = 32 << 10;
  * the next one.
  * @param {(query: Record<string, string|number>) => string} where returns the address for a request
  * @param {AbortSignal} signal
- * @param {(text: string, fresh: boolean) => void} show receives new text; fresh: it replaces the previous text
+ * @param {(text: string, fresh: boolean, times?: [number, number][]) => void} show receives new text; fresh: it replaces the previous
+ * text; times: indexes of lines, and the second in which they and the following ones were written, if the address asks for this
  * @param {number} [pause] milliseconds between requests without new data
  * @param {number} [tail] the number of bytes at the end of the file that are shown initially
  */
@@ -30,12 +31,12 @@ export async function follow(where, signal, show, pause = 1000, tail = 256 << 10
   const {offset: size} = await read(where({offset: -1}), {signal});
   const offset = Math.max(0, size - tail);
   show('', true);
-  let {data, cursor} = await read(where({offset, cursor: ''}), {signal});
+  let {data, cursor, times} = await read(where({offset, cursor: ''}), {signal});
   if (!cursor) return followFile(where, signal, show, pause, tail);
   while (!signal.aborted) {
-    if (data) show(data, false);
+    if (data) show(data, false, times);
     else await new Promise((resolve) => setTimeout(resolve, pause));
-    ({data, cursor} = await read(where({cursor}), {signal}));
+    ({data, cursor, times} = await read(where({cursor}), {signal}));
   }
 }
 

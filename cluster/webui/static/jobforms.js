@@ -76,8 +76,8 @@ async function meaning(schedule, zone, parents) {
   return `${words ? `${capital(words)}. ` : ''}${now ? 'First now' : `First ${first}`}${others.length > 0 ? `, then ${others[0]}` : ''}.`;
 }
 
-/** @param {any} job @returns {Record<string, string>} */
-const variablesOf = (job) => Object.fromEntries((job.environmentVariables ?? []).map((/** @type {any} */ {name, value}) => [name, value]));
+/** Returns the values by name. Variables with secrets stay objects, which the form keeps. @param {any} job @returns {Record<string, any>} */
+const variablesOf = (job) => Object.fromEntries((job.environmentVariables ?? []).map((/** @type {any} */ variable) => [variable.name, variable.secret ? variable : variable.value]));
 
 /** The form of a job. @param {any} job @param {boolean} made whether the job already exists */
 function formOf(job, made) {
@@ -97,6 +97,7 @@ function formOf(job, made) {
   return [
     h('div', {class: 'fields'},
       field('name', 'Name', {value: job.name, required: true, readonly: made, pattern: '[\\w.\\-]+', title: 'Letters, digits, “.”, “-” and “_”', placeholder: 'backup'}),
+      field('image', 'Image', {value: job.container?.image ?? '', spellcheck: 'false', placeholder: 'postgres:17', hint: 'Empty: run the command without an image.'}),
       field('owner', 'Owner', {value: job.owner ?? '', placeholder: 'ops@example.com', hint: 'Receives failure notifications.'})),
     field('command', 'Command', {rows: 3, value: job.command, spellcheck: 'false', placeholder: 'tar -czf /backup/srv.tgz /srv'}),
     h('div', {class: 'fields'},
@@ -120,7 +121,9 @@ export function fromForm(values, job) {
   const text = (/** @type {string} */ name) => typed(values, name);
   const made = {...job, name: text('name'), owner: text('owner'), command: unlessSame(text('command'), job.command), description: unlessSame(text('description'), job.description)};
   for (const name of ['cpus', 'mem', 'disk', 'retries']) made[name] = Number(text(name));
-  made.environmentVariables = Object.entries(pairs(String(values.get('env')), 'Environment', variablesOf(job))).map(([name, value]) => ({name, value}));
+  made.environmentVariables = Object.entries(pairs(String(values.get('env')), 'Environment', variablesOf(job))).map(([name, value]) => typeof value === 'string' ? {name, value} : value);
+  if (text('image')) made.container = {type: 'DOCKER', ...job.container, image: text('image')};
+  else if (job.container?.image) delete made.container;
   const given = {schedule: text('schedule'), scheduleTimeZone: text('zone'), parents: names(text('parents'))};
   return {...made, ...given};
 }

@@ -88,13 +88,13 @@ export function oneJob(name) {
     },
     show(changed) {
       const job = chronos.jobs.get(name);
-      if (!job) return missing('job', name, 'It was deleted or never existed.', h('p', null, link('#/', 'View all jobs')));
+      if (!job) return missing('job', name, 'It was deleted or never existed.', h('p', null, link('#/jobs', 'View all jobs')));
       if (!found) return [heading(['Job ', name], jobState(job)), h('p', {class: 'empty'}, 'Loading…')];
       const definition = found.job;
       const around = relatives(name);
       const failed = job.last && lastResult(job)[1] === 'bad' && job.last;
       return [
-        heading(['Job ', name], jobState(job), h('a', {class: 'button', href: logsOf(framework, `ChronosTask:${name}`)}, 'Logs'), mayIn('deployer', job.group ?? '/') && [button('Run…', () => runNow(name)), found.runs.length > 0 && button('Kill…', () => kill(name), true),
+        heading(['Job ', name], jobState(job), h('a', {class: 'button', href: logsOf(framework, `ChronosTask:${name}`, failed ? found.past.at(-1)?.taskId : undefined)}, 'Logs'), mayIn('deployer', job.group ?? '/') && [button('Run…', () => runNow(name)), found.runs.length > 0 && button('Kill…', () => kill(name), true),
           button('Edit…', () => edit(found)), job.disabled ? (job.parents || job.left !== 0) && button('Enable…', () => enable(found)) : button('Disable…', () => disable(found)),
           button('Delete…', () => remove(name), true)]),
         definition.description && h('p', null, definition.description),

@@ -1,5 +1,6 @@
 // The log of a daemon: one formatted record per line, with a filter.
 
+import {Colors, withoutEscapes} from './ansi.js';
 import {h} from './dom.js';
 import {place, remember} from './shell.js';
 
@@ -15,21 +16,27 @@ const levels = /^(?:[EF]\d{4} |[\d\s:.,+TZ()[\]<|-]*(?:fatal|panic|critical|seve
 
 /** Returns the severity of a line that is not a record. @param {string} text */
 export function severityOf(text) {
-  const found = levels.exec(text);
+  const found = levels.exec(withoutEscapes(text));
   return !found ? 0 : found[1] ? 1 : 2;
 }
 
-/** Formats a line. Lines that are not records, such as a stack trace, are not changed. @param {string} text */
-export function readable(text) {
+/**
+ * Formats a line. Lines that are not records, such as a stack trace, keep their text. Text that is written from right to
+ * left doesn't affect what is added before the line.
+ * @param {string} line @param {Colors} colors of the previous lines
+ */
+export function readable(line, colors) {
   /** @type {any} */
   let record;
-  try { record = JSON.parse(text); } catch { /* no record */ }
-  if (typeof record?.message !== 'string') return h('span', {'data-severity': severityOf(text)}, `${text}\n`);
-  const {level = 'info', time = '', message, daemon, actor, ...more} = record;
-  const severity = severities[String(level).toLowerCase()] ?? 0;
-  const who = actor ?? daemon;
-  return h('span', {'data-severity': severity, class: kinds[severity] || undefined},
-    [time, String(level).padEnd(5), who && `${valueText(who)}:`, message, ...Object.entries(more).map(([name, value]) => `${name}=${valueText(value)}`)].filter(Boolean).join(' '), '\n');
+  if (line.startsWith('{')) try { record = JSON.parse(line); } catch { /* no record */ }
+  let [text, severity] = [line.replace(/\r$/, ''), severityOf(line)];
+  if (typeof record?.message === 'string') {
+    const {level = 'info', time = '', message, daemon, actor, ...more} = record;
+    const who = actor ?? daemon;
+    severity = severities[String(level).toLowerCase()] ?? 0;
+    text = [time, String(level).padEnd(5), who && `${valueText(who)}:`, message, ...Object.entries(more).map(([name, value]) => `${name}=${valueText(value)}`)].filter(Boolean).join(' ');
+  }
+  return h('span', {'data-severity': severity, class: kinds[severity] || undefined}, h('bdi', {dir: 'ltr'}, colors.nodes(`${text}\n`)));
 }
 
 /** Filters the lines of a log. The filter is part of the address. */
@@ -38,6 +45,10 @@ export class Log {
   #rest = '';
   /** Whether a complete line has been read. The visible part of a long log may start in the middle of a line. */
   #begun = false;
+  #colors = new Colors();
+
+  /** Is called after the user has changed the filter. */
+  chosen = () => {};
 
   /** @param {HTMLElement} pre the element with the lines */
   constructor(pre) {
@@ -53,7 +64,7 @@ export class Log {
       this.#begun = true;
       if (!lines[0].startsWith('{')) lines.shift();
     }
-    const made = lines.map(readable);
+    const made = lines.map((line) => readable(line, this.#colors));
     this.choose(made);
     return made;
   }
@@ -64,25 +75,28 @@ export class Log {
     const since = Date.now() - 60_000 * Number(query.get('minutes') || Infinity);
     const least = Number(query.get('severity') ?? 0);
     const words = (query.get('words') ?? '').toLowerCase().split(/\s+/).filter(Boolean);
+    const task = query.get('task');
     for (const line of lines) {
       const text = words.length > 0 ? line.textContent?.toLowerCase() ?? '' : '';
-      line.toggleAttribute('hidden', Number(line.getAttribute('data-severity')) < least || Number(line.getAttribute('data-time') ?? Infinity) < since || !words.every((word) => text.includes(word)));
+      line.toggleAttribute('hidden', !!task && line.getAttribute('data-task') !== task || Number(line.getAttribute('data-severity')) < least || Number(line.getAttribute('data-time') ?? Infinity) < since || !words.every((word) => text.includes(word)));
     }
   }
 
-  /** The inputs of the filter. @param {boolean} [times] whether the lines have times */
-  controls(times) {
+  /** The inputs of the filter. @param {[string, string][]} [tasks] IDs and names of the tasks that wrote the lines, which then have times */
+  controls(tasks) {
     const {query} = place();
     const set = (/** @type {string} */ name) => (/** @type {any} */ {target}) => {
       remember(name, target.value);
       this.choose(this.pre.children);
       this.pre.scrollTop = this.pre.scrollHeight;
+      this.chosen();
     };
     const select = (/** @type {string} */ name, /** @type {string} */ label, /** @type {[string, string][]} */ options) => h('select', {'aria-label': label, onchange: set(name)},
-      options.map(([value, text]) => h('option', {value, selected: (query.get(name) ?? '') === value}, text)));
+      options.map(([value, text]) => h('option', {'data-key': value, value, selected: (query.get(name) ?? '') === value}, text)));
     return [
       select('severity', 'Log level', [['', 'All levels'], ['1', 'Warnings and errors'], ['2', 'Errors']]),
-      times && select('minutes', 'Time', [['', 'Any time'], ['5', 'Last 5 minutes'], ['15', 'Last 15 minutes'], ['60', 'Last hour']]),
+      tasks && select('task', 'Task', [['', 'All tasks'], ...tasks]),
+      tasks && select('minutes', 'Time', [['', 'Any time'], ['5', 'Last 5 minutes'], ['15', 'Last 15 minutes'], ['60', 'Last hour']]),
       h('input', {type: 'search', value: query.get('words') ?? '', placeholder: 'Filter', 'aria-label': 'Filter lines', oninput: set('words')}),
     ];
   }

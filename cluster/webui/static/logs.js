@@ -1,13 +1,15 @@
 // The output of all tasks with the same name in one view: the instances of an app, or the runs of a job.
 
+import {Colors, withoutEscapes} from './ansi.js';
 import {cluster} from './cluster.js';
 import {h} from './dom.js';
 import {address, follow, list} from './files.js';
-import {isOver} from './format.js';
+import {isOver, stateName, time as timeText} from './format.js';
 import {Log, readable} from './log.js';
-import {heading, link, stateBadge, to} from './parts.js';
+import {heading, instanceLink, link, shortName, stateBadge} from './parts.js';
 import {Refused} from './request.js';
 import {ownerOf} from './services.js';
+import {place} from './shell.js';
 import {hostOf} from './tasks.js';
 
 /** @typedef {import('./cluster.js').Task} Task */
@@ -21,12 +23,13 @@ const colours = 8;
 /** A time in a line; without a time zone, it is the one of the writer. */
 const timeForm = /\b(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d(?:[.,]\d+)?) ?(Z|[+-]\d\d:?\d\d)?/;
 
-/** Returns the running tasks, and the last ones that have ended, with the oldest first. @param {string} framework @param {string} name */
+/** Returns the running tasks, and the last ones that have ended, with the oldest first, and the one that the address selects. @param {string} framework @param {string} name */
 function tasksOf(framework, name) {
   const all = [...cluster.tasks.values()].filter((task) => task.name === name && task.framework === framework);
   const running = all.filter((task) => !isOver(task.state)).slice(-mostTasks);
   const ended = all.filter((task) => isOver(task.state)).slice(-Math.max(2, Math.min(5, mostTasks - running.length)));
-  return [...ended, ...running].slice(-mostTasks);
+  const selected = all.filter(({id}) => id === place().query.get('task'));
+  return [...new Set([...ended, ...running].slice(selected.length - mostTasks).concat(selected))];
 }
 
 /** @param {string} framework @param {string} name @returns {import('./shell.js').Page} */
@@ -46,7 +49,7 @@ export function allLogs(framework, name) {
   /** Adds new lines to the page. Those that are older than others are inserted before them. */
   function flush() {
     if (fresh.length === 0) return;
-    if (lines.length === 0) told();
+    if (lines.every((line) => line.hidden)) told();
     const atEnd = pre.scrollHeight - pre.scrollTop - pre.clientHeight < 40;
     const last = lines.length > 0 ? timeOf(lines[lines.length - 1]) : 0;
     fresh.sort((a, b) => timeOf(a) - timeOf(b));
@@ -65,10 +68,11 @@ export function allLogs(framework, name) {
   async function read({task, number, left}, file, written) {
     let rest = '';
     let offset = 0; // of the writer's time zone
-    let [time, severity] = [written, 0];
+    let [time, severity] = [0, 0];
+    const colors = new Colors();
     const path = `/frameworks/${task.framework}/executors/${task.executor || task.id}/runs/latest/${file}`;
     const source = `${number} ${file}`;
-    await follow((query) => address(task.agent, 'read', {path, ...query}), left.signal, (text, begins) => {
+    await follow((query) => address(task.agent, 'read', {path, times: 'true', ...query}), left.signal, (text, begins, recorded) => {
       if (begins) { // Also after a lost connection.
         rest = '';
         const isOther = (/** @type {HTMLElement} */ line) => line.getAttribute('data-source') !== source;
@@ -77,21 +81,28 @@ export function allLogs(framework, name) {
       }
       const parts = (rest + text).split('\n');
       rest = parts.pop() ?? '';
-      const times = parts.map((part) => timeForm.exec(part.slice(0, 200)));
+      const times = parts.map((part) => timeForm.exec(withoutEscapes(part.slice(0, 200))));
       const local = times.findLast((found) => found && !found[3]);
       if (local) offset = Math.round((written - Date.parse(`${local[1]}T${local[2].replace(',', '.')}Z`)) / 900_000) * 900_000;
       const first = times.find(Boolean);
+      const seconds = new Map(recorded);
+      let second = recorded?.[0][1];
       for (const [i, part] of parts.entries()) {
+        second = seconds.get(i) ?? second;
         const found = times[i] ?? (i === 0 ? first : undefined); // Lines without a time belong to the one before.
-        if (found) time = Date.parse(`${found[1]}T${found[2].replace(',', '.')}${found[3] ?? 'Z'}`) + (found[3] ? 0 : offset);
+        const own = found && Date.parse(`${found[1]}T${found[2].replace(',', '.')}${found[3] ?? 'Z'}`) + (found[3] ? 0 : offset);
+        if (second) { // A line's own time only orders it within the recorded second.
+          time = Math.max(1000 * second, ...[time, own || 0].filter((at) => Math.floor(at / 1000) === second));
+        } else if (own) time = own;
         else if (!first) time = written;
-        const line = readable(part);
-        if (/^\s+\S/.test(part)) line.setAttribute('data-severity', String(severity));
+        const line = readable(part, colors);
+        if (/^\s+\S/.test(withoutEscapes(part))) line.setAttribute('data-severity', String(severity));
         severity = Number(line.getAttribute('data-severity'));
         line.className = ['', 'warn', 'bad'][severity];
         line.setAttribute('data-time', String(time || written));
         line.setAttribute('data-source', source);
-        line.prepend(h('b', {class: `of${number % colours}`}, `${number + 1} `));
+        line.setAttribute('data-task', task.id);
+        line.prepend(h('b', {class: `of${number % colours}`, 'data-at': second && timeText(second).slice(11), title: second && timeText(second)}, `${number + 1} `));
         fresh.push(line);
       }
       if (!begins) written = Date.now(); // The first text was written before.
@@ -116,8 +127,10 @@ export function allLogs(framework, name) {
   }
 
   const timer = setInterval(flush, 250);
+  log.chosen = () => told();
   return {
     title: `Logs of ${name}`,
+    read: async () => log.choose(lines), // Lines leave the selected time.
     leave() {
       clearInterval(timer);
       left.abort();
@@ -132,13 +145,20 @@ export function allLogs(framework, name) {
         for (const name of ['stdout', 'stderr']) keepReading(source, name);
       }
       const all = [...sources.values()];
-      for (const old of all.slice(0, -mostTasks)) old.left.abort(); // An app that keeps failing has more and more.
+      const selected = place().query.get('task');
+      const current = all.filter(({task}, i) => i >= all.length - mostTasks || task.id === selected);
+      for (const old of all) if (!current.includes(old)) old.left.abort(); // An app that keeps failing has more and more.
+      /** @type {[string, string][]} */
+      const choices = current.map(({task, number}) => [task.id, `${number + 1}: ${shortName(task.id)}, ${stateName(task.state)}`]);
+      if (selected && !sources.has(selected)) choices.push([selected, `${shortName(selected)}, unknown`]);
+      const state = all.length === 0 ? 'No tasks with this name.' : lines.length === 0 ? 'No output yet. New lines appear automatically.' :
+        lines.every((line) => line.hidden) ? 'No lines match the filter.' : 'New lines appear automatically.';
       const owner = all.length > 0 && ownerOf(all[0].task);
       return [
         heading(['Logs of ', owner ? link(owner.href, owner.name) : name]),
-        h('div', {class: 'heading'}, log.controls(true), h('p', {class: 'empty'}, all.length === 0 ? 'No tasks with this name.' : lines.length === 0 ? 'No output yet. New lines appear automatically.' : 'New lines appear automatically.')),
-        h('p', {class: 'states'}, all.slice(-mostTasks).map(({task, number, trouble}) => h('span', null, h('b', {class: `of${number % colours}`}, `${number + 1} `),
-          link(to('tasks', framework, task.id), hostOf(task.agent) ?? task.id), ' ', stateBadge(task.state), trouble && h('small', null, ` ${trouble}`)))),
+        h('div', {class: 'heading'}, log.controls(choices), h('p', {class: 'empty'}, state)),
+        h('p', {class: 'states sources'}, current.filter(({task}) => !selected || task.id === selected).map(({task, number, trouble}) => h('span', null, h('b', {class: `of${number % colours}`}, `${number + 1} `),
+          instanceLink(framework, task.id), hostOf(task.agent) && ` on ${hostOf(task.agent)}`, ' ', stateBadge(task.state), trouble && h('small', null, ` ${trouble}`)))),
         pre.isConnected ? pre.cloneNode() : pre,
       ];
     },

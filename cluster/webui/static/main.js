@@ -6,6 +6,7 @@ import {create as createApp} from './appforms.js';
 import {appPages} from './apps.js';
 import {chronos} from './chronosstate.js';
 import {cluster, follow, taskKey} from './cluster.js';
+import {h} from './dom.js';
 import {frameworkList, oneFramework} from './frameworks.js';
 import {create as createJob} from './jobforms.js';
 import {jobPages} from './jobs.js';
@@ -14,10 +15,10 @@ import {marathon, watch} from './marathonstate.js';
 import {overview} from './overview.js';
 import {allLogs} from './logs.js';
 import {maintenance} from './maintenance.js';
-import {flagList, masterList, masterLog, readFlags} from './master.js';
+import {flagList, masterList, masterLog, otherMasters, readFlags, readMasters} from './master.js';
 import {offerList} from './offers.js';
-import {notFound} from './parts.js';
-import {may, mayAnywhere, operates, readRights} from './rights.js';
+import {heading, link, notFound, notice} from './parts.js';
+import {awaitRights, may, mayAnywhere, operates, readRights, seesOnlyGroups} from './rights.js';
 import {roleList} from './roles.js';
 import {secretList} from './secrets.js';
 import {browse} from './sandbox.js';
@@ -34,9 +35,33 @@ const jobs = ['jobs', 'Jobs', 'calendar', 'graph'];
 /** The name of the user who is logged in. */
 const user = /** @type {HTMLElement} */ (document.getElementById('user'));
 
-const menu = () => [['', 'Overview'], ...servicesOf('marathon').length > 0 ? [apps] : [], ...servicesOf('chronos').length > 0 ? [jobs] : [], ['tasks', 'Tasks', 'logs'],
-  ['agents', 'Agents'], ['frameworks', 'Frameworks'], ['secrets', 'Secrets'], ['roles', 'Roles'], ...user.hidden ? [] : [['access', 'Access']],
-  ...operates() ? [['offers', 'Offers'], ['maintenance', 'Maintenance'], ['flags', 'Flags', 'log', 'masters']] : []];
+/** @returns {import('./menu.js').Menu} */
+const menu = () => ({
+  entries: [['', 'Overview'], ...servicesOf('marathon').length > 0 || isIn(apps) ? [apps] : [], ...servicesOf('chronos').length > 0 || isIn(jobs) ? [jobs] : [], ['agents', 'Agents']],
+  more: [
+    ['Security', [['secrets', 'Secrets'], ...user.hidden ? [] : [['access', 'Access']]]],
+    ['Scheduling', [['tasks', 'Tasks', 'logs'], ['frameworks', 'Frameworks'], ['roles', 'Roles'], ...operates() ? [['offers', 'Offers']] : []]],
+    ['Cluster', operates() ? [['maintenance', 'Maintenance'], ['masters', 'Masters'], ['flags', 'Flags'], ['log', 'Log']] : []],
+  ],
+});
+
+/** Returns the service that the current page needs, if the master doesn't know it. */
+const absent = () => isIn(apps) && servicesOf('marathon').length === 0 ? 'Marathon' : isIn(jobs) && servicesOf('chronos').length === 0 ? 'Chronos' : '';
+
+/** Whether the page that is shown waits for its service. */
+let awaitsService = false;
+
+/** @param {string} service @returns {Page} */
+function withoutService(service) {
+  awaitsService = true;
+  return {
+    title: `${service} is not connected`, early: true,
+    read: () => readServices(servicesChanged),
+    leave() { awaitsService = false; },
+    show: () => [heading(`${service} is not connected`), notice(`Running tasks continue. This page opens as soon as ${service} connects to the master.`),
+      h('p', null, 'The ', link('#/', 'overview'), ' shows why it is missing. If it is running, check that the master’s ', h('code', null, '--service_principals'), ' contains its principal.')],
+  };
+}
 
 /** Whether the current page belongs to this entry of the menu. @param {string[]} entry */
 const isIn = (entry) => entry.includes(place().parts[0]);
@@ -65,8 +90,9 @@ function find(path, query) {
     case 'frameworks': return id ? oneFramework(id) : frameworkList;
     case 'agents': return id ? ofAgent(id, rest, query) : agentList;
   }
-  if (isIn(apps) && servicesOf('marathon').length > 0) return appPages(path) ?? notFound('View the overview');
-  if (isIn(jobs) && servicesOf('chronos').length > 0) return jobPages(path, query) ?? notFound('View the overview');
+  if (absent()) return withoutService(absent());
+  if (isIn(apps)) return appPages(path) ?? notFound('View the overview');
+  if (isIn(jobs)) return jobPages(path, query) ?? notFound('View the overview');
   return notFound('View the overview');
 }
 
@@ -96,11 +122,12 @@ function showButton() {
   const [text, create] = /** @type {[string, () => void]} */ (isIn(apps) ? ['New app', createApp] : isIn(jobs) ? ['New job', createJob] : ['Run a command', launch]);
   button.textContent = text;
   button.onclick = create;
-  button.hidden = create === launch ? !may('REGISTER_FRAMEWORK', 'RUN_TASK') : !mayAnywhere('deployer');
+  button.hidden = create === launch ? !may('REGISTER_FRAMEWORK', 'RUN_TASK') : !mayAnywhere('deployer') || !!absent();
 }
 
 if (isIn(apps) || isIn(jobs) || isIn(['search'])) await readServices(() => {}); // These pages send requests to them.
-const changed = run({name: () => brand.textContent ?? '', menu, find, source: () => isIn(apps) ? marathon : isIn(jobs) ? chronos : cluster});
+awaitRights();
+const changed = run({name: () => brand.textContent ?? '', menu, find, help: otherMasters, source: () => absent() ? cluster : isIn(apps) ? marathon : isIn(jobs) ? chronos : cluster});
 searchBox();
 showButton();
 const updateRights = () => readRights(() => {
@@ -120,12 +147,19 @@ addEventListener('hashchange', () => {
   showButton();
   watchApps();
 });
-const updateServices = () => document.hidden || readServices(() => {
+function servicesChanged() {
+  if (awaitsService && !absent()) dispatchEvent(new HashChangeEvent('hashchange')); // opens the page again
   watchApps();
   changed();
-});
+}
+const updateServices = () => document.hidden || readServices(servicesChanged);
 updateServices();
 setInterval(updateServices, 10_000);
+
+/** The other masters must be known before this one fails. */
+const updateMasters = () => !document.hidden && !seesOnlyGroups() && readMasters().catch(() => {});
+updateMasters();
+setInterval(updateMasters, 60_000);
 
 const leave = /** @type {HTMLElement} */ (document.getElementById('logout'));
 leave.onclick = logOut;

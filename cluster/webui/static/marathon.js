@@ -8,7 +8,7 @@ import {notFound} from './parts.js';
 import {run} from './shell.js';
 
 const changed = run({
-  name: () => daemonOf('Marathon', marathon.cluster), menu: () => [['apps', 'Apps', 'group'], ['deployments', 'Deployments'], ['volumes', 'Volumes']],
+  name: () => daemonOf('Marathon', marathon.cluster), menu: () => ({entries: [['apps', 'Apps', 'group'], ['deployments', 'Deployments'], ['volumes', 'Volumes']]}),
   find: (path) => appPages(path) ?? notFound('View all apps'), source: () => marathon,
 });
 /** @type {HTMLElement} */ (document.getElementById('launch')).onclick = create;

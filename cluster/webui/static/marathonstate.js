@@ -6,8 +6,8 @@ import {noteLevels} from './rights.js';
 
 /**
  * @typedef {{id: string, instances: number, cpus: number, mem: number, disk: number, gpus: number, cmd?: string, container?: any, labels?: Record<string, string>,
- *   env?: any, healthChecks?: any[], portDefinitions?: {port: number}[], version: string, versionInfo?: {lastConfigChangeAt: string}, tasks?: any[], deployments: {id: string}[], lastTaskFailure?: any,
- *   domains?: any[], tasksRunning: number, tasksStaged: number, tasksHealthy: number, tasksUnhealthy: number, everyAgent?: boolean, autoscale?: any, release?: {cmd?: string, args?: string[]}}} App
+ *   env?: any, secrets?: Record<string, {source: string}>, healthChecks?: any[], portDefinitions?: {port: number}[], version: string, versionInfo?: {lastConfigChangeAt: string}, tasks?: any[], deployments: {id: string}[], lastTaskFailure?: any,
+ *   tasksRunning: number, tasksStaged: number, tasksHealthy: number, tasksUnhealthy: number, everyAgent?: boolean, autoscale?: any, release?: {cmd?: string, args?: string[]}}} App
  */
 
 export const marathon = {
@@ -43,6 +43,10 @@ export function stateOf(app) {
   if (app.tasksUnhealthy > 0) return ['unhealthy', 'bad'];
   return app.tasksRunning < app.instances ? ['waiting', 'warn'] : ['running', 'good'];
 }
+
+/** Returns the name of an app's tasks. @param {string} id */
+export const taskName = (id) => id.split('/').filter(Boolean).reverse().join('.');
+
 /** The maximum number of changed apps that are read individually. */
 const few = 20;
 

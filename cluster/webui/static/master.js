@@ -1,10 +1,10 @@
 // The master's flags and log.
 
-import {call} from './cluster.js';
+import {call, cluster} from './cluster.js';
 import {ask, field, typed} from './dialog.js';
 import {h} from './dom.js';
 import {output} from './output.js';
-import {badge, button, heading} from './parts.js';
+import {badge, button, heading, link} from './parts.js';
 import {at, read} from './request.js';
 import {may} from './rights.js';
 import {table} from './table.js';
@@ -31,16 +31,26 @@ export const flagList = {
 /** In the format of /masters. @type {{address: string, leading?: boolean, joining?: boolean, present?: boolean}[]|undefined} */
 let masters;
 
+export async function readMasters() {
+  ({members: masters = []} = await read('/masters'));
+}
+
+/** Links to the current page on the other masters, if an error may mean that one of them leads now. @param {string} trouble */
+export function otherMasters(trouble) {
+  const named = /--master=([\w.:,[\]-]+)/.exec(trouble)?.[1].split(',');
+  const addresses = named ?? (cluster.trouble && masters && masters.length > 1 ? masters.map(({address}) => address) : []);
+  const others = addresses.filter((address) => address !== location.host && /^[\w.:[\]-]+:\d+$/.test(address));
+  return others.length > 0 && [' Open this page on ', others.map((address, i) => [i > 0 && ' or ', link(`//${address}/${location.hash}`, address)]), '.'];
+}
+
 /** The masters, in the words of `troupe masters`. @type {import('./shell.js').Page} */
 export const masterList = {
   title: 'Masters', early: true,
-  async read() {
-    ({members: masters = []} = await read('/masters'));
-  },
+  read: readMasters,
   show: (changed) => [heading('Masters'), !masters ? h('p', {class: 'empty'}, 'Loading…') : table({
     title: 'All masters', rows: masters, changed, empty: 'No masters known.',
     columns: [
-      {title: 'Address', cell: ({address}) => address, by: ({address}) => address},
+      {title: 'Address', cell: ({address}) => link(`//${address}/`, address), by: ({address}) => address},
       {title: 'State', cell: ({leading, joining, present}) => leading ? badge('leading', 'good') : joining ? badge('joining', 'warn') : present ? badge('standby', 'good') : badge('missing', 'bad')},
     ],
   })],

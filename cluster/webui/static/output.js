@@ -1,5 +1,6 @@
 // Shows the text of a file and appends new data.
 
+import {Colors} from './ansi.js';
 import {h} from './dom.js';
 import {follow} from './files.js';
 import {Log} from './log.js';
@@ -28,6 +29,7 @@ export function output(path, where) {
   const left = new AbortController();
   const pre = h('pre', {'data-own': true, 'data-key': name, tabindex: 0, 'aria-label': name});
   const log = path in writers ? new Log(pre) : undefined;
+  let colors = new Colors();
   let length = 0;
   let trouble = '';
   let begun = false;
@@ -37,14 +39,14 @@ export function output(path, where) {
     const atEnd = pre.scrollHeight - pre.scrollTop - pre.clientHeight < 40;
     if (fresh) {
       pre.textContent = '';
-      length = 0;
+      [length, colors] = [0, new Colors()];
     }
     if (trouble) {
       trouble = '';
       told();
     }
-    const pieces = log?.lines(text, fresh) ?? [document.createTextNode(text)];
-    pre.append(...pieces);
+    const pieces = log?.lines(text, fresh) ?? colors.nodes(text);
+    for (const piece of pieces) pre.append(piece);
     length += pieces.reduce((sum, piece) => sum + (piece.textContent?.length ?? 0), 0);
     if (empty !== (length === 0)) {
       empty = !empty;

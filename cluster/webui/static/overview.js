@@ -36,10 +36,12 @@ const resources = (all) => h('div', {class: 'meters'}, measured.map(({name, titl
   if (!total) return null;
   const taken = all[`allocator/mesos/resources/${name}/offered_or_allocated`] ?? used;
   return h('div', {class: 'meter'},
-    h('h3', null, title),
+    h('div', {class: 'name'}, title),
     h('p', null, h('strong', null, format(used)), ` of ${format(total)} used`, taken - used > 0.01 && `, ${format(taken - used)} offered`),
     bar(used / total, Math.max(0, taken - used) / total),
-    chart(`${title} used`, samples.of(`master/${name}_used`), total, format));
+    chart(`${title} used`, {
+      unit: format === number ? 'number' : 'bytes', points: samples.of(`master/${name}_used`, `master/${name}_total`, format === number ? 1 : 2 ** 20), step: 15_000, limit: 'total', low: true,
+    }));
 }));
 
 async function readMaster() {

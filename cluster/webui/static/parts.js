@@ -18,8 +18,17 @@ export const ofCluster = (hash) => apart ? at(`/ui/cluster${hash}`) : hash;
 /** Links to related pages that the menu of the master doesn't contain. @param {...[string, string]} pages addresses and titles */
 export const related = (...pages) => !apart && pages.map(([href, title]) => h('a', {class: 'button', href}, title));
 
-/** The page with the output of all tasks of a framework with the same name: the instances of an app, or the runs of a job. @param {string} framework @param {string} name */
-export const logsOf = (framework, name) => ofCluster(to('logs', framework, name));
+/**
+ * The page with the output of all tasks of a framework with the same name: the instances of an app, or the runs of a job.
+ * @param {string} framework @param {string} name @param {string} [task] the ID of the one that is shown first
+ */
+export const logsOf = (framework, name, task) => ofCluster(to('logs', framework, name) + (task ? `?${new URLSearchParams({task})}` : ''));
+
+/** Returns the part of a task's ID that distinguishes it from other instances, restarts or runs. @param {string} id */
+export const shortName = (id) => /([\da-f]{8})(?:-[\da-f]{4}){3}-[\da-f]{12}(?:\._app(\.\d+))?/.exec(id)?.slice(1).join('') ?? /^ct:\d*(\d{8}:\d+):/.exec(id)?.[1] ?? id;
+
+/** Links to a task on the master's pages. @param {string} framework @param {string} id */
+export const instanceLink = (framework, id) => h('a', {href: ofCluster(to('tasks', framework, id)), title: id, class: 'instance'}, shortName(id));
 
 /** Links to a terminal in a running task, which only masters have. @param {string} framework @param {string} task @param {string} [kind] the class of the link */
 export const terminalLink = (framework, task, kind) => !apart &&
@@ -51,7 +60,7 @@ export const button = (text, onclick, danger) => h('button', {type: 'button', on
 export const heading = (title, state, ...actions) => h('div', {class: 'title'}, h('h1', null, title), state, h('div', {class: 'actions'}, actions));
 
 /** Returns a list of names and values. @param {[string, any][]} pairs */
-export const facts = (pairs) => h('dl', null, pairs.filter(([, value]) => value !== undefined && value !== '' && value !== null).map(([name, value]) =>
+export const facts = (pairs) => h('dl', null, pairs.filter(([, value]) => value !== undefined && value !== '' && value !== null && value !== false).map(([name, value]) =>
   h('div', null, h('dt', null, name), h('dd', null, value))));
 
 /** @param {...any} text */
@@ -71,7 +80,7 @@ export const meters = (total, used, offered = amounts()) => h('div', {class: 'me
   const [all, taken, open] = [total[name], used[name], offered[name]];
   if (all === 0) return null;
   return h('div', {class: 'meter'},
-    h('h3', null, title), h('p', null, h('strong', null, format(taken)), ` of ${format(all)} used`, open > 0 && `, ${format(open)} offered`),
+    h('div', {class: 'name'}, title), h('p', null, h('strong', null, format(taken)), ` of ${format(all)} used`, open > 0 && `, ${format(open)} offered`),
     bar(taken / all, open / all));
 }));
 

@@ -16,6 +16,14 @@ let levels;
 /** Whether only grants give the user permissions. */
 let limited = false;
 
+/** Whether the first request for the rights is running. */
+let awaited = false;
+
+/** Allows nothing until readRights has returned, so that buttons don't appear and disappear again. */
+export function awaitRights() {
+  awaited = true;
+}
+
 /** @param {() => void} changed */
 export async function readRights(changed) {
   try {
@@ -26,6 +34,7 @@ export async function readRights(changed) {
   } catch {
     // The last known rights stay.
   }
+  awaited = false;
   changed();
 }
 
@@ -35,10 +44,10 @@ export function noteLevels(reported) {
 }
 
 /** @param {...string} actions */
-export const may = (...actions) => !allowed || actions.every((action) => allowed?.has(action));
+export const may = (...actions) => !awaited && (!allowed || actions.every((action) => allowed?.has(action)));
 
 /** Returns the groups in which the user has at least this level. @param {Level} level */
-export const groupsWith = (level) => !levels ? ['/'] : Object.keys(levels).filter((group) => levelNames.indexOf(levels?.[group] ?? level) >= levelNames.indexOf(level)).sort();
+export const groupsWith = (level) => awaited ? [] : !levels ? ['/'] : Object.keys(levels).filter((group) => levelNames.indexOf(levels?.[group] ?? level) >= levelNames.indexOf(level)).sort();
 
 /** Whether the user has the level in a group. @param {Level} level @param {string} group */
 export const mayIn = (level, group) => groupsWith(level).some((granted) => granted === '/' || `${group}/`.startsWith(`${granted}/`));

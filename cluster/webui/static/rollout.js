@@ -32,8 +32,8 @@ export const canaryButtons = ({id, currentActions}) => currentActions[0]?.action
 /** Describes what the deployment of an app waits for, or why the last one was aborted. @param {Rollout} rollout */
 export const gates = ({releases = [], canaries = [], promotionAt, abort: aborted}) => [
   aborted && notice(h('strong', null, 'The last deployment was aborted '), ago(seconds(aborted.timestamp)), `: ${aborted.reason}`),
-  releases.map(({appId, state, message, host}) => h('p', null, badge('release', 'warn'), ` The release of ${appId} is ${state}${host ? ` on ${host}.` : `: ${message}.`}`)),
-  canaries.map(({appId, instances, ready}) => h('p', null, badge('canary', 'warn'), ` ${number(ready)} of ${number(instances)} canaries of ${appId} ready. `,
+  releases.map(({appId, state, message, host}) => h('p', {class: 'notice hint'}, badge('release', 'warn'), ` The release of ${appId} is ${state}${host ? ` on ${host}.` : `: ${message}.`}`)),
+  canaries.map(({appId, instances, ready}) => h('p', {class: 'notice hint'}, badge('canary', 'warn'), ` ${number(ready)} of ${number(instances)} canaries of ${appId} ready. `,
     promotionAt ? `They are promoted at ${new Date(promotionAt).toLocaleTimeString()}.` : 'No old instance stops before they are promoted.')),
 ];
 
@@ -45,7 +45,7 @@ const runKinds = {succeeded: 'good', failed: 'bad'};
 
 /** @param {Run[]} runs oldest first @param {string} framework @param {() => void} changed */
 export const runTable = (runs, framework, changed) => runs.length > 0 && table({
-  title: 'Releases and one-off commands', rows: [...runs].reverse(), changed, empty: '',
+  title: 'Releases and one-off commands', rows: [...runs].reverse(), first: 5, changed, empty: '',
   columns: [
     {title: 'Command', cell: (run) => h('code', null, run.cmd || run.args?.join(' ') || 'that of the image')},
     {title: 'Kind', wide: true, cell: (run) => run.deploymentId ? 'release' : 'one-off'},

@@ -1,7 +1,7 @@
 // The search in all lists.
 
 import {agentState} from './agents.js';
-import {appState} from './apps.js';
+import {appState} from './applist.js';
 import {chronos, jobState, lastResult, readJobs} from './chronosstate.js';
 import {cluster} from './cluster.js';
 import {h} from './dom.js';

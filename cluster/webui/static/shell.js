@@ -1,6 +1,7 @@
 // Shows the page for the current address, and updates it after changes.
 
 import {h, morph} from './dom.js';
+import {closeMenuWhenDone, showMenu} from './menu.js';
 import {mayAnywhere} from './rights.js';
 
 /**
@@ -30,12 +31,12 @@ export function remember(name, value) {
 
 /**
  * Runs the pages.
- * @param {{name: () => string, menu: () => string[][], find: (parts: string[], query: URLSearchParams) => Page, source: () => {known: boolean, trouble: string}}} site
- * name: of the cluster, or of the daemon and its cluster; menu: for each entry the first part of its address, its title, and the first parts of other addresses below it;
+ * @param {{name: () => string, menu: () => import('./menu.js').Menu, find: (parts: string[], query: URLSearchParams) => Page, source: () => {known: boolean, trouble: string}, help?: (trouble: string) => any}} site
+ * name: of the cluster, or of the daemon and its cluster; help: returns what follows the error of the connection;
  * source: the state that the current page shows, with whether it has been read, and the error of the connection
  * @returns {() => void} to be called after each change
  */
-export function run({name, menu, find, source}) {
+export function run({name, menu, find, source, help}) {
   const [main, nav, connection] = ['main', 'nav', 'connection'].map(element);
   /** @type {Page|undefined} */
   let page;
@@ -47,19 +48,15 @@ export function run({name, menu, find, source}) {
   function show() {
     const began = performance.now();
     const {known, trouble: problem} = source();
-    connection.textContent = problem ? `${problem.replace(/\.?$/, '.')} Reconnecting…` : known ? 'Live' : 'Connecting…';
-    connection.className = problem ? 'bad' : '';
+    morph(connection, h('p', null, problem ? [`${problem.replace(/\.?$/, '.')} Reconnecting…`, help?.(problem)] : known ? 'Live' : 'Connecting…'));
+    connection.className = problem ? 'bad' : known ? 'live' : '';
     const create = document.querySelector('header:not(:has(#search)) #launch'); // On the master's pages, it depends on the page.
     create?.toggleAttribute('hidden', !mayAnywhere('deployer'));
-    const [section] = place().parts;
-    const entries = menu();
-    const before = nav.textContent;
-    morph(nav, h('nav', null, entries.map(([path, title, ...below]) => h('a', {href: `#/${path}`, 'aria-current': [path, ...below].includes(section || entries[0][0]) && 'page'}, title))));
-    if (nav.textContent !== before) reveal();
+    showMenu(nav, menu(), place().parts[0]);
     if (page && (known || page.early)) {
       document.title = `${page.title} – ${name()} at ${location.hostname}`;
       morph(main, h('main', null, page.show(changed), wrong && h('p', {class: 'notice', role: 'alert'}, wrong)));
-    }
+    } else if (problem) morph(main, h('main', null, h('h1', null, page?.title), h('p', {class: 'empty'}, 'This page appears when the connection is back.')));
     return performance.now() - began;
   }
 
@@ -96,9 +93,6 @@ export function run({name, menu, find, source}) {
     timer = setTimeout(refresh, Math.min(15_000, Math.max(2000, 20 * (performance.now() - began))));
   }
 
-  /** On narrow screens the menu can be scrolled, and the current entry must be visible. */
-  const reveal = () => nav.querySelector('[aria-current]')?.scrollIntoView({block: 'nearest', inline: 'center'});
-
   function route() {
     const {parts, query} = place();
     page?.leave?.();
@@ -107,7 +101,6 @@ export function run({name, menu, find, source}) {
     scrollTo(0, 0);
     page = find(parts, query);
     show();
-    reveal();
     refresh();
   }
 
@@ -117,8 +110,8 @@ export function run({name, menu, find, source}) {
     route();
     if (!document.activeElement?.closest('#search')) main.focus({preventScroll: true}); // Users can continue typing.
   });
+  closeMenuWhenDone(nav);
   addEventListener('done', refresh); // The user has changed something on this page.
-  new ResizeObserver(reveal).observe(nav);
   addEventListener('visibilitychange', () => document.hidden || refresh());
   addEventListener('keydown', (event) => {
     if (event.key !== '/' || event.ctrlKey || event.metaKey || /** @type {Element} */ (event.target).closest('input, textarea, select, dialog')) return;

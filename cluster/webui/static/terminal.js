@@ -22,7 +22,7 @@ fit.fit();
 /** @param {string} text @param {boolean} isOpen */
 function show(text, isOpen) {
   status.textContent = text;
-  status.className = isOpen ? '' : 'bad';
+  status.className = !isOpen ? 'bad' : socket?.readyState === WebSocket.OPEN ? 'live' : '';
   again.hidden = isOpen;
 }
 

@@ -14,7 +14,7 @@ import {servicesOf} from './services.js';
 let found;
 
 export async function readTroubles() {
-  found = (await read('/trouble')).troubles ?? [];
+  found = (await read('/trouble?group=cause')).troubles ?? [];
 }
 
 /** The text and colour for each severity. */
@@ -32,7 +32,7 @@ function serviceLink(kind, text, hash) {
 
 /** The pages that answer the same question as a command, and the texts of the links to them. @type {[RegExp, (name: string) => string, (name: string, text: string) => string|undefined][]} */
 const answers = [
-  [/^troupe (?:why|app show) (\/.+)$/, (id) => `Open app ${id}`, (id, text) => serviceLink('marathon', text, `#/apps${id}`)],
+  [/^troupe (?:why|app show|app promote) (\/.+)$/, (id) => `Open app ${id}`, (id, text) => serviceLink('marathon', text, `#/apps${id}`)],
   [/^troupe job history (.+)$/, (name) => `Open job ${name}`, (name, text) => serviceLink('chronos', text, to('jobs', name))],
   [/^troupe job list$/, () => 'Open jobs', (_, text) => serviceLink('chronos', text, '#/jobs')],
   [/^troupe cat (\S+) stderr$/, () => 'Read its error output', (task) => to('output', task, 'stderr')],
@@ -43,6 +43,7 @@ const answers = [
   [/^troupe why ([^/].*)$/, (name) => `See why: ${name}`, (name) => `#/search?${new URLSearchParams({for: name})}`],
   [/^troupe maintenance /, () => 'Open maintenance', () => '#/maintenance'],
   [/^troupe quota$/, () => 'Open roles', () => '#/roles'],
+  [/^troupe trouble --master=([\w.:[\]-]+:\d+)/, (address) => `Open master ${address}`, (address) => `//${address}/`],
   [/^troupe masters$/, () => 'Open masters', () => '#/masters'],
 ];
 
@@ -58,12 +59,19 @@ function nextStep(command, text) {
   return [h('code', {class: 'command'}, command), host && [' ', link(`#/search?${new URLSearchParams({for: host})}`, 'Details')]];
 }
 
+/** Links to an affected app or job. @param {string} name such as "app /shop/web" @param {string} text of the problem */
+function affectedLink(name, text) {
+  const [, kind, id] = /^(app|job) (\S+)$/.exec(name) ?? [];
+  const href = kind && (kind === 'app' ? serviceLink('marathon', text, `#/apps${id}`) : serviceLink('chronos', text, to('jobs', id)));
+  return href ? link(href, name) : name;
+}
+
 /** @param {Trouble} trouble */
 function row({severity, text, since, affected = [], affected_count = 0, next}) {
   const [word, kind] = severities[severity] ?? [severity, 'warn'];
   return h('tr', null,
     h('td', null, badge(word, kind)),
-    h('td', null, text, affected.length > 0 && h('small', {class: 'hits'}, 'affects ', affected.join(', '), affected_count > affected.length && ` and ${number(affected_count - affected.length)} more`)),
+    h('td', null, h('bdi', null, text), affected.length > 0 && h('small', {class: 'hits'}, 'affects ', affected.map((name, i) => [i > 0 && ', ', affectedLink(name, text)]), affected_count > affected.length && ` and ${number(affected_count - affected.length)} more`)),
     h('td', {class: 'wide'}, ago(since)),
     h('td', null, next && nextStep(next, text)));
 }

@@ -1,6 +1,6 @@
 // The actual resource usage of tasks, which only their agents know.
 
-import {hour} from './chart.js';
+import {chart, legend} from './chart.js';
 import {cluster} from './cluster.js';
 import {h} from './dom.js';
 import {bytes, isOver, number, stateKind} from './format.js';
@@ -80,36 +80,31 @@ export function lastHour(framework, name) {
       const ids = tasks.sort((a, b) => Number(isOver(a.state)) - Number(isOver(b.state)) || (b.time ?? 0) - (a.time ?? 0)).slice(0, mostTasks).map(({id}) => id);
       found = await readSamples(framework(), ids);
     },
-    show() {
+    /** @param {number[]} deployments their times, in milliseconds */
+    show(deployments) {
       if (!found || found.tasks.length === 0) return null;
       const step = found.interval * 1000;
-      /** @type {Map<number, {cpus: number, mem: number}>} sums by time */
+      /** @type {Map<number, number[]>} by time: the used and requested memory, and the same for CPUs */
       const sums = new Map();
-      const requested = {cpus: 0, mem: 0};
-      for (const {times, cpus, mem, cpus_requested, mem_requested, task_id} of found.tasks) {
-        if (!isOver(cluster.tasks.get(`${framework()}/${task_id}`)?.state ?? 'TASK_KILLED')) {
-          requested.cpus += cpus_requested;
-          requested.mem += mem_requested;
-        }
+      for (const {times, cpus, mem, cpus_requested, mem_requested} of found.tasks) {
         for (const [i, time] of times.entries()) {
-          const at = Math.round(time * 1000 / step) * step;
-          const sum = sums.get(at) ?? {cpus: 0, mem: 0};
-          sums.set(at, {cpus: sum.cpus + cpus[i], mem: sum.mem + mem[i]});
+          const at = Math.floor(time * 1000 / step) * step;
+          sums.set(at, [mem[i], mem_requested, cpus[i], cpus_requested].map((value, j) => value + (sums.get(at)?.[j] ?? 0)));
         }
       }
-      const points = [...sums].sort(([a], [b]) => a - b);
-      if (points.length > 1 && running > 1) points.pop(); // Other agents may not have sent their sample yet.
-      const meter = (/** @type {string} */ title, /** @type {'cpus'|'mem'} */ what, /** @type {(value: number) => string} */ format) => {
-        const values = points.map(([at, sum]) => ({at, value: sum[what]}));
-        const most = Math.max(...values.map(({value}) => value));
-        const now = running > 0 ? values.at(-1)?.value ?? 0 : 0;
-        return h('div', {class: 'meter'}, h('h3', null, title), h('p', null, h('strong', null, format(now)), requested[what] > 0 && ` of ${format(requested[what])} requested`),
-          hour(`${title}: ${format(now)} now, at most ${format(most)} in the last hour`, values, Math.max(most, requested[what])));
+      const rows = [...sums].sort(([a], [b]) => a - b);
+      if (rows.length > 1 && running > 1) rows.pop(); // Other agents may not have sent their sample yet.
+      const meter = (/** @type {string} */ title, /** @type {number} */ column, /** @type {'bytes'|'number'} */ unit) => {
+        const points = rows.map(([at, sum]) => ({at, value: sum[column], limit: sum[column + 1]}));
+        const {value = 0, limit = 0} = running > 0 && points.at(-1) || {};
+        const format = unit === 'bytes' ? bytes : number;
+        return h('div', {class: 'meter'}, h('div', {class: 'name'}, title), h('p', null, h('strong', null, format(value)), limit > 0 && ` of ${format(limit)} requested`),
+          chart(title, {unit, points, step, limit: 'requested', deployments, restarts: exits.slice(-200)}));
       };
-      return h('section', {'aria-label': 'Usage in the last hour', 'data-key': 'usage'}, h('div', {class: 'heading'}, h('h2', null, 'Usage in the last hour')), h('div', {class: 'meters'},
-        meter('Memory', 'mem', bytes), meter('CPUs', 'cpus', number),
-        h('div', {class: 'meter'}, h('h3', null, 'Restarts'), h('p', null, h('strong', null, number(exits.length)), exits.length === 1 ? ' instance exited' : ' instances exited'),
-          hour(`${exits.length} restarts`, exits.map((at) => ({at, value: 1})), 1))));
+      return h('section', {'aria-label': 'Usage in the last hour', 'data-key': 'usage'},
+        h('div', {class: 'heading'}, h('h2', null, 'Usage in the last hour'),
+          exits.length > 0 && h('p', {class: 'empty'}, `${number(exits.length)} ${exits.length === 1 ? 'instance' : 'instances'} exited`), legend()),
+        h('div', {class: 'meters large'}, meter('Memory', 0, 'bytes'), meter('CPUs', 2, 'number')));
     },
   };
 }

@@ -1,8 +1,9 @@
 // What the pages of apps show: changes without secrets, the state that is true now, and gaps in the usage.
 
 import assert from 'node:assert/strict';
+import {withoutEscapes} from './ansi.js';
 import {differences} from './changes.js';
-import {unbroken} from './chart.js';
+import {columns} from './chart.js';
 import {severityOf} from './log.js';
 import {stateOf} from './marathonstate.js';
 
@@ -27,11 +28,13 @@ assert.deepEqual(stateOf({...deploying, tasksRunning: 0}), ['deploying', 'warn']
 assert.deepEqual(stateOf({...deploying, tasksRunning: 0, lastTaskFailure: failed(1)}), ['down', 'bad']); // a bad update
 assert.deepEqual(stateOf({...deploying, version: '2026-01-02T00:00:00.000Z', lastTaskFailure: failed(1)}), ['deploying', 'warn']); // of the former version
 
-const samples = [0, 10, 20, 100, 110].map((seconds) => ({at: seconds * 1000, value: 1}));
-assert.deepEqual(unbroken(samples).map((part) => part.length), [3, 2]);
+const samples = [10, 20, 100, 200, 210].map((seconds) => ({at: seconds * 1000, value: 1, limit: 2}));
+assert.deepEqual(columns(samples, 10_000).slice(0, 2), [[10, 20, 80, 90, 100, 180, 200, 210], [1, 1, null, 1, 1, null, 1, 1]]);
+
+assert.equal(withoutEscapes('\x1b]0;title\x07\x1b[1;38;5;196ma\x1b(B\x1b[m\x1b[?25lb\x1b'), 'ab');
 
 for (const [severity, lines] of Object.entries({
-  2: ['ERROR: no configuration', '2026-01-01T00:00:00Z [error] x', '2026-01-01 00:00:00,123 CRITICAL x', 'time=2026-01-01T00:00:00Z level=error msg=x', 'E0101 00:00:00.0 1 main.go:1] x'],
+  2: ['\x1b[31mERROR\x1b[0m x', 'ERROR: no configuration', '2026-01-01T00:00:00Z [error] x', '2026-01-01 00:00:00,123 CRITICAL x', 'time=2026-01-01T00:00:00Z level=error msg=x', 'E0101 00:00:00.0 1 main.go:1] x'],
   1: ['WARNING x', '2026-01-01T00:00:00Z WARN x', 'W0101 00:00:00.0 1 main.go:1] x'],
   0: ['GET /error 200', '2026-01-01T00:00:00Z INFO no error', 'Everything works'],
 })) for (const line of lines) assert.equal(severityOf(line), Number(severity), line);
