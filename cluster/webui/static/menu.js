@@ -22,6 +22,7 @@ export function showMenu(nav, {entries, more = []}, section) {
 export function closeMenuWhenDone(nav) {
   const close = () => nav.querySelector('details')?.removeAttribute('open');
   addEventListener('click', ({target}) => target === nav.querySelector('summary') || close());
+  addEventListener('hashchange', close);
   addEventListener('keydown', ({key}) => {
     if (key !== 'Escape') return;
     if (document.activeElement?.closest('nav details')) nav.querySelector('summary')?.focus();

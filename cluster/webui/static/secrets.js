@@ -68,9 +68,9 @@ export const secretList = {
       title: 'Stored secrets', rows: list.secrets ?? [], changed, empty: 'No secrets.',
       text: (secret) => [secret.name, ...(secret.users ?? []).map(({id}) => id)].join(' '),
       columns: [
-        {title: 'Name', cell: ({name}) => h('strong', null, name), by: ({name}) => name},
+        {title: 'Name', cell: ({name}) => name, by: ({name}) => name},
         {title: 'Changed', cell: (secret) => ago(secret.changed), by: (secret) => secret.changed},
-        {title: 'Author', wide: true, cell: ({author}) => author ?? '–', by: ({author}) => author ?? ''},
+        {title: 'Author', wide: true, cell: ({author}) => author, by: ({author}) => author ?? ''},
         {title: 'Used by', cell: ({users}) => users?.map((user, i) => [i > 0 && ', ', userLink(user)]) ?? '–'},
         {title: 'Change', cell: (secret) => mayChange(`/${secret.name}`) && button('Set value…', () => set(secret))},
       ],

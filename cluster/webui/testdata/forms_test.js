@@ -25,3 +25,7 @@ assert.deepEqual(fromForm(form({...shown, cmd: 'run', env: 'CONFIG=new\nADDED=1'
 const job = {name: 'report', owner: '', command: 'set -e\nreport\n', description: '', cpus: 1, mem: 32, disk: 0, retries: 2, schedule: '@daily', scheduleTimeZone: 'UTC', parents: [],
   environmentVariables: [{name: 'KEY', value: '-----BEGIN-----\nAB==\n'}, {name: 'A', value: '1'}]};
 assert.deepEqual(jobFromForm(form({...job, command: job.command.trim(), zone: 'UTC', parents: '', env: 'A=1'}), job), job);
+
+const dump = {...job, environmentVariables: [{name: 'PGPASSWORD', secret: 'shop/db'}], container: {type: 'MESOS', image: 'postgres:17', network: 'HOST'}};
+const typed = {...job, zone: 'UTC', parents: '', env: ''};
+assert.deepEqual(jobFromForm(form({...typed, image: 'postgres:18'}), dump), {...dump, container: {...dump.container, image: 'postgres:18'}});
