@@ -146,7 +146,7 @@ const misfits = `[
 	!document.querySelector('main h1') && 'there is no heading',
 	document.querySelector('main > pre') && document.documentElement.scrollHeight > innerHeight && 'the end of the log is below the window',
 	...[...document.querySelectorAll('.scroll')].map((table) => table.scrollWidth > table.clientWidth && table.getAttribute('aria-label') + ' is wider'),
-	...[...document.querySelectorAll('nav :is(a, summary)')].map((entry) => entry.getBoundingClientRect().right > innerWidth && 'the menu hides ' + entry.textContent),
+	...[...document.querySelectorAll('nav :is(a, summary)')].map((entry) => entry.checkVisibility() && entry.getBoundingClientRect().right > innerWidth && 'the menu hides ' + entry.textContent),
 ].filter(Boolean).join(', ')`
 
 func (b *browser) photograph(file string) {
