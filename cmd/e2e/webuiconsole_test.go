@@ -66,7 +66,7 @@ func TestWebUIOnBadDay(t *testing.T) {
 	}
 
 	const firstColumn = `[...document.querySelectorAll('tbody tr')].map((row) => row.cells[0].textContent).join()`
-	open("#/apps", "1 down", "3 deploying", "1 running", "cache:2.8\tcache.example")
+	open("#/apps", "1 down", "3 deploying", "1 running", "cache:2.8", "cache.example")
 	expect(firstColumn, "Not working,/shop/mail,/batch/worker-1,/batch/worker-2,/batch/worker-10,Group /shop,/shop/web,Group /tools,/tools/cache")
 	check("broken-apps")
 	b.press("1 down")

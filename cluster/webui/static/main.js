@@ -18,7 +18,7 @@ import {maintenance} from './maintenance.js';
 import {flagList, masterList, masterLog, otherMasters, readFlags, readMasters} from './master.js';
 import {offerList} from './offers.js';
 import {heading, link, notFound, notice} from './parts.js';
-import {awaitRights, may, mayAnywhere, operates, readRights, seesOnlyGroups} from './rights.js';
+import {awaitRights, may, mayAnywhere, operates, readRights} from './rights.js';
 import {roleList} from './roles.js';
 import {secretList} from './secrets.js';
 import {browse} from './sandbox.js';
@@ -157,7 +157,7 @@ updateServices();
 setInterval(updateServices, 10_000);
 
 /** The other masters must be known before this one fails. */
-const updateMasters = () => !document.hidden && !seesOnlyGroups() && readMasters().catch(() => {});
+const updateMasters = () => !document.hidden && operates() && readMasters().catch(() => {});
 updateMasters();
 setInterval(updateMasters, 60_000);
 
