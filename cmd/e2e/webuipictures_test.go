@@ -4,12 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
@@ -18,7 +20,12 @@ import (
 // screenshots there, some of which are in docs/images.
 func TestWebUIPictures(t *testing.T) {
 	t.Parallel()
+	if _, err := exec.LookPath("python3"); err != nil {
+		hosttest.Need(t, "python3")
+	}
+	folder := os.Getenv("PICTURES")
 	b := openBrowser(t)
+	b.must("Emulation.setScrollbarsHidden", map[string]any{"hidden": folder != ""}, nil)
 	first, err := strconv.Atoi(freePorts(t, 6))
 	if err != nil {
 		t.Fatal(err)
@@ -31,7 +38,8 @@ func TestWebUIPictures(t *testing.T) {
 	marathon := &daemon{t: t, address: address(4), scheme: "http", client: master.client}
 	eventually(t, "Marathon answers", func() error { return marathon.get("/v2/info", &struct{}{}) })
 	for _, app := range []string{
-		`{"id": "/shop/web", "cmd": "while :; do echo INFO GET / 200; sleep 1; done", "instances": 4, "cpus": 0.5, "mem": 128,
+		`{"id": "/shop/web", "cmd": "python3 -m http.server -b 127.0.0.1 $PORT0 2>&1", "instances": 4, "cpus": 0.1, "mem": 48,
+			"healthChecks": [{"protocol": "HTTP", "path": "/", "intervalSeconds": 2, "timeoutSeconds": 1, "maxConsecutiveFailures": 0}],
 			"labels": {"team": "shop", "TROUPE_DOMAIN": "shop.localhost"}, "env": {"DB_PASSWORD": "old", "MODE": "production"}}`,
 		`{"id": "/shop/cart", "cmd": "exec sleep 1000", "instances": 2, "cpus": 0.25, "mem": 64, "labels": {"team": "shop"}}`,
 		`{"id": "/reports/nightly", "cmd": "exec sleep 1000", "instances": 2, "cpus": 16, "mem": 64}`,
@@ -70,11 +78,11 @@ func TestWebUIPictures(t *testing.T) {
 	}
 	type page struct{ name, address, shown string }
 	pages := []page{
-		{"logs", master.address + "/#/logs/" + framework + "/web.shop", "GET / 200"},
+		{"logs", master.address + "/#/logs/" + framework + "/web.shop", "GET / HTTP"},
 		{"jobs", master.address + "/#/jobs", "succeeded"},
 		{"tasks", master.address + "/#/tasks", "Active tasks 6"},
-		{"task", master.address + "/#/tasks/" + framework + "/" + task, "History 2"},
-		{"output", master.address + "/#/agents/" + agent + "/frameworks/" + framework + "/executors/" + task + "/browse?file=stdout", "GET / 200"},
+		{"task", master.address + "/#/tasks/" + framework + "/" + task, "starting"},
+		{"output", master.address + "/#/agents/" + agent + "/frameworks/" + framework + "/executors/" + task + "/browse?file=stdout", "GET / HTTP"},
 		{"files", master.address + "/#/agents/" + agent + "/frameworks/" + framework + "/executors/" + task + "/browse", "Files of /shop/web"},
 		{"agents", master.address + "/#/agents", "Registered agents 3"},
 		{"agent", master.address + "/#/agents/" + agent, "Active tasks"},
@@ -96,7 +104,7 @@ func TestWebUIPictures(t *testing.T) {
 		{"webui", master.address + "/#/", "no agent has enough free CPUs"},
 		{"marathon-deployments", marathon.address + "/#/deployments", "Running deployments 1"},
 		// These show usage, which is first measured after some seconds.
-		{"apps", master.address + "/#/apps", "of 512 MB"},
+		{"apps", master.address + "/#/apps", "of 192 MB"},
 		{"app", master.address + "/#/apps/shop/web", "Usage in the last hour"},
 	}
 	b.must("Page.navigate", map[string]any{"url": "http://" + master.address}, nil)
@@ -106,7 +114,6 @@ func TestWebUIPictures(t *testing.T) {
 			t.Errorf("the menu contains %s, which is not tested: add it to `pages`", link)
 		}
 	}
-	folder := os.Getenv("PICTURES")
 	for _, page := range pages {
 		b.must("Page.navigate", map[string]any{"url": "about:blank"}, nil) // so that no content of the previous page remains
 		b.must("Page.navigate", map[string]any{"url": "http://" + page.address}, nil)

@@ -157,7 +157,8 @@ export function allLogs(framework, name) {
       return [
         heading(['Logs of ', owner ? link(owner.href, owner.name) : name]),
         h('div', {class: 'heading'}, log.controls(choices), h('p', {class: 'empty'}, state)),
-        h('p', {class: 'states sources'}, current.filter(({task}) => !selected || task.id === selected).map(({task, number, trouble}) => h('span', null, h('b', {class: `of${number % colours}`}, `${number + 1} `),
+        h('p', {class: 'states sources'}, current.filter(({task}) => !selected || task.id === selected)
+          .sort((a, b) => Number(isOver(a.task.state)) - Number(isOver(b.task.state))).map(({task, number, trouble}) => h('span', null, h('b', {class: `of${number % colours}`}, `${number + 1} `),
           instanceLink(framework, task.id), hostOf(task.agent) && ` on ${hostOf(task.agent)}`, ' ', stateBadge(task.state), trouble && h('small', null, ` ${trouble}`)))),
         pre.isConnected ? pre.cloneNode() : pre,
       ];
