@@ -142,7 +142,8 @@ func (a *Agent) registrationDue(ctx actors.Context) {
 			AgentCapabilities:     a.config.GetCapabilities(),
 			ResourceVersionUuid:   a.resourceVersion,
 			FormerAgentId:         a.former,
-			HearsSchedulers:       a.acceptsSchedulers(),
+			HearsSchedulers:       ifTrue(a.config.GetHearsSchedulers()),
+			NamedPorts:            ifTrue(a.config.GetNamedPorts()),
 			SecretAccess:          a.config.GetSecretAccess(),
 			TroupeVersion:         a.troupeVersion(),
 		})
@@ -155,9 +156,9 @@ func (a *Agent) registrationDue(ctx actors.Context) {
 	a.retryRegistration(ctx)
 }
 
-// acceptsSchedulers returns nil instead of false, like agents that don't have the field.
-func (a *Agent) acceptsSchedulers() *bool {
-	if !a.config.GetHearsSchedulers() {
+// ifTrue returns nil instead of false, like agents that don't have a field.
+func ifTrue(value bool) *bool {
+	if !value {
 		return nil
 	}
 	return proto.Bool(true)
@@ -181,7 +182,8 @@ func (a *Agent) reregisterAgent() *wire.ReregisterAgent {
 		ResourceVersionUuid:   a.resourceVersion,
 		Impediment:            a.disk.reported(),
 		Troubles:              a.troubles,
-		HearsSchedulers:       a.acceptsSchedulers(),
+		HearsSchedulers:       ifTrue(a.config.GetHearsSchedulers()),
+		NamedPorts:            ifTrue(a.config.GetNamedPorts()),
 		SecretAccess:          a.config.GetSecretAccess(),
 		TroupeVersion:         a.troupeVersion(),
 	}

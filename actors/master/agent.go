@@ -139,6 +139,7 @@ type selfDescription interface {
 	GetAgentCapabilities() []*mesos.AgentInfo_Capability
 	GetResourceVersionUuid() *wire.UUID
 	GetHearsSchedulers() bool
+	GetNamedPorts() bool
 }
 
 // storeDescription stores the agent's description of itself.
@@ -157,7 +158,7 @@ func (m *Master) storeDescription(a *agent, info *mesos.AgentInfo, pid actors.PI
 	made.address.Hostname, made.address.Ip, made.address.Port = info.Hostname, &made.host, &made.port
 	made.url.Scheme, made.url.Address, made.url.Path = urlScheme, &made.address, urlPath
 	a.offered = &local.OfferedAgent{
-		AgentId: info.Id, Hostname: info.Hostname, Url: &made.url, Domain: info.Domain, Attributes: info.Attributes,
+		AgentId: info.Id, Hostname: info.Hostname, Url: &made.url, Domain: info.Domain, Attributes: offeredAttributes(info, said.GetNamedPorts()),
 		Unavailability: a.unavailability, HearsSchedulers: said.GetHearsSchedulers(),
 	}
 }

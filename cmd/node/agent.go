@@ -174,6 +174,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	config.Ip, info.Port = host, new(int32(port))
 	config.AnyPort = options.anyPort()
 	config.HearsSchedulers = true
+	config.NamedPorts = options.Network.HostPorts.Named
 	config.TroupeVersion = version.Reported()
 	storedSecrets := useStoredSecrets(&options, config)
 

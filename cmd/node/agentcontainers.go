@@ -123,6 +123,7 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 	}
 	metered = append(metered, mesosContainerizer.Gauges)
 	containerizer := containerizers.New(mesosContainerizer, dockerContainerizer, options.Secrets, options.OnlyDocker)
+	containerizer.HostPorts = options.Network.HostPorts
 	volumes.Exists = containerizer.Exists
 	if config.CheckpointPid, err = n.open("checkpoint", checkpoint.NewAdapter(store)); err != nil {
 		return opened, nil, err

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
 // BridgeNetwork is the network of Docker containers in bridge mode. It is the default name of this network in Marathon.
@@ -82,9 +83,11 @@ func (r *running) stop() error {
 	return errors.Join(r.setStage(shim.AllSignaled), r.signalAll(r.docker.StopSignal, syscall.SIGCONT))
 }
 
-// HoldsPort reports whether a port of the host is among the resources of a container.
+// HoldsPort reports whether a port of the host is among the resources of a container, or among the named ports that its
+// agent has admitted.
 func HoldsPort(order *local.LaunchContainer, port uint32) bool {
-	return slices.ContainsFunc(resources.New(order.GetResources()...).Ports(), func(r resources.Range) bool {
+	named, _ := routing.HostPorts(order.GetLabels())
+	return slices.ContainsFunc(named, func(p routing.HostPort) bool { return uint32(p.Number) == port }) || slices.ContainsFunc(resources.New(order.GetResources()...).Ports(), func(r resources.Range) bool {
 		return r.Begin <= uint64(port) && uint64(port) <= r.End
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/docker"
 	"github.com/troupe-project/troupe/isolation/internal/dockerrun"
+	"github.com/troupe-project/troupe/isolation/network"
 	"github.com/troupe-project/troupe/isolation/secret"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
@@ -24,6 +25,9 @@ import (
 // containerizers. Methods that are not defined here apply only to the Mesos containerizer.
 type Composing struct {
 	*container.Containerizer
+	// HostPorts admits the ports that containers name.
+	HostPorts network.HostPorts
+
 	docker *docker.Containerizer
 	// secrets resolves the secrets of commands that run inside containers.
 	secrets secret.Resolver
@@ -68,7 +72,9 @@ func (s *Composing) Launch(order *local.LaunchContainer, launched func(pid uint3
 		done()
 		report(pid, err)
 	}
-	switch {
+	switch order, err := s.HostPorts.Admit(order); {
+	case err != nil:
+		go launched(0, err)
 	case s.docker != nil && docker.Supports(order):
 		s.docker.Launch(order, launched, ended)
 	case s.onlyDocker:

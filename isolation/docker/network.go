@@ -16,7 +16,9 @@ import (
 	"github.com/moby/moby/api/types/network"
 
 	"github.com/troupe-project/troupe/isolation/container"
+	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
 // addNetwork sets the container's network, hostname and published ports.
@@ -63,7 +65,16 @@ func (ct *dockerContainer) addPorts(r *request, mappings []*mesos.ContainerInfo_
 			return fmt.Errorf("port_mappings: container_port %d: %w", mapping.GetContainerPort(), err)
 		}
 		r.config.ExposedPorts[port] = struct{}{}
-		r.host.PortBindings[port] = append(r.host.PortBindings[port], network.PortBinding{HostPort: strconv.Itoa(int(mapping.GetHostPort()))})
+		listed, _ := routing.FindHostPort(ct.order.GetLabels(), mapping.GetHostPort(), mapping.GetProtocol())
+		addresses := []netip.Addr{listed.Address}
+		if listed.Address == routing.ExceptLoopback {
+			if addresses, err = host.OuterAddresses(); err != nil {
+				return err
+			}
+		}
+		for _, address := range addresses {
+			r.host.PortBindings[port] = append(r.host.PortBindings[port], network.PortBinding{HostIP: address, HostPort: strconv.Itoa(int(mapping.GetHostPort()))})
+		}
 	}
 	return nil
 }

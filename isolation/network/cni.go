@@ -26,6 +26,8 @@ import (
 
 // Options are the agent flags for networks.
 type Options struct {
+	// HostPorts applies to the containers of all containerizers.
+	HostPorts HostPorts
 	// ConfigDirs is --network_cni_config_dir, the folders with network configurations. PluginDirs is
 	// --network_cni_plugins_dir, the folders with plugins. Without them, only the built-in bridge is available.
 	ConfigDirs, PluginDirs []string
@@ -136,6 +138,11 @@ func (i *cni) Shape(ctx context.Context, launch *container.Launch) error {
 	attachments, err := i.plan(wanted)
 	if err != nil {
 		return err
+	}
+	for n := range attachments {
+		if err := attachments[n].limitPorts(launch.Order.GetLabels()); err != nil {
+			return err
+		}
 	}
 	if err := i.attach(ctx, id, hostname(id, info), attachments); err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -21,6 +22,7 @@ import (
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/pattern"
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
 // recordFile is the name of the file that lists the attachments of a container.
@@ -44,6 +46,19 @@ type portMapping struct {
 	HostPort      uint32 `json:"hostPort"`
 	ContainerPort uint32 `json:"containerPort"`
 	Protocol      string `json:"protocol"`
+	// HostIP is the address of a routing.HostPort.
+	HostIP netip.Addr `json:"hostIP,omitzero"`
+}
+
+// limitPorts gives the port mappings the addresses in a container's labels. Other plugins might ignore them.
+func (a *attachment) limitPorts(labels *mesos.Labels) error {
+	for i, mapping := range a.Ports {
+		port, _ := routing.FindHostPort(labels, mapping.HostPort, mapping.Protocol)
+		if a.Ports[i].HostIP = port.Address; port.Address.IsValid() && !areBuiltIn([]attachment{*a}) {
+			return fmt.Errorf("port %d %s: the CNI network '%s' can't limit it to some of the host's addresses", port.Number, routing.PortRefused, a.Network)
+		}
+	}
+	return nil
 }
 
 // newAttachment describes how a container joins a network with the interface on. Plugins get the NetworkInfo in the

@@ -59,7 +59,8 @@ func (o *Options) runRouterPlugin(ctx context.Context, c *call) ([]byte, error) 
 		joining.Internal = joining.Internal || label.GetKey() == internalLabel && label.GetValue() == "true"
 	}
 	for _, port := range c.RuntimeConfig.PortMappings {
-		joining.Ports = append(joining.Ports, &local.PublishedPort{Host: port.HostPort, Container: port.ContainerPort, Protocol: port.Protocol})
+		address, _ := port.HostIP.MarshalText() // empty for all addresses
+		joining.Ports = append(joining.Ports, &local.PublishedPort{Host: port.HostPort, Container: port.ContainerPort, Protocol: port.Protocol, Address: string(address)})
 	}
 	gateway, err := o.Router.Join(ctx, joining)
 	if err != nil {

@@ -2566,6 +2566,9 @@ func appendReregisterAgent(dst []byte, m *wire.ReregisterAgent) (_ []byte, ok bo
 		}
 		dst = PutLength(dst, begin)
 	}
+	if v := m.NamedPorts; v != nil {
+		dst = protowire.AppendVarint(append(dst, 0xc0, 0x7), protowire.EncodeBool(*v))
+	}
 	return append(dst, m.ProtoReflect().GetUnknown()...), true
 }
 
@@ -2606,6 +2609,8 @@ func (d *sharingDecoder) decodeReregisterAgent(data []byte, m *wire.ReregisterAg
 			m.HearsSchedulers = bools[min(f.number, 1)]
 		case 834:
 			m.TroupeVersion = d.texts.get(f.bytes)
+		case 960:
+			m.NamedPorts = bools[min(f.number, 1)]
 		default:
 			d.others = append(d.others, f.whole...)
 		}

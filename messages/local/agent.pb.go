@@ -93,7 +93,9 @@ type AgentConfig struct {
 	// Reported to the master; see version.Reported.
 	TroupeVersion string `protobuf:"bytes,39,opt,name=troupe_version,json=troupeVersion" json:"troupe_version,omitempty"`
 	// The router of the network "troupe"; see network.proto. Empty: the agent has none.
-	RouterPid     string `protobuf:"bytes,56,opt,name=router_pid,json=routerPid" json:"router_pid,omitempty"`
+	RouterPid string `protobuf:"bytes,56,opt,name=router_pid,json=routerPid" json:"router_pid,omitempty"`
+	// Reported to the master: tasks can name ports outside the agent's resources.
+	NamedPorts    bool `protobuf:"varint,80,opt,name=named_ports,json=namedPorts" json:"named_ports,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -431,6 +433,13 @@ func (x *AgentConfig) GetRouterPid() string {
 		return x.RouterPid
 	}
 	return ""
+}
+
+func (x *AgentConfig) GetNamedPorts() bool {
+	if x != nil {
+		return x.NamedPorts
+	}
+	return false
 }
 
 // Load averages of the host, or thresholds for them.
@@ -1258,7 +1267,7 @@ var File_local_agent_proto protoreflect.FileDescriptor
 
 const file_local_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x11local/agent.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/agents.proto\"\xca\x13\n" +
+	"\x11local/agent.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x11wire/agents.proto\"\xeb\x13\n" +
 	"\vAgentConfig\x12'\n" +
 	"\x04info\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x04info\x12B\n" +
 	"\fcapabilities\x18\x02 \x03(\v2\x1e.mesos.v1.AgentInfo.CapabilityR\fcapabilities\x12\x18\n" +
@@ -1307,7 +1316,9 @@ const file_local_agent_proto_rawDesc = "" +
 	"\rsecret_access\x18F \x01(\v2\x19.troupe.wire.SecretAccessR\fsecretAccess\x12%\n" +
 	"\x0etroupe_version\x18' \x01(\tR\rtroupeVersion\x12\x1d\n" +
 	"\n" +
-	"router_pid\x188 \x01(\tR\trouterPid\x1aO\n" +
+	"router_pid\x188 \x01(\tR\trouterPid\x12\x1f\n" +
+	"\vnamed_ports\x18P \x01(\bR\n" +
+	"namedPorts\x1aO\n" +
 	"!ExecutorEnvironmentVariablesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8e\x01\n" +

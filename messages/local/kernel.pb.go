@@ -848,7 +848,9 @@ type PublishedPort struct {
 	Host      uint32                 `protobuf:"varint,1,opt,name=host" json:"host,omitempty"`
 	Container uint32                 `protobuf:"varint,2,opt,name=container" json:"container,omitempty"`
 	// tcp or udp.
-	Protocol      string `protobuf:"bytes,3,opt,name=protocol" json:"protocol,omitempty"`
+	Protocol string `protobuf:"bytes,3,opt,name=protocol" json:"protocol,omitempty"`
+	// The address of the host, as in routing.HostPort; empty: all.
+	Address       string `protobuf:"bytes,4,opt,name=address" json:"address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -900,6 +902,13 @@ func (x *PublishedPort) GetContainer() uint32 {
 func (x *PublishedPort) GetProtocol() string {
 	if x != nil {
 		return x.Protocol
+	}
+	return ""
+}
+
+func (x *PublishedPort) GetAddress() string {
+	if x != nil {
+		return x.Address
 	}
 	return ""
 }
@@ -1087,11 +1096,12 @@ const file_local_kernel_proto_rawDesc = "" +
 	"\tnamespace\x18\x03 \x01(\tR\tnamespace\x12\x1c\n" +
 	"\tinterface\x18\x04 \x01(\tR\tinterface\x121\n" +
 	"\x05ports\x18\x05 \x03(\v2\x1b.troupe.local.PublishedPortR\x05ports\x12\x1a\n" +
-	"\binternal\x18\x06 \x01(\bR\binternal\"]\n" +
+	"\binternal\x18\x06 \x01(\bR\binternal\"w\n" +
 	"\rPublishedPort\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\rR\x04host\x12\x1c\n" +
 	"\tcontainer\x18\x02 \x01(\rR\tcontainer\x12\x1a\n" +
-	"\bprotocol\x18\x03 \x01(\tR\bprotocol\"\xb7\x01\n" +
+	"\bprotocol\x18\x03 \x01(\tR\bprotocol\x12\x18\n" +
+	"\aaddress\x18\x04 \x01(\tR\aaddress\"\xb7\x01\n" +
 	"\x12ContainersAttached\x12 \n" +
 	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\x12D\n" +
 	"\x06errors\x18\x02 \x03(\v2,.troupe.local.ContainersAttached.ErrorsEntryR\x06errors\x1a9\n" +

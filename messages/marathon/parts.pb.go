@@ -1608,7 +1608,9 @@ type PortMapping struct {
 	// Labels of the port for other programs.
 	Labels map[string]string `protobuf:"bytes,6,rep,name=labels" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Networks for which the port applies. Without them, all.
-	NetworkNames  []string `protobuf:"bytes,7,rep,name=network_names,json=networkNames" json:"network_names,omitempty"`
+	NetworkNames []string `protobuf:"bytes,7,rep,name=network_names,json=networkNames" json:"network_names,omitempty"`
+	// The only IPv4 address of the host on which hostPort is published. Without it, all. Example: 127.0.0.1
+	HostIp        *string `protobuf:"bytes,8,opt,name=host_ip,json=hostIp" json:"host_ip,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1690,6 +1692,13 @@ func (x *PortMapping) GetNetworkNames() []string {
 		return x.NetworkNames
 	}
 	return nil
+}
+
+func (x *PortMapping) GetHostIp() string {
+	if x != nil && x.HostIp != nil {
+		return *x.HostIp
+	}
+	return ""
 }
 
 type Volume struct {
@@ -2334,7 +2343,7 @@ const file_marathon_parts_proto_rawDesc = "" +
 	"\x06secret\x18\x01 \x01(\tR\x06secret\"3\n" +
 	"\tParameter\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\xc6\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\xdf\x02\n" +
 	"\vPortMapping\x12%\n" +
 	"\x0econtainer_port\x18\x01 \x01(\x05R\rcontainerPort\x12\x1b\n" +
 	"\thost_port\x18\x02 \x01(\x05R\bhostPort\x12!\n" +
@@ -2342,7 +2351,8 @@ const file_marathon_parts_proto_rawDesc = "" +
 	"\bprotocol\x18\x04 \x01(\tR\bprotocol\x12\x12\n" +
 	"\x04name\x18\x05 \x01(\tR\x04name\x12@\n" +
 	"\x06labels\x18\x06 \x03(\v2(.troupe.marathon.PortMapping.LabelsEntryR\x06labels\x12#\n" +
-	"\rnetwork_names\x18\a \x03(\tR\fnetworkNames\x1a9\n" +
+	"\rnetwork_names\x18\a \x03(\tR\fnetworkNames\x12\x17\n" +
+	"\ahost_ip\x18\b \x01(\tR\x06hostIp\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xce\x02\n" +

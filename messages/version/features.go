@@ -34,6 +34,7 @@ var Features = []Feature{
 	Moves,
 	{2, "named volumes", "container.volumes.persistent.name", Servers | Agents},
 	{2, "volumes at a path of the image", "container.volumes.persistent.noCopy", Servers | Agents},
+	{2, "ports on one address", "container.portMappings.hostIp", Servers | Agents},
 	Network,
 }
 

@@ -49,7 +49,9 @@ type RegisterAgent struct {
 	// See version.Reported. Unset for Mesos agents and those before version 0.1.0.
 	TroupeVersion *string `protobuf:"bytes,101,opt,name=troupe_version,json=troupeVersion" json:"troupe_version,omitempty"`
 	// Unset for agents that can't request secrets from the masters.
-	SecretAccess  *SecretAccess `protobuf:"bytes,110,opt,name=secret_access,json=secretAccess" json:"secret_access,omitempty"`
+	SecretAccess *SecretAccess `protobuf:"bytes,110,opt,name=secret_access,json=secretAccess" json:"secret_access,omitempty"`
+	// The agent gives ports outside its resources to tasks that name them; see routing.PortsLabel.
+	NamedPorts    *bool `protobuf:"varint,120,opt,name=named_ports,json=namedPorts" json:"named_ports,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -145,6 +147,13 @@ func (x *RegisterAgent) GetSecretAccess() *SecretAccess {
 		return x.SecretAccess
 	}
 	return nil
+}
+
+func (x *RegisterAgent) GetNamedPorts() bool {
+	if x != nil && x.NamedPorts != nil {
+		return *x.NamedPorts
+	}
+	return false
 }
 
 // How an agent gets the values of secrets. Not in Mesos.
@@ -278,7 +287,9 @@ type ReregisterAgent struct {
 	// As in RegisterAgent.
 	TroupeVersion *string `protobuf:"bytes,104,opt,name=troupe_version,json=troupeVersion" json:"troupe_version,omitempty"`
 	// As in RegisterAgent.
-	SecretAccess  *SecretAccess `protobuf:"bytes,110,opt,name=secret_access,json=secretAccess" json:"secret_access,omitempty"`
+	SecretAccess *SecretAccess `protobuf:"bytes,110,opt,name=secret_access,json=secretAccess" json:"secret_access,omitempty"`
+	// As in RegisterAgent.
+	NamedPorts    *bool `protobuf:"varint,120,opt,name=named_ports,json=namedPorts" json:"named_ports,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -416,6 +427,13 @@ func (x *ReregisterAgent) GetSecretAccess() *SecretAccess {
 		return x.SecretAccess
 	}
 	return nil
+}
+
+func (x *ReregisterAgent) GetNamedPorts() bool {
+	if x != nil && x.NamedPorts != nil {
+		return *x.NamedPorts
+	}
+	return false
 }
 
 // A completed framework on this agent, and its last tasks there. Mesos: Archive.Framework.
@@ -1218,7 +1236,7 @@ var File_wire_agents_proto protoreflect.FileDescriptor
 
 const file_wire_agents_proto_rawDesc = "" +
 	"\n" +
-	"\x11wire/agents.proto\x12\vtroupe.wire\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x10wire/tasks.proto\"\x82\x04\n" +
+	"\x11wire/agents.proto\x12\vtroupe.wire\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x10wire/tasks.proto\"\xa3\x04\n" +
 	"\rRegisterAgent\x12)\n" +
 	"\x05agent\x18\x01 \x02(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12I\n" +
@@ -1228,7 +1246,9 @@ const file_wire_agents_proto_rawDesc = "" +
 	"\x0fformer_agent_id\x18\x06 \x01(\v2\x11.mesos.v1.AgentIDR\rformerAgentId\x12)\n" +
 	"\x10hears_schedulers\x18d \x01(\bR\x0fhearsSchedulers\x12%\n" +
 	"\x0etroupe_version\x18e \x01(\tR\rtroupeVersion\x12>\n" +
-	"\rsecret_access\x18n \x01(\v2\x19.troupe.wire.SecretAccessR\fsecretAccess\"T\n" +
+	"\rsecret_access\x18n \x01(\v2\x19.troupe.wire.SecretAccessR\fsecretAccess\x12\x1f\n" +
+	"\vnamed_ports\x18x \x01(\bR\n" +
+	"namedPorts\"T\n" +
 	"\fSecretAccess\x12!\n" +
 	"\ftoken_digest\x18\x01 \x01(\fR\vtokenDigest\x12!\n" +
 	"\fhas_resolver\x18\x02 \x01(\bR\vhasResolver\"}\n" +
@@ -1236,7 +1256,7 @@ const file_wire_agents_proto_rawDesc = "" +
 	"\bagent_id\x18\x01 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x12<\n" +
 	"\n" +
 	"connection\x18\x02 \x01(\v2\x1c.troupe.wire.AgentConnectionR\n" +
-	"connection\"\xbb\x06\n" +
+	"connection\"\xdc\x06\n" +
 	"\x0fReregisterAgent\x12)\n" +
 	"\x05agent\x18\x02 \x02(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12$\n" +
 	"\x05tasks\x18\x03 \x03(\v2\x0e.mesos.v1.TaskR\x05tasks\x12=\n" +
@@ -1257,7 +1277,9 @@ const file_wire_agents_proto_rawDesc = "" +
 	"\btroubles\x18f \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\x12)\n" +
 	"\x10hears_schedulers\x18g \x01(\bR\x0fhearsSchedulers\x12%\n" +
 	"\x0etroupe_version\x18h \x01(\tR\rtroupeVersion\x12>\n" +
-	"\rsecret_access\x18n \x01(\v2\x19.troupe.wire.SecretAccessR\fsecretAccess\"\x8c\x01\n" +
+	"\rsecret_access\x18n \x01(\v2\x19.troupe.wire.SecretAccessR\fsecretAccess\x12\x1f\n" +
+	"\vnamed_ports\x18x \x01(\bR\n" +
+	"namedPorts\"\x8c\x01\n" +
 	"\x12CompletedFramework\x12>\n" +
 	"\x0eframework_info\x18\x01 \x02(\v2\x17.mesos.v1.FrameworkInfoR\rframeworkInfo\x12\x10\n" +
 	"\x03pid\x18\x02 \x01(\tR\x03pid\x12$\n" +

@@ -27,6 +27,7 @@ type app struct {
 	level     int       // the value of its entry under keyLevel; 0 if there is none
 
 	servicePorts []int32 // its entries in the portIndex
+	refusals     []portRefusal
 
 	hasCanaries bool        // It has canaries, or needs some.
 	canaries    *extra      // set while canaries wait for offers

@@ -67,7 +67,7 @@ var (
 //	                      offers the resources of an agent, including earlier reservations. With more, it is sent
 //	                      together with the next one.
 //	update N STATE [healthy|unhealthy] [address=…]
-//	                      status of the Nth launched task, and its address if it has its own network
+//	                      status of the Nth launched task, and its address if it has its own network. The input is its message.
 //	probed N [FAILURE]    result of a health check of the Nth task
 //	readiness N [FAILURE] result of a readiness check of the Nth task
 //	task N                prints the Nth launched task, one field per line
@@ -463,6 +463,9 @@ func (w *world) update(d *datadriven.TestData) {
 	status := &mesos.TaskStatus{
 		TaskId: w.tasks[n-1].TaskId, AgentId: w.tasks[n-1].AgentId,
 		State: mesos.TaskState(mesos.TaskState_value["TASK_"+d.CmdArgs[1].Key]).Enum(),
+	}
+	if d.Input != "" {
+		status.Message = new(d.Input)
 	}
 	if d.HasArg("healthy") || d.HasArg("unhealthy") {
 		status.Healthy = new(d.HasArg("healthy"))

@@ -184,6 +184,7 @@ func validatePorts(p *problems, a *pb.App) {
 		n.once(at+"/name", "name ", mapping.GetName())
 		n.once(at+"/hostPort", "host port "+mapping.GetProtocol(), fmt.Sprint(mapping.GetHostPort()))
 		n.once(at+"/servicePort", "service port ", fmt.Sprint(mapping.GetServicePort()))
+		validateHostIP(p, at, mapping)
 		validateNetworkNames(p, at, a, mapping.HostPort, mapping.NetworkNames)
 	}
 }

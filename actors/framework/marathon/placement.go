@@ -178,12 +178,16 @@ func (m *Marathon) fit(s *framework.Session, a *app, offer *mesos.Offer, room, a
 	case wanted.GPUs() > room.GPUs():
 		return share{}, insufficientGpus
 	}
-	ports, enough := m.choosePorts(portsOf(definition), room.Ports())
+	named := namedPorts(definition, offer)
+	if m.lacksPorts(s, a, offer, named) {
+		return share{}, insufficientPorts
+	}
+	ports, enough := m.choosePorts(portsOf(definition), room.Ports(), named)
 	if !enough {
 		return share{}, insufficientPorts
 	}
 	found := share{ports: ports}
-	found.taken, enough = room.Find(resources.New(append(m.config.needs(definition), portsResource(ports))...))
+	found.taken, enough = room.Find(resources.New(append(m.config.needs(definition), resourcePorts(ports, named))...))
 	if !enough { // The total includes resources that only suit special requests, such as separate disks.
 		return share{}, insufficientDisk
 	}
@@ -258,7 +262,8 @@ func (m *Marathon) accepted(definition *pb.App) []string {
 }
 
 func placeOf(offer *mesos.Offer) location {
-	return location{host: offer.GetHostname(), attributes: offer.GetAttributes(), domain: offer.GetDomain()}
+	attributes, _ := splitAttributes(offer)
+	return location{host: offer.GetHostname(), attributes: attributes, domain: offer.GetDomain()}
 }
 
 // canRunInRegion reports whether an app may run in the region of a location. Only apps with constraints for regions or

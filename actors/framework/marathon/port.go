@@ -15,6 +15,8 @@ type port struct {
 	// published: the port uses a host port, either fixed or, if it is 0, any free one.
 	published bool
 	fixed     int32
+	// address is the only address of the host on which it is published; empty means all.
+	address string
 	// container is the port in the container's own network; 0 means the same as the host port.
 	container int32
 	// declared is the port number in the definition.
@@ -44,7 +46,7 @@ func portsOf(a *pb.App) []port {
 		ports = append(ports, port{
 			published: p.HostPort != nil, fixed: p.GetHostPort(), container: p.GetContainerPort(), declared: p.GetContainerPort(),
 			service: p.GetServicePort(), protocol: p.GetProtocol(), name: p.GetName(), labels: p.GetLabels(),
-			networks: p.GetNetworkNames(),
+			networks: p.GetNetworkNames(), address: p.GetHostIp(),
 		})
 	}
 	return ports
@@ -110,7 +112,7 @@ func anyPorts(definition *pb.App) []*int32 {
 
 // choosePorts selects free host ports; 0 for unpublished ports. The random selection prevents a recently released port
 // from being reused immediately, while clients may still use it to reach the previous task.
-func (m *Marathon) choosePorts(wanted []port, free resources.Ranges) ([]int32, bool) {
+func (m *Marathon) choosePorts(wanted []port, free resources.Ranges, named []int32) ([]int32, bool) {
 	chosen := make([]int32, len(wanted))
 	take := func(i int, number uint64) bool {
 		if !free.Contains(only(int32(number))) {
@@ -126,8 +128,8 @@ func (m *Marathon) choosePorts(wanted []port, free resources.Ranges) ([]int32, b
 		if !p.published || p.fixed == 0 {
 			continue
 		}
-		if slices.Contains(chosen[:i], p.fixed) {
-			chosen[i] = p.fixed // The port is used for both TCP and UDP.
+		if slices.Contains(chosen[:i], p.fixed) || slices.Contains(named, p.fixed) {
+			chosen[i] = p.fixed // The port is used for both TCP and UDP, or is not a resource.
 		} else if !take(i, uint64(p.fixed)) {
 			return nil, false
 		}
@@ -155,7 +157,7 @@ func (m *Marathon) choosePorts(wanted []port, free resources.Ranges) ([]int32, b
 
 // relaunchPorts returns the ports of a relaunched instance: its reserved ports, if its definition still requests the
 // same. more contains the additional resources that it needs from the rest of the offer.
-func (m *Marathon) relaunchPorts(i *instance, reserved, room resources.Resources) (ports []int32, more resources.Resources, enough bool) {
+func (m *Marathon) relaunchPorts(i *instance, reserved, room resources.Resources, named []int32) (ports []int32, more resources.Resources, enough bool) {
 	wanted, own, before := portsOf(i.app.current()), reserved.Ports(), i.ports
 	for n := range wanted {
 		if !wanted[n].published || len(before) == 0 {
@@ -166,11 +168,11 @@ func (m *Marathon) relaunchPorts(i *instance, reserved, room resources.Resources
 		}
 		before = before[1:]
 	}
-	if ports, enough = m.choosePorts(wanted, own.Add(room.Ports())); !enough {
+	if ports, enough = m.choosePorts(wanted, own.Add(room.Ports()), named); !enough {
 		return nil, more, false
 	}
 	others := slices.DeleteFunc(slices.Clone(ports), func(number int32) bool { return own.Contains(only(number)) })
-	more, _ = room.Find(resources.New(portsResource(others)))
+	more, _ = room.Find(resources.New(resourcePorts(others, named)))
 	return ports, more, true
 }
 

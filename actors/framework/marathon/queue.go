@@ -74,7 +74,7 @@ func (m *Marathon) failed(s *framework.Session, a *app, i *instance, status *mes
 	if definition == nil || i.stale(definition) || status.GetState() == mesos.TaskState_TASK_KILLED {
 		return // The task had an outdated configuration, or was killed on request.
 	}
-	if i.wasNotLaunched(status) {
+	if i.wasNotLaunched(status) || a.noteRefusal(s, i, status) {
 		m.pauseQueue(s, a, max(a.queue.delay, nextDelay(definition, 0)))
 		return
 	}

@@ -219,8 +219,9 @@ func (m *Marathon) relaunch(s *framework.Session, i *instance, offer *mesos.Offe
 	if recreate {
 		available = unreserved
 	}
-	ports, more, enough := m.relaunchPorts(i, reserved, available)
-	if !enough {
+	named := namedPorts(a.current(), offer)
+	ports, more, enough := m.relaunchPorts(i, reserved, available, named)
+	if !enough || m.lacksPorts(s, a, offer, named) {
 		return nil, room, insufficientPorts
 	}
 	var operations []*mesos.Offer_Operation

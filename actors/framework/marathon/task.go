@@ -49,6 +49,7 @@ func (m *Marathon) taskOf(a *app, i *instance, offer *mesos.Offer, taken resourc
 	if definition.GetConfined() {
 		confine.Task(info)
 	}
+	listHostPorts(definition, info, ports, taken)
 	requireLevel(definition, info)
 	return info
 }

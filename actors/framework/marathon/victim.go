@@ -172,7 +172,8 @@ func (m *Marathon) completeEviction(e *eviction, a *app, fixed []int32) bool {
 	if spare := m.preemption.spare.Get(id); spare.offer != nil {
 		room := m.usable(definition, spare.room)
 		taken := func(number int32) bool {
-			return !slices.Contains(e.ports, number) && !room.Ports().Contains(only(number))
+			return !slices.Contains(e.ports, number) && !room.Ports().Contains(only(number)) &&
+				(!slices.Contains(namedPorts(definition, spare.offer), number) || m.usesPorts(spare.offer.GetHostname(), []int32{number}))
 		}
 		if slices.ContainsFunc(fixed, taken) || spare.room.GPUs() > 0 && !m.canUseGPUAgents(definition) {
 			return false

@@ -159,8 +159,13 @@ func (s *composeService) publish(key string, port types.ServicePortConfig) {
 	mapping["hostPort"] = int(published)
 	switch address, _ := netip.ParseAddr(strings.Trim(port.HostIP, "[]")); {
 	case port.HostIP == "" || address.IsUnspecified():
+	case address.Is4():
+		mapping["hostIp"] = address.String()
+	case address.IsLoopback():
+		mapping["hostIp"] = "127.0.0.1"
+		s.remark(key, "the port is published on 127.0.0.1 instead of %s", port.HostIP)
 	default:
-		s.without(key, "a port can't be limited to the address %s", port.HostIP)
+		s.without(key, "a port can only be limited to an IPv4 address, not to %s", port.HostIP)
 		return
 	}
 	switch several := s.GetScale() > 1; {
@@ -176,7 +181,14 @@ func (s *composeService) publish(key string, port types.ServicePortConfig) {
 	}
 	mappings := s.container["portMappings"].([]any)
 	// Files list a port twice to publish it for both IPv4 and IPv6.
-	if !slices.ContainsFunc(mappings, func(other any) bool { return published != 0 && fmt.Sprint(other) == fmt.Sprint(mapping) }) {
+	switch at := slices.IndexFunc(mappings, func(other any) bool {
+		return published != 0 && !slices.ContainsFunc([]string{"hostPort", "servicePort", "protocol", "containerPort"}, func(name string) bool { return field(other, name) != mapping[name] })
+	}); {
+	case at < 0:
 		add(s.container, "portMappings", mapping)
+	case mapping["hostIp"] == nil:
+		mappings[at] = mapping
+	case field(mappings[at], "hostIp") != nil && field(mappings[at], "hostIp") != mapping["hostIp"]:
+		s.without(key, "port %d can be published on one address or on all, but not on several", published)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -150,10 +151,16 @@ func (a shownApp) explainUnreachable(e *explain.Explanation) {
 const recently = 10 * time.Minute
 
 func (a shownApp) explainFailure(e *explain.Explanation) {
-	if failure := a.LastTaskFailure; failure.State != "" {
+	if failure := a.LastTaskFailure; a.wasRefusedPort() {
+		e.Because("port_refused", "on "+failure.Host+": "+text.FirstLine(failure.Message), portAdvice).Task = failure.TaskID
+	} else if failure.State != "" {
 		e.Because("failed", fmt.Sprintf("the last finished instance, on %s, ended as %s: %s", failure.Host, failure.State, text.FirstLine(failure.Message)),
 			"Show its output: troupe app logs "+a.ID).Task = failure.TaskID
 	}
+}
+
+func (a shownApp) wasRefusedPort() bool {
+	return strings.Contains(a.LastTaskFailure.Message, routing.PortRefused)
 }
 
 // explain adds the reasons why instances were not launched yet.
@@ -181,9 +188,15 @@ func (w waiting) explain(app shownApp, e *explain.Explanation) {
 		if !known {
 			words.text = "were not suitable: " + one.Reason
 		}
+		if one.Reason == "InsufficientPorts" && app.wasRefusedPort() {
+			app.explainFailure(e)
+			words.advice = ""
+		}
 		e.Because(one.Reason, fmt.Sprintf("%d of %d offers %s", one.Declined, one.Processed, words.text), words.advice)
 	}
 }
+
+const portAdvice = "Request a fixed port (requirePorts, hostPort) only if necessary. For HTTP, give the app a domain instead (--domain); apps with domains share the ports 80 and 443."
 
 // shortages contains explanations why offers were unsuitable, by their reason in /v2/queue.
 var shortages = map[string]struct{ text, advice string }{
@@ -198,6 +211,6 @@ var shortages = map[string]struct{ text, advice string }{
 	"InsufficientMemory":              {"had too little memory", explain.AddRoom},
 	"InsufficientDisk":                {"had too little disk", explain.AddRoom},
 	"InsufficientGpus":                {"had too few GPUs", explain.AddRoom},
-	"InsufficientPorts":               {"did not have the requested port", "Request a fixed port (requirePorts, hostPort) only if necessary."},
+	"InsufficientPorts":               {"did not have the requested port", portAdvice},
 	"DeclinedScarceResources":         {"had GPUs, which are reserved for apps that need them", "To use these agents, start Marathon with --gpu_scheduling_behavior=unrestricted."},
 }

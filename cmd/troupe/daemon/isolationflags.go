@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/isolators"
 	"github.com/troupe-project/troupe/isolation/network"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/units"
 )
 
@@ -90,6 +91,8 @@ func defineNetworkFlags(set *flags.Set, options *network.Options) {
 		}
 		return err
 	})
+	set.BoolVar(&options.HostPorts.Named, "named_ports", "give ports outside --resources, such as 80, to containers that name them, unless the host needs them")
+	options.HostPorts.Reserved = func() map[routing.HostPort]string { return enabledPorts("/") }
 	set.Uint16Var(&options.TunnelPort, "network_port", "UDP port of the tunnel for the network troupe; 0: the one after --port")
 	set.BoolVar(&options.Persist, "network_cni_root_dir_persist", "keep the network state of containers across reboots")
 	set.BoolVar(&options.Metrics, "network_cni_metrics", "collect metrics of containers' network interfaces")

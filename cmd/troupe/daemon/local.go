@@ -239,6 +239,9 @@ func (f *localFlags) start(ctx context.Context, workDir string, port uint16, isF
 		agent.Share = int(*f.agents)
 		agent.ShareIndex = int(i)
 		agent.Attended = true
+		if !agentFlags.set.Changed("named_ports") && os.Geteuid() == 0 {
+			agent.Network.HostPorts.Named = true
+		}
 		// A different number of agents or another port changes each agent. Users don't benefit from a rejection in this
 		// case.
 		agent.Agent.ReconfigurationPolicy = new("renew")

@@ -43,6 +43,8 @@ type Container struct {
 type Port struct {
 	Host, Container uint16
 	Protocol        string
+	// Address is that of a routing.HostPort.
+	Address netip.Addr
 }
 
 // Connect connects a container and returns its address and the one of the host. After an error, call Disconnect.

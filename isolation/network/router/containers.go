@@ -43,7 +43,8 @@ func (k *kernel) setAttachments(attachments []*local.Attachment) {
 		isInternal[address] = a.Internal
 		for _, port := range a.Ports { // The latest container gets a port: the task that had it before has ended.
 			published[destination{protocol: protocols[port.Protocol], port: uint16(port.Host)}] = netip.AddrPortFrom(address, uint16(port.Container))
-			ports = append(ports, firewall.Port{Host: uint16(port.Host), Container: uint16(port.Host), Protocol: port.Protocol})
+			on, _ := netip.ParseAddr(port.Address)
+			ports = append(ports, firewall.Port{Host: uint16(port.Host), Container: uint16(port.Host), Protocol: port.Protocol, Address: on})
 		}
 	}
 	for _, port := range k.filter.setContainers(isInternal, published) {

@@ -8,6 +8,7 @@ http_credentials: /etc/troupe/credential
 readonly_credentials: /etc/troupe/reader
 authenticate_http_readwrite: true
 isolation: auto
+named_ports: true
 cgroups_limit_swap: true
 cgroups_max_processes_percent: 15
 container_logger: rotate

@@ -38,6 +38,8 @@ type Container struct {
 type Port struct {
 	Host, Container uint16
 	Protocol        string
+	// Address is that of a routing.HostPort.
+	Address netip.Addr
 }
 
 // Subnets contains the candidates for the addresses of containers. The first address of each is the host's.

@@ -66,7 +66,7 @@ func updateRelays() {
 	wanted := map[relay]bool{}
 	for _, c := range containers {
 		for _, port := range c.Ports {
-			if port.Protocol == "tcp" {
+			if port.Protocol == "tcp" && !port.Address.IsValid() {
 				wanted[relay{port.Host, netip.AddrPortFrom(c.Address, port.Container)}] = true
 			}
 		}

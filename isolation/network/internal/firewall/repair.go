@@ -189,7 +189,7 @@ func writeTable(conn *nftables.Conn, h host) (restored []Container, err error) {
 		}
 	}
 	for _, c := range containers {
-		if len(portElements(c).without(current[portMap])) > 0 {
+		if lacksPorts(c, func(set *nftables.Set) elements { return current[set] }) {
 			restored = append(restored, c)
 		}
 	}
@@ -199,24 +199,26 @@ func writeTable(conn *nftables.Conn, h host) (restored []Container, err error) {
 // wantedElements returns the contents of all sets: the entries of existing containers, also of other agents, and those of
 // the own containers. If two containers have the same port, the first one keeps it.
 func wantedElements(h host, current map[*nftables.Set]elements) map[*nftables.Set]elements {
-	wanted := map[*nftables.Set]elements{portMap: {}, addressSet: {}, uplinkSet: {}}
+	wanted := map[*nftables.Set]elements{portMap: {}, limitedMap: {}, addressSet: {}, uplinkSet: {}}
 	others := maps.Clone(h.routed)
 	for _, c := range containers {
 		if delete(others, c.Address); h.routed[c.Address] {
-			maps.Copy(wanted[portMap], portElements(c))
 			maps.Copy(wanted[addressSet], addressElement(c))
 		}
 	}
-	addressIn := func(data string) netip.Addr { return netip.AddrFrom4([4]byte([]byte(data))) }
-	ownPorts := map[[2]string]bool{}
-	for _, c := range containers {
-		for key, target := range portElements(c) {
-			ownPorts[[2]string{key, target}] = h.routed[c.Address]
+	for _, set := range portMaps {
+		ownPorts := map[[2]string]bool{}
+		for _, c := range containers {
+			for key, target := range portElements(c, set) {
+				if h.routed[c.Address] {
+					wanted[set][key], ownPorts[[2]string{key, target}] = target, true
+				}
+			}
 		}
-	}
-	for key, target := range current[portMap] {
-		if others[addressIn(target)] || ownPorts[[2]string{key, target}] {
-			wanted[portMap][key] = target
+		for key, target := range current[set] {
+			if others[addressIn(target)] || ownPorts[[2]string{key, target}] {
+				wanted[set][key] = target
+			}
 		}
 	}
 	for key := range current[addressSet] {
@@ -229,6 +231,9 @@ func wantedElements(h host, current map[*nftables.Set]elements) map[*nftables.Se
 	}
 	return wanted
 }
+
+// addressIn returns the address at the beginning of a key or value.
+func addressIn(data string) netip.Addr { return netip.AddrFrom4([4]byte([]byte(data))) }
 
 // elements maps the keys of a set to their values, which are empty unless it is a map.
 type elements map[string]string
@@ -269,7 +274,10 @@ func changeElements(c Container, change func(*nftables.Conn, *nftables.Set, []nf
 		return err
 	}
 	apply := func(set *nftables.Set, piece []nftables.SetElement) error { return change(conn, set, piece) }
-	if err := errors.Join(inPieces(apply, portMap, portElements(c).without(nil)), apply(addressSet, addressElement(c).without(nil))); err != nil {
+	for _, set := range portMaps {
+		err = errors.Join(err, inPieces(apply, set, portElements(c, set).without(nil)))
+	}
+	if err := errors.Join(err, apply(addressSet, addressElement(c).without(nil))); err != nil {
 		return err
 	}
 	return conn.Flush()
@@ -281,7 +289,31 @@ func ownsPorts(c Container) bool {
 		return true
 	}
 	conn, err := nftables.New()
-	return err == nil && len(portElements(c).without(readElements(conn, portMap))) == 0
+	return err == nil && !lacksPorts(c, func(set *nftables.Set) elements { return readElements(conn, set) })
+}
+
+// lacksPorts reports whether an entry of a container is missing in portMaps.
+func lacksPorts(c Container, contents func(*nftables.Set) elements) bool {
+	return slices.ContainsFunc(portMaps, func(set *nftables.Set) bool { return len(portElements(c, set).without(contents(set))) > 0 })
+}
+
+// IsPublished reports whether a port leads to a container of any agent of this host, on any address.
+func IsPublished(port uint16, protocol string) bool {
+	conn, err := nftables.New()
+	if err != nil {
+		return false
+	}
+	for _, set := range portMaps {
+		for key, target := range readElements(conn, set) {
+			if !strings.HasSuffix(key, portKey(port, protocol)) {
+				continue
+			}
+			if h, _ := readHost(); h.routed[addressIn(target)] {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func setForwarding(interfaces []string, value string) error {

@@ -10,6 +10,7 @@ import (
 	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 	"github.com/google/nftables/userdata"
+	"github.com/troupe-project/troupe/messages/routing"
 	"golang.org/x/sys/unix"
 )
 
@@ -20,24 +21,36 @@ var (
 	portMap = &nftables.Set{Table: table, Name: "ports", IsMap: true,
 		KeyType:  nftables.MustConcatSetType(nftables.TypeInetProto, nftables.TypeInetService),
 		DataType: nftables.MustConcatSetType(nftables.TypeIPAddr, nftables.TypeInetService)}
+	// limitedMap is like portMap for the ports with an Address, which is the first part of the key.
+	limitedMap = &nftables.Set{Table: table, Name: "limited_ports", IsMap: true,
+		KeyType:  nftables.MustConcatSetType(nftables.TypeIPAddr, nftables.TypeInetProto, nftables.TypeInetService),
+		DataType: nftables.MustConcatSetType(nftables.TypeIPAddr, nftables.TypeInetService)}
 	// addressSet contains the address of each container twice, so that it can also match a packet to its own sender.
 	addressSet = &nftables.Set{Table: table, Name: "containers", KeyType: nftables.MustConcatSetType(nftables.TypeIPAddr, nftables.TypeIPAddr)}
 	// uplinkSet contains host.uplinks.
 	uplinkSet = &nftables.Set{Table: table, Name: "uplinks", KeyType: nftables.TypeIFName, KeyByteOrder: binaryutil.NativeEndian}
-	sets      = []*nftables.Set{portMap, addressSet, uplinkSet}
+	sets      = []*nftables.Set{portMap, limitedMap, addressSet, uplinkSet}
+	portMaps  = sets[:2]
 )
 
 var protocols = map[string]byte{"tcp": unix.IPPROTO_TCP, "udp": unix.IPPROTO_UDP}
 
-// portElements returns the entries of a container in portMap. Each part of a key or value has four bytes.
-func portElements(c Container) elements {
-	padded := func(port uint16) string { return string(binary.BigEndian.AppendUint32(nil, uint32(port)<<16)) }
+// portElements returns the entries of a container in one of portMaps. Each part of a key or value has four bytes.
+func portElements(c Container, set *nftables.Set) elements {
 	all := elements{}
 	for _, port := range c.Ports {
-		all[string([]byte{protocols[port.Protocol], 0, 0, 0})+padded(port.Host)] = string(c.Address.AsSlice()) + padded(port.Container)
+		if port.Address.IsValid() == (set == limitedMap) {
+			all[string(port.Address.AsSlice())+portKey(port.Host, port.Protocol)] = string(c.Address.AsSlice()) + padded(port.Container)
+		}
 	}
 	return all
 }
+
+func portKey(port uint16, protocol string) string {
+	return string([]byte{protocols[protocol], 0, 0, 0}) + padded(port)
+}
+
+func padded(port uint16) string { return string(binary.BigEndian.AppendUint32(nil, uint32(port)<<16)) }
 
 func addressElement(c Container) elements {
 	return elements{string(slices.Repeat(c.Address.AsSlice(), 2)): ""}
@@ -72,7 +85,22 @@ func chains(nameServer netip.Addr) []chain {
 		&expr.Lookup{SourceRegister: first, DestRegister: first, IsDestRegSet: true, SetName: portMap.Name},
 		&expr.NAT{Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: first, RegProtoMin: second},
 	})
-	incoming, local := []rule{published}, []rule(nil)
+	limited := part{ // It follows an address in the first register.
+		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: second},
+		&expr.Payload{DestRegister: third, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2},
+		&expr.Lookup{SourceRegister: first, DestRegister: first, IsDestRegSet: true, SetName: limitedMap.Name},
+		&expr.NAT{Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: first, RegProtoMin: second},
+	}
+	loadDestination := part{&expr.Payload{DestRegister: first, Base: expr.PayloadBaseNetworkHeader, Offset: destination, Len: 4}}
+	notToLoopback := part{
+		&expr.Payload{DestRegister: first, Base: expr.PayloadBaseNetworkHeader, Offset: destination, Len: 1},
+		&expr.Cmp{Op: expr.CmpOpNeq, Register: first, Data: []byte{127}},
+	}
+	exceptLoopback := newRule("ports on all addresses except loopback", notToLoopback, toThisHost(),
+		part{&expr.Immediate{Register: first, Data: routing.ExceptLoopback.AsSlice()}}, limited)
+	outgoing := []rule{published, exceptLoopback, newRule("ports on one address", loadDestination, limited)}
+	// A neighbor can send packets for 127.0.0.1 to this host.
+	incoming, local := []rule{published, exceptLoopback, newRule("ports on one address except loopback", notToLoopback, loadDestination, limited)}, []rule(nil)
 	if nameServer.IsValid() {
 		comment, server := fmt.Sprint("name server ", nameServer), &expr.Immediate{Register: first, Data: nameServer.AsSlice()}
 		for _, subnet := range Subnets {
@@ -95,7 +123,7 @@ func chains(nameServer netip.Addr) []chain {
 			newRule("protect services on the loopback interface", fromContainer(), address(destination, loopback), drop)),
 		newChain("prerouting", nat, nftables.ChainHookPrerouting, nftables.ChainPriorityNATDest, incoming...),
 		newChain("input", nat, nftables.ChainHookInput, nftables.ChainPriorityNATSource, local...),
-		newChain("output", nat, nftables.ChainHookOutput, nftables.ChainPriorityNATDest, published),
+		newChain("output", nat, nftables.ChainHookOutput, nftables.ChainPriorityNATDest, outgoing...),
 		newChain("forward", filter, nftables.ChainHookForward, nftables.ChainPriorityFilter,
 			newRule("no routing while net.ipv4.ip_forward is 0", isUplink(expr.MetaKeyIIFNAME), isUplink(expr.MetaKeyOIFNAME), drop)),
 		newChain("postrouting", nat, nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource,
@@ -105,8 +133,8 @@ func chains(nameServer netip.Addr) []chain {
 	}
 }
 
-// Two adjacent registers of four bytes. The first one also begins the register of 16 bytes with the number 1.
-const first, second = 1, unix.NFT_REG32_01
+// Three adjacent registers of four bytes. The first one also begins the register of 16 bytes with the number 1.
+const first, second, third = 1, unix.NFT_REG32_01, unix.NFT_REG32_02
 
 // Offsets in the header of IPv4.
 const source, destination = 12, 16
