@@ -91,10 +91,10 @@ func TestAutoIsolation(t *testing.T) {
 	}
 	task := `{"name": "t", "task_id": {"value": "p"}, "agent_id": {"value": ""}, "command": {"shell": false}, "resources": [
 		{"name": "cpus", "type": "SCALAR", "scalar": {"value": 0.1}}, {"name": "mem", "type": "SCALAR", "scalar": {"value": 32}}],
-		"container": {"type": "DOCKER", "docker": {"image": "shell:1", "privileged": true}}}`
+		"container": {"type": "DOCKER", "docker": {"image": "shell:1", "volume_driver": "local"}}}`
 	got := troupe(t, nil, "execute", "--follow", "--master="+master.address, "--task="+task)
-	if want := "'privileged' requires a Docker engine"; got.status != 1 || !strings.Contains(got.stdout+got.stderr, want) {
-		t.Errorf("a privileged container: %v\nwant %q", got, want)
+	if want := "'volume_driver' requires a Docker engine"; got.status != 1 || !strings.Contains(got.stdout+got.stderr, want) {
+		t.Errorf("a container with a volume driver: %v\nwant %q", got, want)
 	}
 	if log := agents[0].log.String(); !strings.Contains(log, "selected isolators") || !strings.Contains(log, "cgroups/mem") {
 		t.Errorf("the agent's log doesn't contain its isolators: %s", log)

@@ -39,8 +39,6 @@ func withoutDocker(order *local.LaunchContainer) (*local.LaunchContainer, error)
 		return nil, errors.New("a container of the type DOCKER requires docker.image")
 	case order.Command == nil || order.ContainerId.GetParent() != nil:
 		return nil, errors.New("task groups can't use containers of the type DOCKER, because their tasks share a container")
-	case docker.GetPrivileged():
-		return nil, fmt.Errorf("the container setting 'privileged' %w", dockerrun.ErrNeedsEngine)
 	case docker.GetVolumeDriver() != "":
 		return nil, fmt.Errorf("the container setting 'volume_driver' %w", dockerrun.ErrNeedsEngine)
 	}
@@ -51,6 +49,7 @@ func withoutDocker(order *local.LaunchContainer) (*local.LaunchContainer, error)
 	if options.Hostname != "" && docker.GetNetwork() != mesos.ContainerInfo_DockerInfo_HOST {
 		info.Hostname = &options.Hostname
 	}
+	options.ShareNamespaces()
 	if err := options.MoveImageUser(); err != nil {
 		return nil, err
 	}

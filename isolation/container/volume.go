@@ -248,7 +248,11 @@ func (ct *container) volumeSource(volume *mesos.Volume) (base, below string, err
 	case source.GetType() == mesos.Volume_Source_SANDBOX_PATH:
 		return ct.sandboxSource(source.GetSandboxPath())
 	case filepath.IsAbs(hostPath):
-		return hostPath, "", ct.containerizer.requireHostPath(hostPath)
+		err := ct.containerizer.requireHostPath(hostPath)
+		if errors.Is(err, os.ErrNotExist) && IsDocker(ct.order) { // as with `docker run --volume`
+			err = os.MkdirAll(hostPath, 0o755)
+		}
+		return hostPath, "", err
 	case hostPath != "" && ct.mounts():
 		return ct.privateSource(hostPath, volume.GetContainerPath())
 	case mountedBy[source.GetType()].isolator != "":

@@ -43,13 +43,17 @@ func TestDockerIsTheOracle(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	ipc, err := os.Readlink("/proc/self/ns/ipc")
+	if err != nil {
+		t.Fatal(err)
+	}
 	script := imagetest.File("probe", "#!/bin/sh\n"+probe)
 	script.Mode, script.PAXRecords = 0o755, map[string]string{"SCHILY.xattr.com.apple.provenance": "1"}
 	images := map[string]string{}
 	for _, user := range []string{"root", "app"} {
 		image := testImage(t, v1.Config{
 			User: strings.TrimPrefix(user, "root"), Entrypoint: []string{"/probe"}, Cmd: []string{"default"}, WorkingDir: "/srv",
-			Env: []string{"HOST_NAME=" + hostname}, StopSignal: "SIGUSR1", Volumes: map[string]struct{}{"/volume": {}},
+			Env: []string{"HOST_NAME=" + hostname, "HOST_IPC=" + ipc}, StopSignal: "SIGUSR1", Volumes: map[string]struct{}{"/volume": {}},
 			Healthcheck: &v1.HealthConfig{Test: []string{"CMD", "test", "-e", "/dev/shm/waiting"}, Retries: 1},
 		}, script)
 		images[user] = builtIn.registry.Push(user+":1", image)
@@ -75,13 +79,17 @@ func TestDockerIsTheOracle(t *testing.T) {
 		"extended": {"root", host, []string{
 			"cap-add=SYS_ADMIN", "cap-drop=MKNOD", "device=/dev/zero:/dev/extra", "init=true", "entrypoint=/probe", "workdir=/new/folder", "hostname=web.example",
 		}},
-		"other-user": {"app", bridge, []string{"user=1000:2000", "cap-add=NET_ADMIN", "security-opt=seccomp=unconfined"}},
+		// The probe must not leave files in the host's /dev/shm and /dev/mqueue.
+		"host-namespaces": {"app", host, []string{"pid=host", "ipc=host", "group-add=4242", "group-add=root", "tmpfs=/dev/shm", "tmpfs=/dev/mqueue"}},
+		"other-user":      {"app", bridge, []string{"user=1000:2000", "cap-add=NET_ADMIN", "security-opt=seccomp=unconfined"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			observeIn := func(engine *docker.Containerizer, work string) map[string]string {
 				order := dockerOrder(work, name, images[test.user], test.parameters...)
 				order.Container.Docker.Network = &test.network
+				missing := filepath.Join(work, "missing", name)
+				order.Container.Volumes = append(order.Container.Volumes, &mesos.Volume{HostPath: &missing, ContainerPath: new("/mnt/created"), Mode: mesos.Volume_RW.Enum()})
 				return observe(t, containerizers.New(builtIn.Containerizer, engine, nil, false), order)
 			}
 			want, got := observeIn(oracle, work), observeIn(nil, builtIn.Work)
@@ -93,6 +101,37 @@ func TestDockerIsTheOracle(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A privileged container has what others lack. It isn't compared with Docker, which can't start one unless the host has
+// every capability.
+func TestPrivilegedContainer(t *testing.T) {
+	t.Parallel()
+	builtIn := newBuiltInEngine(t)
+	status, err := os.ReadFile("/proc/self/status")
+	if err != nil {
+		t.Fatal(err)
+	}
+	script := imagetest.File("probe", "#!/bin/sh\n"+probe)
+	script.Mode = 0o755
+	image := testImage(t, v1.Config{Entrypoint: []string{"/probe"}, Healthcheck: &v1.HealthConfig{Test: []string{"CMD", "true"}}}, script)
+	order := dockerOrder(builtIn.Work, "privileged", builtIn.registry.Push("privileged:1", image))
+	order.Container.Docker.Network, order.Container.Docker.Privileged = mesos.ContainerInfo_DockerInfo_BRIDGE.Enum(), new(true)
+	got := observe(t, containerizers.New(builtIn.Containerizer, nil, nil, false), order)
+	for key, want := range map[string]string{
+		"status CapEff": string(regexp.MustCompile(`CapBnd:\s+(\w+)`).FindSubmatch(status)[1]), "system call unshare": "yes",
+		"mount /sys": "sysfs rw nosuid noexec", "mount /proc/sys": "", "mount /proc/keys": "", "write /proc/sys/kernel/shmmni": "yes",
+	} {
+		if got[key] != want {
+			t.Errorf("%s: %q, want %q", key, got[key], want)
+		}
+	}
+	devices, _ := os.ReadDir("/dev")
+	for _, device := range devices {
+		if device.Type()&os.ModeDevice != 0 && device.Name() != "console" && got["file /dev/"+device.Name()] == "" {
+			t.Errorf("the container lacks /dev/%s", device.Name())
+		}
 	}
 }
 

@@ -111,6 +111,11 @@ func (o *Options) setRights(spec *shim.Spec, _ Image) (err error) {
 	if o.addedCapabilities == allCapabilities && o.droppedCapabilities != allCapabilities {
 		bounding = ceiling &^ o.droppedCapabilities
 	}
+	if o.isPrivileged() {
+		if bounding = allCapabilities; ceiling != allCapabilities {
+			return errors.New("the container setting 'privileged' exceeds the bounding capabilities of the agent or the task")
+		}
+	}
 	if bounding&^ceiling != 0 {
 		return errors.New("the container parameter 'cap-add' exceeds the bounding capabilities of the agent or the task")
 	}
@@ -119,7 +124,7 @@ func (o *Options) setRights(spec *shim.Spec, _ Image) (err error) {
 		rights.Effective = new(*rights.Effective & bounding)
 	}
 	rights.NoNewPrivileges = rights.NoNewPrivileges || o.noNewPrivileges
-	if rights.Filter == nil && !o.unconfined && o.order.GetContainer().GetLinuxInfo().GetSeccomp() == nil {
+	if rights.Filter == nil && !o.unconfined && !o.isPrivileged() && o.order.GetContainer().GetLinuxInfo().GetSeccomp() == nil {
 		rights.Filter, err = seccomp.Default(bounding)
 	}
 	return err

@@ -92,6 +92,9 @@ func (o *Options) addDevice(value string) error {
 // DeviceFiles returns Devices with the links on the host resolved, and directories replaced by the devices in them.
 func (o *Options) DeviceFiles() ([]Device, error) {
 	var files []Device
+	if o.isPrivileged() {
+		files = hostDevices()
+	}
 	for _, device := range o.Devices {
 		before := len(files)
 		root, err := filepath.EvalSymlinks(device.Host)
@@ -125,6 +128,12 @@ func (o *Options) addMounts(spec *shim.Spec, image Image) error {
 	}
 	if at := slices.IndexFunc(spec.Mounts, func(m shim.Mount) bool { return m.Target == "/dev" }); at >= 0 {
 		spec.Mounts[at].Flags &^= syscall.MS_NOEXEC
+	}
+	if o.isPrivileged() {
+		o.unprotect(spec)
+	}
+	if at := slices.IndexFunc(spec.Mounts, func(m shim.Mount) bool { return m.Target == "/dev/shm" }); at >= 0 && o.hostIPC {
+		spec.Mounts[at] = shim.Mount{Source: "/dev/shm", Target: "/dev/shm", Flags: syscall.MS_BIND}
 	}
 	if hasMessageQueues() {
 		spec.Mounts = append(spec.Mounts, shim.Mount{Source: "mqueue", Target: "/dev/mqueue", Type: "mqueue", Flags: restricted})

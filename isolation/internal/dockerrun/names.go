@@ -11,7 +11,6 @@ import (
 	"syscall"
 
 	"github.com/troupe-project/troupe/isolation/container/shim"
-	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
 // setNames sets the host name and the files for name resolution. It starts with the files that isolators have mounted:
@@ -32,12 +31,20 @@ func (o *Options) setNames(spec *shim.Spec) error {
 		}
 		hostname = strings.TrimSpace(string(content))
 	}
+	hosts := strings.Join(o.hosts, "")
+	for _, name := range o.gatewayNames {
+		address, err := o.gateway()
+		if err != nil {
+			return fmt.Errorf("the container parameter add-host=%s: %w", name, err)
+		}
+		hosts += address + "\t" + name + "\n"
+	}
 	for _, file := range []struct {
 		name   string
 		change func(content string) string
 	}{
 		{"hostname", func(string) string { return hostname + "\n" }},
-		{"hosts", func(content string) string { return withNewline(content) + strings.Join(o.hosts, "") }},
+		{"hosts", func(content string) string { return withNewline(content) + hosts }},
 		{"resolv.conf", o.changeResolver},
 	} {
 		if err := o.replaceFile(spec, file.name, file.change); err != nil {
@@ -62,8 +69,7 @@ func (o *Options) replaceFile(spec *shim.Spec, name string, change func(content 
 		former = append(former, m)
 		return true
 	})
-	isVolume := func(v *mesos.Volume) bool { return path.Clean(v.GetContainerPath()) == mount.Target }
-	if slices.ContainsFunc(o.order.GetContainer().GetVolumes(), isVolume) {
+	if o.hasVolumeAt(mount.Target) {
 		spec.Mounts = append(spec.Mounts, slices.DeleteFunc(former, func(m shim.Mount) bool { return isOfNetwork(spec, m) })...)
 		return nil
 	}

@@ -31,6 +31,7 @@ type Options struct {
 	order *local.LaunchContainer
 
 	user       string
+	groups     []string
 	entrypoint *string
 	workdir    string
 	init       bool
@@ -41,27 +42,36 @@ type Options struct {
 	limits                                 []shim.Limit
 	sysctls                                []string
 
+	hostPID, hostIPC bool
+
 	readOnly bool
 	tmpfs    []shim.Mount
 
 	// hosts contains lines for /etc/hosts. resolver contains the values for resolv.conf by their keyword.
 	hosts    []string
 	resolver map[string][]string
+	// gatewayNames are the names of the host in /etc/hosts.
+	gatewayNames []string
 }
 
 // parameters contains the supported options of `docker run`.
 var parameters = map[string]func(o *Options, value string) error{
-	"add-host":     (*Options).addHost,
-	"cap-add":      func(o *Options, value string) error { return addCapability(&o.addedCapabilities, value) },
-	"cap-drop":     func(o *Options, value string) error { return addCapability(&o.droppedCapabilities, value) },
-	"device":       (*Options).addDevice,
-	"dns":          (*Options).addNameServer,
-	"dns-option":   func(o *Options, value string) error { return o.addToResolver("options", value) },
-	"dns-search":   func(o *Options, value string) error { return o.addToResolver("search", value) },
-	"entrypoint":   func(o *Options, value string) error { o.entrypoint = &value; return nil },
-	"hostname":     (*Options).setHostname,
-	"init":         func(o *Options, value string) error { return setBool(&o.init, value) },
+	"add-host":   (*Options).addHost,
+	"cap-add":    func(o *Options, value string) error { return addCapability(&o.addedCapabilities, value) },
+	"cap-drop":   func(o *Options, value string) error { return addCapability(&o.droppedCapabilities, value) },
+	"device":     (*Options).addDevice,
+	"dns":        (*Options).addNameServer,
+	"dns-option": func(o *Options, value string) error { return o.addToResolver("options", value) },
+	"dns-search": func(o *Options, value string) error { return o.addToResolver("search", value) },
+	"entrypoint": func(o *Options, value string) error { o.entrypoint = &value; return nil },
+	"group-add":  func(o *Options, value string) error { o.groups = append(o.groups, value); return nil },
+	"hostname":   (*Options).setHostname,
+	"init":       func(o *Options, value string) error { return setBool(&o.init, value) },
+	"ipc": func(o *Options, value string) error {
+		return setNamespace(&o.hostIPC, value, "", "private", "shareable")
+	},
 	"label":        func(*Options, string) error { return nil }, // Marathon adds one for tools that talk to the engine.
+	"pid":          func(o *Options, value string) error { return setNamespace(&o.hostPID, value, "") },
 	"pids-limit":   (*Options).setPIDsLimit,
 	"read-only":    func(o *Options, value string) error { return setBool(&o.readOnly, value) },
 	"security-opt": (*Options).addSecurityOption,
@@ -101,7 +111,7 @@ func (o *Options) usesHostNetwork() bool {
 }
 
 func (o *Options) usesHostIPC() bool {
-	return o.order.GetContainer().GetLinuxInfo().GetIpcMode() == mesos.LinuxInfo_SHARE_PARENT
+	return o.hostIPC || o.order.GetContainer().GetLinuxInfo().GetIpcMode() == mesos.LinuxInfo_SHARE_PARENT
 }
 
 func setBool(option *bool, value string) (err error) {
@@ -136,8 +146,9 @@ func (o *Options) addHost(value string) error {
 	if !found {
 		name, text, _ = strings.Cut(value, ":")
 	}
-	if text == "host-gateway" {
-		return ErrNeedsEngine
+	if text == hostGateway && isWord(name) {
+		o.gatewayNames = append(o.gatewayNames, name)
+		return nil
 	}
 	address, err := netip.ParseAddr(strings.Trim(text, "[]"))
 	if err != nil || !isWord(name) {

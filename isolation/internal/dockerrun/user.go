@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/moby/sys/user"
@@ -57,6 +58,8 @@ func namesRoot(name string) bool {
 func (o *Options) setUser(spec *shim.Spec, image Image) error {
 	moved := o.user == o.order.GetCommand().GetUser() && o.user != o.order.GetUser()
 	switch {
+	case len(o.groups) > 0 && spec.SwitchUser:
+		return fmt.Errorf("the container parameter 'group-add' requires a task of root, but this one runs as '%s'", o.order.GetCommand().GetUser())
 	case spec.SwitchUser && o.user == "":
 		return nil
 	case spec.SwitchUser && !moved:
@@ -74,8 +77,12 @@ func (o *Options) setUser(spec *shim.Spec, image Image) error {
 	}
 	setDefault(spec, "HOME", found.Home)
 	spec.SwitchUser, spec.UID, spec.GID, spec.Groups = true, uint32(found.Uid), uint32(found.Gid), []uint32{uint32(found.Gid)}
-	for _, group := range found.Sgids {
-		if group != found.Gid {
+	added, err := user.GetAdditionalGroups(o.groups, bytes.NewReader(image.ReadFile("etc/group")))
+	if err != nil {
+		return fmt.Errorf("the container parameter 'group-add': %w", err)
+	}
+	for _, group := range slices.Concat(found.Sgids, added) {
+		if !slices.Contains(spec.Groups, uint32(group)) {
 			spec.Groups = append(spec.Groups, uint32(group))
 		}
 	}

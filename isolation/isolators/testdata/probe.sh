@@ -19,6 +19,7 @@ try "system call mount" mount -t tmpfs none /srv/mount
 try "system call chroot" chroot / true
 try "system call mknod" mknod /tmp/zero c 1 5
 
+try "IPC namespace of the host" test "$(readlink /proc/self/ns/ipc)" = "$HOST_IPC"
 try "process 1 is the program" test $$ = 1
 set -- $(grep -h '^CapPrm' /proc/1/status /proc/$$/status)
 say "capabilities of process 1 beyond the program's" $((0x$2 & ~0x$4))
@@ -42,7 +43,7 @@ awk '{ kind = $0; sub(/.* - /, "", kind); sub(/ .*/, "", kind); flags = ""
 	echo "mount $path" $rest
 done
 for path in $(find /dev -maxdepth 1 -mindepth 1) /dev/pts/ptmx; do say "file $path" "$(stat -c '%F %a %u %t:%T' "$path") $(readlink "$path")"; done
-for path in / /tmp /srv /run /scratch /etc/hosts /etc/hostname /etc/resolv.conf; do say "mode $path" "$(stat -c '%a %u' $path 2>&1)"; done
+for path in / /tmp /srv /run /scratch /mnt/created /etc/hosts /etc/hostname /etc/resolv.conf; do say "mode $path" "$(stat -c '%a %u' $path 2>&1)"; done
 for path in /dev/shm /scratch; do say "size $path" "$(stat -f -c '%b %S' $path 2>&1)"; done
 for path in /new /tmp/new /volume/new /scratch/new /dev/shm/new /dev/mqueue/new /etc/hosts /etc/hostname /etc/resolv.conf /proc/sys/kernel/shmmni; do
 	try "write $path" write $path
