@@ -46,7 +46,7 @@ func (h HostPorts) Admit(order *local.LaunchContainer) (*local.LaunchContainer, 
 			err = errors.New("it is not in the task's resources, and the agent runs without --named_ports")
 		}
 		if err != nil {
-			return nil, fmt.Errorf("port %s %s: %w", port, routing.PortRefused, err)
+			return nil, fmt.Errorf("port %s %s: %w; use another port, or for HTTP a domain (--domain)", port, routing.PortRefused, err)
 		}
 	}
 	order = proto.CloneOf(order)

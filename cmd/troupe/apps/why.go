@@ -152,7 +152,7 @@ const recently = 10 * time.Minute
 
 func (a shownApp) explainFailure(e *explain.Explanation) {
 	if failure := a.LastTaskFailure; a.wasRefusedPort() {
-		e.Because("port_refused", "on "+failure.Host+": "+text.FirstLine(failure.Message), portAdvice).Task = failure.TaskID
+		e.Because("port_refused", "on "+failure.Host+": "+text.FirstLine(failure.Message), "It starts as soon as an agent has the port.").Task = failure.TaskID
 	} else if failure.State != "" {
 		e.Because("failed", fmt.Sprintf("the last finished instance, on %s, ended as %s: %s", failure.Host, failure.State, text.FirstLine(failure.Message)),
 			"Show its output: troupe app logs "+a.ID).Task = failure.TaskID
@@ -190,13 +190,10 @@ func (w waiting) explain(app shownApp, e *explain.Explanation) {
 		}
 		if one.Reason == "InsufficientPorts" && app.wasRefusedPort() {
 			app.explainFailure(e)
-			words.advice = ""
 		}
 		e.Because(one.Reason, fmt.Sprintf("%d of %d offers %s", one.Declined, one.Processed, words.text), words.advice)
 	}
 }
-
-const portAdvice = "Request a fixed port (requirePorts, hostPort) only if necessary. For HTTP, give the app a domain instead (--domain); apps with domains share the ports 80 and 443."
 
 // shortages contains explanations why offers were unsuitable, by their reason in /v2/queue.
 var shortages = map[string]struct{ text, advice string }{
@@ -211,6 +208,6 @@ var shortages = map[string]struct{ text, advice string }{
 	"InsufficientMemory":              {"had too little memory", explain.AddRoom},
 	"InsufficientDisk":                {"had too little disk", explain.AddRoom},
 	"InsufficientGpus":                {"had too few GPUs", explain.AddRoom},
-	"InsufficientPorts":               {"did not have the requested port", portAdvice},
+	"InsufficientPorts":               {"did not have the requested port", "Request a fixed port (requirePorts, hostPort) only if necessary. Apps with a domain (--domain) share the ports 80 and 443."},
 	"DeclinedScarceResources":         {"had GPUs, which are reserved for apps that need them", "To use these agents, start Marathon with --gpu_scheduling_behavior=unrestricted."},
 }
