@@ -16,6 +16,9 @@ import (
 
 // adapt changes the apps as the cluster requires, or returns why they can't run there.
 func (c *compose) adapt(ctx context.Context, p planner) error {
+	if err := p.marathon.RequireImages(ctx); err != nil {
+		return cli.Refused(err)
+	}
 	existing, err := p.marathon.Existing(ctx)
 	if err != nil {
 		return err
@@ -43,7 +46,7 @@ func (c *compose) adapt(ctx context.Context, p planner) error {
 			return nil // If the masters can't be asked, Marathon decides.
 		}
 		if len(c.apps) > 1 {
-			return cli.Refused(fmt.Errorf("the services of %s must reach each other by name, but %w. For a local cluster, run `sudo troupe local`", c.group, reason))
+			return cli.Refused(fmt.Errorf("the services of %s must reach each other by name, but %w. For a local cluster, run `sudo troupe local --all`", c.group, reason))
 		}
 	}
 	for _, one := range joining {

@@ -12,6 +12,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"syscall"
 
 	"github.com/troupe-project/troupe/cmd/troupe/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
@@ -200,11 +201,36 @@ func (p planner) printAddresses(ctx context.Context, out io.Writer) {
 		for _, task := range shown.App.Tasks {
 			for i, port := range task.Ports[:min(len(task.Ports), len(published))] {
 				host, _ := field(published[i], "hostIp").(string)
-				address := net.JoinHostPort(cmp.Or(host, task.Host), strconv.Itoa(port))
+				if host == "" {
+					host = publishedOn(ctx, task.Host, port)
+				}
+				address := net.JoinHostPort(host, strconv.Itoa(port))
 				fmt.Fprintf(out, "app %s: %s://%s\n", one.id, schemeOf(published[i]), cli.Printable(address))
 			}
 		}
 	}
+}
+
+// publishedOn returns the name or address at which a port of a host is published. If the host is this machine, and a
+// program such as Marathon has the port on 127.0.0.1, it is one of the other addresses.
+func publishedOn(ctx context.Context, host string, port int) string {
+	if found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip4", host); len(found) == 0 || !found[0].IsLoopback() {
+		return host
+	}
+	listener, err := net.Listen("tcp4", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
+	if err == nil {
+		listener.Close()
+	}
+	if !errors.Is(err, syscall.EADDRINUSE) {
+		return host
+	}
+	addresses, _ := net.InterfaceAddrs()
+	for _, address := range addresses {
+		if network, ok := address.(*net.IPNet); ok && network.IP.To4() != nil && !network.IP.IsLoopback() {
+			return network.IP.String()
+		}
+	}
+	return host
 }
 
 // schemeOf guesses the protocol of a port mapping from its port in the container.
