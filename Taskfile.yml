@@ -103,7 +103,7 @@ tasks:
   release-check:
     desc: Run the checks that take too long for CI, before a release (root)
     cmds:
-      - go test -vet=off -count=1 -timeout 90m ./cmd/package -run 'TestRelease|TestUpgradeFromRelease' -release
+      - go test -vet=off -count=1 -timeout 90m ./cmd/package -run 'TestRelease|TestUpgradeFromRelease|TestStack' -release
       - task: simulate
         vars: {SEEDS: 334} # for each of three kinds of cluster, so 1,000 new seeds in all
 

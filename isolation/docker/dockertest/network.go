@@ -1,6 +1,7 @@
 package dockertest
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net"
@@ -30,13 +31,16 @@ func (e *Engine) Publish(address string) {
 	if err != nil {
 		e.t.Fatal(err)
 	}
-	e.forward(listener, func() (to net.Conn, err error) {
-		err = host.RunInNetwork(fmt.Sprintf("/proc/%d/ns/net", e.process.Process.Pid), func() (err error) {
-			to, err = net.Dial("tcp", address)
-			return err
-		})
-		return to, err
+	e.forward(listener, func() (net.Conn, error) { return e.Dial(context.Background(), "tcp", address) })
+}
+
+// Dial connects to an IP address in the engine's network.
+func (e *Engine) Dial(ctx context.Context, protocol, address string) (connection net.Conn, err error) {
+	err = host.RunInNetwork(fmt.Sprintf("/proc/%d/ns/net", e.process.Process.Pid), func() (err error) {
+		connection, err = (&net.Dialer{}).DialContext(ctx, protocol, address)
+		return err
 	})
+	return connection, err
 }
 
 // forward forwards connections until the test ends.
