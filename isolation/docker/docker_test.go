@@ -37,6 +37,7 @@ func TestDocker(t *testing.T) {
 		{"options of the agent", agentOptions},
 		{"networks and checks", networksAndChecks},
 		{"user network", userNetwork},
+		{"named ports", namedPorts},
 		{"volumes", volumes},
 		{"pulls", pulls},
 		{"hooks and logger", hooksAndLogger},

@@ -3,6 +3,7 @@ package docker
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"strings"
 
 	"github.com/moby/moby/client"
@@ -12,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
 // responseReceiver receives the responses of an adapter.
@@ -82,5 +84,27 @@ func userNetwork(a *agent) {
 	join(lost, "nowhere")
 	if _, err := a.launch(lost); err == nil || !strings.Contains(err.Error(), "network nowhere not found") {
 		a.t.Errorf("missing network: %v", err)
+	}
+}
+
+// Ports outside the resources are published on the addresses in the label.
+func namedPorts(a *agent) {
+	order := a.order("named", "echo up; exec busybox httpd -f -p 80")
+	order.Container.Docker.Network = mesos.ContainerInfo_DockerInfo_BRIDGE.Enum()
+	ports := []routing.HostPort{{Number: 80, Protocol: "tcp"}, {Number: 81, Protocol: "tcp", Address: netip.MustParseAddr("127.0.0.2")}}
+	for _, port := range ports {
+		order.Container.Docker.PortMappings = append(order.Container.Docker.PortMappings,
+			&mesos.ContainerInfo_DockerInfo_PortMapping{HostPort: new(uint32(port.Number)), ContainerPort: new(uint32(80))})
+	}
+	order.Labels = routing.WithHostPorts(nil, ports)
+	a.start(order)
+	for address, want := range map[string]bool{"127.0.0.1:80": true, "127.0.0.2:81": true, "127.0.0.1:81": false} {
+		connection, err := a.engine.Dial(context.Background(), "tcp", address)
+		if err == nil {
+			connection.Close()
+		}
+		if (err == nil) != want {
+			a.t.Errorf("connect to %s: %v", address, err)
+		}
 	}
 }
