@@ -19,9 +19,7 @@ services:
     command: [sh, /scrape]
     ports: ["8005:80"]
     secrets: [{source: password, target: login}]
-    configs: [{source: scrape, target: /scrape}]
+    volumes: [./scrape.sh:/scrape:ro]
     depends_on: [exporter]
 secrets:
   password: {file: ./password.txt}
-configs:
-  scrape: {file: ./scrape.sh}
