@@ -35,8 +35,12 @@ var Features = []Feature{
 	{2, "named volumes", "container.volumes.persistent.name", Servers | Agents},
 	{2, "volumes at a path of the image", "container.volumes.persistent.noCopy", Servers | Agents},
 	{2, "ports on one address", "container.portMappings.hostIp", Servers | Agents},
+	JobFields,
 	Network,
 }
+
+// JobFields are the fields of jobs that earlier versions don't know. Chronos enforces this feature.
+var JobFields = Feature{2, "jobs with secrets, files, named volumes or confinement", "", Servers | Agents}
 
 // Features of Marathon that aren't fields.
 var (

@@ -64,6 +64,8 @@ type Chronos struct {
 	network  membership.Link
 	troubles framework.TroubleWatch
 	changed  bool // something has changed since the last check for problems
+	// versions are those of the cluster's nodes. They are nil in simulations and offline plans, which allow all features.
+	versions *local.ClusterVersions
 	// caller is the sender of the request that is being handled; nil between turns. See access.go.
 	caller *local.Caller
 }
@@ -134,6 +136,13 @@ func (c *Chronos) Subscribed(s *framework.Session, _ *schedulerv1.Event_Subscrib
 
 // Receive handles API requests and the scheduler's own timers.
 func (c *Chronos) Receive(s *framework.Session, msg actors.Message) {
+	if versions, ok := msg.(*local.ClusterVersions); ok {
+		if c.versions = versions; c.restored && c.levels.Len() > 0 {
+			c.more = true // Declined offers can suit now.
+			c.settle(s)
+		}
+		return
+	}
 	if !c.restored {
 		s.Reply(&pb.Refused{Status: unavailable, Message: "Chronos is still loading its state; try again in a moment"})
 		return

@@ -29,6 +29,7 @@ import (
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -157,6 +158,12 @@ func (w *world) run(d *datadriven.TestData) {
 			level, _ := rights.ParseLevel(d.CmdArgs[0].Key)
 			w.caller = &local.Caller{Principal: "eve", Rights: rights.Levels(map[string]rights.Level{d.CmdArgs[1].Key: level})}
 		}
+	case "versions": // NOW is the version of this build
+		versions := &local.ClusterVersions{}
+		if err := prototext.Unmarshal([]byte(strings.ReplaceAll(d.Input, "NOW", version.Reported())), versions); err != nil {
+			d.Fatalf(w.t, "%v", err)
+		}
+		w.receive(client, versions)
 	case "success":
 		w.receive(client, &pb.MarkSuccess{Name: argument(0)})
 	case "kill":

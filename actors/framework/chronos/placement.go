@@ -75,6 +75,9 @@ func (c *Chronos) place(s *framework.Session, j *job, rooms []*room) {
 			if joins && !c.network.Accepts(room.offer.GetAgentId().GetValue()) {
 				j.unused = cmp.Or(c.network.Refusal(), noRouter)
 			}
+			if c.isOutdated(job, room.offer.GetAgentId().GetValue()) {
+				j.unused = "the agent must be upgraded"
+			}
 			return j.unused == ""
 		})
 		if i < 0 {

@@ -69,6 +69,7 @@ func (c *Chronos) task(job *pb.Job, run *pb.Run, offer *mesos.Offer, taken resou
 	if job.GetConfined() {
 		confine.Task(info)
 	}
+	requireLevel(job, info)
 	return info
 }
 

@@ -2,10 +2,12 @@ package chronos
 
 import (
 	"errors"
+	"strconv"
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "github.com/troupe-project/troupe/messages/chronos"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
@@ -15,10 +17,41 @@ const keyLevel = "chronos/level/"
 
 // levelOf returns the level that a job requires of Chronos; 0 if any version will do.
 func levelOf(job *pb.Job) int32 {
-	if hasNamedVolumes(job) || hasSecretsOrFiles(job) {
-		return 2
+	if hasNamedVolumes(job) || hasSecretsOrFiles(job) || job.GetConfined() {
+		return int32(version.JobFields.Level)
 	}
 	return 0
+}
+
+// checkLevel refuses fields that a server doesn't support. A job that already uses one can still be changed.
+func (c *Chronos) checkLevel(job *pb.Job, existing *job) *pb.Refused {
+	if c.versions == nil || levelOf(job) == 0 || existing != nil && levelOf(existing.record.Job) > 0 {
+		return nil
+	}
+	if err := version.JobFields.Check(c.versions); err != nil {
+		return refuse("job '%s': %v", job.Name, err)
+	}
+	return nil
+}
+
+// requireLevel makes the master refuse a run on an agent that would ignore some of its fields.
+func requireLevel(job *pb.Job, task *mesos.TaskInfo) {
+	if level := levelOf(job); level > 0 {
+		label := &mesos.Label{Key: new(version.LevelLabel), Value: new(strconv.Itoa(int(level)))}
+		task.Labels = &mesos.Labels{Labels: append(task.GetLabels().GetLabels(), label)}
+	}
+}
+
+// isOutdated reports whether an agent must be upgraded for the runs of a job.
+func (c *Chronos) isOutdated(job *pb.Job, agent string) bool {
+	if c.versions == nil || levelOf(job) == 0 {
+		return false
+	}
+	reported, other := c.versions.OtherAgents[agent]
+	if !other {
+		reported = c.versions.UsualVersion
+	}
+	return version.Level(reported) < int(levelOf(job))
 }
 
 // keepLevel stores or removes the entry of a job after its definition has changed; job is nil if it was deleted.

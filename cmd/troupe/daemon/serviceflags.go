@@ -35,7 +35,6 @@ import (
 // storage, the API's address and the election.
 type serviceFlags struct {
 	daemon  string // prefix of its variables and directories
-	gated   bool   // The scheduler needs the versions in the cluster; see version.Features.
 	volumes bool   // It also needs the named volumes.
 	set     *flags.Set
 	unused  flags.AllUnused
@@ -213,10 +212,7 @@ func (s *service) lead(ctx context.Context, newScheduler func() framework.Schedu
 			return nil, err
 		}
 		s.log.Info().Str("address", s.url()).Msg("the API is up")
-		if s.gated {
-			api = s.followVersions(term, messenger, scheduler, api)
-		}
-		resign := s.front.Lead(api)
+		resign := s.front.Lead(s.followVersions(term, messenger, scheduler, api))
 		return func() {
 			resign()
 			end()
