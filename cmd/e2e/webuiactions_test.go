@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"path"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -79,17 +80,18 @@ func TestMarathonWebUIActions(t *testing.T) {
 	settled(t, marathon, "/shop/web", 1)
 	marathon.request("PUT", "/v2/apps/shop/web", `{"cmd": "exec sleep 2000"}`, 200, nil)
 	second := settled(t, marathon, "/shop/web", 1)
+	shortName := func(task string) string { return strings.TrimPrefix(task, "shop_web.instance-")[:8] + path.Ext(task) }
 
 	b.must("Page.navigate", map[string]any{"url": "http://" + marathon.address + "/#/apps/shop/web"}, nil)
-	b.awaitText(second.Tasks[0].ID, "exec sleep 2000")
-	b.pressIn(second.Tasks[0].ID, "Kill…")
+	b.awaitText(shortName(second.Tasks[0].ID), "exec sleep 2000")
+	b.pressIn(shortName(second.Tasks[0].ID), "Kill…")
 	b.press("Kill")
-	b.awaitGone(second.Tasks[0].ID + "\t")
+	b.awaitGone(shortName(second.Tasks[0].ID) + "\t")
 	third := settled(t, marathon, "/shop/web", 1)
 
 	b.press("Restart…")
 	b.press("Restart")
-	b.awaitGone(third.Tasks[0].ID + "\t")
+	b.awaitGone(shortName(third.Tasks[0].ID) + "\t")
 	settled(t, marathon, "/shop/web", 1)
 	b.awaitGone("Running deployments")
 
