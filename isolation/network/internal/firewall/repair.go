@@ -199,7 +199,7 @@ func writeTable(conn *nftables.Conn, h host) (restored []Container, err error) {
 // wantedElements returns the contents of all sets: the entries of existing containers, also of other agents, and those of
 // the own containers. If two containers have the same port, the first one keeps it.
 func wantedElements(h host, current map[*nftables.Set]elements) map[*nftables.Set]elements {
-	wanted := map[*nftables.Set]elements{portMap: {}, limitedMap: {}, addressSet: {}, uplinkSet: {}}
+	wanted := map[*nftables.Set]elements{portMap: {}, outerMap: {}, limitedMap: {}, addressSet: {}, uplinkSet: {}}
 	others := maps.Clone(h.routed)
 	for _, c := range containers {
 		if delete(others, c.Address); h.routed[c.Address] {

@@ -21,7 +21,9 @@ var (
 	portMap = &nftables.Set{Table: table, Name: "ports", IsMap: true,
 		KeyType:  nftables.MustConcatSetType(nftables.TypeInetProto, nftables.TypeInetService),
 		DataType: nftables.MustConcatSetType(nftables.TypeIPAddr, nftables.TypeInetService)}
-	// limitedMap is like portMap for the ports with an Address, which is the first part of the key.
+	// outerMap is like portMap for the ports with the address routing.ExceptLoopback.
+	outerMap = &nftables.Set{Table: table, Name: "outer_ports", IsMap: true, KeyType: portMap.KeyType, DataType: portMap.DataType}
+	// limitedMap is like portMap for the ports with another Address, which is the first part of the key.
 	limitedMap = &nftables.Set{Table: table, Name: "limited_ports", IsMap: true,
 		KeyType:  nftables.MustConcatSetType(nftables.TypeIPAddr, nftables.TypeInetProto, nftables.TypeInetService),
 		DataType: nftables.MustConcatSetType(nftables.TypeIPAddr, nftables.TypeInetService)}
@@ -29,8 +31,8 @@ var (
 	addressSet = &nftables.Set{Table: table, Name: "containers", KeyType: nftables.MustConcatSetType(nftables.TypeIPAddr, nftables.TypeIPAddr)}
 	// uplinkSet contains host.uplinks.
 	uplinkSet = &nftables.Set{Table: table, Name: "uplinks", KeyType: nftables.TypeIFName, KeyByteOrder: binaryutil.NativeEndian}
-	sets      = []*nftables.Set{portMap, limitedMap, addressSet, uplinkSet}
-	portMaps  = sets[:2]
+	sets      = []*nftables.Set{portMap, outerMap, limitedMap, addressSet, uplinkSet}
+	portMaps  = sets[:3]
 )
 
 var protocols = map[string]byte{"tcp": unix.IPPROTO_TCP, "udp": unix.IPPROTO_UDP}
@@ -39,8 +41,14 @@ var protocols = map[string]byte{"tcp": unix.IPPROTO_TCP, "udp": unix.IPPROTO_UDP
 func portElements(c Container, set *nftables.Set) elements {
 	all := elements{}
 	for _, port := range c.Ports {
-		if port.Address.IsValid() == (set == limitedMap) {
-			all[string(port.Address.AsSlice())+portKey(port.Host, port.Protocol)] = string(c.Address.AsSlice()) + padded(port.Container)
+		into, key := portMap, portKey(port.Host, port.Protocol)
+		if port.Address == routing.ExceptLoopback {
+			into = outerMap
+		} else if port.Address.IsValid() {
+			into, key = limitedMap, string(port.Address.AsSlice())+key
+		}
+		if into == set {
+			all[key] = string(c.Address.AsSlice()) + padded(port.Container)
 		}
 	}
 	return all
@@ -79,28 +87,16 @@ type chain struct {
 
 // chains returns the contents of the table. If nameServer is valid, containers reach it at the host's address.
 func chains(nameServer netip.Addr) []chain {
-	published := newRule("published ports", toThisHost(), part{
-		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: first},
-		&expr.Payload{DestRegister: second, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2},
-		&expr.Lookup{SourceRegister: first, DestRegister: first, IsDestRegSet: true, SetName: portMap.Name},
-		&expr.NAT{Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: first, RegProtoMin: second},
-	})
-	limited := part{ // It follows an address in the first register.
-		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: second},
-		&expr.Payload{DestRegister: third, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2},
-		&expr.Lookup{SourceRegister: first, DestRegister: first, IsDestRegSet: true, SetName: limitedMap.Name},
-		&expr.NAT{Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: first, RegProtoMin: second},
-	}
-	loadDestination := part{&expr.Payload{DestRegister: first, Base: expr.PayloadBaseNetworkHeader, Offset: destination, Len: 4}}
 	notToLoopback := part{
 		&expr.Payload{DestRegister: first, Base: expr.PayloadBaseNetworkHeader, Offset: destination, Len: 1},
 		&expr.Cmp{Op: expr.CmpOpNeq, Register: first, Data: []byte{127}},
 	}
-	exceptLoopback := newRule("ports on all addresses except loopback", notToLoopback, toThisHost(),
-		part{&expr.Immediate{Register: first, Data: routing.ExceptLoopback.AsSlice()}}, limited)
-	outgoing := []rule{published, exceptLoopback, newRule("ports on one address", loadDestination, limited)}
+	published := newRule("published ports", toThisHost(), translate(portMap, first, second))
+	exceptLoopback := newRule("ports on the addresses outside loopback", notToLoopback, toThisHost(), translate(outerMap, first, second))
+	limited := append(part{&expr.Payload{DestRegister: first, Base: expr.PayloadBaseNetworkHeader, Offset: destination, Len: 4}}, translate(limitedMap, second, third)...)
+	outgoing := []rule{published, exceptLoopback, newRule("ports on one address", limited)}
 	// A neighbor can send packets for 127.0.0.1 to this host.
-	incoming, local := []rule{published, exceptLoopback, newRule("ports on one address except loopback", notToLoopback, loadDestination, limited)}, []rule(nil)
+	incoming, local := []rule{published, exceptLoopback, newRule("ports on one address except loopback", notToLoopback, limited)}, []rule(nil)
 	if nameServer.IsValid() {
 		comment, server := fmt.Sprint("name server ", nameServer), &expr.Immediate{Register: first, Data: nameServer.AsSlice()}
 		for _, subnet := range Subnets {
@@ -138,6 +134,17 @@ const first, second, third = 1, unix.NFT_REG32_01, unix.NFT_REG32_02
 
 // Offsets in the header of IPv4.
 const source, destination = 12, 16
+
+// translate changes the destination as in one of portMaps. The key begins in the first register, and ends with the
+// protocol and the port.
+func translate(set *nftables.Set, protocolRegister, portRegister uint32) part {
+	return part{
+		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: protocolRegister},
+		&expr.Payload{DestRegister: portRegister, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2},
+		&expr.Lookup{SourceRegister: first, DestRegister: first, IsDestRegSet: true, SetName: set.Name},
+		&expr.NAT{Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: first, RegProtoMin: second},
+	}
+}
 
 // address matches the beginning of the source or destination.
 func address(offset uint32, begin []byte) part {
