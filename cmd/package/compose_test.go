@@ -174,9 +174,10 @@ func TestStackOfLastRelease(t *testing.T) {
 	if !*releaseCheck {
 		t.Skip("runs only with -release")
 	}
+	released := onlyPackage(t, releasedPackages(t)) // The site's network has no module proxy.
 	s := newSite(t)
 	current := s.deb
-	s.deb = onlyPackage(t, releasedPackages(t))
+	s.deb = released
 	s.serveImages(stackImages(t))
 	h := s.addHost()
 	h.MustRun(`echo 'mesos_role: prod' >> /etc/troupe/marathon.yaml; systemctl enable --now troupe-master troupe-agent troupe-marathon

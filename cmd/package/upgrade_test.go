@@ -84,7 +84,7 @@ func releasedPackages(t *testing.T) (folder string) {
 	source, folder := t.TempDir(), t.TempDir()
 	build := exec.Command("bash", "-c", `set -o pipefail; git archive "$1" | tar -x -C "$2" && cd "$2" && go run ./cmd/package --kinds=deb --version="0.0.0-$1" --dir="$3"`,
 		"build", lastRelease, source, folder)
-	build.Dir = filepath.Dir(documentation)
+	build.Dir = filepath.Dir(documentation) // the repository
 	if output, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build the package of %s, which must be in the repository's history: %v\n%s", lastRelease, err, output)
 	}
