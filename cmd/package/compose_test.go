@@ -193,7 +193,7 @@ services:
 volumes: {data: {}}
 END`)
 	h.Await("troupe app list")
-	const apply = "troupe apply --compose=compose.yaml --group=/shop --volume-size=16MB --timeout=2mins"
+	const apply = "troupe apply --compose=compose.yaml --group=/shop --volume-size=16 --timeout=2mins"
 	url := "http://" + h.address + ":31080"
 	h.MustRun("VERSION=1 " + apply)
 	awaitPage(t, s.Dial, url, "1")
