@@ -180,7 +180,10 @@ func TestStackOfLastRelease(t *testing.T) {
 	s.deb = released
 	s.serveImages(stackImages(t))
 	h := s.addHost()
-	h.MustRun(`echo 'mesos_role: prod' >> /etc/troupe/marathon.yaml; systemctl enable --now troupe-master troupe-agent troupe-marathon
+	// In that release, Marathon reserves volumes only with these flags.
+	h.MustRun(`printf '%s\n' 'mesos_role: shop' 'mesos_authentication_principal: troupe' 'mesos_authentication_secret_file: /etc/troupe/secret' >> /etc/troupe/marathon.yaml
+		read -r principal secret < /etc/troupe/credential; printf %s "$secret" > /etc/troupe/secret
+		systemctl enable --now troupe-master troupe-agent troupe-marathon
 		cat > compose.yaml <<'END'
 services:
   db:
