@@ -1392,7 +1392,7 @@ type Docker struct {
 	Image *string `protobuf:"bytes,1,opt,name=image" json:"image,omitempty"`
 	// Download the image before each start, even if the agent has it. Default: false.
 	ForcePullImage *bool `protobuf:"varint,2,opt,name=force_pull_image,json=forcePullImage" json:"force_pull_image,omitempty"`
-	// Give the container all permissions of the host. Some require a Docker engine. Default: false.
+	// Give the container all permissions of the host. Default: false.
 	Privileged *bool `protobuf:"varint,3,opt,name=privileged" json:"privileged,omitempty"`
 	// Options for docker run. Only for containers of a Docker engine.
 	Parameters []*Parameter `protobuf:"bytes,4,rep,name=parameters" json:"parameters,omitempty"`
