@@ -180,6 +180,9 @@ func TestEveryMessageHasAPlan(t *testing.T) {
 		if !strings.HasPrefix(name, "mesos.") && !strings.HasPrefix(name, "troupe.wire.") {
 			return true
 		}
+		if message.Descriptor().ParentFile().Path() == "wire/network.proto" { // They are only sent in the binary format.
+			return true
+		}
 		count++
 		if p, _ := planOf(message.New().Interface()); p.general {
 			t.Errorf("%s goes through protoreflect", name)
