@@ -70,7 +70,7 @@ func (m *Master) terminal(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	query, who := web.Query(r), access.Rights(r)
-	task, owner := m.view.RunningTask(who, query.Get("framework_id"), query.Get("task_id"))
+	task, owner := m.view.OwnedTask(who, query.Get("framework_id"), query.Get("task_id"))
 	container := containerOf(task)
 	if container == nil {
 		web.Refuse(http.StatusNotFound, "There is no running task '"+query.Get("task_id")+"'").Send(w)

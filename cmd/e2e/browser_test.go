@@ -23,7 +23,7 @@ type browser struct {
 func openBrowser(t *testing.T, flags ...string) *browser {
 	t.Helper()
 	said := &log{}
-	page, err := chromium.Open(t.TempDir(), said, flags...)
+	page, err := chromium.OpenWith(t.TempDir(), said, flags...)
 	if errors.Is(err, exec.ErrNotFound) {
 		hosttest.Need(t, "chromium")
 	}

@@ -27,8 +27,11 @@ type Page struct {
 }
 
 // Open starts Chromium, which stores its data in dir and writes its log to log. It runs until Close is called. The error
-// is exec.ErrNotFound if Chromium is not installed. The flags replace those with the same names.
-func Open(dir string, log io.Writer, flags ...string) (*Page, error) {
+// is exec.ErrNotFound if Chromium is not installed.
+func Open(dir string, log io.Writer) (*Page, error) { return OpenWith(dir, log) }
+
+// OpenWith is like Open, with flags for Chromium that replace those with the same names.
+func OpenWith(dir string, log io.Writer, flags ...string) (*Page, error) {
 	program, err := exec.LookPath("chromium")
 	if err != nil {
 		return nil, err

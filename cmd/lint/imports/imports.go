@@ -118,6 +118,9 @@ func Forbidden(from, to string, isTest bool) string {
 	if isTest && below(from, module+"cluster") && below(to, module+"actors/live") {
 		return "" // adapters are tested in the runtime
 	}
+	if isTest && from == module+"cluster/secretstore" && to == module+"actors/registrar" {
+		return "" // it is tested with the real registry
+	}
 	if below(to, forAllTests) && (isTest || strings.HasSuffix(from, "test")) {
 		return ""
 	}
