@@ -67,7 +67,9 @@ func protectFromBalancer(endpoint string, next http.Handler, w http.ResponseWrit
 }
 
 var (
-	errOnlyRoutes    = errors.New("Not authorized: the credential of a load balancer only reads routes and certificates")
+	//lint:ignore ST1005 Errors for clients of Mesos begin with a capital letter.
+	errOnlyRoutes = errors.New("Not authorized: the credential of a load balancer only reads routes and certificates")
+	//lint:ignore ST1005 Errors for clients of Mesos begin with a capital letter.
 	errOnlyBalancers = errors.New("Not authorized: only load balancers read routes and certificates; see `troupe lb credential --help`")
 )
 
