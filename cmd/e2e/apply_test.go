@@ -319,7 +319,7 @@ func TestCompose(t *testing.T) {
 	a.write("own.yaml", "id: /own\ncmd: exec sleep 1\n")
 	compose := "--compose=" + filepath.Join(a.folder, "docker-compose.yml")
 	a.run(0, []string{"3 valid definitions"}, "plan", "--offline", compose, "own.yaml")
-	a.run(0, []string{"3 valid definitions"}, "plan", "--offline", "docker-compose.yml", "own.yaml")
+	a.run(0, []string{"3 valid definitions"}, "plan", "--offline", filepath.Join(a.folder, "docker-compose.yml"), "own.yaml")
 	a.run(1, []string{"docker-compose.yml:1: this is a Compose file"}, "plan", "--offline", a.folder)
 	a.write("docker-compose.yml", strings.Replace(composeFile, "replicas: 2", "replicas: -2", 1))
 	a.run(1, []string{"docker-compose.yml:2: ", "instances: expected 0 or more"}, "plan", "--offline", compose, "own.yaml")

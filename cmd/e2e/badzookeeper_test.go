@@ -49,7 +49,7 @@ func TestUnreadableRegistry(t *testing.T) {
 	}{
 		"newer version":   {"registry/52/format", "2", `the registry has format \"2\"`},
 		"damaged entry":   {"registry/88/agent%2FS0", "a letter to my aunt", `registry entry \"agent/S0\" is damaged`},
-		"unknown entry":   {"registry/c6/secret%2Fx", "x", `registry entry \"secret/x\" has an unknown type`},
+		"unknown entry":   {"registry/79/future%2Fx", "x", `registry entry \"future/x\" has an unknown type`},
 		"foreign node":    {"registry/88/aunt", "x", "registry/88/aunt is not an entry; delete it"},
 		"foreign root":    {"registry", "a letter to my aunt", "use another path for this cluster"},
 		"foreign master":  {"json.info_0000000000", "{damaged", "delete it, or use another path for this cluster"},
