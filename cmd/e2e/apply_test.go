@@ -320,9 +320,9 @@ func TestCompose(t *testing.T) {
 	compose := "--compose=" + filepath.Join(a.folder, "docker-compose.yml")
 	a.run(0, []string{"3 valid definitions"}, "plan", "--offline", compose, "own.yaml")
 	a.run(0, []string{"3 valid definitions"}, "plan", "--offline", filepath.Join(a.folder, "docker-compose.yml"), "own.yaml")
-	a.run(1, []string{"docker-compose.yml:1: this is a Compose file"}, "plan", "--offline", a.folder)
+	a.run(1, []string{"docker-compose.yml:1: this is a Compose file"}, "plan", "--offline", ".")
 	a.write("docker-compose.yml", strings.Replace(composeFile, "replicas: 2", "replicas: -2", 1))
-	a.run(1, []string{"docker-compose.yml:2: ", "instances: expected 0 or more"}, "plan", "--offline", compose, "own.yaml")
+	a.run(1, []string{"docker-compose.yml:7: services.web.deploy.replicas: must be greater"}, "plan", "--offline", compose, "own.yaml")
 
 	a.write("bad.yml", "services:\n  api: {build: .}\n  web:\n    image: web\n    prots: [80]\n")
 	a.run(1, []string{"bad.yml:2: service api: images are not built here", "bad.yml:5: service web: unknown field prots (did you mean ports?)"}, "import", "compose", "bad.yml")
