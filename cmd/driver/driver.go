@@ -63,6 +63,11 @@ func Run(ctx context.Context, options Options, scheduler framework.Scheduler) (m
 		return "", err
 	}
 	defer link.close()
+	if options.Prepare != nil {
+		if err := options.Prepare(runtime.Messenger()); err != nil {
+			return "", fmt.Errorf("framework %s: %w", options.Info.GetName(), err)
+		}
+	}
 	finished, closeSpawned, err := spawn(runtime, frameworkName, link, options, scheduler, func() error { return nil })
 	if err != nil {
 		return "", err

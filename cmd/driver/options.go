@@ -44,6 +44,9 @@ type Options struct {
 	ExplicitAcknowledgements bool
 	// StateDir is the directory for the framework ID. If it is empty, the framework gets a new ID each time.
 	StateDir string
+	// Prepare opens the adapters to which the framework sends messages. Run calls it before starting the framework's
+	// actor. It can be nil.
+	Prepare func(messenger actors.Messenger) error
 	// Serve opens an interface to the framework, such as an API. Run calls it after starting the framework's actor, and
 	// calls the returned function before stopping the actor. It can be nil.
 	Serve func(messenger actors.Messenger, framework actors.PID) (stop func(), err error)

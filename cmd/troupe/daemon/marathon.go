@@ -202,22 +202,26 @@ func (f *marathonFlags) start(ctx context.Context, log zerolog.Logger, tell func
 		defer ended.Wait()
 		defer stop()
 	}
+	// The scheduler sends requests as soon as it has restored its state, and would wait for lost ones permanently.
+	s.options.Prepare = func(messenger actors.Messenger) error {
+		if _, err := messenger.Open(marathon.Prober, probe.New()); err != nil {
+			return err
+		}
+		if _, err := messenger.Open(marathon.Meter, f.meter()); err != nil {
+			return err
+		}
+		certifier, err := f.acme.certifier(s)
+		if err == nil {
+			_, err = messenger.Open(marathon.Certifier, certifier)
+		}
+		if err != nil {
+			return err
+		}
+		api.Certificate = certifier.Certificate
+		return nil
+	}
 	return s.lead(ctx, func() framework.Scheduler { return marathon.New(f.scheduler) },
 		func(messenger actors.Messenger, scheduler actors.PID) (http.Handler, error) {
-			if _, err := messenger.Open(marathon.Prober, probe.New()); err != nil {
-				return nil, err
-			}
-			if _, err := messenger.Open(marathon.Meter, f.meter()); err != nil {
-				return nil, err
-			}
-			certifier, err := f.acme.certifier(s)
-			if err == nil {
-				_, err = messenger.Open(marathon.Certifier, certifier)
-			}
-			if err != nil {
-				return nil, err
-			}
-			api.Certificate = certifier.Certificate
 			gateway := marathonapi.New(api, messenger, scheduler)
 			if exporter == nil {
 				return gateway, nil

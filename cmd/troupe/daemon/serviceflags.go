@@ -203,9 +203,17 @@ func (f *serviceFlags) derive(at *apiAddress) {
 func (s *service) lead(ctx context.Context, newScheduler func() framework.Scheduler, newAPI func(messenger actors.Messenger, scheduler actors.PID) (http.Handler, error)) error {
 	options := s.options
 	options.Recording, options.Log = s.recording, s.log
+	end := func() {}
+	defer func() { end() }()
+	options.Prepare = func(messenger actors.Messenger) error {
+		end() // The scheduler of the previous term may have failed to start.
+		if s.term, end = context.WithCancel(ctx); s.options.Prepare == nil {
+			return nil
+		}
+		return s.options.Prepare(messenger)
+	}
 	options.Serve = func(messenger actors.Messenger, scheduler actors.PID) (func(), error) {
-		term, end := context.WithCancel(ctx)
-		s.term = term
+		term, end := s.term, end
 		api, err := newAPI(messenger, scheduler)
 		if err != nil {
 			end()
