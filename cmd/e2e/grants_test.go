@@ -355,14 +355,14 @@ func (c *shared) testAudit(t *testing.T) {
 		*daemon
 		parts []string
 	}{
-		{c.master, []string{"token:ci", "127.0.0.1:", "POST", "/services/marathon/v2/apply", "200"}},
-		{c.marathon, []string{"token:ci", "/v2/apply /shop/api", "200"}},
+		{c.master, []string{"token:ci", "127.0.0.1:", "POST", "/services/marathon/v2/apply", `"status":200`}},
+		{c.marathon, []string{"token:ci", "/v2/apply /shop/api", `"status":200`}},
 		{c.master, []string{"ops", "token:once admin /"}},
 		{c.master, []string{"token:once", "UPDATE_WEIGHTS", "role=audited"}},
-		{c.master, []string{"token:ci", "PUT", "/secrets/shop/audited", "200"}},
+		{c.master, []string{"token:ci", "PUT", "/secrets/shop/audited", `"status":200`}},
 		{c.agent, []string{"token:once"}},
 		{c.agent, []string{"token:once", "LAUNCH_NESTED_CONTAINER_SESSION", c.tasks["blog"].id}},
-		{c.marathon, []string{"token:ci", "DELETE", "/blog/audited", "403"}},
+		{c.marathon, []string{"token:ci", "DELETE", "/blog/audited", `"status":403`}},
 	} {
 		eventually(t, "the request is logged once", func() error {
 			if lines := audited(test.daemon, test.parts...); len(lines) != 1 {
