@@ -41,7 +41,7 @@ func (q *Quorum) asideReason() string {
 		return "its log is a copy of that of " + a.former + ", which is running. Keep both logs, and start all other masters"
 	case a.former != "":
 		return "its log was written at " + a.former + ", and this address belonged to another master. Start the master at " + a.former +
-			", so that this one knows that its log is no copy. Only if that master is lost and no other can lead, run " + recoverCommand + " on the host with the latest log"
+			", so that this one knows that its log is not a copy. Only if that master is lost and no other can lead, run " + recoverCommand + " on the host with the latest log"
 	}
 	return cmp.Or(a.added, a.contradiction)
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
-// A load balancer faces the internet, so its credential only reads Marathon's routes and certificates, which nobody else
-// can read. It is derived from the credential of its host. Every host therefore has one without being given anything,
+// A load balancer faces the internet, so its credential only reads Marathon's routes and certificates, which other
+// credentials can't. It is derived from the credential of its host. Every host therefore has one without being given anything,
 // and loses it when the host is revoked.
 
 // The suffix distinguishes these principals from users of an identity provider.

@@ -83,7 +83,7 @@ func (g *Guard) RevokeToken(r *http.Request, store *Store, name string) error {
 			if len(e.caller.Groups(rights.Admin)) == 0 {
 				return &ChangeError{http.StatusForbidden, "Not authorized: only admins can revoke tokens"}
 			}
-			return &ChangeError{http.StatusNotFound, "there is no token " + name + " in your groups; see `troupe token list`"}
+			return &ChangeError{http.StatusNotFound, "token " + name + " not found in your groups; see `troupe token list`"}
 		}
 		for _, grant := range token.Grants {
 			if e.caller.Level(grant.Group) < rights.Admin {

@@ -60,7 +60,7 @@ func (a *Adapter) check(ctx context.Context, domain string) error {
 }
 
 // requestChallenge returns an error that continues a sentence about the port. It contains nothing that the server has
-// sent except the status, because whoever deploys an app chooses the server.
+// sent except the status, because the deployer of an app chooses the server.
 func (a *Adapter) requestChallenge(ctx context.Context, domain string, address netip.AddrPort) error {
 	if address.Addr().IsLinkLocalUnicast() {
 		return errors.New("is not checked, because the address is link-local")

@@ -280,7 +280,7 @@ func (c *shared) testGrantCommands(t *testing.T) {
 	}
 	c.fails(t, "ann", 5, "admin for /blog", "token", "create", "spy", "--viewer=/blog")
 	c.fails(t, "ann", 5, "already exists", "token", "create", "ci", "--viewer=/shop")
-	c.fails(t, "ann", 3, "no token root", "token", "revoke", "root")
+	c.fails(t, "ann", 3, "token root not found", "token", "revoke", "root")
 	c.fails(t, "ann", 3, "has no grant", "access", "revoke", "anne", "/shop")
 	c.fails(t, "token:ci", 5, "only admins", "access", "grant", "token:ci", "admin", "/shop")
 	c.fails(t, "ops", 1, "unknown level", "access", "grant", "bob", "owner", "/shop")

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/troupe-project/troupe/messages/local"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
 // Features lists the features that nodes of earlier versions don't support. A new one gets the next level. Levels of
@@ -98,6 +99,23 @@ func Level(reported string) int {
 	_, text, _ := strings.Cut(reported, "+")
 	level, _ := strconv.Atoi(text)
 	return level
+}
+
+// OfAgent returns the version that an agent has reported.
+func OfAgent(versions *local.ClusterVersions, agentID string) string {
+	if reported, other := versions.OtherAgents[agentID]; other {
+		return reported
+	}
+	return versions.UsualVersion
+}
+
+// Require makes the master refuse a task on an agent below the level. Such an agent may have registered since the last
+// report of the versions.
+func Require(task *mesos.TaskInfo, level int) {
+	if level > 0 {
+		label := &mesos.Label{Key: new(LevelLabel), Value: new(strconv.Itoa(level))}
+		task.Labels = &mesos.Labels{Labels: append(task.GetLabels().GetLabels(), label)}
+	}
 }
 
 // Check returns an error that names the servers to upgrade before the feature can be used.

@@ -15,6 +15,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // taskID contains the name, time and attempt of the run in the format that other programs parse. It is also used as a
@@ -69,7 +70,7 @@ func (c *Chronos) task(job *pb.Job, run *pb.Run, offer *mesos.Offer, taken resou
 	if job.GetConfined() {
 		confine.Task(info)
 	}
-	requireLevel(job, info)
+	version.Require(info, int(levelOf(job)))
 	return info
 }
 

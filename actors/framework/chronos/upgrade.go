@@ -2,12 +2,10 @@ package chronos
 
 import (
 	"errors"
-	"strconv"
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "github.com/troupe-project/troupe/messages/chronos"
-	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
@@ -34,24 +32,9 @@ func (c *Chronos) checkLevel(job *pb.Job, existing *job) *pb.Refused {
 	return nil
 }
 
-// requireLevel makes the master refuse a run on an agent that would ignore some of its fields.
-func requireLevel(job *pb.Job, task *mesos.TaskInfo) {
-	if level := levelOf(job); level > 0 {
-		label := &mesos.Label{Key: new(version.LevelLabel), Value: new(strconv.Itoa(int(level)))}
-		task.Labels = &mesos.Labels{Labels: append(task.GetLabels().GetLabels(), label)}
-	}
-}
-
 // isOutdated reports whether an agent must be upgraded for the runs of a job.
 func (c *Chronos) isOutdated(job *pb.Job, agent string) bool {
-	if c.versions == nil || levelOf(job) == 0 {
-		return false
-	}
-	reported, other := c.versions.OtherAgents[agent]
-	if !other {
-		reported = c.versions.UsualVersion
-	}
-	return version.Level(reported) < int(levelOf(job))
+	return c.versions != nil && version.Level(version.OfAgent(c.versions, agent)) < int(levelOf(job))
 }
 
 // keepLevel stores or removes the entry of a job after its definition has changed; job is nil if it was deleted.

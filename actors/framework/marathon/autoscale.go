@@ -219,7 +219,7 @@ func (sc *scaler) evaluate(policy *pb.Autoscale, present int32, measured *pb.Loa
 	tasks := float64(measured.GetTasks())
 	usage := func(name string, target *float64, total float64) {
 		if target != nil && tasks > 0 {
-			// The additional instances of an update use memory, too, but are no reason to grow.
+			// The additional instances of an update use memory, too, but don't justify more instances.
 			sc.needed = max(sc.needed, instancesFor(total*min(1, float64(present)/tasks)/(*target), present))
 			load = append(load, fmt.Sprintf("%s usage is %.0f%% of the request (target %.0f%%)", name, 100*total/tasks, *target*100))
 		}

@@ -207,12 +207,5 @@ func volumeFeature() version.Feature {
 
 // supportsVolumes reports whether an agent can mount named volumes.
 func (m *Marathon) supportsVolumes(agentID string) bool {
-	if m.versions == nil {
-		return true
-	}
-	reported, other := m.versions.OtherAgents[agentID]
-	if !other {
-		reported = m.versions.UsualVersion
-	}
-	return version.Level(reported) >= volumeFeature().Level
+	return m.versions == nil || version.Level(version.OfAgent(m.versions, agentID)) >= volumeFeature().Level
 }

@@ -14,6 +14,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // launchPod creates and launches an instance of a pod.
@@ -43,7 +44,7 @@ func (m *Marathon) groupOf(
 		taken = taken.Subtract(own)
 		task := podTask(definition, container, id+"."+container.GetName()+"."+strconv.Itoa(n), ports, at)
 		task.Resources = own.Protos()
-		requireLevel(definition, task)
+		version.Require(task, levelOf(definition, version.Agents))
 		task.Command.Environment = m.config.podEnvironment(definition, container, offer, task.GetTaskId().GetValue(), ports)
 		group.Tasks = append(group.Tasks, task)
 		few.Containers = append(few.Containers, &pb.ContainerRecord{

@@ -11,6 +11,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // launch creates and launches a task of an app.
@@ -50,7 +51,7 @@ func (m *Marathon) taskOf(a *app, i *instance, offer *mesos.Offer, taken resourc
 		confine.Task(info)
 	}
 	listHostPorts(definition, info, ports, taken)
-	requireLevel(definition, info)
+	version.Require(info, levelOf(definition, version.Agents))
 	return info
 }
 

@@ -2,7 +2,6 @@ package marathon
 
 import (
 	"fmt"
-	"strconv"
 	"time"
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -50,30 +49,18 @@ func (m *Marathon) isOutdated(s *framework.Session, a *app, offer *mesos.Offer) 
 	if m.versions == nil {
 		return false
 	}
-	reported, other := m.versions.OtherAgents[offer.GetAgentId().GetValue()]
-	if !other {
-		reported = m.versions.UsualVersion
-	}
+	reported := version.OfAgent(m.versions, offer.GetAgentId().GetValue())
 	if reported == ownVersion {
 		return false
 	}
 	needs := version.Agents
-	if other && m.versions.UsualAgents > 0 && s.Now().Sub(a.queue.since) < upgradedAgentWait {
+	if reported != m.versions.UsualVersion && m.versions.UsualAgents > 0 && s.Now().Sub(a.queue.since) < upgradedAgentWait {
 		needs |= version.PreferredAgents
 	}
 	return version.Level(reported) < levelOf(a.current(), needs)
 }
 
 var ownVersion = version.Reported()
-
-// requireLevel makes the master refuse the task on an outdated agent, which may have registered since the last report of
-// the versions.
-func requireLevel(definition *pb.App, task *mesos.TaskInfo) {
-	if level := levelOf(definition, version.Agents); level > 0 {
-		label := &mesos.Label{Key: new(version.LevelLabel), Value: new(strconv.Itoa(level))}
-		task.Labels = &mesos.Labels{Labels: append(task.GetLabels().GetLabels(), label)}
-	}
-}
 
 // keepLevel stores an additional entry while an app uses a feature. An instance of an earlier version then refuses to
 // lead, instead of running the app without the fields that it doesn't know.

@@ -21,7 +21,7 @@ import (
 // logRules checks three rules for the logs of masters. Unlike the checkers of package checks, it needs to know what is
 // on their disks.
 //
-//	damage  A master reads all that it has written, or an error. An interrupted write is no error.
+//	damage  A master reads all that it has written, or an error. An interrupted write is not an error.
 //	logs    No write removes committed entries or a damaged file, unless the former log is kept.
 //	advice  What masters advise operators to do loses no data.
 type logRules struct{ cluster *Cluster }

@@ -269,7 +269,7 @@ func (r *rollout) outcome(ctx context.Context, app shownApp) (done bool, err err
 	exited := hasFailed && failure.State == "TASK_FINISHED"
 	// An image may have no check, and is then healthy as soon as it runs.
 	checked := slices.ContainsFunc(app.HealthChecks, func(check struct{ Protocol string }) bool { return check.Protocol != "IMAGE" })
-	if app.computed() { // There may be no room for some instances, which is no failure of the change.
+	if app.computed() { // The change doesn't fail if some instances lack resources.
 		app.Instances = min(app.Instances, len(app.running(r.begun.Version, true)))
 	}
 	return settled >= app.Instances || exited || checked, nil

@@ -35,7 +35,7 @@ import (
 // storage, the API's address and the election.
 type serviceFlags struct {
 	daemon  string // prefix of its variables and directories
-	volumes bool   // It also needs the named volumes.
+	volumes bool   // whether the scheduler is notified of the agents' named volumes
 	set     *flags.Set
 	unused  flags.AllUnused
 	way     cli.AccessFlags
@@ -121,7 +121,7 @@ type service struct {
 	instance *driver.Instance // nil for a single instance
 	front    *standby.Front
 	log      zerolog.Logger
-	// term ends when this instance stops leading. lead sets it before it creates the API.
+	// term ends when this instance stops leading. It is set before the scheduler starts.
 	term context.Context
 }
 

@@ -183,7 +183,7 @@ func (r *Router) startProcess() error {
 	if info, err := os.Stat(r.options.Dir + logFile); err == nil && info.Size() > maxLogSize {
 		os.Remove(r.options.Dir + logFile)
 	}
-	if log, err := os.OpenFile(r.options.Dir+logFile, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600); err == nil { // A full disk is no obstacle.
+	if log, err := os.OpenFile(r.options.Dir+logFile, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600); err == nil { // The process also starts on a full disk.
 		defer log.Close()
 		command.Stderr = log
 	}

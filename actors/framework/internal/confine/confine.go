@@ -92,8 +92,7 @@ func HostPath(source string) error {
 // Secret returns an error unless the source of a secret is in the definition's group or in one above it, other than /.
 // Agents pass the source to their resolver first, which doesn't know groups.
 func Secret(source, group string) error {
-	owner := path.Dir("/" + source)
-	if path.Clean("/"+source) == "/"+source && owner != "/" && strings.HasPrefix(group+"/", owner+"/") {
+	if name := "/" + source; path.Clean(name) == name && inherits(group, path.Dir(name)) {
 		return nil
 	}
 	return fmt.Errorf("a confined definition can use only secrets of its groups, such as %s", path.Join(group, "NAME")[1:])
@@ -102,10 +101,15 @@ func Secret(source, group string) error {
 // Volume returns an error unless the absolute name of a volume is in the definition's group, or in one above it other
 // than /.
 func Volume(name, group string) error {
-	if owner := path.Dir(name); owner == group || owner != "/" && strings.HasPrefix(group+"/", owner+"/") {
+	if owner := path.Dir(name); owner == group || inherits(group, owner) {
 		return nil
 	}
 	return fmt.Errorf("a confined definition can use only volumes of its groups, such as %s", path.Join(group, path.Base(name)))
+}
+
+// inherits reports whether owner is the group or one above it, other than /.
+func inherits(group, owner string) bool {
+	return owner != "/" && strings.HasPrefix(group+"/", owner+"/")
 }
 
 // Task restricts the container of a confined definition. The label makes the agent check its isolators.

@@ -62,7 +62,7 @@ func (s scene) server(h *routertest.Host, service string, ports ...*local.Publis
 	return c
 }
 
-// job starts a client that is no instance of a service.
+// job starts a client that is not an instance of a service.
 func (s scene) job(h *routertest.Host, groups ...string) *routertest.Container {
 	return h.Join(&routing.Member{Groups: groups}, &local.Attachment{})
 }
