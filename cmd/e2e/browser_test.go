@@ -47,7 +47,7 @@ func (b *browser) must(method string, params map[string]any, into any) {
 	}
 }
 
-// eval returns the value of a JavaScript expression as text.
+// eval returns the value of a JavaScript expression as text. It waits for a promise.
 func (b *browser) eval(expression string) string {
 	b.t.Helper()
 	value, err := b.value(expression)
@@ -57,8 +57,8 @@ func (b *browser) eval(expression string) string {
 	return value
 }
 
-// poll is like eval, for expressions without an effect that are evaluated until they have a certain value. The value is
-// empty while another page is being loaded.
+// poll is like eval, for expressions that are evaluated until they have a certain value. The value is empty while
+// another page is being loaded.
 func (b *browser) poll(expression string) string {
 	b.t.Helper()
 	value, err := b.value(expression)
@@ -73,7 +73,7 @@ func (b *browser) value(expression string) (string, error) {
 		Result           struct{ Value any }
 		ExceptionDetails any
 	}
-	err := b.page.Call("Runtime.evaluate", map[string]any{"expression": expression, "returnByValue": true, "userGesture": true}, &answer)
+	err := b.page.Call("Runtime.evaluate", map[string]any{"expression": expression, "returnByValue": true, "awaitPromise": true, "userGesture": true}, &answer)
 	switch {
 	case err != nil:
 		return "", err
@@ -125,54 +125,107 @@ func (b *browser) awaitGone(text string) {
 	})
 }
 
+// await waits until a JavaScript expression is true.
+func (b *browser) await(what, expression string) {
+	b.t.Helper()
+	eventually(b.t, what, func() error {
+		if b.poll(expression) != "true" {
+			return fmt.Errorf("the page shows:\n%s", b.text())
+		}
+		return nil
+	})
+}
+
+// acting calls a function with the part of the page that a user can reach: the open dialog, or else the document. It
+// returns false while the page is loading, a dialog is closing, or the function returns no true value. Finding an element
+// and using it is one step, so that an update of the page can't remove it in between. If the function changes the
+// address, the result follows when the former page is gone.
+const acting = `(async (act) => {
+	const dialog = document.querySelector('dialog');
+	if (document.readyState !== 'complete' || dialog?.open === false) return false;
+	let opened;
+	const note = ({hashChange}) => { if (hashChange) opened = new Promise((resolve) => addEventListener('hashchange', resolve, {once: true})); };
+	navigation.addEventListener('navigate', note);
+	const done = act(dialog ?? document);
+	navigation.removeEventListener('navigate', note);
+	await opened;
+	return !!done;
+})`
+
+// visit opens another page of the same server, after the dialog has closed.
+func (b *browser) visit(hash string) {
+	b.t.Helper()
+	b.await("the page "+hash+" opens", fmt.Sprintf("%s((part) => part === document && (location.hash = %q))", acting, hash))
+}
+
 // click clicks a link in the content by its text.
 func (b *browser) click(text string) {
 	b.t.Helper()
 	b.clickOn("main a", text)
 }
 
-// press clicks a button, in the dialog if one is open.
+// press clicks a button, in the dialog if one is open. It returns when the server has responded to the dialog's request.
 func (b *browser) press(text string) {
 	b.t.Helper()
-	b.clickOn("body:not(:has(dialog)) button, dialog button", text)
-}
-
-func (b *browser) clickOn(selector, text string) {
-	b.t.Helper()
-	find := fmt.Sprintf("[...document.querySelectorAll(%q)].find((e) => e.textContent === %q && !e.disabled)", selector, text)
-	eventually(b.t, "there is an element to click on: "+text, func() error {
-		if b.poll("!!"+find) != "true" {
-			return errors.New("not yet")
-		}
-		return nil
-	})
-	b.eval(find + ".click()")
-}
-
-// fill enters text into a field of the dialog.
-func (b *browser) fill(name, text string) {
-	b.t.Helper()
-	eventually(b.t, "the dialog has a field "+name, func() error {
-		if b.poll(fmt.Sprintf("!!document.querySelector('dialog [name=%q]')", name)) != "true" {
-			return errors.New("not yet")
-		}
-		return nil
-	})
-	b.eval(fmt.Sprintf("(() => { const field = document.querySelector('dialog [name=%q]'); field.value = %q; field.dispatchEvent(new Event('input', {bubbles: true})); })()", name, text))
+	b.clickOn("button", text)
+	b.await("the request of "+text+" is answered", "!document.querySelector('dialog button:disabled')")
 }
 
 // pressIn clicks a button in the table row that contains a text.
 func (b *browser) pressIn(row, text string) {
 	b.t.Helper()
-	find := fmt.Sprintf("[...document.querySelectorAll('tr')].filter((row) => row.textContent.includes(%q)).flatMap((row) => [...row.querySelectorAll('button')])"+
-		".find((button) => button.textContent === %q)", row, text)
-	eventually(b.t, "there is a row "+row+" with a button "+text, func() error {
-		if b.poll("!!"+find) != "true" {
-			return errors.New("not yet")
-		}
-		return nil
-	})
-	b.eval(find + ".click()")
+	b.clickFirst("there is a row "+row+" with a button "+text, "tr button", fmt.Sprintf("e.textContent === %q && e.closest('tr').textContent.includes(%q)", text, row))
+}
+
+func (b *browser) clickOn(selector, text string) {
+	b.t.Helper()
+	b.clickFirst("there is an element to click on: "+text, selector, fmt.Sprintf("e.textContent === %q", text))
+}
+
+// clickFirst waits for an enabled element e that meets a condition, and clicks it.
+func (b *browser) clickFirst(what, selector, condition string) {
+	b.t.Helper()
+	b.await(what, fmt.Sprintf(`%s((part) => {
+		const found = [...part.querySelectorAll(%q)].find((e) => %s && !e.disabled && !e.hidden);
+		found?.click();
+		return found;
+	})`, acting, selector, condition))
+}
+
+// fill enters text into a field of the dialog.
+func (b *browser) fill(name, text string) {
+	b.t.Helper()
+	b.setValue(fmt.Sprintf("dialog [name=%q]", name), text, "input")
+}
+
+// choose selects an option of the list with this label.
+func (b *browser) choose(label, value string) {
+	b.t.Helper()
+	b.setValue(fmt.Sprintf("select[aria-label=%q]", label), value, "change")
+}
+
+func (b *browser) setValue(selector, value, event string) {
+	b.t.Helper()
+	b.await("there is a field "+selector, fmt.Sprintf(`%s((part) => {
+		const field = part.querySelector(%q);
+		if (field) field.value = %q;
+		return field?.dispatchEvent(new Event(%q, {bubbles: true}));
+	})`, acting, selector, value, event))
+}
+
+// logIn submits the form of the login page.
+func (b *browser) logIn(name, secret string) {
+	b.t.Helper()
+	b.setValue("input[name=principal]", name, "input")
+	b.setValue("input[name=secret]", secret, "input")
+	b.press("Log in")
+}
+
+// resize changes the size of the window, and waits until the page has it.
+func (b *browser) resize(width, height, scale int) {
+	b.t.Helper()
+	b.must("Emulation.setDeviceMetricsOverride", map[string]any{"width": width, "height": height, "deviceScaleFactor": scale, "mobile": false}, nil)
+	b.await("the window is resized", fmt.Sprintf("innerWidth === %d", width))
 }
 
 // key presses and releases a key without a character.

@@ -118,6 +118,7 @@ func TestCanariesInWebUI(t *testing.T) {
 	b.must("Page.navigate", map[string]any{"url": "http://" + marathon.address + "/#/apps/web"}, nil)
 	put(http.StatusOK, "exec sleep 2000", "echo '<i>'; exit 1")
 	b.awaitText("The last deployment was aborted", "Releases and one-off commands", "echo '<i>'; exit 1")
+	settled(t, marathon, "/web", 1)
 
 	put(http.StatusOK, "exec sleep 3000", "true")
 	b.awaitText("1 of 1 canaries of /web ready", "try canaries of /web")
@@ -125,6 +126,7 @@ func TestCanariesInWebUI(t *testing.T) {
 	b.press("Abort…")
 	b.press("Abort")
 	b.awaitGone("Running deployments")
+	b.awaitGone("1 of 1 canaries")
 	if now := settled(t, marathon, "/web", 1).taskIDs(); !slices.Equal(now, first) {
 		t.Errorf("after the abort, got the tasks %v, want %v", now, first)
 	}

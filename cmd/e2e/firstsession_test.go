@@ -80,9 +80,9 @@ func TestFirstSessionInBrowser(t *testing.T) {
 	b.click("Logs")
 	b.awaitText("ERROR: <i>no configuration")
 	b.awaitGone("serving") // Only the failing instance is selected.
-	b.eval(`(() => { const task = document.querySelector('main select[aria-label=Task]'); task.value = ''; task.onchange({target: task}); })()`)
+	b.choose("Task", "")
 	b.awaitText("serving", "ERROR: <i>no configuration")
-	b.eval(`(() => { const level = document.querySelector('main select'); level.value = '2'; level.onchange({target: level}); })()`)
+	b.choose("Log level", "2")
 	b.awaitGone("serving")
 	b.awaitText("ERROR: <i>no configuration")
 

@@ -218,7 +218,7 @@ func TestLoginFromStandby(t *testing.T) {
 	if at := b.eval("location.host"); at != leader {
 		t.Errorf("the login page of %s is shown instead of that of %s", at, leader)
 	}
-	b.eval(`document.querySelector('[name=principal]').value = 'ann'; document.querySelector('[name=secret]').value = 'secret'; document.querySelector('form button').click()`)
+	b.logIn("ann", "secret")
 	b.awaitText("No running tasks.", "Live")
 	if at := b.eval("location.host + location.hash"); at != leader+"#/tasks" {
 		t.Errorf("after the login, the browser shows %s", at)

@@ -58,14 +58,14 @@ func TestWebUI(t *testing.T) {
 		"#/agents/forgotten":     "not registered",
 		"#/nowhere":              "Page not found",
 	} {
-		b.eval("location.hash = '" + address + "'")
+		b.visit(address)
 		b.awaitText(shown)
 	}
 	if n := b.eval("document.querySelectorAll('main img, main b, main i').length"); n != "0" {
 		t.Errorf("%s names were interpreted as HTML", n)
 	}
 
-	b.eval("location.hash = '#/tasks'")
+	b.visit("#/tasks")
 	b.click(id)
 	b.press("Kill…")
 	b.awaitText("Kill " + id + "?")
@@ -73,7 +73,7 @@ func TestWebUI(t *testing.T) {
 	s.expect(id, mesos.TaskState_TASK_KILLED)
 	b.awaitText("Task "+id, "killed")
 
-	b.eval("location.hash = '#/frameworks/" + s.id.GetValue() + "'")
+	b.visit("#/frameworks/" + s.id.GetValue())
 	b.press("Tear down…")
 	b.press("Tear down")
 	b.awaitText("completed")
@@ -89,16 +89,16 @@ func TestWebUI(t *testing.T) {
 	b.press("Kill…")
 	b.press("Kill")
 	b.awaitText("killed")
-	b.eval("location.hash = '#/frameworks'")
+	b.visit("#/frameworks")
 	b.awaitText("Completed frameworks 2") // The framework ended with its task.
 
 	troupe(t, []string{"MESOS_MASTER=" + master.address}, "execute", "--name=broken", "--command=exit 3")
-	b.eval("location.hash = '#/'")
+	b.visit("#/")
 	b.awaitText("Failed in the last hour 1", "broken", "Command exited with status 3")
-	b.eval("location.hash = '#/search?for=broken'")
+	b.visit("#/search?for=broken")
 	b.awaitText("Task broken\nIt failed: Command exited with status 3. Read its error output")
 
-	b.eval("location.hash = '#/agents/" + agent + "'")
+	b.visit("#/agents/" + agent)
 	b.press("Deactivate…")
 	b.press("Deactivate")
 	b.awaitText("deactivated")
@@ -106,7 +106,7 @@ func TestWebUI(t *testing.T) {
 	b.press("Reactivate")
 	b.awaitText("active", "Drain…")
 
-	b.eval("location.hash = '#/agents/" + agent + "'")
+	b.visit("#/agents/" + agent)
 	b.press("Reserve…")
 	b.fill("role", "shop")
 	b.fill("cpus", "0.5")
@@ -115,14 +115,14 @@ func TestWebUI(t *testing.T) {
 	b.press("Unreserve…")
 	b.press("Unreserve")
 	b.awaitGone("Reservations 1")
-	b.eval("location.hash = '#/roles'")
+	b.visit("#/roles")
 	b.press("Set quota…")
 	b.fill("role", "shop")
 	b.fill("limit.cpus", "2")
 	b.press("Set")
 	b.awaitText("shop", "CPUs 2")
 
-	b.eval("location.hash = '#/maintenance'")
+	b.visit("#/maintenance")
 	b.press("Schedule maintenance…")
 	b.fill("hosts", "nowhere")
 	b.press("Schedule")
@@ -135,7 +135,7 @@ func TestWebUI(t *testing.T) {
 	b.awaitText("No scheduled or current maintenance")
 
 	// The page shows errors, and continues automatically after restarts of agent and master.
-	b.eval("location.hash = '#/agents/" + agent + "/browse?path=/slave/log'")
+	b.visit("#/agents/" + agent + "/browse?path=/slave/log")
 	agents[0].kill(syscall.SIGKILL)
 	b.awaitText("The agent at " + agents[0].address + " doesn't respond")
 	agents[0].restart()
@@ -161,10 +161,10 @@ goroutine 1 [running]:
 		"2030-01-01T00:00:01Z error registrar: the disk is full path=<i>x\n", "goroutine 1 [running]:\n")
 	b.awaitTitle("Log – attic at 127.0.0.1")
 	b.fits("log", os.Getenv("PICTURES"))
-	b.eval(`const choice = document.querySelector('main select'); choice.value = '2'; choice.onchange({target: choice})`)
+	b.choose("Log level", "2")
 	b.awaitGone("leading")
 	b.awaitText("the disk is full")
-	b.eval(`const filter = document.querySelector('main input'); filter.value = 'memory'; filter.oninput({target: filter})`)
+	b.setValue("main input", "memory", "input")
 	b.awaitGone("the disk is full")
 }
 

@@ -12,12 +12,7 @@ func (c *shared) testPages(t *testing.T) {
 	b := openBrowser(t)
 	b.must("Page.navigate", map[string]any{"url": "http://" + c.master.address + "/"}, nil)
 	logIn := func(name, secret string) {
-		b.awaitText("User name", "Password")
-		b.eval(`(() => {
-			const form = document.querySelector('form');
-			[form.principal.value, form.secret.value] = ['` + name + `', '` + secret + `'];
-			form.requestSubmit();
-		})()`)
+		b.logIn(name, secret)
 		b.awaitText("Live", name)
 		b.clickOn("nav summary", "More")
 		b.awaitText("Access")
@@ -26,7 +21,7 @@ func (c *shared) testPages(t *testing.T) {
 	}
 	visit := func(address, shown string, buttons ...string) {
 		t.Helper()
-		b.eval("location.hash = '" + address + "'")
+		b.visit(address)
 		b.awaitText(shown)
 		eventually(t, "the page has the right buttons", func() error {
 			got := b.eval(`[...new Set([...document.querySelectorAll('button')].filter((b) => b.checkVisibility() && /…$|^New |^Run a/.test(b.textContent)).map((b) => b.textContent))].join()`)
@@ -51,7 +46,7 @@ func (c *shared) testPages(t *testing.T) {
 	visit("#/roles", "shop")
 	visit("#/secrets", "shop/db")
 	visit("#/access", "ann")
-	b.eval("location.hash = '#/'")
+	b.visit("#/")
 	b.press("Log out")
 
 	logIn("ann", "secret")
@@ -61,7 +56,7 @@ func (c *shared) testPages(t *testing.T) {
 	}
 	visit("#/jobs", "shop-report", "New job", "Run…")
 	visit("#/secrets", "shop/db", "New secret…", "Set value…")
-	b.eval("location.hash = '#/access'")
+	b.visit("#/access")
 	b.press("Grant access…")
 	b.fill("principal", "group:<b>support")
 	b.press("Grant")

@@ -26,7 +26,7 @@ func TestWebUIActions(t *testing.T) {
 	b.press("Set")
 	b.awaitText("2.5")
 
-	b.eval("location.hash = '#/log'")
+	b.visit("#/log")
 	b.press("Log level…")
 	b.press("Increase")
 	eventually(t, "the master logs more", func() error {
@@ -42,7 +42,7 @@ func TestWebUIActions(t *testing.T) {
 		return err
 	})
 
-	b.eval("location.hash = '#/agents/" + agent + "'")
+	b.visit("#/agents/" + agent)
 	b.press("Drain…")
 	b.fill("grace", "soon")
 	b.press("Drain")
@@ -50,13 +50,13 @@ func TestWebUIActions(t *testing.T) {
 	b.fill("grace", "1")
 	b.press("Drain")
 	b.awaitText("drained", "use “Reactivate…” to use it again")
-	b.eval("location.hash = '#/'")
+	b.visit("#/")
 	b.click("Open agent 127.0.0.1")
 	b.press("Reactivate…")
 	b.press("Reactivate")
 	b.awaitText("active", "Drain…")
 
-	b.eval("location.hash = '#/maintenance'")
+	b.visit("#/maintenance")
 	b.press("Schedule maintenance…")
 	b.fill("hosts", "127.0.0.1")
 	b.press("Schedule")
@@ -89,6 +89,7 @@ func TestMarathonWebUIActions(t *testing.T) {
 	b.awaitGone(shortName(second.Tasks[0].ID) + "\t")
 	third := settled(t, marathon, "/shop/web", 1)
 
+	b.awaitText(shortName(third.Tasks[0].ID) + "\t")
 	b.press("Restart…")
 	b.press("Restart")
 	b.awaitGone(shortName(third.Tasks[0].ID) + "\t")
@@ -106,7 +107,7 @@ func TestMarathonWebUIActions(t *testing.T) {
 	})
 	settled(t, marathon, "/shop/web", 1)
 
-	b.eval("location.hash = '#/group/shop'")
+	b.visit("#/group/shop")
 	b.press("Scale…")
 	b.fill("by", "2")
 	b.press("Scale")
@@ -130,7 +131,7 @@ func TestAgentWebUI(t *testing.T) {
 	b.awaitText("<i>from here\n")
 	b.click("All files")
 	b.awaitText("Contents", "stderr")
-	b.eval("location.hash = '#/flags'")
+	b.visit("#/flags")
 	b.awaitText("--work_dir")
 	b.eval("document.getElementById('cluster').click()")
 	b.awaitText("1 agent active", "Live")

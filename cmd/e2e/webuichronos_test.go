@@ -28,16 +28,16 @@ func TestChronosWebUI(t *testing.T) {
 	b.fill("name", "backup")
 	b.fill("command", "echo '<i>saved'; echo '<b>lost' >&2; exit")
 	b.fill("mem", "32")
-	b.enter("schedule", "30 2 * * * soon")
+	b.fill("schedule", "30 2 * * * soon")
 	b.awaitText("Cannot parse schedule '30 2 * * * soon'")
 	b.press("Create")
 	b.awaitText("New job") // It is still open, with the entered text.
-	b.enter("schedule", "30 2 * * *")
-	b.enter("zone", "Europe/London")
+	b.fill("schedule", "30 2 * * *")
+	b.fill("zone", "Europe/London")
 	b.awaitText("Every day at 02:30. First", "in Europe/London")
-	b.enter("parents", "backup")
+	b.fill("parents", "backup")
 	b.awaitText("Set a schedule or dependencies, not both.")
-	b.enter("parents", "")
+	b.fill("parents", "")
 	b.press("Create")
 	b.awaitText("Job backup", "scheduled", "No runs yet.", "every day at 02:30, Europe/London", "02:30 in Europe/London")
 
@@ -59,10 +59,10 @@ func TestChronosWebUI(t *testing.T) {
 	b.press("New job")
 	b.fill("name", "report")
 	b.fill("command", "true")
-	b.enter("zone", "")
-	b.enter("parents", "nothing")
+	b.fill("zone", "")
+	b.fill("parents", "nothing")
 	b.awaitText("Job “nothing” doesn’t exist.")
-	b.enter("parents", "backup")
+	b.fill("parents", "backup")
 	b.awaitText("Runs when all these jobs have succeeded.")
 	b.press("Edit as JSON")
 	b.eval(`document.querySelector('dialog [name=json]').value = document.querySelector('dialog [name=json]').value.replace('"cpus": 0.1', '"cpus": 1000')`)
@@ -72,21 +72,21 @@ func TestChronosWebUI(t *testing.T) {
 	b.press("Run")
 	b.awaitText("The job is due and waiting for resources: not enough CPUs in the last offers.")
 
-	b.eval("location.hash = '#/graph'")
+	b.visit("#/graph")
 	b.awaitText("Dependencies", "✗", "report")
-	b.eval("location.hash = '#/calendar'")
+	b.visit("#/calendar")
 	b.awaitText("in the time zone Asia/Tokyo", "backup", "02:30 in Europe/London")
 
 	// Entered text is preserved while the page is updated.
-	b.eval("location.hash = '#/jobs/backup'")
+	b.visit("#/jobs/backup")
 	b.press("Edit…")
 	b.awaitText("Nothing to change.")
-	b.enter("description", "nightly <u>")
-	b.enter("mem", "48")
+	b.fill("description", "nightly <u>")
+	b.fill("mem", "48")
 	b.awaitText("→ nightly <u>", "mem 32 → 48")
-	b.enter("schedule", "soon")
+	b.fill("schedule", "soon")
 	b.awaitText("Cannot parse schedule 'soon'")
-	b.enter("schedule", "30 2 * * *")
+	b.fill("schedule", "30 2 * * *")
 	b.awaitText("mem 32 → 48")
 	chronos.request("PUT", "/v1/scheduler/job/success/backup", "", http.StatusOK, nil)
 	b.awaitText("Succeeded\n2") // The page behind the dialog was updated.
@@ -109,13 +109,6 @@ func TestChronosWebUI(t *testing.T) {
 	b.press("Delete…")
 	b.press("Delete")
 	b.awaitText("All jobs 1", "report")
-}
-
-// enter types text into a field of the dialog with the corresponding events.
-func (b *browser) enter(name, text string) {
-	b.t.Helper()
-	b.fill(name, text)
-	b.eval(fmt.Sprintf("document.querySelector('dialog [name=%q]').dispatchEvent(new Event('input'))", name))
 }
 
 // Each page of Chronos fits into its window, wide and narrow, and each control has a name. Like TestWebUIPictures, it

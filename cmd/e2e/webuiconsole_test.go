@@ -30,7 +30,8 @@ func TestWebUIOnBadDay(t *testing.T) {
 	create("/tools/cache", `"instances": 0, "container": {"type": "MESOS", "docker": {"image": "cache:2.8"}}, "labels": {"HAPROXY_0_VHOST": "cache.example"}`)
 	create("/shop/mail", `"cpus": 0.1, "backoffSeconds": 600, "cmd": "echo no SMTP host >&2; exit 3"`)
 	create("/shop/web", fmt.Sprintf(`"cpus": 0.1, "env": {"MODE": "<i>live", "API_KEY": "hunter2", "DATABASE": "postgres://shop:hunter2@db/shop"}, "cmd": %q`,
-		`echo first; sleep 1.1; printf '\033[31mERROR\033[0m\033[K second \342\200\256dne\n' >&2; sleep 1.1; echo third; exec sleep 1000`))
+		`logged() { until grep -q $1 $2; do sleep 0.05; done; sleep 1.5; }; echo first; logged first stdout; `+ // The logger records whole seconds.
+			`printf '\033[31mERROR\033[0m\033[K second \342\200\256dne\n' >&2; logged dne stderr; echo third; exec sleep 1000`))
 	task := settled(t, marathon, "/shop/web", 1).Tasks[0].ID
 	open := func(address string, shown ...string) {
 		t.Helper()
@@ -49,9 +50,6 @@ func TestWebUIOnBadDay(t *testing.T) {
 			got := b.poll(expression)
 			return errorUnless(got == want, "got", got)
 		})
-	}
-	choose := func(label, value string) {
-		b.eval(fmt.Sprintf(`(() => { const select = document.querySelector('select[aria-label=%q]'); select.value = %q; select.onchange({target: select}); })()`, label, value))
 	}
 
 	// Apps with the same cause share a row, except in the output for programs.
@@ -78,11 +76,11 @@ func TestWebUIOnBadDay(t *testing.T) {
 	check("broken-app")
 	b.click("Logs")
 	b.awaitText("no SMTP host")
-	expect(`document.querySelector('select[aria-label=Task]').selectedOptions[0].textContent.split(', ')[1]`, "failed")
+	expect(`document.querySelector('select[aria-label=Task]')?.selectedOptions[0].textContent.split(', ')[1]`, "failed")
 
 	open("#/apps/shop/web", "Variables 3", "<i>live", "postgres://shop:***@db/shop", "First version")
 	b.awaitGone("hunter2")
-	expect(`document.querySelector('a.instance').title + document.querySelector('a.instance').textContent.length`, task+"10")
+	expect(`document.querySelector('a.instance')?.title + document.querySelector('a.instance')?.textContent.length`, task+"10")
 
 	// The lines of both files are in the order in which they were written, although they contain no times.
 	b.click("Logs")
@@ -90,11 +88,11 @@ func TestWebUIOnBadDay(t *testing.T) {
 	expect(lines, "first,ERROR second,third")
 	expect(`document.querySelector('pre .ansi1').textContent`, "ERROR")
 	check("broken-logs")
-	choose("Log level", "2")
+	b.choose("Log level", "2")
 	expect(lines, "ERROR second")
-	choose("Log level", "")
+	b.choose("Log level", "")
 	b.eval(`Date.now = () => Number([...document.querySelectorAll('pre > *')].find((line) => line.textContent.includes('third')).dataset.time) + 300_000; 0`)
-	choose("Time", "5")
+	b.choose("Time", "5")
 	expect(lines, "third")
 
 	// The form of a job sets and removes its image.

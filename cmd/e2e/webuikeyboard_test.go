@@ -49,7 +49,7 @@ func TestWebUIKeyboard(t *testing.T) {
 	s.launch(s.offer(), shellTask(t, "sleeper", "exec sleep 1000"))
 	s.expect("sleeper", mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_RUNNING)
 	b.must("Page.navigate", map[string]any{"url": "http://" + master.address + "/#/tasks"}, nil)
-	b.awaitText("sleeper", "running", "Live")
+	b.awaitText("sleeper", "running", "Live", "Run a command") // The button appears when the rights are known.
 
 	const controls = `[...document.querySelectorAll('a[href], button, input, [tabindex="0"]')].filter((e) => e.checkVisibility())`
 	count, err := strconv.Atoi(b.eval(controls + ".length"))

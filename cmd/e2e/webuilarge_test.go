@@ -102,11 +102,11 @@ func TestWebUIWithLargeCluster(t *testing.T) {
 	b := openBrowser(t)                                          // It ends first and closes the event stream, for which the server would wait.
 	b.must("Page.navigate", map[string]any{"url": "http://" + address + "/"}, nil)
 	b.awaitText("10,000 agents active", "100,000 tasks running", "50,000 of 160,000 used", "Newest tasks 100", "service 99999", "Loading all tasks…")
-	b.eval("location.hash = '#/tasks'")
+	b.visit("#/tasks")
 	b.awaitText("Newest tasks 100", "service 99999", "Loading all tasks…")
 	release()
 	releaseTroubles()
-	b.eval("location.hash = '#/'")
+	b.visit("#/")
 	b.awaitText("Live", "Active tasks 100,000", "service 99999", "Show more (99,900 remaining)")
 
 	task, framework, agent := "service 67890", frameworkNumber(67890%manyFrameworks).GetValue(), agentNumber(67890%manyAgents).GetValue()
@@ -128,14 +128,14 @@ func TestWebUIWithLargeCluster(t *testing.T) {
 		{"#/offers", []string{"Outstanding offers 0"}},
 		{"#/maintenance", []string{"No scheduled or current maintenance"}},
 	} {
-		b.eval("location.hash = '" + page.address + "'")
+		b.visit(page.address)
 		b.awaitText(page.shown...)
 		if n, err := strconv.Atoi(b.eval("document.querySelectorAll('main *').length")); err != nil || n > 5000 {
 			t.Errorf("%s has %d elements, %v", page.address, n, err)
 		}
 	}
 
-	b.eval("location.hash = '#/tasks?active-tasks=67890'")
+	b.visit("#/tasks?active-tasks=67890")
 	b.awaitText(task, "running")
 	tell(manyTask(67890, mesos.TaskState_TASK_KILLING))
 	b.awaitText(task, "killing")

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -56,32 +55,32 @@ func TestMarathonWebUI(t *testing.T) {
 		t.Error("a new change doesn't replace the deployment, which waits for resources")
 	}
 	b.key("Escape", 27)
-	b.eval("location.hash = '#/deployments'")
+	b.visit("#/deployments")
 	b.awaitText("of /shop/web are waiting to be launched", "offers had too few CPUs")
 	b.press("Roll back…")
 	b.awaitText("/shop/web", "cpus 1000 → 0.1")
 	b.press("Roll back")
 	b.awaitText("No running deployments.")
-	b.eval("location.hash = '#/apps/shop/web'")
+	b.visit("#/apps/shop/web")
 	b.awaitText("running", "CPUs 0.1")
 	b.awaitGone("Running deployments")
 
 	marathon.request("POST", "/v2/pods", `{"id": "/pair", "containers": [{"name": "<i>one", "exec": {"command": {"shell": "sleep 600"}}, "resources": {"cpus": 0.1, "mem": 32}}]}`, 422, nil)
 	marathon.request("POST", "/v2/pods", `{"id": "/pair", "containers": [{"name": "one", "exec": {"command": {"shell": "sleep 600"}}, "resources": {"cpus": 0.1, "mem": 32}}]}`, 201, nil)
-	b.eval("location.hash = '#/'")
+	b.visit("#/")
 	b.awaitText("Pods 1", "/pair", "stable", "1 of 1")
 	marathon.request("POST", "/v2/pods", `{"id": "/large", "containers": [{"name": "one", "exec": {"command": {"shell": "sleep 600"}}, "resources": {"cpus": 1000, "mem": 32}}]}`, 201, nil)
-	b.eval("location.hash = '#/deployments'")
+	b.visit("#/deployments")
 	b.click("/large") // Pods are in the list of apps.
 	b.awaitText("Pods 2", "/large")
 	marathon.request("DELETE", "/v2/pods/large?force=true", "", 202, nil)
 	marathon.request("DELETE", "/v2/pods/pair", "", 202, nil)
 
-	b.eval("location.hash = '#/group/shop'")
+	b.visit("#/group/shop")
 	b.awaitText("Apps in the group 1")
-	b.eval("location.hash = '#/deployments'")
+	b.visit("#/deployments")
 	b.awaitText("No running deployments.")
-	b.eval("location.hash = '#/apps/%2Fshop%2Fweb'") // the URL in Marathon's own web UI
+	b.visit("#/apps/%2Fshop%2Fweb") // the URL in Marathon's own web UI
 	b.press("Suspend…")
 	b.press("Suspend")
 	b.awaitText("suspended", "Instances 0")
@@ -113,7 +112,10 @@ func TestAppUsageAndRecentLogs(t *testing.T) {
 	failed, more := filepath.Join(t.TempDir(), "failed"), filepath.Join(t.TempDir(), "more")
 	marathon.request("POST", "/v2/apps", `{"id": "/web", "cpus": 0.1, "mem": 32, "backoffSeconds": 0,
 		"cmd": "[ -e `+failed+` ] || { touch `+failed+`; exit 1; }; date -u -d '3 hours ago' '+%FT%TZ the start'; date -u '+%FT%TZ the end'; until [ -e `+more+` ]; do sleep 0.05; done; echo and more; exec sleep 1000"}`, 201, nil)
-	settled(t, marathon, "/web", 1)
+	eventually(t, "the second instance is running", func() error {
+		task := settled(t, marathon, "/web", 1).Tasks[0].ID
+		return errorUnless(strings.HasSuffix(task, ".2"), "got", task)
+	})
 	marathon.request("POST", "/v2/apps", `{"id": "/broken", "cpus": 0.1, "mem": 32, "backoffSeconds": 600, "cmd": "echo '<i>no configuration' >&2; exit 3"}`, 201, nil)
 
 	b := openBrowser(t)
@@ -121,7 +123,7 @@ func TestAppUsageAndRecentLogs(t *testing.T) {
 	b.awaitText("down\nCommand exited with status 3")
 	b.click("broken")
 	b.awaitText("Last failure", "Command exited with status 3 stdout stderr\n<i>no configuration")
-	b.eval("location.hash = '#/apps/web'")
+	b.visit("#/apps/web")
 	b.awaitText("Usage in the last hour", "of 32 MB requested", "of 0.1 requested", "1 instance exited")
 	eventually(t, "both charts are drawn, with a deployment and a restart", func() error {
 		got := b.eval(`[...document.querySelectorAll('time-plot:has(canvas)')].map(({dataset}) => {
@@ -132,15 +134,20 @@ func TestAppUsageAndRecentLogs(t *testing.T) {
 	})
 	b.fits("app-usage", os.Getenv("PICTURES"))
 
+	// Shortly after a failure, the app still counts as failing. Its logs show all tasks, because the instance was replaced.
+	b.eval("globalThis.now = Date.now; Date.now = () => now() - 3600_000; 0")
+	eventually(t, "the failure is recent", func() error { return b.badge("failing", "bad") })
 	b.click("Logs")
+	b.eval("Date.now = now; 0")
 	b.awaitText("the start", "the end")
-	choose := func(minutes string) {
-		b.eval(fmt.Sprintf("(() => { const time = document.querySelector('main select[aria-label=Time]'); time.value = %q; time.onchange({target: time}); })()", minutes))
-	}
-	choose("60")
+	b.choose("Task", b.eval(`[...document.querySelectorAll('option')].find((option) => option.text.endsWith('failed')).value`))
+	b.awaitText("No output from this task.")
+	b.click("Show all tasks")
+	b.awaitText("the start", "the end")
+	b.choose("Time", "60")
 	b.awaitGone("the start")
 	b.awaitText("the end")
-	choose("")
+	b.choose("Time", "")
 	b.awaitText("the start", "the end")
 
 	// After a lost connection, the output continues without repeated lines.
@@ -148,14 +155,12 @@ func TestAppUsageAndRecentLogs(t *testing.T) {
 	b.awaitText("No response.")
 	write(t, more, "")
 	b.eval("fetch = connected; 0")
-	b.awaitText("and more")
+	b.awaitText("the end", "and more")
 	if shown := b.text(); strings.Count(shown, "the end") != 1 {
 		t.Errorf("repeated lines:\n%s", shown)
 	}
 
 	// With a zoom of 200%, the parts of the page don't overlap.
-	b.must("Emulation.setDeviceMetricsOverride", map[string]any{"width": 640, "height": 400, "deviceScaleFactor": 2, "mobile": false}, nil)
-	if found := b.eval(`[...document.querySelectorAll('main > *')].filter((part) => part.scrollHeight > part.clientHeight + 1 && part.tagName !== 'PRE').map((part) => part.outerHTML).join()`); found != "" {
-		t.Errorf("too low for its content: %s", found)
-	}
+	b.resize(640, 400, 2)
+	b.await("all parts are high enough", `[...document.querySelectorAll('main > :not(pre)')].every((part) => part.scrollHeight <= part.clientHeight + 1)`)
 }

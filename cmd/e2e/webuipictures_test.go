@@ -133,7 +133,7 @@ func (b *browser) fits(name, folder string) {
 		suffix, colors string
 		width          int
 	}{{"-dark", "dark", 1280}, {"-narrow", "light", 400}, {"", "light", 1024}, {"", "light", 1280}} {
-		b.must("Emulation.setDeviceMetricsOverride", map[string]any{"width": view.width, "height": 800, "deviceScaleFactor": 1, "mobile": false}, nil)
+		b.resize(view.width, 800, 1)
 		b.must("Emulation.setEmulatedMedia", map[string]any{"features": []any{map[string]any{"name": "prefers-color-scheme", "value": view.colors}}}, nil)
 		eventually(b.t, name+" fits its window", func() error {
 			if wrong := b.eval(misfits); wrong != "" {
@@ -183,8 +183,7 @@ func TestWebUIMenuGrows(t *testing.T) {
 	})
 
 	// The menu moves to a second line before the other parts of the header do.
-	b.must("Emulation.setDeviceMetricsOverride", map[string]any{"width": 840, "height": 800, "deviceScaleFactor": 1, "mobile": false}, nil)
-	if found := b.eval("document.getElementById('launch').getBoundingClientRect().top < document.getElementById('search').getBoundingClientRect().bottom"); found != "true" {
-		t.Error("the button is below the search")
-	}
+	b.resize(840, 800, 1)
+	b.awaitText("Run a command")
+	b.await("the button is next to the search", "document.getElementById('launch').getBoundingClientRect().top < document.getElementById('search').getBoundingClientRect().bottom")
 }

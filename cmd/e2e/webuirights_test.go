@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"net/http"
 	"path/filepath"
 	"testing"
@@ -22,22 +23,12 @@ func TestWebUIHidesForbiddenActions(t *testing.T) {
 
 	b := openBrowser(t)
 	b.must("Page.navigate", map[string]any{"url": "http://" + master.address + "/"}, nil)
-	visible := func(text string) string {
-		return b.eval(`[...document.querySelectorAll('button')].some((button) => button.textContent === '` + text + `' && button.checkVisibility()) + ''`)
-	}
-	logIn := func(name, secret string) {
-		b.awaitText("User name", "Password")
-		b.eval(`(() => {
-			const form = document.querySelector('form');
-			[form.principal.value, form.secret.value] = ['` + name + `', '` + secret + `'];
-			form.requestSubmit();
-		})()`)
-	}
-	logIn("reader", "wrong")
+	b.logIn("reader", "wrong")
 	b.awaitText("Wrong user name or password.")
 	for _, who := range []struct{ name, finds string }{{"reader", "false"}, {"ops", "true"}} {
-		logIn(who.name, "secret")
+		b.logIn(who.name, "secret")
 		b.awaitText("Live", "1 agent active")
+		b.await("the rights are known", "performance.getEntriesByType('resource').some(({name}) => name.includes('/rights'))")
 		for _, page := range []struct {
 			address, shown string
 			buttons        []string
@@ -47,15 +38,14 @@ func TestWebUIHidesForbiddenActions(t *testing.T) {
 			{"#/maintenance", "No scheduled or current maintenance", []string{"Schedule maintenance…"}},
 			{"#/log", "Log of this master", []string{"Log level…"}},
 		} {
-			b.eval("location.hash = '" + page.address + "'")
+			b.visit(page.address)
 			b.awaitText(page.shown)
 			for _, button := range page.buttons {
-				if got := visible(button); got != who.finds {
-					t.Errorf("%s finds “%s” at %s: %s", who.name, button, page.address, got)
-				}
+				b.await(fmt.Sprintf("%s finds “%s”: %s", who.name, button, who.finds),
+					fmt.Sprintf("[...document.querySelectorAll('button')].some((e) => e.textContent === %q && e.checkVisibility()) === %s", button, who.finds))
 			}
 		}
-		b.eval("location.hash = '#/'")
+		b.visit("#/")
 		b.press("Log out")
 	}
 }

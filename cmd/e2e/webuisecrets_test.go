@@ -23,17 +23,22 @@ func TestWebUISecrets(t *testing.T) {
 	b.awaitText(`invalid name of a secret "shop/<b>"`)
 	b.fill("name", "shop/db")
 	b.press("Set")
-	b.awaitText("shop/db", "just now")
+	b.awaitText("Stored secrets 1", "shop/db")
 	c.run(0, "", "app run --detach --file="+c.lengthApp("/shop/web"))
 	c.await("app logs shop/web", "length 11")
 	b.awaitText("/shop/web")
 	c.await("app list -o json", `"deployments": []`)
 
 	b.pressIn("shop/db", "Set value…")
+	b.fill("value", "an unused value")
+	b.eval("document.querySelector('dialog [name=restart]').click()")
+	b.press("Set")
+	b.awaitText("1 outdated")
+
+	b.pressIn("shop/db", "Set value…")
 	b.fill("value", "the second value")
 	b.press("Set")
 	c.await("app logs shop/web", "length 16")
-	b.awaitText("1 outdated")
 	if text := b.text(); strings.Contains(text, "second value") {
 		t.Errorf("the page shows the value: %s", text)
 	}

@@ -45,6 +45,6 @@ func TestWebUITerminal(t *testing.T) {
 	b.must("Input.insertText", map[string]any{"text": "echo $((6*7))0 $TERM $(stty size | wc -w)"}, nil)
 	b.key("Enter", 13)
 	b.awaitText("420 xterm-256color 2")
-	b.eval("fetch('../session', {method: 'DELETE'}).then(() => 0)")
+	b.eval("fetch('../session', {method: 'DELETE'}); 0")
 	b.awaitText("Your login has ended.")
 }

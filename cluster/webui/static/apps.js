@@ -11,7 +11,7 @@ import {h} from './dom.js';
 import {eventTable} from './events.js';
 import {address} from './files.js';
 import {ago, amounts, amountsText, measured, number, seconds, stateKind} from './format.js';
-import {appPath, hasFailed, isCurrent, marathon, stateOf, taskName, wasKilled} from './marathonstate.js';
+import {appPath, failingTask, hasFailed, isCurrent, marathon, stateOf, taskName, wasKilled} from './marathonstate.js';
 import {badge, breakable, button, facts, heading, instanceLink, link, logsOf, missing, notice, ofCluster, outputLinks, stateBadge, terminalLink} from './parts.js';
 import {idOf, readQueue, waiting} from './queue.js';
 import {read} from './request.js';
@@ -148,7 +148,7 @@ export function oneApp(id) {
       if (!app) return missing('app', id, 'It was deleted or never existed.', h('p', null, link('#/apps', 'View all apps')));
       return [
         heading(['App ', id], badge(...stateOf(app)),
-          framework && h('a', {class: 'button', href: logsOf(framework, taskName(id), stateOf(app)[1] === 'bad' && hasFailed(app) ? app.lastTaskFailure.taskId : undefined)}, 'Logs'),
+          framework && h('a', {class: 'button', href: logsOf(framework, taskName(id), failingTask(app))}, 'Logs'),
           mayChange(id) && [!app.everyAgent && button('Scale…', () => scale(app)), button('Restart…', () => restart(app)), button('Edit…', () => edit(app)),
             app.instances > 0 && !isComputed(app) && button('Suspend…', () => suspend(app)), button('Destroy…', () => destroy(app), true)]),
         h('div', null, failures(app, framework, errors), gates(rollout), queued && waiting(queued), scalingNotes(notes)),

@@ -6,7 +6,7 @@ import {h} from './dom.js';
 import {address, follow, list} from './files.js';
 import {isOver, stateName, time as timeText} from './format.js';
 import {Log, readable} from './log.js';
-import {heading, instanceLink, link, shortName, stateBadge} from './parts.js';
+import {heading, instanceLink, link, shortName, stateBadge, to} from './parts.js';
 import {Refused} from './request.js';
 import {ownerOf} from './services.js';
 import {place} from './shell.js';
@@ -151,7 +151,9 @@ export function allLogs(framework, name) {
       /** @type {[string, string][]} */
       const choices = current.map(({task, number}) => [task.id, `${number + 1}: ${shortName(task.id)}, ${stateName(task.state)}`]);
       if (selected && !sources.has(selected)) choices.push([selected, `${shortName(selected)}, unknown`]);
-      const state = all.length === 0 ? 'No tasks with this name.' : lines.length === 0 ? 'No output yet. New lines appear automatically.' :
+      const state = all.length === 0 ? 'No tasks with this name.' :
+        selected && !lines.some((line) => line.getAttribute('data-task') === selected) ? ['No output from this task. ', link(to('logs', framework, name), 'Show all tasks')] :
+        lines.length === 0 ? 'No output yet. New lines appear automatically.' :
         lines.every((line) => line.hidden) ? 'No lines match the filter.' : 'New lines appear automatically.';
       const owner = all.length > 0 && ownerOf(all[0].task);
       return [

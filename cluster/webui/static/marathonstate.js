@@ -30,6 +30,9 @@ export const wasKilled = ({lastTaskFailure: last}) => last?.state === 'TASK_KILL
 /** Whether an instance of the current configuration has failed. @param {App} app */
 export const hasFailed = (app) => !!app.lastTaskFailure && isCurrent(app, app.lastTaskFailure) && !wasKilled(app);
 
+/** Whether an instance of the running deployment has failed. An earlier failure doesn't count when the app is scaled. @param {App} app */
+const failsToDeploy = (app) => app.deployments.length > 0 && hasFailed(app) && app.lastTaskFailure.version === app.version;
+
 /** The number of seconds after a failure in which an app doesn't count as running, because its new instance may fail, too. */
 const uncertain = 20;
 
@@ -38,11 +41,18 @@ export function stateOf(app) {
   const [deploying, failed] = [app.deployments.length > 0, app.instances > 0 && hasFailed(app)];
   if (app.instances === 0 && !deploying) return [app.everyAgent || app.autoscale ? 'idle' : 'suspended', 'over'];
   if (app.tasksRunning === 0 && (failed || !deploying)) return ['down', 'bad'];
-  if (failed && (deploying || Date.now() / 1000 - (seconds(app.lastTaskFailure.timestamp) ?? 0) < uncertain)) return ['failing', 'bad'];
+  if (failed && (failsToDeploy(app) || Date.now() / 1000 - (seconds(app.lastTaskFailure.timestamp) ?? 0) < uncertain)) return ['failing', 'bad'];
   if (deploying) return ['deploying', 'warn'];
   if (app.tasksUnhealthy > 0) return ['unhealthy', 'bad'];
   return app.tasksRunning < app.instances ? ['waiting', 'warn'] : ['running', 'good'];
 }
+
+/**
+ * Returns the ID of the task that explains why an app doesn't work: the last failed one until it is replaced, or an unhealthy one.
+ * @param {App} app @returns {string|undefined}
+ */
+export const failingTask = (app) => failsToDeploy(app) || hasFailed(app) && app.tasksRunning < (app.deployments.length > 0 ? 1 : app.instances) ? app.lastTaskFailure.taskId :
+  app.tasks?.find((task) => task.healthCheckResults?.some((/** @type {any} */ result) => !result.alive))?.id;
 
 /** Returns the name of an app's tasks. @param {string} id */
 export const taskName = (id) => id.split('/').filter(Boolean).reverse().join('.');
