@@ -2,6 +2,9 @@
 // started with the name of a Mesos program (mesos-master, mesos-slave, mesos-execute, …), it behaves like that program.
 package main
 
-import "github.com/troupe-project/troupe/cmd/troupe/program"
+import (
+	_ "github.com/troupe-project/troupe/cmd/troupe/internal/lazyinit/postpone"
+	"github.com/troupe-project/troupe/cmd/troupe/program"
+)
 
 func main() { program.Main() }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/compose-spec/compose-go/v2/dotenv"
 	"github.com/compose-spec/compose-go/v2/loader"
@@ -21,6 +22,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/lazyinit"
 	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -28,11 +30,16 @@ import (
 // This file loads a project with Compose's own loader. The loader doesn't know lines, so they are looked up in the
 // documents of the files that the user has named.
 
-// load sets the project, and returns the keys in it that composeKeys doesn't accept.
-func (c *compose) load(ctx context.Context, environ []string) (others []loader.UnsupportedAttribute, err error) {
-	defer c.collectWarnings()()
+var prepareLoader = sync.OnceFunc(func() {
+	lazyinit.Postponed()
 	dotenv.RegisterFormat(dotenv.DotEnv, parseEnvFile)
 	dotenv.RegisterFormat("raw", parseRawEnvFile)
+})
+
+// load sets the project, and returns the keys in it that composeKeys doesn't accept.
+func (c *compose) load(ctx context.Context, environ []string) (others []loader.UnsupportedAttribute, err error) {
+	prepareLoader()
+	defer c.collectWarnings()()
 	details := types.ConfigDetails{WorkingDir: c.folder}
 	if details.Environment, err = c.environment(environ); err != nil {
 		return nil, err
