@@ -54,14 +54,25 @@ func newPlayCommand() *cobra.Command {
 // companion is a process that plays a role.
 type companion struct {
 	ctx     context.Context
+	role    string
 	command *exec.Cmd
-	stdin   io.Closer
+	stdin   io.WriteCloser
 	output  *json.Decoder
 }
 
+// line returns the command line that plays the role.
+func (r role[A]) line(arguments A) []string {
+	return []string{must(os.Executable()), "play", string(r), string(must(json.Marshal(arguments)))}
+}
+
 func (r role[A]) start(ctx context.Context, arguments A) *companion {
-	self := must(os.Executable())
-	c := &companion{ctx: ctx, command: exec.CommandContext(ctx, self, "play", string(r), string(must(json.Marshal(arguments))))}
+	line := r.line(arguments)
+	return r.startAs(ctx, exec.CommandContext(ctx, line[0], line[1:]...))
+}
+
+// startAs starts a command that runs the role's line.
+func (r role[A]) startAs(ctx context.Context, command *exec.Cmd) *companion {
+	c := &companion{ctx: ctx, role: string(r), command: command}
 	c.command.Stderr = os.Stderr
 	c.stdin = must(c.command.StdinPipe())
 	c.output = json.NewDecoder(must(c.command.StdoutPipe()))
@@ -82,10 +93,13 @@ func (c *companion) giveWay() {
 	}
 }
 
+// say sends a request to the standard input of the process.
+func (c *companion) say(what any) error { return json.NewEncoder(c.stdin).Encode(what) }
+
 // hear receives the next result. If there is none, the error is the reason why the process exited.
 func (c *companion) hear(into any) error {
 	if err := c.output.Decode(into); err != nil {
-		return fmt.Errorf("%v: %w", c.command.Args[1:], cmp.Or(context.Cause(c.ctx), c.stop(), err))
+		return fmt.Errorf("%s: %w", c.role, cmp.Or(context.Cause(c.ctx), c.stop(), err))
 	}
 	return nil
 }

@@ -20,6 +20,7 @@ const otherFiles = 1000
 // environment has the measured program and a temporary folder.
 type environment struct {
 	size
+	comparison
 	troupe, dir string
 	running     []func() // stops a process
 }

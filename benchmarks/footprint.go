@@ -102,11 +102,13 @@ func processesOf(program string) (pids []int) {
 	return pids
 }
 
+// tick is the unit of times in /proc. USER_HZ is 100 on every Linux.
+const tick = time.Second / 100
+
 // cpuTime returns the CPU time that a process has used.
 func cpuTime(pid int) time.Duration {
 	process := must(procfs.NewProc(pid))
 	stat := must(process.Stat())
-	const tick = time.Second / 100 // USER_HZ is 100 on every Linux.
 	return time.Duration(stat.UTime+stat.STime) * tick
 }
 

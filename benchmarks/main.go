@@ -33,6 +33,7 @@ var benchmarks = []benchmark{
 	{"footprint", "start and memory of daemons, memory per running task", measureFootprint},
 	{"containers", "isolated containers: start, usage and recovery (root)", measureContainers},
 	{"network", "connections between apps, changes of their routes, and the router's memory (root)", measureNetwork},
+	{"peers", "everyday operations on containers, compared with Docker Swarm and a former version (root)", measurePeers},
 	{"offers", "offers per second that frameworks receive and decode", measureOffers},
 	{"allocation", "one cycle of the allocator over all agents", measureAllocation},
 	{"tasks", "tasks per second from offer to acknowledged final status", measureTasks},
@@ -51,6 +52,14 @@ type options struct {
 	json, write bool
 	binary      string
 	size
+	comparison
+}
+
+// comparison has the flags for measurements in alternating order.
+type comparison struct {
+	former string
+	rounds int
+	peers  peersOptions
 }
 
 // size is the size of the measured clusters.
@@ -88,6 +97,11 @@ func newCommand() *cobra.Command {
 	flags.StringVar(&o.binary, "binary", "", "troupe binary to measure (default: built from this tree)")
 	flags.IntVar(&o.agents, "agents", standard.agents, "number of agents in allocation, state and reregister")
 	flags.IntVar(&o.tasks, "tasks", standard.tasks, "number of running tasks in state, reregister, marathon and teams")
+	flags.StringVar(&o.former, "former", "", "troupe binary to compare with, in alternating runs")
+	flags.IntVar(&o.rounds, "rounds", 0, "number of alternating runs (default: 10 with --former; in peers, 3 to 9)")
+	flags.IntVar(&o.peers.instances, "instances", standardPeers.instances, "number of instances in peers; its other sizes are proportional")
+	flags.StringVar(&o.peers.parts, "parts", standardPeers.parts, "parts of peers to run, comma-separated")
+	flags.BoolVar(&o.peers.swarm, "swarm", standardPeers.swarm, "include Docker Swarm in peers")
 	root.AddCommand(newPlayCommand())
 	return root
 }
@@ -96,6 +110,22 @@ func list(out io.Writer) {
 	for _, b := range benchmarks {
 		fmt.Fprintf(out, "%-12s%s\n", b.name, b.short)
 	}
+}
+
+func (o *options) validate(names []string) error {
+	switch {
+	case o.rounds < 0:
+		return fmt.Errorf("flag --rounds: expected a positive number, got %d", o.rounds)
+	case o.write && (o.binary != "" || o.size != standard || o.rounds != 0 || o.peers != standardPeers):
+		return fmt.Errorf("--write can't be used with --binary, or with flags that change the size of a benchmark")
+	case o.write && o.former != "" && !slices.Equal(names, []string{"peers"}):
+		return fmt.Errorf("--write can be used with --former only for peers")
+	case o.former != "":
+		if _, err := os.Stat(o.former); err != nil {
+			return fmt.Errorf("flag --former: %w", err)
+		}
+	}
+	return nil
 }
 
 func (o *options) run(ctx context.Context, out io.Writer, names []string) error {
@@ -110,17 +140,21 @@ func (o *options) run(ctx context.Context, out io.Writer, names []string) error 
 			chosen = append(chosen, benchmarks[i])
 		}
 	}
-	if o.write && (o.binary != "" || o.size != standard) {
-		return fmt.Errorf("--write can't be used with --binary, --agents or --tasks")
+	if err := o.validate(names); err != nil {
+		return err
 	}
 	e, err := newEnvironment(ctx, o.binary, o.size)
 	if err != nil {
 		return err
 	}
 	defer e.close()
+	e.comparison = o.comparison
 	var runs []report.Run
 	for _, b := range chosen {
 		run := report.Run{Benchmark: b.name, Conditions: report.ReadConditions()}
+		if o.former != "" && b.name != "peers" { // peers alternates by itself.
+			b.run = func(ctx context.Context, e *environment) []report.Measurement { return e.compareVersions(ctx, b.name) }
+		}
 		if err := catch(func() { run.Measurements = b.run(ctx, e) }); err != nil {
 			return fmt.Errorf("%s: %w", b.name, err)
 		}

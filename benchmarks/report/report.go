@@ -61,9 +61,19 @@ func (m Measurement) Over(baseline string, value float64) Measurement {
 	return m
 }
 
+// Amount returns the value with its unit.
+func (m Measurement) Amount() string { return amount(m.Value, m.Unit) }
+
+func amount(value float64, unit string) string {
+	if unit == "×" {
+		return number(value) + unit
+	}
+	return number(value) + " " + unit
+}
+
 // cells returns the columns of a table.
 func (m Measurement) cells() []string {
-	cells := []string{m.Name, number(m.Value) + " " + m.Unit, m.Note, "", "", ""}
+	cells := []string{m.Name, m.Amount(), m.Note, "", "", ""}
 	ratio := m.Value / m.BaselineValue
 	if m.Baseline != "" {
 		cells[3] = fmt.Sprintf("%s× %s (%s %s)", number(ratio), m.Baseline, number(m.BaselineValue), m.Unit)
@@ -77,9 +87,9 @@ func (m Measurement) cells() []string {
 	case m.GoalRatio > 0:
 		cells[4], met = "≤ "+number(m.GoalRatio)+"×", ratio <= m.GoalRatio
 	case m.Rate:
-		cells[4], met = "≥ "+number(m.Goal)+" "+m.Unit, m.Value >= m.Goal
+		cells[4], met = "≥ "+amount(m.Goal, m.Unit), m.Value >= m.Goal
 	default:
-		cells[4], met = "≤ "+number(m.Goal)+" "+m.Unit, m.Value <= m.Goal
+		cells[4], met = "≤ "+amount(m.Goal, m.Unit), m.Value <= m.Goal
 	}
 	if cells[5] = "met"; !met {
 		cells[5] = "MISSED"
