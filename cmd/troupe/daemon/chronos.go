@@ -162,14 +162,15 @@ func (f *chronosFlags) start(ctx context.Context, log zerolog.Logger, tell func(
 	}
 	f.notices.Log, f.scheduler.Notify = log, f.notices.Anybody()
 	f.scheduler.DisableAfter, f.scheduler.History = int32(f.disableAfter), int(f.history)
+	s.options.Prepare = func(messenger actors.Messenger) error {
+		if _, err := messenger.Open(chronos.Notifier, notify.New(f.notices)); err != nil {
+			return err
+		}
+		_, err := messenger.Open(chronos.Locator, volumeLocator{ctx, f.marathon})
+		return err
+	}
 	return s.lead(ctx, func() framework.Scheduler { return chronos.New(f.scheduler) },
-		func(caller actors.Messenger, scheduler actors.PID) (http.Handler, error) {
-			if _, err := caller.Open(chronos.Notifier, notify.New(f.notices)); err != nil {
-				return nil, err
-			}
-			if _, err := caller.Open(chronos.Locator, volumeLocator{ctx, f.marathon}); err != nil {
-				return nil, err
-			}
-			return chronosapi.New(s.api, caller, scheduler), nil
+		func(messenger actors.Messenger, scheduler actors.PID) (http.Handler, error) {
+			return chronosapi.New(s.api, messenger, scheduler), nil
 		})
 }
