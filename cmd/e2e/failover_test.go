@@ -46,12 +46,19 @@ func electFor(t *testing.T, session string, servers *zktest.Ensemble, masters, a
 	if err := os.Chmod(filepath.Dir(dir), 0o755); err != nil {
 		t.Fatal(err)
 	}
+	e := startCandidates(t, dir, session, servers, masters, masterArgs...)
+	e.startAgents(dir, agents)
+	return e
+}
+
+// startCandidates starts masters with ZooKeeper, and doesn't wait for their election.
+func startCandidates(t *testing.T, dir, session string, servers *zktest.Ensemble, masters int, masterArgs ...string) *electorate {
+	t.Helper()
 	e := &electorate{t: t, zk: servers.URL("/mesos")}
 	for i := range masters {
 		e.masters = append(e.masters, start(t, "master", append(masterArgs, "--zk="+e.zk, fmt.Sprintf("--quorum=%d", masters/2+1),
 			"--zk_session_timeout="+session, "--work_dir="+filepath.Join(dir, fmt.Sprintf("master-%d", i)), "--allocation_interval=10ms")...))
 	}
-	e.startAgents(dir, agents)
 	return e
 }
 

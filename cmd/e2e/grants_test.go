@@ -195,6 +195,45 @@ func TestGrants(t *testing.T) {
 	t.Run("restart", c.testRestart)
 }
 
+// With a quorum and with ZooKeeper, the next leading master enforces the grants and tokens.
+func TestGrantsAfterFailover(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	for name, startMasters := range electorates {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dir := processtest.TempDir(t)
+			write(t, dir+"/ops", "ops secret\n")
+			write(t, dir+"/ann", "ann secret\n")
+			write(t, dir+"/credentials", "ops secret\nann secret\n")
+			e := startMasters(t, dir, "--credentials="+dir+"/credentials", "--credential="+dir+"/ops", "--authenticate_http_readonly", "--authenticate_http_readwrite")
+			for _, master := range e.masters {
+				master.client = &http.Client{Transport: user{"ops", "secret"}}
+			}
+			c := &shared{team: team{dir: dir, master: e.leader()}, secrets: map[string]string{}}
+			eventually(t, "the masters accept a grant", func() error { // when they know each other's versions
+				got := c.troupe(t, "ops", "access", "grant", "ann", "viewer", "/shop")
+				return errorUnless(got.status == 0, "result", got)
+			})
+			kept, revoked := c.token(t, "ops", "kept", "--deployer=/blog"), c.token(t, "ops", "revoked", "--viewer=/")
+			c.must(t, "ops", "token", "revoke", "revoked")
+
+			c.master.kill(syscall.SIGKILL)
+			c.master = e.leader()
+			for principal, want := range map[string]string{"ann": "/shop", kept: "/blog"} {
+				if got := c.must(t, principal, "access", "whoami"); !strings.Contains(got, want) {
+					t.Errorf("%s has the grants %s, want one for %s", principal, got, want)
+				}
+			}
+			for principal, want := range map[string]int{"ops": http.StatusOK, "ann": http.StatusForbidden, kept: http.StatusForbidden, revoked: http.StatusUnauthorized} {
+				if got, text := c.ask(t, principal, "GET", c.master.address+"/flags", ""); got != want {
+					t.Errorf("/flags for %s: status %d, want %d: %s", principal, got, want, text)
+				}
+			}
+		})
+	}
+}
+
 // A credential has all permissions until its first grant, and never gets them back.
 func (c *shared) testFirstGrant(t *testing.T) {
 	if apps := c.must(t, "former", "app", "list"); !strings.Contains(apps, "/blog/web") {

@@ -396,12 +396,7 @@ func useFiles(t *testing.T, engine *dockertest.Engine) {
 // With a quorum and with ZooKeeper, the next leading master delivers the secrets, if the masters share a key.
 func TestSecretsAfterFailover(t *testing.T) {
 	t.Parallel()
-	for name, startMasters := range map[string]func(t *testing.T, dir string, args ...string) *electorate{
-		"quorum": startQuorumWith,
-		"ZooKeeper": func(t *testing.T, _ string, args ...string) *electorate {
-			return elect(t, zktest.Start(t, 1), 3, 0, args...)
-		},
-	} {
+	for name, startMasters := range electorates {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := newSecretCluster(t)
@@ -431,6 +426,14 @@ func (c *secretCluster) lengthApp(id string) string {
 	c.write("length.json", fmt.Sprintf(`{"id": %q, "cmd": "echo length ${#P}; exec sleep 1000", "cpus": 0.1, "mem": 32, "maxLaunchDelaySeconds": 1,
 		"secrets": {"db": {"source": "shop/db"}}, "env": {"P": {"secret": "db"}}}`, id))
 	return "length.json"
+}
+
+// electorates starts three masters with each kind of election.
+var electorates = map[string]func(t *testing.T, dir string, args ...string) *electorate{
+	"quorum": startQuorumWith,
+	"ZooKeeper": func(t *testing.T, dir string, args ...string) *electorate {
+		return startCandidates(t, dir, "60secs", zktest.Start(t, 1), 3, args...)
+	},
 }
 
 // startQuorumWith starts three masters with a built-in quorum.
