@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/webui"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // Services are frameworks whose APIs a master makes available in its own, such as Marathon. Any framework can claim any
@@ -125,10 +126,10 @@ func isDots(segment string) bool { return segment == "." || segment == ".." }
 var (
 	headersToService = []string{
 		"Accept", "Accept-Language", "Content-Type", "Content-Encoding", "If-Match", "If-None-Match", "If-Modified-Since", "Last-Event-Id", "Traceparent", "Tracestate",
-		"Troupe-Expect",
+		"Troupe-Expect", version.Header,
 	}
 	headersFromService = []string{
-		"Allow", "Cache-Control", "Content-Type", "Content-Encoding", "Etag", "Last-Modified", "Marathon-Deployment-Id", "Retry-After", "Vary",
+		"Allow", "Cache-Control", "Content-Type", "Content-Encoding", "Etag", "Last-Modified", "Marathon-Deployment-Id", "Retry-After", "Vary", version.Header,
 	}
 )
 

@@ -44,6 +44,9 @@ func TestUpgradeFromRelease(t *testing.T) {
 		h.MustRun("apt-get install -y ./current.deb")
 		h.upgraded = true
 		u.awaitCluster()
+		if i == 0 {
+			u.refuseWithEarlierLeaders(h)
+		}
 		u.failOver()
 		h.Await(fmt.Sprintf("troupe app scale counter %d", i+2))
 		if i < len(u.hosts)-1 {
@@ -191,6 +194,22 @@ func (u *upgrade) awaitRefusal(id string) {
 	if output, status, err := u.hosts[0].Run(applyNewField(id)); status == 0 || err != nil {
 		u.t.Fatalf("the app %s was accepted: %v\n%s", id, err, output)
 	}
+}
+
+// refuseWithEarlierLeaders checks that the commands of the only upgraded host don't send what the other hosts would ignore.
+func (u *upgrade) refuseWithEarlierLeaders(h *upgradedHost) {
+	const services = "troupe-master troupe-marathon troupe-chronos"
+	h.MustRun("systemctl stop " + services)
+	for _, command := range []string{
+		`echo '{"id": "migrated", "cmd": "sleep 1000", "release": {"cmd": "true"}}' | troupe apply -`,
+		`echo '{"name": "dump", "schedule": "@daily", "command": "true", "environmentVariables": [{"name": "A", "secret": "a"}]}' > job.json; troupe job add --file=job.json`,
+		"echo value | troupe secret set shop/db",
+		"troupe volume create shop/data",
+	} {
+		h.Await("{ " + command + "; } 2>&1 | grep 'an older version'")
+	}
+	h.MustRun("systemctl start " + services)
+	u.awaitCluster()
 }
 
 // newFieldApp writes the definition of an app with a field of version.Features.

@@ -43,6 +43,9 @@ var Features = []Feature{
 // JobFields are the fields of jobs that earlier versions don't know. Chronos enforces this feature.
 var JobFields = Feature{2, "jobs with secrets, files, named volumes or confinement", "", Servers | Agents}
 
+// JobPaths are the paths of JobFields that apps don't have.
+var JobPaths = []string{"environmentVariables.secret", "container.volumes.secret", "container.pullConfig"}
+
 // Features of Marathon that aren't fields.
 var (
 	Runs  = Feature{2, "one-off commands of apps", "", Servers}
@@ -85,7 +88,8 @@ const (
 )
 
 const (
-	// Header contains Reported in a request to /health of a node, and then also in the response.
+	// Header contains Reported in a request to /health of a node or to the API of Marathon or Chronos, and then
+	// also in the response.
 	Header = "Troupe-Version"
 	// LevelLabel is the label of a task that contains the level that its agent must have.
 	LevelLabel = "troupe.level"

@@ -22,6 +22,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // Config contains the settings of an API.
@@ -61,6 +62,9 @@ type API struct {
 
 // Serve authenticates and authorizes a request, and calls the handler.
 func (a *API) Serve(endpoint string, w http.ResponseWriter, r *http.Request, handler http.HandlerFunc) {
+	if r.Header.Get(version.Header) != "" {
+		w.Header().Set(version.Header, version.Reported())
+	}
 	a.Access.Protect(endpoint, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if who := access.Of(r); a.Reader != "" && who.Name == a.Reader {
 			who.ReadOnly = true

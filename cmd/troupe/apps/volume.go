@@ -62,10 +62,15 @@ func volumePath(id string) string {
 func VolumesOf(ctx context.Context, marathon cli.Service) ([]Volume, error) {
 	found := struct{ Volumes []Volume }{}
 	err := marathonAddress{Service: marathon}.call(ctx, "GET", "/v2/volumes", nil, &found)
+	return found.Volumes, withoutVolumes(marathon, err)
+}
+
+// withoutVolumes explains the response of a Marathon instance that doesn't have the resource.
+func withoutVolumes(marathon cli.Service, err error) error {
 	if cli.IsNotFound(err) && strings.Contains(err.Error(), "URI not found") {
-		err = cli.NotFound(fmt.Errorf("%s has no named volumes: it isn't Troupe's Marathon, or is an older version", marathon.Name()))
+		return cli.NotFound(fmt.Errorf("%s has no named volumes: it isn't Troupe's Marathon, or is an older version", marathon.Name()))
 	}
-	return found.Volumes, err
+	return err
 }
 
 // Volumes returns all generations of all named volumes.
@@ -78,7 +83,7 @@ func (p marathonAddress) volume(ctx context.Context, method, id, action string, 
 	}
 	var found struct{ Volume Volume }
 	err := p.call(ctx, method, volumePath(id)+action, body, &found)
-	return found.Volume, err
+	return found.Volume, withoutVolumes(p.Service, err)
 }
 
 // volumeTimeout is how long commands wait for an agent that creates or deletes a volume.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // Service is the REST API of a framework such as Marathon.
@@ -34,6 +35,8 @@ type Service struct {
 	// Sign is a path that exists in every service of this type. Marathon and Chronos have the same default port, and
 	// each would only report that a path of the other doesn't exist.
 	Sign string
+	// reported receives the version in a response, if it is not nil.
+	reported *string
 }
 
 // Marathon is the service for apps.
@@ -104,6 +107,9 @@ func (s Service) Name() string {
 // that has already used the service, it waits for the next leader.
 func (s Service) Send(ctx context.Context, method, path string, body any) ([]byte, error) {
 	s = s.Configured()
+	if err := s.checkFields(ctx, body); err != nil {
+		return nil, err
+	}
 	if s.Address != "" || s.Cluster == nil {
 		return s.send(ctx, method, path, body)
 	}
@@ -172,6 +178,9 @@ func (s Service) send(ctx context.Context, method, path string, body any) ([]byt
 	if err != nil {
 		return nil, UsageError{Err: fmt.Errorf("flag --%s: %w", s.Flag, errors.Unwrap(err))}
 	}
+	if s.reported != nil {
+		request.Header.Set(version.Header, version.Reported())
+	}
 	credential, err := s.Credential.Read()
 	if err != nil {
 		return nil, UsageError{Err: err}
@@ -199,6 +208,9 @@ func (s Service) send(ctx context.Context, method, path string, body any) ([]byt
 	answer, err := io.ReadAll(watch)
 	if err != nil {
 		return nil, connectionError{err, true}
+	}
+	if s.reported != nil {
+		*s.reported = response.Header.Get(version.Header)
 	}
 	if response.StatusCode < http.StatusBadRequest {
 		return answer, nil

@@ -21,9 +21,13 @@ func List(ctx context.Context, leader cli.Endpoint) (*local.SecretList, error) {
 	list := &local.SecretList{}
 	err := leader.Get(ctx, secretstore.Path, list)
 	if cli.IsNotFound(err) {
-		err = cli.NotFound(fmt.Errorf("%s stores no secrets: it isn't a master of Troupe, or is an older version", leader.Name()))
+		err = unsupported(leader)
 	}
 	return list, err
+}
+
+func unsupported(leader cli.Endpoint) error {
+	return cli.NotFound(fmt.Errorf("%s stores no secrets: it isn't a master of Troupe, or is an older version", leader.Name()))
 }
 
 // Set stores a value, without restarting anything. In the result, Unchanged means that the secret already had it.
@@ -55,6 +59,8 @@ func send(ctx context.Context, leader cli.Endpoint, method, path string, body []
 		plain, _, _ := strings.Cut(path, "?")
 		if _, reason, _ := strings.Cut(refused.Error(), plain+": "); strings.Contains(reason, "secret") {
 			return nil, refusal{refused, cli.Printable(reason)}
+		} else if strings.HasPrefix(reason, "404 Not Found") {
+			return nil, unsupported(leader)
 		}
 	}
 	if err != nil {

@@ -1,0 +1,55 @@
+package cli
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/troupe-project/troupe/messages/version"
+)
+
+// An earlier version of a service doesn't receive fields that it would ignore. Other definitions need no extra request.
+func TestNewFieldsForEarlierService(t *testing.T) {
+	for _, test := range []struct{ service, body, field string }{
+		{"marathon", `{"id": "a", "release": {"cmd": "migrate"}}`, "release"},
+		{"marathon", `[{"id": "a"}, {"container": {"volumes": [{"hostPath": "a"}, {"content": ""}]}}]`, "container.volumes.content"},
+		{"marathon", `{"id": "pod", "volumes": [{"content": "false"}]}`, "volumes.content"},
+		{"marathon", `{"id": "a", "priority": -1}`, "priority"},
+		{"marathon", `{"id": "a", "priority": 0, "confined": false, "release": null, "env": {"release": "1"}}`, ""},
+		{"marathon", `{"secrets": {"a": {}}, "container": {"volumes": [{"secret": "a"}]}}`, ""},
+		{"chronos", `{"container": {"volumes": [{"secret": "a"}]}}`, "container.volumes.secret"},
+		{"chronos", `{"environmentVariables": [{"name": "A", "secret": "a"}]}`, "environmentVariables.secret"},
+		{"chronos", `{"environmentVariables": [{"name": "A", "value": "a"}]}`, ""},
+	} {
+		for _, reported := range []string{"", version.Reported()} {
+			methods := make(chan string, 2)
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				methods <- r.Method
+				w.Header().Set(version.Header, reported)
+			}))
+			var body any
+			decoder := json.NewDecoder(strings.NewReader(test.body))
+			decoder.UseNumber()
+			if err := decoder.Decode(&body); err != nil {
+				t.Fatal(err)
+			}
+			_, err := Service{Flag: test.service, Address: server.URL, Sign: "/sign"}.Send(t.Context(), http.MethodPut, "/a", body)
+			server.Close()
+			close(methods)
+			got, want := "", "GET PUT "
+			for method := range methods {
+				got += method + " "
+			}
+			if test.field == "" {
+				want = "PUT "
+			} else if reported == "" {
+				want = "GET "
+			}
+			if refused := err != nil && strings.Contains(err.Error(), "ignore the field "+test.field+":"); got != want || refused != (want == "GET ") {
+				t.Errorf("%s of version %q, %s: requests %s, error %v; want the requests %s", test.service, reported, test.body, got, err, want)
+			}
+		}
+	}
+}
