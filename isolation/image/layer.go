@@ -33,6 +33,7 @@ func (s *Store) unpack(ctx context.Context, digest v1.Hash, layer v1.Layer, prog
 	if err != nil {
 		return err
 	}
+	content = readAhead(content) // This also keeps requests out of the unpacking thread, whose root is the layer.
 	defer content.Close()
 	sum := sha256.New()
 	reader := io.TeeReader(progress.count(download.Reader{Context: ctx, Reader: content}), sum)

@@ -1,10 +1,13 @@
 package image
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"os"
+	"runtime"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -16,8 +19,9 @@ import (
 	"github.com/troupe-project/troupe/messages/units"
 )
 
-// concurrentLayers is the maximum number of layers of an image that are pulled in parallel.
-const concurrentLayers = 3
+// concurrentLayers returns the maximum number of layers of an image that are pulled in parallel. Some of them wait for
+// the network or the disk, so there are more than cores. The upper limit protects registries.
+func concurrentLayers() int { return min(runtime.GOMAXPROCS(0)+2, 16) }
 
 // progressInterval is the time between two progress messages.
 const progressInterval = 10 * time.Second
@@ -28,6 +32,9 @@ func (s *Store) pull(ctx context.Context, reference name.Reference, credentials 
 	log.Info().Msg("looking up image")
 	progress.notify("Pulling image '%s'", progress.image)
 	began := time.Now()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	group, ctx := errgroup.WithContext(ctx) // The first error also ends the downloads of other layers.
 	image, err := s.source.find(ctx, reference, credentials)
 	if err != nil {
 		return nil, err
@@ -52,12 +59,11 @@ func (s *Store) pull(ctx context.Context, reference name.Reference, credentials 
 	progress.of = len(layers)
 	stop := progress.report(log)
 	defer stop()
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(concurrentLayers)
-	for i, layer := range layers {
+	group.SetLimit(concurrentLayers())
+	for _, i := range largestFirst(layers) {
 		group.Go(func() error {
 			defer progress.done.Add(1)
-			return s.ensureLayer(ctx, digests[i], layer, progress)
+			return s.ensureLayer(ctx, digests[i], layers[i], progress)
 		})
 	}
 	if err := group.Wait(); err != nil {
@@ -72,6 +78,17 @@ func (s *Store) pull(ctx context.Context, reference name.Reference, credentials 
 		Str("took", took).Msg("pulled an image")
 	progress.notify("Pulled image '%s' in %s", progress.image, took)
 	return pulled, s.write(pulled)
+}
+
+// largestFirst returns the indexes of layers in the order of their pulls. Only one core can decompress a layer, so a
+// large one that starts last would leave the others idle.
+func largestFirst(layers []v1.Layer) []int {
+	order := make([]int, len(layers))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(downloadSize(layers[b]), downloadSize(layers[a])) })
+	return order
 }
 
 // ensureLayer ensures that a layer is stored. If several images need the same layer at the same time, it is unpacked

@@ -20,6 +20,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
+	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/isolation/download"
 )
@@ -30,6 +31,9 @@ type registry struct {
 	host      string
 	insecure  []string
 	transport http.RoundTripper
+	// resumeDelay is the time before the second attempt to resume a download.
+	resumeDelay time.Duration
+	log         zerolog.Logger
 }
 
 // newSource returns the source for the value of --docker_registry.
@@ -54,6 +58,7 @@ func (s *Store) newSource() (source, error) {
 			return fmt.Errorf("%s sent no data for %v", request.URL.Host, options.StallTimeout)
 		},
 	}}
+	r.resumeDelay, r.log = options.StallTimeout/60, options.Log
 	if text == "" {
 		return r, nil
 	}
@@ -88,7 +93,7 @@ func (r registry) reference(image string) (name.Reference, error) {
 
 func (r registry) find(ctx context.Context, wanted name.Reference, credentials keychain) (v1.Image, error) {
 	found, err := remote.Get(wanted, remote.WithContext(ctx), remote.WithAuthFromKeychain(credentials), remote.WithTransport(r.transport),
-		remote.WithPlatform(platform))
+		remote.WithPlatform(platform), remote.WithJobs(concurrentLayers()))
 	if err != nil {
 		return nil, explain(err, wanted, credentials)
 	}
@@ -96,7 +101,10 @@ func (r registry) find(ctx context.Context, wanted name.Reference, credentials k
 	if err != nil && found.MediaType.IsIndex() {
 		return nil, cmp.Or(otherPlatforms(found), err)
 	}
-	return image, err
+	if err != nil {
+		return nil, err
+	}
+	return &remoteImage{image, ctx, r, wanted.Context(), credentials}, nil
 }
 
 // explain adds what users can do about common errors.
