@@ -156,9 +156,13 @@ func createOnce(header *tar.Header) (file int, err error) {
 	return -1, fmt.Errorf("unsupported file type %q", header.Typeflag)
 }
 
+// writeBehind is the amount of data in a file after which the disk begins to write it. Otherwise the disk would be idle
+// until the layer is synced.
+const writeBehind = 1 << 20
+
 // fill writes the content of an entry.
 func (u *unpacker) fill(file int, content io.Reader) error {
-	for {
+	for start, end := int64(0), int64(0); ; {
 		n, err := content.Read(u.buffer)
 		for rest := u.buffer[:n]; len(rest) > 0; {
 			written, err := unix.Write(file, rest)
@@ -166,6 +170,10 @@ func (u *unpacker) fill(file int, content io.Reader) error {
 				return err
 			}
 			rest = rest[max(written, 0):]
+		}
+		if end += int64(n); end-start >= writeBehind {
+			unix.SyncFileRange(file, start, writeBehind, unix.SYNC_FILE_RANGE_WRITE) // The sync of the layer reports errors.
+			start += writeBehind
 		}
 		if errors.Is(err, io.EOF) {
 			return nil
