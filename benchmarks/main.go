@@ -32,6 +32,7 @@ var benchmarks = []benchmark{
 	{"execute", "troupe execute, and tasks from ACCEPT to their last status", measureExecute},
 	{"footprint", "start and memory of daemons, memory per running task", measureFootprint},
 	{"containers", "isolated containers: start, usage and recovery (root)", measureContainers},
+	{"pull", "the first start of a large image, beside tools that download and unpack it (root)", measurePull},
 	{"network", "connections between apps, changes of their routes, and the router's memory (root)", measureNetwork},
 	{"peers", "everyday operations on containers, compared with Docker Swarm and a former version (root)", measurePeers},
 	{"offers", "offers per second that frameworks receive and decode", measureOffers},
@@ -63,10 +64,10 @@ type comparison struct {
 }
 
 // size is the size of the measured clusters.
-type size struct{ agents, tasks int }
+type size struct{ agents, tasks, imageSize int }
 
 // standard is the size that the goals refer to.
-var standard = size{agents: 10_000, tasks: 100_000}
+var standard = size{agents: 10_000, tasks: 100_000, imageSize: 327}
 
 func main() {
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -97,6 +98,7 @@ func newCommand() *cobra.Command {
 	flags.StringVar(&o.binary, "binary", "", "troupe binary to measure (default: built from this tree)")
 	flags.IntVar(&o.agents, "agents", standard.agents, "number of agents in allocation, state and reregister")
 	flags.IntVar(&o.tasks, "tasks", standard.tasks, "number of running tasks in state, reregister, marathon and teams")
+	flags.IntVar(&o.imageSize, "image_size", standard.imageSize, "size of the unpacked image in pull, in MB")
 	flags.StringVar(&o.former, "former", "", "troupe binary to compare with, in alternating runs")
 	flags.IntVar(&o.rounds, "rounds", 0, "number of alternating runs (default: 10 with --former; in peers, 3 to 9)")
 	flags.IntVar(&o.peers.instances, "instances", standardPeers.instances, "number of instances in peers; its other sizes are proportional")
