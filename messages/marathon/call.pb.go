@@ -76,7 +76,7 @@ func (x AppChange_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AppChange_Kind.Descriptor instead.
 func (AppChange_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{11, 0}
+	return file_marathon_call_proto_rawDescGZIP(), []int{13, 0}
 }
 
 type Refused struct {
@@ -565,7 +565,9 @@ type Rollout struct {
 	// When the canaries are promoted; empty if they aren't ready or wait for PromoteDeployment.
 	PromotionAt string `protobuf:"bytes,22,opt,name=promotion_at,json=promotionAt" json:"promotion_at,omitempty"`
 	// Why the last change of the app was undone.
-	Abort         *Abort `protobuf:"bytes,23,opt,name=abort" json:"abort,omitempty"`
+	Abort *Abort `protobuf:"bytes,23,opt,name=abort" json:"abort,omitempty"`
+	// Unfinished pulls of new images, for which the deployment waits before it stops old instances.
+	Pulls         []*Pull `protobuf:"bytes,24,rep,name=pulls" json:"pulls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -642,6 +644,128 @@ func (x *Rollout) GetAbort() *Abort {
 	return nil
 }
 
+func (x *Rollout) GetPulls() []*Pull {
+	if x != nil {
+		return x.Pulls
+	}
+	return nil
+}
+
+type Pull struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Image string                 `protobuf:"bytes,1,opt,name=image" json:"image,omitempty"`
+	// Empty if any agent will do.
+	Host string `protobuf:"bytes,2,opt,name=host" json:"host,omitempty"`
+	// Empty while it waits for an offer or for its next attempt.
+	TaskId        string `protobuf:"bytes,3,opt,name=task_id,json=taskId" json:"task_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Pull) Reset() {
+	*x = Pull{}
+	mi := &file_marathon_call_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Pull) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Pull) ProtoMessage() {}
+
+func (x *Pull) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_call_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Pull.ProtoReflect.Descriptor instead.
+func (*Pull) Descriptor() ([]byte, []int) {
+	return file_marathon_call_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Pull) GetImage() string {
+	if x != nil {
+		return x.Image
+	}
+	return ""
+}
+
+func (x *Pull) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *Pull) GetTaskId() string {
+	if x != nil {
+		return x.TaskId
+	}
+	return ""
+}
+
+// A pull has waited for an offer or for its next attempt.
+type PullDue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	AppId         string                 `protobuf:"bytes,1,opt,name=app_id,json=appId" json:"app_id,omitempty"`
+	Key           string                 `protobuf:"bytes,2,opt,name=key" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PullDue) Reset() {
+	*x = PullDue{}
+	mi := &file_marathon_call_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PullDue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PullDue) ProtoMessage() {}
+
+func (x *PullDue) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_call_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PullDue.ProtoReflect.Descriptor instead.
+func (*PullDue) Descriptor() ([]byte, []int) {
+	return file_marathon_call_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *PullDue) GetAppId() string {
+	if x != nil {
+		return x.AppId
+	}
+	return ""
+}
+
+func (x *PullDue) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
 type CanaryStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	AppId         string                 `protobuf:"bytes,1,opt,name=app_id,json=appId" json:"app_id,omitempty"`
@@ -653,7 +777,7 @@ type CanaryStatus struct {
 
 func (x *CanaryStatus) Reset() {
 	*x = CanaryStatus{}
-	mi := &file_marathon_call_proto_msgTypes[7]
+	mi := &file_marathon_call_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -665,7 +789,7 @@ func (x *CanaryStatus) String() string {
 func (*CanaryStatus) ProtoMessage() {}
 
 func (x *CanaryStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[7]
+	mi := &file_marathon_call_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -678,7 +802,7 @@ func (x *CanaryStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CanaryStatus.ProtoReflect.Descriptor instead.
 func (*CanaryStatus) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{7}
+	return file_marathon_call_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CanaryStatus) GetAppId() string {
@@ -715,7 +839,7 @@ type FindVersions struct {
 
 func (x *FindVersions) Reset() {
 	*x = FindVersions{}
-	mi := &file_marathon_call_proto_msgTypes[8]
+	mi := &file_marathon_call_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -727,7 +851,7 @@ func (x *FindVersions) String() string {
 func (*FindVersions) ProtoMessage() {}
 
 func (x *FindVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[8]
+	mi := &file_marathon_call_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -740,7 +864,7 @@ func (x *FindVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindVersions.ProtoReflect.Descriptor instead.
 func (*FindVersions) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{8}
+	return file_marathon_call_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *FindVersions) GetId() string {
@@ -777,7 +901,7 @@ type VersionsFound struct {
 
 func (x *VersionsFound) Reset() {
 	*x = VersionsFound{}
-	mi := &file_marathon_call_proto_msgTypes[9]
+	mi := &file_marathon_call_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -789,7 +913,7 @@ func (x *VersionsFound) String() string {
 func (*VersionsFound) ProtoMessage() {}
 
 func (x *VersionsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[9]
+	mi := &file_marathon_call_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -802,7 +926,7 @@ func (x *VersionsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsFound.ProtoReflect.Descriptor instead.
 func (*VersionsFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{9}
+	return file_marathon_call_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *VersionsFound) GetVersions() []*App {
@@ -847,7 +971,7 @@ type ChangeApps struct {
 
 func (x *ChangeApps) Reset() {
 	*x = ChangeApps{}
-	mi := &file_marathon_call_proto_msgTypes[10]
+	mi := &file_marathon_call_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -859,7 +983,7 @@ func (x *ChangeApps) String() string {
 func (*ChangeApps) ProtoMessage() {}
 
 func (x *ChangeApps) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[10]
+	mi := &file_marathon_call_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -872,7 +996,7 @@ func (x *ChangeApps) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeApps.ProtoReflect.Descriptor instead.
 func (*ChangeApps) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{10}
+	return file_marathon_call_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ChangeApps) GetChanges() []*AppChange {
@@ -944,7 +1068,7 @@ type AppChange struct {
 
 func (x *AppChange) Reset() {
 	*x = AppChange{}
-	mi := &file_marathon_call_proto_msgTypes[11]
+	mi := &file_marathon_call_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -956,7 +1080,7 @@ func (x *AppChange) String() string {
 func (*AppChange) ProtoMessage() {}
 
 func (x *AppChange) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[11]
+	mi := &file_marathon_call_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -969,7 +1093,7 @@ func (x *AppChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppChange.ProtoReflect.Descriptor instead.
 func (*AppChange) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{11}
+	return file_marathon_call_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AppChange) GetApp() *App {
@@ -1024,7 +1148,7 @@ type AppsPlanned struct {
 
 func (x *AppsPlanned) Reset() {
 	*x = AppsPlanned{}
-	mi := &file_marathon_call_proto_msgTypes[12]
+	mi := &file_marathon_call_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1036,7 +1160,7 @@ func (x *AppsPlanned) String() string {
 func (*AppsPlanned) ProtoMessage() {}
 
 func (x *AppsPlanned) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[12]
+	mi := &file_marathon_call_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1049,7 +1173,7 @@ func (x *AppsPlanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppsPlanned.ProtoReflect.Descriptor instead.
 func (*AppsPlanned) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{12}
+	return file_marathon_call_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *AppsPlanned) GetChanges() []*PlannedChange {
@@ -1081,7 +1205,7 @@ type PlannedChange struct {
 
 func (x *PlannedChange) Reset() {
 	*x = PlannedChange{}
-	mi := &file_marathon_call_proto_msgTypes[13]
+	mi := &file_marathon_call_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1093,7 +1217,7 @@ func (x *PlannedChange) String() string {
 func (*PlannedChange) ProtoMessage() {}
 
 func (x *PlannedChange) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[13]
+	mi := &file_marathon_call_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1106,7 +1230,7 @@ func (x *PlannedChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedChange.ProtoReflect.Descriptor instead.
 func (*PlannedChange) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{13}
+	return file_marathon_call_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PlannedChange) GetBefore() *App {
@@ -1179,7 +1303,7 @@ type AppsChanged struct {
 
 func (x *AppsChanged) Reset() {
 	*x = AppsChanged{}
-	mi := &file_marathon_call_proto_msgTypes[14]
+	mi := &file_marathon_call_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1191,7 +1315,7 @@ func (x *AppsChanged) String() string {
 func (*AppsChanged) ProtoMessage() {}
 
 func (x *AppsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[14]
+	mi := &file_marathon_call_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1204,7 +1328,7 @@ func (x *AppsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppsChanged.ProtoReflect.Descriptor instead.
 func (*AppsChanged) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{14}
+	return file_marathon_call_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AppsChanged) GetDeploymentId() string {
@@ -1257,7 +1381,7 @@ type KillTasks struct {
 
 func (x *KillTasks) Reset() {
 	*x = KillTasks{}
-	mi := &file_marathon_call_proto_msgTypes[15]
+	mi := &file_marathon_call_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1269,7 +1393,7 @@ func (x *KillTasks) String() string {
 func (*KillTasks) ProtoMessage() {}
 
 func (x *KillTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[15]
+	mi := &file_marathon_call_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1282,7 +1406,7 @@ func (x *KillTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KillTasks.ProtoReflect.Descriptor instead.
 func (*KillTasks) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{15}
+	return file_marathon_call_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *KillTasks) GetAppId() string {
@@ -1352,7 +1476,7 @@ type TasksKilled struct {
 
 func (x *TasksKilled) Reset() {
 	*x = TasksKilled{}
-	mi := &file_marathon_call_proto_msgTypes[16]
+	mi := &file_marathon_call_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1364,7 +1488,7 @@ func (x *TasksKilled) String() string {
 func (*TasksKilled) ProtoMessage() {}
 
 func (x *TasksKilled) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[16]
+	mi := &file_marathon_call_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1377,7 +1501,7 @@ func (x *TasksKilled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TasksKilled.ProtoReflect.Descriptor instead.
 func (*TasksKilled) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{16}
+	return file_marathon_call_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TasksKilled) GetTasks() []*Task {
@@ -1406,7 +1530,7 @@ type FindDeployments struct {
 
 func (x *FindDeployments) Reset() {
 	*x = FindDeployments{}
-	mi := &file_marathon_call_proto_msgTypes[17]
+	mi := &file_marathon_call_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1418,7 +1542,7 @@ func (x *FindDeployments) String() string {
 func (*FindDeployments) ProtoMessage() {}
 
 func (x *FindDeployments) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[17]
+	mi := &file_marathon_call_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1431,7 +1555,7 @@ func (x *FindDeployments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindDeployments.ProtoReflect.Descriptor instead.
 func (*FindDeployments) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{17}
+	return file_marathon_call_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FindDeployments) GetCaller() *local.Caller {
@@ -1459,7 +1583,7 @@ type DeploymentsFound struct {
 
 func (x *DeploymentsFound) Reset() {
 	*x = DeploymentsFound{}
-	mi := &file_marathon_call_proto_msgTypes[18]
+	mi := &file_marathon_call_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1471,7 +1595,7 @@ func (x *DeploymentsFound) String() string {
 func (*DeploymentsFound) ProtoMessage() {}
 
 func (x *DeploymentsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[18]
+	mi := &file_marathon_call_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1484,7 +1608,7 @@ func (x *DeploymentsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeploymentsFound.ProtoReflect.Descriptor instead.
 func (*DeploymentsFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{18}
+	return file_marathon_call_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DeploymentsFound) GetDeployments() []*Deployment {
@@ -1514,7 +1638,7 @@ type PromoteDeployment struct {
 
 func (x *PromoteDeployment) Reset() {
 	*x = PromoteDeployment{}
-	mi := &file_marathon_call_proto_msgTypes[19]
+	mi := &file_marathon_call_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1526,7 +1650,7 @@ func (x *PromoteDeployment) String() string {
 func (*PromoteDeployment) ProtoMessage() {}
 
 func (x *PromoteDeployment) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[19]
+	mi := &file_marathon_call_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1539,7 +1663,7 @@ func (x *PromoteDeployment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteDeployment.ProtoReflect.Descriptor instead.
 func (*PromoteDeployment) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{19}
+	return file_marathon_call_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PromoteDeployment) GetId() string {
@@ -1573,7 +1697,7 @@ type PromotionDue struct {
 
 func (x *PromotionDue) Reset() {
 	*x = PromotionDue{}
-	mi := &file_marathon_call_proto_msgTypes[20]
+	mi := &file_marathon_call_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1585,7 +1709,7 @@ func (x *PromotionDue) String() string {
 func (*PromotionDue) ProtoMessage() {}
 
 func (x *PromotionDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[20]
+	mi := &file_marathon_call_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1598,7 +1722,7 @@ func (x *PromotionDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromotionDue.ProtoReflect.Descriptor instead.
 func (*PromotionDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{20}
+	return file_marathon_call_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PromotionDue) GetDeploymentId() string {
@@ -1623,7 +1747,7 @@ type CancelDeployment struct {
 
 func (x *CancelDeployment) Reset() {
 	*x = CancelDeployment{}
-	mi := &file_marathon_call_proto_msgTypes[21]
+	mi := &file_marathon_call_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1635,7 +1759,7 @@ func (x *CancelDeployment) String() string {
 func (*CancelDeployment) ProtoMessage() {}
 
 func (x *CancelDeployment) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[21]
+	mi := &file_marathon_call_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1648,7 +1772,7 @@ func (x *CancelDeployment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDeployment.ProtoReflect.Descriptor instead.
 func (*CancelDeployment) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{21}
+	return file_marathon_call_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CancelDeployment) GetId() string {
@@ -1691,7 +1815,7 @@ type FindQueue struct {
 
 func (x *FindQueue) Reset() {
 	*x = FindQueue{}
-	mi := &file_marathon_call_proto_msgTypes[22]
+	mi := &file_marathon_call_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1703,7 +1827,7 @@ func (x *FindQueue) String() string {
 func (*FindQueue) ProtoMessage() {}
 
 func (x *FindQueue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[22]
+	mi := &file_marathon_call_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1716,7 +1840,7 @@ func (x *FindQueue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindQueue.ProtoReflect.Descriptor instead.
 func (*FindQueue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{22}
+	return file_marathon_call_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *FindQueue) GetOffers() bool {
@@ -1742,7 +1866,7 @@ type QueueFound struct {
 
 func (x *QueueFound) Reset() {
 	*x = QueueFound{}
-	mi := &file_marathon_call_proto_msgTypes[23]
+	mi := &file_marathon_call_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1754,7 +1878,7 @@ func (x *QueueFound) String() string {
 func (*QueueFound) ProtoMessage() {}
 
 func (x *QueueFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[23]
+	mi := &file_marathon_call_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1767,7 +1891,7 @@ func (x *QueueFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueFound.ProtoReflect.Descriptor instead.
 func (*QueueFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{23}
+	return file_marathon_call_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *QueueFound) GetItems() []*QueueItem {
@@ -1799,7 +1923,7 @@ type QueueItem struct {
 
 func (x *QueueItem) Reset() {
 	*x = QueueItem{}
-	mi := &file_marathon_call_proto_msgTypes[24]
+	mi := &file_marathon_call_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1811,7 +1935,7 @@ func (x *QueueItem) String() string {
 func (*QueueItem) ProtoMessage() {}
 
 func (x *QueueItem) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[24]
+	mi := &file_marathon_call_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1824,7 +1948,7 @@ func (x *QueueItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueItem.ProtoReflect.Descriptor instead.
 func (*QueueItem) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{24}
+	return file_marathon_call_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *QueueItem) GetApp() *App {
@@ -1915,7 +2039,7 @@ type UnusedOffer struct {
 
 func (x *UnusedOffer) Reset() {
 	*x = UnusedOffer{}
-	mi := &file_marathon_call_proto_msgTypes[25]
+	mi := &file_marathon_call_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1927,7 +2051,7 @@ func (x *UnusedOffer) String() string {
 func (*UnusedOffer) ProtoMessage() {}
 
 func (x *UnusedOffer) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[25]
+	mi := &file_marathon_call_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1940,7 +2064,7 @@ func (x *UnusedOffer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnusedOffer.ProtoReflect.Descriptor instead.
 func (*UnusedOffer) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{25}
+	return file_marathon_call_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *UnusedOffer) GetOffer() *v1.Offer {
@@ -1976,7 +2100,7 @@ type Rejection struct {
 
 func (x *Rejection) Reset() {
 	*x = Rejection{}
-	mi := &file_marathon_call_proto_msgTypes[26]
+	mi := &file_marathon_call_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1988,7 +2112,7 @@ func (x *Rejection) String() string {
 func (*Rejection) ProtoMessage() {}
 
 func (x *Rejection) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[26]
+	mi := &file_marathon_call_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2001,7 +2125,7 @@ func (x *Rejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejection.ProtoReflect.Descriptor instead.
 func (*Rejection) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{26}
+	return file_marathon_call_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Rejection) GetReason() string {
@@ -2036,7 +2160,7 @@ type ResetDelay struct {
 
 func (x *ResetDelay) Reset() {
 	*x = ResetDelay{}
-	mi := &file_marathon_call_proto_msgTypes[27]
+	mi := &file_marathon_call_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2048,7 +2172,7 @@ func (x *ResetDelay) String() string {
 func (*ResetDelay) ProtoMessage() {}
 
 func (x *ResetDelay) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[27]
+	mi := &file_marathon_call_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2061,7 +2185,7 @@ func (x *ResetDelay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetDelay.ProtoReflect.Descriptor instead.
 func (*ResetDelay) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{27}
+	return file_marathon_call_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ResetDelay) GetAppId() string {
@@ -2086,7 +2210,7 @@ type DelayReset struct {
 
 func (x *DelayReset) Reset() {
 	*x = DelayReset{}
-	mi := &file_marathon_call_proto_msgTypes[28]
+	mi := &file_marathon_call_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2098,7 +2222,7 @@ func (x *DelayReset) String() string {
 func (*DelayReset) ProtoMessage() {}
 
 func (x *DelayReset) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[28]
+	mi := &file_marathon_call_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2111,7 +2235,7 @@ func (x *DelayReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DelayReset.ProtoReflect.Descriptor instead.
 func (*DelayReset) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{28}
+	return file_marathon_call_proto_rawDescGZIP(), []int{30}
 }
 
 // An app's launch delay is over.
@@ -2125,7 +2249,7 @@ type LaunchDue struct {
 
 func (x *LaunchDue) Reset() {
 	*x = LaunchDue{}
-	mi := &file_marathon_call_proto_msgTypes[29]
+	mi := &file_marathon_call_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2137,7 +2261,7 @@ func (x *LaunchDue) String() string {
 func (*LaunchDue) ProtoMessage() {}
 
 func (x *LaunchDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[29]
+	mi := &file_marathon_call_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2150,7 +2274,7 @@ func (x *LaunchDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchDue.ProtoReflect.Descriptor instead.
 func (*LaunchDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{29}
+	return file_marathon_call_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *LaunchDue) GetAppId() string {
@@ -2176,7 +2300,7 @@ type AskDue struct {
 
 func (x *AskDue) Reset() {
 	*x = AskDue{}
-	mi := &file_marathon_call_proto_msgTypes[30]
+	mi := &file_marathon_call_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2188,7 +2312,7 @@ func (x *AskDue) String() string {
 func (*AskDue) ProtoMessage() {}
 
 func (x *AskDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[30]
+	mi := &file_marathon_call_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2201,7 +2325,7 @@ func (x *AskDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskDue.ProtoReflect.Descriptor instead.
 func (*AskDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{30}
+	return file_marathon_call_proto_rawDescGZIP(), []int{32}
 }
 
 // Check for problems.
@@ -2213,7 +2337,7 @@ type TroublesDue struct {
 
 func (x *TroublesDue) Reset() {
 	*x = TroublesDue{}
-	mi := &file_marathon_call_proto_msgTypes[31]
+	mi := &file_marathon_call_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2225,7 +2349,7 @@ func (x *TroublesDue) String() string {
 func (*TroublesDue) ProtoMessage() {}
 
 func (x *TroublesDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[31]
+	mi := &file_marathon_call_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2238,7 +2362,7 @@ func (x *TroublesDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TroublesDue.ProtoReflect.Descriptor instead.
 func (*TroublesDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{31}
+	return file_marathon_call_proto_rawDescGZIP(), []int{33}
 }
 
 // A task has run for its min_running_time.
@@ -2251,7 +2375,7 @@ type MinRunningDue struct {
 
 func (x *MinRunningDue) Reset() {
 	*x = MinRunningDue{}
-	mi := &file_marathon_call_proto_msgTypes[32]
+	mi := &file_marathon_call_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2263,7 +2387,7 @@ func (x *MinRunningDue) String() string {
 func (*MinRunningDue) ProtoMessage() {}
 
 func (x *MinRunningDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[32]
+	mi := &file_marathon_call_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2276,7 +2400,7 @@ func (x *MinRunningDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MinRunningDue.ProtoReflect.Descriptor instead.
 func (*MinRunningDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{32}
+	return file_marathon_call_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *MinRunningDue) GetTaskId() string {
@@ -2296,7 +2420,7 @@ type KillDue struct {
 
 func (x *KillDue) Reset() {
 	*x = KillDue{}
-	mi := &file_marathon_call_proto_msgTypes[33]
+	mi := &file_marathon_call_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2308,7 +2432,7 @@ func (x *KillDue) String() string {
 func (*KillDue) ProtoMessage() {}
 
 func (x *KillDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[33]
+	mi := &file_marathon_call_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2321,7 +2445,7 @@ func (x *KillDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KillDue.ProtoReflect.Descriptor instead.
 func (*KillDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{33}
+	return file_marathon_call_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *KillDue) GetTaskId() string {
@@ -2341,7 +2465,7 @@ type ReleaseDue struct {
 
 func (x *ReleaseDue) Reset() {
 	*x = ReleaseDue{}
-	mi := &file_marathon_call_proto_msgTypes[34]
+	mi := &file_marathon_call_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2353,7 +2477,7 @@ func (x *ReleaseDue) String() string {
 func (*ReleaseDue) ProtoMessage() {}
 
 func (x *ReleaseDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[34]
+	mi := &file_marathon_call_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2366,7 +2490,7 @@ func (x *ReleaseDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseDue.ProtoReflect.Descriptor instead.
 func (*ReleaseDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{34}
+	return file_marathon_call_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ReleaseDue) GetInstanceId() string {
@@ -2386,7 +2510,7 @@ type UnreachableDue struct {
 
 func (x *UnreachableDue) Reset() {
 	*x = UnreachableDue{}
-	mi := &file_marathon_call_proto_msgTypes[35]
+	mi := &file_marathon_call_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2398,7 +2522,7 @@ func (x *UnreachableDue) String() string {
 func (*UnreachableDue) ProtoMessage() {}
 
 func (x *UnreachableDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[35]
+	mi := &file_marathon_call_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2411,7 +2535,7 @@ func (x *UnreachableDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreachableDue.ProtoReflect.Descriptor instead.
 func (*UnreachableDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{35}
+	return file_marathon_call_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *UnreachableDue) GetTaskId() string {
@@ -2431,7 +2555,7 @@ type RemovalDue struct {
 
 func (x *RemovalDue) Reset() {
 	*x = RemovalDue{}
-	mi := &file_marathon_call_proto_msgTypes[36]
+	mi := &file_marathon_call_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2443,7 +2567,7 @@ func (x *RemovalDue) String() string {
 func (*RemovalDue) ProtoMessage() {}
 
 func (x *RemovalDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[36]
+	mi := &file_marathon_call_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2456,7 +2580,7 @@ func (x *RemovalDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovalDue.ProtoReflect.Descriptor instead.
 func (*RemovalDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{36}
+	return file_marathon_call_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RemovalDue) GetTaskId() string {
@@ -2476,7 +2600,7 @@ type FindInfo struct {
 
 func (x *FindInfo) Reset() {
 	*x = FindInfo{}
-	mi := &file_marathon_call_proto_msgTypes[37]
+	mi := &file_marathon_call_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2488,7 +2612,7 @@ func (x *FindInfo) String() string {
 func (*FindInfo) ProtoMessage() {}
 
 func (x *FindInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[37]
+	mi := &file_marathon_call_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2501,7 +2625,7 @@ func (x *FindInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindInfo.ProtoReflect.Descriptor instead.
 func (*FindInfo) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{37}
+	return file_marathon_call_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *FindInfo) GetCaller() *local.Caller {
@@ -2523,7 +2647,7 @@ type InfoFound struct {
 
 func (x *InfoFound) Reset() {
 	*x = InfoFound{}
-	mi := &file_marathon_call_proto_msgTypes[38]
+	mi := &file_marathon_call_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2535,7 +2659,7 @@ func (x *InfoFound) String() string {
 func (*InfoFound) ProtoMessage() {}
 
 func (x *InfoFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[38]
+	mi := &file_marathon_call_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2548,7 +2672,7 @@ func (x *InfoFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InfoFound.ProtoReflect.Descriptor instead.
 func (*InfoFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{38}
+	return file_marathon_call_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *InfoFound) GetFrameworkId() string {
@@ -2574,7 +2698,7 @@ type FindMetrics struct {
 
 func (x *FindMetrics) Reset() {
 	*x = FindMetrics{}
-	mi := &file_marathon_call_proto_msgTypes[39]
+	mi := &file_marathon_call_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2586,7 +2710,7 @@ func (x *FindMetrics) String() string {
 func (*FindMetrics) ProtoMessage() {}
 
 func (x *FindMetrics) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[39]
+	mi := &file_marathon_call_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2599,7 +2723,7 @@ func (x *FindMetrics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindMetrics.ProtoReflect.Descriptor instead.
 func (*FindMetrics) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{39}
+	return file_marathon_call_proto_rawDescGZIP(), []int{41}
 }
 
 // Values by Marathon's metric names without their prefix.
@@ -2614,7 +2738,7 @@ type MetricsFound struct {
 
 func (x *MetricsFound) Reset() {
 	*x = MetricsFound{}
-	mi := &file_marathon_call_proto_msgTypes[40]
+	mi := &file_marathon_call_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2626,7 +2750,7 @@ func (x *MetricsFound) String() string {
 func (*MetricsFound) ProtoMessage() {}
 
 func (x *MetricsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[40]
+	mi := &file_marathon_call_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2639,7 +2763,7 @@ func (x *MetricsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricsFound.ProtoReflect.Descriptor instead.
 func (*MetricsFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{40}
+	return file_marathon_call_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *MetricsFound) GetGauges() map[string]int64 {
@@ -2697,14 +2821,22 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\fServiceNames\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05names\x18\x02 \x03(\tR\x05names\x12\x16\n" +
-	"\x06groups\x18\x03 \x03(\tR\x06groups\"\xf9\x01\n" +
+	"\x06groups\x18\x03 \x03(\tR\x06groups\"\xa6\x02\n" +
 	"\aRollout\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\x05R\x05ready\x12\x1a\n" +
 	"\bfailures\x18\x02 \x01(\x05R\bfailures\x120\n" +
 	"\breleases\x18\x14 \x03(\v2\x14.troupe.marathon.RunR\breleases\x129\n" +
 	"\bcanaries\x18\x15 \x03(\v2\x1d.troupe.marathon.CanaryStatusR\bcanaries\x12!\n" +
 	"\fpromotion_at\x18\x16 \x01(\tR\vpromotionAt\x12,\n" +
-	"\x05abort\x18\x17 \x01(\v2\x16.troupe.marathon.AbortR\x05abort\"Y\n" +
+	"\x05abort\x18\x17 \x01(\v2\x16.troupe.marathon.AbortR\x05abort\x12+\n" +
+	"\x05pulls\x18\x18 \x03(\v2\x15.troupe.marathon.PullR\x05pulls\"I\n" +
+	"\x04Pull\x12\x14\n" +
+	"\x05image\x18\x01 \x01(\tR\x05image\x12\x12\n" +
+	"\x04host\x18\x02 \x01(\tR\x04host\x12\x17\n" +
+	"\atask_id\x18\x03 \x01(\tR\x06taskId\"2\n" +
+	"\aPullDue\x12\x15\n" +
+	"\x06app_id\x18\x01 \x01(\tR\x05appId\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\"Y\n" +
 	"\fCanaryStatus\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x12\x1c\n" +
 	"\tinstances\x18\x02 \x01(\x05R\tinstances\x12\x14\n" +
@@ -2876,7 +3008,7 @@ func file_marathon_call_proto_rawDescGZIP() []byte {
 }
 
 var file_marathon_call_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_marathon_call_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_marathon_call_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_marathon_call_proto_goTypes = []any{
 	(AppChange_Kind)(0),          // 0: troupe.marathon.AppChange.Kind
 	(*Refused)(nil),              // 1: troupe.marathon.Refused
@@ -2886,109 +3018,112 @@ var file_marathon_call_proto_goTypes = []any{
 	(*AppStatus)(nil),            // 5: troupe.marathon.AppStatus
 	(*ServiceNames)(nil),         // 6: troupe.marathon.ServiceNames
 	(*Rollout)(nil),              // 7: troupe.marathon.Rollout
-	(*CanaryStatus)(nil),         // 8: troupe.marathon.CanaryStatus
-	(*FindVersions)(nil),         // 9: troupe.marathon.FindVersions
-	(*VersionsFound)(nil),        // 10: troupe.marathon.VersionsFound
-	(*ChangeApps)(nil),           // 11: troupe.marathon.ChangeApps
-	(*AppChange)(nil),            // 12: troupe.marathon.AppChange
-	(*AppsPlanned)(nil),          // 13: troupe.marathon.AppsPlanned
-	(*PlannedChange)(nil),        // 14: troupe.marathon.PlannedChange
-	(*AppsChanged)(nil),          // 15: troupe.marathon.AppsChanged
-	(*KillTasks)(nil),            // 16: troupe.marathon.KillTasks
-	(*TasksKilled)(nil),          // 17: troupe.marathon.TasksKilled
-	(*FindDeployments)(nil),      // 18: troupe.marathon.FindDeployments
-	(*DeploymentsFound)(nil),     // 19: troupe.marathon.DeploymentsFound
-	(*PromoteDeployment)(nil),    // 20: troupe.marathon.PromoteDeployment
-	(*PromotionDue)(nil),         // 21: troupe.marathon.PromotionDue
-	(*CancelDeployment)(nil),     // 22: troupe.marathon.CancelDeployment
-	(*FindQueue)(nil),            // 23: troupe.marathon.FindQueue
-	(*QueueFound)(nil),           // 24: troupe.marathon.QueueFound
-	(*QueueItem)(nil),            // 25: troupe.marathon.QueueItem
-	(*UnusedOffer)(nil),          // 26: troupe.marathon.UnusedOffer
-	(*Rejection)(nil),            // 27: troupe.marathon.Rejection
-	(*ResetDelay)(nil),           // 28: troupe.marathon.ResetDelay
-	(*DelayReset)(nil),           // 29: troupe.marathon.DelayReset
-	(*LaunchDue)(nil),            // 30: troupe.marathon.LaunchDue
-	(*AskDue)(nil),               // 31: troupe.marathon.AskDue
-	(*TroublesDue)(nil),          // 32: troupe.marathon.TroublesDue
-	(*MinRunningDue)(nil),        // 33: troupe.marathon.MinRunningDue
-	(*KillDue)(nil),              // 34: troupe.marathon.KillDue
-	(*ReleaseDue)(nil),           // 35: troupe.marathon.ReleaseDue
-	(*UnreachableDue)(nil),       // 36: troupe.marathon.UnreachableDue
-	(*RemovalDue)(nil),           // 37: troupe.marathon.RemovalDue
-	(*FindInfo)(nil),             // 38: troupe.marathon.FindInfo
-	(*InfoFound)(nil),            // 39: troupe.marathon.InfoFound
-	(*FindMetrics)(nil),          // 40: troupe.marathon.FindMetrics
-	(*MetricsFound)(nil),         // 41: troupe.marathon.MetricsFound
-	nil,                          // 42: troupe.marathon.VersionsFound.AuthorsEntry
-	nil,                          // 43: troupe.marathon.MetricsFound.GaugesEntry
-	nil,                          // 44: troupe.marathon.MetricsFound.CountersEntry
-	(*local.Caller)(nil),         // 45: troupe.local.Caller
-	(*App)(nil),                  // 46: troupe.marathon.App
-	(*Task)(nil),                 // 47: troupe.marathon.Task
-	(*TaskFailure)(nil),          // 48: troupe.marathon.TaskFailure
-	(*ScalingNote)(nil),          // 49: troupe.marathon.ScalingNote
-	(*ReadinessCheckResult)(nil), // 50: troupe.marathon.ReadinessCheckResult
-	(*InstanceRecord)(nil),       // 51: troupe.marathon.InstanceRecord
-	(*DomainStatus)(nil),         // 52: troupe.marathon.DomainStatus
-	(*Run)(nil),                  // 53: troupe.marathon.Run
-	(*Abort)(nil),                // 54: troupe.marathon.Abort
-	(*durationpb.Duration)(nil),  // 55: google.protobuf.Duration
-	(*Deployment)(nil),           // 56: troupe.marathon.Deployment
-	(*v1.Offer)(nil),             // 57: mesos.v1.Offer
+	(*Pull)(nil),                 // 8: troupe.marathon.Pull
+	(*PullDue)(nil),              // 9: troupe.marathon.PullDue
+	(*CanaryStatus)(nil),         // 10: troupe.marathon.CanaryStatus
+	(*FindVersions)(nil),         // 11: troupe.marathon.FindVersions
+	(*VersionsFound)(nil),        // 12: troupe.marathon.VersionsFound
+	(*ChangeApps)(nil),           // 13: troupe.marathon.ChangeApps
+	(*AppChange)(nil),            // 14: troupe.marathon.AppChange
+	(*AppsPlanned)(nil),          // 15: troupe.marathon.AppsPlanned
+	(*PlannedChange)(nil),        // 16: troupe.marathon.PlannedChange
+	(*AppsChanged)(nil),          // 17: troupe.marathon.AppsChanged
+	(*KillTasks)(nil),            // 18: troupe.marathon.KillTasks
+	(*TasksKilled)(nil),          // 19: troupe.marathon.TasksKilled
+	(*FindDeployments)(nil),      // 20: troupe.marathon.FindDeployments
+	(*DeploymentsFound)(nil),     // 21: troupe.marathon.DeploymentsFound
+	(*PromoteDeployment)(nil),    // 22: troupe.marathon.PromoteDeployment
+	(*PromotionDue)(nil),         // 23: troupe.marathon.PromotionDue
+	(*CancelDeployment)(nil),     // 24: troupe.marathon.CancelDeployment
+	(*FindQueue)(nil),            // 25: troupe.marathon.FindQueue
+	(*QueueFound)(nil),           // 26: troupe.marathon.QueueFound
+	(*QueueItem)(nil),            // 27: troupe.marathon.QueueItem
+	(*UnusedOffer)(nil),          // 28: troupe.marathon.UnusedOffer
+	(*Rejection)(nil),            // 29: troupe.marathon.Rejection
+	(*ResetDelay)(nil),           // 30: troupe.marathon.ResetDelay
+	(*DelayReset)(nil),           // 31: troupe.marathon.DelayReset
+	(*LaunchDue)(nil),            // 32: troupe.marathon.LaunchDue
+	(*AskDue)(nil),               // 33: troupe.marathon.AskDue
+	(*TroublesDue)(nil),          // 34: troupe.marathon.TroublesDue
+	(*MinRunningDue)(nil),        // 35: troupe.marathon.MinRunningDue
+	(*KillDue)(nil),              // 36: troupe.marathon.KillDue
+	(*ReleaseDue)(nil),           // 37: troupe.marathon.ReleaseDue
+	(*UnreachableDue)(nil),       // 38: troupe.marathon.UnreachableDue
+	(*RemovalDue)(nil),           // 39: troupe.marathon.RemovalDue
+	(*FindInfo)(nil),             // 40: troupe.marathon.FindInfo
+	(*InfoFound)(nil),            // 41: troupe.marathon.InfoFound
+	(*FindMetrics)(nil),          // 42: troupe.marathon.FindMetrics
+	(*MetricsFound)(nil),         // 43: troupe.marathon.MetricsFound
+	nil,                          // 44: troupe.marathon.VersionsFound.AuthorsEntry
+	nil,                          // 45: troupe.marathon.MetricsFound.GaugesEntry
+	nil,                          // 46: troupe.marathon.MetricsFound.CountersEntry
+	(*local.Caller)(nil),         // 47: troupe.local.Caller
+	(*App)(nil),                  // 48: troupe.marathon.App
+	(*Task)(nil),                 // 49: troupe.marathon.Task
+	(*TaskFailure)(nil),          // 50: troupe.marathon.TaskFailure
+	(*ScalingNote)(nil),          // 51: troupe.marathon.ScalingNote
+	(*ReadinessCheckResult)(nil), // 52: troupe.marathon.ReadinessCheckResult
+	(*InstanceRecord)(nil),       // 53: troupe.marathon.InstanceRecord
+	(*DomainStatus)(nil),         // 54: troupe.marathon.DomainStatus
+	(*Run)(nil),                  // 55: troupe.marathon.Run
+	(*Abort)(nil),                // 56: troupe.marathon.Abort
+	(*durationpb.Duration)(nil),  // 57: google.protobuf.Duration
+	(*Deployment)(nil),           // 58: troupe.marathon.Deployment
+	(*v1.Offer)(nil),             // 59: mesos.v1.Offer
 }
 var file_marathon_call_proto_depIdxs = []int32{
 	2,  // 0: troupe.marathon.Refused.details:type_name -> troupe.marathon.Problem
-	45, // 1: troupe.marathon.FindApps.caller:type_name -> troupe.local.Caller
+	47, // 1: troupe.marathon.FindApps.caller:type_name -> troupe.local.Caller
 	5,  // 2: troupe.marathon.AppsFound.apps:type_name -> troupe.marathon.AppStatus
-	46, // 3: troupe.marathon.AppStatus.app:type_name -> troupe.marathon.App
-	47, // 4: troupe.marathon.AppStatus.tasks:type_name -> troupe.marathon.Task
-	48, // 5: troupe.marathon.AppStatus.last_failure:type_name -> troupe.marathon.TaskFailure
-	49, // 6: troupe.marathon.AppStatus.scaling:type_name -> troupe.marathon.ScalingNote
-	50, // 7: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
-	51, // 8: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
+	48, // 3: troupe.marathon.AppStatus.app:type_name -> troupe.marathon.App
+	49, // 4: troupe.marathon.AppStatus.tasks:type_name -> troupe.marathon.Task
+	50, // 5: troupe.marathon.AppStatus.last_failure:type_name -> troupe.marathon.TaskFailure
+	51, // 6: troupe.marathon.AppStatus.scaling:type_name -> troupe.marathon.ScalingNote
+	52, // 7: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
+	53, // 8: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
 	7,  // 9: troupe.marathon.AppStatus.rollout:type_name -> troupe.marathon.Rollout
-	52, // 10: troupe.marathon.AppStatus.domains:type_name -> troupe.marathon.DomainStatus
+	54, // 10: troupe.marathon.AppStatus.domains:type_name -> troupe.marathon.DomainStatus
 	6,  // 11: troupe.marathon.AppStatus.names:type_name -> troupe.marathon.ServiceNames
-	53, // 12: troupe.marathon.Rollout.releases:type_name -> troupe.marathon.Run
-	8,  // 13: troupe.marathon.Rollout.canaries:type_name -> troupe.marathon.CanaryStatus
-	54, // 14: troupe.marathon.Rollout.abort:type_name -> troupe.marathon.Abort
-	45, // 15: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
-	46, // 16: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
-	42, // 17: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
-	12, // 18: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
-	55, // 19: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
-	45, // 20: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
-	46, // 21: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
-	0,  // 22: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
-	14, // 23: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
-	46, // 24: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
-	46, // 25: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
-	5,  // 26: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
-	45, // 27: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
-	47, // 28: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
-	51, // 29: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
-	45, // 30: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
-	56, // 31: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
-	54, // 32: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
-	45, // 33: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
-	55, // 34: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
-	45, // 35: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
-	45, // 36: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
-	25, // 37: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
-	46, // 38: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
-	27, // 39: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
-	26, // 40: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
-	57, // 41: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
-	45, // 42: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
-	45, // 43: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
-	43, // 44: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
-	44, // 45: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
-	46, // [46:46] is the sub-list for method output_type
-	46, // [46:46] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	55, // 12: troupe.marathon.Rollout.releases:type_name -> troupe.marathon.Run
+	10, // 13: troupe.marathon.Rollout.canaries:type_name -> troupe.marathon.CanaryStatus
+	56, // 14: troupe.marathon.Rollout.abort:type_name -> troupe.marathon.Abort
+	8,  // 15: troupe.marathon.Rollout.pulls:type_name -> troupe.marathon.Pull
+	47, // 16: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
+	48, // 17: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
+	44, // 18: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
+	14, // 19: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
+	57, // 20: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
+	47, // 21: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
+	48, // 22: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
+	0,  // 23: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
+	16, // 24: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
+	48, // 25: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
+	48, // 26: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
+	5,  // 27: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
+	47, // 28: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
+	49, // 29: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
+	53, // 30: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
+	47, // 31: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
+	58, // 32: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
+	56, // 33: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
+	47, // 34: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
+	57, // 35: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
+	47, // 36: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
+	47, // 37: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
+	27, // 38: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
+	48, // 39: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
+	29, // 40: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
+	28, // 41: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
+	59, // 42: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
+	47, // 43: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
+	47, // 44: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
+	45, // 45: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
+	46, // 46: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
+	47, // [47:47] is the sub-list for method output_type
+	47, // [47:47] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_marathon_call_proto_init() }
@@ -3008,7 +3143,7 @@ func file_marathon_call_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_call_proto_rawDesc), len(file_marathon_call_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   44,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

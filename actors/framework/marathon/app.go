@@ -32,6 +32,7 @@ type app struct {
 	hasCanaries bool        // It has canaries, or needs some.
 	canaries    *extra      // set while canaries wait for offers
 	leaving     *pb.Leaving // the mark of one of its leaving instances; nil if it has none
+	pulls       *pulls      // of its current update
 	rebalancer  rebalancer
 	forRun      bool // It is the stand-in of a run; see extra.go.
 }

@@ -21,6 +21,7 @@ func (m *Marathon) balance(s *framework.Session, a *app) {
 	if a.record.GetDeleted() {
 		m.withdraw(&a.canaries)
 		m.stopRunsOf(s, a)
+		m.stopPulls(s, a)
 		for _, i := range slices.Clone(a.instances) {
 			if i.record.GetSuspended() {
 				m.drop(s, a, i)
@@ -42,7 +43,7 @@ func (m *Marathon) balance(s *framework.Session, a *app) {
 	if a.coverage != nil {
 		launch, kill = m.coverAgents(s, a)
 	}
-	for _, i := range kill {
+	for _, i := range m.awaitPulls(s, a, kill) {
 		m.decommission(s, i)
 	}
 	a.queue.want(s, launch)

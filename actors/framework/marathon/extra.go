@@ -9,7 +9,7 @@ import (
 )
 
 // extra requests offers for tasks of a given version of an app, in addition to the instances that the app's own queue
-// launches: for a run, for canaries, or to find an agent for a move.
+// launches: for a run, for canaries, for pulls, or to find an agent for a move.
 type extra struct {
 	key string // unique among the extras of a role
 	// standIn is an app whose current version is the requested one, so placement and task descriptions need no special
@@ -17,6 +17,7 @@ type extra struct {
 	standIn *app
 	run     *run // nil unless the task is for a run
 	move    bool // An offer isn't used, but starts a move.
+	pulls   bool // Offers are used for the pulls of the app.
 }
 
 // request makes an extra wait for offers for this number of tasks.
@@ -48,6 +49,8 @@ func (m *Marathon) placeExtras(s *framework.Session, to *role, offers []*openOff
 		switch {
 		case x.move:
 			m.moveToEmptierAgent(s, owner, offers)
+		case x.pulls:
+			m.placePulls(s, owner, offers)
 		case x.run != nil:
 			m.placeExtra(s, x, offers)
 		default:
@@ -86,7 +89,7 @@ func (m *Marathon) placeExtra(s *framework.Session, x *extra, offers []*openOffe
 func (m *Marathon) waitingExtras() (waiting []*app) {
 	for to := range m.roles.Values() {
 		for x := range to.extras.Values() {
-			if !x.move && (x.run == nil || x.run.isRelease()) {
+			if !x.move && !x.pulls && (x.run == nil || x.run.isRelease()) {
 				waiting = append(waiting, x.standIn)
 			}
 		}

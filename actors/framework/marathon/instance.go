@@ -188,7 +188,7 @@ func (m *Marathon) Update(s *framework.Session, status *mesos.TaskStatus) {
 	m.countUpdate(status.GetState())
 	switch {
 	case orphaned:
-		if !m.followRun(s, status) {
+		if !m.followRun(s, status) && !m.followPull(s, status) {
 			m.updateOrphanedTask(s, status)
 		}
 	case len(i.record.GetContainers()) > 0:

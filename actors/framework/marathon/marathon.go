@@ -58,6 +58,7 @@ type Marathon struct {
 	past        ordered.Map[string, *pb.AppRecord] // deleted apps, oldest deletion first
 	deployments ordered.Map[string, *deployment]   // by ID
 	runs        ordered.Map[string, *run]          // by ID
+	pulling     ordered.Map[string, *pull]         // active pulls by task ID
 	// locks contains the deployments by the IDs of the apps that they are changing.
 	//
 	// Invariant: each of them is in deployments.
@@ -145,6 +146,8 @@ type Config struct {
 	MinUnreachableTime time.Duration `json:",omitempty"`
 	// NoBackoffAfter is how long an instance must have run to be replaced without a delay when it exits; 0 means never.
 	NoBackoffAfter time.Duration `json:",omitempty"`
+	// PullBeforeUpdate makes agents pull new images before a deployment stops old instances.
+	PullBeforeUpdate bool `json:",omitempty"`
 	// ACMEDirectory is the URL at which the Certifier orders certificates for domains; empty means that it doesn't.
 	ACMEDirectory string `json:",omitempty"`
 
@@ -248,6 +251,8 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		m.deleteRun(s, msg)
 	case *pb.RunDue:
 		m.runDue(s, msg)
+	case *pb.PullDue:
+		m.pullDue(s, msg)
 	case *pb.MoveInstances:
 		m.moveInstances(s, msg)
 	case *pb.FindMoves:

@@ -163,6 +163,7 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 		if w.images { // Each life draws the same IDs, so balancers wouldn't notice the new term.
 			clear(w.entry.balancers)
 		}
+		w.settings.PullBeforeUpdate = w.settings.PullBeforeUpdate || d.HasArg("pull_before_update")
 		if d.HasArg("acme") {
 			w.settings.ACMEDirectory = "https://acme.test"
 		}

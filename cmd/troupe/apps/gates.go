@@ -26,6 +26,7 @@ type progress struct {
 	Ready, Failures int
 	Releases        []struct{ AppID, State, Message, TaskID, Host string }
 	Canaries        []canaries
+	Pulls           []struct{ Image, Host, TaskID string }
 	PromotionAt     string
 	Abort           *abort
 }
@@ -85,6 +86,18 @@ func (a shownApp) gate() string {
 		return ready + ", promotion at " + p.PromotionAt
 	}
 	return ready + ", waiting for promotion"
+}
+
+// pulling describes the pulls for which a deployment waits; empty if there are none.
+func (p progress) pulling() string {
+	if len(p.Pulls) == 0 {
+		return ""
+	}
+	first := fmt.Sprintf("waiting for %s to pull image '%s'", cmp.Or(p.Pulls[0].Host, "an agent"), p.Pulls[0].Image)
+	if len(p.Pulls) == 1 {
+		return first
+	}
+	return fmt.Sprintf("%s; %d pulls are unfinished", first, len(p.Pulls))
 }
 
 func promotionAdvice(id string) string {
@@ -179,6 +192,8 @@ func (a shownApp) explainRollout(e *explain.Explanation) {
 		e.Because("release", a.gate(), advice)
 	case len(p.Canaries) > 0:
 		e.Because("canary", a.gate(), promotionAdvice(a.ID))
+	case len(p.Pulls) > 0:
+		e.Because("pulling", p.pulling(), "The old instances run until then. To keep them: troupe app rollback "+a.ID).Task = p.Pulls[0].TaskID
 	case p.Abort != nil:
 		e.Because("failed", "its last deployment was aborted at "+p.Abort.Timestamp+": "+text.FirstLine(p.Abort.Reason),
 			"It has its previous definition. Fix the new one and apply it again.").Task = p.Abort.TaskID

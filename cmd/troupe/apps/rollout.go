@@ -166,7 +166,9 @@ func follow(ctx context.Context, open []*rollout) (*rollout, error) {
 		if err != nil {
 			return open[0], err
 		}
-		reason := func(r *rollout) string { return cmp.Or(r.pull, waits[r.app.ID], r.app.failedCheck()) }
+		reason := func(r *rollout) string {
+			return cmp.Or(r.pull, r.app.Rollout.pulling(), waits[r.app.ID], r.app.failedCheck())
+		}
 		r := open[max(0, slices.IndexFunc(open, func(r *rollout) bool { return reason(r) != "" }))] // The others wait for it.
 		status := cmp.Or(reason(r), fmt.Sprintf("%d old instances still running", r.old()))
 		doing.Store(new(fmt.Sprintf("%s: %d of %d new instances ready; %s", r.id, r.app.Rollout.Ready, r.app.Instances, cli.Printable(status))))

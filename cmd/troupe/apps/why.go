@@ -119,7 +119,7 @@ func (p marathonAddress) explain(ctx context.Context, id string) (*explain.Expla
 		e.Because("starting", "the other instances are starting", "List them: troupe app show "+app.ID+". Then explain one: troupe why TASK")
 	case app.failedCheck() != "":
 		e.Because("unhealthy", "its health check fails: "+app.failedCheck(), "Check that it listens on the port of the health check. Show its output: troupe app logs "+app.ID)
-	case len(app.Deployments) > 0 && !app.Rollout.isAtGate():
+	case len(app.Deployments) > 0 && !app.Rollout.isAtGate() && len(app.Rollout.Pulls) == 0:
 		e.Because("deploying", "a deployment is in progress", "It ends when all instances are healthy.")
 	}
 	if failed, err := time.Parse(time.RFC3339, app.LastTaskFailure.Timestamp); err == nil && time.Since(failed) < recently {

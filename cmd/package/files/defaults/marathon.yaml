@@ -3,3 +3,4 @@ http_address: 127.0.0.1
 # With the timeouts in master.yaml, instances are replaced 36 to 40 seconds after their host was lost.
 min_unreachable_time: 22secs
 no_backoff_after: 10secs
+pull_before_update: true

@@ -1,0 +1,288 @@
+package marathon
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/ordered"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+)
+
+// With Config.PullBeforeUpdate, a deployment stops no running instance until the new images are on the agents that will
+// probably run the replacements. A new instance brings its images to its agent. While some replacements aren't placed,
+// the agents of the old instances get them from pulls: small, ordinary tasks, which agents of all versions can run
+// (pulltask.go). A failed pull counts as a failure of the app, and is repeated.
+//
+// Pulls are not stored. The next leader kills their tasks like all unknown ones, and repeats them.
+
+// pulls is the state of an app whose deployment has come to stop old instances.
+type pulls struct {
+	configuration string
+	images        []*pb.App // pull definitions of the new images; nil once old instances may stop
+	all           ordered.Map[string, *pull]
+	request       *extra          // set while a pull waits for an offer
+	agents        map[string]bool // IDs of those that have completed a pull
+}
+
+// pull brings one image to one agent.
+type pull struct {
+	app        *app
+	definition *pb.App
+	agent      *agent // nil: any agent that the app's constraints allow
+	state      pullState
+	task       *instance     // set while it is pullActive; not one of the app's instances
+	timer      actors.Timer  // ends pullWaiting and pullDelayed
+	delay      time.Duration // after the last failure
+}
+
+type pullState int
+
+const (
+	pullWaiting pullState = iota // for an offer
+	pullActive
+	pullDelayed
+	pullDone
+	pullSkipped // The agent has made no suitable offer.
+)
+
+// pullOfferTimeout is how long a pull waits for an offer. A full or deactivated agent must not prevent an update.
+const pullOfferTimeout = 10 * time.Second
+
+func pullKey(definition *pb.App, on *agent) string {
+	if on == nil {
+		return imageOf(definition)
+	}
+	return imageOf(definition) + " " + on.id.GetValue()
+}
+
+// awaitPulls returns those of the instances in kill that may stop now.
+func (m *Marathon) awaitPulls(s *framework.Session, a *app, kill []*instance) []*instance {
+	current := a.current()
+	updating := m.config.PullBeforeUpdate && current.GetInstances() > 0 && m.isDeploying(a.id())
+	if a.pulls != nil && (!updating || a.pulls.configuration != configurationOf(current)) {
+		m.stopPulls(s, a)
+		a.pulls = nil
+	}
+	isOld := func(i *instance) bool { return i.isOld(current) }
+	if !updating || !slices.ContainsFunc(kill, isOld) {
+		return kill
+	}
+	if a.pulls == nil {
+		a.pulls = &pulls{configuration: configurationOf(current), images: a.newImages(), agents: map[string]bool{}}
+	}
+	complete := true
+	for _, image := range a.pulls.images {
+		complete = m.distribute(s, a, image) && complete
+	}
+	if complete {
+		m.stopPulls(s, a)
+		return kill
+	}
+	return slices.DeleteFunc(kill, isOld)
+}
+
+// isOld reports whether the instance is running, and has to stop only because of its configuration.
+func (i *instance) isOld(current *pb.App) bool {
+	return i.runs() && i.stale(current) && !i.record.GetKilling() && i.record.GetLeaving() == nil
+}
+
+// newImages returns the pull definitions of the current images that some old instance doesn't use, or that are pulled
+// for each start.
+func (a *app) newImages() []*pb.App {
+	current, used := a.current(), map[string][]*pb.App{} // by version
+	var versions []string
+	for _, i := range a.instances {
+		if version := i.made.version; i.isOld(current) && !slices.Contains(versions, version) {
+			versions, used[version] = append(versions, version), pullDefinitions(a.at(version))
+		}
+	}
+	return slices.DeleteFunc(pullDefinitions(current), func(image *pb.App) bool {
+		lacks := func(version string) bool {
+			return !slices.ContainsFunc(used[version], func(old *pb.App) bool { return imageOf(old) == imageOf(image) })
+		}
+		return !image.Container.Docker.GetForcePullImage() && !slices.ContainsFunc(versions, lacks)
+	})
+}
+
+// distribute starts the missing pulls of an image, and reports whether the agents that need the image have it.
+func (m *Marathon) distribute(s *framework.Session, a *app, image *pb.App) (complete bool) {
+	current, placed := a.current(), int32(0)
+	started := map[string]bool{} // for the agents of new instances: whether one of them has started
+	for _, i := range a.instances {
+		if agent := i.agent.id.GetValue(); !i.stale(current) && !i.record.GetKilling() && !i.awaitsVolumes() && i.state != mesos.TaskState_TASK_UNREACHABLE {
+			started[agent], placed = started[agent] || i.started != 0, placed+1
+		}
+	}
+	complete = true
+	tried := placed > 0 // An agent pulls the image or has pulled it.
+	await := func(on *agent) {
+		state := m.ensurePull(s, a, image, on).state
+		complete, tried = complete && state >= pullDone, tried || state != pullSkipped
+	}
+	constraints := constraintsOf(current)
+	for _, i := range a.instances {
+		switch hasStarted, hasNew := started[i.agent.id.GetValue()]; {
+		case hasNew:
+			p := a.pulls.all.Get(pullKey(image, i.agent))
+			complete = complete && (hasStarted || p != nil && p.state == pullDone)
+		case placed < current.GetInstances() && i.isOld(current) && allowedBy(constraints, i.agent.location, nil, 1):
+			await(i.agent)
+		}
+	}
+	if !tried { // This shows at least that the image exists.
+		await(nil)
+	}
+	return complete
+}
+
+// ensurePull returns the pull of an image on an agent, and starts it if necessary.
+func (m *Marathon) ensurePull(s *framework.Session, a *app, image *pb.App, on *agent) *pull {
+	p := a.pulls.all.Get(pullKey(image, on))
+	if p == nil {
+		p = &pull{app: a, definition: image, agent: on}
+		a.pulls.all.Set(pullKey(image, on), p)
+		m.queuePull(s, p)
+	}
+	return p
+}
+
+func (m *Marathon) queuePull(s *framework.Session, p *pull) {
+	p.enter(s, pullWaiting, pullOfferTimeout)
+	m.withdraw(&p.app.pulls.request) // A new request revives declined offers.
+	p.app.pulls.request = m.request(s, &extra{key: p.app.id() + pullInfix, pulls: true}, p.definition, 1)
+}
+
+// enter sets the state, and a timer unless the timeout is 0.
+func (p *pull) enter(s *framework.Session, state pullState, timeout time.Duration) {
+	if p.timer != 0 {
+		s.Cancel(p.timer)
+	}
+	if p.state, p.timer = state, 0; timeout > 0 {
+		p.timer = s.After(timeout, &pb.PullDue{AppId: p.app.id(), Key: pullKey(p.definition, p.agent)})
+	}
+}
+
+func (m *Marathon) pullDue(s *framework.Session, msg *pb.PullDue) {
+	a := m.apps.Get(msg.AppId)
+	if a == nil || a.pulls == nil {
+		return
+	}
+	switch p := a.pulls.all.Get(msg.Key); {
+	case p == nil || p.timer == 0:
+	case p.state == pullDelayed, !m.connected || s.Now().Sub(m.preemption.since).Abs() < pullOfferTimeout: // No master has had time for an offer.
+		m.queuePull(s, p)
+	default:
+		s.Log().Warn().Str("app", a.id()).Str("pull", msg.Key).Msg("no offer to pull an image before the update; continuing without the pull")
+		p.enter(s, pullSkipped, 0)
+		m.reviewPullRequest(a)
+		m.markDirty(a.id())
+	}
+}
+
+// placePulls launches the waiting pulls of an app.
+func (m *Marathon) placePulls(s *framework.Session, a *app, offers []*openOffer) {
+	for _, image := range a.pulls.images {
+		for _, on := range offers {
+			for _, wanted := range []*agent{{id: on.offer.GetAgentId()}, nil} {
+				if p := a.pulls.all.Get(pullKey(image, wanted)); p != nil && p.state == pullWaiting {
+					m.launchPull(s, p, on)
+				}
+			}
+		}
+	}
+	m.reviewPullRequest(a)
+}
+
+// reviewPullRequest withdraws the request for offers if no pull is waiting.
+func (m *Marathon) reviewPullRequest(a *app) {
+	for p := range a.pulls.all.Values() {
+		if p.state == pullWaiting {
+			return
+		}
+	}
+	m.withdraw(&a.pulls.request)
+}
+
+// followPull handles an update if it is for the task of a pull.
+func (m *Marathon) followPull(s *framework.Session, status *mesos.TaskStatus) (handled bool) {
+	p, state := m.pulling.Get(status.GetTaskId().GetValue()), status.GetState()
+	if p == nil {
+		return false
+	}
+	if !state.IsTerminal() && state != mesos.TaskState_TASK_UNREACHABLE && state != mesos.TaskState_TASK_UNKNOWN {
+		return true
+	}
+	task := p.task
+	m.pulling.Delete(task.taskID)
+	if !state.IsTerminal() {
+		s.Forget(task.taskID)
+	}
+	p.task = nil
+	m.markDirty(p.app.id())
+	switch {
+	case isImageError(p.definition, status.GetMessage()):
+		m.noteFailure(s, task, state, status.GetMessage())
+		m.countFailure(s, task)
+	case status.GetReason() == mesos.TaskStatus_REASON_INVALID_OFFERS:
+	case state == mesos.TaskState_TASK_FINISHED, state == mesos.TaskState_TASK_FAILED, state == mesos.TaskState_TASK_ERROR:
+		// The command doesn't matter. It fails, for example, in an image without a shell.
+		p.enter(s, pullDone, 0)
+		p.app.pulls.agents[task.agent.id.GetValue()] = true
+		return true
+	}
+	p.delay = max(nextDelay(p.app.current(), p.delay), time.Second)
+	p.enter(s, pullDelayed, p.delay)
+	return true
+}
+
+// isImageError reports whether the message of a task's status says that its image, or the secret with the credentials for
+// the registry, is not available. Released agents have no separate reason for that.
+func isImageError(definition *pb.App, message string) bool {
+	return strings.Contains(message, "image '"+imageOf(definition)+"'") ||
+		definition.Container.Docker.PullConfig != nil && strings.Contains(message, "secret")
+}
+
+// stopPulls ends the unfinished pulls of an app.
+func (m *Marathon) stopPulls(s *framework.Session, a *app) {
+	if a.pulls == nil {
+		return
+	}
+	for p := range a.pulls.all.Values() {
+		p.enter(s, pullSkipped, 0)
+		if p.task != nil {
+			m.pulling.Delete(p.task.taskID)
+			s.Kill(p.task.taskID)
+		}
+	}
+	m.withdraw(&a.pulls.request)
+	a.pulls.images, a.pulls.all = nil, ordered.Map[string, *pull]{}
+}
+
+// coldCost returns the part of the placementCost that prefers agents with the app's new images.
+func (a *app) coldCost(agent string) int {
+	return countTrue(a.pulls != nil && len(a.pulls.agents) > 0 && !a.pulls.agents[agent])
+}
+
+// unfinishedPulls returns the pulls of an app for clients.
+func (a *app) unfinishedPulls() (list []*pb.Pull) {
+	if a.pulls == nil {
+		return nil
+	}
+	for p := range a.pulls.all.Values() {
+		if p.state >= pullDone {
+			continue
+		}
+		shown := &pb.Pull{Image: imageOf(p.definition)}
+		if p.task != nil {
+			shown.Host, shown.TaskId = p.task.agent.host, p.task.taskID
+		} else if p.agent != nil {
+			shown.Host = p.agent.host
+		}
+		list = append(list, shown)
+	}
+	return list
+}
