@@ -1,6 +1,7 @@
 package network
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -71,22 +72,41 @@ func (o *Options) runBuiltIn(ctx context.Context, plugin string, input []byte, e
 	case "DEL":
 		c.isDeletion = true
 	case "ADD":
-		if err := c.parse(input); err != nil {
+		if err := cmp.Or(json.Unmarshal(input, c), c.validate()); err != nil {
 			return nil, err
 		}
 	default:
 		return nil, fmt.Errorf("%s doesn't support the command %s", plugin, variables["CNI_COMMAND"])
 	}
+	return o.runCall(ctx, plugin, c)
+}
+
+func (o *Options) runCall(ctx context.Context, plugin string, c *call) ([]byte, error) {
 	if plugin == routerPlugin {
 		return o.runRouterPlugin(ctx, c)
 	}
 	return runBridgePlugin(c)
 }
 
-func (c *call) parse(input []byte) error {
-	if err := json.Unmarshal(input, c); err != nil {
-		return err
+// directCall returns the call for an attachment whose only plugin is a built-in one, or nil. Bypassing libcni and its cache of
+// results saves a millisecond of CPU time per container.
+func directCall(a *attachment, arguments *libcni.RuntimeConf) (plugin string, c *call) {
+	var configuration struct {
+		Type         string
+		Capabilities struct{ PortMappings bool }
+		Args         map[string]json.RawMessage
 	}
+	if len(a.Plugins) != 1 || json.Unmarshal(a.Plugins[0], &configuration) != nil || configuration.Type != bridgePlugin && configuration.Type != routerPlugin {
+		return "", nil
+	}
+	c = &call{id: arguments.ContainerID, on: arguments.IfName, namespace: arguments.NetNS, CNIVersion: current.ImplementedSpecVersion, Args: configuration.Args}
+	if configuration.Capabilities.PortMappings {
+		c.RuntimeConfig.PortMappings = a.Ports
+	}
+	return configuration.Type, c
+}
+
+func (c *call) validate() error {
 	for _, port := range c.RuntimeConfig.PortMappings {
 		if port.HostPort > 1<<16-1 || port.ContainerPort > 1<<16-1 || port.HostPort == 0 || port.ContainerPort == 0 {
 			return fmt.Errorf("port mapping %d:%d: expected ports from 1 to 65535", port.HostPort, port.ContainerPort)

@@ -1,8 +1,10 @@
 package network
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -205,6 +207,7 @@ func (i *cni) attach(ctx context.Context, id *mesos.ContainerID, hostname string
 		return err
 	}
 	var results []*current.Result
+	planned := slices.Clone(attachments)
 	for n := range attachments {
 		result, err := i.add(ctx, containerName(id), &attachments[n])
 		if err != nil {
@@ -212,23 +215,17 @@ func (i *cni) attach(ctx context.Context, id *mesos.ContainerID, hostname string
 		}
 		results = append(results, result)
 	}
-	if err := writeRecord(folder, attachments); err != nil {
-		return err
+	if !slices.EqualFunc(planned, attachments, func(a, b attachment) bool { return bytes.Equal(a.Info, b.Info) }) { // Plugins have assigned addresses.
+		if err := writeRecord(folder, attachments); err != nil {
+			return err
+		}
 	}
 	return i.writeFiles(folder, hostname, attachments, results)
 }
 
 // add calls the plugins to create one interface.
 func (i *cni) add(ctx context.Context, name string, a *attachment) (*current.Result, error) {
-	configuration, err := a.configuration()
-	if err != nil {
-		return nil, err
-	}
-	answer, err := i.newClient(name).AddNetworkList(ctx, configuration, i.arguments(name, a))
-	if err != nil {
-		return nil, err
-	}
-	result, err := current.NewResultFromResult(answer)
+	result, err := i.callAdd(ctx, name, a)
 	if err != nil {
 		return nil, err
 	}
@@ -243,6 +240,41 @@ func (i *cni) add(ctx context.Context, name string, a *attachment) (*current.Res
 			Protocol: protocol.Enum(), IpAddress: proto.String(ip.Address.IP.String())})
 	}
 	return result, a.setInfo(info)
+}
+
+func (i *cni) callAdd(ctx context.Context, name string, a *attachment) (*current.Result, error) {
+	arguments := i.arguments(name, a)
+	if plugin, c := directCall(a, arguments); c != nil && c.validate() == nil {
+		output, err := i.runCall(ctx, plugin, c)
+		if err != nil {
+			return nil, err
+		}
+		result := &current.Result{}
+		return result, json.Unmarshal(output, result)
+	}
+	configuration, err := a.configuration()
+	if err != nil {
+		return nil, err
+	}
+	answer, err := i.newClient(name).AddNetworkList(ctx, configuration, arguments)
+	if err != nil {
+		return nil, err
+	}
+	return current.NewResultFromResult(answer)
+}
+
+func (i *cni) callDelete(ctx context.Context, name string, a *attachment) error {
+	arguments := i.arguments(name, a)
+	if plugin, c := directCall(a, arguments); c != nil {
+		c.isDeletion = true
+		_, err := i.runCall(ctx, plugin, c)
+		return err
+	}
+	configuration, err := a.configuration()
+	if err != nil {
+		return err
+	}
+	return i.newClient(name).DelNetworkList(ctx, configuration, arguments)
 }
 
 // newClient returns a CNI client that caches the results of plugins in the container's folder.
@@ -303,11 +335,7 @@ func (i *cni) detach(ctx context.Context, name string) error {
 	var errs []error
 	for n := len(attachments) - 1; n >= 0; n-- {
 		a := &attachments[n]
-		configuration, err := a.configuration()
-		if err == nil {
-			err = i.newClient(name).DelNetworkList(ctx, configuration, i.arguments(name, a))
-		}
-		if err != nil {
+		if err := i.callDelete(ctx, name, a); err != nil {
 			errs = append(errs, fmt.Errorf("failed to leave the CNI network '%s': %w", a.Network, err))
 		}
 	}

@@ -33,7 +33,7 @@ func createNamespaces(folder, hostname string) error {
 		if err := unix.Sethostname([]byte(hostname)); err != nil {
 			return fmt.Errorf("set the host name '%s': %w", hostname, err)
 		}
-		if err := netlink.LinkSetUp(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Name: "lo"}}); err != nil {
+		if err := netlink.LinkSetUp(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: 1, Name: "lo"}}); err != nil {
 			return fmt.Errorf("start the interface lo: %w", err)
 		}
 		return errors.Join(mountNamespace("/proc/thread-self/ns/net", filepath.Join(folder, networkNamespace)),

@@ -24,7 +24,6 @@ import (
 	"syscall"
 
 	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
 
 	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/isolation/network/internal/firewall"
@@ -72,7 +71,7 @@ func Connect(c Container) (address, gateway netip.Addr, err error) {
 	if err := setUpContainer(c, address, gateway); err != nil {
 		return address, gateway, fmt.Errorf("configure the interface %s in the container: %w", c.Interface, err)
 	}
-	connected := firewall.Container{ID: c.ID, Interface: c.Interface, Address: address}
+	connected := firewall.Container{ID: c.ID, Interface: c.Interface, Address: address, IsPrepared: true}
 	for _, port := range c.Ports {
 		connected.Ports = append(connected.Ports, firewall.Port(port))
 	}
@@ -82,22 +81,6 @@ func Connect(c Container) (address, gateway netip.Addr, err error) {
 // Disconnect removes everything that Connect created, even if that failed or was interrupted.
 func Disconnect(id, on string) error {
 	return errors.Join(removeLink(firewall.Link(id, on)), firewall.Remove(id, on))
-}
-
-func removeLink(name string) error {
-	link, err := netlink.LinkByName(name)
-	if err == nil {
-		err = netlink.LinkDel(link)
-	}
-	if err != nil && !isMissing(err) {
-		return fmt.Errorf("remove the interface %s: %w", name, err)
-	}
-	return nil
-}
-
-func isMissing(err error) bool {
-	var missing netlink.LinkNotFoundError
-	return errors.As(err, &missing) || errors.Is(err, unix.ENODEV)
 }
 
 // destination returns the addresses to which a route leads.
@@ -159,7 +142,7 @@ func addLink(name string, c Container, gateway netip.Addr, mtu int) (netlink.Lin
 	if err != nil {
 		return nil, err
 	}
-	if err := netlink.AddrAdd(link, &netlink.Addr{IPNet: single(gateway)}); err != nil {
+	if err := cmp.Or(firewall.AllowLoopback(name), netlink.AddrAdd(link, &netlink.Addr{IPNet: single(gateway)})); err != nil {
 		return nil, err
 	}
 	return link, netlink.LinkSetUp(link)

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -197,5 +198,31 @@ func TestOneTable(t *testing.T) {
 	}
 	if got := ask("127.0.0.1:31001"); !strings.HasPrefix(got, "second ") {
 		t.Errorf("the port leads to %q", got)
+	}
+}
+
+// Containers that are disconnected at the same time share requests to the kernel. The others stay connected.
+func TestManyDisconnect(t *testing.T) {
+	neighbor(t, "other", "198.51.100")
+	start(t, "stays", 31000)
+	const containers = 8
+	for n := range uint16(containers) {
+		start(t, fmt.Sprint("c", n), 31001+n)
+	}
+	var stopping sync.WaitGroup
+	for n := range containers {
+		stopping.Go(func() {
+			stop(t, fmt.Sprint("c", n))
+			if _, err := netlink.LinkByName(firewall.Link(fmt.Sprint("c", n), "eth0")); err == nil {
+				t.Errorf("the interface of container %d remains", n)
+			}
+		})
+	}
+	stopping.Wait()
+	if got := ask("127.0.0.1:31000"); !strings.HasPrefix(got, "stays ") {
+		t.Errorf("the port of the remaining container leads to %q", got)
+	}
+	if ports, err := exec.Command("nft", "list", "map", "ip", "troupe", "ports").Output(); err != nil || strings.Count(string(ports), ". 3100") != 2 {
+		t.Errorf("ports, %v:\n%s", err, ports)
 	}
 }

@@ -31,6 +31,10 @@ type containers struct {
 	errors             map[string]string // by ID
 }
 
+// disconnected contains the indexes of the interfaces that containers have left. They are down, and the kernel deletes them
+// with the namespaces of their containers, many at once. A request to delete one would wait about 20 ms for RCU callbacks.
+type disconnected struct{ recent, overdue map[int]bool }
+
 func (k *kernel) setAttachments(attachments []*local.Attachment) {
 	isInternal := map[netip.Addr]bool{}
 	var ports []firewall.Port
@@ -74,7 +78,7 @@ func (k *kernel) writeContainers() error {
 		k.containers.written = true
 	}
 	if !k.containers.published {
-		if err := firewall.Add(firewall.Container{ID: k.Dir, Interface: uplinkName, Address: k.uplink.address, Ports: k.containers.ports}); err != nil {
+		if err := firewall.Update(firewall.Container{ID: k.Dir, Interface: uplinkName, Address: k.uplink.address, Ports: k.containers.ports}); err != nil {
 			return fmt.Errorf("publish ports on the host: %w", err)
 		}
 		k.containers.published = true
@@ -82,15 +86,16 @@ func (k *kernel) writeContainers() error {
 	return nil
 }
 
-// writeInterfaces runs in the namespace. An interface is complete when it has its address as alias.
+// writeInterfaces runs in the namespace. An interface is complete when it is up and has its address as alias.
 func (k *kernel) writeInterfaces() error {
 	links, err := memberLinks()
 	if err != nil {
 		return err
 	}
 	k.containers.errors = map[string]string{}
-	missing := map[string]*local.Attachment{}
+	missing, isAttached := map[string]*local.Attachment{}, map[string]bool{}
 	for _, a := range k.containers.attachments {
+		isAttached[memberLink(a.Id)] = true
 		if address, _ := parseAddress(a.Address); k.block.Contains(address) {
 			missing[memberLink(a.Id)] = a
 		} else {
@@ -98,9 +103,19 @@ func (k *kernel) writeInterfaces() error {
 		}
 	}
 	for _, link := range links {
-		if a := missing[link.Attrs().Name]; a != nil && link.Attrs().Alias == a.Address {
+		var err error
+		switch a, isUp := missing[link.Attrs().Name], link.Attrs().Flags&net.FlagUp != 0; {
+		case a != nil && isUp && link.Attrs().Alias == a.Address:
 			delete(missing, link.Attrs().Name)
-		} else if err := netlink.LinkDel(link); err != nil && !errors.Is(err, unix.ENODEV) {
+		case isAttached[link.Attrs().Name]: // The interface is incomplete or outdated.
+			err = netlink.LinkDel(link)
+		case isUp:
+			err = netlink.LinkSetDown(link)
+			fallthrough
+		default:
+			k.disconnected.recent[link.Attrs().Index] = true
+		}
+		if err != nil && !errors.Is(err, unix.ENODEV) {
 			return err
 		}
 	}
@@ -110,6 +125,22 @@ func (k *kernel) writeInterfaces() error {
 		}
 	}
 	return nil
+}
+
+// deleteDisconnected deletes the interfaces that were already disconnected at its previous call, in the background. They
+// still exist if another program keeps the namespace of their container. The kernel doesn't reuse their indexes.
+func (k *kernel) deleteDisconnected() {
+	overdue := k.disconnected.overdue
+	if len(overdue)+len(k.disconnected.recent) == 0 {
+		return
+	}
+	k.disconnected = disconnected{recent: map[int]bool{}, overdue: k.disconnected.recent}
+	go k.space.do(func() error {
+		for index := range overdue {
+			netlink.LinkDel(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}) // After an error, the next change finds it again.
+		}
+		return nil
+	})
 }
 
 func memberLink(id string) string {
@@ -166,6 +197,8 @@ func (k *kernel) setUpContainer(name string, address, gateway netip.Addr) error 
 	if err != nil {
 		return err
 	}
+	// The network has no IPv6, whose autoconfiguration would only send packets. The kernel may lack it.
+	os.WriteFile("/proc/sys/net/ipv6/conf/"+name+"/disable_ipv6", []byte("1"), 0)
 	via := func(to *net.IPNet, table, mtu int) error {
 		return netlink.RouteAdd(&netlink.Route{LinkIndex: link.Attrs().Index, Dst: to, Gw: gateway.AsSlice(), Src: address.AsSlice(), Table: table, MTU: mtu})
 	}

@@ -33,6 +33,8 @@ type kernel struct {
 	containers containers
 	names      *nameServer
 
+	disconnected disconnected
+
 	// correlation is that of the last change that is not confirmed yet.
 	correlation uint64
 	problem     string
@@ -47,7 +49,7 @@ type layout struct {
 }
 
 func openKernel(s settings, log zerolog.Logger) (k *kernel, err error) {
-	k = &kernel{settings: s, log: log}
+	k = &kernel{settings: s, log: log, disconnected: disconnected{recent: map[int]bool{}}}
 	if k.space, err = openNamespace(s.Dir); err != nil {
 		return nil, fmt.Errorf("create the network namespace: %w", err)
 	}

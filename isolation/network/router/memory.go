@@ -10,12 +10,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// limitMemory makes the heap of the process grow in small steps. If the host runs out of memory, the kernel kills
+// limitMemory keeps huge pages out of the heap of the process. If the host runs out of memory, the kernel kills
 // containers first, since all of them depend on this process.
 func limitMemory() {
 	unix.Prctl(unix.PR_SET_THP_DISABLE, 1, 0, 0, 0)
 	os.WriteFile("/proc/self/oom_score_adj", []byte("-900"), 0)
-	debug.SetGCPercent(50)
 }
 
 // memory returns unused memory of the process to the host.

@@ -212,6 +212,7 @@ func (p *process) repair() {
 		p.log.Fatal().Msg("the socket was removed")
 	}
 	p.kernel.checkUplink()
+	p.kernel.deleteDisconnected()
 	p.synchronize()
 	p.memory.release()
 }

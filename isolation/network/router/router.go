@@ -61,8 +61,13 @@ type Router struct {
 	correlation uint64
 	attachments []*local.Attachment
 
+	unsavedAttachments bool
+
 	// exists means that the namespace or the process may exist.
 	exists bool
+	// lingers means that the router has work, or had some less than lingerTime ago. lingerTimer runs in the second case.
+	lingers     bool
+	lingerTimer *time.Timer
 	// process is nil while there is no connection. missed means that it lacks changes of the table, and dismissed that the
 	// connection was closed because the process wasn't needed.
 	process           *stream
@@ -104,7 +109,7 @@ func (r *Router) Start(notify func(actors.Message)) {
 	r.running.Go(r.saveTables)
 }
 
-// Close ends the agent's side. The process continues, unless it is transient and has no containers.
+// Close ends the agent's side. The process continues, unless it has no work, or is transient and has no containers.
 func (r *Router) Close() error {
 	r.stop()
 	r.mu.Lock()
@@ -112,7 +117,7 @@ func (r *Router) Close() error {
 		r.process.Close()
 	}
 	// An agent that has failed to start may have found the router of a running one.
-	unused := r.options.Transient && r.exists && len(r.attachments) == 0 && r.started
+	unused := (r.options.Transient || r.lingerTimer != nil) && r.exists && len(r.attachments) == 0 && r.started
 	r.mu.Unlock()
 	r.running.Wait()
 	if unused {
@@ -158,10 +163,10 @@ func (r *Router) Join(ctx context.Context, joining *local.Attachment) (gateway n
 	gateway = routing.RouterAddress(netip.MustParsePrefix(block()))
 	// The task that had this address before has ended, even if its cleanup is late.
 	r.attachments = append(r.attachmentsExcept(func(a *local.Attachment) bool { return a.Id == joining.Id || a.Address == joining.Address }), joining)
-	if err := r.saveAttachments(); err != nil {
+	request, err := r.commitAttachments(ctx)
+	if err != nil {
 		return gateway, err
 	}
-	request := r.sendAttachments()
 	if !r.await(ctx, func() bool { return r.attached.GetCorrelation() >= request }) {
 		return gateway, fmt.Errorf("the router doesn't respond: %s", cmp.Or(r.ofProcess.GetError(), "see "+r.options.Dir+logFile))
 	}
@@ -180,7 +185,7 @@ func validate(a *local.Attachment) error {
 	return nil
 }
 
-// Leave removes the interface and the ports of a container, if it has any.
+// Leave disconnects a container and removes its ports, if it has any.
 func (r *Router) Leave(ctx context.Context, id string) {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
@@ -191,8 +196,7 @@ func (r *Router) Leave(ctx context.Context, id string) {
 		return
 	}
 	r.attachments = others
-	r.saveAttachments() // After a failure, load drops the entry, because its namespace is gone.
-	request := r.sendAttachments()
+	request, _ := r.commitAttachments(ctx) // If it isn't saved, load drops the entry, because its namespace is gone.
 	r.await(ctx, func() bool { return r.process == nil || r.attached.GetCorrelation() >= request })
 	r.stopIfUnneeded()
 }
@@ -201,11 +205,26 @@ func (r *Router) attachmentsExcept(omit func(*local.Attachment) bool) []*local.A
 	return slices.DeleteFunc(slices.Clone(r.attachments), omit)
 }
 
-// sendAttachments returns the correlation of the request. Without a process, the next one gets a higher one.
-func (r *Router) sendAttachments() uint64 {
+// commitAttachments saves and sends a change of the attachments, and returns the correlation of its request. It first waits
+// for the response to the previous request, so that the containers that join or leave in the meantime share the next one.
+func (r *Router) commitAttachments(ctx context.Context) (request uint64, err error) {
+	request, r.unsavedAttachments = r.requests+1, true
+	isIdle := func() bool { return r.process == nil || r.attached.GetCorrelation() >= r.requests }
+	r.await(ctx, func() bool { return r.requests >= request || isIdle() })
+	if r.unsavedAttachments {
+		err = r.saveAttachments()
+		r.unsavedAttachments = err != nil
+	}
+	if r.requests < request {
+		r.sendAttachments()
+	}
+	return request, err
+}
+
+// sendAttachments sends the next request. Without a process, the next one gets a request with a higher correlation.
+func (r *Router) sendAttachments() {
 	r.requests++
 	r.send(&local.AttachContainers{Correlation: r.requests, Attachments: r.attachments})
-	return r.requests
 }
 
 // send reports whether a message was sent to the process. It kills a process that doesn't read.

@@ -24,14 +24,41 @@ const restartInterval = 500 * time.Millisecond
 // maxLogSize is the size above which a new process starts with an empty log.
 const maxLogSize = 1 << 20
 
+// lingerTime is how long a router outlasts its work. Starting it takes longer than starting a container, which would delay
+// each of a series of jobs.
+const lingerTime = 3 * time.Second
+
 // isNeeded reports whether the process must run. A cluster without services leaves nothing on its hosts.
-func (r *Router) isNeeded() bool {
+func (r *Router) isNeeded() bool { return r.hasWork() || r.lingers }
+
+func (r *Router) hasWork() bool {
 	return len(r.table.Services) > 0 || r.table.CountOn(r.agentID) > 0 || len(r.attachments) > 0
+}
+
+// linger keeps the router until it has had no work for lingerTime.
+func (r *Router) linger() {
+	if r.hasWork() {
+		r.lingers, r.lingerTimer = true, nil
+		return
+	}
+	if !r.lingers || r.lingerTimer != nil {
+		return
+	}
+	var timer *time.Timer
+	timer = time.AfterFunc(lingerTime, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.lingerTimer == timer && r.ctx.Err() == nil {
+			r.lingers, r.lingerTimer = false, nil
+			r.stopIfUnneeded()
+		}
+	})
+	r.lingerTimer = timer
 }
 
 // stopIfUnneeded makes supervise remove a router that has nothing to route. No change has to wait for it.
 func (r *Router) stopIfUnneeded() {
-	if r.isNeeded() {
+	if r.linger(); r.isNeeded() {
 		return
 	}
 	if r.process != nil {

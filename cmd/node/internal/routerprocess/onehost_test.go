@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -260,6 +261,57 @@ func TestNewBlock(t *testing.T) {
 	}
 	if routes := s.run(h.Namespace, "ip route"); strings.Contains(string(routes), formerBlock.String()) {
 		t.Errorf("the host routes the former block:\n%s", routes)
+	}
+}
+
+// Containers that join and leave at the same time share requests. Each call returns only after its own change.
+func TestConcurrentAttachments(t *testing.T) {
+	t.Parallel()
+	s := newScene(t)
+	h := s.AddHost(1500)
+	stays := s.server(h, "/shop/db", &local.PublishedPort{Host: 31000, Container: 5432, Protocol: "tcp"})
+	var containers []*routertest.Container
+	for range 8 {
+		containers = append(containers, s.server(h, "/shop/db"))
+	}
+	forAll := func(do func(c *routertest.Container, port uint16)) {
+		var running sync.WaitGroup
+		for n, c := range containers {
+			running.Go(func() { do(c, uint16(31001+n)) })
+		}
+		running.Wait()
+	}
+	leave := func(c *routertest.Container, port uint16) {
+		h.Router.Leave(t.Context(), c.Member.Instance)
+		if got := ask(s.Outside, "tcp", h.Endpoint.Addr(), port); got != "refused" && got != "no answer" {
+			t.Errorf("port %d after leaving: %s", port, got)
+		}
+	}
+	forAll(leave)
+	forAll(func(c *routertest.Container, port uint16) { // The former interface has the same name, and may still exist.
+		_, err := h.Router.Join(t.Context(), &local.Attachment{
+			Id: c.Member.Instance, Address: c.Member.Address, Namespace: c.Path(), Interface: "eth0",
+			Ports: []*local.PublishedPort{{Host: uint32(port), Container: 5432, Protocol: "tcp"}},
+		})
+		if got := ask(s.Outside, "tcp", h.Endpoint.Addr(), port); err != nil || got != sees(c, outside) && got != "no answer" {
+			t.Errorf("port %d after joining: %s, %v", port, got, err)
+		}
+	})
+	for n, c := range containers {
+		s.expect(s.Outside, "tcp", h.Endpoint.Addr(), uint16(31001+n), sees(c, outside))
+	}
+	forAll(leave)
+	if got := ask(containers[0].Namespace, "tcp", stays.Address, 5432); strings.Contains(got, " sees ") {
+		t.Errorf("a container that has left reaches a member: %s", got)
+	}
+	s.expect(s.Outside, "tcp", h.Endpoint.Addr(), 31000, sees(stays, outside))
+	for _, c := range containers { // The test keeps the namespaces, so the router has to delete the interfaces.
+		hosttest.Eventually(t, "delete the interface", func() error {
+			if links := string(s.run(c.Namespace, "ip link")); strings.Contains(links, "eth0") {
+				return errors.New(links)
+			}
+			return nil
+		})
 	}
 }
 

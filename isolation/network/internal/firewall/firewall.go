@@ -18,11 +18,11 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/google/nftables"
 	"github.com/rs/zerolog"
 	"golang.org/x/sys/unix"
 )
@@ -32,6 +32,8 @@ type Container struct {
 	ID, Interface string
 	Address       netip.Addr
 	Ports         []Port
+	// IsPrepared means that AllowLoopback was called for the interface.
+	IsPrepared bool
 }
 
 // Port is a port of the host that leads into a container. Protocol is tcp or udp.
@@ -86,13 +88,19 @@ func Add(added ...Container) error {
 			onlyAdds = false
 		}
 		containers[Link(c.ID, c.Interface)] = c
-		if err := allowLoopback(Link(c.ID, c.Interface)); err != nil {
+		if c.IsPrepared {
+			continue
+		}
+		if err := allowLoopback(Link(c.ID, c.Interface), warn); err != nil {
 			return err
 		}
 	}
-	if onlyAdds && len(added) == 1 && changeElements(added[0], (*nftables.Conn).SetAddElements) == nil {
+	if onlyAdds && len(added) == 1 && changeElements(Container{}, added[0]) == nil {
 		updateRelays()
 		redirectFlows(added)
+		if !hasTable(formerTable(added[0].ID, added[0].Interface)) {
+			return nil
+		}
 	} else if err := repair(); err != nil {
 		return err
 	}
@@ -103,12 +111,34 @@ func Add(added ...Container) error {
 	return err
 }
 
+// Update is like Add, but faster if only the ports of a container have changed.
+func Update(c Container) error {
+	if validate([]Container{c}) == nil && changePorts(c) {
+		return nil
+	}
+	return Add(c)
+}
+
+// changePorts reports whether it has changed the ports of a known container.
+func changePorts(c Container) bool {
+	defer lock()()
+	former := containers[Link(c.ID, c.Interface)]
+	if former.Address != c.Address || slices.Equal(former.Ports, c.Ports) || changeElements(former, c) != nil {
+		return false
+	}
+	containers[Link(c.ID, c.Interface)] = c
+	updateRelays()
+	c.Ports = slices.DeleteFunc(slices.Clone(c.Ports), func(port Port) bool { return slices.Contains(former.Ports, port) })
+	redirectFlows([]Container{c})
+	return true
+}
+
 // Remove removes the entries of a container whose interface was deleted, even if another process added them.
 func Remove(id, on string) error {
 	defer lock()()
 	c, isKnown := containers[Link(id, on)]
 	delete(containers, Link(id, on))
-	if isKnown && len(containers) > 0 && ownsPorts(c) && changeElements(c, (*nftables.Conn).SetDeleteElements) == nil {
+	if isKnown && len(containers) > 0 && changeElements(c, Container{}) == nil {
 		updateRelays()
 		return nil
 	}

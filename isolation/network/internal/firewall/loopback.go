@@ -11,10 +11,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// AllowLoopback does the part of Add that concerns only the interface. It is faster while that is still down, because the
+// kernel needn't wait for packets, and it doesn't block other containers.
+func AllowLoopback(name string) error {
+	return allowLoopback(name, func(err error, message string) {
+		mutex.Lock()
+		defer mutex.Unlock()
+		warn(err, message)
+	})
+}
+
 // allowLoopback lets an interface carry the translated connections of 127.0.0.0/8: those to published ports, and to the
 // name server. A filter of traffic control keeps the container from sending such packets itself. Unlike the rule in the
 // chain raw, it survives a reload of the firewall.
-func allowLoopback(name string) error {
+func allowLoopback(name string, warn func(error, string)) error {
 	link, err := netlink.LinkByName(name)
 	if errors.As(err, new(netlink.LinkNotFoundError)) {
 		return nil // The container has exited.

@@ -189,7 +189,7 @@ func writeTable(conn *nftables.Conn, h host) (restored []Container, err error) {
 		}
 	}
 	for _, c := range containers {
-		if lacksPorts(c, func(set *nftables.Set) elements { return current[set] }) {
+		if lacksPorts(c, current) {
 			restored = append(restored, c)
 		}
 	}
@@ -267,34 +267,59 @@ func inPieces(change func(*nftables.Set, []nftables.SetElement) error, set *nfta
 	return nil
 }
 
-// changeElements adds or deletes the entries of one container, without reading the state of the host.
-func changeElements(c Container, change func(*nftables.Conn, *nftables.Set, []nftables.SetElement) error) error {
-	conn, err := nftables.New()
-	if err != nil {
-		return err
+// lasting is the connection of withConnection, or nil.
+var lasting *nftables.Conn
+
+// withConnection calls use with a connection that stays open. Closing one after any deletion in the namespace waits for an
+// RCU grace period, about 10 ms.
+func withConnection(use func(*nftables.Conn) error) (err error) {
+	if lasting == nil {
+		if lasting, err = nftables.New(nftables.AsLasting()); err != nil {
+			return err
+		}
 	}
-	apply := func(set *nftables.Set, piece []nftables.SetElement) error { return change(conn, set, piece) }
-	for _, set := range portMaps {
-		err = errors.Join(err, inPieces(apply, set, portElements(c, set).without(nil)))
+	if err = use(lasting); err != nil { // The connection can have unsent messages, or unread responses.
+		lasting.CloseLasting()
+		lasting = nil
 	}
-	if err := errors.Join(err, apply(addressSet, addressElement(c).without(nil))); err != nil {
-		return err
-	}
-	return conn.Flush()
+	return err
 }
 
-// ownsPorts reports whether the ports of a container lead to it, and not to another one.
-func ownsPorts(c Container) bool {
-	if len(c.Ports) == 0 {
-		return true
+// changeElements replaces the entries of one container, without reading the state of the host. The zero Container has none.
+// It fails if a new port leads to another container, or if the table is incomplete.
+func changeElements(from, to Container) error {
+	return withConnection(func(conn *nftables.Conn) error {
+		for _, set := range slices.Concat(portMaps, []*nftables.Set{addressSet}) {
+			before, after := elementsOf(from, set), elementsOf(to, set)
+			removed := before.without(after)
+			if len(removed) > 0 { // A repair may have removed an entry, and a port may lead to another container.
+				current, err := conn.GetSetElements(set)
+				if err != nil {
+					return err
+				}
+				removed = slices.DeleteFunc(removed, func(e nftables.SetElement) bool {
+					return !slices.ContainsFunc(current, func(c nftables.SetElement) bool { return bytes.Equal(c.Key, e.Key) && bytes.Equal(c.Val, e.Val) })
+				})
+			}
+			if err := errors.Join(inPieces(conn.SetDeleteElements, set, removed), inPieces(conn.SetAddElements, set, after.without(before))); err != nil {
+				return err
+			}
+		}
+		return conn.Flush()
+	})
+}
+
+// elementsOf returns the entries of a container in addressSet or one of portMaps.
+func elementsOf(c Container, set *nftables.Set) elements {
+	if set == addressSet && c.Address.IsValid() {
+		return addressElement(c)
 	}
-	conn, err := nftables.New()
-	return err == nil && !lacksPorts(c, func(set *nftables.Set) elements { return readElements(conn, set) })
+	return portElements(c, set)
 }
 
 // lacksPorts reports whether an entry of a container is missing in portMaps.
-func lacksPorts(c Container, contents func(*nftables.Set) elements) bool {
-	return slices.ContainsFunc(portMaps, func(set *nftables.Set) bool { return len(portElements(c, set).without(contents(set))) > 0 })
+func lacksPorts(c Container, contents map[*nftables.Set]elements) bool {
+	return slices.ContainsFunc(portMaps, func(set *nftables.Set) bool { return len(portElements(c, set).without(contents[set])) > 0 })
 }
 
 // IsPublished reports whether a port leads to a container of any agent of this host, on any address.
