@@ -344,7 +344,7 @@ func (n *Node) openImages(options AgentOptions, workDir string, fetcher *fetch.F
 	}
 	images := *options.Images
 	images.Dir, images.Log, images.CopyFromHadoop = cmp.Or(images.Dir, filepath.Join(workDir, "images")), options.Log, fetcher.CopyFromHadoop
-	images.Pulled = pulled
+	images.Pulled, images.Sandbox = pulled, files.SandboxDirectory
 	var err error
 	if files.Images, err = image.Open(images); err != nil {
 		return files, err

@@ -104,6 +104,34 @@ func TestSensitiveKernelFilesAreHidden(t *testing.T) {
 	}
 }
 
+// Mount points need no changes of the image, and the image's own files take precedence. All files of a container are deleted.
+func TestMountPointsAndRemoval(t *testing.T) {
+	registry := imagetest.Serve(t, nil)
+	name := registry.Push("shell:1", imagetest.Image(t, v1.Config{}, imagetest.Busybox(t), imagetest.Layer(t, imagetest.Folder("etc"), imagetest.File("etc/own", "own\n"))))
+	a, store := newImageAgent(t, image.Options{Backend: "overlay", Sandbox: "/mnt/mesos/sandbox"})
+	order := withImage(a.Shell("c", "cat /etc/own > /copy && cp /copy copy; busybox mkfifo go; cat go"), name)
+	ended, err := a.Start(order)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pipe := filepath.Join(order.GetSandbox(), "go")
+	hosttest.Eventually(t, "copy a file", func() error { _, err := os.Stat(pipe); return err })
+	upper := store.Changes(order.GetContainerId())[0]
+	if changes, _ := filepath.Glob(upper + "/*"); len(changes) != 1 || a.File(order, "copy") != "own\n" {
+		t.Errorf("changes: %q; the copy contains %q", changes, a.File(order, "copy"))
+	}
+	if err := os.WriteFile(pipe, nil, 0); err != nil {
+		t.Fatal(err)
+	}
+	containertest.Await(t, ended)
+	hosttest.Eventually(t, "delete the container's files", func() error {
+		if left, _ := filepath.Glob(filepath.Join(upper, "../../../../r*/*")); len(left) > 0 { // roots and removed
+			return errors.New(left[0])
+		}
+		return nil
+	})
+}
+
 // Each build step that changes no files adds the same empty layer.
 func TestImageWithRepeatedLayers(t *testing.T) {
 	registry := imagetest.Serve(t, nil)

@@ -9,7 +9,9 @@
 //
 //	images/<hash>       layers and configuration of an image name at the time of the pull (store.go)
 //	layers/<digest>     unpacked layers in the format of overlayfs, shared by images and containers (layer.go, unpack.go)
+//	mountpoints/        the lowest layer of all containers (mountpoints.go)
 //	roots/<hash>/…      links to the layers of a container, and its changes (root.go)
+//	removed/            roots of terminated containers, until they are deleted
 //	staging/            layers that are being unpacked; incomplete layers are removed at startup
 //
 // Layers are named by the digest of their content. They are verified, then renamed into place, and never change.

@@ -2,6 +2,7 @@ package image
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
+	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/moby/go-archive"
@@ -68,6 +71,10 @@ func (s *Store) MakeRoot(ctx context.Context, id *mesos.ContainerID, name string
 		return root, copyLayers(directory, len(layers), root.Directory)
 	}
 	root.Overlay, err = overlay(directory, len(layers))
+	if _, missing := os.Stat(s.path(s.mountPointsLayer())); missing == nil && name == MainRoot {
+		root.Overlay += ":" + filepath.Join("../../..", s.mountPointsLayer())
+	}
+	root.Overlay += s.overlayOptions
 	return root, err
 }
 
@@ -123,14 +130,42 @@ func readIn(directory, name string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(file, maxFile))
 }
 
-// RemoveRoots removes all root file systems of a container, if there are any.
+// deletionDelay lets the other containers of an app stop first, and their replacements start.
+const deletionDelay = time.Second
+
+// RemoveRoots removes all root file systems of a container, if there are any. Their files are deleted in the background,
+// so that they don't delay the end of the task.
 func (s *Store) RemoveRoots(id *mesos.ContainerID) error {
 	s.configs.Delete(container.Key(id))
-	err := os.RemoveAll(s.rootsOf(id))
+	removed := s.path(removedFolder, rand.Text())
+	if syscall.Rename(s.rootsOf(id), removed) != nil { // There are none, or the disk is full.
+		return s.deleteRoots(s.rootsOf(id))
+	}
+	time.AfterFunc(deletionDelay, func() {
+		s.deleting.Lock()
+		defer s.deleting.Unlock()
+		if err := s.deleteRoots(removed); err != nil {
+			s.options.Log.Error().Err(err).Str("container", container.Key(id)).Msg("failed to delete the files of a container")
+		}
+	})
+	return nil
+}
+
+func (s *Store) deleteRoots(directory string) error {
+	err := os.RemoveAll(directory)
 	if err != nil {
 		s.removalErrors.Add(1)
 	}
 	return err
+}
+
+// deleteRemoved deletes all roots that wait for their deletion. The next call tries again after an error.
+func (s *Store) deleteRemoved() {
+	s.deleting.Lock()
+	defer s.deleting.Unlock()
+	for _, directory := range host.Glob(s.path(removedFolder), "*") {
+		s.deleteRoots(directory)
+	}
 }
 
 // KeepRoots removes the root file systems of all containers that are not in running.
@@ -152,7 +187,8 @@ func (s *Store) rootsOf(id *mesos.ContainerID) string {
 	return s.path(rootsFolder, hash(container.Key(id)))
 }
 
-// overlay creates the directories for an overlay over linked layers, and returns the mount options.
+// overlay creates the directories for an overlay over linked layers, and returns the mount options. They end with the
+// layers.
 func overlay(directory string, layers int) (string, error) {
 	for _, folder := range []string{upperFolder, workFolder} {
 		if err := os.Mkdir(filepath.Join(directory, folder), 0o755); err != nil {
@@ -169,7 +205,7 @@ func overlay(directory string, layers int) (string, error) {
 			return "", err
 		}
 	}
-	return "lowerdir=" + strings.Join(lower, ":") + ",upperdir=" + upperFolder + ",workdir=" + workFolder, nil
+	return "upperdir=" + upperFolder + ",workdir=" + workFolder + ",lowerdir=" + strings.Join(lower, ":"), nil
 }
 
 // copyLayers copies the layers to a directory, lowest first.
@@ -221,10 +257,19 @@ func (s *Store) chooseBackend() error {
 	default:
 		return fmt.Errorf("--image_provisioner_backend=%s: expected %s or %s", s.options.Backend, overlayBackend, copyBackend)
 	}
+	// Without this option of Linux 5.10, the end of each container syncs the whole disk. Its changes are removed anyway.
+	s.overlayOptions = ",volatile"
 	err := s.tryOverlay()
+	if err != nil {
+		s.overlayOptions = ""
+		err = s.tryOverlay()
+	}
 	switch {
 	case err == nil:
 		s.options.Backend = overlayBackend
+		if err := s.makeMountPoints(); err != nil { // An agent must start on a full disk.
+			s.options.Log.Warn().Err(err).Msg("failed to create the layer with mount points; containers start more slowly")
+		}
 	case s.options.Backend == overlayBackend:
 		return fmt.Errorf("--image_provisioner_backend=overlay: %w", err)
 	default:
@@ -255,6 +300,6 @@ func (s *Store) tryOverlay() error {
 		if err := unix.Chdir(directory); err != nil {
 			return err
 		}
-		return unix.Mount("overlay", ".", "overlay", 0, options)
+		return unix.Mount("overlay", ".", "overlay", 0, options+s.overlayOptions)
 	})
 }

@@ -39,6 +39,8 @@ type Options struct {
 	InsecureRegistries []string
 	// Backend is overlay or copy (--image_provisioner_backend). The default is overlay if the host supports it.
 	Backend string
+	// Sandbox is the path at which containers mount their sandbox (--sandbox_directory); optional.
+	Sandbox string
 	// StallTimeout is the maximum time without progress of a pull. The default is a minute.
 	StallTimeout time.Duration
 	// DiskHeadroom is the free fraction of the disk below which unused images are removed. 0 means never.
@@ -65,6 +67,10 @@ type Store struct {
 	using sync.RWMutex
 	// removalErrors counts containers whose root file systems couldn't be removed.
 	removalErrors atomic.Int64
+	// deleting is locked while roots in removedFolder are deleted.
+	deleting sync.Mutex
+	// overlayOptions is appended to the mount options of overlays.
+	overlayOptions string
 }
 
 // Gauges calls add for each metric.
@@ -119,17 +125,25 @@ func (s *Store) prepare() error {
 			return err
 		}
 	}
+	os.Mkdir(s.path(removedFolder), 0o700) // Without it, as on a full disk, roots are deleted immediately.
+	s.deleteRemoved()
 	return s.chooseBackend()
 }
 
 // Close unlocks the directory. The root file systems of running containers stay.
-func (s *Store) Close() error { return s.lock.Close() }
+func (s *Store) Close() error {
+	s.deleteRemoved()
+	return s.lock.Close()
+}
 
 const (
 	imagesFolder  = "images"
 	layersFolder  = "layers"
 	rootsFolder   = "roots"
 	stagingFolder = "staging"
+
+	mountPointsFolder = "mountpoints"
+	removedFolder     = "removed"
 )
 
 func (s *Store) path(elements ...string) string {
