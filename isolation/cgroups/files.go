@@ -13,12 +13,14 @@ import (
 	"github.com/troupe-project/troupe/isolation/process"
 )
 
+// write writes to an existing file of a group. os.OpenFile would register the file for polling.
 func write(group, file, value string) error {
-	// os.WriteFile would try to create files that the kernel doesn't support.
-	at, err := os.OpenFile(filepath.Join(group, file), os.O_WRONLY, 0)
+	path := filepath.Join(group, file)
+	fd, err := syscall.Open(path, syscall.O_WRONLY|syscall.O_CLOEXEC, 0)
 	if err != nil {
-		return err
+		return &os.PathError{Op: "open", Path: path, Err: err}
 	}
+	at := os.NewFile(uintptr(fd), path)
 	_, err = at.WriteString(value)
 	if closeErr := at.Close(); err == nil {
 		err = closeErr

@@ -178,6 +178,9 @@ func (h hierarchy) processes(id *mesos.ContainerID) string {
 // remove kills all processes in a group and its children, and removes these groups. Forked processes stay in the group,
 // so that none can escape.
 func remove(group string) error {
+	if syscall.Rmdir(group) == nil { // Most groups are empty.
+		return nil
+	}
 	entries, err := os.ReadDir(group)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil

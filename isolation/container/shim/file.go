@@ -78,29 +78,38 @@ func writeAll(fd int, content []byte) error {
 // readAll reads until the end or the first error. For pipes, both mean the same.
 func readAll(fd int) []byte {
 	var content []byte
-	buffer := make([]byte, 8192)
 	for {
-		n, err := syscall.Read(fd, buffer)
+		content = withRoom(content)
+		n, err := syscall.Read(fd, content[len(content):cap(content)])
 		if err == syscall.EINTR {
 			continue
 		}
 		if err != nil || n == 0 {
 			return content
 		}
-		content = append(content, buffer[:n]...)
+		content = content[:len(content)+n]
 	}
+}
+
+// withRoom returns a buffer with free capacity. The first one is enough for most specifications. Unused pages take no
+// memory.
+func withRoom(buffer []byte) []byte {
+	if len(buffer) < cap(buffer) {
+		return buffer
+	}
+	return append(make([]byte, 0, max(2*len(buffer), 64<<10)), buffer...)
 }
 
 // receiveAll reads a socket until the end, and returns the data and the received files. The files have the
 // close-on-exec flag.
 func receiveAll(fd int) (content []byte, files []int) {
-	buffer := make([]byte, 8192)
 	for {
-		n, received := receive(fd, buffer)
+		content = withRoom(content)
+		n, received := receive(fd, content[len(content):cap(content)])
 		if n == 0 {
 			return content, files
 		}
-		content, files = append(content, buffer[:n]...), append(files, received...)
+		content, files = content[:len(content)+n], append(files, received...)
 	}
 }
 

@@ -19,6 +19,9 @@ const (
 	noSUID, noDevices, noExecution = 2, 4, 8 // of fsmount
 )
 
+// maxFrames is more than the size of the stack that a nosplit function can use.
+const maxFrames = 2048
+
 // forkInit starts process 1 of a new PID namespace. The process consists only of the code in this function. Starting
 // the binary again would take more CPU time than everything else that a container needs, and memory as long as the
 // container is running.
@@ -44,6 +47,7 @@ func forkInit(socket uintptr, pause, confine bool) (pid uintptr, errno syscall.E
 		number int32
 	}{header: syscall.Cmsghdr{Level: syscall.SOL_SOCKET, Type: syscall.SCM_RIGHTS, Len: syscall.SizeofCmsghdr + 4}}
 	greeting := syscall.Msghdr{Iov: &part, Iovlen: 1}
+	page := uintptr(syscall.Getpagesize())
 	// The child inherits the runtime's signal handlers, which wouldn't work. Block all signals until they are removed.
 	const setMask = 2
 	all, former := ^uint64(0), uint64(0)
@@ -86,6 +90,10 @@ func forkInit(socket uintptr, pause, confine bool) (pid uintptr, errno syscall.E
 	syscall.RawSyscall(syscall.SYS_SENDMSG, fdShim, uintptr(unsafe.Pointer(&greeting)), 0)
 	syscall.RawSyscall(syscall.SYS_CLOSE, fdShim+1, 0, 0)
 	syscall.RawSyscall(syscall.SYS_CLOSE, fdShim+2, 0, 0)
+	// Free the copy of the shim's memory, except the stack frames that are in use. This saves 0.3 MB.
+	frame := uintptr(unsafe.Pointer(&letter))
+	syscall.RawSyscall(syscall.SYS_MADVISE, 0, (frame-maxFrames)&^(page-1), syscall.MADV_DONTNEED)
+	syscall.RawSyscall(syscall.SYS_MADVISE, (frame+maxFrames+page)&^(page-1), ^uintptr(0)>>2, syscall.MADV_DONTNEED)
 	for { // until the shim shuts down the socket
 		n, _, errno := syscall.RawSyscall(syscall.SYS_READ, fdShim, uintptr(unsafe.Pointer(&letter)), 1)
 		if n == 0 || errno != 0 && errno != syscall.EINTR {

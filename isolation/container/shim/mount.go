@@ -390,9 +390,10 @@ const openPath = 0x200000 // O_PATH: a descriptor that only identifies the file
 // open opens the target of a mount. If it is missing, open creates it.
 func (s *Spec) open(target string, directory bool) (int, error) {
 	if target != "" && target[0] == '/' {
-		if s.Root != "" {
-			create(target, directory)
+		if fd, err := syscall.Open(target, openPath|syscall.O_CLOEXEC, 0); err == nil || s.Root == "" {
+			return fd, err
 		}
+		create(target, directory)
 		return syscall.Open(target, openPath|syscall.O_CLOEXEC, 0)
 	}
 	from := s.Sandbox
@@ -413,6 +414,12 @@ func (s *Spec) open(target string, directory bool) (int, error) {
 // Before each step, it calls prepare, which can create missing files.
 func walk(from, path string, prepare func(at int, name string, last bool)) (fd int, mode uint32, err error) {
 	at, err := syscall.Open(from, openPath|syscall.O_DIRECTORY|syscall.O_CLOEXEC, 0)
+	if err == nil && prepare == nil {
+		if fd, ok := openWithoutLinks(at, path); ok {
+			syscall.Close(at)
+			at, path = fd, ""
+		}
+	}
 	for err == nil && path != "" {
 		var name string
 		if name, path = cut(path, '/'); name == "" {
@@ -438,6 +445,21 @@ func walk(from, path string, prepare func(at int, name string, last bool)) (fd i
 		return 0, 0, syscall.ELOOP
 	}
 	return at, mode, nil
+}
+
+// openWithoutLinks does the steps of walk with one call of openat2(2), which exists since Linux 5.6.
+func openWithoutLinks(at int, path string) (fd int, ok bool) {
+	for path != "" && path[0] == '/' {
+		path = path[1:]
+	}
+	name, err := syscall.BytePtrFromString(path)
+	if err != nil {
+		return 0, false
+	}
+	const openat2, noSymlinks = 437, 4 // RESOLVE_NO_SYMLINKS
+	how := struct{ flags, mode, resolve uint64 }{flags: openPath | syscall.O_CLOEXEC, resolve: noSymlinks}
+	opened, _, errno := syscall.Syscall6(openat2, uintptr(at), uintptr(unsafe.Pointer(name)), uintptr(unsafe.Pointer(&how)), unsafe.Sizeof(how), 0, 0)
+	return int(opened), errno == 0
 }
 
 // create creates an empty file or directory and its parents if they are missing. It ignores errors, because opening the

@@ -89,7 +89,7 @@ func (s *Spec) startInSetup() (pid int, err error) {
 func setUpAndExecute() int {
 	setCloseOnExec()
 	err := func() error {
-		spec, err := decode(string(readAll(fdSetupSpec)))
+		spec, err := decode(view(readAll(fdSetupSpec)))
 		syscall.Close(fdSetupSpec)
 		if err != nil {
 			return err
@@ -154,9 +154,13 @@ func (s *Spec) threadSteps() []step {
 	}
 }
 
-// enterCgroups moves this process to the cgroups. Its child processes inherit them.
+// enterCgroups moves this process to the cgroups. Its child processes inherit them. Moving a process waits for an RCU grace
+// period, about 10 ms. In cgroup v1, it is enough to move the thread that executes the command, which ends all others.
 func (s *Spec) enterCgroups() error {
 	for _, directory := range s.Cgroups {
+		if !s.Subreaper && enterCgroup(directory+"/tasks") == nil {
+			continue
+		}
 		if err := enterCgroup(directory + "/cgroup.procs"); err != nil {
 			return errors.New(directory + ": " + err.Error())
 		}

@@ -183,7 +183,7 @@ func (s *Spec) reserveExit() (fd int, err error) {
 // receiveSpec waits for a specification from the agent. If the agent exits before sending one, it returns an error.
 func receiveSpec(fd int) (Spec, error) {
 	content, files := receiveAll(fd)
-	spec, err := decode(string(content))
+	spec, err := decode(view(content))
 	if err == nil && len(files) != len(spec.standard)+1+3*spec.recorded() {
 		err = errMalformedSpec
 	}

@@ -2,8 +2,8 @@ package shim
 
 import (
 	"errors"
-	"slices"
 	"syscall"
+	"unsafe"
 
 	"github.com/troupe-project/troupe/isolation/process/plain"
 	"github.com/troupe-project/troupe/isolation/rotate"
@@ -107,12 +107,19 @@ type HostMount struct {
 // Encode returns the specification in the format for the shim, which is the same binary. It fails if a value contains a
 // NUL byte, which arguments of exec can't contain.
 func (s *Spec) Encode() ([]byte, error) {
-	c := &coder{}
+	c := &coder{encoded: make([]byte, 0, s.measure().size)}
 	s.code(c)
 	if c.invalid {
 		return nil, errors.New("command, environment or path contains a NUL byte")
 	}
 	return c.encoded, nil
+}
+
+// measure returns the coder of an encoding that stores nothing. A shim never frees memory, so it must not grow buffers.
+func (s *Spec) measure() *coder {
+	c := &coder{measures: true}
+	s.code(c)
+	return c
 }
 
 // decode parses the result of Encode. If the agent exited while it was sending the specification, it returns an error.
@@ -174,7 +181,7 @@ func (s *Spec) code(c *coder) {
 			number(c, *value)
 		}
 	}
-	filter := string(s.Rights.Filter)
+	filter := view(s.Rights.Filter)
 	if data(c, &filter); c.decodes && filter != "" {
 		s.Rights.Filter = []byte(filter)
 	}
@@ -186,10 +193,20 @@ type coder struct {
 	decodes bool
 	rest    string // what remains to be decoded
 	invalid bool
+	// If measures is set, the coder only computes the size of the encoding, and whether it has other bytes than zeros.
+	measures, nonzero bool
+	size              int
 }
+
+// view returns bytes as a string without copying them. They must not change while it is used.
+func view(bytes []byte) string { return unsafe.String(unsafe.SliceData(bytes), len(bytes)) }
 
 func number[T int | uint32 | uint64 | uintptr](c *coder, value *T) {
 	const size = 8
+	if c.measures {
+		c.size, c.nonzero = c.size+size, c.nonzero || *value != 0
+		return
+	}
 	if !c.decodes {
 		for i := range size {
 			c.encoded = append(c.encoded, byte(uint64(*value)>>(8*i)))
@@ -221,6 +238,8 @@ func data(c *coder, value *string) {
 	length := len(*value)
 	number(c, &length)
 	switch {
+	case c.measures:
+		c.size += length
 	case !c.decodes:
 		c.encoded = append(c.encoded, *value...)
 	case length < 0 || length > len(c.rest):
@@ -238,6 +257,9 @@ func text(c *coder, value *string) {
 func list[T any](c *coder, values *[]T, element func(*coder, *T)) {
 	length := len(*values)
 	number(c, &length)
+	if c.decodes && length > 0 && length <= len(c.rest) {
+		*values = make([]T, 0, length)
+	}
 	for i := 0; i < length && !c.invalid; i++ {
 		if c.decodes {
 			*values = append(*values, *new(T))
@@ -271,11 +293,7 @@ func (s *Spec) isolation() Spec {
 }
 
 // isEmpty reports whether no field is set.
-func (s *Spec) isEmpty() bool {
-	c := &coder{}
-	s.code(c)
-	return !slices.ContainsFunc(c.encoded, func(b byte) bool { return b != 0 })
-}
+func (s *Spec) isEmpty() bool { return !s.measure().nonzero }
 
 // IsApart reports whether the container is isolated from the shim.
 func (s *Spec) IsApart() bool {
