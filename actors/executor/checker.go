@@ -127,11 +127,20 @@ func (e *Executor) checkCompleted(ctx actors.Context, msg *local.CheckCompleted)
 
 // pause returns the time until the next check.
 func (c *checker) pause(ctx actors.Context) time.Duration {
-	if began := c.judge.starts(ctx.Now()); !began.IsZero() {
-		return actors.StartPause(ctx.Now().Sub(began), c.interval)
+	began := c.judge.starts(ctx.Now())
+	if began.IsZero() {
+		return c.interval
 	}
-	return c.interval
+	elapsed := ctx.Now().Sub(began)
+	if c.probe.GetCommand() == nil {
+		return min(c.interval, max(elapsed, shortestConnectionPause))
+	}
+	return actors.StartPause(elapsed, c.interval)
 }
+
+// shortestConnectionPause applies to HTTP and TCP checks of a starting task. They are much cheaper than commands, and
+// each step of a rolling update waits for them.
+const shortestConnectionPause = 10 * time.Millisecond
 
 // seconds converts a user's value to a valid duration for a timer.
 func seconds(s float64) time.Duration {
