@@ -102,8 +102,13 @@ func (m *Master) sendTable(ctx actors.Context) {
 	if len(n.departed) > 0 {
 		m.releaseBlocks(ctx)
 	}
-	if !n.due || n.pause != 0 || n.table.Range == "" {
+	// Kills wait for their withdrawals, so these wait only while routers are busy with earlier ones.
+	isUrgent := len(n.withdrawals) > 0 && len(n.rounds) == 0
+	if !n.due || n.pause != 0 && !isUrgent || n.table.Range == "" {
 		return
+	}
+	if n.pause != 0 {
+		ctx.Cancel(n.pause)
 	}
 	round := &confirmationRound{sent: ctx.Now(), withdrawals: n.withdrawals}
 	confirm := len(round.withdrawals) > 0

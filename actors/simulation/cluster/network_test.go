@@ -166,6 +166,22 @@ func TestUpdateAndDrainKeepTargets(t *testing.T) {
 	replace(old)
 }
 
+// The master pauses for 10 ms after Marathon has removed the endpoint, but not for the withdrawal that follows.
+func TestWithdrawalSkipsThePause(t *testing.T) {
+	s := newScene(t, 1)
+	s.run("/web", 1, "", "")
+	s.pass(time.Second)
+	s.changes = nil
+	s.put("/web", `"instances": 0`, "")
+	s.pass(time.Second)
+	if len(s.changes) < 2 || !s.changes[1].Confirm {
+		t.Fatalf("changes %v", s.changes)
+	}
+	if waited := s.arrivals[s.changes[1].Number].Sub(s.arrivals[s.changes[0].Number]); waited > 7*time.Millisecond {
+		t.Errorf("the withdrawal arrived after %v", waited)
+	}
+}
+
 // A router that doesn't confirm delays a kill by two seconds.
 func TestWithdrawalTimeout(t *testing.T) {
 	s := newScene(t, 2, withFaults)

@@ -31,11 +31,13 @@ type scene struct {
 	unhealthy func(task string) bool
 	// changes contains the changes that agents have received.
 	changes []*wire.ChangeTable
-	answer  actors.Message
+	// arrivals has the time of each change, by its number.
+	arrivals map[uint64]time.Time
+	answer   actors.Message
 }
 
 func newScene(t *testing.T, agents int, change ...func(*Options)) *scene {
-	s := &scene{t: t, unhealthy: func(string) bool { return false }}
+	s := &scene{t: t, arrivals: map[uint64]time.Time{}, unhealthy: func(string) bool { return false }}
 	options := Options{Seed: 1, Masters: 1, Agents: agents, Network: true, Storm: time.Hour, Encode: true, Recorders: []actors.Recorder{checks.New(), s},
 		MasterConfig: &local.MasterConfig{AgentPingTimeoutNanos: new(int64(2 * time.Second)), AgentReregisterTimeoutNanos: new(int64(time.Minute))}}
 	for _, f := range change {
@@ -87,9 +89,9 @@ type changeTape struct {
 	scene *scene
 }
 
-func (t changeTape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg actors.Message) {
+func (t changeTape) Received(_ actors.PID, _ actors.Timer, at time.Time, msg actors.Message) {
 	if change, ok := msg.(*wire.ChangeTable); ok {
-		t.scene.changes = append(t.scene.changes, change)
+		t.scene.changes, t.scene.arrivals[change.Number] = append(t.scene.changes, change), at
 	}
 }
 
