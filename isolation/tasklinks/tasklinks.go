@@ -16,6 +16,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/rs/zerolog"
+	"golang.org/x/sys/unix"
 
 	"github.com/troupe-project/troupe/isolation/host"
 )
@@ -31,7 +32,9 @@ type Links struct {
 	Tasks func() ([]Task, bool)
 	Log   zerolog.Logger
 
-	linked  map[string]string // directories with links by sandbox
+	linked map[string]string // directories with links by sandbox
+	// checked has the sandboxes whose output files were checked, as they were then.
+	checked map[string]version
 	failing bool
 }
 
@@ -55,17 +58,18 @@ func (l *Links) Run(ctx context.Context) {
 			}
 			l.failing = err != nil
 		}
+		now := time.Now()
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(interval):
+		case <-time.After(now.Truncate(interval).Add(interval).Sub(now)): // together with other timers of the agent
 		}
 	}
 }
 
 // restore finds the links of a previous agent.
 func (l *Links) restore() {
-	l.linked = map[string]string{}
+	l.linked, l.checked = map[string]string{}, map[string]version{}
 	for _, directory := range host.Glob(l.Dir, "*/*") {
 		target := ""
 		for link := range files { // One of them may be missing.
@@ -84,7 +88,7 @@ func (l *Links) restore() {
 // update creates missing links and removes those that are no longer needed.
 func (l *Links) update(tasks []Task) error {
 	var errs []error
-	needed := map[string]bool{}
+	needed := make(map[string]bool, len(tasks))
 	for _, task := range tasks {
 		needed[task.Sandbox] = true
 		if l.linked[task.Sandbox] != "" {
@@ -97,8 +101,11 @@ func (l *Links) update(tasks []Task) error {
 		}
 		l.linked[task.Sandbox] = directory
 	}
-	workDir, _ := filepath.EvalSymlinks(l.WorkDir) // It exists.
 	for sandbox, directory := range l.linked {
+		if needed[sandbox] && !l.hasChanged(sandbox) {
+			continue
+		}
+		workDir, _ := filepath.EvalSymlinks(l.WorkDir) // It exists.
 		// Users own their sandboxes, which contain those of nested containers, and collectors often run as root.
 		actual, err := filepath.EvalSymlinks(sandbox)
 		isReplaced := err == nil && actual != workDir+strings.TrimPrefix(sandbox, filepath.Clean(l.WorkDir))
@@ -112,9 +119,32 @@ func (l *Links) update(tasks []Task) error {
 			syscall.Rmdir(directory)
 			syscall.Rmdir(filepath.Dir(directory)) // fails while the app has other tasks
 			delete(l.linked, sandbox)
+			delete(l.checked, sandbox)
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// version identifies a directory with its current entries. Users can't set the time of its last change.
+type version struct {
+	device, inode uint64
+	changed       unix.Timespec
+}
+
+// timeResolution is that of the coarsest file systems. Within it, a second change can get the same time.
+const timeResolution = 2 * time.Second
+
+// hasChanged reports whether a sandbox may be another directory, or have other entries, than at the previous call. It
+// takes one system call, and the complete check one for each element of the path.
+func (l *Links) hasChanged(sandbox string) bool {
+	var stat unix.Stat_t
+	if unix.Lstat(sandbox, &stat) != nil || time.Since(time.Unix(stat.Ctim.Unix())) < timeResolution {
+		delete(l.checked, sandbox)
+		return true
+	}
+	former := l.checked[sandbox]
+	l.checked[sandbox] = version{uint64(stat.Dev), stat.Ino, stat.Ctim}
+	return l.checked[sandbox] != former
 }
 
 // link creates a directory with the links of a task. Its name has a number if another framework has the same task ID.

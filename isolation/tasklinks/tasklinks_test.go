@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // links returns the contents of all linked files by the path of the link.
@@ -123,6 +125,30 @@ func TestReplacedDirectory(t *testing.T) {
 	}
 	if got := links(t, dir); len(got) != 0 {
 		t.Errorf("after the replacement: %v", got)
+	}
+}
+
+// The checks skip sandboxes that haven't changed for some time, but notice their next change.
+func TestChangesOfOldSandboxes(t *testing.T) {
+	hosttest.Long(t)
+	dir, workDir, other := t.TempDir(), t.TempDir(), t.TempDir()
+	containers := filepath.Join(workDir, "containers")
+	tasks := []Task{sandbox(t, workDir, "/a", "file"), sandbox(t, containers, "/a", "directory"), sandbox(t, workDir, "/a", "ended")}
+	sandbox(t, other, "/a", "directory")
+	l := Links{Dir: dir, WorkDir: workDir}
+	l.restore()
+	hosttest.Eventually(t, "the sandboxes are skipped", func() error {
+		if err := l.update(tasks); err != nil || len(l.checked) == len(tasks) {
+			return err
+		}
+		return errors.New("they are too new")
+	})
+	file := filepath.Join(tasks[0].Sandbox, "stdout")
+	if err := errors.Join(os.Remove(file), os.Symlink(filepath.Join(other, "file"), file), os.RemoveAll(containers), os.Symlink(other, containers), l.update(tasks[:2])); err != nil {
+		t.Fatal(err)
+	}
+	if got := links(t, dir); len(got) != 1 || got["a/file/stderr.log"] == "" {
+		t.Errorf("got %v", got)
 	}
 }
 
