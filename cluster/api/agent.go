@@ -43,6 +43,8 @@ type AgentConfig struct {
 	Volumes Volumes
 	// MemoryGroup returns the memory cgroup of a process, and the bytes of its inactive file cache; optional.
 	MemoryGroup func(pid uint32) (group string, inactiveFile uint64, err error)
+	// Sampler returns a function that measures only the CPU time and the working set of a container, or nil; optional.
+	Sampler func(id *mesos.ContainerID, pid uint32) func() (statistics *mesos.ResourceStatistics, workingSet uint64, err error)
 	// Heartbeat is the interval of heartbeats in the output streams of containers; 0: 30 seconds.
 	Heartbeat time.Duration
 	// LaunchSteps returns the steps of a container's launch, which /task-usage contains; optional.
@@ -153,7 +155,7 @@ func (a *Agent) prepare() {
 		View: a.view, Files: a.files, Build: a.config.Build, Flags: a.config.Flags,
 		Metrics: a.Metrics, Containers: a.config.Containers, Heartbeat: a.config.Heartbeat, BodyLimit: a.config.BodyLimit, Access: a.config.Access,
 	}
-	a.usage = &usage.History{Meter: usage.Meter{
+	a.usage = &usage.History{Sampler: a.config.Sampler, Meter: usage.Meter{
 		View: a.view, Containers: a.config.Containers, MemoryGroup: a.config.MemoryGroup,
 	}}
 }

@@ -15,3 +15,10 @@ func For(ctx context.Context, d time.Duration) bool {
 		return false
 	}
 }
+
+// UntilNext is like For, but waits until the clock shows a multiple of interval. Periodic work of a process then shares
+// its wake-ups, which cost an idle process more than the work.
+func UntilNext(ctx context.Context, interval time.Duration) bool {
+	now := time.Now()
+	return For(ctx, now.Truncate(interval).Add(interval).Sub(now))
+}

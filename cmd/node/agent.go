@@ -194,7 +194,10 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 		Counters: runtime.Counters, Gauges: n.agentGauges(metered), Timers: timers, Log: options.Log, Access: options.guard(),
 		LaunchSteps: func(id *mesos.ContainerID) any { return containerizer.LaunchSteps(id) },
 		MemoryGroup: func(pid uint32) (string, uint64, error) { return cgroups.MemoryGroup(options.Cgroups.Hierarchy, pid) },
-		Fallback:    webui.Agent(func(context.Context) (string, error) { return options.pageOf(handler.Master()) }),
+		Sampler: func(id *mesos.ContainerID, pid uint32) func() (*mesos.ResourceStatistics, uint64, error) {
+			return cgroups.Sampler(options.Cgroups.Hierarchy, id, pid)
+		},
+		Fallback: webui.Agent(func(context.Context) (string, error) { return options.pageOf(handler.Master()) }),
 	})
 	if config.ViewPid, err = n.open("view", handler.View()); err != nil {
 		return err

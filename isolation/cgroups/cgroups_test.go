@@ -294,6 +294,32 @@ func TestUsage(t *testing.T) {
 	}
 }
 
+// A sampler reads the same counters as Usage, and only those of the container's own groups.
+func TestSampler(t *testing.T) {
+	a := newAgent(t, true)
+	task := order("sampled", "while :; do :; done", "cpus:0.1;mem:32", nil)
+	a.start(task)
+	before := a.awaitUsage(task, func(usage *mesos.ResourceStatistics) bool {
+		return usage.GetCpusUserTimeSecs() > 0 && usage.GetCpusNrThrottled() > 0
+	})
+	status, _ := a.Status(task.ContainerId)
+	if Sampler(mounted, &mesos.ContainerID{Value: new("other")}, status.GetExecutorPid()) != nil {
+		t.Error("got a sampler for the groups of another container")
+	}
+	sample := Sampler(mounted, task.ContainerId, status.GetExecutorPid())
+	if sample == nil {
+		t.Fatal("got no sampler")
+	}
+	got, workingSet, err := sample()
+	if err != nil || workingSet == 0 || workingSet > 32<<20 {
+		t.Errorf("working set %d, %v", workingSet, err)
+	}
+	after := a.awaitUsage(task, func(*mesos.ResourceStatistics) bool { return true })
+	if got.GetCpusUserTimeSecs() == 0 || got.GetCpusNrThrottled() < before.GetCpusNrThrottled() || got.GetCpusNrThrottled() > after.GetCpusNrThrottled() {
+		t.Errorf("%v is not between %v and %v", got, before, after)
+	}
+}
+
 // In v1, the kernel reports memory pressure when it frees memory of a group, here the cache of written files.
 func TestMemoryPressure(t *testing.T) {
 	a := newAgent(t, false)

@@ -81,13 +81,13 @@ func MemoryGroup(hierarchy string, pid uint32) (group string, inactiveFile uint6
 	if err != nil {
 		return "", 0, err
 	}
-	path := strings.TrimSuffix(g.paths[0], "/"+leaf)
-	parts, err := table(path, "memory.stat")
-	group = strings.TrimPrefix(path, hierarchy)
+	g.paths[0] = strings.TrimSuffix(g.paths[0], "/"+leaf)
+	inactiveFile, err = inactiveFiles(g)
+	group = strings.TrimPrefix(g.paths[0], hierarchy)
 	if !g.unified {
 		group = strings.TrimPrefix(group, "/memory")
 	}
-	return group, parts[g.name("total_inactive_file", "inactive_file")], err
+	return group, inactiveFile, err
 }
 
 // Measure fills in the usage of processors and memory.

@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/sleep"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
 )
@@ -24,6 +25,10 @@ const (
 // History contains the samples of the last hour for each task. They are lost when the agent restarts.
 type History struct {
 	Meter
+	// Sampler returns a cheap way to measure a container with this first process, or nil; optional.
+	Sampler func(id *mesos.ContainerID, pid uint32) sampler
+
+	samplers map[string]sampler // by container ID; used only by Run
 
 	mu    sync.Mutex
 	tasks map[taskKey]*series
@@ -48,13 +53,9 @@ type series struct {
 
 // Run measures the tasks at each interval until ctx ends.
 func (h *History) Run(ctx context.Context) {
-	for {
-		now := time.Now()
-		if !sleep.For(ctx, now.Truncate(Interval).Add(Interval).Sub(now)) {
-			return
-		}
+	for sleep.UntilNext(ctx, Interval) {
 		at := time.Now().Round(Interval)
-		h.add(at, h.read(ctx, nil))
+		h.add(at, h.sample(ctx))
 	}
 }
 

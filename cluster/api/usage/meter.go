@@ -30,7 +30,9 @@ type reading struct {
 	tasks []view.TaskRun
 	id    *mesos.ContainerID
 	*mesos.ResourceStatistics
+	// cgroup and pid, the first process, are known if the container has a memory cgroup.
 	cgroup string
+	pid    uint32
 	// workingSet is the memory that counts towards the limit and that the kernel can't easily reclaim, in bytes.
 	workingSet uint64
 }
@@ -40,13 +42,20 @@ const timeout = 5 * time.Second
 
 // read measures the containers of all running tasks that a reader may view.
 func (m *Meter) read(ctx context.Context, who rights.Set) []*reading {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	tasks := slices.DeleteFunc(m.View.TaskRuns(local.LocalTaskChanged_LAUNCHED), func(run view.TaskRun) bool {
+	return m.measureAll(ctx, m.visibleTasks(who))
+}
+
+func (m *Meter) visibleTasks(who rights.Set) []view.TaskRun {
+	return slices.DeleteFunc(m.View.TaskRuns(local.LocalTaskChanged_LAUNCHED), func(run view.TaskRun) bool {
 		executor := run.Executor.GetExecutor()
 		return !who.SeesFramework(run.Framework) || !who.SeesExecutor(executor, run.Framework) || !who.SeesTask(run.Task, run.Framework) ||
 			!who.MayFor(rights.ViewContainer, rights.ExecutorOwner(executor, run.Framework))
 	})
+}
+
+func (m *Meter) measureAll(ctx context.Context, tasks []view.TaskRun) []*reading {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
 	results := make([]*reading, len(tasks))
 	// Reading a container's statistics from the kernel takes some time, so it uses all CPUs.
 	var readers errgroup.Group
@@ -89,7 +98,7 @@ func (m *Meter) measure(ctx context.Context, task view.TaskRun) *reading {
 		r.workingSet = now.GetMemTotalBytes()
 		if status, err := m.Containers.Status(ctx, id); err == nil {
 			if group, inactive, err := m.MemoryGroup(status.GetExecutorPid()); err == nil {
-				r.cgroup, r.workingSet = group, r.workingSet-min(inactive, r.workingSet)
+				r.cgroup, r.pid, r.workingSet = group, status.GetExecutorPid(), r.workingSet-min(inactive, r.workingSet)
 			}
 		}
 		return r

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -126,6 +127,37 @@ func TestHistory(t *testing.T) {
 	h.add(begin.Add(2*time.Hour+20*time.Minute), nil)
 	if len(h.tasks) > 0 {
 		t.Error("samples of ended tasks are kept longer than an hour")
+	}
+}
+
+// A container with its own cgroup is measured by its sampler, as long as this works.
+func TestSamplers(t *testing.T) {
+	h, _ := newHistory()
+	var created []string
+	var failure error
+	h.Sampler = func(id *mesos.ContainerID, _ uint32) sampler {
+		created = append(created, id.GetValue())
+		return func() (*mesos.ResourceStatistics, uint64, error) { return &mesos.ResourceStatistics{}, 1, failure }
+	}
+	expect := func(want string) {
+		t.Helper()
+		got := map[string]uint64{}
+		for _, r := range h.sample(t.Context()) {
+			got[r.tasks[0].Task.GetTaskId().GetValue()[:3]] = r.workingSet
+		}
+		if fmt.Sprint(got) != want {
+			t.Errorf("got %v, want %s", got, want)
+		}
+	}
+	for range 2 {
+		expect("map[own:1 sha:2097152 sho:1]")
+	}
+	if len(created) != 2 {
+		t.Errorf("created samplers for %v", created)
+	}
+	failure = os.ErrNotExist
+	if expect("map[own:2097152 sha:2097152 sho:2097152]"); len(h.samplers) > 0 {
+		t.Error("failed samplers are kept")
 	}
 }
 
