@@ -24,7 +24,7 @@ var standardPeers = peersOptions{instances: 50, parts: "submit,crash,scale,idle,
 
 const (
 	troupeName, formerName, swarmName = "Troupe", "the former version", "Swarm"
-	// stableAfter is longer than no_backoff_after of troupe-marathon.
+	// stableAfter is longer than no_backoff_after of troupe-marathon, and than the time until daemons release their garbage.
 	stableAfter = 11 * time.Second
 	// idlePerInstance gives 30 s for the standard number of instances.
 	idlePerInstance = 600 * time.Millisecond
@@ -85,7 +85,7 @@ func measurePeers(ctx context.Context, e *environment) []report.Measurement {
 		measured = append(measured, c.shortTasks()...)
 	}
 	if slices.Contains(parts, "idle") {
-		measured = append(measured, c.idle()...)
+		measured = append(measured, c.idle(ctx)...)
 	}
 	return measured
 }
@@ -199,10 +199,11 @@ func (c *contest) shortTasks() []report.Measurement {
 }
 
 // idle measures all contenders at the same time, since they hardly use the CPUs.
-func (c *contest) idle() []report.Measurement {
+func (c *contest) idle(ctx context.Context) []report.Measurement {
 	n := c.peers.instances
 	window := time.Duration(n) * idlePerInstance
 	c.all(step{Action: changeStep, Service: service{Instances: n}})
+	check(pause(ctx, stableAfter))
 	results := c.all(step{Action: idleStep, Window: window})
 	var memory, cpu []report.Measurement
 	for _, r := range results {
