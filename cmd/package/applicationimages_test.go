@@ -48,6 +48,7 @@ func applicationImages(t *testing.T) map[string]v1.Image {
 		)),
 		"redis": imagetest.Image(t, v1.Config{Env: []string{path}, Cmd: []string{"redis-server", "--protected-mode", "no"}}, debian("redis")),
 	}
+	images["postgres:17"] = images["postgres"] // From version 18, the official image rejects a volume at this PGDATA.
 	program := file("shop")
 	program.Header.Name, program.Header.Mode = "usr/bin/shop", 0o755
 	python, shop := debian("python"), imagetest.Layer(t, program)
