@@ -72,7 +72,7 @@ func TestWebUIOnBadDay(t *testing.T) {
 
 	// The logs of a failing app begin with the instance that failed.
 	b.click("mail")
-	b.awaitText("Last failure", "Events", "on 127.0.0.1: Command exited with status 3")
+	b.awaitText("Last failure", "First version", "on 127.0.0.1: Command exited with status 3")
 	check("broken-app")
 	b.click("Logs")
 	b.awaitText("no SMTP host")

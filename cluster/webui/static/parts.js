@@ -39,7 +39,7 @@ export const outputLinks = (framework, agent, task) => h('span', {class: 'whole'
   h('a', {href: `${ofCluster(to('agents', agent, 'frameworks', framework, 'executors', task, 'browse'))}?file=${file}`, 'aria-label': `${file} of ${task}`}, file)]));
 
 /** Allows line breaks in paths and labels. @param {string} text */
-export const breakable = (text) => text && text.split(/(?<=[/=])/).map((part, i) => [i > 0 && h('wbr'), part]);
+export const breakable = (text) => text && text.split(/(?<=\S[/=])/).map((part, i) => [i > 0 && h('wbr'), part]);
 
 /** @param {string} href @param {any} text */
 export const link = (href, text) => h('a', {href}, text);

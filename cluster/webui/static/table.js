@@ -62,7 +62,7 @@ export function table({title, columns: allColumns, rows, text, empty, changed, a
   };
   return h('section', {'data-key': title},
     h('div', {class: 'heading'},
-      h('h2', null, title, ' ', h('span', {class: 'count'}, (found.length === rows.length ? '' : `${number(found.length)} of `) + number(rows.length))),
+      h('h2', null, title, ' ', (rows.length > 0 || empty !== 'Loading…') && h('span', {class: 'count'}, (found.length === rows.length ? '' : `${number(found.length)} of `) + number(rows.length))),
       text && (rows.length > 10 || filter) && h('input', {type: 'search', value: filter, placeholder: 'Filter', 'aria-label': `Filter ${title.toLowerCase()}`,
         oninput: (/** @type {any} */ event) => set(name, event.target.value)}),
       actions),

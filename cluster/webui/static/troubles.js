@@ -7,6 +7,7 @@ import {frameworkPages} from './frameworks.js';
 import {badge, breakable, link, to} from './parts.js';
 import {at, read} from './request.js';
 import {servicesOf} from './services.js';
+import {compare} from './table.js';
 
 /** @typedef {{kind: string, severity: string, text: string, since?: number, affected?: string[], affected_count?: number, next?: string}} Trouble */
 
@@ -71,7 +72,7 @@ function row({severity, text, since, affected = [], affected_count = 0, next}) {
   const [word, kind] = severities[severity] ?? [severity, 'warn'];
   return h('tr', null,
     h('td', null, badge(word, kind)),
-    h('td', null, h('bdi', null, text), affected.length > 0 && h('small', {class: 'hits'}, 'affects ', affected.map((name, i) => [i > 0 && ', ', affectedLink(name, text)]), affected_count > affected.length && ` and ${number(affected_count - affected.length)} more`)),
+    h('td', null, h('bdi', null, text), affected.length > 0 && h('small', {class: 'hits'}, 'affects ', affected.toSorted(compare).map((name, i) => [i > 0 && ', ', affectedLink(name, text)]), affected_count > affected.length && ` and ${number(affected_count - affected.length)} more`)),
     h('td', {class: 'wide'}, ago(since)),
     h('td', null, next && nextStep(next, text)));
 }
@@ -83,7 +84,7 @@ export function troubles(chosen) {
   if (rows.length === 0) return h('p', {class: 'states'}, badge('all is well', 'good'));
   return h('section', {'aria-label': 'Problems', 'data-key': 'troubles'},
     h('div', {class: 'heading'}, h('h2', null, 'Problems ', h('span', {class: 'count'}, number(rows.length)))),
-    h('div', {class: 'scroll', 'aria-label': 'Problems'}, h('table', null,
+    h('div', {class: 'scroll', 'aria-label': 'Problems'}, h('table', {class: 'problems'},
       h('thead', null, h('tr', null, h('th', null, 'Severity'), h('th', null, 'Problem'), h('th', {class: 'wide'}, 'Since'), h('th', null, 'Next step'))),
       h('tbody', null, rows.map(row)))));
 }
