@@ -167,7 +167,7 @@ func TestWebUIWithManyJobs(t *testing.T) {
 		name, address string
 		shown         []string
 	}{
-		{"jobs", "#/", []string{"All jobs 301", "Show more (201 remaining)"}},
+		{"jobs", "#/", []string{"All jobs 301", "\njob-99\t", "Show more (201 remaining)"}},
 		{"graph", "#/graph", []string{"Dependencies", "job-299"}},
 		{"around", "#/graph?for=job-299", []string{"Dependencies", "job-299"}},
 		{"week", "#/calendar", []string{"job-0", "every minute", "61 more jobs"}},

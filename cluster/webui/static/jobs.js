@@ -9,7 +9,7 @@ import {create, disable, edit, enable, kill, remove, runNow} from './jobforms.js
 import {badge, button, facts, heading, link, logsOf, missing, notice, outputLinks, related, stateBadge, to} from './parts.js';
 import {read} from './request.js';
 import {mayAnywhere, mayIn} from './rights.js';
-import {table} from './table.js';
+import {compare, table} from './table.js';
 
 /** @typedef {import('./chronosstate.js').Job} Job */
 /** @typedef {import('./shell.js').Page} Page */
@@ -35,7 +35,7 @@ const nextOf = (job) => {
 export const jobList = {
   title: 'Jobs', read: readJobs,
   show: (changed) => [heading('Jobs', undefined, related(['#/calendar', 'Calendar'], ['#/graph', 'Dependencies'])), table({
-    title: 'All jobs', rows: [...chronos.jobs.values()], changed,
+    title: 'All jobs', rows: [...chronos.jobs.values()].sort((a, b) => compare(a.name, b.name)), changed,
     empty: mayAnywhere('deployer') ? 'No jobs yet. Use “New job” to create one.' : 'No jobs in your groups.',
     text: (job) => [job.name, job.description, job.owner, job.words, job.schedule, stateOf(job)[0], lastResult(job)[0], ...job.parents ?? []].join(' '),
     columns: [
