@@ -91,9 +91,10 @@ func forkInit(socket uintptr, pause, confine bool) (pid uintptr, errno syscall.E
 	syscall.RawSyscall(syscall.SYS_CLOSE, fdShim+1, 0, 0)
 	syscall.RawSyscall(syscall.SYS_CLOSE, fdShim+2, 0, 0)
 	// Free the copy of the shim's memory, except the stack frames that are in use. This saves 0.3 MB.
-	frame := uintptr(unsafe.Pointer(&letter))
-	syscall.RawSyscall(syscall.SYS_MADVISE, 0, (frame-maxFrames)&^(page-1), syscall.MADV_DONTNEED)
-	syscall.RawSyscall(syscall.SYS_MADVISE, (frame+maxFrames+page)&^(page-1), ^uintptr(0)>>2, syscall.MADV_DONTNEED)
+	if frame := uintptr(unsafe.Pointer(&page)); !hasLibc {
+		syscall.RawSyscall(syscall.SYS_MADVISE, 0, (frame-maxFrames)&^(page-1), syscall.MADV_DONTNEED)
+		syscall.RawSyscall(syscall.SYS_MADVISE, (frame+maxFrames+page)&^(page-1), ^uintptr(0)>>2, syscall.MADV_DONTNEED)
+	}
 	for { // until the shim shuts down the socket
 		n, _, errno := syscall.RawSyscall(syscall.SYS_READ, fdShim, uintptr(unsafe.Pointer(&letter)), 1)
 		if n == 0 || errno != 0 && errno != syscall.EINTR {
