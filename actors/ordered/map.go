@@ -26,7 +26,7 @@ func (entries[K, V]) live(e *entry[K, V]) bool { return e.live }
 
 // Get returns the value of the key, or the zero value if it doesn't exist.
 func (m *Map[K, V]) Get(key K) (value V) {
-	if found, _ := m.in.find(key); found != nil {
+	if found := m.in.find(key); found != nil {
 		value = found.value
 	}
 	return value
@@ -34,7 +34,7 @@ func (m *Map[K, V]) Get(key K) (value V) {
 
 // Has reports whether the key exists.
 func (m *Map[K, V]) Has(key K) bool {
-	found, _ := m.in.find(key)
+	found := m.in.find(key)
 	return found != nil
 }
 

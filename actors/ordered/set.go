@@ -29,7 +29,7 @@ func (values[K, V, By]) live(v *V) bool {
 
 // Get returns the value with the key, or the zero value if there is none.
 func (s *Set[K, V, By]) Get(key K) (value V) {
-	if found, _ := s.in.find(key); found != nil {
+	if found := s.in.find(key); found != nil {
 		value = *found
 	}
 	return value
@@ -37,7 +37,7 @@ func (s *Set[K, V, By]) Get(key K) (value V) {
 
 // Has reports whether the set contains a value with the key.
 func (s *Set[K, V, By]) Has(key K) bool {
-	found, _ := s.in.find(key)
+	found := s.in.find(key)
 	return found != nil
 }
 

@@ -1,9 +1,6 @@
 package ordered
 
-import (
-	"hash/maphash"
-	"iter"
-)
+import "iter"
 
 // table is the common implementation of Map and Set. It contains slots in insertion order, and an index from keys to
 // slots. Only the slot contains the key. A Go map would store it a second time, and the master of a large cluster has
@@ -13,9 +10,9 @@ type table[K comparable, S any, C content[K, S]] struct {
 	live    int // number of used slots
 	first   int // all slots before it are empty
 	walkers int // number of active loops, during which slots don't move
-	// places is an index by the 32-bit hash of a key, or by the next free number if another key uses it. Hashes differ
-	// between processes, so images don't contain the index. It is created again on first use.
-	places map[uint32]int32 `image:"-"`
+	// places has an element for each used slot. Hashes differ between processes, so images don't contain the index. It
+	// is created again on first use.
+	places index `image:"-"`
 }
 
 // content defines the type of a slot.
@@ -24,31 +21,27 @@ type content[K comparable, S any] interface {
 	live(*S) bool
 }
 
-var seed = maphash.MakeSeed()
-
-// find returns the slot of a key and its number in the index. If the key doesn't exist, it returns nil and the number
-// that it would get.
-func (t *table[K, S, C]) find(key K) (slot *S, number uint32) {
-	if t == nil {
-		return nil, 0
+// find returns the slot of a key; nil if it doesn't exist.
+func (t *table[K, S, C]) find(key K) *S {
+	if t.len() == 0 {
+		return nil
 	}
-	if len(t.places) != t.live {
-		t.place()
-	}
-	return t.search(key)
+	slot, _ := t.search(key, hashOf(key))
+	return slot
 }
 
-func (t *table[K, S, C]) search(key K) (slot *S, number uint32) {
+// search returns the slot of a key and its position in the index; nil if it doesn't exist.
+func (t *table[K, S, C]) search(key K, hash uint32) (slot *S, at uint32) {
+	if t.places == nil {
+		t.restoreIndex()
+	}
 	var c C
-	for number = uint32(maphash.Comparable(seed, key)); ; number++ {
-		at, taken := t.places[number]
-		if !taken {
-			return nil, number
-		}
-		if slot = &t.slots[at]; c.key(slot) == key {
-			return slot, number
+	for at = t.places.wrap(hash); t.places[at].hash != unused; at = t.places.wrap(at + 1) {
+		if p := t.places[at]; p.hash == hash && c.key(&t.slots[p.slot]) == key {
+			return &t.slots[p.slot], at
 		}
 	}
+	return nil, at
 }
 
 func (t *table[K, S, C]) len() int {
@@ -58,58 +51,45 @@ func (t *table[K, S, C]) len() int {
 	return t.live
 }
 
-// place creates the index.
-func (t *table[K, S, C]) place() {
-	t.places = make(map[uint32]int32, t.live)
+func (t *table[K, S, C]) restoreIndex() {
+	t.places = newIndex(t.live)
 	var c C
 	for i := range t.slots {
 		if c.live(&t.slots[i]) {
-			t.placeAt(int32(i))
+			t.places.add(place{hashOf(c.key(&t.slots[i])), uint32(i)})
 		}
 	}
-}
-
-// placeAt adds a slot to the index.
-func (t *table[K, S, C]) placeAt(i int32) {
-	var c C
-	_, number := t.search(c.key(&t.slots[i]))
-	t.places[number] = i
 }
 
 // set adds a slot at the end, or replaces the slot with the same key.
 func (t *table[K, S, C]) set(s S) {
 	var c C
-	if slot, _ := t.find(c.key(&s)); slot != nil {
+	key := c.key(&s)
+	hash := hashOf(key)
+	if slot, _ := t.search(key, hash); slot != nil {
 		*slot = s
 		return
 	}
 	if empty := len(t.slots) - t.live; t.walkers == 0 && empty > 16 && empty > len(t.slots)/2 {
 		t.compact()
 	}
-	if t.places == nil {
-		t.places = map[uint32]int32{}
-	}
-	t.slots = append(t.slots, s)
-	t.placeAt(int32(len(t.slots) - 1))
 	t.live++
+	if !t.places.fits(t.live) {
+		t.places = t.places.resized(t.live)
+	}
+	t.places.add(place{hash, uint32(len(t.slots))})
+	t.slots = append(t.slots, s)
 }
 
 func (t *table[K, S, C]) delete(key K) {
-	slot, number := t.find(key)
+	if t.len() == 0 {
+		return
+	}
+	slot, at := t.search(key, hashOf(key))
 	if slot == nil {
 		return
 	}
-	delete(t.places, number)
-	// The following entries may only have their numbers because this one was in use.
-	for {
-		number++
-		at, taken := t.places[number]
-		if !taken {
-			break
-		}
-		delete(t.places, number)
-		t.placeAt(at)
-	}
+	t.places.remove(at)
 	var empty S
 	*slot = empty
 	t.live--
@@ -119,17 +99,24 @@ func (t *table[K, S, C]) delete(key K) {
 	}
 }
 
+// compact removes the empty slots. It reads no keys, which are usually not in the CPU cache.
 func (t *table[K, S, C]) compact() {
 	var c C
-	kept := t.slots[:0]
+	kept, moved := t.slots[:0], make([]uint32, len(t.slots))
 	for i := range t.slots {
 		if c.live(&t.slots[i]) {
+			moved[i] = uint32(len(kept))
 			kept = append(kept, t.slots[i])
 		}
 	}
 	clear(t.slots[len(kept):])
 	t.slots, t.first = kept, 0
-	t.place()
+	if t.places.fits(4 * t.live) {
+		t.places = t.places.resized(t.live)
+	}
+	for i, p := range t.places {
+		t.places[i].slot = moved[p.slot]
+	}
 }
 
 // all iterates over the initial entries and skips those deleted in the meantime, so the loop may delete and add
