@@ -199,7 +199,7 @@ type Codec = *format
 
 // The two codecs of the API.
 var (
-	Protobuf = &format{"application/x-protobuf", proto.Marshal, func() decoder { return new(codec.EventDecoder).Unmarshal }}
+	Protobuf = &format{"application/x-protobuf", codec.MarshalSent, func() decoder { return new(codec.EventDecoder).Unmarshal }}
 	JSON     = &format{"application/json", codec.MarshalJSON, func() decoder { return new(codec.JSONEventDecoder).Unmarshal }}
 )
 

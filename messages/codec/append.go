@@ -1,12 +1,14 @@
 package codec
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
 	"math"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -157,6 +159,27 @@ func AppendSent(dst []byte, m proto.Message) ([]byte, error) {
 	}
 	return stock.MarshalAppend(dst, m) // which also returns the reason of an error
 }
+
+// MarshalSent is like AppendSent, but returns a new slice. It allocates memory once, although the size isn't computed in
+// advance.
+func MarshalSent(m proto.Message) ([]byte, error) {
+	buffer := sentBuffers.Get().(*[]byte)
+	defer sentBuffers.Put(buffer)
+	encoded, err := AppendSent((*buffer)[:0], m)
+	if err != nil {
+		return nil, err
+	}
+	if cap(encoded) > largestSentBuffer {
+		return encoded, nil
+	}
+	*buffer = encoded
+	return bytes.Clone(encoded), nil
+}
+
+var sentBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// largestSentBuffer is the maximum size in bytes of a buffer that is reused.
+const largestSentBuffer = 1 << 20
 
 // appendOther encodes a message without generated code; false if it is invalid.
 func appendOther(dst []byte, m proto.Message) ([]byte, bool) {

@@ -331,6 +331,16 @@ func appendResource(dst []byte, m *v1.Resource) (_ []byte, ok bool) {
 	return append(dst, m.ProtoReflect().GetUnknown()...), true
 }
 
+func appendValue_Text(dst []byte, m *v1.Value_Text) (_ []byte, ok bool) {
+	if m == nil || m.Value == nil {
+		return dst, false
+	}
+	if v := m.Value; v != nil {
+		dst = protowire.AppendString(append(dst, 0xa), *v)
+	}
+	return append(dst, m.ProtoReflect().GetUnknown()...), true
+}
+
 func appendAttribute(dst []byte, m *v1.Attribute) (_ []byte, ok bool) {
 	if m == nil || m.Name == nil || m.Type == nil {
 		return dst, false
@@ -360,7 +370,7 @@ func appendAttribute(dst []byte, m *v1.Attribute) (_ []byte, ok bool) {
 	if v := m.Text; v != nil {
 		dst = append(dst, 0x2a, 0)
 		begin := len(dst)
-		if dst, ok = appendOther(dst, v); !ok {
+		if dst, ok = appendValue_Text(dst, v); !ok {
 			return dst, false
 		}
 		dst = PutLength(dst, begin)
@@ -529,6 +539,16 @@ func appendOffer(dst []byte, m *v1.Offer) (_ []byte, ok bool) {
 	return append(dst, m.ProtoReflect().GetUnknown()...), true
 }
 
+func appendFrameworkInfo_Capability(dst []byte, m *v1.FrameworkInfo_Capability) (_ []byte, ok bool) {
+	if m == nil {
+		return dst, false
+	}
+	if v := m.Type; v != nil {
+		dst = protowire.AppendVarint(append(dst, 0x8), uint64(*v))
+	}
+	return append(dst, m.ProtoReflect().GetUnknown()...), true
+}
+
 func appendFrameworkInfo(dst []byte, m *v1.FrameworkInfo) (_ []byte, ok bool) {
 	if m == nil || m.User == nil || m.Name == nil {
 		return dst, false
@@ -571,7 +591,7 @@ func appendFrameworkInfo(dst []byte, m *v1.FrameworkInfo) (_ []byte, ok bool) {
 	for _, v := range m.Capabilities {
 		dst = append(dst, 0x52, 0)
 		begin := len(dst)
-		if dst, ok = appendOther(dst, v); !ok {
+		if dst, ok = appendFrameworkInfo_Capability(dst, v); !ok {
 			return dst, false
 		}
 		dst = PutLength(dst, begin)
@@ -678,6 +698,66 @@ func (d *sharingDecoder) decodeAgentInfo(data []byte, m *v1.AgentInfo) (ok bool)
 	return d.rest(others, m) && !(m.Hostname == nil)
 }
 
+func appendEnvironment_Variable(dst []byte, m *v1.Environment_Variable) (_ []byte, ok bool) {
+	if m == nil || m.Name == nil {
+		return dst, false
+	}
+	if v := m.Name; v != nil {
+		dst = protowire.AppendString(append(dst, 0xa), *v)
+	}
+	if v := m.Value; v != nil {
+		dst = protowire.AppendString(append(dst, 0x12), *v)
+	}
+	if v := m.Type; v != nil {
+		dst = protowire.AppendVarint(append(dst, 0x18), uint64(*v))
+	}
+	if v := m.Secret; v != nil {
+		dst = append(dst, 0x22, 0)
+		begin := len(dst)
+		if dst, ok = appendOther(dst, v); !ok {
+			return dst, false
+		}
+		dst = PutLength(dst, begin)
+	}
+	return append(dst, m.ProtoReflect().GetUnknown()...), true
+}
+
+func appendEnvironment(dst []byte, m *v1.Environment) (_ []byte, ok bool) {
+	if m == nil {
+		return dst, false
+	}
+	for _, v := range m.Variables {
+		dst = append(dst, 0xa, 0)
+		begin := len(dst)
+		if dst, ok = appendEnvironment_Variable(dst, v); !ok {
+			return dst, false
+		}
+		dst = PutLength(dst, begin)
+	}
+	return append(dst, m.ProtoReflect().GetUnknown()...), true
+}
+
+func (d *sharingDecoder) decodeEnvironment(data []byte, m *v1.Environment) (ok bool) {
+	others := len(d.others)
+	firstVariables := len(d.Environment_Variable.gathered)
+	for f := (wireField{}); len(data) > 0; {
+		if f, data, ok = nextField(data); !ok {
+			return false
+		}
+		switch f.tag {
+		case 10:
+			ok = d.Environment_Variable.add(f.bytes)
+		default:
+			d.others = append(d.others, f.whole...)
+		}
+		if !ok {
+			return false
+		}
+	}
+	m.Variables = d.Environment_Variable.list(firstVariables)
+	return d.rest(others, m)
+}
+
 func appendCommandInfo(dst []byte, m *v1.CommandInfo) (_ []byte, ok bool) {
 	if m == nil {
 		return dst, false
@@ -693,7 +773,7 @@ func appendCommandInfo(dst []byte, m *v1.CommandInfo) (_ []byte, ok bool) {
 	if v := m.Environment; v != nil {
 		dst = append(dst, 0x12, 0)
 		begin := len(dst)
-		if dst, ok = appendOther(dst, v); !ok {
+		if dst, ok = appendEnvironment(dst, v); !ok {
 			return dst, false
 		}
 		dst = PutLength(dst, begin)
@@ -709,6 +789,77 @@ func appendCommandInfo(dst []byte, m *v1.CommandInfo) (_ []byte, ok bool) {
 	}
 	for _, v := range m.Arguments {
 		dst = protowire.AppendString(append(dst, 0x3a), v)
+	}
+	return append(dst, m.ProtoReflect().GetUnknown()...), true
+}
+
+func (d *sharingDecoder) decodeCommandInfo(data []byte, m *v1.CommandInfo) (ok bool) {
+	others := len(d.others)
+	for f := (wireField{}); len(data) > 0; {
+		if f, data, ok = nextField(data); !ok {
+			return false
+		}
+		switch f.tag {
+		case 18:
+			if ok = m.Environment == nil; ok {
+				m.Environment = new(v1.Environment)
+				ok = d.decodeEnvironment(f.bytes, m.Environment)
+			}
+		case 48:
+			m.Shell = bools[min(f.number, 1)]
+		case 26:
+			m.Value = d.texts.get(f.bytes)
+		case 42:
+			m.User = d.texts.get(f.bytes)
+		default:
+			d.others = append(d.others, f.whole...)
+		}
+		if !ok {
+			return false
+		}
+	}
+
+	return d.rest(others, m)
+}
+
+func appendPort(dst []byte, m *v1.Port) (_ []byte, ok bool) {
+	if m == nil || m.Number == nil {
+		return dst, false
+	}
+	if v := m.Number; v != nil {
+		dst = protowire.AppendVarint(append(dst, 0x8), uint64(*v))
+	}
+	if v := m.Name; v != nil {
+		dst = protowire.AppendString(append(dst, 0x12), *v)
+	}
+	if v := m.Protocol; v != nil {
+		dst = protowire.AppendString(append(dst, 0x1a), *v)
+	}
+	if v := m.Visibility; v != nil {
+		dst = protowire.AppendVarint(append(dst, 0x20), uint64(*v))
+	}
+	if v := m.Labels; v != nil {
+		dst = append(dst, 0x2a, 0)
+		begin := len(dst)
+		if dst, ok = appendLabels(dst, v); !ok {
+			return dst, false
+		}
+		dst = PutLength(dst, begin)
+	}
+	return append(dst, m.ProtoReflect().GetUnknown()...), true
+}
+
+func appendPorts(dst []byte, m *v1.Ports) (_ []byte, ok bool) {
+	if m == nil {
+		return dst, false
+	}
+	for _, v := range m.Ports {
+		dst = append(dst, 0xa, 0)
+		begin := len(dst)
+		if dst, ok = appendPort(dst, v); !ok {
+			return dst, false
+		}
+		dst = PutLength(dst, begin)
 	}
 	return append(dst, m.ProtoReflect().GetUnknown()...), true
 }
@@ -804,7 +955,7 @@ func appendDiscoveryInfo(dst []byte, m *v1.DiscoveryInfo) (_ []byte, ok bool) {
 	if v := m.Ports; v != nil {
 		dst = append(dst, 0x32, 0)
 		begin := len(dst)
-		if dst, ok = appendOther(dst, v); !ok {
+		if dst, ok = appendPorts(dst, v); !ok {
 			return dst, false
 		}
 		dst = PutLength(dst, begin)
@@ -1013,7 +1164,7 @@ func (d *sharingDecoder) decodeTaskInfo(data []byte, m *v1.TaskInfo) (ok bool) {
 		case 34:
 			ok = d.Resource.add(f.bytes)
 		case 58:
-			ok = d.CommandInfo.set(&m.Command, f.bytes)
+			ok = d.CommandInfo.set(&m.Command, f.bytes, d, (*sharingDecoder).decodeCommandInfo)
 		case 74:
 			ok = d.ContainerInfo.set(&m.Container, f.bytes)
 		case 66:
@@ -1629,6 +1780,16 @@ func (d *sharingDecoder) decodeOffer_Operation(data []byte, m *v1.Offer_Operatio
 	return d.rest(others, m)
 }
 
+func appendFilters(dst []byte, m *v1.Filters) (_ []byte, ok bool) {
+	if m == nil {
+		return dst, false
+	}
+	if v := m.RefuseSeconds; v != nil {
+		dst = protowire.AppendFixed64(append(dst, 0x9), math.Float64bits(*v))
+	}
+	return append(dst, m.ProtoReflect().GetUnknown()...), true
+}
+
 func appendCall_Accept(dst []byte, m *scheduler.Call_Accept) (_ []byte, ok bool) {
 	if m == nil {
 		return dst, false
@@ -1652,7 +1813,7 @@ func appendCall_Accept(dst []byte, m *scheduler.Call_Accept) (_ []byte, ok bool)
 	if v := m.Filters; v != nil {
 		dst = append(dst, 0x1a, 0)
 		begin := len(dst)
-		if dst, ok = appendOther(dst, v); !ok {
+		if dst, ok = appendFilters(dst, v); !ok {
 			return dst, false
 		}
 		dst = PutLength(dst, begin)
@@ -1675,6 +1836,8 @@ func (d *sharingDecoder) decodeCall_Accept(data []byte, m *scheduler.Call_Accept
 			v := new(v1.Offer_Operation)
 			ok = d.decodeOffer_Operation(f.bytes, v)
 			m.Operations = append(m.Operations, v)
+		case 26:
+			ok = d.Filters.set(&m.Filters, f.bytes)
 		default:
 			d.others = append(d.others, f.whole...)
 		}
@@ -1751,7 +1914,7 @@ func appendCall_Decline(dst []byte, m *scheduler.Call_Decline) (_ []byte, ok boo
 	if v := m.Filters; v != nil {
 		dst = append(dst, 0x12, 0)
 		begin := len(dst)
-		if dst, ok = appendOther(dst, v); !ok {
+		if dst, ok = appendFilters(dst, v); !ok {
 			return dst, false
 		}
 		dst = PutLength(dst, begin)
@@ -1770,6 +1933,8 @@ func (d *sharingDecoder) decodeCall_Decline(data []byte, m *scheduler.Call_Decli
 			v := new(v1.OfferID)
 			ok = d.decodeOfferID(f.bytes, v)
 			m.OfferIds = append(m.OfferIds, v)
+		case 18:
+			ok = d.Filters.set(&m.Filters, f.bytes)
 		default:
 			d.others = append(d.others, f.whole...)
 		}
@@ -2415,6 +2580,35 @@ func (d *sharingDecoder) decodeAcknowledgeStatusUpdate(data []byte, m *wire.Ackn
 	return d.rest(others, m) && !(m.AgentId == nil || m.FrameworkId == nil || m.TaskId == nil || m.Uuid == nil)
 }
 
+func appendStatusUpdateRecord(dst []byte, m *wire.StatusUpdateRecord) (_ []byte, ok bool) {
+	if m == nil || m.Type == nil {
+		return dst, false
+	}
+	if v := m.Type; v != nil {
+		dst = protowire.AppendVarint(append(dst, 0x8), uint64(*v))
+	}
+	if v := m.Update; v != nil {
+		dst = append(dst, 0x12, 0)
+		begin := len(dst)
+		if dst, ok = appendStatusUpdate(dst, v); !ok {
+			return dst, false
+		}
+		dst = PutLength(dst, begin)
+	}
+	if v := m.Uuid; v != nil {
+		dst = protowire.AppendBytes(append(dst, 0x1a), v)
+	}
+	if v := m.KillPolicy; v != nil {
+		dst = append(dst, 0xa2, 0x6, 0)
+		begin := len(dst)
+		if dst, ok = appendKillPolicy(dst, v); !ok {
+			return dst, false
+		}
+		dst = PutLength(dst, begin)
+	}
+	return append(dst, m.ProtoReflect().GetUnknown()...), true
+}
+
 func appendCompletedFramework(dst []byte, m *wire.CompletedFramework) (_ []byte, ok bool) {
 	if m == nil || m.FrameworkInfo == nil {
 		return dst, false
@@ -2636,12 +2830,14 @@ type messageParts struct {
 	DomainInfo           sharedParts[v1.DomainInfo, *v1.DomainInfo]
 	FrameworkInfo        sharedParts[v1.FrameworkInfo, *v1.FrameworkInfo]
 	AgentInfo_Capability sharedParts[v1.AgentInfo_Capability, *v1.AgentInfo_Capability]
-	CommandInfo          sharedParts[v1.CommandInfo, *v1.CommandInfo]
+	Environment_Variable sharedParts[v1.Environment_Variable, *v1.Environment_Variable]
+	CommandInfo          latestPart[v1.CommandInfo]
 	ContainerInfo        sharedParts[v1.ContainerInfo, *v1.ContainerInfo]
 	DiscoveryInfo        sharedParts[v1.DiscoveryInfo, *v1.DiscoveryInfo]
 	HealthCheck          sharedParts[v1.HealthCheck, *v1.HealthCheck]
 	KillPolicy           sharedParts[v1.KillPolicy, *v1.KillPolicy]
 	NetworkInfo          sharedParts[v1.NetworkInfo, *v1.NetworkInfo]
+	Filters              sharedParts[v1.Filters, *v1.Filters]
 }
 
 // appendFrequent encodes m; false if it isn't a frequent message, or is invalid.
@@ -2673,6 +2869,8 @@ func appendFrequent(dst []byte, m proto.Message) ([]byte, bool) {
 		return appendResource_AllocationInfo(dst, m)
 	case *v1.Resource:
 		return appendResource(dst, m)
+	case *v1.Value_Text:
+		return appendValue_Text(dst, m)
 	case *v1.Attribute:
 		return appendAttribute(dst, m)
 	case *v1.DomainInfo:
@@ -2683,14 +2881,24 @@ func appendFrequent(dst []byte, m proto.Message) ([]byte, bool) {
 		return appendURL(dst, m)
 	case *v1.Offer:
 		return appendOffer(dst, m)
+	case *v1.FrameworkInfo_Capability:
+		return appendFrameworkInfo_Capability(dst, m)
 	case *v1.FrameworkInfo:
 		return appendFrameworkInfo(dst, m)
 	case *v1.AgentInfo_Capability:
 		return appendAgentInfo_Capability(dst, m)
 	case *v1.AgentInfo:
 		return appendAgentInfo(dst, m)
+	case *v1.Environment_Variable:
+		return appendEnvironment_Variable(dst, m)
+	case *v1.Environment:
+		return appendEnvironment(dst, m)
 	case *v1.CommandInfo:
 		return appendCommandInfo(dst, m)
+	case *v1.Port:
+		return appendPort(dst, m)
+	case *v1.Ports:
+		return appendPorts(dst, m)
 	case *v1.ContainerInfo:
 		return appendContainerInfo(dst, m)
 	case *v1.DiscoveryInfo:
@@ -2715,6 +2923,8 @@ func appendFrequent(dst []byte, m proto.Message) ([]byte, bool) {
 		return appendOffer_Operation_Launch(dst, m)
 	case *v1.Offer_Operation:
 		return appendOffer_Operation(dst, m)
+	case *v1.Filters:
+		return appendFilters(dst, m)
 	case *scheduler.Call_Accept:
 		return appendCall_Accept(dst, m)
 	case *scheduler.Call_Acknowledge:
@@ -2737,6 +2947,8 @@ func appendFrequent(dst []byte, m proto.Message) ([]byte, bool) {
 		return appendForwardStatusUpdate(dst, m)
 	case *wire.AcknowledgeStatusUpdate:
 		return appendAcknowledgeStatusUpdate(dst, m)
+	case *wire.StatusUpdateRecord:
+		return appendStatusUpdateRecord(dst, m)
 	case *wire.CompletedFramework:
 		return appendCompletedFramework(dst, m)
 	case *wire.ReregisterAgent:
@@ -2758,6 +2970,10 @@ func (d *sharingDecoder) decode(data []byte, m proto.Message) bool {
 		return d.decodeContainerID(data, m)
 	case *v1.AgentInfo:
 		return d.decodeAgentInfo(data, m)
+	case *v1.Environment:
+		return d.decodeEnvironment(data, m)
+	case *v1.CommandInfo:
+		return d.decodeCommandInfo(data, m)
 	case *v1.TaskInfo:
 		return d.decodeTaskInfo(data, m)
 	case *v1.ContainerStatus:

@@ -85,7 +85,7 @@ func encodeOffer(agent *local.OfferedAgent, parcel *local.RoleResources, executo
 	if inJSON {
 		return bytes.Clone(AppendJSON(nil, offer)[len(emptyIDsJSON):]) // without spare capacity
 	}
-	encoded, err := stock.Marshal(offer)
+	encoded, err := MarshalSent(offer)
 	if err != nil {
 		return nil // impossible: the agent's data was decoded and contains all required fields
 	}
@@ -172,8 +172,7 @@ func UnmarshalCall(data []byte) (proto.Message, error) {
 
 // unmarshalDecline only handles a regular DECLINE. For everything else, including errors, ok is false.
 func unmarshalDecline(data []byte) (decline *local.DeclineOffers, ok bool) {
-	decline = &local.DeclineOffers{}
-	var body []byte
+	var framework, body []byte
 	declines := false
 	for f := (wireField{}); len(data) > 0; {
 		if f, data, ok = nextField(data); !ok {
@@ -181,11 +180,10 @@ func unmarshalDecline(data []byte) (decline *local.DeclineOffers, ok bool) {
 		}
 		switch f.tag {
 		case callFrameworkId:
-			id := &mesos.FrameworkID{}
-			if decline.FrameworkId != nil || proto.Unmarshal(f.bytes, id) != nil {
+			if framework != nil {
 				return nil, false
 			}
-			decline.FrameworkId = id
+			framework = f.bytes
 		case callType:
 			if f.number != uint64(schedulerv1.Call_DECLINE) {
 				return nil, false // this is the case for most calls
@@ -200,7 +198,8 @@ func unmarshalDecline(data []byte) (decline *local.DeclineOffers, ok bool) {
 			return nil, false
 		}
 	}
-	return decline, declines && decline.FrameworkId != nil && readDecline(body, decline)
+	decline = &local.DeclineOffers{FrameworkId: &mesos.FrameworkID{}}
+	return decline, declines && proto.Unmarshal(framework, decline.FrameworkId) == nil && readDecline(body, decline)
 }
 
 func readDecline(data []byte, decline *local.DeclineOffers) (ok bool) {

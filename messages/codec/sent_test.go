@@ -29,6 +29,9 @@ func sentAgrees(t failing, m proto.Message) {
 		case err == nil && string(got) != "before"+string(want):
 			t.Fatalf("the %s time: %v is encoded as\n%x\nand by protobuf as\n%x", time, m, got, want)
 		}
+		if got, err := MarshalSent(m); (err == nil) != (wantErr == nil) || err == nil && string(got) != string(want) {
+			t.Fatalf("the %s time: MarshalSent returns %x and %v; want %x and %v", time, got, err, want, wantErr)
+		}
 		if got, want := AppendSentJSON([]byte("before"), m), AppendJSON([]byte("before"), m); string(got) != string(want) {
 			t.Fatalf("the %s time: %v prints\n%s\nwhat was not sent\n%s", time, m, got, want)
 		}

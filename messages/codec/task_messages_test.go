@@ -19,7 +19,11 @@ func taskMessages(task *mesos.Task) []proto.Message {
 	status := task.Statuses[len(task.Statuses)-1]
 	info := &mesos.TaskInfo{
 		Name: task.Name, TaskId: task.TaskId, AgentId: task.AgentId, Resources: task.Resources, Labels: task.Labels, Limits: task.Limits,
-		Command: &mesos.CommandInfo{Value: proto.String("sleep 1"), Arguments: []string{"a", ""}},
+		Command: &mesos.CommandInfo{Value: proto.String("sleep 1"), Arguments: []string{"a", ""}, Environment: &mesos.Environment{
+			Variables: []*mesos.Environment_Variable{
+				{Name: new("ID"), Value: task.TaskId.Value}, {Name: new("PORT"), Type: mesos.Environment_Variable_VALUE.Enum(), Value: new("80")},
+			},
+		}},
 	}
 	return []proto.Message{
 		&wire.RunTask{

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/messages/codec"
+	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -31,7 +32,11 @@ func ReadCall(w http.ResponseWriter, r *http.Request, call proto.Message, limit 
 
 func decodeCall(media MediaType, data []byte, call proto.Message) *Refusal {
 	if media == ApplicationProtobuf {
-		return refusalOf(codec.WireInRoom(data, call, func() error { return proto.Unmarshal(data, call) }), media)
+		unmarshal := proto.Unmarshal
+		if _, isFrequent := call.(*schedulerv1.Call); isFrequent {
+			unmarshal = codec.UnmarshalTaskMessage // as in the native protocol
+		}
+		return refusalOf(codec.WireInRoom(data, call, func() error { return unmarshal(data, call) }), media)
 	}
 	return refusalOf(codec.JSONInRoom(data, func() error { return codec.UnmarshalJSON(data, call) }), media)
 }
