@@ -229,4 +229,9 @@ func textsOf(list *structpb.ListValue) []string {
 	return texts
 }
 
-func sortedKeys[K cmp.Ordered, V any](of map[K]V) []K { return slices.Sorted(maps.Keys(of)) }
+func sortedKeys[K cmp.Ordered, V any](of map[K]V) []K {
+	if len(of) == 0 { // Most maps of a definition are empty, and iterating allocates memory.
+		return nil
+	}
+	return slices.Sorted(maps.Keys(of))
+}

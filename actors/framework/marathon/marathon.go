@@ -91,6 +91,7 @@ type Marathon struct {
 	counts    map[string]int64                  // for /metrics, since this instance became the leader
 	common    common                            // of the last task
 	needs     cachedNeeds                       `image:"-"`
+	levels    agentLevels                       `image:"-"`
 	ports     portIndex
 	troubles  troubles
 	services  services

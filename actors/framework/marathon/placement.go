@@ -187,7 +187,7 @@ func (m *Marathon) fit(s *framework.Session, a *app, offer *mesos.Offer, room, a
 		return share{}, insufficientPorts
 	}
 	found := share{ports: ports}
-	found.taken, enough = room.Find(resources.New(append(m.config.needs(definition), resourcePorts(ports, named))...))
+	found.taken, enough = room.Find(wanted.Add(resources.New(resourcePorts(ports, named))))
 	if !enough { // The total includes resources that only suit special requests, such as separate disks.
 		return share{}, insufficientDisk
 	}

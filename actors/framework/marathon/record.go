@@ -51,8 +51,15 @@ func (m *Marathon) agentAt(id string, there location) *agent {
 }
 
 func (p location) equal(other location) bool {
-	return p.host == other.host && proto.Equal(p.domain, other.domain) &&
-		slices.EqualFunc(p.attributes, other.attributes, func(a, b *mesos.Attribute) bool { return proto.Equal(a, b) })
+	return p.host == other.host && sameMessage(p.domain, other.domain) && slices.EqualFunc(p.attributes, other.attributes, sameMessage)
+}
+
+// sameMessage is proto.Equal with a shortcut for shared and missing messages.
+func sameMessage[M interface {
+	comparable
+	proto.Message
+}](a, b M) bool {
+	return a == b || proto.Equal(a, b)
 }
 
 // addInstance and removeInstance count the instances of an agent. An agent without instances is removed.
@@ -70,8 +77,7 @@ func (m *Marathon) removeInstance(at *agent) {
 
 // setAddresses stores the addresses of the instance.
 func (i *instance) setAddresses(addresses []*pb.IpAddress) {
-	same := func(a, b *pb.IpAddress) bool { return proto.Equal(a, b) }
-	if !slices.EqualFunc(i.agent.addresses, addresses, same) {
+	if !slices.EqualFunc(i.agent.addresses, addresses, sameMessage) {
 		i.agent.addresses = addresses
 	}
 	i.addresses = i.agent.addresses

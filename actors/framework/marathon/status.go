@@ -127,26 +127,27 @@ func (m *Marathon) countOperation(kind mesos.Offer_Operation_Type) {
 
 // findMetrics returns the current numbers of apps and tasks, and all counters.
 func (m *Marathon) findMetrics(s *framework.Session) {
-	gauges := map[string]int64{
-		"apps.active.gauge": 0, "pods.active.gauge": 0, "groups.active.gauge": int64(len(m.groups)), "deployments.active.gauge": int64(m.deployments.Len()),
-		"instances.running.gauge": 0, "instances.staged.gauge": 0, "instances.healthy.gauge": 0, "instances.unhealthy.gauge": 0,
-		"instances.inflight-kills.gauge": 0, "instances.waiting.gauge": 0,
-	}
+	var apps, pods, running, staged, healthy, unhealthy, killing, waiting int64
 	for _, a := range m.apps {
 		all := a.count()
-		gauges["instances.running.gauge"] += int64(all.running)
-		gauges["instances.staged.gauge"] += int64(all.staged)
-		gauges["instances.healthy.gauge"] += int64(all.healthy)
-		gauges["instances.unhealthy.gauge"] += int64(all.unhealthy)
-		gauges["instances.inflight-kills.gauge"] += int64(all.killing)
-		gauges["instances.waiting.gauge"] += int64(a.queue.missing)
+		running += int64(all.running)
+		staged += int64(all.staged)
+		healthy += int64(all.healthy)
+		unhealthy += int64(all.unhealthy)
+		killing += int64(all.killing)
+		waiting += int64(a.queue.missing)
 		switch {
 		case a.definition() == nil:
 		case isPod(a.definition()):
-			gauges["pods.active.gauge"]++
+			pods++
 		default:
-			gauges["apps.active.gauge"]++
+			apps++
 		}
+	}
+	gauges := map[string]int64{
+		"apps.active.gauge": apps, "pods.active.gauge": pods, "groups.active.gauge": int64(len(m.groups)), "deployments.active.gauge": int64(m.deployments.Len()),
+		"instances.running.gauge": running, "instances.staged.gauge": staged, "instances.healthy.gauge": healthy, "instances.unhealthy.gauge": unhealthy,
+		"instances.inflight-kills.gauge": killing, "instances.waiting.gauge": waiting,
 	}
 	m.addVolumeGauges(gauges)
 	m.addScalingGauges(gauges)

@@ -51,7 +51,7 @@ func (m *Marathon) taskOf(a *app, i *instance, offer *mesos.Offer, taken resourc
 		confine.Task(info)
 	}
 	listHostPorts(definition, info, ports, taken)
-	version.Require(info, levelOf(definition, version.Agents))
+	version.Require(info, m.agentLevelsOf(a.current()).required)
 	return info
 }
 

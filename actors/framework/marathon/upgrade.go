@@ -27,6 +27,21 @@ func levelOf(definition *pb.App, nodes version.Needs) (level int) {
 	return level
 }
 
+// agentLevels are the levels that a definition requires of agents, without and with version.PreferredAgents.
+type agentLevels struct {
+	definition          *pb.App
+	required, preferred int
+}
+
+// agentLevelsOf keeps the result for the last definition, because levelOf takes as long as the rest of fit.
+func (m *Marathon) agentLevelsOf(definition *pb.App) agentLevels {
+	if m.levels.definition != definition {
+		required := levelOf(definition, version.Agents)
+		m.levels = agentLevels{definition, required, max(required, levelOf(definition, version.PreferredAgents))}
+	}
+	return m.levels
+}
+
 // checkFeatures refuses a feature that a server doesn't support. An app that already uses it can still be changed, so a
 // downgraded host doesn't block its operation.
 func (m *Marathon) checkFeatures(p *problems, c change) {
@@ -53,11 +68,11 @@ func (m *Marathon) isOutdated(s *framework.Session, a *app, offer *mesos.Offer) 
 	if reported == ownVersion {
 		return false
 	}
-	needs := version.Agents
+	levels := m.agentLevelsOf(a.current())
 	if reported != m.versions.UsualVersion && m.versions.UsualAgents > 0 && s.Now().Sub(a.queue.since) < upgradedAgentWait {
-		needs |= version.PreferredAgents
+		return version.Level(reported) < levels.preferred
 	}
-	return version.Level(reported) < levelOf(a.current(), needs)
+	return version.Level(reported) < levels.required
 }
 
 var ownVersion = version.Reported()
@@ -65,7 +80,10 @@ var ownVersion = version.Reported()
 // keepLevel stores an additional entry while an app uses a feature. An instance of an earlier version then refuses to
 // lead, instead of running the app without the fields that it doesn't know.
 func (m *Marathon) keepLevel(a *app) {
-	level := max(levelOf(a.definition(), version.Servers), levelOf(a.current(), version.Servers))
+	level := levelOf(a.definition(), version.Servers)
+	if current := a.current(); current != nil && current != a.definition() {
+		level = max(level, levelOf(current, version.Servers))
+	}
 	if a.record.GetServiceNumber() != 0 && a.serviceDefinition() != nil {
 		level = max(level, version.Network.Level)
 	}
