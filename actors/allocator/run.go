@@ -20,7 +20,6 @@ type run struct {
 	required     vector
 	guaranteeing bool
 	proposal     proposal
-	touched      int // see read; the value is not used
 }
 
 // pendingOffer is an offer of the current run.
@@ -28,6 +27,7 @@ type pendingOffer struct {
 	agent  *agent
 	client *client
 	bundle *bundle
+	number uint32 // of the agent, which is no longer in the CPU cache when the run ends
 }
 
 // requestRun schedules a run over all agents. Requests within a short time are combined.
@@ -121,7 +121,10 @@ func (al *Allocator) candidates() []*agent {
 	}
 	candidates := make([]*agent, 0, len(from))
 	var p proposal
-	for _, a := range from {
+	for i, a := range from {
+		if i%readTogether == 0 {
+			read(from[i:min(i+readTogether, len(from))])
+		}
 		if a.place < 0 || !(all || a.dirty) {
 			continue
 		}
@@ -157,7 +160,8 @@ func (al *Allocator) someGuaranteeUnmet() bool {
 func (r *run) serveAgents() {
 	r.al.dice.Shuffle(len(r.agents), func(i, j int) { r.agents[i], r.agents[j] = r.agents[j], r.agents[i] })
 	for together := range slices.Chunk(r.agents, readTogether) {
-		r.read(together)
+		read(together)
+		readHoldings(together)
 		for _, a := range together {
 			if !a.free.isEmpty() {
 				r.serveRoles(r.al.root, a)
@@ -170,14 +174,30 @@ func (r *run) serveAgents() {
 // not cached, and loading them one by one takes a sixth of a run with 100,000 agents.
 const readTogether = 16
 
-// read accesses all parts of the agents that the following steps need.
-func (r *run) read(agents []*agent) {
+// read accesses all parts of the agents that the following steps need. Its result has no meaning; inlining would remove
+// the accesses.
+//
+//go:noinline
+func read(agents []*agent) (sum int) {
 	for _, a := range agents {
-		r.touched += a.place + len(a.holdings) + len(a.refused.before.clients)
+		sum += a.place + len(a.holdings) + len(a.refused.before.clients)
 		if a.offered {
-			r.touched++
+			sum++
 		}
 	}
+	return sum
+}
+
+// readHoldings is like read, for the lists to which offers are added.
+//
+//go:noinline
+func readHoldings(agents []*agent) (sum int) {
+	for _, a := range agents {
+		if n := len(a.holdings); n > 0 && a.holdings[n-1].client != nil {
+			sum++
+		}
+	}
+	return sum
 }
 
 // serveRoles offers the free resources of the agent to the roles below parent, in their order, and reports whether
@@ -296,7 +316,7 @@ func (r *run) offer(p *proposal) {
 	if len(f.offered) == 0 {
 		r.frameworks = append(r.frameworks, f)
 	}
-	f.offered = append(f.offered, pendingOffer{agent: a, client: c, bundle: b})
+	f.offered = append(f.offered, pendingOffer{agent: a, client: c, bundle: b, number: a.number})
 	r.offers++
 	a.offered = true
 }
@@ -330,7 +350,7 @@ func (f *framework) allotment() *local.AssignedResources {
 	var parcels []*local.RoleResources
 	for i := range f.offered {
 		p := &f.offered[i]
-		agents[i] = p.agent.number
+		agents[i] = p.number
 		parcel := p.bundle.allocated(p.client.role)
 		// Similar agents have the same parcels for each role of the framework. Others have their own.
 		recent := max(len(parcels)-recentParcels, 0)

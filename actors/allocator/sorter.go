@@ -92,7 +92,10 @@ func (s *sorter) reorder(l *line, places []int) {
 		c := l.claims[i]
 		c.share = s.share(c)
 		behind := l.claims[i+1:]
-		steps, _ := slices.BinarySearchFunc(behind, c, compareClaims)
+		steps := len(behind)
+		if steps > 0 && compareClaims(behind[steps-1], c) >= 0 {
+			steps, _ = slices.BinarySearchFunc(behind, c, compareClaims)
+		}
 		if steps <= len(behind)-steps {
 			copy(l.claims[i:], behind[:steps])
 			l.claims[i+steps] = c
