@@ -29,10 +29,26 @@ func measureTasks(ctx context.Context, e *environment) (measured []report.Measur
 		c.stop()
 		m := report.Median(row.name, "tasks/s", rates)
 		m.Rate = true
-		m.Note += note
+		m.Note += fmt.Sprintf("; best %d s: %.0f", sustained, bestMean(rates, sustained)) + note
 		measured = append(measured, m.Within(25_000))
 	}
 	return measured
+}
+
+// sustained is a number of seconds that includes several lifetimes of a task. In a single second, a wave of tasks can
+// finish whose work was done earlier.
+const sustained = 5
+
+// bestMean returns the highest mean of n consecutive values.
+func bestMean(values []float64, n int) (best float64) {
+	for end := n; end <= len(values); end++ {
+		sum := 0.0
+		for _, value := range values[end-n : end] {
+			sum += value
+		}
+		best = max(best, sum/float64(n))
+	}
+	return best
 }
 
 // tasksPerOffer is the number of tasks in one ACCEPT.
