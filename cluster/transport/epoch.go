@@ -62,7 +62,7 @@ func (c *current) raise(next leadership, turn bool) bool {
 		case next.cluster == 0:
 			next.cluster = highest.cluster
 		}
-		if next == highest || c.CompareAndSwap(now, &next) {
+		if next == highest || c.CompareAndSwap(now, new(next)) {
 			return true
 		}
 	}

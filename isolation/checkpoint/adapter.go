@@ -198,7 +198,7 @@ func (s *Store) storeUpdate(b *batch, op *operation, msg *local.StoreUpdate) {
 		return
 	}
 	s.record = record
-	b.appendTo(op, s.meta(at.taskPath(task), taskUpdatesFile), record)
+	b.appendTo(op, s.updatesPath(at, task), record)
 }
 
 func (s *Store) storeSentinel(b *batch, op *operation, msg *local.StoreSentinel) {

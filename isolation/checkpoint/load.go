@@ -211,7 +211,7 @@ func (l *loading) run(at run, executor *local.ExecutorCheckpoint) {
 	for _, name := range l.list(l.store.meta(at.path(), tasksFolder)) {
 		task := &local.TaskCheckpoint{Task: &mesos.Task{}}
 		found := l.read(l.store.meta(at.taskPath(name), taskInfoFile), task.Task)
-		task.Updates = l.updates(l.store.meta(at.taskPath(name), taskUpdatesFile))
+		task.Updates = l.updates(l.store.updatesPath(at, name))
 		if !found {
 			task.Task = local.UnstoredTask(task.Updates)
 		}

@@ -124,7 +124,7 @@ func (s *Store) OrderOf(executor MesosExecutor, config *local.AgentConfig) (*loc
 func (s *Store) activeTasks(at run) (active []resources.Consumer) {
 	entries, _ := os.ReadDir(s.meta(at.path(), tasksFolder))
 	for _, entry := range entries {
-		content, _ := os.ReadFile(s.meta(at.taskPath(entry.Name()), taskUpdatesFile))
+		content, _ := os.ReadFile(s.updatesPath(at, entry.Name()))
 		updates, _, _ := readUpdates(content)
 		terminated := slices.ContainsFunc(updates, func(record *wire.StatusUpdateRecord) bool {
 			return record.GetUpdate().GetStatus().GetState().IsTerminal()

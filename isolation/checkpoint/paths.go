@@ -70,6 +70,12 @@ func checkID(kind, value string) error {
 	return nil
 }
 
+// updatesPath returns the path of a task's log. Each update needs it, so it is built with one allocation.
+func (s *Store) updatesPath(r run, task string) string {
+	return joinPath([]string{s.workDir, metaFolder, slavesFolder, r.agent, frameworksFolder, r.framework,
+		executorsFolder, r.executor, runsFolder, r.container, tasksFolder, task, taskUpdatesFile})
+}
+
 // joinPath joins paths without cleaning them, because IDs are valid file names. It is called for each update, and
 // filepath.Join would take most of the time for cleaning.
 func joinPath(path []string) string { return strings.Join(path, "/") }

@@ -29,12 +29,13 @@ func ValidateScheduler(call *schedulerv1.Call, principal string) error {
 	if call.FrameworkId == nil {
 		return expecting("framework_id")
 	}
+	if call.GetType() == schedulerv1.Call_ACKNOWLEDGE && call.Acknowledge != nil { // Most calls; they skip the reflection below.
+		return ValidateUUID(call.Acknowledge.GetUuid())
+	}
 	if err := missingPart(call, call.GetType(), "revive", "suppress"); err != nil {
 		return err
 	}
 	switch call.GetType() {
-	case schedulerv1.Call_ACKNOWLEDGE:
-		return ValidateUUID(call.Acknowledge.GetUuid())
 	case schedulerv1.Call_ACKNOWLEDGE_OPERATION_STATUS:
 		if err := ValidateUUID(call.AcknowledgeOperationStatus.GetUuid()); err != nil {
 			return err

@@ -29,7 +29,7 @@ func ValidateRequest(protos []*mesos.Resource) error {
 
 func (r *Resource) validateRequest() error {
 	bad := func(format string, args ...any) error {
-		return fmt.Errorf("%w resource %s: %s", ErrInvalid, r, fmt.Sprintf(format, args...))
+		return fmt.Errorf("%w resource %s: %s", ErrInvalid, r.String(), fmt.Sprintf(format, args...))
 	}
 	if r.name == "gpus" && r.scalar%1000 != 0 {
 		return bad("GPUs can't be divided; request a whole number")
