@@ -58,7 +58,8 @@ func medians(runs, formerRuns [][]report.Measurement) (combined []report.Measure
 
 // runApart runs a benchmark in a new process. The first measurement is the CPU time.
 func (e *environment) runApart(ctx context.Context, name, binary string) []report.Measurement {
-	command := exec.CommandContext(ctx, must(os.Executable()), name, "--json", "--binary="+binary, fmt.Sprint("--agents=", e.agents), fmt.Sprint("--tasks=", e.tasks))
+	command := exec.CommandContext(ctx, must(os.Executable()), name, "--json", "--binary="+binary,
+		fmt.Sprint("--agents=", e.agents), fmt.Sprint("--tasks=", e.tasks), fmt.Sprint("--image_size=", e.imageSize))
 	var output bytes.Buffer
 	command.Stdout, command.Stderr = &output, os.Stderr
 	command.Cancel = func() error { return command.Process.Signal(os.Interrupt) }

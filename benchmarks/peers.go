@@ -68,7 +68,10 @@ func measurePeers(ctx context.Context, e *environment) []report.Measurement {
 	c.all(step{Action: submitStep}) // A warm-up, which unpacks the image.
 	c.all(step{Action: removeStep})
 
-	var measured []report.Measurement
+	var measured, idle []report.Measurement
+	if slices.Contains(parts, "idle") { // first, because daemons remember the tasks of the other parts
+		idle = c.idle(ctx)
+	}
 	if slices.Contains(parts, "crash") {
 		measured = append(measured, c.crash(ctx)...)
 	}
@@ -84,10 +87,7 @@ func measurePeers(ctx context.Context, e *environment) []report.Measurement {
 	if slices.Contains(parts, "tasks") {
 		measured = append(measured, c.shortTasks()...)
 	}
-	if slices.Contains(parts, "idle") {
-		measured = append(measured, c.idle(ctx)...)
-	}
-	return measured
+	return append(measured, idle...)
 }
 
 // add starts a contender: a troupe binary, or Swarm if there is none.
@@ -166,7 +166,7 @@ func (c *contest) submit() []report.Measurement {
 func (c *contest) scale() []report.Measurement {
 	n := c.peers.instances
 	up, down := fmt.Sprintf("scale from 1 to %d", n), fmt.Sprintf("scale from %d to 0", n)
-	for _, one := range slices.Concat(c.alternate(5, 1)...) {
+	for _, one := range slices.Concat(c.alternate(3, 1)...) {
 		one.do(step{Action: changeStep, Service: service{Instances: 1}})
 		one.measure(up, step{Action: changeStep, Service: service{Instances: n}})
 		one.measure(down, step{Action: changeStep})
@@ -193,7 +193,9 @@ func (c *contest) shortTasks() []report.Measurement {
 	n := 4 * c.peers.instances
 	row := fmt.Sprintf("%d short tasks from an image", n)
 	for _, one := range slices.Concat(c.alternate(3, 1)...) {
-		one.measure(row, step{Action: tasksStep, Tasks: n})
+		if one.name != formerName || len(one.results[row]) == 0 { // It is slow, and no goal refers to it.
+			one.measure(row, step{Action: tasksStep, Tasks: n})
+		}
 	}
 	return c.times(row, swarmName, 14)
 }
@@ -205,6 +207,7 @@ func (c *contest) idle(ctx context.Context) []report.Measurement {
 	c.all(step{Action: changeStep, Service: service{Instances: n}})
 	check(pause(ctx, stableAfter))
 	results := c.all(step{Action: idleStep, Window: window})
+	c.all(step{Action: removeStep})
 	var memory, cpu []report.Measurement
 	for _, r := range results {
 		memory = append(memory, report.Measurement{
