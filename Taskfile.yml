@@ -105,7 +105,7 @@ tasks:
     cmds:
       - go test -vet=off -count=1 -timeout 90m ./cmd/package -run 'TestRelease|TestUpgradeFromRelease|TestStack' -release
       - task: simulate
-        vars: {SEEDS: 334} # for each of three kinds of cluster, so 1,000 new seeds in all
+        vars: {SEEDS: 250} # for each of four kinds of cluster, so 1,000 new seeds in all
 
   promise:
     desc: Record the Go API, commands, flags, routes, columns and exit statuses of the working tree as released

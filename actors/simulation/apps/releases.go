@@ -39,7 +39,7 @@ func (c *Client) launched(task *mesos.TaskInfo) {
 		}
 	}
 	switch id := task.GetTaskId().GetValue(); {
-	case !isTeams(of.app):
+	case !isTeams(of.app) || strings.Contains(id, ".pull-"): // A pull runs nothing of the app.
 	case strings.HasPrefix(task.GetCommand().GetValue(), releasePrefix):
 		c.releases.tasks[id] = of
 	case !c.releases.released[of.build]:

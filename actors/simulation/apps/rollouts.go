@@ -1,6 +1,7 @@
 package apps
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,7 +15,7 @@ import (
 	"github.com/troupe-project/troupe/messages/simulation"
 )
 
-// A second client deploys apps with releases and canaries, runs one-off commands, and moves the instances of all apps.
+// A second client deploys apps with releases, canaries and images, runs one-off commands, and moves the instances of all apps.
 // Marathon undoes its changes by itself, so it has no wishes; releases.go checks the launched tasks instead.
 
 const (
@@ -115,6 +116,10 @@ func (t *team) define(id string) *pb.AppChange {
 		if dice.Intn(2) == 0 {
 			a.UpgradeStrategy.Canary.PromoteAfterSeconds = new(20.0)
 		}
+	}
+	if build := t.releases.builds; id != teamSchema && build%2 == 0 { // The update has to pull the image before it stops an instance.
+		a.Container = &pb.Container{Type: new("MESOS"), Docker: &pb.Docker{Image: new(fmt.Sprintf("slow:%ds", build%7))}}
+		a.UpgradeStrategy = cmp.Or(a.UpgradeStrategy, &pb.UpgradeStrategy{MinimumHealthCapacity: new(0.0), MaximumOverCapacity: new(0.0)})
 	}
 	return &pb.AppChange{App: a, Whole: true}
 }

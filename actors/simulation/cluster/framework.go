@@ -161,7 +161,7 @@ func (c *Cluster) addMarathon() {
 	c.apps.VolumeDice = c.World.Dice("volumes")
 	kinds := c.apps.Kinds()
 	kinds[marathon.Kind] = marathon.Spec()
-	c.addService(&frameworkHost{}, kinds, marathonRole, marathon.New(marathon.Config{Role: marathonRole}), func(n *simulation.Node) { c.apps.Spawn(n) })
+	c.addService(&frameworkHost{}, kinds, marathonRole, marathon.New(marathon.Config{Role: marathonRole, PullBeforeUpdate: true}), func(n *simulation.Node) { c.apps.Spawn(n) })
 	c.watchApps()
 }
 
