@@ -114,7 +114,7 @@ func (m *Master) mayJoinNetwork(f *framework) error {
 // validateNetwork refuses containers of frameworks that may not join the network.
 func (m *Master) validateNetwork(f *framework, containers ...*mesos.ContainerInfo) error {
 	for _, container := range containers {
-		if routing.Joined(container) != nil && m.whyDisabled() == "" {
+		if (routing.Joined(container) != nil || routing.SharedWith(container) != "") && m.whyDisabled() == "" {
 			return m.mayJoinNetwork(f)
 		}
 	}

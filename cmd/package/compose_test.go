@@ -35,6 +35,7 @@ var allStacks = []stack{
 	{"monitoring", 8005, [][2]string{{"/", "groups 0 4242 processes files gateway"}, {"/anonymous", "401 Unauthorized"}}},
 	{"blog", 8001, [][2]string{{"/first", "Eve's blog: first"}, {"/second", "Eve's blog: first second"}}},
 	{"jobs", 8002, [][2]string{{"/resize", "RESIZE by 1000:1000"}}},
+	{"tunnel", 8006, [][2]string{{"/cgi-bin/report", "gateway search tunnel.test lo0 172.29.7.9"}}},
 }
 
 // stackFiles is an absolute path, because tests that build packages change the directory.
@@ -149,6 +150,28 @@ func TestStacksUnderTroupe(t *testing.T) {
 			t.Errorf("the deletion doesn't list the volume %s: %s", volume, output)
 		}
 		first.Await("! troupe app list | grep ^/" + one.name)
+	}
+	applyAsDeployer(s, first)
+}
+
+// applyAsDeployer applies a stack with a token. Its apps are confined, so they don't get port 80.
+func applyAsDeployer(s *site, h *host) {
+	h.MustRun(asUser(`cd proxy && (umask 077; troupe token create team --deployer=/team > credential) && echo key > key.txt && cat > more.yaml <<END
+services:
+  backend: {volumes: ["data:/data"], secrets: [key], configs: [motd], healthcheck: {test: [CMD, cat, /run/secrets/key, /motd], interval: 1s}, init: true}
+volumes: {data: {}}
+secrets: {key: {file: key.txt}}
+configs: {motd: {content: hello}}
+END`))
+	const files = " compose.yaml more.yaml --group=team --credential=credential 2>&1"
+	output := h.MustRun(asUser("cd proxy && troupe apply --timeout=3mins" + files))
+	address := regexp.MustCompile(`(?m)^app /team/proxy: (http://.*)$`).FindStringSubmatch(output)
+	if address == nil || !strings.Contains(output, "/team/proxy gets any free port instead of 80") {
+		s.t.Fatalf("apply as a deployer: %s", output)
+	}
+	awaitPage(s.t, s.Dial, address[1]+"/cgi-bin/api", "hello from api")
+	if plan := h.MustRun(asUser("cd proxy && troupe plan" + files)); !strings.Contains(plan, "nothing to change") {
+		s.t.Errorf("the deployer's plan after apply is %s", plan)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/containernetworking/cni/libcni"
@@ -24,6 +25,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/network/internal/firewall"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
 // Options are the agent flags for networks.
@@ -58,6 +60,8 @@ type cni struct {
 	directory string
 	retries
 	retryInterval time.Duration // before the first retry; tests shorten it
+	sharers       sharers
+	fixing        sync.Mutex // held while a container gets its fixed addresses
 }
 
 // NewCNI creates the isolator network/cni. It stores its records below directory, which is --runtime_dir or --work_dir.
@@ -132,6 +136,9 @@ func (i *cni) Shape(ctx context.Context, launch *container.Launch) error {
 			enter(launch, folder)
 		}
 		return nil
+	}
+	if app := routing.SharedWith(info); app != "" {
+		return i.share(launch, app)
 	}
 	wanted := slices.DeleteFunc(slices.Clone(info.GetNetworkInfos()), func(n *mesos.NetworkInfo) bool { return n.GetName() == "" })
 	if len(wanted) == 0 {
@@ -219,6 +226,9 @@ func (i *cni) attach(ctx context.Context, id *mesos.ContainerID, hostname string
 		if err := writeRecord(folder, attachments); err != nil {
 			return err
 		}
+	}
+	if err := i.addFixedAddresses(folder, attachments); err != nil {
+		return err
 	}
 	return i.writeFiles(folder, hostname, attachments, results)
 }
@@ -342,6 +352,7 @@ func (i *cni) detach(ctx context.Context, name string) error {
 	for _, file := range []string{networkNamespace, utsNamespace} {
 		unix.Unmount(filepath.Join(folder, file), unix.MNT_DETACH) // It fails after a reboot, when nothing is mounted.
 	}
+	i.sharers.release(name)
 	if len(errs) > 0 {
 		return errors.Join(errs...)
 	}

@@ -82,6 +82,9 @@ func enter(launch *container.Launch, folder string) {
 	}
 	for _, name := range etcFiles {
 		source, target := filepath.Join(folder, name), filepath.Join("/etc", name)
+		if linked, err := os.Readlink(source); err == nil { // See shared.go. The shim doesn't follow links.
+			source = linked
+		}
 		if _, err := os.Stat(source); err != nil {
 			continue
 		}

@@ -55,8 +55,9 @@ func (o *Options) runRouterPlugin(ctx context.Context, c *call) ([]byte, error) 
 		return nil, err
 	}
 	joining := &local.Attachment{Id: c.id, Address: address.String(), Namespace: c.namespace, Interface: c.on}
-	for _, label := range info.GetLabels().GetLabels() {
-		joining.Internal = joining.Internal || label.GetKey() == internalLabel && label.GetValue() == "true"
+	joining.Internal = routing.Label(info, internalLabel) == "true"
+	if joining.NameServers, err = routing.NameServers(routing.Label(info, routing.DNSLabel)); err != nil {
+		return nil, err
 	}
 	for _, port := range c.RuntimeConfig.PortMappings {
 		address, _ := port.HostIP.MarshalText() // empty for all addresses

@@ -766,7 +766,9 @@ type Attachment struct {
 	Interface string           `protobuf:"bytes,4,opt,name=interface" json:"interface,omitempty"`
 	Ports     []*PublishedPort `protobuf:"bytes,5,rep,name=ports" json:"ports,omitempty"`
 	// It can't connect to addresses outside the network, or resolve their names.
-	Internal      bool `protobuf:"varint,6,opt,name=internal" json:"internal,omitempty"`
+	Internal bool `protobuf:"varint,6,opt,name=internal" json:"internal,omitempty"`
+	// The addresses that get its queries for other names; empty: the name servers of the host.
+	NameServers   []string `protobuf:"bytes,7,rep,name=name_servers,json=nameServers" json:"name_servers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -841,6 +843,13 @@ func (x *Attachment) GetInternal() bool {
 		return x.Internal
 	}
 	return false
+}
+
+func (x *Attachment) GetNameServers() []string {
+	if x != nil {
+		return x.NameServers
+	}
+	return nil
 }
 
 type PublishedPort struct {
@@ -1088,7 +1097,7 @@ const file_local_kernel_proto_rawDesc = "" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\"p\n" +
 	"\x10AttachContainers\x12 \n" +
 	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\x12:\n" +
-	"\vattachments\x18\x02 \x03(\v2\x18.troupe.local.AttachmentR\vattachments\"\xc1\x01\n" +
+	"\vattachments\x18\x02 \x03(\v2\x18.troupe.local.AttachmentR\vattachments\"\xe4\x01\n" +
 	"\n" +
 	"Attachment\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
@@ -1096,7 +1105,8 @@ const file_local_kernel_proto_rawDesc = "" +
 	"\tnamespace\x18\x03 \x01(\tR\tnamespace\x12\x1c\n" +
 	"\tinterface\x18\x04 \x01(\tR\tinterface\x121\n" +
 	"\x05ports\x18\x05 \x03(\v2\x1b.troupe.local.PublishedPortR\x05ports\x12\x1a\n" +
-	"\binternal\x18\x06 \x01(\bR\binternal\"w\n" +
+	"\binternal\x18\x06 \x01(\bR\binternal\x12!\n" +
+	"\fname_servers\x18\a \x03(\tR\vnameServers\"w\n" +
 	"\rPublishedPort\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\rR\x04host\x12\x1c\n" +
 	"\tcontainer\x18\x02 \x01(\rR\tcontainer\x12\x1a\n" +

@@ -2,6 +2,7 @@ package routing
 
 import (
 	"fmt"
+	"net/netip"
 	"path"
 	"slices"
 	"strings"
@@ -9,10 +10,12 @@ import (
 	"github.com/troupe-project/troupe/messages/pattern"
 )
 
-// Labels of the network in the definitions of apps and jobs. Both contain lists with commas.
+// Labels of the network in the definitions of apps and jobs. All contain lists with commas.
 const (
-	AliasesLabel = "aliases"
-	GroupsLabel  = "groups"
+	AliasesLabel   = "aliases"
+	GroupsLabel    = "groups"
+	AddressesLabel = "addresses"
+	DNSLabel       = "dns"
 )
 
 // maxListed limits the aliases and the groups of a definition, which every router stores.
@@ -80,6 +83,22 @@ func CheckAliases(label string) error {
 		}
 	}
 	return nil
+}
+
+// NameServers parses the DNSLabel.
+func NameServers(label string) ([]string, error) {
+	const most = 8
+	servers := items(label)
+	if len(servers) > most {
+		return nil, fmt.Errorf("%d name servers exceed the limit of %d", len(servers), most)
+	}
+	for _, server := range servers {
+		if _, err := netip.ParseAddr(server); err != nil {
+			return nil, fmt.Errorf("invalid name server '%s': expected an IP address", server)
+		}
+	}
+	// This is the router, which would ask itself.
+	return slices.DeleteFunc(servers, func(server string) bool { return server == "127.0.0.11" }), nil
 }
 
 func items(list string) (found []string) {

@@ -63,6 +63,12 @@ func (m *Marathon) checkService(p *problems, c change) {
 	if err := routing.CheckGroups(networkGroups(c.after)); err != nil && differs(routing.GroupsLabel) {
 		p.add(at+routing.GroupsLabel, "%v", err)
 	}
+	if _, err := routing.FixedAddresses(network.Labels[routing.AddressesLabel], networkGroups(c.after)); err != nil && (differs(routing.AddressesLabel) || differs(routing.GroupsLabel)) {
+		p.add(at+routing.AddressesLabel, "%v", err)
+	}
+	if _, err := routing.NameServers(network.Labels[routing.DNSLabel]); err != nil && differs(routing.DNSLabel) {
+		p.add(at+routing.DNSLabel, "%v", err)
+	}
 }
 
 // requireGroups refuses a change that adds an app or its aliases to network groups in which the sender may not deploy.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -19,8 +20,9 @@ import (
 //
 //	composeload.go     loads the files with Compose's loader
 //	composekeys.go     refuses the keys that have no equivalent
-//	composeservice.go  converts a service, with composenetwork.go and composestorage.go
-//	composecluster.go  adapts the apps to a cluster, and plans the secrets and volumes that they need
+//	composeservice.go  converts a service, with composenetwork.go, composeneighbors.go and composestorage.go
+//	composecluster.go  adapts the apps to a cluster, with composeconfined.go
+//	composedata.go     plans the secrets and volumes that they need
 type compose struct {
 	documents  []source
 	folder     string // of the first file
@@ -30,6 +32,8 @@ type compose struct {
 
 	// written is the project with its paths as they are in the files. In project, all of them are absolute.
 	project, written *types.Project
+
+	addresses map[string]map[string]netip.Prefix // by service and network
 
 	apps []definition
 	// values are the secrets to store, by name. folders fill new volumes, and external volumes must exist; both by the full
@@ -72,6 +76,7 @@ func (c *compose) read(ctx context.Context, environ []string) error {
 	for _, name := range sortedKeys(c.project.DisabledServices) {
 		c.note(c.place("services."+name), "service %s is left out, because none of its profiles is in COMPOSE_PROFILES", name)
 	}
+	c.assignAddresses()
 	for _, name := range sortedKeys(c.project.Services) {
 		c.convert(c.project.Services[name])
 	}

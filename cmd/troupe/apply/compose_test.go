@@ -2,6 +2,7 @@ package apply
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -18,9 +19,10 @@ import (
 // TestComposeScripts runs testdata/compose/*.txt in the folder shop:
 //
 //	file NAME              writes the input to a file
-//	convert [skip] [env=(NAME=VALUE,…)] [only=(FIELD,…)] [former]
+//	convert [skip] [env=(NAME=VALUE,…)] [only=(FIELD,…)] [former] [confined]
 //	                       converts the input as compose.yaml, checks the result by Marathon's rules, and prints the notes
-//	                       and the apps. With former, the apps exist as in the file former.json.
+//	                       and the apps. With former, the apps exist as in the file former.json. With confined, they are
+//	                       adapted to agents with the ports from 31000 to 32000.
 func TestComposeScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/compose", func(t *testing.T, path string) {
 		folder := filepath.Join(t.TempDir(), "shop")
@@ -65,6 +67,9 @@ func convertScript(t *testing.T, d *datadriven.TestData, path string) (string, e
 	}
 	c := &compose{documents: documents, folder: filepath.Dir(path), skip: d.HasArg("skip")}
 	err = c.read(t.Context(), values("env"))
+	for i := 0; d.HasArg("confined") && i < len(c.apps); i++ {
+		err = errors.Join(err, c.confine(c.apps[i], [][2]int{{31000, 32000}}))
+	}
 	if c.printNotes(&out); err != nil {
 		return out.String(), err
 	}

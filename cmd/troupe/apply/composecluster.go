@@ -27,6 +27,9 @@ func (c *compose) adapt(ctx context.Context, p planner) error {
 	for _, service := range existing.Services {
 		stored[service.ID] = service.Fields
 	}
+	if err := c.adaptConfined(ctx, p, stored); err != nil {
+		return cli.Refused(err)
+	}
 	// A stack that doesn't use the network stays as it is, because its services could otherwise not reach each other.
 	staysOnBridge := false
 	for _, one := range c.apps {
@@ -76,15 +79,30 @@ func joinsNetwork(app object) bool {
 
 // useBridge moves an app to the bridge, where every listed port would be published.
 func useBridge(app object) {
+	keepNameServers(app)
 	app["networks"] = []any{object{"mode": "container/bridge"}}
 	if container, _ := app["container"].(object); container != nil {
 		container["portMappings"] = slices.DeleteFunc(append([]any{}, listAt(container, "portMappings")...), func(port any) bool { return field(port, "hostPort") == nil })
 	}
 }
 
+// keepNameServers sets the name servers of an app that leaves the network as parameters.
+func keepNameServers(app object) {
+	docker, _ := field(app, "container", "docker").(object)
+	for _, network := range listAt(app, "networks") {
+		servers, _ := field(network, "labels", routing.DNSLabel).(string)
+		for _, server := range cli.SplitList(servers) {
+			if docker != nil {
+				add(docker, "parameters", object{"key": "dns", "value": server})
+			}
+		}
+	}
+}
+
 // keepFormer gives an app the fields with which a release up to 9d8de443 has stored it, and that its data or its clients
 // depend on. Volumes at other paths are added.
 func keepFormer(app, before object) {
+	keepNameServers(app)
 	for _, name := range []string{"role", "networks", "portDefinitions", "upgradeStrategy"} {
 		if delete(app, name); before[name] != nil {
 			app[name] = before[name]

@@ -140,9 +140,9 @@ func (p planner) fillVolume(ctx context.Context, name string) error {
 	return err
 }
 
-// writeArchive writes a folder in the format tar, with the owners and modes of its files.
-func writeArchive(to io.Writer, folder string) error {
-	info, err := os.Stat(folder)
+// writeArchive writes the contents of a folder, or one file, in the format tar, with owners and modes.
+func writeArchive(to io.Writer, path string) error {
+	info, err := os.Stat(path)
 	if err != nil {
 		return err
 	}
@@ -151,11 +151,26 @@ func writeArchive(to io.Writer, folder string) error {
 		return err
 	}
 	archive := tar.NewWriter(to)
-	header.Name = "./"
-	if err := cmp.Or(archive.WriteHeader(header), archive.AddFS(os.DirFS(folder))); err != nil {
-		return fmt.Errorf("read %s: %w", folder, err)
+	if info.IsDir() {
+		header.Name = "./"
+		err = cmp.Or(archive.WriteHeader(header), archive.AddFS(os.DirFS(path)))
+	} else {
+		err = cmp.Or(archive.WriteHeader(header), copyFile(archive, path))
+	}
+	if err != nil {
+		return fmt.Errorf("read %s: %w", path, err)
 	}
 	return archive.Close()
+}
+
+func copyFile(to io.Writer, path string) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	_, err = io.Copy(to, file)
+	return err
 }
 
 // restartOutdated restarts the apps that apply hasn't replaced since it stored their secrets.

@@ -21,7 +21,7 @@ const mappedKeys = `
 	~healthcheck ~healthcheck.disable ~healthcheck.test ~healthcheck.interval ~healthcheck.timeout ~healthcheck.start_period
 	~cap_add ~cap_drop ~privileged ~security_opt ~read_only ~group_add ~pid ~ipc ~devices ~devices.source ~devices.target
 	~devices.permissions ~sysctls.** ~ulimits.** ~shm_size ~tmpfs
-	~cpus ~cpu_quota ~cpu_period ~mem_limit ~mem_reservation ~pids_limit
+	~cpus ~cpuset ~cpu_quota ~cpu_period ~mem_limit ~mem_reservation ~pids_limit
 	~network_mode ~networks ~networks.*.aliases ~networks.*.ipv4_address ~container_name ~hostname ~links ~extra_hosts.**
 	~dns ~dns_opt ~dns_search ~expose ~ports ~ports.target ~ports.published ~ports.protocol ~ports.host_ip
 	~volumes ~volumes.type ~volumes.source ~volumes.target ~volumes.read_only ~volumes.bind ~volumes.bind.propagation ~volumes.volume
@@ -33,6 +33,7 @@ const mappedKeys = `
 	~deploy.resources.reservations.memory ~deploy.restart_policy ~deploy.restart_policy.condition ~deploy.restart_policy.delay
 	~deploy.placement ~deploy.placement.constraints ~deploy.placement.preferences ~deploy.placement.preferences.spread
 	~deploy.placement.max_replicas_per_node
+	networks.*.ipam networks.*.ipam.config networks.*.ipam.config.subnet networks.*.ipam.config.gateway networks.*.ipam.config.ip_range
 	networks networks.*.name networks.*.external.** networks.*.driver networks.*.internal
 	volumes volumes.*.name volumes.*.external.** volumes.*.driver volumes.*.driver_opts.**
 	secrets secrets.*.name secrets.*.external.** secrets.*.file secrets.*.environment secrets.*.content
@@ -49,12 +50,13 @@ const ineffectiveKeys = `
 	~deploy.endpoint_mode ~deploy.rollback_config.** ~deploy.update_config.delay ~deploy.update_config.failure_action
 	~deploy.update_config.monitor ~deploy.update_config.max_failure_ratio ~deploy.restart_policy.max_attempts
 	~deploy.restart_policy.window
-	networks.*.attachable networks.*.labels.** networks.*.ipam.** networks.*.enable_ipv4 networks.*.enable_ipv6 networks.*.driver_opts.**
+	networks.*.attachable networks.*.labels.** networks.*.ipam.driver networks.*.ipam.options.** networks.*.ipam.config.aux_addresses.**
+	networks.*.enable_ipv4 networks.*.enable_ipv6 networks.*.driver_opts.**
 	volumes.*.labels.** secrets.*.labels.** configs.*.labels.**`
 
 // refusedKeys have no equivalent. The value says what to do instead.
 var refusedKeys = map[string]string{
-	`~blkio_config.** ~cgroup ~cgroup_parent ~cpu_rt_period ~cpu_rt_runtime ~cpuset ~credential_spec.** ~device_cgroup_rules ~mac_address
+	`~blkio_config.** ~cgroup ~cgroup_parent ~cpu_rt_period ~cpu_rt_runtime ~credential_spec.** ~device_cgroup_rules ~mac_address
 		~oom_kill_disable ~runtime ~storage_opt.** ~umask ~use_api_socket ~userns_mode ~uts ~provider.** ~models.** models.**
 		~networks.*.interface_name ~networks.*.link_local_ips ~networks.*.mac_address ~networks.*.use_service_name_alias
 		~volumes.bind.recursive ~volumes.image.** ~deploy.resources.reservations.generic_resources.**`: "",

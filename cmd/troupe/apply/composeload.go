@@ -213,7 +213,14 @@ var keyInError = pattern.Of(`\b((?:services|networks|volumes|secrets|configs)[.\
 
 // located adds the file and, if possible, the line to an error of the loader.
 func (c *compose) located(err error) error {
-	message := c.secrets.MaskValues(err.Error())
+	var all []error // The loader reports each missing variable in its own line.
+	for message := range strings.SplitSeq(strings.ReplaceAll(c.secrets.MaskValues(err.Error()), ".\n", ". "), "\n") {
+		all = append(all, c.locatedLine(message))
+	}
+	return errors.Join(all...)
+}
+
+func (c *compose) locatedLine(message string) error {
 	if rest, isInvalid := strings.CutPrefix(message, "validating "); isInvalid {
 		path, reason, _ := strings.Cut(rest, ": ")
 		if slices.ContainsFunc(c.documents, func(d source) bool { return filepath.Base(d.path) == filepath.Base(path) }) {

@@ -2,11 +2,9 @@ package apply
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"net/netip"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,51 +19,44 @@ import (
 
 func (s *composeService) setNetwork() {
 	s.parameter("hostname", s.Hostname)
-	s.parameter("dns", s.DNS...)
 	s.parameter("dns-option", s.DNSOpts...)
 	s.parameter("dns-search", s.DNSSearch...)
 	s.parameter("add-host", slices.Sorted(slices.Values(s.ExtraHosts.AsList("=")))...)
-	network := object{"mode": "container", "name": routing.Name}
-	switch s.NetworkMode {
+	s.network = object{"mode": "container", "name": routing.Name}
+	switch mode, _, _ := strings.Cut(s.NetworkMode, ":"); mode {
 	case "":
 		if labels := s.networkLabels(); len(labels) > 0 {
-			network["labels"] = labels
+			s.network["labels"] = labels
 		}
 	case "none": // No other app is in this group.
-		network["labels"] = object{"groups": s.idOf(s.Name) + "/none", "internal": "true"}
+		s.network["labels"] = object{"groups": s.idOf(s.Name) + "/none", "internal": "true"}
 	case "host":
-		network, s.exclusive = object{"mode": "host"}, true
+		s.network, s.exclusive = object{"mode": "host"}, true
 	case "bridge", "default":
-		network = object{"mode": "container/bridge"}
+		s.network = object{"mode": "container/bridge"}
+	case "service", "container":
+		s.network = s.shareNetwork()
 	default:
-		s.without("network_mode", "network mode %s has no equivalent; services reach each other by their names", s.NetworkMode)
+		s.without("network_mode", "network mode %s has no equivalent; list the network in networks", s.NetworkMode)
 	}
-	s.app["networks"] = []any{network}
+	if s.NetworkMode != "" {
+		s.parameter("dns", s.DNS...)
+	}
+	s.app["networks"] = []any{s.network}
 }
 
-// networkLabels returns the groups that stand for the service's networks, and its names in them.
+// networkLabels returns the groups that stand for the service's networks, its names in them, and its name servers.
 func (s *composeService) networkLabels() object {
-	aliases := []string{s.Name, s.ContainerName, s.Hostname}
-	var groups []string
+	var aliases, groups []string
 	internal := true
 	for _, name := range sortedKeys(s.Networks) {
 		network := s.project.Networks[name]
 		if !slices.Contains([]string{"", "bridge", "overlay"}, network.Driver) {
 			s.refuse(s.place("networks."+name+".driver"), "network %s: the driver %s has no equivalent", name, network.Driver)
 		}
-		groups, internal = append(groups, s.groupOf(name)), internal && network.Internal
-		if own := s.Networks[name]; own != nil {
-			aliases = append(aliases, own.Aliases...)
-		}
+		aliases, groups, internal = append(aliases, s.namesOf(s.ServiceConfig, name)...), append(groups, s.groupOf(name)), internal && network.Internal
 	}
-	for _, other := range s.project.Services {
-		for _, link := range other.Links {
-			if service, alias, _ := strings.Cut(link, ":"); service == s.Name {
-				aliases = append(aliases, alias)
-			}
-		}
-	}
-	aliases = slices.DeleteFunc(aliases, func(alias string) bool { return alias == "" || strings.EqualFold(alias, path.Base(s.idOf(s.Name))) })
+	aliases = slices.DeleteFunc(aliases, func(alias string) bool { return strings.EqualFold(alias, path.Base(s.idOf(s.Name))) })
 	labels := object{}
 	if slices.Sort(aliases); len(aliases) > 0 {
 		labels["aliases"] = strings.Join(slices.Compact(aliases), ",")
@@ -76,7 +67,28 @@ func (s *composeService) networkLabels() object {
 	if internal {
 		labels["internal"] = "true"
 	}
+	if len(s.DNS) > 0 { // The parameter would also replace the server for the names of services.
+		labels[routing.DNSLabel] = strings.Join(s.DNS, ",")
+	}
+	s.setAddresses(labels)
 	return labels
+}
+
+// namesOf returns the names of a service in one of its networks.
+func (c *compose) namesOf(service types.ServiceConfig, network string) []string {
+	names := []string{service.Name, service.ContainerName, service.Hostname}
+	if own := service.Networks[network]; own != nil {
+		names = append(names, own.Aliases...)
+	}
+	for _, other := range c.project.Services {
+		for _, link := range other.Links {
+			if target, alias, _ := strings.Cut(link, ":"); target == service.Name {
+				names = append(names, alias)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }
 
 // groupOf returns the group for a network. Other projects can join an external one, and one that has its own name.
@@ -101,25 +113,6 @@ func (c *compose) hasOwnNetworks() bool {
 		}
 	}
 	return false
-}
-
-// checkAddresses reports fixed addresses, which instances don't get. This matters if the project uses them.
-func (c *compose) checkAddresses() {
-	used, _ := json.Marshal(fieldsOf(c.apps))
-	for _, name := range sortedKeys(c.project.Services) {
-		networks := c.project.Services[name].Networks
-		for _, network := range sortedKeys(networks) {
-			if networks[network] == nil || networks[network].Ipv4Address == "" {
-				continue
-			}
-			address, place := networks[network].Ipv4Address, c.place("services."+name+".networks."+network+".ipv4_address")
-			if regexp.MustCompile(`\b` + regexp.QuoteMeta(address) + `\b`).Match(used) {
-				c.refuse(place, "service %s: it doesn't get the address %s, which the project uses; use its name instead", name, address)
-			} else {
-				c.note(place, "service %s: it doesn't get the address %s; other services reach it by its name", name, address)
-			}
-		}
-	}
 }
 
 // setPorts publishes ports on the host. Other services reach all ports, so `expose` needs none.

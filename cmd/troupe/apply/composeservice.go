@@ -24,7 +24,7 @@ type composeService struct {
 	types.ServiceConfig
 	deploy types.DeployConfig // empty if the service has none
 
-	app, container, docker object
+	app, container, docker, network object
 	// exclusive means that two instances can't run on one host, or shouldn't overlap.
 	exclusive bool
 }
@@ -53,7 +53,7 @@ func (c *compose) convert(config types.ServiceConfig) {
 	s.app = object{"id": id, "container": s.container}
 	for _, step := range []func(){
 		s.setProgram, s.setEnvironment, s.setParameters, s.setResources, s.setHealthCheck, s.setDependencies, s.setNetwork, s.setPorts,
-		s.setVolumes, s.setFiles, s.setInstances, s.setPlacement, s.setStrategy, s.setExtension,
+		s.setVolumes, s.stayWithNeighbors, s.setFiles, s.setInstances, s.setPlacement, s.setStrategy, s.setExtension,
 	} {
 		step()
 	}
@@ -206,6 +206,12 @@ func (s *composeService) setResources() {
 			own.NanoCPUs, own.MemoryBytes, own.Pids = cmp.Or(deployed.NanoCPUs, own.NanoCPUs), cmp.Or(deployed.MemoryBytes, own.MemoryBytes), cmp.Or(deployed.Pids, own.Pids)
 		}
 	}
+	if count := countCPUs(s.CPUSet); count > 0 {
+		limit.NanoCPUs = min(cmp.Or(limit.NanoCPUs, count), count)
+		s.remark("cpuset", "it is limited to %v CPUs, but not to those with the numbers %s", limit.NanoCPUs, s.CPUSet)
+	} else if s.CPUSet != "" {
+		s.invalid("cpuset", "expected numbers of CPUs, such as 0-3,6")
+	}
 	if limit.Pids > 0 {
 		s.parameter("pids-limit", fmt.Sprint(limit.Pids))
 	}
@@ -221,6 +227,20 @@ func (s *composeService) setResources() {
 	set("cpus", cpus(request), cpus(limit), smallCPUs)
 	set("mem", mem(request), mem(limit), smallMem)
 	s.app["resourceLimits"] = limits
+}
+
+// countCPUs returns the number of CPUs in a list such as 0-3,6; 0 if it is invalid.
+func countCPUs(list string) (count types.NanoCPUs) {
+	for item := range strings.SplitSeq(list, ",") {
+		from, to, _ := strings.Cut(strings.TrimSpace(item), "-")
+		first, err := strconv.ParseUint(from, 10, 16)
+		last, other := strconv.ParseUint(cmp.Or(to, from), 10, 16)
+		if err != nil || other != nil || last < first {
+			return 0
+		}
+		count += types.NanoCPUs(last - first + 1)
+	}
+	return count
 }
 
 // setHealthCheck adds the check of the file or of the image. As with Docker, an unhealthy instance is never killed.
@@ -247,15 +267,21 @@ func (s *composeService) setHealthCheck() {
 func (s *composeService) setDependencies() {
 	for _, name := range sortedKeys(s.DependsOn) {
 		if other, runs := s.project.Services[name]; runs && other.Image != "" {
-			add(s.app, "dependencies", path.Base(s.idOf(name)))
+			s.dependOn(name)
 		}
 	}
 }
 
+func (s *composeService) dependOn(service string) {
+	if name := path.Base(s.idOf(service)); !slices.Contains(listAt(s.app, "dependencies"), any(name)) {
+		add(s.app, "dependencies", name)
+	}
+}
+
 // isAwaited reports whether another service waits until this one has finished.
-func (s *composeService) isAwaited() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(s.project.Services)), func(other types.ServiceConfig) bool {
-		return other.DependsOn[s.Name].Condition == types.ServiceConditionCompletedSuccessfully
+func (c *compose) isAwaited(name string) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(c.project.Services)), func(other types.ServiceConfig) bool {
+		return other.DependsOn[name].Condition == types.ServiceConditionCompletedSuccessfully
 	})
 }
 
@@ -265,7 +291,7 @@ func (s *composeService) setInstances() {
 		s.app["backoffSeconds"] = wholeSeconds(policy.Delay)
 	}
 	switch mode := s.deploy.Mode; {
-	case s.isAwaited(), mode == "replicated-job":
+	case s.isAwaited(s.Name), mode == "replicated-job":
 		s.app["instances"], s.app["release"] = 0, object{}
 		delete(s.app, "healthChecks")
 		return

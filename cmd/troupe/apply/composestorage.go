@@ -146,12 +146,13 @@ func (s *composeService) mountNamed(at types.ServiceVolumeConfig, name, subpath 
 	s.mount(at, object{"hostPath": path.Join(whole, subpath)})
 }
 
-// fill notes the folder whose files a new volume gets.
+// fill notes the folder whose files a new volume gets, or its only file.
 func (s *composeService) fill(key, name, folder string) {
 	name = appid.Under(s.group, name)
-	if entries, _ := os.ReadDir(folder); len(entries) > 0 {
+	info, err := os.Stat(folder)
+	if entries, _ := os.ReadDir(folder); len(entries) > 0 || err == nil && !info.IsDir() {
 		s.folders[name] = folder
-		s.remark(key, "%s becomes the volume %s, which is filled from it once; later changes of the folder have no effect", s.relative(folder), name)
+		s.remark(key, "%s becomes the volume %s, which is filled from it once; later changes of it have no effect", s.relative(folder), name)
 	} else {
 		s.remark(key, "%s becomes the volume %s", s.relative(folder), name)
 	}
@@ -171,6 +172,12 @@ func (c *compose) relative(absolute string) string {
 
 func (s *composeService) mountProjectPath(key string, volume types.ServiceVolumeConfig) {
 	if info, err := os.Stat(volume.Source); err == nil && !info.IsDir() {
+		if info.Mode().IsRegular() && s.checkFiles(volume.Source) != nil {
+			name := s.volumeFor(volume.Source, "-file")
+			s.fill(key, name, volume.Source)
+			s.mountNamed(volume, name, info.Name(), false)
+			return
+		}
 		if !volume.ReadOnly {
 			s.remark(key, "%s is mounted read-only, as a configuration file", s.relative(volume.Source))
 		}
@@ -183,13 +190,19 @@ func (s *composeService) mountProjectPath(key string, volume types.ServiceVolume
 		s.mountFile(key, volume.Source, volume.Target, nil)
 		return
 	}
-	name := cmp.Or(appName(strings.ReplaceAll(s.relative(outer), "../", "")), "project")
-	if _, isTaken := s.project.Volumes[name]; isTaken {
-		name += "-folder"
-	}
+	name := s.volumeFor(outer, "-folder")
 	s.fill(key, name, outer)
 	subpath, _ := below(outer, volume.Source)
 	s.mountNamed(volume, name, subpath, false)
+}
+
+// volumeFor returns the name of the volume for a path of the project, with a suffix if the project has such a volume.
+func (c *compose) volumeFor(path, suffix string) string {
+	name := cmp.Or(appName(strings.ReplaceAll(c.relative(path), "../", "")), "project")
+	if _, isTaken := c.project.Volumes[name]; isTaken {
+		name += suffix
+	}
+	return name
 }
 
 // outermostVolume returns the folder whose volume contains a folder of the project, so that services see each other's

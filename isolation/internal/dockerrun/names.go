@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/troupe-project/troupe/isolation/container/shim"
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
 // setNames sets the host name and the files for name resolution. It starts with the files that isolators have mounted:
@@ -73,6 +74,12 @@ func (o *Options) replaceFile(spec *shim.Spec, name string, change func(content 
 		spec.Mounts = append(spec.Mounts, slices.DeleteFunc(former, func(m shim.Mount) bool { return isOfNetwork(spec, m) })...)
 		return nil
 	}
+	isShared := routing.SharedWith(o.order.GetContainer()) != "" && len(o.hosts)+len(o.gatewayNames)+len(o.resolver) == 0
+	if isShared && len(former) > 0 && isOfNetwork(spec, former[len(former)-1]) {
+		mount.Source = former[len(former)-1].Source // It is the copy of the network's owner.
+		spec.Mounts = append(spec.Mounts, mount)
+		return nil
+	}
 	var content []byte
 	if len(former) > 0 {
 		var err error
@@ -87,9 +94,16 @@ func (o *Options) replaceFile(spec *shim.Spec, name string, change func(content 
 	return os.Chmod(mount.Source, 0o644) // regardless of the agent's umask
 }
 
-// isOfNetwork reports whether the source of a mount is next to the container's network namespace.
+// isOfNetwork reports whether the source of a mount is a file next to the container's network namespace, or the target of
+// a link there.
 func isOfNetwork(spec *shim.Spec, mount shim.Mount) bool {
-	return slices.ContainsFunc(spec.Enter, func(namespace string) bool { return filepath.Dir(namespace) == filepath.Dir(mount.Source) })
+	return slices.ContainsFunc(spec.Enter, func(namespace string) bool {
+		file := filepath.Join(filepath.Dir(namespace), filepath.Base(mount.Source))
+		if file != mount.Source {
+			file, _ = os.Readlink(file)
+		}
+		return file == mount.Source
+	})
 }
 
 // changeResolver replaces the lines of resolv.conf for which the container has parameters.

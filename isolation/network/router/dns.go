@@ -12,7 +12,6 @@ import (
 	"github.com/miekg/dns"
 	"golang.org/x/net/netutil"
 
-	"github.com/troupe-project/troupe/isolation/network/internal/resolvconf"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -29,7 +28,8 @@ const (
 // nameServer answers the queries of members in the router's namespace. It forwards those for other names from the
 // namespace of the host, so the host's name server can have a loopback address.
 type nameServer struct {
-	servers    []string // empty: those of the host
+	servers    []string                            // empty: those of the host
+	ofClients  atomic.Pointer[map[string]upstream] // by their addresses
 	resolve    func(*local.ResolveName) *local.NameResolved
 	network    atomic.Pointer[netip.Prefix]
 	forwarding chan struct{} // has an element for each forwarded query
@@ -38,6 +38,7 @@ type nameServer struct {
 func newNameServer(servers []string, resolve func(*local.ResolveName) *local.NameResolved) *nameServer {
 	s := &nameServer{servers: servers, resolve: resolve, forwarding: make(chan struct{}, maxForwarded)}
 	s.network.Store(&netip.Prefix{})
+	s.setClients(nil)
 	return s
 }
 
@@ -67,7 +68,7 @@ func (s *nameServer) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 	transport := w.RemoteAddr().Network()
 	response := s.answer(client, query)
 	if response == nil {
-		response = s.forward(transport, query)
+		response = s.forward(s.upstreamOf(client), transport, query)
 	}
 	if response.Compress = true; transport == "udp" {
 		size := dns.MinMsgSize
@@ -116,7 +117,7 @@ func reversedAddress(name string) netip.Addr {
 }
 
 // forward returns the first usable response of a name server, or a failure.
-func (s *nameServer) forward(transport string, query *dns.Msg) *dns.Msg {
+func (s *nameServer) forward(to upstream, transport string, query *dns.Msg) *dns.Msg {
 	failure := new(dns.Msg).SetRcode(query, dns.RcodeServerFailure)
 	select {
 	case s.forwarding <- struct{}{}:
@@ -124,20 +125,13 @@ func (s *nameServer) forward(transport string, query *dns.Msg) *dns.Msg {
 	default:
 		return failure
 	}
-	servers := s.servers
-	if len(servers) == 0 {
-		servers = resolvconf.Read(resolvconf.File).Nameservers
-	}
+	servers := to.servers
 	ctx, cancel := context.WithTimeout(context.Background(), forwardTimeout)
 	defer cancel()
 	responses := make(chan *dns.Msg, len(servers))
 	for asked, failed := 0, 0; failed < len(servers); {
 		if asked < len(servers) {
-			go func(server string, query *dns.Msg) {
-				client := dns.Client{Net: transport, Timeout: forwardTimeout, UDPSize: dns.DefaultMsgSize}
-				response, _, _ := client.ExchangeContext(ctx, query, net.JoinHostPort(server, "53"))
-				responses <- response
-			}(servers[asked], query.Copy())
+			go func(server string, query *dns.Msg) { responses <- to.ask(ctx, server, transport, query) }(servers[asked], query.Copy())
 			asked++
 		}
 		select {

@@ -167,6 +167,7 @@ func (k *kernel) serveNames(resolve func(*local.ResolveName) *local.NameResolved
 		}
 	}
 	k.names.network.Store(new(k.network))
+	k.names.setClients(k.containers.attachments)
 }
 
 func (k *kernel) setProblem(err error) {

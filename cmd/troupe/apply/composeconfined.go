@@ -1,0 +1,54 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/troupe-project/troupe/messages/routing"
+)
+
+// This file adapts the apps of a Compose project that are confined, like those of a deployer. Marathon refuses most
+// settings that they can't have. These functions handle those that would wait permanently, or that the file doesn't name.
+
+func (c *compose) adaptConfined(ctx context.Context, p planner, stored map[string]object) (err error) {
+	isDeployer := p.marathon.Confines(ctx, c.group)
+	offered := sync.OnceValue(func() [][2]int { return p.marathon.OfferedPorts(ctx) })
+	for _, one := range c.apps {
+		confined, isSet := one.fields["confined"].(bool)
+		if confined || !isSet && (field(stored[one.id], "confined") == true || isDeployer) {
+			err = errors.Join(err, c.confine(one, offered()))
+		}
+	}
+	return err
+}
+
+// confine replaces the ports that are not among the agents' resources, and refuses what the conversion has added.
+func (c *compose) confine(one definition, offered [][2]int) (err error) {
+	for _, mapping := range listAt(one.fields, "container", "portMappings") {
+		port, _ := field(mapping, "hostPort").(int)
+		if port != 0 && offered != nil && !slices.ContainsFunc(offered, func(r [2]int) bool { return r[0] <= port && port <= r[1] }) {
+			mapping.(object)["hostPort"] = 0
+			c.note(one.place(), "%s gets any free port instead of %d, because it is confined; for a fixed address, use a port from %d to %d, or the label TROUPE_DOMAIN",
+				one.id, port, offered[0][0], offered[0][1])
+		}
+	}
+	refuse := func(format string, args ...any) {
+		err = errors.Join(err, fmt.Errorf("%s: %s is confined, so %s", one.place(), one.id, fmt.Sprintf(format, args...)))
+	}
+	for _, volume := range listAt(one.fields, "container", "volumes") {
+		if source, _ := field(volume, "hostPath").(string); !path.IsAbs(source) && strings.Contains(source, "/") {
+			refuse("it can't mount a part of a volume at %s; remove subpath, or use a folder that is not inside another mounted one", field(volume, "containerPath"))
+		}
+	}
+	for _, network := range listAt(one.fields, "networks") {
+		if name, _ := field(network, "name").(string); strings.HasPrefix(name, routing.SharedPrefix) {
+			refuse("it can't use the network of another service; remove network_mode, or ask an admin of / to apply the file")
+		}
+	}
+	return err
+}
