@@ -18,7 +18,7 @@ import (
 
 // TestComposeScripts runs testdata/compose/*.txt in the folder shop:
 //
-//	file NAME              writes the input to a file
+//	file NAME [size=N]     writes the input to a file, and extends it with zeros
 //	convert [skip] [env=(NAME=VALUE,…)] [only=(FIELD,…)] [former] [confined]
 //	                       converts the input as compose.yaml, checks the result by Marathon's rules, and prints the notes
 //	                       and the apps. With former, the apps exist as in the file former.json. With confined, they are
@@ -38,7 +38,11 @@ func TestComposeScripts(t *testing.T) {
 		}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			if d.Cmd == "file" {
-				write(d.CmdArgs[0].Key, d.Input)
+				size := int64(len(d.Input))
+				d.MaybeScanArgs(t, "size", &size)
+				if err := os.Truncate(write(d.CmdArgs[0].Key, d.Input), size); err != nil {
+					t.Fatal(err)
+				}
 				return ""
 			}
 			output, err := convertScript(t, d, write("compose.yaml", d.Input))

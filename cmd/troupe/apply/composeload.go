@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -57,6 +58,7 @@ func (c *compose) load(ctx context.Context, environ []string) (others []loader.U
 		}
 		o.Profiles = strings.FieldsFunc(details.Environment["COMPOSE_PROFILES"], func(r rune) bool { return r == ',' || r == ' ' })
 		o.Interpolate.Substitute = c.substitute
+		o.ResourceLoaders = []loader.ResourceLoader{largeFiles{c.folder}}
 	}
 	load := func(option func(*loader.Options)) (project *types.Project, err error) {
 		defer func() {
@@ -87,6 +89,7 @@ func (c *compose) configFiles() (files []types.ConfigFile, err error) {
 		for name, service := range pairs(member(document.node, "services")) {
 			c.removeUnknown(document, resolved(service), "services.*.", "service "+name.Value+": ")
 		}
+		spellNulls(document.node)
 		content, err := yaml.Marshal(document.node)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", document.path, err)
@@ -95,6 +98,35 @@ func (c *compose) configFiles() (files []types.ConfigFile, err error) {
 	}
 	return files, nil
 }
+
+// spellNulls keeps the encoder from turning an omitted value between braces into an empty string.
+func spellNulls(node *yaml.Node) {
+	if node.Kind == yaml.ScalarNode && node.Tag == "!!null" {
+		node.Value = "null"
+	}
+	for _, child := range node.Content {
+		spellNulls(child)
+	}
+}
+
+// largeFiles refuses the files in include and extends that are too large, which the loader would read completely.
+type largeFiles struct{ folder string }
+
+const largestIncluded = 32 << 20
+
+func (l largeFiles) Accept(path string) bool {
+	if !filepath.IsAbs(path) {
+		path = filepath.Join(l.folder, path)
+	}
+	info, err := os.Stat(path)
+	return err == nil && info.Size() > largestIncluded
+}
+
+func (largeFiles) Load(_ context.Context, path string) (string, error) {
+	return "", fmt.Errorf("%s is larger than %d MB; check the path, or split the file", path, largestIncluded>>20)
+}
+
+func (largeFiles) Dir(path string) string { return filepath.Dir(path) }
 
 func (c *compose) removeUnknown(from source, node *yaml.Node, path, prefix string) {
 	known := keysBelow(path)
@@ -211,11 +243,14 @@ func (w loaderWarnings) Fire(entry *logrus.Entry) error {
 // keyInError matches the key or service that an error of the loader names.
 var keyInError = pattern.Of(`\b((?:services|networks|volumes|secrets|configs)[.\[][^\s:']+)|service "([^"]+)"`)
 
+// nextError matches the beginning of another error about a variable. Other errors have several lines themselves.
+var nextError = pattern.Of(`\n(error while interpolating|invalid interpolation format)`)
+
 // located adds the file and, if possible, the line to an error of the loader.
 func (c *compose) located(err error) error {
-	var all []error // The loader reports each missing variable in its own line.
-	for message := range strings.SplitSeq(strings.ReplaceAll(c.secrets.MaskValues(err.Error()), ".\n", ". "), "\n") {
-		all = append(all, c.locatedLine(message))
+	var all []error
+	for message := range strings.SplitSeq(nextError().ReplaceAllString(c.secrets.MaskValues(err.Error()), "\x00$1"), "\x00") {
+		all = append(all, c.locatedLine(strings.Join(strings.Fields(message), " ")))
 	}
 	return errors.Join(all...)
 }
