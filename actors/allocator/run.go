@@ -27,7 +27,7 @@ type pendingOffer struct {
 	agent  *agent
 	client *client
 	bundle *bundle
-	number uint32 // of the agent, which is no longer in the CPU cache when the run ends
+	number uint32 `image:"-"` // of the agent, which is no longer in the CPU cache when the run ends
 }
 
 // requestRun schedules a run over all agents. Requests within a short time are combined.
