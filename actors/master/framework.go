@@ -50,7 +50,6 @@ type framework struct {
 	unreachable ordered.Set[string, *task, byTaskID] // at most max_unreachable_tasks_per_framework
 	completed   ring[*mesos.Task]
 	answered    *ring[string]                     // UUIDs of the last acknowledged updates; nil: none
-	shown       shown                             `image:"-"` // a cache
 	needs       needs                             `image:"-"` // a cache
 	batches     members[*batch, batchInFramework] // with outstanding offers
 	operations  ordered.Map[string, *operation]   // by the bytes of their UUID
@@ -72,7 +71,6 @@ func (f *framework) hasRole(role string) bool { return containsRole(f.roles, rol
 func (f *framework) describe(info *mesos.FrameworkInfo) {
 	f.info = info
 	f.roles = info.SubscribedRoles()
-	f.shown = shown{} // depends on the capabilities, which may have changed
 }
 
 // newFramework returns a disconnected framework. info must have an ID.

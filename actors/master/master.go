@@ -58,9 +58,10 @@ type Master struct {
 	removals      removalQueue
 	draining      []*agent // agents on which something terminated during this turn
 	pings         pingRounds
-	software      *software      // of the last described agent
-	machine       *machine       // of the last described agent without checkpointed resources
-	sums          resources.Sums `image:"-"` // a cache
+	software      *software        // of the last described agent
+	machine       *machine         // of the last described agent without checkpointed resources
+	sums          resources.Sums   `image:"-"` // a cache
+	converted     convertedParcels `image:"-"` // a cache
 
 	// Invariant: frameworks contains no removed framework. completedByID is an index of completed, which keeps the latest
 	// of those.
