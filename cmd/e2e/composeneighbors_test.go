@@ -64,6 +64,8 @@ func TestComposeNeighbors(t *testing.T) {
 		t.Fatal(err)
 	}
 	write(t, filepath.Join(folder, "compose.override.yaml"), `services:
+  vpn: {labels: {TROUPE_MIN_RUNNING_TIME: 1s}}
+  store: {labels: {TROUPE_MIN_RUNNING_TIME: 1s}}
   outside: {image: busybox, command: sleep 9999, init: true, dns: 192.0.2.53}
   peer: {image: busybox, command: httpd -f -h /etc, init: true, hostname: far, privileged: true, volumes: [./large:/etc/large]}`)
 	write(t, filepath.Join(folder, "large"), strings.Repeat("x", 300_000))
