@@ -93,7 +93,10 @@ func (c *compose) refuse(place, format string, args ...any) {
 		c.note(place, "left out: "+format, args...)
 		return
 	}
-	c.wrong = append(c.wrong, fmt.Errorf("%s: %w", place, fmt.Errorf(format, args...)))
+	err := fmt.Errorf("%s: %w", place, fmt.Errorf(format, args...))
+	if !slices.ContainsFunc(c.wrong, func(other error) bool { return other.Error() == err.Error() }) { // Services share volumes and networks.
+		c.wrong = append(c.wrong, err)
+	}
 }
 
 func (c *compose) note(place, format string, args ...any) {
