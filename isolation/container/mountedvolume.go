@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -65,7 +66,8 @@ func openInImage(spec *shim.Spec, path string) (directory *os.Root, err error) {
 			if err := errors.Join(unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""), unix.Chdir(spec.Root)); err != nil {
 				return fmt.Errorf("prepare the mount of the image: %v", err)
 			}
-			if err := unix.Mount("overlay", ".", "overlay", unix.MS_NODEV|unix.MS_RDONLY, spec.Overlay); err != nil {
+			options := strings.TrimSuffix(spec.Overlay, ",volatile") // The kernel refuses to mount a volatile overlay again.
+			if err := unix.Mount("overlay", ".", "overlay", unix.MS_NODEV|unix.MS_RDONLY, options); err != nil {
 				return fmt.Errorf("mount the image: %v", err) // not wrapped: ENOENT would mean that the path is missing
 			}
 			defer unix.Unmount(spec.Root, unix.MNT_DETACH)
