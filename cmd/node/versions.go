@@ -49,15 +49,7 @@ func (f *front) askMasters(ctx context.Context, term *termServices) {
 	if err != nil || len(shown.Members) == 0 {
 		return
 	}
-	masters := make([]*local.ServerVersion, len(shown.Members))
-	var asking sync.WaitGroup
-	for i, member := range shown.Members {
-		masters[i] = &local.ServerVersion{Name: masterName, Address: member.Address, Version: version.Reported()}
-		if !member.Leading {
-			asking.Go(func() { masters[i].Version, masters[i].Missing = askVersion(ctx, f.toAgents, member.Address) })
-		}
-	}
-	asking.Wait()
+	masters := askVersions(ctx, f.toAgents, shown.Members)
 	// ZooKeeper lists only the running masters, so the others count until they are forgotten like any service.
 	_, incomplete := f.agreement.(*Election)
 	term.Update(func(known *trouble.Services) {
@@ -84,6 +76,26 @@ func (f *front) askMasters(ctx context.Context, term *termServices) {
 		}
 	})
 	term.masters.Store(&masters)
+}
+
+// askVersions returns the versions of the members. It omits a new member that hasn't started yet: it can't lead, and would
+// close the gate for some seconds after each `troupe join`.
+func askVersions(ctx context.Context, to api.ToAgents, members []*local.QuorumMember) []*local.ServerVersion {
+	masters := make([]*local.ServerVersion, len(members))
+	var asking sync.WaitGroup
+	for i, member := range members {
+		asking.Go(func() {
+			reported, missing := version.Reported(), false
+			if !member.Leading {
+				reported, missing = askVersion(ctx, to, member.Address)
+			}
+			if !missing || !member.Joining {
+				masters[i] = &local.ServerVersion{Name: masterName, Address: member.Address, Version: reported, Missing: missing}
+			}
+		})
+	}
+	asking.Wait()
+	return slices.DeleteFunc(masters, func(master *local.ServerVersion) bool { return master == nil })
 }
 
 // askVersion returns the version that a node reports.

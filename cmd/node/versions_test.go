@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/cluster/api"
 	"github.com/troupe-project/troupe/cluster/client"
 	"github.com/troupe-project/troupe/cluster/loopback"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
@@ -96,4 +98,24 @@ func TestUpgradeGate(t *testing.T) {
 	}
 	downgraded.Close()
 	await("master at " + leader + " (not responding)")
+}
+
+// A master that was added, but hasn't started yet, doesn't close the gate. It counts as soon as it responds or votes.
+func TestVersionOfJoiningMaster(t *testing.T) {
+	earlier := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer earlier.Close()
+	const down = "127.0.0.1:0"
+	for _, test := range []struct {
+		member *local.QuorumMember
+		isOpen bool
+	}{
+		{&local.QuorumMember{Address: down, Joining: true}, true},
+		{&local.QuorumMember{Address: down}, false},
+		{&local.QuorumMember{Address: earlier.Listener.Addr().String(), Joining: true}, false},
+	} {
+		masters := askVersions(t.Context(), api.ToAgents{Client: earlier.Client(), Scheme: "http"}, []*local.QuorumMember{{Leading: true}, test.member})
+		if err := version.Moves.Check(&local.ClusterVersions{Servers: masters}); (err == nil) != test.isOpen {
+			t.Errorf("%v: %v", test.member, err)
+		}
+	}
 }
