@@ -54,7 +54,7 @@ func (a *application) maintain(h *host) {
 	} else {
 		other.MustRun(asUser(move))
 	}
-	h.shutDown()
+	h.ShutDown()
 	a.awaitReturn(h, func() { other.MustRun(asUser(command("troupe reactivate 10.0.0.2"))) })
 }
 

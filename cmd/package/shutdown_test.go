@@ -1,13 +1,11 @@
 package main
 
 import (
-	"errors"
 	"strings"
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 )
 
@@ -27,7 +25,7 @@ func TestShutdownAndPurge(t *testing.T) {
 	m.Await(`[ "$(xargs < /srv/log)" = up ] && troupe app list | grep 1/1`)
 	m.MustRun("systemctl restart troupe-agent")
 
-	m.shutDown()
+	m.ShutDown()
 	m.PowerOn()
 	m.Await(`cat /srv/log; [ "$(xargs < /srv/log)" = 'up saved offline up' ]`)
 
@@ -39,16 +37,4 @@ func TestShutdownAndPurge(t *testing.T) {
 	}
 	m.MustRun("systemd-run systemd-socket-activate --listen=127.0.0.1:" + port + " --accept --inetd echo other")
 	m.Await("timeout 3 bash -c 'cat < /dev/tcp/127.0.0.1/" + port + "' | grep other")
-}
-
-// shutDown stops all services of a host in their order, and switches it off.
-func (h *host) shutDown() {
-	h.Run("test -d /home/eve && systemctl poweroff") // The command can end with the machine.
-	hosttest.Eventually(h.t, "the machine is off", func() error {
-		if _, status, err := h.Run("test -d /home/eve"); status == 0 && err == nil {
-			return errors.New("it runs commands")
-		}
-		return nil
-	})
-	h.PowerOff()
 }

@@ -133,6 +133,22 @@ func (m *Machine) PowerOff() {
 	m.stop()
 }
 
+// ShutDown makes systemd stop all services in their order, as `systemctl poweroff` does, and waits until the machine is off.
+// It runs no command, because systemd suspends all processes at the end, and nsenter would stay suspended.
+func (m *Machine) ShutDown() {
+	m.t.Helper()
+	const powerOff = syscall.Signal(38) // SIGRTMIN+4
+	first := m.init
+	if err := first.Process.Signal(powerOff); err != nil {
+		m.t.Fatal(err)
+	}
+	late := time.AfterFunc(patience, func() { first.Process.Kill() })
+	if first.Wait(); !late.Stop() {
+		m.t.Fatalf("%s hasn't shut down within %v", m.name, patience)
+	}
+	m.PowerOff()
+}
+
 // stop kills the first process of the machine, and with it all others.
 func (m *Machine) stop() {
 	m.init.Process.Kill()
