@@ -44,14 +44,18 @@ func (c *Client) judge(status *pb.AppStatus) {
 }
 
 // outOfReach reports whether an app has an unreachable task that can't be replaced and whose end will never be
-// reported: it has no volume, or the agent with its volume has a new ID. Only an operator can resolve this.
+// reported: it has no volume, or the agent with its volume has a new ID. An instance that has never run also waits
+// permanently if its agent has a new ID, because its volume may never have been created. Only an operator can resolve this.
 func (c *Client) outOfReach(status *pb.AppStatus) bool {
 	if status.GetApp().GetId() == storeID { // It follows its named volume.
 		return false
 	}
 	return slices.ContainsFunc(status.GetTasks(), func(task *pb.Task) bool {
-		return task.GetState() == mesos.TaskState_TASK_UNREACHABLE.String() &&
-			(roleOf(status.GetApp().GetId()).single || !slices.Contains(slices.Collect(c.Agents), task.GetSlaveId()))
+		isReplaced := !slices.Contains(slices.Collect(c.Agents), task.GetSlaveId())
+		if task.GetState() == mesos.TaskState_TASK_UNREACHABLE.String() {
+			return roleOf(status.GetApp().GetId()).single || isReplaced
+		}
+		return isReplaced && len(task.GetLocalVolumes()) > 0 && task.GetStartedAt() == ""
 	})
 }
 
