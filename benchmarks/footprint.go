@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -66,7 +67,10 @@ func (e *environment) shimMemory(n int, daemons ...*daemon) report.Measurement {
 	var total float64
 	shims := e.shims(daemons...)
 	for _, pid := range shims {
-		usage := must(memory(pid))
+		usage, err := memory(pid)
+		if !errors.Is(err, syscall.ESRCH) && !errors.Is(err, os.ErrNotExist) { // A spare shim can exit at any time.
+			check(err)
+		}
 		total += float64(usage.Pss) / mb
 	}
 	m := report.Measurement{Name: fmt.Sprintf("shim of each of %d tasks, PSS", n), Unit: "MB", Value: total / float64(n)}

@@ -20,6 +20,8 @@ type promises struct {
 	apps      map[string]*pb.AppRecord
 	instances map[string]*pb.InstanceRecord // by instance ID
 	killed    map[string]bool               // by instance ID
+	// former contains the records that the current turn has replaced. Its kills may precede the change.
+	former []*pb.AppRecord
 }
 
 // Record implements actors.Recorder.
@@ -32,7 +34,7 @@ func (c *Client) Record(life actors.Life) actors.Tape {
 
 // restore loads the state stored by the previous life, whose last changes may be missing.
 func (p *promises) restore(entries []*local.Entry) {
-	*p = promises{map[string]*pb.AppRecord{}, map[string]*pb.InstanceRecord{}, map[string]bool{}}
+	*p = promises{map[string]*pb.AppRecord{}, map[string]*pb.InstanceRecord{}, map[string]bool{}, nil}
 	for _, id := range p.learn(&local.StoreEntries{Put: entries}) {
 		p.killed[id] = true
 	}
@@ -50,7 +52,7 @@ type tape struct {
 
 func (t *tape) Received(_ actors.PID, _ actors.Timer, now time.Time, msg actors.Message) {
 	_, t.asked = msg.(*pb.KillTasks)
-	t.ended, t.preempting = t.ended[:0], ""
+	t.ended, t.preempting, t.promises.former = t.ended[:0], "", nil
 	switch msg := msg.(type) {
 	case *pb.PreemptionDue:
 		t.preempting = now.UTC().Format("2006-01-02T15:04:05.000Z")
@@ -115,7 +117,7 @@ func (p *promises) learn(stored *local.StoreEntries) (ending []string) {
 		case strings.HasPrefix(entry.Key, "marathon/app"):
 			record := &pb.AppRecord{}
 			if codec.UnmarshalWire(entry.Value, record) == nil {
-				p.apps[record.GetId()] = record
+				p.former, p.apps[record.GetId()] = append(p.former, p.apps[record.GetId()]), record
 			}
 		case strings.HasPrefix(entry.Key, "marathon/instance/"):
 			record := &pb.InstanceRecord{}
@@ -151,7 +153,13 @@ func (t *tape) TurnEnded(string) {
 		if t.asked || !serves(record) || app.GetDeleted() {
 			continue
 		}
-		if left, promised := t.promises.left(app.GetId()), promisedBy(app); left < promised {
+		promised := promisedBy(app)
+		for _, former := range t.promises.former {
+			if former.GetId() == app.GetId() {
+				promised = min(promised, promisedBy(former))
+			}
+		}
+		if left := t.promises.left(app.GetId()); left < promised {
 			checker := "capacity"
 			if record.Leaving != nil {
 				checker = "moves"

@@ -30,7 +30,7 @@ func (c *Client) Finish(now time.Time) error {
 // judge checks that an app has its last requested state.
 func (c *Client) judge(status *pb.AppStatus) {
 	a := status.App
-	if r := roleOf(a.GetId()); r.poor || r.greedy && c.waiting(a.GetId()) != nil || c.outOfReach(status) {
+	if r := roleOf(a.GetId()); r.poor || r.greedy && c.waiting(a.GetId()) != nil || c.outOfReach(status) || c.awaitsStep(a.GetId()) {
 		return
 	}
 	if a.GetEveryAgent() {
@@ -48,7 +48,7 @@ func (c *Client) judge(status *pb.AppStatus) {
 // permanently if its agent has a new ID, because its volume may never have been created. Only an operator can resolve this.
 func (c *Client) outOfReach(status *pb.AppStatus) bool {
 	if status.GetApp().GetId() == storeID { // It follows its named volume.
-		return false
+		return c.awaitsUncreatedVolume()
 	}
 	return slices.ContainsFunc(status.GetTasks(), func(task *pb.Task) bool {
 		isReplaced := !slices.Contains(slices.Collect(c.Agents), task.GetSlaveId())
@@ -56,6 +56,15 @@ func (c *Client) outOfReach(status *pb.AppStatus) bool {
 			return roleOf(status.GetApp().GetId()).single || isReplaced
 		}
 		return isReplaced && len(task.GetLocalVolumes()) > 0 && task.GetStartedAt() == ""
+	})
+}
+
+// awaitsStep reports whether an app is changed by a later step of a deployment. judgeDeployment checks the current one.
+func (c *Client) awaitsStep(id string) bool {
+	isOwn := func(action *pb.Action) bool { return action.GetApp() == id }
+	return slices.ContainsFunc(c.sight.deployments, func(d *pb.Deployment) bool {
+		later := d.GetSteps()[min(int(d.GetCurrentStep()), len(d.GetSteps())):]
+		return slices.ContainsFunc(later, func(step *pb.Step) bool { return slices.ContainsFunc(step.GetActions(), isOwn) })
 	})
 }
 
