@@ -102,8 +102,10 @@ func (d *detector) leaderKnown(ctx actors.Context, msg *simulation.LeaderKnown) 
 	d.retry = 0
 	ctx.Cancel(d.expiry)
 	d.expiry = 0
+	// A member with an outdated log names the current leader with an earlier epoch. Real detectors follow the address.
+	same := d.told.GetPid() == msg.GetPid()
 	if d.told.GetCluster() == msg.GetCluster() &&
-		(d.told.GetPid() == msg.GetPid() && d.told.GetEpoch() == msg.GetEpoch() || d.told.GetEpoch() > msg.GetEpoch()) {
+		(same && d.told.GetEpoch() >= msg.GetEpoch() || len(d.services) == 1 && d.told.GetEpoch() > msg.GetEpoch()) {
 		return
 	}
 	d.told = msg
