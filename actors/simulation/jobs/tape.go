@@ -66,7 +66,7 @@ func (t *schedulerTape) Received(_ actors.PID, _ actors.Timer, now time.Time, ms
 	switch state := status.GetState(); {
 	case removed, state == mesos.TaskState_TASK_UNREACHABLE, state == mesos.TaskState_TASK_UNKNOWN, state == mesos.TaskState_TASK_GONE_BY_OPERATOR:
 		launched.outOfReach(t.Clock())
-	case state == mesos.TaskState_TASK_KILLED:
+	case state == mesos.TaskState_TASK_KILLED, status.GetReason() == mesos.TaskStatus_REASON_EXECUTOR_TERMINATED:
 		for _, r := range launched.runs {
 			r.Killed = true
 		}
