@@ -26,7 +26,7 @@ func TestClientCompiles(t *testing.T) {
 			}
 			hasCommands := false
 			for one := range packages.Postorder(loaded) {
-				hasCommands = hasCommands || strings.HasSuffix(one.PkgPath, "cmd/troupe/apps")
+				hasCommands = hasCommands || strings.HasSuffix(one.PkgPath, "cmd/troupe/internal/apps")
 				for _, err := range one.Errors {
 					t.Error(err)
 				}

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/troupe-project/troupe/cmd/troupe/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -165,7 +165,7 @@ func (p planner) applyServices(ctx context.Context, out io.Writer, changes []cha
 			state := "running"
 			if p.marathon.IsDetached() {
 				state = "deploying"
-			} else if waits := begun.Paused(c.ID); waits != "" {
+			} else if waits := apps.Paused(begun, c.ID); waits != "" {
 				state, paused = waits, true
 			}
 			fmt.Fprintln(out, c.title()+": "+state)

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/messages/resources"
 )
 
 // TestComposeScripts runs testdata/compose/*.txt in the folder shop:
@@ -72,7 +73,7 @@ func convertScript(t *testing.T, d *datadriven.TestData, path string) (string, e
 	c := &compose{documents: documents, folder: filepath.Dir(path), skip: d.HasArg("skip")}
 	err = c.read(t.Context(), values("env"))
 	for i := 0; d.HasArg("confined") && i < len(c.apps); i++ {
-		err = errors.Join(err, c.confine(c.apps[i], [][2]int{{31000, 32000}}))
+		err = errors.Join(err, c.confine(c.apps[i], resources.Ranges{{Begin: 31000, End: 32000}}))
 	}
 	if c.printNotes(&out); err != nil {
 		return out.String(), err

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -16,7 +17,7 @@ import (
 
 // adapt changes the apps as the cluster requires, or returns why they can't run there.
 func (c *compose) adapt(ctx context.Context, p planner) error {
-	if err := p.marathon.RequireImages(ctx); err != nil {
+	if err := preflight.RequireImages(ctx, p.marathon.Service); err != nil {
 		return cli.Refused(err)
 	}
 	existing, err := p.marathon.Existing(ctx)
@@ -45,7 +46,7 @@ func (c *compose) adapt(ctx context.Context, p planner) error {
 	}
 	reason := errors.New("the other apps of its stack don't use the network " + routing.Name)
 	if !staysOnBridge {
-		if reason = p.marathon.CheckNetwork(ctx); !errors.Is(reason, cli.ErrNoNetwork) {
+		if reason = preflight.CheckNetwork(ctx, p.marathon.Service); !errors.Is(reason, preflight.ErrNoNetwork) {
 			return nil // If the masters can't be asked, Marathon decides.
 		}
 		if len(c.apps) > 1 {

@@ -5,10 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"slices"
 	"strings"
 	"sync"
 
+	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -16,8 +17,8 @@ import (
 // settings that they can't have. These functions handle those that would wait permanently, or that the file doesn't name.
 
 func (c *compose) adaptConfined(ctx context.Context, p planner, stored map[string]object) (err error) {
-	isDeployer := p.marathon.Confines(ctx, c.group)
-	offered := sync.OnceValue(func() [][2]int { return p.marathon.OfferedPorts(ctx) })
+	isDeployer := preflight.Confines(ctx, p.marathon.Service, c.group)
+	offered := sync.OnceValue(func() resources.Ranges { return preflight.OfferedPorts(ctx, p.marathon.Service) })
 	for _, one := range c.apps {
 		confined, isSet := one.fields["confined"].(bool)
 		if confined || !isSet && (field(stored[one.id], "confined") == true || isDeployer) {
@@ -28,13 +29,13 @@ func (c *compose) adaptConfined(ctx context.Context, p planner, stored map[strin
 }
 
 // confine replaces the ports that are not among the agents' resources, and refuses what the conversion has added.
-func (c *compose) confine(one definition, offered [][2]int) (err error) {
+func (c *compose) confine(one definition, offered resources.Ranges) (err error) {
 	for _, mapping := range listAt(one.fields, "container", "portMappings") {
 		port, _ := field(mapping, "hostPort").(int)
-		if port != 0 && offered != nil && !slices.ContainsFunc(offered, func(r [2]int) bool { return r[0] <= port && port <= r[1] }) {
+		if port != 0 && offered != nil && !offered.Contains(resources.Ranges{{Begin: uint64(port), End: uint64(port)}}) {
 			mapping.(object)["hostPort"] = 0
 			c.note(one.place(), "%s gets any free port instead of %d, because it is confined; for a fixed address, use a port from %d to %d, or the label TROUPE_DOMAIN",
-				one.id, port, offered[0][0], offered[0][1])
+				one.id, port, offered[0].Begin, offered[0].End)
 		}
 	}
 	refuse := func(format string, args ...any) {

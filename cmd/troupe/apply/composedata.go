@@ -14,8 +14,8 @@ import (
 	"strconv"
 	"syscall"
 
-	"github.com/troupe-project/troupe/cmd/troupe/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -81,7 +81,7 @@ func (p planner) planVolumes(ctx context.Context) (changes []change, err error) 
 	if len(p.project.folders)+len(p.project.external) == 0 {
 		return nil, nil
 	}
-	existing, err := p.marathon.Volumes(ctx)
+	existing, err := apps.VolumesOf(ctx, p.marathon.Service)
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +120,7 @@ func (p planner) applyData(ctx context.Context, out io.Writer, changes []change)
 }
 
 func (p planner) fillVolume(ctx context.Context, name string) error {
-	existing, err := p.marathon.Volumes(ctx)
+	existing, err := apps.VolumesOf(ctx, p.marathon.Service)
 	if err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (p planner) fillVolume(ctx context.Context, name string) error {
 	archive, writer := io.Pipe()
 	defer archive.Close()
 	go func() { writer.CloseWithError(writeArchive(writer, p.project.folders[name])) }()
-	_, err = p.marathon.RestoreVolume(ctx, name, settings, archive)
+	_, err = apps.RestoreVolume(ctx, p.marathon, name, settings, archive)
 	return err
 }
 
@@ -185,7 +185,7 @@ func (p planner) restartOutdated(ctx context.Context, out io.Writer, stored []ch
 			return fmt.Errorf("%s: %w", c.title(), err)
 		}
 		for _, id := range outdatedApps(info) {
-			if err := p.marathon.Restart(ctx, out, id, false); err != nil {
+			if err := apps.Restart(ctx, p.marathon, out, id, false); err != nil {
 				return fmt.Errorf("app %s: %w", id, err)
 			}
 			fmt.Fprintln(out, "app "+cli.Printable(id)+": restarted")

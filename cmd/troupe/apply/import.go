@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
 )
 
 // composeFlags configure the conversion of a Compose file.
@@ -27,7 +28,7 @@ func defineCompose(set *flags.Set) composeFlags {
 	f := composeFlags{volumeSize: new(int)}
 	f.group = set.Text("group", "", "group for the apps of a Compose file (default: the name of its project)")
 	set.TextFunc("volume-size", "", "size of each new named volume, in MB or with a unit (default: no limit)", func(text string) error {
-		size, err := cli.ParseMegabytes(text)
+		size, err := volumeflag.ParseMegabytes(text)
 		*f.volumeSize = int(size)
 		return err
 	})

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupe-project/troupe/cmd/troupe/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/diff"
-	"github.com/troupe-project/troupe/cmd/troupe/jobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/operator"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -246,7 +246,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 				c.Action = scale
 			}
 		}
-		c.Note = strings.TrimPrefix(strings.Join(append([]string{c.Note}, service.Gates(one.id)...), "; "), "; ")
+		c.Note = strings.TrimPrefix(strings.Join(append([]string{c.Note}, apps.Gates(service, one.id)...), "; "), "; ")
 		changes = append(changes, c)
 	}
 	return changes, nil

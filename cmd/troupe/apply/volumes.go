@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 )
 
 // noteVolumes adds the persistent volumes without a name to the removals of apps and pods, which delete them.
@@ -14,7 +16,7 @@ func (p planner) noteVolumes(ctx context.Context, changes []change) (err error) 
 		if c.Action != remove || c.Kind != app && c.Kind != pod {
 			continue
 		}
-		if c.Volumes, err = p.marathon.OwnVolumes(ctx, c.ID, c.Kind == pod); err != nil {
+		if c.Volumes, err = apps.OwnVolumes(ctx, p.marathon, c.ID, c.Kind == pod); err != nil {
 			return err
 		}
 		if len(c.Volumes) > 0 {
@@ -26,7 +28,7 @@ func (p planner) noteVolumes(ctx context.Context, changes []change) (err error) 
 
 // confirmVolumes asks on a terminal before changes delete volumes. It reads them again, because a saved plan can be old.
 func (p planner) confirmVolumes(ctx context.Context, changes []change, yes bool) error {
-	if yes || !cli.IsAttended() {
+	if yes || !terminal.IsAttended() {
 		return nil
 	}
 	if err := p.noteVolumes(ctx, changes); err != nil {
@@ -41,5 +43,5 @@ func (p planner) confirmVolumes(ctx context.Context, changes []change, yes bool)
 	if question == "" {
 		return nil
 	}
-	return cli.Confirm(question + "Continue?")
+	return terminal.Confirm(question + "Continue?")
 }

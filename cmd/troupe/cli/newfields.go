@@ -22,8 +22,8 @@ func (s Service) checkFields(ctx context.Context, body any) error {
 	}
 	s.reported = new(string)
 	_, err := s.Send(ctx, http.MethodGet, s.Sign, nil)
-	if refused, is := errors.AsType[*ServiceError](err); is && refused.StatusCode == http.StatusForbidden {
-		return nil // The user is limited to groups, so the service has been upgraded.
+	if refused, is := errors.AsType[*ServiceError](err); is && refused.StatusCode == http.StatusForbidden && *s.reported != "" {
+		err = nil // A user who is limited to groups may not read the path, but the refusal has the version.
 	}
 	if err == nil && version.Level(*s.reported) < level {
 		err = fmt.Errorf("%s would ignore the field %s: it isn't Troupe's %s, or the cluster has an older version; upgrade the masters and all instances of %[3]s", s.Name(), field, s.kind())
@@ -44,7 +44,7 @@ func (s Service) newestField(body any) (field string, level int) {
 			check(strings.TrimPrefix(feature.Field, "pod."), feature.Level)
 		}
 	}
-	if s.Flag != Marathon.Flag {
+	if s.Flag != "marathon" {
 		for _, path := range version.JobPaths {
 			check(path, version.JobFields.Level)
 		}

@@ -53,3 +53,20 @@ func TestNewFieldsForEarlierService(t *testing.T) {
 		}
 	}
 }
+
+// A refusal proves an upgrade only if it has the version, because the ACLs of earlier versions also refuse requests.
+func TestNewFieldsOfLimitedUser(t *testing.T) {
+	for reported, wantSent := range map[string]bool{"": false, version.Reported(): true} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set(version.Header, reported)
+			if r.Method == http.MethodGet {
+				w.WriteHeader(http.StatusForbidden)
+			}
+		}))
+		_, err := Service{Flag: "marathon", Address: server.URL, Sign: "/sign"}.Send(t.Context(), http.MethodPut, "/a", map[string]any{"priority": 1})
+		server.Close()
+		if (err == nil) != wantSent {
+			t.Errorf("version %q: got the error %v; want the definition to be sent: %t", reported, err, wantSent)
+		}
+	}
+}

@@ -39,9 +39,6 @@ type Service struct {
 	reported *string
 }
 
-// Marathon is the service for apps.
-var Marathon = Service{Flag: "marathon", Default: "127.0.0.1:8080", Sign: "/v2/info"}
-
 // DefineAddress defines the flag for the address. It is for commands whose --credential belongs to the cluster; the
 // credential for the service is in a variable.
 func (s Service) DefineAddress(set *flags.Set) Service {

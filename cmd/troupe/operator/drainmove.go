@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupe-project/troupe/cmd/troupe/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
 
@@ -16,7 +16,7 @@ func moveInstances(ctx context.Context, leader cli.Endpoint, marathon apps.Marat
 	if len(agents) == 0 {
 		return nil
 	}
-	if err := marathon.CheckMoves(ctx); err != nil {
+	if err := apps.CheckMoves(ctx, marathon); err != nil {
 		return fmt.Errorf("flag --move: %w", err)
 	}
 	var ids []string
@@ -39,7 +39,7 @@ func moveInstances(ctx context.Context, leader cli.Endpoint, marathon apps.Marat
 		}
 		return err
 	}
-	err := marathon.MoveFrom(ctx, ids, timeout, checkDeactivated)
+	err := apps.MoveFrom(ctx, marathon, ids, timeout, checkDeactivated)
 	if cli.StatusOf(cli.ForScripts(err)) == cli.StatusNotRunning {
 		return fmt.Errorf("%w\nStill deactivated: %s. Repeat the command, stop the remaining tasks with `troupe drain`, or undo with `troupe reactivate`", err, hosts(agents))
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -47,11 +48,11 @@ An existing file is replaced. The copy has the mode of the original.`,
 		case path.IsAbs(from):
 			return copyFromImage(command.Context(), leader, *framework, fromTask, from, args[1])
 		}
-		box, err := findSandbox(command.Context(), leader, *framework, fromTask)
+		box, err := sandbox.Find(command.Context(), leader, *framework, fromTask)
 		if err != nil {
 			return err
 		}
-		return fetching{agent: box.agent, to: args[1:]}.named(command.Context(), path.Join(box.directory, path.Clean("/"+from)))
+		return fetching{agent: box.Agent, to: args[1:]}.named(command.Context(), path.Join(box.Directory, path.Clean("/"+from)))
 	})
 	return command
 }

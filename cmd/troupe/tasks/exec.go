@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	agentv1 "github.com/troupe-project/troupe/messages/mesos/v1/agent"
@@ -144,16 +145,12 @@ func containerOf(ctx context.Context, e cli.Endpoint, framework, id string) (age
 		return cli.Endpoint{}, nil, err
 	}
 	if several {
-		printChoice(task, id)
+		sandbox.PrintChoice(task, id)
 	}
 	return placeOf(ctx, e, task)
 }
 
 // printChoice tells the user which one of several tasks a command uses.
-func printChoice(task cli.TaskState, name string) {
-	fmt.Fprintf(os.Stderr, "using %s, one of several tasks of %s\n", cli.Printable(task.ID), cli.Printable(name))
-}
-
 // bestTask returns the running task with an ID or a name. Of several with the same name, it is the healthy one that has
 // run longest.
 func bestTask(ctx context.Context, e cli.Endpoint, framework, id string) (task cli.TaskState, hasOthers bool, err error) {

@@ -22,6 +22,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/internal/memory"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 )
@@ -115,7 +116,7 @@ the output and exits with the status of the command.`,
 	set.JSONFunc("env", "environment variables, as a JSON object", flags.Into(&f.environment, flags.Variables))
 	set.JSONFunc("labels", "labels of the task, as a JSON object", flags.Into(&f.labels, flags.Variables))
 	f.app = set.Text("app", "", "app of Marathon whose settings the command uses")
-	f.marathon = cli.Marathon.DefineAddress(set)
+	f.marathon = builtin.Marathon.DefineAddress(set)
 	f.marathon.Cluster = cli.ClusterOf(set, f.master, f.way)
 	set.Section("Container")
 	f.containerizer = set.Text("containerizer", "mesos", "containerizer: mesos or docker")

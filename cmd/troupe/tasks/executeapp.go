@@ -22,6 +22,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -189,7 +190,7 @@ func (c *runClient) follow(ctx context.Context, command *cobra.Command, leader c
 		return nil
 	}
 	ended := func() (bool, error) { return c.run.hasResult(), nil }
-	box, err := findSandbox(ctx, leader, "", c.run.TaskID)
+	box, err := sandbox.Find(ctx, leader, "", c.run.TaskID)
 	if err != nil {
 		if interactive && !c.run.hasResult() {
 			return err
@@ -200,7 +201,7 @@ func (c *runClient) follow(ctx context.Context, command *cobra.Command, leader c
 		return c.await(ctx, ended)
 	}
 	copier := &TaskOutput{Interval: remoteInterval}
-	if container := box.task.Container(); interactive && container != nil && !c.run.hasResult() {
+	if container := box.Task.Container(); interactive && container != nil && !c.run.hasResult() {
 		screen, err := takeScreen()
 		if err != nil {
 			return err
@@ -208,17 +209,17 @@ func (c *runClient) follow(ctx context.Context, command *cobra.Command, leader c
 		defer screen.Restore()
 		talking, stop := context.WithCancel(ctx)
 		defer stop()
-		go execSession{agent: box.agent, id: container, input: os.Stdin}.talkOn(talking, screen)
+		go execSession{agent: box.Agent, id: container, input: os.Stdin}.talkOn(talking, screen)
 		copier.Interval = echoInterval
 	}
 	over := make(chan struct{})
 	var copying sync.WaitGroup
 	for name, out := range map[string]io.Writer{"stdout": command.OutOrStdout(), "stderr": command.ErrOrStderr()} {
-		log := output{agent: box.agent, file: path.Join(box.directory, name), lines: -1}
+		log := sandbox.Output{Agent: box.Agent, File: path.Join(box.Directory, name), Lines: -1}
 		copying.Go(func() {
-			err := copier.follow(func(out io.Writer) error { return log.copyTo(ctx, out) }, out, over)
+			err := copier.follow(func(out io.Writer) error { return log.CopyTo(ctx, out) }, out, over)
 			if err != nil && ctx.Err() == nil && !cli.IsNotFound(err) {
-				fmt.Fprintf(os.Stderr, "warning: can't read the %s of %s: %v\n", name, box.task.ID, err)
+				fmt.Fprintf(os.Stderr, "warning: can't read the %s of %s: %v\n", name, box.Task.ID, err)
 			}
 		})
 	}

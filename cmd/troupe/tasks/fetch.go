@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -29,15 +30,15 @@ directory). Existing files are replaced; symbolic links and special files are sk
 	framework := set.Text("framework", "", "id of the framework (default: that of the newest task with this id)")
 	cli.AtLeader(command, set, taskIDs, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		ctx := command.Context()
-		box, err := findSandbox(ctx, leader, *framework, args[0])
+		box, err := sandbox.Find(ctx, leader, *framework, args[0])
 		if err != nil {
 			return err
 		}
-		f := fetching{agent: box.agent, to: args[2:]}
+		f := fetching{agent: box.Agent, to: args[2:]}
 		if inside := path.Clean("/" + args[1]); inside != "/" {
-			return f.named(ctx, path.Join(box.directory, inside))
+			return f.named(ctx, path.Join(box.Directory, inside))
 		}
-		return f.folder(ctx, box.directory, path.Base(path.Clean("/"+args[0])), 0o755) // a sandbox gets the name of its task
+		return f.folder(ctx, box.Directory, path.Base(path.Clean("/"+args[0])), 0o755) // a sandbox gets the name of its task
 	})
 	return command
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	agentv1 "github.com/troupe-project/troupe/messages/mesos/v1/agent"
 )
@@ -48,11 +49,11 @@ func newFilesListCommand() *cobra.Command {
 		},
 		Message: func(f *mesos.FileInfo) proto.Message { return f },
 		Fetch: func(ctx context.Context, leader cli.Endpoint, args []string) ([]*mesos.FileInfo, error) {
-			box, err := findSandbox(ctx, leader, *framework, args[0])
+			box, err := sandbox.Find(ctx, leader, *framework, args[0])
 			if err != nil {
 				return nil, err
 			}
-			return listFolder(ctx, box.agent, path.Join(append([]string{box.directory}, args[1:]...)...))
+			return listFolder(ctx, box.Agent, path.Join(append([]string{box.Directory}, args[1:]...)...))
 		},
 	}.Define(command, set)
 	return command
@@ -65,7 +66,7 @@ func listFolder(ctx context.Context, agent cli.Endpoint, folder string) ([]*meso
 	slices.SortFunc(files, func(a, b *mesos.FileInfo) int {
 		return cmp.Or(cli.Natural(a.GetPath(), b.GetPath()), cmp.Compare(a.GetPath(), b.GetPath()))
 	})
-	return files, orNoFile(err, folder)
+	return files, sandbox.OrNoFile(err, folder)
 }
 
 // modeOf converts the mode returned by stat(2).

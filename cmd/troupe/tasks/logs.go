@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"path"
-	"strings"
 	"sync"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
 	"github.com/troupe-project/troupe/messages/units"
 )
 
@@ -116,7 +116,7 @@ func (l *Logs) Print(ctx context.Context, leader cli.Endpoint, framework, id, la
 		}
 		framework, id = task.FrameworkID, task.ID
 	}
-	box, err := findSandbox(ctx, leader, framework, id)
+	box, err := sandbox.Find(ctx, leader, framework, id)
 	if err != nil {
 		return err
 	}
@@ -134,51 +134,29 @@ func (l *Logs) Print(ctx context.Context, leader cli.Endpoint, framework, id, la
 				defer lines.end()
 				out = lines
 			}
-			log := output{agent: box.agent, file: path.Join(box.directory, name), lines: *l.lines, since: since}
-			return log.print(reading, out, *l.follow, ended)
+			log := sandbox.Output{Agent: box.Agent, File: path.Join(box.Directory, name), Lines: *l.lines, Since: since}
+			return log.Print(reading, out, *l.follow, ended)
 		})
 	}
 	if *l.follow {
 		both.Go(func() error {
 			defer close(ended)
-			return awaitOutput(reading, leader, box.task)
+			return awaitOutput(reading, leader, box.Task)
 		})
 	}
 	err = both.Wait()
 	if ctx.Err() != nil {
 		return nil // interrupting the command is not an error
 	}
-	if cli.IsNotFound(err) && box.task.Ended() { // It never started, or its files were removed.
-		return cli.NotFound(fmt.Errorf("task %s has no output; `troupe why %[1]s` shows why it ended", cli.Printable(box.task.ID)))
+	if cli.IsNotFound(err) && box.Task.Ended() { // It never started, or its files were removed.
+		return cli.NotFound(fmt.Errorf("task %s has no output; `troupe why %[1]s` shows why it ended", cli.Printable(box.Task.ID)))
 	}
 	return err
 }
 
 // LastWords returns the last lines of a task's error output, as far as they are still available.
 func LastWords(ctx context.Context, leader cli.Endpoint, framework, id string, lines int) []string {
-	return lastLinesOf(ctx, leader, framework, id, lines, "stderr")
-}
-
-// LastOutput is like LastWords, but begins with the last lines of the standard output.
-func LastOutput(ctx context.Context, leader cli.Endpoint, id string, lines int) []string {
-	return lastLinesOf(ctx, leader, "", id, lines, "stdout", "stderr")
-}
-
-func lastLinesOf(ctx context.Context, leader cli.Endpoint, framework, id string, lines int, files ...string) (last []string) {
-	ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
-	defer cancel()
-	box, err := findSandbox(ctx, leader, framework, id)
-	if err != nil {
-		return nil
-	}
-	for _, name := range files {
-		var words strings.Builder
-		log := output{agent: box.agent, file: path.Join(box.directory, name), lines: lines}
-		if log.copyTo(ctx, &words) == nil && ctx.Err() == nil && words.Len() > 0 {
-			last = append(last, strings.Split(strings.TrimSuffix(words.String(), "\n"), "\n")...)
-		}
-	}
-	return last
+	return sandbox.LastLines(ctx, leader, framework, id, lines, "stderr")
 }
 
 // exclusive is one of several writers for the same terminal.
@@ -191,29 +169,6 @@ func (e exclusive) Write(p []byte) (int, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.out.Write(p)
-}
-
-// print prints the output. With follow, it continues until the task has ended. An interrupt while following is not an
-// error.
-func (o *output) print(ctx context.Context, out io.Writer, follow bool, ended <-chan struct{}) error {
-	ticker := time.NewTicker(tailInterval)
-	defer ticker.Stop()
-	for over := false; ; {
-		err := o.copyTo(ctx, out)
-		if ctx.Err() != nil {
-			return nil
-		}
-		if err != nil || !follow || over {
-			return err
-		}
-		select {
-		case <-ticker.C:
-		case <-ended:
-			over = true // The last output may not have been read yet.
-		case <-ctx.Done():
-			return nil
-		}
-	}
 }
 
 // awaitOutput waits for the end of a followed task.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -147,10 +148,10 @@ func outputOverHTTP(ctx context.Context, way cli.Access, isGroup bool) *TaskOutp
 			executor = status.GetExecutorId().GetValue()
 		}
 		file := "/" + path.Join("frameworks", s.FrameworkID().GetValue(), "executors", executor, "runs/latest", inside, name)
-		log := output{agent: agent, file: file, lines: -1}
+		log := sandbox.Output{Agent: agent, File: file, Lines: -1}
 		return func(out io.Writer) error {
 			if err == nil && ctx.Err() == nil {
-				return log.copyTo(ctx, out)
+				return log.CopyTo(ctx, out)
 			}
 			return err
 		}

@@ -11,13 +11,12 @@ import (
 	"path"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	agentv1 "github.com/troupe-project/troupe/messages/mesos/v1/agent"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
 )
 
 // sandboxFlags select a file in the sandbox of a task. Arguments can replace them: FRAMEWORK TASK FILE.
@@ -76,109 +75,15 @@ func (f *sandboxFlags) locate(ctx context.Context, args []string) (cli.Endpoint,
 	if err != nil {
 		return cli.Endpoint{}, "", err
 	}
-	box, err := findSandbox(ctx, master, *f.framework, *f.task)
-	return box.agent, path.Join(box.directory, *f.file), err
-}
-
-// sandbox is the location of a task's files.
-type sandbox struct {
-	task      cli.TaskState
-	agent     cli.Endpoint
-	directory string
-}
-
-// findSandbox returns the sandbox of the newest task with the ID. The framework can be empty. Of several tasks with the
-// same name, it is that of the best one.
-func findSandbox(ctx context.Context, master cli.Endpoint, framework, id string) (sandbox, error) {
-	defer cli.ShowActivity(func() string { return "looking up files of task " + cli.Printable(id) })()
-	found, err := master.FindTasks(ctx, framework, id)
-	if several, is := errors.AsType[*cli.SeveralTasks](err); is && several.SameName {
-		found, err = []cli.TaskState{several.Best()}, nil
-		printChoice(found[0], id)
-	}
-	if err != nil {
-		return sandbox{}, err
-	}
-	agent, err := master.AgentOf(ctx, found[0])
-	if err != nil {
-		return sandbox{}, err
-	}
-	directory, err := directoryOf(ctx, agent, found[0])
-	return sandbox{found[0], agent, directory}, err
-}
-
-func directoryOf(ctx context.Context, agent cli.Endpoint, task cli.TaskState) (string, error) {
-	var state struct {
-		Frameworks []cli.FrameworkState `json:"frameworks"`
-		Completed  []cli.FrameworkState `json:"completed_frameworks"`
-	}
-	if err := agent.Get(ctx, "/state", &state); err != nil {
-		return "", err
-	}
-	// Several runs can have the same executor ID.
-	var runs []cli.ExecutorState
-	for _, fw := range slices.Concat(state.Frameworks, state.Completed) {
-		for _, e := range slices.Concat(fw.Executors, fw.OldExecutors) {
-			if fw.ID == task.FrameworkID && e.ID == task.Executor() {
-				runs = append(runs, e)
-			}
-		}
-	}
-	if len(runs) == 0 {
-		return "", cli.NotFound(fmt.Errorf("agent %s no longer has a sandbox for executor %s", agent.Address, task.Executor()))
-	}
-	// The agent only remembers a limited number of tasks per run. If none matches, use the first run.
-	its := slices.IndexFunc(runs, func(e cli.ExecutorState) bool {
-		return slices.ContainsFunc(slices.Concat(e.Tasks, e.CompletedTasks), func(t cli.TaskState) bool { return t.ID == task.ID })
-	})
-	return runs[max(0, its)].Sandbox(task.ID), nil
-}
-
-// pageSize is the number of bytes read at once.
-const pageSize = 64 << 10
-
-// readPage uses the v1 API, which returns the exact bytes. /files/read only supports text and loses other data.
-func readPage(ctx context.Context, agent cli.Endpoint, file string, offset, length int64) (data []byte, size int64, err error) {
-	answer := &agentv1.Response{}
-	err = agent.Call(ctx, &agentv1.Call{
-		Type:     agentv1.Call_READ_FILE.Enum(),
-		ReadFile: &agentv1.Call_ReadFile{Path: &file, Offset: new(uint64(offset)), Length: new(uint64(length))},
-	}, answer)
-	return answer.GetReadFile().GetData(), int64(answer.GetReadFile().GetSize()), orNoFile(err, file)
-}
-
-// orNoFile replaces an error about a missing file by one that contains its name.
-func orNoFile(err error, file string) error {
-	if isNotFound(err) {
-		return cli.NotFound(fmt.Errorf("%s: no such file or directory", file))
-	}
-	return err
-}
-
-// copyFrom writes the file starting at an offset, and returns the offset of its end.
-func copyFrom(ctx context.Context, out io.Writer, agent cli.Endpoint, file string, offset int64) (int64, error) {
-	for {
-		data, size, err := readPage(ctx, agent, file, offset, pageSize)
-		if err == nil && size < offset {
-			offset = 0 // The file was replaced, as in log rotation.
-			continue
-		}
-		if err != nil || len(data) == 0 {
-			return offset, err
-		}
-		n, err := out.Write(data)
-		offset += int64(n)
-		if err != nil {
-			return offset, err
-		}
-	}
+	box, err := sandbox.Find(ctx, master, *f.framework, *f.task)
+	return box.Agent, path.Join(box.Directory, *f.file), err
 }
 
 // download writes a complete file.
 func download(ctx context.Context, out io.Writer, agent cli.Endpoint, file string) error {
 	content, err := agent.Open(ctx, http.MethodGet, "/files/download?"+url.Values{"path": {file}}.Encode(), nil)
 	if err != nil {
-		return orNoFile(err, file)
+		return sandbox.OrNoFile(err, file)
 	}
 	defer content.Close()
 	copied := &counter{Writer: out}
@@ -224,38 +129,6 @@ func newCatCommand() *cobra.Command {
 	return command
 }
 
-// lastLines returns the offset of the last n lines of a file; -1 means all lines.
-func lastLines(ctx context.Context, agent cli.Endpoint, file string, n int) (int64, error) {
-	if n < 0 {
-		return 0, nil
-	}
-	_, size, err := readPage(ctx, agent, file, 0, 0)
-	if err != nil || n == 0 {
-		return size, err
-	}
-	for end := size; end > 0; {
-		begin := max(0, end-pageSize)
-		data, _, err := readPage(ctx, agent, file, begin, end-begin)
-		if err != nil {
-			return 0, err
-		}
-		for i := len(data) - 1; i >= 0; i-- {
-			after := begin + int64(i) + 1
-			if data[i] != '\n' || after == size { // A newline at the end of the file doesn't start another line.
-				continue
-			}
-			if n--; n == 0 {
-				return after, nil
-			}
-		}
-		end = begin
-	}
-	return 0, nil
-}
-
-// tailInterval is the interval between checks of a followed file.
-const tailInterval = 500 * time.Millisecond
-
 func newTailCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "tail [FRAMEWORK] TASK [FILE]",
@@ -274,15 +147,15 @@ func newTailCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		log := output{agent: agent, file: file, lines: int(*lines)}
+		log := sandbox.Output{Agent: agent, File: file, Lines: int(*lines)}
 		if command.Flags().Changed("bytes") {
-			_, size, err := readPage(ctx, agent, file, 0, 0)
+			_, size, err := sandbox.ReadPage(ctx, agent, file, 0, 0)
 			if err != nil {
 				return err
 			}
-			log.start = new(max(0, size-int64(*bytes)))
+			log.Start = new(max(0, size-int64(*bytes)))
 		}
-		return log.print(ctx, command.OutOrStdout(), *follow, nil)
+		return log.Print(ctx, command.OutOrStdout(), *follow, nil)
 	}
 	return command
 }

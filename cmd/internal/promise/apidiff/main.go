@@ -1,4 +1,5 @@
-// Command apidiff fails if a program that compiles with the last release may not compile with the working tree.
+// Command apidiff fails if a program that compiles with the last release may not compile with the working tree, or if
+// the packages of the commands export more than in that release.
 //
 //	go run ./cmd/internal/promise/apidiff           # compare with the baseline, ../released/api.gz
 //	go run ./cmd/internal/promise/apidiff --record  # replace the baseline
@@ -53,20 +54,51 @@ func run(tree string, record bool) error {
 	if err != nil {
 		return fmt.Errorf("read %s: %w", path, err)
 	}
-	return promise.Verify("api", incompatible(released, current))
+	if added := additions(released, current); len(added) > 0 {
+		err = fmt.Errorf("the API of the commands must not grow; unexport these names, or move them to %sinternal:\n  %s", commands, strings.Join(added, "\n  "))
+	}
+	return errors.Join(err, promise.Verify("api", incompatible(released, current)))
+}
+
+// commands is the folder whose packages are importable only because they were released.
+const commands = "cmd/troupe/"
+
+// additions returns the new exports of the packages in commands.
+func additions(released, current []*types.Package) (names []string) {
+	for _, old := range released {
+		name := strings.TrimPrefix(old.Path(), module)
+		now := find(current, old.Path())
+		if now == nil || !strings.HasPrefix(name, commands) {
+			continue
+		}
+		for _, change := range apidiff.Changes(old, now).Changes {
+			if added, isNew := strings.CutSuffix(change.Message, ": added"); isNew {
+				names = append(names, name+"."+added)
+			}
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// find returns the package with a path, or nil.
+func find(all []*types.Package, path string) *types.Package {
+	if i := slices.IndexFunc(all, func(p *types.Package) bool { return p.Path() == path }); i >= 0 {
+		return all[i]
+	}
+	return nil
 }
 
 // incompatible describes the changes that can break a program.
 func incompatible(released, current []*types.Package) (changes []string) {
 	for _, old := range released {
-		i := slices.IndexFunc(current, func(p *types.Package) bool { return p.Path() == old.Path() })
-		name := strings.TrimPrefix(old.Path(), module)
-		if i < 0 {
+		name, now := strings.TrimPrefix(old.Path(), module), find(current, old.Path())
+		if now == nil {
 			changes = append(changes, name+": removed")
 			continue
 		}
-		for _, change := range apidiff.Changes(old, current[i]).Changes {
-			if !change.Compatible && !isAliased(change.Message, current[i], current) {
+		for _, change := range apidiff.Changes(old, now).Changes {
+			if !change.Compatible && !isAliased(change.Message, now, current) {
 				changes = append(changes, name+"."+strings.ReplaceAll(change.Message, module, ""))
 			}
 		}
@@ -85,11 +117,9 @@ func isAliased(message string, about *types.Package, current []*types.Package) b
 	resolve := func(name string) string {
 		owner := about
 		if dot := strings.LastIndex(name, "."); dot >= 0 {
-			i := slices.IndexFunc(current, func(p *types.Package) bool { return p.Path() == name[:dot] })
-			if i < 0 {
+			if owner = find(current, name[:dot]); owner == nil {
 				return name
 			}
-			owner = current[i]
 		}
 		if declared, ok := owner.Scope().Lookup(name[strings.LastIndex(name, ".")+1:]).(*types.TypeName); ok {
 			if named, ok := types.Unalias(declared.Type()).(*types.Named); ok {

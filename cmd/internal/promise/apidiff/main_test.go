@@ -8,13 +8,13 @@ import (
 	"testing"
 )
 
-// api returns the API of a module with the packages a and b.
+// api returns the API of a module with the package a, and b among the commands.
 func api(t *testing.T, a, b string) []*types.Package {
 	t.Helper()
 	tree := t.TempDir()
 	for name, content := range map[string]string{
 		"go.mod": "module github.com/troupe-project/troupe\ngo 1.26\n", "internal/c/c.go": "package c\ntype Moved struct{ N int }\n",
-		"a/a.go": "package a\n" + a, "b/b.go": "package b\n" + b,
+		"a/a.go": "package a\n" + a, commands + "b/b.go": "package b\n" + b,
 	} {
 		path := filepath.Join(tree, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -63,6 +63,17 @@ func TestIncompatibleChanges(t *testing.T) {
 		"a.Renamed: removed", "a.Runner.Stop: added",
 	}
 	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestAdditionsToCommands(t *testing.T) {
+	released := api(t, "", "type Service struct{}")
+	got := additions(released, api(t, "func Allowed() {}", `
+		type Service struct{ Name, hidden string }
+		func (Service) Check() {}
+		func Added() {}`))
+	if want := []string{"cmd/troupe/b.Added", "cmd/troupe/b.Service.Check", "cmd/troupe/b.Service.Name"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

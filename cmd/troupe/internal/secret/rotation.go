@@ -7,10 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-project/troupe/cmd/troupe/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/jobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -79,7 +79,7 @@ func (s *services) allUsers(ctx context.Context, name string) (users []*local.Se
 			users = append(users, userOf(one))
 		}
 	}
-	scheduled, err := s.chronos.Jobs(ctx)
+	scheduled, err := jobs.All(ctx, s.chronos)
 	for _, job := range scheduled {
 		uses := slices.ContainsFunc(job.Secrets(), func(use chronos.SecretUse) bool { return secrets.Name(use.Source) == name })
 		if uses && secrets.CheckScope(name, job.Group(), job.GetConfined()) == nil {
@@ -106,7 +106,7 @@ func defineRotation(command *cobra.Command, set *flags.Set, change func(*cobra.C
 		return at.restart(command, secret)
 	})
 	at.marathon = apps.DefineDeclared(set, cluster)
-	at.marathon.DefineRestarts(set)
+	apps.DefineRestarts(set, &at.marathon)
 }
 
 // restart replaces the instances that may have another value. It stops at the first app that fails, so that a wrong value
@@ -125,12 +125,12 @@ func (s *services) restart(command *cobra.Command, secret *local.SecretInfo) err
 	var pending []*local.SecretUser
 	for _, one := range definitions {
 		isOutdated := slices.ContainsFunc(outdated, func(user *local.SecretUser) bool { return user.Id == one.ID })
-		if refersTo(one, secret.Name) && one.HasInstances() && (!secret.Unchanged || isOutdated) {
+		if refersTo(one, secret.Name) && apps.HasInstances(one) && (!secret.Unchanged || isOutdated) {
 			pending = append(pending, userOf(one))
 		}
 	}
 	for i, user := range pending {
-		err := s.marathon.Restart(ctx, command.ErrOrStderr(), user.Id, user.Kind == kindPod)
+		err := apps.Restart(ctx, s.marathon, command.ErrOrStderr(), user.Id, user.Kind == kindPod)
 		if err == nil {
 			fmt.Fprintf(command.OutOrStdout(), "%s %s: restarted\n", user.Kind, cli.Printable(user.Id))
 			continue

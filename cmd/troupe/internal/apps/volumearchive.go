@@ -178,7 +178,7 @@ instance runs on the volume, the restore is refused.`,
 }
 
 // RestoreVolume creates a named volume with the files of a tar archive. If the volume exists, it is replaced.
-func (d Declared) RestoreVolume(ctx context.Context, name string, settings VolumeSettings, archive io.Reader) (Volume, error) {
+func RestoreVolume(ctx context.Context, d Declared, name string, settings VolumeSettings, archive io.Reader) (Volume, error) {
 	return d.restoreVolume(ctx, name, settings, archive)
 }
 

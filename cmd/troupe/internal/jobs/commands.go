@@ -1,4 +1,4 @@
-// Package jobs contains the commands for Chronos' API. It is not meant for use outside Troupe.
+// Package jobs contains the commands for Chronos' API.
 package jobs
 
 import (

@@ -1,27 +1,23 @@
-package cli
+// Package volumeflag parses the flags that describe volumes of apps and jobs.
+package volumeflag
 
 import (
-	"bufio"
-	"errors"
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
-
-	"github.com/mattn/go-isatty"
 
 	"github.com/troupe-project/troupe/messages/units"
 )
 
-// VolumeFlag is a value of --volume.
-type VolumeFlag struct {
+// Volume is a value of --volume.
+type Volume struct {
 	Name, Path string
 	Size       int64 // in MB; 0: none
 	ReadOnly   bool
 }
 
-// ParseVolumeFlag parses [NAME:]PATH[:SIZE][:ro].
-func ParseVolumeFlag(text string) (volume VolumeFlag, err error) {
+// Parse parses [NAME:]PATH[:SIZE][:ro].
+func Parse(text string) (volume Volume, err error) {
 	rest, readOnly := strings.CutSuffix(text, ":ro")
 	parts := strings.Split(rest, ":")
 	if last := parts[len(parts)-1]; len(parts) == 3 || len(parts) == 2 && strings.IndexAny(last, "0123456789") == 0 {
@@ -50,20 +46,4 @@ func ParseMegabytes(text string) (int64, error) {
 		return 0, fmt.Errorf("invalid size %q: expected at least 1MB, such as 512MB or 2GB", text)
 	}
 	return int64(size >> 20), nil
-}
-
-// IsAttended reports whether a user at a terminal can answer questions.
-func IsAttended() bool { return isatty.IsTerminal(os.Stdin.Fd()) && isatty.IsTerminal(os.Stderr.Fd()) }
-
-// Confirm asks a question on a terminal, and returns an error unless the user agrees. Scripts need no confirmation.
-func Confirm(question string) error {
-	if !IsAttended() {
-		return nil
-	}
-	fmt.Fprint(os.Stderr, question+" [y/N] ")
-	answer, _ := bufio.NewReader(os.Stdin).ReadString('\n')
-	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
-		return errors.New("nothing was changed")
-	}
-	return nil
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/tasks"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -133,7 +133,7 @@ const abortedLines = 20
 func (r *rollout) explainAbort(ctx context.Context, failed *rolloutFailure) error {
 	explanation := r.id + ": the deployment was aborted: " + failed.reason
 	if leader, err := r.leader(ctx); err == nil && failed.abort.TaskID != "" {
-		for _, line := range tasks.LastOutput(ctx, leader, failed.abort.TaskID, abortedLines) {
+		for _, line := range sandbox.LastLines(ctx, leader, "", failed.abort.TaskID, abortedLines, "stdout", "stderr") {
 			explanation += "\n  > " + cli.Printable(line)
 		}
 	}
@@ -295,7 +295,7 @@ also promotes the canaries of other apps in the same step of the deployment. To 
 }
 
 // Paused describes the state of an app or pod whose deployment waits for the promotion of canaries; empty if it doesn't.
-func (c *Change) Paused(id string) string {
+func Paused(c *Change, id string) string {
 	if c == nil {
 		return ""
 	}
@@ -308,9 +308,9 @@ func (c *Change) Paused(id string) string {
 }
 
 // Gates describes the releases and canaries of a planned change; empty if it has none.
-func (s PlannedService) Gates(id string) []string {
+func Gates(s PlannedService, id string) []string {
 	var gates []string
-	for _, app := range s.Releases {
+	for _, app := range s.gates.Releases {
 		if app == id {
 			gates = append(gates, "runs its release first")
 		} else {
@@ -318,10 +318,10 @@ func (s PlannedService) Gates(id string) []string {
 		}
 	}
 	switch {
-	case s.Canaries == 1:
+	case s.gates.Canaries == 1:
 		gates = append(gates, "starts with 1 canary")
-	case s.Canaries > 1:
-		gates = append(gates, fmt.Sprintf("starts with %d canaries", s.Canaries))
+	case s.gates.Canaries > 1:
+		gates = append(gates, fmt.Sprintf("starts with %d canaries", s.gates.Canaries))
 	}
 	return gates
 }

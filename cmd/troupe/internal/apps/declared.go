@@ -52,8 +52,12 @@ type PlannedService struct {
 	Replaced      int            // number of existing instances that are replaced
 	Unfinished    bool           // An earlier change is incomplete.
 	VersionInfo   map[string]any // of the existing one
-	Releases      []string       // apps whose releases run first
-	Canaries      int
+	gates         plannedGates
+}
+
+type plannedGates struct {
+	Releases []string // apps whose releases run first
+	Canaries int
 }
 
 // Invalid is a mistake in one of the definitions.
@@ -99,16 +103,23 @@ func (d Declared) Plan(ctx context.Context, definitions []map[string]any, force 
 	case err != nil:
 		return nil, nil, err
 	}
-	var planned struct{ Changes []PlannedService }
+	var planned struct {
+		Changes []struct {
+			PlannedService
+			plannedGates
+		}
+	}
 	if err := json.Unmarshal(answer, &planned); err != nil || len(planned.Changes) != len(definitions) {
 		return nil, nil, fmt.Errorf("unexpected response of %s to /v2/plan: %w", d.Name(), err)
 	}
-	for i := range planned.Changes {
-		for _, definition := range []map[string]any{planned.Changes[i].Before, planned.Changes[i].After} {
-			maps.DeleteFunc(definition, isShownOnly)
-		}
+	services := make([]PlannedService, len(definitions))
+	for i, change := range planned.Changes {
+		maps.DeleteFunc(change.Before, isShownOnly)
+		maps.DeleteFunc(change.After, isShownOnly)
+		change.gates = change.plannedGates
+		services[i] = change.PlannedService
 	}
-	return planned.Changes, nil, nil
+	return services, nil, nil
 }
 
 func declaredPath(path string, force bool) string {

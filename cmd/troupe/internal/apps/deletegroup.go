@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -26,7 +27,7 @@ func (p marathonAddress) deleteGroup(command *cobra.Command, id string, yes bool
 		return cli.NotFound(fmt.Errorf("the group %s doesn't exist", id))
 	}
 	members := slices.DeleteFunc(found.all, func(one *Definition) bool { return !appid.Inside(one.ID, id) })
-	if !yes && cli.IsAttended() {
+	if !yes && terminal.IsAttended() {
 		var lost []string
 		for _, one := range members {
 			volumes, err := p.ownVolumes(ctx, one.ID, one.Pod)
@@ -35,7 +36,7 @@ func (p marathonAddress) deleteGroup(command *cobra.Command, id string, yes bool
 			}
 		}
 		if len(lost) > 0 {
-			if err := cli.Confirm(cli.Printable("This also deletes these volumes and their data: " + strings.Join(lost, ", ") + ". Continue?")); err != nil {
+			if err := terminal.Confirm(cli.Printable("This also deletes these volumes and their data: " + strings.Join(lost, ", ") + ". Continue?")); err != nil {
 				return err
 			}
 		}

@@ -103,8 +103,8 @@ func (c Chronos) Remove(ctx context.Context, name string) error {
 	return err
 }
 
-// Jobs returns all jobs; none if the cluster has no Chronos.
-func (c Chronos) Jobs(ctx context.Context) (all []*pb.Job, err error) {
+// All returns all jobs; none if the cluster has no Chronos.
+func All(ctx context.Context, c Chronos) (all []*pb.Job, err error) {
 	jobs, err := c.find(ctx, "")
 	if _, absent := errors.AsType[noChronosError](err); absent {
 		return nil, nil

@@ -19,6 +19,8 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
 	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -72,9 +74,6 @@ func withoutVolumes(marathon cli.Service, err error) error {
 	}
 	return err
 }
-
-// Volumes returns all generations of all named volumes.
-func (d Declared) Volumes(ctx context.Context) ([]Volume, error) { return VolumesOf(ctx, d.Service) }
 
 // volume sends a request about one volume.
 func (p marathonAddress) volume(ctx context.Context, method, id, action string, body any) (Volume, error) {
@@ -183,7 +182,7 @@ func defineVolumeSettings(set *flags.Set, way marathonAddress, defaultHost, defa
 	size := set.FlagSet.String("size", "", "disk space to reserve, such as 2GB (default: "+defaultSize+")")
 	return func(ctx context.Context) (settings VolumeSettings, err error) {
 		if *size != "" {
-			if settings.Size, err = cli.ParseMegabytes(*size); err != nil {
+			if settings.Size, err = volumeflag.ParseMegabytes(*size); err != nil {
 				return settings, cli.UsageError{Err: fmt.Errorf("flag --size: %w", err)}
 			}
 		}
@@ -273,7 +272,7 @@ func (p marathonAddress) deleteVolume(ctx context.Context, out io.Writer, id str
 			return err
 		}
 		if !yes {
-			if err := cli.Confirm("Delete " + cli.Printable(volume.ID+" on "+cmp.Or(volume.Host, "its host")) + " and all its data?"); err != nil {
+			if err := terminal.Confirm("Delete " + cli.Printable(volume.ID+" on "+cmp.Or(volume.Host, "its host")) + " and all its data?"); err != nil {
 				return err
 			}
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -26,7 +27,7 @@ func (f networkFlags) apply(ctx context.Context, job map[string]any, chronos cli
 	case *f.name != "" && *f.name != routing.Name:
 		return cli.UsageError{Err: fmt.Errorf("flag --network: expected %s, got %q; set other networks in the job's file", routing.Name, *f.name)}
 	}
-	if err := chronos.RequireNetwork(ctx); err != nil {
+	if err := preflight.RequireNetwork(ctx, chronos); err != nil {
 		return err
 	}
 	container, _ := job["container"].(map[string]any)

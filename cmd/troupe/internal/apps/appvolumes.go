@@ -11,6 +11,8 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -18,7 +20,7 @@ import (
 func addVolumes(app map[string]any, values []string) error {
 	defaultName := path.Base(appid.Absolute(fmt.Sprint(app["id"])))
 	for _, value := range values {
-		flag, err := cli.ParseVolumeFlag(value)
+		flag, err := volumeflag.Parse(value)
 		if err != nil {
 			return err
 		}
@@ -128,25 +130,25 @@ func (p marathonAddress) ownVolumes(ctx context.Context, id string, pod bool) (v
 }
 
 // OwnVolumes returns the persistent volumes that are deleted with an app or a pod, such as "data on host1".
-func (d Declared) OwnVolumes(ctx context.Context, id string, pod bool) ([]string, error) {
+func OwnVolumes(ctx context.Context, d Declared, id string, pod bool) ([]string, error) {
 	return d.ownVolumes(ctx, id, pod)
 }
 
 // confirmDeletion asks on a terminal before an app with volumes without a name is deleted.
 func (p marathonAddress) confirmDeletion(ctx context.Context, id string) error {
-	if !cli.IsAttended() {
+	if !terminal.IsAttended() {
 		return nil
 	}
 	volumes, err := p.ownVolumes(ctx, id, false)
 	if err != nil || len(volumes) == 0 {
 		return err
 	}
-	return cli.Confirm(cli.Printable(fmt.Sprintf("This also deletes the volumes of %s and their data: %s. Continue?", appid.Absolute(id), strings.Join(volumes, ", "))))
+	return terminal.Confirm(cli.Printable(fmt.Sprintf("This also deletes the volumes of %s and their data: %s. Continue?", appid.Absolute(id), strings.Join(volumes, ", "))))
 }
 
 // confirmCancel is confirmDeletion for the rollback of a deployment, which deletes an app that it has created.
 func (p marathonAddress) confirmCancel(ctx context.Context, id string) error {
-	if !cli.IsAttended() {
+	if !terminal.IsAttended() {
 		return nil
 	}
 	found, err := p.versions(ctx, id)

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -22,7 +23,7 @@ const chronosPortFile = "/etc/chronos/conf/http_port"
 // chronosDefault is the address without a cluster and without settings.
 const chronosDefault = "127.0.0.1:8080"
 
-var chronos = cli.Service{Flag: "chronos", Sign: "/v1/scheduler/leader"}
+var chronos = builtin.Chronos
 
 // chronosAddress configures how the commands for jobs access Chronos.
 type chronosAddress struct{ configured cli.Service }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -62,7 +63,7 @@ func (f networkFlags) apply(ctx context.Context, app map[string]any, marathon ma
 	case *f.name == "host":
 		app["networks"] = []any{map[string]any{"mode": "host"}}
 	case joins && sharedEntry(app) == nil:
-		if err := marathon.RequireNetwork(ctx); err != nil {
+		if err := preflight.RequireNetwork(ctx, marathon.Service); err != nil {
 			return err
 		}
 		app["networks"] = sharedNetwork()
@@ -81,7 +82,7 @@ func (f networkFlags) apply(ctx context.Context, app map[string]any, marathon ma
 
 // defaultNetwork returns the network for a new app with an image.
 func defaultNetwork(command *cobra.Command, marathon marathonAddress) []any {
-	err := marathon.CheckNetwork(command.Context())
+	err := preflight.CheckNetwork(command.Context(), marathon.Service)
 	if err == nil {
 		return sharedNetwork()
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -30,7 +31,7 @@ type marathonAddress struct {
 	quiet *bool // as force
 }
 
-var marathon = cli.Marathon
+var marathon = builtin.Marathon
 
 func defineMarathonPlace(set *flags.Set) marathonAddress {
 	return marathonAddress{Service: marathon.Define(set)}

@@ -1,20 +1,18 @@
-package cli
+package preflight
 
 import (
 	"context"
 	"errors"
 	"slices"
-	"time"
-)
 
-// imagesTimeout limits the queries of RequireImages.
-const imagesTimeout = 5 * time.Second
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+)
 
 // RequireImages returns an error if it is certain that no agent of the service's cluster can run container images. Masters
 // don't know this, so it queries agents until one can.
-func (s Service) RequireImages(ctx context.Context) error {
-	leader, _ := s.leader(ctx)
-	ctx, cancel := context.WithTimeout(ctx, imagesTimeout)
+func RequireImages(ctx context.Context, service cli.Service) error {
+	leader, _ := leaderOf(ctx, service)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var listed struct{ Slaves []struct{ PID string } }
 	if leader == nil || leader.Get(ctx, "/slaves", &listed) != nil || len(listed.Slaves) == 0 { // The user may not see them.
@@ -28,7 +26,7 @@ func (s Service) RequireImages(ctx context.Context) error {
 		if err != nil || agent.Get(ctx, "/flags", &answer) != nil || answer.Flags.Isolation == "" {
 			return nil
 		}
-		if slices.ContainsFunc(SplitList(answer.Flags.Isolation+","+answer.Flags.Containerizers), func(name string) bool {
+		if slices.ContainsFunc(cli.SplitList(answer.Flags.Isolation+","+answer.Flags.Containerizers), func(name string) bool {
 			return name == "docker/runtime" || name == "docker" || name == "auto"
 		}) {
 			return nil

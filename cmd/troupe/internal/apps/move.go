@@ -88,14 +88,14 @@ func awaitMoves(ctx context.Context, timeout time.Duration, look func() (open []
 }
 
 // CheckMoves returns an error unless Marathon can move instances. Other versions would kill them instead.
-func (m Marathons) CheckMoves(ctx context.Context) error {
+func CheckMoves(ctx context.Context, m Marathons) error {
 	_, err := marathonAddress{Service: m.service}.moves(ctx, nil)
 	return err
 }
 
 // MoveFrom replaces the instances on deactivated agents elsewhere, and waits until they and the runs there have ended.
 // check is called before instances are marked.
-func (m Marathons) MoveFrom(ctx context.Context, agents []string, timeout time.Duration, check func() error) error {
+func MoveFrom(ctx context.Context, m Marathons, agents []string, timeout time.Duration, check func() error) error {
 	p := marathonAddress{Service: m.service}
 	return awaitMoves(ctx, timeout, func() (open []move, done bool, err error) {
 		found, err := p.moves(ctx, agents)

@@ -13,17 +13,17 @@ import (
 )
 
 // DefineRestarts defines the flags for Restart.
-func (d *Declared) DefineRestarts(set *flags.Set) {
+func DefineRestarts(set *flags.Set, d *Declared) {
 	d.force = set.Bool("force", false, "replace deployments that are in progress")
 	d.timeout = set.Duration("timeout", 10*time.Minute, "how long to wait without progress; 0: no limit")
 }
 
 // HasInstances reports whether the app or pod should run.
-func (s *Definition) HasInstances() bool { return s.instances() > 0 }
+func HasInstances(s Definition) bool { return s.instances() > 0 }
 
 // Restart replaces all instances of an app or pod whose definition stays the same, and waits for the new ones. If they
 // fail, the error has the status cli.StatusNotRunning.
-func (d Declared) Restart(ctx context.Context, out io.Writer, id string, pod bool) error {
+func Restart(ctx context.Context, d Declared, out io.Writer, id string, pod bool) error {
 	r := &rollout{rollouts: d.rollouts, out: out, id: id, pod: pod, seen: map[string]time.Time{}}
 	path := appPath(id, "/restart")
 	if pod {

@@ -1,4 +1,4 @@
-// Package apps implements the commands that use Marathon's API. It is not meant for use outside Troupe.
+// Package apps implements the commands that use Marathon's API.
 package apps
 
 import (

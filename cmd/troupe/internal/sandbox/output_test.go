@@ -1,4 +1,4 @@
-package tasks
+package sandbox
 
 import (
 	"bytes"
@@ -71,14 +71,14 @@ func TestFollowRotatedOutput(t *testing.T) {
 			}
 		}
 	}()
-	log := output{agent: agent, file: "/task/stdout", lines: -1}
+	log := Output{Agent: agent, File: "/task/stdout", Lines: -1}
 	for over := false; !over; {
 		select {
 		case <-ended:
 			over = true
 		default:
 		}
-		if err := log.copyTo(t.Context(), got); err != nil {
+		if err := log.CopyTo(t.Context(), got); err != nil {
 			t.Fatal(err)
 		}
 	}

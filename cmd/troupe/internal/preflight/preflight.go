@@ -1,0 +1,26 @@
+// Package preflight asks the cluster of a service, before a change, whether it can run what the user has defined.
+package preflight
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+)
+
+// timeout limits the queries of a check that is skipped if the cluster doesn't answer.
+const timeout = 5 * time.Second
+
+// leaderOf returns the leading master, or nil. A master at the default address doesn't count if the user has set the
+// address of the service, which may belong to another cluster.
+func leaderOf(ctx context.Context, service cli.Service) (*cli.Endpoint, error) {
+	ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
+	defer cancel()
+	leader, err := service.Cluster.Leader(ctx)
+	if leader != nil || err != nil || service.Cluster == nil || service.Configured().Address != "" {
+		return leader, err
+	}
+	service.Send(ctx, http.MethodGet, service.Sign, nil) // The search for the service includes the default address.
+	return service.Cluster.Leader(ctx)
+}

@@ -1,0 +1,71 @@
+// Package sandbox finds the sandbox of a task, and reads its files and its output.
+package sandbox
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+)
+
+// Sandbox is the location of a task's files.
+type Sandbox struct {
+	Task      cli.TaskState
+	Agent     cli.Endpoint
+	Directory string
+}
+
+// Find returns the sandbox of the newest task with the ID. The framework can be empty. Of several tasks with the
+// same name, it is that of the best one.
+func Find(ctx context.Context, master cli.Endpoint, framework, id string) (Sandbox, error) {
+	defer cli.ShowActivity(func() string { return "looking up files of task " + cli.Printable(id) })()
+	found, err := master.FindTasks(ctx, framework, id)
+	if several, is := errors.AsType[*cli.SeveralTasks](err); is && several.SameName {
+		found, err = []cli.TaskState{several.Best()}, nil
+		PrintChoice(found[0], id)
+	}
+	if err != nil {
+		return Sandbox{}, err
+	}
+	agent, err := master.AgentOf(ctx, found[0])
+	if err != nil {
+		return Sandbox{}, err
+	}
+	directory, err := directoryOf(ctx, agent, found[0])
+	return Sandbox{found[0], agent, directory}, err
+}
+
+func directoryOf(ctx context.Context, agent cli.Endpoint, task cli.TaskState) (string, error) {
+	var state struct {
+		Frameworks []cli.FrameworkState `json:"frameworks"`
+		Completed  []cli.FrameworkState `json:"completed_frameworks"`
+	}
+	if err := agent.Get(ctx, "/state", &state); err != nil {
+		return "", err
+	}
+	// Several runs can have the same executor ID.
+	var runs []cli.ExecutorState
+	for _, fw := range slices.Concat(state.Frameworks, state.Completed) {
+		for _, e := range slices.Concat(fw.Executors, fw.OldExecutors) {
+			if fw.ID == task.FrameworkID && e.ID == task.Executor() {
+				runs = append(runs, e)
+			}
+		}
+	}
+	if len(runs) == 0 {
+		return "", cli.NotFound(fmt.Errorf("agent %s no longer has a sandbox for executor %s", agent.Address, task.Executor()))
+	}
+	// The agent only remembers a limited number of tasks per run. If none matches, use the first run.
+	its := slices.IndexFunc(runs, func(e cli.ExecutorState) bool {
+		return slices.ContainsFunc(slices.Concat(e.Tasks, e.CompletedTasks), func(t cli.TaskState) bool { return t.ID == task.ID })
+	})
+	return runs[max(0, its)].Sandbox(task.ID), nil
+}
+
+// PrintChoice tells the user which of several tasks with a name is used.
+func PrintChoice(task cli.TaskState, name string) {
+	fmt.Fprintf(os.Stderr, "using %s, one of several tasks of %s\n", cli.Printable(task.ID), cli.Printable(name))
+}
