@@ -24,6 +24,7 @@ type Client struct {
 	misled     time.Time          // last time at which the scheduler's clock was wrong
 	launches   map[string]*launch // by task ID
 	containers map[string]*process
+	starts     map[string]int // of agents, by address
 	err        error
 }
 
@@ -36,7 +37,7 @@ const recovery = 12 * time.Minute
 func NewClient() *Client {
 	return &Client{
 		history:  History{Jobs: map[string]*Job{}, Recovery: recovery},
-		launches: map[string]*launch{}, containers: map[string]*process{},
+		launches: map[string]*launch{}, containers: map[string]*process{}, starts: map[string]int{},
 	}
 }
 

@@ -37,7 +37,7 @@ type Run struct {
 	// OutOfReach is the time at which the scheduler was notified that the agent is unreachable; zero if never. The run
 	// can then be retried although it may still be active.
 	OutOfReach time.Time
-	// Killed: the scheduler was notified that the run was killed, or that its executor was lost, as in a reboot. The run
+	// Killed: the scheduler was notified that the run was killed, or that its restarted agent has lost it. The run
 	// can then be retried, although it may have completed at the same moment.
 	Killed bool
 }

@@ -21,6 +21,9 @@ type launch struct {
 	runs []*Run
 	// unheard is the time since which masters have not answered questions about the task; zero if they have.
 	unheard time.Time
+	// machine is the address of the agent, and start is how often it had been started at that time.
+	machine string
+	start   int
 }
 
 // patience is how long this can last until the agent counts as unreachable.
@@ -32,7 +35,8 @@ func (c *Client) Record(life actors.Life) actors.Tape {
 	case chronos.Kind:
 		return &schedulerTape{Client: c}
 	case machine.Containers:
-		return &machineTape{Client: c}
+		c.starts[life.Self.Address]++
+		return &machineTape{Client: c, address: life.Self.Address}
 	}
 	return nil
 }
@@ -63,10 +67,12 @@ func (t *schedulerTape) Received(_ actors.PID, _ actors.Timer, now time.Time, ms
 	launched.giveUp(t.Clock())
 	launched.unheard = time.Time{}
 	removed := status.GetReason() == mesos.TaskStatus_REASON_AGENT_REMOVED // An operator has marked the machine as gone.
+	// Only an agent that was restarted can have lost the result.
+	lost := status.GetReason() == mesos.TaskStatus_REASON_EXECUTOR_TERMINATED && t.starts[launched.machine] > launched.start
 	switch state := status.GetState(); {
 	case removed, state == mesos.TaskState_TASK_UNREACHABLE, state == mesos.TaskState_TASK_UNKNOWN, state == mesos.TaskState_TASK_GONE_BY_OPERATOR:
 		launched.outOfReach(t.Clock())
-	case state == mesos.TaskState_TASK_KILLED, status.GetReason() == mesos.TaskStatus_REASON_EXECUTOR_TERMINATED:
+	case state == mesos.TaskState_TASK_KILLED, lost:
 		for _, r := range launched.runs {
 			r.Killed = true
 		}
@@ -127,6 +133,7 @@ func (t *schedulerTape) noteOver(stored *local.StoreEntries) {
 type machineTape struct {
 	actors.Silence
 	*Client
+	address string
 }
 
 func (t *machineTape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg actors.Message) {
@@ -143,6 +150,7 @@ func (t *machineTape) Sent(_ actors.PID, msg actors.Message) {
 			run.Began = t.Clock()
 			p.run = &run
 			p.launch.runs = append(p.launch.runs, p.run)
+			p.launch.machine, p.launch.start = t.address, t.starts[t.address]
 			t.history.Runs = append(t.history.Runs, p.run)
 		}
 	case *local.ContainerTerminated:
