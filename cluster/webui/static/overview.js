@@ -39,7 +39,8 @@ const resources = (all) => h('div', {class: 'meters'}, measured.map(({name, titl
     h('div', {class: 'name'}, title),
     h('p', null, h('strong', null, format(used)), ` of ${format(total)} used`, taken - used > 0.01 && `, ${format(taken - used)} offered`),
     bar(used / total, Math.max(0, taken - used) / total),
-    chart(`${title} used`, {
+    // One sample shows no more than the bar, and loading the charts would delay the rest of the page.
+    samples.all.length < 2 ? h('div', {class: 'plot-space'}) : chart(`${title} used`, {
       unit: format === number ? 'number' : 'bytes', points: samples.of(`master/${name}_used`, `master/${name}_total`, format === number ? 1 : 2 ** 20), step: 15_000, limit: 'total', low: true,
     }));
 }));
