@@ -26,6 +26,8 @@ type registration struct {
 	connectionBroke bool
 	// admitted means that the master has responded since the last attempt, possibly to an earlier one.
 	admitted bool
+	// unstored means that the agent's ID is not on disk yet.
+	unstored bool
 
 	ping        actors.Timer
 	pingTimeout time.Duration
@@ -231,6 +233,7 @@ func (a *Agent) agentRegistered(ctx actors.Context, msg *wire.AgentRegistered) {
 		ctx.Log().Info().Msg("ignoring the response to a repeated registration")
 		return
 	}
+	a.registration.unstored = a.registration.unstored || a.id() == ""
 	a.setID(msg.GetAgentId())
 	a.admitted(msg.GetConnection())
 	ctx.Cancel(a.registration.retry)
@@ -245,12 +248,15 @@ func (a *Agent) admitted(connection *wire.AgentConnection) {
 	a.network.provided = connection.GetNetwork()
 }
 
-// identityWrite stores the ID that this master assigned.
+// identityWrite stores the ID that this master assigned. Without a master, it is repeated while the agent re-registers.
 type identityWrite struct{ master actors.PID }
 
 func (w *identityWrite) stored(ctx actors.Context, a *Agent, answer *local.CheckpointStored) {
+	if answer.GetError() == "" {
+		a.registration.unstored = false
+	}
 	switch {
-	case a.phase != disconnected || a.registration.master != w.master:
+	case a.phase != disconnected || a.registration.master != w.master || w.master.IsZero():
 	case answer.GetError() != "" || a.registration.connectionBroke:
 		// The master confirms the registration again, and the write is retried.
 		a.retryRegistration(ctx)
@@ -270,6 +276,10 @@ func (a *Agent) agentReregistered(ctx actors.Context, msg *wire.AgentReregistere
 	}
 	if a.id() != msg.GetAgentId().GetValue() {
 		a.end(ctx, fmt.Errorf("re-registered but got wrong id: %s (expected: %s)", msg.GetAgentId().GetValue(), a.id()))
+		return
+	}
+	if a.registration.unstored { // The next attempt completes the registration, if this write succeeds.
+		ctx.Send(a.checkpoint, &local.StoreAgent{Agent: a.info, Correlation: a.whenStored(&identityWrite{})})
 		return
 	}
 	a.admitted(msg.GetConnection())
