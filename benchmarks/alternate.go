@@ -56,10 +56,11 @@ func medians(runs, formerRuns [][]report.Measurement) (combined []report.Measure
 	return combined
 }
 
-// runApart runs a benchmark in a new process. The first measurement is the CPU time.
+// runApart runs a benchmark in a new process. The first measurement is the CPU time. It is divided by the
+// number of operations if the benchmark runs for a fixed time.
 func (e *environment) runApart(ctx context.Context, name, binary string) []report.Measurement {
 	command := exec.CommandContext(ctx, must(os.Executable()), name, "--json", "--binary="+binary,
-		fmt.Sprint("--agents=", e.agents), fmt.Sprint("--tasks=", e.tasks), fmt.Sprint("--image_size=", e.imageSize))
+		fmt.Sprint("--agents=", e.agents), fmt.Sprint("--tasks=", e.tasks), fmt.Sprint("--image_size=", e.imageSize), fmt.Sprint("--brief=", e.brief))
 	var output bytes.Buffer
 	command.Stdout, command.Stderr = &output, os.Stderr
 	command.Cancel = func() error { return command.Process.Signal(os.Interrupt) }
@@ -71,6 +72,13 @@ func (e *environment) runApart(ctx context.Context, name, binary string) []repor
 	cpu := report.Measurement{Name: "CPU time of all processes", Unit: "s", Value: (childrenTime() - before).Seconds()}
 	var runs []report.Run
 	check(json.Unmarshal(output.Bytes(), &runs))
+	var operations int64
+	for _, m := range runs[0].Measurements {
+		operations += m.Operations
+	}
+	if operations > 0 {
+		cpu.Name, cpu.Unit, cpu.Value = cpu.Name+", per operation", "µs", cpu.Value*1e6/float64(operations)
+	}
 	return append([]report.Measurement{cpu}, runs[0].Measurements...)
 }
 

@@ -65,7 +65,7 @@ func (e *environment) measureKills(ctx context.Context, election string, goal fl
 	o.await(ctx, time.Time{})
 
 	var offered, complete report.Sample
-	for range kills {
+	for range e.times(kills) {
 		began := time.Now()
 		leader.kill()
 		killed := leader

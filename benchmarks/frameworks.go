@@ -42,7 +42,7 @@ var playFrameworks = newRole("frameworks", func(ctx context.Context, f framework
 
 // measure runs the frameworks. note has the CPU time per offer or task, in the frameworks and in the processes of the
 // cluster.
-func (f frameworks) measure(ctx context.Context, c *cluster, unit string) (rates report.Sample, note string) {
+func (f frameworks) measure(ctx context.Context, c *cluster, unit string) (p performance, note string) {
 	names, pids := []string{"master", "agents", "frameworks"}, []int{c.master.pid(), c.agents.pid()}
 	var before []time.Duration
 	for _, pid := range pids {
@@ -50,7 +50,6 @@ func (f frameworks) measure(ctx context.Context, c *cluster, unit string) (rates
 	}
 	f.Master = c.master.address
 	companion := playFrameworks.start(ctx, f)
-	var p performance
 	check(companion.hear(&p))
 	for i, pid := range append(pids, companion.pid()) {
 		used := cpuTime(pid)
@@ -60,7 +59,7 @@ func (f frameworks) measure(ctx context.Context, c *cluster, unit string) (rates
 		note += fmt.Sprintf(", %s %.2g", names[i], used.Seconds()*1e6/float64(max(1, p.Done)))
 	}
 	check(companion.stop())
-	return p.Rates, "; CPU time in µs per " + unit + ": " + note[2:]
+	return p, "; CPU time in µs per " + unit + ": " + note[2:]
 }
 
 func (f frameworks) run(ctx context.Context) (performance, error) {
@@ -176,9 +175,9 @@ func measureOffers(ctx context.Context, e *environment) (measured []report.Measu
 		}
 		c := e.simulate(ctx, pretend.Fleet{Agents: 5000}, flags...)
 		for _, protocol := range protocols {
-			rates, note := frameworks{Via: protocol.via, Count: 4, During: 10 * time.Second}.measure(ctx, c, "offer")
-			m := report.Best("offers received, "+protocol.name+suffix, "offers/s", rates)
-			m.Note += note
+			p, note := frameworks{Via: protocol.via, Count: 4, During: e.lasting(10 * time.Second)}.measure(ctx, c, "offer")
+			m := report.Best("offers received, "+protocol.name+suffix, "offers/s", p.Rates)
+			m.Note, m.Operations = m.Note+note, p.Done
 			measured = append(measured, m.Within(250_000))
 		}
 		c.stop()

@@ -15,6 +15,7 @@ import (
 	"os/signal"
 	"slices"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -63,8 +64,28 @@ type comparison struct {
 	peers  peersOptions
 }
 
-// size is the size of the measured clusters.
-type size struct{ agents, tasks, imageSize int }
+// size is the size of the measured clusters, and the length of measurements.
+type size struct {
+	agents, tasks, imageSize int
+	// brief shortens what lasts for a fixed time or is repeated.
+	brief bool
+}
+
+// lasting returns the duration of a measurement.
+func (s size) lasting(usual time.Duration) time.Duration {
+	if s.brief {
+		return max(2*time.Second, usual/10)
+	}
+	return usual
+}
+
+// times returns the number of repetitions of a measurement.
+func (s size) times(usual int) int {
+	if s.brief {
+		return min(usual, 3)
+	}
+	return usual
+}
 
 // standard is the size that the goals refer to.
 var standard = size{agents: 10_000, tasks: 100_000, imageSize: 327}
@@ -99,6 +120,7 @@ func newCommand() *cobra.Command {
 	flags.IntVar(&o.agents, "agents", standard.agents, "number of agents in allocation, state and reregister")
 	flags.IntVar(&o.tasks, "tasks", standard.tasks, "number of running tasks in state, reregister, marathon and teams")
 	flags.IntVar(&o.imageSize, "image_size", standard.imageSize, "size of the unpacked image in pull, in MB")
+	flags.BoolVar(&o.brief, "brief", false, "shorten offers, tasks, state, failover and webui, for many runs with --former")
 	flags.StringVar(&o.former, "former", "", "troupe binary to compare with, in alternating runs")
 	flags.IntVar(&o.rounds, "rounds", 0, "number of alternating runs (default: 10 with --former; in peers, 3 to 9)")
 	flags.IntVar(&o.peers.instances, "instances", standardPeers.instances, "number of instances in peers; its other sizes are proportional")

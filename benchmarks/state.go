@@ -37,7 +37,7 @@ func measureState(ctx context.Context, e *environment) []report.Measurement {
 		name, accept string
 		goal         float64 // for one reader, in milliseconds
 	}{{"`/state`", "", 300}, {"`GET_STATE` in protobuf", mediaType, 150}, {"`GET_STATE` in JSON", "application/json", 300}} {
-		r := stateReaders{Address: c.master.address, Accept: format.accept, During: reading}
+		r := stateReaders{Address: c.master.address, Accept: format.accept, During: e.lasting(reading)}
 		var size int64
 		first := timed(func() { size = must(r.read(ctx, uncompressed())) })
 		measured = append(measured, report.Measurement{
@@ -65,6 +65,7 @@ func (r stateReaders) measure(ctx context.Context, master *daemon, name string, 
 		name = fmt.Sprintf("%s, %d readers", name, r.Count)
 		response = report.Measurement{Name: name + ", slowest response", Unit: "ms", Value: times.Percentile(100)}.Within(3000)
 	}
+	response.Operations = int64(len(times))
 	return []report.Measurement{
 		response,
 		report.Measurement{Name: "`/health` at the same time, 99th percentile", Unit: "ms", Value: health.Percentile(99)}.Within(30),

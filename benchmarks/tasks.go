@@ -25,11 +25,11 @@ func measureTasks(ctx context.Context, e *environment) (measured []report.Measur
 		{"the same, updates in memory", ""},
 	} {
 		c := e.simulate(ctx, pretend.Fleet{Agents: taskAgents, WorkDir: row.workDir}, "--allocation_interval=20ms")
-		rates, note := frameworks{Count: 4, Launch: 5000, During: time.Minute}.measure(ctx, c, "task")
+		p, note := frameworks{Count: 4, Launch: 5000, During: e.lasting(time.Minute)}.measure(ctx, c, "task")
 		c.stop()
-		m := report.Median(row.name, "tasks/s", rates)
-		m.Rate = true
-		m.Note += fmt.Sprintf("; best %d s: %.0f", sustained, bestMean(rates, sustained)) + note
+		m := report.Median(row.name, "tasks/s", p.Rates)
+		m.Rate, m.Operations = true, p.Done
+		m.Note += fmt.Sprintf("; best %d s: %.0f", sustained, bestMean(p.Rates, sustained)) + note
 		measured = append(measured, m.Within(25_000))
 	}
 	return measured

@@ -40,7 +40,7 @@ func measureWebUI(ctx context.Context, e *environment) []report.Measurement {
 	} {
 		var times, work report.Sample
 		master := cpuTime(c.master.pid())
-		for i := range opened + 1 {
+		for i := range e.times(opened) + 1 {
 			check(page.Call("Page.navigate", map[string]any{"url": "about:blank"}, nil))
 			before := browserTime(page)
 			check(page.Call("Page.navigate", map[string]any{"url": "http://" + c.master.address + "/"}, nil))
@@ -51,7 +51,7 @@ func measureWebUI(ctx context.Context, e *environment) []report.Measurement {
 			}
 		}
 		m := report.Median(moment.name, "ms", times)
-		m.Note += fmt.Sprintf("; CPU time: browser %.0f ms, master %.0f ms", work.Median(), float64((cpuTime(c.master.pid())-master)/time.Millisecond)/(opened+1))
+		m.Note += fmt.Sprintf("; CPU time: browser %.0f ms, master %.0f ms", work.Median(), float64((cpuTime(c.master.pid())-master)/time.Millisecond)/float64(len(times)+1))
 		measured = append(measured, m.Within(moment.goal))
 	}
 	return measured

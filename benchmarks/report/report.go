@@ -31,6 +31,8 @@ type Measurement struct {
 	// Goal is a limit for Value, and GoalRatio for its ratio to BaselineValue. Zero means no goal.
 	Goal      float64 `json:"goal,omitempty"`
 	GoalRatio float64 `json:"goal_ratio,omitempty"`
+	// Operations is the amount of work that was done, if the measurement lasted for a fixed time.
+	Operations int64 `json:"operations,omitempty"`
 }
 
 // Median returns the median of a sample as a measurement.
