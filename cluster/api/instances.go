@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"net/http"
 
 	"github.com/troupe-project/troupe/actors"
@@ -9,7 +8,6 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
-	"github.com/troupe-project/troupe/messages/version"
 )
 
 // instances handles POST /instances, which Mesos doesn't have. Masters with a built-in quorum elect a leader among the
@@ -46,7 +44,7 @@ func (m *Master) instances(w http.ResponseWriter, r *http.Request) {
 		m.config.Services.Registered(stand)
 	}
 	if list := call.GetVersions(); list != nil {
-		web.Message(w, r, media, &local.InstanceResponse{Answer: &local.InstanceResponse_Versions{Versions: m.versions(r.Context(), list.Framework)}})
+		web.Message(w, r, media, &local.InstanceResponse{Answer: &local.InstanceResponse_Versions{Versions: m.awaitVersions(w, r, list.Framework)}})
 		return
 	}
 	if list := call.GetVolumes(); list != nil {
@@ -73,17 +71,6 @@ func (m *Master) instances(w http.ResponseWriter, r *http.Request) {
 		answer.Answer = &local.InstanceResponse_Stored{Stored: reply}
 	}
 	web.Message(w, r, media, answer)
-}
-
-// versions returns the versions of all nodes.
-func (m *Master) versions(ctx context.Context, framework string) *local.ClusterVersions {
-	versions := &local.ClusterVersions{}
-	if m.config.Versions != nil {
-		versions = m.config.Versions(ctx, framework)
-	}
-	versions.UsualVersion = version.Reported()
-	versions.UsualAgents, versions.OtherAgents = m.view.AgentVersions(versions.UsualVersion)
-	return versions
 }
 
 // instanceQuestion converts a call to a message for the quorum. The entries of the masters themselves are not

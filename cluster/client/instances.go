@@ -57,28 +57,39 @@ const (
 )
 
 func (i *Instances) ask(call *local.InstanceCall) (*local.InstanceResponse, error) {
+	answer, _, err := i.askAfter("", call)
+	return answer, err
+}
+
+// askAfter sends and returns calls.DigestHeader. known can be empty.
+func (i *Instances) askAfter(known string, call *local.InstanceCall) (answer *local.InstanceResponse, digest string, err error) {
 	body, err := proto.Marshal(call)
 	if err != nil {
-		return nil, fmt.Errorf("encode call: %w", err)
+		return nil, "", fmt.Errorf("encode call: %w", err)
 	}
-	e := i.way.send(askFor)
+	header, timeout := http.Header{"Content-Type": {Protobuf.contentType}}, askFor
+	if known != "" {
+		header.Set(calls.DigestHeader, known)
+		timeout += calls.DigestWait
+	}
+	e := i.way.send(timeout)
 	defer i.way.end(e)
-	response, err := i.way.post(e, instancesPath, http.Header{"Content-Type": {Protobuf.contentType}}, body, "")
+	response, err := i.way.post(e, instancesPath, header, body, "")
 	if refused, ok := errors.AsType[*statusError](err); ok && refused.code == http.StatusNotFound {
-		return nil, ErrNothingKept
+		return nil, "", ErrNothingKept
 	}
 	if err != nil {
 		i.way.turn() // A hanging master would cause the timeout again.
-		return nil, err
+		return nil, "", err
 	}
 	defer response.Body.Close()
 	i.way.learnMasters(response.Header.Get(calls.MastersHeader))
 	content, err := io.ReadAll(response.Body)
-	answer := &local.InstanceResponse{}
+	answer = &local.InstanceResponse{}
 	if err == nil {
 		err = proto.Unmarshal(content, answer)
 	}
-	return answer, err
+	return answer, response.Header.Get(calls.DigestHeader), err
 }
 
 // learnMasters adopts the current list of masters. Those of the config remain as a fallback.
@@ -115,11 +126,18 @@ func (i *Instances) Kept() (bool, error) {
 // Versions returns the versions in the cluster. If the leading master is too old to report them, the result contains
 // only that master.
 func (i *Instances) Versions() (*local.ClusterVersions, error) {
-	answer, err := i.ask(&local.InstanceCall{Call: &local.InstanceCall_Versions{Versions: &local.ListVersions{Framework: i.framework}}})
+	versions, _, err := i.VersionsAfter("")
+	return versions, err
+}
+
+// VersionsAfter is like Versions, but waits at most calls.DigestWait until the versions or the result of Volumes differ
+// from those of an earlier call. known is the digest that this call has returned, or empty.
+func (i *Instances) VersionsAfter(known string) (versions *local.ClusterVersions, digest string, err error) {
+	answer, digest, err := i.askAfter(known, &local.InstanceCall{Call: &local.InstanceCall_Versions{Versions: &local.ListVersions{Framework: i.framework}}})
 	if refused, ok := errors.AsType[*statusError](err); errors.Is(err, ErrNothingKept) || ok && refused.code == http.StatusBadRequest {
-		return &local.ClusterVersions{Servers: []*local.ServerVersion{{Name: "master", Address: i.way.candidates()[0]}}}, nil
+		return &local.ClusterVersions{Servers: []*local.ServerVersion{{Name: "master", Address: i.way.candidates()[0]}}}, "", nil
 	}
-	return answer.GetVersions(), err
+	return answer.GetVersions(), digest, err
 }
 
 // Volumes returns the framework's named volumes on the connected agents.

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/loopback"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/version"
@@ -98,6 +100,33 @@ func TestUpgradeGate(t *testing.T) {
 	}
 	downgraded.Close()
 	await("master at " + leader + " (not responding)")
+}
+
+// A request with the current digest waits for the next change.
+func TestVersionsAfterChange(t *testing.T) {
+	hosttest.Long(t)
+	t.Parallel()
+	master := startBrittleMaster(t, processtest.TempDir(t), "127.0.0.1:0")
+	apps := client.NewInstances(client.Config{Masters: []string{master.Address()}}, "apps", nil)
+	defer apps.Close()
+	var digest string
+	hosttest.Eventually(t, "get the versions", func() error {
+		versions, current, err := apps.VersionsAfter("")
+		if digest = current; len(versions.GetServers()) == 0 || digest == "" {
+			return fmt.Errorf("got %v, the digest %q and %v", versions, digest, err)
+		}
+		return nil
+	})
+	began, answered := time.Now(), make(chan struct{})
+	go func() {
+		defer close(answered)
+		versions, next, err := apps.VersionsAfter(digest)
+		if isLate := time.Since(began) >= calls.DigestWait; !isLate && (next == digest || versions.GetUsualAgents() != 1) {
+			t.Errorf("got %v, the digest %q after %q, and %v", versions, next, digest, err)
+		}
+	}()
+	startBrittleAgent(t, master, processtest.TempDir(t))
+	<-answered
 }
 
 // A master that was added, but hasn't started yet, doesn't close the gate. It counts as soon as it responds or votes.

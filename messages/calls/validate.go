@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -172,6 +173,13 @@ const (
 	PreferHeader  = "Prefer"
 	AppliedHeader = "Preference-Applied"
 	Batches       = "batches"
+)
+
+// DigestHeader in a response to ListVersions identifies the versions and the framework's named volumes. If a request has
+// the current digest, the master responds after the next change, or after DigestWait. Earlier masters ignore the header.
+const (
+	DigestHeader = "Troupe-Digest"
+	DigestWait   = 14 * time.Second
 )
 
 // ClusterHeader contains the cluster's name in the response to a framework's SUBSCRIBE, escaped as in a path. Mesos'

@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// versionsInterval is the pause between two requests for the versions in the cluster.
+	// versionsInterval is the pause between two requests for the versions in the cluster. Without changes, the master
+	// delays its response.
 	versionsInterval = 2 * time.Second
 	// firstVersionsWait is how long after the start of a scheduler changes wait for the first answer.
 	firstVersionsWait = 3 * time.Second
@@ -45,13 +46,15 @@ func (s *service) followVersions(ctx context.Context, messenger actors.Messenger
 			}
 		})()
 		var volumes volumeReports
-		for began := time.Now(); ; {
-			if versions, err := masters.Versions(); err == nil && len(versions.GetServers()) > 0 {
+		for began, digest := time.Now(), ""; ; {
+			versions, next, err := masters.VersionsAfter(digest)
+			isComplete := err == nil && len(versions.GetServers()) > 0
+			if isComplete {
 				if versions.UsualVersion == "" { // A master of an earlier version doesn't report the agents.
 					versions.UsualVersion, versions.UsualAgents, versions.OtherAgents = known.UsualVersion, known.UsualAgents, known.OtherAgents
 				}
 				if s.volumes { // first, because named volumes are neither created nor used while the versions are unknown
-					volumes.poll(masters, messenger, scheduler)
+					isComplete = volumes.poll(masters, messenger, scheduler)
 				}
 				if !proto.Equal(versions, known) {
 					known = versions
@@ -59,7 +62,11 @@ func (s *service) followVersions(ctx context.Context, messenger actors.Messenger
 				}
 				answered()
 			}
-			if !sleep.For(ctx, actors.StartPause(time.Since(began), versionsInterval)) {
+			pause := actors.StartPause(time.Since(began), versionsInterval)
+			if digest = ""; isComplete && pause == versionsInterval { // The master wouldn't notice changes any sooner.
+				digest = next
+			}
+			if !sleep.For(ctx, pause) {
 				return
 			}
 		}

@@ -24,16 +24,17 @@ type volumeReports struct {
 	sent time.Time
 }
 
-// poll asks the leading master once. Without an answer, the last one stays valid.
-func (r *volumeReports) poll(masters *client.Instances, messenger actors.Messenger, scheduler actors.PID) {
+// poll asks the leading master once, and reports whether it has answered. Otherwise, the last answer stays valid.
+func (r *volumeReports) poll(masters *client.Instances, messenger actors.Messenger, scheduler actors.PID) bool {
 	volumes, err := masters.Volumes()
 	if err != nil || volumes == nil {
-		return
+		return false
 	}
 	if r.last == nil || !proto.Equal(volumes, r.last) || len(volumes.Agents) > 0 && time.Since(r.sent) > volumesRepeat {
 		r.last, r.sent = volumes, time.Now()
 		messenger.Send(scheduler, volumes)
 	}
+	return true
 }
 
 // volumeLocator is the adapter with which Chronos asks Marathon for named volumes.
