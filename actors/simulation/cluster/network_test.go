@@ -315,6 +315,24 @@ func TestFullBlock(t *testing.T) {
 	}
 }
 
+// An idle Marathon rarely asks for the agents that accept members. A task doesn't wait for its next request.
+func TestIdleMembership(t *testing.T) {
+	s := newScene(t, 2)
+	s.run("/db", 1, spread, "")
+	free := s.other(s.hostOf(s.agents[0].routesTo("/db")[0]))
+	s.report(free, func(r *routing.RouterReport) { r.Unavailable = "the kernel has no nftables" })
+	s.pass(20 * time.Second)
+	s.joins = 0
+	if s.pass(time.Minute); s.joins > 4 {
+		t.Errorf("%d requests in a minute", s.joins)
+	}
+	s.joins = 0
+	s.await("the next request", time.Minute, func() bool { return s.joins > 0 })
+	s.report(free, func(*routing.RouterReport) {})
+	s.put("/db", `"instances": 2, `+spread, "")
+	s.await("an instance on the second agent", 5*time.Second, func() bool { return s.app("/db").Running >= 2 })
+}
+
 // A revoked host stays out of the table although its agent remains connected, until it authenticates again.
 func TestRevokedHost(t *testing.T) {
 	s := newScene(t, 2)

@@ -33,7 +33,9 @@ type scene struct {
 	changes []*wire.ChangeTable
 	// arrivals has the time of each change, by its number.
 	arrivals map[uint64]time.Time
-	answer   actors.Message
+	// joins is the number of responses to JoinNetwork.
+	joins  int
+	answer actors.Message
 }
 
 func newScene(t *testing.T, agents int, change ...func(*Options)) *scene {
@@ -92,6 +94,9 @@ type changeTape struct {
 func (t changeTape) Received(_ actors.PID, _ actors.Timer, at time.Time, msg actors.Message) {
 	if change, ok := msg.(*wire.ChangeTable); ok {
 		t.scene.changes, t.scene.arrivals[change.Number] = append(t.scene.changes, change), at
+	}
+	if _, ok := msg.(*wire.NetworkJoined); ok {
+		t.scene.joins++
 	}
 }
 

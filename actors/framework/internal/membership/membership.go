@@ -17,9 +17,11 @@ import (
 )
 
 const (
-	// Pauses between requests without changes: while the list of agents is changing, and otherwise.
+	// Pauses between requests without changes: while the list of agents is changing, while the scheduler uses it, and
+	// otherwise.
 	shortPause = 200 * time.Millisecond
 	longPause  = 2 * time.Second
+	idlePause  = 15 * time.Second
 	// responseTimeout ends the wait for a lost response.
 	responseTimeout = 5 * time.Second
 )
@@ -45,6 +47,9 @@ type Link struct {
 	waiting, failed bool
 	// haste is the number of further requests that follow after a short pause.
 	haste int
+	// used means that Accepts was called since the last response, and rejected that it has returned false since the list
+	// has changed: a task may be waiting for the next change. idle means that the timer has idlePause.
+	used, rejected, idle bool
 }
 
 // Enabled reports whether the master has answered that the cluster provides the network.
@@ -59,8 +64,9 @@ func (l *Link) Refusal() string { return l.refusal }
 // Accepts reports whether a task for the network can be launched on an agent. Without the network, the name belongs to
 // a CNI network, which any agent may have.
 func (l *Link) Accepts(agentID string) bool {
-	l.joined = true
-	return l.answered && (l.disabled || l.agents[agentID])
+	accepts := l.answered && (l.disabled || l.agents[agentID])
+	l.joined, l.used, l.rejected = true, true, l.rejected || !accepts
+	return accepts
 }
 
 // Services returns the published services and endpoints. Only Publish may change them.
@@ -95,7 +101,10 @@ func (l *Link) Receive(s *framework.Session, msg actors.Message) (changed bool) 
 		pause := longPause
 		if l.haste > 0 {
 			l.haste, pause = l.haste-1, shortPause
+		} else if !l.used && !l.rejected && !l.failed {
+			pause = idlePause
 		}
+		l.used, l.rejected, l.idle = false, l.rejected && !changed, pause == idlePause
 		s.Cancel(l.timer)
 		l.timer = s.After(pause, &local.JoinNetworkDue{})
 	}
@@ -117,10 +126,10 @@ func (l *Link) record(msg *wire.NetworkJoined) (changed bool) {
 	return changed
 }
 
-// Send sends a request if services have changed or the pause is over. Only one request is outstanding, so changes are
-// combined while the master is busy.
+// Send sends a request if services have changed, the pause is over, or the list of agents is needed again. Only one
+// request is outstanding, so changes are combined while the master is busy.
 func (l *Link) Send(s *framework.Session) {
-	urgent := l.publishes && !l.failed && (!l.complete || !l.unsent.IsEmpty())
+	urgent := l.publishes && !l.failed && (!l.complete || !l.unsent.IsEmpty()) || l.idle && l.used
 	if !l.joined || l.waiting || l.timer != 0 && !urgent {
 		return
 	}
