@@ -102,6 +102,9 @@ func NewAgent(config AgentConfig) *Agent {
 // View returns the adapter to which the agent's actor sends local.AgentViewChanged.
 func (a *Agent) View() actors.Adapter { return a.view }
 
+// Changed returns a channel that receives a value after changes of the view. It supports only one reader.
+func (a *Agent) Changed() <-chan struct{} { return a.view.Changed }
+
 // ID returns the agent's ID, or "" before its first registration.
 func (a *Agent) ID() string { return a.view.Self().GetAgent().GetId().GetValue() }
 

@@ -255,10 +255,14 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 
 // taskLinks returns the links to the output of the agent's tasks.
 func taskLinks(options AgentOptions, workDir string, handler *api.Agent) *tasklinks.Links {
-	return &tasklinks.Links{Dir: options.TaskLogLinks, WorkDir: workDir, Log: options.Log, Tasks: func() (list []tasklinks.Task, known bool) {
+	return &tasklinks.Links{Dir: options.TaskLogLinks, WorkDir: workDir, Log: options.Log, TasksChanged: handler.Changed(), Tasks: func() (list []tasklinks.Task, known bool) {
 		tasks, known := handler.RecentTasks(time.Now().Add(-tasklinks.Linger))
 		for _, t := range tasks {
-			list = append(list, tasklinks.Task{App: t.App(), ID: t.Task.GetTaskId().GetValue(), Sandbox: t.Sandbox()})
+			task := tasklinks.Task{App: t.App(), ID: t.Task.GetTaskId().GetValue(), Sandbox: t.Sandbox()}
+			if statuses := t.Task.Statuses; t.Shelf != local.LocalTaskChanged_LAUNCHED { // A recent task has a status.
+				task.Ended = time.UnixMicro(int64(statuses[len(statuses)-1].GetTimestamp() * 1e6))
+			}
+			list = append(list, task)
 		}
 		return list, known
 	}}

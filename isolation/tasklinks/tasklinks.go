@@ -22,7 +22,11 @@ import (
 )
 
 // Task is a task whose output is linked.
-type Task struct{ App, ID, Sandbox string }
+type Task struct {
+	App, ID, Sandbox string
+	// Ended is zero while the task is active.
+	Ended time.Time
+}
 
 // Links maintains the links of an agent. Several agents can share Dir.
 type Links struct {
@@ -30,7 +34,9 @@ type Links struct {
 	Dir, WorkDir string
 	// Tasks returns the tasks that need links. It returns false while they are unknown after a restart.
 	Tasks func() ([]Task, bool)
-	Log   zerolog.Logger
+	// TasksChanged receives a value after each change of the result of Tasks, except when Linger is over.
+	TasksChanged <-chan struct{}
+	Log          zerolog.Logger
 
 	linked map[string]string // directories with links by sandbox
 	// checked has the sandboxes whose output files were checked, as they were then.
@@ -44,25 +50,42 @@ const Linger = time.Minute
 // interval is the time between two comparisons of links and tasks.
 const interval = time.Second
 
+// restAfter is the number of comparisons without a change after which Run waits for notifications instead. They cost more
+// than comparisons while tasks start and stop, or create files.
+const restAfter = 3
+
 // files contains the output files by the names of their links.
 var files = map[string]string{"stdout.log": "stdout", "stderr.log": "stderr"}
 
 // Run updates the links until ctx ends. The next agent continues with them.
 func (l *Links) Run(ctx context.Context) {
 	l.restore()
-	for {
-		if tasks, known := l.Tasks(); known {
+	for unchanged := 0; ; unchanged++ {
+		select {
+		case <-l.TasksChanged:
+			unchanged = 0
+		default:
+		}
+		tasks, known := l.Tasks()
+		if known {
 			err := l.update(tasks)
 			if err != nil && !l.failing {
 				l.Log.Error().Err(err).Msg("failed to link the output of tasks for log collectors, retrying")
 			}
 			l.failing = err != nil
 		}
-		now := time.Now()
+		if !known || l.failing || len(l.checked) < len(l.linked) {
+			unchanged = 0
+		}
+		if unchanged == restAfter {
+			l.rest(ctx, tasks)
+			unchanged = 0
+			continue
+		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(now.Truncate(interval).Add(interval).Sub(now)): // together with other timers of the agent
+		case <-time.After(interval):
 		}
 	}
 }

@@ -40,7 +40,7 @@ func sandbox(t *testing.T, workDir, app, id string) Task {
 			t.Fatal(err)
 		}
 	}
-	return Task{app, id, directory}
+	return Task{App: app, ID: id, Sandbox: directory}
 }
 
 // TestLinks links tasks with unusual and equal names, restarts the agent, and removes the links. Another agent uses the
@@ -55,7 +55,7 @@ func TestLinks(t *testing.T) {
 	web, same, odd := sandbox(t, workDir, "/shop/web", "web.1"), sandbox(t, workDir, "shop/web", "web.1"), sandbox(t, workDir, "../*", "..")
 	l := Links{Dir: dir, WorkDir: workDir}
 	l.restore()
-	if err := l.update([]Task{web, {"/shop/web", "shares the sandbox", web.Sandbox}, same, odd}); err != nil {
+	if err := l.update([]Task{web, {App: "/shop/web", ID: "shares the sandbox", Sandbox: web.Sandbox}, same, odd}); err != nil {
 		t.Fatal(err)
 	}
 	got := links(t, dir)

@@ -22,6 +22,8 @@ type OfAgent struct {
 	inbox
 	// Timers measure durations that result from changes.
 	Timers *metrics.AgentTimers
+	// Changed receives a value after changes, unless it still has one.
+	Changed chan struct{}
 
 	// Accessible without the lock, because every request needs it.
 	self atomic.Pointer[local.AgentSelfChanged]
@@ -58,7 +60,7 @@ type runKey struct{ executor, container string }
 
 // NewOfAgent returns an empty view.
 func NewOfAgent() *OfAgent {
-	v := &OfAgent{Timers: metrics.NewAgentTimers(), attached: map[string]string{}, masterless: time.Now(), begun: time.Now()}
+	v := &OfAgent{Timers: metrics.NewAgentTimers(), Changed: make(chan struct{}, 1), attached: map[string]string{}, masterless: time.Now(), begun: time.Now()}
 	v.self.Store(&local.AgentSelfChanged{})
 	return v
 }
@@ -74,6 +76,10 @@ func (v *OfAgent) Receive(messenger actors.Messenger, from actors.PID, msg actor
 	defer v.mu.Unlock()
 	for _, fact := range changed.Facts {
 		v.apply(fact)
+	}
+	select {
+	case v.Changed <- struct{}{}:
+	default:
 	}
 }
 
