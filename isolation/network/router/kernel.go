@@ -146,17 +146,19 @@ func (k *kernel) writeRules() error {
 	return nil
 }
 
-// checkUplink restores the interface and the routes on the host, which a network manager may have removed.
-func (k *kernel) checkUplink() {
+// checkUplink restores the interface and the routes on the host, which a network manager may have removed. It reports
+// whether they were intact.
+func (k *kernel) checkUplink() bool {
 	if !k.isConfigured() || k.uplink.addRoutes(k.network, k.block, k.mtu) == nil {
-		return
+		return true
 	}
 	uplink, err := openUplink(k.space, k.Dir)
 	if err != nil {
 		k.log.Warn().Err(err).Msg("failed to restore the interface of the router on the host")
-		return
+		return false
 	}
 	k.uplink, k.configured.uplink = uplink, netip.Addr{}
+	return false
 }
 
 func (k *kernel) serveNames(resolve func(*local.ResolveName) *local.NameResolved) {

@@ -1,13 +1,13 @@
 package router
 
 import (
-	"fmt"
 	"os"
 	"runtime/debug"
 	"runtime/metrics"
-	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/troupe-project/troupe/isolation/host"
 )
 
 // limitMemory keeps huge pages out of the heap of the process. If the host runs out of memory, the kernel kills
@@ -24,31 +24,19 @@ type memory struct {
 }
 
 // release frees garbage after a burst of allocations has ended. The first time, it also unmaps the pages of the program,
-// most of which only its initialization has used. This saves about 25 MB.
-func (m *memory) release() {
+// most of which only its initialization has used. This saves about 25 MB. It returns false during a burst.
+func (m *memory) release() bool {
 	const calm, worthwhile = 256 << 10, 2 << 20
 	sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
 	metrics.Read(sample)
 	previous := m.allocated
-	if m.allocated = sample[0].Value.Uint64(); m.allocated-previous > calm || m.released > 0 && m.allocated-m.released < worthwhile {
-		return
+	if m.allocated = sample[0].Value.Uint64(); m.allocated-previous > calm {
+		return false
 	}
-	debug.FreeOSMemory()
-	m.released = m.allocated
-	unmapProgram()
-}
-
-// unmapProgram drops the read-only pages of the program. The kernel maps them again from the page cache when they are used.
-func unmapProgram() {
-	maps, _ := os.ReadFile("/proc/self/maps")
-	program, _ := os.Readlink("/proc/self/exe")
-	for line := range strings.Lines(string(maps)) {
-		var start, end uintptr
-		var permissions string
-		_, err := fmt.Sscanf(line, "%x-%x %s", &start, &end, &permissions)
-		// Only code, and constants at a fixed address. Those of a position-independent program contain relocations.
-		if err == nil && strings.HasSuffix(line, " "+program+"\n") && (permissions == "r-xp" || permissions == "r--p" && end < 1<<31) {
-			unix.Syscall(unix.SYS_MADVISE, start, end-start, unix.MADV_DONTNEED)
-		}
+	if m.released == 0 || m.allocated-m.released >= worthwhile {
+		debug.FreeOSMemory()
+		m.released = m.allocated
+		host.UnmapProgram()
 	}
+	return true
 }

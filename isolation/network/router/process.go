@@ -1,6 +1,7 @@
 package router
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -37,8 +38,12 @@ type settings struct {
 	HasModule bool
 }
 
-// repairInterval is the time between two checks of the kernel's state, and between attempts to change it.
-const repairInterval = time.Second
+const (
+	// repairInterval is the time between two checks of the kernel's state, and between attempts to change it.
+	repairInterval = time.Second
+	// restInterval applies instead while nothing is left to do, and nothing changes.
+	restInterval = 30 * time.Second
+)
 
 var agentPID, kernelPID = actors.PID{Name: "agent", Address: "router:0"}, actors.PID{Name: "kernel", Address: "router:0"}
 
@@ -48,6 +53,8 @@ type process struct {
 	log zerolog.Logger
 	// lock excludes a second process.
 	lock *host.LockedDirectory
+	// changed ends a rest. It receives a value after changes of the host's routes or the wanted state, and when the agent leaves.
+	changed chan struct{}
 
 	mu     sync.Mutex
 	actor  actors.Actor
@@ -69,7 +76,7 @@ func RunProcess(newActor func(*local.RouterConfig) actors.Actor) {
 		return
 	}
 	p := &process{
-		log: zerolog.New(os.Stderr).With().Timestamp().Logger(), agentLeft: time.Now().Add(joinTimeout),
+		log: zerolog.New(os.Stderr).With().Timestamp().Logger(), agentLeft: time.Now().Add(joinTimeout), changed: make(chan struct{}, 1),
 		actor: newActor(&local.RouterConfig{AgentPid: agentPID.Text(), KernelPid: kernelPID.Text()}),
 	}
 	listener, err := p.start(text)
@@ -79,8 +86,22 @@ func RunProcess(newActor func(*local.RouterConfig) actors.Actor) {
 	}
 	unix.Dup3(unix.Stderr, unix.Stdout, 0) // The agent waits for the end of the output.
 	go p.accept(listener)
-	for range time.Tick(repairInterval) {
-		p.repair()
+	unwatched := watchRoutes(context.Background(), p.changed)
+	for {
+		time.Sleep(repairInterval)
+		if isDone := p.repair(); isDone && unwatched == nil {
+			select {
+			case <-p.changed:
+			case <-time.After(restInterval):
+			}
+		}
+	}
+}
+
+func (p *process) endRest() {
+	select {
+	case p.changed <- struct{}{}:
+	default:
 	}
 }
 
@@ -127,6 +148,7 @@ func (p *process) accept(listener net.Listener) {
 		p.mu.Lock()
 		p.agent, p.agentLeft = nil, time.Now()
 		p.mu.Unlock()
+		p.endRest()
 	}
 }
 
@@ -144,6 +166,7 @@ func (p *process) deliver(msg actors.Message) {
 	if attach, ok := msg.(*local.AttachContainers); ok {
 		p.kernel.setAttachments(attach.Attachments)
 		p.synchronize()
+		p.endRest()
 		p.toAgent(&local.ContainersAttached{Correlation: attach.Correlation, Errors: p.kernel.attachmentErrors()})
 		return
 	}
@@ -165,6 +188,7 @@ func (p *process) run(msg actors.Message) actors.Message {
 		case *local.ChangeKernel:
 			p.kernel.change(sent)
 			p.synchronize()
+			p.endRest()
 		case *local.ProbeHosts:
 			go p.prober.probe(sent.Addresses, p.kernel.mtu)
 		case *wire.ProbePort:
@@ -197,7 +221,8 @@ func (p *process) resolve(query *local.ResolveName) *local.NameResolved {
 }
 
 // repair retries failed changes, restores what other programs have removed, and ends a process that is no longer needed.
-func (p *process) repair() {
+// It reports whether nothing is left to do until the next change.
+func (p *process) repair() (isDone bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	_, err := os.Stat(p.Dir + socketFile)
@@ -211,10 +236,11 @@ func (p *process) repair() {
 	if isLost {
 		p.log.Fatal().Msg("the socket was removed")
 	}
-	p.kernel.checkUplink()
+	isConnected := p.kernel.checkUplink()
 	p.kernel.deleteDisconnected()
 	p.synchronize()
-	p.memory.release()
+	isReleased := p.memory.release()
+	return isConnected && isReleased && p.agent != nil && p.kernel.problem == "" && len(p.kernel.disconnected.overdue)+len(p.kernel.disconnected.recent) == 0
 }
 
 // turn is the context of the actor. It lacks the methods that the actor doesn't use.

@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	// The host's routes are read every hostInterval, but only every idleInterval while no router runs. A kernel that lacks
-	// features is checked again after retryInterval.
+	// The host is checked every idleInterval. While a router runs, it is also checked after changes of its routes, but at
+	// most every hostInterval. A kernel that lacks features is checked again after retryInterval.
 	hostInterval  = 3 * time.Second
 	idleInterval  = 30 * time.Second
 	retryInterval = time.Minute
@@ -34,6 +34,8 @@ const (
 // watchHost keeps the host's part of the report up to date, until the router is closed.
 func (r *Router) watchHost() {
 	unavailable, checked := missingFeature(), time.Now()
+	changed := make(chan struct{})
+	unwatched := r.inHost(func() error { return watchRoutes(r.ctx, changed) })
 	for {
 		if unavailable != "" && time.Since(checked) > retryInterval {
 			unavailable, checked = missingFeature(), time.Now()
@@ -53,10 +55,16 @@ func (r *Router) watchHost() {
 		r.host = report
 		r.report()
 		idle, cancel := context.WithTimeout(r.ctx, idleInterval)
+		wasNeeded := r.isNeeded()
 		r.await(idle, r.isNeeded)
-		cancel()
 		r.mu.Unlock()
-		if !r.pause(hostInterval) {
+		if r.pause(hostInterval) && wasNeeded && unwatched == nil && err == nil {
+			select {
+			case <-changed:
+			case <-idle.Done():
+			}
+		}
+		if cancel(); r.ctx.Err() != nil {
 			return
 		}
 	}
