@@ -67,7 +67,7 @@ func (r *running) end(deadline <-chan struct{}) []*trouble.Trouble {
 type finder func(context.Context) []*trouble.Trouble
 
 const (
-	// monitorInterval is the pause between two checks.
+	// monitorInterval is the time between two checks.
 	monitorInterval = 4 * time.Second
 	// monitorTimeout is the time limit of a finder, so that an unavailable host doesn't delay the report of other
 	// problems.
@@ -85,7 +85,7 @@ func (n *Node) monitor(changed func([]*trouble.Trouble), finders ...finder) *mon
 	}
 	l.found.Store(&[]*trouble.Trouble{})
 	n.background(func(ctx context.Context) {
-		for again := true; again; again = sleep.For(ctx, monitorInterval) {
+		for again := true; again; again = sleep.UntilNext(ctx, monitorInterval) {
 			if l.check(ctx) && changed != nil {
 				changed(*l.found.Load())
 			}

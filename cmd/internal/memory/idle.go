@@ -11,7 +11,8 @@ import (
 
 const (
 	// idleInterval is the time between two checks. A process is idle if it allocates less than idleAllocations in it.
-	idleInterval    = 5 * time.Second
+	// The checks coincide with those of a node's monitor.
+	idleInterval    = 4 * time.Second
 	idleAllocations = 1 << 20
 	// worthReleasing is the least garbage for a release, which takes a collection.
 	worthReleasing = 4 << 20

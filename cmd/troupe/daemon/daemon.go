@@ -19,7 +19,6 @@ import (
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/quorum"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
-	"github.com/troupe-project/troupe/cmd/internal/memory"
 	"github.com/troupe-project/troupe/cmd/node"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
@@ -52,7 +51,7 @@ func newMasterCommand(line []string) *cobra.Command {
 			return err
 		}
 		node.ReduceGC()
-		go memory.ReleaseWhenIdle(command.Context())
+		saveMemory(command.Context())
 		master, err := node.StartMaster(command.Context(), options)
 		if err != nil {
 			return err
@@ -122,7 +121,7 @@ func (f *agentFlags) run(ctx context.Context, config []*string) error {
 		return err
 	}
 	defer agent.Stop()
-	go memory.ReleaseWhenIdle(ctx)
+	saveMemory(ctx)
 	leaveOnSignal(ctx, agent)
 	log.Info().Str("address", agent.Address()).Msg("the agent is up")
 	f.warnOfLoopback(log, options.Place, agent.Address())

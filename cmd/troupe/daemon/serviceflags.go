@@ -25,7 +25,6 @@ import (
 	"github.com/troupe-project/troupe/cluster/standby"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
 	"github.com/troupe-project/troupe/cmd/driver"
-	"github.com/troupe-project/troupe/cmd/internal/memory"
 	"github.com/troupe-project/troupe/cmd/node"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
@@ -111,7 +110,7 @@ func (f *serviceFlags) run(ctx context.Context, start func(ctx context.Context, 
 	surviveHangup(log)
 	warnOfUnused(log, f.unused.Ignored(f.set))
 	node.LimitHeap()
-	go memory.ReleaseWhenIdle(ctx)
+	saveMemory(ctx)
 	return start(ctx, log, func(string) {})
 }
 
