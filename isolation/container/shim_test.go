@@ -342,3 +342,25 @@ func TestSharedPIDNamespaceWithoutAgent(t *testing.T) {
 		t.Errorf("the shim exited with %v, %v", state, err)
 	}
 }
+
+// Shims of containers that terminate together stay for a moment. Then only maxIdle remain.
+func TestSurplusShimsExit(t *testing.T) {
+	var spare shimPool
+	defer spare.close()
+	var pids []int
+	for range maxIdle + 2 {
+		idle, err := spare.fork()
+		if err != nil {
+			t.Fatal(err)
+		}
+		pids = append(pids, idle.process.Pid)
+		spare.keep(idle)
+	}
+	hosttest.Eventually(t, "surplus shims exit", func() error {
+		pids = slices.DeleteFunc(pids, func(pid int) bool { return syscall.Kill(pid, 0) != nil })
+		if len(pids) != maxIdle {
+			return fmt.Errorf("the shims %v exist", pids)
+		}
+		return nil
+	})
+}

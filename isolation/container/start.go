@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/isolation/container/shim"
+	"github.com/troupe-project/troupe/isolation/host"
 	"golang.org/x/sys/unix"
 )
 
@@ -150,7 +151,7 @@ func (s *idleShim) stop() {
 	s.process.Wait()
 }
 
-// maxIdle is the maximum number of idle shims: one that was started in advance, and one whose container has terminated.
+// maxIdle is the number of idle shims that stay: one that was started in advance, and one whose container has terminated.
 const maxIdle = 2
 
 // shimPool manages idle shims. Starting a shim takes several times as long as starting a command. Therefore a shim for
@@ -218,11 +219,14 @@ func (s *shimPool) fork() (*idleShim, error) {
 	return idle, err
 }
 
-func (s *shimPool) take() *idleShim {
+func (s *shimPool) take() *idleShim { return s.takeBeyond(0) }
+
+// takeBeyond removes an idle shim from the pool, unless there are at most n.
+func (s *shimPool) takeBeyond(n int) *idleShim {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	last := len(s.idle) - 1
-	if last < 0 {
+	if last < n {
 		return nil
 	}
 	idle := s.idle[last]
@@ -230,16 +234,19 @@ func (s *shimPool) take() *idleShim {
 	return idle
 }
 
-// keep stores an idle shim for the next container, or stops it if there are enough.
+// keep stores an idle shim for the next container. Surplus shims are stopped when no more containers terminate.
 func (s *shimPool) keep(idle *idleShim) {
 	s.mu.Lock()
-	wanted := len(s.idle) < maxIdle && !s.closed
-	if wanted {
+	closed := s.closed
+	if !closed {
 		s.idle = append(s.idle, idle)
 	}
+	surplus := len(s.idle) > maxIdle
 	s.mu.Unlock()
-	if !wanted {
+	if closed {
 		idle.stop()
+	} else if surplus {
+		host.Later(func() { go s.shrink(maxIdle) })
 	}
 }
 
@@ -260,7 +267,12 @@ func (s *shimPool) close() {
 	s.mu.Lock()
 	s.closed = true
 	s.mu.Unlock()
-	for idle := s.take(); idle != nil; idle = s.take() {
+	s.shrink(0)
+}
+
+// shrink stops idle shims until n are left.
+func (s *shimPool) shrink(n int) {
+	for idle := s.takeBeyond(n); idle != nil; idle = s.takeBeyond(n) {
 		idle.stop()
 	}
 }

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,5 +27,30 @@ func TestGlobBelowSpecialNames(t *testing.T) {
 	}
 	if got := Glob(filepath.Join(directory, "3"), "*"); len(got) > 0 {
 		t.Errorf("a missing directory contains %q", got)
+	}
+}
+
+func TestReplaceUntilReboot(t *testing.T) {
+	folder := filepath.Join(t.TempDir(), "missing")
+	for _, want := range []string{"first and longer", "second", "third"} {
+		if err := ReplaceUntilReboot(filepath.Join(folder, "file"), []byte(want)); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := os.ReadFile(filepath.Join(folder, "file")); string(got) != want || len(Glob(folder, "*")) != 1 {
+			t.Errorf("got %q, %v, and the files %v; want only %q", got, err, Glob(folder, "*"), want)
+		}
+	}
+}
+
+func TestResolve(t *testing.T) {
+	folder := t.TempDir()
+	if err := errors.Join(os.MkdirAll(folder+"/a/b", 0o700), os.Symlink("a/b", folder+"/link")); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"/a/b", "/a//b/../b/", "/link", "/link/..", "/missing"} {
+		want, wantErr := filepath.EvalSymlinks(folder + name)
+		if got, err := Resolve(folder + name); got != want || (err == nil) != (wantErr == nil) {
+			t.Errorf("%s: got %q, %v; want %q, %v", name, got, err, want, wantErr)
+		}
 	}
 }

@@ -115,7 +115,7 @@ func (i ipc) create(containerDir string, size int64) error {
 		return fmt.Errorf("mount a /dev/shm: %w", err)
 	}
 	space := filepath.Join(containerDir, namespaceFile)
-	if err := os.WriteFile(space, nil, 0o600); err != nil {
+	if err := host.WriteFile(space, nil, 0o600); err != nil {
 		return err
 	}
 	if err := createIPC(space); err != nil {
@@ -141,6 +141,9 @@ func (i ipc) Cleanup(_ context.Context, id *mesos.ContainerID) error {
 	for _, name := range []string{namespaceFile, shmFolder, "containers", ""} {
 		path := filepath.Join(containerDir, name)
 		unix.Unmount(path, unix.MNT_DETACH) // It can fail if nothing is mounted, after a reboot or an incomplete launch.
+		if name == shmFolder || name == "" {
+			defer host.Pin(path)() // After the unmount, because the files in /dev/shm must be freed now.
+		}
 		if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 			errs = append(errs, err)
 		}

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/isolation/container"
+	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/isolation/network/internal/firewall"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
@@ -349,6 +350,11 @@ func (i *cni) detach(ctx context.Context, name string) error {
 			errs = append(errs, fmt.Errorf("failed to leave the CNI network '%s': %w", a.Network, err))
 		}
 	}
+	// Fixed interfaces, and possibly those of other plugins, remain connected as long as the namespace exists.
+	if _, err := os.Lstat(filepath.Join(folder, fixedFile)); err != nil && areBuiltIn(attachments) {
+		defer host.Pin(filepath.Join(folder, networkNamespace))()
+	}
+	defer host.Pin(folder)()
 	for _, file := range []string{networkNamespace, utsNamespace} {
 		unix.Unmount(filepath.Join(folder, file), unix.MNT_DETACH) // It fails after a reboot, when nothing is mounted.
 	}
