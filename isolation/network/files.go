@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/container/shim"
+	"github.com/troupe-project/troupe/isolation/host"
 )
 
 // etcFiles are the files in a container's folder that are mounted in its /etc.
@@ -49,7 +50,7 @@ func (i *cni) writeFiles(folder, hostname string, attachments []attachment, resu
 	}
 	var errs []error
 	for name, content := range contents {
-		errs = append(errs, os.WriteFile(filepath.Join(folder, name), []byte(content), 0o644))
+		errs = append(errs, host.WriteFile(filepath.Join(folder, name), []byte(content), 0o644))
 	}
 	return errors.Join(errs...)
 }
@@ -76,7 +77,8 @@ func enter(launch *container.Launch, folder string) {
 	spec := launch.Spec
 	network, uts := filepath.Join(folder, networkNamespace), filepath.Join(folder, utsNamespace)
 	spec.Enter = append(spec.Enter, network, uts)
-	if attachments, err := readRecord(folder); err == nil && areBuiltIn(attachments) { // Other plugins can need the namespace to clean up.
+	attachments, err := readRecord(folder)     // Networks logs the error.
+	if err == nil && areBuiltIn(attachments) { // Other plugins can need the namespace to clean up.
 		ofParent := filepath.Base(folder) != containerName(launch.Order.GetContainerId())
 		spec.HostMounts = append(spec.HostMounts, shim.HostMount{Path: network, OfParent: ofParent}, shim.HostMount{Path: uts, OfParent: ofParent})
 	}
@@ -96,14 +98,13 @@ func enter(launch *container.Launch, folder string) {
 	// The agent sets addresses of the host, which are wrong here. libmesos uses LIBPROCESS_IP, and other programs use
 	// MESOS_CONTAINER_IP to advertise their address.
 	launch.SetVariable("LIBPROCESS_IP", "0.0.0.0")
-	if address := firstAddress(folder); address != "" {
+	if address := firstAddress(attachments); address != "" {
 		launch.SetVariable("MESOS_CONTAINER_IP", address)
 	}
 }
 
 // firstAddress returns the container's address in the first network that assigned one, or "".
-func firstAddress(folder string) string {
-	attachments, _ := readRecord(folder) // Networks logs the error.
+func firstAddress(attachments []attachment) string {
 	for _, a := range attachments {
 		if addresses := a.info().GetIpAddresses(); len(addresses) > 0 {
 			return addresses[0].GetIpAddress()

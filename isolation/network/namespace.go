@@ -43,7 +43,7 @@ func createNamespaces(folder, hostname string) error {
 
 // mountNamespace mounts a namespace on a file, so that it exists without processes.
 func mountNamespace(namespace, file string) error {
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
+	if err := host.WriteFile(file, nil, 0o600); err != nil {
 		return err
 	}
 	if err := unix.Mount(namespace, file, "", unix.MS_BIND, ""); err != nil {

@@ -61,11 +61,16 @@ func Connect(c Container) (address, gateway netip.Addr, err error) {
 		return address, gateway, err
 	}
 	gateway = subnet.Addr().Next()
-	outer, err := addLink(link, c, gateway, defaultMTU(routes))
+	handle, err := netlink.NewHandle(syscall.NETLINK_ROUTE) // Otherwise, each request opens a socket.
+	if err != nil {
+		return address, gateway, err
+	}
+	defer handle.Close()
+	outer, err := addLink(handle, link, c, gateway, defaultMTU(routes))
 	if err != nil {
 		return address, gateway, fmt.Errorf("create the interface %s: %w", link, err)
 	}
-	if address, err = addRoute(outer, subnet); err != nil {
+	if address, err = addRoute(handle, outer, subnet); err != nil {
 		return address, gateway, err
 	}
 	if err := setUpContainer(c, address, gateway); err != nil {
@@ -122,7 +127,7 @@ func defaultMTU(routes []netlink.Route) (mtu int) {
 }
 
 // addLink creates a pair of interfaces, and configures the one on the host.
-func addLink(name string, c Container, gateway netip.Addr, mtu int) (netlink.Link, error) {
+func addLink(handle *netlink.Handle, name string, c Container, gateway netip.Addr, mtu int) (netlink.Link, error) {
 	space, err := os.Open(c.Namespace)
 	if err != nil {
 		return nil, err
@@ -130,22 +135,23 @@ func addLink(name string, c Container, gateway netip.Addr, mtu int) (netlink.Lin
 	defer space.Close()
 	pair := netlink.NewLinkAttrs()
 	pair.Name, pair.MTU = name, mtu
-	if err := netlink.LinkAdd(&netlink.Veth{LinkAttrs: pair, PeerName: c.Interface, PeerNamespace: netlink.NsFd(space.Fd())}); err != nil {
+	pair.NumTxQueues, pair.NumRxQueues = 1, 1 // Otherwise, the kernel creates one for each CPU, and removes the others again.
+	if err := handle.LinkAdd(&netlink.Veth{LinkAttrs: pair, PeerName: c.Interface, PeerNamespace: netlink.NsFd(space.Fd())}); err != nil {
 		return nil, err
 	}
 	for setting, value := range map[string]string{"forwarding": "1", "accept_redirects": "0", "send_redirects": "0", "accept_source_route": "0"} {
-		if err := firewall.Set("conf/"+name+"/"+setting, value); err != nil {
+		if err := firewall.SetNew("conf/"+name+"/"+setting, value); err != nil {
 			return nil, err
 		}
 	}
-	link, err := netlink.LinkByName(name)
+	link, err := handle.LinkByName(name)
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(firewall.AllowLoopback(name), netlink.AddrAdd(link, &netlink.Addr{IPNet: single(gateway)})); err != nil {
+	if err := cmp.Or(firewall.AllowLoopback(name), handle.AddrAdd(link, &netlink.Addr{IPNet: single(gateway)})); err != nil {
 		return nil, err
 	}
-	return link, netlink.LinkSetUp(link)
+	return link, handle.LinkSetUp(link)
 }
 
 func single(address netip.Addr) *net.IPNet {
@@ -153,13 +159,13 @@ func single(address netip.Addr) *net.IPNet {
 }
 
 // addRoute chooses a free address of the subnet and adds the route to it.
-func addRoute(link netlink.Link, subnet netip.Prefix) (netip.Addr, error) {
+func addRoute(handle *netlink.Handle, link netlink.Link, subnet netip.Prefix) (netip.Addr, error) {
 	hosts := uint32(1)<<(32-subnet.Bits()) - 3 // without the network, the gateway and the broadcast address
 	first, base := rand.Uint32N(hosts), subnet.Addr().As4()
 	for n := range hosts {
 		offset := 2 + (first+n)%hosts
 		address := netip.AddrFrom4([4]byte{base[0], base[1], base[2] + byte(offset>>8), base[3] + byte(offset)})
-		err := netlink.RouteAdd(&netlink.Route{LinkIndex: link.Attrs().Index, Dst: single(address), Scope: netlink.SCOPE_LINK})
+		err := handle.RouteAdd(&netlink.Route{LinkIndex: link.Attrs().Index, Dst: single(address), Scope: netlink.SCOPE_LINK})
 		if !errors.Is(err, syscall.EEXIST) {
 			return address, err
 		}
@@ -170,21 +176,26 @@ func addRoute(link netlink.Link, subnet netip.Prefix) (netip.Addr, error) {
 // setUpContainer configures the interface in the container.
 func setUpContainer(c Container, address, gateway netip.Addr) error {
 	return host.RunInNetwork(c.Namespace, func() error {
-		link, err := netlink.LinkByName(c.Interface)
+		handle, err := netlink.NewHandle(syscall.NETLINK_ROUTE)
+		if err != nil {
+			return err
+		}
+		defer handle.Close()
+		link, err := handle.LinkByName(c.Interface)
 		if err != nil {
 			return err
 		}
 		own := link.Attrs().Index
 		err = cmp.Or(
-			firewall.Set("ip_unprivileged_port_start", "0"), // Programs of other users than root can listen on port 80, as in Docker.
-			netlink.AddrAdd(link, &netlink.Addr{IPNet: single(address)}),
-			netlink.LinkSetUp(link),
-			netlink.RouteAdd(&netlink.Route{LinkIndex: own, Dst: single(gateway), Scope: netlink.SCOPE_LINK}),
+			firewall.SetNew("ip_unprivileged_port_start", "0"), // Programs of other users than root can listen on port 80, as in Docker.
+			handle.AddrAdd(link, &netlink.Addr{IPNet: single(address)}),
+			handle.LinkSetUp(link),
+			handle.RouteAdd(&netlink.Route{LinkIndex: own, Dst: single(gateway), Scope: netlink.SCOPE_LINK}),
 		)
 		if err != nil {
 			return err
 		}
-		err = netlink.RouteAdd(&netlink.Route{LinkIndex: own, Gw: gateway.AsSlice()})
+		err = handle.RouteAdd(&netlink.Route{LinkIndex: own, Gw: gateway.AsSlice()})
 		if errors.Is(err, syscall.EEXIST) { // Another network of the container has the default route.
 			return nil
 		}

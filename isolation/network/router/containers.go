@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -86,41 +87,87 @@ func (k *kernel) writeContainers() error {
 	return nil
 }
 
-// writeInterfaces runs in the namespace. An interface is complete when it is up and has its address as alias.
-func (k *kernel) writeInterfaces() error {
+// memberInterface is the router's end of a container's interface. It is complete when it is up and has its address as alias.
+type memberInterface struct {
+	index int
+	isUp  bool
+	alias string
+}
+
+func (m memberInterface) link() netlink.Link {
+	return &netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: m.index}}
+}
+
+// interfaceList contains the interfaces of containers by name. Reading them from the kernel costs as much as creating one,
+// so a series of changes shares the list for listLifetime.
+type interfaceList struct {
+	byName map[string]memberInterface
+	read   time.Time
+}
+
+const listLifetime = time.Second
+
+// refresh reads the list if it is too old. It runs in the namespace.
+func (l *interfaceList) refresh() error {
+	if time.Since(l.read) < listLifetime {
+		return nil
+	}
 	links, err := memberLinks()
 	if err != nil {
 		return err
 	}
+	*l = interfaceList{byName: map[string]memberInterface{}, read: time.Now()}
+	for _, link := range links {
+		a := link.Attrs()
+		l.byName[a.Name] = memberInterface{a.Index, a.Flags&net.FlagUp != 0, a.Alias}
+	}
+	return nil
+}
+
+// writeInterfaces runs in the namespace.
+func (k *kernel) writeInterfaces() error {
+	if err := k.interfaces.refresh(); err != nil {
+		return err
+	}
+	handle, err := netlink.NewHandle(unix.NETLINK_ROUTE) // Otherwise, each request opens a socket.
+	if err != nil {
+		return err
+	}
+	defer handle.Close()
 	k.containers.errors = map[string]string{}
 	missing, isAttached := map[string]*local.Attachment{}, map[string]bool{}
 	for _, a := range k.containers.attachments {
-		isAttached[memberLink(a.Id)] = true
+		name := memberLink(a.Id)
+		isAttached[name] = true
 		if address, _ := parseAddress(a.Address); k.block.Contains(address) {
-			missing[memberLink(a.Id)] = a
+			missing[name] = a
 		} else {
 			k.containers.errors[a.Id] = fmt.Sprintf("the address %s is not in the block %s of this host", a.Address, k.block)
 		}
 	}
-	for _, link := range links {
+	for name, existing := range k.interfaces.byName {
 		var err error
-		switch a, isUp := missing[link.Attrs().Name], link.Attrs().Flags&net.FlagUp != 0; {
-		case a != nil && isUp && link.Attrs().Alias == a.Address:
-			delete(missing, link.Attrs().Name)
-		case isAttached[link.Attrs().Name]: // The interface is incomplete or outdated.
-			err = netlink.LinkDel(link)
-		case isUp:
-			err = netlink.LinkSetDown(link)
+		switch a := missing[name]; {
+		case a != nil && existing.isUp && existing.alias == a.Address:
+			delete(missing, name)
+		case isAttached[name]: // The interface is incomplete or outdated.
+			err = handle.LinkDel(existing.link())
+			delete(k.interfaces.byName, name)
+		case existing.isUp:
+			err = handle.LinkSetDown(existing.link())
+			k.interfaces.byName[name] = memberInterface{index: existing.index}
 			fallthrough
 		default:
-			k.disconnected.recent[link.Attrs().Index] = true
+			k.disconnected.recent[existing.index] = true
 		}
 		if err != nil && !errors.Is(err, unix.ENODEV) {
+			k.interfaces.read = time.Time{}
 			return err
 		}
 	}
 	for name, a := range missing {
-		if err := k.connect(name, a); err != nil {
+		if err := k.connect(handle, name, a); err != nil {
+			k.interfaces.read = time.Time{} // The interface may exist.
 			k.containers.errors[a.Id] = fmt.Sprintf("create the interface %s: %v", a.Interface, err)
 		}
 	}
@@ -166,7 +213,7 @@ func (k *kernel) hasContainers() bool {
 }
 
 // connect creates the pair of interfaces for a container. It runs in the namespace.
-func (k *kernel) connect(name string, a *local.Attachment) error {
+func (k *kernel) connect(handle *netlink.Handle, name string, a *local.Attachment) error {
 	space, err := os.Open(a.Namespace)
 	if err != nil {
 		return err
@@ -174,40 +221,47 @@ func (k *kernel) connect(name string, a *local.Attachment) error {
 	defer space.Close()
 	address, gateway := netip.MustParseAddr(a.Address), k.layout().gateway
 	link := &netlink.Veth{LinkAttrs: linkAttributes(name, k.uplink.mtu), PeerName: a.Interface, PeerNamespace: netlink.NsFd(space.Fd())}
-	if err := netlink.LinkAdd(link); err != nil {
+	link.NumTxQueues, link.NumRxQueues = 1, 1 // as on the bridge
+	if err := handle.LinkAdd(link); err != nil {
 		return err
 	}
 	err = cmp.Or(
-		firewall.Set("conf/"+name+"/route_localnet", "1"), // for dockerNameServer
-		netlink.AddrAdd(link, &netlink.Addr{IPNet: single(gateway)}),
-		netlink.LinkSetUp(link),
-		netlink.RouteReplace(&netlink.Route{LinkIndex: link.Index, Dst: single(address), Scope: netlink.SCOPE_LINK}),
+		firewall.SetNew("conf/"+name+"/route_localnet", "1"), // for dockerNameServer
+		handle.AddrAdd(link, &netlink.Addr{IPNet: single(gateway)}),
+		handle.LinkSetUp(link),
+		handle.RouteReplace(&netlink.Route{LinkIndex: link.Index, Dst: single(address), Scope: netlink.SCOPE_LINK}),
 		host.RunInNetwork(a.Namespace, func() error { return k.setUpContainer(a.Interface, address, gateway) }),
 	)
 	if err != nil {
 		return err
 	}
-	return netlink.LinkSetAlias(link, a.Address)
+	k.interfaces.byName[name] = memberInterface{link.Index, true, a.Address}
+	return handle.LinkSetAlias(link, a.Address)
 }
 
 // setUpContainer configures the interface in a container. Only the route to the network has the MTU of the tunnel, so
 // other traffic isn't slowed down.
 func (k *kernel) setUpContainer(name string, address, gateway netip.Addr) error {
-	link, err := netlink.LinkByName(name)
+	handle, err := netlink.NewHandle(unix.NETLINK_ROUTE)
+	if err != nil {
+		return err
+	}
+	defer handle.Close()
+	link, err := handle.LinkByName(name)
 	if err != nil {
 		return err
 	}
 	// The network has no IPv6, whose autoconfiguration would only send packets. The kernel may lack it.
-	os.WriteFile("/proc/sys/net/ipv6/conf/"+name+"/disable_ipv6", []byte("1"), 0)
+	host.WriteFile("/proc/sys/net/ipv6/conf/"+name+"/disable_ipv6", []byte("1"), 0)
 	via := func(to *net.IPNet, table, mtu int) error {
-		return netlink.RouteAdd(&netlink.Route{LinkIndex: link.Attrs().Index, Dst: to, Gw: gateway.AsSlice(), Src: address.AsSlice(), Table: table, MTU: mtu})
+		return handle.RouteAdd(&netlink.Route{LinkIndex: link.Attrs().Index, Dst: to, Gw: gateway.AsSlice(), Src: address.AsSlice(), Table: table, MTU: mtu})
 	}
 	err = cmp.Or(
-		firewall.Set("ip_unprivileged_port_start", "0"), // as on the bridge
-		firewall.Set("conf/"+name+"/route_localnet", "1"),
-		netlink.AddrAdd(link, &netlink.Addr{IPNet: single(address)}),
-		netlink.LinkSetUp(link),
-		netlink.RouteAdd(&netlink.Route{LinkIndex: link.Attrs().Index, Dst: single(gateway), Scope: netlink.SCOPE_LINK}),
+		firewall.SetNew("ip_unprivileged_port_start", "0"), // as on the bridge
+		firewall.SetNew("conf/"+name+"/route_localnet", "1"),
+		handle.AddrAdd(link, &netlink.Addr{IPNet: single(address)}),
+		handle.LinkSetUp(link),
+		handle.RouteAdd(&netlink.Route{LinkIndex: link.Attrs().Index, Dst: single(gateway), Scope: netlink.SCOPE_LINK}),
 		via(ipNet(k.network), unix.RT_TABLE_MAIN, k.mtu),
 		via(single(dockerNameServer), unix.RT_TABLE_LOCAL, 0),
 	)

@@ -33,6 +33,7 @@ type kernel struct {
 	containers containers
 	names      *nameServer
 
+	interfaces   interfaceList
 	disconnected disconnected
 
 	// correlation is that of the last change that is not confirmed yet.

@@ -61,6 +61,8 @@ type process struct {
 	kernel *kernel
 	prober *prober
 	timers actors.Timer
+	// unsynchronized means that the actor has changed the wanted state since the last call of synchronize.
+	unsynchronized bool
 	// agent is nil while none is connected, which is the case since agentLeft.
 	agent     *stream
 	agentLeft time.Time
@@ -144,7 +146,7 @@ func (p *process) accept(listener net.Listener) {
 		p.agent = agent
 		p.toAgent(p.reported)
 		p.mu.Unlock()
-		agent.receiveAll(p.deliver)
+		agent.receiveAll(func(msg actors.Message) { p.receive(msg, agent.reader.Buffered() > 0) })
 		p.mu.Lock()
 		p.agent, p.agentLeft = nil, time.Now()
 		p.mu.Unlock()
@@ -160,7 +162,10 @@ func (p *process) toAgent(msg actors.Message) {
 }
 
 // deliver handles a message of the agent, a timer or a probe.
-func (p *process) deliver(msg actors.Message) {
+func (p *process) deliver(msg actors.Message) { p.receive(msg, false) }
+
+// receive is like deliver. If more messages have arrived, the last one writes the changes of the table in one transaction.
+func (p *process) receive(msg actors.Message, hasMore bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if attach, ok := msg.(*local.AttachContainers); ok {
@@ -170,7 +175,9 @@ func (p *process) deliver(msg actors.Message) {
 		p.toAgent(&local.ContainersAttached{Correlation: attach.Correlation, Errors: p.kernel.attachmentErrors()})
 		return
 	}
-	p.run(msg)
+	if p.run(msg); p.unsynchronized && !hasMore {
+		p.synchronize()
+	}
 }
 
 // run passes a message to the actor and carries out its effects. It returns the reply, if there is one.
@@ -187,7 +194,7 @@ func (p *process) run(msg actors.Message) actors.Message {
 		switch sent := sent.(type) {
 		case *local.ChangeKernel:
 			p.kernel.change(sent)
-			p.synchronize()
+			p.unsynchronized = true
 			p.endRest()
 		case *local.ProbeHosts:
 			go p.prober.probe(sent.Addresses, p.kernel.mtu)
@@ -200,6 +207,7 @@ func (p *process) run(msg actors.Message) actors.Message {
 
 // synchronize brings the kernel to the wanted state, and tells the actor the result.
 func (p *process) synchronize() {
+	p.unsynchronized = false
 	if applied := p.kernel.synchronize(); applied != 0 {
 		p.run(&local.TableApplied{Correlation: applied})
 	}

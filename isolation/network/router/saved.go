@@ -76,7 +76,7 @@ func writeSaved(file string, saved *local.SavedRouter) error {
 	if err != nil {
 		return err
 	}
-	return host.ReplaceFile(file, content)
+	return host.ReplaceUntilReboot(file, content)
 }
 
 func (r *Router) saveAttachments() error {

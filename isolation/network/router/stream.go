@@ -2,6 +2,7 @@ package router
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"net"
@@ -75,9 +76,13 @@ func (s *stream) kill() {
 // send closes the stream after an error, because a part of the message may have been written.
 func (s *stream) send(msg actors.Message, timeout time.Duration) error {
 	wrapped, err := anypb.New(msg)
+	var encoded bytes.Buffer // Separate writes of length and content would wake the peer twice.
+	if err == nil {
+		_, err = protodelim.MarshalTo(&encoded, wrapped)
+	}
 	if err == nil {
 		s.SetWriteDeadline(time.Now().Add(timeout))
-		_, err = protodelim.MarshalTo(s, wrapped)
+		_, err = s.Write(encoded.Bytes())
 	}
 	if err != nil {
 		return errors.Join(err, s.Close())

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/google/nftables"
@@ -19,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-project/troupe/isolation/network/internal/resolvconf"
+	"github.com/troupe-project/troupe/isolation/process"
 )
 
 // repairDelay is the time between a change of the host's network and the repair. It combines the changes of a reload.
@@ -353,7 +355,7 @@ func setForwarding(interfaces []string, value string) error {
 const settings = "/proc/sys/net/ipv4/"
 
 func hasSetting(name, value string) bool {
-	current, err := os.ReadFile(settings + name)
+	current, err := process.ReadFile(settings + name)
 	return err == nil && string(current) == value+"\n"
 }
 
@@ -362,5 +364,18 @@ func Set(name, value string) error {
 	if hasSetting(name, value) {
 		return nil
 	}
-	return os.WriteFile(settings+name, []byte(value), 0)
+	return SetNew(name, value)
+}
+
+// SetNew is like Set for a new interface or namespace, whose value is not worth reading first.
+func SetNew(name, value string) error {
+	file, err := syscall.Open(settings+name, syscall.O_WRONLY|syscall.O_CLOEXEC, 0)
+	if err == nil {
+		_, err = syscall.Write(file, []byte(value))
+		syscall.Close(file)
+	}
+	if err != nil {
+		return &os.PathError{Op: "write", Path: settings + name, Err: err}
+	}
+	return nil
 }
