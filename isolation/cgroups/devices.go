@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -167,11 +166,11 @@ func (d devices) limit(g groups, _ resources.Resources, _ map[string]float64) er
 
 // updateDeviceList updates the device list of cgroup v1. Rules that stay are never removed, not even temporarily.
 func updateDeviceList(group string, rules []DeviceRule) error {
-	content, err := os.ReadFile(filepath.Join(group, "devices.list"))
+	list, err := content(group, "devices.list")
 	if err != nil {
 		return err
 	}
-	present := strings.Split(strings.TrimSpace(string(content)), "\n")
+	present := strings.Split(strings.TrimSpace(string(list)), "\n")
 	if slices.Contains(present, "a *:* rwm") { // the default of a new group
 		if err := write(group, "devices.deny", "a"); err != nil {
 			return err
@@ -186,13 +185,12 @@ func updateDeviceList(group string, rules []DeviceRule) error {
 		file      string
 		of, notIn []string
 	}{{"devices.deny", present, wanted}, {"devices.allow", wanted, present}} {
-		for _, rule := range change.of {
-			if rule == "" || slices.Contains(change.notIn, rule) {
-				continue
-			}
-			if err := write(group, change.file, rule); err != nil {
-				return err
-			}
+		rules := slices.DeleteFunc(slices.Clone(change.of), func(rule string) bool { return rule == "" || slices.Contains(change.notIn, rule) })
+		if len(rules) == 0 {
+			continue
+		}
+		if err := write(group, change.file, rules...); err != nil {
+			return err
 		}
 	}
 	return nil

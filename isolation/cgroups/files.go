@@ -10,23 +10,21 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/isolation/process"
 )
 
-// write writes to an existing file of a group. os.OpenFile would register the file for polling.
-func write(group, file, value string) error {
-	path := filepath.Join(group, file)
-	fd, err := syscall.Open(path, syscall.O_WRONLY|syscall.O_CLOEXEC, 0)
+// write writes values one after the other to an existing file of a group.
+func write(group, file string, values ...string) error {
+	opened, err := host.OpenFile(filepath.Join(group, file), os.O_WRONLY, 0)
 	if err != nil {
-		return &os.PathError{Op: "open", Path: path, Err: err}
+		return err
 	}
-	at := os.NewFile(uintptr(fd), path)
-	_, err = at.WriteString(value)
-	if closeErr := at.Close(); err == nil {
-		err = closeErr
-	}
-	if err != nil {
-		return fmt.Errorf("write %q: %w", value, err)
+	defer opened.Close()
+	for _, value := range values {
+		if _, err := opened.WriteString(value); err != nil {
+			return fmt.Errorf("write %q: %w", value, err)
+		}
 	}
 	return nil
 }

@@ -147,6 +147,9 @@ func (s *Store) makeSandbox(op *operation, at run, user string) {
 		op.fail(err)
 		return
 	}
+	if os.Symlink(at.container, latest) == nil { // the executor's first run
+		return
+	}
 	temporary := s.temporary(latest)
 	if err := errors.Join(os.Symlink(at.container, temporary), os.Rename(temporary, latest)); err != nil {
 		op.fail(err)

@@ -7,8 +7,10 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"syscall"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/isolation/host"
 	"golang.org/x/sync/errgroup"
 )
 
@@ -107,7 +109,7 @@ func runParallel(work []func()) {
 // replace writes content to a temporary file that replaces path after it was synced.
 func (b *batch) replace(op *operation, path string, content []byte) {
 	temporary := b.store.temporary(path)
-	file, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	file, err := host.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		op.fail(err)
 		return
@@ -126,7 +128,7 @@ func (b *batch) replace(op *operation, path string, content []byte) {
 func (s *Store) temporary(path string) string {
 	s.temporaries++
 	temporary := fmt.Sprintf("%s.%d%s", path, s.temporaries, temporaryExtension)
-	os.Remove(temporary)
+	syscall.Unlink(temporary)
 	return temporary
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -80,7 +81,7 @@ func (s *Store) validLength(file *os.File, path string) (int64, error) {
 }
 
 func openToAppend(path string) (*os.File, error) {
-	return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	return host.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 }
 
 // finishLog writes and syncs a log. After an error, it is unknown which data reached the disk. The log is then

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/isolation/volume"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
@@ -146,7 +147,7 @@ func (l *loading) resources() ([]*mesos.Resource, []*mesos.Operation) {
 }
 
 func syncDirectory(path string) error {
-	folder, err := os.Open(path)
+	folder, err := host.OpenFile(path, os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}

@@ -126,12 +126,16 @@ func (s *Store) enqueue(op *operation) {
 // operation can have two open files until the commit.
 const maxBatchSize = 1024
 
+// maxBatchFiles limits the new files of a batch to those of about a dozen launches. The first containers then start while
+// the checkpoints of the others are written.
+const maxBatchFiles = 2 * maxSyncs
+
 // drain writes batches until the queue is empty. Operations that arrive before the batch is synced are added to it,
 // because related requests, such as those for a framework, its executor and its task, arrive in quick succession.
 func (s *Store) drain() {
 	for ops := s.takeQueue(true); len(ops) > 0; {
 		b, written := s.newBatch(), 0
-		for ; written < min(len(ops), maxBatchSize); written++ {
+		for ; written < min(len(ops), maxBatchSize) && len(b.replaced) < maxBatchFiles; written++ {
 			ops[written].write(b, ops[written])
 			if written == len(ops)-1 {
 				ops = append(ops, s.takeQueue(false)...)

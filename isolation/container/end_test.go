@@ -125,7 +125,10 @@ func TestKillWithFullDisk(t *testing.T) {
 	if err := h.Kill(l.order.GetContainerId(), syscall.SIGTERM, true); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Mkdir(at.file(shim.OrdersFile+".tmp"), 0o700); err != nil { // blocks the temporary file
+	orders, err := os.ReadFile(at.file(shim.OrdersFile))
+	err = errors.Join(err, at.write(shim.OrdersFile, append(orders, ' ')), // prevents a change in place
+		os.Mkdir(at.file(shim.OrdersFile+".tmp"), 0o700)) // blocks the temporary file
+	if err != nil {
 		t.Fatal(err)
 	}
 	if err := h.Kill(l.order.GetContainerId(), syscall.SIGKILL, false); !errors.Is(err, syscall.EISDIR) {

@@ -37,6 +37,7 @@ func (ct *container) launch(launched func(pid uint32, err error), ended func(*lo
 		{Running, StepStart, ct.start},
 	}
 	var took LaunchSteps
+	release := ct.awaitSlot()
 	for _, step := range steps {
 		err := ct.enter(step.state)
 		if err == nil {
@@ -46,11 +47,13 @@ func (ct *container) launch(launched func(pid uint32, err error), ended func(*lo
 			err = destroyed // The step failed because the container was destroyed.
 		}
 		if err != nil {
+			release()
 			ct.discard(err)
 			launched(0, err)
 			return
 		}
 	}
+	release()
 	ct.containerizer.mu.Lock()
 	pid, destroyed, signals := ct.status().GetExecutorPid(), ct.destroyed, ct.pendingSignals
 	ct.steps = took

@@ -172,7 +172,7 @@ func (ct *container) resolve(path string) (string, error) {
 	if !inside {
 		return filepath.EvalSymlinks(path)
 	}
-	outermost, err := filepath.EvalSymlinks(outermost)
+	outermost, err := host.Resolve(outermost)
 	return filepath.Join(outermost, below), err
 }
 

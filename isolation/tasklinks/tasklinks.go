@@ -128,9 +128,9 @@ func (l *Links) update(tasks []Task) error {
 		if needed[sandbox] && !l.hasChanged(sandbox) {
 			continue
 		}
-		workDir, _ := filepath.EvalSymlinks(l.WorkDir) // It exists.
+		workDir, _ := host.Resolve(l.WorkDir) // It exists.
 		// Users own their sandboxes, which contain those of nested containers, and collectors often run as root.
-		actual, err := filepath.EvalSymlinks(sandbox)
+		actual, err := host.Resolve(sandbox)
 		isReplaced := err == nil && actual != workDir+strings.TrimPrefix(sandbox, filepath.Clean(l.WorkDir))
 		for link, file := range files {
 			info, err := os.Lstat(filepath.Join(sandbox, file))

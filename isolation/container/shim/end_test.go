@@ -62,3 +62,28 @@ func TestCompletedContainerAwaitsNoAgent(t *testing.T) {
 		t.Error("the shim did not wait for the sentinel")
 	}
 }
+
+// A change of the stage needs no new file. Other changes must replace it, because readers could see a part of them.
+func TestWriteOrdersInPlace(t *testing.T) {
+	directory := t.TempDir()
+	var former os.FileInfo
+	for _, step := range []struct {
+		orders  Orders
+		inPlace bool
+	}{
+		{Orders{AgentPID: 11}, false},
+		{Orders{AgentPID: 11, Stage: Killed}, true},
+		{Orders{AgentPID: 22, Stage: Killed}, false},
+		{Orders{AgentPID: 22, Stage: Killed, Lock: "/"}, false},
+		{Orders{AgentPID: 22, Stage: Killed}, false},
+	} {
+		if err := WriteOrders(directory, step.orders); err != nil {
+			t.Fatal(err)
+		}
+		file, _ := os.Stat(filepath.Join(directory, OrdersFile))
+		if got, err := ReadOrders(directory); got != step.orders || os.SameFile(file, former) != step.inPlace {
+			t.Errorf("got %+v, %v, same file: %t; want %+v", got, err, os.SameFile(file, former), step)
+		}
+		former = file
+	}
+}

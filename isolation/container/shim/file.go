@@ -64,6 +64,33 @@ func replaceFile(path string, content []byte) error {
 	return syscall.Rename(temporary, path)
 }
 
+// changeFile is like replaceFile for content that differs little from the file's. If it is one byte, the file is
+// overwritten: readers still get the old or the new content, and it takes neither a new file nor space on the disk.
+func changeFile(path string, content []byte) error {
+	fd, err := syscall.Open(path, syscall.O_RDWR|syscall.O_CLOEXEC, 0)
+	if err != nil {
+		return replaceFile(path, content)
+	}
+	defer syscall.Close(fd)
+	former := make([]byte, len(content)+1)
+	if n, _ := syscall.Read(fd, former); n == len(content) && differences(former[:n], content) <= 1 {
+		if written, _ := syscall.Pwrite(fd, content, 0); written == n {
+			return nil
+		}
+	}
+	return replaceFile(path, content)
+}
+
+// differences counts the different bytes in slices of the same length.
+func differences(a, b []byte) (n int) {
+	for i := range a {
+		if a[i] != b[i] {
+			n++
+		}
+	}
+	return n
+}
+
 func writeAll(fd int, content []byte) error {
 	for len(content) > 0 {
 		n, err := syscall.Write(fd, content)

@@ -310,7 +310,7 @@ func (s *Spec) mountOne(m Mount) error {
 	}
 	const readOnlyBind = syscall.MS_BIND | syscall.MS_RDONLY
 	readOnly := m.Flags&readOnlyBind == readOnlyBind
-	if readOnly && !hasMountSetattr() {
+	if readOnly && m.Flags&syscall.MS_REC != 0 && !hasMountSetattr() {
 		m.Flags &^= syscall.MS_REC // Older kernels can only make a single mount read-only.
 	}
 	target, err := s.open(m.Target, directory)

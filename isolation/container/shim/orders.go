@@ -91,5 +91,5 @@ func ReadOrders(directory string) (Orders, error) {
 
 // WriteOrders replaces the OrdersFile in the runtime directory of a container.
 func WriteOrders(directory string, orders Orders) error {
-	return replaceFile(directory+"/"+OrdersFile, orders.Encode())
+	return changeFile(directory+"/"+OrdersFile, orders.Encode())
 }

@@ -161,8 +161,8 @@ func runContainer() (code int, over bool) {
 // markShimExited marks the shim as exited in the state file. Otherwise another agent could take the shim's next
 // container for this one and destroy it.
 func (s *Spec) markShimExited(state State) {
-	state.ShimStart = 0
-	replaceFile(s.Directory+"/"+StateFile, state.Encode())
+	state.ShimStart ^= 1 // No process has this ID and start time, and only the last digit changes.
+	changeFile(s.Directory+"/"+StateFile, state.Encode())
 }
 
 // reserveExit creates the file `exit`, filled with blanks for the longest possible status. It returns the open file,
