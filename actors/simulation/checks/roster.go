@@ -224,14 +224,23 @@ func (b *frameworkBelief) Sent(msg actors.Message) {
 			b.tasks[task.GetTaskId().GetValue()] = taskBelief{task.GetAgentId().GetValue(), mesos.TaskState_TASK_STAGING, b.now}
 		}
 	case *local.StoreEntries:
-		// Session.Forget sends no message. A scheduler has given up an unreachable task if it deletes its record.
 		for _, key := range msg.GetDelete() {
-			if id := path.Base(key); b.tasks[id].state == mesos.TaskState_TASK_UNREACHABLE {
-				delete(b.tasks, id)
-			}
+			b.forget(path.Base(key))
 		}
 	case *local.FrameworkFinished:
 		b.finished = true
+	}
+}
+
+// forget handles the deletion of a record: the scheduler has given up its tasks if one of them is unreachable.
+// Session.Forget sends no message. The IDs of a pod's tasks begin with that of the record.
+func (b *frameworkBelief) forget(record string) {
+	belongs := func(id string, _ taskBelief) bool { return id == record || strings.HasPrefix(id, record+".") }
+	for id, task := range b.tasks { // any order: only whether there is one
+		if task.state == mesos.TaskState_TASK_UNREACHABLE && belongs(id, task) {
+			maps.DeleteFunc(b.tasks, belongs)
+			return
+		}
 	}
 }
 
