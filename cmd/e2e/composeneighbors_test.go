@@ -21,7 +21,8 @@ import (
 
 // The stack with a shared network and fixed addresses gives the same answer on two agents as under Docker Compose (see
 // cmd/package), also after its services were replaced. A service with its own name server still resolves the others,
-// a privileged one can mount, and a large file arrives in a volume.
+// a privileged one can mount, and a large file arrives in a volume. The agent mounts a file system whose password the
+// definition doesn't contain. A stack that needs a GPU is refused.
 func TestComposeNeighbors(t *testing.T) {
 	t.Parallel()
 	if !networktest.Alone(t) {
@@ -67,7 +68,9 @@ func TestComposeNeighbors(t *testing.T) {
   vpn: {labels: {TROUPE_MIN_RUNNING_TIME: 1s}}
   store: {labels: {TROUPE_MIN_RUNNING_TIME: 1s}}
   outside: {image: busybox, command: sleep 9999, init: true, dns: 192.0.2.53}
-  peer: {image: busybox, command: httpd -f -h /etc, init: true, hostname: far, privileged: true, volumes: [./large:/etc/large]}`)
+  peer: {image: busybox, command: httpd -f -h /etc, init: true, hostname: far, privileged: true, volumes: [./large:/etc/large, memory:/memory]}
+volumes:
+  memory: {driver_opts: {type: ramfs, device: ram, o: "mode=711,password=s4me"}}`)
 	write(t, filepath.Join(folder, "large"), strings.Repeat("x", 300_000))
 	await("", "app", "list")
 	if got := troupe(t, []string{"MESOS_MASTER=" + d.address}, "apply", filepath.Join(folder, "compose.yaml")); got.status != 0 {
@@ -78,6 +81,14 @@ func TestComposeNeighbors(t *testing.T) {
 	await("192.0.2.77", "exec", "tunnel/outside", "--", "busybox", "nslookup", "-type=a", "other.test")
 	await("far", "exec", "tunnel/outside", "--", "busybox", "wget", "-qO-", "http://peer/hostname")
 	await("300000", "exec", "tunnel/peer", "--", "wc", "-c", "/etc/large")
+	await("ram /memory ramfs rw,relatime,mode=711", "exec", "tunnel/peer", "--", "cat", "/proc/mounts")
+	if got := troupe(t, []string{"MESOS_MASTER=" + d.address}, "app", "show", "--output=json", "tunnel/peer"); !strings.Contains(got.stdout, "passwordSecret") || strings.Contains(got.stdout, "s4me") {
+		t.Error(got)
+	}
+	write(t, filepath.Join(folder, "gpu.yaml"), "services: {model: {image: busybox, gpus: all}}")
+	if got := troupe(t, []string{"MESOS_MASTER=" + d.address}, "apply", filepath.Join(folder, "gpu.yaml")); got.status == 0 || !strings.Contains(got.stderr, "isolation: auto,gpu/nvidia") {
+		t.Error(got)
+	}
 	await("mounted", "exec", "tunnel/peer", "--", "sh", "-c", "mount -t tmpfs none /tmp && grep ' /sys sysfs rw' /proc/mounts && echo mounted")
 
 	for _, app := range []string{"tunnel/vpn", "tunnel/store"} {

@@ -22,7 +22,7 @@ func (i *isolator) applyParameters(order *local.LaunchContainer) error {
 		}
 	case devices:
 		files, err := options.DeviceFiles()
-		if err != nil || len(files) == 0 {
+		if err != nil || len(files)+len(options.DeviceRules) == 0 {
 			return err
 		}
 		rules := make([]DeviceRule, len(files))
@@ -30,6 +30,9 @@ func (i *isolator) applyParameters(order *local.LaunchContainer) error {
 			if rules[n], err = DeviceAt(file.Host, file.Access); err != nil {
 				return err
 			}
+		}
+		for _, rule := range options.DeviceRules {
+			rules = append(rules, DeviceRule(rule))
 		}
 		return s.requested.Set(order.GetContainerId(), rules)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"sync"
 	"syscall"
@@ -33,6 +34,8 @@ type container struct {
 	fromMesos *mesosProcesses
 	// spec contains the settings for the start of the container. It is set by prepare.
 	spec *shim.Spec
+	// fileSystems are the mounts that the shim moves into the container; see filesystemvolume.go.
+	fileSystems []*os.File
 	// ctx is canceled when the container is destroyed, which also aborts a launch in progress.
 	ctx    context.Context
 	cancel context.CancelFunc

@@ -48,12 +48,14 @@ func (ct *container) launch(launched func(pid uint32, err error), ended func(*lo
 		}
 		if err != nil {
 			release()
+			ct.releaseFileSystems()
 			ct.discard(err)
 			launched(0, err)
 			return
 		}
 	}
 	release()
+	ct.releaseFileSystems()
 	ct.containerizer.mu.Lock()
 	pid, destroyed, signals := ct.status().GetExecutorPid(), ct.destroyed, ct.pendingSignals
 	ct.steps = took
@@ -202,6 +204,9 @@ func (ct *container) buildSpec(account *host.Account) error {
 		return fmt.Errorf("set the owner of a volume: %w", err)
 	}
 	if err := ct.attachVolumes(); err != nil {
+		return err
+	}
+	if err := ct.mountFileSystems(order); err != nil {
 		return err
 	}
 	if err := followMounts(ct.spec.Mounts, sandbox, ownerOf(ct.spec)); err != nil {

@@ -52,7 +52,7 @@ func (ct *container) volumes() ([]shim.Mount, error) {
 		mounts = append(mounts, Bind(source, volume.path, volume.readOnly))
 	}
 	for _, volume := range ct.order.GetContainer().GetVolumes() {
-		if _, own := namedvolume.MountOf(volume); !own && (volume.GetImage() != nil || ct.containerizer.has(mountedBy[volume.GetSource().GetType()].isolator)) {
+		if !namedvolume.IsBuiltIn(volume) && (volume.GetImage() != nil || ct.containerizer.has(mountedBy[volume.GetSource().GetType()].isolator)) {
 			continue // mounted by an isolator
 		}
 		mount, err := ct.volumeMount(volume)
@@ -65,6 +65,13 @@ func (ct *container) volumes() ([]shim.Mount, error) {
 }
 
 func (ct *container) volumeMount(volume *mesos.Volume) (shim.Mount, error) {
+	if _, isFileSystem := namedvolume.FileSystemOf(volume); isFileSystem { // mountFileSystems adds the source.
+		if !filepath.IsAbs(volume.GetContainerPath()) {
+			return shim.Mount{}, errors.New("a file system requires an absolute container_path")
+		}
+		target, err := VolumeTarget(ct.order, volume)
+		return shim.Mount{Type: shim.Detached, Target: target, Flags: Bind("", "", volume.GetMode() == mesos.Volume_RO).Flags & syscall.MS_RDONLY}, err
+	}
 	base, below, err := ct.volumeSource(volume)
 	if err != nil {
 		return shim.Mount{}, err

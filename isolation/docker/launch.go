@@ -32,6 +32,7 @@ func (ct *dockerContainer) launch(launched func(pid uint32, err error), ended fu
 			err = fmt.Errorf("container destroyed during %s", step.name) // This caused the error of the step.
 		}
 		if err != nil {
+			err = hidePasswords(err, ct.order.GetContainer().GetVolumes())
 			ct.discard(err)
 			launched(0, err)
 			return

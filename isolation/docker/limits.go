@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
+	"strings"
 
 	types "github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
@@ -105,6 +107,26 @@ func (ct *dockerContainer) addGPUs(r *request) error {
 	}
 	for _, file := range gpu.Driver(ct.ctx) {
 		r.host.Mounts = append(r.host.Mounts, mount.Mount{Type: mount.TypeBind, Source: file.Host, Target: file.Container, ReadOnly: true})
+	}
+	return ct.addDriverPaths(r)
+}
+
+// addDriverPaths appends the folders of the GPU driver to the search paths of the task or its image.
+func (ct *dockerContainer) addDriverPaths(r *request) error {
+	var image client.ImageInspectResult
+	err := ct.callWithRetry("inspect an image", func(ctx context.Context, api *client.Client) (err error) {
+		image, err = api.ImageInspect(ctx, r.config.Image)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	variables := []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"} // the engine's default
+	if image.Config != nil {
+		variables = append(variables, image.Config.Env...)
+	}
+	for name, value := range gpu.SearchPaths(append(variables, r.config.Env...)) {
+		r.config.Env = append(slices.DeleteFunc(r.config.Env, func(v string) bool { return strings.HasPrefix(v, name+"=") }), name+"="+value)
 	}
 	return nil
 }

@@ -260,6 +260,9 @@ func (ct *dockerContainer) checkParameters(api *client.Client) error {
 			return fmt.Errorf("parameter '%s' requires Docker API %s; this engine has %s", parameter.GetKey(), needed, api.ClientVersion())
 		}
 	}
+	if slices.ContainsFunc(ct.order.GetContainer().GetVolumes(), hasSubpath) && versions.LessThan(api.ClientVersion(), subpathSince) {
+		return fmt.Errorf("the subpath of a volume requires Docker API %s; this engine has %s", subpathSince, api.ClientVersion())
+	}
 	return nil
 }
 

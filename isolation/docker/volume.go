@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/internal/paths"
 	"github.com/troupe-project/troupe/isolation/volume"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
 )
 
@@ -93,7 +94,10 @@ func (ct *dockerContainer) addVolume(r *request, wanted *mesos.Volume, persisten
 		target = filepath.Join(ct.containerizer.options.SandboxDirectory, target)
 	}
 	from := wanted.GetHostPath()
-	switch {
+	switch fileSystem, isFileSystem := namedvolume.FileSystemOf(wanted); {
+	case isFileSystem:
+		r.host.Mounts = append(r.host.Mounts, fileSystemMount(fileSystem, target, mode == "ro"))
+		return nil
 	case source.GetType() == mesos.Volume_Source_DOCKER_VOLUME:
 		docker := source.GetDockerVolume()
 		options := map[string]string{}

@@ -35,7 +35,7 @@ func mountVolumes(launch *container.Launch, kind mesos.Volume_Source_Type, mount
 		return nil
 	}
 	for _, volume := range launch.Order.GetContainer().GetVolumes() {
-		if _, isPersistent := namedvolume.MountOf(volume); isPersistent || volume.GetSource().GetType() != kind {
+		if namedvolume.IsBuiltIn(volume) || volume.GetSource().GetType() != kind {
 			continue
 		}
 		var mounted shim.Mount

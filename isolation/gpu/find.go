@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"iter"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -138,8 +139,9 @@ func (i *isolator) Shape(ctx context.Context, launch *container.Launch) error {
 	for _, file := range Driver(ctx) {
 		launch.Spec.Mounts = append(launch.Spec.Mounts, shim.Mount{Source: file.Host, Target: file.Container, Flags: syscall.MS_BIND | syscall.MS_RDONLY})
 	}
-	appendPath(launch, "PATH", driverFolder+"/bin")
-	appendPath(launch, "LD_LIBRARY_PATH", driverFolder+"/lib64")
+	for name, value := range SearchPaths(launch.Spec.Environment) {
+		launch.SetVariable(name, value)
+	}
 	return nil
 }
 
@@ -172,11 +174,22 @@ func listLibraries(ctx context.Context) string {
 	return string(list)
 }
 
-func appendPath(launch *container.Launch, name, folder string) {
-	for _, variable := range launch.Spec.Environment {
-		if value, found := strings.CutPrefix(variable, name+"="); found && value != "" {
-			folder = value + string(os.PathListSeparator) + folder
+// SearchPaths returns the variables of an environment that must also contain the folders of the Driver, with their new
+// values.
+func SearchPaths(environment []string) iter.Seq2[string, string] {
+	extended := func(name, folder string) string {
+		paths := folder
+		for _, variable := range environment { // The last one counts.
+			if value, found := strings.CutPrefix(variable, name+"="); found {
+				paths = strings.TrimPrefix(value+":"+folder, ":")
+			}
+		}
+		return paths
+	}
+	programs, libraries := extended("PATH", driverFolder+"/bin"), extended("LD_LIBRARY_PATH", driverFolder+"/lib64")
+	return func(yield func(string, string) bool) {
+		if yield("PATH", programs) {
+			yield("LD_LIBRARY_PATH", libraries)
 		}
 	}
-	launch.SetVariable(name, folder)
 }

@@ -29,8 +29,9 @@ const sandboxDirectory = "/mnt/mesos/sandbox"
 // builtInEngine is an agent with --isolation=auto, and a registry for its images.
 type builtInEngine struct {
 	*containertest.Agent
-	registry *imagetest.Registry
-	options  Options
+	registry  *imagetest.Registry
+	options   Options
+	isolation string
 }
 
 func newBuiltInEngine(t *testing.T) *builtInEngine {
@@ -45,7 +46,7 @@ func newBuiltInEngine(t *testing.T) *builtInEngine {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { store.Close() })
-	e := &builtInEngine{registry: imagetest.Serve(t, nil), options: Options{
+	e := &builtInEngine{isolation: Auto, registry: imagetest.Serve(t, nil), options: Options{
 		WorkDir: processtest.TempDir(t), RuntimeDir: processtest.TempDir(t), Log: log,
 		Cgroups: cgroups.Options{Hierarchy: "/sys/fs/cgroup", Root: fmt.Sprintf("troupe-test/%d-%s", os.Getpid(), t.Name())},
 		Files:   filesystem.Options{Images: store, SandboxDirectory: sandboxDirectory},
@@ -57,7 +58,7 @@ func newBuiltInEngine(t *testing.T) *builtInEngine {
 
 func (e *builtInEngine) isolators(t *testing.T) []container.Isolator {
 	t.Helper()
-	made, err := Make(Auto, e.options)
+	made, err := Make(e.isolation, e.options)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,7 @@ var enumerations = map[protoreflect.FullName][]string{
 	"troupe.marathon.Container.type":                  {"MESOS", "DOCKER"},
 	"troupe.marathon.Docker.network":                  {"HOST", "BRIDGE", "USER", "NONE"},
 	"troupe.marathon.Endpoint.protocol":               transports,
-	"troupe.marathon.ExternalVolume.provider":         {"csi", "dvdi"},
+	"troupe.marathon.ExternalVolume.provider":         {"csi", "dvdi", "mount"},
 	"troupe.marathon.HealthCheck.ip_protocol":         {"IPv4", "IPv6"},
 	"troupe.marathon.HealthCheck.protocol":            {"HTTP", "HTTPS", "TCP", "COMMAND", "MESOS_HTTP", "MESOS_HTTPS", "MESOS_TCP", "IMAGE"},
 	"troupe.marathon.HttpCheck.scheme":                schemes,

@@ -1931,7 +1931,7 @@ type ExternalVolume struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the volume.
 	Name *string `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
-	// dvdi: a Docker volume driver; csi: a CSI plugin.
+	// dvdi: a Docker volume driver; csi: a CSI plugin; mount: a file system, such as NFS.
 	Provider *string `protobuf:"bytes,2,opt,name=provider" json:"provider,omitempty"`
 	// Options for the provider. Example: {"dvdi/driver": "rexray"}
 	Options *structpb.Struct `protobuf:"bytes,3,opt,name=options" json:"options,omitempty"`

@@ -35,6 +35,7 @@ var Features = []Feature{
 	Moves,
 	{2, "named volumes", "container.volumes.persistent.name", Servers | Agents},
 	{2, "volumes at a path of the image", "container.volumes.persistent.noCopy", Servers | Agents},
+	{2, "mounted file systems", "container.volumes.external.provider=mount", Servers | Agents},
 	{2, "ports on one address", "container.portMappings.hostIp", Servers | Agents},
 	JobFields,
 	Network,

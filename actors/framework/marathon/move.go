@@ -19,9 +19,11 @@ import (
 // isPinned reports whether the instances of an app have volumes that a replacement couldn't use while they run.
 func isPinned(a *pb.App) bool { return stateful(a) || exclusive(a) }
 
-// canMove reports whether the instances of an app can be replaced on other agents.
+// canMove reports whether the instances of an app can be replaced on other agents. An instance with an unshared file
+// system stops before its replacement starts.
 func (a *app) canMove() bool {
-	return a.current() != nil && !isPinned(a.current()) && !a.current().GetEveryAgent()
+	stays := func(v *pb.Volume) bool { return v.Persistent != nil || isExclusive(v) && !isFileSystem(v) }
+	return a.current() != nil && !slices.ContainsFunc(a.current().GetContainer().GetVolumes(), stays) && !a.current().GetEveryAgent()
 }
 
 // mark returns the mark for an app's instances.

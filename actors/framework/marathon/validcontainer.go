@@ -37,9 +37,6 @@ func validateContainer(p *problems, a *pb.App) {
 		if docker == nil {
 			p.add(at+"/docker", "a container of type %s needs an image", typeDocker)
 		}
-		if a.GetGpus() > 0 {
-			p.add("/gpus", "only containers of type %s can use GPUs", typeMesos)
-		}
 	default:
 		p.add(at+"/type", "expected %s or %s, not '%s'", typeMesos, typeDocker, container.GetType())
 	}
@@ -80,6 +77,8 @@ func validateVolumes(p *problems, a *pb.App) {
 			validatePersistent(p, at, a, volume)
 		case volume.Secret != nil && a.Secrets[volume.GetSecret()] == nil:
 			p.add(at+"/secret", "'secrets' doesn't contain '%s'", volume.GetSecret())
+		case isFileSystem(volume):
+			validateFileSystem(p, at, a, volume)
 		case volume.External != nil:
 			validateExternal(p, at+"/external", volume.GetExternal())
 			if name := volume.GetExternal().GetName(); slices.Contains(external, name) {
@@ -100,7 +99,7 @@ func validateExclusive(p *problems, a *pb.App) {
 	for i, volume := range a.GetContainer().GetVolumes() {
 		at := fmt.Sprintf("/container/volumes(%d)", i)
 		external := volume.GetExternal()
-		if external == nil {
+		if external == nil || isFileSystem(volume) && external.GetShared() {
 			continue
 		}
 		if a.GetInstances() > 1 && (isExclusive(volume) || external.GetProvider() == "dvdi") {
@@ -114,6 +113,9 @@ func validateExclusive(p *problems, a *pb.App) {
 		}
 		if a.GetUpgradeStrategy().GetMaximumOverCapacity() > 0 {
 			p.add("/upgradeStrategy/maximumOverCapacity", "expected 0: an instance must end before the next one can use its external volumes")
+		}
+		if isFileSystem(volume) {
+			continue
 		}
 		switch a.GetContainer().GetType() {
 		case typeMesos:
@@ -136,7 +138,7 @@ func (m *Marathon) checkExclusive(p *problems, changes []change) {
 	owners, changed := map[string][]string{}, map[string]bool{} // by provider and name
 	note := func(a *pb.App) {
 		for _, volume := range a.GetContainer().GetVolumes() {
-			if isExclusive(volume) {
+			if isExclusive(volume) && !isFileSystem(volume) {
 				name := volume.External.GetProvider() + " " + volume.External.GetName()
 				owners[name] = append(owners[name], a.GetId())
 			}
@@ -204,7 +206,7 @@ func validateExternal(p *problems, at string, volume *pb.ExternalVolume) {
 			p.add(at+"/options", "expected 'pluginName' with the name of a CSI plugin")
 		}
 	default:
-		p.add(at+"/provider", "expected dvdi or csi, not '%s'", volume.GetProvider())
+		p.add(at+"/provider", "expected dvdi, csi or mount, not '%s'", volume.GetProvider())
 	}
 }
 

@@ -31,9 +31,9 @@ func isNamed(volume *pb.Volume) bool {
 	return volume.Persistent != nil && volume.Persistent.Name != nil
 }
 
-// hasExternalVolumes reports whether an app has volumes provided by a driver or a plugin.
+// hasExternalVolumes reports whether an app has volumes provided by a driver or a plugin, or an unshared file system.
 func hasExternalVolumes(a *pb.App) bool {
-	return slices.ContainsFunc(a.GetContainer().GetVolumes(), func(v *pb.Volume) bool { return v.External != nil })
+	return slices.ContainsFunc(a.GetContainer().GetVolumes(), func(v *pb.Volume) bool { return v.External != nil && (!isFileSystem(v) || isExclusive(v)) })
 }
 
 // exclusive reports whether an app has an external or named volume that only one of its tasks at a time can use.
@@ -148,6 +148,8 @@ func mount(definition *pb.App, volume *pb.Volume) *mesos.Volume {
 	case volume.Secret != nil:
 		info.Mode = mesos.Volume_RO.Enum()
 		info.Source = &mesos.Volume_Source{Type: mesos.Volume_Source_SECRET.Enum(), Secret: secret(definition, volume.GetSecret())}
+	case isFileSystem(volume):
+		info.Source = fileSystemOf(definition, external).Source()
 	case external.GetProvider() == "csi":
 		info.Source = &mesos.Volume_Source{Type: mesos.Volume_Source_CSI_VOLUME.Enum(), CsiVolume: csiVolume(definition, external)}
 	case external != nil:

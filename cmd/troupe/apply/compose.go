@@ -20,7 +20,7 @@ import (
 //
 //	composeload.go     loads the files with Compose's loader
 //	composekeys.go     refuses the keys that have no equivalent
-//	composeservice.go  converts a service, with composenetwork.go, composeneighbors.go and composestorage.go
+//	composeservice.go  converts a service, with composenetwork.go, composeneighbors.go, composestorage.go and composegpus.go
 //	composecluster.go  adapts the apps to a cluster, with composeconfined.go
 //	composedata.go     plans the secrets and volumes that they need
 type compose struct {
@@ -41,6 +41,7 @@ type compose struct {
 	values   map[string][]byte
 	folders  map[string]string
 	external map[string]string // the place that names it
+	gpuAgent string            // gets the filled volumes of a project with GPUs
 	secrets  diff.Secrets      // that variables have inserted
 	wrong    []error
 	// unreadable contains the errors of secrets, which matter only if they are stored.
@@ -76,11 +77,13 @@ func (c *compose) read(ctx context.Context, environ []string) error {
 	for _, name := range sortedKeys(c.project.DisabledServices) {
 		c.note(c.place("services."+name), "service %s is left out, because none of its profiles is in COMPOSE_PROFILES", name)
 	}
+	c.joinNamedNetworks()
 	c.assignAddresses()
 	for _, name := range sortedKeys(c.project.Services) {
 		c.convert(c.project.Services[name])
 	}
 	c.checkAddresses()
+	c.allowGPUAgents()
 	if len(c.wrong) > 0 {
 		return errors.Join(append(c.wrong, errors.New("change the file, or use --skip to leave out these settings"))...)
 	}

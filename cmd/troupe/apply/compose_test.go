@@ -135,3 +135,21 @@ func TestEveryComposeKeyIsClassified(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckGPUs(t *testing.T) {
+	for _, test := range []struct {
+		total, largest int
+		agents         []int
+		want           string
+	}{
+		{1, 1, nil, "<nil>"},
+		{3, 2, []int{0, 1, 2}, "<nil>"},
+		{1, 1, []int{0, 0}, "isolation: auto,gpu/nvidia"},
+		{2, 2, []int{1, 1}, "no agent has more than 1"},
+		{2, 1, []int{1}, "can't share one"},
+	} {
+		if err := checkGPUs([]string{"/a", "/b"}, test.total, test.largest, test.agents); !strings.Contains(fmt.Sprint(err), test.want) {
+			t.Errorf("%+v: %v", test, err)
+		}
+	}
+}

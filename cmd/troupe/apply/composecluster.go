@@ -20,6 +20,9 @@ func (c *compose) adapt(ctx context.Context, p planner) error {
 	if err := preflight.RequireImages(ctx, p.marathon.Service); err != nil {
 		return cli.Refused(err)
 	}
+	if err := c.requireGPUs(ctx, p); err != nil {
+		return cli.Refused(err)
+	}
 	existing, err := p.marathon.Existing(ctx)
 	if err != nil {
 		return err

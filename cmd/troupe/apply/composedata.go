@@ -124,7 +124,7 @@ func (p planner) fillVolume(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	settings := apps.VolumeSettings{Size: int64(p.project.volumeSize)}
+	settings := apps.VolumeSettings{Size: int64(p.project.volumeSize), Host: p.project.gpuAgent}
 	for _, other := range existing {
 		if other.ID == name {
 			return errors.New("it was created meanwhile, and is not replaced")

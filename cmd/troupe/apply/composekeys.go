@@ -20,8 +20,11 @@ const mappedKeys = `
 	~pull_policy ~restart ~scale ~stop_grace_period ~stop_signal ~depends_on ~depends_on.*.condition ~depends_on.*.required
 	~healthcheck ~healthcheck.disable ~healthcheck.test ~healthcheck.interval ~healthcheck.timeout ~healthcheck.start_period
 	~cap_add ~cap_drop ~privileged ~security_opt ~read_only ~group_add ~pid ~ipc ~devices ~devices.source ~devices.target
-	~devices.permissions ~sysctls.** ~ulimits.** ~shm_size ~tmpfs
+	~devices.permissions ~device_cgroup_rules ~sysctls.** ~ulimits.** ~shm_size ~tmpfs
 	~cpus ~cpuset ~cpu_quota ~cpu_period ~mem_limit ~mem_reservation ~pids_limit
+	~runtime ~gpus ~gpus.capabilities ~gpus.count ~gpus.device_ids ~gpus.driver ~deploy.resources.reservations.devices
+	~deploy.resources.reservations.devices.capabilities ~deploy.resources.reservations.devices.count
+	~deploy.resources.reservations.devices.device_ids ~deploy.resources.reservations.devices.driver
 	~network_mode ~networks ~networks.*.aliases ~networks.*.ipv4_address ~container_name ~hostname ~links ~extra_hosts.**
 	~dns ~dns_opt ~dns_search ~expose ~ports ~ports.target ~ports.published ~ports.protocol ~ports.host_ip
 	~volumes ~volumes.type ~volumes.source ~volumes.target ~volumes.read_only ~volumes.bind ~volumes.bind.propagation ~volumes.volume
@@ -56,11 +59,11 @@ const ineffectiveKeys = `
 
 // refusedKeys have no equivalent. The value says what to do instead.
 var refusedKeys = map[string]string{
-	`~blkio_config.** ~cgroup ~cgroup_parent ~cpu_rt_period ~cpu_rt_runtime ~credential_spec.** ~device_cgroup_rules ~mac_address
-		~oom_kill_disable ~runtime ~storage_opt.** ~umask ~use_api_socket ~userns_mode ~uts ~provider.** ~models.** models.**
+	`~blkio_config.** ~cgroup ~cgroup_parent ~cpu_rt_period ~cpu_rt_runtime ~credential_spec.** ~mac_address
+		~oom_kill_disable ~storage_opt.** ~umask ~use_api_socket ~userns_mode ~uts ~provider.** ~models.** models.**
 		~networks.*.interface_name ~networks.*.link_local_ips ~networks.*.mac_address ~networks.*.use_service_name_alias
-		~volumes.bind.recursive ~volumes.image.** ~deploy.resources.reservations.generic_resources.**`: "",
-	"~gpus.** ~deploy.resources.reservations.devices.**": "GPUs need an app with a container of type MESOS",
+		~volumes.bind.recursive ~volumes.image.** ~deploy.resources.reservations.generic_resources.**
+		~gpus.options.** ~deploy.resources.reservations.devices.options.**`: "",
 	"~volumes_from":               "name the volumes in both services",
 	"~post_start.** ~pre_stop.**": "run the command in the entrypoint",
 	"~pre_start.**":               "use a service that this one depends on, with the condition service_completed_successfully",

@@ -3,6 +3,7 @@ package apply
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"path"
 	"slices"
@@ -16,6 +17,28 @@ import (
 )
 
 // This file converts the networks, names and ports of a service.
+
+// joinNamedNetworks replaces each network mode that is the name of a network by that network. Unless the project has it,
+// it is external.
+func (c *compose) joinNamedNetworks() {
+	for name, service := range c.project.Services {
+		mode := service.NetworkMode
+		if strings.Contains(mode, ":") || slices.Contains([]string{"", "none", "host", "bridge", "default"}, mode) {
+			continue
+		}
+		keys := sortedKeys(c.project.Networks)
+		key := "network_mode " + mode // The keys of files contain no spaces.
+		if at := slices.IndexFunc(keys, func(key string) bool { return c.project.Networks[key].Name == mode }); at >= 0 {
+			key = keys[at]
+		} else {
+			networks := types.Networks{key: {Name: mode, External: true}}
+			maps.Copy(networks, c.project.Networks)
+			c.project.Networks = networks
+		}
+		service.NetworkMode, service.Networks = "", map[string]*types.ServiceNetworkConfig{key: nil}
+		c.project.Services[name] = service
+	}
+}
 
 func (s *composeService) setNetwork() {
 	s.parameter("hostname", s.Hostname)
@@ -166,6 +189,9 @@ func (s *composeService) publish(key string, port types.ServicePortConfig) {
 	case several && isRange:
 		mapping["hostPort"] = 0
 		s.remark(key, "each instance gets any free port of its host, instead of one in %s", port.Published)
+	case several && mapping["hostIp"] == nil && mapping["protocol"] != nil:
+		s.without(key, "several instances can't share the %s port %d, because the load balancer supports only TCP; use deploy.mode: global", port.Protocol, published)
+		return
 	case several && mapping["hostIp"] == nil: // Instances on one host can't share its port.
 		mapping["hostPort"], mapping["servicePort"] = 0, int(published)
 		s.remark(key, "port %d is that of the load balancer, because there are several instances", published)

@@ -52,7 +52,7 @@ func (c *compose) convert(config types.ServiceConfig) {
 	s.container = object{"docker": s.docker}
 	s.app = object{"id": id, "container": s.container}
 	for _, step := range []func(){
-		s.setProgram, s.setEnvironment, s.setParameters, s.setResources, s.setHealthCheck, s.setDependencies, s.setNetwork, s.setPorts,
+		s.setProgram, s.setEnvironment, s.setParameters, s.setResources, s.setGPUs, s.setHealthCheck, s.setDependencies, s.setNetwork, s.setPorts,
 		s.setVolumes, s.stayWithNeighbors, s.setFiles, s.setInstances, s.setPlacement, s.setStrategy, s.setExtension,
 	} {
 		step()
@@ -149,6 +149,7 @@ func (s *composeService) setParameters() {
 	s.parameter("stop-signal", s.StopSignal)
 	s.parameter("cap-add", s.CapAdd...)
 	s.parameter("cap-drop", s.CapDrop...)
+	s.parameter("device-cgroup-rule", s.DeviceCgroupRules...)
 	s.parameter("group-add", s.GroupAdd...)
 	s.parameter("tmpfs", s.Tmpfs...)
 	if s.Init != nil && *s.Init {
@@ -163,8 +164,12 @@ func (s *composeService) setParameters() {
 	if s.ShmSize > 0 {
 		s.parameter("shm-size", fmt.Sprint(int64(s.ShmSize)))
 	}
-	for _, device := range s.Devices {
-		s.parameter("device", device.Source+":"+cmp.Or(device.Target, device.Source)+":"+cmp.Or(device.Permissions, "rwm"))
+	for i, device := range s.Devices {
+		if path.IsAbs(device.Source) {
+			s.parameter("device", device.Source+":"+cmp.Or(device.Target, device.Source)+":"+cmp.Or(device.Permissions, "rwm"))
+		} else if !strings.HasPrefix(device.Source, nvidiaDevice) {
+			s.without(fmt.Sprint("devices.", i), "the device '%s' has no equivalent; name its file in /dev", device.Source)
+		}
 	}
 	for _, name := range sortedKeys(s.Sysctls) {
 		s.parameter("sysctl", name+"="+s.Sysctls[name])

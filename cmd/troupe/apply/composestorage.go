@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
 // This file converts the volumes, configuration files and secrets of a service. Paths of the project don't exist on the
@@ -58,7 +59,14 @@ func (s *composeService) mount(at types.ServiceVolumeConfig, fields object) {
 	if at.ReadOnly {
 		fields["mode"] = "RO"
 	}
-	add(s.container, "volumes", fields)
+	volumes := listAt(s.container, "volumes") // It must not cover those below it.
+	first := slices.IndexFunc(volumes, func(other any) bool {
+		return strings.HasPrefix(fmt.Sprint(field(other, "containerPath")), at.Target+"/")
+	})
+	if first < 0 {
+		first = len(volumes)
+	}
+	s.container["volumes"] = slices.Insert(volumes, first, any(fields))
 }
 
 // isOfProject reports whether a service's nth volume is a path on this machine instead of one on the agent: a relative
@@ -104,8 +112,17 @@ func (s *composeService) mountVolume(key string, volume types.ServiceVolumeConfi
 			volume.Source, config.Driver)
 		return
 	case len(driver) == 0:
+	case slices.ContainsFunc(sortedKeys(driver), func(option string) bool { return option != "type" && option != "device" && option != "o" }):
+		s.refuse(s.place("volumes."+volume.Source+".driver_opts"), "volume %s: of the driver_opts, only type, device and o have an equivalent", volume.Source)
+		return
+	case driver["type"] == "tmpfs" && s.mountsOf(volume.Source) > 1:
+		s.note(s.place("volumes."+volume.Source+".driver_opts"), "volume %s is on disk and keeps its files, because containers can't share a tmpfs", volume.Source)
 	case driver["type"] == "tmpfs":
-		s.parameter("tmpfs", strings.TrimSuffix(volume.Target+":"+driver["o"], ":"))
+		flags := "exec," + driver["o"]
+		if volume.ReadOnly {
+			flags += ",ro"
+		}
+		s.parameter("tmpfs", strings.TrimSuffix(volume.Target+":"+flags, ","))
 		return
 	case slices.ContainsFunc(strings.Split(driver["o"], ","), func(option string) bool { return option == "bind" || option == "rbind" }):
 		volume.Source = path.Join(driver["device"], options.Subpath)
@@ -115,11 +132,63 @@ func (s *composeService) mountVolume(key string, volume types.ServiceVolumeConfi
 		}
 		s.fill(key, name, driver["device"])
 	default:
-		s.refuse(s.place("volumes."+volume.Source+".driver_opts"), "volume %s: these driver_opts have no equivalent; mount it on the hosts, and name its path",
-			volume.Source)
+		s.mountFileSystem(key, volume, driver, options)
 		return
 	}
 	s.mountNamed(volume, name, options.Subpath, options.NoCopy)
+}
+
+// mountsOf returns how often the containers of the project mount a volume.
+func (c *compose) mountsOf(name string) (count int) {
+	for _, service := range c.project.Services {
+		for _, volume := range service.Volumes {
+			if volume.Type == types.VolumeTypeVolume && volume.Source == name {
+				count += service.GetScale()
+			}
+		}
+	}
+	return count
+}
+
+// mountFileSystem adds a volume that the agent mounts with the driver_opts. A password in them becomes a secret.
+func (s *composeService) mountFileSystem(key string, volume types.ServiceVolumeConfig, driver types.Options, given *types.ServiceVolumeVolume) {
+	if driver["type"] == "" || driver["device"] == "" {
+		s.invalid(key, "the driver_opts of the volume %s need a type and a device", volume.Source)
+		return
+	}
+	options := object{"type": driver["type"], "device": driver["device"]}
+	others, password := namedvolume.CutPassword(driver["o"])
+	if others != "" {
+		options["o"] = others
+	}
+	if password != "" {
+		name := "volume-" + appName(volume.Source) + "-password"
+		source := path.Join(s.group, name)[1:]
+		options["passwordSecret"], s.values[source] = name, []byte(password)
+		s.addSecret(name, source)
+	}
+	if given.Subpath != "" {
+		options["subpath"] = path.Clean(given.Subpath)
+	}
+	if given.NoCopy {
+		options["noCopy"] = true
+	}
+	if strings.HasPrefix(driver["device"], "/dev/") || driver["type"] == "overlay" {
+		s.remark(key, "the volume %s is on the host that runs the service; with several hosts, use deploy.placement", volume.Source)
+	}
+	s.exclusive = s.exclusive || !volume.ReadOnly
+	s.mount(volume, object{"external": object{
+		"provider": namedvolume.Provider, "name": appid.Under(s.group, appName(volume.Source)), "options": options,
+		"shared": volume.ReadOnly || s.GetScale() > 1 || isGlobal(s.ServiceConfig),
+	}})
+}
+
+// addSecret makes a secret of the cluster available to the app under a name.
+func (s *composeService) addSecret(name, source string) {
+	if s.app["secrets"] == nil {
+		s.app["secrets"] = object{}
+	}
+	s.app["secrets"].(object)[name] = object{"source": source}
 }
 
 // mountNamed mounts a named volume, or a folder in it.
@@ -255,17 +324,13 @@ func (s *composeService) setFiles() {
 			s.mountReadOnly(target, mode, object{"content": config.Content})
 		}
 	}
-	sources := object{}
 	for i, reference := range s.Secrets {
 		target := cmp.Or(reference.Target, reference.Source)
 		if !path.IsAbs(target) {
 			target = path.Join("/run/secrets", target)
 		}
-		sources[reference.Source] = object{"source": s.readSecret(fmt.Sprint("secrets.", i), reference.Source)}
+		s.addSecret(reference.Source, s.readSecret(fmt.Sprint("secrets.", i), reference.Source))
 		s.mountReadOnly(target, modeOf(types.FileReferenceConfig(reference)), object{"secret": reference.Source})
-	}
-	if len(sources) > 0 {
-		s.app["secrets"] = sources
 	}
 }
 

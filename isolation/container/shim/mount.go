@@ -23,6 +23,8 @@ const (
 	Overlay = "overlay"
 	// Shared is like a bind mount, but later mounts below Target are also visible on the host below Source.
 	Shared = "shared"
+	// Detached moves a mount that is attached nowhere to Target. Source is its file descriptor in the host's /proc.
+	Detached = "detached"
 	// Mask hides Target behind an empty file or directory. A missing Target is ignored.
 	Mask = "mask"
 	// Writable binds the directory Target to itself, so that it stays writable with Spec.ReadOnlyRoot.
@@ -140,6 +142,8 @@ func (s *Spec) mount() error {
 			err = s.mountSecret(m)
 		case Shared:
 			err = s.attachShared(i)
+		case Detached:
+			err = s.attachDetached(m)
 		case Mask:
 			err = masks.cover(m.Target)
 		case Writable:
@@ -206,25 +210,37 @@ type sharedClone struct{ mount, fd int }
 
 func (s *Spec) attachShared(mount int) error {
 	for _, clone := range s.clones {
-		if clone.mount != mount {
-			continue
+		if clone.mount == mount {
+			return s.attachClone(clone.fd, s.Mounts[mount])
 		}
-		defer syscall.Close(clone.fd)
-		var status syscall.Stat_t
-		if err := syscall.Fstat(clone.fd, &status); err != nil {
-			return err
-		}
-		target, err := s.open(s.Mounts[mount].Target, status.Mode&syscall.S_IFMT == syscall.S_IFDIR)
-		if err != nil {
-			return err
-		}
-		defer syscall.Close(target)
-		if err := attach(clone.fd, target); err != nil || s.Mounts[mount].Flags&syscall.MS_RDONLY == 0 {
-			return err
-		}
-		return makeReadOnly(clone.fd)
 	}
 	return syscall.EINVAL
+}
+
+func (s *Spec) attachDetached(m Mount) error {
+	clone, err := syscall.Open("."+m.Source, openPath|syscall.O_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	return s.attachClone(clone, m)
+}
+
+// attachClone moves the result of open_tree(2) to the target of a mount, and closes it.
+func (s *Spec) attachClone(clone int, m Mount) error {
+	defer syscall.Close(clone)
+	var status syscall.Stat_t
+	if err := syscall.Fstat(clone, &status); err != nil {
+		return err
+	}
+	target, err := s.open(m.Target, status.Mode&syscall.S_IFMT == syscall.S_IFDIR)
+	if err != nil {
+		return err
+	}
+	defer syscall.Close(target)
+	if err := attach(clone, target); err != nil || m.Flags&syscall.MS_RDONLY == 0 {
+		return err
+	}
+	return makeReadOnly(clone)
 }
 
 // inDirectory calls do in another working directory.

@@ -9,6 +9,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/container/shim"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/messages/pattern"
 )
 
 // restricted are the flags of file systems that contain no programs and devices.
@@ -73,19 +75,47 @@ func (o *Options) addDevice(value string) error {
 	parts := strings.Split(value, ":")
 	device := Device{Host: parts[0], Container: parts[0], Access: "rwm"}
 	if last := parts[len(parts)-1]; len(parts) > 1 && last != "" && strings.Trim(last, "rwm") == "" {
-		// The kernel lists the letters in this order.
-		device.Access = strings.Map(func(letter rune) rune {
-			if !strings.ContainsRune(last, letter) {
-				return -1
-			}
-			return letter
-		}, device.Access)
+		device.Access = sortAccess(last)
 		parts = parts[:len(parts)-1]
 	}
 	if device.Container = parts[len(parts)-1]; len(parts) > 2 || !path.IsAbs(device.Host) || !path.IsAbs(device.Container) {
 		return errors.New("expected HOST_PATH[:PATH][:ACCESS], such as /dev/fuse or /dev/sdb:/dev/disk:r")
 	}
 	o.Devices = append(o.Devices, device)
+	return nil
+}
+
+// sortAccess returns the letters r, w and m of a text in the order in which the kernel lists them.
+func sortAccess(access string) string {
+	return strings.Map(func(letter rune) rune {
+		if !strings.ContainsRune(access, letter) {
+			return -1
+		}
+		return letter
+	}, "rwm")
+}
+
+// DeviceRule has the fields of cgroups.DeviceRule.
+type DeviceRule struct {
+	Kind         byte
+	Major, Minor int64
+	Access       string
+}
+
+var deviceRule = pattern.Of(`^([abc]) (\d{1,7}|\*):(\d{1,7}|\*) ([rwm]{1,3})$`)
+
+func (o *Options) addDeviceRule(value string) error {
+	parts := deviceRule().FindStringSubmatch(value)
+	if parts == nil {
+		return errors.New("expected TYPE MAJOR:MINOR ACCESS, such as c 189:* rwm")
+	}
+	number := func(text string) int64 {
+		n, _ := strconv.ParseInt(strings.Replace(text, "*", "-1", 1), 10, 64)
+		return n
+	}
+	for _, kind := range []byte(strings.Replace(parts[1], "a", "bc", 1)) {
+		o.DeviceRules = append(o.DeviceRules, DeviceRule{kind, number(parts[2]), number(parts[3]), sortAccess(parts[4])})
+	}
 	return nil
 }
 

@@ -27,6 +27,8 @@ type Options struct {
 	Hostname  string
 	PIDsLimit int64
 	Devices   []Device
+	// DeviceRules allow devices that can appear later, such as those of USB.
+	DeviceRules []DeviceRule
 
 	order *local.LaunchContainer
 
@@ -56,17 +58,18 @@ type Options struct {
 
 // parameters contains the supported options of `docker run`.
 var parameters = map[string]func(o *Options, value string) error{
-	"add-host":   (*Options).addHost,
-	"cap-add":    func(o *Options, value string) error { return addCapability(&o.addedCapabilities, value) },
-	"cap-drop":   func(o *Options, value string) error { return addCapability(&o.droppedCapabilities, value) },
-	"device":     (*Options).addDevice,
-	"dns":        (*Options).addNameServer,
-	"dns-option": func(o *Options, value string) error { return o.addToResolver("options", value) },
-	"dns-search": func(o *Options, value string) error { return o.addToResolver("search", value) },
-	"entrypoint": func(o *Options, value string) error { o.entrypoint = &value; return nil },
-	"group-add":  func(o *Options, value string) error { o.groups = append(o.groups, value); return nil },
-	"hostname":   (*Options).setHostname,
-	"init":       func(o *Options, value string) error { return setBool(&o.init, value) },
+	"add-host":           (*Options).addHost,
+	"cap-add":            func(o *Options, value string) error { return addCapability(&o.addedCapabilities, value) },
+	"cap-drop":           func(o *Options, value string) error { return addCapability(&o.droppedCapabilities, value) },
+	"device":             (*Options).addDevice,
+	"device-cgroup-rule": (*Options).addDeviceRule,
+	"dns":                (*Options).addNameServer,
+	"dns-option":         func(o *Options, value string) error { return o.addToResolver("options", value) },
+	"dns-search":         func(o *Options, value string) error { return o.addToResolver("search", value) },
+	"entrypoint":         func(o *Options, value string) error { o.entrypoint = &value; return nil },
+	"group-add":          func(o *Options, value string) error { o.groups = append(o.groups, value); return nil },
+	"hostname":           (*Options).setHostname,
+	"init":               func(o *Options, value string) error { return setBool(&o.init, value) },
 	"ipc": func(o *Options, value string) error {
 		return setNamespace(&o.hostIPC, value, "", "private", "shareable")
 	},

@@ -27,6 +27,7 @@ func TestInvalidParameters(t *testing.T) {
 		"add-host=db":                    "expected NAME:ADDRESS",
 		"add-host=a\nb:192.0.2.1":        "expected NAME:ADDRESS",
 		"cap-add=FLY":                    "expected ALL or a capability",
+		"device-cgroup-rule=c 189 rw":    "expected TYPE MAJOR:MINOR",
 		"device=fuse":                    "expected HOST_PATH",
 		"device=/dev/a:/dev/b:x":         "expected HOST_PATH",
 		"dns=example.org":                "expected an IP address",

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -207,7 +208,7 @@ var shortages = map[string]struct{ text, advice string }{
 	"InsufficientCpus":                {"had too few CPUs", explain.AddRoom},
 	"InsufficientMemory":              {"had too little memory", explain.AddRoom},
 	"InsufficientDisk":                {"had too little disk", explain.AddRoom},
-	"InsufficientGpus":                {"had too few GPUs", explain.AddRoom},
+	"InsufficientGpus":                {"had too few GPUs", "Tasks don't share GPUs. " + preflight.EnableGPUs + "."},
 	"InsufficientPorts":               {"did not have the requested port", "Request a fixed port (requirePorts, hostPort) only if necessary. Apps with a domain (--domain) share the ports 80 and 443."},
 	"DeclinedScarceResources":         {"had GPUs, which are reserved for apps that need them", "To use these agents, start Marathon with --gpu_scheduling_behavior=unrestricted."},
 }
