@@ -23,6 +23,8 @@ type distribution struct {
 	due    bool
 	pause  actors.Timer
 	number uint64
+	// joins means that the unsent changes have a new member, and joined that the last message had one.
+	joins, joined bool
 	// withdrawals wait for the next change, and rounds for the confirmations of earlier ones, oldest first.
 	withdrawals []withdrawal
 	rounds      []*confirmationRound
@@ -93,6 +95,7 @@ func (m *Master) updateMembers(ctx actors.Context, msg *wire.UpdateMembers) {
 	}
 	wasFull := n.table.CountOn(msg.AgentId) >= routing.MaxMembers
 	n.apply(change)
+	n.joins = n.joins || slices.ContainsFunc(change.Members, func(member *routing.Member) bool { return !member.Withdrawn })
 	n.reopen = n.reopen || wasFull != (n.table.CountOn(msg.AgentId) >= routing.MaxMembers)
 }
 
@@ -103,7 +106,8 @@ func (m *Master) sendTable(ctx actors.Context) {
 		m.releaseBlocks(ctx)
 	}
 	// Kills wait for their withdrawals, so these wait only while routers are busy with earlier ones.
-	isUrgent := len(n.withdrawals) > 0 && len(n.rounds) == 0
+	// Launches wait for their members, so these wait only after other members, not after their new service.
+	isUrgent := len(n.withdrawals) > 0 && len(n.rounds) == 0 || n.joins && !n.joined
 	if !n.due || n.pause != 0 && !isUrgent || n.table.Range == "" {
 		return
 	}
@@ -136,7 +140,7 @@ func (m *Master) sendTable(ctx actors.Context) {
 			round.missing[id] = true
 		}
 	}
-	n.due, n.withdrawals = false, nil
+	n.due, n.withdrawals, n.joins, n.joined = false, nil, false, n.joins
 	n.pause = ctx.After(changePause, &local.TableChangeDue{})
 	// Agents have stopped waiting for older rounds.
 	n.rounds = slices.DeleteFunc(n.rounds, func(old *confirmationRound) bool { return ctx.Now().Sub(old.sent).Abs() > routing.WithdrawalTimeout })

@@ -182,6 +182,25 @@ func TestWithdrawalSkipsThePause(t *testing.T) {
 	}
 }
 
+// A member doesn't wait for the pause after a change of services either, because its launch would wait too.
+func TestMemberSkipsThePause(t *testing.T) {
+	s := newScene(t, 1)
+	s.run("/db", 1, "", "")
+	shortest := time.Hour
+	for n := range 30 { // In some rounds, the second service arrives just before the member of the first one.
+		s.changes = nil
+		s.World.Send(s.marathon.PID(frameworkName), s.definition(fmt.Sprint("/web-", n), "", ""))
+		s.pass(time.Duration(n) * time.Millisecond)
+		s.put(fmt.Sprint("/empty-", n), `"instances": 0`, "")
+		s.pass(time.Second)
+		at := slices.IndexFunc(s.changes, func(c *wire.ChangeTable) bool { return len(c.Change.Members) > 0 })
+		shortest = min(shortest, s.arrivals[s.changes[at].Number].Sub(s.arrivals[s.changes[at-1].Number]))
+	}
+	if shortest > 7*time.Millisecond {
+		t.Errorf("members arrived at least %v after the previous change", shortest)
+	}
+}
+
 // A router that doesn't confirm delays a kill by two seconds.
 func TestWithdrawalTimeout(t *testing.T) {
 	s := newScene(t, 2, withFaults)
