@@ -178,14 +178,14 @@ func (c *contest) scale() []report.Measurement {
 func (c *contest) update() []report.Measurement {
 	updated := service{Instances: c.peers.instances * 2 / 5, Checked: true}
 	row := fmt.Sprintf("rolling update of %d, %d at a time", updated.Instances, updated.surge())
-	c.all(step{Action: changeStep, Service: updated})
-	for _, round := range c.alternate(3, 1) {
-		updated.Version++
-		for _, one := range round {
-			one.measure(row, step{Action: changeStep, Service: updated})
-		}
+	initial := updated
+	updated.Version++
+	// Only one contender has the service at a time, because the health checks of Swarm would slow down the others.
+	for _, one := range slices.Concat(c.alternate(3, 1)...) {
+		one.do(step{Action: changeStep, Service: initial})
+		one.measure(row, step{Action: changeStep, Service: updated})
+		one.do(step{Action: removeStep})
 	}
-	c.all(step{Action: removeStep})
 	return c.times(row, formerName, 2)
 }
 
