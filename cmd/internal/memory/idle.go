@@ -15,7 +15,7 @@ const (
 	idleInterval    = 4 * time.Second
 	idleAllocations = 1 << 20
 	// worthReleasing is the least garbage for a release, which takes a collection.
-	worthReleasing = 4 << 20
+	worthReleasing = 2 << 20
 	// smallHeap limits the duration of that collection, and the page faults when the work continues.
 	smallHeap = 64 << 20
 )

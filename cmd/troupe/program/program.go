@@ -64,6 +64,11 @@ func simplifyError(err error) error {
 	return errors.New(strings.Replace(err.Error(), number.Error(), number.Err.Error(), 1))
 }
 
+const daemonsTitle = "Run daemons:"
+
+// services are the commands of that family that run permanently.
+var services = []string{"master", "agent", "slave", "marathon", "chronos", "dns", "lb"}
+
 // newRootCommand returns the root command with the command selected by the command line, or with all commands and flags
 // if it is nil.
 func newRootCommand(line []string) *cobra.Command {
@@ -107,11 +112,14 @@ func newRootCommand(line []string) *cobra.Command {
 		{"Run apps and scheduled jobs:", func() []*cobra.Command {
 			return slices.Concat(apply.Commands(), apps.Commands(), jobs.Commands(), secret.Commands())
 		}},
-		{"Run daemons:", func() []*cobra.Command { return daemonCommands(line) }},
+		{daemonsTitle, func() []*cobra.Command { return daemonCommands(line) }},
 		{"Debug and simulate:", func() []*cobra.Command { return []*cobra.Command{trace.NewCommand(), simulate.NewCommand()} }},
 	} {
 		if named, _, _ := root.Find(line); named != root {
 			break // The others can't run, and creating them takes a fifteenth of the start time.
+		}
+		if family.title != daemonsTitle && len(line) > 0 && slices.Contains(services, line[0]) {
+			continue // A daemon would keep the other commands in its memory, about 1 MB.
 		}
 		root.AddGroup(&cobra.Group{ID: family.title, Title: family.title})
 		commands := family.commands()
