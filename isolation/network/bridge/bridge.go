@@ -76,6 +76,9 @@ func Connect(c Container) (address, gateway netip.Addr, err error) {
 	if err := setUpContainer(c, address, gateway); err != nil {
 		return address, gateway, fmt.Errorf("configure the interface %s in the container: %w", c.Interface, err)
 	}
+	if err := firewall.AwaitActive(handle, outer.Attrs().Index); err != nil {
+		return address, gateway, fmt.Errorf("activate the interface %s: %w", link, err)
+	}
 	connected := firewall.Container{ID: c.ID, Interface: c.Interface, Address: address, IsPrepared: true}
 	for _, port := range c.Ports {
 		connected.Ports = append(connected.Ports, firewall.Port(port))

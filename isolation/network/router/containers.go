@@ -229,8 +229,15 @@ func (k *kernel) connect(handle *netlink.Handle, name string, a *local.Attachmen
 		firewall.SetNew("conf/"+name+"/route_localnet", "1"), // for dockerNameServer
 		handle.AddrAdd(link, &netlink.Addr{IPNet: single(gateway)}),
 		handle.LinkSetUp(link),
-		handle.RouteReplace(&netlink.Route{LinkIndex: link.Index, Dst: single(address), Scope: netlink.SCOPE_LINK}),
 		host.RunInNetwork(a.Namespace, func() error { return k.setUpContainer(a.Interface, address, gateway) }),
+	)
+	if err != nil {
+		return err
+	}
+	// The route comes last, because clients may already be trying the port of a replaced container.
+	err = cmp.Or(
+		firewall.AwaitActive(handle, link.Index),
+		handle.RouteReplace(&netlink.Route{LinkIndex: link.Index, Dst: single(address), Scope: netlink.SCOPE_LINK}),
 	)
 	if err != nil {
 		return err
