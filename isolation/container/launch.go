@@ -37,7 +37,6 @@ func (ct *container) launch(launched func(pid uint32, err error), ended func(*lo
 		{Running, StepStart, ct.start},
 	}
 	var took LaunchSteps
-	release := ct.awaitSlot()
 	for _, step := range steps {
 		err := ct.enter(step.state)
 		if err == nil {
@@ -47,14 +46,12 @@ func (ct *container) launch(launched func(pid uint32, err error), ended func(*lo
 			err = destroyed // The step failed because the container was destroyed.
 		}
 		if err != nil {
-			release()
 			ct.releaseFileSystems()
 			ct.discard(err)
 			launched(0, err)
 			return
 		}
 	}
-	release()
 	ct.releaseFileSystems()
 	ct.containerizer.mu.Lock()
 	pid, destroyed, signals := ct.status().GetExecutorPid(), ct.destroyed, ct.pendingSignals
