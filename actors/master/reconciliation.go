@@ -110,7 +110,16 @@ func (m *Master) reconciliationDue(ctx actors.Context, id string) {
 // latestStatus returns the last state that was sent to the framework, not the latest one of the agent, because updates
 // arrive in order.
 func (m *Master) latestStatus(ctx actors.Context, t *task) *mesos.TaskStatus {
-	status := m.masterStatus(ctx, t, t.forwardedState(), mesos.TaskStatus_REASON_RECONCILIATION, "Reconciliation: Latest task state")
+	state, reason := t.forwardedState(), mesos.TaskStatus_REASON_RECONCILIATION
+	if n := len(t.proto.Statuses); n > 0 && state.IsTerminal() { // A scheduler acts on the first terminal status.
+		switch last := t.proto.Statuses[n-1]; {
+		case t.proto.StatusUpdateState == nil && last.Uuid != nil && !last.GetState().IsTerminal():
+			state = last.GetState() // The agent has yet to send the update that explains the end.
+		case last.GetReason() == mesos.TaskStatus_REASON_AGENT_DRAINING:
+			reason = last.GetReason() // Otherwise the end looks like a requested one.
+		}
+	}
+	status := m.masterStatus(ctx, t, state, reason, "Reconciliation: Latest task state")
 	copyTaskCondition(status, t.proto)
 	return status
 }
