@@ -112,14 +112,19 @@ const aftermath = 10 * time.Minute
 
 func (r *Run) misled() bool { return r.Launched.Sub(r.Misled) <= aftermath }
 
+// replaces reports whether the run was launched after another one had become unreachable.
+func (r *Run) replaces(other *Run) bool {
+	return !other.OutOfReach.IsZero() && !other.OutOfReach.After(r.Launched)
+}
+
 // twice returns targets with two runs. The runs must be sorted by start time.
 func twice(runs []*Run) (broken []string) {
 	last := map[time.Time]*Run{}
 	for _, r := range runs {
 		before := last[r.Due]
 		last[r.Due] = r
-		early := before != nil && before.Began.Before(before.Due) // this is reported separately
-		if before == nil || early || r.misled() || !before.OutOfReach.IsZero() && !before.OutOfReach.After(r.Launched) {
+		early := before != nil && before.Began.Before(before.Due)                             // this is reported separately
+		if before == nil || early || r.misled() || r.replaces(before) || before.replaces(r) { // A launch can be delayed.
 			continue
 		}
 		if before.Completed && !before.Killed || before.Ended.After(r.Began) {

@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/local"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/simulation"
 )
 
@@ -177,6 +180,13 @@ func (c *containers) start(ct *container) (*program, error) {
 		if strings.HasPrefix(uri.GetValue(), schemeMissing) {
 			//lint:ignore ST1005 the text is Mesos'
 			return nil, fmt.Errorf("Failed to fetch all URIs for container '%s': '%s' does not exist", ct.key, uri.GetValue())
+		}
+	}
+	for _, volume := range ct.order.GetContainer().GetVolumes() {
+		mount, isNamed := namedvolume.MountOf(volume)
+		isMounted := func(r *mesos.Resource) bool { return r.GetDisk().GetPersistence().GetId() == mount.ID }
+		if isNamed && !slices.ContainsFunc(c.machine.disk.resources.GetResources(), isMounted) {
+			return nil, fmt.Errorf("volume '%s' doesn't exist on this agent", mount.ID)
 		}
 	}
 	if ct.destroyed {
