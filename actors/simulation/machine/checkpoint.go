@@ -67,7 +67,6 @@ func (c *checkpoint) begin(ctx actors.Context) {
 	c.batch, c.queue = c.queue, nil
 	for i := range c.batch {
 		r := &c.batch[i]
-		c.machine.followID(r.msg)
 		switch msg := r.msg.(type) {
 		case *local.LoadCheckpoint:
 			r.answer = d.load(c.machine.boots, now)

@@ -18,11 +18,9 @@
 package machine
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -49,8 +47,6 @@ type Machine struct {
 	containers map[string]*container
 	reported   []*container // containers whose end was reported recently
 	disk       *disk
-	// registered is the ID that the agent has received in its current life. The disk lacks it if the write has failed.
-	registered string
 }
 
 // Pace contains the durations of operations.
@@ -108,17 +104,7 @@ func New(workDir string, clock func() time.Time) *Machine {
 }
 
 // AgentID returns the ID of the machine's agent, or "" if it has none yet.
-func (m *Machine) AgentID() string { return cmp.Or(m.registered, m.disk.latest) }
-
-// followID updates registered with a request to the disk.
-func (m *Machine) followID(request actors.Message) {
-	switch request := request.(type) {
-	case *local.StoreAgent:
-		m.registered = request.GetAgent().GetId().GetValue()
-	case *local.LoadCheckpoint, *local.StoreDeparture:
-		m.registered = ""
-	}
-}
+func (m *Machine) AgentID() string { return m.disk.latest }
 
 // Reboot ends all processes. Call it while the node is down.
 func (m *Machine) Reboot() {
