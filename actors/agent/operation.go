@@ -44,7 +44,7 @@ func (a *Agent) applyOperation(ctx actors.Context, msg *wire.ApplyOperation) {
 	a.operationChanged(o)
 	outcome := &mesos.OperationStatus{
 		State: mesos.OperationState_OPERATION_FINISHED.Enum(), Uuid: &mesos.UUID{Value: actors.NewUUID(ctx)}}
-	total, err := a.total.Apply(resources.UnallocateOperation(msg.GetOperationInfo()))
+	total, err := a.totalAfter(resources.UnallocateOperation(msg.GetOperationInfo()))
 	if err != nil {
 		ctx.Log().Warn().Err(err).Msg("failed to apply an operation")
 		message := err.Error()
@@ -55,6 +55,15 @@ func (a *Agent) applyOperation(ctx actors.Context, msg *wire.ApplyOperation) {
 	}
 	o.outcome = a.operationState(o, outcome)
 	a.storeOperation(ctx, o, storeRetryMin)
+}
+
+// totalAfter returns the agent's resources after an operation. A volume is never created twice. A master that has missed
+// its creation, because the agent re-registered at that moment, accepts another one, and no task could use both.
+func (a *Agent) totalAfter(operation *mesos.Offer_Operation) (resources.Resources, error) {
+	if volumes := resources.New(operation.GetCreate().GetVolumes()...); !volumes.IsEmpty() && a.total.Contains(volumes) {
+		return a.total, nil
+	}
+	return a.total.Apply(operation)
 }
 
 // storeOperation reports the operation's result after it is on disk, until it is acknowledged. Every write contains all
