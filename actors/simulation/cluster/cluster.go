@@ -50,7 +50,7 @@ func New(options Options) (*Cluster, error) {
 		c.jobs = jobs.NewClient()
 		options.Recorders = append(options.Recorders, c.jobs)
 	}
-	network := &networkChecker{cluster: c}
+	network := &networkChecker{cluster: c, removed: map[string]bool{}}
 	if options.Network {
 		options.Recorders = append(options.Recorders, network)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/actors/router"
 	"github.com/troupe-project/troupe/actors/simulation"
 	"github.com/troupe-project/troupe/actors/simulation/checks"
+	"github.com/troupe-project/troupe/actors/simulation/coordination"
 	"github.com/troupe-project/troupe/actors/simulation/machine"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/routing"
@@ -117,6 +118,8 @@ type networkChecker struct {
 	// converged is the last time at which the third guarantee held, and difference the last reason why it didn't.
 	converged  time.Time
 	difference string
+	// removed contains the agents whose blocks are free again. No router reaches the containers that still run there.
+	removed map[string]bool
 }
 
 func (n *networkChecker) fail(format string, args ...any) {
@@ -139,10 +142,27 @@ func (n *networkChecker) Finish(now time.Time) error {
 
 // Record implements actors.Recorder.
 func (n *networkChecker) Record(life actors.Life) actors.Tape {
-	if life.Kind != machine.Containers {
-		return actors.Silence{}
+	switch life.Kind {
+	case machine.Containers:
+		return containerTape{checker: n, address: life.Self.Address}
+	case coordination.RegistrarKind:
+		return blockTape{checker: n}
 	}
-	return containerTape{checker: n, address: life.Self.Address}
+	return actors.Silence{}
+}
+
+// blockTape watches which agents leave the network.
+type blockTape struct {
+	actors.Silence
+	checker *networkChecker
+}
+
+// Received implements actors.Tape.
+func (t blockTape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg actors.Message) {
+	operation, _ := msg.(*local.ApplyRegistryOperation)
+	for _, id := range operation.GetAllocateNetwork().GetRemovedHosts() {
+		t.checker.removed[id] = true
+	}
 }
 
 // containerTape watches the containers of one machine.
@@ -158,7 +178,7 @@ func (t containerTape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg a
 	switch msg := msg.(type) {
 	case *local.LaunchContainer:
 		launched := routing.MemberOf(msg.GetContainer(), "", "")
-		if other := n.members()[launched.GetAddress()]; other != nil {
+		if other := n.members()[launched.GetAddress()]; other != nil && !n.removed[other.AgentId] {
 			n.fail("%s gets the address %s, which %s has", launched.Instance, other.Address, other.Instance)
 		}
 	case *local.KillContainer:
