@@ -277,11 +277,11 @@ type appFields struct {
 	LastTaskFailure                       struct{ Host, Message, State, TaskID, Timestamp, Version string }
 	Rollout                               progress // on request
 	Tasks                                 []struct {
-		ID, State, Host, Version string
-		Ports                    []int
-		Canary, Leaving          bool
-		LocalVolumes             []any
-		HealthCheckResults       []struct {
+		ID, State, Host, SlaveID, Version string
+		Ports                             []int
+		Canary, Leaving                   bool
+		LocalVolumes                      []any
+		HealthCheckResults                []struct {
 			Alive            bool
 			LastFailureCause string
 		}

@@ -143,8 +143,9 @@ func (a shownApp) explainUnreachable(e *explain.Explanation) {
 		if len(task.LocalVolumes) > 0 {
 			reason, loss = "an instance waits for the unreachable host "+task.Host+", which has its persistent volumes", " and its data"
 		}
+		// The hostname would mean the host's current agent, if it has registered with another ID.
 		e.Because("unreachable", reason, "Start the host. If it is permanently lost, give up the instance"+loss+": "+
-			text.ShellLine("troupe", "drain", "--mark_gone", task.Host)).Task = task.ID
+			text.ShellLine("troupe", "drain", "--mark_gone", task.SlaveID)).Task = task.ID
 	}
 }
 

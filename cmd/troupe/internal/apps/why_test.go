@@ -1,12 +1,15 @@
 package apps
 
 import (
+	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/spf13/pflag"
 
+	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 )
@@ -31,5 +34,19 @@ func TestMarathonOfContext(t *testing.T) {
 		if fromVariable != (context == "") {
 			t.Errorf("with context %q: %v, %v", context, places, err)
 		}
+	}
+}
+
+// The hostname can belong to a new agent, whose tasks and volumes the advice must not remove.
+func TestAdviceForUnreachableHost(t *testing.T) {
+	var app shownApp
+	tasks := `{"tasks": [{"id": "db.1", "state": "TASK_UNREACHABLE", "host": "attic", "slaveId": "S0", "localVolumes": [{}]}]}`
+	if err := json.Unmarshal([]byte(tasks), &app); err != nil {
+		t.Fatal(err)
+	}
+	e := &explain.Explanation{}
+	app.explainUnreachable(e)
+	if len(e.Reasons) != 1 || !strings.HasSuffix(e.Reasons[0].Advice, "and its data: troupe drain --mark_gone S0") {
+		t.Errorf("reasons: %+v", e.Reasons)
 	}
 }
