@@ -35,7 +35,7 @@ func TestAuthenticationInCluster(t *testing.T) {
 	agentFlags := []string{"--master=" + master.address, "--resources=cpus:1;mem:128;disk:64", "--registration_backoff_factor=10ms"}
 	agent := start(t, "agent", append(agentFlags, "--work_dir="+filepath.Join(dir, "agent"))...)
 	master.awaitAgents(1)
-	awaitMetric(t, agent, "slave/registered", 1) // and has stored its ID
+	awaitStoredIDs(t, agent)
 	id := agentID(t, master)
 
 	agent.kill(syscall.SIGKILL)

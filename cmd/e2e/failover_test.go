@@ -69,6 +69,7 @@ func (e *electorate) startAgents(dir string, n int) {
 			"--resources=cpus:4;mem:1024;disk:1024;ports:[31000-31100]", "--registration_backoff_factor=10ms"))
 	}
 	e.leader().awaitAgents(float64(n))
+	awaitStoredIDs(e.t, e.agents...)
 }
 
 // leader waits until the running masters agree on a leader that handles requests.

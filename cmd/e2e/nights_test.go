@@ -401,9 +401,9 @@ func TestTroubleMasters(t *testing.T) {
 // A failed host is reported by name, and a drained agent that was forgotten is reported as well.
 func TestTroubleLostHosts(t *testing.T) {
 	t.Parallel()
-	master := start(t, "master", "--work_dir="+processtest.TempDir(t), "--agent_ping_timeout=1secs", "--max_agent_ping_timeouts=1")
+	master := start(t, "master", "--work_dir="+processtest.TempDir(t), "--agent_ping_timeout=1secs", "--max_agent_ping_timeouts=3")
 	agent := start(t, "agent", "--master="+master.address, "--work_dir="+processtest.TempDir(t), "--hostname=attic", "--registration_backoff_factor=10ms")
-	master.awaitAgents(1)
+	awaitStoredIDs(t, agent)
 	n := night{t, []string{"MESOS_MASTER=" + master.address}}
 	n.quiet()
 
@@ -413,6 +413,18 @@ func TestTroubleLostHosts(t *testing.T) {
 		t.Errorf("the lost agent is not listed: %v", listed)
 	}
 	agent.restart()
+	n.quiet()
+
+	// The host is installed again. The advice removes only its former agent.
+	former := agentID(t, master)
+	agent.kill(syscall.SIGKILL)
+	n.tells("agent attic is unreachable", "attic")
+	agent.replaceArg("--work_dir", processtest.TempDir(t))
+	agent.restart()
+	n.tells("its host has registered with another ID", "troupe drain --mark_gone "+former)
+	if removed := n.troupe("drain", "--mark_gone", former); removed.status != 0 {
+		t.Fatal(removed)
+	}
 	n.quiet()
 
 	if drained := n.troupe("drain", "attic"); drained.status != 0 {

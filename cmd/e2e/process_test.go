@@ -215,7 +215,20 @@ func cluster(t *testing.T, n int, agentArgs ...string) (master *daemon, agents [
 		agents = append(agents, start(t, "agent", append(args, agentArgs...)...))
 	}
 	master.awaitAgents(float64(n))
+	awaitStoredIDs(t, agents...)
 	return master, agents
+}
+
+// awaitStoredIDs waits until the agents have stored their IDs. The master counts an agent before that, but one that is
+// killed earlier returns with another ID.
+func awaitStoredIDs(t *testing.T, agents ...*daemon) {
+	t.Helper()
+	for _, agent := range agents {
+		eventually(t, "the agent has stored its ID", func() error {
+			_, err := os.Stat(filepath.Join(workDirOf(t, agent), "meta/slaves/latest/slave.info"))
+			return err
+		})
+	}
 }
 
 // ownPorts returns the resources of an agent whose tasks listen on their ports. Other agents offer the same ports, but

@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/text"
 )
 
 // agents explains why resources of the agents with this ID or hostname are idle.
@@ -183,10 +184,26 @@ func (s *snapshot) missingAgent(key string) *Explanation {
 			reason.Text += "; it was running " + strings.Join(suffering.names, ", ") + others(suffering.tasks-len(suffering.names))
 			reason.Tasks = suffering.tasks
 		}
+		if s.hasSuccessor(lost) {
+			reason.Advice = "Its host has registered with another ID. If that agent replaces this one, give up its tasks and persistent volumes: " +
+				text.ShellLine("troupe", "drain", "--mark_gone", e.ID)
+		}
 		e.Reasons = []*Reason{reason}
 		return e
 	}
 	return nil
+}
+
+// hasSuccessor reports whether an agent has registered from the host of a lost one since the loss. This happens if the
+// host was installed again, or if the agent was killed before it had stored its ID.
+func (s *snapshot) hasSuccessor(lost *local.AgentForgotten) bool {
+	if s.newestOnHost == nil {
+		s.newestOnHost = map[string]float64{}
+		for _, a := range s.agents {
+			s.newestOnHost[hostOf(a)] = max(s.newestOnHost[hostOf(a)], a.Fact.RegisteredTime)
+		}
+	}
+	return s.newestOnHost[lost.Hostname] > lost.UnreachableTime
 }
 
 // machineOf returns the agent's machine with its scheduled maintenance, or nil if none is scheduled.

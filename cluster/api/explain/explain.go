@@ -195,8 +195,9 @@ type snapshot struct {
 	own                   []*trouble.Trouble      // of this master's node
 	silent                map[string]time.Time    // nodes, by address
 	failedStart           func(host string, lost time.Time) string
-	quorum                bool           // the masters have a built-in one
-	agentsOnHost          map[string]int // filled by the first call of argumentFor
+	quorum                bool               // the masters have a built-in one
+	agentsOnHost          map[string]int     // filled by the first call of argumentFor
+	newestOnHost          map[string]float64 // time of the last registration; filled by the first call of hasSuccessor
 }
 
 func (h *Handler) snapshot(who rights.Set) *snapshot {

@@ -98,10 +98,16 @@ func unreachableAgents(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 			found = append(found, s.cutOffAgent(cmp.Or(lost.Hostname, id), lost.UnreachableTime))
 			continue
 		}
-		found = append(found, suffering[id].addAffectedTasks(s.explainStart(&trouble.Trouble{
+		problem := &trouble.Trouble{
 			Kind: "agent_unreachable", Since: lost.UnreachableTime, Next: cmp.Or(agentLog(lost.Hostname), command("why", id)),
 			Text: "agent " + cmp.Or(lost.Hostname, id) + " is unreachable; its tasks may still be running",
-		}, lost.Hostname)))
+		}
+		if s.hasSuccessor(lost) {
+			problem.Text, problem.Next = problem.Text+"; its host has registered with another ID", command("why", id)
+		} else {
+			s.explainStart(problem, lost.Hostname)
+		}
+		found = append(found, suffering[id].addAffectedTasks(problem))
 	}
 	return found
 }

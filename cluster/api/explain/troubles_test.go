@@ -58,6 +58,9 @@ func TestTroubles(t *testing.T) {
 	again.Task.Statuses[0].Timestamp = proto.Float64(since(100 * time.Second))
 	command := gone("echo hello")
 	command.Framework.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: proto.String("troupe.command")}}}
+	lostAgent := func(id, host string) *local.AgentForgotten {
+		return &local.AgentForgotten{AgentId: &mesos.AgentID{Value: &id}, Reason: local.AgentForgotten_UNREACHABLE, Hostname: host, UnreachableTime: since(time.Minute)}
+	}
 	for name, is := range map[string]struct {
 		self  *local.MasterChanged
 		facts []any
@@ -76,6 +79,10 @@ func TestTroubles(t *testing.T) {
 			want: "CRITICAL agent_unreachable: agent db 1 is unreachable; its tasks may still be running [web of shop] ssh 'db 1' journalctl --unit=troupe-agent --output=cat --lines=5\n"},
 		"an idle host is off": {facts: []any{&local.AgentForgotten{AgentId: &mesos.AgentID{Value: proto.String("S1")}, Reason: local.AgentForgotten_UNREACHABLE}},
 			want: "WARNING agent_unreachable: agent S1 is unreachable; its tasks may still be running [] troupe why S1\n"},
+		"a host has a new ID": {facts: []any{lostAgent("S1", "host-of-S2"), agentFact("S2", func(a *local.AgentChanged) { a.RegisteredTime = since(time.Second) })},
+			want: "WARNING agent_unreachable: agent host-of-S2 is unreachable; its tasks may still be running; its host has registered with another ID [] troupe why S1\n"},
+		"one of a host's agents is lost": {facts: []any{lostAgent("S1", "host-of-S2"), agentFact("S2", func(a *local.AgentChanged) { a.RegisteredTime = since(time.Hour) })},
+			want: "WARNING agent_unreachable: agent host-of-S2 is unreachable; its tasks may still be running [] ssh host-of-S2 journalctl --unit=troupe-agent --output=cat --lines=5\n"},
 		"an agent does not answer": {facts: []any{agentFact("S1", func(a *local.AgentChanged) { a.Connected = false }), frameworkFact("F", "shop"), running},
 			want: "CRITICAL agent_disconnected: agent host-of-S1 doesn't respond [web of shop] ssh host-of-S1 journalctl --unit=troupe-agent --output=cat --lines=5\n"},
 		"a disk is full": {facts: []any{agentFact("S1", func(a *local.AgentChanged) { a.Impediment = "its disk is full" })},
