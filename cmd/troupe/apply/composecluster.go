@@ -17,10 +17,11 @@ import (
 
 // adapt changes the apps as the cluster requires, or returns why they can't run there.
 func (c *compose) adapt(ctx context.Context, p planner) error {
-	if err := preflight.RequireImages(ctx, p.marathon.Service); err != nil {
+	agents := preflight.ListAgents(ctx, p.marathon.Service)
+	if err := agents.RequireImages(ctx); err != nil {
 		return cli.Refused(err)
 	}
-	if err := c.requireGPUs(ctx, p); err != nil {
+	if err := c.requireGPUs(agents.GPUs()); err != nil {
 		return cli.Refused(err)
 	}
 	existing, err := p.marathon.Existing(ctx)
@@ -31,7 +32,7 @@ func (c *compose) adapt(ctx context.Context, p planner) error {
 	for _, service := range existing.Services {
 		stored[service.ID] = service.Fields
 	}
-	if err := c.adaptConfined(ctx, p, stored); err != nil {
+	if err := c.adaptConfined(preflight.Confines(ctx, p.marathon.Service, c.group), agents.Ports(), stored); err != nil {
 		return cli.Refused(err)
 	}
 	// A stack that doesn't use the network stays as it is, because its services could otherwise not reach each other.

@@ -1,14 +1,11 @@
 package apply
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"path"
 	"strings"
-	"sync"
 
-	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/routing"
 )
@@ -16,13 +13,11 @@ import (
 // This file adapts the apps of a Compose project that are confined, like those of a deployer. Marathon refuses most
 // settings that they can't have. These functions handle those that would wait permanently, or that the file doesn't name.
 
-func (c *compose) adaptConfined(ctx context.Context, p planner, stored map[string]object) (err error) {
-	isDeployer := preflight.Confines(ctx, p.marathon.Service, c.group)
-	offered := sync.OnceValue(func() resources.Ranges { return preflight.OfferedPorts(ctx, p.marathon.Service) })
+func (c *compose) adaptConfined(isDeployer bool, offered resources.Ranges, stored map[string]object) (err error) {
 	for _, one := range c.apps {
 		confined, isSet := one.fields["confined"].(bool)
 		if confined || !isSet && (field(stored[one.id], "confined") == true || isDeployer) {
-			err = errors.Join(err, c.confine(one, offered()))
+			err = errors.Join(err, c.confine(one, offered))
 		}
 	}
 	return err

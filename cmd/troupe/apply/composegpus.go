@@ -2,7 +2,6 @@ package apply
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -104,7 +103,7 @@ func (c *compose) allowGPUAgents() {
 }
 
 // requireGPUs returns an error if it is certain that the agents have too few GPUs for the project. It sets gpuAgent.
-func (c *compose) requireGPUs(ctx context.Context, p planner) error {
+func (c *compose) requireGPUs(agents map[string]int) error {
 	var users []string
 	total, largest := 0, 0
 	for _, one := range c.apps {
@@ -115,7 +114,6 @@ func (c *compose) requireGPUs(ctx context.Context, p planner) error {
 	if len(users) == 0 {
 		return nil
 	}
-	agents := preflight.GPUs(ctx, p.marathon.Service)
 	for _, id := range sortedKeys(agents) {
 		if agents[id] > agents[c.gpuAgent] {
 			c.gpuAgent = id

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // timeout limits the queries of a check that is skipped if the cluster doesn't answer.
@@ -23,4 +24,21 @@ func leaderOf(ctx context.Context, service cli.Service) (*cli.Endpoint, error) {
 	}
 	service.Send(ctx, http.MethodGet, service.Sign, nil) // The search for the service includes the default address.
 	return service.Cluster.Leader(ctx)
+}
+
+// get decodes a page of the leading master, and returns that master. It returns nil if there is no answer.
+func get(ctx context.Context, service cli.Service, path string, into any) *cli.Endpoint {
+	leader, _ := leaderOf(ctx, service)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if leader == nil || leader.Get(ctx, path, into) != nil {
+		return nil
+	}
+	return leader
+}
+
+// Confines reports whether it is certain that the user's apps in a group are confined.
+func Confines(ctx context.Context, service cli.Service, group string) bool {
+	var own struct{ Levels map[string]rights.Level }
+	return get(ctx, service, "/rights?grants=true", &own) != nil && rights.Levels(own.Levels).Confines(group)
 }

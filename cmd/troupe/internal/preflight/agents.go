@@ -1,0 +1,85 @@
+package preflight
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/messages/resources"
+)
+
+// Agents are the agents of a cluster that the user may see.
+type Agents struct {
+	access cli.Access
+	list   []agent // nil if the masters can't be asked
+}
+
+type agent struct {
+	ID, PID   string
+	Resources struct {
+		GPUs  float64
+		Ports string
+	}
+}
+
+// ListAgents returns the agents of the service's cluster.
+func ListAgents(ctx context.Context, service cli.Service) Agents {
+	var listed struct{ Slaves []agent }
+	leader := get(ctx, service, "/slaves", &listed)
+	if leader == nil {
+		return Agents{}
+	}
+	return Agents{leader.Access, listed.Slaves}
+}
+
+// EnableGPUs is the advice for agents that don't offer the GPUs of their hosts.
+const EnableGPUs = "On each host with GPUs and the Nvidia driver, add `isolation: auto,gpu/nvidia` and `reconfiguration_policy: additive` to " +
+	"/etc/troupe/agent.yaml, and restart troupe-agent. Other apps can then use that host only if Marathon has --gpu_scheduling_behavior=unrestricted"
+
+// GPUs returns the number of GPUs of each agent, by ID; nil if they are unknown.
+func (a Agents) GPUs() map[string]int {
+	if a.list == nil {
+		return nil
+	}
+	counts := map[string]int{}
+	for _, one := range a.list {
+		counts[one.ID] = int(one.Resources.GPUs)
+	}
+	return counts
+}
+
+// Ports returns the ports in the resources of the agents; nil if they are unknown.
+func (a Agents) Ports() (ports resources.Ranges) {
+	for _, one := range a.list {
+		if offered, err := resources.Parse("ports:"+one.Resources.Ports, "*"); err == nil { // An agent can have none.
+			ports = ports.Add(offered.Ports())
+		}
+	}
+	return ports
+}
+
+// RequireImages returns an error if it is certain that no agent can run container images. Masters don't know this, so
+// it queries agents until one can.
+func (a Agents) RequireImages(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if len(a.list) == 0 || slices.ContainsFunc(a.list, func(one agent) bool { return a.mayRunImages(ctx, one) }) {
+		return nil
+	}
+	return errors.New("no agent can run container images: start the agents as root with --isolation=auto. For a local cluster, run `sudo troupe local --all`")
+}
+
+// mayRunImages reports whether an agent can run container images, or doesn't say.
+func (a Agents) mayRunImages(ctx context.Context, one agent) bool {
+	var answer struct {
+		Flags struct{ Isolation, Containerizers string }
+	}
+	endpoint, err := a.access.Agent(one.PID)
+	if err != nil || endpoint.Get(ctx, "/flags", &answer) != nil || answer.Flags.Isolation == "" {
+		return true
+	}
+	return slices.ContainsFunc(cli.SplitList(answer.Flags.Isolation+","+answer.Flags.Containerizers), func(name string) bool {
+		return name == "docker/runtime" || name == "docker" || name == "auto"
+	})
+}
