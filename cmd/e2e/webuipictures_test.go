@@ -118,6 +118,9 @@ func TestWebUIPictures(t *testing.T) {
 		b.must("Page.navigate", map[string]any{"url": "about:blank"}, nil) // so that no content of the previous page remains
 		b.must("Page.navigate", map[string]any{"url": "http://" + page.address}, nil)
 		b.awaitText(page.shown)
+		if page.name == "webui" {
+			b.await("the charts are drawn", "document.querySelectorAll('.meter canvas').length === 3")
+		}
 		if found := b.unnamed(); len(found) > 0 {
 			t.Errorf("%s has %v without a name", page.name, found)
 		}
