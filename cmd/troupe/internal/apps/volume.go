@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
 	"github.com/troupe-project/troupe/messages/chronos"
@@ -313,7 +314,8 @@ func (p marathonAddress) refuseForJobs(ctx context.Context, volume Volume) error
 	if found, err := leader.ServiceURLs(ctx, "chronos"); err != nil || len(found) == 0 {
 		return nil
 	}
-	service := cli.Service{Flag: "chronos", Cluster: p.Cluster, Credential: cli.CredentialIn("CHRONOS_CREDENTIAL")}
+	service := builtin.Chronos
+	service.Cluster, service.Credential = p.Cluster, cli.CredentialIn("CHRONOS_CREDENTIAL")
 	answer, err := service.Send(ctx, "GET", "/v1/scheduler/jobs", nil)
 	var jobs []struct {
 		Name                 string
