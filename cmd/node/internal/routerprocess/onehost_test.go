@@ -18,6 +18,7 @@ import (
 	"github.com/miekg/dns"
 	"github.com/vishvananda/netlink"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/network/networktest"
@@ -312,6 +313,25 @@ func TestConcurrentAttachments(t *testing.T) {
 			}
 			return nil
 		})
+	}
+}
+
+// Changes that arrive together share a transaction. The confirmation of the last one covers them all.
+func TestSeriesOfChanges(t *testing.T) {
+	t.Parallel()
+	s := newScene(t)
+	h := s.AddHost(1500)
+	servers, client := []*routertest.Container{s.server(h, "/shop/db"), s.server(h, "/shop/db"), s.server(h, "/shop/db")}, s.job(h, "/shop")
+	db := s.resolve(client, "db")
+	for _, last := range servers {
+		for n := range 100 {
+			member := servers[n%len(servers)].Member
+			change := &routing.Change{Endpoints: []*routing.Endpoint{{Instance: member.Instance, Service: member.Service, Ready: n < 90 && n%2 == 0}}}
+			s.Table.Apply(change)
+			h.Router.Receive(nil, actors.PID{}, &local.ApplyTable{AgentId: h.ID, Change: change})
+		}
+		last.SetReady(true)
+		s.expectServers(client, db, last)
 	}
 }
 
