@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -64,6 +65,18 @@ func (a *Agent) totalAfter(operation *mesos.Offer_Operation) (resources.Resource
 		return a.total, nil
 	}
 	return a.total.Apply(operation)
+}
+
+// withoutRepeatedVolumes repairs a checkpoint in which a release up to 9d8de443 has created a volume twice. Both entries
+// describe the same directory.
+func withoutRepeatedVolumes(stored []*mesos.Resource) []*mesos.Resource {
+	seen := map[string]*mesos.Resource{} // by the ID of the volume
+	return slices.DeleteFunc(slices.Clone(stored), func(r *mesos.Resource) bool {
+		id := r.GetDisk().GetPersistence().GetId()
+		isRepeated := id != "" && proto.Equal(seen[id], r)
+		seen[id] = r
+		return isRepeated
+	})
 }
 
 // storeOperation reports the operation's result after it is on disk, until it is acknowledged. Every write contains all

@@ -52,7 +52,7 @@ func (a *Agent) checkpointLoaded(ctx actors.Context, msg *local.CheckpointLoaded
 		}
 		ctx.Log().Warn().Strs("errors", msg.GetErrors()).Msg("ignoring unreadable parts of the checkpoint")
 	}
-	total, err := a.total.ApplyCheckpointed(resources.New(msg.GetResources()...).Filter(resources.Checkpointed))
+	total, err := a.total.ApplyCheckpointed(resources.New(withoutRepeatedVolumes(msg.GetResources())...).Filter(resources.Checkpointed))
 	if err != nil {
 		a.failRecovery(ctx, err)
 		return
