@@ -184,7 +184,7 @@ func TestRestoreAtRunningMasters(t *testing.T) {
 // workDirOf returns the master's --work_dir.
 func workDirOf(t *testing.T, d *daemon) string {
 	t.Helper()
-	for _, arg := range d.args {
+	for _, arg := range slices.Backward(d.args) { // The last one counts.
 		if dir, ok := strings.CutPrefix(arg, "--work_dir="); ok {
 			return dir
 		}
