@@ -6,10 +6,12 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"log"
 	"net"
 	"net/http"
 	"os"
 	"strconv"
+	"strings"
 
 	"github.com/rs/zerolog"
 
@@ -160,14 +162,28 @@ func (e *apiAddress) close() {
 }
 
 // serve answers requests until the returned function is called.
-func (e *apiAddress) serve(handler http.Handler, log zerolog.Logger) (stop func()) {
+func (e *apiAddress) serve(handler http.Handler, logger zerolog.Logger) (stop func()) {
 	server := clusterapi.Server(handler)
+	server.ErrorLog = log.New(serverLog{logger}, "", 0)
 	for _, listener := range e.listeners {
 		go func() {
 			if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
-				log.Error().Err(err).Msg("API stopped")
+				logger.Error().Err(err).Msg("API stopped")
 			}
 		}()
 	}
 	return func() { server.Close() }
+}
+
+// serverLog receives the errors of an HTTP server.
+type serverLog struct{ log zerolog.Logger }
+
+func (s serverLog) Write(line []byte) (int, error) {
+	message, level := strings.TrimSpace(string(line)), zerolog.ErrorLevel
+	// Standbys watch the leader through connections on which they send nothing; see election.AwaitDeath.
+	if strings.HasPrefix(message, "http: TLS handshake error") {
+		level = zerolog.DebugLevel
+	}
+	s.log.WithLevel(level).Str("error", message).Msg("failed to serve a client")
+	return len(line), nil
 }
