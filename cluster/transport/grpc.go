@@ -11,8 +11,6 @@ import (
 	"net/http"
 	"net/url"
 	"sync"
-
-	"github.com/rs/zerolog"
 )
 
 // Nodes of the first releases exchange frames as the messages of a gRPC call, which is an HTTP/2 request: the
@@ -49,7 +47,7 @@ func (t *Transport) newGRPCServer() *http.Server {
 		Protocols:      onlyHTTP2(),
 		HTTP2:          &http.HTTP2Config{MaxConcurrentStreams: 1, MaxReceiveBufferPerConnection: window, MaxReceiveBufferPerStream: window},
 		MaxHeaderBytes: 8 << 10,
-		ErrorLog:       log.New(t.log.Level(zerolog.DebugLevel), "", 0), // port counts garbage
+		ErrorLog:       log.New(t.log, "", 0),
 		ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
 			return context.WithValue(ctx, grpcConnKey{}, conn.(*prefixedConn).Conn)
 		},

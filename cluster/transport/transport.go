@@ -184,7 +184,7 @@ func (t *Transport) servePort(web *http.Server) {
 	t.grpc = t.newGRPCServer()
 	t.web = web
 	listenTo(web)
-	t.web.ErrorLog = log.New(t.log.Level(zerolog.DebugLevel), "", 0) // don't log mistakes of clients
+	t.web.ErrorLog = log.New(t.log, "", 0)
 	t.running.Go(t.port.serve)
 	t.running.Go(t.serveFrames)
 	t.running.Go(func() { t.grpc.Serve(t.port.grpc) })
