@@ -213,6 +213,9 @@ func (t *frameworkStates) told(status *mesos.TaskStatus) {
 	if before.again {
 		return
 	}
+	if !known { // An update without a UUID is no step, but it shows that the ID is in use.
+		t.tasks[id] = toldState{state: mesos.TaskState_TASK_STAGING}
+	}
 	container := status.GetContainerStatus().GetContainerId().GetValue()
 	known = known && before.agent == agent && (container == before.container || container == "" || before.container == "")
 	state, uuid := status.GetState(), string(status.GetUuid())
