@@ -141,7 +141,12 @@ func (m *Marathon) createOnRequest(s *framework.Session, name, role string, disk
 // refuseMounted returns an error if tasks are known to use a volume. They could write data that a restore would hide.
 func (m *Marathon) refuseMounted(name string) *pb.Refused {
 	for _, i := range m.instancesOn(name) {
-		if i.state != mesos.TaskState_TASK_UNREACHABLE {
+		switch {
+		case i.state == mesos.TaskState_TASK_UNREACHABLE:
+		case !m.volumes.current(name).GetPresent():
+			return refuse(conflict, "Volume %s may be in use by %s on %s; wait until `troupe agents` shows that host as unreachable, "+
+				"or stop the app with `troupe app scale %[2]s 0`", name, i.app.id(), i.agent.host)
+		default:
 			return refuse(conflict, "Volume %s is in use by %s on %s; stop it first with `troupe app scale %[2]s 0`", name, i.app.id(), i.agent.host)
 		}
 	}
