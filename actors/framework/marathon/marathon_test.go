@@ -180,6 +180,13 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 			if arg.Key == "mounts" {
 				offered = offered.Add(mounts(t, arg.Vals))
 			}
+			if agent := "S-" + d.CmdArgs[0].Key; arg.Key == "uncreated" { // The agent has lost the creation of its volumes.
+				destroy := &mesos.Offer_Operation_Destroy{Volumes: w.reserved[agent].Filter(resources.PersistentVolumes).Protos()}
+				var err error
+				if w.reserved[agent], err = w.reserved[agent].Apply(&mesos.Offer_Operation{Type: mesos.Offer_Operation_DESTROY.Enum(), Destroy: destroy}); err != nil {
+					t.Fatal(err)
+				}
+			}
 			if arg.Key == "reserved" {
 				offered = offered.Add(w.reserved["S-"+d.CmdArgs[0].Key].Filter(func(r *resources.Resource) bool {
 					return len(arg.Vals) == 0 || resources.PersistentVolumes(r) == (arg.Vals[0] == "volumes")

@@ -198,6 +198,7 @@ func (m *Marathon) useReservations(s *framework.Session, offer *mesos.Offer, all
 func (m *Marathon) relaunch(s *framework.Session, i *instance, offer *mesos.Offer, reserved, room resources.Resources) ([]*mesos.Offer_Operation, resources.Resources, reason) {
 	a := i.app
 	recreate := i.record.GetUnconfirmed() && reserved.IsEmpty()
+	operations, reserved := m.repeatCreation(s, i, reserved)
 	switch {
 	case m.isOutdated(s, a, offer):
 		return nil, room, outdatedAgent
@@ -224,7 +225,6 @@ func (m *Marathon) relaunch(s *framework.Session, i *instance, offer *mesos.Offe
 	if !enough || m.lacksPorts(s, a, offer, named) {
 		return nil, room, insufficientPorts
 	}
-	var operations []*mesos.Offer_Operation
 	left, taken := room.Subtract(more).Subtract(missing), reserved.Subtract(surplus)
 	if recreate {
 		others := resources.New(offer.GetResources()...).Unallocate().Filter(func(r *resources.Resource) bool { return r.Disk() != nil })
@@ -249,6 +249,24 @@ func (m *Marathon) relaunch(s *framework.Session, i *instance, offer *mesos.Offe
 	a.queue.missing--
 	m.queued.Set(a.id(), true)
 	return append(operations, m.resume(s, a, i, offer, taken, ports)), left, suits
+}
+
+// repeatCreation creates the volumes of an unconfirmed instance whose agent has stored only its reservation. It returns the
+// operation, if one is needed, and the resulting resources.
+func (m *Marathon) repeatCreation(s *framework.Session, i *instance, reserved resources.Resources) ([]*mesos.Offer_Operation, resources.Resources) {
+	definition := i.app.current()
+	// Without space for the volumes, the offer lacks them only because a pod's executor hasn't ended yet.
+	if !i.record.GetUnconfirmed() || reserved.Any(resources.PersistentVolumes) || reserved.Disk() <= resources.New(m.config.needs(definition)...).Disk() {
+		return nil, reserved
+	}
+	if disks, enough := disksFor(definition, reserved.ToUnreserved()); enough {
+		operations, _ := m.createVolumes(s, i, resources.Resources{}, disks)
+		creation := operations[1]
+		if created, err := reserved.Apply(creation); err == nil {
+			return []*mesos.Offer_Operation{creation}, created
+		}
+	}
+	return nil, reserved
 }
 
 // adjustment compares the CPUs and memory that an instance needs with those that are reserved for it. It returns the
