@@ -64,6 +64,7 @@ func (a *application) step(name string, allowed failures, run func()) {
 	a.t.Helper()
 	began := time.Now()
 	a.t.Log(name)
+	defer a.describeFailure()
 	run()
 	a.awaitRequests("succeed", func(all []request) bool { return len(all) >= 5 })
 	acknowledged, _ := a.client.since(time.Time{})
@@ -81,6 +82,21 @@ func (a *application) step(name string, allowed failures, run func()) {
 	for _, r := range failed {
 		if allowed == noneFails || allowed == storageFails && !errors.Is(r.err, errStorage) {
 			a.t.Errorf("%s: a request through %q has failed after %.1f s: %v", name, r.entry, r.began.Sub(began).Seconds(), r.err)
+		}
+	}
+}
+
+// describeFailure logs the state of the cluster if the test has failed.
+func (a *application) describeFailure() {
+	const script = `for command in trouble tasks 'app list' 'volume list' 'job history dump' 'logs --tail=10 prod/db'; do
+		echo "$ troupe $command"; timeout 10 troupe $command; done; true`
+	for _, h := range a.hosts {
+		if !a.t.Failed() {
+			return
+		}
+		if state, status, err := h.Run(script); err == nil && status == 0 { // Otherwise the host is off.
+			a.t.Log(state)
+			return
 		}
 	}
 }

@@ -43,6 +43,10 @@ type request struct {
 	entry, certificate string
 }
 
+func (r request) String() string {
+	return fmt.Sprintf("{row %d at %s through %s to version %q on %q: %v}", r.row, r.began.Format(time.TimeOnly), r.entry, r.Version, r.Host, r.err)
+}
+
 func newClient(s *site, authorities *x509.CertPool) *client {
 	c := &client{site: s}
 	c.http = &http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{

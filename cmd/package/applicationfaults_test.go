@@ -103,11 +103,15 @@ func (a *application) loseDatabase() {
 	lost.PowerOff()
 	h.await("getting-started", "troupe job list", "^dump ")
 	h.enter(guide, "troupe job run dump")
-	h.await(guide, "troupe trouble", "job dump ")
+	h.await(guide, "troupe trouble", "job dump has failed")
 	h.Await("troupe why prod/db | grep 'troupe volume restore'")
+	h.await("getting-started", "troupe agents", "^"+lost.address+" +unreachable ")
+	h.enter(guide, "troupe volume backup prod/dumps dumps.tar")
 	h.enter(guide, "troupe volume restore prod/data --empty --host=10.0.0.3")
-	h.Await("troupe exec prod/db -- pg_isready")
-	h.MustRun(asUser("set -o pipefail; " + shown(a.t, guide, "troupe volume backup prod/dumps - | tar -xO ./db.sql | troupe exec -i prod/db -- psql --username=postgres")))
+	h.enter(guide, "until troupe exec prod/db -- pg_isready --host=localhost; do sleep 1; done")
+	// The job becomes due at the worst time. It fails until the database is healthy.
+	h.Await("troupe job list | grep '^dump .* succeeded' || { troupe job list | grep '^dump .* idle' && troupe job run dump; false; }")
+	h.MustRun(asUser("set -o pipefail; " + shown(a.t, guide, "tar -xOf dumps.tar ./db.sql | troupe exec -i prod/db -- psql --username=postgres")))
 	a.lostUntil = time.Now()
 
 	lost.PowerOn()
