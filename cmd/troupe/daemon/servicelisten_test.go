@@ -8,12 +8,17 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
 // The silent connections of standbys don't fill the leader's log, but a panic is reported.
 func TestLogOfAPI(t *testing.T) {
+	defer zerolog.SetGlobalLevel(zerolog.GlobalLevel())
+	zerolog.SetGlobalLevel(zerolog.DebugLevel)
 	var listeners [2]net.Listener
 	for i := range listeners {
 		var err error
@@ -22,7 +27,7 @@ func TestLogOfAPI(t *testing.T) {
 		}
 	}
 	logged, log := io.Pipe()
-	defer logged.Close()
+	defer time.AfterFunc(hosttest.Patience, func() { log.Close() }).Stop()
 	lines := bufio.NewScanner(logged)
 	api := &apiAddress{listeners: []net.Listener{tls.NewListener(listeners[0], &tls.Config{}), listeners[1]}}
 	defer api.serve(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("a defect") }), zerolog.New(log))()
