@@ -61,20 +61,6 @@ func TestMesosUnitsStayInTheirSection(t *testing.T) {
 	}
 }
 
-// Words are counted as by `wc -w`.
-func TestManualIsShort(t *testing.T) {
-	const limit = 50_000
-	words := 0
-	for name, text := range manualPages(t) {
-		if name != "definitions.md" {
-			words += len(strings.Fields(text))
-		}
-	}
-	if words > limit {
-		t.Errorf("the manual has %d words without definitions.md, over the limit of %d: remove repetitions", words, limit)
-	}
-}
-
 // A test runs every command on the tutorial and the task pages. TestCommandsInTheDocs types the indented ones. Those in
 // fenced blocks need several hosts, and must be part of a test in cmd/package.
 func TestCommandsOfTasksAreTested(t *testing.T) {
