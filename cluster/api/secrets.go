@@ -32,7 +32,8 @@ func (m *Master) secretEndpoints() []endpoint {
 	return []endpoint{
 		{secretstore.Path, users, "The names and users of secrets; prefix=TEXT selects some. PUT /secrets/NAME sets a value, or with dry_run=true compares it. " +
 			"POST with rollback=true restores the previous one, and DELETE removes the secret, with force=true also while tasks use it.", m.withSecrets(m.secrets)},
-		{secretstore.KeyPath, users, "POST returns the wrapped data key of the secrets, or with exported=ID records its export. PUT imports the key.",
+		{secretstore.KeyPath, users, "POST returns the wrapped data key of the secrets, or with exported=ID records its export. PUT imports the key, " +
+			"and DELETE replaces a lost one.",
 			m.withSecrets(m.secretsKey)},
 		{secretstore.ValuesPath, access.Rule{}, "POST returns the value of a secret to the agent of a task, which authenticates with a token from its registration.",
 			m.withSecrets(m.secretForTask)},
@@ -184,11 +185,14 @@ func (m *Master) deleteSecret(w http.ResponseWriter, r *http.Request, name strin
 }
 
 func (m *Master) secretsKey(w http.ResponseWriter, r *http.Request) error {
-	if !web.Allow(w, r, http.MethodPost, http.MethodPut) || !m.config.Access.Require(w, r) {
+	if !web.Allow(w, r, http.MethodPost, http.MethodPut, http.MethodDelete) || !m.config.Access.Require(w, r) {
 		return nil
 	}
 	if err := m.mayChangeSecret(r, ""); err != nil {
 		return forbid(err)
+	}
+	if r.Method == http.MethodDelete {
+		return m.config.Secrets.ResetKey(r.Context())
 	}
 	if exported := web.Query(r).Get("exported"); exported != "" {
 		return m.config.Secrets.MarkExported(r.Context(), exported)

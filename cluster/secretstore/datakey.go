@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-project/troupe/messages/secrets"
 )
 
-// This file contains the life of the data key in a Store: its creation, export and import.
+// This file contains the life of the data key in a Store: its creation, export, import and replacement.
 
 // unlock unwraps the stored data key. If only a former file can do that, the current one gets a copy.
 func (s *Store) unlock(ctx context.Context) error {
@@ -23,7 +23,8 @@ func (s *Store) unlock(ctx context.Context) error {
 	key, file, err := Unwrap(s.stored, s.protection.Files())
 	if err != nil {
 		return refuse(http.StatusConflict, "the leading master lacks the data key %s, which encrypts the secrets; "+
-			"run `troupe secret import-key FILE` with the file from `troupe secret export-key`", s.stored.GetId())
+			"give it the --secrets_key of the other masters, or run `troupe secret import-key FILE` with the file from `troupe secret export-key`. "+
+			"If both are lost, see `troupe secret reset-key --help`", s.stored.GetId())
 	}
 	if file != s.protection.File {
 		if rewrapped, err := s.protection.wrap(key, s.stored); err == nil { // Otherwise the former file still works.
@@ -36,36 +37,63 @@ func (s *Store) unlock(ctx context.Context) error {
 	return nil
 }
 
-// provideKey unlocks or creates the data key. With replace, a lost key is replaced if no secret of a user depends on it.
-// The secrets of services are deleted then, because services can create them again.
-func (s *Store) provideKey(ctx context.Context, replace bool) error {
-	names := slices.Sorted(maps.Keys(s.secrets))
+// provideKey unlocks or creates the data key. A key that this master lacks is replaced only if nothing depends on it.
+func (s *Store) provideKey(ctx context.Context) error {
 	if s.stored != nil {
-		err := s.unlock(ctx)
-		needed := slices.ContainsFunc(names, func(name string) bool { return !replace || !secrets.IsInternal(name) })
-		if !errors.Is(err, ErrConflict) || needed {
+		if err := s.unlock(ctx); !errors.Is(err, ErrConflict) || s.keyIsInUse() {
 			return err
 		}
 	}
+	return s.replaceKey(ctx)
+}
+
+// keyIsInUse reports whether there are secrets, or an operator relies on a copy of the data key.
+func (s *Store) keyIsInUse() bool { return len(s.secrets) > 0 || s.stored.GetExported() }
+
+// replaceKey creates a data key, and deletes all secrets.
+func (s *Store) replaceKey(ctx context.Context) error {
 	key := newKey()
 	stored, err := s.protection.wrap(key, nil)
 	if err != nil {
 		return refuse(http.StatusConflict, "%v", err)
 	}
-	if err := s.write(ctx, &local.ChangeSecrets{Key: stored, Delete: names}); err != nil {
+	if err := s.write(ctx, &local.ChangeSecrets{Key: stored, Delete: slices.Sorted(maps.Keys(s.secrets))}); err != nil {
 		return err
 	}
 	s.key = key
 	return nil
 }
 
-// Check returns ErrConflict if there are secrets that this master can't decrypt.
+// ResetKey replaces a lost data key, and deletes the secrets of services, which can create them again. It refuses while
+// users have secrets.
+func (s *Store) ResetKey(ctx context.Context) error {
+	_, err := locked(ctx, s, func() (any, error) {
+		if s.stored == nil {
+			return nil, refuse(http.StatusConflict, "the cluster has no data key for secrets yet")
+		}
+		switch err := s.unlock(ctx); {
+		case err == nil:
+			return nil, refuse(http.StatusConflict, "the leading master can decrypt the secrets, so the data key is not lost")
+		case !errors.Is(err, ErrConflict):
+			return nil, err
+		}
+		for _, name := range slices.Sorted(maps.Keys(s.secrets)) {
+			if !secrets.IsInternal(name) {
+				return nil, refuse(http.StatusConflict, "a new data key can't decrypt the secret %s; delete all secrets in `troupe secret list` first", name)
+			}
+		}
+		return nil, s.replaceKey(ctx)
+	})
+	return err
+}
+
+// Check returns ErrConflict if this master lacks a data key that is in use.
 func (s *Store) Check(ctx context.Context) error {
 	_, err := locked(ctx, s, func() (any, error) {
 		if s.stored == nil {
 			return nil, nil
 		}
-		if err := s.unlock(ctx); len(s.secrets) > 0 {
+		if err := s.unlock(ctx); s.keyIsInUse() {
 			return nil, err
 		}
 		return nil, nil
@@ -79,7 +107,7 @@ func (s *Store) WrappedKey(ctx context.Context) (*local.WrappedDataKey, error) {
 		if s.protection.Transient {
 			return nil, refuse(http.StatusConflict, "the master keeps its registry and its key only in memory; start it with --work_dir or --secrets_key")
 		}
-		if err := s.provideKey(ctx, false); err != nil {
+		if err := s.provideKey(ctx); err != nil {
 			return nil, err
 		}
 		return &local.WrappedDataKey{Key: s.stored, Files: s.protection.Files()}, nil

@@ -139,7 +139,7 @@ func (s *Store) Set(ctx context.Context, name string, value []byte, author strin
 		return nil, refuse(http.StatusRequestEntityTooLarge, "the value exceeds the limit of %d KB", MaxValueBytes>>10)
 	}
 	return locked(ctx, s, func() (*local.SecretInfo, error) {
-		if err := s.provideKey(ctx, !secrets.IsInternal(name)); err != nil {
+		if err := s.provideKey(ctx); err != nil {
 			return nil, err
 		}
 		before := s.secrets[name]

@@ -136,7 +136,7 @@ func TestNewKeyFile(t *testing.T) {
 	expectRefusal(t, err, http.StatusConflict, "--secrets_key")
 }
 
-// A lost key is replaced only after users have deleted their secrets, and never by a service.
+// A lost key is replaced only on request, after users have deleted their secrets.
 func TestLostDataKey(t *testing.T) {
 	entries := registry.NewMemory()
 	s := lead(t, entries, Protection{File: keyFile(t, "a")})
@@ -145,11 +145,22 @@ func TestLostDataKey(t *testing.T) {
 	s = lead(t, entries, Protection{File: keyFile(t, "b")})
 	_, err := s.Set(t.Context(), "shop/db", []byte("two"), "")
 	expectRefusal(t, err, http.StatusConflict, "import-key")
+	expectRefusal(t, s.ResetKey(t.Context()), http.StatusConflict, "the secret shop/db")
 	if err := s.Delete(t.Context(), "shop/db"); err != nil {
 		t.Fatal(err)
 	}
-	_, err = s.Set(t.Context(), ".acme/account", []byte("another"), "")
-	expectRefusal(t, err, http.StatusConflict, "import-key")
+	for _, name := range []string{".acme/account", "shop/db"} {
+		_, err = s.Set(t.Context(), name, []byte("another"), "")
+		expectRefusal(t, err, http.StatusConflict, "import-key")
+	}
+	withKey := lead(t, entries, Protection{File: keyFile(t, "a")})
+	expect(t, withKey, ".acme/account", "key")
+	expectRefusal(t, withKey.ResetKey(t.Context()), http.StatusConflict, "not lost")
+
+	s = lead(t, entries, Protection{File: keyFile(t, "b")})
+	if err := s.ResetKey(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 	set(t, s, "shop/db", "two")
 	expect(t, s, "shop/db", "two")
 	_, err = s.Get(t.Context(), ".acme/account")

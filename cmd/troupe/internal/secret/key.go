@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -112,6 +113,32 @@ func newImportKeyCommand() *cobra.Command {
 			return err
 		}
 		_, err = fmt.Fprintf(command.OutOrStdout(), "imported the data key %s\n", key.ID())
+		return err
+	})
+	return command
+}
+
+func newResetKeyCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "reset-key",
+		Short: "Replace a lost data key, and delete the certificates that it encrypts",
+		Long: `Create a new data key. Use this only if no master has the former one, and the file of "troupe secret export-key" is lost too.
+
+Delete all secrets first, and set them again afterwards. The command deletes the certificates of all domains, which Marathon then
+orders again. On a terminal, it asks for confirmation.`,
+		Args: cli.NoArguments,
+	}
+	yes := command.Flags().BoolP("yes", "y", false, "don't ask for confirmation")
+	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, _ []string) error {
+		if !*yes {
+			if err := terminal.Confirm("Replace the data key, and delete the certificates of all domains?"); err != nil {
+				return err
+			}
+		}
+		if _, err := send(command.Context(), leader, http.MethodDelete, secretstore.KeyPath, nil); err != nil {
+			return err
+		}
+		_, err := fmt.Fprintln(command.OutOrStdout(), "replaced the data key; export the new one with `sudo troupe secret export-key FILE`")
 		return err
 	})
 	return command
