@@ -211,6 +211,8 @@ func (m *Master) returnAgent(ctx actors.Context, info *mesos.AgentInfo, msg *wir
 		t := m.adoptTask(a, f, reported, msg.Launched(i))
 		if r == nil {
 			m.reportReturnedTask(ctx, t, u != nil)
+		} else {
+			m.completeReconciliation(ctx, t)
 		}
 	}
 	m.adoptCompleted(a, msg.GetCompletedFrameworks(), u != nil)

@@ -41,6 +41,8 @@ type framework struct {
 	constraints *schedulerv1.OfferConstraints
 
 	reconciliation *reconciliation // nil if none is in progress
+	// It has asked for all of its tasks on this connection, so the tasks of agents that return later are reported too.
+	askedForAll bool
 
 	// Problems that the framework reported; replaced, never modified.
 	troubles []*trouble.Trouble

@@ -40,7 +40,7 @@ func (m *Master) reconcile(ctx actors.Context, f *framework, call *schedulerv1.C
 	r := f.reconciliation
 	tooMany := len(r.asked) > mostAsked
 	if len(call.GetTasks()) == 0 {
-		r.all = f.allTasksFrom(r.all)
+		r.all, f.askedForAll = f.allTasksFrom(r.all), true
 	}
 	r.asked = append(r.asked, call.GetTasks()...)
 	switch {
@@ -48,6 +48,14 @@ func (m *Master) reconcile(ctx actors.Context, f *framework, call *schedulerv1.C
 		m.continueReconciliation(ctx, f, len(r.asked))
 	case !r.delivering:
 		m.continueReconciliation(ctx, f, reconciledAtOnce)
+	}
+}
+
+// completeReconciliation reports a task of an agent that has returned after a failover, if its framework has asked for all
+// tasks before. A framework whose state is older than the task has no other way to learn of it in time.
+func (m *Master) completeReconciliation(ctx actors.Context, t *task) {
+	if f := t.framework; f.askedForAll && f.receives(schedulerv1.Event_UPDATE) {
+		m.sendStatus(f, m.latestStatus(ctx, t))
 	}
 }
 

@@ -209,7 +209,7 @@ func (m *Master) unlink(ctx actors.Context, f *framework) {
 	ctx.Unwatch(f.pid)
 	delete(m.frameworksByPID, f.pid)
 	f.pid, f.streamID = actors.PID{}, ""
-	f.reconciliation = nil
+	f.reconciliation, f.askedForAll = nil, false
 }
 
 func (m *Master) closeStream(f *framework, reason string) {
