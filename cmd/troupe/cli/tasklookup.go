@@ -172,12 +172,14 @@ func (s *SeveralTasks) Error() string {
 	return text
 }
 
-// Best returns the healthy and reachable task that has run longest.
+// Best returns the healthy and reachable task that has run longest, and is not being stopped.
 func (s *SeveralTasks) Best() TaskState {
 	return slices.MinFunc(s.tasks, func(a, b TaskState) int {
 		order := func(t TaskState) (is int) {
 			switch {
 			case t.State == mesos.TaskState_TASK_UNREACHABLE.String():
+				is = 3
+			case t.State == mesos.TaskState_TASK_KILLING.String():
 				is = 2
 			case t.isUnhealthy() || t.runningSince().IsZero():
 				is = 1

@@ -144,13 +144,16 @@ func containerOf(ctx context.Context, e cli.Endpoint, framework, id string) (age
 	if err != nil {
 		return cli.Endpoint{}, nil, err
 	}
+	if task.State == mesos.TaskState_TASK_KILLING.String() && task.ID != id {
+		return cli.Endpoint{}, nil, cli.NotRunning(fmt.Errorf("task %s is being stopped; try again when %s has another one, or specify this ID",
+			cli.Printable(task.ID), cli.Printable(id)))
+	}
 	if several {
 		sandbox.PrintChoice(task, id)
 	}
 	return placeOf(ctx, e, task)
 }
 
-// printChoice tells the user which one of several tasks a command uses.
 // bestTask returns the running task with an ID or a name. Of several with the same name, it is the healthy one that has
 // run longest.
 func bestTask(ctx context.Context, e cli.Endpoint, framework, id string) (task cli.TaskState, hasOthers bool, err error) {

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/google/uuid"
@@ -57,6 +58,8 @@ func newExecSession(agent cli.Endpoint, container *mesos.ContainerID) execSessio
 	return execSession{agent: agent, id: &mesos.ContainerID{Value: new(uuid.NewString()), Parent: container}, stdout: os.Stdout, stderr: os.Stderr}
 }
 
+var errInput = errors.New("the command was stopped, because its input is incomplete")
+
 // run returns the exit status of the command.
 func (s execSession) run(ctx context.Context, program []string, hasTerminal bool) (int, error) {
 	launch := &agentv1.Call_LaunchNestedContainerSession{
@@ -72,6 +75,9 @@ func (s execSession) run(ctx context.Context, program []string, hasTerminal bool
 		launch.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), TtyInfo: &mesos.TTYInfo{WindowSize: sizeOfScreen()}}
 		launch.Command.Environment = &mesos.Environment{Variables: []*mesos.Environment_Variable{{Name: new("TERM"), Value: new(os.Getenv("TERM"))}}}
 	}
+	// Closing the output stops the command, which must not take a failure of its input for the end.
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
 	output, err := converse(ctx, s.agent, &agentv1.Call{
 		Type: agentv1.Call_LAUNCH_NESTED_CONTAINER_SESSION.Enum(), LaunchNestedContainerSession: launch,
 	})
@@ -79,10 +85,14 @@ func (s execSession) run(ctx context.Context, program []string, hasTerminal bool
 		return 0, err
 	}
 	defer output.Close()
-	talking, stop := context.WithCancel(ctx)
-	defer stop()
-	go s.talk(talking, screen, typed(talking, s.input))
-	if err := copyOutput(output, s.stdout, s.stderr); err != nil {
+	go s.talk(ctx, screen, typed(ctx, s.input, func(err error) {
+		abort(fmt.Errorf("%w: %w", errInput, err))
+	}))
+	err = copyOutput(output, s.stdout, s.stderr)
+	if cause := context.Cause(ctx); errors.Is(cause, errInput) {
+		return 0, cause
+	}
+	if err != nil {
 		return 0, err
 	}
 	return endOf(ctx, s.agent, s.id)
@@ -155,7 +165,7 @@ func (s execSession) talk(ctx context.Context, screen *terminal.Raw, typed <-cha
 
 // talkOn sends input to a task, whose terminal survives the agent, and continues with the restarted agent.
 func (s execSession) talkOn(ctx context.Context, screen *terminal.Raw) {
-	pieces := typed(ctx, s.input)
+	pieces := typed(ctx, s.input, func(error) {}) // The task continues without this terminal.
 	for ctx.Err() == nil {
 		// Input is kept here while the agent is unavailable.
 		known, err := converse(ctx, s.agent, attachOutput(s.id))
@@ -183,14 +193,18 @@ func attachOutput(container *mesos.ContainerID) *agentv1.Call {
 		AttachContainerOutput: &agentv1.Call_AttachContainerOutput{ContainerId: container}}
 }
 
-// typed returns the input in parts, ending with an empty one.
-func typed(ctx context.Context, input io.Reader) <-chan []byte {
+// typed returns the input in parts, ending with an empty one. If it can't be read, failed is called instead.
+func typed(ctx context.Context, input io.Reader, failed func(error)) <-chan []byte {
 	pieces := make(chan []byte)
 	go func() {
 		for {
 			buffer, n, err := make([]byte, 16<<10), 0, io.EOF
 			if input != nil {
 				n, err = input.Read(buffer)
+			}
+			if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, syscall.EBADF) { // nohup provides an input that can't be read.
+				failed(err)
+				return
 			}
 			if n > 0 || err != nil {
 				select {
