@@ -19,7 +19,8 @@ type Difference struct {
 }
 
 func (d Difference) String() string {
-	text := fmt.Sprintf("%s: %s → %s", d.Path, shownValue(d.Before), shownValue(d.After))
+	before, after := excerpts([]rune(valueText(d.Before)), []rune(valueText(d.After)))
+	text := fmt.Sprintf("%s: %s → %s", d.Path, before, after)
 	if d.Before == Hidden && d.After == Hidden {
 		text += " (changed)"
 	}
@@ -55,10 +56,14 @@ func (s Secrets) Differences(before, after map[string]any) []Difference {
 	return append(all, s.fileDifferences(filesBefore, filesAfter)...)
 }
 
-// longestValue is the maximum number of characters that are shown of a value.
-const longestValue = 60
+const (
+	// longestValue is the maximum number of characters that are shown of a value.
+	longestValue = 60
+	// leadingContext is the number of equal characters that are shown before the first difference of long values.
+	leadingContext = 24
+)
 
-func shownValue(v any) string {
+func valueText(v any) string {
 	text, plain := v.(string)
 	switch {
 	case v == nil:
@@ -67,8 +72,28 @@ func shownValue(v any) string {
 		encoded, _ := json.Marshal(v) // It was decoded from JSON.
 		text = string(encoded)
 	}
-	if letters := []rune(text); len(letters) > longestValue {
-		return string(letters[:longestValue]) + "…"
-	}
 	return text
+}
+
+// excerpts shortens long values to the part in which they begin to differ.
+func excerpts(before, after []rune) (string, string) {
+	equal := 0
+	for equal < min(len(before), len(after)) && before[equal] == after[equal] {
+		equal++
+	}
+	start := 0
+	if max(len(before), len(after)) > longestValue && equal > longestValue/2 && !slices.Equal(before, after) {
+		start = equal - leadingContext
+	}
+	excerpt := func(value []rune) string {
+		text := string(value[start:min(len(value), start+longestValue)])
+		if start > 0 {
+			text = "…" + text
+		}
+		if start+longestValue < len(value) {
+			text += "…"
+		}
+		return text
+	}
+	return excerpt(before), excerpt(after)
 }
