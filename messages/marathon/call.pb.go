@@ -1062,8 +1062,10 @@ type AppChange struct {
 	Declared bool `protobuf:"varint,5,opt,name=declared" json:"declared,omitempty"`
 	// The number of instances in the file counts even if somebody has scaled the app since.
 	ForceInstances bool `protobuf:"varint,6,opt,name=force_instances,json=forceInstances" json:"force_instances,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Apps that don't count as other writers of this app's volumes: the same file declares them, or they are removed first.
+	AcceptedWriters []string `protobuf:"bytes,7,rep,name=accepted_writers,json=acceptedWriters" json:"accepted_writers,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *AppChange) Reset() {
@@ -1138,6 +1140,13 @@ func (x *AppChange) GetForceInstances() bool {
 	return false
 }
 
+func (x *AppChange) GetAcceptedWriters() []string {
+	if x != nil {
+		return x.AcceptedWriters
+	}
+	return nil
+}
+
 // The definitions before and after each change.
 type AppsPlanned struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1197,8 +1206,9 @@ type PlannedChange struct {
 	// Number of existing instances that are replaced, because they have another configuration.
 	Replaced int32 `protobuf:"varint,6,opt,name=replaced" json:"replaced,omitempty"`
 	// The apps whose releases run first, and the number of canaries.
-	Releases      []string `protobuf:"bytes,20,rep,name=releases" json:"releases,omitempty"`
-	Canaries      int32    `protobuf:"varint,21,opt,name=canaries" json:"canaries,omitempty"`
+	Releases      []string        `protobuf:"bytes,20,rep,name=releases" json:"releases,omitempty"`
+	Canaries      int32           `protobuf:"varint,21,opt,name=canaries" json:"canaries,omitempty"`
+	Volumes       []*VolumeEffect `protobuf:"bytes,22,rep,name=volumes" json:"volumes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1289,6 +1299,85 @@ func (x *PlannedChange) GetCanaries() int32 {
 	return 0
 }
 
+func (x *PlannedChange) GetVolumes() []*VolumeEffect {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+// What a change of an app means for the data in a named volume.
+type VolumeEffect struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
+	// A sentence without its subject, which is the app.
+	Text string `protobuf:"bytes,2,opt,name=text" json:"text,omitempty"`
+	// The change can be a mistake that endangers data, so the user should confirm it.
+	Warning bool `protobuf:"varint,3,opt,name=warning" json:"warning,omitempty"`
+	// The effect is that the volume has no data.
+	Empty         bool `protobuf:"varint,4,opt,name=empty" json:"empty,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeEffect) Reset() {
+	*x = VolumeEffect{}
+	mi := &file_marathon_call_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeEffect) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeEffect) ProtoMessage() {}
+
+func (x *VolumeEffect) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_call_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeEffect.ProtoReflect.Descriptor instead.
+func (*VolumeEffect) Descriptor() ([]byte, []int) {
+	return file_marathon_call_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *VolumeEffect) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *VolumeEffect) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *VolumeEffect) GetWarning() bool {
+	if x != nil {
+		return x.Warning
+	}
+	return false
+}
+
+func (x *VolumeEffect) GetEmpty() bool {
+	if x != nil {
+		return x.Empty
+	}
+	return false
+}
+
 type AppsChanged struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	DeploymentId string                 `protobuf:"bytes,1,opt,name=deployment_id,json=deploymentId" json:"deployment_id,omitempty"`
@@ -1303,7 +1392,7 @@ type AppsChanged struct {
 
 func (x *AppsChanged) Reset() {
 	*x = AppsChanged{}
-	mi := &file_marathon_call_proto_msgTypes[16]
+	mi := &file_marathon_call_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1315,7 +1404,7 @@ func (x *AppsChanged) String() string {
 func (*AppsChanged) ProtoMessage() {}
 
 func (x *AppsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[16]
+	mi := &file_marathon_call_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1328,7 +1417,7 @@ func (x *AppsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppsChanged.ProtoReflect.Descriptor instead.
 func (*AppsChanged) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{16}
+	return file_marathon_call_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AppsChanged) GetDeploymentId() string {
@@ -1381,7 +1470,7 @@ type KillTasks struct {
 
 func (x *KillTasks) Reset() {
 	*x = KillTasks{}
-	mi := &file_marathon_call_proto_msgTypes[17]
+	mi := &file_marathon_call_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1393,7 +1482,7 @@ func (x *KillTasks) String() string {
 func (*KillTasks) ProtoMessage() {}
 
 func (x *KillTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[17]
+	mi := &file_marathon_call_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1406,7 +1495,7 @@ func (x *KillTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KillTasks.ProtoReflect.Descriptor instead.
 func (*KillTasks) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{17}
+	return file_marathon_call_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *KillTasks) GetAppId() string {
@@ -1476,7 +1565,7 @@ type TasksKilled struct {
 
 func (x *TasksKilled) Reset() {
 	*x = TasksKilled{}
-	mi := &file_marathon_call_proto_msgTypes[18]
+	mi := &file_marathon_call_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1488,7 +1577,7 @@ func (x *TasksKilled) String() string {
 func (*TasksKilled) ProtoMessage() {}
 
 func (x *TasksKilled) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[18]
+	mi := &file_marathon_call_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1501,7 +1590,7 @@ func (x *TasksKilled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TasksKilled.ProtoReflect.Descriptor instead.
 func (*TasksKilled) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{18}
+	return file_marathon_call_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TasksKilled) GetTasks() []*Task {
@@ -1530,7 +1619,7 @@ type FindDeployments struct {
 
 func (x *FindDeployments) Reset() {
 	*x = FindDeployments{}
-	mi := &file_marathon_call_proto_msgTypes[19]
+	mi := &file_marathon_call_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1542,7 +1631,7 @@ func (x *FindDeployments) String() string {
 func (*FindDeployments) ProtoMessage() {}
 
 func (x *FindDeployments) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[19]
+	mi := &file_marathon_call_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1555,7 +1644,7 @@ func (x *FindDeployments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindDeployments.ProtoReflect.Descriptor instead.
 func (*FindDeployments) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{19}
+	return file_marathon_call_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *FindDeployments) GetCaller() *local.Caller {
@@ -1583,7 +1672,7 @@ type DeploymentsFound struct {
 
 func (x *DeploymentsFound) Reset() {
 	*x = DeploymentsFound{}
-	mi := &file_marathon_call_proto_msgTypes[20]
+	mi := &file_marathon_call_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1595,7 +1684,7 @@ func (x *DeploymentsFound) String() string {
 func (*DeploymentsFound) ProtoMessage() {}
 
 func (x *DeploymentsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[20]
+	mi := &file_marathon_call_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1608,7 +1697,7 @@ func (x *DeploymentsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeploymentsFound.ProtoReflect.Descriptor instead.
 func (*DeploymentsFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{20}
+	return file_marathon_call_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DeploymentsFound) GetDeployments() []*Deployment {
@@ -1638,7 +1727,7 @@ type PromoteDeployment struct {
 
 func (x *PromoteDeployment) Reset() {
 	*x = PromoteDeployment{}
-	mi := &file_marathon_call_proto_msgTypes[21]
+	mi := &file_marathon_call_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1650,7 +1739,7 @@ func (x *PromoteDeployment) String() string {
 func (*PromoteDeployment) ProtoMessage() {}
 
 func (x *PromoteDeployment) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[21]
+	mi := &file_marathon_call_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1663,7 +1752,7 @@ func (x *PromoteDeployment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteDeployment.ProtoReflect.Descriptor instead.
 func (*PromoteDeployment) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{21}
+	return file_marathon_call_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PromoteDeployment) GetId() string {
@@ -1697,7 +1786,7 @@ type PromotionDue struct {
 
 func (x *PromotionDue) Reset() {
 	*x = PromotionDue{}
-	mi := &file_marathon_call_proto_msgTypes[22]
+	mi := &file_marathon_call_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1709,7 +1798,7 @@ func (x *PromotionDue) String() string {
 func (*PromotionDue) ProtoMessage() {}
 
 func (x *PromotionDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[22]
+	mi := &file_marathon_call_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1722,7 +1811,7 @@ func (x *PromotionDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromotionDue.ProtoReflect.Descriptor instead.
 func (*PromotionDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{22}
+	return file_marathon_call_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PromotionDue) GetDeploymentId() string {
@@ -1747,7 +1836,7 @@ type CancelDeployment struct {
 
 func (x *CancelDeployment) Reset() {
 	*x = CancelDeployment{}
-	mi := &file_marathon_call_proto_msgTypes[23]
+	mi := &file_marathon_call_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1759,7 +1848,7 @@ func (x *CancelDeployment) String() string {
 func (*CancelDeployment) ProtoMessage() {}
 
 func (x *CancelDeployment) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[23]
+	mi := &file_marathon_call_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1772,7 +1861,7 @@ func (x *CancelDeployment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDeployment.ProtoReflect.Descriptor instead.
 func (*CancelDeployment) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{23}
+	return file_marathon_call_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CancelDeployment) GetId() string {
@@ -1815,7 +1904,7 @@ type FindQueue struct {
 
 func (x *FindQueue) Reset() {
 	*x = FindQueue{}
-	mi := &file_marathon_call_proto_msgTypes[24]
+	mi := &file_marathon_call_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1827,7 +1916,7 @@ func (x *FindQueue) String() string {
 func (*FindQueue) ProtoMessage() {}
 
 func (x *FindQueue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[24]
+	mi := &file_marathon_call_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1840,7 +1929,7 @@ func (x *FindQueue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindQueue.ProtoReflect.Descriptor instead.
 func (*FindQueue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{24}
+	return file_marathon_call_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *FindQueue) GetOffers() bool {
@@ -1866,7 +1955,7 @@ type QueueFound struct {
 
 func (x *QueueFound) Reset() {
 	*x = QueueFound{}
-	mi := &file_marathon_call_proto_msgTypes[25]
+	mi := &file_marathon_call_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1878,7 +1967,7 @@ func (x *QueueFound) String() string {
 func (*QueueFound) ProtoMessage() {}
 
 func (x *QueueFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[25]
+	mi := &file_marathon_call_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1891,7 +1980,7 @@ func (x *QueueFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueFound.ProtoReflect.Descriptor instead.
 func (*QueueFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{25}
+	return file_marathon_call_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *QueueFound) GetItems() []*QueueItem {
@@ -1923,7 +2012,7 @@ type QueueItem struct {
 
 func (x *QueueItem) Reset() {
 	*x = QueueItem{}
-	mi := &file_marathon_call_proto_msgTypes[26]
+	mi := &file_marathon_call_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1935,7 +2024,7 @@ func (x *QueueItem) String() string {
 func (*QueueItem) ProtoMessage() {}
 
 func (x *QueueItem) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[26]
+	mi := &file_marathon_call_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1948,7 +2037,7 @@ func (x *QueueItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueItem.ProtoReflect.Descriptor instead.
 func (*QueueItem) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{26}
+	return file_marathon_call_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *QueueItem) GetApp() *App {
@@ -2039,7 +2128,7 @@ type UnusedOffer struct {
 
 func (x *UnusedOffer) Reset() {
 	*x = UnusedOffer{}
-	mi := &file_marathon_call_proto_msgTypes[27]
+	mi := &file_marathon_call_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2051,7 +2140,7 @@ func (x *UnusedOffer) String() string {
 func (*UnusedOffer) ProtoMessage() {}
 
 func (x *UnusedOffer) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[27]
+	mi := &file_marathon_call_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2064,7 +2153,7 @@ func (x *UnusedOffer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnusedOffer.ProtoReflect.Descriptor instead.
 func (*UnusedOffer) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{27}
+	return file_marathon_call_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *UnusedOffer) GetOffer() *v1.Offer {
@@ -2100,7 +2189,7 @@ type Rejection struct {
 
 func (x *Rejection) Reset() {
 	*x = Rejection{}
-	mi := &file_marathon_call_proto_msgTypes[28]
+	mi := &file_marathon_call_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2112,7 +2201,7 @@ func (x *Rejection) String() string {
 func (*Rejection) ProtoMessage() {}
 
 func (x *Rejection) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[28]
+	mi := &file_marathon_call_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2125,7 +2214,7 @@ func (x *Rejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejection.ProtoReflect.Descriptor instead.
 func (*Rejection) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{28}
+	return file_marathon_call_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Rejection) GetReason() string {
@@ -2160,7 +2249,7 @@ type ResetDelay struct {
 
 func (x *ResetDelay) Reset() {
 	*x = ResetDelay{}
-	mi := &file_marathon_call_proto_msgTypes[29]
+	mi := &file_marathon_call_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2172,7 +2261,7 @@ func (x *ResetDelay) String() string {
 func (*ResetDelay) ProtoMessage() {}
 
 func (x *ResetDelay) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[29]
+	mi := &file_marathon_call_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2185,7 +2274,7 @@ func (x *ResetDelay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetDelay.ProtoReflect.Descriptor instead.
 func (*ResetDelay) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{29}
+	return file_marathon_call_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ResetDelay) GetAppId() string {
@@ -2210,7 +2299,7 @@ type DelayReset struct {
 
 func (x *DelayReset) Reset() {
 	*x = DelayReset{}
-	mi := &file_marathon_call_proto_msgTypes[30]
+	mi := &file_marathon_call_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2222,7 +2311,7 @@ func (x *DelayReset) String() string {
 func (*DelayReset) ProtoMessage() {}
 
 func (x *DelayReset) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[30]
+	mi := &file_marathon_call_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2235,7 +2324,7 @@ func (x *DelayReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DelayReset.ProtoReflect.Descriptor instead.
 func (*DelayReset) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{30}
+	return file_marathon_call_proto_rawDescGZIP(), []int{31}
 }
 
 // An app's launch delay is over.
@@ -2249,7 +2338,7 @@ type LaunchDue struct {
 
 func (x *LaunchDue) Reset() {
 	*x = LaunchDue{}
-	mi := &file_marathon_call_proto_msgTypes[31]
+	mi := &file_marathon_call_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2261,7 +2350,7 @@ func (x *LaunchDue) String() string {
 func (*LaunchDue) ProtoMessage() {}
 
 func (x *LaunchDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[31]
+	mi := &file_marathon_call_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2274,7 +2363,7 @@ func (x *LaunchDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchDue.ProtoReflect.Descriptor instead.
 func (*LaunchDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{31}
+	return file_marathon_call_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *LaunchDue) GetAppId() string {
@@ -2300,7 +2389,7 @@ type AskDue struct {
 
 func (x *AskDue) Reset() {
 	*x = AskDue{}
-	mi := &file_marathon_call_proto_msgTypes[32]
+	mi := &file_marathon_call_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2312,7 +2401,7 @@ func (x *AskDue) String() string {
 func (*AskDue) ProtoMessage() {}
 
 func (x *AskDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[32]
+	mi := &file_marathon_call_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2325,7 +2414,7 @@ func (x *AskDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskDue.ProtoReflect.Descriptor instead.
 func (*AskDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{32}
+	return file_marathon_call_proto_rawDescGZIP(), []int{33}
 }
 
 // Check for problems.
@@ -2337,7 +2426,7 @@ type TroublesDue struct {
 
 func (x *TroublesDue) Reset() {
 	*x = TroublesDue{}
-	mi := &file_marathon_call_proto_msgTypes[33]
+	mi := &file_marathon_call_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2349,7 +2438,7 @@ func (x *TroublesDue) String() string {
 func (*TroublesDue) ProtoMessage() {}
 
 func (x *TroublesDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[33]
+	mi := &file_marathon_call_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2362,7 +2451,7 @@ func (x *TroublesDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TroublesDue.ProtoReflect.Descriptor instead.
 func (*TroublesDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{33}
+	return file_marathon_call_proto_rawDescGZIP(), []int{34}
 }
 
 // A task has run for its min_running_time.
@@ -2375,7 +2464,7 @@ type MinRunningDue struct {
 
 func (x *MinRunningDue) Reset() {
 	*x = MinRunningDue{}
-	mi := &file_marathon_call_proto_msgTypes[34]
+	mi := &file_marathon_call_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2387,7 +2476,7 @@ func (x *MinRunningDue) String() string {
 func (*MinRunningDue) ProtoMessage() {}
 
 func (x *MinRunningDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[34]
+	mi := &file_marathon_call_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2400,7 +2489,7 @@ func (x *MinRunningDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MinRunningDue.ProtoReflect.Descriptor instead.
 func (*MinRunningDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{34}
+	return file_marathon_call_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *MinRunningDue) GetTaskId() string {
@@ -2420,7 +2509,7 @@ type KillDue struct {
 
 func (x *KillDue) Reset() {
 	*x = KillDue{}
-	mi := &file_marathon_call_proto_msgTypes[35]
+	mi := &file_marathon_call_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2432,7 +2521,7 @@ func (x *KillDue) String() string {
 func (*KillDue) ProtoMessage() {}
 
 func (x *KillDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[35]
+	mi := &file_marathon_call_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2445,7 +2534,7 @@ func (x *KillDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KillDue.ProtoReflect.Descriptor instead.
 func (*KillDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{35}
+	return file_marathon_call_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *KillDue) GetTaskId() string {
@@ -2465,7 +2554,7 @@ type ReleaseDue struct {
 
 func (x *ReleaseDue) Reset() {
 	*x = ReleaseDue{}
-	mi := &file_marathon_call_proto_msgTypes[36]
+	mi := &file_marathon_call_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2477,7 +2566,7 @@ func (x *ReleaseDue) String() string {
 func (*ReleaseDue) ProtoMessage() {}
 
 func (x *ReleaseDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[36]
+	mi := &file_marathon_call_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2490,7 +2579,7 @@ func (x *ReleaseDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseDue.ProtoReflect.Descriptor instead.
 func (*ReleaseDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{36}
+	return file_marathon_call_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ReleaseDue) GetInstanceId() string {
@@ -2510,7 +2599,7 @@ type UnreachableDue struct {
 
 func (x *UnreachableDue) Reset() {
 	*x = UnreachableDue{}
-	mi := &file_marathon_call_proto_msgTypes[37]
+	mi := &file_marathon_call_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2522,7 +2611,7 @@ func (x *UnreachableDue) String() string {
 func (*UnreachableDue) ProtoMessage() {}
 
 func (x *UnreachableDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[37]
+	mi := &file_marathon_call_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2535,7 +2624,7 @@ func (x *UnreachableDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreachableDue.ProtoReflect.Descriptor instead.
 func (*UnreachableDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{37}
+	return file_marathon_call_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *UnreachableDue) GetTaskId() string {
@@ -2555,7 +2644,7 @@ type RemovalDue struct {
 
 func (x *RemovalDue) Reset() {
 	*x = RemovalDue{}
-	mi := &file_marathon_call_proto_msgTypes[38]
+	mi := &file_marathon_call_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2567,7 +2656,7 @@ func (x *RemovalDue) String() string {
 func (*RemovalDue) ProtoMessage() {}
 
 func (x *RemovalDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[38]
+	mi := &file_marathon_call_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2580,7 +2669,7 @@ func (x *RemovalDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovalDue.ProtoReflect.Descriptor instead.
 func (*RemovalDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{38}
+	return file_marathon_call_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RemovalDue) GetTaskId() string {
@@ -2600,7 +2689,7 @@ type FindInfo struct {
 
 func (x *FindInfo) Reset() {
 	*x = FindInfo{}
-	mi := &file_marathon_call_proto_msgTypes[39]
+	mi := &file_marathon_call_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2612,7 +2701,7 @@ func (x *FindInfo) String() string {
 func (*FindInfo) ProtoMessage() {}
 
 func (x *FindInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[39]
+	mi := &file_marathon_call_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2625,7 +2714,7 @@ func (x *FindInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindInfo.ProtoReflect.Descriptor instead.
 func (*FindInfo) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{39}
+	return file_marathon_call_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *FindInfo) GetCaller() *local.Caller {
@@ -2647,7 +2736,7 @@ type InfoFound struct {
 
 func (x *InfoFound) Reset() {
 	*x = InfoFound{}
-	mi := &file_marathon_call_proto_msgTypes[40]
+	mi := &file_marathon_call_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2659,7 +2748,7 @@ func (x *InfoFound) String() string {
 func (*InfoFound) ProtoMessage() {}
 
 func (x *InfoFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[40]
+	mi := &file_marathon_call_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2672,7 +2761,7 @@ func (x *InfoFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InfoFound.ProtoReflect.Descriptor instead.
 func (*InfoFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{40}
+	return file_marathon_call_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *InfoFound) GetFrameworkId() string {
@@ -2698,7 +2787,7 @@ type FindMetrics struct {
 
 func (x *FindMetrics) Reset() {
 	*x = FindMetrics{}
-	mi := &file_marathon_call_proto_msgTypes[41]
+	mi := &file_marathon_call_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2710,7 +2799,7 @@ func (x *FindMetrics) String() string {
 func (*FindMetrics) ProtoMessage() {}
 
 func (x *FindMetrics) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[41]
+	mi := &file_marathon_call_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2723,7 +2812,7 @@ func (x *FindMetrics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindMetrics.ProtoReflect.Descriptor instead.
 func (*FindMetrics) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{41}
+	return file_marathon_call_proto_rawDescGZIP(), []int{42}
 }
 
 // Values by Marathon's metric names without their prefix.
@@ -2738,7 +2827,7 @@ type MetricsFound struct {
 
 func (x *MetricsFound) Reset() {
 	*x = MetricsFound{}
-	mi := &file_marathon_call_proto_msgTypes[42]
+	mi := &file_marathon_call_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2750,7 +2839,7 @@ func (x *MetricsFound) String() string {
 func (*MetricsFound) ProtoMessage() {}
 
 func (x *MetricsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[42]
+	mi := &file_marathon_call_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2763,7 +2852,7 @@ func (x *MetricsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricsFound.ProtoReflect.Descriptor instead.
 func (*MetricsFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{42}
+	return file_marathon_call_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *MetricsFound) GetGauges() map[string]int64 {
@@ -2860,14 +2949,15 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x03uri\x18\x04 \x01(\tR\x03uri\x12C\n" +
 	"\x10min_running_time\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x0eminRunningTime\x12\x17\n" +
 	"\adry_run\x18\x06 \x01(\bR\x06dryRun\x12,\n" +
-	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\x9d\x02\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\xc8\x02\n" +
 	"\tAppChange\x12&\n" +
 	"\x03app\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x03app\x12\x16\n" +
 	"\x06fields\x18\x02 \x03(\tR\x06fields\x12\x14\n" +
 	"\x05whole\x18\x04 \x01(\bR\x05whole\x123\n" +
 	"\x04kind\x18\x03 \x01(\x0e2\x1f.troupe.marathon.AppChange.KindR\x04kind\x12\x1a\n" +
 	"\bdeclared\x18\x05 \x01(\bR\bdeclared\x12'\n" +
-	"\x0fforce_instances\x18\x06 \x01(\bR\x0eforceInstances\"@\n" +
+	"\x0fforce_instances\x18\x06 \x01(\bR\x0eforceInstances\x12)\n" +
+	"\x10accepted_writers\x18\a \x03(\tR\x0facceptedWriters\"@\n" +
 	"\x04Kind\x12\a\n" +
 	"\x03PUT\x10\x00\x12\n" +
 	"\n" +
@@ -2878,7 +2968,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x06DELETE\x10\x03\x12\v\n" +
 	"\aRESTART\x10\x04\"G\n" +
 	"\vAppsPlanned\x128\n" +
-	"\achanges\x18\x01 \x03(\v2\x1e.troupe.marathon.PlannedChangeR\achanges\"\x8b\x02\n" +
+	"\achanges\x18\x01 \x03(\v2\x1e.troupe.marathon.PlannedChangeR\achanges\"\xc4\x02\n" +
 	"\rPlannedChange\x12,\n" +
 	"\x06before\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x06before\x12*\n" +
 	"\x05after\x18\x02 \x01(\v2\x14.troupe.marathon.AppR\x05after\x12\x18\n" +
@@ -2889,7 +2979,13 @@ const file_marathon_call_proto_rawDesc = "" +
 	"unfinished\x12\x1a\n" +
 	"\breplaced\x18\x06 \x01(\x05R\breplaced\x12\x1a\n" +
 	"\breleases\x18\x14 \x03(\tR\breleases\x12\x1a\n" +
-	"\bcanaries\x18\x15 \x01(\x05R\bcanaries\"\x96\x01\n" +
+	"\bcanaries\x18\x15 \x01(\x05R\bcanaries\x127\n" +
+	"\avolumes\x18\x16 \x03(\v2\x1d.troupe.marathon.VolumeEffectR\avolumes\"f\n" +
+	"\fVolumeEffect\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +
+	"\awarning\x18\x03 \x01(\bR\awarning\x12\x14\n" +
+	"\x05empty\x18\x04 \x01(\bR\x05empty\"\x96\x01\n" +
 	"\vAppsChanged\x12#\n" +
 	"\rdeployment_id\x18\x01 \x01(\tR\fdeploymentId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
@@ -3008,7 +3104,7 @@ func file_marathon_call_proto_rawDescGZIP() []byte {
 }
 
 var file_marathon_call_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_marathon_call_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_marathon_call_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
 var file_marathon_call_proto_goTypes = []any{
 	(AppChange_Kind)(0),          // 0: troupe.marathon.AppChange.Kind
 	(*Refused)(nil),              // 1: troupe.marathon.Refused
@@ -3027,103 +3123,105 @@ var file_marathon_call_proto_goTypes = []any{
 	(*AppChange)(nil),            // 14: troupe.marathon.AppChange
 	(*AppsPlanned)(nil),          // 15: troupe.marathon.AppsPlanned
 	(*PlannedChange)(nil),        // 16: troupe.marathon.PlannedChange
-	(*AppsChanged)(nil),          // 17: troupe.marathon.AppsChanged
-	(*KillTasks)(nil),            // 18: troupe.marathon.KillTasks
-	(*TasksKilled)(nil),          // 19: troupe.marathon.TasksKilled
-	(*FindDeployments)(nil),      // 20: troupe.marathon.FindDeployments
-	(*DeploymentsFound)(nil),     // 21: troupe.marathon.DeploymentsFound
-	(*PromoteDeployment)(nil),    // 22: troupe.marathon.PromoteDeployment
-	(*PromotionDue)(nil),         // 23: troupe.marathon.PromotionDue
-	(*CancelDeployment)(nil),     // 24: troupe.marathon.CancelDeployment
-	(*FindQueue)(nil),            // 25: troupe.marathon.FindQueue
-	(*QueueFound)(nil),           // 26: troupe.marathon.QueueFound
-	(*QueueItem)(nil),            // 27: troupe.marathon.QueueItem
-	(*UnusedOffer)(nil),          // 28: troupe.marathon.UnusedOffer
-	(*Rejection)(nil),            // 29: troupe.marathon.Rejection
-	(*ResetDelay)(nil),           // 30: troupe.marathon.ResetDelay
-	(*DelayReset)(nil),           // 31: troupe.marathon.DelayReset
-	(*LaunchDue)(nil),            // 32: troupe.marathon.LaunchDue
-	(*AskDue)(nil),               // 33: troupe.marathon.AskDue
-	(*TroublesDue)(nil),          // 34: troupe.marathon.TroublesDue
-	(*MinRunningDue)(nil),        // 35: troupe.marathon.MinRunningDue
-	(*KillDue)(nil),              // 36: troupe.marathon.KillDue
-	(*ReleaseDue)(nil),           // 37: troupe.marathon.ReleaseDue
-	(*UnreachableDue)(nil),       // 38: troupe.marathon.UnreachableDue
-	(*RemovalDue)(nil),           // 39: troupe.marathon.RemovalDue
-	(*FindInfo)(nil),             // 40: troupe.marathon.FindInfo
-	(*InfoFound)(nil),            // 41: troupe.marathon.InfoFound
-	(*FindMetrics)(nil),          // 42: troupe.marathon.FindMetrics
-	(*MetricsFound)(nil),         // 43: troupe.marathon.MetricsFound
-	nil,                          // 44: troupe.marathon.VersionsFound.AuthorsEntry
-	nil,                          // 45: troupe.marathon.MetricsFound.GaugesEntry
-	nil,                          // 46: troupe.marathon.MetricsFound.CountersEntry
-	(*local.Caller)(nil),         // 47: troupe.local.Caller
-	(*App)(nil),                  // 48: troupe.marathon.App
-	(*Task)(nil),                 // 49: troupe.marathon.Task
-	(*TaskFailure)(nil),          // 50: troupe.marathon.TaskFailure
-	(*ScalingNote)(nil),          // 51: troupe.marathon.ScalingNote
-	(*ReadinessCheckResult)(nil), // 52: troupe.marathon.ReadinessCheckResult
-	(*InstanceRecord)(nil),       // 53: troupe.marathon.InstanceRecord
-	(*DomainStatus)(nil),         // 54: troupe.marathon.DomainStatus
-	(*Run)(nil),                  // 55: troupe.marathon.Run
-	(*Abort)(nil),                // 56: troupe.marathon.Abort
-	(*durationpb.Duration)(nil),  // 57: google.protobuf.Duration
-	(*Deployment)(nil),           // 58: troupe.marathon.Deployment
-	(*v1.Offer)(nil),             // 59: mesos.v1.Offer
+	(*VolumeEffect)(nil),         // 17: troupe.marathon.VolumeEffect
+	(*AppsChanged)(nil),          // 18: troupe.marathon.AppsChanged
+	(*KillTasks)(nil),            // 19: troupe.marathon.KillTasks
+	(*TasksKilled)(nil),          // 20: troupe.marathon.TasksKilled
+	(*FindDeployments)(nil),      // 21: troupe.marathon.FindDeployments
+	(*DeploymentsFound)(nil),     // 22: troupe.marathon.DeploymentsFound
+	(*PromoteDeployment)(nil),    // 23: troupe.marathon.PromoteDeployment
+	(*PromotionDue)(nil),         // 24: troupe.marathon.PromotionDue
+	(*CancelDeployment)(nil),     // 25: troupe.marathon.CancelDeployment
+	(*FindQueue)(nil),            // 26: troupe.marathon.FindQueue
+	(*QueueFound)(nil),           // 27: troupe.marathon.QueueFound
+	(*QueueItem)(nil),            // 28: troupe.marathon.QueueItem
+	(*UnusedOffer)(nil),          // 29: troupe.marathon.UnusedOffer
+	(*Rejection)(nil),            // 30: troupe.marathon.Rejection
+	(*ResetDelay)(nil),           // 31: troupe.marathon.ResetDelay
+	(*DelayReset)(nil),           // 32: troupe.marathon.DelayReset
+	(*LaunchDue)(nil),            // 33: troupe.marathon.LaunchDue
+	(*AskDue)(nil),               // 34: troupe.marathon.AskDue
+	(*TroublesDue)(nil),          // 35: troupe.marathon.TroublesDue
+	(*MinRunningDue)(nil),        // 36: troupe.marathon.MinRunningDue
+	(*KillDue)(nil),              // 37: troupe.marathon.KillDue
+	(*ReleaseDue)(nil),           // 38: troupe.marathon.ReleaseDue
+	(*UnreachableDue)(nil),       // 39: troupe.marathon.UnreachableDue
+	(*RemovalDue)(nil),           // 40: troupe.marathon.RemovalDue
+	(*FindInfo)(nil),             // 41: troupe.marathon.FindInfo
+	(*InfoFound)(nil),            // 42: troupe.marathon.InfoFound
+	(*FindMetrics)(nil),          // 43: troupe.marathon.FindMetrics
+	(*MetricsFound)(nil),         // 44: troupe.marathon.MetricsFound
+	nil,                          // 45: troupe.marathon.VersionsFound.AuthorsEntry
+	nil,                          // 46: troupe.marathon.MetricsFound.GaugesEntry
+	nil,                          // 47: troupe.marathon.MetricsFound.CountersEntry
+	(*local.Caller)(nil),         // 48: troupe.local.Caller
+	(*App)(nil),                  // 49: troupe.marathon.App
+	(*Task)(nil),                 // 50: troupe.marathon.Task
+	(*TaskFailure)(nil),          // 51: troupe.marathon.TaskFailure
+	(*ScalingNote)(nil),          // 52: troupe.marathon.ScalingNote
+	(*ReadinessCheckResult)(nil), // 53: troupe.marathon.ReadinessCheckResult
+	(*InstanceRecord)(nil),       // 54: troupe.marathon.InstanceRecord
+	(*DomainStatus)(nil),         // 55: troupe.marathon.DomainStatus
+	(*Run)(nil),                  // 56: troupe.marathon.Run
+	(*Abort)(nil),                // 57: troupe.marathon.Abort
+	(*durationpb.Duration)(nil),  // 58: google.protobuf.Duration
+	(*Deployment)(nil),           // 59: troupe.marathon.Deployment
+	(*v1.Offer)(nil),             // 60: mesos.v1.Offer
 }
 var file_marathon_call_proto_depIdxs = []int32{
 	2,  // 0: troupe.marathon.Refused.details:type_name -> troupe.marathon.Problem
-	47, // 1: troupe.marathon.FindApps.caller:type_name -> troupe.local.Caller
+	48, // 1: troupe.marathon.FindApps.caller:type_name -> troupe.local.Caller
 	5,  // 2: troupe.marathon.AppsFound.apps:type_name -> troupe.marathon.AppStatus
-	48, // 3: troupe.marathon.AppStatus.app:type_name -> troupe.marathon.App
-	49, // 4: troupe.marathon.AppStatus.tasks:type_name -> troupe.marathon.Task
-	50, // 5: troupe.marathon.AppStatus.last_failure:type_name -> troupe.marathon.TaskFailure
-	51, // 6: troupe.marathon.AppStatus.scaling:type_name -> troupe.marathon.ScalingNote
-	52, // 7: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
-	53, // 8: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
+	49, // 3: troupe.marathon.AppStatus.app:type_name -> troupe.marathon.App
+	50, // 4: troupe.marathon.AppStatus.tasks:type_name -> troupe.marathon.Task
+	51, // 5: troupe.marathon.AppStatus.last_failure:type_name -> troupe.marathon.TaskFailure
+	52, // 6: troupe.marathon.AppStatus.scaling:type_name -> troupe.marathon.ScalingNote
+	53, // 7: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
+	54, // 8: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
 	7,  // 9: troupe.marathon.AppStatus.rollout:type_name -> troupe.marathon.Rollout
-	54, // 10: troupe.marathon.AppStatus.domains:type_name -> troupe.marathon.DomainStatus
+	55, // 10: troupe.marathon.AppStatus.domains:type_name -> troupe.marathon.DomainStatus
 	6,  // 11: troupe.marathon.AppStatus.names:type_name -> troupe.marathon.ServiceNames
-	55, // 12: troupe.marathon.Rollout.releases:type_name -> troupe.marathon.Run
+	56, // 12: troupe.marathon.Rollout.releases:type_name -> troupe.marathon.Run
 	10, // 13: troupe.marathon.Rollout.canaries:type_name -> troupe.marathon.CanaryStatus
-	56, // 14: troupe.marathon.Rollout.abort:type_name -> troupe.marathon.Abort
+	57, // 14: troupe.marathon.Rollout.abort:type_name -> troupe.marathon.Abort
 	8,  // 15: troupe.marathon.Rollout.pulls:type_name -> troupe.marathon.Pull
-	47, // 16: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
-	48, // 17: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
-	44, // 18: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
+	48, // 16: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
+	49, // 17: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
+	45, // 18: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
 	14, // 19: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
-	57, // 20: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
-	47, // 21: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
-	48, // 22: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
+	58, // 20: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
+	48, // 21: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
+	49, // 22: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
 	0,  // 23: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
 	16, // 24: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
-	48, // 25: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
-	48, // 26: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
-	5,  // 27: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
-	47, // 28: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
-	49, // 29: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
-	53, // 30: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
-	47, // 31: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
-	58, // 32: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
-	56, // 33: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
-	47, // 34: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
-	57, // 35: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
-	47, // 36: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
-	47, // 37: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
-	27, // 38: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
-	48, // 39: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
-	29, // 40: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
-	28, // 41: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
-	59, // 42: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
-	47, // 43: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
-	47, // 44: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
-	45, // 45: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
-	46, // 46: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
-	47, // [47:47] is the sub-list for method output_type
-	47, // [47:47] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	49, // 25: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
+	49, // 26: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
+	17, // 27: troupe.marathon.PlannedChange.volumes:type_name -> troupe.marathon.VolumeEffect
+	5,  // 28: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
+	48, // 29: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
+	50, // 30: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
+	54, // 31: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
+	48, // 32: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
+	59, // 33: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
+	57, // 34: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
+	48, // 35: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
+	58, // 36: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
+	48, // 37: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
+	48, // 38: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
+	28, // 39: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
+	49, // 40: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
+	30, // 41: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
+	29, // 42: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
+	60, // 43: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
+	48, // 44: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
+	48, // 45: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
+	46, // 46: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
+	47, // 47: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
+	48, // [48:48] is the sub-list for method output_type
+	48, // [48:48] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_marathon_call_proto_init() }
@@ -3143,7 +3241,7 @@ func file_marathon_call_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_call_proto_rawDesc), len(file_marathon_call_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   46,
+			NumMessages:   47,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -281,6 +281,7 @@ func (m *Marathon) check(p *problems, changes []change, groups map[string]*pb.Gr
 	}
 	m.checkClaims(p, changes)
 	m.checkExclusive(p, changes)
+	m.checkWriters(p, changes)
 	m.checkDomains(p, changes)
 	p.at = ""
 	m.checkDependencies(p, changes, groups)

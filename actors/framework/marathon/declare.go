@@ -111,6 +111,7 @@ func (m *Marathon) planned(s *framework.Session, changes []change) *pb.AppsPlann
 		})
 	}
 	m.addPlannedGates(planned.Changes, changes)
+	m.addVolumeEffects(planned.Changes, changes)
 	return planned
 }
 

@@ -62,7 +62,7 @@ var (
 //	app [put|create|…] [minimum=D]  changes apps, one JSON object per line; D is the minimum running time
 //	pod [put|create|…]    changes pods
 //	                      With file, the definitions are complete and come from files; SEEN is the version with which
-//	                      they were compared, and plan only returns the effect: app file [seen=SEEN] [force] [plan]
+//	                      they were compared, and plan only returns the effect: app file [seen=SEEN] [force] [plan] [writer=ID]
 //	offer HOST RESOURCES [reserved[=volumes|rest]] [to=ROLE] [mounts=(PATH:MB,…)] [attributes=…] [region=…] [zone=…] [hostname=…]
 //	                      offers the resources of an agent, including earlier reservations. With more, it is sent
 //	                      together with the next one.
@@ -451,6 +451,7 @@ func (w *world) change(t *testing.T, d *datadriven.TestData) {
 			app.Id = app.Pod.Id
 		}
 		changed := &pb.AppChange{App: app, Kind: kind, Whole: d.HasArg("file"), Declared: d.HasArg("file"), ForceInstances: d.HasArg("force")}
+		changed.AcceptedWriters = strings.Fields(argument(t, d, "writer"))
 		if seen := argument(t, d, "seen"); seen != "" {
 			app.VersionInfo = &pb.VersionInfo{LastConfigChangeAt: &seen}
 		}
@@ -586,6 +587,9 @@ func (w *world) see(effects actortest.Effects) {
 			for _, change := range msg.Changes {
 				fmt.Fprintf(&w.out, "%s: same %t, restart %t, %d replaced, %d -> %d instances, since %s\n", change.After.GetId(), change.Same, change.Restart,
 					change.Replaced, change.Before.GetInstances(), change.After.GetInstances(), change.Before.GetVersionInfo().GetLastConfigChangeAt())
+				for _, effect := range change.Volumes {
+					fmt.Fprintf(&w.out, "  %s (warning: %t)\n", effect.Text, effect.Warning)
+				}
 			}
 		case *pb.VolumesFound:
 			w.showVolumes(msg.Volumes...)

@@ -54,6 +54,7 @@ func (m *Marathon) oneOffDefinition(msg *pb.StartRun) (*pb.App, *pb.Refused) {
 	}
 	p := &problems{}
 	validateRunCommand(p, "", textOf(msg.Cmd), msg.Args)
+	checkSecondCopy(p, a.current(), msg)
 	validateEnvironment(p, definition)
 	if !(msg.TimeoutSeconds >= 0) {
 		p.add("/timeoutSeconds", "expected 0 or more, not %v", msg.TimeoutSeconds)

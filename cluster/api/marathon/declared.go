@@ -48,11 +48,21 @@ func (g *Gateway) plan(w http.ResponseWriter, r *http.Request, _ []string) {
 		if len(change.Releases) > 0 || change.Canaries > 0 {
 			list[i]["releases"], list[i]["canaries"] = append([]string{}, change.Releases...), change.Canaries
 		}
+		if len(change.Volumes) > 0 {
+			list[i]["volumes"] = effectsJSON(change.Volumes)
+		}
 		if change.Before != nil {
 			list[i]["before"], list[i]["versionInfo"] = declaredJSON(change.Before), objectOf(change.Before.GetVersionInfo())
 		}
 	}
 	web.Value(w, http.StatusOK, object{"changes": list})
+}
+
+func effectsJSON(effects []*pb.VolumeEffect) (list []object) {
+	for _, effect := range effects {
+		list = append(list, object{"name": effect.Name, "text": effect.Text, "warning": effect.Warning, "empty": effect.Empty})
+	}
+	return list
 }
 
 // withStoredValues replaces the values of variables by those of the existing apps and pods. Otherwise, a client that
@@ -102,6 +112,7 @@ func (g *Gateway) readDeclared(w http.ResponseWriter, r *http.Request) (changes 
 		return nil, false
 	}
 	var all typeErrors
+	query := r.URL.Query()
 	for i, text := range list {
 		change, err := decodeDeclared(text)
 		if wrong := typeErrors(nil); errors.As(placed(fmt.Sprintf("(%d)", i), err), &wrong) {
@@ -111,7 +122,7 @@ func (g *Gateway) readDeclared(w http.ResponseWriter, r *http.Request) (changes 
 			sendFailure(w, placed(fmt.Sprintf("(%d)", i), err))
 			return nil, false
 		}
-		change.ForceInstances = r.URL.Query().Get("instances") == "force"
+		change.ForceInstances, change.AcceptedWriters = query.Get("instances") == "force", query["writer"]
 		changes = append(changes, change)
 	}
 	if len(all) > 0 {

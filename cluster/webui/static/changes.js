@@ -1,5 +1,6 @@
 // What differs between two definitions, in the words of `troupe plan`.
 
+import {field} from './dialog.js';
 import {h} from './dom.js';
 import {send} from './request.js';
 
@@ -45,15 +46,21 @@ export function differences(before, after) {
 /** The maximum number of characters that are shown of a value. */
 const longest = 200;
 
-/** @param {any} value */
-function shown(value) {
-  const text = value === undefined ? 'none' : typeof value === 'string' ? value : encoded(value);
-  return text.length > longest ? `${text.slice(0, longest)}…` : text;
+/** The number of equal characters that are shown before the first difference of long values. */
+const leadingContext = 40;
+
+/** Returns the text of a value. A long one is cut to the part in which it begins to differ from another. @param {any} value @param {any} other */
+function shown(value, other) {
+  const [text, otherText] = [value, other].map((one) => one === undefined ? 'none' : typeof one === 'string' ? one : encoded(one));
+  let equal = 0;
+  while (equal < text.length && text[equal] === otherText[equal]) equal++;
+  const start = Math.max(text.length, otherText.length) > longest && equal > longest / 2 && text !== otherText ? equal - leadingContext : 0;
+  return (start > 0 ? '…' : '') + text.slice(start, start + longest) + (text.length > start + longest ? '…' : '');
 }
 
 /** Returns a list of fields with their former and new values. @param {Difference[]} all */
 export const changeList = (all) => h('ul', {class: 'changes'}, all.map(({path, before, after}) => h('li', null,
-  h('strong', null, path), ' ', h('del', null, shown(before)), ' → ', h('ins', null, shown(after)), before === hidden && after === hidden && ' (changed)')));
+  h('strong', null, path), ' ', h('del', null, shown(before, after)), ' → ', h('ins', null, shown(after, before)), before === hidden && after === hidden && ' (changed)')));
 
 /** Describes what a definition of a job would change. @param {any} definition */
 export async function planJob(definition) {
@@ -62,11 +69,16 @@ export async function planJob(definition) {
   return all.length === 0 ? h('p', null, 'Nothing to change.') : changeList(all);
 }
 
+/** Describes what happens to the data in volumes. Risks need their own confirmation. @param {{text: string, warning: boolean}[]} effects */
+const volumeEffects = (effects) => effects.map(({text, warning}, index) =>
+  warning ? field(`effect${index}`, `I understand that the app ${text}`, {type: 'checkbox', required: true}) : h('p', null, `The app ${text}.`));
+
 /** Describes what a definition of an app would change. @param {any} definition */
 export async function plan(definition) {
-  const {changes: [{before, after, same, replaced}]} = await (await send('POST', '/v2/plan?instances=force', [definition])).json();
+  const {changes: [{before, after, same, replaced, volumes = []}]} = await (await send('POST', '/v2/plan?instances=force', [definition])).json();
   const all = differences(before, after);
-  if (!before) return h('p', null, `Creates the app with ${after.instances} ${after.instances === 1 ? 'instance' : 'instances'}.`);
+  if (!before) return h('div', null, h('p', null, `Creates the app with ${after.instances} ${after.instances === 1 ? 'instance' : 'instances'}.`), volumeEffects(volumes));
   if (same || all.length === 0) return h('p', null, 'Nothing to change.');
-  return h('div', null, h('p', null, replaced === 0 ? 'No instance is replaced.' : replaced === 1 ? '1 instance is replaced.' : `${replaced} instances are replaced.`), changeList(all));
+  return h('div', null, h('p', null, replaced === 0 ? 'No instance is replaced.' : replaced === 1 ? '1 instance is replaced.' : `${replaced} instances are replaced.`),
+    changeList(all), volumeEffects(volumes));
 }

@@ -24,7 +24,8 @@ export function define(value, {title, button: go, more, form, fromForm, plan, ac
     const text = await Promise.resolve().then(() => plan(fromValues(new FormData(dialog)))).catch((error) => h('p', {class: 'notice hint'}, error.message));
     if (turn === typedLast) planned.replaceChildren(text);
   }
-  const fields = h('div', {oninput: describe});
+  let described = Promise.resolve();
+  const fields = h('div', {oninput: () => described = describe()});
   const fromValues = (/** @type {FormData} */ values) => json ? JSON.parse(String(values.get('json'))) : fromForm(values, value);
   const show = () => fields.replaceChildren(
     h('p', {class: 'actions'}, button(json ? 'Edit as form' : 'Edit as JSON', () => {
@@ -41,8 +42,12 @@ export function define(value, {title, button: go, more, form, fromForm, plan, ac
     })),
     ...(json ? [field('json', 'Definition', {rows: 20, value: JSON.stringify(value, null, 2), spellcheck: 'false'})] : form(value)));
   show();
-  if (value.id || value.name) describe(); // It already exists.
-  ask({title, button: go, wide: true, fields: [fields, planned, more], act: async (values) => act(fromValues(values), values)});
+  if (value.id || value.name) described = describe(); // It already exists.
+  ask({title, button: go, wide: true, fields: [fields, planned, more], act: async (values) => {
+    await described; // The description can require a confirmation.
+    if (planned.querySelector('input:required:not(:checked)')) throw new Error('Confirm the effect on the data in volumes first.');
+    return act(fromValues(values), values);
+  }});
 }
 
 /** Whether a line in the form NAME=value can contain this value. Secrets are objects, and texts can have several lines. @param {[string, any]} pair */

@@ -18,7 +18,8 @@ import (
 // awaited is the maximum number of deployments that are awaited at the same time.
 const awaited = 64
 
-// apply makes the changes. Removals come last, and only if everything else has succeeded.
+// apply makes the changes. Removals come last, and only if everything else has succeeded, except for apps whose volumes
+// others take over.
 func (p planner) apply(ctx context.Context, out io.Writer, changes []change) error {
 	if err := checkCompared(changes); err != nil {
 		return err
@@ -43,6 +44,13 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 	if err := p.applyData(ctx, out, of(storedSecret, filledVolume)); err != nil {
 		return err
 	}
+	for _, c := range changes {
+		if c.first {
+			if err := p.remove(ctx, out, c); err != nil {
+				return err
+			}
+		}
+	}
 	paused, err := p.applyServices(ctx, out, of(app, pod))
 	all := []error{err, p.applyGroups(ctx, out, of(group), "dependencies")}
 	for _, c := range of(job) {
@@ -62,27 +70,31 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 		defer p.printAddresses(ctx, out)
 	}
 	for _, c := range changes {
-		if c.Action != remove {
+		if c.Action != remove || c.first {
 			continue
 		}
 		if paused { // The old version may still need it.
 			fmt.Fprintln(out, c.title()+": not removed; apply the files again after the promotion")
 			continue
 		}
-		var err error
-		if c.Kind == job {
-			err = p.chronos.Remove(ctx, c.ID)
-		} else {
-			err = p.marathon.Remove(ctx, c.ID, c.Kind == pod)
-		}
-		if cli.IsNotFound(err) {
-			err = nil
-		}
-		if err := p.report(out, c, err); err != nil {
+		if err := p.remove(ctx, out, c); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// remove deletes an app, a pod or a job, and waits until its instances have ended.
+func (p planner) remove(ctx context.Context, out io.Writer, c change) (err error) {
+	if c.Kind == job {
+		err = p.chronos.Remove(ctx, c.ID)
+	} else {
+		err = p.marathon.Remove(ctx, c.ID, c.Kind == pod)
+	}
+	if cli.IsNotFound(err) {
+		err = nil
+	}
+	return p.report(out, c, err)
 }
 
 // done describes completed changes.
@@ -179,7 +191,12 @@ func (p planner) applyServices(ctx context.Context, out io.Writer, changes []cha
 			finish(connected, nil, notDone(connected...))
 			continue
 		}
-		begun, err := p.marathon.Begin(ctx, out, toApply(connected), p.force)
+		var writers []string
+		for _, c := range connected {
+			writers = append(writers, c.writers...)
+		}
+		slices.Sort(writers)
+		begun, err := p.marathon.Begin(ctx, out, toApply(connected), p.force, slices.Compact(writers))
 		if err != nil || p.marathon.IsDetached() {
 			finish(connected, begun, err)
 			continue

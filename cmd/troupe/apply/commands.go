@@ -3,6 +3,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -122,14 +123,19 @@ func (c *common) convertCompose(command *cobra.Command, paths []string, sources 
 	default:
 		documents, err = withOverride(command, documents)
 	}
-	if err == nil {
-		converted, err = c.compose.read(command, documents)
+	if err != nil {
+		return nil, nil, err
 	}
-	if err == nil && !c.withoutCluster {
-		defer converted.printNotes(command.ErrOrStderr())
-		err = converted.adapt(command.Context(), c.planner)
+	if c.withoutCluster {
+		converted, err = c.compose.read(command, &compose{documents: documents})
+		return others, converted, err
 	}
-	return others, converted, err
+	existing, unavailable := c.marathon.Existing(command.Context())
+	if converted, err = c.compose.read(command, &compose{documents: documents, stored: existing.ByID()}); err != nil || unavailable != nil {
+		return nil, nil, cmp.Or(err, unavailable) // Mistakes in the files come first.
+	}
+	defer converted.printNotes(command.ErrOrStderr())
+	return others, converted, converted.adapt(command.Context(), c.planner)
 }
 
 // check reports all mistakes in the definitions, without a cluster.
@@ -201,9 +207,9 @@ A definition describes an app completely: fields that are missing in the file ge
 	common := defineCommon(set)
 	command.Args = common.paths
 	common.marathon.DefineChanges(set)
-	yes := command.Flags().BoolP("yes", "y", false, "delete volumes without asking for confirmation")
+	yes := command.Flags().BoolP("yes", "y", false, "don't ask for confirmation of changes that affect data in volumes")
 	apply := func(ctx context.Context, out io.Writer, changes []change) error {
-		if err := common.confirmVolumes(ctx, changes, *yes); err != nil {
+		if err := common.confirmVolumes(ctx, command.ErrOrStderr(), changes, *yes); err != nil {
 			return err
 		}
 		return common.apply(ctx, out, changes)

@@ -18,22 +18,30 @@ import (
 
 // compose converts the services of a Compose project to apps. The steps, each in its own file:
 //
-//	composeload.go     loads the files with Compose's loader
-//	composekeys.go     refuses the keys that have no equivalent
-//	composeservice.go  converts a service, with composenetwork.go, composeneighbors.go, composestorage.go and composegpus.go
-//	composecluster.go  adapts the apps to a cluster, with composeconfined.go
-//	composedata.go     plans the secrets and volumes that they need
+//	composeload.go         loads the files with Compose's loader
+//	composekeys.go         refuses the keys that have no equivalent
+//	composevolumenames.go  chooses the named volumes for volumes and paths
+//	composeservice.go      converts a service, with composenetwork.go, composeneighbors.go, composestorage.go and composegpus.go
+//	composecluster.go      adapts the apps to a cluster, with composeconfined.go
+//	composedata.go         plans the secrets and volumes that they need
 type compose struct {
 	documents  []source
 	folder     string // of the first file
 	group      string
 	volumeSize int  // of named volumes, in MB; 0: not limited
 	skip       bool // whether to leave out what has no equivalent
+	// importing means that the result is printed, so this command fills no volumes.
+	importing bool
+	// stored contains the apps in the cluster, by ID; nil without a cluster.
+	stored map[string]object
 
 	// written is the project with its paths as they are in the files. In project, all of them are absolute.
 	project, written *types.Project
 
 	addresses map[string]map[string]netip.Prefix // by service and network
+
+	volumeNames map[volumeSource]string
+	keptFolders []string // have a volume in the cluster, although only folders in them are mounted now
 
 	apps []definition
 	// values are the secrets to store, by name. folders fill new volumes, and external volumes must exist; both by the full
@@ -79,6 +87,9 @@ func (c *compose) read(ctx context.Context, environ []string) error {
 	}
 	c.joinNamedNetworks()
 	c.assignAddresses()
+	if err := c.nameVolumes(); err != nil {
+		return err
+	}
 	for _, name := range sortedKeys(c.project.Services) {
 		c.convert(c.project.Services[name])
 	}

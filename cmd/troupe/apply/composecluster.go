@@ -24,21 +24,13 @@ func (c *compose) adapt(ctx context.Context, p planner) error {
 	if err := c.requireGPUs(agents.GPUs()); err != nil {
 		return cli.Refused(err)
 	}
-	existing, err := p.marathon.Existing(ctx)
-	if err != nil {
-		return err
-	}
-	stored := map[string]object{}
-	for _, service := range existing.Services {
-		stored[service.ID] = service.Fields
-	}
-	if err := c.adaptConfined(preflight.Confines(ctx, p.marathon.Service, c.group), agents.Ports(), stored); err != nil {
+	if err := c.adaptConfined(preflight.Confines(ctx, p.marathon.Service, c.group), agents.Ports(), c.stored); err != nil {
 		return cli.Refused(err)
 	}
 	// A stack that doesn't use the network stays as it is, because its services could otherwise not reach each other.
 	staysOnBridge := false
 	for _, one := range c.apps {
-		if before := stored[one.id]; before != nil && field(before, "labels", composeLabel) == nil {
+		if before := c.stored[one.id]; before != nil && field(before, "labels", composeLabel) == nil {
 			keepFormer(one.fields, before)
 			c.note(one.place(), "%s keeps its volumes, role, network and ports, because an earlier version has created it; see docs/compose.md", one.id)
 			staysOnBridge = staysOnBridge || !joinsNetwork(before)

@@ -8,8 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"syscall"
@@ -94,11 +96,34 @@ func (p planner) planVolumes(ctx context.Context) (changes []change, err error) 
 		}
 	}
 	for _, name := range sortedKeys(p.project.folders) {
-		if !exists(name) {
-			changes = append(changes, change{Kind: filledVolume, ID: name, Action: create, Note: "filled from " + p.project.relative(p.project.folders[name])})
+		if exists(name) {
+			continue
 		}
+		folder := p.project.relative(p.project.folders[name])
+		if unreadable := checkReadable(p.project.folders[name]); unreadable != nil {
+			err = errors.Join(err, fmt.Errorf("fill the volume %s from %s: %w; run the command as a user who can read all its files", name, folder, unreadable))
+		}
+		changes = append(changes, change{Kind: filledVolume, ID: name, Action: create, Note: "filled from " + folder})
 	}
 	return changes, err
+}
+
+// checkReadable returns an error unless a file, or everything in a folder, can be opened.
+func checkReadable(root string) error {
+	root, err := filepath.EvalSymlinks(root)
+	if err != nil {
+		return err
+	}
+	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || !entry.Type().IsRegular() {
+			return err
+		}
+		file, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		return file.Close()
+	})
 }
 
 // applyData stores secrets and fills volumes. All volumes are created on one host, because a service can use several.

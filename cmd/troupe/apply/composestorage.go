@@ -2,7 +2,9 @@ package apply
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -14,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/text"
 )
 
 // This file converts the volumes, configuration files and secrets of a service. Paths of the project don't exist on the
@@ -35,7 +38,7 @@ func (s *composeService) setVolumes() {
 		case volume.Type != types.VolumeTypeBind:
 			s.without(key, "a volume of the type %s has no equivalent", volume.Type)
 		case s.isOfProject(s.ServiceConfig, i):
-			s.mountProjectPath(key, volume)
+			s.mountProjectPath(key, volume, s.sourceOf(s.ServiceConfig, i))
 		default:
 			s.mountHostPath(key, volume)
 		}
@@ -102,7 +105,7 @@ func (s *composeService) mountHostPath(key string, volume types.ServiceVolumeCon
 
 func (s *composeService) mountVolume(key string, volume types.ServiceVolumeConfig) {
 	config, options := s.project.Volumes[volume.Source], cmp.Or(volume.Volume, &types.ServiceVolumeVolume{})
-	name := appName(volume.Source)
+	name := s.volumeNames[volumeSource{volume: volume.Source}]
 	switch driver := config.DriverOpts; {
 	case bool(config.External):
 		name = "/" + appName(cmp.Or(config.Name, volume.Source))
@@ -191,6 +194,9 @@ func (s *composeService) addSecret(name, source string) {
 	s.app["secrets"].(object)[name] = object{"source": source}
 }
 
+// wholeVolumePrefix begins the name in the sandbox of a volume whose folders are mounted.
+const wholeVolumePrefix = "volume-"
+
 // mountNamed mounts a named volume, or a folder in it.
 func (s *composeService) mountNamed(at types.ServiceVolumeConfig, name, subpath string, noCopy bool) {
 	persistent := object{"name": name}
@@ -207,7 +213,7 @@ func (s *composeService) mountNamed(at types.ServiceVolumeConfig, name, subpath 
 		s.mount(at, object{"persistent": persistent})
 		return
 	}
-	whole := "volume-" + path.Base(name) // in the sandbox
+	whole := wholeVolumePrefix + path.Base(name)
 	volumes, _ := s.container["volumes"].([]any)
 	if !slices.ContainsFunc(volumes, func(other any) bool { return other.(object)["containerPath"] == whole }) {
 		s.mount(types.ServiceVolumeConfig{Target: whole}, object{"persistent": persistent})
@@ -215,16 +221,25 @@ func (s *composeService) mountNamed(at types.ServiceVolumeConfig, name, subpath 
 	s.mount(at, object{"hostPath": path.Join(whole, subpath)})
 }
 
-// fill notes the folder whose files a new volume gets, or its only file.
+// fill notes the folder whose files a new volume gets, or its only file. A folder that can't be read may have files.
 func (s *composeService) fill(key, name, folder string) {
 	name = appid.Under(s.group, name)
-	info, err := os.Stat(folder)
-	if entries, _ := os.ReadDir(folder); len(entries) > 0 || err == nil && !info.IsDir() {
-		s.folders[name] = folder
-		s.remark(key, "%s becomes the volume %s, which is filled from it once; later changes of it have no effect", s.relative(folder), name)
-	} else {
+	entries, err := os.ReadDir(folder) // It fails for a file.
+	if len(entries) == 0 && (err == nil || errors.Is(err, fs.ErrNotExist)) {
 		s.remark(key, "%s becomes the volume %s", s.relative(folder), name)
+		return
 	}
+	s.folders[name] = folder
+	if !s.importing {
+		s.remark(key, "%s becomes the volume %s, which is filled from it once; later changes of it have no effect", s.relative(folder), name)
+		return
+	}
+	directory, member := folder, "."
+	if exists(folder) && !isFolder(folder) {
+		directory, member = filepath.Dir(folder), "./"+filepath.Base(folder)
+	}
+	s.remark(key, "%s becomes the volume %s; before the first apply, fill it with: tar -cf - -C %s %s | troupe volume restore %[2]s -",
+		s.relative(folder), name, text.Quote(directory), text.Quote(member))
 }
 
 // relative returns a path as the files of Troupe and Compose write it.
@@ -239,56 +254,26 @@ func (c *compose) relative(absolute string) string {
 	return "./" + filepath.ToSlash(rest)
 }
 
-func (s *composeService) mountProjectPath(key string, volume types.ServiceVolumeConfig) {
-	if info, err := os.Stat(volume.Source); err == nil && !info.IsDir() {
-		if info.Mode().IsRegular() && s.checkFiles(volume.Source) != nil {
-			name := s.volumeFor(volume.Source, "-file")
-			s.fill(key, name, volume.Source)
-			s.mountNamed(volume, name, info.Name(), false)
-			return
+// mountProjectPath mounts a file or folder of the project. source is the path whose volume contains it, if any.
+func (s *composeService) mountProjectPath(key string, volume types.ServiceVolumeConfig, source volumeSource) {
+	info, err := os.Stat(volume.Source)
+	isFile := err == nil && !info.IsDir()
+	if source.path != "" {
+		subpath, _ := below(source.path, volume.Source)
+		if isFile {
+			subpath = info.Name()
 		}
-		if !volume.ReadOnly {
-			s.remark(key, "%s is mounted read-only, as a configuration file", s.relative(volume.Source))
-		}
-		s.mountFile(key, volume.Source, volume.Target, nil)
+		s.fill(key, s.volumeNames[source], source.path)
+		s.mountNamed(volume, s.volumeNames[source], subpath, false)
 		return
 	}
-	outer := s.outermostVolume(volume.Source)
-	if outer == "" {
+	switch {
+	case !isFile:
 		s.parameter("tmpfs", volume.Target+":mode=755,size=64k") // It hides the files of the image, like a mounted folder.
-		s.mountFile(key, volume.Source, volume.Target, nil)
-		return
+	case !volume.ReadOnly:
+		s.remark(key, "%s is mounted read-only, as a configuration file", s.relative(volume.Source))
 	}
-	name := s.volumeFor(outer, "-folder")
-	s.fill(key, name, outer)
-	subpath, _ := below(outer, volume.Source)
-	s.mountNamed(volume, name, subpath, false)
-}
-
-// volumeFor returns the name of the volume for a path of the project, with a suffix if the project has such a volume.
-func (c *compose) volumeFor(path, suffix string) string {
-	name := cmp.Or(appName(strings.ReplaceAll(c.relative(path), "../", "")), "project")
-	if _, isTaken := c.project.Volumes[name]; isTaken {
-		name += suffix
-	}
-	return name
-}
-
-// outermostVolume returns the folder whose volume contains a folder of the project, so that services see each other's
-// files. It is empty if the folder consists of configuration files.
-func (c *compose) outermostVolume(folder string) (outermost string) {
-	for _, service := range c.project.Services {
-		for i, other := range service.Volumes {
-			_, contains := below(other.Source, folder)
-			if !contains || !c.isOfProject(service, i) || outermost != "" && len(other.Source) >= len(outermost) {
-				continue
-			}
-			if !other.ReadOnly || c.checkFiles(other.Source) != nil {
-				outermost = other.Source
-			}
-		}
-	}
-	return outermost
+	s.mountFile(key, volume.Source, volume.Target, nil)
 }
 
 // mountFile adds a configuration file, or all files in a folder.

@@ -56,7 +56,7 @@ func TestExportRoundTrip(t *testing.T) {
 			{ID: "/p", Pod: true, Fields: object{"id": "/p", "scaling": object{"instances": 0}, "environment": env, "containers": []any{
 				object{"name": "a", "resources": object{"cpus": 0.1, "mem": 32}, "exec": object{"command": object{"shell": filled()}}, "labels": labels},
 			}}},
-		}, false)
+		}, false, nil)
 		if err == nil {
 			err = p.chronos.Put(t.Context(), object{
 				"name": "job", "schedule": "0 0 1 1 *", "command": filled(), "description": text(), "arguments": arguments, "environmentVariables": variables,

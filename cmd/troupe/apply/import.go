@@ -36,11 +36,12 @@ func defineCompose(set *flags.Set) composeFlags {
 	return f
 }
 
-// read converts the documents of a project, and prints what the user should know.
-func (f composeFlags) read(command *cobra.Command, documents []source) (*compose, error) {
-	c := &compose{documents: documents, group: *f.group, volumeSize: *f.volumeSize, skip: *f.skip}
+// read converts the documents of a project, and prints what the user should know. c has the documents, and the settings
+// that aren't flags.
+func (f composeFlags) read(command *cobra.Command, c *compose) (*compose, error) {
+	c.group, c.volumeSize, c.skip = *f.group, *f.volumeSize, *f.skip
 	var err error
-	if c.folder, err = filepath.Abs(filepath.Dir(documents[0].path)); err != nil {
+	if c.folder, err = filepath.Abs(filepath.Dir(c.documents[0].path)); err != nil {
 		return nil, err
 	}
 	defer c.printNotes(command.ErrOrStderr())
@@ -109,7 +110,7 @@ Settings without an equivalent are errors that name the line. --skip leaves them
 		if err != nil {
 			return err
 		}
-		c, err := settings.read(command, documents)
+		c, err := settings.read(command, &compose{documents: documents, importing: true})
 		if err != nil {
 			return err
 		}

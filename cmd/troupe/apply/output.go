@@ -52,6 +52,9 @@ func printNotes(out io.Writer, changes []change) {
 			}
 		}
 		fields.Flush()
+		for _, warning := range c.Warnings {
+			fmt.Fprintln(out, "    ! "+cli.Printable(warning))
+		}
 	}
 }
 

@@ -38,6 +38,13 @@ type change struct {
 	Note string `json:"note,omitempty"`
 	// Volumes are the persistent volumes that a removal deletes.
 	Volumes []string `json:"deletedVolumes,omitempty"`
+	// Warnings are the effects on named volumes that the user should confirm.
+	Warnings []string `json:"warnings,omitempty"`
+
+	// first means that an app is removed before the other changes, because another app takes over its volume.
+	first bool
+	// writers are the other apps in the files that write to the volumes that this app gets.
+	writers []string
 
 	// unfinished means that an earlier change to this definition is incomplete. apply waits for it.
 	unfinished bool
@@ -63,6 +70,8 @@ type planner struct {
 	secrets diff.Secrets
 	// project is nil without a Compose file.
 	project *compose
+	// predecessors are the apps that are removed first.
+	predecessors []string
 }
 
 // plan returns all changes, in the order in which they are made.
@@ -83,6 +92,9 @@ func (p planner) plan(ctx context.Context, found definitions, prune bool) ([]cha
 		if existing, err = p.marathon.Existing(ctx); err != nil && !(hasOnlyJobs && cli.IsNotFound(err)) {
 			return nil, err
 		}
+	}
+	if prune {
+		p.predecessors = found.predecessors(existing)
 	}
 	groups := func(_ context.Context, all []definition) ([]change, error) { return planGroups(existing, all), nil }
 	all, err := p.planData(ctx)
@@ -192,7 +204,7 @@ func dependenciesOf(group definition) []string {
 }
 
 func (p planner) planServices(ctx context.Context, services []definition) ([]change, error) {
-	planned, invalid, err := p.marathon.Plan(ctx, fieldsOf(services), p.force)
+	planned, invalid, err := p.marathon.Plan(ctx, fieldsOf(services), p.force, p.predecessors...)
 	if err != nil {
 		return nil, err
 	}
@@ -212,6 +224,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 		return nil, errors.Join(wrong...)
 	}
 	var changes []change
+	writers := writersByVolume(services)
 	for i, service := range planned {
 		one := services[i]
 		c := change{Kind: one.kind, ID: one.id, definition: one, after: service.After, versionInfo: service.VersionInfo}
@@ -246,7 +259,8 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 				c.Action = scale
 			}
 		}
-		c.Note = strings.TrimPrefix(strings.Join(append([]string{c.Note}, apps.Gates(service, one.id)...), "; "), "; ")
+		notes := slices.Concat([]string{c.Note}, apps.Gates(service, one.id), p.describeVolumes(&c, service.Volumes))
+		c.Note, c.writers = strings.TrimPrefix(strings.Join(notes, "; "), "; "), writers.joinedBy(one, service.Before)
 		changes = append(changes, c)
 	}
 	return changes, nil
@@ -350,10 +364,14 @@ func parentsFirst(all []definition) []definition {
 	return sorted
 }
 
+// covers reports whether an ID is in a group that has a document of its own, other than /.
+func (d definitions) covers(id string) bool {
+	return slices.ContainsFunc(d.groups, func(group string) bool { return group != "/" && (id == group || appid.Inside(id, group)) })
+}
+
 // unlisted returns the apps, pods and jobs in the groups of the files that the files don't contain.
 func (p planner) unlisted(ctx context.Context, found definitions, existing apps.Existing, prune bool) ([]change, error) {
-	groups := slices.DeleteFunc(slices.Clone(found.groups), func(group string) bool { return group == "/" })
-	if len(groups) == 0 {
+	if !slices.ContainsFunc(found.groups, found.covers) {
 		return nil, nil
 	}
 	listed := map[string]bool{}
@@ -368,22 +386,23 @@ func (p planner) unlisted(ctx context.Context, found definitions, existing apps.
 	add := func(kind, id string) {
 		if !listed[kind+id] {
 			listed[kind+id] = true
-			changes = append(changes, change{Kind: kind, ID: id, Action: action, Note: note})
+			c := change{Kind: kind, ID: id, Action: action, Note: note, first: kind == app && slices.Contains(p.predecessors, id)}
+			if c.first {
+				c.Note = "is removed first, because another app takes over its volume"
+			}
+			changes = append(changes, c)
 		}
-	}
-	within := func(id string) bool {
-		return slices.ContainsFunc(groups, func(group string) bool { return id == group || appid.Inside(id, group) })
 	}
 	for _, service := range existing.Services {
 		switch {
-		case !within(service.ID):
+		case !found.covers(service.ID):
 		case service.Pod:
 			add(pod, service.ID)
 		default:
 			add(app, service.ID)
 		}
 	}
-	names, err := p.chronos.With(ctx, groupVariable, within)
+	names, err := p.chronos.With(ctx, groupVariable, found.covers)
 	if err != nil && found.jobs { // Otherwise there may be no Chronos.
 		return nil, err
 	}

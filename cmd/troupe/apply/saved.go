@@ -35,6 +35,9 @@ type savedChange struct {
 	After       map[string]any `json:"after,omitempty"`
 	VersionInfo map[string]any `json:"versionInfo,omitempty"`
 	Before      map[string]any `json:"before,omitempty"` // of a job
+	Warnings    []string       `json:"warnings,omitempty"`
+	First       bool           `json:"first,omitempty"`
+	Writers     []string       `json:"writers,omitempty"`
 }
 
 // save writes the changes to a file that only its owner can read, because definitions can contain secrets.
@@ -48,7 +51,7 @@ func save(path string, changes []change, force bool) error {
 			return fmt.Errorf("a saved plan can't contain the data of the %s; apply the Compose file itself", c.title())
 		}
 		if c.isOne() {
-			plan.Changes = append(plan.Changes, savedChange{c.Kind, c.ID, c.Action, c.definition.fields, c.after, c.versionInfo, c.before})
+			plan.Changes = append(plan.Changes, savedChange{c.Kind, c.ID, c.Action, c.definition.fields, c.after, c.versionInfo, c.before, c.Warnings, c.first, c.writers})
 		}
 	}
 	written, err := text.JSON(plan)
@@ -98,7 +101,10 @@ func openPlan(path string) (*savedPlan, error) {
 func (p savedPlan) changes() []change {
 	all := make([]change, len(p.Changes))
 	for i, c := range p.Changes {
-		all[i] = change{Kind: c.Kind, ID: c.ID, Action: c.Action, definition: definition{kind: c.Kind, id: c.ID, fields: c.Definition}, after: c.After, versionInfo: c.VersionInfo, before: c.Before}
+		all[i] = change{
+			Kind: c.Kind, ID: c.ID, Action: c.Action, Warnings: c.Warnings, first: c.First, writers: c.Writers,
+			definition: definition{kind: c.Kind, id: c.ID, fields: c.Definition}, after: c.After, versionInfo: c.VersionInfo, before: c.Before,
+		}
 	}
 	return all
 }

@@ -2,11 +2,15 @@ package apply
 
 import (
 	"context"
+	"fmt"
+	"io"
+	"slices"
 	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // noteVolumes adds the persistent volumes without a name to the removals of apps and pods, which delete them.
@@ -26,15 +30,40 @@ func (p planner) noteVolumes(ctx context.Context, changes []change) (err error) 
 	return nil
 }
 
-// confirmVolumes asks on a terminal before changes delete volumes. It reads them again, because a saved plan can be old.
-func (p planner) confirmVolumes(ctx context.Context, changes []change, yes bool) error {
-	if yes || !terminal.IsAttended() {
+// describeVolumes adds the warnings among the effects of a change to it, and returns the other effects as notes.
+func (p planner) describeVolumes(c *change, effects []apps.VolumeEffect) (notes []string) {
+	for _, effect := range effects {
+		switch {
+		case effect.Empty && p.project != nil && p.project.folders[effect.Name] != "": // apply fills it first.
+		case effect.Warning:
+			c.Warnings = append(c.Warnings, effect.Text)
+		default:
+			notes = append(notes, effect.Text)
+		}
+	}
+	return notes
+}
+
+// confirmVolumes asks on a terminal before changes endanger data, and otherwise prints warnings. It reads the volumes of
+// removed apps again, because a saved plan can be old.
+func (p planner) confirmVolumes(ctx context.Context, errorOutput io.Writer, changes []change, yes bool) error {
+	question := ""
+	asks := !yes && terminal.IsAttended()
+	for _, c := range changes {
+		for _, warning := range c.Warnings {
+			if line := c.title() + " " + cli.Printable(warning) + "\n"; asks {
+				question += line
+			} else {
+				fmt.Fprint(errorOutput, "warning: "+line)
+			}
+		}
+	}
+	if !asks {
 		return nil
 	}
 	if err := p.noteVolumes(ctx, changes); err != nil {
 		return err
 	}
-	question := ""
 	for _, c := range changes {
 		if len(c.Volumes) > 0 {
 			question += "Removing " + c.title() + " " + cli.Printable(c.Note) + "\n"
@@ -44,4 +73,72 @@ func (p planner) confirmVolumes(ctx context.Context, changes []change, yes bool)
 		return nil
 	}
 	return terminal.Confirm(question + "Continue?")
+}
+
+// writtenVolumes returns the named volumes to which an app can write, and whether it shares each of them.
+func writtenVolumes(id string, fields object) map[string]bool {
+	volumes := map[string]bool{}
+	for _, volume := range listAt(fields, "container", "volumes") {
+		name, isNamed := field(volume, "persistent", "name").(string)
+		if mode, _ := field(volume, "mode").(string); isNamed && !strings.EqualFold(mode, "RO") {
+			volumes[appid.Volume(id, name)] = field(volume, "persistent", "shared") == true
+		}
+	}
+	return volumes
+}
+
+// addedVolumes is like writtenVolumes, without those to which the app could write before.
+func addedVolumes(one definition, before object) map[string]bool {
+	volumes := writtenVolumes(one.id, one.fields)
+	for name := range writtenVolumes(one.id, before) {
+		delete(volumes, name)
+	}
+	return volumes
+}
+
+// volumeWriters contains the IDs of the apps that write to each named volume.
+type volumeWriters map[string][]string
+
+func writersByVolume(services []definition) volumeWriters {
+	writers := volumeWriters{}
+	for _, one := range services {
+		for name := range writtenVolumes(one.id, one.fields) {
+			writers[name] = append(writers[name], one.id)
+		}
+	}
+	return writers
+}
+
+// joinedBy returns the other writers of the volumes that an app gets.
+func (w volumeWriters) joinedBy(one definition, before object) (others []string) {
+	for _, name := range sortedKeys(addedVolumes(one, before)) {
+		others = append(others, w[name]...)
+	}
+	return slices.DeleteFunc(others, func(id string) bool { return id == one.id })
+}
+
+// predecessors returns the apps that --prune removes, and that write to a volume that an app in the files gets, as after
+// renaming a database. They must have stopped before that app starts, unless both share the volume.
+func (d definitions) predecessors(existing apps.Existing) (ids []string) {
+	stored := existing.ByID()
+	added := map[string]bool{} // whether all new writers share the volume
+	for _, one := range d.all {
+		if one.kind != app {
+			continue
+		}
+		for name, shared := range addedVolumes(one, stored[one.id]) {
+			othersShare, hasOthers := added[name]
+			added[name] = shared && (othersShare || !hasOthers)
+		}
+		delete(stored, one.id)
+	}
+	for _, id := range sortedKeys(stored) {
+		for name, shared := range writtenVolumes(id, stored[id]) {
+			if successorsShare, isAdded := added[name]; isAdded && !(shared && successorsShare) && d.covers(id) {
+				ids = append(ids, id)
+				break
+			}
+		}
+	}
+	return ids
 }

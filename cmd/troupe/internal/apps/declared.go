@@ -8,8 +8,10 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
@@ -52,7 +54,15 @@ type PlannedService struct {
 	Replaced      int            // number of existing instances that are replaced
 	Unfinished    bool           // An earlier change is incomplete.
 	VersionInfo   map[string]any // of the existing one
+	Volumes       []VolumeEffect
 	gates         plannedGates
+}
+
+// VolumeEffect is what a change of an app means for the data in a named volume.
+type VolumeEffect struct {
+	Name, Text string
+	// Warning means that the user should confirm the change. Empty means that the volume has no data.
+	Warning, Empty bool
 }
 
 type plannedGates struct {
@@ -71,9 +81,9 @@ type Invalid struct {
 var mistakePath = pattern.Of(`^\((\d+)\)(.*)$`)
 
 // Plan compares definitions with the existing apps and pods. force means that the numbers of instances in the
-// definitions count even if somebody has scaled the apps since.
-func (d Declared) Plan(ctx context.Context, definitions []map[string]any, force bool) ([]PlannedService, []Invalid, error) {
-	answer, err := d.Send(ctx, "POST", declaredPath("/v2/plan", force), plain(definitions))
+// definitions count even if somebody has scaled the apps since. The apps in writers don't count as other writers of volumes.
+func (d Declared) Plan(ctx context.Context, definitions []map[string]any, force bool, writers ...string) ([]PlannedService, []Invalid, error) {
+	answer, err := d.Send(ctx, "POST", declaredPath("/v2/plan", force, writers), plain(definitions))
 	refused, isRefused := errors.AsType[*cli.ServiceError](err)
 	switch {
 	case isRefused && refused.StatusCode == http.StatusNotFound:
@@ -122,11 +132,12 @@ func (d Declared) Plan(ctx context.Context, definitions []map[string]any, force 
 	return services, nil, nil
 }
 
-func declaredPath(path string, force bool) string {
+func declaredPath(path string, force bool, writers []string) string {
+	query := url.Values{"writer": writers}
 	if force {
-		return path + "?instances=force"
+		query.Set("instances", "force")
 	}
-	return path
+	return strings.TrimSuffix(path+"?"+query.Encode(), "?")
 }
 
 // plain returns definitions without the fields that describe the state of an app.
@@ -147,8 +158,8 @@ type Change struct {
 	rollouts []*rollout
 }
 
-// Begin changes apps and pods in one deployment.
-func (d Declared) Begin(ctx context.Context, out io.Writer, definitions []Definition, force bool) (*Change, error) {
+// Begin changes apps and pods in one deployment. force and writers have the same meaning as for Plan.
+func (d Declared) Begin(ctx context.Context, out io.Writer, definitions []Definition, force bool, writers []string) (*Change, error) {
 	change, bodies := &Change{}, []map[string]any{}
 	for _, one := range definitions {
 		body := plain([]map[string]any{one.Fields})[0]
@@ -163,7 +174,7 @@ func (d Declared) Begin(ctx context.Context, out io.Writer, definitions []Defini
 		}
 		change.rollouts = append(change.rollouts, r)
 	}
-	path := declaredPath("/v2/apply", force)
+	path := declaredPath("/v2/apply", force, writers)
 	var err error
 	change.begun, err = d.begin(ctx, "POST", path, bodies)
 	if locked, is := errors.AsType[*lockedError](err); is && change.fixes(locked) {
@@ -235,6 +246,15 @@ func (d Declared) IsDetached() bool { return *d.detach }
 type Existing struct {
 	Services []Definition
 	Groups   map[string]map[string]any // their dependencies and enforceRole, by ID
+}
+
+// ByID returns the definitions of the apps and pods.
+func (e Existing) ByID() map[string]map[string]any {
+	all := map[string]map[string]any{}
+	for _, service := range e.Services {
+		all[service.ID] = service.Fields
+	}
+	return all
 }
 
 // Existing reads all apps, pods and groups.

@@ -1,19 +1,23 @@
 package apps
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
+	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// deleteGroup deletes a group with its apps and pods, and lists its named volumes, which stay.
+// deleteGroup deletes a group with its apps and pods, and lists what stays.
 func (p marathonAddress) deleteGroup(command *cobra.Command, id string, yes bool) error {
 	ctx, out := command.Context(), command.OutOrStdout()
 	if id = appid.Absolute(id); id == "/" {
@@ -47,14 +51,35 @@ func (p marathonAddress) deleteGroup(command *cobra.Command, id string, yes bool
 	for _, one := range members {
 		fmt.Fprintln(out, cli.Printable(one.ID)+": deleted")
 	}
-	volumes, err := VolumesOf(ctx, p.Service)
+	if err := p.printRemains(ctx, out, id); err != nil { // The deletion itself has succeeded.
+		fmt.Fprintf(command.ErrOrStderr(), "warning: volumes, jobs or secrets of %s may stay; failed to list them: %v\n", cli.Printable(id), err)
+	}
+	return nil
+}
+
+// printRemains lists the named volumes, jobs and secrets of a group.
+func (p marathonAddress) printRemains(ctx context.Context, out io.Writer, group string) error {
+	volumes, volumesErr := VolumesOf(ctx, p.Service)
 	for _, volume := range volumes {
-		if appid.Inside(volume.Name, id) {
+		if appid.Inside(volume.Name, group) {
 			fmt.Fprintf(out, "volume %s stays on %s; `troupe volume delete %[1]s` deletes its data\n", cli.Printable(volume.ID), cli.Printable(volume.Host))
 		}
 	}
-	if cli.IsNotFound(err) { // This Marathon has no named volumes.
-		return nil
+	jobs, jobsErr := p.jobs(ctx)
+	for _, job := range jobs {
+		if job.group() == group || appid.Inside(job.group(), group) {
+			fmt.Fprintf(out, "job %s stays and keeps its schedule; `troupe job delete %[1]s` deletes it\n", cli.Printable(job.Name))
+		}
 	}
-	return err
+	var secretsErr error
+	stored := &local.SecretList{}
+	if leader, _ := p.Cluster.Leader(ctx); leader != nil {
+		secretsErr = leader.Get(ctx, secretstore.Path, stored)
+	}
+	for _, secret := range stored.Secrets {
+		if appid.Inside(appid.Absolute(secret.Name), group) {
+			fmt.Fprintf(out, "secret %s stays; `troupe secret delete %[1]s` deletes it\n", cli.Printable(secret.Name))
+		}
+	}
+	return errors.Join(slices.DeleteFunc([]error{volumesErr, jobsErr, secretsErr}, cli.IsNotFound)...) // Earlier versions lack some.
 }

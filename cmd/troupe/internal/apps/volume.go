@@ -305,33 +305,50 @@ func (p marathonAddress) printKept(ctx context.Context, out io.Writer, name stri
 	return err
 }
 
-// refuseForJobs returns an error if jobs of the cluster's Chronos name a volume. Marathon doesn't know them.
-func (p marathonAddress) refuseForJobs(ctx context.Context, volume Volume) error {
+// listedJob contains the fields of a job that relate it to groups and volumes.
+type listedJob struct {
+	Name                 string
+	EnvironmentVariables []*chronos.Variable
+	Container            struct {
+		Volumes []struct{ Persistent *struct{ Name string } }
+	}
+}
+
+func (j listedJob) group() string {
+	return (&chronos.Job{EnvironmentVariables: j.EnvironmentVariables}).Group()
+}
+
+// jobs returns the jobs of the cluster's Chronos; none if it has no Chronos.
+func (p marathonAddress) jobs(ctx context.Context) (jobs []listedJob, err error) {
 	leader, _ := p.Cluster.Leader(ctx)
-	if leader == nil || !volume.IsCurrent() {
-		return nil
+	if leader == nil {
+		return nil, nil
 	}
 	if found, err := leader.ServiceURLs(ctx, "chronos"); err != nil || len(found) == 0 {
-		return nil
+		return nil, nil
 	}
 	service := builtin.Chronos
 	service.Cluster, service.Credential = p.Cluster, cli.CredentialIn("CHRONOS_CREDENTIAL")
 	answer, err := service.Send(ctx, "GET", "/v1/scheduler/jobs", nil)
-	var jobs []struct {
-		Name                 string
-		EnvironmentVariables []*chronos.Variable
-		Container            struct {
-			Volumes []struct{ Persistent *struct{ Name string } }
-		}
+	if err == nil {
+		err = json.Unmarshal(answer, &jobs)
 	}
-	if err := cmp.Or(err, json.Unmarshal(answer, &jobs)); err != nil {
+	return jobs, err
+}
+
+// refuseForJobs returns an error if jobs of the cluster's Chronos name a volume. Marathon doesn't know them.
+func (p marathonAddress) refuseForJobs(ctx context.Context, volume Volume) error {
+	if !volume.IsCurrent() {
+		return nil
+	}
+	jobs, err := p.jobs(ctx)
+	if err != nil {
 		return fmt.Errorf("check whether jobs use the volume: %w", err)
 	}
 	var names []string
 	for _, job := range jobs {
-		group := (&chronos.Job{EnvironmentVariables: job.EnvironmentVariables}).Group()
 		for _, v := range job.Container.Volumes {
-			if v.Persistent != nil && appid.Under(group, v.Persistent.Name) == volume.Name {
+			if v.Persistent != nil && appid.Under(job.group(), v.Persistent.Name) == volume.Name {
 				names = append(names, job.Name)
 			}
 		}

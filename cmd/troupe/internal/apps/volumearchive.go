@@ -9,13 +9,16 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 func newVolumeBackupCommand() *cobra.Command {
@@ -167,6 +170,7 @@ instance runs on the volume, the restore is refused.`,
 		if err != nil {
 			return cli.ForScripts(err)
 		}
+		way.noteNewVolume(ctx, command.ErrOrStderr(), appid.Absolute(args[0]))
 		volume, err := way.restoreVolume(ctx, args[0], settings, archive)
 		if err != nil {
 			return cli.ForScripts(err)
@@ -175,6 +179,28 @@ instance runs on the volume, the restore is refused.`,
 		return way.printKept(ctx, out, volume.Name)
 	}
 	return command
+}
+
+// noteNewVolume prints a note if a restore creates a volume, because its name may be mistyped.
+func (p marathonAddress) noteNewVolume(ctx context.Context, out io.Writer, name string) {
+	volumes, err := VolumesOf(ctx, p.Service)
+	if err != nil {
+		return // The restore reports the error.
+	}
+	var names, namesakes []string
+	for _, volume := range volumes {
+		if names = append(names, volume.Name); path.Base(volume.Name) == path.Base(name) {
+			namesakes = append(namesakes, volume.Name)
+		}
+	}
+	if slices.Contains(names, name) {
+		return
+	}
+	similar := cli.DidYouMean(name, names)
+	if similar == "" && namesakes != nil { // The group is missing or wrong.
+		similar = " (did you mean " + namesakes[0] + "?)"
+	}
+	fmt.Fprintln(out, cli.Printable("note: this creates the volume "+name+", which doesn't exist yet"+similar))
 }
 
 // RestoreVolume creates a named volume with the files of a tar archive. If the volume exists, it is replaced.

@@ -1,0 +1,161 @@
+package marathon
+
+import (
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/structpb"
+
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/rights"
+)
+
+// This file determines what a change of apps means for the data in named volumes. It refuses a second copy of a program
+// that writes to a volume, and describes other risks for plans.
+
+// writableMount is a named volume to which an app can write.
+type writableMount struct {
+	name, path string
+	shared     bool
+	index      int // in the volumes of the definition
+}
+
+func writableMounts(a *pb.App) (mounts []writableMount) {
+	for i, volume := range a.GetContainer().GetVolumes() {
+		if isNamed(volume) && volume.GetMode() != "RO" {
+			name := appid.Volume(a.GetId(), volume.Persistent.GetName())
+			mounts = append(mounts, writableMount{name, path.Clean(volume.GetContainerPath()), volume.Persistent.GetShared(), i})
+		}
+	}
+	return mounts
+}
+
+// writableMountOf returns the first mount with which an app can write to a volume.
+func writableMountOf(a *pb.App, name string) (mount writableMount, found bool) {
+	mounts := writableMounts(a)
+	if i := slices.IndexFunc(mounts, func(m writableMount) bool { return m.name == name }); i >= 0 {
+		return mounts[i], true
+	}
+	return mount, false
+}
+
+// addedMounts returns the volumes to which an app can write only after a change, each of them once.
+func addedMounts(c change) []writableMount {
+	return slices.DeleteFunc(writableMounts(c.after), func(mount writableMount) bool {
+		first, _ := writableMountOf(c.after, mount.name)
+		_, existed := writableMountOf(c.before, mount.name)
+		return existed || mount != first
+	})
+}
+
+// outsideWriters returns a function that finds the apps outside a request that write to a volume, unless both sides
+// share it. A deleted app counts until its instances have ended.
+func (m *Marathon) outsideWriters(changes []change) func(change, writableMount) []*pb.App {
+	var users map[string][]*app // read on first use, because most requests add no volume
+	requested := map[string]bool{}
+	return func(c change, mount writableMount) (writers []*pb.App) {
+		if users == nil {
+			users = m.usersByVolume()
+			for _, other := range changes {
+				// The deployment of a request that replaces one app by another doesn't order their steps.
+				requested[other.id] = other.after != nil
+			}
+		}
+		for _, a := range users[mount.name] {
+			definition := a.definition()
+			if definition == nil && len(a.instances) > 0 {
+				definition = a.at(a.instances[0].made.version)
+			}
+			other, writes := writableMountOf(definition, mount.name)
+			if writes && !(other.shared && mount.shared) && !requested[a.id()] && !slices.Contains(c.asked.GetAcceptedWriters(), a.id()) {
+				writers = append(writers, definition)
+			}
+		}
+		return writers
+	}
+}
+
+// checkWriters rejects an app that would run the program of another one on the same files, as after renaming a database.
+func (m *Marathon) checkWriters(p *problems, changes []change) {
+	writers := m.outsideWriters(changes)
+	for _, c := range changes {
+		for _, mount := range addedMounts(c) {
+			if m.rights().Level(appid.Parent(mount.name)) < rights.Deployer {
+				continue // checkNamedVolumes has refused it.
+			}
+			for _, other := range writers(c, mount) {
+				if !sameProgram(c.after, other) {
+					continue
+				}
+				advice := "delete " + other.GetId() + " first, or apply the file with --prune; the volume keeps its data. To run both, declare them in one file"
+				if m.apps.Get(other.GetId()).definition() == nil {
+					advice = "it was deleted, so wait until its instances have ended"
+				}
+				p.at = c.at
+				p.add(fmt.Sprintf("/container/volumes(%d)/persistent/name", mount.index),
+					"%s already writes to the volume %s with the same program, and a second copy can destroy the data; %s", other.GetId(), mount.name, advice)
+			}
+		}
+	}
+}
+
+// sameProgram reports whether two apps have the same command and variables, and a version of the same image.
+func sameProgram(a, b *pb.App) bool {
+	return a.GetCmd() == b.GetCmd() && slices.Equal(a.GetArgs(), b.GetArgs()) &&
+		repositoryOf(a.GetContainer().GetDocker().GetImage()) == repositoryOf(b.GetContainer().GetDocker().GetImage()) &&
+		maps.EqualFunc(a.GetEnv(), b.GetEnv(), func(x, y *structpb.Value) bool { return proto.Equal(x, y) })
+}
+
+// repositoryOf returns the name of an image without its tag and digest, and without the defaults of Docker Hub.
+func repositoryOf(image string) string {
+	image, _, _ = strings.Cut(image, "@")
+	if colon := strings.LastIndexByte(image, ':'); colon > strings.LastIndexByte(image, '/') {
+		image = image[:colon]
+	}
+	return strings.TrimPrefix(strings.TrimPrefix(image, "docker.io/"), "library/")
+}
+
+// checkSecondCopy rejects a one-off command that would be a second copy of an app on a volume that it doesn't share.
+func checkSecondCopy(p *problems, of *pb.App, request *pb.StartRun) {
+	mounts := writableMounts(of)
+	if i := slices.IndexFunc(mounts, func(m writableMount) bool { return !m.shared }); i >= 0 && request.Cmd == "" && len(request.Args) == 0 {
+		p.add("/cmd", "expected a command, because a second copy of the program of %s can destroy the data in its volume %s", of.GetId(), mounts[i].name)
+	}
+}
+
+// addVolumeEffects adds to a plan what happens to the data of each app.
+func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []change) {
+	writers := m.outsideWriters(changes)
+	for n, c := range changes {
+		add := func(effect *pb.VolumeEffect, format string, args ...any) {
+			effect.Text = fmt.Sprintf(format, args...)
+			planned[n].Volumes = append(planned[n].Volumes, effect)
+		}
+		kept := writableMounts(c.after)
+		for _, before := range writableMounts(c.before) {
+			effect := &pb.VolumeEffect{Name: before.name, Warning: true}
+			switch after, writes := writableMountOf(c.after, before.name); {
+			case !m.volumes.current(before.name).GetUsed():
+			case !slices.Contains(volumeNames(c.after), before.name):
+				add(effect, "leaves the volume %s, which has data", before.name)
+			case writes && !slices.ContainsFunc(kept, func(m writableMount) bool { return m.name == before.name && m.path == before.path }):
+				add(effect, "gets the data of the volume %s at %s instead of %s", before.name, after.path, before.path)
+			}
+		}
+		for _, mount := range addedMounts(c) {
+			if g := m.volumes.current(mount.name); !g.GetUsed() && !slices.Contains(volumeNames(c.before), mount.name) {
+				add(&pb.VolumeEffect{Name: mount.name, Empty: true, Warning: c.before != nil}, "gets the new, empty volume %s", mount.name)
+			}
+			for _, other := range writers(c, mount) {
+				if m.levelFor(other.GetId()) >= rights.Viewer {
+					add(&pb.VolumeEffect{Name: mount.name, Warning: true}, "writes to the volume %s at the same time as %s", mount.name, other.GetId())
+				}
+			}
+		}
+	}
+}

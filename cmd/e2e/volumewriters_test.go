@@ -1,0 +1,69 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/isolation/process/processtest"
+)
+
+// Renaming an app never runs two copies on its volume, and changes that leave the data are announced.
+func TestChangesKeepOneWriter(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	c := startVolumeCluster(t)
+	start(t, "chronos", "--master="+c.master.address, "--work_dir="+processtest.TempDir(t))
+	group := func(volume string, ids ...string) string {
+		var apps []string
+		for _, id := range ids {
+			apps = append(apps, fmt.Sprintf(`{"id": %q, "cpus": 0.1, "mem": 32, "portDefinitions": [], "taskKillGracePeriodSeconds": 60, %s,
+				"cmd": "trap 'echo stop >> files/log; exit' TERM; echo start $MARATHON_APP_ID >> files/log; sleep 1000 & wait",
+				"container": {"volumes": [{"containerPath": "files", "persistent": {"name": %q}}]}}`, id, startedOnce, volume))
+		}
+		return writeTemporary(t, []byte(`{"id": "/shop", "apps": [`+strings.Join(apps, ",")+`]}`))
+	}
+	c.succeeds(`\+ app /shop/db +1 instance; gets the new, empty volume /shop/data\n`, "apply", group("data", "db"))
+	c.await("^start /shop/db\n$", "exec", "shop/db", "--", "cat", "files/log")
+	c.fails("/shop/db already writes to the volume /shop/data", "apply", group("data", "pg"))
+	c.fails("expected a command", "execute", "--app=shop/db")
+
+	plan := filepath.Join(t.TempDir(), "rename.plan")
+	c.succeeds("- app /shop/db +is removed first", "plan", "--prune", "--save="+plan, group("data", "pg"))
+	c.succeeds("", "apply", plan)
+	c.await("^start /shop/db\nstop\nstart /shop/pg\n$", "exec", "shop/pg", "--", "cat", "files/log")
+
+	c.succeeds("app /shop/second: running", "apply", group("data", "pg", "second"))
+	c.succeeds(`"name":"data".* → .*"name":"dada".*\n +! leaves the volume /shop/data, which has data\n +! gets the new, empty volume /shop/dada\n`,
+		"plan", group("dada", "pg"))
+	c.succeeds("warning: app /shop/pg leaves the volume /shop/data", "apply", group("dada", "pg"))
+	c.succeeds(`creates the volume /data, which doesn't exist yet \(did you mean /shop/data\?\)`, "volume", "restore", "data", "--empty")
+
+	c.await("", "job", "list")
+	c.succeeds("", "apply", writeTemporary(t, []byte("id: /shop\njobs: [{name: dump, schedule: 0 0 1 1 *, command: exit}]")))
+	c.succeeds("", "secret", "set", "shop/password", "--file="+writeTemporary(t, []byte("value")))
+	c.succeeds("(?s)volume /shop/data stays.*job dump stays.*secret shop/password stays", "app", "delete", "--group", "shop")
+}
+
+// A command must not take half of its input for the whole.
+func TestExecFailsWithItsInput(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	c := startVolumeCluster(t)
+	c.succeeds("", "app", "run", "db", "--cpus=0.1", "--mem=32", "--command=exec sleep 1000")
+	directory, err := os.Open(t.TempDir()) // Reading it fails.
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer directory.Close()
+	command := exec.Command(binary, "exec", "--master="+c.master.address, "db", "--", "sh", "-c", "cat; touch committed")
+	command.Stdin = directory
+	if output, err := command.CombinedOutput(); err == nil || !strings.Contains(string(output), "its input is incomplete") {
+		t.Errorf("got %v: %s", err, output)
+	}
+	c.fails("", "exec", "db", "--", "test", "-e", "committed")
+}
