@@ -1,18 +1,21 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/spf13/pflag"
 
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 )
@@ -59,13 +62,56 @@ func DefineCluster(set *flags.Set) *Cluster {
 }
 
 // ClusterOf returns the cluster of a command that has the flags for it.
-func ClusterOf(set *flags.Set, master MasterFlags, access AccessFlags) *Cluster {
-	return &Cluster{set: set, master: master, access: access}
+func ClusterOf(set *flags.Set, master MasterFlags, way AccessFlags) *Cluster {
+	return &Cluster{set: set, master: master, access: way}
 }
 
 // IsNamed reports whether the command line names a context. Environment variables with addresses of services then don't
 // apply.
 func (c *Cluster) IsNamed() bool { return c != nil && c.set != nil && c.set.Changed("context") }
+
+// hostCluster returns the path of HostClusterFile.
+func (c *Cluster) hostCluster() string {
+	if c == nil {
+		return HostClusterFile
+	}
+	return cmp.Or(c.master.hostCluster, HostClusterFile)
+}
+
+// hasGivenCredential reports whether the user has given a credential for the cluster.
+func (c *Cluster) hasGivenCredential() bool {
+	if c == nil || c.master.defaultCredential == nil || *c.master.defaultCredential {
+		return false
+	}
+	needed, err := needsDefault(c.access.set)
+	return !needed && err == nil
+}
+
+// credentialOr returns the credential that the user has given for the cluster, or else the one in a file of this host.
+func (c *Cluster) credentialOr(file string) (*access.Credential, error) {
+	given := CredentialFlag{path: new(os.Getenv(credentialVariable)), fallback: true}
+	if c != nil && c.access.set != nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if *c.master.defaultCredential {
+			return hostCredential(file), nil
+		}
+		given = c.access.credential
+		if _, inAddress := cutLogin(os.Getenv(masterVariable)); inAddress { // With the address of the service, nothing has read it.
+			if _, err := c.master.Find(); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if needed, err := needsDefault(given.set); needed || err != nil {
+		return hostCredential(file), err
+	}
+	credential, err := given.Read()
+	if err != nil {
+		return nil, UsageError{Err: err}
+	}
+	return credential, nil
+}
 
 // located returns the address of a service that was already found.
 func (c *Cluster) located(name string) string {
@@ -143,7 +189,7 @@ func (c *Cluster) detect(ctx context.Context, orDefault bool) (*Endpoint, error)
 // service is unknown to the masters.
 func (c *Cluster) withGivenCredential(ctx context.Context, leader Endpoint) Endpoint {
 	_, _, inAddress := c.access.set.Login()
-	if usesFlag := c.access.set == c.set; usesFlag || inAddress || !c.set.Changed("credential") {
+	if usesFlag := c.access.set == c.set; usesFlag || inAddress && !*c.master.defaultCredential || !c.set.Changed("credential") {
 		return leader
 	}
 	credential, err := CredentialFlag{path: new(c.set.Lookup("credential").Value.String())}.Read()
@@ -242,7 +288,7 @@ func answers(ctx context.Context, address string) bool {
 
 // locate sets the address of the service, if the user has not. If the master forwards the requests, the credentials for
 // the cluster are sufficient. Those for the service are only sent to an address that a framework claims if it is on this
-// host.
+// host, or has a certificate of its cluster.
 func (s Service) locate(ctx context.Context) (Service, error) {
 	if s.Address != "" || s.Cluster == nil {
 		return s, nil
@@ -250,10 +296,7 @@ func (s Service) locate(ctx context.Context) (Service, error) {
 	found, err := s.Cluster.find(ctx, s.Flag)
 	s.Address = found.address
 	if found.client != nil {
-		s.Client = found.client
-		if _, hasOwn := found.client.Transport.(credentialTransport); hasOwn {
-			s.Credential = CredentialFlag{}
-		}
+		s.Client, s.forwarded = found.client, true
 	}
 	if err != nil || !found.isClaimed {
 		return s, err
@@ -262,7 +305,8 @@ func (s Service) locate(ctx context.Context) (Service, error) {
 	if err != nil {
 		return s, errors.Unwrap(err)
 	}
-	if !net.ParseIP(at.Hostname()).IsLoopback() {
+	s.untrusted = !net.ParseIP(at.Hostname()).IsLoopback()
+	if s.untrusted && s.Client != nil {
 		s.Credential = CredentialFlag{}
 	}
 	return s, nil

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/mattn/go-isatty"
 	"github.com/rs/zerolog"
+	"github.com/spf13/pflag"
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
@@ -35,15 +37,64 @@ func defineCredentialFlag(set *flags.Set) CredentialFlag {
 		"file with the principal and secret to authenticate with (default: "+principalVariable+" and "+secretVariable+")")}
 }
 
-// Read returns the credentials, or nil if there are none. Credentials in the master's address take precedence over the
-// flag.
+// A command uses the first of these credentials:
+//
+//  1. the one in the address of --master
+//  2. the file of --credential
+//  3. the one in the address of MESOS_MASTER
+//  4. the file of MESOS_CREDENTIAL
+//  5. MESOS_PRINCIPAL and MESOS_SECRET
+//  6. a default: that of the context, of Mesos' configuration, or of this host
+//
+// A default usually has all permissions, so it never replaces a credential that is rejected, incomplete or empty. Code that
+// has a default calls needsDefault first.
+
+// needsDefault reports whether the user has given no credential for the cluster. An empty one is an error: it is usually
+// a variable that a script has failed to set. set contains the flags of the command; nil: there are none.
+func needsDefault(set *flags.Set) (bool, error) {
+	var empty []string
+	if set != nil {
+		flag := set.Lookup("credential")
+		if _, _, inAddress := set.Login(); inAddress || flag != nil && flag.Value.String() != "" {
+			return false, nil
+		}
+		if flag != nil && flag.Changed {
+			return false, UsageError{Err: errors.New("flag --credential is empty; leave it out to use the default credential")}
+		}
+	}
+	for _, variable := range []string{credentialVariable, principalVariable, secretVariable} {
+		if value, isSet := os.LookupEnv(variable); value != "" {
+			return false, nil
+		} else if isSet {
+			empty = append(empty, variable)
+		}
+	}
+	if len(empty) > 0 {
+		return false, UsageError{Err: fmt.Errorf("environment variable %s is empty; unset it to use the default credential", empty[0])}
+	}
+	return true, nil
+}
+
+// cutLogin returns a master's address without its credential, and whether it had one.
+func cutLogin(address string) (plain string, hadLogin bool) {
+	set := flags.On(pflag.NewFlagSet("", pflag.ContinueOnError))
+	set.TakeLogin()
+	value := set.Text("master", "", "")
+	err := set.Set("master", address)
+	if _, _, hadLogin = set.Login(); err != nil || !hadLogin {
+		return address, false
+	}
+	return *value, true
+}
+
+// Read returns the credentials, or nil if there are none.
 func (f CredentialFlag) Read() (*access.Credential, error) {
 	if f.path == nil {
 		return nil, nil
 	}
 	if f.set != nil {
 		if name, secret, given := f.set.Login(); given {
-			return &access.Credential{Principal: name, Secret: secret}, nil
+			return complete(name, secret, "the principal for the master", "the secret for the master")
 		}
 	}
 	if *f.path != "" {
@@ -60,10 +111,22 @@ func (f CredentialFlag) Read() (*access.Credential, error) {
 		}
 		return one, nil
 	}
-	if name := os.Getenv(principalVariable); f.fallback && name != "" {
-		return &access.Credential{Principal: name, Secret: os.Getenv(secretVariable)}, nil
+	if name, secret := os.Getenv(principalVariable), os.Getenv(secretVariable); f.fallback && name+secret != "" {
+		return complete(name, secret, principalVariable, secretVariable)
 	}
 	return nil, nil
+}
+
+// complete returns a credential, or an error with the source of its missing half.
+func complete(principal, secret, principalSource, secretSource string) (*access.Credential, error) {
+	const format = "incomplete credential: %s is empty; set both the principal and the secret, or neither"
+	switch {
+	case principal == "":
+		return nil, fmt.Errorf(format, principalSource)
+	case secret == "":
+		return nil, fmt.Errorf(format, secretSource)
+	}
+	return &access.Credential{Principal: principal, Secret: secret}, nil
 }
 
 // DefineCredentialFlag is for services other than the cluster, which must not receive the cluster's credentials. It

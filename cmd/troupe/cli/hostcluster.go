@@ -84,44 +84,46 @@ func hostMembersFile(hostCluster string) string {
 	return MembersFile(cmp.Or(agent.WorkDir, WorkDir))
 }
 
-// hostAccess returns the client and the credential of this host for a service of its cluster: one on this host, or one
-// whose certificate the cluster's authority has signed. Other services get no credential.
-func hostAccess(address string) (*http.Client, *access.Credential) {
+// hostAccess returns the client for a service of this host's cluster: one on this host, or one whose certificate the
+// cluster's authority has signed. file contains the host's credential. The client is nil for other services, which must not
+// receive a credential for the cluster.
+func hostAccess(hostCluster, address string) (client *http.Client, file string) {
 	at, err := url.Parse(address)
 	if err != nil || at.User != nil {
-		return http.DefaultClient, nil
+		return nil, ""
 	}
-	values, err := readHostCluster(HostClusterFile)
+	values, err := readHostCluster(hostCluster)
 	if err != nil || values == nil {
-		return http.DefaultClient, nil
+		return nil, ""
 	}
-	client := http.DefaultClient
 	if authority := values["ssl_ca_file"]; at.Scheme == "https" && authority != "" {
 		if client, err = (&transport.TLS{CA: authority}).HTTPClient(); err != nil {
-			return http.DefaultClient, nil
+			return nil, ""
 		}
-	} else if !net.ParseIP(at.Hostname()).IsLoopback() {
-		return client, nil
+	} else if net.ParseIP(at.Hostname()).IsLoopback() {
+		client = http.DefaultClient
 	}
-	if values["credential"] == "" {
-		return client, nil
-	}
-	credential, err := access.ReadCredential(values["credential"], zerolog.Nop())
-	if err != nil {
-		return client, nil
-	}
-	return client, credential
+	return client, values["credential"]
+}
+
+// hostCredential returns the credential in a file of this host, or nil if it can't be read.
+func hostCredential(file string) *access.Credential {
+	credential, _ := access.ReadCredential(file, zerolog.Nop())
+	return credential
 }
 
 // WithHostTLS returns the access to a master that requires TLS, with the files of this host's cluster. The user's
 // credential takes precedence. It returns false if this host has no such files.
 func (a Access) WithHostTLS(master string) (secure Access, known bool) {
-	client, credential := hostAccess("https://" + master)
-	if credential == nil {
+	client, file := hostAccess(HostClusterFile, "https://"+master)
+	credential := hostCredential(file)
+	if client == nil || credential == nil {
 		return a, false
 	}
 	if own, given := a.Client.Transport.(credentialTransport); given {
 		credential = &own.credential
+	} else if needed, _ := needsDefault(nil); !needed {
+		credential = nil
 	}
 	return Access{"https", WithCredential(client, credential)}, true
 }

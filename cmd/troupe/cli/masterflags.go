@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net"
 	"net/url"
 	"os"
@@ -38,6 +39,8 @@ type MasterFlags struct {
 	// membersFile is the file in which this host's daemons store the current masters, if Find has selected a cluster that
 	// can get more of them; otherwise empty.
 	membersFile *string
+	// defaultCredential is set if Find has given the command the credential of a context or a file of settings.
+	defaultCredential *bool
 }
 
 // Sources of the address if the flag --master is not set.
@@ -51,8 +54,9 @@ const (
 func DefineMasterFlags(set *flags.Set) MasterFlags {
 	defer set.Section("Cluster connection")()
 	return MasterFlags{set: set, hostFiles: []string{"/etc/mesos/masters", "/etc/mesos/zk"}, hostCluster: HostClusterFile, membersFile: new(string),
-		Value:   set.Text("master", "", "master address: host:port,… or zk://host:port,…/path (default: "+masterVariable+", the context, or this host's)"),
-		context: set.Text("context", "", "name of the context to use (default: "+contextVariable+", or the current one)"),
+		defaultCredential: new(bool),
+		Value:             set.Text("master", "", "master address: host:port,… or zk://host:port,…/path (default: "+masterVariable+", the context, or this host's)"),
+		context:           set.Text("context", "", "name of the context to use (default: "+contextVariable+", or the current one)"),
 	}
 }
 
@@ -69,6 +73,9 @@ func (p MasterFlags) Find() (origin string, err error) {
 		return "", nil
 	}
 	if value := os.Getenv(masterVariable); value != "" && named == "" {
+		if p.set.Changed("credential") {
+			value, _ = cutLogin(value)
+		}
 		if err := p.set.Set("master", value); err != nil {
 			return "", UsageError{Err: fmt.Errorf("environment variable %s: %w", masterVariable, err)}
 		}
@@ -78,7 +85,7 @@ func (p MasterFlags) Find() (origin string, err error) {
 		return "from context " + found, err
 	}
 	if master, path, err := readMesosConfig(); err != nil || master != "" {
-		return "from " + path, cmp.Or(err, p.set.Set("master", master))
+		return "from " + path, cmp.Or(err, p.apply(map[string]string{"master": master}))
 	}
 	for _, path := range p.hostFiles {
 		if content, err := os.ReadFile(path); err == nil && len(content) > 0 {
@@ -123,8 +130,18 @@ func (p MasterFlags) inContext(name string) (string, error) {
 	return name, nil
 }
 
-// apply sets the master, and connection settings that have no value yet.
-func (p MasterFlags) apply(values map[string]string) error {
+// apply sets the master, and connection settings that have no value yet. Their credential is only a default.
+func (p MasterFlags) apply(values map[string]string) (err error) {
+	if master, hasLogin := cutLogin(values["master"]); hasLogin || values["credential"] != "" {
+		if *p.defaultCredential, err = needsDefault(p.set); err != nil {
+			return err
+		}
+		if !*p.defaultCredential {
+			values = maps.Clone(values)
+			values["master"] = master
+			delete(values, "credential")
+		}
+	}
 	for flag, value := range values {
 		known := p.set.Lookup(flag)
 		if known == nil || flag != "master" && known.Value.String() != "" && known.Value.String() != "false" {

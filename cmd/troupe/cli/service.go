@@ -37,6 +37,8 @@ type Service struct {
 	Sign string
 	// reported receives the version in a response, if it is not nil.
 	reported *string
+	// forwarded means that Client leads to the master. untrusted means that a framework on another host claims the Address.
+	forwarded, untrusted bool
 }
 
 // DefineAddress defines the flag for the address. It is for commands whose --credential belongs to the cluster; the
@@ -178,18 +180,11 @@ func (s Service) send(ctx context.Context, method, path string, body any) ([]byt
 	if s.reported != nil {
 		request.Header.Set(version.Header, version.Reported())
 	}
-	credential, err := s.Credential.Read()
+	client, err := s.client(request.URL.String())
 	if err != nil {
-		return nil, UsageError{Err: err}
+		return nil, err
 	}
-	client := s.Client
-	if client == nil {
-		client = http.DefaultClient
-		if credential == nil {
-			client, credential = hostAccess(request.URL.String())
-		}
-	}
-	response, err := WithCredential(client, credential).Do(request)
+	response, err := client.Do(request)
 	if err != nil && command.Err() != nil {
 		return nil, context.Cause(command) // The user has interrupted the command.
 	}
@@ -224,6 +219,34 @@ func (s Service) send(ctx context.Context, method, path string, body any) ([]byt
 		response.Status += HostCredentialHint()
 	}
 	return nil, &ServiceError{response.StatusCode, response.Status, answer}
+}
+
+// client returns the client for a URL of the service. It sends a credential that the user has given for the service or for
+// the cluster, and a default only if there is neither.
+func (s Service) client(address string) (*http.Client, error) {
+	own, err := s.Credential.Read()
+	if err != nil {
+		return nil, UsageError{Err: err}
+	}
+	ownFlag := s.Credential.set != nil && s.Credential.set.Changed("credential")
+	if own == nil && ownFlag {
+		_, err := needsDefault(s.Credential.set)
+		return nil, err
+	}
+	switch {
+	case s.forwarded && !ownFlag && s.Cluster.hasGivenCredential(): // The master may not know the service's credential.
+		return s.Client, nil
+	case s.Client != nil || own != nil && !s.untrusted:
+		return WithCredential(cmp.Or(s.Client, http.DefaultClient), own), nil
+	}
+	client, file := hostAccess(s.Cluster.hostCluster(), address)
+	if client == nil {
+		return http.DefaultClient, nil
+	}
+	if own == nil {
+		own, err = s.Cluster.credentialOr(file)
+	}
+	return WithCredential(client, own), err
 }
 
 // kind returns the name of the service for messages.

@@ -1,6 +1,7 @@
 package tasks
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -168,6 +169,7 @@ func (f *executeFlags) run(command *cobra.Command) error {
 	if err != nil {
 		return cli.UsageError{Err: err}
 	}
+	f.takeCredential()
 	if _, err := f.master.Find(); err != nil {
 		return err
 	}
@@ -264,6 +266,18 @@ func (f *executeFlags) exit(e *Execution, failure error) error {
 		}
 	}
 	return failure
+}
+
+// takeCredential makes --principal and --secret the credential of all requests. As in Mesos, the secret can be in the
+// environment, and a principal alone only names the framework's owner.
+func (f *executeFlags) takeCredential() {
+	if *f.principal != "" && *f.secret == "" {
+		*f.secret = os.Getenv("MESOS_SECRET")
+	}
+	if *f.secret != "" {
+		*f.principal = cmp.Or(*f.principal, os.Getenv("MESOS_PRINCIPAL"))
+		f.set.SetLogin(*f.principal, *f.secret)
+	}
 }
 
 func (f *executeFlags) check() error {
