@@ -30,26 +30,20 @@ type Grants struct {
 	Leader Masters
 
 	store atomic.Pointer[Store]
-	// enforced and limited contain what this process has learned, for times without a leading master.
-	enforced  atomic.Bool
+	// memory and unlimited contain what this master has learned, for times without a leading master.
+	memory    grantsMemory
 	unlimited sync.Map // names of principals
 }
 
-// Lead makes the store of a term the source of all decisions; nil: the term has ended.
+// Lead makes the store of a term the source of all decisions; nil: the term has ended. Call it before the store is used.
 func (g *Grants) Lead(store *Store) {
 	if g == nil {
 		return
 	}
-	if ended := g.store.Swap(store); ended.IsEnforced() {
-		g.enforced.Store(true)
+	if store != nil {
+		store.learned = g.memory.set
 	}
-}
-
-// LearnEnforced lets a standby find out whether the cluster has had a grant, unless it already knows that.
-func (g *Grants) LearnEnforced(askLeader func() bool) {
-	if g != nil && !g.enforced.Load() && askLeader() {
-		g.enforced.Store(true)
-	}
+	g.store.Store(store)
 }
 
 // limits are the grants of a limited principal.
@@ -86,8 +80,7 @@ func (g *Grants) limit(r *http.Request, who Principal) (Principal, error) {
 		}
 		return who, nil
 	}
-	// Operators must be able to inspect and repair masters without a leader.
-	if _, known := g.unlimited.Load(who.Name); IsToken(who.Name) || g.enforced.Load() && (!known || g.isProvided(who)) {
+	if !g.acceptsUndecided(who) {
 		return Principal{}, errUndecided
 	}
 	who.undecided = true
@@ -96,7 +89,7 @@ func (g *Grants) limit(r *http.Request, who Principal) (Principal, error) {
 
 func (g *Grants) remember(who Principal) Principal {
 	if who.limited {
-		g.enforced.Store(true)
+		g.memory.set(true)
 		g.unlimited.Delete(who.Name)
 	} else if !who.secretless {
 		g.unlimited.LoadOrStore(who.Name, true)
@@ -130,10 +123,14 @@ func (g *Grants) ofNode(name string) Principal {
 		return who
 	}
 	table, err := g.store.Load().table(context.Background())
-	if err != nil { // A master that doesn't lead accepts no nodes.
-		return who
+	if err == nil {
+		return g.remember(g.limitBy(table, who))
 	}
-	return g.limitBy(table, who)
+	// The recovery of the registry can end before the master handles the message. A refused node connects again.
+	if g.memory.isEnforced() && !g.acceptsUndecided(who) {
+		who.limited, who.limits = true, &limits{}
+	}
+	return who
 }
 
 func (l *limits) add(grantee *local.Grantee) {

@@ -216,7 +216,7 @@ func TestRevocationWithinFiveSeconds(t *testing.T) {
 	}
 }
 
-// A standby master applies the decisions of the leader. Without one, it stays available to operators.
+// A standby master applies the decisions of the leader. Without one, operators can still read from it.
 func TestStandbyAsksTheLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, standby := newLeader(t, ""), newLeader(t, "")
@@ -239,12 +239,12 @@ func TestStandbyAsksTheLeader(t *testing.T) {
 		check("with a leader", "200/200 200/403 200/403 403/403 ")
 		standby.Grants.Leader.Leader = func(context.Context) (string, error) { return "", errors.New("no leader") }
 		hosttest.Advance(2 * time.Hour)
-		check("without a leader", "200/200 503/503 503/503 503/503 ")
+		check("without a leader", "200/503 503/503 503/503 503/503 ")
 
 		// This standby has never seen the users, but knows that there are grants.
 		standby = newLeader(t, "")
 		standby.Grants.Lead(nil)
-		standby.Grants.LearnEnforced(l.store.IsEnforced)
+		standby.Grants.LearnFromLeader(func() (bool, bool) { return l.store.IsEnforced(), true })
 		check("with unknown users", "503/503 503/503 503/503 503/503 ")
 		if got := status(standby.Guard, basic("service"), "/quorum/restore"); got != http.StatusOK {
 			t.Errorf("the credential of a service: %d", got)

@@ -48,6 +48,8 @@ type Guard struct {
 	RateLimits *RateLimits
 	// Grants limits principals to groups, and accepts tokens; nil: this is not a master.
 	Grants *Grants
+	// Sites contains the names under which RefuseOtherSites accepts requests without a credential; nil: all.
+	Sites *Sites
 	// Log receives the audit trail: one line for each change, command in a task, and refusal.
 	Log zerolog.Logger
 
@@ -74,7 +76,7 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 		if len(authenticators) > 0 {
 			who, challenges := g.identify(authenticators, g.Prefix+string(rule.Realm), r)
 			if w.principal = who.Name; who.IsZero() && who.undecided {
-				respond(w, http.StatusServiceUnavailable, "No leader elected: "+errUndecided.Error())
+				refuseUndecided(w)
 				return
 			}
 			if who.IsZero() {
@@ -99,6 +101,10 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 				w.principal = who.Name
 				r = r.WithContext(With(r.Context(), who))
 			}
+		}
+		if g.Grants.refusesUndecided(r, rule) {
+			refuseUndecided(w)
+			return
 		}
 		if Of(r).IsBalancer() {
 			protectFromBalancer(endpoint, next, w, r)

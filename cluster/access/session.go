@@ -102,7 +102,7 @@ func (g *Guard) withSession(r *http.Request) *http.Request {
 	}
 	token := sessionToken(r)
 	// A page of another origin could read a response in JSONP.
-	if token == "" || !SameOrigin(r) || r.URL.Query().Has("jsonp") {
+	if token == "" || !SameOrigin(r) || wantsJSONP(r) {
 		return r
 	}
 	r = r.Clone(r.Context())

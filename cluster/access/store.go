@@ -25,6 +25,17 @@ type Store struct {
 
 	mu     sync.Mutex // held during a change, and while the registry is read
 	loaded atomic.Pointer[grantTable]
+	// learned is called with the lock whenever the registry shows whether the cluster has had a grant; optional.
+	learned func(enforced bool)
+}
+
+// publish makes a table the current one. The caller must hold the lock.
+func (s *Store) publish(table *grantTable) *grantTable {
+	if s.learned != nil {
+		s.learned(table.enforced)
+	}
+	s.loaded.Store(table)
+	return table
 }
 
 // grantTable is an immutable copy of the stored entries.
@@ -96,8 +107,7 @@ func (s *Store) read(ctx context.Context) *grantTable {
 	for _, one := range listed.Grantees {
 		grantees[one.Principal] = one
 	}
-	s.loaded.Store(newGrantTable(listed.Enforced, grantees))
-	return s.loaded.Load()
+	return s.publish(newGrantTable(listed.Enforced, grantees))
 }
 
 // List returns the principals that have or had grants, sorted by name, and whether the cluster has had a grant. The caller
@@ -146,7 +156,7 @@ func (s *Store) update(ctx context.Context, dryRun bool, edit func(grantees map[
 		s.loaded.Store(nil)
 		return fmt.Errorf("failed to store the change, which may or may not be in effect: %w", err)
 	}
-	s.loaded.Store(newGrantTable(true, after))
+	s.publish(newGrantTable(true, after))
 	return nil
 }
 

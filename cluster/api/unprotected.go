@@ -40,10 +40,7 @@ const concurrentProbes = 16
 // finds out whether it has, so that it doesn't trust unknown users while no master leads.
 func (m *Master) Unprotected(ctx context.Context) (found []*trouble.Trouble) {
 	if leader := m.OtherLeader(); leader != "" && m.config.Access.IsClosed() {
-		m.config.Access.Grants.LearnEnforced(func() bool {
-			enforces, _ := m.probe(ctx, leader)
-			return enforces
-		})
+		m.config.Access.Grants.LearnFromLeader(func() (enforced, answered bool) { return m.probe(ctx, leader) })
 	}
 	if m.config.Grants == nil || !m.view.Self().GetRecovered() {
 		return nil

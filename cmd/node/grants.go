@@ -2,11 +2,18 @@ package node
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
 
+	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -18,9 +25,43 @@ func (f *front) grants() *access.Grants {
 	return nil
 }
 
-// followGrants lets this master ask the leader for the grants of its clients while it is a standby.
+// grantsFile is the file in a master's work directory that contains a grantsRecord.
+const grantsFile = "grants.json"
+
+// grantsRecord is what a master knows about the grants before it has reached a leader.
+type grantsRecord struct {
+	Format int `json:"format"`
+	// Enforced means that the cluster has had a grant.
+	Enforced bool `json:"enforced"`
+}
+
+const grantsFormat = 1
+
+// rememberGrants keeps the record of a master in a directory. One that can't be read counts as a record of grants.
+func rememberGrants(grants *access.Grants, workDir string, log zerolog.Logger) {
+	path := filepath.Join(workDir, grantsFile)
+	var saved *bool
+	if content, err := os.ReadFile(path); !errors.Is(err, fs.ErrNotExist) {
+		var record grantsRecord
+		saved = new(json.Unmarshal(content, &record) != nil || record.Format != grantsFormat || record.Enforced)
+	}
+	warnings := log.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Hour})
+	grants.Remember(saved, func(enforced bool) error {
+		err := host.WriteJSON(path, grantsRecord{grantsFormat, enforced})
+		if err != nil {
+			warnings.Warn().Err(err).Msg("failed to record whether the cluster has grants")
+		}
+		return err
+	})
+}
+
+// followGrants lets this master ask the leader for the grants of its clients while it is a standby, and remember whether
+// there are any.
 func (f *front) followGrants() {
 	if grants := f.grants(); grants != nil {
+		if f.options.WorkDir != "" && f.options.guard().IsClosed() {
+			rememberGrants(grants, f.options.WorkDir, f.options.Log)
+		}
 		grants.Leader.Client = f.toAgents.Client
 		grants.Leader.Leader = func(context.Context) (string, error) {
 			if leader := f.current.Load().OtherLeader(); leader != "" {

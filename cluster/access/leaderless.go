@@ -1,0 +1,102 @@
+package access
+
+import (
+	"net/http"
+	"sync"
+	"sync/atomic"
+)
+
+// A master that reaches no leader doesn't know the grants. Hosts and services can't have any, so they keep all their
+// permissions, and root can repair the cluster. For other principals, the master decides by what it has learned before:
+//
+//	the cluster       reads                          changes
+//	has had a grant   if seen without a grant        no
+//	has had none      yes                            only without Services: a grant may have been made since
+//	unknown           only without Services          only without Services
+//
+// Without Services, no group has tasks, and no credential is certain to remain for the repair.
+
+// grantsMemory is what a master knows about the existence of grants.
+type grantsMemory struct {
+	enforced atomic.Pointer[bool] // nil: unknown
+	saved    atomic.Bool
+
+	mu   sync.Mutex // held during a change
+	save func(enforced bool) error
+}
+
+func (m *grantsMemory) isEnforced() bool {
+	enforced := m.enforced.Load()
+	return enforced != nil && *enforced
+}
+
+// set records whether the cluster has had a grant. If saving fails, the next call repeats it.
+func (m *grantsMemory) set(enforced bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.setLocked(enforced)
+}
+
+func (m *grantsMemory) setLocked(enforced bool) {
+	if former := m.enforced.Swap(&enforced); former == nil || *former != enforced || !m.saved.Load() {
+		m.saved.Store(m.save == nil || m.save(enforced) == nil)
+	}
+}
+
+// Remember lets this master know after a restart whether the cluster has had a grant. saved is the value of the last call
+// of save; nil: there was none. Call it before the first request.
+func (g *Grants) Remember(saved *bool, save func(enforced bool) error) {
+	g.memory.enforced.Store(saved)
+	g.memory.saved.Store(saved != nil)
+	g.memory.save = save
+}
+
+// LearnEnforced lets a standby find out whether the cluster has had a grant, unless it already knows that.
+//
+// Deprecated: use LearnFromLeader, which distinguishes a leader that doesn't respond.
+func (g *Grants) LearnEnforced(askLeader func() bool) {
+	g.LearnFromLeader(func() (enforced, answered bool) {
+		enforced = askLeader()
+		return enforced, enforced
+	})
+}
+
+// LearnFromLeader lets a standby find out whether the cluster has had a grant. It never forgets a grant, because a new
+// leader denies them until it has read its registry.
+func (g *Grants) LearnFromLeader(ask func() (enforced, answered bool)) {
+	if g == nil || g.memory.isEnforced() && g.memory.saved.Load() {
+		return
+	}
+	if enforced, answered := ask(); answered {
+		g.memory.mu.Lock()
+		defer g.memory.mu.Unlock()
+		g.memory.setLocked(enforced || g.memory.isEnforced())
+	}
+}
+
+// acceptsUndecided reports whether a principal whose grants are unknown may read.
+func (g *Grants) acceptsUndecided(who Principal) bool {
+	switch enforced := g.memory.enforced.Load(); {
+	case IsToken(who.Name):
+		return false
+	case enforced == nil:
+		return len(g.Services) == 0
+	case *enforced:
+		_, seen := g.unlimited.Load(who.Name)
+		return seen && !g.isProvided(who)
+	}
+	return true
+}
+
+// refusesUndecided reports whether a request may change something although the grants of its sender are unknown.
+func (g *Grants) refusesUndecided(r *http.Request, rule Rule) bool {
+	if g == nil || !Of(r).undecided || !g.memory.isEnforced() && len(g.Services) == 0 {
+		return false
+	}
+	// Some endpoints of Mesos change something with any method, and some of Troupe's read and change in one realm.
+	return rule.Realm == ReadWrite || rule.Realm == Scheduler || !rule.Anybody && !onlyReads(r.Method, "")
+}
+
+func refuseUndecided(w http.ResponseWriter) {
+	respond(w, http.StatusServiceUnavailable, "No leader elected: "+errUndecided.Error())
+}

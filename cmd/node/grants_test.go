@@ -1,0 +1,103 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/loopback"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/isolation/process/processtest"
+)
+
+// startClosed starts a master that knows the credentials of a service and of a user.
+func startClosed(t *testing.T, workDir, self string, members ...string) *Node {
+	known := access.NewCredentials(access.Credential{Principal: "service", Secret: "secret"}, access.Credential{Principal: "ann", Secret: "secret"})
+	accepted := []access.Authenticator{access.Basic{Credentials: known}}
+	return startBrittle(t, MasterOptions{Place: Place{Bind: self}, WorkDir: workDir, Quorum: &Quorum{Members: members, Self: self}, API: API{Access: &access.Guard{
+		Group: access.MasterEndpoints, Grants: &access.Grants{Credentials: known, Services: []string{"service"}},
+		Authenticators: map[access.Realm][]access.Authenticator{access.ReadOnly: accepted, access.ReadWrite: accepted},
+	}}})
+}
+
+func statusFor(t *testing.T, principal, method, address, path, body string) int {
+	t.Helper()
+	request, _ := http.NewRequest(method, "http://"+address+path, strings.NewReader(body))
+	request.Close = true
+	request.SetBasicAuth(principal, "secret")
+	response, err := http.DefaultTransport.RoundTrip(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	response.Body.Close()
+	return response.StatusCode
+}
+
+func twoAddresses(t *testing.T) []string {
+	port, err := loopback.FreePorts(2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return []string{fmt.Sprint("127.0.0.1:", port), fmt.Sprint("127.0.0.1:", port+1)}
+}
+
+// Leader and standby each remember the first grant, and refuse users when they restart alone.
+func TestMastersRememberGrants(t *testing.T) {
+	hosttest.Long(t)
+	members, dirs := twoAddresses(t), []string{processtest.TempDir(t), processtest.TempDir(t)}
+	masters := []*Node{startClosed(t, dirs[0], members[0], members...), startClosed(t, dirs[1], members[1], members...)}
+	hosttest.Eventually(t, "the grant is stored", func() error {
+		for _, address := range members {
+			if statusFor(t, "service", http.MethodPost, address, "/access", `[{"principal":"ann","level":"viewer","group":"/shop"}]`) == http.StatusOK {
+				return nil
+			}
+		}
+		return errors.New("no master accepts it")
+	})
+	for _, dir := range dirs {
+		hosttest.Eventually(t, "the master records the grant", func() error {
+			if content, err := os.ReadFile(filepath.Join(dir, grantsFile)); !strings.Contains(string(content), "true") {
+				return fmt.Errorf("%s, %v", content, err)
+			}
+			return nil
+		})
+	}
+	masters[0].Stop()
+	masters[1].Stop()
+	for i, address := range members {
+		alone := startClosed(t, dirs[i], address, members...)
+		for principal, want := range map[string][2]int{"ann": {503, 503}, "service": {200, 400}} { // The empty backup is invalid.
+			got := [2]int{statusFor(t, principal, http.MethodGet, address, "/metrics/snapshot", ""), statusFor(t, principal, http.MethodPost, address, "/quorum/restore", "")}
+			if got != want {
+				t.Errorf("master %d: %s gets the statuses %v, want %v", i, principal, got, want)
+			}
+		}
+		alone.Stop()
+	}
+}
+
+// Users read from a master without a leader only if it has a valid record of a cluster without grants.
+func TestRecordOfGrants(t *testing.T) {
+	stored, err := os.ReadFile("testdata/grants/format1/" + grantsFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for content, want := range map[string]int{string(stored): 200, "": 503, "{": 503, `{"format":2}`: 503} {
+		members, dir := twoAddresses(t), processtest.TempDir(t)
+		if content != "" { // Version 0.1.0 has no record.
+			if err := os.WriteFile(filepath.Join(dir, grantsFile), []byte(content), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		startClosed(t, dir, members[0], members...)
+		read, change := statusFor(t, "ann", http.MethodGet, members[0], "/metrics/snapshot", ""), statusFor(t, "ann", http.MethodPost, members[0], "/quorum/restore", "")
+		if read != want || change != http.StatusServiceUnavailable {
+			t.Errorf("with the record %q: status %d for a read, %d for a change", content, read, change)
+		}
+	}
+}
