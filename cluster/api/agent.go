@@ -61,6 +61,8 @@ type AgentConfig struct {
 	Timers *metrics.AgentTimers
 	// Access protects all endpoints; nil: no protection.
 	Access *access.Guard
+	// VerifyExecutor returns an error unless a call comes from the executor that it names; optional.
+	VerifyExecutor func(r *http.Request, framework, executor string) error
 	// Principal returns the authenticated principal of a client, or ""; nil: the one that Access authenticated.
 	Principal func(r *http.Request) string
 	// Fallback handles paths without an endpoint, such as those of the web UI; nil: status 404.
@@ -124,6 +126,19 @@ func (a *Agent) RecentTasks(ended time.Time) (list []view.TaskRun, known bool) {
 	return list, a.recovered()
 }
 
+// ExecutorContainer returns the container of an active executor, or nil. During the agent's recovery, executors can be
+// missing.
+func (a *Agent) ExecutorContainer(framework, executor string) (container *mesos.ContainerID, recovered bool) {
+	recovered = a.recovered()
+	active, _ := a.view.Executors(nil)
+	for _, one := range active {
+		if info := one.Executor; info.GetFrameworkId().GetValue() == framework && info.GetExecutorId().GetValue() == executor {
+			return one.ContainerId, recovered
+		}
+	}
+	return nil, recovered
+}
+
 // Master returns the host:port of the leading master, or "" without one.
 func (a *Agent) Master() string {
 	master, err := actors.ParsePID(a.view.Self().GetMasterPid())
@@ -150,6 +165,7 @@ func (a *Agent) prepare() {
 		},
 		Recovered: a.recovered,
 		Ended:     a.ended,
+		Verify:    a.config.VerifyExecutor,
 		Access:    a.config.Access,
 		Principal: a.config.Principal,
 		BodyLimit: a.config.BodyLimit,

@@ -3,6 +3,7 @@ package libprocess
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"sync/atomic"
 
 	"google.golang.org/protobuf/proto"
@@ -33,6 +34,8 @@ type AgentConfig struct {
 	Actor actors.PID
 	// NoExecutors rejects executors.
 	NoExecutors bool
+	// Verify returns an error unless a message comes from the executor that it names; nil: all do.
+	Verify func(r *http.Request, framework, executor string) error
 	// File is the path of the file in which running executors are saved.
 	File string
 	// Waiting contains executors that a Mesos agent left running, which this agent takes over. Keys are their
@@ -67,7 +70,7 @@ func ForAgent(config Config, own AgentConfig) (server *Server, reconnect func())
 func (a *agent) ready() bool { return a.config.Transport.Has(a.Actor.Name) }
 
 func (a *agent) receive(by origin, e envelope, message proto.Message) error {
-	if one, is := a.peerAt(e.from.Address).find(masterName).(*leader); is {
+	if one, is := a.peerAt(e.from.Address).find(masterName).(*leader); is && !isOfExecutor(message) {
 		return one.hear(by, e, message)
 	}
 	if e.to != agentName {
@@ -96,6 +99,9 @@ func (a *agent) receive(by origin, e envelope, message proto.Message) error {
 	if !is {
 		return fmt.Errorf("executor %s is not registered", e.from)
 	}
+	if err := a.verify(by, one.subscription); err != nil {
+		return err
+	}
 	switch message := message.(type) {
 	case *wire.ForwardStatusUpdate:
 		return one.call(&executorv1.Call{Type: executorv1.Call_UPDATE.Enum(), Update: &executorv1.Call_Update{Status: statusOf(message.Update)}})
@@ -103,6 +109,31 @@ func (a *agent) receive(by origin, e envelope, message proto.Message) error {
 		return one.call(&executorv1.Call{Type: executorv1.Call_MESSAGE.Enum(), Message: &executorv1.Call_Message{Data: message.Data}})
 	}
 	return fmt.Errorf("agent does not accept %s messages", mesosName(message))
+}
+
+// verify returns an error unless a message comes from the executor of a subscription.
+func (a *agent) verify(by origin, subscription *executorv1.Call) error {
+	if a.Verify == nil {
+		return nil
+	}
+	return a.Verify(by.request, subscription.GetFrameworkId().GetValue(), subscription.GetExecutorId().GetValue())
+}
+
+// IsFromExecutor reports whether a request is one of the messages that executors send to their agent.
+func IsFromExecutor(r *http.Request) bool {
+	e, err := readEnvelope(r)
+	if err != nil || !IsMessage(r) || e.to != agentName {
+		return false
+	}
+	return isOfExecutor(newMessage(e.name))
+}
+
+func isOfExecutor(message proto.Message) bool {
+	switch message.(type) {
+	case *v0.RegisterExecutorMessage, *v0.ReregisterExecutorMessage, *wire.ForwardStatusUpdate, *wire.ExecutorMessage:
+		return true
+	}
+	return false
 }
 
 func updatesOf(message *v0.ReregisterExecutorMessage) (updates []*executorv1.Call_Update) {

@@ -34,6 +34,9 @@ type executor struct {
 
 // subscribe subscribes an executor to the agent.
 func (a *agent) subscribe(by origin, from UPID, call *executorv1.Call, again bool) error {
+	if err := a.verify(by, call); err != nil {
+		return err
+	}
 	p, err := a.reach(by, from.Address)
 	if err != nil {
 		return err

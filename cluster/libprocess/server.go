@@ -175,6 +175,7 @@ func addressOf(r *http.Request) netip.Addr {
 
 // origin describes the connection of a message.
 type origin struct {
+	request   *http.Request
 	ctx       context.Context
 	host      netip.Addr
 	encrypted bool
@@ -183,7 +184,7 @@ type origin struct {
 }
 
 func (s *Server) originOf(r *http.Request, host netip.Addr) origin {
-	return origin{ctx: r.Context(), host: host, encrypted: r.TLS != nil, certified: s.config.Access.Certified(r.TLS)}
+	return origin{request: r, ctx: r.Context(), host: host, encrypted: r.TLS != nil, certified: s.config.Access.Certified(r.TLS)}
 }
 
 // mostPeers is the maximum number of peers per host. Each requires a connection.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"net/netip"
 	"slices"
 	"sync"
@@ -19,12 +20,13 @@ import (
 // port is the node's only TCP port. It detects the protocol of each connection and passes it to the matching
 // listener.
 type port struct {
-	listener net.Listener
-	limits   Limits
-	tls      *certificates
-	note     func(what *repeatedWarning, client net.Addr, detail string)
-	refusals repeatedWarning
-	garbage  repeatedWarning
+	listener    net.Listener
+	limits      Limits
+	tls         *certificates
+	unencrypted func(*http.Request) bool // see Config
+	note        func(what *repeatedWarning, client net.Addr, detail string)
+	refusals    repeatedWarning
+	garbage     repeatedWarning
 
 	connections *connectionLimits
 	frames      *connListener // nodes
@@ -143,6 +145,7 @@ func (p *port) recognize(ctx context.Context, v *acceptedConn) (*connListener, n
 	case p.tls == nil && head[0] == handshake: // Without a response, the client would wait for its timeout.
 		io.WriteString(v, "HTTP/1.0 400 Bad Request\r\nConnection: close\r\n\r\nThis port requires HTTP, not HTTPS.\n")
 		return nil, nil
+	case p.unencrypted != nil && bytes.HasPrefix(head, []byte("PO")): // Only these bytes of POST are certain to have arrived.
 	case p.tls != nil && (head[0] == handshake || !p.tls.files.Downgrade):
 		return p.handshakeTLS(ctx, v, conn)
 	case bytes.HasPrefix(head, []byte(preface)):
@@ -156,6 +159,19 @@ func (p *port) recognize(ctx context.Context, v *acceptedConn) (*connListener, n
 		return p.frames, acceptFrames(conn)
 	}
 	return p.web, newCaller(conn)
+}
+
+// requireTLS closes unencrypted connections at their first request that isn't exempt from TLS.
+func (p *port) requireTLS(next http.Handler) http.Handler {
+	if p.tls == nil || p.tls.files.Downgrade || p.unencrypted == nil {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.TLS == nil && (r.Method != http.MethodPost || !p.unencrypted(r)) {
+			panic(http.ErrAbortHandler)
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // isRecognizable reports whether the first bytes of a connection are sufficient to detect its protocol.

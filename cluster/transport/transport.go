@@ -36,6 +36,8 @@ type Config struct {
 	Equals string
 	// TLS encrypts all connections to the port. Nil: no encryption.
 	TLS *TLS
+	// Unencrypted selects POST requests that are served without TLS nevertheless. Nil: none.
+	Unencrypted func(*http.Request) bool
 	// Limits limits the resources that peers can consume on the node.
 	Limits Limits
 	// Allow contains the rules for what peers may send. All other messages are rejected.
@@ -126,6 +128,7 @@ func Listen(config Config) (*Transport, error) {
 		return nil, err
 	}
 	t.port = newPort(listener, t.limits, tls, t.note)
+	t.port.unencrypted = config.Unencrypted
 	return t, nil
 }
 
@@ -184,6 +187,7 @@ func (t *Transport) servePort(web *http.Server) {
 	t.grpc = t.newGRPCServer()
 	t.web = web
 	listenTo(web)
+	web.Handler = t.port.requireTLS(web.Handler)
 	t.web.ErrorLog = log.New(t.log, "", 0)
 	t.running.Go(t.port.serve)
 	t.running.Go(t.serveFrames)

@@ -98,6 +98,9 @@ type AgentOptions struct {
 	Recording Recording
 	// ExecutorTokens creates the tokens with which executors authenticate; nil: they get none.
 	ExecutorTokens *access.Tokens
+	// VerifyExecutors accepts the calls of an executor only with its token, or over a connection of its container or its user.
+	// On this host, they need no TLS. Without ExecutorTokens, the agent keeps a key for tokens in its work directory.
+	VerifyExecutors bool
 	// Masters authenticates clients by asking the leading master, which the agent sets; nil: unused.
 	Masters *access.Masters
 	// AnyPeerAddress applies to Mesos masters and executors like MasterOptions.AnyPeerAddress to schedulers.
@@ -126,6 +129,9 @@ func StartAgent(ctx context.Context, options AgentOptions) (*Node, error) {
 	info, err := agentInfo(options)
 	if err != nil {
 		return nil, err
+	}
+	if options.VerifyExecutors {
+		options.Place.unencrypted = isFromExecutor
 	}
 	n, err := listen(options.Place, kindAgent, agentRules, options.Recording, options.API, options.Log)
 	if err != nil {
@@ -182,6 +188,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	if err != nil {
 		return err
 	}
+	executors := newExecutorVerifier(&options)
 	timers := metrics.NewAgentTimers()
 	containerizer, metered, err := n.openContainers(options, config, timers)
 	if err != nil {
@@ -192,8 +199,9 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 		Messenger: runtime.Messenger(), Actor: runtime.PID(agentName), Flags: containerizer.flagsWith(options.Flags), Unused: options.Unused, Build: options.Build,
 		Containers: containerizer, Volumes: containerizer.volumes, Heartbeat: options.Heartbeat, LogFile: options.LogFile, Pending: containerizer.Pending,
 		Counters: runtime.Counters, Gauges: n.agentGauges(metered), Timers: timers, Log: options.Log, Access: options.guard(),
-		LaunchSteps: func(id *mesos.ContainerID) any { return containerizer.LaunchSteps(id) },
-		MemoryGroup: func(pid uint32) (string, uint64, error) { return cgroups.MemoryGroup(options.Cgroups.Hierarchy, pid) },
+		VerifyExecutor: executors.verify,
+		LaunchSteps:    func(id *mesos.ContainerID) any { return containerizer.LaunchSteps(id) },
+		MemoryGroup:    func(pid uint32) (string, uint64, error) { return cgroups.MemoryGroup(options.Cgroups.Hierarchy, pid) },
 		Sampler: func(id *mesos.ContainerID, pid uint32) func() (*mesos.ResourceStatistics, uint64, error) {
 			return cgroups.Sampler(options.Cgroups.Hierarchy, id, pid)
 		},
@@ -217,7 +225,8 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 			return strings.TrimSuffix(page, "/"), err
 		}
 	}
-	served, reconnect := n.serveLibprocess(options, containerizer.foreign, handler)
+	executors.container, executors.status = handler.ExecutorContainer, containerizer.Composing.Status
+	served, reconnect := n.serveLibprocess(options, containerizer.foreign, executors.verify, handler)
 	containerizer.recovery.run = reconnect
 	if err := n.serve(served); err != nil {
 		return err

@@ -138,7 +138,7 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 	if dockerContainerizer != nil {
 		finders = append(finders, missingEngine(dockerContainerizer.Ping))
 	}
-	return containers{containerizer, volumes, finders, files.Images, config.GetSwitchUser(), store.Foreign, recovery, isolators.Describe(isolation)}, metered, nil
+	return containers{containerizer, volumes, finders, files.Images, config.GetSwitchUser(), store.Foreign, recovery, describe(isolation)}, metered, nil
 }
 
 // nestedSandboxes returns a function that reports the sandboxes of nested containers to the agent; nil: the agent
@@ -163,6 +163,14 @@ func (o AgentOptions) isolators(at isolators.Options) ([]container.Isolator, err
 		isolation = append(isolation, o.Hooks.Isolator())
 	}
 	return isolation, nil
+}
+
+// describe returns the names of the isolators that --isolation can select.
+func describe(isolation []container.Isolator) string {
+	return isolators.Describe(slices.DeleteFunc(slices.Clone(isolation), func(one container.Isolator) bool {
+		_, addsTokens := one.(tokens)
+		return addsTokens
+	}))
 }
 
 // place returns a function that moves containers out of the agent's systemd service; nil if that is unnecessary or

@@ -48,6 +48,9 @@ type Place struct {
 	TLS *transport.TLS
 	// Wire configures which nodes must authenticate, and provides the credentials of this node; nil: no authentication.
 	Wire *access.Wire
+
+	// unencrypted selects requests that need no TLS; see transport.Config.
+	unencrypted func(*http.Request) bool
 }
 
 // anyPort reports whether the system chose the port, and may choose another one next time.
@@ -115,6 +118,7 @@ func listen(place Place, kind string, rules []transport.Rule, recording Recordin
 	wire, err := transport.Listen(transport.Config{
 		Bind: place.Bind, Advertise: net.JoinHostPort(place.IP, strconv.Itoa(int(place.Port))),
 		Kind: kind, Equals: equals, TLS: place.TLS, Limits: limits, Allow: rules, Access: place.Wire, Admit: n.admit(place.Wire), Pace: pace(place.Wire), Log: log,
+		Unencrypted: place.unencrypted,
 	})
 	if err != nil {
 		return nil, err
@@ -153,6 +157,7 @@ func (n *Node) serve(handler http.Handler) error {
 	serving, cancel := context.WithCancel(context.Background())
 	server.BaseContext = func(net.Listener) context.Context { return serving }
 	server.RegisterOnShutdown(cancel)
+	rememberVerification(server)
 	return n.transport.Serve(n.runtime.System(), server, n.runtime.Count)
 }
 

@@ -19,7 +19,8 @@ import (
 // support tokens: if tokens are required, none of them is accepted. reconnect contacts the executors that the previous
 // agent left. A contacted executor exits if this agent exits before the executor has registered, so call reconnect only
 // when the agent can no longer refuse to start.
-func (n *Node) serveLibprocess(options AgentOptions, foreign []checkpoint.ForeignRun, next http.Handler) (handler http.Handler, reconnect func()) {
+func (n *Node) serveLibprocess(options AgentOptions, foreign []checkpoint.ForeignRun,
+	verify func(r *http.Request, framework, executor string) error, next http.Handler) (handler http.Handler, reconnect func()) {
 	guard := options.guard()
 	waiting := map[string]string{}
 	for _, run := range foreign {
@@ -32,12 +33,13 @@ func (n *Node) serveLibprocess(options AgentOptions, foreign []checkpoint.Foreig
 	}, libprocess.AgentConfig{
 		Messenger: n.runtime.Messenger(), Actor: n.runtime.PID(agentName),
 		NoExecutors: guard != nil && len(guard.Authenticators[access.Executor]) > 0,
+		Verify:      verify,
 		File:        filepath.Join(options.Agent.GetWorkDir(), "libmesos_executors"),
 		Refused:     n.end,
 		Waiting:     waiting,
 	})
 	n.atStop(old.Close)
-	return old.Before(next), reconnect
+	return old.Before(guard.RefuseOtherSites(next)), reconnect
 }
 
 // rejectedPeers contains the last program with libmesos that was rejected because of its address.

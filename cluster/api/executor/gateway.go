@@ -24,6 +24,8 @@ type Gateway struct {
 	Recovered func() bool
 	// Ended reports whether the container of an executor token no longer exists; nil: unknown for all.
 	Ended func(container string) bool
+	// Verify returns an error unless a request comes from the executor that it names; nil: all do.
+	Verify func(r *http.Request, framework, executor string) error
 	// Access checks the permissions for calls; nil: all are allowed.
 	Access *access.Guard
 	// Principal returns the authenticated principal of a client, or "".
@@ -52,6 +54,12 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !who.IsExecutor(call.GetFrameworkId().GetValue(), call.GetExecutorId().GetValue()) || g.Ended != nil && g.Ended(who.Container()) {
 		web.Refuse(http.StatusForbidden, "The token belongs to another executor, or to an earlier run of this one").Send(w)
 		return
+	}
+	if g.Verify != nil {
+		if err := g.Verify(r, call.GetFrameworkId().GetValue(), call.GetExecutorId().GetValue()); err != nil {
+			web.Refuse(http.StatusForbidden, "Not authorized: "+err.Error()).Send(w)
+			return
+		}
 	}
 	if !g.Access.Allows(r, access.ExecutorCalls, call.GetType().String()) {
 		web.Refuse(http.StatusForbidden, "").Send(w)
