@@ -24,6 +24,8 @@ type Server struct {
 	OnDemand bool
 	// Stats serves /metrics and /health; optional.
 	Stats net.Listener
+	// ProtectStats wraps the handler of Stats; optional.
+	ProtectStats func(http.Handler) http.Handler
 	// MaxConnections limits both the connections of clients and the requests in progress.
 	MaxConnections int
 	Log            zerolog.Logger
@@ -55,6 +57,9 @@ func (s *Server) Run(ctx context.Context) error {
 	open := make(chan struct{})
 	if s.Stats != nil {
 		stats := &http.Server{Handler: statsHandler(p, open), ReadHeaderTimeout: headerTimeout, WriteTimeout: stallTimeout, IdleTimeout: idleTimeout}
+		if s.ProtectStats != nil {
+			stats.Handler = s.ProtectStats(stats.Handler)
+		}
 		defer stats.Close()
 		go stats.Serve(s.Stats)
 	}

@@ -91,7 +91,7 @@ func (f *dnsFlags) run(ctx context.Context, log zerolog.Logger, tell func(server
 	}
 	if f.config.HTTPOn {
 		log.Info().Str("address", pages.Addr().String()).Msg("the API of DNS is up")
-		api := clusterapi.Server(server.API(f.config, cli.Build().Version))
+		api := clusterapi.Server(f.site.protect(server.API(f.config, cli.Build().Version), log))
 		defer api.Close()
 		go func() { cancel(api.Serve(pages)) }()
 	}

@@ -27,6 +27,7 @@ type dnsFlags struct {
 	file           string
 	config         clusterdns.Config
 	authentication string
+	site           *siteFlags
 }
 
 // dnsConfigFile is the default configuration file of Mesos-DNS, in the working directory.
@@ -35,6 +36,7 @@ const dnsConfigFile = "config.json"
 func newDNSFlags(set *flags.Set) *dnsFlags {
 	defer set.Section("")()
 	f := &dnsFlags{set: set, loggingFlags: defineLoggingFlags(set), way: cli.DefineAccessFlags(set).WithoutProxy(), master: cli.DefineMasterFlags(set), config: clusterdns.DefaultConfig()}
+	f.site = defineSiteFlags(set)
 	c := &f.config
 	set.PathVar(&f.file, "config", "Mesos-DNS configuration file (default: "+dnsConfigFile+", if it exists)")
 	set.TextFunc("domain", c.Domain, "domain suffix of all names", flags.Into(&c.Domain, clusterdns.ParseDomain))
@@ -152,7 +154,9 @@ func (f *dnsFlags) takeCredentials(text string) error {
 	if err := json.Unmarshal([]byte(text), &one); err != nil {
 		return errors.New(`expected {"principal":"…","secret":"…"}`)
 	}
-	f.set.SetLogin(one.Principal, one.Secret)
+	if one.Principal+one.Secret != "" { // The example configuration of Mesos-DNS has empty ones.
+		f.set.SetLogin(one.Principal, one.Secret)
+	}
 	return nil
 }
 

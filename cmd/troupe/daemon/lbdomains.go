@@ -37,12 +37,14 @@ type domainFlags struct {
 	config         []*string
 	way            cli.AccessFlags
 	master         cli.MasterFlags
+	site           *siteFlags
 }
 
 func defineDomainFlags(set *flags.Set) *domainFlags {
 	f := &domainFlags{
 		proxy: "haproxy", workDir: defaultServiceDir("lb"), statsListener: "127.0.0.1", maxConnections: defaultMaxConnections,
 		config: defineConfigFlags(set, "lb"), way: cli.DefineAccessFlags(set).WithoutProxy(), master: cli.DefineMasterFlags(set),
+		site: defineSiteFlags(set),
 	}
 	defer set.Section("Domains")()
 	set.TextVar(&f.proxy, "proxy", "haproxy, which serves apps with HAPROXY_* labels, or builtin, which serves apps with domains")
@@ -130,6 +132,7 @@ func (f *balancerFlags) runBuiltin(ctx context.Context, log zerolog.Logger) erro
 			log.Error().Err(&listenError{"the page of metrics", err, "--stats_port or --stats_listener"}).Msg("continuing without metrics")
 		} else {
 			server.Stats = stats
+			server.ProtectStats = func(pages http.Handler) http.Handler { return f.domains.site.protect(pages, log) }
 		}
 	}
 	node.LimitHeap()

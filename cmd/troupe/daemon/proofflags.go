@@ -37,11 +37,12 @@ type proofFlags struct {
 	acls                string // JSON or a path
 	authorizers         string
 	disabled            []string // endpoints
+	site                *siteFlags
 }
 
 func defineProofFlags(set *flags.Set, authorizers, credentials, usage string) *proofFlags {
 	defer set.Section("Authentication and authorization")()
-	f := &proofFlags{schemes: "basic", authorizers: "local"}
+	f := &proofFlags{schemes: "basic", authorizers: "local", site: defineSiteFlags(set)}
 	set.BoolVar(&f.readOnly, "authenticate_http_readonly", "require authentication for read-only HTTP endpoints")
 	set.BoolVar(&f.readWrite, "authenticate_http_readwrite", "require authentication for HTTP endpoints that make changes, including /api/v1")
 	set.TextVar(&f.schemes, "http_authenticators", "HTTP authentication schemes, comma-separated: basic (credentials), jwt (tokens), master (on agents: what the master accepts)")
@@ -219,6 +220,7 @@ func (f *masterProofFlags) apply(options *node.MasterOptions, log zerolog.Logger
 	}
 	schemes := cmp.Or(f.frameworkSchemes, f.schemes)
 	options.Access = &access.Guard{Group: access.MasterEndpoints, Prefix: "mesos-master-", Authorizer: authorizer, Grants: wire.Grants, Log: log}
+	options.Access.Sites = f.site.sites(nodeNames(options.Hostname, options.TLS)...)
 	if err = f.closeRealms(options.Access, setup, file, demand{access.Scheduler, f.httpFrameworks, "authenticate_http_frameworks", schemes}); err != nil {
 		return err
 	}
@@ -301,6 +303,7 @@ func (f *masterProofFlags) proveMasters(options *node.MasterOptions, log zerolog
 type agentProofFlags struct {
 	*proofFlags
 	executors  bool
+	verify     bool
 	credential string // path
 	proof      string
 	backoff    access.Backoff
@@ -314,6 +317,7 @@ func defineAgentProofFlags(set *flags.Set) *agentProofFlags {
 		proofFlags: defineProofFlags(set, "authorizer", "http_credentials", "file with accepted credentials, in the format of the master's --credentials"),
 	}
 	set.BoolVar(&f.executors, "authenticate_http_executors", "require HTTP executors to authenticate with a token from the agent; requires --jwt_secret_key")
+	set.BoolVar(&f.verify, "verify_executors", "accept an executor only with its token, or from its container or user on this host, there also without TLS")
 	set.PathVar(&f.credential, "credential", "file with the principal and secret to authenticate with")
 	set.TextVar(&f.proof, "authenticatee", "authentication mechanism: crammd5 (uses --credential) or a compiled-in one")
 	set.DurationVar(&f.backoff.Min, "authentication_timeout_min", "minimum authentication timeout")
@@ -334,6 +338,7 @@ func (f *agentProofFlags) apply(options *node.AgentOptions, log zerolog.Logger) 
 		return err
 	}
 	options.Access = &access.Guard{Group: access.AgentEndpoints, Prefix: "mesos-agent-", Authorizer: authorizer, Log: log}
+	options.Access.Sites = f.site.sites(nodeNames(options.Hostname, options.TLS)...)
 	setup.Masters = &access.Masters{}
 	options.Masters = setup.Masters
 	if err = f.closeRealms(options.Access, setup, file, demand{access.Executor, f.executors, "authenticate_http_executors", "jwt"}); err != nil {
@@ -343,7 +348,7 @@ func (f *agentProofFlags) apply(options *node.AgentOptions, log zerolog.Logger) 
 		// Executors use /api/v1 to launch nested containers.
 		options.Access.Authenticators[access.ReadWrite] = append(options.Access.Authenticators[access.ReadWrite], access.ExecutorTokens{Tokens: setup.Tokens})
 	}
-	options.ExecutorTokens = setup.Tokens
+	options.ExecutorTokens, options.VerifyExecutors = setup.Tokens, f.verify
 	options.Wire = &access.Wire{Backoff: f.backoff, Authorizer: authorizer, Own: own}
 	return nil
 }

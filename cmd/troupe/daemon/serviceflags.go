@@ -44,6 +44,7 @@ type serviceFlags struct {
 	*traceFlags
 	serviceListen
 	serviceGuard
+	site *siteFlags
 
 	options         driver.Options
 	settings, zk    string
@@ -66,7 +67,7 @@ func newServiceFlags(set *flags.Set, daemon string, group clusteraccess.Group, m
 	}
 	return serviceFlags{
 		daemon: daemon, set: set, way: cli.DefineAccessFlags(set).WithoutProxy(), master: cli.DefineMasterPlace(set),
-		loggingFlags: defineLoggingFlags(set), traceFlags: defineTraceFlags(set),
+		loggingFlags: defineLoggingFlags(set), traceFlags: defineTraceFlags(set), site: defineSiteFlags(set),
 		serviceGuard:    serviceGuard{group: group, realm: string(clusteraccess.Marathon)},
 		options:         driver.Options{Info: info, HTTP: &client.Config{}, StateDir: defaultServiceDir(daemon)},
 		failoverTimeout: 604800, refuse: 5000, settings: defaultServiceSettings(daemon, os.Args[0]), sessionTimeout: 10000,
@@ -162,7 +163,7 @@ func (f *serviceFlags) begin(log zerolog.Logger, via string) (*service, error) {
 	}
 	api.Address, api.Log = at.address, log
 	api.Access = cmp.Or(api.Access, &clusteraccess.Guard{Group: f.group})
-	api.Access.Log = log
+	api.Access.Log, api.Access.Sites = log, f.site.sites(append(at.names, f.hostname)...)
 	api.Service = clusteraccess.Service{Name: f.options.Info.GetName(), Principal: f.options.Info.GetPrincipal()}
 	if api.Service.Principal == "" && own != nil { // The master assigns it to the framework.
 		api.Service.Principal = own.Principal
@@ -178,6 +179,11 @@ func (f *serviceFlags) begin(log zerolog.Logger, via string) (*service, error) {
 	f.derive(at)
 	f.options.HTTP.Masters, f.options.HTTP.Client, f.options.HTTP.Scheme = cli.MastersOverHTTP(*f.master.Value), access.Client, access.Scheme
 	return &service{f, at, api, instance, front, log, nil}, nil
+}
+
+// serve answers requests until the returned function is called.
+func (s *service) serve(handler http.Handler, log zerolog.Logger) (stop func()) {
+	return s.apiAddress.serve(s.api.Access.RefuseOtherSites(handler), log)
 }
 
 // derive sets the framework's description for the master. Empty values are omitted.

@@ -54,6 +54,8 @@ type apiAddress struct {
 	secure  bool
 	// peers is the TLS configuration for requests to other instances; nil without TLS.
 	peers *tls.Config
+	// names are those in the certificate.
+	names []string
 }
 
 func (l *serviceListen) listen() (*apiAddress, error) {
@@ -100,6 +102,7 @@ func (l *serviceListen) openSecure(e *apiAddress) error {
 	e.listeners = append(e.listeners, tls.NewListener(listener, &tls.Config{
 		MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{*certificate}, NextProtos: []string{"http/1.1"},
 	}))
+	e.names = certifiedNames(certificate)
 	e.peers = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: trusted(certificate)}
 	return nil
 }

@@ -7,6 +7,8 @@ credential: /etc/troupe/credential
 http_credentials: /etc/troupe/credential
 readonly_credentials: /etc/troupe/reader
 authenticate_http_readwrite: true
+verify_executors: true
+refuse_other_sites: true
 isolation: auto
 named_ports: true
 cgroups_limit_swap: true

@@ -8,6 +8,7 @@ authenticate_agents: true
 authenticate_frameworks: true
 authenticate_http_frameworks: true
 authenticate_http_readwrite: true
+refuse_other_sites: true
 service_principals: troupe
 network_range: auto
 secrets_authority: /etc/troupe/ssl
