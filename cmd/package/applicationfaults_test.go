@@ -107,12 +107,14 @@ func (a *application) loseDatabase() {
 	h.Await("troupe why prod/db | grep 'troupe volume restore'")
 	h.await("getting-started", "troupe agents", "^"+lost.address+" +unreachable ")
 	h.enter(guide, "troupe volume backup prod/dumps dumps.tar")
+	h.enter(guide, "troupe app scale prod/web 0")
 	h.enter(guide, "troupe volume restore prod/data --empty --host=10.0.0.3")
 	h.enter(guide, "until troupe exec prod/db -- pg_isready --host=localhost; do sleep 1; done")
 	// The job becomes due at the worst time. It fails until the database is healthy.
 	h.Await("troupe job list | grep '^dump .* succeeded' || { troupe job list | grep '^dump .* idle' && troupe job run dump; false; }")
-	h.MustRun(asUser("set -o pipefail; " + shown(a.t, guide, "tar -xOf dumps.tar ./db.sql | troupe exec -i prod/db -- psql --username=postgres")))
+	h.enter(guide, "tar -xf dumps.tar ./db.sql && troupe exec -i prod/db -- psql --username=postgres --set=ON_ERROR_STOP=1 --single-transaction --file=- < db.sql")
 	a.lostUntil = time.Now()
+	h.enter(guide, "troupe app scale prod/web 3")
 
 	lost.PowerOn()
 	h.Await("troupe volume list | grep '^/prod/data@1 '")
