@@ -67,3 +67,25 @@ func TestExecFailsWithItsInput(t *testing.T) {
 	}
 	c.fails("", "exec", "db", "--", "test", "-e", "committed")
 }
+
+// The form of an app requires a confirmation before the app leaves its data.
+func TestWebUIConfirmsEffectsOnData(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	c := startVolumeCluster(t)
+	c.succeeds("", "app", "run", "db", "--file="+writeTemporary(t, []byte(`{"cpus": 0.1, "mem": 32, `+startedOnce+`}`)), "--volume=data:files", "--command=exec sleep 1000")
+	b := openBrowser(t)
+	b.must("Page.navigate", map[string]any{"url": "http://" + c.marathon.address + "/"}, nil)
+	b.awaitText("All apps")
+	b.visit("#/apps/db")
+	b.press("Edit…")
+	b.press("Edit as JSON")
+	b.awaitText("Nothing to change.")
+	b.fill("json", b.eval(`document.querySelector('dialog [name=json]').value.replace('"name": "data"', '"name": "dada"')`))
+	b.press("Deploy")
+	b.awaitText("I understand that the app leaves the volume /data, which has data", "I understand that the app gets the new, empty volume /dada")
+	c.succeeds("APPS\n/data .*/db\n$", "volume", "list")
+	b.eval(`document.querySelectorAll('dialog .plan input').forEach((box) => box.click())`)
+	b.press("Deploy")
+	c.await("/dada +ready", "volume", "list")
+}
