@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -95,8 +96,36 @@ volumes:
 		await("", "app", "restart", app)
 		awaitReport()
 	}
-	await("whose network the container uses has ended", "app", "show", "tunnel/app")
+	await("whose network the container uses has ended", "tasks", "--all", "--output=json") // A later launch can fail, too.
 	await("/tunnel/same-host", "app", "delete", "--group", "tunnel")
+
+	// A running service that starts to write to a path stays on its agent, which has less free disk space than the other.
+	files := filepath.Join(folder, "files.yaml")
+	apply := func(volume string) result {
+		write(t, files, fmt.Sprintf("name: files\nservices: {app: {image: busybox, command: sleep 9999, init: true, volumes: [%q], labels: {TROUPE_MIN_RUNNING_TIME: 0s}}}", volume))
+		return troupe(t, []string{"MESOS_MASTER=" + d.address}, "apply", files)
+	}
+	agentOfApp := func() string {
+		return regexp.MustCompile(`"slaveId": *"([^"]+)"`).FindStringSubmatch(troupe(t, []string{"MESOS_MASTER=" + d.address}, "app", "show", "--output=json", "files/app").stdout)[1]
+	}
+	path := t.TempDir()
+	if got := apply(path + ":/data:ro"); got.status != 0 {
+		t.Fatal(got)
+	}
+	agent := agentOfApp()
+	await("ready", "volume", "create", "filler", "--host="+agent, "--size=256MB")
+	if got := apply(path + ":/data"); got.status != 0 || !strings.Contains(got.stdout, "keeps the users of "+path) || agentOfApp() != agent {
+		t.Errorf("the service has moved from %s to %s: %v", agent, agentOfApp(), got)
+	}
+
+	// A folder that can't be read doesn't count as empty. Even root can't follow this link.
+	if err := os.Symlink("unreadable", filepath.Join(folder, "unreadable")); err != nil {
+		t.Fatal(err)
+	}
+	if got := apply("./unreadable:/data"); got.status == 0 || !strings.Contains(got.stderr, "fill the volume /files/unreadable from ./unreadable") {
+		t.Error(got)
+	}
+	await("", "app", "delete", "--group", "files")
 }
 
 // serveOneAddress runs a name server that knows one address for all names.

@@ -21,7 +21,8 @@ import (
 //	composeload.go         loads the files with Compose's loader
 //	composekeys.go         refuses the keys that have no equivalent
 //	composevolumenames.go  chooses the named volumes for volumes and paths
-//	composeservice.go      converts a service, with composenetwork.go, composeneighbors.go, composestorage.go and composegpus.go
+//	composeservice.go      converts a service, with composenetwork.go, composeneighbors.go, composestorage.go,
+//	                       composehostpaths.go and composegpus.go
 //	composecluster.go      adapts the apps to a cluster, with composeconfined.go
 //	composedata.go         plans the secrets and volumes that they need
 type compose struct {
@@ -41,7 +42,8 @@ type compose struct {
 	addresses map[string]map[string]netip.Prefix // by service and network
 
 	volumeNames map[volumeSource]string
-	keptFolders []string // have a volume in the cluster, although only folders in them are mounted now
+	keptFolders []string           // have a volume in the cluster, although only folders in them are mounted now
+	anchors     map[string]*anchor // by the full names of their volumes
 
 	apps []definition
 	// values are the secrets to store, by name. folders fill new volumes, and external volumes must exist; both by the full
@@ -68,6 +70,7 @@ func isCompose(document source) bool {
 // read converts the documents. Without a group, it is that of the project: the name in the file, or that of its folder.
 func (c *compose) read(ctx context.Context, environ []string) error {
 	c.values, c.folders, c.external = map[string][]byte{}, map[string]string{}, map[string]string{}
+	c.anchors = map[string]*anchor{}
 	if !slices.ContainsFunc(c.documents, isCompose) {
 		return c.documents[0].errorf(c.documents[0].node, "no services; expected a Compose file")
 	}

@@ -36,6 +36,9 @@ func (c *compose) adapt(ctx context.Context, p planner) error {
 			staysOnBridge = staysOnBridge || !joinsNetwork(before)
 		}
 	}
+	if err := c.placeAnchors(ctx, p.marathon); err != nil {
+		return err
+	}
 	joining := slices.DeleteFunc(slices.Clone(c.apps), func(one definition) bool { return !joinsNetwork(one.fields) })
 	if len(joining) == 0 {
 		return nil

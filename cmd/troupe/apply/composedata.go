@@ -80,7 +80,7 @@ func outdatedApps(info *local.SecretInfo) (ids []string) {
 }
 
 func (p planner) planVolumes(ctx context.Context) (changes []change, err error) {
-	if len(p.project.folders)+len(p.project.external) == 0 {
+	if len(p.project.folders)+len(p.project.external)+len(p.project.anchors) == 0 {
 		return nil, nil
 	}
 	existing, err := apps.VolumesOf(ctx, p.marathon.Service)
@@ -93,6 +93,11 @@ func (p planner) planVolumes(ctx context.Context) (changes []change, err error) 
 	for _, name := range sortedKeys(p.project.external) {
 		if !exists(name) {
 			err = errors.Join(err, fmt.Errorf("%s: the external volume %s doesn't exist; create it with: troupe volume create %[2]s", p.project.external[name], name))
+		}
+	}
+	for _, name := range sortedKeys(p.project.anchors) {
+		if a := p.project.anchors[name]; a.agent != "" && !exists(name) {
+			changes = append(changes, change{Kind: filledVolume, ID: name, Action: create, Note: "keeps the users of " + a.path + " on " + a.host})
 		}
 	}
 	for _, name := range sortedKeys(p.project.folders) {
@@ -157,6 +162,10 @@ func (p planner) fillVolume(ctx context.Context, name string) error {
 		if other.IsCurrent() && appid.Parent(other.Name) == p.project.group {
 			settings.Host = other.Host
 		}
+	}
+	if a := p.project.anchors[name]; a != nil {
+		_, err = apps.RestoreVolume(ctx, p.marathon, name, apps.VolumeSettings{Host: a.agent}, nil)
+		return err
 	}
 	archive, writer := io.Pipe()
 	defer archive.Close()

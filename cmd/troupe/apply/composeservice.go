@@ -53,7 +53,7 @@ func (c *compose) convert(config types.ServiceConfig) {
 	s.app = object{"id": id, "container": s.container}
 	for _, step := range []func(){
 		s.setProgram, s.setEnvironment, s.setParameters, s.setResources, s.setGPUs, s.setHealthCheck, s.setDependencies, s.setNetwork, s.setPorts,
-		s.setVolumes, s.stayWithNeighbors, s.setFiles, s.setInstances, s.setPlacement, s.setStrategy, s.setExtension,
+		s.setVolumes, s.stayWithNeighbors, s.stayWithHostPaths, s.setFiles, s.setInstances, s.setPlacement, s.setStrategy, s.setExtension,
 	} {
 		step()
 	}

@@ -97,7 +97,7 @@ func (s *composeService) mountHostPath(key string, volume types.ServiceVolumeCon
 	case path.Base(volume.Source) == "docker.sock":
 		s.remark(key, "Docker's socket doesn't show the containers of Troupe, and exists only on hosts with Docker")
 	case !volume.ReadOnly:
-		s.remark(key, "%s is a path on the host that runs the service; with several hosts, use a named volume or deploy.placement", volume.Source)
+		s.remark(key, "%s is a path on the host that runs the service", volume.Source)
 		s.exclusive = true
 	}
 	s.mount(volume, object{"hostPath": volume.Source})
@@ -127,7 +127,7 @@ func (s *composeService) mountVolume(key string, volume types.ServiceVolumeConfi
 		}
 		s.parameter("tmpfs", strings.TrimSuffix(volume.Target+":"+flags, ","))
 		return
-	case slices.ContainsFunc(strings.Split(driver["o"], ","), func(option string) bool { return option == "bind" || option == "rbind" }):
+	case isBind(driver):
 		volume.Source = path.Join(driver["device"], options.Subpath)
 		if _, isInside := below(s.folder, volume.Source); !isInside {
 			s.mountHostPath(key, volume)
@@ -139,6 +139,11 @@ func (s *composeService) mountVolume(key string, volume types.ServiceVolumeConfi
 		return
 	}
 	s.mountNamed(volume, name, options.Subpath, options.NoCopy)
+}
+
+// isBind reports whether the driver_opts of a volume mount a path of the host.
+func isBind(driver types.Options) bool {
+	return slices.ContainsFunc(strings.Split(driver["o"], ","), func(option string) bool { return option == "bind" || option == "rbind" })
 }
 
 // mountsOf returns how often the containers of the project mount a volume.

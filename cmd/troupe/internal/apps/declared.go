@@ -270,6 +270,15 @@ func (d Declared) Existing(ctx context.Context) (Existing, error) {
 	return found, err
 }
 
+// AddHosts adds the hosts of an app's instances to a map, by the IDs of their agents.
+func (d Declared) AddHosts(ctx context.Context, id string, hosts map[string]string) error {
+	app, err := d.app(ctx, id)
+	for _, task := range app.Tasks {
+		hosts[task.SlaveID] = task.Host
+	}
+	return err
+}
+
 // SetGroup changes the dependencies or enforceRole of a group. The apps in it don't change.
 func (d Declared) SetGroup(ctx context.Context, id string, exists bool, field string, value any) error {
 	method := "PUT" // It creates the group if necessary.
