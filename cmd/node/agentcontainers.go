@@ -59,7 +59,7 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 	if err != nil {
 		return opened, nil, err
 	}
-	volumes := &volume.Mounts{UsersDir: filepath.Join(runtimeDir, "volume-users"), Volumes: store.Volumes}
+	volumes := &volume.Mounts{UsersDir: filepath.Join(runtimeDir, "volume-users"), Volumes: store.Volumes, EnforceSizes: options.Disk.Enforce}
 	options.Disk.Mounted = volumes.Limited
 	at := isolators.Options{
 		WorkDir: config.WorkDir, RuntimeDir: runtimeDir, GPU: gpus, Files: files, Resources: options.Resources, Cgroups: options.Cgroups,

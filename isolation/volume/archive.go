@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"cmp"
 	"compress/gzip"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -141,6 +142,10 @@ func attributesOf(file *os.File) (map[string]string, error) {
 // Unpack creates the files of an archive in a directory. The archive can be compressed with gzip. With strip, the first
 // part of each name is the directory itself. Unpack fails if the archive is incomplete, or if a name leaves the directory.
 func Unpack(root *os.Root, archive io.Reader, strip bool) error {
+	return unpack(root, archive, strip, &meter{ctx: context.Background()})
+}
+
+func unpack(root *os.Root, archive io.Reader, strip bool, space *meter) error {
 	buffered := bufio.NewReaderSize(archive, 256<<10)
 	source := &endWatcher{Reader: buffered}
 	if magic, _ := buffered.Peek(2); bytes.Equal(magic, []byte{0x1f, 0x8b}) {
@@ -149,7 +154,12 @@ func Unpack(root *os.Root, archive io.Reader, strip bool) error {
 			return fmt.Errorf("%w: %w", errArchive, err)
 		}
 	}
-	u := unpacker{root: root, strip: strip, buffer: make([]byte, 64<<10)}
+	directories, err := newHeaderStack(root)
+	if err != nil {
+		return err
+	}
+	defer directories.file.Close()
+	u := unpacker{root: root, strip: strip, buffer: make([]byte, 64<<10), space: space, directories: directories}
 	for in := tar.NewReader(source); ; {
 		header, err := in.Next()
 		if errors.Is(err, io.EOF) && !source.ended {
@@ -162,13 +172,17 @@ func Unpack(root *os.Root, archive io.Reader, strip bool) error {
 			return fmt.Errorf("%w: expected a complete tar file: %w", errArchive, err)
 		}
 		if err := u.add(header, in); err != nil {
-			return fmt.Errorf("unpack %q: %w", header.Name, err)
+			return fmt.Errorf("unpack %.200q: %w", header.Name, err)
 		}
 	}
 	if _, err := io.Copy(io.Discard, source); err != nil { // The checksum of gzip is at the end.
 		return fmt.Errorf("%w: %w", errArchive, err)
 	}
-	for _, header := range slices.Backward(u.directories) { // New files change their times, and their modes may forbid them.
+	for directories.size > 0 { // New files change their times, and their modes may forbid them.
+		header, err := directories.pop()
+		if err != nil {
+			return fmt.Errorf("read the attributes of directories: %w", err)
+		}
 		directory, err := root.OpenFile(header.Name, os.O_RDONLY|unix.O_DIRECTORY, 0)
 		if err == nil {
 			err = errors.Join(u.setAttributes(directory, header), directory.Close())
@@ -196,7 +210,8 @@ type unpacker struct {
 	root        *os.Root
 	strip       bool
 	buffer      []byte
-	directories []*tar.Header
+	space       *meter
+	directories *headerStack
 }
 
 // local returns the path of an entry in the directory.
@@ -219,8 +234,13 @@ func (u *unpacker) add(header *tar.Header, content io.Reader) error {
 		return err
 	}
 	header.Name = name
+	if err := u.space.countEntry(header); err != nil {
+		return err
+	}
 	if header.Typeflag == tar.TypeDir {
-		u.directories = append(u.directories, header)
+		if err := u.directories.push(header); err != nil {
+			return err
+		}
 		return u.root.MkdirAll(name, 0o755)
 	}
 	if name == "." {
@@ -281,10 +301,15 @@ func (u *unpacker) write(file *os.File, content io.Reader, size int64) error {
 		if _, err := io.ReadFull(content, block); err != nil {
 			return fmt.Errorf("%w: expected a complete tar file: %w", errArchive, err)
 		}
-		if bytes.Count(block, []byte{0}) < len(block) {
-			if _, err := file.WriteAt(block, offset); err != nil {
-				return err
-			}
+		data := block
+		if bytes.Count(block, []byte{0}) == len(block) {
+			data = nil
+		}
+		if err := u.space.countBlocks(data); err != nil {
+			return err
+		}
+		if _, err := file.WriteAt(data, offset); err != nil {
+			return err
 		}
 		offset += int64(len(block))
 	}

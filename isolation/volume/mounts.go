@@ -42,7 +42,7 @@ var errNoVolume = problem{fs.ErrNotExist, "the volume doesn't exist on this agen
 
 func conflict(text string) error { return problem{namedvolume.ErrConflict, text} }
 
-// Mounts provides the volumes to which containers refer, and their archives. All fields are required.
+// Mounts provides the volumes to which containers refer, and their archives. The first three fields are required.
 type Mounts struct {
 	// UsersDir contains a file for each container that uses a volume. It may be lost in a reboot.
 	UsersDir string
@@ -50,6 +50,8 @@ type Mounts struct {
 	Volumes func() (map[string]*resources.Resource, error)
 	// Exists reports whether a container is starting or still has processes.
 	Exists func(*mesos.ContainerID) bool
+	// EnforceSizes limits the files of a restore to the size of their volume.
+	EnforceSizes bool
 
 	mu     sync.Mutex
 	locked map[string]bool // by persistence ID
@@ -297,11 +299,19 @@ func (m *Mounts) Backup(ctx context.Context, id string, to io.Writer) error {
 
 // Restore fills a new volume from an archive. If that fails, the volume stays without files.
 func (m *Mounts) Restore(ctx context.Context, id string, archive io.Reader) error {
+	_, r, err := m.Find(ctx, id)
+	if err != nil {
+		return err
+	}
+	space := &meter{ctx: ctx}
+	if m.EnforceSizes {
+		space.limit = namedvolume.SizeOf(r) << 20
+	}
 	return m.alone(ctx, id, func(directory string, filled bool) error {
 		if filled {
 			return conflict("the volume already has files, which a restore never overwrites")
 		}
-		return fillOnce(directory, func(root *os.Root) error { return Unpack(root, archive, false) })
+		return fillOnce(directory, func(root *os.Root) error { return unpack(root, archive, false, space) })
 	})
 }
 

@@ -43,6 +43,20 @@ type Label struct {
 	Generation int32
 	// Restored means that the files come from an archive.
 	Restored bool
+	// Sized distinguishes a volume with the size DefaultReservation from one without a size.
+	Sized bool
+}
+
+// DefaultReservation is the disk space in MB that is reserved for a volume without a size.
+const DefaultReservation = 32
+
+// SizeOf returns the size in MB of the volume in a resource; 0 if it has none.
+func SizeOf(r *resources.Resource) int64 {
+	label, _ := LabelOf(r)
+	if size := int64(r.Scalar().Float()); size != DefaultReservation || label.Sized {
+		return size
+	}
+	return 0
 }
 
 const (
@@ -50,6 +64,7 @@ const (
 	keyName       = "troupe.volume.name"
 	keyGeneration = "troupe.volume.generation"
 	keyRestored   = "troupe.volume.restored"
+	keySized      = "troupe.volume.sized"
 )
 
 // Proto returns the labels of the reservation.
@@ -61,6 +76,9 @@ func (l Label) Proto() *mesos.Labels {
 	add(keyGeneration, strconv.Itoa(int(l.Generation)))
 	if l.Restored {
 		add(keyRestored, "true")
+	}
+	if l.Sized {
+		add(keySized, "true")
 	}
 	return labels
 }
@@ -79,6 +97,8 @@ func LabelOf(r *resources.Resource) (l Label, ok bool) {
 				l.Generation = int32(number)
 			case keyRestored:
 				l.Restored = true
+			case keySized:
+				l.Sized = true
 			}
 		}
 	}

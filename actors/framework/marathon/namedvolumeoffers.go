@@ -20,9 +20,6 @@ import (
 // volumes of all roles. Both show which volumes exist. Operations can be lost, so they are repeated until an offer shows
 // their result.
 
-// unlimitedReservation is the disk space in MB that is reserved for a volume without a size.
-const unlimitedReservation = 32
-
 // tendVolumes performs the operations on named volumes that a turn's offers allow. It first looks at all of them, so that
 // an existing volume is adopted instead of being created again.
 func (m *Marathon) tendVolumes(s *framework.Session, list []*openOffer) {
@@ -139,8 +136,8 @@ func (m *Marathon) adoptVolume(s *framework.Session, label namedvolume.Label, r 
 	}
 	if size := m.requestedSize(g.Name); size > 0 {
 		g.Disk.Size = &size
-	} else if g.Reserved != unlimitedReservation {
-		g.Disk.Size = new(g.Reserved)
+	} else if size := namedvolume.SizeOf(r); size > 0 {
+		g.Disk.Size = &size
 	}
 	s.Log().Warn().Str("volume", g.Name).Int32("generation", g.Generation).Str("host", host).Msg("adopting an unknown volume")
 	highest := g.Generation > m.volumes.highest(g.Name)
@@ -214,7 +211,7 @@ func (one *openOffer) takeDisk(disk *mesos.Resource, reservation *mesos.Resource
 // diskOn returns the disk in an offer for a generation; nil if there is none.
 func diskOn(g *pb.VolumeRecord, one *openOffer) *mesos.Resource {
 	wanted := proto.CloneOf(g.Disk)
-	orDefault(&wanted.Size, unlimitedReservation)
+	orDefault(&wanted.Size, namedvolume.DefaultReservation)
 	return diskFor(wanted, one.all)
 }
 
@@ -297,6 +294,7 @@ func (m *Marathon) createVolume(g *pb.VolumeRecord, one *openOffer) {
 		return
 	}
 	label := namedvolume.Label{Framework: m.frameworkName(), Name: g.Name, Generation: g.Generation, Restored: g.Restored}
+	label.Sized = g.Disk.GetSize() == namedvolume.DefaultReservation
 	reserved := one.takeDisk(disk, &mesos.Resource_ReservationInfo{
 		Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: new(g.Role), Principal: textOf(m.config.Principal), Labels: label.Proto(),
 	})
