@@ -79,6 +79,7 @@ func (acc *acceptance) normalizedExecutor(e *mesos.ExecutorInfo) *mesos.Executor
 
 // launchTask sends a valid task to the agent.
 func (acc *acceptance) launchTask(ctx actors.Context, info *mesos.TaskInfo) {
+	acc.limitByQuota(info)
 	consumed := acc.m.sums.Of(info.Resources).Value()
 	newExecutor := true
 	if info.Executor != nil {
@@ -157,6 +158,7 @@ func (acc *acceptance) launchGroup(ctx actors.Context, op *mesos.Offer_Operation
 	}
 	understood, launched := make([]*mesos.TaskInfo, len(tasks)), launchTime(ctx)
 	for i, info := range tasks {
+		acc.limitByQuota(info)
 		consumed = append(consumed, info.Resources...)
 		acc.m.addTask(newTask(acc.framework, acc.agent, info, launched))
 		understood[i] = acc.agent.taskForAgent(info)

@@ -148,6 +148,7 @@ func (m *Master) dropTask(t *task) {
 
 // completeTask adds a task to its framework's list of completed ones.
 func (m *Master) completeTask(f *framework, p *mesos.Task) {
+	p = abridged(p)
 	m.changedTask(p, local.TaskChanged_COMPLETED, nil)
 	if fallen, fell := f.completed.push(p); fell {
 		m.forgotTask(fallen, local.TaskChanged_COMPLETED)

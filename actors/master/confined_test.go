@@ -1,0 +1,25 @@
+package master
+
+import (
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/secrets"
+)
+
+func TestLargeCompletedTaskKeepsItsOwner(t *testing.T) {
+	task := &mesos.Task{User: new("www"), Labels: &mesos.Labels{Labels: []*mesos.Label{
+		{Key: new("note"), Value: new(strings.Repeat("x", 1<<20))}, {Key: new(secrets.GroupLabel), Value: new("/shop")},
+	}}}
+	if abridged(task) != task {
+		t.Error("a task that isn't confined was abridged")
+	}
+	task.Labels.Labels = append(task.Labels.Labels, &mesos.Label{Key: new(rights.ConfinedLabel), Value: new("true")})
+	if kept := abridged(task); proto.Size(kept) > 100 || rights.TaskOwner(kept, nil) != rights.TaskOwner(task, nil) || len(task.Labels.Labels) != 3 {
+		t.Errorf("kept %d bytes of a task of %v", proto.Size(kept), rights.TaskOwner(kept, nil))
+	}
+}
