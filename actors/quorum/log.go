@@ -301,8 +301,30 @@ func (q *Quorum) finishWrites(ctx actors.Context) {
 	q.compact(ctx)
 }
 
-// kept is the number of entries before a snapshot that are kept for members that are only slightly behind.
-const kept = 100
+// kept and keptBytes limit the entries before a snapshot that are kept for members that are only slightly behind.
+const (
+	kept      = 100
+	keptBytes = 16 << 20
+)
+
+// dropApplied removes the entries up to a snapshot from memory, except for the last ones.
+func (q *Quorum) dropApplied(applied uint64) {
+	if first, _ := q.storage.FirstIndex(); applied > first+kept {
+		q.storage.Compact(applied - kept)
+	}
+	first, _ := q.storage.FirstIndex()
+	if first > applied {
+		return
+	}
+	rest, _ := q.storage.Entries(first, applied+1, 1<<62) // They exist, because they were applied.
+	size := 0
+	for _, entry := range slices.Backward(rest) {
+		if size += len(entry.GetData()); size > keptBytes {
+			q.storage.Compact(entry.GetIndex())
+			return
+		}
+	}
+}
 
 // compact replaces the log with a snapshot if no write is pending, and the log is larger than the snapshot or the
 // members have changed.
@@ -319,10 +341,7 @@ func (q *Quorum) compact(ctx actors.Context) {
 	if err != nil {
 		return // Nothing was applied since the last one.
 	}
-	first, _ := q.storage.FirstIndex()
-	if applied > first+kept {
-		q.storage.Compact(applied - kept)
-	}
+	q.dropApplied(applied)
 	hard, _, _ := q.storage.InitialState()
 	last, _ := q.storage.LastIndex()
 	message := &local.WriteQuorumLog{Term: hard.GetTerm(), Vote: hard.GetVote(), Commit: hard.GetCommit(), Anew: true, Blank: q.blank, Identity: q.identity,

@@ -48,6 +48,9 @@ func NewInstances(config Config, framework string, candidate *mesos.MasterInfo) 
 const (
 	// askFor is the timeout of a request to the masters.
 	askFor = 2 * time.Second
+	// slowestLog is the lowest rate, in bytes per second, at which the masters are expected to store a change. Repeating a
+	// large one too early would only add to their work.
+	slowestLog = 1 << 20
 	// renewal is the interval between renewals of the candidacy, and hurry the interval while there is no leader.
 	renewal = time.Second
 	hurry   = 50 * time.Millisecond
@@ -57,17 +60,17 @@ const (
 )
 
 func (i *Instances) ask(call *local.InstanceCall) (*local.InstanceResponse, error) {
-	answer, _, err := i.askAfter("", call)
+	answer, _, err := i.askAfter("", call, 0)
 	return answer, err
 }
 
-// askAfter sends and returns calls.DigestHeader. known can be empty.
-func (i *Instances) askAfter(known string, call *local.InstanceCall) (answer *local.InstanceResponse, digest string, err error) {
+// askAfter sends and returns calls.DigestHeader. known can be empty. extra is added to the timeout.
+func (i *Instances) askAfter(known string, call *local.InstanceCall, extra time.Duration) (answer *local.InstanceResponse, digest string, err error) {
 	body, err := proto.Marshal(call)
 	if err != nil {
 		return nil, "", fmt.Errorf("encode call: %w", err)
 	}
-	header, timeout := http.Header{"Content-Type": {Protobuf.contentType}}, askFor
+	header, timeout := http.Header{"Content-Type": {Protobuf.contentType}}, askFor+extra+time.Duration(len(body))*time.Second/slowestLog
 	if known != "" {
 		header.Set(calls.DigestHeader, known)
 		timeout += calls.DigestWait
@@ -133,7 +136,7 @@ func (i *Instances) Versions() (*local.ClusterVersions, error) {
 // VersionsAfter is like Versions, but waits at most calls.DigestWait until the versions or the result of Volumes differ
 // from those of an earlier call. known is the digest that this call has returned, or empty.
 func (i *Instances) VersionsAfter(known string) (versions *local.ClusterVersions, digest string, err error) {
-	answer, digest, err := i.askAfter(known, &local.InstanceCall{Call: &local.InstanceCall_Versions{Versions: &local.ListVersions{Framework: i.framework}}})
+	answer, digest, err := i.askAfter(known, &local.InstanceCall{Call: &local.InstanceCall_Versions{Versions: &local.ListVersions{Framework: i.framework}}}, 0)
 	if refused, ok := errors.AsType[*statusError](err); errors.Is(err, ErrNothingKept) || ok && refused.code == http.StatusBadRequest {
 		return &local.ClusterVersions{Servers: []*local.ServerVersion{{Name: "master", Address: i.way.candidates()[0]}}}, "", nil
 	}
@@ -318,8 +321,12 @@ func (r *remembered) Store(put []*local.Entry, remove []string) error {
 // ask repeats the call until it succeeds or this instance stops leading. Calls that fail because the masters are
 // electing a leader can be repeated safely.
 func (r *remembered) ask(call *local.InstanceCall) (*local.InstanceResponse, error) {
-	for {
-		answer, err := r.instances.ask(call)
+	for began := time.Now(); ; {
+		var extra time.Duration
+		if call.GetRead() != nil { // The size of the response is unknown, so each attempt gets more time.
+			extra = min(time.Since(began), time.Minute)
+		}
+		answer, _, err := r.instances.askAfter("", call, extra)
 		if err == nil {
 			failure := answer.GetFetched().GetError() + answer.GetStored().GetError()
 			if failure == "" {
