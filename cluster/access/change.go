@@ -12,13 +12,6 @@ import (
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
-// Limits of the stored entries. The grants of a principal must fit into the header of a request to a service.
-const (
-	mostGrantees   = 10_000 // including tokens, and users whose grants were revoked
-	mostGrantsEach = 100
-	mostTokens     = 1_000
-)
-
 // ChangeError is the reason why a change of grants or tokens was refused.
 type ChangeError struct {
 	// Status is that of the HTTP response.
@@ -51,6 +44,7 @@ type editor struct {
 	grants   *Grants // nil without authentication
 	caller   rights.Set
 	grantees map[string]*local.Grantee
+	grown    []rights.Share // in which grants were given
 }
 
 // edit stores the changes that an editor makes, unless one of them fails or the sender would lock itself out.
@@ -62,11 +56,15 @@ func (g *Guard) edit(r *http.Request, store *Store, dryRun bool, change func(*ed
 			who = e.grants.limitBy(store.loaded.Load(), who) // It may have lost a grant while it waited for the store.
 		}
 		e.caller = rights.Levels(g.ownLevels(who))
-		before := len(grantees)
+		before := store.loaded.Load().grantees
 		if err := change(e); err != nil {
 			return err
 		}
-		if len(grantees) > mostGrantees && len(grantees) > before {
+		if err := e.checkShares(before); err != nil {
+			return err
+		}
+		e.removeRevoked(before)
+		if len(grantees) > mostGrantees && len(grantees) > len(before) {
 			return invalid("at most %d users, groups and tokens can have grants; give them to groups of the identity provider instead", mostGrantees)
 		}
 		if e.grants == nil || e.caller.Level("/") < rights.Admin || len(grantees) == 0 && !who.limited {
@@ -112,9 +110,9 @@ func (e *editor) set(change Grant) error {
 	if change.Level > rights.None {
 		grantee.Grants = append(grantee.Grants, &local.Grant{Group: change.Group, Level: change.Level.String()})
 		slices.SortFunc(grantee.Grants, func(a, b *local.Grant) int { return strings.Compare(a.Group, b.Group) })
-	}
-	if len(grantee.Grants) > mostGrantsEach {
-		return invalid("%s would have more than %d grants; give it one for a group above them", change.Principal, mostGrantsEach)
+		if err := e.checkGrantsEach(grantee, change.Group); err != nil {
+			return err
+		}
 	}
 	// The empty entry of a user stays, because the user would otherwise regain the permissions of the ACLs.
 	if e.grantees[change.Principal] = grantee; len(grantee.Grants) == 0 && strings.HasPrefix(change.Principal, groupPrefix) {

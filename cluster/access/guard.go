@@ -54,6 +54,7 @@ type Guard struct {
 	Log zerolog.Logger
 
 	throttle Throttle
+	requests openRequests
 }
 
 // Protect returns a handler for an endpoint that rejects requests without the required authentication and permissions.
@@ -118,6 +119,11 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 			refuse(w, http.StatusForbidden)
 			return
 		}
+		end, admitted := g.requests.begin(w, Of(r), rule)
+		if !admitted {
+			return
+		}
+		defer end()
 		if rule.Realm != Scheduler || Of(r).limited {
 			var done func()
 			r, done = g.watchGrants(r)

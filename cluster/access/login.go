@@ -52,7 +52,9 @@ func NewLogins(credentials *Credentials, tokens *Tokens) *Logins {
 	if credentials == nil && tokens == nil {
 		return nil
 	}
-	return &Logins{credentials: credentials, tokens: tokens}
+	logins := &Logins{credentials: credentials, tokens: tokens}
+	logins.codes.Most = 10_000 // Every user can request codes.
+	return logins
 }
 
 // HasSecret reports whether a principal has a credential, or is reserved for a token or a group.

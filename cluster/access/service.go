@@ -114,6 +114,11 @@ func (g *Guard) Forward(admitted, to *http.Request, service string) error {
 	}
 	if who.limited && who.limits.levels["/"] < rights.Admin {
 		encoded, _ := json.Marshal(who.limits.levels) // Texts and levels can always be encoded.
+		if len(encoded) > longestGrants {
+			if rest := withoutCrowdedGroups(who.limits.levels); len(rest) > 0 {
+				encoded, _ = json.Marshal(rest)
+			}
+		}
 		if grants = string(encoded); len(grants) > longestGrants {
 			return fmt.Errorf("%s has too many grants (%d); replace them by grants for groups above them", who.Name, len(who.limits.levels))
 		}

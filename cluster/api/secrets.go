@@ -156,7 +156,7 @@ func (m *Master) changeSecret(r *http.Request, name string) (*local.SecretInfo, 
 	if web.Query(r).Get("dry_run") == "true" {
 		return m.config.Secrets.Compare(r.Context(), name, value)
 	}
-	return m.config.Secrets.Set(r.Context(), name, value, m.config.Principal(r))
+	return m.config.Secrets.SetAs(r.Context(), access.Rights(r), name, value, m.config.Principal(r))
 }
 
 // checkSecretsGate refuses to store entries with which a master of an earlier version couldn't lead.

@@ -1,6 +1,7 @@
 package secretstore
 
 import (
+	"cmp"
 	"context"
 	"crypto/subtle"
 	"maps"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
 
@@ -21,6 +23,12 @@ const (
 	MaxValueBytes = 64 << 10
 	maxSecrets    = 10_000
 	maxTotalBytes = 32 << 20 // of current and previous values
+)
+
+// Limits of a top-level group.
+const (
+	maxSecretsOfGroup = 1_000
+	maxBytesOfGroup   = 2 << 20 // of the longer value of each secret, so at most twice as much is stored
 )
 
 // registrarTimeout is longer than the time in which the registrar stores a change or fails.
@@ -132,6 +140,11 @@ func (s *Store) Get(ctx context.Context, name string) ([]byte, error) {
 
 // Set stores a new value, and keeps the current one for Rollback. Setting the current value again changes nothing.
 func (s *Store) Set(ctx context.Context, name string, value []byte, author string) (*local.SecretInfo, error) {
+	return s.SetAs(ctx, nil, name, value, author)
+}
+
+// SetAs is like Set, but also applies the limits of groups to a user with these permissions.
+func (s *Store) SetAs(ctx context.Context, who rights.Set, name string, value []byte, author string) (*local.SecretInfo, error) {
 	if err := secrets.CheckName(name); err != nil {
 		return nil, refuse(http.StatusUnprocessableEntity, "%v", err)
 	}
@@ -150,7 +163,7 @@ func (s *Store) Set(ctx context.Context, name string, value []byte, author strin
 			Name: name, Current: &local.SealedValue{KeyId: s.stored.Id, Sealed: s.key.seal(name, value)}, Previous: before.GetCurrent(),
 			ChangedNanos: time.Now().UnixNano(), Author: author,
 		}
-		if err := s.checkRoom(next); err != nil {
+		if err := cmp.Or(s.checkShares(who, next), s.checkRoom(next)); err != nil {
 			return nil, err
 		}
 		return infoOf(next), s.write(ctx, &local.ChangeSecrets{Put: []*local.StoredSecret{next}})
@@ -184,6 +197,27 @@ func unchanged(secret *local.StoredSecret) *local.SecretInfo {
 	info := infoOf(secret)
 	info.Unchanged = true
 	return info
+}
+
+// checkShares returns an error if a secret would exceed a limit of its group. A value can always be replaced by one that is
+// not longer, so that a leaked password can be changed.
+func (s *Store) checkShares(who rights.Set, next *local.StoredSecret) error {
+	if next.Previous != nil && len(next.Current.Sealed) <= len(next.Previous.Sealed) {
+		return nil
+	}
+	for _, share := range who.Shares(rights.Deployer, secrets.Owner(next.Name)) {
+		count, total := 1, len(next.Current.Sealed)
+		for name, other := range s.secrets {
+			if name != next.Name && share.Contains(secrets.Owner(name)) {
+				count, total = count+1, total+max(len(other.GetCurrent().GetSealed()), len(other.GetPrevious().GetSealed()))
+			}
+		}
+		if count > share.Limit(maxSecretsOfGroup) && next.Previous == nil || total > share.Limit(maxBytesOfGroup) {
+			return refuse(http.StatusConflict, "the group %s can have %d secrets with %d MB of values; remove unused ones with `troupe secret delete`",
+				share.Group, share.Limit(maxSecretsOfGroup), share.Limit(maxBytesOfGroup)>>20)
+		}
+	}
+	return nil
 }
 
 // checkRoom returns an error if a secret would exceed a limit.

@@ -50,7 +50,7 @@ func (a *Agent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	q := &agentQuestion{w: w, r: r, call: &agentv1.Call{}, response: &agentv1.Response{}}
-	if q.refusal = web.ReadCall(w, r, q.call, a.BodyLimit); q.refusal == nil {
+	if q.refusal = web.ReadCall(w, r, q.call, bodyLimit(r, a.BodyLimit)); q.refusal == nil {
 		q.refusal = invalid("agent", calls.ValidateAgent(q.call))
 	}
 	kind := q.call.GetType()

@@ -213,7 +213,7 @@ func (m *Master) KillTask(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	kill := &local.KillTaskForOperator{Rights: access.Rights(r)}
-	refusal := web.ReadBody(w, r, m.BodyLimit, func(body []byte) *web.Refusal {
+	refusal := web.ReadBody(w, r, bodyLimit(r, m.BodyLimit), func(body []byte) *web.Refusal {
 		f := &form{values: web.Form(body)}
 		kill.FrameworkId = &mesos.FrameworkID{Value: proto.String(f.text("frameworkId"))}
 		kill.TaskId = &mesos.TaskID{Value: proto.String(f.text("taskId"))}
@@ -248,7 +248,7 @@ func (m *Master) endpoint(w http.ResponseWriter, r *http.Request, method string,
 		return
 	}
 	var call *masterv1.Call
-	refusal := web.ReadBody(w, r, m.BodyLimit, func(body []byte) (refusal *web.Refusal) {
+	refusal := web.ReadBody(w, r, bodyLimit(r, m.BodyLimit), func(body []byte) (refusal *web.Refusal) {
 		call, refusal = read(body)
 		return refusal
 	})

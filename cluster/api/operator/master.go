@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"net/http"
 
 	"github.com/troupe-project/troupe/actors"
@@ -12,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/calls"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
+	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // Master is the http.Handler of the master's endpoint.
@@ -42,7 +44,7 @@ func (m *Master) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	q := &masterQuestion{w: w, r: r, call: &masterv1.Call{}, response: &masterv1.Response{}}
-	if q.refusal = web.ReadCall(w, r, q.call, m.BodyLimit); q.refusal != nil {
+	if q.refusal = web.ReadCall(w, r, q.call, bodyLimit(r, m.BodyLimit)); q.refusal != nil {
 		q.refusal.Send(w)
 		return
 	}
@@ -76,4 +78,15 @@ func (m *Master) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (m *Master) state(q *masterQuestion) {
 	q.response = nil
 	web.Send(q.w, q.r, string(q.media), m.stateBody(q.who, q.media))
+}
+
+// largestLimitedCall is the size of a call of a user who is limited to groups. The largest ones start a command in a task.
+const largestLimitedCall = 256 << 10
+
+// bodyLimit returns the limit for the body of a request. All requests share the memory for bodies.
+func bodyLimit(r *http.Request, configured int64) int64 {
+	if who := access.Of(r); who.IsLimited() && who.Grants()["/"] < rights.Admin {
+		return min(largestLimitedCall, cmp.Or(configured, largestLimitedCall))
+	}
+	return configured
 }
