@@ -104,6 +104,7 @@ tasks:
     desc: Run the checks that take too long for CI, before a release (root)
     cmds:
       - go test -vet=off -count=1 -timeout 90m ./cmd/package -run 'TestRelease|TestUpgradeFromRelease|TestStack' -release
+      - go test -vet=off -count=1 -timeout 90m ./cmd/e2e -run TestLargestRequests -repetitions 1000
       - task: simulate
         vars: {SEEDS: 250} # for each of four kinds of cluster, so 1,000 new seeds in all
 

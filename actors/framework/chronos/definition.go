@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/internal/confine"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/schedule"
@@ -23,6 +24,9 @@ func (c *Chronos) putJob(s *framework.Session, msg *pb.PutJob) *pb.Refused {
 	}
 	if c.jobs[job.Name] == nil && !isName(job.Name) {
 		return refuse("the job's name is invalid: '%s'. Allowed names: '([\\w.-]+)'", job.Name)
+	}
+	if group := job.Group(); len(group) > confine.MaxName && c.rights().Level("/") < rights.Admin {
+		return refuse("the group of job '%s' has %d characters, over the limit of %d", job.Name, len(group), confine.MaxName)
 	}
 	if refused := c.complete(job, msg.Dependent); refused != nil {
 		return refused
@@ -38,6 +42,9 @@ func (c *Chronos) putJob(s *framework.Session, msg *pb.PutJob) *pb.Refused {
 		if refused := plan(s, r, before); refused != nil {
 			return refused
 		}
+	}
+	if refused := c.checkLimits(job, before); refused != nil {
+		return refused
 	}
 	if refused := c.checkNetwork(job, before); refused != nil {
 		return refused
@@ -253,7 +260,7 @@ func (c *Chronos) runJob(s *framework.Session, msg *pb.RunJob) *pb.Refused {
 	if j == nil {
 		return noSuchJob(msg.Name)
 	}
-	if refused := c.checkArguments(j, msg.Arguments); refused != nil {
+	if refused := cmp.Or(c.checkArguments(j, msg.Arguments), c.checkManualRun(j, msg.Arguments)); refused != nil {
 		return refused
 	}
 	j.record.Wishes = append(j.record.Wishes, &pb.Wish{Due: s.Now().UnixMilli(), Arguments: strings.TrimSpace(msg.Arguments), ByHand: true})

@@ -20,6 +20,8 @@ type job struct {
 	// unheard contains runs that the master hasn't reported since it was asked about them, or since a restart: task IDs
 	// and the time. It also contains those that have been unreachable for less than MinUnreachableTime.
 	unheard map[string]int64
+
+	measurement measurement `image:"-"`
 }
 
 func newJob(record *pb.JobRecord) *job {

@@ -85,6 +85,7 @@ func (a *app) uses(version string) bool {
 // keep stores the app.
 func (m *Marathon) keep(a *app) {
 	m.journal.Keep(keyApp+a.id(), a.record)
+	delete(m.sizes, a.id())
 	m.keepLevel(a)
 	m.indexServicePorts(a)
 }

@@ -148,6 +148,9 @@ func (m *Marathon) deployAndReply(s *framework.Session, changes []change, group 
 // change determines the new definition of an app.
 func (m *Marathon) change(asked *pb.AppChange) (change, *pb.Refused) {
 	c := change{id: appid.Absolute(asked.GetApp().GetId()), asked: asked}
+	if refused := m.checkName(c.id); refused != nil {
+		return c, refused
+	}
 	c.before = m.apps.Get(c.id).definition()
 	pod := isPod(asked.App)
 	switch kind := map[bool]string{true: "A pod", false: "An app"}[isPod(c.before)]; {
@@ -231,6 +234,11 @@ func (c Config) define(of change, asked *pb.AppChange, role string, rules int32)
 // equalDefinitions reports whether the requested definition equals the existing one. Service ports that are not
 // specified keep their values.
 func equalDefinitions(before, after *pb.App) bool {
+	return sameConfiguration(before, withServicePorts(after, before))
+}
+
+// withServicePorts returns a copy of a definition in which unspecified service ports have their earlier values.
+func withServicePorts(after, before *pb.App) *pb.App {
 	after = proto.CloneOf(after)
 	had := servicePortsOf(before)
 	for i, port := range servicePortsOf(after) {
@@ -238,11 +246,14 @@ func equalDefinitions(before, after *pb.App) bool {
 			*port = *had[i]
 		}
 	}
-	return sameConfiguration(before, after)
+	return after
 }
 
 // check returns an error if definitions are invalid or conflict with other apps.
 func (m *Marathon) check(p *problems, changes []change, groups map[string]*pb.GroupRecord, force bool) *pb.Refused {
+	if refused := m.checkLimits(changes, groups); refused != nil {
+		return refused
+	}
 	ports, created := m.servicePorts(changes), map[string]bool{}
 	had := len(m.apps)
 	count := had

@@ -25,6 +25,8 @@ type deployment struct {
 	releases  map[string]*run // by app ID
 	promotion actors.Timer    // set while the canaries of the current step wait for their automatic promotion
 	failure   *pb.Abort       // aborts it; nil between turns
+
+	size int `image:"-"` // of the earlier definitions in the record; 0 until the limits need it
 }
 
 func (d *deployment) id() string { return d.record.GetDeployment().GetId() }
@@ -137,6 +139,7 @@ func (m *Marathon) deploy(s *framework.Session, changes []change, group string, 
 	begun := m.addDeployment(record)
 	begun.releases = releases
 	m.begin(s, begun, 0)
+	m.trimHistories(changes)
 	return proto.CloneOf(d)
 }
 

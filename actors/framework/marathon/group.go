@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -29,7 +30,7 @@ type regrouping struct {
 
 func (m *Marathon) changeGroup(s *framework.Session, msg *pb.ChangeGroup) {
 	id := appid.Absolute(msg.Group.GetId())
-	switch exists, refused := m.hasGroup(id), m.authorizeGroup(id, msg); {
+	switch exists, refused := m.hasGroup(id), cmp.Or(m.authorizeGroup(id, msg), m.checkTree(msg.Group)); {
 	case refused != nil:
 		s.Reply(refused)
 		return

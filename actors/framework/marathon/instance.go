@@ -328,7 +328,7 @@ func (m *Marathon) scaleDown(s *framework.Session, chosen []*instance, force boo
 		after := changes[len(changes)-1].after
 		setInstances(after, max(0, after.GetInstances()-1))
 	}
-	if refused := checkScaling(changes); refused != nil {
+	if refused := cmp.Or(checkScaling(changes), m.checkLimits(changes, m.groups)); refused != nil {
 		s.Reply(refused)
 		return
 	}

@@ -92,6 +92,7 @@ type Marathon struct {
 	common    common                            // of the last task
 	needs     cachedNeeds                       `image:"-"`
 	levels    agentLevels                       `image:"-"`
+	sizes     map[string][]int                  `image:"-"` // of the versions, by app ID; see versionSizes
 	ports     portIndex
 	troubles  troubles
 	services  services

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/internal/confine"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -89,6 +90,9 @@ func (m *Marathon) addGeneration(s *framework.Session, msg *pb.ChangeVolume) (*p
 	if msg.Size < 0 || msg.Size > maxVolumeSize {
 		return nil, refuse(invalid, "size: expected a number of megabytes from 1 to %d, not %d", maxVolumeSize, msg.Size)
 	}
+	if len(msg.Host) > confine.MaxName {
+		return nil, refuse(invalid, "host: expected the name or ID of an agent, not a text of %d bytes", len(msg.Host))
+	}
 	if m.versions != nil {
 		if err := volumeFeature().Check(m.versions); err != nil {
 			return nil, refuse(invalid, "%v", err)
@@ -101,6 +105,11 @@ func (m *Marathon) addGeneration(s *framework.Session, msg *pb.ChangeVolume) (*p
 	}
 	if msg.Size > 0 {
 		disk.Size = new(msg.Size)
+	}
+	if current == nil || msg.Kind == pb.ChangeVolume_RESTORE {
+		if refused := m.checkAddition(appid.Parent(name), confine.Usage{confine.Volumes: 1, confine.DefinitionBytes: int64(confine.Size(disk))}); refused != nil {
+			return nil, refused
+		}
 	}
 	if msg.Kind == pb.ChangeVolume_CREATE {
 		return m.createOnRequest(s, name, role, disk, msg.Host)

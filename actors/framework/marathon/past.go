@@ -28,6 +28,7 @@ func (m *Marathon) retire(a *app) {
 	m.keep(a)
 	if oldest, _, _ := m.past.Oldest(); m.past.Len() > rememberedApps {
 		m.past.Delete(oldest)
+		delete(m.sizes, oldest)
 		m.journal.Forget(keyApp + oldest)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/internal/confine"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -39,6 +40,8 @@ const (
 	// Finished runs are listed for runRetention, but only the latest rememberedRuns.
 	runRetention   = 24 * time.Hour
 	rememberedRuns = 100
+	// maxShownCommand is the size beyond which the command of a confined run is abbreviated in its record, which outlasts it.
+	maxShownCommand = 16 << 10
 )
 
 type run struct {
@@ -49,6 +52,8 @@ type run struct {
 	// adopted: the framework has subscribed again since the launch. A new master may reject a repeated call whose task it
 	// doesn't know yet.
 	adopted bool
+
+	usage confine.Usage `image:"-"` // zero until the limits need it
 }
 
 func (r *run) id() string      { return r.record.Run.Id }
@@ -95,6 +100,9 @@ func (m *Marathon) addRun(s *framework.Session, definition *pb.App, settings *pb
 	settings.Id = strings.Join(segments(definition.GetId()), "_") + runInfix + s.NewID()
 	settings.AppId, settings.Version, settings.Cmd, settings.Args = definition.GetId(), definition.GetVersion(), definition.GetCmd(), definition.Args
 	settings.CreatedAt = timestamp(s)
+	if definition.GetConfined() && confine.Size(settings) > maxShownCommand {
+		settings.Cmd, settings.Args = fmt.Sprintf("%.200s…", cmp.Or(settings.Cmd, strings.Join(settings.Args, " "))), nil
+	}
 	m.runs.Set(r.id(), r)
 	m.count("runs.started.counter")
 	m.setRunState(s, r, runWaiting, "")

@@ -5,6 +5,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/internal/confine"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -53,6 +54,14 @@ func (m *Marathon) oneOffDefinition(msg *pb.StartRun) (*pb.App, *pb.Refused) {
 		definition.Env[name] = structpb.NewStringValue(value)
 	}
 	p := &problems{}
+	if m.isLimited() { // The definition of the app can be over the limit by itself.
+		if err := confine.CheckSize(confine.Size(&pb.StartRun{Cmd: msg.Cmd, Args: msg.Args, Env: msg.Env})); err != nil {
+			return nil, refuse(invalid, "%v", err)
+		}
+		if refused := m.checkAddition(appid.Parent(id), usageOfRun(definition)); refused != nil {
+			return nil, refused
+		}
+	}
 	validateRunCommand(p, "", textOf(msg.Cmd), msg.Args)
 	checkSecondCopy(p, a.current(), msg)
 	validateEnvironment(p, definition)

@@ -227,11 +227,21 @@ func noSuch(id string, pod bool) *pb.Refused {
 type problems struct {
 	list []*pb.Problem
 	// at is the path of the definition in the request; empty if it is the entire request.
-	at string
+	at    string
+	count int
 }
 
+// Limits of a refusal, which could otherwise be much larger than its request.
+const (
+	maxProblems    = 1000
+	longestProblem = 2000 // characters of its path and its text
+)
+
 func (p *problems) add(path, format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
+	if p.count++; p.count > maxProblems {
+		return
+	}
+	path, text := abbreviate(path), abbreviate(fmt.Sprintf(format, args...))
 	if p.at != "" {
 		path = p.at + strings.TrimSuffix(path, "/")
 	}
@@ -247,5 +257,16 @@ func (p *problems) refusal() *pb.Refused {
 	if len(p.list) == 0 {
 		return nil
 	}
-	return &pb.Refused{Status: invalid, Message: "Object is not valid", Details: p.list}
+	refused := &pb.Refused{Status: invalid, Message: "Object is not valid", Details: p.list}
+	if p.count > maxProblems {
+		refused.Message += fmt.Sprintf("; these are the first %d of %d errors", maxProblems, p.count)
+	}
+	return refused
+}
+
+func abbreviate(text string) string {
+	if len(text) <= longestProblem {
+		return text
+	}
+	return fmt.Sprintf("%.*s…", longestProblem, text)
 }

@@ -130,7 +130,13 @@ func Ask[Answer proto.Message](a *API, w http.ResponseWriter, r *http.Request, c
 			", because the definition was read without the permission to change it. Set the real value, or read the definition again"))
 		return answer, false
 	}
-	received, err := AskStarted(r.Context(), a.Messenger, a.Scheduler, call, func(answer actors.Message) bool {
+	ctx, done, err := awaitTurn(r)
+	if err != nil {
+		a.SendError(w, err)
+		return answer, false
+	}
+	defer done()
+	received, err := AskStarted(ctx, a.Messenger, a.Scheduler, call, func(answer actors.Message) bool {
 		refused, isRefused := answer.(refused)
 		return isRefused && refused.GetStatus() == http.StatusServiceUnavailable
 	})

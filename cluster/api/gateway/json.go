@@ -39,11 +39,19 @@ const largestBody = 16 << 20
 // and returns false.
 func (a *API) ReadJSON(w http.ResponseWriter, r *http.Request, decode func(body []byte) error) bool {
 	var err error
-	refusal := web.ReadBody(w, r, largestBody, func(body []byte) *web.Refusal {
+	limit := int64(largestBody)
+	if isLimited(r) {
+		limit = largestLimitedBody
+	}
+	refusal := web.ReadBody(w, r, limit, func(body []byte) *web.Refusal {
 		if len(bytes.TrimSpace(body)) == 0 {
 			return web.BadRequest("Please specify data in JSON format")
 		}
-		err = decode(body)
+		if isLimited(r) {
+			err = decodeLimited(body, decode)
+		} else {
+			err = decode(body)
+		}
 		return nil
 	})
 	if refusal != nil {

@@ -14,11 +14,15 @@ import (
 // same events. This is safe, because sent messages are never modified.
 type texts[M any] struct {
 	encode func(*M) []byte
-	limit  int // minimum number of cached messages
+	limit  int // minimum number of cached messages, unless they have more than cachedBytes
 
 	mu             sync.Mutex
 	recent, former map[*M][]byte
+	size           int // of the recent texts
 }
+
+// cachedBytes is enough for twenty thousand usual apps.
+const cachedBytes = 32 << 20
 
 func (t *texts[M]) of(message *M) []byte {
 	t.mu.Lock()
@@ -30,10 +34,10 @@ func (t *texts[M]) of(message *M) []byte {
 	if text = t.former[message]; text == nil {
 		text = t.encode(message)
 	}
-	if len(t.recent) >= t.limit || t.recent == nil {
-		t.recent, t.former = map[*M][]byte{}, t.recent
+	if len(t.recent) >= t.limit || t.size >= cachedBytes || t.recent == nil {
+		t.recent, t.former, t.size = map[*M][]byte{}, t.recent, 0
 	}
-	t.recent[message] = text
+	t.recent[message], t.size = text, t.size+len(text)
 	return text
 }
 

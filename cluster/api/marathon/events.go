@@ -7,9 +7,11 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
@@ -23,6 +25,8 @@ const (
 	// outstanding is the maximum number of events that wait for a client. Slower clients are disconnected and can
 	// subscribe again.
 	outstanding = 1024
+	// outstandingBytes limits their size.
+	outstandingBytes = 64 << 20
 	// beat is the interval of empty lines, which keep idle connections open and detect broken ones.
 	beat = 10 * time.Second
 	// writeTimeout is the timeout for sending an event.
@@ -30,20 +34,29 @@ const (
 )
 
 // stream is the adapter that queues events for a client.
-type stream chan *pb.Event
+type stream struct {
+	events chan queuedEvent
+	size   atomic.Int64 // of the queued events
+}
+
+type queuedEvent struct {
+	*pb.Event
+	size int64
+}
 
 // Receive implements actors.Adapter.
-func (s stream) Receive(messenger actors.Messenger, _ actors.PID, msg actors.Message) {
+func (s *stream) Receive(messenger actors.Messenger, _ actors.PID, msg actors.Message) {
 	event, ok := msg.(*pb.Event)
 	if !ok {
 		return
 	}
-	select {
-	case s <- event:
-	default:
+	size := int64(proto.Size(event))
+	if len(s.events) == outstanding || s.size.Add(size) > outstandingBytes {
 		messenger.Close()
-		close(s) // Nothing is received after Close.
+		close(s.events) // Nothing is received after Close.
+		return
 	}
+	s.events <- queuedEvent{event, size}
 }
 
 func clientIP(r *http.Request) string {
@@ -60,7 +73,7 @@ func (g *Gateway) events(w http.ResponseWriter, r *http.Request, _ []string) {
 		sendError(w, http.StatusNotAcceptable, "Expected the header 'Accept: text/event-stream'")
 		return
 	}
-	waiting := make(stream, outstanding)
+	waiting := &stream{events: make(chan queuedEvent, outstanding)}
 	messenger, err := g.Messenger.Open("events-"+uuid.NewString(), waiting)
 	if err != nil {
 		sendError(w, http.StatusServiceUnavailable, err.Error())
@@ -89,11 +102,12 @@ func (g *Gateway) events(w http.ResponseWriter, r *http.Request, _ []string) {
 	defer ticker.Stop()
 	for alive := send(nil); alive; {
 		select {
-		case event, more := <-waiting:
+		case queued, more := <-waiting.events:
 			if !more {
 				return
 			}
-			if event = eventTo(who, event, r.RemoteAddr); event != nil {
+			waiting.size.Add(-queued.size)
+			if event := eventTo(who, queued.Event, r.RemoteAddr); event != nil {
 				alive = send(g.frames.of(variables.HideFrom(who, event)))
 			}
 		case <-ticker.C:

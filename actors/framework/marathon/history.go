@@ -1,0 +1,157 @@
+package marathon
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/actors/framework/internal/confine"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/rights"
+)
+
+// Each change of an app writes all its versions. After the change of a limited user, the oldest versions are therefore removed
+// until the rest is within these sizes. Small definitions reach rememberedVersions first.
+const (
+	maxAppHistory   = 4 << 20
+	maxWrite        = 8 << 20  // of the apps that one request changes
+	maxGroupHistory = 32 << 20 // of a top-level group, with its deleted apps
+)
+
+// trimHistories removes old versions after the changes of a limited user.
+func (m *Marathon) trimHistories(changes []change) {
+	if !m.isLimited() {
+		return
+	}
+	var changed []*pb.AppRecord
+	var shares []rights.Share
+	for _, c := range changes {
+		a := m.apps.Get(c.id)
+		if a == nil || c.unchanged() {
+			continue
+		}
+		changed = append(changed, a.record)
+		m.trim(maxAppHistory, a.record)
+		for _, share := range m.rights().Shares(rights.Deployer, appid.Parent(c.id)) {
+			if !slices.Contains(shares, share) {
+				shares = append(shares, share)
+			}
+		}
+	}
+	m.trim(maxWrite, changed...)
+	for _, share := range shares {
+		m.trim(share.Limit(maxGroupHistory), m.histories(share.Group)...)
+	}
+}
+
+// trim removes the oldest versions of apps that aren't needed, until all versions have at most this size.
+func (m *Marathon) trim(limit int, records ...*pb.AppRecord) {
+	excess := -limit
+	for _, record := range records {
+		for _, size := range m.versionSizes(record) {
+			excess += size
+		}
+	}
+	if excess <= 0 {
+		return
+	}
+	type candidate struct {
+		record  *pb.AppRecord
+		version string
+		size    int
+	}
+	var candidates []candidate
+	for _, record := range records {
+		needed := neededVersions(record, m.apps.Get(record.GetId()))
+		for n, size := range m.versionSizes(record) {
+			if version := record.Versions[n].GetVersion(); !slices.Contains(needed, version) {
+				candidates = append(candidates, candidate{record, version, size})
+			}
+		}
+	}
+	slices.SortStableFunc(candidates, func(a, b candidate) int { return strings.Compare(a.version, b.version) })
+	for _, oldest := range candidates {
+		if excess <= 0 {
+			break
+		}
+		excess -= oldest.size
+		m.removeVersion(oldest.record, oldest.version)
+	}
+}
+
+// neededVersions returns the latest version, that of new tasks, and one for each configuration of the instances. a is nil
+// for a deleted app.
+func neededVersions(record *pb.AppRecord, a *app) []string {
+	needed := []string{record.GetRunning()}
+	if n := len(record.Versions); n > 0 {
+		needed = append(needed, record.Versions[n-1].GetVersion())
+	}
+	if a != nil {
+		for _, made := range a.oldestOrigins() {
+			needed = append(needed, made.version)
+		}
+	}
+	return needed
+}
+
+// oldestOrigins returns the origin with the oldest version for each configuration of the instances. The later versions of a
+// configuration result from scaling, and describe the same tasks.
+func (a *app) oldestOrigins() (oldest []*origin) {
+	for _, i := range a.instances {
+		at := slices.IndexFunc(oldest, func(made *origin) bool { return made.configuration == i.made.configuration })
+		if at < 0 {
+			oldest = append(oldest, i.made)
+		} else if i.made.version < oldest[at].version {
+			oldest[at] = i.made
+		}
+	}
+	return oldest
+}
+
+// removeVersion removes a version that isn't needed. Its instances get the oldest version of their configuration.
+func (m *Marathon) removeVersion(record *pb.AppRecord, version string) {
+	if a := m.apps.Get(record.GetId()); a != nil {
+		oldest := a.oldestOrigins()
+		for _, i := range a.instances {
+			if i.made.version == version {
+				made := *i.made
+				made.version = oldest[slices.IndexFunc(oldest, func(other *origin) bool { return other.configuration == made.configuration })].version
+				i.made = &made
+				m.keepInstance(i)
+			}
+		}
+	}
+	record.Versions = slices.DeleteFunc(record.Versions, func(definition *pb.App) bool { return definition.GetVersion() == version })
+	delete(m.sizes, record.GetId())
+	m.journal.Keep(keyApp+record.GetId(), record)
+}
+
+// neededSize returns the size of the versions that can't be removed; 0 if the app is nil.
+func (m *Marathon) neededSize(a *app) (sum int) {
+	if a == nil {
+		return 0
+	}
+	needed := neededVersions(a.record, a)
+	for n, size := range m.versionSizes(a.record) {
+		if slices.Contains(needed, a.record.Versions[n].GetVersion()) {
+			sum += size
+		}
+	}
+	return sum
+}
+
+// versionSizes returns the size of each version. The result is cached until the record is stored again.
+func (m *Marathon) versionSizes(record *pb.AppRecord) []int {
+	sizes, cached := m.sizes[record.GetId()]
+	if cached {
+		return sizes
+	}
+	for _, definition := range record.Versions {
+		sizes = append(sizes, confine.Size(definition))
+	}
+	if m.sizes == nil {
+		m.sizes = map[string][]int{}
+	}
+	m.sizes[record.GetId()] = sizes
+	return sizes
+}
