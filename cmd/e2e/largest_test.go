@@ -109,10 +109,10 @@ func TestLargestRequests(t *testing.T) {
 					c.reset(t)
 					c.repeat(t, address, request, true)
 				}
-				c.reset(t)
 				c.repeat(t, address, largeRequest{"GET", "?unknown=NUMBER" + padding(30<<10), ""}, false)
 				c.repeat(t, address, largeRequest{"POST", "", `{"unknown": "NUMBER` + padding(200<<10) + `"}`}, false)
 				if route == "/volume-archive" {
+					c.reset(t)
 					c.restoreArchives(t, address)
 				}
 				c.checkMemory(t)
@@ -132,6 +132,7 @@ func startFlooded(t *testing.T) *flooded {
 	write(t, dir+"/ops", "ops secret\n")
 	write(t, dir+"/service", "service secret\n")
 	write(t, dir+"/credentials", "ops secret\nservice secret\n")
+	write(t, dir+"/key", strings.Repeat("random", 8))
 	ports := []string{freePort(t)}
 	if *repetitions > 2 { // Several masters can lose their leader on a busy machine, whatever the requests.
 		ports = append(ports, freePort(t), freePort(t))
@@ -144,7 +145,6 @@ func startFlooded(t *testing.T) *flooded {
 			"--credentials=" + dir + "/credentials", "--credential=" + dir + "/service", "--service_principals=service", "--secrets_key=" + dir + "/key",
 			"--authenticate_agents", "--authenticate_http_readonly", "--authenticate_http_readwrite", "--authenticate_frameworks", "--authenticate_http_frameworks",
 		})
-		write(t, dir+"/key", strings.Repeat("random", 8))
 		d.address, d.client = "127.0.0.1:"+port, client
 		d.restart()
 		e.masters = append(e.masters, d)
@@ -155,8 +155,18 @@ func startFlooded(t *testing.T) *flooded {
 	}
 	c.agent = run("agent", "--work_dir="+dir+"/agent", "--resources=cpus:1;mem:256;disk:64", "--registration_backoff_factor=10ms", "--http_authenticators=master",
 		"--credential="+dir+"/service", "--authenticate_http_readonly", "--authenticate_http_readwrite", "--isolation=posix/cpu,posix/mem,disk/du", "--enforce_container_disk_quota")
-	service := []string{"--mesos_authentication_principal=service", "--mesos_authentication_secret=secret", "--http_master_credentials"}
-	c.marathon, c.chronos = run("marathon", service...), run("chronos", service...)
+	service := func(name string) *daemon {
+		args := []string{"--mesos_authentication_principal=service", "--mesos_authentication_secret=secret", "--http_master_credentials"}
+		if len(e.masters) == 1 { // It doesn't store the state of services.
+			return run(name, append(args, "--work_dir="+filepath.Join(dir, name))...)
+		}
+		d := run(name, args...)
+		eventually(t, "the masters store the state", func() error {
+			return errorUnless(strings.Contains(d.log.String(), "state is stored by the masters"), d.log)
+		})
+		return d
+	}
+	c.marathon, c.chronos = service("marathon"), service("chronos")
 	c.daemons = append(e.masters, c.agent, c.marathon, c.chronos)
 	c.awaitServices(t)
 	eventually(t, "the masters accept a grant", func() error { // when they know each other's versions
