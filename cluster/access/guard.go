@@ -50,6 +50,8 @@ type Guard struct {
 	Grants *Grants
 	// Sites contains the names under which RefuseOtherSites accepts requests without a credential; nil: all.
 	Sites *Sites
+	// Masters tells an agent whether the cluster has grants, which limit the files for read-only credentials; nil: no limit.
+	Masters *Masters
 	// Log receives the audit trail: one line for each change, command in a task, and refusal.
 	Log zerolog.Logger
 
@@ -223,8 +225,11 @@ func (g *Guard) Rights(r *http.Request, group Group, call string) rights.Set {
 // within returns the permissions that the code behind the guard applies. Wherever it shows tasks or executors, they
 // include those that rights.Set.SeesVariables needs.
 func (g *Guard) within(r *http.Request, rule Rule) rights.Set {
-	who := Of(r)
-	set := rightsOf(g.Authorizer, who, rule.Within)
+	who, set := Of(r), rights.Set(nil)
+	if slices.Contains(rule.Within, rights.AccessSandbox) {
+		who, set = g.userOfFiles(r)
+	}
+	set = append(set, rightsOf(g.Authorizer, who, rule.Within)...)
 	if who.limited && slices.Contains(rule.Within, rights.ViewFramework) && !slices.Contains(rule.Within, rights.ViewRole) {
 		set = append(set, rightsOf(g.Authorizer, who, []rights.Action{rights.ViewRole})...) // A service has the roles of all groups.
 	}

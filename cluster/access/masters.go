@@ -25,6 +25,8 @@ type Masters struct {
 
 	mu    sync.Mutex
 	known map[[sha256.Size]byte]accepted // by the digest of the Authorization header
+
+	grants grantsProbe
 }
 
 // accepted is a principal that a master has accepted.

@@ -340,7 +340,7 @@ func (f *agentProofFlags) apply(options *node.AgentOptions, log zerolog.Logger) 
 	options.Access = &access.Guard{Group: access.AgentEndpoints, Prefix: "mesos-agent-", Authorizer: authorizer, Log: log}
 	options.Access.Sites = f.site.sites(nodeNames(options.Hostname, options.TLS)...)
 	setup.Masters = &access.Masters{}
-	options.Masters = setup.Masters
+	options.Masters, options.Access.Masters = setup.Masters, setup.Masters
 	if err = f.closeRealms(options.Access, setup, file, demand{access.Executor, f.executors, "authenticate_http_executors", "jwt"}); err != nil {
 		return err
 	}

@@ -1,0 +1,81 @@
+package access
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/rights"
+)
+
+// Every user of a host has its read-only credential. In a cluster with grants, it opens the same files of tasks as the level
+// Viewer in /: their output. So does a request without a credential, where changes require one.
+
+// userOfFiles returns the principal whose permissions apply to the files of tasks at an agent, and a further limit for it.
+func (g *Guard) userOfFiles(r *http.Request) (who Principal, limit rights.Set) {
+	who = Of(r)
+	isAnonymous := who.IsZero() && g.IsClosed() // This endpoint doesn't require authentication, but changes do.
+	if g.Masters == nil || !who.ReadOnly && !isAnonymous || !g.Masters.mayHaveGrants(r.Context()) {
+		return who, nil
+	}
+	if isAnonymous {
+		who, _ = g.identify(g.closed(), "", r)
+	}
+	if who.ReadOnly || who.IsZero() {
+		limit = rights.Set{&local.Rights{Action: rights.AccessSandbox.ACL, Groups: []string{"/"}}}
+	}
+	return who, limit
+}
+
+// enforcesHeader in a request to /health asks the leading master whether the cluster has had a grant.
+const enforcesHeader = "Troupe-Enforces-Grants"
+
+// grantsProbe contains the responses of the leading master to enforcesHeader.
+type grantsProbe struct {
+	mu              sync.Mutex
+	enforced        bool
+	asked, answered time.Time
+}
+
+// mayHaveGrants returns false only if a leading master has recently reported that the cluster never had a grant.
+func (m *Masters) mayHaveGrants(ctx context.Context) bool {
+	probe := &m.grants
+	probe.mu.Lock()
+	defer probe.mu.Unlock()
+	if !probe.enforced && time.Since(probe.asked) >= recheckInterval {
+		// Otherwise, a client could disconnect early to keep the former answer.
+		if enforced, err := m.askForGrants(context.WithoutCancel(ctx)); err == nil {
+			probe.enforced, probe.answered = enforced, time.Now()
+		}
+		probe.asked = time.Now()
+	}
+	return probe.enforced || time.Since(probe.answered) >= leaderlessValidity
+}
+
+func (m *Masters) askForGrants(ctx context.Context) (enforced bool, err error) {
+	if m.Leader == nil {
+		return false, errUndecided
+	}
+	ctx, cancel := context.WithTimeout(ctx, recheckInterval)
+	defer cancel()
+	leader, err := m.Leader(ctx)
+	if err != nil {
+		return false, err
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, leader+"/health", nil)
+	if err != nil {
+		return false, err
+	}
+	request.Header.Set(enforcesHeader, "?")
+	response, err := m.Client.Do(request)
+	if err != nil {
+		return false, err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return false, errUndecided
+	}
+	return response.Header.Get(enforcesHeader) == "true", nil
+}
