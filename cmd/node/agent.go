@@ -91,6 +91,8 @@ type AgentOptions struct {
 	CollectNestedSandboxes bool
 	// VolumeGroups is a range of group IDs for volumes that containers of different users share; empty: none.
 	VolumeGroups string
+	// PrivateTaskFiles closes sandboxes and volumes on disk to all users but the agent's and the task's.
+	PrivateTaskFiles bool
 	// Attended means that a user starts and stops the agent, so that frequent starts are normal.
 	Attended bool
 	// Systemd lets containers outlive the agent's systemd service, if the host supports it.

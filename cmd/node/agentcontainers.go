@@ -110,6 +110,9 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 		Place:           place,
 		Sandboxes:       n.nestedSandboxes(options),
 	}
+	if options.PrivateTaskFiles {
+		containerOptions.CloseTaskFiles = store.CloseTaskFiles
+	}
 	if dockerContainerizer != nil {
 		containerOptions.RemoveFromDocker = dockerContainerizer.RemoveFromMesos
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"google.golang.org/protobuf/proto"
@@ -136,6 +137,9 @@ func (s *Store) makeSandbox(op *operation, at run, user string) {
 	path, latest := s.sandbox(at.path()), s.sandbox(at.executorPath(), runsFolder, latestLink)
 	err := os.MkdirAll(filepath.Dir(path), 0o755)
 	if err == nil {
+		err = s.closeGates(filepath.Dir(path))
+	}
+	if err == nil {
 		err = os.Mkdir(path, 0o750)
 	}
 	if err != nil && !errors.Is(err, os.ErrExist) {
@@ -163,7 +167,7 @@ func setOwner(path, user string) error {
 	if err != nil {
 		return nil
 	}
-	root, err := os.OpenRoot(path)
+	root, err := taskfiles.OpenSandbox(path)
 	if err != nil {
 		return err
 	}

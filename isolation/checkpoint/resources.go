@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/gate"
 	"github.com/troupe-project/troupe/isolation/volume"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
@@ -50,8 +51,12 @@ func (s *Store) applyTarget() error {
 	if err != nil {
 		return err
 	}
-	for directory := range wanted {
-		if err := makeVolume(directory); err != nil {
+	for directory, r := range wanted {
+		err := makeVolume(directory)
+		if err == nil {
+			err = s.closeGates(gate.OfVolume(directory, r)...)
+		}
+		if err != nil {
 			return fmt.Errorf("create persistent volume '%s': %w", directory, err)
 		}
 	}

@@ -35,6 +35,7 @@ type Store struct {
 	idle    sync.Cond // signaled when writing becomes false
 
 	deleting    chan struct{} // semaphore for directory trees that are being deleted
+	private     atomic.Bool   // CloseTaskFiles was called
 	writeFailed atomic.Bool   // a write has failed, and no test write has succeeded since
 
 	// The following fields are used only by the writing goroutine.

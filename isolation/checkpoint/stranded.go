@@ -16,7 +16,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/inroot"
 	"github.com/troupe-project/troupe/isolation/internal/paths"
+	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	"github.com/troupe-project/troupe/isolation/volume"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
@@ -105,10 +107,12 @@ func (s *Store) dataOf(candidate stranded) string {
 	}
 	directory := filepath.Join(sandbox, candidate.path)
 	// Links and mounts lead to the volume itself, or to files that the task didn't write.
-	if resolved, _ := filepath.EvalSymlinks(directory); resolved != directory || !isDirectory(directory) || isSameFile(directory, candidate.volume) {
+	found, err := taskfiles.OpenDirectory(sandbox, candidate.path, inroot.How{Links: inroot.Refuse})
+	if err != nil {
 		return ""
 	}
-	if !hasFiles(directory) {
+	defer found.Close()
+	if isSameFile(taskfiles.Path(found), candidate.volume) || !hasFiles(directory) {
 		return ""
 	}
 	return directory

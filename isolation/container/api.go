@@ -9,12 +9,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/isolation/internal/inroot"
+	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	agentv1 "github.com/troupe-project/troupe/messages/mesos/v1/agent"
@@ -135,23 +136,18 @@ func (c *Containerizer) Remove(id *mesos.ContainerID) error {
 	return ct.removeSandbox()
 }
 
-// removeSandbox deletes the sandbox. It doesn't follow links out of the outermost sandbox or the agent's work
-// directory, because tasks could have created them.
+// removeSandbox deletes the sandbox. It doesn't follow links in the outermost sandbox, because tasks could have created them.
 func (ct *container) removeSandbox() error {
-	outermost := ct.order.GetSandbox()
-	for id := ct.id; id != nil; id = id.GetParent() {
-		outermost = strings.TrimSuffix(outermost, filepath.Join("/", containersFolder, id.GetValue()))
+	outermost, nested := taskfiles.Outermost(ct.order.GetSandbox())
+	parent, err := taskfiles.OpenRoot(outermost, filepath.Dir(nested), inroot.Refuse)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
 	}
-	root, err := os.OpenRoot(outermost)
 	if err != nil {
 		return err
 	}
-	defer root.Close()
-	below, err := filepath.Rel(outermost, ct.order.GetSandbox())
-	if err != nil {
-		return err
-	}
-	return root.RemoveAll(below)
+	defer parent.Close()
+	return parent.RemoveAll(filepath.Base(nested))
 }
 
 // Input sends input to a command that was started by Join or that has a terminal.
@@ -186,7 +182,7 @@ func (c *Containerizer) Output(ctx context.Context, id *mesos.ContainerID, each 
 
 // followFiles reads new data from the container's output files, which can be rotated.
 func (ct *container) followFiles(ctx context.Context, each func(*agentv1.ProcessIO) error) error {
-	sandbox, err := os.OpenRoot(ct.order.GetSandbox())
+	sandbox, err := taskfiles.OpenSandbox(ct.order.GetSandbox())
 	if err != nil {
 		return err
 	}

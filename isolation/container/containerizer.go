@@ -57,6 +57,8 @@ type Options struct {
 	// task's stderr. It is optional.
 	RestoreVolumes func(order *local.LaunchContainer, report func(line string)) error
 	Fetcher        Fetcher
+	// CloseTaskFiles closes sandboxes and volumes to the users of the host. Recover calls it. It is optional.
+	CloseTaskFiles func() error
 	// Secrets resolves references to secrets. If it is nil, such references are errors.
 	Secrets secret.Resolver
 	// RecoveryTimeout is the time that checkpointed containers continue to run without an agent. The default is 15

@@ -19,6 +19,8 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/container/shim"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/inroot"
+	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 )
@@ -136,7 +138,7 @@ func mountDetached(ctx context.Context, fileSystem namedvolume.FileSystem, direc
 		if info, err := root.Stat(); err != nil || os.SameFile(info, covered) {
 			return cmp.Or(err, errors.New("this device and these options mount nothing"))
 		}
-		part, err := unix.Openat2(int(root.Fd()), cmp.Or(fileSystem.Subpath, "."), &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_BENEATH})
+		part, err := inroot.Open(int(root.Fd()), fileSystem.Subpath, inroot.How{Links: inroot.Beneath})
 		if err != nil {
 			return fmt.Errorf("open the subpath '%s': %w", fileSystem.Subpath, err)
 		}
@@ -199,7 +201,7 @@ func addressOf(ctx context.Context, name string) (string, error) {
 
 // fillIfEmpty copies the files at a path of the image to a writable file system without files, if begin agrees.
 func fillIfEmpty(tree *os.File, spec *shim.Spec, path string, begin func() bool) error {
-	root, err := os.OpenRoot(fmt.Sprint("/proc/self/fd/", tree.Fd()))
+	root, err := taskfiles.OpenRoot(taskfiles.Path(tree), ".", inroot.Refuse)
 	if err != nil {
 		return nil // It can be readable only for the container's user.
 	}

@@ -139,6 +139,9 @@ func (ct *container) prepare() error {
 			return err
 		}
 	}
+	if err := ct.admitUser(); err != nil {
+		return err
+	}
 	if err := ct.linkTask(); err != nil {
 		return err
 	}

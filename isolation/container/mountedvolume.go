@@ -6,13 +6,14 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-project/troupe/isolation/container/shim"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/inroot"
+	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	"github.com/troupe-project/troupe/isolation/volume"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 )
@@ -72,17 +73,7 @@ func openInImage(spec *shim.Spec, path string) (directory *os.Root, err error) {
 			}
 			defer unix.Unmount(spec.Root, unix.MNT_DETACH)
 		}
-		root, err := os.Open(spec.Root)
-		if err != nil {
-			return fmt.Errorf("open the image: %v", err)
-		}
-		defer root.Close()
-		fd, err := unix.Openat2(int(root.Fd()), path, &unix.OpenHow{Flags: unix.O_DIRECTORY | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_MAGICLINKS})
-		if err != nil {
-			return err
-		}
-		defer unix.Close(fd)
-		directory, err = os.OpenRoot("/proc/self/fd/" + strconv.Itoa(fd))
+		directory, err = taskfiles.OpenRoot(spec.Root, path, inroot.Follow)
 		return err
 	})
 	return directory, err

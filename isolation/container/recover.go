@@ -103,6 +103,7 @@ func (c *Containerizer) recoverSelected(ctx context.Context, known func(found []
 		c.containers[ct.key] = ct
 	}
 	c.mu.Unlock()
+	c.closeTaskFiles(found)
 
 	var recovered []*local.RecoveredContainer
 	for _, ct := range found {

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-project/troupe/isolation/container/shim"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	"github.com/troupe-project/troupe/isolation/rotate"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/outputfiles"
@@ -180,7 +180,7 @@ func ownerOf(spec *shim.Spec) *host.Account {
 func (ct *container) record(standard streams, sources, files []*os.File) (streams, error) {
 	ct.spec.Recorded = true
 	for i, source := range sources {
-		folder, err := os.OpenFile(ct.order.GetSandbox(), os.O_RDONLY|syscall.O_DIRECTORY|syscall.O_NOFOLLOW, 0)
+		folder, err := taskfiles.OpenSandboxDirectory(ct.order.GetSandbox())
 		if err != nil {
 			return standard, fmt.Errorf("open sandbox: %w", err)
 		}

@@ -9,6 +9,8 @@ import (
 	"syscall"
 
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/inroot"
+	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -23,21 +25,18 @@ func MakeSandbox(path string, account *host.Account) error {
 	if !filepath.IsAbs(path) {
 		return fmt.Errorf("path of the sandbox is not absolute: '%s'", path)
 	}
-	if err := refuseSymlink(filepath.Dir(path)); err != nil {
-		return err
-	}
-	// All users need access to the parent directories to reach their sandboxes.
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return fmt.Errorf("create sandbox: %w", err)
-	}
-	if err := os.Mkdir(path, sandboxMode); err != nil && !errors.Is(err, os.ErrExist) {
-		return fmt.Errorf("create sandbox: %w", err)
-	}
 	// The sandbox of a nested container is inside the one of its parent. The parent's user could replace it with a
 	// link, to become the owner of another directory on the host.
-	sandbox, err := os.OpenFile(path, os.O_RDONLY|syscall.O_DIRECTORY|syscall.O_NOFOLLOW, 0)
+	base, below := taskfiles.Outermost(path)
+	if below == "." {
+		base, below = filepath.Split(base)
+	}
+	if err := os.MkdirAll(base, 0o755); err != nil { // Tasks without an image need access to the parent directories.
+		return fmt.Errorf("create sandbox: %w", err)
+	}
+	sandbox, err := taskfiles.OpenDirectory(base, below, inroot.How{Links: inroot.Refuse, Create: inroot.Directory})
 	if err != nil {
-		return fmt.Errorf("open sandbox: %w", err)
+		return fmt.Errorf("create sandbox in %s: %w", base, err)
 	}
 	defer sandbox.Close()
 	if err := errors.Join(account.Own(sandbox), sandbox.Chmod(sandboxMode)); err != nil {
@@ -61,13 +60,6 @@ func WriteMessage(order *local.LaunchContainer, line string) {
 	fmt.Fprintln(file, line)
 }
 
-func refuseSymlink(path string) error {
-	if info, err := os.Lstat(path); err == nil && info.Mode()&os.ModeSymlink != 0 {
-		return fmt.Errorf("the parent directory '%s' of the sandbox is a symbolic link", path)
-	}
-	return nil
-}
-
 // allowTraversal gives the user of a nested container access to its sandbox. The parent's sandbox, which contains it,
 // can belong to another user. The nested container's user can then traverse it and read files with known names, but not
 // list it (MESOS-9536).
@@ -76,7 +68,7 @@ func (ct *container) allowTraversal(account *host.Account) error {
 	if !nested || account == nil {
 		return nil
 	}
-	sandbox, err := os.OpenFile(above, os.O_RDONLY|syscall.O_DIRECTORY|syscall.O_NOFOLLOW, 0)
+	sandbox, err := taskfiles.OpenSandboxDirectory(above)
 	if err != nil {
 		return fmt.Errorf("open the executor's sandbox: %w", err)
 	}
@@ -104,7 +96,7 @@ func (ct *container) linkTask() error {
 	if !nested || !isFileName(name) {
 		return nil
 	}
-	root, err := os.OpenRoot(above)
+	root, err := taskfiles.OpenSandbox(above)
 	if err != nil {
 		return fmt.Errorf("open the executor's sandbox: %w", err)
 	}
@@ -121,6 +113,15 @@ func (ct *container) linkTask() error {
 		return fmt.Errorf("create the link to the task's sandbox: %w", err)
 	}
 	return nil
+}
+
+// outermostSandbox returns the sandbox of the outermost container, which contains those of the nested ones.
+func (ct *container) outermostSandbox() string {
+	outermost := ct.order.GetSandbox()
+	for id := ct.id; id.GetParent() != nil; id = id.GetParent() {
+		outermost = strings.TrimSuffix(outermost, filepath.Join("/", containersFolder, id.GetValue()))
+	}
+	return outermost
 }
 
 // parentSandbox returns the sandbox of the parent container.

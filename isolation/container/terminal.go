@@ -13,6 +13,8 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/container/shim"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/inroot"
+	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	agentv1 "github.com/troupe-project/troupe/messages/mesos/v1/agent"
 )
@@ -24,13 +26,12 @@ import (
 
 // screenAt opens a new terminal in the devpts file system of a process. It returns nil if the process uses the host's.
 func screenAt(pid int) (*os.File, error) {
-	const folder = "dev/pts"
-	root, err := os.OpenRoot(filepath.Join("/proc", strconv.Itoa(pid), "root"))
+	folder, err := taskfiles.Find(fmt.Sprintf("/proc/%d/root", pid), "/dev/pts", inroot.How{})
 	if err != nil {
 		return nil, err
 	}
-	defer root.Close()
-	its, err := root.Stat(folder)
+	defer folder.Close()
+	its, err := folder.Stat()
 	if err != nil {
 		return nil, err
 	}
@@ -38,7 +39,7 @@ func screenAt(pid int) (*os.File, error) {
 		return nil, nil
 	}
 	// The container controls this path. Check the file before opening it.
-	place, err := root.OpenFile(folder+"/ptmx", unix.O_PATH, 0)
+	place, err := taskfiles.Find(taskfiles.Path(folder), "ptmx", inroot.How{Links: inroot.Refuse})
 	if err != nil {
 		return nil, err
 	}
@@ -50,7 +51,7 @@ func screenAt(pid int) (*os.File, error) {
 	if found.Mode&unix.S_IFMT != unix.S_IFCHR || found.Rdev != unix.Mkdev(5, 2) {
 		return nil, errors.New("/dev/pts/ptmx is not a terminal device")
 	}
-	return os.OpenFile(fmt.Sprint("/proc/self/fd/", place.Fd()), os.O_RDWR|unix.O_NOCTTY, 0)
+	return os.OpenFile(taskfiles.Path(place), os.O_RDWR|unix.O_NOCTTY, 0)
 }
 
 // newTerminal creates a terminal that belongs to a user. It is in the devpts file system of a process, so that a command

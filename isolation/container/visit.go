@@ -12,6 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-project/troupe/isolation/container/shim"
+	"github.com/troupe-project/troupe/isolation/internal/inroot"
+	"github.com/troupe-project/troupe/isolation/internal/program"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -61,6 +63,12 @@ func (c *Containerizer) Visit(id *mesos.ContainerID, info *mesos.CommandInfo) (*
 // Start starts the command. It uses the streams and attributes of cmd, and replaces its program. The caller must have
 // locked the goroutine to its thread.
 func (v *Visit) Start(cmd *exec.Cmd) error {
+	fd, err := program.Open()
+	if err != nil {
+		return fmt.Errorf("open the agent's program: %w", err)
+	}
+	executable := os.NewFile(uintptr(fd), "program")
+	defer executable.Close()
 	specification, ours, err := os.Pipe()
 	if err != nil {
 		return err
@@ -72,8 +80,8 @@ func (v *Visit) Start(cmd *exec.Cmd) error {
 		return err
 	}
 	defer theirs.Close()
-	cmd.Path, cmd.Args, cmd.Env, cmd.Dir = "/proc/self/exe", []string{"troupe-setup"}, shim.SetupEnvironment(), "/"
-	cmd.ExtraFiles = []*os.File{specification, theirs}
+	cmd.ExtraFiles = []*os.File{specification, theirs, executable} // the descriptors 3 to 5
+	cmd.Path, cmd.Args, cmd.Env, cmd.Dir = inroot.Path(5), []string{"troupe-setup"}, shim.SetupEnvironment(), "/"
 	if err := v.fork(cmd.Start); err != nil {
 		failure.Close()
 		return err

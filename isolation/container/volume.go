@@ -13,7 +13,9 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/container/shim"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/inroot"
 	"github.com/troupe-project/troupe/isolation/internal/paths"
+	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	"github.com/troupe-project/troupe/isolation/volume"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
@@ -115,18 +117,25 @@ func followMounts(mounts []shim.Mount, sandbox string, account *host.Account) er
 
 // makeBelow creates a missing directory in a mount's source, if the container's user could do so, too.
 func makeBelow(mount shim.Mount, path string, account *host.Account) error {
-	_, err := os.Lstat(filepath.Join(mount.Source, path))
-	if !errors.Is(err, os.ErrNotExist) || mount.Flags&syscall.MS_RDONLY != 0 {
+	if path == "." { // The source can be a file.
+		return nil
+	}
+	source, err := taskfiles.Find("/", mount.Source, inroot.How{Links: inroot.Refuse})
+	if err != nil {
 		return err
 	}
-	return account.Do(func() error {
-		root, err := os.OpenRoot(mount.Source)
+	defer source.Close()
+	find := func(create inroot.Kind) error {
+		found, err := taskfiles.Find(taskfiles.Path(source), path, inroot.How{Links: inroot.Refuse, Create: create})
 		if err != nil {
 			return err
 		}
-		defer root.Close()
-		return root.MkdirAll(path, 0o755)
-	})
+		return found.Close()
+	}
+	if err := find(inroot.Nothing); !errors.Is(err, os.ErrNotExist) || mount.Flags&syscall.MS_RDONLY != 0 {
+		return err
+	}
+	return account.Do(func() error { return find(inroot.Directory) })
 }
 
 // isBidirectional reports whether mounts of the container below the volume must be visible on the host.
@@ -171,10 +180,7 @@ func VolumeTarget(order *local.LaunchContainer, volume *mesos.Volume) (string, e
 // resolve resolves the symbolic links in a path, except links inside the sandbox of the outermost container, which
 // tasks can change.
 func (ct *container) resolve(path string) (string, error) {
-	outermost := ct.order.GetSandbox()
-	for id := ct.id; id.GetParent() != nil; id = id.GetParent() {
-		outermost = strings.TrimSuffix(outermost, filepath.Join("/", containersFolder, id.GetValue()))
-	}
+	outermost := ct.outermostSandbox()
 	below, inside := paths.Below(outermost, path)
 	if !inside {
 		return filepath.EvalSymlinks(path)
@@ -198,7 +204,7 @@ func (ct *container) linkVolumes() error {
 	if len(volumes) == 0 {
 		return nil
 	}
-	root, err := os.OpenRoot(ct.order.GetSandbox())
+	root, err := taskfiles.OpenSandbox(ct.order.GetSandbox())
 	if err != nil {
 		return fmt.Errorf("open the sandbox: %w", err)
 	}
@@ -287,12 +293,11 @@ func (c *Containerizer) requireHostPath(path string) error {
 		if err := os.MkdirAll(parent, 0o755); err != nil || below == "." {
 			return err
 		}
-		root, err := os.OpenRoot(parent) // Tasks can have created symbolic links in it.
+		created, err := taskfiles.Find(parent, below, inroot.How{Links: inroot.Beneath, Create: inroot.Directory}) // Tasks can have created links.
 		if err != nil {
 			return err
 		}
-		defer root.Close()
-		return root.MkdirAll(below, 0o755)
+		return created.Close()
 	}
 	return missing
 }
@@ -308,7 +313,7 @@ func (ct *container) privateSource(source, replaced string) (base, path string, 
 	if err != nil {
 		return base, path, nil // VolumeTarget reports the error.
 	}
-	root, err := os.OpenRoot(base)
+	root, err := taskfiles.OpenSandbox(base)
 	if err != nil {
 		return "", "", err
 	}
@@ -331,7 +336,7 @@ func (ct *container) sandboxSource(source *mesos.Volume_Source_SandboxPath) (bas
 	if path == "." {
 		return base, "", nil
 	}
-	root, err := os.OpenRoot(base)
+	root, err := taskfiles.OpenSandbox(base)
 	if err != nil {
 		return "", "", err
 	}
@@ -422,7 +427,7 @@ func (ct *container) relinkPersistent(former, now []*mesos.Resource) error {
 	if err != nil || len(old)+len(wanted) == 0 {
 		return err
 	}
-	root, err := os.OpenRoot(ct.order.GetSandbox())
+	root, err := taskfiles.OpenSandbox(ct.order.GetSandbox())
 	if err != nil {
 		return fmt.Errorf("open the sandbox: %w", err)
 	}
@@ -442,7 +447,7 @@ func (ct *container) relinkPersistent(former, now []*mesos.Resource) error {
 			return fmt.Errorf("persistent volume at '%s': %w", added.path, err)
 		}
 	}
-	return nil
+	return ct.admitUser()
 }
 
 // isMounted reports whether the volume is mounted in the sandbox, as in containers that mesos-agent has started.

@@ -8,6 +8,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 )
 
 // The kernel measures and limits the disk space of projects. A project consists of all files with the same project ID.
@@ -129,7 +131,7 @@ func attribute(file *os.File, request uintptr, a *attributes) error {
 // assign sets the project of a directory and its content. Project 0 means none. It doesn't follow links or enter other
 // file systems.
 func assign(path string, project uint32) error {
-	root, err := os.OpenRoot(path)
+	root, err := taskfiles.OpenSandbox(path)
 	if err != nil {
 		return err
 	}

@@ -231,7 +231,7 @@ func launchErrors(a *agent) {
 		"parameter 'restart' is not supported: the framework decides": func(o *local.LaunchContainer) {
 			o.Container.Docker.Parameters = []*mesos.Parameter{{Key: new("restart"), Value: new("always")}}
 		},
-		"invalid value of parameter 'env-file': /dev/zero must be a regular file": func(o *local.LaunchContainer) {
+		"invalid value of parameter 'env-file': /dev/zero is not a regular file": func(o *local.LaunchContainer) {
 			o.Container.Docker.Parameters = []*mesos.Parameter{{Key: new("env-file"), Value: new("/dev/zero")}}
 		},
 		"is missing, and the parameter 'pull' is 'never'": func(o *local.LaunchContainer) {

@@ -6,12 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"github.com/docker/cli/pkg/kvfile"
+
+	"github.com/troupe-project/troupe/isolation/internal/inroot"
+	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 )
 
 // Options with files on the host. Relative paths start at the sandbox, which is the working directory of the docker
@@ -28,7 +29,11 @@ func (r *request) path(given string) string {
 const maxFileSize = 1 << 20
 
 func (r *request) read(given string) ([]byte, error) {
-	file, err := os.OpenFile(r.path(given), os.O_RDONLY|syscall.O_NONBLOCK, 0) // Opening a pipe must not block.
+	folder, path, links := r.sandbox, given, inroot.Beneath // A download can contain links.
+	if !filepath.IsLocal(given) {
+		folder, path, links = "/", r.path(given), inroot.Follow
+	}
+	file, err := taskfiles.OpenRegular(folder, path, links)
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +42,7 @@ func (r *request) read(given string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !info.Mode().IsRegular() || info.Size() > maxFileSize {
+	if info.Size() > maxFileSize {
 		return nil, fmt.Errorf("%s must be a regular file of at most %d bytes", file.Name(), maxFileSize)
 	}
 	return io.ReadAll(io.LimitReader(file, maxFileSize))

@@ -100,16 +100,6 @@ func (ct *dockerContainer) fill(root *os.Root, path string, options *client.Cont
 	}))
 }
 
-// hasLinkBelow reports whether a relative path in a directory leads through a symbolic link.
-func hasLinkBelow(directory, path string) bool {
-	for ; path != "."; path = filepath.Dir(path) {
-		if info, err := os.Lstat(filepath.Join(directory, path)); err == nil && info.Mode()&os.ModeSymlink != 0 {
-			return true
-		}
-	}
-	return false
-}
-
 // Exists reports whether a container is starting or hasn't terminated yet.
 func (c *Containerizer) Exists(id *mesos.ContainerID) bool {
 	ct := c.find(id)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/image"
+	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	"github.com/troupe-project/troupe/messages/units"
 )
 
@@ -137,7 +137,7 @@ func (ct *dockerContainer) credentials(name string) (string, error) {
 
 // readSandbox reads a file in the sandbox. It doesn't follow links out of the sandbox.
 func (ct *dockerContainer) readSandbox(name string) (string, error) {
-	root, err := os.OpenRoot(ct.order.GetSandbox())
+	root, err := taskfiles.OpenSandbox(ct.order.GetSandbox())
 	if err != nil {
 		return "", err
 	}

@@ -11,6 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-project/troupe/isolation/container"
+	"github.com/troupe-project/troupe/isolation/internal/inroot"
+	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	"github.com/troupe-project/troupe/isolation/rotate"
 )
 
@@ -61,7 +63,8 @@ func (ct *dockerContainer) rotated(files [len(outputs)]*os.File) (opened [len(ou
 		if len(ct.state.Rotation) <= i {
 			continue
 		}
-		folder, err := syscall.Open(ct.order.GetSandbox(), syscall.O_RDONLY|syscall.O_DIRECTORY|syscall.O_NOFOLLOW|syscall.O_CLOEXEC, 0)
+		outermost, nested := taskfiles.Outermost(ct.order.GetSandbox())
+		folder, err := inroot.OpenIn(outermost, nested, inroot.How{Links: inroot.Refuse})
 		if err != nil {
 			return opened, &os.PathError{Op: "open", Path: ct.order.GetSandbox(), Err: err}
 		}

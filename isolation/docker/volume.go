@@ -9,7 +9,9 @@ import (
 
 	"github.com/moby/moby/api/types/mount"
 
+	"github.com/troupe-project/troupe/isolation/internal/inroot"
 	"github.com/troupe-project/troupe/isolation/internal/paths"
+	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	"github.com/troupe-project/troupe/isolation/volume"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
@@ -68,8 +70,10 @@ func followVolumes(wanted *mesos.Volume, all []*mesos.Volume) (*mesos.Volume, er
 		if outer.GetMode() == mesos.Volume_RO {
 			resolved.Mode = outer.Mode
 		}
-		if filepath.Base(hostPath(outer)) == volume.Data && hasLinkBelow(hostPath(outer), rest) {
-			return nil, fmt.Errorf("'%s' contains a symbolic link, which the engine would follow on the host", hostPath(wanted))
+		if filepath.IsAbs(hostPath(outer)) {
+			if err := checkInside(hostPath(outer), rest); err != nil {
+				return nil, err
+			}
 		}
 		if hostPath(outer) != "" {
 			resolved.HostPath, resolved.Source = new(filepath.Join(hostPath(outer), rest)), nil
@@ -132,8 +136,11 @@ func (ct *dockerContainer) addVolume(r *request, wanted *mesos.Volume, persisten
 		if !filepath.IsLocal(from) {
 			return errors.New("a relative host_path must stay inside the sandbox")
 		}
-		var readOnly bool
-		if from, readOnly = ct.sandboxSource(from, persistent); readOnly {
+		folder, rest, readOnly := ct.sandboxSource(from, persistent)
+		if err := checkInside(folder, rest); err != nil {
+			return err
+		}
+		if from = filepath.Join(folder, rest); readOnly {
 			mode = "ro"
 		}
 	}
@@ -147,13 +154,26 @@ func (ct *dockerContainer) addVolume(r *request, wanted *mesos.Volume, persisten
 
 // sandboxSource returns the directory of the host that the container sees at a path in its sandbox. On the host, the
 // sandbox contains only the mount points of persistent volumes.
-func (ct *dockerContainer) sandboxSource(path string, persistent []mount.Mount) (source string, readOnly bool) {
+func (ct *dockerContainer) sandboxSource(path string, persistent []mount.Mount) (folder, rest string, readOnly bool) {
 	for _, outer := range persistent {
 		if rest, covered := paths.Below(outer.Target, filepath.Join(ct.containerizer.options.SandboxDirectory, path)); covered {
-			return filepath.Join(outer.Source, rest), outer.ReadOnly
+			return outer.Source, rest, outer.ReadOnly
 		}
 	}
-	return filepath.Join(ct.order.GetSandbox(), path), false
+	return ct.order.GetSandbox(), path, false
+}
+
+// checkInside checks the source of a mount in a sandbox or a volume. The engine accepts only a path, and follows its links on
+// the host. It reports other errors itself, and creates missing directories.
+func checkInside(folder, path string) error {
+	found, err := taskfiles.Find(folder, path, inroot.How{Links: inroot.Beneath})
+	if errors.Is(err, inroot.ErrOutside) {
+		return fmt.Errorf("'%s' contains a symbolic link that is absolute or leaves its folder, which the engine would follow on the host", path)
+	}
+	if err == nil {
+		found.Close()
+	}
+	return nil
 }
 
 // volumeDriver returns the driver of volumes whose host_path is a name. Old versions of Marathon request external volumes

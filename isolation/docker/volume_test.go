@@ -1,6 +1,7 @@
 package docker
 
 import (
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -81,6 +82,19 @@ func volumes(a *agent) {
 		order.Container.Volumes = []*mesos.Volume{wrong}
 		if _, err := a.launch(order); err == nil || !strings.Contains(err.Error(), want) {
 			a.t.Errorf("%v\nwant %q", err, want)
+		}
+	}
+	// A download or an earlier task can have left links, which the engine would follow on the host.
+	for id, source := range map[string]string{"in-sandbox": "link/new", "in-volume": "persistent/link"} {
+		order := a.order(id, "true")
+		order.Resources = append(order.Resources, disk)
+		order.Container.Volumes = []*mesos.Volume{{ContainerPath: new("/a"), HostPath: &source, Mode: rw}}
+		os.Symlink(host, filepath.Join(persistent, "link"))
+		if err := errors.Join(os.MkdirAll(order.GetSandbox(), 0o755), os.Symlink(host, filepath.Join(order.GetSandbox(), "link"))); err != nil {
+			a.t.Fatal(err)
+		}
+		if _, err := a.launch(order); err == nil || !strings.Contains(err.Error(), "contains a symbolic link") {
+			a.t.Errorf("%s: error %v", id, err)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/download"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -25,7 +26,7 @@ func openSandbox(order *local.LaunchContainer) (sandbox, error) {
 	if err != nil {
 		return sandbox{}, err
 	}
-	root, err := os.OpenRoot(order.GetSandbox())
+	root, err := taskfiles.OpenSandbox(order.GetSandbox())
 	if err != nil {
 		return sandbox{}, fmt.Errorf("open sandbox: %w", err)
 	}

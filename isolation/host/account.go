@@ -16,6 +16,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 )
 
 // Account is a user to switch to. A nil Account means the agent's own user, so that no switch is necessary.
@@ -206,7 +208,7 @@ func (a *Account) Append(root *os.Root, name string) (*os.File, error) {
 
 // OpenOutput opens an output file in a sandbox for appending.
 func (a *Account) OpenOutput(sandbox, name string) (*os.File, error) {
-	root, err := os.OpenRoot(sandbox)
+	root, err := taskfiles.OpenSandbox(sandbox)
 	if err != nil {
 		return nil, fmt.Errorf("open sandbox: %w", err)
 	}

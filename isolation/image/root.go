@@ -21,6 +21,8 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/inroot"
+	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -117,12 +119,7 @@ func (s *Store) ReadFile(id *mesos.ContainerID, name string) []byte {
 }
 
 func readIn(directory, name string) ([]byte, error) {
-	root, err := os.OpenRoot(directory)
-	if err != nil {
-		return nil, err
-	}
-	defer root.Close()
-	file, err := root.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0) // An image can contain a pipe, which would block.
+	file, err := taskfiles.OpenRegular(directory, name, inroot.Follow)
 	if err != nil {
 		return nil, err
 	}

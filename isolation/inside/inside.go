@@ -3,7 +3,6 @@
 package inside
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -20,6 +19,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/inroot"
+	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 )
 
 // Container is a running container.
@@ -94,23 +95,11 @@ func (c Container) Open(name string) (file *os.File, err error) {
 		return nil, err
 	}
 	defer root.Close()
-	err = account.Do(func() error {
-		fd, err := openIn(root, name, unix.O_RDONLY|unix.O_NONBLOCK)
-		file = os.NewFile(uintptr(fd), name)
+	err = account.Do(func() (err error) {
+		file, err = taskfiles.OpenRegular(taskfiles.Path(root), name, inroot.Follow)
 		return err
 	})
-	if err != nil {
-		return nil, err
-	}
-	info, err := file.Stat()
-	if err == nil && !info.Mode().IsRegular() {
-		err = fmt.Errorf("%s is not a regular file", name)
-	}
-	if err != nil {
-		file.Close()
-		return nil, err
-	}
-	return file, nil
+	return file, err
 }
 
 // Write writes a file, which replaces an existing one when it is complete. If the path is a directory, the file gets the
@@ -124,10 +113,10 @@ func (c Container) Write(to, name string, mode fs.FileMode, content io.Reader) e
 	folder, part := -1, "."+rand.Text()+".part"
 	var file *os.File
 	err = account.Do(func() error {
-		folder, err = openIn(root, to, unix.O_PATH|unix.O_DIRECTORY)
+		folder, err = openFolder(root, to)
 		if err != nil && !strings.HasSuffix(to, "/") {
 			name = path.Base(path.Clean(to))
-			folder, err = openIn(root, path.Dir(path.Clean(to)), unix.O_PATH|unix.O_DIRECTORY)
+			folder, err = openFolder(root, path.Dir(path.Clean(to)))
 		}
 		if err != nil {
 			return err
@@ -175,12 +164,7 @@ func (c Container) open(name string) (*os.File, *host.Account, error) {
 
 func (c Container) root(process process, name string) (*os.File, error) {
 	if !path.IsAbs(name) {
-		sandbox, err := os.OpenRoot(c.Sandbox)
-		if err != nil {
-			return nil, err
-		}
-		defer sandbox.Close()
-		return sandbox.Open(cmp.Or(c.Nested, "."))
+		return taskfiles.Find(c.Sandbox, c.Nested, inroot.How{Links: inroot.Refuse})
 	}
 	if same, err := isSame(process.path("root"), "/"); err != nil {
 		return nil, err
@@ -190,10 +174,9 @@ func (c Container) root(process process, name string) (*os.File, error) {
 	return os.Open(process.path("root"))
 }
 
-// openIn opens a path as a process with this root directory would: neither .. nor links lead out of it. Links in /proc to
-// the files of other processes are rejected.
-func openIn(root *os.File, name string, flags uint64) (int, error) {
-	fd, err := unix.Openat2(int(root.Fd()), name, &unix.OpenHow{Flags: flags | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_MAGICLINKS})
+// openFolder opens a directory as a process with this root directory would.
+func openFolder(root *os.File, name string) (int, error) {
+	fd, err := inroot.Open(int(root.Fd()), name+"/.", inroot.How{})
 	return fd, pathError("open", name, err)
 }
 

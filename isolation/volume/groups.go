@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 )
 
 // Groups assigns groups of the host to directories that containers of different users share (--volume_gid_range). All
@@ -99,7 +100,7 @@ func (g *Groups) Release(sandbox string) error {
 		if err != nil || !filepath.IsLocal(path) {
 			continue
 		}
-		root, err := os.OpenRoot(sandbox)
+		root, err := taskfiles.OpenSandbox(sandbox)
 		if err == nil {
 			err = assign(root, path, 0, 0)
 			root.Close()

@@ -15,6 +15,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/troupe-project/troupe/isolation/internal/inroot"
+	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -250,7 +252,7 @@ func fillOnce(directory string, fill func(*os.Root) error) (err error) {
 		return err
 	}
 	defer os.RemoveAll(folder) // A full disk gets its space back.
-	root, err := os.OpenRoot(folder)
+	root, err := taskfiles.OpenRoot(directory, partial, inroot.Refuse)
 	if err != nil {
 		return err
 	}
@@ -288,7 +290,7 @@ func (m *Mounts) Backup(ctx context.Context, id string, to io.Writer) error {
 		if !filled {
 			return conflict("the volume has no files, because no task has used it yet")
 		}
-		root, err := os.OpenRoot(filepath.Join(directory, Data))
+		root, err := taskfiles.OpenRoot(directory, Data, inroot.Refuse)
 		if err != nil {
 			return err
 		}

@@ -98,6 +98,7 @@ func newAgentFlags(set *flags.Set) *agentFlags {
 	set.Section("Volumes")
 	set.TextVar(&options.Files.CSIPlugins, "csi_plugin_config_dir", "directory with the configurations of CSI plugins in the format of Mesos (with volume/csi)")
 	set.TextVar(&options.VolumeGroups, "volume_gid_range", "range of group IDs, such as [10000-20000], for volumes that tasks of different users in a pod share")
+	set.BoolVar(&options.PrivateTaskFiles, "private_task_files", "close sandboxes and volumes on disk to all users but root and the task's user")
 	set.TextFunc("host_path_volume_force_creation", "", "directories, colon-separated, below which missing host paths of volumes are created", folders(&options.CreateHostPaths))
 
 	set.Section("Downloads and disk space")

@@ -1,6 +1,10 @@
 package shim
 
-import "syscall"
+import (
+	"syscall"
+
+	"github.com/troupe-project/troupe/isolation/internal/inroot"
+)
 
 // masks hides files and directories from the container. It mounts empty, read-only files and directories over them.
 type masks struct {
@@ -11,8 +15,8 @@ type masks struct {
 
 // cover hides a file or directory. It ignores missing files, because the files in /proc depend on the configuration of
 // the kernel.
-func (m *masks) cover(path string) error {
-	target, err := syscall.Open(path, openPath|syscall.O_CLOEXEC, 0)
+func (m *masks) cover(s *Spec, path string) error {
+	target, err := s.resolve(path, inroot.Nothing)
 	if err == syscall.ENOENT {
 		return nil
 	}
@@ -26,14 +30,14 @@ func (m *masks) cover(path string) error {
 	}
 	switch {
 	case status.Mode&syscall.S_IFMT != syscall.S_IFDIR:
-		return syscall.Mount("dev/null", descriptor(target), "", syscall.MS_BIND, "") // the host's
+		return syscall.Mount("/dev/null", inroot.Path(target), "", syscall.MS_BIND, "") // the host's, which no container can replace
 	case m.folder != 0:
-		return syscall.Mount(descriptor(m.folder), descriptor(target), "", syscall.MS_BIND, "")
+		return syscall.Mount(inroot.Path(m.folder), inroot.Path(target), "", syscall.MS_BIND, "")
 	}
-	if err := syscall.Mount("tmpfs", descriptor(target), "tmpfs", syscall.MS_RDONLY, "size=0"); err != nil {
+	if err := syscall.Mount("tmpfs", inroot.Path(target), "tmpfs", syscall.MS_RDONLY, "size=0"); err != nil {
 		return err
 	}
-	m.folder, err = syscall.Open(path, openPath|syscall.O_CLOEXEC, 0)
+	m.folder, err = s.resolve(path, inroot.Nothing)
 	return err
 }
 

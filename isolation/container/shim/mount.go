@@ -5,12 +5,9 @@ import (
 	"syscall"
 	"unsafe"
 
+	"github.com/troupe-project/troupe/isolation/internal/inroot"
 	"github.com/troupe-project/troupe/isolation/process/plain"
 )
-
-// While the container's file systems are mounted, this process uses two roots. The root directory is the container's,
-// and the working directory is the host's root. Targets are therefore resolved as in the container, so that its
-// symbolic links can't lead out of it. Sources are resolved on the host.
 
 // Types of a Mount that are not file systems of the kernel.
 const (
@@ -36,9 +33,9 @@ type Mount struct {
 	// Source is the source argument of mount(2). For a bind mount, it is a path on the host, and symbolic links in it
 	// are not followed.
 	Source string
-	// Target is a path in the container. Relative paths start at the sandbox, and symbolic links in them are not
-	// followed. Otherwise tasks or downloads could redirect the mount. Missing directories and files are created in the
-	// sandbox and in the container's own root file system.
+	// Target is a path in the container. Absolute paths are resolved as the container would. Relative paths start at the
+	// sandbox, and symbolic links in them are not followed. Otherwise tasks or downloads could redirect the mount. Missing
+	// directories and files are created in the sandbox and in the container's own root file system.
 	Target        string
 	Type, Options string
 	Flags         uintptr
@@ -54,80 +51,6 @@ func (s *Spec) unmountFromHost(agentLost bool) {
 	}
 }
 
-// changeRoot makes Root the container's root directory. The host's root becomes the working directory.
-func (s *Spec) changeRoot() error {
-	if err := s.cloneShared(); err != nil {
-		return err
-	}
-	if s.Namespaces&syscall.CLONE_NEWNS != 0 {
-		// Hide the container's mounts from the host, but receive later mounts of the host.
-		if err := syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_SLAVE, ""); err != nil {
-			return errors.New("/: " + err.Error())
-		}
-	}
-	if s.Root == "" {
-		return syscall.Chdir("/")
-	}
-	if err := s.mountRoot(); err != nil {
-		return err
-	}
-	host, err := syscall.Open("/", syscall.O_RDONLY|syscall.O_DIRECTORY|syscall.O_CLOEXEC, 0)
-	if err != nil {
-		return err
-	}
-	defer syscall.Close(host)
-	if err := syscall.Chdir(s.Root); err != nil {
-		return err
-	}
-	// With equal arguments, the old root is mounted on top of the new one. unmountHostRoot unmounts it.
-	if err := syscall.PivotRoot(".", "."); err != nil {
-		return err
-	}
-	return syscall.Fchdir(host)
-}
-
-// mountRoot turns Root into a mount point, as pivot_root(2) requires.
-func (s *Spec) mountRoot() error {
-	if err := syscall.Chdir(s.Root); err != nil {
-		return err
-	}
-	if s.Overlay != "" {
-		return mountOverlay(s.Overlay)
-	}
-	if err := syscall.Mount(".", ".", "", syscall.MS_BIND|syscall.MS_REC, ""); err != nil {
-		return err
-	}
-	return syscall.Mount("", s.Root, "", syscall.MS_BIND|syscall.MS_REMOUNT|syscall.MS_NODEV, "")
-}
-
-// unmountHostRoot unmounts the host's root.
-func (s *Spec) unmountHostRoot() error {
-	if s.Root == "" {
-		return nil
-	}
-	if err := syscall.Unmount(".", syscall.MNT_DETACH); err != nil {
-		return err
-	}
-	return syscall.Chdir("/")
-}
-
-// makeWorkingDirectory creates the working directory if the container has its own root. Images can specify a missing
-// directory.
-func (s *Spec) makeWorkingDirectory() error {
-	if s.Root != "" {
-		defer syscall.Umask(syscall.Umask(0))
-		create(s.WorkingDirectory, true)
-	}
-	return nil
-}
-
-func (s *Spec) protectRoot() error {
-	if !s.ReadOnlyRoot || s.Root == "" {
-		return nil
-	}
-	return syscall.Mount("", "/", "", syscall.MS_BIND|syscall.MS_REMOUNT|syscall.MS_RDONLY|syscall.MS_NODEV, "")
-}
-
 func (s *Spec) mount() error {
 	defer syscall.Umask(syscall.Umask(0)) // The container's user needs access to the created directories.
 	var masks masks
@@ -136,8 +59,7 @@ func (s *Spec) mount() error {
 		err := error(nil)
 		switch m.Type {
 		case Symlink:
-			syscall.Unlink(m.Target)
-			err = syscall.Symlink(m.Source, m.Target)
+			err = s.makeLink(m)
 		case Secret:
 			err = s.mountSecret(m)
 		case Shared:
@@ -145,12 +67,11 @@ func (s *Spec) mount() error {
 		case Detached:
 			err = s.attachDetached(m)
 		case Mask:
-			err = masks.cover(m.Target)
+			err = masks.cover(s, m.Target)
 		case Writable:
-			create(m.Target, true)
-			err = syscall.Mount(m.Target, m.Target, "", syscall.MS_BIND, "")
+			err = s.bindToItself(m.Target)
 		case "tmpfs":
-			err = s.mountOne(withModeOfTarget(m))
+			err = s.mountOne(s.withModeOfTarget(m))
 		case Overlay:
 			if err = inDirectory(m.Source, func() error { return mountOverlay(m.Options) }); err == nil {
 				err = s.mountOne(Mount{Source: m.Source, Target: m.Target, Flags: m.Flags | syscall.MS_BIND})
@@ -165,10 +86,42 @@ func (s *Spec) mount() error {
 	return nil
 }
 
+func (s *Spec) makeLink(m Mount) error {
+	name := len(m.Target)
+	for name > 0 && m.Target[name-1] != '/' {
+		name--
+	}
+	parent, err := s.resolve(m.Target[:name], inroot.Nothing)
+	if err != nil {
+		return err
+	}
+	defer syscall.Close(parent)
+	link := inroot.Path(parent) + "/" + m.Target[name:] // Neither call follows the last name.
+	syscall.Unlink(link)
+	return syscall.Symlink(m.Source, link)
+}
+
+func (s *Spec) bindToItself(path string) error {
+	target, err := s.openTarget(path, inroot.Directory)
+	if err != nil {
+		return err
+	}
+	defer syscall.Close(target)
+	return syscall.Mount(inroot.Path(target), inroot.Path(target), "", syscall.MS_BIND, "")
+}
+
 // withModeOfTarget gives a tmpfs the permissions of the directory that it covers, unless its options contain a mode.
-func withModeOfTarget(m Mount) Mount {
+func (s *Spec) withModeOfTarget(m Mount) Mount {
+	if m.Target == "" || m.Target[0] != '/' || m.Flags&syscall.MS_REMOUNT != 0 {
+		return m
+	}
+	target, err := s.resolve(m.Target, inroot.Nothing)
+	if err != nil {
+		return m
+	}
+	defer syscall.Close(target)
 	var status syscall.Stat_t
-	if m.Target == "" || m.Target[0] != '/' || m.Flags&syscall.MS_REMOUNT != 0 || syscall.Stat(m.Target, &status) != nil {
+	if syscall.Fstat(target, &status) != nil {
 		return m
 	}
 	mode := []byte("mode=")
@@ -189,7 +142,7 @@ func (s *Spec) cloneShared() error {
 		if m.Type != Shared {
 			continue
 		}
-		source, _, err := walk("/", m.Source, nil)
+		source, err := inroot.OpenIn("/", m.Source, withoutLinks)
 		if err != nil {
 			return errors.New(m.Source + ": " + err.Error())
 		}
@@ -218,7 +171,8 @@ func (s *Spec) attachShared(mount int) error {
 }
 
 func (s *Spec) attachDetached(m Mount) error {
-	clone, err := syscall.Open("."+m.Source, openPath|syscall.O_CLOEXEC, 0)
+	const openPath = 0x200000 // O_PATH
+	clone, err := syscall.Open(m.Source, openPath|syscall.O_CLOEXEC, 0)
 	if err != nil {
 		return err
 	}
@@ -232,7 +186,7 @@ func (s *Spec) attachClone(clone int, m Mount) error {
 	if err := syscall.Fstat(clone, &status); err != nil {
 		return err
 	}
-	target, err := s.open(m.Target, status.Mode&syscall.S_IFMT == syscall.S_IFDIR)
+	target, err := s.openTarget(m.Target, kindOf(&status))
 	if err != nil {
 		return err
 	}
@@ -243,14 +197,17 @@ func (s *Spec) attachClone(clone int, m Mount) error {
 	return makeReadOnly(clone)
 }
 
-// inDirectory calls do in another working directory.
-func inDirectory(path string, do func() error) error {
-	host, err := syscall.Open(".", openPath|syscall.O_DIRECTORY|syscall.O_CLOEXEC, 0)
-	if err != nil {
-		return err
+// kindOf returns the kind of target that the source of a mount needs.
+func kindOf(source *syscall.Stat_t) inroot.Kind {
+	if source.Mode&syscall.S_IFMT == syscall.S_IFDIR {
+		return inroot.Directory
 	}
-	defer syscall.Close(host)
-	directory, _, err := walk(".", path, nil)
+	return inroot.File
+}
+
+// inDirectory changes the working directory to a path of the host, and calls do.
+func inDirectory(path string, do func() error) error {
+	directory, err := inroot.OpenIn("/", path, withoutLinks)
 	if err != nil {
 		return errors.New(path + ": " + err.Error())
 	}
@@ -258,11 +215,7 @@ func inDirectory(path string, do func() error) error {
 	if err := syscall.Fchdir(directory); err != nil {
 		return err
 	}
-	err = do()
-	if back := syscall.Fchdir(host); err == nil {
-		err = back
-	}
-	return err
+	return do()
 }
 
 // mountOverlay mounts an overlay at the working directory. Device files of images have no effect in it.
@@ -308,35 +261,39 @@ func (s *Spec) mountSecret(m Mount) error {
 	if err == nil {
 		err = s.mountOne(Mount{Source: s.Directory + "/" + name, Target: m.Target, Flags: syscall.MS_BIND | syscall.MS_RDONLY})
 	}
-	if left := syscall.Unmount("."+s.Directory, syscall.MNT_DETACH); err == nil {
+	if left := syscall.Unmount(s.Directory, syscall.MNT_DETACH); err == nil {
 		err = left
 	}
 	return err
 }
 
 func (s *Spec) mountOne(m Mount) error {
-	source, directory := m.Source, true
+	source, kind := m.Source, inroot.Directory
+	var status syscall.Stat_t
 	if m.Flags&syscall.MS_BIND != 0 {
-		fd, mode, err := walk(".", m.Source, nil)
+		fd, err := inroot.OpenIn("/", m.Source, withoutLinks)
 		if err != nil {
 			return errors.New(m.Source + ": " + err.Error())
 		}
 		defer syscall.Close(fd)
-		source, directory = descriptor(fd), mode == syscall.S_IFDIR
+		if err := syscall.Fstat(fd, &status); err != nil {
+			return err
+		}
+		source, kind = inroot.Path(fd), kindOf(&status)
 	}
 	const readOnlyBind = syscall.MS_BIND | syscall.MS_RDONLY
 	readOnly := m.Flags&readOnlyBind == readOnlyBind
 	if readOnly && m.Flags&syscall.MS_REC != 0 && !hasMountSetattr() {
 		m.Flags &^= syscall.MS_REC // Older kernels can only make a single mount read-only.
 	}
-	target, err := s.open(m.Target, directory)
+	target, err := s.openTarget(m.Target, kind)
 	if err != nil {
 		return err
 	}
 	if m.Type == "proc" && s.pids.proc != 0 {
 		err = attach(s.pids.proc, target)
 	} else {
-		err = syscall.Mount(source, descriptor(target), m.Type, m.Flags, m.Options)
+		err = syscall.Mount(source, inroot.Path(target), m.Type, m.Flags, m.Options)
 	}
 	syscall.Close(target)
 	if err != nil || !readOnly {
@@ -344,10 +301,13 @@ func (s *Spec) mountOne(m Mount) error {
 	}
 	// The kernel ignores the read-only flag when it creates a bind mount. Open the target again, because it now refers
 	// to the mount.
-	if target, err = s.open(m.Target, directory); err != nil {
+	if target, err = s.resolve(m.Target, inroot.Nothing); err != nil {
 		return err
 	}
 	defer syscall.Close(target)
+	if !isFile(target, &status) { // The mount would stay writable.
+		return errors.New("the path has changed during the mount")
+	}
 	if err := makeReadOnly(target); err != nil {
 		return errors.New("read-only: " + err.Error())
 	}
@@ -365,9 +325,6 @@ func attach(made, target int) error {
 	}
 	return nil
 }
-
-// descriptor returns a path for an open file in the host's /proc.
-func descriptor(fd int) string { return "proc/self/fd/" + plain.Int(fd) }
 
 // mountAttributes is the kernel's struct mount_attr.
 type mountAttributes struct{ set, clear, propagation, userns uint64 }
@@ -398,107 +355,7 @@ func makeReadOnly(target int) error {
 		return err
 	}
 	kept := uintptr(status.Flags) & (syscall.MS_NOSUID | syscall.MS_NODEV | syscall.MS_NOEXEC)
-	return syscall.Mount("", descriptor(target), "", kept|syscall.MS_BIND|syscall.MS_REMOUNT|syscall.MS_RDONLY, "")
-}
-
-const openPath = 0x200000 // O_PATH: a descriptor that only identifies the file
-
-// open opens the target of a mount. If it is missing, open creates it.
-func (s *Spec) open(target string, directory bool) (int, error) {
-	if target != "" && target[0] == '/' {
-		if fd, err := syscall.Open(target, openPath|syscall.O_CLOEXEC, 0); err == nil || s.Root == "" {
-			return fd, err
-		}
-		create(target, directory)
-		return syscall.Open(target, openPath|syscall.O_CLOEXEC, 0)
-	}
-	from := s.Sandbox
-	if s.Root == "" { // The sandbox of a nested container is in a directory that tasks can modify.
-		from, target = ".", s.Sandbox+"/"+target
-	}
-	fd, _, err := walk(from, target, func(at int, name string, last bool) {
-		if directory || !last {
-			syscall.Mkdirat(at, name, 0o755)
-		} else if made, err := syscall.Openat(at, name, syscall.O_CREAT|syscall.O_EXCL|syscall.O_CLOEXEC, 0o644); err == nil {
-			syscall.Close(made)
-		}
-	})
-	return fd, err
-}
-
-// walk opens a path below the directory from, and returns the file type. It follows no symbolic links below from.
-// Before each step, it calls prepare, which can create missing files.
-func walk(from, path string, prepare func(at int, name string, last bool)) (fd int, mode uint32, err error) {
-	at, err := syscall.Open(from, openPath|syscall.O_DIRECTORY|syscall.O_CLOEXEC, 0)
-	if err == nil && prepare == nil {
-		if fd, ok := openWithoutLinks(at, path); ok {
-			syscall.Close(at)
-			at, path = fd, ""
-		}
-	}
-	for err == nil && path != "" {
-		var name string
-		if name, path = cut(path, '/'); name == "" {
-			continue
-		}
-		if prepare != nil {
-			prepare(at, name, path == "")
-		}
-		next := 0
-		next, err = syscall.Openat(at, name, openPath|syscall.O_NOFOLLOW|syscall.O_CLOEXEC, 0)
-		syscall.Close(at)
-		at = next
-	}
-	if err != nil {
-		return 0, 0, err
-	}
-	var status syscall.Stat_t
-	if err := syscall.Fstat(at, &status); err != nil {
-		return 0, 0, err
-	}
-	if mode = status.Mode & syscall.S_IFMT; mode == syscall.S_IFLNK {
-		syscall.Close(at)
-		return 0, 0, syscall.ELOOP
-	}
-	return at, mode, nil
-}
-
-// openWithoutLinks does the steps of walk with one call of openat2(2), which exists since Linux 5.6.
-func openWithoutLinks(at int, path string) (fd int, ok bool) {
-	for path != "" && path[0] == '/' {
-		path = path[1:]
-	}
-	name, err := syscall.BytePtrFromString(path)
-	if err != nil {
-		return 0, false
-	}
-	const openat2, noSymlinks = 437, 4 // RESOLVE_NO_SYMLINKS
-	how := struct{ flags, mode, resolve uint64 }{flags: openPath | syscall.O_CLOEXEC, resolve: noSymlinks}
-	opened, _, errno := syscall.Syscall6(openat2, uintptr(at), uintptr(unsafe.Pointer(name)), uintptr(unsafe.Pointer(&how)), unsafe.Sizeof(how), 0, 0)
-	return int(opened), errno == 0
-}
-
-// create creates an empty file or directory and its parents if they are missing. It ignores errors, because opening the
-// file reports them.
-func create(path string, directory bool) {
-	for i := 1; i < len(path); i++ {
-		if path[i] == '/' {
-			syscall.Mkdir(path[:i], 0o755)
-		}
-	}
-	if directory {
-		syscall.Mkdir(path, 0o755)
-		return
-	}
-	const flags = syscall.O_CREAT | syscall.O_NONBLOCK | syscall.O_CLOEXEC
-	fd, err := syscall.Open(path, flags, 0o644)
-	if err == syscall.ENOENT { // A dangling symbolic link, like /etc/resolv.conf in many images.
-		syscall.Unlink(path)
-		fd, err = syscall.Open(path, flags, 0o644)
-	}
-	if err == nil {
-		syscall.Close(fd)
-	}
+	return syscall.Mount("", inroot.Path(target), "", kept|syscall.MS_BIND|syscall.MS_REMOUNT|syscall.MS_RDONLY, "")
 }
 
 // cut splits text at the first occurrence of a byte.

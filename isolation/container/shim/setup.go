@@ -5,6 +5,8 @@ import (
 	"syscall"
 	"unsafe"
 
+	"github.com/troupe-project/troupe/isolation/internal/inroot"
+	"github.com/troupe-project/troupe/isolation/internal/program"
 	"github.com/troupe-project/troupe/isolation/process/plain"
 )
 
@@ -15,11 +17,12 @@ import (
 
 // File descriptors of this process, in addition to the container's three.
 const (
-	fdSetupSpec   = 3
-	fdSetupFailed = 4 // closed by a successful exec
+	fdSetupSpec    = 3
+	fdSetupFailed  = 4 // closed by a successful exec
+	fdSetupProgram = 5 // see package program
 )
 
-// SetupEnvironment returns the environment for running this process without a shim.
+// SetupEnvironment returns the environment for running this process without a shim. It expects the descriptors 3 to 5.
 func SetupEnvironment() []string { return environment(modeSetup) }
 
 // needsSetup reports whether the container requires this step.
@@ -48,6 +51,11 @@ func (s *Spec) startInSetup() (pid int, err error) {
 	if err != nil {
 		return 0, err
 	}
+	executable, err := program.Open()
+	if err != nil {
+		return 0, errors.New("open the agent's program: " + err.Error())
+	}
+	defer syscall.Close(executable)
 	var specPipe, failPipe [2]int
 	if err := syscall.Pipe2(specPipe[:], syscall.O_CLOEXEC); err != nil {
 		return 0, err
@@ -63,9 +71,9 @@ func (s *Spec) startInSetup() (pid int, err error) {
 		namespaces &^= syscall.CLONE_NEWPID // It already exists.
 	}
 	pid, err = s.pids.fork(func() (int, error) {
-		return syscall.ForkExec("/proc/self/exe", []string{"troupe-setup"}, &syscall.ProcAttr{
+		return syscall.ForkExec(inroot.Path(fdSetupProgram), []string{"troupe-setup"}, &syscall.ProcAttr{
 			Env:   environment(modeSetup),
-			Files: append(s.files(), uintptr(specPipe[0]), uintptr(failPipe[1])),
+			Files: append(s.files(), uintptr(specPipe[0]), uintptr(failPipe[1]), uintptr(executable)),
 			Sys:   &syscall.SysProcAttr{Setsid: true, Setctty: s.Terminal && !s.Subreaper, Cloneflags: namespaces},
 		})
 	})
@@ -87,6 +95,10 @@ func (s *Spec) startInSetup() (pid int, err error) {
 
 // setUpAndExecute applies the settings and executes the command. It returns only after an error.
 func setUpAndExecute() int {
+	if syscall.Geteuid() == 0 { // The container's processes must not trace this one, or reach its files through /proc.
+		prctl(prSetDumpable, 0, 0)
+	}
+	syscall.CloseOnExec(fdSetupProgram) // also on kernels without close_range(2)
 	setCloseOnExec()
 	err := func() error {
 		spec, err := decode(view(readAll(fdSetupSpec)))
@@ -107,7 +119,7 @@ func setUpAndExecute() int {
 		}); err != nil {
 			return err
 		}
-		if err := syscall.Chdir(spec.WorkingDirectory); err != nil {
+		if err := spec.enterWorkingDirectory(); err != nil {
 			return spec.notExecuted(err)
 		}
 		if spec.Path, err = spec.find(); err != nil {
@@ -146,10 +158,10 @@ func (s *Spec) threadSteps() []step {
 		{"enter a namespace", s.enterNamespaces},
 		{"set the host name", s.setHostname},
 		{"set a sysctl", s.setSysctls},
-		{"change the root", s.changeRoot},
+		{"change the root", s.prepareRoot},
 		{"mount the file systems", s.mount},
-		{"leave the host's root", s.unmountHostRoot},
 		{"make the working directory", s.makeWorkingDirectory},
+		{"leave the host's root", s.changeRoot},
 		{"protect the root", s.protectRoot},
 	}
 }

@@ -55,7 +55,7 @@ type Spec struct {
 	ReadOnlyRoot bool
 	// Sandbox is the path of the sandbox in the container.
 	Sandbox string
-	// Mounts are performed in this order after the root was changed.
+	// Mounts are performed in this order.
 	Mounts []Mount
 	// HostMounts contains the mounts that isolators created on the host for the container. Usually, the agent removes
 	// them. If the agent has exited, the shim does, because another agent may never start.

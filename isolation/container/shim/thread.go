@@ -25,8 +25,8 @@ func (s *Spec) fitsThread() bool {
 	if !rest.isEmpty() || s.Namespaces&syscall.CLONE_NEWCGROUP != 0 {
 		return false
 	}
-	if s.SwitchUser && s.UID != 0 && plain.Index(s.Path, '/') < 0 {
-		return false // The search in PATH depends on the user's permissions.
+	if s.SwitchUser && s.UID != 0 && (plain.Index(s.Path, '/') < 0 || s.WorkingDirectory != s.Sandbox) {
+		return false // The search in PATH and the way to the working directory depend on the user's permissions.
 	}
 	// A thread can't join a PID namespace itself, and therefore can't create a /proc file system for it.
 	return s.pids.namespace == 0 || s.pids.proc != 0 || len(s.Mounts) == 0
@@ -66,16 +66,14 @@ func (s *Spec) startInThread() (pid int, err error) {
 	if err := s.pids.enter(); err != nil {
 		return 0, err
 	}
-	if plain.Index(s.Path, '/') < 0 {
-		if err := syscall.Chdir(s.WorkingDirectory); err != nil { // PATH can contain relative directories.
-			return 0, s.notExecuted(err)
-		}
-		if s.Path, err = s.find(); err != nil {
-			return 0, err
-		}
+	if err := s.enterWorkingDirectory(); err != nil {
+		return 0, s.notExecuted(err)
+	}
+	if s.Path, err = s.find(); err != nil {
+		return 0, err
 	}
 	pid, err = syscall.ForkExec(s.Path, s.Arguments, &syscall.ProcAttr{
-		Dir: s.WorkingDirectory, Env: s.Environment, Files: s.files(), Sys: attributes,
+		Env: s.Environment, Files: s.files(), Sys: attributes,
 	})
 	if err != nil {
 		return 0, s.notExecuted(err)

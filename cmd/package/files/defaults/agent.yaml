@@ -10,6 +10,7 @@ authenticate_http_readwrite: true
 verify_executors: true
 refuse_other_sites: true
 isolation: auto
+private_task_files: true
 named_ports: true
 cgroups_limit_swap: true
 cgroups_max_processes_percent: 15
