@@ -51,6 +51,9 @@ func (g *Grants) Remember(saved *bool, save func(enforced bool) error) {
 	g.memory.save = save
 }
 
+// IsEnforced reports whether this master knows that the cluster has had a grant, even if it doesn't lead.
+func (g *Grants) IsEnforced() bool { return g != nil && g.memory.isEnforced() }
+
 // LearnEnforced lets a standby find out whether the cluster has had a grant, unless it already knows that.
 //
 // Deprecated: use LearnFromLeader, which distinguishes a leader that doesn't respond.

@@ -159,7 +159,7 @@ func (m *Master) Launching(ctx context.Context, call *schedulerv1.Call) {
 func (m *Master) prepare() {
 	m.common = common{
 		watch: web.NewWatch(m.counters.Add, m.config.Log), routes: web.NewRoutes("master"), fallback: m.config.Fallback, group: access.MasterEndpoints,
-		enforcesGrants: m.config.Grants.IsEnforced,
+		enforcesGrants: m.hasGrants,
 		build:          m.config.Build, flags: m.config.Flags, unused: m.config.Unused, files: files.NewTree(logFile("/master/log", m.config.LogFile)),
 		processes: []string{"allocator", "master", "registrar(1)"},
 		metrics:   m.metrics, prometheus: metrics.Prometheus(m.Metrics, m.view.Timers.All()), timers: m.view.Timers.All(),

@@ -36,6 +36,11 @@ func registrationOf(agent *view.Agent) registration {
 // concurrentProbes limits the connections to agents. Those that aren't reached in time are asked at the next check.
 const concurrentProbes = 16
 
+// hasGrants is the master's answer to enforcesHeader. Agents can still ask a master whose term has ended.
+func (m *Master) hasGrants() bool {
+	return m.config.Grants.IsEnforced() || m.config.Access != nil && m.config.Access.Grants.IsEnforced()
+}
+
 // Unprotected returns the daemons at which a user can bypass the grants, once the cluster has had one. A standby only
 // finds out whether it has, so that it doesn't trust unknown users while no master leads.
 func (m *Master) Unprotected(ctx context.Context) (found []*trouble.Trouble) {
