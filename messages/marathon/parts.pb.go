@@ -1610,7 +1610,9 @@ type PortMapping struct {
 	// Networks for which the port applies. Without them, all.
 	NetworkNames []string `protobuf:"bytes,7,rep,name=network_names,json=networkNames" json:"network_names,omitempty"`
 	// The only IPv4 address of the host on which hostPort is published. Without it, all. Example: 127.0.0.1
-	HostIp        *string `protobuf:"bytes,8,opt,name=host_ip,json=hostIp" json:"host_ip,omitempty"`
+	HostIp *string `protobuf:"bytes,8,opt,name=host_ip,json=hostIp" json:"host_ip,omitempty"`
+	// Open hostPort only to the cluster's hosts, if the firewall of its host rejects incoming connections by default.
+	Private       *bool `protobuf:"varint,9,opt,name=private" json:"private,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1699,6 +1701,13 @@ func (x *PortMapping) GetHostIp() string {
 		return *x.HostIp
 	}
 	return ""
+}
+
+func (x *PortMapping) GetPrivate() bool {
+	if x != nil && x.Private != nil {
+		return *x.Private
+	}
+	return false
 }
 
 type Volume struct {
@@ -2343,7 +2352,7 @@ const file_marathon_parts_proto_rawDesc = "" +
 	"\x06secret\x18\x01 \x01(\tR\x06secret\"3\n" +
 	"\tParameter\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\xdf\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\xf9\x02\n" +
 	"\vPortMapping\x12%\n" +
 	"\x0econtainer_port\x18\x01 \x01(\x05R\rcontainerPort\x12\x1b\n" +
 	"\thost_port\x18\x02 \x01(\x05R\bhostPort\x12!\n" +
@@ -2352,7 +2361,8 @@ const file_marathon_parts_proto_rawDesc = "" +
 	"\x04name\x18\x05 \x01(\tR\x04name\x12@\n" +
 	"\x06labels\x18\x06 \x03(\v2(.troupe.marathon.PortMapping.LabelsEntryR\x06labels\x12#\n" +
 	"\rnetwork_names\x18\a \x03(\tR\fnetworkNames\x12\x17\n" +
-	"\ahost_ip\x18\b \x01(\tR\x06hostIp\x1a9\n" +
+	"\ahost_ip\x18\b \x01(\tR\x06hostIp\x12\x18\n" +
+	"\aprivate\x18\t \x01(\bR\aprivate\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xce\x02\n" +

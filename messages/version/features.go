@@ -39,6 +39,7 @@ var Features = []Feature{
 	{2, "ports on one address", "container.portMappings.hostIp", Servers | Agents},
 	JobFields,
 	Network,
+	{3, "private ports", "container.portMappings.private", Servers | PreferredAgents},
 }
 
 // JobFields are the fields of jobs that earlier versions don't know. Chronos enforces this feature.

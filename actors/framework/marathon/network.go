@@ -185,6 +185,7 @@ func validatePorts(p *problems, a *pb.App) {
 		n.once(at+"/hostPort", "host port "+mapping.GetProtocol(), fmt.Sprint(mapping.GetHostPort()))
 		n.once(at+"/servicePort", "service port ", fmt.Sprint(mapping.GetServicePort()))
 		validateHostIP(p, at, mapping)
+		validatePrivate(p, at, a, mapping)
 		validateNetworkNames(p, at, a, mapping.HostPort, mapping.NetworkNames)
 	}
 }

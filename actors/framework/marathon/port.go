@@ -17,6 +17,8 @@ type port struct {
 	fixed     int32
 	// address is the only address of the host on which it is published; empty means all.
 	address string
+	// private: only the cluster's hosts can reach it, if its host has a firewall.
+	private bool
 	// container is the port in the container's own network; 0 means the same as the host port.
 	container int32
 	// declared is the port number in the definition.
@@ -46,7 +48,7 @@ func portsOf(a *pb.App) []port {
 		ports = append(ports, port{
 			published: p.HostPort != nil, fixed: p.GetHostPort(), container: p.GetContainerPort(), declared: p.GetContainerPort(),
 			service: p.GetServicePort(), protocol: p.GetProtocol(), name: p.GetName(), labels: p.GetLabels(),
-			networks: p.GetNetworkNames(), address: p.GetHostIp(),
+			networks: p.GetNetworkNames(), address: p.GetHostIp(), private: p.GetPrivate(),
 		})
 	}
 	return ports

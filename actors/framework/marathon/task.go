@@ -51,6 +51,7 @@ func (m *Marathon) taskOf(a *app, i *instance, offer *mesos.Offer, taken resourc
 		confine.Task(info)
 	}
 	listHostPorts(definition, info, ports, taken)
+	listPortAccess(info, portsOf(definition), ports)
 	version.Require(info, m.agentLevelsOf(a.current()).required)
 	return info
 }

@@ -24,7 +24,7 @@ var fields = map[protoreflect.FullName]struct{ allowed, excluded string }{
 	"troupe.marathon.Parameter":        {allowed: "key value"},
 	"troupe.marathon.PersistentVolume": {allowed: "type size maxSize profileName constraints name shared noCopy"},
 	"troupe.marathon.PortDefinition":   {allowed: "port protocol name labels"},
-	"troupe.marathon.PortMapping":      {allowed: "containerPort hostPort hostIp servicePort protocol name labels networkNames"},
+	"troupe.marathon.PortMapping":      {allowed: "containerPort hostPort hostIp private servicePort protocol name labels networkNames"},
 	"troupe.marathon.PullConfig":       {allowed: "secret"},
 	"troupe.marathon.Residency":        {allowed: "relaunchEscalationTimeoutSeconds taskLostBehavior"},
 	"troupe.marathon.ResourceLimits":   {allowed: "cpus mem"},
