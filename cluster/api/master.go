@@ -122,6 +122,7 @@ type Master struct {
 	toServices http.RoundTripper
 	tickets    expiring.Map[string, *terminal]
 	probes     agentProbes
+	ports      portTables
 }
 
 // NewMaster creates the handler. All requests are rejected until View has been opened as an adapter and has received

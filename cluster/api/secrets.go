@@ -242,10 +242,8 @@ func (m *Master) secretForTask(w http.ResponseWriter, r *http.Request) error {
 	if err := json.NewDecoder(io.LimitReader(r.Body, secretstore.MaxValueBytes)).Decode(&request); err != nil {
 		return errors.New("expected the request of an agent")
 	}
-	// After a failover or a restart of the agent, its registration may still be under way.
-	digest := sha256.Sum256([]byte(request.Token))
-	if subtle.ConstantTimeCompare(digest[:], m.view.SecretToken(request.AgentID)) != 1 {
-		return web.Unavailable("no agent is registered with this token")
+	if refusal := m.checkAgentToken(request.AgentID, request.Token); refusal != nil {
+		return refusal
 	}
 	task := m.view.ActiveTask(request.AgentID, request.FrameworkID, request.TaskID, request.ExecutorID)
 	if task == nil {
@@ -262,6 +260,16 @@ func (m *Master) secretForTask(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	return sendValue(w, r, value)
+}
+
+// checkAgentToken refuses a token unless the agent has registered with it.
+func (m *Master) checkAgentToken(agent, token string) *web.Refusal {
+	// After a failover or a restart of the agent, its registration may still be under way.
+	digest := sha256.Sum256([]byte(token))
+	if subtle.ConstantTimeCompare(digest[:], m.view.SecretToken(agent)) != 1 {
+		return web.Unavailable("no agent is registered with this token")
+	}
+	return nil
 }
 
 // sendValue sends the value of a secret, unless it would cross a network unencrypted.

@@ -19,7 +19,7 @@ func (m *Master) ownTroubles() (all []*trouble.Trouble) {
 	if m.config.Troubles != nil {
 		all = append(all, m.config.Troubles()...)
 	}
-	all = append(all, m.networkTroubles()...)
+	all = append(append(all, m.networkTroubles()...), m.firewallTroubles()...)
 	if m.config.Members != nil && m.config.Services != nil {
 		all = append(all, withoutStandby(m.findServices(nil), m.config.Services.All(), m.config.Members(), time.Now())...)
 	}

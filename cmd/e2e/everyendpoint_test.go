@@ -65,6 +65,8 @@ var masterRequests = []endpointRequest{
 	{"POST", "/master/network", `{"framework_id":"none"}`, ok, ""},
 	{"GET", "/master/network/state", "", ok, ""},
 	{"GET", "/master/network/explain?app=/web&to=db:5432", "", ok, ""},
+	{"GET", "/master/network/ports?app=/web", "", ok, ""},
+	{"POST", "/master/port-table", "{}", http.StatusServiceUnavailable, ""},
 	{"POST", "/master/network/revoke?hostname=attic", "", ok, ""},
 	{"POST", "/master/failed-agent", "hostname=attic", http.StatusBadRequest, ""},
 	{"POST", "/master/framework-troubles", `{"framework_id":{"value":"none"}}`, http.StatusBadRequest, ""},

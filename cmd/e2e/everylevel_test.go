@@ -42,7 +42,7 @@ type routeLevels struct{ reads, changes audience }
 var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 	access.MasterEndpoints: {
 		{everybody, everybody}:         "/session /login-code /rights",
-		{groupViewers, groupViewers}:   "/api/v1 /state /state-summary /state-rows /frameworks /slaves /tasks /roles /explain /trouble /agent-files /task-usage /usage-history /services /terminal /network/state /network/explain /quota /weights",
+		{groupViewers, groupViewers}:   "/api/v1 /state /state-summary /state-rows /frameworks /slaves /tasks /roles /explain /trouble /agent-files /task-usage /usage-history /services /terminal /network/state /network/explain /network/ports /quota /weights",
 		{groupViewers, groupAdmins}:    "/access /tokens",
 		{groupViewers, groupDeployers}: "/secrets",
 		{groupViewers, rootAdmins}:     "/secrets-key",

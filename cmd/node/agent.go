@@ -185,6 +185,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	config.NamedPorts = options.Network.HostPorts.Named
 	config.TroupeVersion = version.Reported()
 	storedSecrets := useStoredSecrets(&options, config)
+	startGuard := n.openGuard(&options, config, storedSecrets)
 
 	startRouter, err := n.openRouter(&options, config)
 	if err != nil {
@@ -244,6 +245,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 		return err
 	}
 	startRouter()
+	startGuard()
 	// Without this message, the agent would mistake the end of its executors' actors for the end of their tasks, and
 	// report the tasks as failed.
 	n.endMainActor = func(ctx context.Context) {

@@ -322,7 +322,7 @@ func (n *Node) openDocker(
 	engine := *options.Docker
 	engine.WorkDir, engine.RuntimeDir, engine.Fetcher, engine.Log = workDir, runtimeDir, fetcher, options.Log
 	engine.SandboxDirectory, engine.Cgroups, engine.EnableCFS = options.sandboxDirectory(), options.Cgroups.Hierarchy, options.Cgroups.EnableCFS
-	engine.DNS = options.Network.DockerDNS
+	engine.DNS, engine.Guard = options.Network.DockerDNS, options.Network.Guard
 	engine.Secrets, engine.Hooks, engine.Logger, engine.GPUs = options.Secrets, options.Hooks, options.Logger, gpus
 	engine.Pulled, engine.RestoreVolumes, engine.Volumes = pulled, store.RestoreVolumes, volumes
 	containerizer, err := docker.New(engine)

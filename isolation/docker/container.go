@@ -230,6 +230,7 @@ func (ct *dockerContainer) removeDirectory() {
 // releaseResources releases the container's GPUs and notifies the hooks.
 func (ct *dockerContainer) releaseResources() {
 	ct.containerizer.returnGPUs(ct.id)
+	ct.containerizer.options.Guard.Remove(ct.id)
 	ct.containerizer.options.Hooks.Removed(ct.id)
 }
 

@@ -30,6 +30,8 @@ type Options struct {
 	// WorkDir contains persistent volumes. It also distinguishes this agent's containers from those of other agents
 	// with the same engine.
 	WorkDir string
+	// Guard filters the packets of containers; nil: they aren't filtered.
+	Guard *network.Guard
 	// Volumes provides the persistent volumes to which containers refer. If it is nil, such references are errors.
 	Volumes *volume.Mounts
 	// RestoreVolumes is called at the start of a launch, before persistent volumes are used. Its reports go to the

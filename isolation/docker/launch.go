@@ -23,7 +23,7 @@ func (ct *dockerContainer) launch(launched func(pid uint32, err error), ended fu
 		run            func() error
 	}{
 		{"preparing", "", ct.prepare}, {"fetching", container.StepFetch, ct.fetch}, {"pulling", container.StepPull, ct.pull},
-		{"creating", "", ct.create}, {"creating", "", ct.ownSecrets}, {"starting", container.StepStart, ct.start},
+		{"creating", "", ct.create}, {"creating", "", ct.ownSecrets}, {"starting", container.StepStart, ct.start}, {"starting", "", ct.guard},
 	}
 	var took container.LaunchSteps
 	for _, step := range steps {

@@ -48,6 +48,9 @@ func (c *Containerizer) Recover(_ context.Context, known []*mesos.ContainerID) (
 			c.options.Log.Info().Str("container", ct.key).Msg("destroying orphaned container")
 			ct.destroy()
 		}
+		if len(ct.state.Addresses) > 0 {
+			c.options.Guard.Recover(ct.guarded())
+		}
 		ct.killFormerExecs()
 		go ct.supervise()
 	}

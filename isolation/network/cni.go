@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -51,7 +52,9 @@ type Options struct {
 	TunnelPort uint16
 	// Router connects containers to that network. The agent sets it.
 	Router Router
-	Log    zerolog.Logger
+	// Guard filters the packets of containers; nil: they aren't filtered. The agent sets it.
+	Guard *Guard
+	Log   zerolog.Logger
 }
 
 // cni is the isolator network/cni. It stores its state in one folder per container.
@@ -158,7 +161,24 @@ func (i *cni) Shape(ctx context.Context, launch *container.Launch) error {
 		return err
 	}
 	enter(launch, i.folder(id))
-	return nil
+	return i.Guard.Add(ctx, i.guarded(launch.Order, attachments))
+}
+
+// guarded describes a container with these attachments for the Guard.
+func (i *cni) guarded(order *local.LaunchContainer, attachments []attachment) GuardedContainer {
+	file := filepath.Join(i.folder(order.GetContainerId()), networkNamespace)
+	guarded := GuardedContainer{Order: order, Namespace: func() (*os.File, error) {
+		if !isNamespace(file) {
+			return nil, nil
+		}
+		return os.Open(file)
+	}}
+	for _, assigned := range attachments[0].info().GetIpAddresses() {
+		if address, err := netip.ParseAddr(assigned.GetIpAddress()); err == nil {
+			guarded.Addresses = append(guarded.Addresses, address)
+		}
+	}
+	return guarded
 }
 
 // parentFolder returns the folder of the closest container with its own networks, starting with id and continuing with
@@ -329,6 +349,7 @@ func (i *cni) Networks(id *mesos.ContainerID, info *mesos.ContainerInfo) []*meso
 
 // Cleanup implements container.Isolator.
 func (i *cni) Cleanup(ctx context.Context, id *mesos.ContainerID) error {
+	i.Guard.Remove(id)
 	return i.detachOrRetry(ctx, containerName(id))
 }
 
@@ -392,11 +413,14 @@ func (i *cni) Recover(_ context.Context, running []container.Processes) error {
 	return nil
 }
 
-// Keep implements container.Reconciler. It disconnects containers that are no longer known.
+// Keep implements container.Reconciler. It passes the known containers to the Guard, and disconnects the others.
 func (i *cni) Keep(ctx context.Context, known []*local.LaunchContainer) error {
 	kept := map[string]bool{}
 	for _, order := range known {
 		kept[containerName(order.GetContainerId())] = true
+		if attachments, _ := readRecord(i.folder(order.GetContainerId())); len(attachments) > 0 { // Networks logs the error.
+			i.Guard.Recover(i.guarded(order, attachments))
+		}
 	}
 	folders, err := os.ReadDir(i.directory)
 	if err != nil {

@@ -84,13 +84,17 @@ func (i *cni) neighbors(of routing.FixedAddress) (found []neighbor) {
 
 // highestFree returns the highest address for a host in a subnet that is not taken.
 func highestFree(subnet netip.Prefix, isTaken func(netip.Addr) bool) netip.Addr {
-	broadcast := subnet.Addr().As4()
-	binary.BigEndian.PutUint32(broadcast[:], binary.BigEndian.Uint32(broadcast[:])|^uint32(0)>>subnet.Bits())
-	address := netip.AddrFrom4(broadcast).Prev()
+	address := broadcastOf(subnet).Prev()
 	for isTaken(address) {
 		address = address.Prev()
 	}
 	return address
+}
+
+func broadcastOf(subnet netip.Prefix) netip.Addr {
+	broadcast := subnet.Addr().As4()
+	binary.BigEndian.PutUint32(broadcast[:], binary.BigEndian.Uint32(broadcast[:])|^uint32(0)>>subnet.Bits())
+	return netip.AddrFrom4(broadcast)
 }
 
 // create creates the interface in the container of a folder, and connects it.

@@ -48,11 +48,14 @@ type portMapping struct {
 	Protocol      string `json:"protocol"`
 	// HostIP is the address of a routing.HostPort.
 	HostIP netip.Addr `json:"hostIP,omitzero"`
+	// Private means that the port is in the task's routing.PrivatePortsLabel.
+	Private bool `json:"private,omitempty"`
 }
 
 // limitPorts gives the port mappings the addresses in a container's labels. Other plugins might ignore them.
 func (a *attachment) limitPorts(labels *mesos.Labels) error {
 	for i, mapping := range a.Ports {
+		a.Ports[i].Private = routing.ListsPort(labels, routing.PrivatePortsLabel, mapping.HostPort)
 		port, _ := routing.FindHostPort(labels, mapping.HostPort, mapping.Protocol)
 		if a.Ports[i].HostIP = port.Address; port.Address.IsValid() && !areBuiltIn([]attachment{*a}) {
 			return fmt.Errorf("port %d %s: the CNI network '%s' can't limit it to some of the host's addresses", port.Number, routing.PortRefused, a.Network)

@@ -61,7 +61,7 @@ func (o *Options) runRouterPlugin(ctx context.Context, c *call) ([]byte, error) 
 	}
 	for _, port := range c.RuntimeConfig.PortMappings {
 		address, _ := port.HostIP.MarshalText() // empty for all addresses
-		joining.Ports = append(joining.Ports, &local.PublishedPort{Host: port.HostPort, Container: port.ContainerPort, Protocol: port.Protocol, Address: string(address)})
+		joining.Ports = append(joining.Ports, &local.PublishedPort{Host: port.HostPort, Container: port.ContainerPort, Protocol: port.Protocol, Address: string(address), Private: port.Private})
 	}
 	gateway, err := o.Router.Join(ctx, joining)
 	if err != nil {

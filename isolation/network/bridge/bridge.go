@@ -44,6 +44,8 @@ type Port struct {
 	Protocol        string
 	// Address is that of a routing.HostPort.
 	Address netip.Addr
+	// Private means that the port is in the task's routing.PrivatePortsLabel.
+	Private bool
 }
 
 // Connect connects a container and returns its address and the one of the host. After an error, call Disconnect.

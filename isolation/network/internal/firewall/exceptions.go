@@ -44,7 +44,7 @@ func writeExceptions(conn *nftables.Conn, wanted map[nftables.ChainHook][]rule) 
 			}
 		}
 		needed, rejection := wanted[*chain.Hooknum], findRejection(conn, others, 0)
-		if rejection == nil && (chain.Policy == nil || *chain.Policy != nftables.ChainPolicyDrop) {
+		if rejection == nil && !dropsByPolicy(chain) {
 			needed = nil
 		}
 		end := len(rules)
@@ -61,8 +61,7 @@ func writeExceptions(conn *nftables.Conn, wanted map[nftables.ChainHook][]rule) 
 		for _, r := range needed {
 			added := r.in(chain)
 			if chain.Table.Family == nftables.TableFamilyINet {
-				added.Exprs = append(part{&expr.Meta{Key: expr.MetaKeyNFPROTO, Register: first},
-					&expr.Cmp{Op: expr.CmpOpEq, Register: first, Data: []byte{unix.NFPROTO_IPV4}}}, added.Exprs...)
+				added.Exprs = append(hasFamily(unix.NFPROTO_IPV4), added.Exprs...)
 			}
 			if rejection == nil {
 				conn.AddRule(added)

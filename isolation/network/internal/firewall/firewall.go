@@ -8,6 +8,8 @@
 // All containers of a host share one nftables table, also those of different agents. Each process restores the entries of
 // its own containers, and removes entries whose container no longer has a route. After the last container of the host,
 // nothing remains.
+//
+// A container can also have a filter in its own namespace; see Policy.
 package firewall
 
 import (
@@ -42,6 +44,8 @@ type Port struct {
 	Protocol        string
 	// Address is that of a routing.HostPort.
 	Address netip.Addr
+	// Private closes the relay of IPv6 to other hosts while RejectsIncoming. For IPv4, see Policy.
+	Private bool
 }
 
 // Subnets contains the candidates for the addresses of containers. The first address of each is the host's.
@@ -67,6 +71,8 @@ var (
 	listeners  = map[relay]net.Listener{}
 	log        = zerolog.Nop()
 	warning    string // the last one that was logged
+	// hasFirewall is the result of RejectsIncoming at the last repair.
+	hasFirewall bool
 )
 
 // SetLog sets the logger for repairs, and for problems that don't prevent a container from starting.

@@ -54,7 +54,7 @@ func (s staleFlows) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
 
 // relay passes the IPv6 connections to a TCP port of the host to a container, which only has IPv4.
 type relay struct {
-	port   uint16
+	listen string
 	target netip.AddrPort
 }
 
@@ -66,8 +66,12 @@ func updateRelays() {
 	wanted := map[relay]bool{}
 	for _, c := range containers {
 		for _, port := range c.Ports {
+			listen := fmt.Sprint(":", port.Host)
+			if port.Private && hasFirewall { // The container can't tell the clients of a relay apart.
+				listen = "[::1]" + listen
+			}
 			if port.Protocol == "tcp" && !port.Address.IsValid() {
-				wanted[relay{port.Host, netip.AddrPortFrom(c.Address, port.Container)}] = true
+				wanted[relay{listen, netip.AddrPortFrom(c.Address, port.Container)}] = true
 			}
 		}
 	}
@@ -81,7 +85,7 @@ func updateRelays() {
 		if listeners[r] != nil {
 			continue
 		}
-		if listener, err := net.Listen("tcp6", fmt.Sprint(":", r.port)); err == nil { // It fails without IPv6, or if the port is in use.
+		if listener, err := net.Listen("tcp6", r.listen); err == nil { // It fails without IPv6, or if the port is in use.
 			listeners[r] = netutil.LimitListener(listener, maxRelayed)
 			go r.serve(listeners[r])
 		}

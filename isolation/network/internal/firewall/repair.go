@@ -62,6 +62,7 @@ var watch = sync.OnceValue(func() error {
 					time.AfterFunc(time.Second, notify)
 				}
 			}
+			notifySubscribers()
 			unlock()
 		}
 	}()
@@ -80,6 +81,9 @@ func repair() error {
 		return err
 	}
 	defer conn.CloseLasting()
+	if rejects, err := rejectsIncoming(conn); err == nil {
+		hasFirewall = rejects
+	}
 	updateRelays()
 	if !h.hasContainers {
 		return removeAll(conn, h)

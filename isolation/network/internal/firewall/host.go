@@ -1,0 +1,88 @@
+package firewall
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/nftables"
+)
+
+// RejectsIncoming reports whether a firewall of the host rejects incoming IPv4 connections by default.
+func RejectsIncoming() (bool, error) {
+	conn, err := nftables.New(nftables.AsLasting())
+	if err != nil {
+		return false, err
+	}
+	defer conn.CloseLasting()
+	return rejectsIncoming(conn)
+}
+
+func rejectsIncoming(conn *nftables.Conn) (rejects bool, err error) {
+	err = forFirewalls(conn, func(chain *nftables.Chain, rules []*nftables.Rule) {
+		if *chain.Hooknum == *nftables.ChainHookInput && (dropsByPolicy(chain) || findRejection(conn, rules, 0) != nil) {
+			rejects = true
+		}
+	})
+	if rejects {
+		return true, nil
+	}
+	rejects, legacyErr := legacyRejectsIncoming()
+	return rejects, errors.Join(err, legacyErr)
+}
+
+func dropsByPolicy(chain *nftables.Chain) bool {
+	return chain.Policy != nil && *chain.Policy == nftables.ChainPolicyDrop
+}
+
+// legacyRejectsIncoming is like RejectsIncoming for iptables-legacy, whose rules nftables doesn't list.
+func legacyRejectsIncoming() (bool, error) {
+	if tables, _ := os.ReadFile("/proc/thread-self/net/ip_tables_names"); !bytes.Contains(tables, []byte("filter")) {
+		return false, nil
+	}
+	program, err := exec.LookPath("iptables-legacy")
+	if err != nil {
+		if program, err = exec.LookPath("iptables"); err != nil {
+			return false, nil // Nothing can have added rules.
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	rules, err := exec.CommandContext(ctx, program, "--wait", "--list-rules", "INPUT").Output()
+	if err != nil {
+		return false, fmt.Errorf("run %s: %w", program, err)
+	}
+	return slices.ContainsFunc(strings.Split(string(rules), "\n"), func(rule string) bool {
+		return rule == "-P INPUT DROP" || rule == "-A INPUT -j DROP" || strings.HasPrefix(rule, "-A INPUT -j REJECT")
+	}), nil
+}
+
+// subscribers contains the channels of Subscribe.
+var subscribers = map[chan<- struct{}]bool{}
+
+// Subscribe sends a value without blocking after changes of nftables and of the host's interfaces, until cancel is called.
+func Subscribe(changed chan<- struct{}) (cancel func(), err error) {
+	mutex.Lock()
+	defer mutex.Unlock()
+	subscribers[changed] = true
+	return func() {
+		mutex.Lock()
+		defer mutex.Unlock()
+		delete(subscribers, changed)
+	}, watch()
+}
+
+func notifySubscribers() {
+	for changed := range subscribers {
+		select {
+		case changed <- struct{}{}:
+		default:
+		}
+	}
+}
