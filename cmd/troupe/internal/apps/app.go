@@ -61,10 +61,20 @@ func newAppRunCommand() *cobra.Command {
 			return err
 		}
 		err = way.rollOut(command, "PUT", id, app)
+		if lacksPrivatePorts(err) && (*given.port != 0 || *given.file == "") { // Nothing was changed.
+			fmt.Fprintln(command.ErrOrStderr(), "warning: the app's port bypasses the firewall of its host, because this cluster doesn't support private ports yet")
+			for _, mapping := range portMappings(app) {
+				delete(mapping, privateField)
+			}
+			err = way.rollOut(command, "PUT", id, app)
+		}
 		if checked && err != nil && strings.Contains(err.Error(), "/healthChecks(0)") { // Nothing was changed.
 			fmt.Fprintln(command.ErrOrStderr(), "warning: the HEALTHCHECK of the image is ignored, because this cluster doesn't support it yet")
 			delete(app, "healthChecks")
-			return way.rollOut(command, "PUT", id, app)
+			err = way.rollOut(command, "PUT", id, app)
+		}
+		if err == nil {
+			way.reportPorts(command, id)
 		}
 		return err
 	}
@@ -144,7 +154,7 @@ func newAppShowCommand() *cobra.Command {
 			if err != nil {
 				return cli.Listed{}, err
 			}
-			app.oneOffs = way.oneOffs(ctx, app.ID)
+			app.oneOffs, app.ports = way.oneOffs(ctx, app.ID), way.portsOf(ctx, app)
 			waits, err := way.waits(ctx)
 			if err == nil {
 				app.volumes, err = way.namedVolumes(ctx, app)
@@ -171,10 +181,10 @@ func (a shownApp) print(out io.Writer, waits map[string]string) error {
 		return nil
 	}
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "TASK\tSTATE\tHOST\tPORTS\tVERSION")
+	fmt.Fprintln(table, "TASK\tSTATE\tHOST\tPORTS\tVERSION\tOPEN TO")
 	for _, task := range a.Tasks {
 		ports := strings.Trim(fmt.Sprint(task.Ports), "[]")
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", cli.Printable(task.ID), task.State, cli.Printable(task.Host), ports, task.Version)
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", cli.Printable(task.ID), task.State, cli.Printable(task.Host), ports, task.Version, a.ports.column(task.ID, task.Ports))
 	}
 	return table.Flush()
 }
@@ -248,8 +258,9 @@ func newAppChangeCommand(name, short, method, below string) *cobra.Command {
 type shownApp struct {
 	appFields
 	text    json.RawMessage
-	volumes []Volume // its named volumes, if they were read
-	oneOffs []string // only for `troupe app show`
+	volumes []Volume   // its named volumes, if they were read
+	oneOffs []string   // only for `troupe app show`
+	ports   shownPorts // likewise
 }
 
 // UnmarshalJSON implements json.Unmarshaler.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -73,6 +74,9 @@ func (f appFlags) read(command *cobra.Command, args []string, marathon marathonA
 	if err := f.addParts(app); err != nil {
 		return "", nil, cli.UsageError{Err: err}
 	}
+	if err := f.keepPrivate(command.Context(), app, marathon); err != nil {
+		return "", nil, err
+	}
 	return id, app, f.network.apply(command.Context(), app, marathon)
 }
 
@@ -90,8 +94,9 @@ func (f appFlags) addImageDefaults(command *cobra.Command, app map[string]any, m
 	if !*f.hasNetwork && !slices.ContainsFunc([]string{"portDefinitions", "ports", "ipAddress"}, has) && object(container, "docker")["network"] == nil {
 		app["networks"] = defaultNetwork(command, marathon)
 	}
-	if sharedEntry(app) != nil && (!*f.hasNetwork || f.network.changed()) && container["portMappings"] == nil {
-		container["portMappings"] = []any{map[string]any{"name": "default", "hostPort": 0}} // as on the bridge
+	isBridged := reflect.DeepEqual(app["networks"], bridgeNetwork())
+	if (isBridged || sharedEntry(app) != nil) && (!*f.hasNetwork || f.network.changed()) && container["portMappings"] == nil {
+		container["portMappings"] = []any{map[string]any{"name": "default", "hostPort": 0, privateField: true}} // like Marathon's default
 	}
 	if has("healthChecks") {
 		return false, nil

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// If Marathon is too old for the health check of an image, the app is created without it.
+// If Marathon is too old for the health check of an image and for private ports, the app is created without them.
 func TestImageWithEarlierMarathon(t *testing.T) {
 	var accepted string
 	earlier := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -30,7 +30,8 @@ func TestImageWithEarlierMarathon(t *testing.T) {
 	command := newAppRunCommand()
 	command.SetArgs([]string{"web", "--image=web", "--detach", "--quiet", "--marathon=" + earlier.URL})
 	command.SetErr(&warnings)
-	if err := command.Execute(); err != nil || !strings.Contains(accepted, "container/bridge") || !strings.Contains(warnings.String(), "HEALTHCHECK of the image is ignored") {
+	if err := command.Execute(); err != nil || !strings.Contains(accepted, "container/bridge") || !strings.Contains(warnings.String(), "HEALTHCHECK of the image is ignored") ||
+		strings.Contains(accepted, "private") || !strings.Contains(warnings.String(), "doesn't support private ports") {
 		t.Errorf("error %v, definition %s, warnings %q", err, accepted, &warnings)
 	}
 }

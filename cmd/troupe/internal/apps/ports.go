@@ -1,0 +1,139 @@
+package apps
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	"github.com/troupe-project/troupe/messages/routing"
+)
+
+// privateField is the field of a port mapping that closes it to clients outside the cluster, on a host with a firewall.
+const privateField = "private"
+
+// portMappings returns those of a definition.
+func portMappings(app map[string]any) (mappings []map[string]any) {
+	container, _ := app["container"].(map[string]any)
+	list, _ := container["portMappings"].([]any)
+	for _, entry := range list {
+		if mapping, isObject := entry.(map[string]any); isObject {
+			mappings = append(mappings, mapping)
+		}
+	}
+	return mappings
+}
+
+// keepPrivate makes the port of --port private if the app is new, or if it has a private port.
+func (f appFlags) keepPrivate(ctx context.Context, app map[string]any, marathon marathonAddress) error {
+	if *f.port == 0 {
+		return nil
+	}
+	existing, err := marathon.app(ctx, fmt.Sprint(app["id"]))
+	var definition map[string]any
+	if err == nil {
+		err = json.Unmarshal(existing.text, &definition)
+	}
+	if err != nil && !cli.IsNotFound(err) {
+		return err
+	}
+	if err != nil || slices.ContainsFunc(portMappings(definition), func(mapping map[string]any) bool { return mapping[privateField] == true }) {
+		portMappings(app)[0][privateField] = true
+	}
+	return nil
+}
+
+// lacksPrivatePorts reports whether a change was refused because the cluster is not upgraded for its private ports.
+func lacksPrivatePorts(err error) bool {
+	return err != nil && (strings.Contains(err.Error(), "container.portMappings."+privateField) || strings.Contains(err.Error(), "private ports can't be used until"))
+}
+
+// clientsOf contains the words for who can reach a port: for a table, and for a sentence.
+var clientsOf = map[routing.PortAccess]struct{ short, long string }{
+	routing.AccessHost:     {"its host", "only to its host"},
+	routing.AccessCluster:  {"cluster", "only to the cluster's hosts, because its host has a firewall"},
+	routing.AccessFirewall: {"as firewall allows", "to the clients that the firewall of its host allows"},
+	routing.AccessAnyone:   {"anyone", "to anyone who can reach its host"},
+	routing.AccessBypass:   {"anyone, despite firewall", "to anyone who can reach its host, despite the host's firewall"},
+}
+
+// shownPorts describes who can reach the ports of an app.
+type shownPorts []routing.AppPort
+
+// find returns the entry for a port of a task; zero if it is unknown.
+func (all shownPorts) find(task string, port int) routing.AppPort {
+	if at := slices.IndexFunc(all, func(p routing.AppPort) bool { return p.TaskID == task && int(p.Port) == port }); at >= 0 {
+		return all[at]
+	}
+	return routing.AppPort{}
+}
+
+// column returns the clients of a task's ports. It names the ports only if they differ.
+func (all shownPorts) column(task string, ports []int) string {
+	var clients, named []string
+	for _, port := range ports {
+		if words, isKnown := clientsOf[all.find(task, port).Access]; isKnown {
+			clients, named = append(clients, words.short), append(named, fmt.Sprint(port, ": ", words.short))
+		}
+	}
+	switch {
+	case len(clients) == 0:
+		return "-"
+	case len(slices.Compact(clients)) == 1 && len(named) == len(ports):
+		return clients[0]
+	}
+	return strings.Join(named, "; ")
+}
+
+// reportPorts prints who can reach the ports of an app's instances.
+func (f rollouts) reportPorts(command *cobra.Command, id string) {
+	if *f.quiet || *f.detach {
+		return
+	}
+	app, err := f.app(command.Context(), id)
+	if err != nil { // report has handled errors.
+		return
+	}
+	all := f.portsOf(command.Context(), app)
+	var sentences []string
+	addresses := map[string][]string{} // by sentence
+	for _, task := range app.Tasks {
+		for _, number := range task.Ports {
+			port := all.find(task.ID, number)
+			sentence := clientsOf[port.Access].long
+			if sentence == "" {
+				continue
+			}
+			if port.Isolated && port.Access != routing.AccessHost {
+				sentence += "; closed to confined apps of other groups"
+			}
+			if addresses[sentence] == nil {
+				sentences = append(sentences, sentence)
+			}
+			addresses[sentence] = append(addresses[sentence], fmt.Sprint(task.Host, ":", number))
+		}
+	}
+	const listed = 3
+	for _, sentence := range sentences {
+		ports := strings.Join(addresses[sentence][:min(len(addresses[sentence]), listed)], ", ")
+		if more := len(addresses[sentence]) - listed; more > 0 {
+			ports += fmt.Sprintf(" and %d more", more)
+		}
+		fmt.Fprintf(command.ErrOrStderr(), "port %s: open %s\n", cli.Printable(ports), sentence)
+	}
+}
+
+// portsOf asks the leading master about the ports of an app, if it has any.
+func (p marathonAddress) portsOf(ctx context.Context, app shownApp) shownPorts {
+	for _, task := range app.Tasks {
+		if len(task.Ports) > 0 {
+			return preflight.AppPorts(ctx, p.Service, app.ID)
+		}
+	}
+	return nil
+}
