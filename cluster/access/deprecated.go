@@ -28,3 +28,13 @@ func (g *Guard) Rations() bool { return g.LimitsRates() }
 //
 // Deprecated: use Throttle.
 type Brake = Throttle
+
+// LearnEnforced lets a standby find out whether the cluster has had a grant, unless it already knows that.
+//
+// Deprecated: use LearnFromLeader, which distinguishes a leader that doesn't respond.
+func (g *Grants) LearnEnforced(askLeader func() bool) {
+	g.LearnFromLeader(func() (enforced, answered bool) {
+		enforced = askLeader()
+		return enforced, enforced
+	})
+}

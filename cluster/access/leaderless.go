@@ -54,16 +54,6 @@ func (g *Grants) Remember(saved *bool, save func(enforced bool) error) {
 // IsEnforced reports whether this master knows that the cluster has had a grant, even if it doesn't lead.
 func (g *Grants) IsEnforced() bool { return g != nil && g.memory.isEnforced() }
 
-// LearnEnforced lets a standby find out whether the cluster has had a grant, unless it already knows that.
-//
-// Deprecated: use LearnFromLeader, which distinguishes a leader that doesn't respond.
-func (g *Grants) LearnEnforced(askLeader func() bool) {
-	g.LearnFromLeader(func() (enforced, answered bool) {
-		enforced = askLeader()
-		return enforced, enforced
-	})
-}
-
 // LearnFromLeader lets a standby find out whether the cluster has had a grant. It never forgets a grant, because a new
 // leader denies them until it has read its registry.
 func (g *Grants) LearnFromLeader(ask func() (enforced, answered bool)) {

@@ -80,6 +80,9 @@ func (f AccessFlags) Access() (Access, error) {
 	if err != nil {
 		return Access{}, UsageError{Err: err}
 	}
+	if _, isEmpty := needsDefault(f.set); credential == nil && isEmpty != nil {
+		client = &http.Client{Transport: anonymousTransport{cmp.Or(client.Transport, http.DefaultTransport)}}
+	}
 	return Access{scheme, WithCredential(client, credential)}, nil
 }
 

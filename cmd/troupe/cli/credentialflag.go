@@ -156,6 +156,9 @@ func (p credentialTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 	return p.through.RoundTrip(r)
 }
 
+// anonymousTransport marks the client of a user who has given an empty credential, which no default may replace.
+type anonymousTransport struct{ http.RoundTripper }
+
 // WithCredential returns a client that adds the credentials to its requests. For nil, requests don't change.
 func WithCredential(client *http.Client, credential *access.Credential) *http.Client {
 	if credential == nil {

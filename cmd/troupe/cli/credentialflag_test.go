@@ -89,13 +89,12 @@ const (
 
 var allWays = []string{toMaster, throughMaster, toService, appThroughMaster, appToService}
 
-// principal runs a command with flags and variables, and returns the principal of its request.
-func (s *credentialScene) principal(way string, given ...string) (string, error) {
+// give sets the variables in a list, and returns its flags.
+func (s *credentialScene) give(given []string) (arguments []string) {
 	for _, variable := range []string{masterVariable, contextVariable, credentialVariable, principalVariable, secretVariable, "MARATHON_CREDENTIAL", "MARATHON_URL"} {
 		s.t.Setenv(variable, "") // restores it after the test
 		os.Unsetenv(variable)
 	}
-	var arguments []string
 	for _, one := range given {
 		if name, value, _ := strings.Cut(one, "="); strings.HasPrefix(name, "--") {
 			arguments = append(arguments, one)
@@ -103,6 +102,12 @@ func (s *credentialScene) principal(way string, given ...string) (string, error)
 			os.Setenv(name, value)
 		}
 	}
+	return arguments
+}
+
+// principal runs a command with flags and variables, and returns the principal of its request.
+func (s *credentialScene) principal(way string, given ...string) (string, error) {
+	arguments := s.give(given)
 	set, service := flags.On(pflag.NewFlagSet("tool", pflag.ContinueOnError)), Service{Flag: "marathon"}
 	if way == appThroughMaster || way == appToService {
 		service = service.Define(set)
@@ -192,4 +197,34 @@ func TestIncompleteCredentialsAreErrors(t *testing.T) {
 			}
 		}
 	})
+}
+
+// `troupe restore` and `troupe move` get the address of a master as an argument, and use the host's files if it requires TLS.
+func TestCredentialsWithHostTLS(t *testing.T) {
+	s := newCredentialScene(t)
+	s.write("cluster.yaml", "credential: "+s.path("default"))
+	for _, test := range []struct {
+		want  string
+		given []string
+	}{
+		{"default", nil},
+		{"flag", []string{"--credential=" + s.path("flag")}},
+		{"token", []string{"MESOS_PRINCIPAL=token", "MESOS_SECRET=secret"}},
+		{"", []string{"--credential="}},
+		{"", []string{"MESOS_PRINCIPAL=", "MESOS_SECRET="}},
+	} {
+		set := flags.On(pflag.NewFlagSet("tool", pflag.ContinueOnError))
+		way := DefineAccessFlags(set)
+		if err := set.Parse(s.give(test.given)); err != nil {
+			t.Fatal(err)
+		}
+		plain, err := way.Access()
+		if err != nil {
+			t.Fatal(err)
+		}
+		secure, known := plain.withHostTLS(s.path("cluster.yaml"), s.address)
+		if sent, _ := secure.Client.Transport.(credentialTransport); !known || sent.credential.Principal != test.want {
+			t.Errorf("with %v: %q, want %q", test.given, sent.credential, test.want)
+		}
+	}
 }

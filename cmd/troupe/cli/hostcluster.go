@@ -115,14 +115,19 @@ func hostCredential(file string) *access.Credential {
 // WithHostTLS returns the access to a master that requires TLS, with the files of this host's cluster. The user's
 // credential takes precedence. It returns false if this host has no such files.
 func (a Access) WithHostTLS(master string) (secure Access, known bool) {
-	client, file := hostAccess(HostClusterFile, "https://"+master)
+	return a.withHostTLS(HostClusterFile, master)
+}
+
+func (a Access) withHostTLS(hostCluster, master string) (secure Access, known bool) {
+	client, file := hostAccess(hostCluster, "https://"+master)
 	credential := hostCredential(file)
 	if client == nil || credential == nil {
 		return a, false
 	}
-	if own, given := a.Client.Transport.(credentialTransport); given {
-		credential = &own.credential
-	} else if needed, _ := needsDefault(nil); !needed {
+	switch given := a.Client.Transport.(type) {
+	case credentialTransport:
+		credential = &given.credential
+	case anonymousTransport:
 		credential = nil
 	}
 	return Access{"https", WithCredential(client, credential)}, true
