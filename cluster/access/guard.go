@@ -126,7 +126,7 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 			return
 		}
 		defer end()
-		if rule.Realm != Scheduler || Of(r).limited {
+		if rule.Realm != Scheduler || Of(r).limited || g.revocableSecret(Of(r)) != nil {
 			var done func()
 			r, done = g.watchGrants(r)
 			defer done()

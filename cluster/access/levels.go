@@ -1,6 +1,7 @@
 package access
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"maps"
@@ -111,11 +112,14 @@ func (p Principal) Grants() map[string]rights.Level {
 	return p.limits.levels
 }
 
-// watchGrants returns a request that is canceled when its sender loses a grant, which ends streams and terminals. Call
-// done after the response.
+// watchGrants returns a request that is canceled when its sender loses a grant or is revoked, which ends streams and
+// terminals. Call done after the response.
 func (g *Guard) watchGrants(r *http.Request) (watched *http.Request, done func()) {
 	admitted := Of(r)
-	if admitted.Name == "" || admitted.masters == nil && (g.Grants == nil || g.Grants.isSystem(admitted.Name) && !admitted.limited) {
+	keeps := func(again *http.Request) bool { return g.keepsGrants(again, admitted) }
+	if secret := g.revocableSecret(admitted); secret != nil {
+		keeps = func(*http.Request) bool { return bytes.Equal(secret, g.revocableSecret(admitted)) }
+	} else if admitted.Name == "" || admitted.masters == nil && (g.Grants == nil || g.Grants.isSystem(admitted.Name) && !admitted.limited) {
 		return r, func() {}
 	}
 	// A hijacked connection can outlast the context of its request: the server cancels it when the client stops sending.
@@ -124,7 +128,7 @@ func (g *Guard) watchGrants(r *http.Request) (watched *http.Request, done func()
 	watcher := time.AfterFunc(recheckInterval, func() {
 		ticker := time.NewTicker(recheckInterval)
 		defer ticker.Stop()
-		for again := r.WithContext(granted); g.keepsGrants(again, admitted); {
+		for again := r.WithContext(granted); keeps(again); {
 			select {
 			case <-ticker.C:
 			case <-granted.Done():
@@ -135,6 +139,15 @@ func (g *Guard) watchGrants(r *http.Request) (watched *http.Request, done func()
 		cancel()
 	})
 	return r.WithContext(ctx), func() { watcher.Stop(); revoke(); cancel() }
+}
+
+// revocableSecret returns the secret of a host or a client at a master, which a revocation changes; nil for other
+// principals.
+func (g *Guard) revocableSecret(who Principal) []byte {
+	if g.Grants == nil || who.secretless || !g.Grants.Credentials.isAdded(who.Name) {
+		return nil
+	}
+	return g.Grants.Credentials.secret(who.Name)
 }
 
 type grantedKey struct{}
@@ -160,7 +173,7 @@ func (g *Guard) keepsGrants(r *http.Request, admitted Principal) bool {
 	}
 	switch {
 	case err != nil:
-		return !admitted.limited
+		return !admitted.limited && err != errUnproved
 	case !now.limited:
 		return true
 	case !admitted.limited:

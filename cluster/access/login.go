@@ -43,7 +43,7 @@ type Logins struct {
 	// Grants contains the tokens, which can log in at the leading master; nil: there are none.
 	Grants *Grants
 
-	codes   expiring.Map[[sha256.Size]byte, Principal] // by their digests
+	codes   expiring.Map[[sha256.Size]byte, loginCode] // by their digests
 	revoked expiring.Map[string, struct{}]             // IDs of tokens whose user has logged out
 }
 
@@ -62,15 +62,16 @@ func (l *Logins) HasSecret(principal string) bool {
 	return l.Reserved.secret(principal) != nil || IsToken(principal) || strings.HasPrefix(principal, groupPrefix)
 }
 
-func (l *Logins) key(principal string) ([]byte, error) {
-	if IsToken(principal) {
-		digest := l.Grants.digestOf(principal)
-		if digest == nil {
+// key returns the key for the logins of a principal. That of a token is only available for the token that has
+// authenticated, and not for a later one with its name.
+func (l *Logins) key(who Principal) ([]byte, error) {
+	if IsToken(who.Name) {
+		if who.token == nil || !bytes.Equal(who.token, l.Grants.digestOf(who.Name)) {
 			return nil, errTokenInvalid
 		}
-		return authCode(sha256.New, tokenLoginSalt(), string(digest)), nil
+		return authCode(sha256.New, tokenLoginSalt(), string(who.token)), nil
 	}
-	if secret := l.credentials.secret(principal); secret != nil {
+	if secret := l.credentials.secret(who.Name); secret != nil {
 		return authCode(sha256.New, secret, loginKey), nil
 	}
 	if l.tokens != nil {
@@ -82,6 +83,7 @@ func (l *Logins) key(principal string) ([]byte, error) {
 type loginClaims struct {
 	Groups []string `json:"groups,omitempty"`
 	jwt.RegisteredClaims
+	token []byte // the digest of the token whose key has verified the claims
 }
 
 // Issue returns a token for a principal.
@@ -89,7 +91,7 @@ func (l *Logins) Issue(who Principal) (token string, expires time.Time, err erro
 	if l == nil || who.Name == "" {
 		return "", time.Time{}, errors.New("this cluster has no credentials")
 	}
-	key, err := l.key(who.Name)
+	key, err := l.key(who)
 	if err != nil {
 		return "", time.Time{}, err
 	}
@@ -98,7 +100,7 @@ func (l *Logins) Issue(who Principal) (token string, expires time.Time, err erro
 	if !who.Expires.IsZero() && who.Expires.Before(expires) { // A login can't prolong itself.
 		expires = who.Expires
 	}
-	token, err = jwt.NewWithClaims(jwt.SigningMethodHS256, loginClaims{who.Groups, jwt.RegisteredClaims{
+	token, err = jwt.NewWithClaims(jwt.SigningMethodHS256, loginClaims{Groups: who.Groups, RegisteredClaims: jwt.RegisteredClaims{
 		Subject: who.Name, ID: rand.Text(), IssuedAt: jwt.NewNumericDate(now), ExpiresAt: jwt.NewNumericDate(expires),
 	}}).SignedString(key)
 	if len(token) > longestToken {
@@ -137,7 +139,7 @@ func (l *Logins) Verify(token string) (Principal, error) {
 	}
 	who := Principal{Name: claims.Subject, Groups: claims.Groups, Expires: claims.ExpiresAt.Time, ReadOnly: l.credentials.isReader(claims.Subject)}
 	if IsToken(who.Name) {
-		who.token = l.Grants.digestOf(who.Name)
+		who.token = claims.token
 	} else {
 		who.secretless = l.credentials.secret(who.Name) == nil && !l.HasSecret(who.Name)
 	}
@@ -150,7 +152,10 @@ func (l *Logins) parse(token string) (*loginClaims, error) {
 		if claims.Subject == "" {
 			return nil, jwt.ErrTokenInvalidClaims
 		}
-		return l.key(claims.Subject)
+		if IsToken(claims.Subject) {
+			claims.token = l.Grants.digestOf(claims.Subject)
+		}
+		return l.key(Principal{Name: claims.Subject, token: claims.token})
 	}, jwt.WithValidMethods([]string{jwt.SigningMethodHS256.Alg()}), jwt.WithExpirationRequired())
 	return claims, err
 }
@@ -165,21 +170,31 @@ func (l *Logins) Revoke(token string) {
 	}
 }
 
+// loginCode is a pending login. Like a login, it ends when the principal's key changes.
+type loginCode struct {
+	who Principal
+	key []byte
+}
+
 // NewCode returns a code with which the principal can log in once.
 func (l *Logins) NewCode(who Principal, validity time.Duration) string {
 	text := rand.Text()
-	l.codes.Put(sha256.Sum256([]byte(text)), who, time.Now().Add(validity))
+	key, _ := l.key(who) // Without a key, the login fails.
+	l.codes.Put(sha256.Sum256([]byte(text)), loginCode{who, key}, time.Now().Add(validity))
 	return text
 }
 
 // Redeem returns the principal of a code, which is invalid afterwards. The zero Principal means that the code is
-// unknown or has expired.
+// unknown or has expired, or that the credential which requested it is no longer valid.
 func (l *Logins) Redeem(text string) Principal {
 	if l == nil {
 		return Principal{}
 	}
-	who, _ := l.codes.Take(sha256.Sum256([]byte(text)))
-	return who
+	code, _ := l.codes.Take(sha256.Sum256([]byte(text)))
+	if key, _ := l.key(code.who); !bytes.Equal(key, code.key) {
+		return Principal{}
+	}
+	return code.who
 }
 
 // ForService returns a token with which a master forwards requests of a user to a service. Only the service, which has
