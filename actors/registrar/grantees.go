@@ -37,11 +37,19 @@ func setGrantees(o *overlay, op *local.SetGrantees) bool {
 func (r *Registrar) listGrantees(ctx actors.Context) {
 	listed := &local.GranteesListed{Error: r.failure}
 	if _, listed.Enforced = r.entries[keyGrants]; r.failure == "" && listed.Enforced {
-		for _, entry := range local.SortedEntries(r.entries) {
-			if strings.HasPrefix(entry.Key, prefixGrantee) {
-				_ = decodeInto(&listed.Grantees, &local.Grantee{}, entry.Value) // The recovery has validated it.
-			}
-		}
+		listed = Grantees(local.SortedEntries(r.entries))
 	}
 	ctx.Reply(listed)
+}
+
+// Grantees returns the grants and tokens in the entries of a registry. It skips damaged entries, which Check reports.
+func Grantees(entries []*local.Entry) *local.GranteesListed {
+	listed := &local.GranteesListed{}
+	for _, entry := range entries {
+		listed.Enforced = listed.Enforced || entry.Key == keyGrants
+		if strings.HasPrefix(entry.Key, prefixGrantee) {
+			_ = decodeInto(&listed.Grantees, &local.Grantee{}, entry.Value)
+		}
+	}
+	return listed
 }

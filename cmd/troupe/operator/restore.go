@@ -39,7 +39,7 @@ func newRestoreCommand() *cobra.Command {
 		Long: "Write a backup from `troupe backup` to the registry of a cluster. The next master that leads waits for the agents and frameworks in the backup " +
 			"to re-register. With --masters, the masters must be running; they create a new cluster from the backup. Otherwise all masters must be stopped. " +
 			"A file that --force replaces is kept next to the new one, with the suffix .replaced. A registry in ZooKeeper is saved as a backup " +
-			"next to FILE.",
+			"next to FILE. The command first names the tokens and grants that were revoked since the backup, and that it brings back.",
 		Example: "  troupe restore registry.backup --masters=a:5050,b:5050,c:5050\n  troupe restore registry.backup --work_dir=/var/lib/troupe/master",
 		Args:    cli.Arguments(1, 1, "a file from troupe backup"),
 	}
@@ -51,6 +51,7 @@ func newRestoreCommand() *cobra.Command {
 		zk:      set.Text("zk", "", "ZooKeeper URL of the registry: zk://[user:password@]host:port,…/path, or file:///path"),
 		dataKey: set.Path("data_key", "", "file from `troupe secret export-key`, with which new --masters decrypt the secrets"),
 		force:   set.Bool("force", false, "replace all existing data in the registry"),
+		dryRun:  set.Bool("dry_run", false, "only name the tokens and grants that the backup would bring back"),
 	}
 	way := cli.DefineAccessFlags(set)
 	command.RunE = func(command *cobra.Command, args []string) error {
@@ -62,6 +63,10 @@ func newRestoreCommand() *cobra.Command {
 		}
 		if places != 1 {
 			return cli.UsageError{Err: errors.New("one of the flags --masters, --work_dir and --zk is required")}
+		}
+		r.warnings = command.ErrOrStderr()
+		if *r.dryRun {
+			r.warnings = command.OutOrStdout()
 		}
 		if *r.masters != "" {
 			return r.atMasters(command.Context(), command.OutOrStdout(), way, args[0])
@@ -83,6 +88,8 @@ type restore struct {
 	workDir, zk *string
 	force       *bool
 	quorum      *bool
+	dryRun      *bool
+	warnings    io.Writer
 }
 
 // readBackup reads a backup and verifies that it can be restored.
@@ -108,6 +115,12 @@ func (r restore) run(ctx context.Context, out io.Writer, path string) error {
 		return err
 	}
 	put := func(store registry.Store) error { return r.replace(store, backup.Entries) }
+	if *r.workDir != "" {
+		present, err := r.presentOnDisk(ctx)
+		if r.nameRevived(backup, present, err); *r.dryRun {
+			return nil
+		}
+	}
 	switch {
 	case *r.quorum:
 		err = r.inQuorum(ctx, backup)
@@ -116,6 +129,10 @@ func (r restore) run(ctx context.Context, out io.Writer, path string) error {
 	default:
 		var saved string
 		err = r.inZooKeeper(ctx, func(store registry.Store) (err error) {
+			present, err := store.Fetch()
+			if r.nameRevived(backup, present, err); *r.dryRun {
+				return nil
+			}
 			if *r.force {
 				if saved, err = saveReplaced(store, path); err != nil {
 					return fmt.Errorf("save the current registry: %w; nothing was changed", err)
@@ -127,7 +144,7 @@ func (r restore) run(ctx context.Context, out io.Writer, path string) error {
 			defer fmt.Fprintln(out, "the former registry is saved as", saved)
 		}
 	}
-	if err != nil {
+	if err != nil || *r.dryRun {
 		return err
 	}
 	fmt.Fprintf(out, "restored %s\n", describeBackup(backup.Header, backup.Entries))
@@ -171,6 +188,10 @@ func (r restore) atMasters(ctx context.Context, out io.Writer, way cli.AccessFla
 		masters = append(masters, master)
 	}
 	before := survey(ctx, masters)
+	present, err := presentAtMasters(ctx, access, before)
+	if r.nameRevived(backup, present, err); *r.dryRun {
+		return nil
+	}
 	if err := r.checkMasters(before, len(masters)); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
@@ -356,7 +377,7 @@ func (r restore) inZooKeeper(ctx context.Context, put func(registry.Store) error
 	if err != nil {
 		return err
 	}
-	if err := put(store); err != nil {
+	if err := put(store); err != nil || *r.dryRun {
 		return err
 	}
 	return store.Unclaim()

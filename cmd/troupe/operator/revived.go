@@ -1,0 +1,136 @@
+package operator
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupe-project/troupe/actors/registrar"
+	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/masterlog"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/rights"
+)
+
+// A backup contains grants and tokens, so a restore brings back those that were revoked since. `troupe restore` names them.
+
+// presentOnDisk returns the entries that a restore into --work_dir replaces.
+func (r restore) presentOnDisk(ctx context.Context) (entries []*local.Entry, err error) {
+	if *r.quorum {
+		logs, err := masterlog.From(ctx)
+		if err != nil {
+			return nil, err
+		}
+		present, err := logs.Backup(*r.workDir)
+		return present.Entries, err
+	}
+	if !registry.Exists(*r.workDir) {
+		return nil, nil
+	}
+	err = registry.EditFile(*r.workDir, func(store registry.Store) (err error) {
+		entries, err = store.Fetch()
+		return err
+	})
+	return entries, err
+}
+
+// presentAtMasters returns the entries of the leading master.
+func presentAtMasters(ctx context.Context, access cli.Access, masters []surveyed) ([]*local.Entry, error) {
+	i := slices.IndexFunc(masters, surveyed.leads)
+	if i < 0 {
+		return nil, errors.New("no master leads")
+	}
+	ctx, cancel := context.WithTimeout(ctx, mastersTimeout)
+	defer cancel()
+	content, err := cli.Endpoint{Access: access, Address: masters[i].address}.Open(ctx, http.MethodGet, "/registry/backup", nil)
+	if err != nil {
+		return nil, err
+	}
+	defer content.Close()
+	present, err := registry.ReadWholeBackup(content)
+	return present.Entries, err
+}
+
+// nameRevived prints the permissions that a backup brings back. unreadable is the error from reading the present entries.
+func (r restore) nameRevived(backup registry.Backup, present []*local.Entry, unreadable error) {
+	restored := registrar.Grantees(backup.Entries)
+	if unreadable == nil && len(present) == 0 {
+		unreadable = errors.New("it is empty")
+	}
+	lines := revived(restored, registrar.Grantees(present), time.Now())
+	switch {
+	case unreadable != nil && len(lines) > 0:
+		fmt.Fprintf(r.warnings, "warning: can't compare the backup with the present registry: %s\n"+
+			"Tokens and grants that were revoked since the backup become valid again; check `troupe token list` and `troupe access list` afterwards\n",
+			cli.Printable(unreadable.Error()))
+	case len(lines) > 0:
+		fmt.Fprintln(r.warnings, "warning: the backup brings back permissions that the present registry doesn't have:")
+		for _, line := range lines {
+			fmt.Fprintln(r.warnings, "  "+cli.Printable(line))
+		}
+		fmt.Fprintln(r.warnings, "After the restore, end them again with `troupe token revoke` and `troupe access`")
+	case *r.dryRun && unreadable != nil:
+		fmt.Fprintln(r.warnings, "the backup has no tokens or grants")
+	case *r.dryRun:
+		fmt.Fprintln(r.warnings, "the backup brings back no tokens or grants")
+	}
+}
+
+// revived describes the permissions that principals have after a restore, but not at present.
+func revived(restored, present *local.GranteesListed, now time.Time) (lines []string) {
+	unrestored := map[string]*local.Grantee{}
+	for _, grantee := range present.Grantees {
+		unrestored[grantee.Principal] = grantee
+	}
+	for _, grantee := range restored.Grantees {
+		current, token := unrestored[grantee.Principal], grantee.Token
+		delete(unrestored, grantee.Principal)
+		if expires := token.GetExpires(); expires != 0 && expires <= now.Unix() {
+			continue
+		}
+		if token != nil && !bytes.Equal(token.Digest, current.GetToken().GetDigest()) {
+			line := "token " + strings.TrimPrefix(grantee.Principal, "token:") + ": " + cmp.Or(describeGrants(grantee.Grants), "no grants")
+			if current != nil {
+				line += " (an earlier token with this name)"
+			}
+			lines = append(lines, line)
+			continue
+		}
+		levels := map[string]rights.Level{}
+		for _, grant := range current.GetGrants() {
+			levels[grant.Group], _ = rights.ParseLevel(grant.Level)
+		}
+		gained := slices.DeleteFunc(slices.Clone(grantee.Grants), func(grant *local.Grant) bool {
+			level, _ := rights.ParseLevel(grant.Level)
+			return level <= rights.Levels(levels).Level(grant.Group)
+		})
+		if len(gained) > 0 {
+			lines = append(lines, "grant of "+grantee.Principal+": "+describeGrants(gained))
+		}
+	}
+	// The first grant of a credential limits it, and that of the cluster limits all users of the identity provider.
+	for _, grantee := range present.Grantees {
+		if unrestored[grantee.Principal] != nil && grantee.Token == nil && !strings.HasPrefix(grantee.Principal, "group:") {
+			lines = append(lines, "user "+grantee.Principal+": no longer limited to its grants, if it has a credential")
+		}
+	}
+	if present.Enforced && !restored.Enforced {
+		lines = append(lines, "users of the identity provider: no longer limited, because the backup is older than the first grant")
+	}
+	return lines
+}
+
+func describeGrants(grants []*local.Grant) string {
+	described := make([]string, len(grants))
+	for i, grant := range grants {
+		described[i] = grant.Level + " of " + grant.Group
+	}
+	return strings.Join(described, ", ")
+}

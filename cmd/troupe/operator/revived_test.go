@@ -1,0 +1,54 @@
+package operator
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/troupe-project/troupe/messages/local"
+)
+
+func TestRevived(t *testing.T) {
+	// grantee has grants of the form LEVEL=GROUP, and a token if it has a digest.
+	grantee := func(principal, digest string, grants ...string) *local.Grantee {
+		one := &local.Grantee{Principal: principal}
+		if digest != "" {
+			one.Token = &local.AccessToken{Digest: []byte(digest)}
+		}
+		for _, grant := range grants {
+			level, group, _ := strings.Cut(grant, "=")
+			one.Grants = append(one.Grants, &local.Grant{Level: level, Group: group})
+		}
+		return one
+	}
+	expired := grantee("token:expired", "e", "admin=/")
+	expired.Token.Expires = 1
+	restored := &local.GranteesListed{Enforced: true, Grantees: []*local.Grantee{
+		grantee("ann", "", "admin=/shop", "viewer=/blog"), grantee("bob", "", "deployer=/shop/eu"), grantee("group:dev", "", "viewer=/"), expired,
+		grantee("token:kept", "k", "viewer=/"), grantee("token:narrowed", "n", "viewer=/a", "viewer=/b"),
+		grantee("token:replaced", "old", "deployer=/shop"), grantee("token:revoked", "r", "deployer=/shop"),
+	}}
+	present := &local.GranteesListed{Enforced: true, Grantees: []*local.Grantee{
+		grantee("ann", "", "viewer=/shop", "viewer=/blog"), grantee("bob", "", "admin=/shop"), grantee("eve", ""), grantee("group:new", "", "viewer=/"),
+		grantee("token:kept", "k", "viewer=/"), grantee("token:narrowed", "n", "viewer=/a"), grantee("token:new", "x", "viewer=/"),
+		grantee("token:replaced", "new", "deployer=/shop"),
+	}}
+	want := []string{
+		"grant of ann: admin of /shop",
+		"grant of group:dev: viewer of /",
+		"grant of token:narrowed: viewer of /b",
+		"token replaced: deployer of /shop (an earlier token with this name)",
+		"token revoked: deployer of /shop",
+		"user eve: no longer limited to its grants, if it has a credential",
+	}
+	if got := revived(restored, present, time.Now()); !slices.Equal(got, want) {
+		t.Errorf("got\n%s", strings.Join(got, "\n"))
+	}
+	if got := revived(present, present, time.Now()); got != nil {
+		t.Errorf("a current backup brings back %q", got)
+	}
+	if got := revived(&local.GranteesListed{}, &local.GranteesListed{Enforced: true}, time.Now()); len(got) != 1 {
+		t.Errorf("a backup from before the first grant brings back %q", got)
+	}
+}
