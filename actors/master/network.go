@@ -48,6 +48,8 @@ type router struct {
 	// pid is the life of the agent that reported it.
 	pid    actors.PID
 	report *routing.RouterReport // nil until it arrives
+	// certificate is that of the connection over which the report arrived; nil without TLS.
+	certificate *routing.Certificate
 	// claim is the address of a running member, whose block the agent keeps if the registry has lost it.
 	claim netip.Addr
 	// hasMembers means that the table contains all its members.

@@ -93,7 +93,7 @@ func (m *Master) updateRouter(ctx actors.Context, msg *wire.UpdateRouter) {
 	if r.report = msg.Report; proto.Size(msg.Report) > maxReportSize {
 		r.report = &routing.RouterReport{Unavailable: fmt.Sprintf("its report exceeds %d bytes", maxReportSize)}
 	}
-	r.needsTable = r.needsTable || msg.NeedsTable
+	r.certificate, r.needsTable = msg.Certificate, r.needsTable || msg.NeedsTable
 	n.reopen, n.due = true, n.due || r.needsTable
 	if n.addressRange != "" {
 		m.admitHosts(ctx, &routing.Allocation{}, msg.AgentId)
@@ -161,7 +161,10 @@ func (m *Master) admitHosts(ctx actors.Context, change *routing.Allocation, ids 
 		if a == nil || whyNoRouter(r.report) != "" || n.revoked[a.pid.Address] {
 			continue
 		}
-		host := &routing.Host{AgentId: id, Hostname: a.hostname(), Block: n.blocks[id].GetBlock(), Endpoint: r.report.Endpoint, PublicKey: r.report.PublicKey}
+		host := &routing.Host{
+			AgentId: id, Hostname: a.hostname(), Block: n.blocks[id].GetBlock(), Endpoint: r.report.Endpoint, PublicKey: r.report.PublicKey,
+			Certificate: r.certificate,
+		}
 		if proto.Equal(host, n.blocks[id]) {
 			continue
 		}
@@ -244,27 +247,29 @@ func (m *Master) releaseBlocks(ctx actors.Context) {
 // closeTunnel removes the agents of a revoked host from the table. They keep their blocks, since their tasks still run.
 func (m *Master) closeTunnel(ctx actors.Context, msg *local.CloseTunnel) {
 	n, change := &m.network, &routing.Allocation{}
-	matches := func(hostname, ip string) bool {
-		return hostname != "" && hostname == msg.Hostname || ip != "" && ip == msg.Ip
-	}
-	revoke := func(a *agent) {
-		if n.revoked == nil {
-			n.revoked = map[string]bool{}
-		}
-		if a != nil && a.connected {
-			n.revoked[a.pid.Address] = true
-		}
+	if n.revoked == nil {
+		n.revoked = map[string]bool{}
 	}
 	for a := range m.agents.All() {
-		if matches(a.hostname(), hostOf(a.pid)) {
-			revoke(a)
+		var certificate *routing.Certificate
+		if r := n.routers.Get(a.id); r != nil && r.pid == a.pid {
+			certificate = r.certificate
+		}
+		if msg.Certificate != nil && certificate == nil {
+			continue // Its connection may belong to a later host with this name or address.
+		}
+		if a.connected && isRevoked(msg, certificate, a.hostname(), hostOf(a.pid)) {
+			n.revoked[a.pid.Address] = true
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(n.blocks)) {
 		host, a := n.blocks[id], m.agents.Get(id)
 		endpoint, _ := netip.ParseAddrPort(host.Endpoint)
-		if matches(host.Hostname, endpoint.Addr().String()) || a != nil && n.revoked[a.pid.Address] {
-			revoke(a)
+		revoked := isRevoked(msg, host.Certificate, host.Hostname, endpoint.Addr().String())
+		if revoked && msg.Certificate == nil && a != nil && a.connected {
+			n.revoked[a.pid.Address] = true
+		}
+		if host.PublicKey != nil && (revoked || a != nil && n.revoked[a.pid.Address]) {
 			n.setHost(change, withoutKey(host))
 		}
 	}
@@ -273,6 +278,15 @@ func (m *Master) closeTunnel(ctx actors.Context, msg *local.CloseTunnel) {
 		return
 	}
 	m.allocate(ctx, change, ctx.Sender())
+}
+
+// isRevoked reports whether a revocation applies to a host. The certificate decides if both have one, because hosts can
+// share a name and change their address.
+func isRevoked(msg *local.CloseTunnel, certificate *routing.Certificate, hostname, ip string) bool {
+	if msg.Certificate != nil && certificate != nil {
+		return certificate.Name == msg.Certificate.Name && certificate.Issued <= msg.Certificate.Issued
+	}
+	return hostname != "" && hostname == msg.Hostname || ip != "" && ip == msg.Ip
 }
 
 // disconnected ends the exclusion of a revoked agent, which needs valid credentials for its next connection.

@@ -75,6 +75,8 @@ func perform(o *overlay, msg *local.ApplyRegistryOperation) (changed bool, err e
 	switch op := msg.Operation.(type) {
 	case *local.ApplyRegistryOperation_SetGrantees:
 		return setGrantees(o, op.SetGrantees), nil
+	case *local.ApplyRegistryOperation_SetJoinedHosts:
+		return setJoinedHosts(o, op.SetJoinedHosts), nil
 	case *local.ApplyRegistryOperation_AdmitAgent:
 		return admitAgent(o, op.AdmitAgent)
 	case *local.ApplyRegistryOperation_UpdateAgent:

@@ -113,6 +113,8 @@ func decodeEntry(registry *local.Registry, key string, value []byte) error {
 	switch prefix + "/" {
 	case prefixGrantee:
 		return decode(value, &local.Grantee{})
+	case prefixJoinedHost:
+		return decode(value, &local.JoinedHost{})
 	case prefixAgent:
 		return decodeInto(&registry.Agents, &local.RegisteredAgent{}, value)
 	case prefixUnreachable:

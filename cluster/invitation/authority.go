@@ -98,7 +98,7 @@ func (a *Authority) found() error {
 
 // Certify creates the files of a host, and returns the hostname in their names.
 func (a *Authority) Certify(names []string, validity time.Duration) (host string, err error) {
-	cert, key, err := a.certificate(names, validity)
+	cert, key, err := a.certificate(names, time.Now(), validity)
 	if err != nil {
 		return "", err
 	}
@@ -106,11 +106,11 @@ func (a *Authority) Certify(names []string, validity time.Duration) (host string
 }
 
 // certificate returns a certificate for a host and its key, in PEM.
-func (a *Authority) certificate(names []string, validity time.Duration) (cert, key []byte, err error) {
+func (a *Authority) certificate(names []string, issued time.Time, validity time.Duration) (cert, key []byte, err error) {
 	template := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: names[0]},
-		NotBefore:   time.Now().Add(-clockDifference),
-		NotAfter:    time.Now().Add(validity),
+		NotBefore:   issued.Add(-clockDifference),
+		NotAfter:    issued.Add(validity),
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}

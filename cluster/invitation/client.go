@@ -25,6 +25,12 @@ const mostBytes = 1 << 20
 // Join requests the files of a member for the host with this name. The token's secret is sent only to a master whose
 // certificate is signed by the token's authority.
 func Join(ctx context.Context, master string, token Token, name string) (*Membership, error) {
+	return Rejoin(ctx, master, token, name, "")
+}
+
+// Rejoin is like Join, for a host that may have joined before. It keeps its principal if the secret is that of its
+// credential. The secret itself isn't sent.
+func Rejoin(ctx context.Context, master string, token Token, name, secret string) (*Membership, error) {
 	authority, err := send(ctx, &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true}, http.MethodGet, master, nil) // The digest is compared below.
 	if err != nil {
 		return nil, err
@@ -38,7 +44,7 @@ func Join(ctx context.Context, master string, token Token, name string) (*Member
 	}
 	trusted := x509.NewCertPool()
 	trusted.AppendCertsFromPEM(authority)
-	body, err := json.Marshal(request{token.secret[:], name})
+	body, err := json.Marshal(request{token.secret[:], name, proofOf(secret, digest(token.secret[:]))})
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +68,7 @@ func send(ctx context.Context, config *tls.Config, method, master string, body [
 	}
 	defer response.Body.Close()
 	answer, err := io.ReadAll(io.LimitReader(response.Body, mostBytes))
-	if err == nil && response.StatusCode == http.StatusForbidden {
+	if err == nil && (response.StatusCode == http.StatusForbidden || response.StatusCode == http.StatusServiceUnavailable) {
 		err = errors.New(strings.TrimSpace(string(answer)))
 	} else if err == nil && response.StatusCode != http.StatusOK {
 		err = fmt.Errorf("%s returned %s for %s; run `sudo troupe invite` there", master, response.Status, Path)

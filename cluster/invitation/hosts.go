@@ -66,6 +66,26 @@ func (h *Hosts) Secret(principal string) (secret string, readOnly bool) {
 	return hex.EncodeToString(mac.Sum(nil)[:20]), isReader
 }
 
+// derive returns a value that only the holders of the authority's key know. Its purpose must not begin with a digit,
+// unlike the input for secrets.
+func (h *Hosts) derive(purpose string) string {
+	return hex.EncodeToString(proofOf(string(h.key), purpose))
+}
+
+// authorization returns the header with which masters authenticate to each other's Server. Their shared credential
+// wouldn't do, because agents receive it with the requests of tools.
+func (h *Hosts) authorization() string { return "Bearer " + h.derive("list of hosts") }
+
+// authorityID identifies the authority's key without revealing it.
+func (h *Hosts) authorityID() string { return h.derive("authority")[:16] }
+
+// proofOf shows that its sender knows a secret, without revealing it to a master of another cluster.
+func proofOf(secret, challenge string) []byte {
+	mac := hmac.New(sha256.New, []byte(secret))
+	mac.Write([]byte(challenge))
+	return mac.Sum(nil)
+}
+
 // IsHost reports whether a principal is that with which a host makes changes.
 func IsHost(principal string) bool {
 	return strings.HasPrefix(principal, changer) && strings.HasSuffix(principal, domain)
@@ -83,12 +103,13 @@ func (h *Hosts) Credentials(name string) (changes, reads []byte) {
 // IsRevoked reports whether the certificate was issued to a host before its access was revoked.
 func (h *Hosts) IsRevoked(certificate *x509.Certificate) bool {
 	at := h.revoked.Now()[certificate.Subject.CommonName]
-	return at > 0 && certificate.NotBefore.Add(clockDifference).Unix() <= at
+	return at > 0 && Issued(certificate).Unix() <= at
 }
 
 func (d Directory) joinedFile() string { return filepath.Join(string(d), "joined") }
 
-// Joined returns the names of the hosts that joined at this master, with their addresses.
+// Joined returns the names of the hosts that this master knows, with their addresses. Earlier versions use this file
+// instead of the shared list.
 func (d Directory) Joined() (map[string]string, error) {
 	all := map[string]string{}
 	err := read(d.joinedFile(), &all)
@@ -97,6 +118,8 @@ func (d Directory) Joined() (map[string]string, error) {
 
 // AddClient adds a machine that only runs client commands to those of Joined, where it has no address. It fails if a
 // host has joined with this name, because both would share their credentials.
+//
+// Deprecated: use Master.InviteClient, which knows the hosts of all masters.
 func (d Directory) AddClient(name string) error {
 	all, err := d.Joined()
 	if err != nil {
@@ -105,16 +128,7 @@ func (d Directory) AddClient(name string) error {
 	if all[name] != "" {
 		return fmt.Errorf("%s is a host of the cluster; choose another name", name)
 	}
-	return d.note(name, "")
-}
-
-// note adds a host to those of Joined.
-func (d Directory) note(name, address string) error {
-	all, err := d.Joined()
-	if present, known := all[name]; err != nil || known && present == address {
-		return err
-	}
-	all[name] = address
+	all[name] = ""
 	return write(d.joinedFile(), all)
 }
 
@@ -153,6 +167,8 @@ func write(path string, value any) error {
 
 // Revoke makes the credentials and the certificate of a host invalid, and all invitations, which the host may know. It
 // returns the complete list for the other masters.
+//
+// Deprecated: use Master.Revoke, which applies to all masters, and ends the host's connections.
 func (d Directory) Revoke(name string, now time.Time) (all map[string]int64, err error) {
 	if err := d.AddRevoked(map[string]int64{name: now.Unix()}); err != nil {
 		return nil, err

@@ -22,25 +22,26 @@ import (
 
 // cluster starts a server like that of a master, and returns its directory and address.
 func cluster(t *testing.T) (Directory, string) {
-	folder := t.TempDir()
+	return clusterIn(t, t.TempDir())
+}
+
+func clusterIn(t *testing.T, folder string) (Directory, string) {
 	authority, err := OpenAuthority(folder)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := authority.Certify([]string{"host", "127.0.0.1"}, time.Hour); err != nil {
+	if _, err := authority.Certify([]string{"host", "host1", "127.0.0.1"}, time.Hour); err != nil {
 		t.Fatal(err)
 	}
 	credential := filepath.Join(folder, "credential")
 	if err := os.WriteFile(credential, []byte("troupe secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	routes := http.NewServeMux()
 	hosts, err := Directory(folder).Hosts(zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}
-	routes.Handle(Path, &Server{Directory: Directory(folder), Hosts: hosts, Credential: credential, Log: zerolog.Nop()})
-	server := httptest.NewUnstartedServer(routes)
+	server := httptest.NewUnstartedServer(&Server{Directory: Directory(folder), Hosts: hosts, Credential: credential, Log: zerolog.Nop()})
 	certificate, err := tls.LoadX509KeyPair(filepath.Join(folder, "host.crt"), filepath.Join(folder, "host.key"))
 	if err != nil {
 		t.Fatal(err)
@@ -87,8 +88,9 @@ func TestJoin(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			parsed, err := ParseToken(test.token)
 			var member *Membership
+			name := strings.ReplaceAll(test.name, " ", "-")
 			if err == nil {
-				member, err = Join(t.Context(), address, parsed, "host2")
+				member, err = Join(t.Context(), address, parsed, name)
 			}
 			switch {
 			case test.wrong != "":
@@ -97,14 +99,13 @@ func TestJoin(t *testing.T) {
 				}
 			case err != nil:
 				t.Error(err)
-			case !strings.HasPrefix(string(member.Credential), "root@host2.troupe ") || !strings.HasPrefix(string(member.Reader), "reader@host2.troupe ") || member.Hostname != "127.0.0.1" || len(member.Key) == 0 || len(member.Certificate) == 0 || len(member.AuthorityKey) > 0:
+			case !strings.HasPrefix(string(member.Credential), "root@"+name+".troupe ") || !strings.HasPrefix(string(member.Reader), "reader@"+name+".troupe ") || member.Hostname != "127.0.0.1" || len(member.Key) == 0 || len(member.Certificate) == 0 || len(member.AuthorityKey) > 0:
 				t.Errorf("member %s, %s, %s", member.Hostname, member.Credential, member.Reader)
 			}
 		})
 	}
 }
 
-// A new master receives the daemons of its invitation, and never a file with the credentials of users.
 // The holder of an invitation must not get the credentials of a client by choosing its name.
 func TestJoinWithNameOfClient(t *testing.T) {
 	own, address := cluster(t)
@@ -117,6 +118,7 @@ func TestJoinWithNameOfClient(t *testing.T) {
 	}
 }
 
+// A new master receives the daemons of its invitation, and never a file with the credentials of users.
 func TestJoinAsMaster(t *testing.T) {
 	own, address := cluster(t)
 	token, err := own.InviteMasters(time.Now(), map[string][]string{"marathon": {"mesos_role"}})

@@ -1,6 +1,7 @@
 package invitation
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -12,13 +13,15 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/cluster/access"
-	"github.com/troupe-project/troupe/messages/text"
+	"github.com/troupe-project/troupe/messages/local"
 )
 
 const (
@@ -99,10 +102,14 @@ func (d Directory) check(secret []byte, now time.Time) (found invitation, err er
 type request struct {
 	Secret []byte `json:"secret"`
 	Name   string `json:"name"`
+	// Proof lets a host keep its principal; see claim.
+	Proof []byte `json:"proof,omitempty"`
 }
 
 // Membership contains what a host needs to be part of the cluster.
 type Membership struct {
+	// Name identifies the host in its principals and for `troupe revoke`; empty from masters of earlier versions.
+	Name string `json:"name,omitempty"`
 	// Hostname is the name of the new host if the masters can resolve it, otherwise its address.
 	Hostname string `json:"hostname"`
 	// Address is the address from which the host has reached the master.
@@ -129,13 +136,24 @@ type Server struct {
 	// Credential is the file with the credential that the hosts of all masters share.
 	Credential string
 	Log        zerolog.Logger
+	// Cluster is set by the master before the first request; nil: the list of hosts is only in the Directory.
+	Cluster Cluster
 
-	one sync.Mutex // limits the effort for guesses
+	one    sync.Mutex // limits the effort for guesses
+	naming sync.Mutex // held from the choice of a name until it is stored
+	files  sync.Mutex // held while the list is read and written
+	// recovered is what the registry contained when this master was last elected, and latest the result of the last merge.
+	recovered list
+	latest    atomic.Pointer[list]
 }
 
 // ServeHTTP handles Path: GET returns the authority's certificate, and POST the files for a host with a valid token. A
-// master adds revoked hosts with PUT.
+// master of an earlier version adds revoked hosts with PUT. The paths below Path are for Master.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if strings.HasPrefix(r.URL.Path, Path+"/") {
+		s.serveMaster(w, r)
+		return
+	}
 	switch r.Method {
 	case http.MethodGet:
 		http.ServeFile(w, r, filepath.Join(string(s.Directory), "ca.crt"))
@@ -149,68 +167,94 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "expected a request of `troupe join` over TLS", http.StatusBadRequest)
 		return
 	}
-	s.one.Lock() // after reading the body, because a client can send it slowly
-	defer s.one.Unlock()
 	client, _ := netip.ParseAddrPort(r.RemoteAddr)
 	address := client.Addr().Unmap().String()
-	invited, err := s.check(asked.Secret, time.Now())
+	member, err := s.join(r.Context(), asked, address)
 	if err != nil {
 		s.Log.Warn().Str("client", address).Err(err).Msg("refused to let a host join")
-		http.Error(w, err.Error(), http.StatusForbidden)
+		http.Error(w, err.Error(), statusOf(err))
 		return
 	}
-	joined, _ := s.Joined()                                         // admit reports a damaged file.
-	if before, known := joined[asked.Name]; known && before == "" { // The host would get the client's credentials.
-		s.Log.Warn().Str("client", address).Str("host", text.FirstLine(asked.Name)).Msg("refused to let a host join with the name of a client")
-		http.Error(w, text.FirstLine(asked.Name)+" is the name of a client from `troupe invite --client`; give this host another name", http.StatusForbidden)
-		return
-	} else if known && before != address {
-		s.Log.Warn().Str("host", text.FirstLine(asked.Name)).Str("address", address).Str("before", before).
-			Msg("a host joins with the name of another one, and shares its credentials")
-	}
-	member, err := s.admit(asked.Name, address, invited)
-	if err != nil {
-		s.Log.Error().Str("client", address).Err(err).Msg("failed to let a host join")
-		http.Error(w, err.Error(), http.StatusInternalServerError)
-		return
-	}
-	s.Log.Info().Str("host", text.FirstLine(asked.Name)).Str("address", address).Bool("master", invited.Master).Msg("a host joins the cluster")
+	s.Log.Info().Str("host", member.Name).Str("address", address).Bool("master", len(member.AuthorityKey) > 0).Msg("a host joins the cluster")
 	w.Header().Set("Content-Type", "application/json")
 	json.NewEncoder(w).Encode(member) // The client may have disconnected.
 }
 
-func (s *Server) admit(name, address string, invited invitation) (*Membership, error) {
+// invited returns the valid invitation with this secret.
+func (s *Server) invited(secret []byte) (invitation, error) {
+	s.one.Lock()
+	defer s.one.Unlock()
+	s.files.Lock() // A revocation changes the secrets and the invitations together.
+	defer s.files.Unlock()
+	found, err := s.check(secret, time.Now())
+	if err != nil {
+		return found, refuse(http.StatusForbidden, "%v", err)
+	}
+	return found, nil
+}
+
+// join adds a host with a valid invitation to the list, and returns its files.
+func (s *Server) join(ctx context.Context, asked request, address string) (*Membership, error) {
+	invited, err := s.invited(asked.Secret)
+	if err != nil {
+		return nil, err
+	}
+	host := &local.JoinedHost{Hostname: asked.Name, Address: address}
+	if invited.Master {
+		host.Kind = local.JoinedHost_MASTER
+	}
+	if host, err = s.claim(ctx, claim{Host: host, Proof: asked.Proof, Challenge: invited.Digest}); err != nil {
+		return nil, err
+	}
+	member, err := s.admit(host, invited)
+	if err != nil {
+		return nil, err
+	}
+	// A revocation in the meantime has ended the invitation, and the credentials would be valid after it.
+	if _, err := s.invited(asked.Secret); err != nil {
+		return nil, err
+	}
+	return member, nil
+}
+
+func (s *Server) admit(host *local.JoinedHost, invited invitation) (*Membership, error) {
 	authority, err := OpenAuthority(string(s.Directory))
 	if err != nil {
 		return nil, err
 	}
-	member := &Membership{Hostname: address, Address: address, Daemons: invited.Daemons}
-	if member.Certificate, member.Key, err = authority.certificate([]string{name, address, "localhost", "127.0.0.1"}, HostValidity); err != nil {
+	member := &Membership{Name: host.Name, Hostname: host.Address, Address: host.Address, Daemons: invited.Daemons}
+	names := []string{host.Name, host.Address, "localhost", "127.0.0.1"}
+	if known, err := net.LookupHost(host.Hostname); err == nil && slices.Contains(known, host.Address) {
+		if member.Hostname = host.Hostname; host.Hostname != host.Name {
+			names = append(names, host.Hostname)
+		}
+	}
+	if member.Certificate, member.Key, err = authority.certificate(names, time.Unix(host.Joined, 0), HostValidity); err != nil {
 		return nil, err
 	}
-	if known, err := net.LookupHost(name); err == nil && slices.Contains(known, address) {
-		member.Hostname = name
-	}
-	member.Credential, member.Reader = s.Credentials(name)
-	var failed [4]error
-	failed[0] = s.note(name, address)
+	member.Credential, member.Reader = s.Credentials(host.Name)
+	var failed [3]error
 	if invited.Master {
-		member.Credential, failed[1] = s.sharedCredential()
-		member.AuthorityKey, failed[2] = os.ReadFile(filepath.Join(string(s.Directory), "ca.key"))
-		member.Revoked, failed[3] = s.readRevoked()
+		member.Credential, failed[0] = s.sharedCredential()
+		member.AuthorityKey, failed[1] = os.ReadFile(filepath.Join(string(s.Directory), "ca.key"))
+		member.Revoked, failed[2] = s.readRevoked()
 	}
 	return member, errors.Join(failed[:]...)
 }
 
 // sharedCredential returns the credential of the masters' hosts. A file with other credentials never leaves this host.
 func (s *Server) sharedCredential() ([]byte, error) {
-	if _, err := access.ReadCredential(s.Credential, s.Log); err != nil {
+	if _, err := s.readShared(); err != nil {
 		return nil, err
 	}
 	return os.ReadFile(s.Credential)
 }
 
-// addRevoked adds the hosts that were revoked on another master. The masters share a credential.
+func (s *Server) readShared() (*access.Credential, error) {
+	return access.ReadCredential(s.Credential, s.Log)
+}
+
+// addRevoked adds the hosts that were revoked on a master of an earlier version. The masters share a credential.
 func (s *Server) addRevoked(w http.ResponseWriter, r *http.Request) {
 	var hosts map[string]int64
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, mostBytes)).Decode(&hosts); err != nil {
@@ -218,8 +262,8 @@ func (s *Server) addRevoked(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.one.Lock()
-	defer s.one.Unlock()
-	own, err := access.ReadCredential(s.Credential, s.Log)
+	own, err := s.readShared()
+	s.one.Unlock()
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
@@ -229,7 +273,11 @@ func (s *Server) addRevoked(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "expected the credential of a master's host", http.StatusForbidden)
 		return
 	}
-	if err := s.AddRevoked(hosts); err != nil {
+	var entries []*local.JoinedHost
+	for name, at := range hosts {
+		entries = append(entries, &local.JoinedHost{Name: name, Hostname: name, Revoked: at, Authority: s.authorityID()})
+	}
+	if _, err := s.mergeCopy(r.Context(), exchange{Hosts: entries}); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 	}
 }

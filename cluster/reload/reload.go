@@ -62,6 +62,13 @@ func (v *Value[T]) Now() T {
 	return latest
 }
 
+// Expire makes the next call of Now read the files. Call it after a change that must apply immediately.
+func (v *Value[T]) Expire() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.looked, v.stamp = time.Time{}, ""
+}
+
 // stampOf returns a value that changes with any of the files. A missing file may be in the process of being replaced.
 // Otherwise reading it returns the error.
 func stampOf(paths []string) string {

@@ -33,6 +33,14 @@ func (t *Transport) greeting(authentication string) ([]byte, error) {
 // admit responds to the hello of a peer that dialed this node, and authenticates the peer.
 func (t *Transport) admit(ctx context.Context, stream *stream, conn net.Conn, peer *Peer, words string) error {
 	guard := t.config.Access
+	if secure, ok := conn.(*tls.Conn); ok {
+		if chains := secure.ConnectionState().VerifiedChains; len(chains) > 0 {
+			peer.Certificate = chains[0][0]
+		}
+	}
+	if t.isRevoked(*peer) {
+		return t.refuse(*peer, errRevoked.Error())
+	}
 	if guard.Authenticator == nil || words == "" {
 		if guard.Demands(peer.Kind) && !t.certified(conn, peer) {
 			return t.refuse(*peer, "it has no credential")
@@ -88,6 +96,22 @@ func (t *Transport) certified(conn net.Conn, peer *Peer) bool {
 		peer.Principal = name
 	}
 	return name != ""
+}
+
+var errRevoked = errors.New("its certificate was revoked")
+
+func (t *Transport) isRevoked(peer Peer) bool {
+	isRevoked := t.config.Access.IsRevoked
+	return peer.Certificate != nil && isRevoked != nil && isRevoked(peer.Certificate)
+}
+
+// CloseRevoked ends the streams of peers whose certificates were revoked after they connected.
+func (t *Transport) CloseRevoked() {
+	for _, s := range t.list() {
+		if t.isRevoked(s.peer) {
+			s.fail(errRevoked)
+		}
+	}
 }
 
 func (t *Transport) refuse(peer Peer, why string) error {

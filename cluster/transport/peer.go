@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"crypto/x509"
 	"fmt"
 	"net"
 	"slices"
@@ -26,6 +27,8 @@ type Peer struct {
 	Kind string
 	// Principal is the authenticated principal of a node that dialled this one, or empty.
 	Principal string
+	// Certificate is the verified certificate of a node that dialed this one, or nil.
+	Certificate *x509.Certificate
 }
 
 // text returns the address in the format of protoactor's PIDs.

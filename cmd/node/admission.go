@@ -23,6 +23,9 @@ func (n *Node) admit(guard *access.Wire) func(from transport.Peer, message proto
 		if call, ok := message.(*schedulerv1.Call); ok && err == nil {
 			n.front.current.Load().Launching(context.Background(), call)
 		}
+		if update, ok := message.(*wire.UpdateRouter); ok {
+			update.Certificate = certificateOf(from.Certificate)
+		}
 		if consulted, ok := message.(*wire.ConsultMember); ok && err == nil {
 			if q, ok := n.front.agreement.(*ownQuorum); ok {
 				said = q.admit(from, consulted)

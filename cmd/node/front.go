@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -46,10 +47,11 @@ type front struct {
 	view     *openView                    // of the current handler, between terms
 	monitor  *monitor
 	secrets  atomic.Pointer[secretstore.Store] // of the current handler
+	hosts    *joinedHosts                      // nil: hosts can't join
 }
 
 func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if f.options.Join != nil && r.URL.Path == invitation.Path {
+	if f.options.Join != nil && strings.HasPrefix(r.URL.Path+"/", invitation.Path+"/") {
 		f.options.Join.ServeHTTP(w, r)
 		return
 	}

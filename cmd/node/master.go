@@ -103,6 +103,9 @@ func (n *Node) startMaster(ctx context.Context, options MasterOptions) error {
 	if err := n.front.stand(info, nil, "this master is starting", ""); err != nil {
 		return err
 	}
+	if n.front.hosts = n.front.followJoinedHosts(); n.front.hosts != nil {
+		n.background(n.front.hosts.synchronize)
+	}
 	schedulers := ""
 	if n.front.agreement == nil && options.WorkDir != "" {
 		schedulers = filepath.Join(options.WorkDir, "libmesos_schedulers")

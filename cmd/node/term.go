@@ -42,7 +42,7 @@ func (t *term) begin(ctx context.Context, options MasterOptions, info *mesos.Mas
 	}
 	t.closers = append(t.closers, closeStore)
 	registrarConfig := proto.CloneOf(options.Registrar)
-	if registrarConfig.StorePid, err = t.open("registry-store", registry.NewAdapter(t.node.front.timedStore(store))); err != nil {
+	if registrarConfig.StorePid, err = t.open("registry-store", registry.NewAdapter(t.node.front.hosts.reading(t, t.node.front.timedStore(store)))); err != nil {
 		return err
 	}
 	viewPID, err := t.node.front.lead(t)

@@ -22,11 +22,15 @@ func TestLaptop(t *testing.T) {
 	refused("troupe invite --client='a b'", "expected a name")
 	refused("troupe invite --client=alice --master", "can't be used together")
 	refused("troupe invite --read_only", "requires --client")
+	refused("troupe invite --deployer=/shop", "require --client")
+	refused("troupe invite --client=ci --deployer=", "with a group")
+	refused("troupe invite --client=ci --viewer=/shop --read_only", "can't be used with")
 	setUp := func(masters string) {
 		t.Helper()
-		line := first.enter("downloads", "sudo troupe invite --client=alice")
-		if !strings.HasPrefix(line, "troupe context set host1 --master="+masters+" --token=") || strings.Count(line, "\n") != 1 {
-			t.Fatalf("the cluster prints %s", line)
+		output := first.enter("downloads", "sudo troupe invite --client=alice")
+		line, note, _ := strings.Cut(output, "\n")
+		if !strings.HasPrefix(line, "troupe context set host1 --master="+masters+" --token=") || !strings.HasPrefix(note, "# This gives alice all permissions") {
+			t.Fatalf("the cluster prints %s", output)
 		}
 		laptop.MustRun(asUser(line))
 	}
@@ -53,7 +57,24 @@ func TestLaptop(t *testing.T) {
 	laptop.MustRun("export HOME=/root; " + first.MustRun("troupe invite --client=bob --read_only"))
 	laptop.Await("export HOME=/root; ! output=$(troupe app scale clock 1 2>&1) && troupe app list | grep clock && grep -i '403\\|forbidden\\|not authorized' <<< $output")
 
-	first.enter("downloads", "sudo troupe revoke alice")
+	// Each master can revoke a client of another one.
+	second.enter("downloads", "sudo troupe revoke alice")
 	laptop.Await(asUser("troupe agents 2>&1 | grep 401"))
 	laptop.Await("HOME=/root troupe agents")
+
+	// A client with a level has only that one, and loses its earlier credential. So does one that may only read.
+	for _, lower := range []string{"troupe invite --client=ci --read_only", shown(t, "downloads", "sudo troupe invite --client=ci --deployer=/shop")} {
+		laptop.MustRun(asUser(first.MustRun("troupe invite --client=ci 2>/dev/null")))
+		laptop.MustRun(asUser("troupe agents"))
+		lowered := second.MustRun(strings.TrimPrefix(lower, "sudo "))
+		laptop.Await(asUser("troupe agents 2>&1 | grep 401"))
+		line, _, _ := strings.Cut(lowered, "\n")
+		laptop.MustRun(asUser(line + " && troupe context use host2 && troupe agents && troupe context use host1"))
+	}
+	laptop.MustRun(asUser("troupe context use host2 && troupe access whoami | grep deployer.*/shop && troupe secret list && ! troupe app scale clock 1"))
+	first.MustRun("troupe token create other --viewer=/")
+	refused("troupe invite --client=other --viewer=/shop", "already exists")
+	first.MustRun("troupe revoke ci && troupe token list | grep other && ! troupe token list | grep ^ci")
+	laptop.Await(asUser("troupe agents 2>&1 | grep 401"))
+	refused("troupe revoke host2", "runs a master")
 }

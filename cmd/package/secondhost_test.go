@@ -124,7 +124,10 @@ func TestSecondHost(t *testing.T) {
 	if output, status, _ := first.Run("troupe revoke host3"); status == 0 || !strings.Contains(output, "hosts: host2") {
 		t.Errorf("an unknown host: status %d, %s", status, output)
 	}
+	// A host that renews its certificate keeps its principal.
+	second.MustRun("systemctl stop troupe-agent; " + line + " && grep ^root@host2.troupe /etc/troupe/credential")
 	first.MustRun("troupe revoke host2")
+	first.Await(`troupe agents -o json | jq -e 'map(select(.active)) | length == 1'`)
 	second.Await("! troupe agents && ! su bob -c 'troupe agents' && [ $(" + marathon + asHost + ") = 401 ]")
 	if output, status, _ := second.Run("systemctl stop troupe-agent; " + line); status == 0 || !strings.Contains(output, "no invitation") {
 		t.Errorf("an invitation from before the revocation: status %d, %s", status, output)

@@ -305,9 +305,12 @@ func (x *ShowNetwork) GetWithTable() bool {
 // gateway to master: the host with this name or address was revoked, so routers close its tunnel. Response:
 // CallAnswered, after the change is durable.
 type CloseTunnel struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Hostname      string                 `protobuf:"bytes,1,opt,name=hostname" json:"hostname,omitempty"`
-	Ip            string                 `protobuf:"bytes,2,opt,name=ip" json:"ip,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Hostname string                 `protobuf:"bytes,1,opt,name=hostname" json:"hostname,omitempty"`
+	Ip       string                 `protobuf:"bytes,2,opt,name=ip" json:"ip,omitempty"`
+	// If set, the host has a certificate with this name that was issued until this time. hostname and ip then only select
+	// agents whose certificate is unknown.
+	Certificate   *routing.Certificate `protobuf:"bytes,3,opt,name=certificate" json:"certificate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -354,6 +357,13 @@ func (x *CloseTunnel) GetIp() string {
 		return x.Ip
 	}
 	return ""
+}
+
+func (x *CloseTunnel) GetCertificate() *routing.Certificate {
+	if x != nil {
+		return x.Certificate
+	}
+	return nil
 }
 
 // Timer of the master: send the collected changes of the table.
@@ -498,10 +508,11 @@ const file_local_network_proto_rawDesc = "" +
 	"\boutdated\x18\x04 \x01(\tR\boutdated\",\n" +
 	"\vShowNetwork\x12\x1d\n" +
 	"\n" +
-	"with_table\x18\x01 \x01(\bR\twithTable\"9\n" +
+	"with_table\x18\x01 \x01(\bR\twithTable\"x\n" +
 	"\vCloseTunnel\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x0e\n" +
-	"\x02ip\x18\x02 \x01(\tR\x02ip\"\x10\n" +
+	"\x02ip\x18\x02 \x01(\tR\x02ip\x12=\n" +
+	"\vcertificate\x18\x03 \x01(\v2\x1b.troupe.routing.CertificateR\vcertificate\"\x10\n" +
 	"\x0eTableChangeDue\"/\n" +
 	"\rWithdrawalDue\x12\x1e\n" +
 	"\n" +
@@ -535,16 +546,18 @@ var file_local_network_proto_goTypes = []any{
 	(*routing.RouterReport)(nil), // 9: troupe.routing.RouterReport
 	(*routing.Change)(nil),       // 10: troupe.routing.Change
 	(*wire.JoinNetwork)(nil),     // 11: troupe.wire.JoinNetwork
+	(*routing.Certificate)(nil),  // 12: troupe.routing.Certificate
 }
 var file_local_network_proto_depIdxs = []int32{
 	9,  // 0: troupe.local.RouterChanged.report:type_name -> troupe.routing.RouterReport
 	10, // 1: troupe.local.ApplyTable.change:type_name -> troupe.routing.Change
 	11, // 2: troupe.local.HandleJoinNetwork.request:type_name -> troupe.wire.JoinNetwork
-	3,  // [3:3] is the sub-list for method output_type
-	3,  // [3:3] is the sub-list for method input_type
-	3,  // [3:3] is the sub-list for extension type_name
-	3,  // [3:3] is the sub-list for extension extendee
-	0,  // [0:3] is the sub-list for field type_name
+	12, // 3: troupe.local.CloseTunnel.certificate:type_name -> troupe.routing.Certificate
+	4,  // [4:4] is the sub-list for method output_type
+	4,  // [4:4] is the sub-list for method input_type
+	4,  // [4:4] is the sub-list for extension type_name
+	4,  // [4:4] is the sub-list for extension extendee
+	0,  // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_local_network_proto_init() }

@@ -600,6 +600,7 @@ type ApplyRegistryOperation struct {
 	//	*ApplyRegistryOperation_CompleteFramework
 	//	*ApplyRegistryOperation_ChangeSecrets
 	//	*ApplyRegistryOperation_SetServices
+	//	*ApplyRegistryOperation_SetJoinedHosts
 	//	*ApplyRegistryOperation_AllocateNetwork
 	Operation     isApplyRegistryOperation_Operation `protobuf_oneof:"operation"`
 	unknownFields protoimpl.UnknownFields
@@ -794,6 +795,15 @@ func (x *ApplyRegistryOperation) GetSetServices() *KnownServices {
 	return nil
 }
 
+func (x *ApplyRegistryOperation) GetSetJoinedHosts() *SetJoinedHosts {
+	if x != nil {
+		if x, ok := x.Operation.(*ApplyRegistryOperation_SetJoinedHosts); ok {
+			return x.SetJoinedHosts
+		}
+	}
+	return nil
+}
+
 func (x *ApplyRegistryOperation) GetAllocateNetwork() *routing.Allocation {
 	if x != nil {
 		if x, ok := x.Operation.(*ApplyRegistryOperation_AllocateNetwork); ok {
@@ -871,6 +881,10 @@ type ApplyRegistryOperation_SetServices struct {
 	SetServices *KnownServices `protobuf:"bytes,15,opt,name=set_services,json=setServices,oneof"`
 }
 
+type ApplyRegistryOperation_SetJoinedHosts struct {
+	SetJoinedHosts *SetJoinedHosts `protobuf:"bytes,31,opt,name=set_joined_hosts,json=setJoinedHosts,oneof"`
+}
+
 type ApplyRegistryOperation_AllocateNetwork struct {
 	AllocateNetwork *routing.Allocation `protobuf:"bytes,56,opt,name=allocate_network,json=allocateNetwork,oneof"`
 }
@@ -906,6 +920,8 @@ func (*ApplyRegistryOperation_CompleteFramework) isApplyRegistryOperation_Operat
 func (*ApplyRegistryOperation_ChangeSecrets) isApplyRegistryOperation_Operation() {}
 
 func (*ApplyRegistryOperation_SetServices) isApplyRegistryOperation_Operation() {}
+
+func (*ApplyRegistryOperation_SetJoinedHosts) isApplyRegistryOperation_Operation() {}
 
 func (*ApplyRegistryOperation_AllocateNetwork) isApplyRegistryOperation_Operation() {}
 
@@ -2288,7 +2304,7 @@ var File_local_registrar_proto protoreflect.FileDescriptor
 
 const file_local_registrar_proto_rawDesc = "" +
 	"\n" +
-	"\x15local/registrar.proto\x12\ftroupe.local\x1a\x12local/rights.proto\x1a\x13local/secrets.proto\x1a\x14mesos/v1/mesos.proto\x1a&mesos/v1/maintenance/maintenance.proto\x1a\x1amesos/v1/quota/quota.proto\x1a\x15routing/routing.proto\"\x8e\x01\n" +
+	"\x15local/registrar.proto\x12\ftroupe.local\x1a\x17local/joinedhosts.proto\x1a\x12local/rights.proto\x1a\x13local/secrets.proto\x1a\x14mesos/v1/mesos.proto\x1a&mesos/v1/maintenance/maintenance.proto\x1a\x1amesos/v1/quota/quota.proto\x1a\x15routing/routing.proto\"\x8e\x01\n" +
 	"\x0fRegistrarConfig\x12\x1b\n" +
 	"\tstore_pid\x18\x01 \x01(\tR\bstorePid\x12.\n" +
 	"\x13fetch_timeout_nanos\x18\x02 \x01(\x03R\x11fetchTimeoutNanos\x12.\n" +
@@ -2340,7 +2356,8 @@ const file_local_registrar_proto_rawDesc = "" +
 	"libprocess\"`\n" +
 	"\tGoneAgent\x12!\n" +
 	"\x02id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\x02id\x120\n" +
-	"\ttimestamp\x18\x02 \x01(\v2\x12.mesos.v1.TimeInfoR\ttimestamp\"\xc4\t\n" +
+	"\ttimestamp\x18\x02 \x01(\v2\x12.mesos.v1.TimeInfoR\ttimestamp\"\x8e\n" +
+	"\n" +
 	"\x16ApplyRegistryOperation\x12 \n" +
 	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\x12>\n" +
 	"\fset_grantees\x18\x1e \x01(\v2\x19.troupe.local.SetGranteesH\x00R\vsetGrantees\x12;\n" +
@@ -2362,7 +2379,8 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\x12remember_framework\x18\r \x01(\v2\x1f.troupe.local.RememberFrameworkH\x00R\x11rememberFramework\x12P\n" +
 	"\x12complete_framework\x18\x0e \x01(\v2\x1f.troupe.local.CompleteFrameworkH\x00R\x11completeFramework\x12D\n" +
 	"\x0echange_secrets\x18( \x01(\v2\x1b.troupe.local.ChangeSecretsH\x00R\rchangeSecrets\x12@\n" +
-	"\fset_services\x18\x0f \x01(\v2\x1b.troupe.local.KnownServicesH\x00R\vsetServices\x12G\n" +
+	"\fset_services\x18\x0f \x01(\v2\x1b.troupe.local.KnownServicesH\x00R\vsetServices\x12H\n" +
+	"\x10set_joined_hosts\x18\x1f \x01(\v2\x1c.troupe.local.SetJoinedHostsH\x00R\x0esetJoinedHosts\x12G\n" +
 	"\x10allocate_network\x188 \x01(\v2\x1a.troupe.routing.AllocationH\x00R\x0fallocateNetworkB\v\n" +
 	"\toperation\"W\n" +
 	"\n" +
@@ -2516,7 +2534,8 @@ var file_local_registrar_proto_goTypes = []any{
 	(*v1.FrameworkInfo)(nil),         // 46: mesos.v1.FrameworkInfo
 	(*SetGrantees)(nil),              // 47: troupe.local.SetGrantees
 	(*ChangeSecrets)(nil),            // 48: troupe.local.ChangeSecrets
-	(*v1.FrameworkID)(nil),           // 49: mesos.v1.FrameworkID
+	(*SetJoinedHosts)(nil),           // 49: troupe.local.SetJoinedHosts
+	(*v1.FrameworkID)(nil),           // 50: mesos.v1.FrameworkID
 }
 var file_local_registrar_proto_depIdxs = []int32{
 	36, // 0: troupe.local.RecoverRegistry.master_info:type_name -> mesos.v1.MasterInfo
@@ -2557,36 +2576,37 @@ var file_local_registrar_proto_depIdxs = []int32{
 	21, // 35: troupe.local.ApplyRegistryOperation.complete_framework:type_name -> troupe.local.CompleteFramework
 	48, // 36: troupe.local.ApplyRegistryOperation.change_secrets:type_name -> troupe.local.ChangeSecrets
 	22, // 37: troupe.local.ApplyRegistryOperation.set_services:type_name -> troupe.local.KnownServices
-	41, // 38: troupe.local.ApplyRegistryOperation.allocate_network:type_name -> troupe.routing.Allocation
-	42, // 39: troupe.local.AdmitAgent.agent:type_name -> mesos.v1.AgentInfo
-	42, // 40: troupe.local.UpdateAgentInfo.agent:type_name -> mesos.v1.AgentInfo
-	44, // 41: troupe.local.MarkAgentUnreachable.agent_id:type_name -> mesos.v1.AgentID
-	45, // 42: troupe.local.MarkAgentUnreachable.timestamp:type_name -> mesos.v1.TimeInfo
-	42, // 43: troupe.local.MarkAgentReachable.agent:type_name -> mesos.v1.AgentInfo
-	44, // 44: troupe.local.MarkAgentGone.agent_id:type_name -> mesos.v1.AgentID
-	45, // 45: troupe.local.MarkAgentGone.timestamp:type_name -> mesos.v1.TimeInfo
-	44, // 46: troupe.local.ForgetAgent.agent_id:type_name -> mesos.v1.AgentID
-	44, // 47: troupe.local.PruneAgents.unreachable:type_name -> mesos.v1.AgentID
-	44, // 48: troupe.local.PruneAgents.gone:type_name -> mesos.v1.AgentID
-	44, // 49: troupe.local.SetAgentDrain.agent_id:type_name -> mesos.v1.AgentID
-	43, // 50: troupe.local.SetAgentDrain.drain_info:type_name -> mesos.v1.DrainInfo
-	40, // 51: troupe.local.SetWeights.weights:type_name -> mesos.v1.WeightInfo
-	39, // 52: troupe.local.SetQuotas.quotas:type_name -> mesos.v1.quota.QuotaConfig
-	37, // 53: troupe.local.SetMaintenance.schedules:type_name -> mesos.v1.maintenance.Schedule
-	38, // 54: troupe.local.SetMaintenance.machines:type_name -> mesos.v1.MachineInfo
-	6,  // 55: troupe.local.RememberFramework.framework:type_name -> troupe.local.RegisteredFramework
-	6,  // 56: troupe.local.CompleteFramework.framework:type_name -> troupe.local.RegisteredFramework
-	49, // 57: troupe.local.CompleteFramework.forgotten:type_name -> mesos.v1.FrameworkID
-	23, // 58: troupe.local.KnownServices.services:type_name -> troupe.local.KnownService
-	28, // 59: troupe.local.EntriesFetched.entries:type_name -> troupe.local.Entry
-	28, // 60: troupe.local.StoreEntries.put:type_name -> troupe.local.Entry
-	28, // 61: troupe.local.RegistryCopied.entries:type_name -> troupe.local.Entry
-	3,  // 62: troupe.local.RegistryShown.registry:type_name -> troupe.local.Registry
-	63, // [63:63] is the sub-list for method output_type
-	63, // [63:63] is the sub-list for method input_type
-	63, // [63:63] is the sub-list for extension type_name
-	63, // [63:63] is the sub-list for extension extendee
-	0,  // [0:63] is the sub-list for field type_name
+	49, // 38: troupe.local.ApplyRegistryOperation.set_joined_hosts:type_name -> troupe.local.SetJoinedHosts
+	41, // 39: troupe.local.ApplyRegistryOperation.allocate_network:type_name -> troupe.routing.Allocation
+	42, // 40: troupe.local.AdmitAgent.agent:type_name -> mesos.v1.AgentInfo
+	42, // 41: troupe.local.UpdateAgentInfo.agent:type_name -> mesos.v1.AgentInfo
+	44, // 42: troupe.local.MarkAgentUnreachable.agent_id:type_name -> mesos.v1.AgentID
+	45, // 43: troupe.local.MarkAgentUnreachable.timestamp:type_name -> mesos.v1.TimeInfo
+	42, // 44: troupe.local.MarkAgentReachable.agent:type_name -> mesos.v1.AgentInfo
+	44, // 45: troupe.local.MarkAgentGone.agent_id:type_name -> mesos.v1.AgentID
+	45, // 46: troupe.local.MarkAgentGone.timestamp:type_name -> mesos.v1.TimeInfo
+	44, // 47: troupe.local.ForgetAgent.agent_id:type_name -> mesos.v1.AgentID
+	44, // 48: troupe.local.PruneAgents.unreachable:type_name -> mesos.v1.AgentID
+	44, // 49: troupe.local.PruneAgents.gone:type_name -> mesos.v1.AgentID
+	44, // 50: troupe.local.SetAgentDrain.agent_id:type_name -> mesos.v1.AgentID
+	43, // 51: troupe.local.SetAgentDrain.drain_info:type_name -> mesos.v1.DrainInfo
+	40, // 52: troupe.local.SetWeights.weights:type_name -> mesos.v1.WeightInfo
+	39, // 53: troupe.local.SetQuotas.quotas:type_name -> mesos.v1.quota.QuotaConfig
+	37, // 54: troupe.local.SetMaintenance.schedules:type_name -> mesos.v1.maintenance.Schedule
+	38, // 55: troupe.local.SetMaintenance.machines:type_name -> mesos.v1.MachineInfo
+	6,  // 56: troupe.local.RememberFramework.framework:type_name -> troupe.local.RegisteredFramework
+	6,  // 57: troupe.local.CompleteFramework.framework:type_name -> troupe.local.RegisteredFramework
+	50, // 58: troupe.local.CompleteFramework.forgotten:type_name -> mesos.v1.FrameworkID
+	23, // 59: troupe.local.KnownServices.services:type_name -> troupe.local.KnownService
+	28, // 60: troupe.local.EntriesFetched.entries:type_name -> troupe.local.Entry
+	28, // 61: troupe.local.StoreEntries.put:type_name -> troupe.local.Entry
+	28, // 62: troupe.local.RegistryCopied.entries:type_name -> troupe.local.Entry
+	3,  // 63: troupe.local.RegistryShown.registry:type_name -> troupe.local.Registry
+	64, // [64:64] is the sub-list for method output_type
+	64, // [64:64] is the sub-list for method input_type
+	64, // [64:64] is the sub-list for extension type_name
+	64, // [64:64] is the sub-list for extension extendee
+	0,  // [0:64] is the sub-list for field type_name
 }
 
 func init() { file_local_registrar_proto_init() }
@@ -2594,6 +2614,7 @@ func file_local_registrar_proto_init() {
 	if File_local_registrar_proto != nil {
 		return
 	}
+	file_local_joinedhosts_proto_init()
 	file_local_rights_proto_init()
 	file_local_secrets_proto_init()
 	file_local_registrar_proto_msgTypes[8].OneofWrappers = []any{
@@ -2613,6 +2634,7 @@ func file_local_registrar_proto_init() {
 		(*ApplyRegistryOperation_CompleteFramework)(nil),
 		(*ApplyRegistryOperation_ChangeSecrets)(nil),
 		(*ApplyRegistryOperation_SetServices)(nil),
+		(*ApplyRegistryOperation_SetJoinedHosts)(nil),
 		(*ApplyRegistryOperation_AllocateNetwork)(nil),
 	}
 	type x struct{}

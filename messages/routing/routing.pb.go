@@ -31,7 +31,9 @@ type Host struct {
 	// ip:port of its tunnel.
 	Endpoint string `protobuf:"bytes,4,opt,name=endpoint" json:"endpoint,omitempty"`
 	// WireGuard's public key, 32 bytes.
-	PublicKey     []byte `protobuf:"bytes,5,opt,name=public_key,json=publicKey" json:"public_key,omitempty"`
+	PublicKey []byte `protobuf:"bytes,5,opt,name=public_key,json=publicKey" json:"public_key,omitempty"`
+	// The certificate with which its agent has reported the key; unset without TLS.
+	Certificate   *Certificate `protobuf:"bytes,6,opt,name=certificate" json:"certificate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -101,6 +103,68 @@ func (x *Host) GetPublicKey() []byte {
 	return nil
 }
 
+func (x *Host) GetCertificate() *Certificate {
+	if x != nil {
+		return x.Certificate
+	}
+	return nil
+}
+
+// Identifies the certificate of a host, so that its revocation closes the host's tunnel.
+type Certificate struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The common name.
+	Name string `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
+	// In seconds since 1970.
+	Issued        int64 `protobuf:"varint,2,opt,name=issued" json:"issued,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Certificate) Reset() {
+	*x = Certificate{}
+	mi := &file_routing_routing_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Certificate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Certificate) ProtoMessage() {}
+
+func (x *Certificate) ProtoReflect() protoreflect.Message {
+	mi := &file_routing_routing_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
+func (*Certificate) Descriptor() ([]byte, []int) {
+	return file_routing_routing_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Certificate) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Certificate) GetIssued() int64 {
+	if x != nil {
+		return x.Issued
+	}
+	return 0
+}
+
 // A container on the network. It is a member from before its launch until its task has ended.
 type Member struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -121,7 +185,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_routing_routing_proto_msgTypes[1]
+	mi := &file_routing_routing_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -133,7 +197,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_routing_routing_proto_msgTypes[1]
+	mi := &file_routing_routing_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -146,7 +210,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_routing_routing_proto_rawDescGZIP(), []int{1}
+	return file_routing_routing_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Member) GetAddress() string {
@@ -207,7 +271,7 @@ type Service struct {
 
 func (x *Service) Reset() {
 	*x = Service{}
-	mi := &file_routing_routing_proto_msgTypes[2]
+	mi := &file_routing_routing_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -219,7 +283,7 @@ func (x *Service) String() string {
 func (*Service) ProtoMessage() {}
 
 func (x *Service) ProtoReflect() protoreflect.Message {
-	mi := &file_routing_routing_proto_msgTypes[2]
+	mi := &file_routing_routing_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -232,7 +296,7 @@ func (x *Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Service.ProtoReflect.Descriptor instead.
 func (*Service) Descriptor() ([]byte, []int) {
-	return file_routing_routing_proto_rawDescGZIP(), []int{2}
+	return file_routing_routing_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Service) GetId() string {
@@ -276,7 +340,7 @@ type Endpoint struct {
 
 func (x *Endpoint) Reset() {
 	*x = Endpoint{}
-	mi := &file_routing_routing_proto_msgTypes[3]
+	mi := &file_routing_routing_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -288,7 +352,7 @@ func (x *Endpoint) String() string {
 func (*Endpoint) ProtoMessage() {}
 
 func (x *Endpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_routing_routing_proto_msgTypes[3]
+	mi := &file_routing_routing_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -301,7 +365,7 @@ func (x *Endpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endpoint.ProtoReflect.Descriptor instead.
 func (*Endpoint) Descriptor() ([]byte, []int) {
-	return file_routing_routing_proto_rawDescGZIP(), []int{3}
+	return file_routing_routing_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Endpoint) GetInstance() string {
@@ -353,7 +417,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_routing_routing_proto_msgTypes[4]
+	mi := &file_routing_routing_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -365,7 +429,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_routing_routing_proto_msgTypes[4]
+	mi := &file_routing_routing_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -378,7 +442,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_routing_routing_proto_rawDescGZIP(), []int{4}
+	return file_routing_routing_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Change) GetRange() string {
@@ -493,7 +557,7 @@ type RouterReport struct {
 
 func (x *RouterReport) Reset() {
 	*x = RouterReport{}
-	mi := &file_routing_routing_proto_msgTypes[5]
+	mi := &file_routing_routing_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -505,7 +569,7 @@ func (x *RouterReport) String() string {
 func (*RouterReport) ProtoMessage() {}
 
 func (x *RouterReport) ProtoReflect() protoreflect.Message {
-	mi := &file_routing_routing_proto_msgTypes[5]
+	mi := &file_routing_routing_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -518,7 +582,7 @@ func (x *RouterReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouterReport.ProtoReflect.Descriptor instead.
 func (*RouterReport) Descriptor() ([]byte, []int) {
-	return file_routing_routing_proto_rawDescGZIP(), []int{5}
+	return file_routing_routing_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RouterReport) GetUnavailable() string {
@@ -595,7 +659,7 @@ type FailedProbe struct {
 
 func (x *FailedProbe) Reset() {
 	*x = FailedProbe{}
-	mi := &file_routing_routing_proto_msgTypes[6]
+	mi := &file_routing_routing_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -607,7 +671,7 @@ func (x *FailedProbe) String() string {
 func (*FailedProbe) ProtoMessage() {}
 
 func (x *FailedProbe) ProtoReflect() protoreflect.Message {
-	mi := &file_routing_routing_proto_msgTypes[6]
+	mi := &file_routing_routing_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -620,7 +684,7 @@ func (x *FailedProbe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedProbe.ProtoReflect.Descriptor instead.
 func (*FailedProbe) Descriptor() ([]byte, []int) {
-	return file_routing_routing_proto_rawDescGZIP(), []int{6}
+	return file_routing_routing_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FailedProbe) GetAgentId() string {
@@ -654,7 +718,7 @@ type Allocation struct {
 
 func (x *Allocation) Reset() {
 	*x = Allocation{}
-	mi := &file_routing_routing_proto_msgTypes[7]
+	mi := &file_routing_routing_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -666,7 +730,7 @@ func (x *Allocation) String() string {
 func (*Allocation) ProtoMessage() {}
 
 func (x *Allocation) ProtoReflect() protoreflect.Message {
-	mi := &file_routing_routing_proto_msgTypes[7]
+	mi := &file_routing_routing_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -679,7 +743,7 @@ func (x *Allocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Allocation.ProtoReflect.Descriptor instead.
 func (*Allocation) Descriptor() ([]byte, []int) {
-	return file_routing_routing_proto_rawDescGZIP(), []int{7}
+	return file_routing_routing_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Allocation) GetRange() string {
@@ -729,7 +793,7 @@ type Network struct {
 
 func (x *Network) Reset() {
 	*x = Network{}
-	mi := &file_routing_routing_proto_msgTypes[8]
+	mi := &file_routing_routing_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -741,7 +805,7 @@ func (x *Network) String() string {
 func (*Network) ProtoMessage() {}
 
 func (x *Network) ProtoReflect() protoreflect.Message {
-	mi := &file_routing_routing_proto_msgTypes[8]
+	mi := &file_routing_routing_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -754,7 +818,7 @@ func (x *Network) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Network.ProtoReflect.Descriptor instead.
 func (*Network) Descriptor() ([]byte, []int) {
-	return file_routing_routing_proto_rawDescGZIP(), []int{8}
+	return file_routing_routing_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Network) GetUnavailable() string {
@@ -810,7 +874,7 @@ type AgentState struct {
 
 func (x *AgentState) Reset() {
 	*x = AgentState{}
-	mi := &file_routing_routing_proto_msgTypes[9]
+	mi := &file_routing_routing_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -822,7 +886,7 @@ func (x *AgentState) String() string {
 func (*AgentState) ProtoMessage() {}
 
 func (x *AgentState) ProtoReflect() protoreflect.Message {
-	mi := &file_routing_routing_proto_msgTypes[9]
+	mi := &file_routing_routing_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -835,7 +899,7 @@ func (x *AgentState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentState.ProtoReflect.Descriptor instead.
 func (*AgentState) Descriptor() ([]byte, []int) {
-	return file_routing_routing_proto_rawDescGZIP(), []int{9}
+	return file_routing_routing_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AgentState) GetAgentId() string {
@@ -891,14 +955,18 @@ var File_routing_routing_proto protoreflect.FileDescriptor
 
 const file_routing_routing_proto_rawDesc = "" +
 	"\n" +
-	"\x15routing/routing.proto\x12\x0etroupe.routing\"\x8e\x01\n" +
+	"\x15routing/routing.proto\x12\x0etroupe.routing\"\xcd\x01\n" +
 	"\x04Host\x12\x19\n" +
 	"\bagent_id\x18\x01 \x01(\tR\aagentId\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x14\n" +
 	"\x05block\x18\x03 \x01(\tR\x05block\x12\x1a\n" +
 	"\bendpoint\x18\x04 \x01(\tR\bendpoint\x12\x1d\n" +
 	"\n" +
-	"public_key\x18\x05 \x01(\fR\tpublicKey\"\xa9\x01\n" +
+	"public_key\x18\x05 \x01(\fR\tpublicKey\x12=\n" +
+	"\vcertificate\x18\x06 \x01(\v2\x1b.troupe.routing.CertificateR\vcertificate\"9\n" +
+	"\vCertificate\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06issued\x18\x02 \x01(\x03R\x06issued\"\xa9\x01\n" +
 	"\x06Member\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x19\n" +
 	"\bagent_id\x18\x02 \x01(\tR\aagentId\x12\x1a\n" +
@@ -978,35 +1046,37 @@ func file_routing_routing_proto_rawDescGZIP() []byte {
 	return file_routing_routing_proto_rawDescData
 }
 
-var file_routing_routing_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_routing_routing_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_routing_routing_proto_goTypes = []any{
 	(*Host)(nil),         // 0: troupe.routing.Host
-	(*Member)(nil),       // 1: troupe.routing.Member
-	(*Service)(nil),      // 2: troupe.routing.Service
-	(*Endpoint)(nil),     // 3: troupe.routing.Endpoint
-	(*Change)(nil),       // 4: troupe.routing.Change
-	(*RouterReport)(nil), // 5: troupe.routing.RouterReport
-	(*FailedProbe)(nil),  // 6: troupe.routing.FailedProbe
-	(*Allocation)(nil),   // 7: troupe.routing.Allocation
-	(*Network)(nil),      // 8: troupe.routing.Network
-	(*AgentState)(nil),   // 9: troupe.routing.AgentState
+	(*Certificate)(nil),  // 1: troupe.routing.Certificate
+	(*Member)(nil),       // 2: troupe.routing.Member
+	(*Service)(nil),      // 3: troupe.routing.Service
+	(*Endpoint)(nil),     // 4: troupe.routing.Endpoint
+	(*Change)(nil),       // 5: troupe.routing.Change
+	(*RouterReport)(nil), // 6: troupe.routing.RouterReport
+	(*FailedProbe)(nil),  // 7: troupe.routing.FailedProbe
+	(*Allocation)(nil),   // 8: troupe.routing.Allocation
+	(*Network)(nil),      // 9: troupe.routing.Network
+	(*AgentState)(nil),   // 10: troupe.routing.AgentState
 }
 var file_routing_routing_proto_depIdxs = []int32{
-	0,  // 0: troupe.routing.Change.hosts:type_name -> troupe.routing.Host
-	1,  // 1: troupe.routing.Change.members:type_name -> troupe.routing.Member
-	2,  // 2: troupe.routing.Change.services:type_name -> troupe.routing.Service
-	3,  // 3: troupe.routing.Change.endpoints:type_name -> troupe.routing.Endpoint
-	6,  // 4: troupe.routing.RouterReport.failed_probes:type_name -> troupe.routing.FailedProbe
-	0,  // 5: troupe.routing.Allocation.hosts:type_name -> troupe.routing.Host
-	9,  // 6: troupe.routing.Network.agents:type_name -> troupe.routing.AgentState
-	4,  // 7: troupe.routing.Network.table:type_name -> troupe.routing.Change
-	0,  // 8: troupe.routing.AgentState.host:type_name -> troupe.routing.Host
-	5,  // 9: troupe.routing.AgentState.report:type_name -> troupe.routing.RouterReport
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	1,  // 0: troupe.routing.Host.certificate:type_name -> troupe.routing.Certificate
+	0,  // 1: troupe.routing.Change.hosts:type_name -> troupe.routing.Host
+	2,  // 2: troupe.routing.Change.members:type_name -> troupe.routing.Member
+	3,  // 3: troupe.routing.Change.services:type_name -> troupe.routing.Service
+	4,  // 4: troupe.routing.Change.endpoints:type_name -> troupe.routing.Endpoint
+	7,  // 5: troupe.routing.RouterReport.failed_probes:type_name -> troupe.routing.FailedProbe
+	0,  // 6: troupe.routing.Allocation.hosts:type_name -> troupe.routing.Host
+	10, // 7: troupe.routing.Network.agents:type_name -> troupe.routing.AgentState
+	5,  // 8: troupe.routing.Network.table:type_name -> troupe.routing.Change
+	0,  // 9: troupe.routing.AgentState.host:type_name -> troupe.routing.Host
+	6,  // 10: troupe.routing.AgentState.report:type_name -> troupe.routing.RouterReport
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_routing_routing_proto_init() }
@@ -1020,7 +1090,7 @@ func file_routing_routing_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_routing_routing_proto_rawDesc), len(file_routing_routing_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -40,6 +40,7 @@ var Features = []Feature{
 	JobFields,
 	Network,
 	{3, "private ports", "container.portMappings.private", Servers | PreferredAgents},
+	JoinedHosts,
 }
 
 // JobFields are the fields of jobs that earlier versions don't know. Chronos enforces this feature.
@@ -56,6 +57,10 @@ var (
 
 // Network is the network "troupe", whose first use adds entries to the registry.
 var Network = Feature{2, "service names", "", Servers}
+
+// JoinedHosts are the entries of `troupe join` and `troupe revoke` in the registry. Until they can be stored, the masters
+// keep them only in their files.
+var JoinedHosts = Feature{3, "joined hosts in the registry", "", Servers}
 
 // Grants is the feature of `troupe access` and `troupe token`.
 var Grants = Feature{2, "grants and tokens", "", Servers}

@@ -27,7 +27,9 @@ type UpdateRouter struct {
 	AgentId string                 `protobuf:"bytes,1,opt,name=agent_id,json=agentId" json:"agent_id,omitempty"`
 	Report  *routing.RouterReport  `protobuf:"bytes,2,opt,name=report" json:"report,omitempty"`
 	// The master responds with all that it knows of the table, or does so when the network is first used.
-	NeedsTable    bool `protobuf:"varint,3,opt,name=needs_table,json=needsTable" json:"needs_table,omitempty"`
+	NeedsTable bool `protobuf:"varint,3,opt,name=needs_table,json=needsTable" json:"needs_table,omitempty"`
+	// That of the connection. The master's node sets it, and ignores the sender's value.
+	Certificate   *routing.Certificate `protobuf:"bytes,4,opt,name=certificate" json:"certificate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -81,6 +83,13 @@ func (x *UpdateRouter) GetNeedsTable() bool {
 		return x.NeedsTable
 	}
 	return false
+}
+
+func (x *UpdateRouter) GetCertificate() *routing.Certificate {
+	if x != nil {
+		return x.Certificate
+	}
+	return nil
 }
 
 // Changes the members of the sender.
@@ -649,12 +658,13 @@ var File_wire_network_proto protoreflect.FileDescriptor
 
 const file_wire_network_proto_rawDesc = "" +
 	"\n" +
-	"\x12wire/network.proto\x12\vtroupe.wire\x1a\x15routing/routing.proto\"\x80\x01\n" +
+	"\x12wire/network.proto\x12\vtroupe.wire\x1a\x15routing/routing.proto\"\xbf\x01\n" +
 	"\fUpdateRouter\x12\x19\n" +
 	"\bagent_id\x18\x01 \x01(\tR\aagentId\x124\n" +
 	"\x06report\x18\x02 \x01(\v2\x1c.troupe.routing.RouterReportR\x06report\x12\x1f\n" +
 	"\vneeds_table\x18\x03 \x01(\bR\n" +
-	"needsTable\"\xa8\x01\n" +
+	"needsTable\x12=\n" +
+	"\vcertificate\x18\x04 \x01(\v2\x1b.troupe.routing.CertificateR\vcertificate\"\xa8\x01\n" +
 	"\rUpdateMembers\x12\x19\n" +
 	"\bagent_id\x18\x01 \x01(\tR\aagentId\x12\x10\n" +
 	"\x03all\x18\x02 \x01(\bR\x03all\x120\n" +
@@ -724,19 +734,21 @@ var file_wire_network_proto_goTypes = []any{
 	(*JoinNetwork)(nil),          // 7: troupe.wire.JoinNetwork
 	(*NetworkJoined)(nil),        // 8: troupe.wire.NetworkJoined
 	(*routing.RouterReport)(nil), // 9: troupe.routing.RouterReport
-	(*routing.Member)(nil),       // 10: troupe.routing.Member
-	(*routing.Change)(nil),       // 11: troupe.routing.Change
+	(*routing.Certificate)(nil),  // 10: troupe.routing.Certificate
+	(*routing.Member)(nil),       // 11: troupe.routing.Member
+	(*routing.Change)(nil),       // 12: troupe.routing.Change
 }
 var file_wire_network_proto_depIdxs = []int32{
 	9,  // 0: troupe.wire.UpdateRouter.report:type_name -> troupe.routing.RouterReport
-	10, // 1: troupe.wire.UpdateMembers.members:type_name -> troupe.routing.Member
-	11, // 2: troupe.wire.ChangeTable.change:type_name -> troupe.routing.Change
-	11, // 3: troupe.wire.JoinNetwork.services:type_name -> troupe.routing.Change
-	4,  // [4:4] is the sub-list for method output_type
-	4,  // [4:4] is the sub-list for method input_type
-	4,  // [4:4] is the sub-list for extension type_name
-	4,  // [4:4] is the sub-list for extension extendee
-	0,  // [0:4] is the sub-list for field type_name
+	10, // 1: troupe.wire.UpdateRouter.certificate:type_name -> troupe.routing.Certificate
+	11, // 2: troupe.wire.UpdateMembers.members:type_name -> troupe.routing.Member
+	12, // 3: troupe.wire.ChangeTable.change:type_name -> troupe.routing.Change
+	12, // 4: troupe.wire.JoinNetwork.services:type_name -> troupe.routing.Change
+	5,  // [5:5] is the sub-list for method output_type
+	5,  // [5:5] is the sub-list for method input_type
+	5,  // [5:5] is the sub-list for extension type_name
+	5,  // [5:5] is the sub-list for extension extendee
+	0,  // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_wire_network_proto_init() }

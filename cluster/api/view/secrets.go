@@ -10,9 +10,13 @@ import (
 	"github.com/troupe-project/troupe/messages/secrets"
 )
 
-// SecretToken returns the digest of the token with which a registered agent requests secrets, or nil.
+// SecretToken returns the digest of the token with which a connected agent requests secrets, or nil.
 func (v *OfMaster) SecretToken(agent string) []byte {
-	return v.agentFact(agent).GetSecretAccess().GetTokenDigest()
+	fact := v.agentFact(agent)
+	if !fact.GetConnected() { // Its host may have been revoked.
+		return nil
+	}
+	return fact.GetSecretAccess().GetTokenDigest()
 }
 
 // MayHaveResolvers reports whether an agent has a secret resolver, or has not reported whether it has one.

@@ -49,17 +49,19 @@ func newInviteCommand() *cobra.Command {
 of hosts. With --master, these hosts also become masters, and run Marathon and Chronos if this host does; their state moves to the masters.
 Three such hosts tolerate the failure of any one.
 
-With --client, print the command that sets up troupe on a laptop instead. Its credential is valid until "troupe revoke".
+With --client, print the command that sets up troupe on a laptop or a CI runner instead. Its credential is valid until "troupe revoke".
+It has all permissions, unless --viewer, --deployer or --admin limit it to groups, or --read_only to reading.
 
 The first call makes the cluster reachable from other hosts: it creates certificates in ` + sslDir + `, requires TLS and credentials for all
 access, and restarts the troupe-* services. Tasks continue. Later calls also renew the certificates of this host in their last year.`,
-		Args: cli.NoArguments,
+		Example: "  sudo troupe invite\n  sudo troupe invite --client=ann --deployer=/shop",
+		Args:    cli.NoArguments,
 	}
 	var advertised string
 	set := flags.On(command.Flags())
 	set.TextVar(&advertised, "advertise_ip", "IP address of this host that other hosts connect to (default: that of the last invitation, or detected)")
 	asMaster := set.Bool("master", false, "let the hosts also run a master")
-	client := defineClientFlags(set)
+	client := defineClientFlags(command, set)
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		if err := client.check(*asMaster); err != nil {
 			return cli.UsageError{Err: err}
@@ -84,7 +86,7 @@ access, and restarts the troupe-* services. Tasks continue. Later calls also ren
 			return err
 		}
 		if client.isSet() {
-			return client.invite(command.Context(), command.OutOrStdout(), own)
+			return client.invite(command, own)
 		}
 		token, err := newInvitation(command.Context(), own.String(), *asMaster)
 		if err != nil {

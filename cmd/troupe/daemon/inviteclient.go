@@ -11,12 +11,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rs/zerolog"
+	"github.com/spf13/cobra"
 
-	"github.com/troupe-project/troupe/cluster/invitation"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/clienttoken"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/grants"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/pattern"
 )
@@ -26,13 +26,15 @@ type clientFlags struct {
 	set      *flags.Set
 	name     *string
 	readOnly *bool
+	levels   grants.LevelFlags
 }
 
-func defineClientFlags(set *flags.Set) clientFlags {
+func defineClientFlags(command *cobra.Command, set *flags.Set) clientFlags {
 	return clientFlags{
 		set:      set,
 		name:     set.Text("client", "", "name of a person or laptop; print the command that sets up troupe there, instead of the one for hosts"),
 		readOnly: set.Bool("read_only", false, "give the client a credential that can only read"),
+		levels:   grants.DefineLevelFlags(command, "client"),
 	}
 }
 
@@ -45,6 +47,8 @@ func (f clientFlags) check(asMaster bool) error {
 	switch {
 	case !f.isSet() && *f.readOnly:
 		return errors.New("flag --read_only requires --client")
+	case !f.isSet() && f.levels.IsSet():
+		return errors.New("flags --viewer, --deployer and --admin require --client")
 	case !f.isSet():
 		return nil
 	case asMaster:
@@ -53,31 +57,95 @@ func (f clientFlags) check(asMaster bool) error {
 		return fmt.Errorf("flag --client=%s: expected a name of up to 63 letters, digits, dots, hyphens and underscores", cli.Printable(*f.name))
 	case *f.name == hostname("localhost"):
 		return fmt.Errorf("flag --client=%s: this host has that name; choose another one", *f.name)
+	case !f.levels.IsSet():
+		return nil
+	case *f.readOnly:
+		return errors.New("flag --read_only can't be used with --viewer, --deployer or --admin")
+	case *f.name != strings.ToLower(*f.name):
+		return fmt.Errorf("flag --client=%s: the name of a limited client is that of its token, and must be in lowercase", *f.name)
 	}
-	return nil
+	_, err := f.levels.Grants(*f.name)
+	return err
 }
 
-// invite prints the command that creates a context for this cluster. ip is the address of this host.
-func (f clientFlags) invite(ctx context.Context, out io.Writer, ip net.IP) error {
-	masters, err := masterAddresses(ctx, ip)
+func (f clientFlags) kind() local.JoinedHost_Kind {
+	switch {
+	case f.levels.IsSet():
+		return local.JoinedHost_LIMITED_CLIENT
+	case *f.readOnly:
+		return local.JoinedHost_READ_ONLY_CLIENT
+	}
+	return local.JoinedHost_CLIENT
+}
+
+// admit adds the client to the cluster, and returns its credential. An earlier one with more permissions ends.
+func (f clientFlags) admit(ctx context.Context, warnings io.Writer) (credential []byte, err error) {
+	master, err := ownMaster()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	directory := invitation.Directory(sslDir)
-	hosts, err := directory.Hosts(zerolog.Nop())
+	if err := awaitLeader(ctx); err != nil {
+		return nil, err
+	}
+	known, err := master.List(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	joined, _ := directory.Joined() // AddClient reports a damaged file.
-	if address, known := joined[*f.name]; known && address == "" && *f.readOnly {
-		fmt.Fprintf(os.Stderr, "warning: %s was invited before; its earlier credential remains valid until you run `sudo troupe revoke %[1]s`\n", *f.name)
+	if revoked, err := revokeTokens(ctx, slices.DeleteFunc(known, func(host *local.JoinedHost) bool { return host.Name != *f.name })); err != nil {
+		return nil, err
+	} else if revoked {
+		fmt.Fprintf(warnings, "# The earlier token of %s is revoked.\n", *f.name)
 	}
-	if err := directory.AddClient(*f.name); err != nil {
-		return err
+	leader, err := hostClusterLeader(ctx)
+	if err != nil {
+		return nil, err
 	}
-	credential, reader := hosts.Credentials(*f.name)
+	if f.levels.IsSet() { // The token comes first: if it is refused, the client keeps what it has.
+		levels, _ := f.levels.Grants(*f.name) // check has validated them.
+		token, err := grants.CreateToken(ctx, leader, *f.name, levels, 0)
+		if err != nil {
+			return nil, err
+		}
+		credential = []byte(token.Principal + " " + token.Secret + "\n")
+	}
+	outcome, err := master.InviteClient(ctx, *f.name, f.kind())
+	if err != nil && credential != nil {
+		err = errors.Join(err, grants.RevokeToken(ctx, leader, *f.name))
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, warning := range outcome.Warnings {
+		fmt.Fprintln(warnings, "# Warning: "+cli.Printable(warning))
+	}
+	if credential != nil {
+		return credential, nil
+	}
+	if master, err = ownMaster(); err != nil { // A revocation has changed the secrets.
+		return nil, err
+	}
+	credential, reader := master.Hosts.Credentials(*f.name)
 	if *f.readOnly {
-		credential = reader
+		return reader, nil
+	}
+	return credential, nil
+}
+
+// invite prints the command that creates a context for this cluster. ip is the address of this host. Notes follow on the
+// standard error as comments, so that the whole output can be pasted into a shell.
+func (f clientFlags) invite(command *cobra.Command, ip net.IP) error {
+	masters, err := masterAddresses(command.Context(), ip)
+	if err != nil {
+		return err
+	}
+	var notes strings.Builder
+	defer func() { fmt.Fprint(command.ErrOrStderr(), notes.String()) }()
+	credential, err := f.admit(command.Context(), &notes)
+	if err != nil {
+		return err
+	}
+	if f.kind() == local.JoinedHost_CLIENT {
+		fmt.Fprintf(&notes, "# This gives %s all permissions, like root on every host. To limit them, add --viewer, --deployer or --admin with a group.\n", *f.name)
 	}
 	authority, err := os.ReadFile(filepath.Join(sslDir, "ca.crt"))
 	if err != nil {
@@ -89,7 +157,7 @@ func (f clientFlags) invite(ctx context.Context, out io.Writer, ip net.IP) error
 	}
 	names := []string{serviceMaster().Lookup("cluster").Value.String(), hostname(""), "cluster"}
 	name := names[slices.IndexFunc(names, plainName().MatchString)]
-	_, err = fmt.Fprintf(out, "troupe context set %s --master=%s --token=%s\n", name, strings.Join(masters, ","), token)
+	_, err = fmt.Fprintf(command.OutOrStdout(), "troupe context set %s --master=%s --token=%s\n", name, strings.Join(masters, ","), token)
 	return err
 }
 

@@ -14,9 +14,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rs/zerolog"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/invitation"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
@@ -31,7 +33,7 @@ func newJoinCommand() *cobra.Command {
 "sudo troupe invite --master", the host also becomes a master, and runs Marathon and Chronos if the inviting host does.
 
 The command stores a certificate and credentials for this host in ` + configDir + `, starts the service troupe-agent, and returns when the master lists
-the agent.
+the agent. If another host has the same name, this one gets its own principal, with a number.
 
 With --again, a host whose masters were lost and restored on new hosts gets a new certificate and new credentials. Its agent keeps its ID,
 tasks and volumes.`,
@@ -53,7 +55,11 @@ tasks and volumes.`,
 		if _, _, err := net.SplitHostPort(master); err != nil {
 			master = net.JoinHostPort(master, masterPort)
 		}
-		member, err := invitation.Join(command.Context(), master, token, hostname("localhost"))
+		name, secret := hostname("localhost"), ""
+		if own, err := access.ReadCredential(cli.HostCredentialFile, zerolog.Nop()); err == nil { // Otherwise it joins as a new host.
+			secret = own.Secret
+		}
+		member, err := invitation.Rejoin(command.Context(), master, token, name, secret)
 		if err != nil {
 			return err
 		}
@@ -69,6 +75,10 @@ tasks and volumes.`,
 			return err
 		}
 		fmt.Fprintf(command.OutOrStdout(), "%s joined the cluster, which has %d agents\n", ownAgentName(), len(agents))
+		if member.Name != "" && member.Name != name {
+			fmt.Fprintf(command.ErrOrStderr(), "warning: the name %s is taken, so this host is %s for `troupe revoke`, with the principal root@%[2]s.troupe\n",
+				name, cli.Printable(member.Name))
+		}
 		warnOfNames(command.Context(), command.ErrOrStderr(), net.DefaultResolver, agents)
 		warnOfFlags(command.ErrOrStderr(), master, member.Daemons)
 		return nil

@@ -1,21 +1,20 @@
 package daemon
 
 import (
-	"bytes"
-	"encoding/json"
+	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"net/http"
-	"net/url"
+	"path/filepath"
 	"slices"
-	"strings"
-	"time"
 
+	"github.com/rs/zerolog"
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/invitation"
+	"github.com/troupe-project/troupe/cluster/transport"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/grants"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -24,12 +23,12 @@ func newRevokeCommand() *cobra.Command {
 		Use:   "revoke HOST",
 		Short: "Revoke the credentials of a host that joined the cluster",
 		Long: `Revoke the credentials and the certificate of a host that joined the cluster with ` + "`troupe join`" + `, and all tokens of ` + "`troupe invite`" + `.
-Run this command on the host of the master where the host joined. With a new token, it can join again.
+Run this command on the host of any master. With a new token, the host can join again.
 
-The host's agent remains connected, and its tasks continue, but its tunnel on the network troupe is closed.
-` + "`troupe drain --mark_gone`" + ` removes it.
+The host's agent is disconnected, and its tunnel on the network troupe is closed. Its tasks count as unreachable, but continue until you stop
+them there. ` + "`troupe drain --mark_gone`" + ` removes the agent permanently.
 
-HOST can also be the name of a client from ` + "`troupe invite --client`" + `.`,
+HOST is the name or the address of a host, or the name of a client from ` + "`troupe invite --client`" + `.`,
 		Example: "  sudo troupe revoke host2",
 		Args:    cli.Arguments(1, 1, "the name or address of a host"),
 	}
@@ -37,67 +36,76 @@ HOST can also be the name of a client from ` + "`troupe invite --client`" + `.`,
 		if err := checkMaster(); err != nil {
 			return err
 		}
-		name, address, err := joinedHost(args[0])
-		if err != nil {
-			return err
+		if serviceMaster().Lookup("invitations").Value.String() == "" {
+			return cli.NotFound(errors.New("no host or client has joined the cluster; `sudo troupe invite` invites them"))
 		}
-		revoked, err := invitation.Directory(sslDir).Revoke(name, time.Now())
-		if err != nil {
-			return err
-		}
-		list, err := json.Marshal(revoked)
+		master, err := ownMaster()
 		if err != nil {
 			return err
 		}
 		ctx := command.Context()
-		leader, err := hostClusterLeader(ctx)
+		if err := await(ctx, "the master doesn't respond; `journalctl --unit=troupe-master` shows why", reachMaster); err != nil {
+			return err
+		}
+		outcome, err := master.Revoke(ctx, args[0])
+		if errors.Is(err, invitation.ErrUnknownHost) {
+			return cli.NotFound(errors.New(cli.Printable(err.Error())))
+		}
 		if err != nil {
 			return err
 		}
-		masters := &local.QuorumShown{}
-		if err := leader.Get(ctx, "/masters", masters); err != nil {
-			return err
+		if _, err := revokeTokens(ctx, outcome.Hosts); err != nil {
+			return fmt.Errorf("the client's token is still valid; run this command again: %w", err)
 		}
-		var errs []error
-		for _, master := range masters.Members {
-			one, err := leader.Access.Endpoint(master.Address)
-			if err == nil {
-				err = one.Exchange(ctx, http.MethodPut, invitation.Path, bytes.NewReader(list), nil)
+		for _, host := range outcome.Hosts {
+			name := host.Name
+			if host.Address != "" {
+				name += " (" + host.Address + ")"
 			}
-			if err != nil {
-				errs = append(errs, fmt.Errorf("master %s still accepts %s; run this command again: %w", master.Address, name, err))
+			if _, err := fmt.Fprintln(command.OutOrStdout(), cli.Printable(name)+" can't authenticate any more"); err != nil {
+				return err
 			}
 		}
-		isClient := address == ""
-		if !isClient {
-			query := url.Values{"hostname": {name}, "ip": {address}}
-			if err := leader.Exchange(ctx, http.MethodPost, "/network/revoke?"+query.Encode(), nil, nil); err != nil && !cli.IsNotFound(err) {
-				errs = append(errs, fmt.Errorf("the tunnel of %s is still open; run this command again: %w", name, err))
-			}
+		for _, warning := range outcome.Warnings {
+			fmt.Fprintln(command.ErrOrStderr(), "warning: "+cli.Printable(warning))
 		}
-		if err := errors.Join(errs...); err != nil {
-			return err
-		}
-		message := cli.Printable(name) + " can't authenticate any more"
-		if !isClient {
-			message += "; its agent stays connected until `troupe drain --mark_gone`"
-		}
-		_, err = fmt.Fprintln(command.OutOrStdout(), message)
-		return err
+		return nil
 	}
 	return command
 }
 
-// joinedHost returns the name with which a host joined, or a client was invited. A client has no address.
-func joinedHost(text string) (name, address string, err error) {
-	joined, err := invitation.Directory(sslDir).Joined()
+// ownMaster returns the master of this host, which changes the list of joined hosts.
+func ownMaster() (invitation.Master, error) {
+	hosts, err := invitation.Directory(sslDir).Hosts(zerolog.Nop())
 	if err != nil {
-		return "", "", err
+		return invitation.Master{}, err
 	}
-	for name, address := range joined {
-		if text == name || text == address && address != "" {
-			return name, address, nil
+	files := &transport.TLS{CA: filepath.Join(sslDir, "ca.crt"), Cert: filepath.Join(sslDir, "host.crt"), Key: filepath.Join(sslDir, "host.key")}
+	client, err := files.HTTPClient()
+	return invitation.Master{Hosts: hosts, Client: client, Address: localMaster}, err
+}
+
+// revokeTokens deletes the tokens of the limited clients among the hosts, and reports whether there were any. A token that
+// was created after its client's invitation belongs to somebody else.
+func revokeTokens(ctx context.Context, hosts []*local.JoinedHost) (revoked bool, err error) {
+	for _, host := range hosts {
+		if host.Kind != local.JoinedHost_LIMITED_CLIENT {
+			continue
+		}
+		leader, err := hostClusterLeader(ctx)
+		if err != nil {
+			return revoked, err
+		}
+		tokens, err := grants.ListTokens(ctx, leader)
+		if err != nil {
+			return revoked, err
+		}
+		if slices.ContainsFunc(tokens, func(token access.TokenInfo) bool { return token.Name == host.Name && token.Created <= host.Joined }) {
+			if err := grants.RevokeToken(ctx, leader, host.Name); err != nil {
+				return revoked, err
+			}
+			revoked = true
 		}
 	}
-	return "", "", cli.NotFound(fmt.Errorf("no host %s has joined at this master; hosts: %s", cli.Printable(text), cli.Printable(strings.Join(slices.Sorted(maps.Keys(joined)), ", "))))
+	return revoked, nil
 }

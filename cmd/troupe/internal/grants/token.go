@@ -36,29 +36,17 @@ MESOS_PRINCIPAL and MESOS_SECRET. The masters store only a hash of the secret, s
 		Args:    cli.Arguments(1, 1, "a name"),
 	}
 	set := flags.On(command.Flags())
-	groups := map[rights.Level]*[]string{}
-	for level := rights.Viewer; level <= rights.Admin; level++ {
-		groups[level] = command.Flags().StringSlice(level.String(), nil, "groups in which the token is "+level.String()+", comma-separated")
-	}
+	levels := DefineLevelFlags(command, "token")
 	expires := command.Flags().String("expires", "90days", "validity of the token, such as 12hrs or 90days, or never")
 	cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		name := strings.TrimPrefix(args[0], "token:")
 		validity, err := parseValidity(*expires)
-		var grants []access.Grant
-		for level := rights.Viewer; level <= rights.Admin; level++ {
-			for _, group := range *groups[level] {
-				err = cmp.Or(err, checkGrant("token:"+name, group))
-				grants = append(grants, access.Grant{Level: level, Group: appid.Absolute(group)})
-			}
-		}
-		if len(grants) == 0 {
-			err = errors.New("expected --viewer, --deployer or --admin with a group, as in --deployer=/shop")
-		}
-		if err != nil {
+		grants, invalid := levels.Grants(name)
+		if err = cmp.Or(invalid, err); err != nil {
 			return cli.UsageError{Err: err}
 		}
-		var made access.Credential
-		if err := post(command.Context(), leader, "/tokens", map[string]any{"name": name, "grants": grants, "validity": int64(validity.Seconds())}, &made); err != nil {
+		made, err := CreateToken(command.Context(), leader, name, grants, validity)
+		if err != nil {
 			return err
 		}
 		if _, err := fmt.Fprintln(command.OutOrStdout(), made.Principal, made.Secret); err != nil {
@@ -67,6 +55,63 @@ MESOS_PRINCIPAL and MESOS_SECRET. The masters store only a hash of the secret, s
 		return nil
 	})
 	return command
+}
+
+// LevelFlags are the flags --viewer, --deployer and --admin.
+type LevelFlags struct {
+	command *cobra.Command
+	groups  map[rights.Level]*[]string
+}
+
+// DefineLevelFlags adds the flags to a command. holder names what gets the levels, for the help.
+func DefineLevelFlags(command *cobra.Command, holder string) LevelFlags {
+	f := LevelFlags{command, map[rights.Level]*[]string{}}
+	for level := rights.Viewer; level <= rights.Admin; level++ {
+		f.groups[level] = command.Flags().StringSlice(level.String(), nil, "groups in which the "+holder+" is "+level.String()+", comma-separated")
+	}
+	return f
+}
+
+// IsSet reports whether any of the flags was given, even without a group.
+func (f LevelFlags) IsSet() bool {
+	for level := range f.groups {
+		if f.command.Flags().Changed(level.String()) {
+			return true
+		}
+	}
+	return false
+}
+
+// Grants returns the levels for the token with this name. It needs at least one.
+func (f LevelFlags) Grants(name string) (grants []access.Grant, err error) {
+	for level := rights.Viewer; level <= rights.Admin; level++ {
+		for _, group := range *f.groups[level] {
+			err = cmp.Or(err, checkGrant("token:"+name, group))
+			grants = append(grants, access.Grant{Level: level, Group: appid.Absolute(group)})
+		}
+	}
+	if len(grants) == 0 {
+		return nil, errors.New("expected --viewer, --deployer or --admin with a group, as in --deployer=/shop")
+	}
+	return grants, err
+}
+
+// CreateToken returns the credential of a new token. A validity of 0 is unlimited.
+func CreateToken(ctx context.Context, leader cli.Endpoint, name string, grants []access.Grant, validity time.Duration) (made access.Credential, err error) {
+	err = post(ctx, leader, "/tokens", map[string]any{"name": name, "grants": grants, "validity": int64(validity.Seconds())}, &made)
+	return made, err
+}
+
+// ListTokens returns the tokens of the groups that the caller administers.
+func ListTokens(ctx context.Context, leader cli.Endpoint) ([]access.TokenInfo, error) {
+	var answer struct{ Tokens []access.TokenInfo }
+	err := leader.Get(ctx, "/tokens", &answer)
+	return answer.Tokens, err
+}
+
+// RevokeToken deletes a token.
+func RevokeToken(ctx context.Context, leader cli.Endpoint, name string) error {
+	return leader.Exchange(ctx, http.MethodDelete, "/tokens/"+name, nil, nil)
 }
 
 // parseValidity returns 0 for a token that doesn't expire.
@@ -84,10 +129,9 @@ func parseValidity(text string) (time.Duration, error) {
 func newTokenListCommand() *cobra.Command {
 	command := &cobra.Command{Use: "list", Short: "List the tokens of the groups that you administer", Args: cli.NoArguments}
 	defineList(command, func(ctx context.Context, leader cli.Endpoint, _ []string) (cli.Listed, error) {
-		var answer struct{ Tokens []access.TokenInfo }
-		err := leader.Get(ctx, "/tokens", &answer)
+		tokens, err := ListTokens(ctx, leader)
 		name := func(token access.TokenInfo) string { return token.Name }
-		return listed(answer.Tokens, []cli.Column[access.TokenInfo]{
+		return listed(tokens, []cli.Column[access.TokenInfo]{
 			{Name: "NAME", Text: name},
 			{Name: "CREATOR", Text: func(token access.TokenInfo) string { return token.Creator }},
 			{Name: "CREATED", Text: func(token access.TokenInfo) string { return time.Unix(token.Created, 0).Format(time.DateOnly) }},
@@ -125,7 +169,7 @@ func newTokenRevokeCommand() *cobra.Command {
 		if name == "" || strings.ContainsAny(name, "/?") {
 			return cli.UsageError{Err: fmt.Errorf("invalid name %q; see `troupe token list`", name)}
 		}
-		if err := leader.Exchange(command.Context(), http.MethodDelete, "/tokens/"+name, nil, nil); err != nil {
+		if err := RevokeToken(command.Context(), leader, name); err != nil {
 			return err
 		}
 		_, err := fmt.Fprintln(command.OutOrStdout(), "revoked token:"+name)

@@ -1,0 +1,23 @@
+package view
+
+import (
+	"testing"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/messages/local"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/wire"
+)
+
+// The agent of a revoked host is disconnected, but stays registered for some time.
+func TestOnlyConnectedAgentsGetSecrets(t *testing.T) {
+	v := NewOfMaster()
+	for _, connected := range []bool{true, false, true} {
+		v.Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: []*local.MasterFact{{Fact: &local.MasterFact_Agent{Agent: &local.AgentChanged{
+			Agent: &mesos.AgentInfo{Id: agentID("S")}, Connected: connected, SecretAccess: &wire.SecretAccess{TokenDigest: []byte("digest")},
+		}}}}})
+		if accepted := v.SecretToken("S") != nil; accepted != connected {
+			t.Errorf("connected: %t, its token is accepted: %t", connected, accepted)
+		}
+	}
+}

@@ -1,0 +1,193 @@
+package invitation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/troupe-project/troupe/messages/local"
+)
+
+// Outcome describes a change of the list that applies in the whole cluster.
+type Outcome struct {
+	// Hosts are the changed entries.
+	Hosts    []*local.JoinedHost `json:"hosts"`
+	Warnings []string            `json:"warnings,omitempty"`
+}
+
+// ErrUnknownHost means that no host or client has a name.
+var ErrUnknownHost = errors.New("unknown host")
+
+// Is implements errors.Is. A master of an earlier version returns 404 for each path, so an unknown host has another status.
+func (r *refusal) Is(target error) bool {
+	return target == ErrUnknownHost && r.status == http.StatusGone
+}
+
+// Revoke ends the credentials, the certificate, the connections and the tunnel of the host or client with this name or
+// address, and all invitations, which it may know. It can be repeated after an error.
+func (m Master) Revoke(ctx context.Context, host string) (outcome Outcome, err error) {
+	err = m.post(ctx, revokePath, host, &outcome)
+	return outcome, err
+}
+
+func (s *Server) revoke(ctx context.Context, text string) (outcome Outcome, err error) {
+	all, err := s.freshList(ctx)
+	if err != nil {
+		return outcome, err
+	}
+	found, err := all.find(text)
+	if err != nil {
+		return outcome, err
+	}
+	masters, err := s.cluster().Masters(ctx)
+	if err != nil {
+		return outcome, fmt.Errorf("list the masters: %w", err)
+	}
+	for _, host := range found {
+		if err := checkRevocable(host, masters); err != nil {
+			return outcome, err
+		}
+		outcome.Hosts = append(outcome.Hosts, revoked(host, time.Now()))
+		if host.Kind == local.JoinedHost_MASTER {
+			outcome.Warnings = append(outcome.Warnings, host.Name+" ran a master, so it has the authority's key and the masters' credential, which remain valid")
+		}
+	}
+	namesakes := all.where(func(host *local.JoinedHost) bool {
+		return hasAccess(host) && host.Hostname == text && !slices.Contains(found, host)
+	})
+	if len(namesakes) > 0 {
+		outcome.Warnings = append(outcome.Warnings, "other hosts with this hostname keep their access: "+describe(namesakes))
+	}
+	s.Log.Info().Str("hosts", describe(found)).Msg("revoking hosts")
+	warnings, err := s.spread(ctx, masters, outcome.Hosts)
+	outcome.Warnings = append(outcome.Warnings, warnings...)
+	return outcome, err
+}
+
+// checkRevocable returns an error if a host runs a master, which would keep its access but lose its place in the quorum.
+func checkRevocable(host *local.JoinedHost, masters []string) error {
+	if host.Kind == local.JoinedHost_FIRST_MASTER {
+		return refuse(http.StatusConflict, "%s created the cluster's authority and can't be revoked", host.Name)
+	}
+	for _, master := range masters {
+		if ip, _, _ := net.SplitHostPort(master); ip == host.Address && host.Kind != local.JoinedHost_AGENT {
+			return refuse(http.StatusConflict, "%s runs a master; first remove it with `troupe masters remove %s`", host.Name, master)
+		}
+	}
+	return nil
+}
+
+// InviteClient adds a client of the given kind. If it had more permissions, its former credential is revoked, which
+// Outcome.Warnings reports. A client that is limited to groups gets its credential elsewhere.
+func (m Master) InviteClient(ctx context.Context, name string, kind local.JoinedHost_Kind) (outcome Outcome, err error) {
+	err = m.post(ctx, clientPath, &local.JoinedHost{Hostname: name, Kind: kind}, &outcome)
+	return outcome, err
+}
+
+func (s *Server) inviteClient(ctx context.Context, client *local.JoinedHost) (outcome Outcome, err error) {
+	if !isClient(client) {
+		return outcome, refuse(http.StatusBadRequest, "expected a client")
+	}
+	before, err := s.freshList(ctx)
+	if err != nil {
+		return outcome, err
+	}
+	if client, err = s.claim(ctx, claim{Host: client}); err != nil {
+		return outcome, err
+	}
+	if outcome.Hosts = []*local.JoinedHost{client}; client.Revoked == before[client.Name].GetRevoked() {
+		return outcome, nil
+	}
+	masters, err := s.cluster().Masters(ctx)
+	if err == nil {
+		outcome.Warnings, err = s.spread(ctx, masters, outcome.Hosts)
+	}
+	outcome.Warnings = append(outcome.Warnings, "the earlier credential of "+client.Name+" is revoked, and so are the tokens for hosts")
+	return outcome, err
+}
+
+// delivery is the result of sending revocations to one master.
+type delivery struct {
+	exchange
+	outdated bool
+	err      error
+}
+
+// spread applies revocations at this master and at all others. A master that can't be reached is an error, unless the
+// registry has them: it then reads them before it leads, and receives them from the leader before that.
+func (s *Server) spread(ctx context.Context, masters []string, hosts []*local.JoinedHost) (warnings []string, err error) {
+	own, err := s.mergeCopy(ctx, exchange{Hosts: hosts, Stored: true})
+	if err != nil {
+		return nil, fmt.Errorf("the revocation is incomplete; run this command again: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, masterTimeout)
+	defer cancel()
+	leader, _ := s.cluster().Leader()
+	deliveries := make([]delivery, len(masters))
+	var sending sync.WaitGroup
+	for i, address := range masters {
+		sending.Go(func() { deliveries[i] = s.deliver(ctx, address, address == leader, hosts) })
+	}
+	sending.Wait()
+	stored, closed := own.Stored, own.Leads
+	for _, one := range deliveries {
+		stored, closed = stored || one.Stored, closed || one.Leads && one.err == nil
+	}
+	var errs []error
+	for i, one := range deliveries {
+		switch {
+		case one.err != nil && stored:
+			warnings = append(warnings, fmt.Sprintf("master %s receives the revocation when it can reach the leader again: %v", masters[i], one.err))
+		case one.err != nil:
+			errs = append(errs, fmt.Errorf("master %s still accepts %s; run this command again: %w", masters[i], describe(hosts), one.err))
+		case one.outdated && one.Leads && !isClient(hosts[0]):
+			warnings = append(warnings, "the leading master runs an earlier version, so the host's agent stays connected until `troupe drain --mark_gone`")
+		}
+	}
+	if !closed {
+		errs = append(errs, errors.New("no leading master has applied the revocation, so tunnels may still be open; run this command again when one leads"))
+	}
+	return warnings, errors.Join(errs...)
+}
+
+func (s *Server) deliver(ctx context.Context, address string, leads bool, hosts []*local.JoinedHost) (result delivery) {
+	master := s.master(address)
+	if result.err = master.post(ctx, mergePath, exchange{Hosts: hosts, Stored: true}, &result.exchange); isOutdated(result.err) {
+		result.outdated, result.Leads, result.err = true, leads, s.deliverToOutdated(ctx, master, leads, hosts)
+	}
+	return result
+}
+
+// deliverToOutdated makes the requests with which earlier versions revoke hosts.
+func (s *Server) deliverToOutdated(ctx context.Context, master Master, leads bool, hosts []*local.JoinedHost) error {
+	shared, err := s.readShared()
+	if err != nil {
+		return err
+	}
+	revocations, err := s.readRevoked()
+	if err != nil {
+		return err
+	}
+	basic := http.Request{Header: http.Header{}}
+	basic.SetBasicAuth(shared.Principal, shared.Secret)
+	authorization := basic.Header.Get("Authorization")
+	if err := master.send(ctx, http.MethodPut, Path, authorization, revocations, nil); err != nil || !leads {
+		return err
+	}
+	for _, host := range hosts {
+		if isClient(host) {
+			continue
+		}
+		query := url.Values{"hostname": {host.Name}, "ip": {host.Address}}
+		if err := master.send(ctx, http.MethodPost, "/network/revoke?"+query.Encode(), authorization, nil, nil); err != nil && !isOutdated(err) {
+			return fmt.Errorf("close the tunnel: %w", err)
+		}
+	}
+	return nil
+}
