@@ -17,6 +17,8 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/inroot"
+	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -98,14 +100,14 @@ func openParent(root *os.Root, path string) (*os.Root, error) {
 	names := strings.Split(path, "/")
 	depth := strings.Count(run{}.path(), "/") // of a sandbox below the first directory of the path
 	if len(names) <= depth {
-		return root.OpenRoot(filepath.Dir(path))
+		return taskfiles.OpenRoot(root.Name(), filepath.Dir(path), inroot.Beneath)
 	}
-	sandbox, err := root.OpenRoot(filepath.Join(names[:depth]...))
+	sandbox, err := taskfiles.OpenDirectory(root.Name(), filepath.Join(names[:depth]...), inroot.How{Links: inroot.Beneath})
 	if err != nil {
 		return nil, err
 	}
 	defer sandbox.Close()
-	return sandbox.OpenRoot(filepath.Dir(filepath.Join(names[depth:]...)))
+	return taskfiles.OpenRoot(taskfiles.Path(sandbox), filepath.Dir(filepath.Join(names[depth:]...)), inroot.Beneath)
 }
 
 // moveBetween moves a file to another directory on the same disk.

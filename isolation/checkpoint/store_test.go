@@ -448,7 +448,7 @@ func TestRemoveOnlyInWorkDir(t *testing.T) {
 		{filepath.Join(work, "meta"), "not below work_dir"},
 		{"slaves", "not below work_dir"},
 		{filepath.Join(work, "slaves/../../x"), "not below work_dir"},
-		{filepath.Join(sandbox, "escape/keep"), "path escapes from parent"},
+		{filepath.Join(sandbox, "escape/keep"), "leads out of its folder"},
 		{filepath.Join(work, "no/such/path"), ""},
 		{sandbox, ""},
 	} {

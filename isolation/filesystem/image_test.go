@@ -132,6 +132,24 @@ func TestMountPointsAndRemoval(t *testing.T) {
 	})
 }
 
+// Ordinary images have the link /var/run -> ../run. TestLinksInImage of package isolators has all kinds, for one backend.
+func TestRelativeLinkInImage(t *testing.T) {
+	marker, source := t.TempDir(), newFolder(t, "volume\n")
+	name := imagetest.Serve(t, nil).Push("link", imagetest.Image(t, v1.Config{}, imagetest.Busybox(t),
+		imagetest.Layer(t, imagetest.Folder("var"), imagetest.Link("var/run", "../.."+marker))))
+	for _, backend := range []string{"overlay", "copy"} {
+		a, _ := newImageAgent(t, image.Options{Backend: backend})
+		order := withImage(a.Shell(backend, "cat /var/run/data/file "+marker+"/data/file"), name)
+		order.Container.Volumes = []*mesos.Volume{containertest.HostPath(source, "/var/run/data", ro)}
+		if got := a.Run(order); got != "volume\nvolume\n" {
+			t.Errorf("%s: the container reads %q", backend, got)
+		}
+		if created, _ := os.ReadDir(marker); len(created) > 0 {
+			t.Errorf("%s: %v was created on the host", backend, created)
+		}
+	}
+}
+
 // Each build step that changes no files adds the same empty layer.
 func TestImageWithRepeatedLayers(t *testing.T) {
 	registry := imagetest.Serve(t, nil)

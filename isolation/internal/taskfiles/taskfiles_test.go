@@ -19,7 +19,7 @@ func TestOnlyResolver(t *testing.T) {
 		"secret/resolver.go":   "a folder of the operator",
 		"linux/seccomp.go":     "a folder of the operator",
 		"host/files.go":        "paths of the agent",
-		"checkpoint/remove.go": "the work directory, in which it opens sandboxes as roots of their own",
+		"checkpoint/remove.go": "the trash in the work directory",
 	}
 	resolves := regexp.MustCompile(`\bos\.Open(In)?Root\(|\bOpenat2\(|\b(os|unix|syscall)\.(Open|Ch|Mk)\w*\([\w.]*GetSandbox\(\), `)
 	err := fs.WalkDir(os.DirFS("../.."), ".", func(path string, _ fs.DirEntry, err error) error {
