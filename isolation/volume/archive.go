@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"compress/gzip"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -22,7 +23,7 @@ import (
 )
 
 // Archives of volumes have the tar format. They keep numeric owners, modes, times, links, pipes and extended attributes,
-// but neither sockets nor devices.
+// but neither sockets nor devices. checksum.go protects them from damage.
 
 var errArchive = problem{fs.ErrInvalid, "invalid archive"}
 
@@ -37,11 +38,16 @@ func isPortable(name string) bool {
 // Pack writes the files of a directory as an archive, in which the directory itself has the name "./".
 func Pack(to io.Writer, root *os.Root) error {
 	buffered := bufio.NewWriterSize(to, 256<<10)
-	p := packer{out: tar.NewWriter(buffered), root: root, linked: map[[2]uint64]string{}}
-	if err := p.add("."); err != nil {
+	sum := sha256.New()
+	p := packer{out: tar.NewWriter(io.MultiWriter(buffered, sum)), root: root, linked: map[[2]uint64]string{}}
+	if err := cmp.Or(p.out.WriteHeader(formatHeader()), p.add(".")); err != nil {
 		return err
 	}
-	return cmp.Or(p.out.Close(), buffered.Flush())
+	if err := p.out.Close(); err != nil {
+		return err
+	}
+	_, err := buffered.Write(checksumBlock(sum))
+	return cmp.Or(err, buffered.Flush())
 }
 
 type packer struct {
@@ -140,7 +146,8 @@ func attributesOf(file *os.File) (map[string]string, error) {
 }
 
 // Unpack creates the files of an archive in a directory. The archive can be compressed with gzip. With strip, the first
-// part of each name is the directory itself. Unpack fails if the archive is incomplete, or if a name leaves the directory.
+// part of each name is the directory itself. Unpack fails if the archive is empty, incomplete or damaged, or if a name
+// leaves the directory.
 func Unpack(root *os.Root, archive io.Reader, strip bool) error {
 	return unpack(root, archive, strip, &meter{ctx: context.Background()})
 }
@@ -160,7 +167,8 @@ func unpack(root *os.Root, archive io.Reader, strip bool, space *meter) error {
 	}
 	defer directories.file.Close()
 	u := unpacker{root: root, strip: strip, buffer: make([]byte, 64<<10), space: space, directories: directories}
-	for in := tar.NewReader(source); ; {
+	sum, announced, empty := sha256.New(), false, true
+	for in := tar.NewReader(io.TeeReader(source, sum)); ; {
 		header, err := in.Next()
 		if errors.Is(err, io.EOF) && !source.ended {
 			break
@@ -171,12 +179,16 @@ func unpack(root *os.Root, archive io.Reader, strip bool, space *meter) error {
 		if err != nil {
 			return fmt.Errorf("%w: expected a complete tar file: %w", errArchive, err)
 		}
+		announced, empty = announced || isFormatHeader(header), empty && header.Typeflag == tar.TypeXGlobalHeader
 		if err := u.add(header, in); err != nil {
 			return fmt.Errorf("unpack %.200q: %w", header.Name, err)
 		}
 	}
-	if _, err := io.Copy(io.Discard, source); err != nil { // The checksum of gzip is at the end.
-		return fmt.Errorf("%w: %w", errArchive, err)
+	if err := checkEnd(source, sum, announced); err != nil {
+		return err
+	}
+	if empty {
+		return fmt.Errorf("%w: it has no entries", errArchive)
 	}
 	for directories.size > 0 { // New files change their times, and their modes may forbid them.
 		header, err := directories.pop()
