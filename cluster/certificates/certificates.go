@@ -97,7 +97,7 @@ func (a *Adapter) tend(ctx context.Context, request *pb.TendCertificate) (*pb.Ce
 	var checkFailure error
 	if request.Step != pb.TendCertificate_LOAD && describe([]byte(stored.PEM)).Certificate == request.Replaces {
 		if stored.Order == nil {
-			checkFailure = a.check(ctx, domain)
+			checkFailure = a.check(ctx, domain, request.Confined)
 		}
 		if checkFailure == nil || request.Step == pb.TendCertificate_ORDER_UNCHECKED {
 			if err := a.order(ctx, domain, stored, checkFailure != nil); err != nil {

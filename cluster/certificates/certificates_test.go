@@ -116,6 +116,16 @@ func TestDomainElsewhere(t *testing.T) {
 	}
 }
 
+// The domain of a confined app can't make Marathon request its own loopback interface.
+func TestConfinedDomainIsNotRequestedOnLoopback(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the server got a request") }))
+	defer server.Close()
+	err := New(t.Context(), Config{}).requestChallenge(t.Context(), shop, server.Listener.Addr().(*net.TCPAddr).AddrPort(), true)
+	if err == nil || !strings.Contains(err.Error(), "loopback") {
+		t.Errorf("got %v", err)
+	}
+}
+
 // A certificate that can't be stored is fetched again, not ordered again. Another ACME server gets its own order.
 func TestInterruptedOrder(t *testing.T) {
 	hosttest.Long(t)

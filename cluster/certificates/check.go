@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupe-project/troupe/messages/egress"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -29,7 +30,7 @@ var errWrongAnswer = errors.New("not as a load balancer of this cluster")
 
 // check requests a challenge from all addresses of a domain, and returns why an order would fail. If one address
 // answers, others may be unreachable: their host may be down, or this host may lack IPv6.
-func (a *Adapter) check(ctx context.Context, domain string) error {
+func (a *Adapter) check(ctx context.Context, domain string, confined bool) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	addresses, err := a.Resolver.LookupNetIP(ctx, "ip", domain)
@@ -44,7 +45,7 @@ func (a *Adapter) check(ctx context.Context, domain string) error {
 	for i := range results {
 		all.Go(func() {
 			address := netip.AddrPortFrom(addresses[i].Unmap(), a.ChallengePort)
-			if err := a.requestChallenge(ctx, domain, address); err != nil {
+			if err := a.requestChallenge(ctx, domain, address, confined); err != nil {
 				results[i] = fmt.Errorf("%s points to %s, whose port %d %w", domain, address.Addr(), address.Port(), err)
 			}
 		})
@@ -61,9 +62,10 @@ func (a *Adapter) check(ctx context.Context, domain string) error {
 
 // requestChallenge returns an error that continues a sentence about the port. It contains nothing that the server has
 // sent except the status, because the deployer of an app chooses the server.
-func (a *Adapter) requestChallenge(ctx context.Context, domain string, address netip.AddrPort) error {
-	if address.Addr().IsLinkLocalUnicast() {
-		return errors.New("is not checked, because the address is link-local")
+func (a *Adapter) requestChallenge(ctx context.Context, domain string, address netip.AddrPort, confined bool) error {
+	// The port is that of the balancers on purpose. Only an admin's domain may point to loopback.
+	if err := (egress.Policy{}).Check(ctx, address); err != nil && (confined || !address.Addr().IsLoopback()) {
+		return fmt.Errorf("is not checked: %w", err)
 	}
 	token := rand.Text()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address.String()+pb.ChallengePath+token, nil)

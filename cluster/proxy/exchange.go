@@ -47,7 +47,7 @@ type exchange struct {
 }
 
 // forward passes a request to an instance.
-func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, domain string, app *appMetrics) {
+func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, domain string, to *site) {
 	client := clientOf(r.RemoteAddr)
 	if !p.requests.acquire(client) {
 		p.metrics.refusedRequests.Inc()
@@ -56,11 +56,20 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, domain string, a
 		return
 	}
 	defer p.requests.release(client)
-	x := &exchange{ResponseWriter: w, proxy: p, control: http.NewResponseController(w), domain: domain, app: app, began: time.Now()}
+	x := &exchange{ResponseWriter: w, proxy: p, control: http.NewResponseController(w), domain: domain, app: to.app, began: time.Now()}
 	defer x.end()
 	w.Header()["Content-Type"] = nil // Otherwise, the server guesses one.
 	reverse := httputil.ReverseProxy{Rewrite: rewrite, Transport: x, ErrorHandler: sendFailure, BufferPool: buffers{}, ErrorLog: discard}
+	if to.route.Hsts && r.TLS != nil {
+		reverse.ModifyResponse = requireHTTPS
+	}
 	reverse.ServeHTTP(x, r)
+}
+
+// requireHTTPS adds the header that HAProxy sends for HAPROXY_{n}_USE_HSTS.
+func requireHTTPS(response *http.Response) error {
+	response.Header.Set("Strict-Transport-Security", "max-age=15768000")
+	return nil
 }
 
 var discard = log.New(io.Discard, "", 0)

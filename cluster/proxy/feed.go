@@ -24,7 +24,7 @@ import (
 type Consumer interface {
 	// Use replaces the routes, which are by app ID, and the thumbprint for ACME challenges. It must not change them.
 	Use(routes map[string]*pb.Route, thumbprint string)
-	// Report sets the fields Busy and Down of the next request.
+	// Report sets the fields Busy, Down and Balancer.Haproxy of the next request.
 	Report(*pb.FetchRoutes)
 }
 
@@ -157,6 +157,9 @@ func (f *Feed) query(to Consumer, last *pb.RoutesFetched) url.Values {
 	query := url.Values{
 		"host": {f.Host}, "name": {f.Name}, "term": {last.Term}, "number": {strconv.FormatUint(last.Number, 10)}, "wait": {wait.String()},
 		"busy": some(report.Busy), "down": some(report.Down), "lacking": some(report.Lacking),
+	}
+	if report.Balancer.GetHaproxy() {
+		query.Set("haproxy", "true")
 	}
 	if ports := f.ports.Load(); ports != nil {
 		query.Set("http_port", strconv.Itoa(ports[0]))

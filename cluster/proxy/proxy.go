@@ -121,14 +121,17 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	domain, routes := domainOf(r.Host), p.table.Load()
 	to := routes.sites[domain]
+	served := to != nil && (r.TLS != nil || to.route.Source == pb.Domain_NONE) // Otherwise, it is redirected.
 	switch {
 	case to == nil:
 		p.metrics.unrouted.Inc()
 		p.respond(w, http.StatusNotFound, "no app has this domain")
 	case r.Method == http.MethodConnect:
 		p.respond(w, http.StatusMethodNotAllowed, "CONNECT is not supported")
-	case r.TLS != nil || to.route.Source == pb.Domain_NONE:
-		p.forward(w, r, domain, to.app)
+	case served && to.route.Denied:
+		p.respond(w, http.StatusForbidden, "this domain has a protection that the load balancer can't enforce; see `troupe why "+domain+"`")
+	case served:
+		p.forward(w, r, domain, to)
 	case to.route.Source == pb.Domain_ACME && routes.thumbprint != "" && challengeToken(r.URL.Path) != "":
 		p.respond(w, http.StatusOK, challengeToken(r.URL.Path)+"."+routes.thumbprint)
 	case !p.certified(domain):

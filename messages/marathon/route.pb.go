@@ -235,8 +235,10 @@ type Balancer struct {
 	// Distinguishes the balancers of a host.
 	Name string `protobuf:"bytes,2,opt,name=name" json:"name,omitempty"`
 	// 0: not open.
-	HttpPort      int32 `protobuf:"varint,3,opt,name=http_port,json=httpPort" json:"http_port,omitempty"`
-	HttpsPort     int32 `protobuf:"varint,4,opt,name=https_port,json=httpsPort" json:"https_port,omitempty"`
+	HttpPort  int32 `protobuf:"varint,3,opt,name=http_port,json=httpPort" json:"http_port,omitempty"`
+	HttpsPort int32 `protobuf:"varint,4,opt,name=https_port,json=httpsPort" json:"https_port,omitempty"`
+	// The balancer is HAProxy, which takes only certificates from the routes.
+	Haproxy       bool `protobuf:"varint,5,opt,name=haproxy" json:"haproxy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -297,6 +299,13 @@ func (x *Balancer) GetHttpsPort() int32 {
 		return x.HttpsPort
 	}
 	return 0
+}
+
+func (x *Balancer) GetHaproxy() bool {
+	if x != nil {
+		return x.Haproxy
+	}
+	return false
 }
 
 type RoutesFetched struct {
@@ -438,7 +447,11 @@ type Domain struct {
 	Backends []string      `protobuf:"bytes,2,rep,name=backends" json:"backends,omitempty"`
 	Source   Domain_Source `protobuf:"varint,3,opt,name=source,enum=troupe.marathon.Domain_Source" json:"source,omitempty"`
 	// Digest of the certificate; empty: keep the last one, if any.
-	Certificate   string `protobuf:"bytes,4,opt,name=certificate" json:"certificate,omitempty"`
+	Certificate string `protobuf:"bytes,4,opt,name=certificate" json:"certificate,omitempty"`
+	// The app has a protective label that the built-in balancer doesn't implement. There are no backends.
+	Denied bool `protobuf:"varint,5,opt,name=denied" json:"denied,omitempty"`
+	// Responses tell browsers to use only HTTPS.
+	Hsts          bool `protobuf:"varint,6,opt,name=hsts" json:"hsts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -499,6 +512,20 @@ func (x *Domain) GetCertificate() string {
 		return x.Certificate
 	}
 	return ""
+}
+
+func (x *Domain) GetDenied() bool {
+	if x != nil {
+		return x.Denied
+	}
+	return false
+}
+
+func (x *Domain) GetHsts() bool {
+	if x != nil {
+		return x.Hsts
+	}
+	return false
 }
 
 // A FetchRoutes has waited for long enough.
@@ -688,7 +715,9 @@ type TendCertificate struct {
 	Name  *CertificateName       `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
 	Step  TendCertificate_Step   `protobuf:"varint,2,opt,name=step,enum=troupe.marathon.TendCertificate_Step" json:"step,omitempty"`
 	// The certificate to replace. If another one is stored, nothing is ordered.
-	Replaces      string `protobuf:"bytes,3,opt,name=replaces" json:"replaces,omitempty"`
+	Replaces string `protobuf:"bytes,3,opt,name=replaces" json:"replaces,omitempty"`
+	// A limited user may have chosen the domain, so requests to it follow the policy of package egress.
+	Confined      bool `protobuf:"varint,4,opt,name=confined" json:"confined,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -742,6 +771,13 @@ func (x *TendCertificate) GetReplaces() string {
 		return x.Replaces
 	}
 	return ""
+}
+
+func (x *TendCertificate) GetConfined() bool {
+	if x != nil {
+		return x.Confined
+	}
+	return false
 }
 
 // The stored state of a certificate after a step. It contains no keys.
@@ -1080,13 +1116,14 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\x04busy\x18\x05 \x03(\tR\x04busy\x12\x12\n" +
 	"\x04down\x18\x06 \x03(\tR\x04down\x12\x18\n" +
 	"\alacking\x18\a \x03(\tR\alacking\x12\x1a\n" +
-	"\bstopping\x18\b \x01(\bR\bstopping\"n\n" +
+	"\bstopping\x18\b \x01(\bR\bstopping\"\x88\x01\n" +
 	"\bBalancer\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1b\n" +
 	"\thttp_port\x18\x03 \x01(\x05R\bhttpPort\x12\x1d\n" +
 	"\n" +
-	"https_port\x18\x04 \x01(\x05R\thttpsPort\"\xa7\x01\n" +
+	"https_port\x18\x04 \x01(\x05R\thttpsPort\x12\x18\n" +
+	"\ahaproxy\x18\x05 \x01(\bR\ahaproxy\"\xa7\x01\n" +
 	"\rRoutesFetched\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\tR\x04term\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1a\n" +
@@ -1097,12 +1134,14 @@ const file_marathon_route_proto_rawDesc = "" +
 	"thumbprint\"Q\n" +
 	"\x05Route\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x121\n" +
-	"\adomains\x18\x02 \x03(\v2\x17.troupe.marathon.DomainR\adomains\"\xb9\x01\n" +
+	"\adomains\x18\x02 \x03(\v2\x17.troupe.marathon.DomainR\adomains\"\xe5\x01\n" +
 	"\x06Domain\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bbackends\x18\x02 \x03(\tR\bbackends\x126\n" +
 	"\x06source\x18\x03 \x01(\x0e2\x1e.troupe.marathon.Domain.SourceR\x06source\x12 \n" +
-	"\vcertificate\x18\x04 \x01(\tR\vcertificate\"%\n" +
+	"\vcertificate\x18\x04 \x01(\tR\vcertificate\x12\x16\n" +
+	"\x06denied\x18\x05 \x01(\bR\x06denied\x12\x12\n" +
+	"\x04hsts\x18\x06 \x01(\bR\x04hsts\"%\n" +
 	"\x06Source\x12\b\n" +
 	"\x04NONE\x10\x00\x12\b\n" +
 	"\x04ACME\x10\x01\x12\a\n" +
@@ -1114,11 +1153,12 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\tR\x06secret\")\n" +
 	"\x0fFindCertificate\x12\x16\n" +
-	"\x06domain\x18\x01 \x01(\tR\x06domain\"\xd0\x01\n" +
+	"\x06domain\x18\x01 \x01(\tR\x06domain\"\xec\x01\n" +
 	"\x0fTendCertificate\x124\n" +
 	"\x04name\x18\x01 \x01(\v2 .troupe.marathon.CertificateNameR\x04name\x129\n" +
 	"\x04step\x18\x02 \x01(\x0e2%.troupe.marathon.TendCertificate.StepR\x04step\x12\x1a\n" +
-	"\breplaces\x18\x03 \x01(\tR\breplaces\"0\n" +
+	"\breplaces\x18\x03 \x01(\tR\breplaces\x12\x1a\n" +
+	"\bconfined\x18\x04 \x01(\bR\bconfined\"0\n" +
 	"\x04Step\x12\b\n" +
 	"\x04LOAD\x10\x00\x12\t\n" +
 	"\x05ORDER\x10\x01\x12\x13\n" +

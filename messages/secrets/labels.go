@@ -21,10 +21,11 @@ const (
 	confinedLabel = "troupe.confined" // rights.ConfinedLabel, whose package imports this one
 )
 
+// reservedPrefix begins all labels that one component of Troupe sets and another one trusts.
+const reservedPrefix = "troupe."
+
 // IsReserved reports whether definitions can't contain a label, because masters and agents rely on it.
-func IsReserved(label string) bool {
-	return label == GroupLabel || label == UsesLabel || label == PermissionsLabel || label == confinedLabel
-}
+func IsReserved(label string) bool { return strings.HasPrefix(label, reservedPrefix) }
 
 // Scope contains what masters and agents must know of a definition to provide its secrets and files.
 type Scope struct {

@@ -16,6 +16,9 @@ import (
 // KindDiskHangs is the kind of a disk that doesn't answer.
 const KindDiskHangs = "disk_hangs"
 
+// KindDefinitionOutdated is the kind of a stored app, pod or job that breaks a rule of this version.
+const KindDefinitionOutdated = "definition_outdated"
+
 // OnThatHost follows a command that nodes report for their own host. The leading master replaces it with the way there.
 const OnThatHost = ", on that host"
 

@@ -63,7 +63,8 @@ type Chronos struct {
 
 	network  membership.Link
 	troubles framework.TroubleWatch
-	changed  bool // something has changed since the last check for problems
+	outdated []string // names of jobs that break a current rule; see audit.go
+	changed  bool     // something has changed since the last check for problems
 	// versions are those of the cluster's nodes. They are nil in simulations and offline plans, which allow all features.
 	versions *local.ClusterVersions
 	// caller is the sender of the request that is being handled; nil between turns. See access.go.
@@ -294,6 +295,9 @@ func (c *Chronos) Restored(s *framework.Session, entries []*local.Entry) error {
 	for _, name := range sortedKeys(c.jobs) {
 		j := c.jobs[name]
 		c.link(j)
+		if len(audit(j.record)) > 0 {
+			c.outdated = append(c.outdated, name)
+		}
 		c.dirty.Set(name, true)
 		for _, run := range j.record.Runs {
 			c.runs[run.TaskId] = j

@@ -58,6 +58,7 @@ var (
 //	offer HOST RESOURCES [attributes=…]        offers the resources of an agent
 //	update N STATE [agent] [reason=…]  status of the Nth launched task, from the master or, with `agent`, from an agent
 //	found ID STATE        the master reports a task that was not launched here
+//	stored NAME           turns the stored record of a job into one of version 0.1.0
 //	located               Marathon's answer about named volumes
 //	refuse CALL           reports that a call has not reached the master
 //	task N                prints the Nth launched task, one field per line
@@ -146,6 +147,13 @@ func (w *world) run(d *datadriven.TestData) {
 		if d.Cmd == "plan" {
 			w.receive(client, plan)
 		}
+	case "stored":
+		key, record := "chronos/job/"+argument(0), &pb.JobRecord{}
+		if err := proto.Unmarshal(w.kept[key], record); err != nil || record.Job == nil {
+			d.Fatalf(w.t, "no entry %s: %v", key, err)
+		}
+		record.Rules = 0
+		w.kept[key], _ = proto.Marshal(record)
 	case "found":
 		w.tell(&schedulerv1.Event{Type: schedulerv1.Event_UPDATE.Enum(), Update: &schedulerv1.Event_Update{Status: &mesos.TaskStatus{
 			TaskId: &mesos.TaskID{Value: new(argument(0))}, AgentId: &mesos.AgentID{Value: new("S-h")},

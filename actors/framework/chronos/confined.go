@@ -29,16 +29,17 @@ func (c *Chronos) confine(job *pb.Job, existing *job) *pb.Refused {
 			return refuse("job '%s': only an admin of / can apply a definition that is not confined", job.Name)
 		}
 	}
-	if !confined {
-		return nil
-	}
-	job.Confined = new(true)
 	var problems []string
-	validateConfined(job, func(path string, err error) {
+	report := func(path string, err error) {
 		if err != nil {
 			problems = append(problems, path+": "+err.Error())
 		}
-	})
+	}
+	if confined {
+		job.Confined = new(true)
+		validateConfined(job, report)
+	}
+	confine.Labels(job, before, report)
 	if len(problems) > 0 {
 		return refuse("job '%s': %s", job.Name, strings.Join(problems, ". "))
 	}
@@ -53,6 +54,7 @@ func (c *Chronos) checkArguments(j *job, arguments string) *pb.Refused {
 	return &pb.Refused{Status: 403, Message: fmt.Sprintf("Not authorized: only an admin of / can pass arguments to job '%s', which is not confined", j.record.Job.Name)}
 }
 
+// validateConfined checks the rules that depend only on the definition. They also apply to stored ones; see audit.go.
 func validateConfined(job *pb.Job, report func(path string, err error)) {
 	confine.Fields(job, report)
 	for _, use := range job.Secrets() {
@@ -76,7 +78,7 @@ func validateConfined(job *pb.Job, report func(path string, err error)) {
 	for i, volume := range of.Volumes {
 		report(fmt.Sprintf("/container/volumes(%d)/hostPath", i), confine.HostPath(volume.HostPath))
 		if volume.Persistent != nil {
-			report(fmt.Sprintf("/container/volumes(%d)/persistent/name", i), confine.Volume(volumeName(job, volume), job.Group()))
+			report(volumePath(i), confine.Volume(volumeName(job, volume), job.Group()))
 		}
 	}
 }

@@ -113,7 +113,9 @@ func networkInfo(of *pb.NetworkInfo) *mesos.NetworkInfo {
 		info.Labels = &mesos.Labels{}
 	}
 	for _, label := range of.Labels {
-		info.Labels.Labels = append(info.Labels.Labels, &mesos.Label{Key: &label.Key, Value: &label.Value})
+		if !secrets.IsReserved(label.Key) { // Jobs from earlier versions can contain such labels.
+			info.Labels.Labels = append(info.Labels.Labels, &mesos.Label{Key: &label.Key, Value: &label.Value})
+		}
 	}
 	for _, mapping := range of.PortMappings {
 		port := &mesos.NetworkInfo_PortMapping{HostPort: new(uint32(mapping.HostPort)), ContainerPort: new(uint32(mapping.ContainerPort))}

@@ -52,6 +52,12 @@ func (c *Chronos) putJob(s *framework.Session, msg *pb.PutJob) *pb.Refused {
 	if refused := c.confine(job, before); refused != nil {
 		return refused
 	}
+	if refused := c.authorizeVolumes(job, before); refused != nil {
+		return refused
+	}
+	if job.GetConfined() {
+		r.Rules = presentRules
+	}
 	if refused := c.checkLevel(job, before); refused != nil {
 		return refused
 	}
@@ -297,7 +303,7 @@ func (c *Chronos) planJobs(s *framework.Session, msg *pb.PlanJobs) {
 		after := trial.jobs[put.Job.Name].record
 		job := &pb.PlannedJob{After: definitionOf(after.Job), Next: after.Next}
 		if before := c.jobs[put.Job.Name]; before != nil {
-			job.Before = definitionOf(before.record.Job)
+			job.Before = definitionOf(authorizedPart(before.record))
 		}
 		planned.Jobs = append(planned.Jobs, job)
 	}

@@ -34,7 +34,7 @@ func (c *Chronos) findTroubles(s *framework.Session) (found []*trouble.Trouble) 
 			found = append(found, one)
 		}
 	}
-	return found
+	return append(found, c.outdatedTroubles()...)
 }
 
 // failing reports a job that has no retries left since its last success. A job that was disabled by a user is not

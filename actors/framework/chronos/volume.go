@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/internal/confine"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -58,6 +59,33 @@ func checkNamedVolume(job *pb.Job, volume *pb.Volume) string {
 	return ""
 }
 
+// volumePath returns the place of a volume's name in a job.
+func volumePath(index int) string {
+	return fmt.Sprintf("/container/volumes(%d)/persistent/name", index)
+}
+
+// authorizeVolumes refuses volumes that the sender may not give to a job. existing is nil for a new job.
+func (c *Chronos) authorizeVolumes(job *pb.Job, existing *job) *pb.Refused {
+	var had []string
+	if existing != nil {
+		before := authorizedPart(existing.record)
+		for _, volume := range before.GetContainer().GetVolumes() {
+			if volume.Persistent != nil {
+				had = append(had, volumeName(before, volume))
+			}
+		}
+	}
+	for i, volume := range job.GetContainer().GetVolumes() {
+		if volume.Persistent == nil {
+			continue
+		}
+		if err := confine.MountVolume(c.rights(), volumeName(job, volume), job.Group(), had); err != nil {
+			return &pb.Refused{Status: forbidden, Message: fmt.Sprintf("job '%s': %s: %v", job.Name, volumePath(i), err)}
+		}
+	}
+	return nil
+}
+
 // locateVolumes asks for the volumes of a waiting job, unless they are known.
 func (c *Chronos) locateVolumes(s *framework.Session, j *job) {
 	if l := &c.locations; !l.fresh && !l.asked && hasNamedVolumes(j.record.Job) {
@@ -71,7 +99,7 @@ func (c *Chronos) volumesLocated(s *framework.Session, answer *pb.VolumesLocated
 	s.After(locationLifetime, &pb.VolumesDue{})
 	for name := range c.waiting.All() {
 		j := c.jobs[name]
-		if agent, problem := c.volumeAgent(j.record.Job); problem != "" {
+		if agent, problem := c.volumeAgent(j.record); problem != "" {
 			j.unused = problem
 		} else if agent != "" {
 			c.more = true // It may have been declined while the volumes were unknown.
@@ -88,13 +116,16 @@ func (c *Chronos) volumesDue(s *framework.Session) {
 
 // volumeAgent returns the agent that has the named volumes of a job according to the last answer, or why there is none.
 // Both are empty for a job without such volumes.
-func (c *Chronos) volumeAgent(job *pb.Job) (agent, problem string) {
+func (c *Chronos) volumeAgent(record *pb.JobRecord) (agent, problem string) {
+	job := record.Job
 	for _, volume := range job.GetContainer().GetVolumes() {
 		if volume.Persistent == nil {
 			continue
 		}
 		name, last := volumeName(job, volume), c.locations.last
 		switch found := last.GetVolumes()[name]; {
+		case isUnauthorized(record, volume):
+			return "", "volume " + name + " belongs to another group, so a deployer of " + appid.Parent(name) + " must apply the job again"
 		case last == nil:
 			return "", "Marathon hasn't reported the host of volume " + name + " yet"
 		case last.Error != "":
@@ -117,7 +148,7 @@ func (c *Chronos) roomsWithVolumes(j *job, rooms []*room) []*room {
 	if !hasNamedVolumes(j.record.Job) {
 		return rooms
 	}
-	agent, problem := c.volumeAgent(j.record.Job)
+	agent, problem := c.volumeAgent(j.record)
 	if problem != "" {
 		j.unused = problem
 	}

@@ -107,6 +107,7 @@ func (m *Marathon) tendCertificates(s *framework.Session) {
 				continue
 			}
 			first, request = c, &pb.TendCertificate{Name: &pb.CertificateName{Domain: name, Secret: c.secret}, Step: step, Replaces: c.stored.GetCertificate()}
+			request.Confined = m.apps.Get(d.owner()).definition().GetConfined()
 		}
 		if first == nil {
 			return

@@ -3,7 +3,6 @@ package marathon
 import (
 	"slices"
 
-	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -128,7 +127,7 @@ func (m *Marathon) readinessDue(s *framework.Session, taskID string) {
 	definition := withPorts(i.app.at(i.made.version), i.taskID)
 	check := definition.GetReadinessChecks()[0]
 	if i.runs() {
-		s.Send(actors.PID{Name: Prober, Address: s.Self().Address}, &pb.Probe{
+		i.probe(s, definition, &pb.Probe{
 			TaskId: taskID, Protocol: check.GetProtocol(), Path: check.GetPath(), TimeoutSeconds: check.GetTimeoutSeconds(),
 			Address: i.address(definition, nil, nil, check.GetPortName()), ReadyStatuses: check.HttpStatusCodesForReady,
 			KeepResponse: check.GetPreserveLastResponse(),

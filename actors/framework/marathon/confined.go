@@ -28,8 +28,17 @@ func (m *Marathon) confine(p *problems, c change) {
 	}
 	if confined {
 		c.after.Confined = new(true)
-		validateConfined(p, c.after)
+		validateConfined(c.after, p.report)
 	}
+	confine.Labels(asWritten(c.after), asWritten(c.before), p.report)
+}
+
+// asWritten returns an app or pod in the form that clients send.
+func asWritten(definition *pb.App) proto.Message {
+	if isPod(definition) {
+		return definition.Pod
+	}
+	return definition
 }
 
 // onlyScales reports whether two definitions differ in nothing but the number of instances. Unlike sameConfiguration, it
@@ -47,29 +56,26 @@ func onlyScales(before, after *pb.App) bool {
 	return proto.Equal(before, after)
 }
 
-func validateConfined(p *problems, a *pb.App) {
-	report := func(path string, err error) {
-		if err != nil {
-			p.add(path, "%v", err)
-		}
-	}
+// validateConfined checks the rules that depend only on the definition. They also apply to stored ones; see audit.go.
+func validateConfined(a *pb.App, report func(path string, err error)) {
+	add := func(path, format string, args ...any) { report(path, fmt.Errorf(format, args...)) }
 	if isPod(a) {
-		p.add("/", "a pod can't be confined, so only an admin of / can apply it; use one app for each container")
+		add("/", "a pod can't be confined, so only an admin of / can apply it; use one app for each container")
 		return
 	}
 	confine.Fields(a, report)
 	if a.GetContainer().GetType() != typeDocker {
-		p.add("/container", "a confined app needs an image in a container of type %s", typeDocker)
+		add("/container", "a confined app needs an image in a container of type %s", typeDocker)
 	}
 	if a.GetPriority() > 0 {
-		p.add("/priority", "expected at most 0: a confined app can't displace apps with the default priority")
+		add("/priority", "expected at most 0: a confined app can't displace apps with the default priority")
 	}
 	if policy := a.GetAutoscale(); policy != nil && policy.Url != nil && shortNameIn(policy.GetUrl()) == "" {
-		p.add("/autoscale/url", "a confined app can read only the URL of an app with its short name, such as http://web:8000/queue")
+		add("/autoscale/url", "a confined app can read only the URL of an app with its short name, such as http://web:8000/queue")
 	}
 	for i, network := range a.Networks {
 		if network.GetMode() != modeBridge && (network.GetMode() != modeContainer || network.GetName() != routing.Name) {
-			p.add(fmt.Sprintf("/networks(%d)", i), "a confined app needs the mode %s, or the network %s", modeBridge, routing.Name)
+			add(fmt.Sprintf("/networks(%d)", i), "a confined app needs the mode %s, or the network %s", modeBridge, routing.Name)
 		}
 	}
 	for i, parameter := range a.GetContainer().GetDocker().GetParameters() {
@@ -86,7 +92,7 @@ func validateConfined(p *problems, a *pb.App) {
 	}
 	for _, name := range sortedKeys(a.Labels) {
 		if setting, isForPort := balancerSetting(name); isForPort && !slices.Contains(balancerSettings, setting) {
-			p.add("/labels/"+name, "a confined app can't contain templates for HAProxy; %s", confine.Remedy)
+			add("/labels/"+name, "a confined app can't contain templates for HAProxy; %s", confine.Remedy)
 		}
 	}
 }

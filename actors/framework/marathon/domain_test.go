@@ -19,7 +19,7 @@ import (
 
 // entry is the part of the world that serves domains. Its commands in scripts are:
 //
-//	balancer HOST [frozen|stop] [busy=HOST] [down=HOST]
+//	balancer HOST [frozen|stop] [haproxy] [busy=HOST] [down=HOST]
 //	                      connects a balancer, which confirms all routes at once unless it is frozen. It reports the
 //	                      instance on a host as busy or down.
 //	authority [elsewhere] [refuses] [unavailable]
@@ -47,7 +47,7 @@ func (w *world) runEntry(t *testing.T, d *datadriven.TestData) bool {
 	case "balancer":
 		host := d.CmdArgs[0].Key
 		next := &pb.FetchRoutes{Term: e.balancers[host].GetTerm(), Number: e.balancers[host].GetNumber(), Stopping: d.HasArg("stop")}
-		next.Balancer, next.Wait = &pb.Balancer{Host: host, HttpPort: 80, HttpsPort: 443}, durationpb.New(time.Minute)
+		next.Balancer, next.Wait = &pb.Balancer{Host: host, HttpPort: 80, HttpsPort: 443, Haproxy: d.HasArg("haproxy")}, durationpb.New(time.Minute)
 		next.Busy, next.Down = []string{e.addresses[argument(t, d, "busy")]}, []string{e.addresses[argument(t, d, "down")]}
 		if e.balancers[host] = next; d.HasArg("frozen") || next.Stopping {
 			delete(e.balancers, host)
@@ -116,6 +116,7 @@ func (w *world) applyRoutes(to actors.PID, fetched *pb.RoutesFetched) {
 		for _, route := range fetched.Routes {
 			for _, d := range route.Domains {
 				line += fmt.Sprint(" ", d.Name, d.Backends, d.Certificate)
+				line += map[bool]string{true: "(denied)"}[d.Denied] + map[bool]string{true: "(hsts)"}[d.Hsts]
 				for _, address := range d.Backends {
 					w.entry.addresses[strings.Split(address, ":")[0]] = address
 				}

@@ -43,6 +43,9 @@ func (m *Marathon) domainStatuses(s *framework.Session, a *app) (statuses []*pb.
 		}
 		served := r.sent.Domains[slices.IndexFunc(r.sent.Domains, func(one *pb.Domain) bool { return one.Name == spec.name })]
 		status.Problems = g.routeProblems(now, r, served)
+		if served.Denied && (g.hasBuiltin(now) || g.serving(now) == nil) {
+			status.Problems = append(status.Problems, denial(d.unmet))
+		}
 		if problem := c.explain(now, spec.name); problem != nil && (!problem.Pending || g.serving(now) != nil) {
 			status.Problems = append(status.Problems, problem)
 		}
@@ -70,7 +73,7 @@ func (g *ingress) routeProblems(now time.Time, r *route, served *pb.Domain) (fou
 	case g.serving(now) == nil:
 		found = append(found, &pb.DomainProblem{Cause: "no_balancer", Text: "no load balancer is running", Advice: "Start one on each host that the domain points to: " + startBalancer})
 	}
-	if len(served.Backends) == 0 {
+	if len(served.Backends) == 0 && !served.Denied {
 		found = append(found, &pb.DomainProblem{Cause: "no_ready_instance", Text: "no ready instance has its port, so requests get status 503"})
 	}
 	for b := range g.balancers.Values() {
@@ -148,7 +151,7 @@ func (c *certificate) expiry(now time.Time) string {
 	return "expires at " + end.Format(minuteFormat)
 }
 
-// domainTroubles reports missing balancers, and certificates that are missing or expire soon.
+// domainTroubles reports missing balancers, denied domains, and certificates that are missing or expire soon.
 func (m *Marathon) domainTroubles(s *framework.Session) (found []*trouble.Trouble) {
 	g, now := &m.ingress, s.Now()
 	if g.domains.Len() == 0 {
@@ -174,6 +177,12 @@ func (m *Marathon) domainTroubles(s *framework.Session) (found []*trouble.Troubl
 		found = append(found, none)
 	}
 	for name, d := range g.domains.All() {
+		if d.unmet != "" && g.hasBuiltin(now) {
+			found = append(found, &trouble.Trouble{
+				Kind: "domain_denied", Severity: trouble.Severity_CRITICAL, Next: "troupe why " + d.owner(), Affected: []string{"app " + d.owner()}, AffectedCount: 1,
+				Text: fmt.Sprintf("domain %s of app %s: %s; use HAProxy, or remove the label", name, d.owner(), denial(d.unmet).Text),
+			})
+		}
 		c := &d.certificate
 		problem, soon := c.explain(now, name), c.expiresSoon(now)
 		if !soon && (problem == nil || problem.Pending) {

@@ -174,11 +174,23 @@ func (m *Marathon) probeDue(s *framework.Session, msg *pb.ProbeDue) {
 	if !i.runs() {
 		return
 	}
-	s.Send(actors.PID{Name: Prober, Address: s.Self().Address}, &pb.Probe{
+	i.probe(s, definition, &pb.Probe{
 		TaskId: msg.TaskId, Check: msg.Check, Protocol: check.GetProtocol(), Path: check.GetPath(),
 		Address:        i.address(definition, check.Port, check.PortIndex, check.GetPortName()),
 		TimeoutSeconds: check.GetTimeoutSeconds(), IgnoreHttp1Xx: check.GetIgnoreHttp1Xx(),
 	})
+}
+
+// probe sends a check to the prober. On the agent's host, that of a confined app reaches only the instance's own ports:
+// without an address of the container, a port of the container would be one of the host.
+func (i *instance) probe(s *framework.Session, definition *pb.App, probe *pb.Probe) {
+	end := strings.LastIndexByte(probe.Address, ':')
+	port, _ := strconv.Atoi(probe.Address[end+1:])
+	if definition.GetConfined() && strings.Trim(probe.Address[:end], "[]") == i.agent.host && !slices.Contains(i.ports, int32(port)) {
+		s.Send(s.Self(), &pb.Probed{TaskId: probe.TaskId, Check: probe.Check, Readiness: len(probe.ReadyStatuses) > 0, Failure: "the container has no address of its own"})
+		return
+	}
+	s.Send(actors.PID{Name: Prober, Address: s.Self().Address}, probe)
 }
 
 // address returns the address for checks from this node: on the agent, or in the task's own network if no host port is

@@ -245,6 +245,8 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 				}
 			}
 		}
+	case "stored": // merges the input into the stored definition of an app, which an earlier version may have accepted
+		w.changeStored(t, d)
 	case "as":
 		if w.caller = nil; len(d.CmdArgs) > 0 {
 			level, _ := rights.ParseLevel(d.CmdArgs[0].Key)

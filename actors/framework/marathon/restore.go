@@ -27,6 +27,7 @@ func (m *Marathon) Restored(s *framework.Session, entries []*local.Entry) error 
 	}
 	m.restorePast()
 	m.restoreServices()
+	m.auditApps()
 	m.restored, m.rolesChanged = true, true
 	for _, a := range m.apps {
 		a.ready = a.readyInstances()

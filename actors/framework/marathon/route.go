@@ -51,6 +51,7 @@ type domain struct {
 	claims      []string
 	number      uint64 // of the change that added it
 	certificate certificate
+	unmet       string // the label because of which the built-in balancer denies all requests; see protection.go
 }
 
 func (d *domain) owner() string { return d.claims[0] }
@@ -238,8 +239,10 @@ func (m *Marathon) updateRoute(id string) {
 		}
 		g.news = d.certificate.use(m.sourceOf(spec.name, a.definition())) || g.news
 		served := &pb.Domain{Name: spec.name, Source: d.certificate.source, Certificate: d.certificate.stored.GetCertificate()}
+		protection := protectionOf(a.definition(), spec, served.Source != pb.Domain_NONE)
+		d.unmet, served.Denied, served.Hsts = protection.unmet, protection.unmet != "", protection.hsts
 		for _, i := range instances {
-			if address := i.backend(spec); address != "" {
+			if address := i.backend(spec); address != "" && !served.Denied {
 				served.Backends = append(served.Backends, address)
 			}
 		}

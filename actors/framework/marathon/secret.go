@@ -60,24 +60,13 @@ func mountedFiles(pod *pb.Pod, container *pb.PodContainer) (files []secrets.File
 	return files
 }
 
-// validateScope checks the configuration files of an app or pod, and that it doesn't forge the labels of its tasks.
-func validateScope(p *problems, a *pb.App) {
-	checkLabels := func(at string, labels map[string]string) {
-		for _, name := range sortedKeys(labels) {
-			if secrets.IsReserved(name) {
-				p.add(at+"/labels/"+name, "Marathon sets this label itself; remove it")
-			}
-		}
-	}
-	checkLabels("", a.GetLabels())
+// validateFiles checks the configuration files of an app or pod.
+func validateFiles(p *problems, a *pb.App) {
 	at, files := "/container/volumes", appFiles(a)
 	if isPod(a) {
 		at, files = "/volumes", nil
 		for _, volume := range a.Pod.Volumes {
 			files = append(files, podFile(volume))
-		}
-		for i, container := range a.Pod.Containers {
-			checkLabels(fmt.Sprintf("/containers(%d)", i), container.Labels)
 		}
 	}
 	secrets.CheckFiles(files, func(index int, field string, err error) { p.add(fmt.Sprintf("%s(%d)/%s", at, index, field), "%v", err) })

@@ -11,6 +11,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
@@ -150,13 +151,16 @@ func killPolicy(grace float64) *mesos.KillPolicy {
 	return &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: new(int64(seconds(grace)))}}
 }
 
+// labels converts those of a definition. It drops reserved ones, which definitions from earlier versions can contain.
 func labels(of map[string]string) *mesos.Labels {
 	if len(of) == 0 {
 		return nil
 	}
 	list := &mesos.Labels{}
 	for _, name := range sortedKeys(of) {
-		list.Labels = append(list.Labels, &mesos.Label{Key: &name, Value: new(of[name])})
+		if !secrets.IsReserved(name) {
+			list.Labels = append(list.Labels, &mesos.Label{Key: &name, Value: new(of[name])})
+		}
 	}
 	return list
 }

@@ -18,6 +18,7 @@ type troubles struct {
 	framework.TroubleWatch
 	failing  ordered.Map[string, *failures] // by app ID
 	repeated bool                           // an app has failed again, or has a new problem, since the last check
+	outdated []string                       // IDs of apps that break a current rule; see audit.go
 }
 
 // failures counts the failures of an app that were caused by its own instances.
@@ -70,7 +71,7 @@ func (t *troubles) failed(s *framework.Session, i *instance) {
 
 // watchTroubles schedules the next check if there may be problems.
 func (m *Marathon) watchTroubles(s *framework.Session) {
-	m.troubles.Await(s, m.hasWaitingApps() || m.ingress.domains.Len() > 0 || m.troubles.repeated || m.deployments.Len() > 0 || m.balancers.Incomplete() || m.volumes.open.Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
+	m.troubles.Await(s, m.hasWaitingApps() || m.ingress.domains.Len() > 0 || m.troubles.repeated || len(m.troubles.outdated) > 0 || m.deployments.Len() > 0 || m.balancers.Incomplete() || m.volumes.open.Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
 }
 
 func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
@@ -133,7 +134,8 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 	found = append(found, m.volumeTroubles(troubled)...)
 	found = append(found, m.autoscaleTroubles()...)
 	found = append(found, m.domainTroubles(s)...)
-	return append(found, m.missingBalancers(s)...)
+	found = append(found, m.missingBalancers(s)...)
+	return append(found, m.outdatedTroubles()...)
 }
 
 // waitTrouble reports why an app that could be launched is waiting.

@@ -14,7 +14,7 @@ import (
 func (c Config) validate(p *problems, a *pb.App) {
 	validateMinRunningTime(p, a)
 	validatePriority(p, a)
-	validateScope(p, a)
+	validateFiles(p, a)
 	validateCanary(p, a)
 	if isPod(a) {
 		c.validatePod(p, a)
@@ -251,6 +251,13 @@ func (p *problems) add(path, format string, args ...any) {
 		i = len(p.list) - 1
 	}
 	p.list[i].Errors = append(p.list[i].Errors, text)
+}
+
+// report adds an error, unless it is nil.
+func (p *problems) report(path string, err error) {
+	if err != nil {
+		p.add(path, "%v", err)
+	}
 }
 
 func (p *problems) refusal() *pb.Refused {

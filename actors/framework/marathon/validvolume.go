@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/actors/framework/internal/confine"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/namedvolume"
-	"github.com/troupe-project/troupe/messages/rights"
 )
 
 func validatePersistent(p *problems, at string, a *pb.App, volume *pb.Volume) {
@@ -62,15 +62,12 @@ func (m *Marathon) checkNamedVolumes(p *problems, c change) {
 			continue
 		}
 		at, name := fmt.Sprintf("/container/volumes(%d)/persistent", n), appid.Volume(c.id, volume.Persistent.GetName())
-		if slices.Contains(had, name) {
-			continue
-		}
-		if err := m.rights().Require(rights.Deployer, appid.Parent(name)); err != nil {
+		if err := confine.MountVolume(m.rights(), name, appid.Parent(c.id), had); err != nil {
 			p.add(at+"/name", "%v", err)
 			continue
 		}
 		g := m.volumes.current(name)
-		if g.GetAgentId() == "" {
+		if g.GetAgentId() == "" || slices.Contains(had, name) {
 			continue
 		}
 		for _, otherName := range names {

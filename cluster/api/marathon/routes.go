@@ -43,8 +43,11 @@ func (g *Gateway) routes(w http.ResponseWriter, r *http.Request, path []string) 
 	}
 	wait, _ := time.ParseDuration(query.Get("wait"))
 	fetched, ok := gateway.Ask[*pb.RoutesFetched](g.API, w, r, &pb.FetchRoutes{
-		Balancer: &pb.Balancer{Host: query.Get("host"), Name: query.Get("name"), HttpPort: int32(number("http_port", 16)), HttpsPort: int32(number("https_port", 16))},
-		Term:     query.Get("term"), Number: number("number", 64), Wait: durationpb.New(wait), Stopping: flag(r, "stopping", false),
+		Balancer: &pb.Balancer{
+			Host: query.Get("host"), Name: query.Get("name"), HttpPort: int32(number("http_port", 16)), HttpsPort: int32(number("https_port", 16)),
+			Haproxy: flag(r, "haproxy", false),
+		},
+		Term: query.Get("term"), Number: number("number", 64), Wait: durationpb.New(wait), Stopping: flag(r, "stopping", false),
 		Busy: query["busy"], Down: query["down"], Lacking: query["lacking"],
 	})
 	if !ok {

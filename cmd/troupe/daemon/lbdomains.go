@@ -152,7 +152,7 @@ func listenTCP(address string, port uint16) (*net.TCPListener, error) {
 type thumbprints struct{ last atomic.Value }
 
 func (t *thumbprints) Use(_ map[string]*pb.Route, thumbprint string) { t.last.Store(thumbprint) }
-func (*thumbprints) Report(*pb.FetchRoutes)                          {}
+func (*thumbprints) Report(to *pb.FetchRoutes)                       { to.Balancer = &pb.Balancer{Haproxy: true} }
 
 // shareCertificates gives HAProxy the certificates of domains until the returned function is called.
 func (f *balancerFlags) shareCertificates(ctx context.Context, b *balancer.Balancer) (stop func(), err error) {

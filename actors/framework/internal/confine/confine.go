@@ -5,6 +5,8 @@
 //	confine.Fields(definition, report)   // reports the excluded fields
 //	confine.Parameter(key, value)        // checks an option of `docker run`
 //	confine.Task(task)                   // restricts the container, and marks the task
+//
+// The rules for labels and volumes apply to all definitions. An Audit checks stored ones against the current rules.
 package confine
 
 import (
@@ -105,6 +107,15 @@ func Volume(name, group string) error {
 		return nil
 	}
 	return fmt.Errorf("a confined definition can use only volumes of its groups, such as %s", path.Join(group, path.Base(name)))
+}
+
+// MountVolume returns an error unless the author of a definition may give it a volume, which has an absolute name. The
+// volume of another group requires the level deployer there, unless the stored definition had it.
+func MountVolume(author rights.Set, name, group string, had []string) error {
+	if owner := path.Dir(name); owner != group && !slices.Contains(had, name) {
+		return author.Require(rights.Deployer, owner)
+	}
+	return nil
 }
 
 // inherits reports whether owner is the group or one above it, other than /.

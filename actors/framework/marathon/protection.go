@@ -1,0 +1,78 @@
+package marathon
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// HAProxy protects apps by their labels, for example with a password. The built-in balancer must not serve a domain without
+// this protection. Marathon decides, and sends such a domain without instances, so that balancers of earlier versions
+// don't serve it either. HAProxy doesn't use the instances in routes.
+
+// unprotective contains the settings of a port without which nobody gets more access to a host name. The last three apply
+// only to the service port, which the built-in balancer doesn't open. All others count as protective, also unknown ones.
+var unprotective = strings.Fields(`GROUP VHOST BACKEND_WEIGHT PORT MODE BALANCE STICKY BACKEND_HEALTHCHECK_PORT_INDEX
+	HTTP_BACKEND_PROXYPASS_PATH HTTP_BACKEND_REVPROXY_PATH HTTP_BACKEND_REDIR BIND_ADDR BIND_OPTIONS SSL_CERT`)
+
+// protection is what the labels for HAProxy require of a domain.
+type protection struct {
+	// unmet is the first label that the built-in balancer doesn't implement; empty if there is none.
+	unmet string
+	hsts  bool
+}
+
+// protectionOf reads the labels of a definition that apply to one of its domains, which is served with or without TLS.
+func protectionOf(definition *pb.App, domain domainSpec, secure bool) (found protection) {
+	for _, label := range sortedKeys(definition.GetLabels()) {
+		value := strings.ToLower(strings.TrimSpace(definition.Labels[label]))
+		setting, isForPort := balancerSetting(label)
+		isOn, isOff := slices.Contains([]string{"true", "t", "yes", "y"}, value), slices.Contains([]string{"false", "f", "no", "n"}, value)
+		switch {
+		case !strings.HasPrefix(label, "HAPROXY_"), value == "":
+		case label == "HAPROXY_GROUP", label == "HAPROXY_APP_ID", strings.HasPrefix(label, "HAPROXY_DEPLOYMENT_"):
+		case isForPort && (slices.Contains(unprotective, setting) || isForOtherPort(definition, label, domain)):
+		case isForPort && setting == "USE_HSTS":
+			found.hsts = found.hsts || !isOff
+		case isForPort && (setting == "ENABLED" && isOn || setting == "PATH" && value == "/" || setting == "REDIRECT_TO_HTTPS" && (secure || isOff)):
+		case found.unmet == "":
+			found.unmet = label
+		}
+	}
+	return found
+}
+
+// isForOtherPort reports whether it is certain that a label such as HAPROXY_1_AUTH doesn't apply to a domain.
+func isForOtherPort(definition *pb.App, label string, domain domainSpec) bool {
+	text := strings.Split(label, "_")[1]
+	index, err := strconv.Atoi(text)
+	ports := portsOf(definition)
+	served, _, _ := domain.target(definition)
+	if err != nil || index >= len(ports) || served == nil || int(*served) == index {
+		return false
+	}
+	hosts := strings.FieldsFunc(strings.ToLower(definition.Labels["HAPROXY_"+text+"_VHOST"]), func(r rune) bool { return r == ',' || r <= ' ' })
+	sameServer := ports[index].container != 0 && ports[index].container == ports[*served].container
+	return !sameServer && !slices.Contains(hosts, domain.name)
+}
+
+// hasBuiltin reports whether a connected balancer may be the built-in one.
+func (g *ingress) hasBuiltin(now time.Time) bool {
+	for b := range g.balancers.Values() {
+		if b.connected(now) && !b.last.Balancer.GetHaproxy() {
+			return true
+		}
+	}
+	return false
+}
+
+// denial explains why the built-in balancer denies the requests for a domain.
+func denial(label string) *pb.DomainProblem {
+	return &pb.DomainProblem{
+		Cause: "protection_unsupported", Text: "the built-in load balancer denies all requests, because it can't enforce the label " + label,
+		Advice: "Serve the app with HAProxy (troupe lb --domain_certificates), or remove the label to serve it to everyone.",
+	}
+}
