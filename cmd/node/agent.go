@@ -33,6 +33,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/network"
 	"github.com/troupe-project/troupe/isolation/secret"
 	"github.com/troupe-project/troupe/isolation/tasklinks"
+	"github.com/troupe-project/troupe/messages/egress"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -116,6 +117,9 @@ type AgentOptions struct {
 	Log zerolog.Logger
 
 	inject injection
+
+	// egress applies to requests to addresses that limited users have chosen. The agent sets it.
+	egress egress.Policy
 }
 
 // StartAgent starts an agent with its actor, containers, disk and port. Wait returns when the agent's actor reports
@@ -184,6 +188,8 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	config.HearsSchedulers = true
 	config.NamedPorts = options.Network.HostPorts.Named
 	config.TroupeVersion = version.Reported()
+	cluster := &daemons{own: uint16(port)}
+	options.egress.IsTroupe = cluster.isTroupe
 	storedSecrets := useStoredSecrets(&options, config)
 	startGuard := n.openGuard(&options, config, storedSecrets)
 
@@ -221,6 +227,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 		return err
 	}
 	storedSecrets.connect(options, toMaster, handler)
+	cluster.fetch = daemonsAt(toMaster, func() (string, error) { return options.pageOf(handler.Master()) }, options.authorize)
 	if options.Masters != nil {
 		options.Masters.Client = toMaster
 		options.Masters.Leader = func(context.Context) (string, error) {
@@ -236,6 +243,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	}
 	n.report(options.Graphite, handler.Metrics, options.Log)
 	n.background(handler.SampleUsage)
+	n.background(containerizer.auditImages)
 	if options.TaskLogLinks != "" {
 		n.background(taskLinks(options, config.WorkDir, handler).Run)
 	}

@@ -126,7 +126,8 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 	}
 	metered = append(metered, mesosContainerizer.Gauges)
 	containerizer := containerizers.New(mesosContainerizer, dockerContainerizer, options.Secrets, options.OnlyDocker)
-	containerizer.HostPorts = options.Network.HostPorts
+	containerizer.HostPorts, containerizer.Images = options.Network.HostPorts, files.Images
+	finders = append(finders, func(context.Context) []*trouble.Trouble { return containerizer.ImageTroubles() })
 	volumes.Exists = containerizer.Exists
 	if config.CheckpointPid, err = n.open("checkpoint", checkpoint.NewAdapter(store)); err != nil {
 		return opened, nil, err
@@ -322,7 +323,7 @@ func (n *Node) openDocker(
 	engine := *options.Docker
 	engine.WorkDir, engine.RuntimeDir, engine.Fetcher, engine.Log = workDir, runtimeDir, fetcher, options.Log
 	engine.SandboxDirectory, engine.Cgroups, engine.EnableCFS = options.sandboxDirectory(), options.Cgroups.Hierarchy, options.Cgroups.EnableCFS
-	engine.DNS, engine.Guard = options.Network.DockerDNS, options.Network.Guard
+	engine.DNS, engine.Guard, engine.Egress = options.Network.DockerDNS, options.Network.Guard, options.egress
 	engine.Secrets, engine.Hooks, engine.Logger, engine.GPUs = options.Secrets, options.Hooks, options.Logger, gpus
 	engine.Pulled, engine.RestoreVolumes, engine.Volumes = pulled, store.RestoreVolumes, volumes
 	containerizer, err := docker.New(engine)
@@ -355,7 +356,7 @@ func (n *Node) openImages(options AgentOptions, workDir string, fetcher *fetch.F
 	}
 	images := *options.Images
 	images.Dir, images.Log, images.CopyFromHadoop = cmp.Or(images.Dir, filepath.Join(workDir, "images")), options.Log, fetcher.CopyFromHadoop
-	images.Pulled, images.Sandbox = pulled, files.SandboxDirectory
+	images.Pulled, images.Sandbox, images.Egress = pulled, files.SandboxDirectory, options.egress
 	var err error
 	if files.Images, err = image.Open(images); err != nil {
 		return files, err

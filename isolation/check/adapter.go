@@ -42,7 +42,13 @@ func NewAdapterIn(containers Containers) actors.Adapter { return adapter{contain
 func (a adapter) Receive(messenger actors.Messenger, from actors.PID, msg actors.Message) {
 	if order, ok := msg.(*local.RunCheck); ok {
 		go func() {
-			ctx := context.WithValue(context.Background(), networkKey{}, a.containers.NetworkOf(order.GetContainerId()))
+			network := a.containers.NetworkOf(order.GetContainerId())
+			if network == "" && (order.GetHttp() != nil || order.GetTcp() != nil) && a.hasEnded(order.GetContainerId()) {
+				// Its network is gone, and its port could be any on the host.
+				messenger.Send(from, &local.CheckCompleted{Correlation: order.GetCorrelation(), Message: "the container has terminated"})
+				return
+			}
+			ctx := context.WithValue(context.Background(), networkKey{}, network)
 			probe := func(order *local.RunCheck) *local.CheckCompleted { return run(ctx, order, a.containers) }
 			if images, ok := a.containers.(images); ok && isImageCheck(order) {
 				messenger.Send(from, a.images.run(ctx, order, images, probe))
@@ -51,6 +57,18 @@ func (a adapter) Receive(messenger actors.Messenger, from actors.PID, msg actors
 			}
 		}()
 	}
+}
+
+// hasEnded reports whether it is known that a container no longer runs.
+func (a adapter) hasEnded(id *mesos.ContainerID) bool {
+	containers, ok := a.containers.(interface {
+		Status(*mesos.ContainerID) (*mesos.ContainerStatus, bool)
+	})
+	if !ok || id == nil {
+		return false
+	}
+	_, runs := containers.Status(id)
+	return !runs
 }
 
 func commandIn(ctx context.Context, order *local.RunCheck, containers Containers) *local.CheckCompleted {

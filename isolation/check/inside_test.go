@@ -3,6 +3,7 @@ package check
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"strings"
@@ -44,6 +45,33 @@ func TestProbeUsesNetworkOfTask(t *testing.T) {
 	}
 	if got := Run(startContainer, probe("http://127.0.0.1:8080", "/nothing")); got.GetHttpStatus() != 404 {
 		t.Errorf("%v, want 404", got)
+	}
+}
+
+// A task that redirects a probe to a name with several addresses doesn't lead it to the host's loopback interface.
+func TestProbeStaysInNetworkOfTask(t *testing.T) {
+	hosttest.NeedRoot(t, "to create a network namespace")
+	onHost, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer onHost.Close()
+	task := exec.Command("sleep", "1000")
+	task.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
+	if err := task.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		task.Process.Kill()
+		task.Wait()
+	})
+	_, port, _ := net.SplitHostPort(onHost.Addr().String())
+	ctx := context.WithValue(t.Context(), networkKey{}, fmt.Sprintf("/proc/%d/ns/net", task.Process.Pid))
+	for _, name := range []string{"localhost", "[::]"} {
+		if connection, err := dial(ctx, "tcp", name+":"+port); err == nil {
+			connection.Close()
+			t.Errorf("%s: the probe has reached the host", name)
+		}
 	}
 }
 

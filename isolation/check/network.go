@@ -65,14 +65,15 @@ type networkKey struct{}
 
 // dial connects in the network namespace of the context.
 func dial(ctx context.Context, kind, address string) (connection net.Conn, err error) {
-	connect := func() error {
-		connection, err = (&net.Dialer{}).DialContext(ctx, kind, address)
+	file, _ := ctx.Value(networkKey{}).(string)
+	if file == "" {
+		return (&net.Dialer{}).DialContext(ctx, kind, address)
+	}
+	// A task can redirect to any name. If it has addresses of both families, a Dialer would race them on other threads, which
+	// are in the host's namespace. The negative delay makes it try one after another.
+	err = host.RunInNetwork(file, func() (err error) {
+		connection, err = (&net.Dialer{FallbackDelay: -1}).DialContext(ctx, kind, address)
 		return err
-	}
-	if file, _ := ctx.Value(networkKey{}).(string); file != "" {
-		err = host.RunInNetwork(file, connect)
-	} else {
-		err = connect()
-	}
+	})
 	return connection, err
 }

@@ -96,6 +96,16 @@ func (c *Containerizer) find(id *mesos.ContainerID) (*container, error) {
 	return nil, fmt.Errorf("%w: %s", ErrUnknownContainer, Key(id))
 }
 
+// Order returns the order of a container, without the values of secrets; nil if it is unknown.
+func (c *Containerizer) Order(id *mesos.ContainerID) *local.LaunchContainer {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if ct := c.containers[Key(id)]; ct != nil {
+		return ct.order
+	}
+	return nil
+}
+
 // List returns the IDs of all containers that have not terminated, including nested ones.
 func (c *Containerizer) List() []*mesos.ContainerID {
 	c.mu.Lock()

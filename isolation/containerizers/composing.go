@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/docker"
+	"github.com/troupe-project/troupe/isolation/image"
 	"github.com/troupe-project/troupe/isolation/internal/dockerrun"
 	"github.com/troupe-project/troupe/isolation/network"
 	"github.com/troupe-project/troupe/isolation/secret"
@@ -27,6 +28,8 @@ type Composing struct {
 	*container.Containerizer
 	// HostPorts admits the ports that containers name.
 	HostPorts network.HostPorts
+	// Images is the store of the Mesos containerizer; nil if it has none.
+	Images *image.Store
 
 	docker *docker.Containerizer
 	// secrets resolves the secrets of commands that run inside containers.
@@ -34,6 +37,7 @@ type Composing struct {
 	// onlyDocker rejects containers that are not of the type DOCKER.
 	onlyDocker bool
 	pending    pending
+	audit      imageAudit
 }
 
 // New combines the containerizers. The argument docker is nil if the agent doesn't support Docker containers.
@@ -172,6 +176,7 @@ func (s *Composing) Remove(id *mesos.ContainerID) error {
 // Recover implements container.Runner.
 func (s *Composing) Recover(ctx context.Context, known []*mesos.ContainerID) ([]*local.RecoveredContainer, error) {
 	recovered, err := s.Containerizer.Recover(ctx, known)
+	s.noteRecovered(recovered)
 	if err != nil || s.docker == nil {
 		return recovered, err
 	}
@@ -179,6 +184,7 @@ func (s *Composing) Recover(ctx context.Context, known []*mesos.ContainerID) ([]
 	if err != nil {
 		return nil, fmt.Errorf("recover Docker containers: %w", err)
 	}
+	s.noteRecovered(more)
 	return append(recovered, more...), nil
 }
 

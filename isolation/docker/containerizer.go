@@ -16,9 +16,11 @@ import (
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/gpu"
 	"github.com/troupe-project/troupe/isolation/image"
+	"github.com/troupe-project/troupe/isolation/internal/imageaccess"
 	"github.com/troupe-project/troupe/isolation/network"
 	"github.com/troupe-project/troupe/isolation/secret"
 	"github.com/troupe-project/troupe/isolation/volume"
+	"github.com/troupe-project/troupe/messages/egress"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -51,6 +53,9 @@ type Options struct {
 	DNS network.DockerDNS
 	// Credentials for registries: JSON in the format of ~/.docker/config.json, or the path of such a file.
 	Credentials string
+	// Registries are those in the agent's flags. The pulls of confined containers from other ones follow Egress.
+	Registries []string
+	Egress     egress.Policy
 	// GPUs contains the GPUs of the host. If it is nil, containers can't use GPUs.
 	GPUs *gpu.Pool
 	// Cgroups is the directory where the host's cgroups are mounted.
@@ -73,6 +78,9 @@ type Options struct {
 type Containerizer struct {
 	options Options
 	engine  *engine
+	// ledger and registries apply to confined containers; see access.go.
+	ledger     imageaccess.Ledger
+	registries *imageaccess.Registries
 	// owner is the value of a label that identifies this agent's containers.
 	owner string
 	// life is canceled by Close.
@@ -110,6 +118,10 @@ func New(options Options) (*Containerizer, error) {
 		options: options, engine: engine,
 		containers: map[string]*dockerContainer{}, sessions: map[string]*session{}, fromMesos: map[string]*mesosContainer{},
 	}
+	c.ledger.Dir = filepath.Join(options.WorkDir, "docker-image-access")
+	c.registries = &imageaccess.Registries{Policy: options.Egress, Configured: func() []string {
+		return append(image.AgentRegistries(c.options.Credentials), c.options.Registries...)
+	}}
 	// Agents in containers often have the same path for different directories. The inode distinguishes them.
 	c.owner = fmt.Sprintf("%s#%d", options.WorkDir, info.Sys().(*syscall.Stat_t).Ino)
 	c.life, c.close = context.WithCancel(context.Background())

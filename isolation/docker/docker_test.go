@@ -40,6 +40,7 @@ func TestDocker(t *testing.T) {
 		{"named ports", namedPorts},
 		{"volumes", volumes},
 		{"pulls", pulls},
+		{"images of confined containers", confinedImages},
 		{"hooks and logger", hooksAndLogger},
 		{"rotated output", rotatedOutput},
 		{"GPUs", gpus},

@@ -32,15 +32,13 @@ func (ct *dockerContainer) pull() error {
 		return fmt.Errorf("invalid value of parameter 'platform': %w", err)
 	}
 	if !info.GetForcePullImage() && policy != "always" {
-		var found client.ImageInspectResult
-		err := ct.callWithRetry("inspect an image", func(ctx context.Context, api *client.Client) (err error) {
-			found, err = api.ImageInspect(ctx, info.GetImage())
-			return err
-		})
-		switch {
+		switch found, err := ct.inspectImage(); {
 		case err != nil && !errdefs.IsNotFound(err):
 			return err
 		case err == nil && isFor(found, wanted):
+			if _, err := ct.admit(ct.ctx, found); err != nil {
+				return fmt.Errorf("image '%s': %w", info.GetImage(), err)
+			}
 			return nil
 		case policy == "never":
 			return fmt.Errorf("image '%s' is missing, and the parameter 'pull' is 'never'", info.GetImage())
@@ -60,13 +58,27 @@ func (ct *dockerContainer) pull() error {
 	took := units.FormatDuration(duration.Round(time.Millisecond))
 	log.Info().Str("took", took).Msg("pulled image")
 	container.WriteMessage(ct.order, fmt.Sprintf("Pulled image '%s' in %s", info.GetImage(), took))
+	if err := ct.notePull(); err != nil {
+		log.Warn().Err(err).Msg("failed to record the access to an image; confined containers need the registry to start")
+	}
 	return nil
+}
+
+func (ct *dockerContainer) inspectImage() (found client.ImageInspectResult, err error) {
+	err = ct.callWithRetry("inspect an image", func(ctx context.Context, api *client.Client) (err error) {
+		found, err = api.ImageInspect(ctx, ct.order.GetContainer().GetDocker().GetImage())
+		return err
+	})
+	return found, err
 }
 
 // pullNow pulls the image. Its total time isn't limited, but it fails without any progress for a while.
 func (ct *dockerContainer) pullNow(name string, wanted *ocispec.Platform) error {
 	credentials, err := ct.credentials(name)
 	if err != nil {
+		return err
+	}
+	if err := ct.rehearse(ct.ctx, credentials); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancelCause(ct.ctx)
@@ -128,6 +140,10 @@ func (ct *dockerContainer) credentials(name string) (string, error) {
 		}
 		return encode(found)
 	}
+	return ct.agentCredentials(named)
+}
+
+func (ct *dockerContainer) agentCredentials(named reference.Named) (string, error) {
 	found, err := image.AgentCredentials(ct.containerizer.options.Credentials, reference.Domain(named))
 	if err != nil {
 		return "", fmt.Errorf("the agent's --docker_config: %w", err)

@@ -66,6 +66,7 @@ func (l linux) Shape(ctx context.Context, launch *container.Launch) error {
 	if launch.Order.GetCommand() == nil { // a pod
 		return nil
 	}
+	ctx = image.ForContainer(ctx, launch.Order.GetLabels())
 	if err := l.mountImages(ctx, launch); err != nil {
 		return err
 	}

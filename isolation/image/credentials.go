@@ -103,9 +103,9 @@ func (s *Store) credentials(image *mesos.Image_Docker) (keychain, error) {
 		if err != nil {
 			return keychain{}, errors.New("docker.config: " + err.Error())
 		}
-		return keychain{[]*configfile.ConfigFile{own}, []string{"the config of the image"}}, nil
+		return keychain{[]*configfile.ConfigFile{own}, []string{"the config of the image"}, true}, nil
 	}
-	found := keychain{[]*configfile.ConfigFile{s.config}, []string{"--docker_config"}}
+	found := keychain{[]*configfile.ConfigFile{s.config}, []string{"--docker_config"}, false}
 	if s.options.Config == "" && len(s.options.CredentialFiles) > 0 {
 		found = keychain{}
 	}
@@ -126,6 +126,8 @@ type keychain struct {
 	configs []*configfile.ConfigFile
 	// places names the files, including missing ones.
 	places []string
+	// own reports whether the credentials are those of a task, not of the agent.
+	own bool
 }
 
 func (k keychain) Resolve(target authn.Resource) (authn.Authenticator, error) {

@@ -3,6 +3,7 @@ package image
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -101,7 +102,7 @@ func (s *Store) collect(excluded []string, enough func() bool) error {
 			return nil
 		}
 		s.options.Log.Info().Str("image", images[next].Name).Msg("removing unused image")
-		if err := os.Remove(images[next].path); err != nil {
+		if err := errors.Join(os.Remove(images[next].path), s.ledger.Forget(images[next].Name)); err != nil {
 			return err
 		}
 		images = slices.Delete(images, next, next+1)

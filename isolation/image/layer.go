@@ -43,13 +43,20 @@ func (s *Store) unpack(ctx context.Context, digest v1.Hash, layer v1.Layer, prog
 	if _, err := io.Copy(io.Discard, reader); err != nil { // The digest includes padding after the archive.
 		return err
 	}
-	if got := hex.EncodeToString(sum.Sum(nil)); got != digest.Hex {
-		return fmt.Errorf("digest mismatch: the content has the digest sha256:%s", got)
+	if err := compareDigest(sum.Sum(nil), digest); err != nil {
+		return err
 	}
 	if err := syncFileSystem(files); err != nil {
 		return err
 	}
 	return os.Rename(files, s.path(layersFolder, digest.Hex))
+}
+
+func compareDigest(sum []byte, want v1.Hash) error {
+	if got := hex.EncodeToString(sum); got != want.Hex {
+		return fmt.Errorf("digest mismatch: the content has the digest sha256:%s", got)
+	}
+	return nil
 }
 
 // syncFileSystem ensures that layers are complete after a power failure, because they are not verified again.

@@ -34,8 +34,8 @@ func (s *Store) pull(ctx context.Context, reference name.Reference, credentials 
 	began := time.Now()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	group, ctx := errgroup.WithContext(ctx) // The first error also ends the downloads of other layers.
-	image, err := s.source.find(ctx, reference, credentials)
+	group, downloads := errgroup.WithContext(ctx) // The first error also ends the downloads of other layers.
+	image, err := s.source.find(downloads, reference, credentials)
 	if err != nil {
 		return nil, err
 	}
@@ -60,10 +60,11 @@ func (s *Store) pull(ctx context.Context, reference name.Reference, credentials 
 	stop := progress.report(log)
 	defer stop()
 	group.SetLimit(concurrentLayers())
+	proven := s.provenLayers(ctx, reference)
 	for _, i := range largestFirst(layers) {
 		group.Go(func() error {
 			defer progress.done.Add(1)
-			return s.ensureLayer(ctx, digests[i], layers[i], progress)
+			return s.ensureLayer(downloads, digests[i], layers[i], proven(digests[i]), progress)
 		})
 	}
 	if err := group.Wait(); err != nil {
@@ -77,6 +78,7 @@ func (s *Store) pull(ctx context.Context, reference name.Reference, credentials 
 	log.Info().Int("layers", len(layers)).Int64("megabytes", progress.bytes.Load()>>20).
 		Str("took", took).Msg("pulled an image")
 	progress.notify("Pulled image '%s' in %s", progress.image, took)
+	s.notePull(ctx, pulled, reference, credentials)
 	return pulled, s.write(pulled)
 }
 
@@ -92,8 +94,8 @@ func largestFirst(layers []v1.Layer) []int {
 }
 
 // ensureLayer ensures that a layer is stored. If several images need the same layer at the same time, it is unpacked
-// only once.
-func (s *Store) ensureLayer(ctx context.Context, digest v1.Hash, layer v1.Layer, progress *progress) error {
+// only once. Unless it is proven that the container may have the layer, the registry must provide it anyway.
+func (s *Store) ensureLayer(ctx context.Context, digest v1.Hash, layer v1.Layer, proven bool, progress *progress) error {
 	turn, _ := s.pulling.LoadOrStore(digest.Hex, make(chan struct{}, 1))
 	select {
 	case turn.(chan struct{}) <- struct{}{}:
@@ -101,10 +103,13 @@ func (s *Store) ensureLayer(ctx context.Context, digest v1.Hash, layer v1.Layer,
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if _, err := os.Stat(s.path(layersFolder, digest.Hex)); err == nil {
-		return nil
+	_, err := os.Stat(s.path(layersFolder, digest.Hex))
+	if err != nil {
+		err = s.unpack(ctx, digest, layer, progress)
+	} else if !proven {
+		err = verifyLayer(ctx, digest, layer, progress)
 	}
-	if err := s.unpack(ctx, digest, layer, progress); err != nil {
+	if err != nil {
 		return fmt.Errorf("layer %s: %w", digest, err)
 	}
 	return nil

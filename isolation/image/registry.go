@@ -31,6 +31,8 @@ type registry struct {
 	host      string
 	insecure  []string
 	transport http.RoundTripper
+	// guarded is the transport for confined containers.
+	guarded http.RoundTripper
 	// resumeDelay is the time before the second attempt to resume a download.
 	resumeDelay time.Duration
 	log         zerolog.Logger
@@ -46,18 +48,18 @@ func (s *Store) newSource() (source, error) {
 	if strings.HasPrefix(text, "hdfs://") && options.CopyFromHadoop != nil {
 		return hadoopFolder{text, options.CopyFromHadoop, func() (string, error) { return os.MkdirTemp(s.path(stagingFolder), "archive-") }}, nil
 	}
-	r := registry{host: name.DefaultRegistry, insecure: slices.Clone(options.InsecureRegistries), transport: download.Watched{
-		RoundTripper: &http.Transport{
-			Proxy:               http.ProxyFromEnvironment,
-			DialContext:         (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
-			TLSClientConfig:     &tls.Config{MinVersion: tls.VersionTLS12},
-			TLSHandshakeTimeout: 10 * time.Second, IdleConnTimeout: 30 * time.Second,
-		},
-		Patience: options.StallTimeout,
-		Stalled: func(request *http.Request) error {
+	base := &http.Transport{
+		Proxy:               http.ProxyFromEnvironment,
+		DialContext:         (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
+		TLSClientConfig:     &tls.Config{MinVersion: tls.VersionTLS12},
+		TLSHandshakeTimeout: 10 * time.Second, IdleConnTimeout: 30 * time.Second,
+	}
+	watched := func(inner http.RoundTripper) http.RoundTripper {
+		return download.Watched{RoundTripper: inner, Patience: options.StallTimeout, Stalled: func(request *http.Request) error {
 			return fmt.Errorf("%s sent no data for %v", request.URL.Host, options.StallTimeout)
-		},
-	}}
+		}}
+	}
+	r := registry{host: name.DefaultRegistry, insecure: slices.Clone(options.InsecureRegistries), transport: watched(base), guarded: watched(s.registries.Transport(base))}
 	r.resumeDelay, r.log = options.StallTimeout/60, options.Log
 	if text == "" {
 		return r, nil
@@ -91,7 +93,16 @@ func (r registry) reference(image string) (name.Reference, error) {
 	return reference, err
 }
 
+// transportFor returns the transport for the container of a context; see ForContainer.
+func (r registry) transportFor(ctx context.Context) http.RoundTripper {
+	if ctx.Value(groupKey{}) != nil {
+		return r.guarded
+	}
+	return r.transport
+}
+
 func (r registry) find(ctx context.Context, wanted name.Reference, credentials keychain) (v1.Image, error) {
+	r.transport = r.transportFor(ctx) // also for the layers
 	found, err := remote.Get(wanted, remote.WithContext(ctx), remote.WithAuthFromKeychain(credentials), remote.WithTransport(r.transport),
 		remote.WithPlatform(platform), remote.WithJobs(concurrentLayers()))
 	if err != nil {
@@ -110,17 +121,22 @@ func (r registry) find(ctx context.Context, wanted name.Reference, credentials k
 // explain adds what users can do about common errors.
 func explain(err error, wanted name.Reference, credentials keychain) error {
 	host := wanted.Context().RegistryStr()
-	var status *transport.Error
 	switch {
 	case strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
 		return fmt.Errorf("%w; to use the registry without TLS, add %s to the agent's --insecure_registries", err, host)
-	case !errors.As(err, &status) || status.StatusCode != http.StatusUnauthorized && status.StatusCode != http.StatusForbidden:
+	case !isDenial(err):
 		return err
 	}
 	if found, _ := credentials.Resolve(wanted.Context()); found != authn.Anonymous {
 		return fmt.Errorf("access denied by %s with the configured credentials: %w", host, err)
 	}
 	return fmt.Errorf("access denied by %s: %w; there are no credentials for it in %s", host, err, strings.Join(credentials.places, " or "))
+}
+
+// isDenial reports whether a registry has refused the credentials, or demanded some.
+func isDenial(err error) bool {
+	status, ok := errors.AsType[*transport.Error](err)
+	return ok && (status.StatusCode == http.StatusUnauthorized || status.StatusCode == http.StatusForbidden)
 }
 
 // otherPlatforms returns an error with the platforms of an image that doesn't exist for this one, or nil if it does.

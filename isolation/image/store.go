@@ -19,6 +19,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/imageaccess"
+	"github.com/troupe-project/troupe/messages/egress"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -47,6 +49,8 @@ type Options struct {
 	DiskHeadroom float64
 	// Excluded contains the names of images that are never removed.
 	Excluded []string
+	// Egress limits the addresses to which the pulls of confined containers connect.
+	Egress egress.Policy
 	// Pulled is called with the duration of each successful pull; optional.
 	Pulled func(took time.Duration)
 	Log    zerolog.Logger
@@ -58,6 +62,9 @@ type Store struct {
 	source  source
 	config  *configfile.ConfigFile
 	lock    *host.LockedDirectory
+	// ledger and registries apply to confined containers; see access.go.
+	ledger     imageaccess.Ledger
+	registries imageaccess.Registries
 	// pulling contains a channel for each layer, which is full while the layer is being unpacked.
 	pulling sync.Map
 	// configs contains the image configurations of running containers by container key.
@@ -93,6 +100,7 @@ func Open(options Options) (*Store, error) {
 	}
 	options.StallTimeout = cmp.Or(options.StallTimeout, time.Minute)
 	s := &Store{options: options}
+	s.registries.Policy, s.registries.Configured = options.Egress, s.configuredRegistries
 	var err error
 	if s.config, err = readConfig(options.Config); err != nil {
 		return nil, fmt.Errorf("--docker_config: %w", err)
@@ -106,6 +114,7 @@ func Open(options Options) (*Store, error) {
 	if s.options.Dir, err = filepath.EvalSymlinks(options.Dir); err != nil { // The sources of mounts must not contain links.
 		return nil, err
 	}
+	s.ledger.Dir = s.path(accessFolder)
 	if s.lock, err = host.Lock(s.options.Dir); err != nil {
 		return nil, fmt.Errorf("--docker_store_dir: %w", err)
 	}
@@ -142,6 +151,7 @@ const (
 	rootsFolder   = "roots"
 	stagingFolder = "staging"
 
+	accessFolder      = "access"
 	mountPointsFolder = "mountpoints"
 	removedFolder     = "removed"
 )
@@ -161,7 +171,14 @@ func (s *Store) getOrPull(ctx context.Context, wanted *mesos.Image, say func(lin
 	if err != nil {
 		return nil, fmt.Errorf("image '%s': %w", text, err)
 	}
-	if known, err := s.recorded(reference); err == nil && wanted.GetCached() {
+	known, err := s.recorded(reference)
+	if err != nil || !wanted.GetCached() {
+		known = nil
+	}
+	if _, err := s.admit(ctx, wanted, reference, known); err != nil {
+		return nil, fmt.Errorf("image '%s': %w", text, err)
+	}
+	if known != nil {
 		return known, nil
 	}
 	credentials, err := s.credentials(wanted.GetDocker())
@@ -196,6 +213,9 @@ func (s *Store) Refresh(ctx context.Context, wanted *mesos.Image, say func(line 
 	known, err := s.recorded(reference)
 	if err != nil {
 		return // MakeRoot pulls the image.
+	}
+	if _, err := s.admit(ctx, wanted, reference, known); err != nil {
+		return // MakeRoot reports it.
 	}
 	credentials, err := s.credentials(wanted.GetDocker())
 	current := false

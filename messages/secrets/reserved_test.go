@@ -16,7 +16,7 @@ var unreserved = strings.Fields(`
 	TROUPE_DOMAIN TROUPE_CERTIFICATE TROUPE_MIN_RUNNING_TIME TROUPE_COMPOSE GPU_SCHEDULING_BEHAVIOR
 	aliases groups addresses dns internal
 	marathon_framework_id marathon_task_id MESOS_TASK_ID json.info info
-	MesosContainerizer.NetworkSettings.IPAddress Docker.NetworkSettings.IPAddress`)
+	files MesosContainerizer.NetworkSettings.IPAddress Docker.NetworkSettings.IPAddress`)
 
 // A label that a definition can forge is a permission that everyone has.
 func TestEveryLabelIsReserved(t *testing.T) {

@@ -214,7 +214,7 @@ func (f *agentFlags) find(log zerolog.Logger, logFile string) (node.AgentOptions
 	options.Isolation = withNetworks(options.Isolation, options.Network)
 	passLibmesos(options.Agent)
 	f.imageFlags.fill(&options)
-	f.dockerFlags.fill(&options, f.images.Config)
+	f.dockerFlags.fill(&options, f.images)
 	options.Recording, options.API, options.Log = f.recording, api(f.set, logFile, unusedByAgent), log
 	f.modules.warn(log, f.loggerFlags.name, f.estimator, f.controller)
 	options.Graphite, options.AnyPeerAddress = f.graphite, cli.SwitchedOff(matchPeers)

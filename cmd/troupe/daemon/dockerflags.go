@@ -47,13 +47,14 @@ func (f *dockerFlags) check(set *flags.Set) error {
 func (f *dockerFlags) socket() string { return strings.TrimPrefix(f.engine.Socket, "unix://") }
 
 // fill sets the agent's containerizers.
-func (f *dockerFlags) fill(options *node.AgentOptions, credentials string) {
+func (f *dockerFlags) fill(options *node.AgentOptions, images image.Options) {
 	named := cli.SplitList(f.containerizers)
 	if !slices.Contains(named, "docker") {
 		return
 	}
 	engine := f.engine
-	engine.Socket, engine.KeepOrphans, engine.Credentials = f.socket(), !f.killOrphans, credentials
+	engine.Socket, engine.KeepOrphans, engine.Credentials = f.socket(), !f.killOrphans, images.Config
+	engine.Registries = append([]string{images.Registry}, images.InsecureRegistries...)
 	options.Docker, options.OnlyDocker = &engine, !slices.Contains(named, "mesos")
 }
 

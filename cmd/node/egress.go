@@ -1,0 +1,157 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/sleep"
+)
+
+// usualPorts are the default ports of masters, agents, Chronos, Marathon, the API of DNS, and the statistics and app IDs of
+// balancers. Ports 80 and 443 of balancers are missing on purpose: they serve apps, which can be registries.
+var usualPorts = []uint16{5050, 5051, 4400, 8080, 8123, 9090, 9091}
+
+const (
+	// daemonsLifetime is how long an agent uses the master's list of daemons.
+	daemonsLifetime = time.Minute
+	daemonsTimeout  = 3 * time.Second
+)
+
+// daemons tells an agent's policy for outgoing requests where Troupe listens: at the ports of masters and agents, and at
+// the usual ports of their hosts. Other hosts can use these ports; for example, GitLab's registry has port 5050.
+type daemons struct {
+	// own is the agent's port.
+	own uint16
+	// fetch returns the host:port of all masters and agents. It is set before the agent starts.
+	fetch func(context.Context) ([]string, error)
+
+	mu      sync.Mutex
+	known   []netip.AddrPort // nil until a master has answered
+	fetched time.Time
+}
+
+// isTroupe implements egress.Policy.IsTroupe.
+func (d *daemons) isTroupe(ctx context.Context, to netip.AddrPort) bool {
+	if port := to.Port(); port != d.own && (port == 0 || port == 80 || port == 443) {
+		return false
+	}
+	known, local := d.list(ctx), isLocal(to.Addr())
+	if slices.ContainsFunc(known, func(one netip.AddrPort) bool {
+		return one == to || local && one.Port() == to.Port() && isLocal(one.Addr())
+	}) {
+		return true
+	}
+	inCluster := known == nil || local || slices.ContainsFunc(known, func(one netip.AddrPort) bool { return one.Addr() == to.Addr() })
+	return inCluster && (to.Port() == d.own || slices.Contains(usualPorts, to.Port()))
+}
+
+// list returns the last known addresses if no master answers.
+func (d *daemons) list(ctx context.Context) []netip.AddrPort {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.fetch == nil || d.known != nil && time.Since(d.fetched) < daemonsLifetime {
+		return d.known
+	}
+	ctx, cancel := context.WithTimeout(ctx, daemonsTimeout)
+	defer cancel()
+	d.fetched = time.Now()
+	addresses, err := d.fetch(ctx)
+	if err != nil {
+		return d.known
+	}
+	d.known = []netip.AddrPort{}
+	for _, address := range addresses {
+		host, port, _ := net.SplitHostPort(address)
+		resolved, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+		for _, one := range resolved {
+			if parsed, err := netip.ParseAddrPort(net.JoinHostPort(one.Unmap().String(), port)); err == nil {
+				d.known = append(d.known, parsed)
+			}
+		}
+	}
+	return d.known
+}
+
+// isLocal reports whether an address may belong to this host.
+func isLocal(address netip.Addr) bool {
+	own, err := net.InterfaceAddrs()
+	return err != nil || slices.ContainsFunc(own, func(one net.Addr) bool {
+		prefix, err := netip.ParsePrefix(one.String())
+		return err == nil && prefix.Addr() == address
+	})
+}
+
+// daemonsAt returns a function that asks the leading master for the addresses of all masters and agents. authorize adds
+// the agent's credential to a request.
+func daemonsAt(client *http.Client, page func() (string, error), authorize func(*http.Request)) func(context.Context) ([]string, error) {
+	return func(ctx context.Context) ([]string, error) {
+		leader, err := page()
+		if err != nil {
+			return nil, err
+		}
+		var answer struct {
+			Agents  []struct{ PID string } `json:"slaves"`
+			Members []struct{ Address string }
+		}
+		get := func(path string) error {
+			request, err := http.NewRequestWithContext(ctx, http.MethodGet, leader+path, nil)
+			if err != nil {
+				return err
+			}
+			authorize(request)
+			response, err := client.Do(request)
+			if err != nil {
+				return err
+			}
+			defer response.Body.Close()
+			if response.StatusCode != http.StatusOK {
+				return fmt.Errorf("%s returned %s", request.URL, response.Status)
+			}
+			return json.NewDecoder(response.Body).Decode(&answer)
+		}
+		if err := get("slaves"); err != nil {
+			return nil, err
+		}
+		_ = get("masters") // A single master has no such list.
+		_, own, _ := strings.Cut(strings.TrimSuffix(leader, "/"), "://")
+		addresses := []string{own}
+		for _, agent := range answer.Agents {
+			addresses = append(addresses, agent.PID[strings.LastIndexByte(agent.PID, '@')+1:])
+		}
+		for _, member := range answer.Members {
+			addresses = append(addresses, member.Address)
+		}
+		return addresses, nil
+	}
+}
+
+// auditImages checks the images that earlier agents have stored and used, until ctx ends.
+func (c containers) auditImages(ctx context.Context) {
+	var classifying sync.WaitGroup
+	defer classifying.Wait()
+	if c.images != nil {
+		classifying.Go(func() { c.images.Classify(ctx) })
+	}
+	for sleep.For(ctx, time.Second) {
+		c.AuditImages(ctx)
+	}
+}
+
+// authorize adds the agent's credential to a request to a master, if it has one.
+func (o AgentOptions) authorize(request *http.Request) {
+	if o.Wire == nil {
+		return
+	}
+	if own, ok := o.Wire.Own.(access.Credential); ok {
+		request.SetBasicAuth(own.Principal, own.Secret)
+	}
+}

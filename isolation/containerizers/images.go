@@ -1,0 +1,131 @@
+package containerizers
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/isolation/secret"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/text"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+// A confined container of the previous agent may use an image that this one wouldn't provide, after an upgrade or a change
+// of flags. The agent reports this while the container still runs, instead of failing at its next launch.
+
+// imageEngine is the built-in store or the Docker engine.
+type imageEngine interface {
+	InheritImage(*local.LaunchContainer) error
+	CheckImage(context.Context, *local.LaunchContainer) (decided bool, err error)
+}
+
+// imageAudit contains the recovered confined containers whose images haven't been admitted.
+type imageAudit struct {
+	mu      sync.Mutex
+	entries []*auditedImage
+}
+
+type auditedImage struct {
+	order  *local.LaunchContainer
+	engine imageEngine
+	// Guarded by imageAudit.mu:
+	next     time.Time // of the next check
+	problem  error
+	admitted bool
+}
+
+// auditInterval is the time between two checks of an image that the registry has refused, or not answered for.
+const auditInterval = time.Minute
+
+// noteRecovered adds the confined ones of the recovered containers to the audit.
+func (s *Composing) noteRecovered(recovered []*local.RecoveredContainer) {
+	s.audit.mu.Lock()
+	defer s.audit.mu.Unlock()
+	for _, one := range recovered {
+		entry := &auditedImage{}
+		switch id := one.GetContainerId(); {
+		case s.docker.Has(id):
+			entry.order, entry.engine = s.docker.Order(id), s.docker
+		case s.Images != nil:
+			entry.order, entry.engine = s.Order(id), s.Images
+		}
+		if !secrets.IsConfined(entry.order.GetLabels()) || imageOf(entry.order) == "" {
+			continue
+		}
+		if err := entry.engine.InheritImage(entry.order); err != nil {
+			s.Log().Warn().Err(err).Str("image", imageOf(entry.order)).Msg("failed to record the access to an image; its next launch needs the registry")
+		}
+		s.audit.entries = append(s.audit.entries, entry)
+	}
+}
+
+func imageOf(order *local.LaunchContainer) string { return order.GetContainer().GetDocker().GetImage() }
+
+// pendingImages returns the entries that are not admitted, and whose containers still run.
+func (s *Composing) pendingImages() []*auditedImage {
+	s.audit.mu.Lock()
+	defer s.audit.mu.Unlock()
+	s.audit.entries = slices.DeleteFunc(s.audit.entries, func(entry *auditedImage) bool { return entry.admitted || !s.Exists(entry.order.GetContainerId()) })
+	return slices.Clone(s.audit.entries)
+}
+
+// AuditImages checks the images of recovered containers that are due. It can take as long as the registries do. Calls must
+// not overlap.
+func (s *Composing) AuditImages(ctx context.Context) {
+	for _, entry := range s.pendingImages() {
+		if time.Now().Before(entry.next) {
+			continue
+		}
+		id := entry.order.GetContainerId()
+		order := proto.CloneOf(entry.order)
+		var err error
+		if order.Container.Mesos, err = secret.Fill(s.of(id).SecretContext(ctx, id), s.secrets, order.Container.Mesos); err != nil {
+			continue // The masters provide secrets after the agent has registered.
+		}
+		decided, err := entry.engine.CheckImage(ctx, order)
+		s.audit.mu.Lock()
+		if entry.next = time.Now().Add(auditInterval); decided {
+			entry.problem, entry.admitted = err, err == nil
+		}
+		s.audit.mu.Unlock()
+	}
+}
+
+// ImageTroubles returns the results of AuditImages, once for each app or job.
+func (s *Composing) ImageTroubles() (found []*trouble.Trouble) {
+	entries := s.pendingImages()
+	s.audit.mu.Lock()
+	defer s.audit.mu.Unlock()
+	for _, entry := range entries {
+		object, next := definitionOf(entry.order.GetTaskId())
+		if entry.problem == nil || slices.ContainsFunc(found, func(t *trouble.Trouble) bool { return t.Affected[0] == object }) {
+			continue
+		}
+		found = append(found, &trouble.Trouble{
+			Kind: trouble.KindDefinitionOutdated, Severity: trouble.Severity_CRITICAL, Next: next, Affected: []string{object}, AffectedCount: 1,
+			Text: fmt.Sprintf("%s is running, but would no longer start: image '%s': %v", object, imageOf(entry.order), entry.problem),
+		})
+	}
+	return found
+}
+
+// definitionOf returns the app or job of a task, and the command that shows it.
+func definitionOf(task *mesos.TaskID) (object, command string) {
+	id := task.GetValue()
+	if parts := strings.Split(id, ":"); len(parts) > 3 && parts[0] == "ct" {
+		return "job " + parts[3], text.ShellLine("troupe", "job", "history", parts[3])
+	}
+	if end := strings.LastIndex(id, ".instance-"); end > 0 {
+		app := "/" + strings.ReplaceAll(id[:end], "_", "/")
+		return "app " + app, text.ShellLine("troupe", "app", "show", app)
+	}
+	return "task " + id, text.ShellLine("troupe", "why", id)
+}

@@ -1,0 +1,194 @@
+// Package imageaccess decides which images confined containers may use, and where their pulls may connect. The built-in
+// engine and the Docker engine share it.
+//
+//	err := registries.Check(ctx, host)         // before each use of an image
+//	_, err = ledger.Admit(ctx, use)            // before the use of a stored image
+//	err = ledger.Pulled(ctx, use)              // after each pull, also for unconfined containers
+//
+// A stored image gives a confined container nothing that its own credentials couldn't have pulled. The ledger remembers
+// the registry's consent, so that containers also start while the registry is down.
+package imageaccess
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/messages/egress"
+)
+
+// ErrDenied is wrapped by errors with which a registry has refused credentials, or demanded some.
+var ErrDenied = errors.New("access denied")
+
+// AgentLogin stands for the agent's own credentials, which all groups share. A helper can return other ones each time.
+const AgentLogin = "agent"
+
+// Use is the use of a stored image by a container.
+type Use struct {
+	// Image is the full name, and ID identifies the stored content.
+	Image, ID string
+	// Group is that of the container.
+	Group string
+	// Login identifies the container's credentials for the registry; empty: it has none.
+	Login string
+	// Ask returns nil if the registry provides the image, with the container's credentials or anonymously.
+	Ask func(ctx context.Context, anonymous bool) error
+}
+
+// Ledger remembers for whom registries have provided the stored images. Its methods are safe for concurrent use. It is
+// only a cache: without an entry, the registry is asked again.
+type Ledger struct {
+	// Dir contains a file for each image. It is created if necessary.
+	Dir string
+	mu  sync.Mutex
+}
+
+const (
+	// entryFormat is the number of the format of entry.
+	entryFormat = 1
+	// maxLogins is the number of credentials that are remembered for an image.
+	maxLogins  = 100
+	askTimeout = 10 * time.Second
+)
+
+// entry contains what is known about an image.
+type entry struct {
+	Format int `json:"format"`
+	// ID is the content to which Public and Logins apply.
+	ID     string `json:"id,omitempty"`
+	Public bool   `json:"public,omitempty"`
+	// Logins are digests of accepted credentials, oldest first.
+	Logins []string `json:"logins,omitempty"`
+	Salt   string   `json:"salt,omitempty"`
+	// Inherited contains the groups that ran the image under a version without a ledger. They may use it until the registry
+	// decides.
+	Inherited []string `json:"inherited,omitempty"`
+}
+
+func (e *entry) digest(login string) string {
+	mac := hmac.New(sha256.New, []byte(e.Salt))
+	mac.Write([]byte(login))
+	return fmt.Sprintf("%x", mac.Sum(nil))
+}
+
+func (e *entry) allows(use Use) bool {
+	return e.ID == use.ID && (e.Public || slices.Contains(e.Logins, e.digest(use.Login)))
+}
+
+// accept records that the registry has provided the content with this ID for a login.
+func (e *entry) accept(id, login string) {
+	if e.ID != id {
+		e.ID, e.Public, e.Logins, e.Salt = id, false, nil, rand.Text()
+	}
+	if login == "" {
+		e.Public = true
+	} else if digest := e.digest(login); !slices.Contains(e.Logins, digest) {
+		e.Logins = append(e.Logins[max(0, len(e.Logins)+1-maxLogins):], digest)
+	}
+}
+
+func (l *Ledger) path(image string) string {
+	return filepath.Join(l.Dir, fmt.Sprintf("%x", sha256.Sum256([]byte(image))))
+}
+
+// read returns an empty entry if the file is missing, damaged or of another format.
+func (l *Ledger) read(image string) *entry {
+	found := &entry{}
+	if host.ReadJSON(l.path(image), found) != nil || found.Format != entryFormat {
+		return &entry{Format: entryFormat}
+	}
+	return found
+}
+
+func (l *Ledger) update(image string, change func(*entry)) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	e := l.read(image)
+	change(e)
+	if err := os.MkdirAll(l.Dir, 0o700); err != nil {
+		return err
+	}
+	return host.WriteJSON(l.path(image), e)
+}
+
+func (use Use) ask(ctx context.Context, anonymous bool) error {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	return use.Ask(ctx, anonymous)
+}
+
+// Admit returns an error unless a confined container may use a stored image. decided is false if the registry gave no
+// answer, so that a later call may have another result.
+func (l *Ledger) Admit(ctx context.Context, use Use) (decided bool, err error) {
+	known := l.read(use.Image)
+	if known.allows(use) {
+		return true, nil
+	}
+	login := use.Login
+	err = use.ask(ctx, login == "")
+	if errors.Is(err, ErrDenied) && login != "" && use.ask(ctx, true) == nil { // A public image needs no valid password.
+		login, err = "", nil
+	}
+	// If an update fails, the registry is asked again next time.
+	switch inherited := slices.Contains(known.Inherited, use.Group); {
+	case err == nil:
+		_ = l.update(use.Image, func(e *entry) { e.accept(use.ID, login) })
+		return true, nil
+	case !errors.Is(err, ErrDenied) && !errors.Is(err, egress.ErrForbidden):
+		if inherited {
+			return false, nil
+		}
+		return false, fmt.Errorf("the registry must confirm once that this confined app or job may use the stored image, but it didn't: %w", err)
+	case inherited:
+		_ = l.update(use.Image, func(e *entry) {
+			e.Inherited = slices.DeleteFunc(e.Inherited, func(group string) bool { return group == use.Group })
+		})
+	}
+	if errors.Is(err, ErrDenied) {
+		err = fmt.Errorf("a confined app or job needs its own password for a private image, also for a stored one; set pullConfig to a secret with it: %w", err)
+	}
+	return true, err
+}
+
+// Pulled records a successful pull. If it had credentials, Pulled also finds out whether the image is public.
+func (l *Ledger) Pulled(ctx context.Context, use Use) error {
+	public := use.Login != "" && use.ask(ctx, true) == nil
+	return l.update(use.Image, func(e *entry) {
+		e.Inherited = nil
+		if e.accept(use.ID, use.Login); public {
+			e.Public = true
+		}
+	})
+}
+
+// Inherit records that a group is running an image, unless the ledger already knows something about that image.
+func (l *Ledger) Inherit(image, group string) error {
+	if known := l.read(image); known.ID != "" || slices.Contains(known.Inherited, group) {
+		return nil
+	}
+	return l.update(image, func(e *entry) { e.Inherited = append(e.Inherited, group) })
+}
+
+// Lookup reports whether a registry has provided the content of an image to anybody, and whether it did so anonymously.
+func (l *Ledger) Lookup(image, id string) (known, public bool) {
+	found := l.read(image)
+	return found.ID == id, found.ID == id && found.Public
+}
+
+// Forget removes the entry of a deleted image.
+func (l *Ledger) Forget(image string) error {
+	if err := os.Remove(l.path(image)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
