@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/http"
 	"strconv"
 	"strings"
 
@@ -62,6 +63,12 @@ func ReadProver(path string, log zerolog.Logger) (*Prover, error) {
 		return nil, err
 	}
 	return &Prover{file.Now}, nil
+}
+
+// SetBasicAuth adds the credential to an HTTP request.
+func (p *Prover) SetBasicAuth(request *http.Request) {
+	own := p.own()
+	request.SetBasicAuth(own.Principal, own.Secret)
 }
 
 // Begin returns the first message, and the state for the following ones.

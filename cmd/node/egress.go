@@ -146,12 +146,12 @@ func (c containers) auditImages(ctx context.Context) {
 	}
 }
 
-// authorize adds the agent's credential to a request to a master, if it has one.
+// authorize adds the agent's credential to a request to a master, if it has one and uses TLS.
 func (o AgentOptions) authorize(request *http.Request) {
 	if o.Wire == nil {
 		return
 	}
-	if own, ok := o.Wire.Own.(access.Credential); ok {
-		request.SetBasicAuth(own.Principal, own.Secret)
+	if own, ok := o.Wire.Own.(*access.Prover); ok && o.TLS != nil {
+		own.SetBasicAuth(request)
 	}
 }
