@@ -149,7 +149,7 @@ func TestInterruptedOrder(t *testing.T) {
 
 func TestUnknownDomain(t *testing.T) {
 	const want = "other.example.com has no address in DNS"
-	if err := New(t.Context(), newWorld(t).config).check(t.Context(), "other.example.com"); fmt.Sprint(err) != want {
+	if err := New(t.Context(), newWorld(t).config).check(t.Context(), "other.example.com", false); fmt.Sprint(err) != want {
 		t.Errorf("got %v, want %s", err, want)
 	}
 }
