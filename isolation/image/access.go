@@ -110,7 +110,11 @@ func (s *Store) admit(ctx context.Context, wanted *mesos.Image, reference name.R
 	if !s.restricts(ctx) {
 		return true, nil
 	}
-	if err := s.registries.Check(reference.Context().RegistryStr()); err != nil || stored == nil {
+	host := reference.Context().RegistryStr()
+	if stored == nil {
+		return true, s.registries.CheckHost(ctx, host) // The pull would fail, too, but with an error for each scheme.
+	}
+	if err := s.registries.Check(host); err != nil {
 		return true, err
 	}
 	if _, public := s.ledger.Lookup(stored.Name, stored.id()); public {
