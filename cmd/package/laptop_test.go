@@ -71,7 +71,7 @@ func TestLaptop(t *testing.T) {
 		line, _, _ := strings.Cut(lowered, "\n")
 		laptop.MustRun(asUser(line + " && troupe context use host2 && troupe agents && troupe context use host1"))
 	}
-	laptop.MustRun(asUser("troupe context use host2 && troupe access whoami | grep deployer.*/shop && troupe secret list && ! troupe app scale clock 1"))
+	laptop.MustRun(asUser("troupe context use host2 && troupe access whoami | grep token:ci | grep /shop | grep deployer && troupe secret list && ! troupe app scale clock 1"))
 	first.MustRun("troupe token create other --viewer=/")
 	refused("troupe invite --client=other --viewer=/shop", "already exists")
 	first.MustRun("troupe revoke ci && troupe token list | grep other && ! troupe token list | grep ^ci")
