@@ -38,6 +38,7 @@ func TestDocker(t *testing.T) {
 		{"networks and checks", networksAndChecks},
 		{"user network", userNetwork},
 		{"named ports", namedPorts},
+		{"confined containers", confinedContainers},
 		{"volumes", volumes},
 		{"pulls", pulls},
 		{"images of confined containers", confinedImages},

@@ -318,6 +318,15 @@ func TestGuardSeparatesGroups(t *testing.T) {
 		s.awaitBy("tcp", reached, blog, ":0", relay(blog))
 		s.expectClosed(web, relay(web))
 	})
+	t.Run("bridge of a Docker engine", func(t *testing.T) {
+		inEngine := s.spaces.NewNamespace()
+		s.run(onHost{}, "ip link add docker0 type veth peer name eth0 netns "+inEngine.Path()+"; ip address add 172.17.0.1/16 dev docker0; ip link set docker0 up")
+		defer s.run(onHost{}, "ip link delete docker0")
+		s.run(inEngine, "ip address add 172.17.0.2/16 dev eth0; ip link set eth0 up; ip route add default via 172.17.0.1")
+		s.serve(inEngine, ":80")
+		s.await(reached, blog, ":0", "172.17.0.2:80")
+		s.await(refused, web, ":0", "172.17.0.2:80", "172.17.0.1:31002")
+	})
 	t.Run("without the host's rules and the agent", func(t *testing.T) {
 		s.stop()
 		s.run(onHost{}, "nft flush ruleset")
@@ -359,7 +368,10 @@ func TestGuardWithoutMaster(t *testing.T) {
 	s.await(reached, web, ":0", own)
 	s.expectClosed(web, foreign, second)
 
-	s.setTable(registered, nil)
+	// The host returns with another ID, so the port may belong to another task.
+	s.mu.Lock()
+	s.table.Agents = append(s.table.Agents, routing.PortAgent{ID: "again", Addresses: registered.Addresses, Ranges: agentRanges})
+	s.mu.Unlock()
 	s.await(refused, web, ":0", own)
 }
 
