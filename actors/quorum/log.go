@@ -345,7 +345,8 @@ func (q *Quorum) compact(ctx actors.Context) {
 	hard, _, _ := q.storage.InitialState()
 	last, _ := q.storage.LastIndex()
 	message := &local.WriteQuorumLog{Term: hard.GetTerm(), Vote: hard.GetVote(), Commit: hard.GetCommit(), Anew: true, Blank: q.blank, Identity: q.identity,
-		Snapshot: translate(snapshot, &wire.LogSnapshot{})}
+		Snapshot: translate(&raftpb.Snapshot{Metadata: snapshot.Metadata}, &wire.LogSnapshot{})}
+	message.Snapshot.Data = snapshot.Data // Copies of a large state would delay the heartbeats.
 	if last > applied {
 		rest, err := q.storage.Entries(applied+1, last+1, 1<<62)
 		if err != nil {

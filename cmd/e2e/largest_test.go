@@ -22,9 +22,9 @@ import (
 
 var repetitions = flag.Int("repetitions", 2, "number of times that TestLargestRequests repeats each request; with more than 2, it uses three masters")
 
-// memoryBound is the peak in MB that no daemon may exceed. A daemon that kept each request of 1 MB would need more after 1,000
-// repetitions of a single one.
-const memoryBound = 900
+// memoryBounds are the peaks in MB that the daemons may reach. One that kept a request of 1 MB each time would need more after
+// 1,000 repetitions, because the garbage collector of a master lets its heap double, or grow by 512 MB.
+var memoryBounds = map[string]int{"master": 1500, "agent": 200, "marathon": 600, "chronos": 600}
 
 // largeRequest is the largest request of one kind that a deployer of /shop may make. NUMBER is replaced by the number of the
 // repetition. The first one must succeed. Later ones may be refused because of a limit.
@@ -119,6 +119,7 @@ func TestLargestRequests(t *testing.T) {
 			})
 		}
 	}
+	t.Run("larger requests", c.testLargerRequests)
 	t.Run("streams", c.testStreams)
 	if now := c.epochs(t); now != epochs {
 		t.Errorf("the leaders have changed from %s to %s", epochs, now)
@@ -242,6 +243,24 @@ func (c *flooded) restoreArchives(t *testing.T, address string) {
 	}
 }
 
+// Beyond the sizes in largestRequests, a deployer's requests are refused before they are decoded.
+func (c *flooded) testLargerRequests(t *testing.T) {
+	for _, r := range []struct{ address, body string }{
+		{c.marathon.address + "/v2/apps", "{}" + strings.Repeat(" ", 4<<20)},
+		{c.marathon.address + "/v2/plan", "[" + strings.Repeat("{},", 30_000) + "{}]"},
+		{c.marathon.address + "/v2/plan", strings.Repeat("[", 41) + strings.Repeat("]", 41)},
+		{c.chronos.address + "/v1/scheduler/iso8601", `{"arguments": [` + strings.Repeat(`"",`, 50_000) + `""]}`},
+		{c.master.address + "/api/v1", `{"type": "GET_STATE"` + strings.Repeat(" ", 256<<10) + `}`},
+		{c.agent.address + "/api/v1", `{"type": "GET_STATE"` + strings.Repeat(" ", 256<<10) + `}`},
+	} {
+		for name, refused := range map[string]bool{"token:ci": true, "ops": false} {
+			if status, text := c.ask(t, name, "POST", r.address, r.body); refused != (status == http.StatusRequestEntityTooLarge) {
+				t.Errorf("%s as %s: %d %.200s", r.address, name, status, text)
+			}
+		}
+	}
+}
+
 // A deployer's streams are limited, and don't keep those of others from opening.
 func (c *flooded) testStreams(t *testing.T) {
 	for _, stream := range []struct{ method, address, body, accept string }{
@@ -287,8 +306,8 @@ func (c *flooded) checkMemory(t *testing.T) {
 		if _, err := fmt.Sscan(line, &kB); err != nil {
 			t.Fatalf("the %s has exited", d.name)
 		}
-		if kB>>10 > memoryBound {
-			t.Errorf("the %s has used %d MB, more than %d", d.name, kB>>10, memoryBound)
+		if kB>>10 > memoryBounds[d.name] {
+			t.Errorf("the %s has used %d MB, more than %d", d.name, kB>>10, memoryBounds[d.name])
 		}
 		peaks = append(peaks, fmt.Sprintf("%s %d MB", d.name, kB>>10))
 	}
