@@ -23,7 +23,14 @@ const (
 )
 
 // patience returns the number of beats after which a silent member counts as disconnected.
-func (q *Quorum) patience() int { return int(q.silence / q.beat) }
+func (q *Quorum) patience() int { return int((q.silence + q.slack) / q.beat) }
+
+// A member sends nothing while it creates a snapshot, which takes longer for a large state. The others therefore wait a
+// second longer for each slackBytes, up to maxSlack.
+const (
+	slackBytes = 16 << 20
+	maxSlack   = 3 * time.Second
+)
 
 // leader returns the leader according to the library, or nil.
 func (q *Quorum) leader() *member {
@@ -40,6 +47,9 @@ func (q *Quorum) isLeader() bool {
 // beatDue runs periodic tasks, including those that the library would run on ticks.
 func (q *Quorum) beatDue(ctx actors.Context) {
 	ctx.After(q.beat, &local.QuorumHeartbeatDue{})
+	if q.beats == 0 { // The patience must not change while it is counted.
+		q.slack = min(time.Duration(q.state.size/slackBytes)*time.Second, maxSlack)
+	}
 	q.beats++
 	for _, m := range q.all {
 		m.quiet, m.passedOver = min(m.quiet+1, longAgo), max(m.passedOver-1, 0)

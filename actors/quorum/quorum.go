@@ -58,6 +58,7 @@ type Quorum struct {
 	log, observer actors.PID
 	logDirectory  string // for messages to operators
 	beat, silence time.Duration
+	slack         time.Duration // added to silence; see slackBytes
 	snapshotBytes int64
 	dice          *actors.Dice
 	life          string // random ID, renewed whenever the log is read
