@@ -1,6 +1,8 @@
 package marathon_test
 
 import (
+	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -9,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // changeStored runs the command `stored ID`. HUGE in its input stands for 2 MB of text.
@@ -22,4 +25,14 @@ func (w *world) changeStored(t *testing.T, d *datadriven.TestData) {
 	}
 	proto.Merge(record.Versions[len(record.Versions)-1], added)
 	w.kept[key], _ = proto.Marshal(record)
+}
+
+// printLabels runs the command `labels N`.
+func (w *world) printLabels(d *datadriven.TestData) {
+	n, _ := strconv.Atoi(d.CmdArgs[0].Key)
+	for _, label := range w.tasks[n-1].GetLabels().GetLabels() {
+		if label.GetKey() != version.LevelLabel { // Its value changes with new features.
+			fmt.Fprintf(&w.out, "%s=%s\n", label.GetKey(), label.GetValue())
+		}
+	}
 }

@@ -245,6 +245,8 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 				}
 			}
 		}
+	case "labels": // of the Nth task
+		w.printLabels(d)
 	case "stored": // merges the input into the stored definition of an app, which an earlier version may have accepted
 		w.changeStored(t, d)
 	case "as":
