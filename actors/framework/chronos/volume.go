@@ -66,12 +66,15 @@ func volumePath(index int) string {
 
 // authorizeVolumes refuses volumes that the sender may not give to a job. existing is nil for a new job.
 func (c *Chronos) authorizeVolumes(job *pb.Job, existing *job) *pb.Refused {
-	var had []string
+	mountOf := func(job *pb.Job, volume *pb.Volume) confine.Mount {
+		return confine.Mount{Name: volumeName(job, volume), Writable: volume.Mode != "RO"}
+	}
+	var had []confine.Mount
 	if existing != nil {
 		before := authorizedPart(existing.record)
 		for _, volume := range before.GetContainer().GetVolumes() {
 			if volume.Persistent != nil {
-				had = append(had, volumeName(before, volume))
+				had = append(had, mountOf(before, volume))
 			}
 		}
 	}
@@ -79,7 +82,7 @@ func (c *Chronos) authorizeVolumes(job *pb.Job, existing *job) *pb.Refused {
 		if volume.Persistent == nil {
 			continue
 		}
-		if err := confine.MountVolume(c.rights(), volumeName(job, volume), job.Group(), had); err != nil {
+		if err := confine.MountVolume(c.rights(), mountOf(job, volume), job.Group(), had); err != nil {
 			return &pb.Refused{Status: forbidden, Message: fmt.Sprintf("job '%s': %s: %v", job.Name, volumePath(i), err)}
 		}
 	}

@@ -86,7 +86,7 @@ func (m *Marathon) checkWriters(p *problems, changes []change) {
 	for _, c := range changes {
 		for _, mount := range addedMounts(c) {
 			if m.rights().Level(appid.Parent(mount.name)) < rights.Deployer {
-				continue // checkNamedVolumes has refused it.
+				continue // The sender may not learn about the volume's other apps.
 			}
 			for _, other := range writers(c, mount) {
 				if !sameProgram(c.after, other) {

@@ -109,10 +109,17 @@ func Volume(name, group string) error {
 	return fmt.Errorf("a confined definition can use only volumes of its groups, such as %s", path.Join(group, path.Base(name)))
 }
 
-// MountVolume returns an error unless the author of a definition may give it a volume, which has an absolute name. The
-// volume of another group requires the level deployer there, unless the stored definition had it.
-func MountVolume(author rights.Set, name, group string, had []string) error {
-	if owner := path.Dir(name); owner != group && !slices.Contains(had, name) {
+// Mount is the use of a named volume by a definition.
+type Mount struct {
+	// Name is absolute.
+	Name     string
+	Writable bool
+}
+
+// MountVolume returns an error unless the author of a definition may give it a volume. The volume of another group
+// requires the level deployer there, unless the stored definition had at least the same access to it.
+func MountVolume(author rights.Set, mount Mount, group string, had []Mount) error {
+	if owner := path.Dir(mount.Name); owner != group && !slices.Contains(had, mount) && !slices.Contains(had, Mount{mount.Name, true}) {
 		return author.Require(rights.Deployer, owner)
 	}
 	return nil
