@@ -73,9 +73,11 @@ func writeExceptions(conn *nftables.Conn, wanted map[nftables.ChainHook][]rule) 
 	})
 }
 
+// maxChainDepth is the kernel's limit for nested jumps.
+const maxChainDepth = 16
+
 // findRejection returns the first rule that rejects all packets, by itself or with the end of another chain.
 func findRejection(conn *nftables.Conn, rules []*nftables.Rule, depth int) *nftables.Rule {
-	const maxDepth = 16 // of the kernel
 	for _, r := range rules {
 	expressions:
 		for _, e := range r.Exprs {
@@ -95,7 +97,7 @@ func findRejection(conn *nftables.Conn, rules []*nftables.Rule, depth int) *nfta
 				if e.Kind == expr.VerdictDrop {
 					return r
 				}
-				if e.Chain == "" || depth == maxDepth {
+				if e.Chain == "" || depth == maxChainDepth {
 					return nil // Later rules are never reached.
 				}
 				if nested, _ := conn.GetRules(r.Table, &nftables.Chain{Name: e.Chain}); findRejection(conn, nested, depth+1) != nil {

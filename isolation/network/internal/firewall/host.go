@@ -26,7 +26,7 @@ func RejectsIncoming() (bool, error) {
 
 func rejectsIncoming(conn *nftables.Conn) (rejects bool, err error) {
 	err = forFirewalls(conn, func(chain *nftables.Chain, rules []*nftables.Rule) {
-		if *chain.Hooknum == *nftables.ChainHookInput && (dropsByPolicy(chain) || findRejection(conn, rules, 0) != nil) {
+		if *chain.Hooknum == *nftables.ChainHookInput && (dropsByPolicy(chain) || rejectsAllPorts(conn, rules, 0)) {
 			rejects = true
 		}
 	})
@@ -58,9 +58,7 @@ func legacyRejectsIncoming() (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("run %s: %w", program, err)
 	}
-	return slices.ContainsFunc(strings.Split(string(rules), "\n"), func(rule string) bool {
-		return rule == "-P INPUT DROP" || rule == "-A INPUT -j DROP" || strings.HasPrefix(rule, "-A INPUT -j REJECT")
-	}), nil
+	return slices.ContainsFunc(strings.Split(string(rules), "\n"), legacyRejectsAllPorts), nil
 }
 
 // subscribers contains the channels of Subscribe.
