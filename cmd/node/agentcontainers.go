@@ -127,7 +127,7 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 	metered = append(metered, mesosContainerizer.Gauges)
 	containerizer := containerizers.New(mesosContainerizer, dockerContainerizer, options.Secrets, options.OnlyDocker)
 	containerizer.HostPorts, containerizer.Images = options.Network.HostPorts, files.Images
-	finders = append(finders, func(context.Context) []*trouble.Trouble { return containerizer.ImageTroubles() })
+	finders = append(finders, func(context.Context) []*trouble.Trouble { return containerizer.ImageTroubles() }, containerizer.VolumeTroubles)
 	volumes.Exists = containerizer.Exists
 	if config.CheckpointPid, err = n.open("checkpoint", checkpoint.NewAdapter(store)); err != nil {
 		return opened, nil, err

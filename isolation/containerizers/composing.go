@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/troupe-project/troupe/isolation/container"
@@ -38,6 +39,8 @@ type Composing struct {
 	onlyDocker bool
 	pending    pending
 	audit      imageAudit
+	// withVolumes are the recovered containers whose volumes may not be mounted.
+	withVolumes atomic.Pointer[[]*local.LaunchContainer]
 }
 
 // New combines the containerizers. The argument docker is nil if the agent doesn't support Docker containers.
@@ -177,6 +180,7 @@ func (s *Composing) Remove(id *mesos.ContainerID) error {
 func (s *Composing) Recover(ctx context.Context, known []*mesos.ContainerID) ([]*local.RecoveredContainer, error) {
 	recovered, err := s.Containerizer.Recover(ctx, known)
 	s.noteRecovered(recovered)
+	s.noteWritableVolumes(recovered)
 	if err != nil || s.docker == nil {
 		return recovered, err
 	}

@@ -102,8 +102,35 @@ func (c Container) Open(name string) (file *os.File, err error) {
 	return file, err
 }
 
+// IsInImage reports whether an absolute path exists in the container's own root file system, rather than in a mount on it.
+func (c Container) IsInImage(name string) bool {
+	root, _, err := c.open(name)
+	if err != nil {
+		return false
+	}
+	defer root.Close()
+	fd, err := inroot.Open(int(root.Fd()), name, inroot.How{})
+	if err != nil {
+		return false
+	}
+	defer unix.Close(fd)
+	same, known := inSameMount(int(root.Fd()), fd, "")
+	return same && known
+}
+
+// inSameMount compares a directory with a file, which is the descriptor itself if name is empty. Linux reports the mounts
+// of files since version 5.8.
+func inSameMount(directory, at int, name string) (same, known bool) {
+	var first, second unix.Statx_t
+	const flags = unix.AT_EMPTY_PATH | unix.AT_SYMLINK_NOFOLLOW
+	if unix.Statx(directory, "", flags, unix.STATX_MNT_ID, &first) != nil || unix.Statx(at, name, flags, unix.STATX_MNT_ID, &second) != nil {
+		return false, false
+	}
+	return first.Mnt_id == second.Mnt_id, first.Mask&second.Mask&unix.STATX_MNT_ID != 0
+}
+
 // Write writes a file, which replaces an existing one when it is complete. If the path is a directory, the file gets the
-// given name there.
+// given name there. A mounted file is written in place, because replacing it would remove the mount from the container.
 func (c Container) Write(to, name string, mode fs.FileMode, content io.Reader) error {
 	root, account, err := c.open(to)
 	if err != nil {
@@ -124,7 +151,15 @@ func (c Container) Write(to, name string, mode fs.FileMode, content io.Reader) e
 		if name = path.Base(name); name == "." || name == ".." || name == "/" {
 			return fmt.Errorf("%w: the file needs a name", fs.ErrInvalid)
 		}
-		fd, err := unix.Openat(folder, part, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0o600)
+		var existing unix.Stat_t
+		if unix.Fstatat(folder, name, &existing, unix.AT_SYMLINK_NOFOLLOW) == nil && existing.Mode&unix.S_IFMT != unix.S_IFREG && existing.Mode&unix.S_IFMT != unix.S_IFLNK {
+			return fmt.Errorf("%w: %s is not a regular file", fs.ErrInvalid, to)
+		}
+		flags := unix.O_CREAT | unix.O_EXCL
+		if same, known := inSameMount(folder, folder, name); known && !same {
+			part, flags = name, unix.O_TRUNC|unix.O_NONBLOCK
+		}
+		fd, err := unix.Openat(folder, part, flags|unix.O_WRONLY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0o600)
 		file = os.NewFile(uintptr(fd), to)
 		return pathError("create", to, err)
 	})
@@ -135,6 +170,9 @@ func (c Container) Write(to, name string, mode fs.FileMode, content io.Reader) e
 		return err
 	}
 	_, err = io.Copy(file, content) // not in do, where each slow client would occupy a thread
+	if part == name {
+		return errors.Join(err, file.Close())
+	}
 	err = errors.Join(err, file.Chmod(mode.Perm()), file.Close())
 	return account.Do(func() error {
 		if err == nil {

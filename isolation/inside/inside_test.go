@@ -137,3 +137,23 @@ func TestDial(t *testing.T) {
 		}
 	}
 }
+
+// Replacing a mounted file would remove its mount, also a read-only one.
+func TestMountedFilesAreWrittenInPlace(t *testing.T) {
+	hosttest.NeedRoot(t, "to mount files")
+	sandbox, sources := t.TempDir(), t.TempDir()
+	for name, flags := range map[string]uintptr{"writable": 0, "read-only": syscall.MS_RDONLY} {
+		source, target := filepath.Join(sources, name), filepath.Join(sandbox, name)
+		err := errors.Join(os.WriteFile(source, []byte("former"), 0o644), os.WriteFile(target, nil, 0o644),
+			syscall.Mount(source, target, "", syscall.MS_BIND, ""), syscall.Mount("", target, "", syscall.MS_BIND|syscall.MS_REMOUNT|flags, ""))
+		t.Cleanup(func() { syscall.Unmount(target, syscall.MNT_DETACH) })
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = Container{PID: os.Getpid(), Sandbox: sandbox}.Write(name, name, 0o600, strings.NewReader("new"))
+		content, _ := os.ReadFile(source)
+		if flags == 0 && (err != nil || string(content) != "new") || flags != 0 && (!errors.Is(err, syscall.EROFS) || string(content) != "former") {
+			t.Errorf("%s: got %v, and the content %q", name, err, content)
+		}
+	}
+}

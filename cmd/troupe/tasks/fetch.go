@@ -74,6 +74,9 @@ func (f fetching) named(ctx context.Context, from string) error {
 	if modeOf(siblings[i]).IsDir() {
 		return f.folder(ctx, from, name, modeOf(siblings[i]))
 	}
+	if !modeOf(siblings[i]).IsRegular() {
+		return fmt.Errorf("%s is not a regular file or a directory", cli.Printable(from))
+	}
 	to := f.destination(name)
 	root, err := os.OpenRoot(filepath.Dir(to))
 	if err != nil {
