@@ -45,12 +45,15 @@ func TestNamesInGroups(t *testing.T) {
 
 	jobs := s.addScheduler("chronos", func() framework.Scheduler { return chronos.New(chronos.Config{}) })
 	s.pass(5 * time.Second)
-	ask[*chronospb.Done](s, jobs.Node, frameworkName, &chronospb.PutJob{Job: &chronospb.Job{
+	job := &chronospb.Job{
 		Name: "backup", Command: "sleep 600", Schedule: "R1//PT1H", EnvironmentVariables: []*chronospb.Variable{{Name: "TROUPE_GROUP", Value: "/shop"}},
 		Container: &chronospb.Container{Type: "MESOS", NetworkInfos: []*chronospb.NetworkInfo{{Name: routing.Name, Labels: []*chronospb.Parameter{
 			{Key: routing.ServiceLabel, Value: "/shop/db"}, // A job can't pose as an instance.
 		}}}},
-	}})
+	}
+	ask[*chronospb.Refused](s, jobs.Node, frameworkName, &chronospb.PutJob{Job: proto.CloneOf(job)})
+	job.Container.NetworkInfos[0].Labels = nil
+	ask[*chronospb.Done](s, jobs.Node, frameworkName, &chronospb.PutJob{Job: job})
 	s.pass(10 * time.Second)
 
 	for _, c := range [][3]string{
