@@ -95,6 +95,17 @@ func (g *Guard) RevokeToken(r *http.Request, store *Store, name string) error {
 	})
 }
 
+// RevokeClient deletes the token of a revoked client, which a restored backup can contain. A token that was created after
+// the client joined, in seconds since 1970, belongs to another user.
+func (g *Grants) RevokeClient(ctx context.Context, name string, joined int64) error {
+	return g.store.Load().update(ctx, false, func(grantees map[string]*local.Grantee) error {
+		if token := grantees[tokenPrefix+name].GetToken(); token != nil && token.Created <= joined {
+			delete(grantees, tokenPrefix+name)
+		}
+		return nil
+	})
+}
+
 // Administers reports whether a user may see a token: as an admin of one of its groups, or as its creator.
 func Administers(who rights.Set, name string, token *local.Grantee) bool {
 	for _, grant := range token.Grants {

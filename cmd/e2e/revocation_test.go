@@ -16,6 +16,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/invitation"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
+	"github.com/troupe-project/troupe/messages/local"
 )
 
 // inviting is a cluster whose masters let hosts join. Each master has its own directory with the authority, as on its own host.
@@ -230,4 +231,28 @@ func TestRevocationInRegistry(t *testing.T) {
 	if master.restart(); c.accepts(c.leader(), member.Credential) {
 		t.Error("an older backup has revived the host")
 	}
+}
+
+// An older backup doesn't revive the token of a revoked client.
+func TestRevokedClientAfterRestore(t *testing.T) {
+	t.Parallel()
+	c := startInviting(t, `{}`)
+	master, backup := c.leader(), filepath.Join(c.dir, "backup")
+	c.must("token", "create", "other", "--viewer=/")
+	c.must("token", "create", "runner", "--deployer=/shop")
+	if _, err := c.root(master).InviteClient(t.Context(), "runner", local.JoinedHost_LIMITED_CLIENT); err != nil {
+		t.Fatal(err)
+	}
+	c.must("backup", backup)
+	if _, err := c.root(master).Revoke(t.Context(), "runner"); err != nil {
+		t.Fatal(err)
+	}
+	master.kill(syscall.SIGKILL)
+	c.must("restore", backup, "--work_dir="+workDirOf(t, master), "--force")
+	master.restart()
+	c.leader()
+	eventually(t, "only the other token remains", func() error {
+		got := c.must("token", "list")
+		return errorUnless(strings.Contains(got.stdout, "other") && !strings.Contains(got.stdout, "runner"), got)
+	})
 }

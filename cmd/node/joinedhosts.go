@@ -184,6 +184,11 @@ func (h *joinedHosts) Exclude(ctx context.Context, hosts []*local.JoinedHost) er
 		if host.Revoked <= term.closed[host.Name] {
 			continue
 		}
+		if grants := h.front.grants(); grants != nil && host.Kind == local.JoinedHost_LIMITED_CLIENT && host.Joined <= host.Revoked {
+			if err := grants.RevokeClient(ctx, host.Name, host.Joined); err != nil {
+				return fmt.Errorf("delete the token of %s: %w", host.Name, err)
+			}
+		}
 		request := &local.CloseTunnel{Certificate: &routing.Certificate{Name: host.Name, Issued: host.Revoked}}
 		if host.Joined <= host.Revoked && host.Address != "" {
 			request.Hostname, request.Ip = host.Name, host.Address

@@ -253,7 +253,8 @@ func (r restore) checkMasters(all []surveyed, listed int) error {
 	for i, one := range all {
 		switch {
 		case one.shown == nil:
-			return fmt.Errorf("%s doesn't respond like a master with a built-in quorum; all masters must be running", one.address)
+			return fmt.Errorf("%s doesn't respond like a master with a built-in quorum; all masters must be running. "+
+				"While none of them leads, run this command as root on a host of the cluster", one.address)
 		case one.shown.Id != "" && !*r.force:
 			return fmt.Errorf("%s has the registry of cluster %s; to replace it with the backup, use --force", one.address, one.shown.Id)
 		case i >= listed && !slices.ContainsFunc(all[:listed], func(alias surveyed) bool {
