@@ -159,6 +159,7 @@ func (ct *container) supervise() {
 		<-ct.ctx.Done()
 	} else {
 		status = ct.running.wait()
+		c.sessionOf(ct).commandEnded()
 		if wasKilled(status) {
 			why := ct.findSharedLimitation()
 			c.mu.Lock()

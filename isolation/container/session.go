@@ -77,8 +77,21 @@ func (s streams) close() {
 // close closes the streams, which unblocks all readers and writers.
 func (s *session) close() {
 	s.input.Close()
+	s.closeOutputs()
+}
+
+// closeOutputs leaves a pipe for input open. The command would take its end for that of complete data, and could commit
+// half of a dump before it is killed.
+func (s *session) closeOutputs() {
 	for _, output := range s.outputs { // any order
 		output.Close()
+	}
+}
+
+// commandEnded closes the pipe for input. A terminal may still have output.
+func (s *session) commandEnded() {
+	if s != nil && !s.terminal {
+		s.input.Close()
 	}
 }
 
@@ -102,8 +115,8 @@ func (s *session) copyOutputTo(ctx context.Context, each func(*agentv1.ProcessIO
 	if s.outputTaken.Swap(true) {
 		return errors.New("another client is already reading the output")
 	}
-	defer s.close()
-	defer context.AfterFunc(ctx, s.close)()
+	defer s.closeOutputs()
+	defer context.AfterFunc(ctx, s.closeOutputs)()
 	var mu sync.Mutex
 	var readers sync.WaitGroup
 	var failed error
@@ -115,7 +128,7 @@ func (s *session) copyOutputTo(ctx context.Context, each func(*agentv1.ProcessIO
 				return each(dataOf(kind, data))
 			})
 			if err != nil {
-				s.close() // Stop the other reader too, because each doesn't accept more data.
+				s.closeOutputs() // Stop the other reader too, because each doesn't accept more data.
 				mu.Lock()
 				defer mu.Unlock()
 				failed = errors.Join(failed, err)
