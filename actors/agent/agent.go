@@ -66,6 +66,7 @@ type Agent struct {
 	drain          drain
 	revocable      oversubscription
 	network        network
+	volumes        namedVolumes
 
 	// ended is set after the node was notified that the agent stops.
 	ended bool
@@ -182,6 +183,14 @@ func (a *Agent) Receive(ctx actors.Context, msg actors.Message) {
 		a.reconcileOperations(ctx, msg)
 	case *local.OperationUpdateRetryDue:
 		a.operationUpdateRetryDue(ctx, msg)
+
+	// Named volumes: volume.go
+	case *local.DiskRecordsSynced:
+		a.diskRecordsSynced(ctx, msg)
+	case *local.SyncVolumesDue:
+		a.syncVolumesDue(ctx)
+	case *wire.ChangeDiskRecords:
+		a.changeDiskRecords(ctx, msg)
 
 	// Disk: store.go, disk.go, recovery.go, gc.go
 	case *local.CheckpointStored:

@@ -95,6 +95,9 @@ func (a *Agent) run(ctx actors.Context, msg actors.Message, as *assignment) {
 		e = nil
 	}
 	refusal := a.refuse(as, e)
+	if refusal == nil {
+		refusal = a.refuseVolumes(as)
+	}
 	if refusal == nil && e == nil {
 		refusal = a.assignAddress(as)
 	}
@@ -108,6 +111,7 @@ func (a *Agent) run(ctx actors.Context, msg actors.Message, as *assignment) {
 		e = a.addExecutor(ctx, f, as.executor, as.commandTask)
 		a.addMember(ctx, e)
 	}
+	a.useVolumes(ctx, as)
 	a.enqueue(ctx, e, as)
 }
 

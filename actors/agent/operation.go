@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -27,6 +28,12 @@ func (o *operation) uuid() string { return string(o.state.GetUuid().GetValue()) 
 
 func (o *operation) finished() bool {
 	return o.state.GetLatestStatus().GetState() != mesos.OperationState_OPERATION_PENDING
+}
+
+// changesVolumes reports whether the operation creates or destroys a named volume.
+func (o *operation) changesVolumes() bool {
+	info := o.state.GetInfo()
+	return resources.New(slices.Concat(info.GetCreate().GetVolumes(), info.GetDestroy().GetVolumes())...).Any(namedvolume.Reserved)
 }
 
 // applyOperation changes the agent's resources immediately, because tasks that use them may follow. It reports the
@@ -53,6 +60,9 @@ func (a *Agent) applyOperation(ctx actors.Context, msg *wire.ApplyOperation) {
 	} else {
 		a.total = total
 		a.selfChanged()
+		if o.changesVolumes() {
+			a.indexVolumes(ctx, true)
+		}
 	}
 	o.outcome = a.operationState(o, outcome)
 	a.storeOperation(ctx, o, storeRetryMin)
@@ -100,6 +110,9 @@ func (w *operationWrite) stored(ctx actors.Context, a *Agent, answer *local.Chec
 	o.state, o.outcome = o.outcome, nil
 	a.operationChanged(o)
 	a.reportOperation(ctx, o, updateRetryMin)
+	if o.changesVolumes() {
+		a.syncVolumes(ctx)
+	}
 	a.drained(ctx)
 }
 

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -134,6 +135,10 @@ func (a *Agent) registrationDue(ctx actors.Context) {
 	if a.phase != disconnected || a.registration.master.IsZero() {
 		return
 	}
+	if a.volumes.unread { // The master needs the records to recognize the copy of a machine.
+		a.registration.retry = ctx.After(100*time.Millisecond, &local.RegistrationDue{})
+		return
+	}
 	a.registration.connectionBroke, a.registration.admitted = false, false
 	ctx.Watch(a.registration.master)
 	if a.id() == "" {
@@ -184,6 +189,7 @@ func (a *Agent) reregisterAgent() *wire.ReregisterAgent {
 		ResourceVersionUuid:   a.resourceVersion,
 		Impediment:            a.disk.reported(),
 		Troubles:              a.troubles,
+		Volumes:               a.volumeReport(),
 		HearsSchedulers:       ifTrue(a.config.GetHearsSchedulers()),
 		NamedPorts:            ifTrue(a.config.GetNamedPorts()),
 		SecretAccess:          a.config.GetSecretAccess(),
@@ -246,6 +252,8 @@ func (a *Agent) admitted(connection *wire.AgentConnection) {
 	a.registration.pingTimeout = pingTimeout(connection)
 	a.registration.cluster = connection.GetCluster()
 	a.network.provided = connection.GetNetwork()
+	a.volumes.reported = connection.GetClusterId() != ""
+	a.volumes.clusterID = cmp.Or(connection.GetClusterId(), a.volumes.clusterID)
 }
 
 // identityWrite stores the ID that this master assigned. Without a master, it is repeated while the agent re-registers.
@@ -308,6 +316,9 @@ func (a *Agent) enterRegistered(ctx actors.Context) {
 	a.setPhase(registered)
 	a.armPingTimeout(ctx)
 	a.updateMaster(ctx)
+	if len(a.volumes.found) > 0 {
+		a.reportVolumes(ctx)
+	}
 	a.requestTable(ctx)
 	a.resumeUpdates(ctx)
 }

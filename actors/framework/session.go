@@ -221,6 +221,15 @@ func (s *Session) JoinNetwork(request *wire.JoinNetwork) {
 	}
 }
 
+// SyncVolumes exchanges the state of named volumes with the master. The scheduler receives the response,
+// wire.VolumesSynced. It is not meant for use outside Troupe.
+func (s *Session) SyncVolumes(request *wire.SyncVolumes) {
+	if f := s.framework; f.link.subscribed {
+		request.FrameworkId = f.info.GetId().GetValue()
+		f.send(s, f.link.master, request)
+	}
+}
+
 // Finish ends the framework and all its tasks after the current message, when all stored changes are durable. It
 // reports the outcome to FrameworkConfig.report_pid and stops the actor. A non-nil err reports a failure.
 func (s *Session) Finish(message string, err error) {

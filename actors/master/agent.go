@@ -29,7 +29,8 @@ type agent struct {
 	secretAccess *wire.SecretAccess // only published
 	// impediment is the reason why the agent can't launch tasks; empty if it can.
 	impediment string
-	troubles   []*trouble.Trouble // other problems that the agent reported; replaced, never modified
+	troubles   []*trouble.Trouble  // other problems that the agent reported; replaced, never modified
+	volumes    []*wire.FoundVolume // its last report; replaced, never modified
 	policy
 	estimatedDrain float64 // start time of the drain in seconds since 1970
 	unavailability *mesos.Unavailability
@@ -49,6 +50,8 @@ type agent struct {
 	killed map[*task]*mesos.KillPolicy
 	// orphanedTasks contains tasks that the agent reported and that this master doesn't account for. They are being killed.
 	orphanedTasks map[taskKey]bool
+	// orphanedUsers contains those with volumes, which they use until they leave orphanedTasks.
+	orphanedUsers []*mesos.Task
 
 	health agentHealth
 	// Timer for the re-registration of a disconnected agent.
@@ -249,6 +252,9 @@ func (m *Master) connection() *wire.AgentConnection {
 	connection := &wire.AgentConnection{TotalPingTimeoutSeconds: proto.Float64(total.Seconds())}
 	if cluster := m.config.GetCluster(); cluster != "" {
 		connection.Cluster = &cluster
+	}
+	if id := m.volumes.clusterID; id != "" {
+		connection.ClusterId = &id
 	}
 	if m.config.GetNetworkRange() != "" {
 		connection.Network = proto.Bool(true)

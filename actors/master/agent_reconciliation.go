@@ -78,7 +78,7 @@ func (m *Master) dropMissingExecutors(ctx actors.Context, a *agent, infos []*mes
 // lost with the connection, because their framework doesn't use checkpoints, and lost tasks whose ID was reused. The
 // frameworks were notified of the loss.
 func (m *Master) killUnknownTasks(ctx actors.Context, a *agent, msg *wire.ReregisterAgent) {
-	a.orphanedTasks = nil
+	a.orphanedTasks, a.orphanedUsers = nil, nil
 	for i, reported := range msg.GetTasks() {
 		f := m.frameworks.Get(reported.GetFrameworkId().GetValue())
 		if f == nil || reported.GetState().IsTerminal() {
@@ -91,6 +91,9 @@ func (m *Master) killUnknownTasks(ctx actors.Context, a *agent, msg *wire.Reregi
 				a.orphanedTasks = map[taskKey]bool{}
 			}
 			a.orphanedTasks[keyOf(reported)] = true
+			if len(reported.GetContainer().GetVolumes()) > 0 {
+				a.orphanedUsers = append(a.orphanedUsers, reported)
+			}
 		}
 	}
 }

@@ -50,10 +50,7 @@ func (m *Master) reregisterKnown(ctx actors.Context, a *agent, msg *wire.Reregis
 		ctx.Reply(&wire.ShutdownAgent{Message: proto.String("Agent attempted to reregister with different IP / hostname")})
 		return
 	}
-	if hostOf(a.pid) != hostOf(pid) && a.connected && a.health.missed == 0 {
-		// This is the copy of a machine, or the old connection is not yet known to be broken. The agent will retry.
-		ctx.Log().Warn().Str("agent", a.id).Str("at", pid.String()).Str("connected", a.pid.String()).
-			Msg("ignoring reregistration from another address, because the agent is still connected")
+	if m.refusesCopy(ctx, a, msg, pid) {
 		return
 	}
 	info := upgradedInfo(msg.GetAgent())
@@ -134,6 +131,7 @@ func (m *Master) resumeAgent(ctx actors.Context, a *agent, info *mesos.AgentInfo
 	m.reconcileAgent(ctx, a, msg)
 	m.killUnknownTasks(ctx, a, msg)
 	a.troubles = bounded(msg.GetTroubles())
+	m.storeVolumes(a, msg.GetVolumes().GetVolumes())
 	m.setImpediment(ctx, a, msg.GetImpediment())
 	if !a.connected {
 		ctx.Cancel(a.reregistration)
@@ -179,6 +177,7 @@ func (m *Master) returnAgent(ctx actors.Context, info *mesos.AgentInfo, msg *wir
 		return
 	}
 	a.reregisteredTime, a.impediment, a.troubles = ctx.Now(), msg.GetImpediment(), bounded(msg.GetTroubles())
+	m.storeVolumes(a, msg.GetVolumes().GetVolumes())
 	m.cancelRemoval(ctx, a.id, false)
 
 	r, u := m.recovering.Get(a.id), m.unreachable.Get(a.id)

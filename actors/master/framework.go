@@ -17,6 +17,8 @@ import (
 
 // framework is a framework that is subscribed or expected to return.
 type framework struct {
+	volumes *volumeUse // nil until it publishes them
+
 	id          string
 	frameworkID *mesos.FrameworkID
 	info        *mesos.FrameworkInfo // published; replaced, never modified

@@ -81,6 +81,7 @@ type Master struct {
 	machines      map[mesos.MachineName]*mesos.MachineInfo `image:"-"` // an index of maintenance
 
 	network network
+	volumes namedVolumes
 
 	weights   []*mesos.WeightInfo
 	quotas    []*quotav1.QuotaConfig
@@ -189,6 +190,14 @@ func (m *Master) receive(ctx actors.Context, msg actors.Message) {
 		m.executorExited(ctx, msg)
 	case *wire.ExecutorMessage:
 		m.executorMessage(ctx, msg)
+	case *wire.UpdateVolumes:
+		m.updateVolumes(ctx, msg)
+
+	// Messages from frameworks.
+	case *wire.SyncVolumes:
+		ctx.Reply(m.syncVolumes(ctx, caller{pid: ctx.Sender()}, msg))
+	case *local.HandleSyncVolumes:
+		ctx.Reply(m.syncVolumes(ctx, caller{principal: msg.Principal, http: true, streamID: msg.StreamId}, msg.Request))
 
 	// Messages from the allocator.
 	case *local.ResourcesAllocated:

@@ -67,6 +67,7 @@ func (m *Master) recover(ctx actors.Context, msg *local.RegistryRecovered) {
 		return
 	}
 	registry := msg.GetRegistry()
+	m.volumes.clusterID = msg.GetClusterId()
 	m.recoverAgents(registry)
 	m.recoverNetwork(ctx, registry.GetNetwork())
 	weights := m.recoverWeights(ctx, registry)

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
 )
 
@@ -219,7 +220,7 @@ func (c *change) validateDestroy(op *mesos.Offer_Operation_Destroy) error {
 		if !resources.FromProvider(r) && !c.agent.checkpointed.Contains(volume) {
 			return refusef("Persistent volumes not found")
 		}
-		if c.agent.uses(volume) {
+		if c.agent.uses(volume) || namedvolume.Reserved(r) && len(c.agent.volumeUsers()[r.PersistenceID()]) > 0 {
 			return refusef("Persistent volumes in use")
 		}
 	}

@@ -277,7 +277,7 @@ func setServices(o *overlay, services *local.KnownServices) bool {
 	if !o.getMessage(keyMaster, master) {
 		return false // Each recovery stores a master.
 	}
-	putLastMaster(o, master, services)
+	putLastMaster(o, master, &local.KnownServices{Services: services.GetServices(), ClusterId: knownServices(o).ClusterId})
 	return true
 }
 

@@ -1,6 +1,7 @@
 package registrar
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -63,14 +64,17 @@ func (r *Registrar) entriesFetched(ctx actors.Context, msg *local.EntriesFetched
 
 	changes := newOverlay(r.entries)
 	changes.put(keyFormat, []byte(format))
-	putLastMaster(changes, request.MasterInfo, knownServices(changes))
-	r.startWrite(ctx, changes, &recovered{asker, registry})
+	known := knownServices(changes)
+	known.ClusterId = cmp.Or(known.ClusterId, request.MasterInfo.GetId())
+	putLastMaster(changes, request.MasterInfo, known)
+	r.startWrite(ctx, changes, &recovered{asker, registry, known.ClusterId})
 }
 
 // recovered is a loaded registry that waits until the new master is stored in it.
 type recovered struct {
-	asker    actors.PID
-	registry *local.Registry
+	asker     actors.PID
+	registry  *local.Registry
+	clusterID string
 }
 
 func (rec *recovered) answer(ctx actors.Context, failure string) {
@@ -78,7 +82,7 @@ func (rec *recovered) answer(ctx actors.Context, failure string) {
 		ctx.Send(rec.asker, &local.RegistryRecovered{Error: failure})
 		return
 	}
-	ctx.Send(rec.asker, &local.RegistryRecovered{Registry: rec.registry})
+	ctx.Send(rec.asker, &local.RegistryRecovered{Registry: rec.registry, ClusterId: rec.clusterID})
 }
 
 func (r *Registrar) failRecovery(ctx actors.Context, reason string) {

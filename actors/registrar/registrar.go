@@ -164,7 +164,7 @@ func (r *Registrar) listServices(ctx actors.Context) {
 		ctx.Reply(&local.RegistryShown{Error: r.failure})
 		return
 	}
-	ctx.Reply(knownServices(newOverlay(r.entries)))
+	ctx.Reply(&local.KnownServices{Services: knownServices(newOverlay(r.entries)).Services})
 }
 
 // Check returns an error if a registrar of this build can't recover these entries.

@@ -150,6 +150,7 @@ func messages() map[string]Rule {
 		"troupe.wire.UpdateOperationStatus": {},
 		"troupe.wire.UpdateRouter":          {},
 		"troupe.wire.UpdateMembers":         {},
+		"troupe.wire.UpdateVolumes":         {},
 		"troupe.wire.TableConfirmed":        {},
 		"troupe.wire.PortProbed":            {},
 		"troupe.wire.ConsultMember":         {}, // only from masters, whose addresses are known

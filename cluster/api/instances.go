@@ -22,6 +22,10 @@ func (m *Master) instances(w http.ResponseWriter, r *http.Request) {
 	if refusal == nil {
 		refusal = web.ReadCall(w, r, call, m.config.BodyLimit)
 	}
+	if refusal == nil && call.GetSyncVolumes() != nil {
+		m.syncVolumes(w, r, media, call.GetSyncVolumes())
+		return
+	}
 	onlyRecorded := call.GetStand().GetElectedElsewhere()
 	if refusal == nil && m.config.Quorum == nil && !onlyRecorded && call.GetVersions() == nil && call.GetVolumes() == nil {
 		refusal = refuseNoQuorum()

@@ -9,11 +9,13 @@ import (
 	"path"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/stream"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // Volumes provides the archives of an agent's named volumes by their persistence IDs. Its errors can be
@@ -90,7 +92,22 @@ func (w *archiveWriter) Write(p []byte) (int, error) {
 	return w.ResponseWriter.Write(p)
 }
 
-// namedVolumes returns the named volumes of a framework on all connected agents.
+// syncVolumes passes the request of a subscribed framework to the master's actor.
+func (m *Master) syncVolumes(w http.ResponseWriter, r *http.Request, media web.MediaType, request *wire.SyncVolumes) {
+	if !m.ready(w, r) {
+		return
+	}
+	synced, err := askMaster[*wire.VolumesSynced](r.Context(), m, &local.HandleSyncVolumes{
+		Request: request, Principal: m.config.Principal(r), StreamId: r.Header.Get(stream.IDHeader),
+	})
+	if err != nil {
+		web.Unavailable("the master doesn't respond: " + err.Error()).Send(w)
+		return
+	}
+	web.Message(w, r, media, &local.InstanceResponse{Answer: &local.InstanceResponse_VolumesSynced{VolumesSynced: synced}})
+}
+
+// namedVolumes returns the named volumes of a framework on all connected agents, for Marathon of version 0.1.0.
 func (m *Master) namedVolumes(who rights.Set, framework string) *local.ClusterVolumes {
 	found := &local.ClusterVolumes{Incomplete: len(m.view.RecoveringAgents(nil)) > 0}
 	for _, agent := range m.view.Agents(nil) {

@@ -66,6 +66,18 @@ func (i *Instances) ask(call *local.InstanceCall) (*local.InstanceResponse, erro
 
 // askAfter sends and returns calls.DigestHeader. known can be empty. extra is added to the timeout.
 func (i *Instances) askAfter(known string, call *local.InstanceCall, extra time.Duration) (answer *local.InstanceResponse, digest string, err error) {
+	answer, digest, err = i.way.askInstances(call, known, "", extra)
+	if statusOf(err) == http.StatusNotFound {
+		return nil, "", ErrNothingKept
+	}
+	if err != nil {
+		i.way.turn() // A hanging master would cause the timeout again.
+	}
+	return answer, digest, err
+}
+
+// askInstances sends a call to /instances. The digest and the stream are optional.
+func (s *Scheduler) askInstances(call *local.InstanceCall, known, stream string, extra time.Duration) (answer *local.InstanceResponse, digest string, err error) {
 	body, err := proto.Marshal(call)
 	if err != nil {
 		return nil, "", fmt.Errorf("encode call: %w", err)
@@ -75,18 +87,16 @@ func (i *Instances) askAfter(known string, call *local.InstanceCall, extra time.
 		header.Set(calls.DigestHeader, known)
 		timeout += calls.DigestWait
 	}
-	e := i.way.send(timeout)
-	defer i.way.end(e)
-	response, err := i.way.post(e, instancesPath, header, body, "")
-	if refused, ok := errors.AsType[*statusError](err); ok && refused.code == http.StatusNotFound {
-		return nil, "", ErrNothingKept
-	}
+	e := s.send(timeout)
+	defer s.end(e)
+	response, err := s.post(e, instancesPath, header, body, stream)
 	if err != nil {
-		i.way.turn() // A hanging master would cause the timeout again.
 		return nil, "", err
 	}
 	defer response.Body.Close()
-	i.way.learnMasters(response.Header.Get(calls.MastersHeader))
+	if call.GetSyncVolumes() == nil && call.GetVolumes() == nil { // A subscription finds its master by itself.
+		s.learnMasters(response.Header.Get(calls.MastersHeader))
+	}
 	content, err := io.ReadAll(response.Body)
 	answer = &local.InstanceResponse{}
 	if err == nil {

@@ -3,6 +3,7 @@ package e2e
 import (
 	"archive/tar"
 	"bytes"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -28,14 +29,16 @@ type volumeCluster struct {
 	t                *testing.T
 	master, marathon *daemon
 	hosts            map[string]*daemon
+	workDirs         map[string]string
 }
 
 func startVolumeCluster(t *testing.T, agentFlags ...string) *volumeCluster {
-	c := &volumeCluster{t: t, hosts: map[string]*daemon{}}
+	c := &volumeCluster{t: t, hosts: map[string]*daemon{}, workDirs: map[string]string{}}
 	c.master = start(t, "master", "--work_dir="+processtest.TempDir(t), "--allocation_interval=10ms", "--agent_ping_timeout=2secs", "--max_agent_ping_timeouts=3")
 	for host, disk := range map[string]string{"host1": "2048", "host2": "1024"} { // New volumes prefer host1.
 		directory := processtest.TempDir(t)
 		hosttest.LetOthersIn(t, directory)
+		c.workDirs[host] = directory
 		c.hosts[host] = start(t, "agent", append([]string{"--master=" + c.master.address, "--work_dir=" + directory, "--hostname=" + host,
 			"--resources=cpus:4;mem:1024;ports:[31000-31100];disk:" + disk, "--registration_backoff_factor=10ms"}, agentFlags...)...)
 	}
@@ -141,6 +144,86 @@ func TestNamedVolumeOutlivesAppsAndHosts(t *testing.T) {
 	rows("shop/db", "xxxxx")
 	c.succeeds("/shop/data@1: deleted", "volume", "delete", "shop/data@1")
 	c.fails("does not exist", "volume", "backup", "shop/data@1", backup)
+}
+
+// An app waits while its disk is missing or older than before, until a person chooses a copy.
+func TestAppStartsOnlyOnItsData(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	c := startVolumeCluster(t)
+	rows := func(want string) { c.await("^"+want+"(using .*\n)?$", "exec", "db", "--", "cat", "files/rows") }
+	scale := func(instances string) { // The command would wait for the instance.
+		c.marathon.request("PUT", "/v2/apps/db?force=true", `{"instances": `+instances+`}`, http.StatusOK, nil)
+	}
+	stop := func() {
+		scale("0")
+		c.await("saved", "volume", "backup", "data", filepath.Join(t.TempDir(), "db.tar"))
+	}
+	c.succeeds("", "app", "run", "db", "--cpus=0.1", "--mem=32", "--volume=data:files", "--command=printf x >> files/rows; exec sleep 1000")
+	rows("x")
+	stop()
+	found, _ := filepath.Glob(filepath.Join(c.workDirs["host1"], "volumes/roles/*/data#1#*"))
+	disk, snapshot, away := found[0], filepath.Join(t.TempDir(), "snapshot"), found[0]+".away"
+	if err := os.CopyFS(snapshot, os.DirFS(disk)); err != nil {
+		t.Fatal(err)
+	}
+	scale("1")
+	rows("xx")
+	stop()
+
+	if err := os.Rename(disk, away); err != nil {
+		t.Fatal(err)
+	}
+	c.await("critical.*its files are missing; its disk may not be mounted", "trouble")
+	scale("1")
+	c.fails("its files are missing", "volume", "use", "data", "--host=host1")
+	if err := errors.Join(os.CopyFS(disk+".new", os.DirFS(snapshot)), os.Rename(disk+".new", disk)); err != nil {
+		t.Fatal(err)
+	}
+	c.await(`lacks data that it had on host1 \(generation 1, last used .*troupe volume use /data`, "why", "/db")
+	c.succeeds("/data: ready on host1", "volume", "use", "data", "--host=host1")
+	rows("xx") // one from the snapshot
+
+	stop()
+	c.succeeds("generation 2", "volume", "restore", "data", "--empty", "--host=host2")
+	c.succeeds("ready on host1, generation 1(?s:.*)/data@2 on host2 is kept", "volume", "use", "data@1")
+	scale("1")
+	rows("xxx")
+	c.fails("in use by /db on host1", "volume", "use", "data", "--host=host2")
+	c.fails("/data@2: replaced(?s:.*)add --yes", "volume", "prune")
+	c.succeeds("^/data@2: deleted\n$", "volume", "prune", "--yes")
+}
+
+// The volume of an instance outlasts a restore of Marathon's earlier state, and can be given back to its app.
+func TestOrphanedVolumeIsKept(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	c, state, backup := startVolumeCluster(t), processtest.TempDir(t), processtest.TempDir(t)
+	restart := func(directory string) {
+		c.marathon.kill(syscall.SIGKILL)
+		c.marathon = startMarathon(t, c.master, "--decline_offer_duration=100", "--work_dir="+directory)
+		c.await("", "app", "list")
+	}
+	restart(state)
+	create := func(instances int) {
+		c.marathon.request("POST", "/v2/apps", fmt.Sprintf(`{"id": "/shop/own", "cmd": "printf x >> files/rows; exec sleep 1000", "cpus": 0.1, "mem": 32,
+			"instances": %d, "portDefinitions": [], "container": {"volumes": [{"containerPath": "files", "persistent": {"size": 8}}]}}`, instances), http.StatusCreated, nil)
+	}
+	create(0)
+	settled(t, c.marathon, "/shop/own", 0)
+	if err := os.CopyFS(backup, os.DirFS(state)); err != nil {
+		t.Fatal(err)
+	}
+	c.succeeds("", "app", "scale", "shop/own", "1")
+	c.await("^x", "exec", "shop/own", "--", "cat", "files/rows")
+	restart(backup)
+	c.await("belongs to an instance that Marathon doesn't know", "trouble")
+	name := strings.TrimSpace(troupe(t, []string{"MESOS_MASTER=" + c.master.address}, "volume", "list", "-o", "name").stdout)
+	c.await("rows", "volume", "backup", name, "-")
+	c.await("given back to its app", "volume", "use", name, "--host=host1")
+	c.succeeds("", "app", "scale", "shop/own", "1")
+	c.await("^xx", "exec", "shop/own", "--", "cat", "files/rows")
+	c.await("APPS\n$", "volume", "list")
 }
 
 // A job runs on the host of its volume, and `troupe trouble` reports it when it waits or fails.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/isolation/internal/gate"
 	"github.com/troupe-project/troupe/isolation/volume"
@@ -75,6 +76,15 @@ func (s *Store) applyTarget() error {
 		return err
 	}
 	return syncDirectory(s.meta(resourcesFolder))
+}
+
+// syncDiskRecords runs outside the queue, so that the disk of a volume can't delay other requests. The agent sends one at a time.
+func (s *Store) syncDiskRecords(messenger actors.Messenger, to actors.PID, msg *local.SyncDiskRecords) {
+	volumes, err := s.currentVolumes()
+	if err != nil { // Without records, the agent starts no task on the volumes.
+		s.log.Error().Err(err).Msg("failed to list the persistent volumes")
+	}
+	messenger.Send(to, &local.DiskRecordsSynced{Volumes: volume.SyncRecords(volumes, msg.Changes)})
 }
 
 // Volumes returns the persistent volumes whose directories exist, by directory.

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -26,6 +27,7 @@ import (
 //
 //	data       the files; it exists only when they are complete
 //	partial    files that are being copied from an image or an archive
+//	record     the state of a named volume; see record.go
 const (
 	Data    = "data"
 	partial = "partial"
@@ -171,7 +173,7 @@ func (m *Mounts) users(id string) (map[string]string, error) {
 // Attach records that a container uses a volume. It first waits for a backup, and for the containers that the mount
 // excludes; say receives the reason. If the volume has no files yet, fill creates them in an empty directory.
 func (m *Mounts) Attach(ctx context.Context, container *mesos.ContainerID, mount namedvolume.Mount, say func(string), fill func(*os.Root) error) error {
-	directory, _, err := m.Find(ctx, mount.ID)
+	directory, r, err := m.Find(ctx, mount.ID)
 	if err != nil {
 		return err
 	}
@@ -187,8 +189,11 @@ func (m *Mounts) Attach(ctx context.Context, container *mesos.ContainerID, mount
 		return err
 	case filled:
 	case mount.Content == namedvolume.FromArchive:
-		return errors.New("its restore was not completed; restore it again")
+		return errors.New("its files are missing; its disk may not be mounted, or its restore was not completed")
 	default:
+		if err := refuseToFill(directory, r); err != nil {
+			return err
+		}
 		if err := fillOnce(directory, fill); err != nil {
 			return fmt.Errorf("fill the new volume: %w", err)
 		}
@@ -271,7 +276,7 @@ func fillOnce(directory string, fill func(*os.Root) error) (err error) {
 	return cmp.Or(os.Rename(folder, filepath.Join(directory, Data)), parent.Sync())
 }
 
-// Name returns the name of the named volume with a persistence ID.
+// Name returns the name of the volume with a persistence ID. One without a name counts as a part of the root group.
 func (m *Mounts) Name(ctx context.Context, id string) (string, error) {
 	_, r, err := m.Find(ctx, id)
 	if err != nil {
@@ -279,18 +284,21 @@ func (m *Mounts) Name(ctx context.Context, id string) (string, error) {
 	}
 	label, ok := namedvolume.LabelOf(r)
 	if !ok {
-		return "", fmt.Errorf("%w: %s has no name", errNoVolume, id)
+		return "/" + id, nil
 	}
 	return label.Name, nil
 }
 
 // Backup writes the archive of a volume that is not in use. Containers that start meanwhile wait for it.
 func (m *Mounts) Backup(ctx context.Context, id string, to io.Writer) error {
-	return m.alone(ctx, id, func(directory string, filled bool) error {
-		if !filled {
-			return conflict("the volume has no files, because no task has used it yet")
+	return m.alone(ctx, id, func(directory string, r *resources.Resource, filled bool) error {
+		below := "." // The tasks of an instance see the whole directory, unless they mount it at an absolute path.
+		if namedvolume.Reserved(r) || strings.HasPrefix(r.Disk().GetVolume().GetContainerPath(), ".volume") {
+			if below = Data; !filled {
+				return conflict("the volume has no files: no task has used it yet, or its disk is not mounted")
+			}
 		}
-		root, err := taskfiles.OpenRoot(directory, Data, inroot.Refuse)
+		root, err := taskfiles.OpenRoot(directory, below, inroot.Refuse)
 		if err != nil {
 			return err
 		}
@@ -301,15 +309,14 @@ func (m *Mounts) Backup(ctx context.Context, id string, to io.Writer) error {
 
 // Restore fills a new volume from an archive. If that fails, the volume stays without files.
 func (m *Mounts) Restore(ctx context.Context, id string, archive io.Reader) error {
-	_, r, err := m.Find(ctx, id)
-	if err != nil {
-		return err
-	}
-	space := &meter{ctx: ctx}
-	if m.EnforceSizes {
-		space.limit = namedvolume.SizeOf(r) << 20
-	}
-	return m.alone(ctx, id, func(directory string, filled bool) error {
+	return m.alone(ctx, id, func(directory string, r *resources.Resource, filled bool) error {
+		space := &meter{ctx: ctx}
+		if m.EnforceSizes {
+			space.limit = namedvolume.SizeOf(r) << 20
+		}
+		if !namedvolume.Reserved(r) {
+			return conflict("only a named volume can be restored")
+		}
 		if filled {
 			return conflict("the volume already has files, which a restore never overwrites")
 		}
@@ -318,8 +325,8 @@ func (m *Mounts) Restore(ctx context.Context, id string, archive io.Reader) erro
 }
 
 // alone calls a function while nothing else uses a volume.
-func (m *Mounts) alone(ctx context.Context, id string, use func(directory string, filled bool) error) error {
-	directory, _, err := m.Find(ctx, id)
+func (m *Mounts) alone(ctx context.Context, id string, use func(directory string, r *resources.Resource, filled bool) error) error {
+	directory, r, err := m.Find(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -338,5 +345,5 @@ func (m *Mounts) alone(ctx context.Context, id string, use func(directory string
 	if err != nil {
 		return err
 	}
-	return use(directory, filled)
+	return use(directory, r, filled)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // agent has the volumes "a" and "b".
@@ -32,12 +33,14 @@ func newAgent(t *testing.T) *agent {
 		must(t, os.Mkdir(filepath.Join(a.directory, id), 0o755))
 		for r := range resources.New(&mesos.Resource{
 			Name: new("disk"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: new(1.0)},
-			Reservations: []*mesos.Resource_ReservationInfo{{Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: new("troupe")}},
-			Disk:         &mesos.Resource_DiskInfo{Persistence: &mesos.Resource_DiskInfo_Persistence{Id: &id}},
+			Reservations: []*mesos.Resource_ReservationInfo{{Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: new("troupe"),
+				Labels: namedvolume.Label{Framework: "marathon", Name: "/" + id, Generation: 1}.Proto()}},
+			Disk: &mesos.Resource_DiskInfo{Persistence: &mesos.Resource_DiskInfo_Persistence{Id: &id}},
 		}).All() {
 			all[filepath.Join(a.directory, id)] = r
 		}
 	}
+	volume.SyncRecords(all, []*wire.RecordChange{{Record: &wire.DiskRecord{Id: "a"}}, {Record: &wire.DiskRecord{Id: "b"}}})
 	a.Mounts = &volume.Mounts{
 		UsersDir: t.TempDir(), Volumes: func() (map[string]*resources.Resource, error) { return all, nil },
 		Exists: func(id *mesos.ContainerID) bool {

@@ -2763,6 +2763,14 @@ func appendReregisterAgent(dst []byte, m *wire.ReregisterAgent) (_ []byte, ok bo
 	if v := m.NamedPorts; v != nil {
 		dst = protowire.AppendVarint(append(dst, 0xc0, 0x7), protowire.EncodeBool(*v))
 	}
+	if v := m.Volumes; v != nil {
+		dst = append(dst, 0xe2, 0x8, 0)
+		begin := len(dst)
+		if dst, ok = appendOther(dst, v); !ok {
+			return dst, false
+		}
+		dst = PutLength(dst, begin)
+	}
 	return append(dst, m.ProtoReflect().GetUnknown()...), true
 }
 

@@ -1222,6 +1222,7 @@ type InstanceCall struct {
 	//	*InstanceCall_Change
 	//	*InstanceCall_Versions
 	//	*InstanceCall_Volumes
+	//	*InstanceCall_SyncVolumes
 	Call          isInstanceCall_Call `protobuf_oneof:"call"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1309,6 +1310,15 @@ func (x *InstanceCall) GetVolumes() *ListVolumes {
 	return nil
 }
 
+func (x *InstanceCall) GetSyncVolumes() *wire.SyncVolumes {
+	if x != nil {
+		if x, ok := x.Call.(*InstanceCall_SyncVolumes); ok {
+			return x.SyncVolumes
+		}
+	}
+	return nil
+}
+
 type isInstanceCall_Call interface {
 	isInstanceCall_Call()
 }
@@ -1333,6 +1343,10 @@ type InstanceCall_Volumes struct {
 	Volumes *ListVolumes `protobuf:"bytes,70,opt,name=volumes,oneof"`
 }
 
+type InstanceCall_SyncVolumes struct {
+	SyncVolumes *wire.SyncVolumes `protobuf:"bytes,71,opt,name=sync_volumes,json=syncVolumes,oneof"`
+}
+
 func (*InstanceCall_Stand) isInstanceCall_Call() {}
 
 func (*InstanceCall_Read) isInstanceCall_Call() {}
@@ -1343,6 +1357,8 @@ func (*InstanceCall_Versions) isInstanceCall_Call() {}
 
 func (*InstanceCall_Volumes) isInstanceCall_Call() {}
 
+func (*InstanceCall_SyncVolumes) isInstanceCall_Call() {}
+
 type InstanceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Answer:
@@ -1352,6 +1368,7 @@ type InstanceResponse struct {
 	//	*InstanceResponse_Stored
 	//	*InstanceResponse_Versions
 	//	*InstanceResponse_Volumes
+	//	*InstanceResponse_VolumesSynced
 	Answer        isInstanceResponse_Answer `protobuf_oneof:"answer"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1439,6 +1456,15 @@ func (x *InstanceResponse) GetVolumes() *ClusterVolumes {
 	return nil
 }
 
+func (x *InstanceResponse) GetVolumesSynced() *wire.VolumesSynced {
+	if x != nil {
+		if x, ok := x.Answer.(*InstanceResponse_VolumesSynced); ok {
+			return x.VolumesSynced
+		}
+	}
+	return nil
+}
+
 type isInstanceResponse_Answer interface {
 	isInstanceResponse_Answer()
 }
@@ -1463,6 +1489,10 @@ type InstanceResponse_Volumes struct {
 	Volumes *ClusterVolumes `protobuf:"bytes,70,opt,name=volumes,oneof"`
 }
 
+type InstanceResponse_VolumesSynced struct {
+	VolumesSynced *wire.VolumesSynced `protobuf:"bytes,71,opt,name=volumes_synced,json=volumesSynced,oneof"`
+}
+
 func (*InstanceResponse_Standing) isInstanceResponse_Answer() {}
 
 func (*InstanceResponse_Fetched) isInstanceResponse_Answer() {}
@@ -1472,6 +1502,8 @@ func (*InstanceResponse_Stored) isInstanceResponse_Answer() {}
 func (*InstanceResponse_Versions) isInstanceResponse_Answer() {}
 
 func (*InstanceResponse_Volumes) isInstanceResponse_Answer() {}
+
+func (*InstanceResponse_VolumesSynced) isInstanceResponse_Answer() {}
 
 // Asks the leading master for ClusterVersions.
 type ListVersions struct {
@@ -2969,7 +3001,7 @@ var File_local_quorum_proto protoreflect.FileDescriptor
 
 const file_local_quorum_proto_rawDesc = "" +
 	"\n" +
-	"\x12local/quorum.proto\x12\ftroupe.local\x1a\x15local/registrar.proto\x1a\x13local/volumes.proto\x1a\x14mesos/v1/mesos.proto\x1a\x11wire/quorum.proto\"\x88\x02\n" +
+	"\x12local/quorum.proto\x12\ftroupe.local\x1a\x15local/registrar.proto\x1a\x13local/volumes.proto\x1a\x14mesos/v1/mesos.proto\x1a\x11wire/quorum.proto\x1a\x12wire/volumes.proto\"\x88\x02\n" +
 	"\fQuorumConfig\x12\x18\n" +
 	"\amembers\x18\x01 \x03(\tR\amembers\x12\x12\n" +
 	"\x04self\x18\x02 \x01(\tR\x04self\x12\x17\n" +
@@ -3056,20 +3088,22 @@ const file_local_quorum_proto_rawDesc = "" +
 	"\tinstances\x18\x03 \x01(\rR\tinstances\x12\x1c\n" +
 	"\telsewhere\x18\x04 \x01(\bR\telsewhere\x12\x18\n" +
 	"\arefusal\x18\x05 \x01(\tR\arefusal\x12!\n" +
-	"\fsame_address\x18\x06 \x01(\bR\vsameAddress\"\xa7\x02\n" +
+	"\fsame_address\x18\x06 \x01(\bR\vsameAddress\"\xe6\x02\n" +
 	"\fInstanceCall\x126\n" +
 	"\x05stand\x18\x01 \x01(\v2\x1e.troupe.local.RegisterInstanceH\x00R\x05stand\x12/\n" +
 	"\x04read\x18\x02 \x01(\v2\x19.troupe.local.ReadEntriesH\x00R\x04read\x125\n" +
 	"\x06change\x18\x03 \x01(\v2\x1b.troupe.local.ChangeEntriesH\x00R\x06change\x128\n" +
 	"\bversions\x18\x04 \x01(\v2\x1a.troupe.local.ListVersionsH\x00R\bversions\x125\n" +
-	"\avolumes\x18F \x01(\v2\x19.troupe.local.ListVolumesH\x00R\avolumesB\x06\n" +
-	"\x04call\"\xc4\x02\n" +
+	"\avolumes\x18F \x01(\v2\x19.troupe.local.ListVolumesH\x00R\avolumes\x12=\n" +
+	"\fsync_volumes\x18G \x01(\v2\x18.troupe.wire.SyncVolumesH\x00R\vsyncVolumesB\x06\n" +
+	"\x04call\"\x89\x03\n" +
 	"\x10InstanceResponse\x12>\n" +
 	"\bstanding\x18\x01 \x01(\v2 .troupe.local.InstanceRegisteredH\x00R\bstanding\x128\n" +
 	"\afetched\x18\x02 \x01(\v2\x1c.troupe.local.EntriesFetchedH\x00R\afetched\x125\n" +
 	"\x06stored\x18\x03 \x01(\v2\x1b.troupe.local.EntriesStoredH\x00R\x06stored\x12;\n" +
 	"\bversions\x18\x04 \x01(\v2\x1d.troupe.local.ClusterVersionsH\x00R\bversions\x128\n" +
-	"\avolumes\x18F \x01(\v2\x1c.troupe.local.ClusterVolumesH\x00R\avolumesB\b\n" +
+	"\avolumes\x18F \x01(\v2\x1c.troupe.local.ClusterVolumesH\x00R\avolumes\x12C\n" +
+	"\x0evolumes_synced\x18G \x01(\v2\x1a.troupe.wire.VolumesSyncedH\x00R\rvolumesSyncedB\b\n" +
 	"\x06answer\",\n" +
 	"\fListVersions\x12\x1c\n" +
 	"\tframework\x18\x01 \x01(\tR\tframework\"\xa3\x02\n" +
@@ -3248,9 +3282,11 @@ var file_local_quorum_proto_goTypes = []any{
 	(*v1.MasterInfo)(nil),       // 45: mesos.v1.MasterInfo
 	(*Entry)(nil),               // 46: troupe.local.Entry
 	(*ListVolumes)(nil),         // 47: troupe.local.ListVolumes
-	(*EntriesFetched)(nil),      // 48: troupe.local.EntriesFetched
-	(*EntriesStored)(nil),       // 49: troupe.local.EntriesStored
-	(*ClusterVolumes)(nil),      // 50: troupe.local.ClusterVolumes
+	(*wire.SyncVolumes)(nil),    // 48: troupe.wire.SyncVolumes
+	(*EntriesFetched)(nil),      // 49: troupe.local.EntriesFetched
+	(*EntriesStored)(nil),       // 50: troupe.local.EntriesStored
+	(*ClusterVolumes)(nil),      // 51: troupe.local.ClusterVolumes
+	(*wire.VolumesSynced)(nil),  // 52: troupe.wire.VolumesSynced
 }
 var file_local_quorum_proto_depIdxs = []int32{
 	42, // 0: troupe.local.QuorumLogRead.snapshot:type_name -> troupe.wire.LogSnapshot
@@ -3270,34 +3306,36 @@ var file_local_quorum_proto_depIdxs = []int32{
 	12, // 14: troupe.local.InstanceCall.change:type_name -> troupe.local.ChangeEntries
 	18, // 15: troupe.local.InstanceCall.versions:type_name -> troupe.local.ListVersions
 	47, // 16: troupe.local.InstanceCall.volumes:type_name -> troupe.local.ListVolumes
-	15, // 17: troupe.local.InstanceResponse.standing:type_name -> troupe.local.InstanceRegistered
-	48, // 18: troupe.local.InstanceResponse.fetched:type_name -> troupe.local.EntriesFetched
-	49, // 19: troupe.local.InstanceResponse.stored:type_name -> troupe.local.EntriesStored
-	19, // 20: troupe.local.InstanceResponse.versions:type_name -> troupe.local.ClusterVersions
-	50, // 21: troupe.local.InstanceResponse.volumes:type_name -> troupe.local.ClusterVolumes
-	20, // 22: troupe.local.ClusterVersions.servers:type_name -> troupe.local.ServerVersion
-	41, // 23: troupe.local.ClusterVersions.other_agents:type_name -> troupe.local.ClusterVersions.OtherAgentsEntry
-	27, // 24: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
-	12, // 25: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
-	24, // 26: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
-	22, // 27: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
-	23, // 28: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
-	0,  // 29: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
-	45, // 30: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
-	30, // 31: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
-	45, // 32: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
-	46, // 33: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
-	45, // 34: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
-	46, // 35: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
-	30, // 36: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
-	23, // 37: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
-	35, // 38: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
-	31, // 39: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
-	40, // [40:40] is the sub-list for method output_type
-	40, // [40:40] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	48, // 17: troupe.local.InstanceCall.sync_volumes:type_name -> troupe.wire.SyncVolumes
+	15, // 18: troupe.local.InstanceResponse.standing:type_name -> troupe.local.InstanceRegistered
+	49, // 19: troupe.local.InstanceResponse.fetched:type_name -> troupe.local.EntriesFetched
+	50, // 20: troupe.local.InstanceResponse.stored:type_name -> troupe.local.EntriesStored
+	19, // 21: troupe.local.InstanceResponse.versions:type_name -> troupe.local.ClusterVersions
+	51, // 22: troupe.local.InstanceResponse.volumes:type_name -> troupe.local.ClusterVolumes
+	52, // 23: troupe.local.InstanceResponse.volumes_synced:type_name -> troupe.wire.VolumesSynced
+	20, // 24: troupe.local.ClusterVersions.servers:type_name -> troupe.local.ServerVersion
+	41, // 25: troupe.local.ClusterVersions.other_agents:type_name -> troupe.local.ClusterVersions.OtherAgentsEntry
+	27, // 26: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
+	12, // 27: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
+	24, // 28: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
+	22, // 29: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
+	23, // 30: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
+	0,  // 31: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
+	45, // 32: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
+	30, // 33: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
+	45, // 34: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
+	46, // 35: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
+	45, // 36: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
+	46, // 37: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
+	30, // 38: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
+	23, // 39: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
+	35, // 40: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
+	31, // 41: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
+	42, // [42:42] is the sub-list for method output_type
+	42, // [42:42] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_local_quorum_proto_init() }
@@ -3313,6 +3351,7 @@ func file_local_quorum_proto_init() {
 		(*InstanceCall_Change)(nil),
 		(*InstanceCall_Versions)(nil),
 		(*InstanceCall_Volumes)(nil),
+		(*InstanceCall_SyncVolumes)(nil),
 	}
 	file_local_quorum_proto_msgTypes[16].OneofWrappers = []any{
 		(*InstanceResponse_Standing)(nil),
@@ -3320,6 +3359,7 @@ func file_local_quorum_proto_init() {
 		(*InstanceResponse_Stored)(nil),
 		(*InstanceResponse_Versions)(nil),
 		(*InstanceResponse_Volumes)(nil),
+		(*InstanceResponse_VolumesSynced)(nil),
 	}
 	file_local_quorum_proto_msgTypes[20].OneofWrappers = []any{
 		(*QuorumCommand_BeginEpoch)(nil),

@@ -134,7 +134,9 @@ type RegistryRecovered struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Registry *Registry              `protobuf:"bytes,1,opt,name=registry" json:"registry,omitempty"`
 	// If not empty, the registry is unavailable for this reason.
-	Error         string `protobuf:"bytes,2,opt,name=error" json:"error,omitempty"`
+	Error string `protobuf:"bytes,2,opt,name=error" json:"error,omitempty"`
+	// See KnownServices.
+	ClusterId     string `protobuf:"bytes,3,opt,name=cluster_id,json=clusterId" json:"cluster_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -179,6 +181,13 @@ func (x *RegistryRecovered) GetRegistry() *Registry {
 func (x *RegistryRecovered) GetError() string {
 	if x != nil {
 		return x.Error
+	}
+	return ""
+}
+
+func (x *RegistryRecovered) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
 	}
 	return ""
 }
@@ -1602,8 +1611,10 @@ func (x *CompleteFramework) GetForgotten() *v1.FrameworkID {
 // instances of schedulers. The next leading master reports those that it misses. They follow the fields of MasterInfo in
 // the entry of the last master, where versions that don't know them ignore them.
 type KnownServices struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Services      []*KnownService        `protobuf:"bytes,1000,rep,name=services" json:"services,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Services []*KnownService        `protobuf:"bytes,1000,rep,name=services" json:"services,omitempty"`
+	// Random ID of the cluster: that of the first master that found none. The registrar sets it.
+	ClusterId     string `protobuf:"bytes,1001,opt,name=cluster_id,json=clusterId" json:"cluster_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1643,6 +1654,13 @@ func (x *KnownServices) GetServices() []*KnownService {
 		return x.Services
 	}
 	return nil
+}
+
+func (x *KnownServices) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
 }
 
 type KnownService struct {
@@ -2311,10 +2329,12 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\x13store_timeout_nanos\x18\x03 \x01(\x03R\x11storeTimeoutNanos\"H\n" +
 	"\x0fRecoverRegistry\x125\n" +
 	"\vmaster_info\x18\x01 \x01(\v2\x14.mesos.v1.MasterInfoR\n" +
-	"masterInfo\"]\n" +
+	"masterInfo\"|\n" +
 	"\x11RegistryRecovered\x122\n" +
 	"\bregistry\x18\x01 \x01(\v2\x16.troupe.local.RegistryR\bregistry\x12\x14\n" +
-	"\x05error\x18\x02 \x01(\tR\x05error\"\xb6\x04\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x03 \x01(\tR\tclusterId\"\xb6\x04\n" +
 	"\bRegistry\x125\n" +
 	"\vlast_master\x18\x01 \x01(\v2\x14.mesos.v1.MasterInfoR\n" +
 	"lastMaster\x125\n" +
@@ -2431,9 +2451,11 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\tframework\x18\x01 \x01(\v2!.troupe.local.RegisteredFrameworkR\tframework\"\x89\x01\n" +
 	"\x11CompleteFramework\x12?\n" +
 	"\tframework\x18\x01 \x01(\v2!.troupe.local.RegisteredFrameworkR\tframework\x123\n" +
-	"\tforgotten\x18\x02 \x01(\v2\x15.mesos.v1.FrameworkIDR\tforgotten\"H\n" +
+	"\tforgotten\x18\x02 \x01(\v2\x15.mesos.v1.FrameworkIDR\tforgotten\"h\n" +
 	"\rKnownServices\x127\n" +
-	"\bservices\x18\xe8\a \x03(\v2\x1a.troupe.local.KnownServiceR\bservices\"[\n" +
+	"\bservices\x18\xe8\a \x03(\v2\x1a.troupe.local.KnownServiceR\bservices\x12\x1e\n" +
+	"\n" +
+	"cluster_id\x18\xe9\a \x01(\tR\tclusterId\"[\n" +
 	"\fKnownService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +

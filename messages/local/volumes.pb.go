@@ -8,6 +8,7 @@ package local
 
 import (
 	v1 "github.com/troupe-project/troupe/messages/mesos/v1"
+	wire "github.com/troupe-project/troupe/messages/wire"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -22,7 +23,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Asks the leading master for ClusterVolumes.
+// Asks the leading master for ClusterVolumes. It precedes wire.SyncVolumes, and is used when either side has version 0.1.0.
 type ListVolumes struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the framework that created them.
@@ -182,11 +183,199 @@ func (x *AgentVolumes) GetVolumes() []*v1.Resource {
 	return nil
 }
 
+// A wire.SyncVolumes that has arrived over HTTP. Response: wire.VolumesSynced.
+type HandleSyncVolumes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Request       *wire.SyncVolumes      `protobuf:"bytes,1,opt,name=request" json:"request,omitempty"`
+	Principal     string                 `protobuf:"bytes,2,opt,name=principal" json:"principal,omitempty"`
+	StreamId      string                 `protobuf:"bytes,3,opt,name=stream_id,json=streamId" json:"stream_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HandleSyncVolumes) Reset() {
+	*x = HandleSyncVolumes{}
+	mi := &file_local_volumes_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandleSyncVolumes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandleSyncVolumes) ProtoMessage() {}
+
+func (x *HandleSyncVolumes) ProtoReflect() protoreflect.Message {
+	mi := &file_local_volumes_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandleSyncVolumes.ProtoReflect.Descriptor instead.
+func (*HandleSyncVolumes) Descriptor() ([]byte, []int) {
+	return file_local_volumes_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *HandleSyncVolumes) GetRequest() *wire.SyncVolumes {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+func (x *HandleSyncVolumes) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *HandleSyncVolumes) GetStreamId() string {
+	if x != nil {
+		return x.StreamId
+	}
+	return ""
+}
+
+// Timer of agents and frameworks.
+type SyncVolumesDue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SyncVolumesDue) Reset() {
+	*x = SyncVolumesDue{}
+	mi := &file_local_volumes_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SyncVolumesDue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SyncVolumesDue) ProtoMessage() {}
+
+func (x *SyncVolumesDue) ProtoReflect() protoreflect.Message {
+	mi := &file_local_volumes_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SyncVolumesDue.ProtoReflect.Descriptor instead.
+func (*SyncVolumesDue) Descriptor() ([]byte, []int) {
+	return file_local_volumes_proto_rawDescGZIP(), []int{4}
+}
+
+// agent to checkpoint: write these records, and read all. Response: DiskRecordsSynced, after the records are on disk.
+type SyncDiskRecords struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Changes       []*wire.RecordChange   `protobuf:"bytes,1,rep,name=changes" json:"changes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SyncDiskRecords) Reset() {
+	*x = SyncDiskRecords{}
+	mi := &file_local_volumes_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SyncDiskRecords) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SyncDiskRecords) ProtoMessage() {}
+
+func (x *SyncDiskRecords) ProtoReflect() protoreflect.Message {
+	mi := &file_local_volumes_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SyncDiskRecords.ProtoReflect.Descriptor instead.
+func (*SyncDiskRecords) Descriptor() ([]byte, []int) {
+	return file_local_volumes_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *SyncDiskRecords) GetChanges() []*wire.RecordChange {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+type DiskRecordsSynced struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The named volumes in the stored resources, ordered by ID.
+	Volumes       []*wire.FoundVolume `protobuf:"bytes,1,rep,name=volumes" json:"volumes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiskRecordsSynced) Reset() {
+	*x = DiskRecordsSynced{}
+	mi := &file_local_volumes_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiskRecordsSynced) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiskRecordsSynced) ProtoMessage() {}
+
+func (x *DiskRecordsSynced) ProtoReflect() protoreflect.Message {
+	mi := &file_local_volumes_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiskRecordsSynced.ProtoReflect.Descriptor instead.
+func (*DiskRecordsSynced) Descriptor() ([]byte, []int) {
+	return file_local_volumes_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *DiskRecordsSynced) GetVolumes() []*wire.FoundVolume {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
 var File_local_volumes_proto protoreflect.FileDescriptor
 
 const file_local_volumes_proto_rawDesc = "" +
 	"\n" +
-	"\x13local/volumes.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\"+\n" +
+	"\x13local/volumes.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\x1a\x12wire/volumes.proto\"+\n" +
 	"\vListVolumes\x12\x1c\n" +
 	"\tframework\x18\x01 \x01(\tR\tframework\"d\n" +
 	"\x0eClusterVolumes\x122\n" +
@@ -197,7 +386,16 @@ const file_local_volumes_proto_rawDesc = "" +
 	"\fAgentVolumes\x12\x19\n" +
 	"\bagent_id\x18\x01 \x01(\tR\aagentId\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12,\n" +
-	"\avolumes\x18\x03 \x03(\v2\x12.mesos.v1.ResourceR\avolumesB<Z5github.com/troupe-project/troupe/messages/local;local\x92\x03\x02\b\x02b\beditionsp\xe8\a"
+	"\avolumes\x18\x03 \x03(\v2\x12.mesos.v1.ResourceR\avolumes\"\x82\x01\n" +
+	"\x11HandleSyncVolumes\x122\n" +
+	"\arequest\x18\x01 \x01(\v2\x18.troupe.wire.SyncVolumesR\arequest\x12\x1c\n" +
+	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1b\n" +
+	"\tstream_id\x18\x03 \x01(\tR\bstreamId\"\x10\n" +
+	"\x0eSyncVolumesDue\"F\n" +
+	"\x0fSyncDiskRecords\x123\n" +
+	"\achanges\x18\x01 \x03(\v2\x19.troupe.wire.RecordChangeR\achanges\"G\n" +
+	"\x11DiskRecordsSynced\x122\n" +
+	"\avolumes\x18\x01 \x03(\v2\x18.troupe.wire.FoundVolumeR\avolumesB<Z5github.com/troupe-project/troupe/messages/local;local\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
 var (
 	file_local_volumes_proto_rawDescOnce sync.Once
@@ -211,21 +409,31 @@ func file_local_volumes_proto_rawDescGZIP() []byte {
 	return file_local_volumes_proto_rawDescData
 }
 
-var file_local_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_local_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_local_volumes_proto_goTypes = []any{
-	(*ListVolumes)(nil),    // 0: troupe.local.ListVolumes
-	(*ClusterVolumes)(nil), // 1: troupe.local.ClusterVolumes
-	(*AgentVolumes)(nil),   // 2: troupe.local.AgentVolumes
-	(*v1.Resource)(nil),    // 3: mesos.v1.Resource
+	(*ListVolumes)(nil),       // 0: troupe.local.ListVolumes
+	(*ClusterVolumes)(nil),    // 1: troupe.local.ClusterVolumes
+	(*AgentVolumes)(nil),      // 2: troupe.local.AgentVolumes
+	(*HandleSyncVolumes)(nil), // 3: troupe.local.HandleSyncVolumes
+	(*SyncVolumesDue)(nil),    // 4: troupe.local.SyncVolumesDue
+	(*SyncDiskRecords)(nil),   // 5: troupe.local.SyncDiskRecords
+	(*DiskRecordsSynced)(nil), // 6: troupe.local.DiskRecordsSynced
+	(*v1.Resource)(nil),       // 7: mesos.v1.Resource
+	(*wire.SyncVolumes)(nil),  // 8: troupe.wire.SyncVolumes
+	(*wire.RecordChange)(nil), // 9: troupe.wire.RecordChange
+	(*wire.FoundVolume)(nil),  // 10: troupe.wire.FoundVolume
 }
 var file_local_volumes_proto_depIdxs = []int32{
-	2, // 0: troupe.local.ClusterVolumes.agents:type_name -> troupe.local.AgentVolumes
-	3, // 1: troupe.local.AgentVolumes.volumes:type_name -> mesos.v1.Resource
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	2,  // 0: troupe.local.ClusterVolumes.agents:type_name -> troupe.local.AgentVolumes
+	7,  // 1: troupe.local.AgentVolumes.volumes:type_name -> mesos.v1.Resource
+	8,  // 2: troupe.local.HandleSyncVolumes.request:type_name -> troupe.wire.SyncVolumes
+	9,  // 3: troupe.local.SyncDiskRecords.changes:type_name -> troupe.wire.RecordChange
+	10, // 4: troupe.local.DiskRecordsSynced.volumes:type_name -> troupe.wire.FoundVolume
+	5,  // [5:5] is the sub-list for method output_type
+	5,  // [5:5] is the sub-list for method input_type
+	5,  // [5:5] is the sub-list for extension type_name
+	5,  // [5:5] is the sub-list for extension extendee
+	0,  // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_local_volumes_proto_init() }
@@ -239,7 +447,7 @@ func file_local_volumes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_volumes_proto_rawDesc), len(file_local_volumes_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -8,6 +8,7 @@ package marathon
 
 import (
 	local "github.com/troupe-project/troupe/messages/local"
+	wire "github.com/troupe-project/troupe/messages/wire"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -22,15 +23,17 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// A generation only moves to a later state, except that a deleted one is deleted again if it reappears.
 type VolumeRecord_State int32
 
 const (
 	VolumeRecord_RESTORING VolumeRecord_State = 0 // It is being filled, and replaces the current generation afterwards.
 	VolumeRecord_CURRENT   VolumeRecord_State = 1 // Tasks use it. A name has at most one.
-	VolumeRecord_REPLACED  VolumeRecord_State = 2 // It is kept, but never used again.
+	VolumeRecord_REPLACED  VolumeRecord_State = 2 // It is kept, and only used again on request.
 	VolumeRecord_DELETING  VolumeRecord_State = 3 // It is destroyed when its agent is offered.
 	VolumeRecord_DELETED   VolumeRecord_State = 4 // It is remembered for some time, so that outdated offers don't lead to its adoption.
+	VolumeRecord_COPY      VolumeRecord_State = 5 // Its disk calls it current, and no request has replaced it. It is compared with the current one.
+	VolumeRecord_FOREIGN   VolumeRecord_State = 6 // It belongs to another cluster.
+	VolumeRecord_ORPHANED  VolumeRecord_State = 7 // It has no name, and belongs to an unknown instance.
 )
 
 // Enum value maps for VolumeRecord_State.
@@ -41,6 +44,9 @@ var (
 		2: "REPLACED",
 		3: "DELETING",
 		4: "DELETED",
+		5: "COPY",
+		6: "FOREIGN",
+		7: "ORPHANED",
 	}
 	VolumeRecord_State_value = map[string]int32{
 		"RESTORING": 0,
@@ -48,6 +54,9 @@ var (
 		"REPLACED":  2,
 		"DELETING":  3,
 		"DELETED":   4,
+		"COPY":      5,
+		"FOREIGN":   6,
+		"ORPHANED":  7,
 	}
 )
 
@@ -85,6 +94,7 @@ const (
 	ChangeVolume_RESTORE ChangeVolume_Kind = 1 // Add a generation that isn't used until its COMMIT.
 	ChangeVolume_COMMIT  ChangeVolume_Kind = 2
 	ChangeVolume_DELETE  ChangeVolume_Kind = 3
+	ChangeVolume_USE     ChangeVolume_Kind = 4 // Make the copy on a host the current one.
 )
 
 // Enum value maps for ChangeVolume_Kind.
@@ -94,12 +104,14 @@ var (
 		1: "RESTORE",
 		2: "COMMIT",
 		3: "DELETE",
+		4: "USE",
 	}
 	ChangeVolume_Kind_value = map[string]int32{
 		"CREATE":  0,
 		"RESTORE": 1,
 		"COMMIT":  2,
 		"DELETE":  3,
+		"USE":     4,
 	}
 )
 
@@ -130,7 +142,7 @@ func (ChangeVolume_Kind) EnumDescriptor() ([]byte, []int) {
 	return file_marathon_volume_proto_rawDescGZIP(), []int{4, 0}
 }
 
-// Stored state of one generation of a named volume.
+// Stored state of one copy of a generation of a named volume: what is wanted, and what was last seen.
 type VolumeRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Persistence ID of the volume on its agent; empty until an agent is chosen.
@@ -160,7 +172,14 @@ type VolumeRecord struct {
 	Since     string `protobuf:"bytes,14,opt,name=since" json:"since,omitempty"`
 	DeletedAt string `protobuf:"bytes,15,opt,name=deleted_at,json=deletedAt" json:"deleted_at,omitempty"`
 	// Unique part of the stored key and of the persistence ID.
-	Uuid          string `protobuf:"bytes,16,opt,name=uuid" json:"uuid,omitempty"`
+	Uuid string `protobuf:"bytes,16,opt,name=uuid" json:"uuid,omitempty"`
+	// As in its record on disk, once the agent has written it.
+	Decision     uint64              `protobuf:"varint,17,opt,name=decision" json:"decision,omitempty"`
+	Predecessors []*wire.Predecessor `protobuf:"bytes,18,rep,name=predecessors" json:"predecessors,omitempty"`
+	// The latest record that was reported for it. For the current generation, an older one never replaces it.
+	Seen *wire.DiskRecord `protobuf:"bytes,19,opt,name=seen" json:"seen,omitempty"`
+	// The jobs that name the current generation.
+	Claims        []*wire.VolumeClaim `protobuf:"bytes,20,rep,name=claims" json:"claims,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -307,6 +326,34 @@ func (x *VolumeRecord) GetUuid() string {
 	return ""
 }
 
+func (x *VolumeRecord) GetDecision() uint64 {
+	if x != nil {
+		return x.Decision
+	}
+	return 0
+}
+
+func (x *VolumeRecord) GetPredecessors() []*wire.Predecessor {
+	if x != nil {
+		return x.Predecessors
+	}
+	return nil
+}
+
+func (x *VolumeRecord) GetSeen() *wire.DiskRecord {
+	if x != nil {
+		return x.Seen
+	}
+	return nil
+}
+
+func (x *VolumeRecord) GetClaims() []*wire.VolumeClaim {
+	if x != nil {
+		return x.Claims
+	}
+	return nil
+}
+
 // One generation of a named volume, with the JSON form of the API.
 type VolumeStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -314,7 +361,7 @@ type VolumeStatus struct {
 	Id         string `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
 	Name       string `protobuf:"bytes,2,opt,name=name" json:"name,omitempty"`
 	Generation int32  `protobuf:"varint,3,opt,name=generation" json:"generation,omitempty"`
-	// creating, ready, unavailable, restoring, replaced or deleting.
+	// creating, ready, unavailable, restoring, replaced, deleting, copy, foreign or orphaned.
 	State string `protobuf:"bytes,4,opt,name=state" json:"state,omitempty"`
 	// The volume exists on a connected agent.
 	Available     bool   `protobuf:"varint,5,opt,name=available" json:"available,omitempty"`
@@ -329,7 +376,9 @@ type VolumeStatus struct {
 	// Why it can't be used or doesn't have its size yet, and what to do.
 	Problem string `protobuf:"bytes,12,opt,name=problem" json:"problem,omitempty"`
 	// Its files come from an archive.
-	Restored      bool `protobuf:"varint,13,opt,name=restored" json:"restored,omitempty"`
+	Restored bool `protobuf:"varint,13,opt,name=restored" json:"restored,omitempty"`
+	// Time at which a task last used it; empty if that is unknown.
+	LastUsedAt    string `protobuf:"bytes,14,opt,name=last_used_at,json=lastUsedAt" json:"last_used_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -455,6 +504,13 @@ func (x *VolumeStatus) GetRestored() bool {
 	return false
 }
 
+func (x *VolumeStatus) GetLastUsedAt() string {
+	if x != nil {
+		return x.LastUsedAt
+	}
+	return ""
+}
+
 // Response: VolumesFound, ordered by name and generation.
 type FindVolumes struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -558,11 +614,13 @@ type ChangeVolume struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
 	Kind  ChangeVolume_Kind      `protobuf:"varint,2,opt,name=kind,enum=troupe.marathon.ChangeVolume_Kind" json:"kind,omitempty"`
-	// For CREATE and RESTORE: a host name or an agent's ID, and the size in MB.
+	// For CREATE, RESTORE and USE: a host name or an agent's ID, and the size in MB.
 	Host string `protobuf:"bytes,3,opt,name=host" json:"host,omitempty"`
 	Size int64  `protobuf:"varint,4,opt,name=size" json:"size,omitempty"`
 	// For RESTORE: the generation is filled from the image of its first task.
-	Empty         bool          `protobuf:"varint,5,opt,name=empty" json:"empty,omitempty"`
+	Empty bool `protobuf:"varint,5,opt,name=empty" json:"empty,omitempty"`
+	// For USE, if the host has several; otherwise 0.
+	Generation    int32         `protobuf:"varint,6,opt,name=generation" json:"generation,omitempty"`
 	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -633,6 +691,13 @@ func (x *ChangeVolume) GetEmpty() bool {
 	return false
 }
 
+func (x *ChangeVolume) GetGeneration() int32 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
 func (x *ChangeVolume) GetCaller() *local.Caller {
 	if x != nil {
 		return x.Caller
@@ -644,7 +709,7 @@ var File_marathon_volume_proto protoreflect.FileDescriptor
 
 const file_marathon_volume_proto_rawDesc = "" +
 	"\n" +
-	"\x15marathon/volume.proto\x12\x0ftroupe.marathon\x1a\x12local/rights.proto\x1a\x14marathon/parts.proto\"\x9e\x04\n" +
+	"\x15marathon/volume.proto\x12\x0ftroupe.marathon\x1a\x12local/rights.proto\x1a\x14marathon/parts.proto\x1a\x12wire/volumes.proto\"\xfc\x05\n" +
 	"\fVolumeRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -665,13 +730,20 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\x05since\x18\x0e \x01(\tR\x05since\x12\x1d\n" +
 	"\n" +
 	"deleted_at\x18\x0f \x01(\tR\tdeletedAt\x12\x12\n" +
-	"\x04uuid\x18\x10 \x01(\tR\x04uuid\"L\n" +
+	"\x04uuid\x18\x10 \x01(\tR\x04uuid\x12\x1a\n" +
+	"\bdecision\x18\x11 \x01(\x04R\bdecision\x12<\n" +
+	"\fpredecessors\x18\x12 \x03(\v2\x18.troupe.wire.PredecessorR\fpredecessors\x12+\n" +
+	"\x04seen\x18\x13 \x01(\v2\x17.troupe.wire.DiskRecordR\x04seen\x120\n" +
+	"\x06claims\x18\x14 \x03(\v2\x18.troupe.wire.VolumeClaimR\x06claims\"q\n" +
 	"\x05State\x12\r\n" +
 	"\tRESTORING\x10\x00\x12\v\n" +
 	"\aCURRENT\x10\x01\x12\f\n" +
 	"\bREPLACED\x10\x02\x12\f\n" +
 	"\bDELETING\x10\x03\x12\v\n" +
-	"\aDELETED\x10\x04\"\xd9\x02\n" +
+	"\aDELETED\x10\x04\x12\b\n" +
+	"\x04COPY\x10\x05\x12\v\n" +
+	"\aFOREIGN\x10\x06\x12\f\n" +
+	"\bORPHANED\x10\a\"\xfb\x02\n" +
 	"\fVolumeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -689,19 +761,24 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\n" +
 	"created_at\x18\v \x01(\tR\tcreatedAt\x12\x18\n" +
 	"\aproblem\x18\f \x01(\tR\aproblem\x12\x1a\n" +
-	"\brestored\x18\r \x01(\bR\brestored\"K\n" +
+	"\brestored\x18\r \x01(\bR\brestored\x12 \n" +
+	"\flast_used_at\x18\x0e \x01(\tR\n" +
+	"lastUsedAt\"K\n" +
 	"\vFindVolumes\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"G\n" +
 	"\fVolumesFound\x127\n" +
-	"\avolumes\x18\x01 \x03(\v2\x1d.troupe.marathon.VolumeStatusR\avolumes\"\xfb\x01\n" +
+	"\avolumes\x18\x01 \x03(\v2\x1d.troupe.marathon.VolumeStatusR\avolumes\"\xa4\x02\n" +
 	"\fChangeVolume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x126\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\".troupe.marathon.ChangeVolume.KindR\x04kind\x12\x12\n" +
 	"\x04host\x18\x03 \x01(\tR\x04host\x12\x12\n" +
 	"\x04size\x18\x04 \x01(\x03R\x04size\x12\x14\n" +
-	"\x05empty\x18\x05 \x01(\bR\x05empty\x12,\n" +
-	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"7\n" +
+	"\x05empty\x18\x05 \x01(\bR\x05empty\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x06 \x01(\x05R\n" +
+	"generation\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"@\n" +
 	"\x04Kind\x12\n" +
 	"\n" +
 	"\x06CREATE\x10\x00\x12\v\n" +
@@ -709,7 +786,8 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\n" +
 	"\x06COMMIT\x10\x02\x12\n" +
 	"\n" +
-	"\x06DELETE\x10\x03BBZ;github.com/troupe-project/troupe/messages/marathon;marathon\x92\x03\x02\b\x02b\beditionsp\xe8\a"
+	"\x06DELETE\x10\x03\x12\a\n" +
+	"\x03USE\x10\x04BBZ;github.com/troupe-project/troupe/messages/marathon;marathon\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
 var (
 	file_marathon_volume_proto_rawDescOnce sync.Once
@@ -734,20 +812,26 @@ var file_marathon_volume_proto_goTypes = []any{
 	(*VolumesFound)(nil),     // 5: troupe.marathon.VolumesFound
 	(*ChangeVolume)(nil),     // 6: troupe.marathon.ChangeVolume
 	(*PersistentVolume)(nil), // 7: troupe.marathon.PersistentVolume
-	(*local.Caller)(nil),     // 8: troupe.local.Caller
+	(*wire.Predecessor)(nil), // 8: troupe.wire.Predecessor
+	(*wire.DiskRecord)(nil),  // 9: troupe.wire.DiskRecord
+	(*wire.VolumeClaim)(nil), // 10: troupe.wire.VolumeClaim
+	(*local.Caller)(nil),     // 11: troupe.local.Caller
 }
 var file_marathon_volume_proto_depIdxs = []int32{
-	0, // 0: troupe.marathon.VolumeRecord.state:type_name -> troupe.marathon.VolumeRecord.State
-	7, // 1: troupe.marathon.VolumeRecord.disk:type_name -> troupe.marathon.PersistentVolume
-	8, // 2: troupe.marathon.FindVolumes.caller:type_name -> troupe.local.Caller
-	3, // 3: troupe.marathon.VolumesFound.volumes:type_name -> troupe.marathon.VolumeStatus
-	1, // 4: troupe.marathon.ChangeVolume.kind:type_name -> troupe.marathon.ChangeVolume.Kind
-	8, // 5: troupe.marathon.ChangeVolume.caller:type_name -> troupe.local.Caller
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	0,  // 0: troupe.marathon.VolumeRecord.state:type_name -> troupe.marathon.VolumeRecord.State
+	7,  // 1: troupe.marathon.VolumeRecord.disk:type_name -> troupe.marathon.PersistentVolume
+	8,  // 2: troupe.marathon.VolumeRecord.predecessors:type_name -> troupe.wire.Predecessor
+	9,  // 3: troupe.marathon.VolumeRecord.seen:type_name -> troupe.wire.DiskRecord
+	10, // 4: troupe.marathon.VolumeRecord.claims:type_name -> troupe.wire.VolumeClaim
+	11, // 5: troupe.marathon.FindVolumes.caller:type_name -> troupe.local.Caller
+	3,  // 6: troupe.marathon.VolumesFound.volumes:type_name -> troupe.marathon.VolumeStatus
+	1,  // 7: troupe.marathon.ChangeVolume.kind:type_name -> troupe.marathon.ChangeVolume.Kind
+	11, // 8: troupe.marathon.ChangeVolume.caller:type_name -> troupe.local.Caller
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_marathon_volume_proto_init() }

@@ -136,6 +136,8 @@ type Mount struct {
 	Exclusive string
 	// Limit is the size in MB for isolators that limit disk usage; 0: none.
 	Limit int64
+	// Counter is the lowest value that the counter in the record of a named volume may have. A lower one shows an older copy.
+	Counter uint64
 }
 
 // At returns the volume of a container.
@@ -150,6 +152,9 @@ func (m Mount) At(containerPath string, readOnly bool) *mesos.Volume {
 	}
 	if m.Limit > 0 {
 		add("limit", strconv.FormatInt(m.Limit, 10))
+	}
+	if m.Counter > 0 {
+		add("counter", strconv.FormatUint(m.Counter, 10))
 	}
 	volume := &mesos.Volume{ContainerPath: &containerPath, Mode: mesos.Volume_RW.Enum(), Source: &mesos.Volume_Source{
 		Type:         mesos.Volume_Source_DOCKER_VOLUME.Enum(),
@@ -176,6 +181,8 @@ func MountOf(volume *mesos.Volume) (m Mount, ok bool) {
 			m.Exclusive = value
 		case "limit":
 			m.Limit, _ = strconv.ParseInt(value, 10, 64)
+		case "counter":
+			m.Counter, _ = strconv.ParseUint(value, 10, 64)
 		}
 	}
 	return m, true

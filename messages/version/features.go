@@ -41,6 +41,7 @@ var Features = []Feature{
 	Network,
 	{3, "private ports", "container.portMappings.private", Servers | PreferredAgents},
 	JoinedHosts,
+	{3, "records of volumes", "", Agents},
 }
 
 // JobFields are the fields of jobs that earlier versions don't know. Chronos enforces this feature.

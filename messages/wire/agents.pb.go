@@ -289,7 +289,9 @@ type ReregisterAgent struct {
 	// As in RegisterAgent.
 	SecretAccess *SecretAccess `protobuf:"bytes,110,opt,name=secret_access,json=secretAccess" json:"secret_access,omitempty"`
 	// As in RegisterAgent.
-	NamedPorts    *bool `protobuf:"varint,120,opt,name=named_ports,json=namedPorts" json:"named_ports,omitempty"`
+	NamedPorts *bool `protobuf:"varint,120,opt,name=named_ports,json=namedPorts" json:"named_ports,omitempty"`
+	// Unset if the agent has no named volumes.
+	Volumes       *UpdateVolumes `protobuf:"bytes,140,opt,name=volumes" json:"volumes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -436,6 +438,13 @@ func (x *ReregisterAgent) GetNamedPorts() bool {
 	return false
 }
 
+func (x *ReregisterAgent) GetVolumes() *UpdateVolumes {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
 // A completed framework on this agent, and its last tasks there. Mesos: Archive.Framework.
 type CompletedFramework struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -576,7 +585,9 @@ type AgentConnection struct {
 	// Name of the cluster; optional. Not in Mesos.
 	Cluster *string `protobuf:"bytes,100,opt,name=cluster" json:"cluster,omitempty"`
 	// The master provides the network "troupe"; see network.proto. Not in Mesos.
-	Network       *bool `protobuf:"varint,101,opt,name=network" json:"network,omitempty"`
+	Network *bool `protobuf:"varint,101,opt,name=network" json:"network,omitempty"`
+	// Random ID of the cluster, for the records of volumes; see volumes.proto. Not in Mesos.
+	ClusterId     *string `protobuf:"bytes,140,opt,name=cluster_id,json=clusterId" json:"cluster_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -630,6 +641,13 @@ func (x *AgentConnection) GetNetwork() bool {
 		return *x.Network
 	}
 	return false
+}
+
+func (x *AgentConnection) GetClusterId() string {
+	if x != nil && x.ClusterId != nil {
+		return *x.ClusterId
+	}
+	return ""
 }
 
 // Asks for the state of tasks of one framework. Mesos: ReconcileTasksMessage.
@@ -1236,7 +1254,7 @@ var File_wire_agents_proto protoreflect.FileDescriptor
 
 const file_wire_agents_proto_rawDesc = "" +
 	"\n" +
-	"\x11wire/agents.proto\x12\vtroupe.wire\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x10wire/tasks.proto\"\xa3\x04\n" +
+	"\x11wire/agents.proto\x12\vtroupe.wire\x1a\x14mesos/v1/mesos.proto\x1a\x15trouble/trouble.proto\x1a\x10wire/tasks.proto\x1a\x12wire/volumes.proto\"\xa3\x04\n" +
 	"\rRegisterAgent\x12)\n" +
 	"\x05agent\x18\x01 \x02(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12I\n" +
@@ -1256,7 +1274,7 @@ const file_wire_agents_proto_rawDesc = "" +
 	"\bagent_id\x18\x01 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x12<\n" +
 	"\n" +
 	"connection\x18\x02 \x01(\v2\x1c.troupe.wire.AgentConnectionR\n" +
-	"connection\"\xdc\x06\n" +
+	"connection\"\x93\a\n" +
 	"\x0fReregisterAgent\x12)\n" +
 	"\x05agent\x18\x02 \x02(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12$\n" +
 	"\x05tasks\x18\x03 \x03(\v2\x0e.mesos.v1.TaskR\x05tasks\x12=\n" +
@@ -1279,7 +1297,8 @@ const file_wire_agents_proto_rawDesc = "" +
 	"\x0etroupe_version\x18h \x01(\tR\rtroupeVersion\x12>\n" +
 	"\rsecret_access\x18n \x01(\v2\x19.troupe.wire.SecretAccessR\fsecretAccess\x12\x1f\n" +
 	"\vnamed_ports\x18x \x01(\bR\n" +
-	"namedPorts\"\x8c\x01\n" +
+	"namedPorts\x125\n" +
+	"\avolumes\x18\x8c\x01 \x01(\v2\x1a.troupe.wire.UpdateVolumesR\avolumes\"\x8c\x01\n" +
 	"\x12CompletedFramework\x12>\n" +
 	"\x0eframework_info\x18\x01 \x02(\v2\x17.mesos.v1.FrameworkInfoR\rframeworkInfo\x12\x10\n" +
 	"\x03pid\x18\x02 \x01(\tR\x03pid\x12$\n" +
@@ -1295,11 +1314,13 @@ const file_wire_agents_proto_rawDesc = "" +
 	"schedulers\x1aW\n" +
 	"\tScheduler\x128\n" +
 	"\fframework_id\x18\x01 \x02(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12\x10\n" +
-	"\x03pid\x18\x02 \x02(\tR\x03pid\"\x82\x01\n" +
+	"\x03pid\x18\x02 \x02(\tR\x03pid\"\xa2\x01\n" +
 	"\x0fAgentConnection\x12;\n" +
 	"\x1atotal_ping_timeout_seconds\x18\x01 \x01(\x01R\x17totalPingTimeoutSeconds\x12\x18\n" +
 	"\acluster\x18d \x01(\tR\acluster\x12\x18\n" +
-	"\anetwork\x18e \x01(\bR\anetwork\"\xde\x01\n" +
+	"\anetwork\x18e \x01(\bR\anetwork\x12\x1e\n" +
+	"\n" +
+	"cluster_id\x18\x8c\x01 \x01(\tR\tclusterId\"\xde\x01\n" +
 	"\x0eReconcileTasks\x128\n" +
 	"\fframework_id\x18\x01 \x02(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x120\n" +
 	"\bstatuses\x18\x02 \x03(\v2\x14.mesos.v1.TaskStatusR\bstatuses\x125\n" +
@@ -1384,11 +1405,12 @@ var file_wire_agents_proto_goTypes = []any{
 	(*v1.ExecutorInfo)(nil),               // 24: mesos.v1.ExecutorInfo
 	(*v1.FrameworkInfo)(nil),              // 25: mesos.v1.FrameworkInfo
 	(*trouble.Trouble)(nil),               // 26: troupe.trouble.Trouble
-	(*v1.FrameworkID)(nil),                // 27: mesos.v1.FrameworkID
-	(*v1.TaskStatus)(nil),                 // 28: mesos.v1.TaskStatus
-	(*v1.DrainConfig)(nil),                // 29: mesos.v1.DrainConfig
-	(*v1.Operation)(nil),                  // 30: mesos.v1.Operation
-	(*v1.ResourceProviderInfo)(nil),       // 31: mesos.v1.ResourceProviderInfo
+	(*UpdateVolumes)(nil),                 // 27: troupe.wire.UpdateVolumes
+	(*v1.FrameworkID)(nil),                // 28: mesos.v1.FrameworkID
+	(*v1.TaskStatus)(nil),                 // 29: mesos.v1.TaskStatus
+	(*v1.DrainConfig)(nil),                // 30: mesos.v1.DrainConfig
+	(*v1.Operation)(nil),                  // 31: mesos.v1.Operation
+	(*v1.ResourceProviderInfo)(nil),       // 32: mesos.v1.ResourceProviderInfo
 }
 var file_wire_agents_proto_depIdxs = []int32{
 	18, // 0: troupe.wire.RegisterAgent.agent:type_name -> mesos.v1.AgentInfo
@@ -1409,35 +1431,36 @@ var file_wire_agents_proto_depIdxs = []int32{
 	21, // 15: troupe.wire.ReregisterAgent.resource_version_uuid:type_name -> troupe.wire.UUID
 	26, // 16: troupe.wire.ReregisterAgent.troubles:type_name -> troupe.trouble.Trouble
 	1,  // 17: troupe.wire.ReregisterAgent.secret_access:type_name -> troupe.wire.SecretAccess
-	25, // 18: troupe.wire.CompletedFramework.framework_info:type_name -> mesos.v1.FrameworkInfo
-	23, // 19: troupe.wire.CompletedFramework.tasks:type_name -> mesos.v1.Task
-	22, // 20: troupe.wire.AgentReregistered.agent_id:type_name -> mesos.v1.AgentID
-	7,  // 21: troupe.wire.AgentReregistered.reconciliations:type_name -> troupe.wire.ReconcileTasks
-	6,  // 22: troupe.wire.AgentReregistered.connection:type_name -> troupe.wire.AgentConnection
-	14, // 23: troupe.wire.AgentReregistered.schedulers:type_name -> troupe.wire.AgentReregistered.Scheduler
-	27, // 24: troupe.wire.ReconcileTasks.framework_id:type_name -> mesos.v1.FrameworkID
-	28, // 25: troupe.wire.ReconcileTasks.statuses:type_name -> mesos.v1.TaskStatus
-	25, // 26: troupe.wire.ReconcileTasks.framework:type_name -> mesos.v1.FrameworkInfo
-	22, // 27: troupe.wire.UnregisterAgent.agent_id:type_name -> mesos.v1.AgentID
-	22, // 28: troupe.wire.UpdateAgent.agent_id:type_name -> mesos.v1.AgentID
-	19, // 29: troupe.wire.UpdateAgent.oversubscribed_resources:type_name -> mesos.v1.Resource
-	15, // 30: troupe.wire.UpdateAgent.operations:type_name -> troupe.wire.UpdateAgent.Operations
-	21, // 31: troupe.wire.UpdateAgent.resource_version_uuid:type_name -> troupe.wire.UUID
-	17, // 32: troupe.wire.UpdateAgent.resource_providers:type_name -> troupe.wire.UpdateAgent.ResourceProviders
-	26, // 33: troupe.wire.UpdateAgent.troubles:type_name -> troupe.trouble.Trouble
-	29, // 34: troupe.wire.DrainAgent.config:type_name -> mesos.v1.DrainConfig
-	27, // 35: troupe.wire.AgentReregistered.Scheduler.framework_id:type_name -> mesos.v1.FrameworkID
-	30, // 36: troupe.wire.UpdateAgent.Operations.operations:type_name -> mesos.v1.Operation
-	31, // 37: troupe.wire.UpdateAgent.ResourceProvider.info:type_name -> mesos.v1.ResourceProviderInfo
-	19, // 38: troupe.wire.UpdateAgent.ResourceProvider.total_resources:type_name -> mesos.v1.Resource
-	15, // 39: troupe.wire.UpdateAgent.ResourceProvider.operations:type_name -> troupe.wire.UpdateAgent.Operations
-	21, // 40: troupe.wire.UpdateAgent.ResourceProvider.resource_version_uuid:type_name -> troupe.wire.UUID
-	16, // 41: troupe.wire.UpdateAgent.ResourceProviders.providers:type_name -> troupe.wire.UpdateAgent.ResourceProvider
-	42, // [42:42] is the sub-list for method output_type
-	42, // [42:42] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	27, // 18: troupe.wire.ReregisterAgent.volumes:type_name -> troupe.wire.UpdateVolumes
+	25, // 19: troupe.wire.CompletedFramework.framework_info:type_name -> mesos.v1.FrameworkInfo
+	23, // 20: troupe.wire.CompletedFramework.tasks:type_name -> mesos.v1.Task
+	22, // 21: troupe.wire.AgentReregistered.agent_id:type_name -> mesos.v1.AgentID
+	7,  // 22: troupe.wire.AgentReregistered.reconciliations:type_name -> troupe.wire.ReconcileTasks
+	6,  // 23: troupe.wire.AgentReregistered.connection:type_name -> troupe.wire.AgentConnection
+	14, // 24: troupe.wire.AgentReregistered.schedulers:type_name -> troupe.wire.AgentReregistered.Scheduler
+	28, // 25: troupe.wire.ReconcileTasks.framework_id:type_name -> mesos.v1.FrameworkID
+	29, // 26: troupe.wire.ReconcileTasks.statuses:type_name -> mesos.v1.TaskStatus
+	25, // 27: troupe.wire.ReconcileTasks.framework:type_name -> mesos.v1.FrameworkInfo
+	22, // 28: troupe.wire.UnregisterAgent.agent_id:type_name -> mesos.v1.AgentID
+	22, // 29: troupe.wire.UpdateAgent.agent_id:type_name -> mesos.v1.AgentID
+	19, // 30: troupe.wire.UpdateAgent.oversubscribed_resources:type_name -> mesos.v1.Resource
+	15, // 31: troupe.wire.UpdateAgent.operations:type_name -> troupe.wire.UpdateAgent.Operations
+	21, // 32: troupe.wire.UpdateAgent.resource_version_uuid:type_name -> troupe.wire.UUID
+	17, // 33: troupe.wire.UpdateAgent.resource_providers:type_name -> troupe.wire.UpdateAgent.ResourceProviders
+	26, // 34: troupe.wire.UpdateAgent.troubles:type_name -> troupe.trouble.Trouble
+	30, // 35: troupe.wire.DrainAgent.config:type_name -> mesos.v1.DrainConfig
+	28, // 36: troupe.wire.AgentReregistered.Scheduler.framework_id:type_name -> mesos.v1.FrameworkID
+	31, // 37: troupe.wire.UpdateAgent.Operations.operations:type_name -> mesos.v1.Operation
+	32, // 38: troupe.wire.UpdateAgent.ResourceProvider.info:type_name -> mesos.v1.ResourceProviderInfo
+	19, // 39: troupe.wire.UpdateAgent.ResourceProvider.total_resources:type_name -> mesos.v1.Resource
+	15, // 40: troupe.wire.UpdateAgent.ResourceProvider.operations:type_name -> troupe.wire.UpdateAgent.Operations
+	21, // 41: troupe.wire.UpdateAgent.ResourceProvider.resource_version_uuid:type_name -> troupe.wire.UUID
+	16, // 42: troupe.wire.UpdateAgent.ResourceProviders.providers:type_name -> troupe.wire.UpdateAgent.ResourceProvider
+	43, // [43:43] is the sub-list for method output_type
+	43, // [43:43] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_wire_agents_proto_init() }
@@ -1446,6 +1469,7 @@ func file_wire_agents_proto_init() {
 		return
 	}
 	file_wire_tasks_proto_init()
+	file_wire_volumes_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -40,19 +40,19 @@ import (
 type Chronos struct {
 	config Config
 
-	restored  bool
-	jobs      map[string]*job
-	children  map[string]map[string]bool   // names, by name of the parent
-	runs      map[string]*job              // by task ID
-	doomed    ordered.Map[string, *pb.Run] // unneeded runs that must be killed, by task ID
-	dirty     ordered.Map[string, bool]    `image:"own"` // jobs changed in this turn
-	waiting   ordered.Map[string, bool]    `image:"own"` // jobs that wait for an offer
-	agenda    agenda
-	locations locations
-	levels    ordered.Map[string, int32] // stored under keyLevel, by job
-	clock     int64                      // time of the previous turn, in milliseconds since 1970
-	journal   journal.Journal
-	counts    map[string]int64 // for /metrics, since this instance became the leader
+	restored bool
+	jobs     map[string]*job
+	children map[string]map[string]bool   // names, by name of the parent
+	runs     map[string]*job              // by task ID
+	doomed   ordered.Map[string, *pb.Run] // unneeded runs that must be killed, by task ID
+	dirty    ordered.Map[string, bool]    `image:"own"` // jobs changed in this turn
+	waiting  ordered.Map[string, bool]    `image:"own"` // jobs that wait for an offer
+	agenda   agenda
+	volumes  namedVolumes
+	levels   ordered.Map[string, int32] // stored under keyLevel, by job
+	clock    int64                      // time of the previous turn, in milliseconds since 1970
+	journal  journal.Journal
+	counts   map[string]int64 // for /metrics, since this instance became the leader
 	// more: more jobs are waiting than at the last request for offers. suppressed: the master sends no offers.
 	more, suppressed bool
 	lostCalls        framework.LostCalls
@@ -112,6 +112,7 @@ func (c *Chronos) Subscribed(s *framework.Session, _ *schedulerv1.Event_Subscrib
 	c.suppressed = false
 	c.troubles.Begin(s)
 	c.network.Subscribed(s)
+	c.volumes.link.Subscribed()
 	if c.learning {
 		s.After(learningTime, &pb.LaunchDue{})
 	}
@@ -174,10 +175,8 @@ func (c *Chronos) Receive(s *framework.Session, msg actors.Message) {
 		c.findMetrics(s)
 	case *pb.JobsDue:
 		c.jobsDue(s, msg)
-	case *pb.VolumesLocated:
-		c.volumesLocated(s, msg)
-	case *pb.VolumesDue:
-		c.volumesDue(s)
+	case *wire.VolumesSynced, *local.SyncVolumesDue:
+		c.volumesSynced(s, c.volumes.link.Receive(s, msg))
 	case *pb.AskDue:
 		c.askDue(s)
 	case *pb.LaunchDue:
@@ -216,6 +215,7 @@ func (c *Chronos) settle(s *framework.Session) {
 	}
 	c.journal.Write(s)
 	c.network.Send(s)
+	c.volumes.link.Send(s, c.claimVolumes)
 	c.setTimer(s)
 	c.wantOffers(s)
 	c.troubles.Await(s, c.changed, &pb.TroublesDue{})

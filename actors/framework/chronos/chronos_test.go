@@ -59,7 +59,7 @@ var (
 //	update N STATE [agent] [reason=…]  status of the Nth launched task, from the master or, with `agent`, from an agent
 //	found ID STATE        the master reports a task that was not launched here
 //	stored NAME           turns the stored record of a job into one of version 0.1.0
-//	located               Marathon's answer about named volumes
+//	located               sets the master's response about named volumes
 //	refuse CALL           reports that a call has not reached the master
 //	task N                prints the Nth launched task, one field per line
 //	as [LEVEL GROUP]      sets the grant of the client; without arguments, it may do everything
@@ -98,6 +98,9 @@ func runScripts(t *testing.T, images bool) {
 
 // world is the environment of the scheduler.
 type world struct {
+	located *wire.VolumesSynced // the response to requests about volumes
+	claims  string              // the last ones
+
 	caller   *local.Caller // of requests
 	t        *testing.T
 	images   bool
@@ -207,12 +210,12 @@ func (w *world) run(d *datadriven.TestData) {
 			status.Reason = mesos.TaskStatus_Reason(mesos.TaskStatus_Reason_value["REASON_"+reason]).Enum()
 		}
 		w.tell(&schedulerv1.Event{Type: schedulerv1.Event_UPDATE.Enum(), Update: &schedulerv1.Event_Update{Status: status}})
-	case "located": // Marathon's named volumes, in text format
-		located := &pb.VolumesLocated{}
+	case "located": // in text format
+		located := &wire.VolumesSynced{}
 		if err := prototext.Unmarshal([]byte(d.Input), located); err != nil {
 			d.Fatalf(w.t, "%v", err)
 		}
-		w.see(w.rt.Receive(client, located))
+		w.located = located
 	case "refuse":
 		w.receive(master, &wire.SchedulerCallRefused{
 			Type: schedulerv1.Call_Type(schedulerv1.Call_Type_value[argument(0)]).Enum(), Status: new(uint32(503)), Message: new("connection refused"),
@@ -355,14 +358,27 @@ func (w *world) see(effects actortest.Effects) {
 			fmt.Fprintf(&w.out, "notice: %s\n%s\n", msg.Subject, strings.TrimSpace(msg.Message))
 		case *wire.ReportTroubles:
 			w.report(msg.Troubles)
-		case *pb.LocateVolumes:
-			fmt.Fprintln(&w.out, "locate volumes")
+		case *wire.SyncVolumes:
+			w.synced(msg)
 		case *pb.Done:
 			w.out.WriteString("done\n")
 		default:
 			fmt.Fprintf(&w.out, "%s\n", codec.Describe(msg))
 		}
 	}
+}
+
+// synced responds to a request about volumes, and prints its claims if they have changed.
+func (w *world) synced(request *wire.SyncVolumes) {
+	var claims strings.Builder
+	for _, claim := range request.Claims {
+		fmt.Fprintln(&claims, "claim", claim.Name, "for", claim.Jobs)
+	}
+	if claims.String() != w.claims {
+		w.claims = claims.String()
+		w.out.WriteString(w.claims)
+	}
+	w.see(w.rt.Receive(client, &wire.VolumesSynced{Sequence: request.Sequence, Error: w.located.GetError(), Locations: w.located.GetLocations()}))
 }
 
 // report prints problems reported to operators, beginning with the first one.

@@ -128,5 +128,6 @@ func (c *Chronos) deleteJob(s *framework.Session, msg *pb.DeleteJob) *pb.Refused
 	c.waiting.Delete(msg.Name)
 	c.journal.Forget(keyJob + msg.Name)
 	c.keepLevel(msg.Name, nil)
+	c.reviewClaims(msg.Name, nil)
 	return nil
 }

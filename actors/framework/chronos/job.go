@@ -48,6 +48,7 @@ const (
 func (c *Chronos) markChanged(j *job) {
 	c.journal.Keep(keyJob+j.name(), j.record)
 	c.keepLevel(j.name(), j.record.Job)
+	c.reviewClaims(j.name(), j.record.Job)
 	c.dirty.Set(j.name(), true)
 }
 
@@ -101,9 +102,7 @@ func (c *Chronos) review(s *framework.Session, j *job) {
 	} else if !c.waiting.Has(j.name()) {
 		c.waiting.Set(j.name(), true)
 		j.queued, c.more = now, true
-	}
-	if wish != nil {
-		c.locateVolumes(s, j)
+		c.locateVolumes(j.record.Job)
 	}
 	c.wakeAt(j, j.later(now))
 }

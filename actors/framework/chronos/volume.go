@@ -6,38 +6,53 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/internal/confine"
+	"github.com/troupe-project/troupe/actors/framework/internal/volumelink"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// A job that names a volume runs on the volume's agent. Marathon manages volumes, and a restore can move them at any time.
-// Chronos therefore asks Marathon while such a job waits, and uses each answer only for a few seconds.
+// A job that names a volume runs on the volume's agent. A restore can move volumes at any time, so Chronos asks the master while
+// such a job waits. It also tells the master which volumes its jobs name, which prevents their deletion.
 
-// Locator is the name of the adapter that answers LocateVolumes.
+// Locator was the name of the adapter that asked Marathon for volumes.
+//
+// Deprecated: Chronos asks the master.
 const Locator = "volumes"
 
-// locationLifetime is how long an answer is used.
-const locationLifetime = 3 * time.Second
+// locateInterval is the time between two requests while jobs wait.
+const locateInterval = time.Second
 
-// locations contains what Chronos knows about named volumes.
-type locations struct {
-	last *pb.VolumesLocated // nil before the first answer
-	// fresh: the last answer can be used. asked: the next one is pending.
-	fresh, asked bool
+// namedVolumes contains what Chronos knows about named volumes.
+type namedVolumes struct {
+	link volumelink.Link
+	// claimed contains the volumes of each job that has any, as the master was last told.
+	claimed map[string][]string
+	// locations is the last response, by name. It can be used once the request with the number needed is answered.
+	locations map[string]*wire.VolumeLocation
+	needed    uint64
+	// failure is the error of the last request.
+	failure string
 }
 
 func volumeName(job *pb.Job, volume *pb.Volume) string {
 	return appid.Under(job.Group(), volume.Persistent.Name)
 }
 
-func hasNamedVolumes(job *pb.Job) bool {
-	return slices.ContainsFunc(job.GetContainer().GetVolumes(), func(v *pb.Volume) bool { return v.Persistent != nil })
+func volumeNames(job *pb.Job) (names []string) {
+	for _, volume := range job.GetContainer().GetVolumes() {
+		if volume.Persistent != nil {
+			names = append(names, volumeName(job, volume))
+		}
+	}
+	return names
 }
+
+func hasNamedVolumes(job *pb.Job) bool { return len(volumeNames(job)) > 0 }
 
 // checkNamedVolume returns what is wrong with a job's volume; empty if it is valid or has no name.
 func checkNamedVolume(job *pb.Job, volume *pb.Volume) string {
@@ -89,52 +104,75 @@ func (c *Chronos) authorizeVolumes(job *pb.Job, existing *job) *pb.Refused {
 	return nil
 }
 
-// locateVolumes asks for the volumes of a waiting job, unless they are known.
-func (c *Chronos) locateVolumes(s *framework.Session, j *job) {
-	if l := &c.locations; !l.fresh && !l.asked && hasNamedVolumes(j.record.Job) {
-		l.asked = true
-		s.Send(actors.PID{Name: Locator, Address: s.Self().Address}, &pb.LocateVolumes{})
+// reviewClaims notifies the master if a job names other volumes than before; job is nil if it was deleted.
+func (c *Chronos) reviewClaims(name string, job *pb.Job) {
+	if !slices.Equal(volumeNames(job), c.volumes.claimed[name]) {
+		c.volumes.link.Ask()
 	}
 }
 
-func (c *Chronos) volumesLocated(s *framework.Session, answer *pb.VolumesLocated) {
-	c.locations, c.changed = locations{last: answer, fresh: true}, true
-	s.After(locationLifetime, &pb.VolumesDue{})
+// claimVolumes returns the request to the master.
+func (c *Chronos) claimVolumes() *wire.SyncVolumes {
+	c.volumes.claimed = map[string][]string{}
+	jobs := map[string][]string{}
+	for name, j := range c.jobs { // any order: the results are sorted
+		for _, volume := range volumeNames(j.record.Job) {
+			c.volumes.claimed[name], jobs[volume] = append(c.volumes.claimed[name], volume), append(jobs[volume], name)
+		}
+	}
+	request := &wire.SyncVolumes{}
+	for _, volume := range sortedKeys(jobs) {
+		slices.Sort(jobs[volume])
+		request.Claims = append(request.Claims, &wire.VolumeClaim{Name: volume, Jobs: slices.Compact(jobs[volume])})
+	}
+	return request
+}
+
+// locateVolumes asks for the volumes of a job that starts to wait. Earlier responses may be outdated.
+func (c *Chronos) locateVolumes(job *pb.Job) {
+	if hasNamedVolumes(job) {
+		c.volumes.needed = c.volumes.link.Ask()
+	}
+}
+
+// volumesSynced handles the master's response, if there is one.
+func (c *Chronos) volumesSynced(s *framework.Session, synced *wire.VolumesSynced) {
+	if synced == nil {
+		return
+	}
+	c.volumes.locations, c.volumes.failure = map[string]*wire.VolumeLocation{}, synced.Error
+	for _, location := range synced.Locations {
+		c.volumes.locations[location.Name] = location
+	}
 	for name := range c.waiting.All() {
 		j := c.jobs[name]
-		if agent, problem := c.volumeAgent(j.record); problem != "" {
+		if !hasNamedVolumes(j.record.Job) {
+			continue
+		}
+		c.changed = true
+		c.volumes.link.AskAfter(s, locateInterval)
+		if _, problem := c.volumeAgent(j.record); problem != "" {
 			j.unused = problem
-		} else if agent != "" {
-			c.more = true // It may have been declined while the volumes were unknown.
+		} else {
+			c.more = true // Its agent may have been declined while the volumes were unknown.
 		}
 	}
 }
 
-func (c *Chronos) volumesDue(s *framework.Session) {
-	c.locations.fresh = false
-	for name := range c.waiting.All() {
-		c.locateVolumes(s, c.jobs[name])
-	}
-}
-
-// volumeAgent returns the agent that has the named volumes of a job according to the last answer, or why there is none.
-// Both are empty for a job without such volumes.
+// volumeAgent returns the agent that has the named volumes of a job according to the last response, or why there is none.
 func (c *Chronos) volumeAgent(record *pb.JobRecord) (agent, problem string) {
-	job := record.Job
-	for _, volume := range job.GetContainer().GetVolumes() {
+	for _, volume := range record.Job.GetContainer().GetVolumes() {
 		if volume.Persistent == nil {
 			continue
 		}
-		name, last := volumeName(job, volume), c.locations.last
-		switch found := last.GetVolumes()[name]; {
+		name := volumeName(record.Job, volume)
+		switch found := c.volumes.locations[name]; {
 		case isUnauthorized(record, volume):
 			return "", "volume " + name + " belongs to another group, so a deployer of " + appid.Parent(name) + " must apply the job again"
-		case last == nil:
-			return "", "Marathon hasn't reported the host of volume " + name + " yet"
-		case last.Error != "":
-			return "", "can't ask Marathon for the host of volume " + name + ": " + last.Error
-		case found == nil:
-			return "", fmt.Sprintf("volume %s doesn't exist; create it with `troupe volume create %[1]s --host=HOST`", name)
+		case c.volumes.failure != "":
+			return "", "can't ask the master for the host of volume " + name + ": " + c.volumes.failure
+		case found == nil || !c.volumes.link.Answered(c.volumes.needed):
+			return "", "the master hasn't reported the host of volume " + name + " yet"
 		case found.Problem != "":
 			return "", found.Problem
 		case agent != "" && found.AgentId != agent:
@@ -154,8 +192,6 @@ func (c *Chronos) roomsWithVolumes(j *job, rooms []*room) []*room {
 	agent, problem := c.volumeAgent(j.record)
 	if problem != "" {
 		j.unused = problem
-	}
-	if problem != "" || !c.locations.fresh {
 		return nil
 	}
 	rooms = slices.DeleteFunc(slices.Clone(rooms), func(r *room) bool { return r.offer.GetAgentId().GetValue() != agent })
@@ -171,9 +207,9 @@ func (c *Chronos) mountVolumes(job *pb.Job, container *mesos.ContainerInfo) {
 		if volume.Persistent == nil {
 			continue
 		}
-		found := c.locations.last.GetVolumes()[volumeName(job, volume)]
-		mount := namedvolume.Mount{ID: found.GetPersistenceId(), Content: namedvolume.FromImage, Limit: found.GetSize()}
-		if found.GetRestored() {
+		found := c.volumes.locations[volumeName(job, volume)]
+		mount := namedvolume.Mount{ID: found.GetId(), Content: namedvolume.FromImage, Limit: found.GetSize(), Counter: found.GetCounter()}
+		if found.GetFilled() {
 			mount.Content = namedvolume.FromArchive
 		}
 		namedvolume.Add(container, mount.At(volume.ContainerPath, volume.Mode == "RO"))

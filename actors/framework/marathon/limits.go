@@ -87,7 +87,7 @@ func (m *Marathon) checkLimits(changes []change, groups map[string]*pb.GroupReco
 		usage := usageOfApp(c.after, size)
 		usage.Add(usageOfApp(c.before, confine.Size(c.before)), -1)
 		for _, name := range volumeNames(c.after) {
-			if m.volumes.current(name) == nil && !newVolumes[name] {
+			if m.volumes.Current(name) == nil && !newVolumes[name] {
 				newVolumes[name] = true
 				usage[confine.Volumes]++
 			}
@@ -219,11 +219,8 @@ func (m *Marathon) usageOfShare(share rights.Share) (usage confine.Usage) {
 			usage.Add(r.usage, 1)
 		}
 	}
-	for name, generations := range m.volumes.byName.All() {
-		if !share.Contains(name) {
-			continue
-		}
-		for _, g := range generations {
+	for g := range m.volumes.All {
+		if share.Contains(g.Name) {
 			usage.Add(confine.Usage{confine.Volumes: 1, confine.DefinitionBytes: int64(confine.Size(g.Disk))}, 1)
 		}
 	}

@@ -49,12 +49,12 @@ type Marathon struct {
 	//
 	// Invariant: it contains exactly the instances of all apps. Each is stored before its task is launched.
 	instances   map[string]*instance
-	agents      map[string]*agent                  // agents with instances, by ID
-	localAgents ordered.Map[string, bool]          // IDs of agents that may have another name by now; see renamed.go
-	releases    map[string]*pb.ReleaseRecord       // by the labels of the reservations
-	releasing   ordered.Map[string, actors.Timer]  // timers that end the wait for them
-	unconfirmed ordered.Map[string, bool]          // reservations of instances whose volumes may not exist
-	volumes     volumes                            // named volumes
+	agents      map[string]*agent                 // agents with instances, by ID
+	localAgents ordered.Map[string, bool]         // IDs of agents that may have another name by now; see renamed.go
+	releases    map[string]*pb.ReleaseRecord      // by the labels of the reservations
+	releasing   ordered.Map[string, actors.Timer] // timers that end the wait for them
+	unconfirmed ordered.Map[string, bool]         // reservations of instances whose volumes may not exist
+	volumes     namedVolumes
 	past        ordered.Map[string, *pb.AppRecord] // deleted apps, oldest deletion first
 	deployments ordered.Map[string, *deployment]   // by ID
 	runs        ordered.Map[string, *run]          // by ID
@@ -188,6 +188,7 @@ func (m *Marathon) Subscribed(s *framework.Session, event *schedulerv1.Event_Sub
 	m.sendEvent(s, "scheduler_registered_event", &pb.Event{FrameworkId: event.GetFrameworkId().Value, Master: new(event.GetMasterInfo().GetHostname())})
 	m.troubles.Begin(s)
 	m.services.link.Subscribed(s)
+	m.volumes.link.Subscribed()
 	m.awaitBalancers(s)
 	m.noteLocalAgents(event.GetMasterInfo())
 	m.adoptRuns(s)
@@ -209,10 +210,6 @@ func (m *Marathon) Subscribed(s *framework.Session, event *schedulerv1.Event_Sub
 func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 	if versions, ok := msg.(*local.ClusterVersions); ok {
 		m.versions = versions
-		return
-	}
-	if report, ok := msg.(*local.ClusterVolumes); ok && !m.restored {
-		m.volumes.report = report
 		return
 	}
 	if listen, ok := msg.(*pb.Listen); ok {
@@ -269,8 +266,8 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		m.findVolumes(s, msg)
 	case *pb.ChangeVolume:
 		m.changeVolume(s, msg)
-	case *local.ClusterVolumes:
-		m.volumesReported(s, msg)
+	case *wire.VolumesSynced, *local.SyncVolumesDue:
+		m.volumesSynced(s, msg)
 	case *pb.ResetDelay:
 		m.resetDelay(s, msg)
 	case *local.ActorTerminated:
@@ -302,7 +299,6 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 	case *pb.PreemptionDue:
 		m.preemptionDue(s)
 	case *pb.TroublesDue:
-		m.doubtVolumes(s)
 		m.troubles.Report(s, m.findTroubles(s))
 	case *pb.KillDue:
 		m.killDue(s, msg)
@@ -351,6 +347,7 @@ func (m *Marathon) settle(s *framework.Session) {
 	m.settleRoutes(s)
 	m.journal.Write(s)
 	m.sendServices(s)
+	m.volumes.link.Send(s, func() *wire.SyncVolumes { return &wire.SyncVolumes{Managed: m.volumes.Request()} })
 	m.wantOffers(s)
 	m.watchPriorities(s)
 	m.watchTroubles(s)

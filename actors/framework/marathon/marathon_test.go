@@ -141,6 +141,8 @@ type world struct {
 	reconcile func(*schedulerv1.Call_Reconcile)
 	// offered contains the resources in the last offer of each agent, and reserved those reserved there since.
 	offered, reserved map[string]resources.Resources
+	// report is the master's response about volumes, without its sequence.
+	report *wire.VolumesSynced
 }
 
 func (w *world) run(t *testing.T, d *datadriven.TestData) {
@@ -167,6 +169,9 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 		if d.HasArg("acme") {
 			w.settings.ACMEDirectory = "https://acme.test"
 		}
+		if !d.HasArg("restart") {
+			w.report = nil
+		}
 		w.start(d.HasArg("restart"))
 	case "app", "pod":
 		w.change(t, d)
@@ -192,6 +197,9 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 					return len(arg.Vals) == 0 || resources.PersistentVolumes(r) == (arg.Vals[0] == "volumes")
 				}))
 			}
+		}
+		if d.HasArg("reserved") || argument(t, d, "to") == "troupe" {
+			w.reportVolumesOf(d.CmdArgs[0].Key, !d.HasArg("reserved"))
 		}
 		w.offered["S-"+d.CmdArgs[0].Key] = offered
 		w.agent = "S-" + d.CmdArgs[0].Key
@@ -530,6 +538,8 @@ func (w *world) see(effects actortest.Effects) {
 			w.receive(store, w.keep(msg))
 		case *schedulerv1.Call:
 			w.hear(msg)
+		case *wire.SyncVolumes:
+			w.receive(master, w.synced(msg))
 		case *pb.MeasureLoad:
 			w.measure(msg)
 		case *pb.AppsFound:

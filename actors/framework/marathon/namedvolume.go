@@ -1,16 +1,16 @@
 package marathon
 
 import (
-	"cmp"
 	"path"
 	"slices"
-	"time"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/internal/volumelink"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ledger"
 	"github.com/troupe-project/troupe/actors/ordered"
-	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -21,21 +21,25 @@ import (
 // A named volume is a reservation of disk space that no instance owns. Tasks that name it run on its agent, which mounts
 // it. Only a client's request destroys it.
 //
-// A restore adds a generation. Tasks use the current one, and a generation that was replaced never becomes current again.
+// A restore adds a generation. Package ledger chooses the copy that tasks use.
 //
-// This file contains the records and their use by tasks. namedvolumeoffers.go creates, adopts and destroys volumes,
-// namedvolumecalls.go handles requests, and namedvolumestatus.go describes volumes.
+// This file relates volumes to apps and tasks. namedvolumereports.go connects the ledger to the master, namedvolumeoffers.go
+// creates and destroys volumes, namedvolumecalls.go handles requests, and namedvolumestatus.go describes volumes.
 
-// volumes contains the named volumes.
-type volumes struct {
-	// byName contains the generations of each name, lowest first.
-	//
-	// Invariant: no list is empty, and each has at most one generation in the state CURRENT.
-	byName ordered.Map[string, []*pb.VolumeRecord]
+// namedVolumes contains the named volumes.
+type namedVolumes struct {
+	ledger.Ledger
 	// open contains the generations that need offers, by UUID. The counters of the roles include them.
 	open ordered.Map[string, openVolume]
-	// report is the last one of the master; nil in simulations. It can arrive before the state is restored.
-	report *local.ClusterVolumes
+	link volumelink.Link
+	// needed is the number of the request whose response must precede the creation of a volume.
+	needed uint64
+	// haste is the number of further requests that may follow each other quickly.
+	haste int
+	// deferred contains the calls that wait for a response, oldest first.
+	deferred []deferredCall
+	// failure is the error of the last request.
+	failure string
 }
 
 type openVolume struct {
@@ -64,41 +68,15 @@ func volumeNames(a *pb.App) (names []string) {
 	return names
 }
 
-// inState returns the first generation of a name in a state; nil if there is none.
-func (v *volumes) inState(name string, state pb.VolumeRecord_State) *pb.VolumeRecord {
-	return ordered.First(v.byName.Get(name), func(g *pb.VolumeRecord) bool { return g.State == state })
-}
-
-// current returns the generation that tasks use; nil if there is none.
-func (v *volumes) current(name string) *pb.VolumeRecord {
-	return v.inState(name, pb.VolumeRecord_CURRENT)
-}
-
-// highest returns the highest generation of a name that was sent to an agent; 0 if there is none.
-func (v *volumes) highest(name string) (generation int32) {
-	for _, g := range v.byName.Get(name) {
-		if g.Id != "" {
-			generation = max(generation, g.Generation)
-		}
-	}
-	return generation
-}
-
 // newVolume adds the next generation of a name. It is created when a suitable agent is offered.
 func (m *Marathon) newVolume(s *framework.Session, name, role string, state pb.VolumeRecord_State, disk *pb.PersistentVolume) *pb.VolumeRecord {
-	g := &pb.VolumeRecord{Name: name, Generation: 1, State: state, Role: volumeRole(role), Disk: proto.CloneOf(disk), Since: timestamp(s), Uuid: s.NewID()}
+	g := &pb.VolumeRecord{Name: name, State: state, Role: volumeRole(role), Disk: proto.CloneOf(disk), Since: timestamp(s)}
 	g.Disk.Name, g.Disk.Shared, g.Disk.NoCopy = nil, nil, nil
-	if known := m.volumes.byName.Get(name); len(known) > 0 {
-		g.Generation = known[len(known)-1].Generation + 1
+	m.volumes.New(volumeEffects{m, s}, g)
+	if state == pb.VolumeRecord_CURRENT { // An agent may have joined with such a volume since the last report.
+		m.volumes.needed = m.volumes.link.Ask()
 	}
-	m.addVolume(g)
-	m.keepVolume(g)
 	return g
-}
-
-func (m *Marathon) addVolume(g *pb.VolumeRecord) {
-	m.volumes.byName.Set(g.Name, append(m.volumes.byName.Get(g.Name), g))
-	m.indexVolume(g)
 }
 
 // keepVolume stores the changes of a generation.
@@ -107,23 +85,8 @@ func (m *Marathon) keepVolume(g *pb.VolumeRecord) {
 	m.indexVolume(g)
 }
 
-// forgetVolume removes a generation that doesn't exist on any agent.
-func (m *Marathon) forgetVolume(g *pb.VolumeRecord) {
-	g.State = pb.VolumeRecord_DELETED
-	m.indexVolume(g)
-	m.journal.Forget(keyVolume + g.Uuid)
-	if others := slices.DeleteFunc(slices.Clone(m.volumes.byName.Get(g.Name)), func(other *pb.VolumeRecord) bool { return other == g }); len(others) > 0 {
-		m.volumes.byName.Set(g.Name, others)
-	} else {
-		m.volumes.byName.Delete(g.Name)
-	}
-}
-
 // indexVolume restores the invariants after a generation has changed, and requests offers if it needs them.
 func (m *Marathon) indexVolume(g *pb.VolumeRecord) {
-	slices.SortFunc(m.volumes.byName.Get(g.Name), func(a, b *pb.VolumeRecord) int {
-		return cmp.Or(cmp.Compare(a.Generation, b.Generation), cmp.Compare(a.Since, b.Since), cmp.Compare(a.Uuid, b.Uuid))
-	})
 	count := func(open openVolume, n int) {
 		if r := m.role(g.Role); open.idle {
 			r.releases += n
@@ -136,8 +99,8 @@ func (m *Marathon) indexVolume(g *pb.VolumeRecord) {
 		m.rolesChanged = true
 	}
 	live := g.State == pb.VolumeRecord_CURRENT || g.State == pb.VolumeRecord_RESTORING
-	active := live && (!g.Present && !g.Used || g.Present && resizes(g))
-	if !active && !(live && !g.Present) && g.State != pb.VolumeRecord_DELETING {
+	active := live && (isUncreated(g) || g.Present && resizes(g))
+	if !active && g.State != pb.VolumeRecord_DELETING {
 		m.volumes.open.Delete(g.Uuid)
 		return
 	}
@@ -147,6 +110,9 @@ func (m *Marathon) indexVolume(g *pb.VolumeRecord) {
 	m.role(g.Role).more = true
 }
 
+// isUncreated reports whether a generation can't have data, and isn't on its agent. Without a record, only its tasks show this.
+func isUncreated(g *pb.VolumeRecord) bool { return !g.Present && !g.Used && g.Seen == nil }
+
 // requireVolumes adds the named volumes of a new definition that don't exist yet, and gives the others its sizes.
 func (m *Marathon) requireVolumes(s *framework.Session, definition *pb.App) {
 	for _, volume := range definition.GetContainer().GetVolumes() {
@@ -154,7 +120,7 @@ func (m *Marathon) requireVolumes(s *framework.Session, definition *pb.App) {
 			continue
 		}
 		name := appid.Volume(definition.GetId(), volume.Persistent.GetName())
-		g := m.volumes.current(name)
+		g := m.volumes.Current(name)
 		if g == nil {
 			g = m.newVolume(s, name, definition.GetRole(), pb.VolumeRecord_CURRENT, volume.Persistent)
 		}
@@ -220,22 +186,6 @@ func (m *Marathon) runOn(name string) *run {
 	return nil
 }
 
-// replaceVolume makes a generation the current one. The instances on the former one end, even if their agent doesn't respond.
-func (m *Marathon) replaceVolume(s *framework.Session, g *pb.VolumeRecord) {
-	switch former := m.volumes.current(g.Name); {
-	case former == nil:
-	case former.Id == "":
-		m.forgetVolume(former)
-	default:
-		former.State = pb.VolumeRecord_REPLACED
-		m.keepVolume(former)
-		m.sendVolumeEvent(s, "replaced", former)
-	}
-	g.State = pb.VolumeRecord_CURRENT
-	m.keepVolume(g)
-	m.evictFrom(s, g.Name)
-}
-
 // evictFrom ends the instances that have mounted a volume at its former place.
 func (m *Marathon) evictFrom(s *framework.Session, name string) {
 	for _, i := range m.instancesOn(name) {
@@ -261,50 +211,19 @@ func (m *Marathon) wakeUsers(name string) {
 	}
 }
 
-// followVolumes draws conclusions about named volumes from the new state of an instance.
+// followVolumes records that the named volumes of a running instance may contain data.
 func (m *Marathon) followVolumes(i *instance) {
-	if m.volumes.byName.Len() == 0 || i.record.GetWiped() {
-		return
+	if m.volumes.Len() > 0 && i.runs() && !i.record.GetWiped() {
+		m.noteUsedVolumes(i.app.at(i.made.version), i.agent.id.GetValue())
 	}
-	for _, name := range volumeNames(i.app.at(i.made.version)) {
-		switch g := m.volumes.current(name); {
-		case g == nil || g.AgentId != i.agent.id.GetValue():
-		case i.runs() && !g.Used:
+}
+
+// noteUsedVolumes records that a task of a definition has run on an agent. Outdated agents don't report this.
+func (m *Marathon) noteUsedVolumes(definition *pb.App, agentID string) {
+	for _, name := range volumeNames(definition) {
+		if g := m.volumes.Current(name); g != nil && g.AgentId == agentID && !g.Used {
 			g.Used = true
 			m.keepVolume(g)
-		case g.Present && mayHaveLost(g, i):
-			g.Present = false // until it is offered again, possibly by an agent with a new ID
-			m.keepVolume(g)
-		}
-	}
-}
-
-// mayHaveLost reports whether the state of an instance suggests that its agent is lost, or never created the volume.
-func mayHaveLost(g *pb.VolumeRecord, i *instance) bool {
-	switch i.state {
-	case mesos.TaskState_TASK_UNREACHABLE, mesos.TaskState_TASK_LOST, mesos.TaskState_TASK_GONE, mesos.TaskState_TASK_GONE_BY_OPERATOR:
-		return true
-	}
-	return i.state == mesos.TaskState_TASK_FAILED && !g.Used
-}
-
-// doubtVolumes looks for the volumes of apps that wait in vain, because their agent may have a new ID. The master's
-// reports make this unnecessary.
-func (m *Marathon) doubtVolumes(s *framework.Session) {
-	if m.volumes.report != nil || m.volumes.byName.Len() == 0 {
-		return
-	}
-	for _, a := range m.apps {
-		if !a.queue.ready() || s.Now().Sub(a.queue.since) < time.Minute {
-			continue
-		}
-		for _, name := range volumeNames(a.current()) {
-			if g := m.volumes.current(name); g.GetPresent() && !slices.ContainsFunc(a.queue.offers.last, func(u unusedOffer) bool {
-				return u.offer.GetAgentId().GetValue() == g.AgentId && s.Now().Sub(u.at) < time.Minute
-			}) {
-				g.Present, a.queue.since = false, s.Now()
-				m.keepVolume(g)
-			}
 		}
 	}
 }
@@ -313,13 +232,24 @@ func (m *Marathon) doubtVolumes(s *framework.Session) {
 // while they can't run anywhere: a volume is not created yet or unavailable, or the volumes are on different agents.
 func (m *Marathon) volumeAgent(definition *pb.App) (agentID string, pinned bool) {
 	for _, name := range volumeNames(definition) {
-		g := m.volumes.current(name)
-		if !g.GetPresent() || pinned && g.AgentId != agentID {
+		g := m.volumes.Current(name)
+		if !m.volumes.Usable(g) || m.strayWriter(g) != "" || pinned && g.AgentId != agentID {
 			return "", true
 		}
 		agentID, pinned = g.AgentId, true
 	}
 	return agentID, pinned
+}
+
+// strayWriter returns a task on a volume whose app is unknown; empty if there is none. After a restore of an older backup, it can
+// be the same database under a later name. It is killed soon.
+func (m *Marathon) strayWriter(g *pb.VolumeRecord) string {
+	for _, task := range m.volumes.Tasks(g) {
+		if flat, _, isInstance := strings.Cut(task, ".instance-"); isInstance && m.apps.Get(unflatten(flat)) == nil {
+			return task
+		}
+	}
+	return ""
 }
 
 // fitsVolumes reports whether the agent of an offer has all named volumes of a definition.
@@ -335,9 +265,9 @@ func (m *Marathon) mountVolumes(definition *pb.App, task *mesos.TaskInfo, instan
 		if !isNamed(volume) {
 			continue
 		}
-		g := m.volumes.current(appid.Volume(definition.GetId(), volume.Persistent.GetName()))
-		mount := namedvolume.Mount{ID: g.GetId(), Content: contentOf(volume), Limit: g.GetDisk().GetSize()}
-		if g.GetRestored() {
+		g := m.volumes.Current(appid.Volume(definition.GetId(), volume.Persistent.GetName()))
+		mount := namedvolume.Mount{ID: g.GetId(), Content: contentOf(volume), Limit: g.GetDisk().GetSize(), Counter: g.GetSeen().GetCounter()}
+		if g.GetRestored() || g.GetSeen().GetUsed() {
 			mount.Content = namedvolume.FromArchive
 		}
 		if instance && isUnshared(volume) {

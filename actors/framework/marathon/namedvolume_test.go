@@ -3,31 +3,60 @@ package marathon_test
 import (
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/troupe-project/troupe/actors/internal/volumes"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// reportVolumes sends the volumes of the hosts in a script's command. With the argument incomplete, agents are missing.
+// The agents of scripts are outdated, so their volumes have no records. Package ledger and the simulation test those.
+
+// synced returns the master's response to a request about volumes.
+func (w *world) synced(request *wire.SyncVolumes) *wire.VolumesSynced {
+	return &wire.VolumesSynced{Sequence: request.Sequence, Copies: w.report.GetCopies(), Returning: w.report.GetReturning()}
+}
+
+func (w *world) copiesOn(agent, host string) (copies []*wire.VolumeCopy) {
+	for _, r := range w.reserved[agent].Filter(resources.PersistentVolumes).Unallocate().Protos() {
+		copies = append(copies, &wire.VolumeCopy{AgentId: agent, Host: host, Resource: r, Unrecorded: true})
+	}
+	return copies
+}
+
+// reportVolumes reports the volumes of the hosts in a script's command. With the argument incomplete, an agent is missing.
 func (w *world) reportVolumes(d *datadriven.TestData) {
-	report := &local.ClusterVolumes{}
+	w.report = &wire.VolumesSynced{}
 	for _, arg := range d.CmdArgs {
 		if arg.Key == "incomplete" {
-			report.Incomplete = true
+			w.report.Returning = []string{"h9"}
 			continue
 		}
 		agent := "S-" + arg.Key
 		if len(arg.Vals) > 0 {
 			w.reserved["S-"+arg.Vals[0]], agent = w.reserved[agent], "S-"+arg.Vals[0]
 		}
-		volumes := w.reserved[agent].Filter(resources.PersistentVolumes).Protos()
-		report.Agents = append(report.Agents, &local.AgentVolumes{AgentId: agent, Host: arg.Key, Volumes: volumes})
+		w.report.Copies = append(w.report.Copies, w.copiesOn(agent, arg.Key)...)
 	}
-	w.receive(client, report)
+	w.receive(client, &local.SyncVolumesDue{})
+}
+
+// reportVolumesOf updates the named volumes of one host in the report; none if they are lost.
+func (w *world) reportVolumesOf(host string, isLost bool) {
+	copies := slices.DeleteFunc(slices.Clone(w.report.GetCopies()), func(c *wire.VolumeCopy) bool { return c.AgentId == "S-"+host })
+	if !isLost {
+		copies = append(copies, slices.DeleteFunc(w.copiesOn("S-"+host, host), func(c *wire.VolumeCopy) bool { return volumes.Label(c).Name == "" })...)
+	}
+	if len(copies)+len(w.report.GetCopies()) > 0 {
+		w.report = &wire.VolumesSynced{Copies: copies, Returning: w.report.GetReturning()}
+		w.receive(client, &local.SyncVolumesDue{})
+	}
 }
 
 func (w *world) showVolumes(volumes ...*pb.VolumeStatus) {
@@ -50,7 +79,7 @@ func TestStoredVolumesCanBeRead(t *testing.T) {
 	w.start(true)
 	w.out.Reset()
 	w.receive(client, &pb.FindVolumes{})
-	if got, want := w.out.String(), "/shop/data: ready on 'h1', generation 2, 100 MB, apps []\n"; got != want {
+	if got, want := w.out.String(), "/shop/data: unavailable on 'h1', generation 2, 100 MB, apps []; "; !strings.HasPrefix(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

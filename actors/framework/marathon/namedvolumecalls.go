@@ -1,14 +1,15 @@
 package marathon
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/internal/confine"
-	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -31,11 +32,9 @@ func (m *Marathon) findVolumes(s *framework.Session, msg *pb.FindVolumes) {
 		s.Reply(&pb.VolumesFound{Volumes: []*pb.VolumeStatus{m.volumeStatus(g, users)}})
 		return
 	}
-	for name, generations := range m.volumes.byName.All() {
-		for _, g := range generations {
-			if g.State != pb.VolumeRecord_DELETED && m.rights().Level(appid.Parent(name)) >= rights.Viewer {
-				found.Volumes = append(found.Volumes, m.volumeStatus(g, users))
-			}
+	for g := range m.volumes.All {
+		if g.State != pb.VolumeRecord_DELETED && m.rights().Level(appid.Parent(g.Name)) >= rights.Viewer {
+			found.Volumes = append(found.Volumes, m.volumeStatus(g, users))
 		}
 	}
 	slices.SortStableFunc(found.Volumes, func(a, b *pb.VolumeStatus) int { return strings.Compare(a.Name, b.Name) })
@@ -44,46 +43,80 @@ func (m *Marathon) findVolumes(s *framework.Session, msg *pb.FindVolumes) {
 
 // lookUpVolume returns the current generation for NAME, and any generation for NAME@GENERATION.
 func (m *Marathon) lookUpVolume(id string, level rights.Level) (*pb.VolumeRecord, *pb.Refused) {
-	name, generation, numbered := strings.Cut(id, "@")
+	name, _, _ := strings.Cut(id, "@")
 	name = appid.Absolute(name)
 	if refused := m.require(level, appid.Parent(name)); refused != nil {
 		return nil, refused
 	}
-	g := m.volumes.current(name)
-	if numbered {
-		g = ordered.First(m.volumes.byName.Get(name), func(g *pb.VolumeRecord) bool {
-			return g.State != pb.VolumeRecord_DELETED && m.volumes.generationOf(g) == generation
-		})
-	}
+	g := m.volumes.Find(appid.Absolute(id))
 	if g == nil {
 		return nil, refuse(notFound, "Volume '%s' does not exist; `troupe volume list` shows all", appid.Absolute(id))
 	}
 	return g, nil
 }
 
+// deferredCall is a request that waits for the master's next report, which shows the tasks and jobs that use a volume.
+type deferredCall struct {
+	from   actors.PID
+	call   *pb.ChangeVolume
+	needed uint64
+}
+
 func (m *Marathon) changeVolume(s *framework.Session, msg *pb.ChangeVolume) {
+	name, _, _ := strings.Cut(msg.Id, "@")
+	switch refused := m.require(rights.Deployer, appid.Parent(appid.Absolute(name))); {
+	case refused != nil:
+		s.Reply(refused)
+	case msg.Kind == pb.ChangeVolume_CREATE:
+		m.journal.Answer(s, m.applyVolumeChange(s, msg))
+	case !m.connected:
+		s.Reply(refuseUninformed("Marathon is not connected to a leading master"))
+	default:
+		m.volumes.deferred = append(m.volumes.deferred, deferredCall{s.Sender(), msg, m.volumes.link.Ask()})
+	}
+}
+
+func refuseUninformed(why string) *pb.Refused {
+	return refuse(unavailable, "It is unknown whether the volume is in use; try again later: %s", why)
+}
+
+// resumeVolumeCalls handles the requests whose report has arrived. If there is a failure, it refuses all.
+func (m *Marathon) resumeVolumeCalls(s *framework.Session, failure string) {
+	for v := &m.volumes; len(v.deferred) > 0 && (failure != "" || v.link.Answered(v.deferred[0].needed)); v.deferred = v.deferred[1:] {
+		next := v.deferred[0]
+		if failure != "" {
+			m.journal.Send(next.from, refuseUninformed(failure))
+			continue
+		}
+		m.caller = rights.CallerOf(next.call)
+		m.journal.Send(next.from, m.applyVolumeChange(s, next.call))
+		m.caller = nil
+		m.hurryVolumes()
+	}
+}
+
+// applyVolumeChange returns the response to a request.
+func (m *Marathon) applyVolumeChange(s *framework.Session, msg *pb.ChangeVolume) actors.Message {
 	var g *pb.VolumeRecord
 	var refused *pb.Refused
 	if msg.Kind == pb.ChangeVolume_CREATE || msg.Kind == pb.ChangeVolume_RESTORE {
 		g, refused = m.addGeneration(s, msg)
+	} else if msg.Kind == pb.ChangeVolume_USE {
+		g, refused = m.useVolume(s, msg)
 	} else if g, refused = m.lookUpVolume(msg.Id, rights.Deployer); refused == nil && msg.Kind == pb.ChangeVolume_COMMIT {
 		refused = m.commitVolume(s, g)
 	} else if refused == nil {
 		refused = m.deleteVolume(s, g)
 	}
 	if refused != nil {
-		s.Reply(refused)
-		return
+		return refused
 	}
-	m.journal.Answer(s, m.volumeStatus(g, m.usersByVolume()))
+	return m.volumeStatus(g, m.usersByVolume())
 }
 
 // addGeneration handles CREATE and RESTORE.
 func (m *Marathon) addGeneration(s *framework.Session, msg *pb.ChangeVolume) (*pb.VolumeRecord, *pb.Refused) {
 	name := appid.Absolute(msg.Id)
-	if refused := m.require(rights.Deployer, appid.Parent(name)); refused != nil {
-		return nil, refused
-	}
 	if err := namedvolume.CheckName(name); err != nil {
 		return nil, refuse(invalid, "%v", err)
 	}
@@ -98,7 +131,7 @@ func (m *Marathon) addGeneration(s *framework.Session, msg *pb.ChangeVolume) (*p
 			return nil, refuse(invalid, "%v", err)
 		}
 	}
-	current := m.volumes.current(name)
+	current := m.volumes.Current(name)
 	role, disk := m.newRole(name, m.groups), &pb.PersistentVolume{Type: new(diskRoot)}
 	if current != nil {
 		role, disk = current.Role, proto.CloneOf(current.Disk)
@@ -117,10 +150,13 @@ func (m *Marathon) addGeneration(s *framework.Session, msg *pb.ChangeVolume) (*p
 	if refused := m.refuseMounted(name); refused != nil {
 		return nil, refused
 	}
-	if interrupted := m.volumes.inState(name, pb.VolumeRecord_RESTORING); interrupted != nil {
-		defer m.deleteVolume(s, interrupted) // afterwards, so that the new generation has another number
-	}
+	earlier := m.volumes.Of(name)
 	g := m.newVolume(s, name, role, pb.VolumeRecord_RESTORING, disk)
+	for _, interrupted := range earlier {
+		if interrupted.State == pb.VolumeRecord_RESTORING {
+			m.volumes.Abandon(volumeEffects{m, s}, interrupted)
+		}
+	}
 	g.Host, g.Restored = msg.Host, !msg.Empty
 	if g.Host == "" && current.GetPresent() {
 		g.Host = current.Host
@@ -130,7 +166,7 @@ func (m *Marathon) addGeneration(s *framework.Session, msg *pb.ChangeVolume) (*p
 
 // createOnRequest handles CREATE. It can be repeated, and can correct a volume for which no agent was found yet.
 func (m *Marathon) createOnRequest(s *framework.Session, name, role string, disk *pb.PersistentVolume, host string) (*pb.VolumeRecord, *pb.Refused) {
-	g := m.volumes.current(name)
+	g := m.volumes.Current(name)
 	switch {
 	case g == nil:
 		g = m.newVolume(s, name, role, pb.VolumeRecord_CURRENT, disk)
@@ -152,7 +188,7 @@ func (m *Marathon) refuseMounted(name string) *pb.Refused {
 	for _, i := range m.instancesOn(name) {
 		switch {
 		case i.state == mesos.TaskState_TASK_UNREACHABLE:
-		case !m.volumes.current(name).GetPresent():
+		case !m.volumes.Current(name).GetPresent():
 			return refuse(conflict, "Volume %s may be in use by %s on %s; wait until `troupe agents` shows that host as unreachable, "+
 				"or stop the app with `troupe app scale %[2]s 0`", name, i.app.id(), i.agent.host)
 		default:
@@ -167,6 +203,14 @@ func (m *Marathon) refuseMounted(name string) *pb.Refused {
 			return refuse(conflict, "Volume %s is in use by the task %s; wait for its end, or kill it", name, r.record.Run.TaskId)
 		}
 	}
+	return m.refuseUsed(m.volumes.Current(name))
+}
+
+// refuseUsed returns an error if the master knows a task of any framework on a copy, which can be nil.
+func (m *Marathon) refuseUsed(g *pb.VolumeRecord) *pb.Refused {
+	if tasks := m.volumes.Tasks(g); len(tasks) > 0 {
+		return refuse(conflict, "Volume %s is in use by the task %s on %s; wait for its end, or kill it", m.volumes.ID(g), tasks[0], g.Host)
+	}
 	return nil
 }
 
@@ -175,18 +219,58 @@ func (m *Marathon) commitVolume(s *framework.Session, g *pb.VolumeRecord) *pb.Re
 	switch {
 	case g.State == pb.VolumeRecord_CURRENT:
 		return nil // The request was repeated.
-	case g.State != pb.VolumeRecord_RESTORING || g.Generation < m.volumes.highest(g.Name):
-		return refuse(conflict, "Volume %s was replaced by a later generation", m.volumes.idOf(g))
-	case !g.Present:
-		return refuse(conflict, "Volume %s is not available on an agent", m.volumes.idOf(g))
+	case g.State != pb.VolumeRecord_RESTORING || m.volumes.Current(g.Name).GetId() != "" && g.Generation < m.volumes.Current(g.Name).Generation:
+		return refuse(conflict, "Volume %s was replaced by a later generation", m.volumes.ID(g))
+	case !m.volumes.Available(g):
+		return refuse(conflict, "Volume %s is not available on an agent", m.volumes.ID(g))
 	}
 	if refused := m.refuseMounted(g.Name); refused != nil {
 		return refused
 	}
 	g.Used = g.Restored
-	m.replaceVolume(s, g)
+	m.volumes.Choose(volumeEffects{m, s}, g)
 	m.sendVolumeEvent(s, "restored", g)
 	return nil
+}
+
+// useVolume handles USE.
+func (m *Marathon) useVolume(s *framework.Session, msg *pb.ChangeVolume) (*pb.VolumeRecord, *pb.Refused) {
+	name, _, numbered := strings.Cut(appid.Absolute(msg.Id), "@")
+	if msg.Host == "" && !numbered {
+		return nil, refuse(invalid, "host: expected the host of the copy to use; `troupe volume list` shows the copies")
+	}
+	found := slices.DeleteFunc(slices.Clone(m.volumes.Of(name)), func(g *pb.VolumeRecord) bool {
+		return g.State == pb.VolumeRecord_DELETING || g.State == pb.VolumeRecord_DELETED || g.Id == "" || numbered && g != m.volumes.Find(appid.Absolute(msg.Id)) ||
+			msg.Host != "" && msg.Host != g.Host && msg.Host != g.AgentId || msg.Generation != 0 && msg.Generation != g.Generation
+	})
+	if present := slices.DeleteFunc(slices.Clone(found), func(g *pb.VolumeRecord) bool { return !g.Present }); len(present) > 0 {
+		found = present
+	}
+	switch {
+	case len(found) == 0:
+		return nil, refuse(notFound, "Volume '%s' has no such copy; `troupe volume list` shows all", name)
+	case len(found) > 1:
+		var ids []string
+		for _, g := range found {
+			ids = append(ids, fmt.Sprintf("%s (generation %d)", m.volumes.ID(g), g.Generation))
+		}
+		return nil, refuse(conflict, "Volume %s has several copies on %s: %s; choose one with --generation, or by its ID", name, msg.Host, strings.Join(ids, ", "))
+	}
+	g := found[0]
+	if why := m.volumes.Unfit(g); why != "" {
+		return nil, refuse(conflict, "Volume %s can't be used on %s: %s", m.volumes.ID(g), g.Host, why)
+	}
+	if g.State == pb.VolumeRecord_ORPHANED {
+		return g, m.reclaimVolume(g)
+	}
+	if g.State != pb.VolumeRecord_CURRENT {
+		if refused := m.refuseMounted(name); refused != nil {
+			return nil, refused
+		}
+	}
+	m.volumes.Choose(volumeEffects{m, s}, g)
+	m.wakeUsers(name)
+	return g, nil
 }
 
 // deleteVolume makes a generation be destroyed when its agent is offered.
@@ -197,13 +281,18 @@ func (m *Marathon) deleteVolume(s *framework.Session, g *pb.VolumeRecord) *pb.Re
 	if r := m.runOn(g.Name); g.State == pb.VolumeRecord_CURRENT && r != nil {
 		return refuse(conflict, "Volume %s is in use by the run %s; wait until it has ended", g.Name, r.id())
 	}
-	if g.Id == "" {
-		m.forgetVolume(g)
-		m.sendVolumeEvent(s, "deleted", g)
-		return nil
+	if g.State == pb.VolumeRecord_CURRENT && len(g.Claims) > 0 {
+		claim := g.Claims[0]
+		if m.rights().Level("/") < rights.Viewer { // The jobs may be in other groups.
+			return refuse(conflict, "Volume %s is in use by jobs; delete them or remove the volume from them first", g.Name)
+		}
+		return refuse(conflict, "Volume %s is in use by the jobs %s; delete them or remove the volume from them first. If their framework %s "+
+			"won't run again, tear it down", g.Name, strings.Join(claim.Jobs, ", "), claim.FrameworkId)
 	}
-	g.State = pb.VolumeRecord_DELETING
-	m.keepVolume(g)
+	if refused := m.refuseUsed(g); refused != nil {
+		return refused
+	}
+	m.volumes.Delete(volumeEffects{m, s}, g)
 	return nil
 }
 

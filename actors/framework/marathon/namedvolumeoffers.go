@@ -3,35 +3,30 @@ package marathon
 import (
 	"cmp"
 	"slices"
-	"strconv"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/internal/volumes"
 	"github.com/troupe-project/troupe/actors/ordered"
-	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
 )
 
-// No task holds a named volume, so every offer of its agent to its role contains it. In addition, the master reports the
-// volumes of all roles. Both show which volumes exist. Operations can be lost, so they are repeated until an offer shows
-// their result.
+// No task holds a named volume, so every offer of its agent to its role contains it. Operations can be lost, so they are
+// repeated until an offer or a report of the master shows their result.
 
-// tendVolumes performs the operations on named volumes that a turn's offers allow. It first looks at all of them, so that
-// an existing volume is adopted instead of being created again.
+// tendVolumes performs the operations on volumes that a turn's offers allow.
 func (m *Marathon) tendVolumes(s *framework.Session, list []*openOffer) {
 	for _, one := range list {
 		for r := range one.all.All() {
-			switch label, ours := m.labelOf(r); {
-			case !ours:
-			case !resources.PersistentVolumes(r): // It remains of a failed creation, or of a volume that has shrunk.
+			if label, ok := namedvolume.LabelOf(r); ok && label.Framework == m.frameworkName() && !resources.PersistentVolumes(r) {
+				// It remains of a failed creation, or of a volume that has shrunk.
 				one.operations = append(one.operations, release(resources.Of(*r))...)
-			default:
-				g := m.observeVolume(s, label, r, one.offer.GetAgentId().GetValue(), one.offer.GetHostname())
-				m.adjustVolume(g, r, one)
 			}
 		}
 	}
@@ -42,113 +37,28 @@ func (m *Marathon) tendVolumes(s *framework.Session, list []*openOffer) {
 			if users == nil {
 				users = m.usersByVolume()
 			}
-			m.placeVolume(s, g, companions(g.Name, users), list)
+			m.placeVolume(s, g, users, list)
 			continue
 		}
 		one := ordered.First(list, func(one *openOffer) bool {
 			return one.offer.GetAgentId().GetValue() == g.AgentId && one.to == m.roles.Get(g.Role)
 		})
+		if one == nil {
+			continue
+		}
+		offered := slices.Collect(one.all.Filter(func(r *resources.Resource) bool { return r.PersistenceID() == g.Id }).All())
 		switch {
-		case one == nil || !one.all.Filter(func(r *resources.Resource) bool { return r.PersistenceID() == g.Id }).IsEmpty():
+		case len(offered) > 0:
+			m.adjustVolume(g, offered[0], one)
 		case g.State == pb.VolumeRecord_DELETING:
-			g.State, g.Present, g.DeletedAt = pb.VolumeRecord_DELETED, false, timestamp(s)
-			m.keepVolume(g)
-			m.sendVolumeEvent(s, "deleted", g)
-		case !g.Present && !g.Used: // Its creation was lost. If it was only late, the master refuses the second one.
+			m.volumes.Destroyed(volumeEffects{m, s}, g)
+		case isUncreated(g): // Its creation was lost. If it was only late, the master refuses the second one.
 			m.createVolume(g, one)
 		}
 	}
 }
 
-// labelOf returns the label of a resource, and whether it is reserved for a named volume of this framework.
-func (m *Marathon) labelOf(r *resources.Resource) (namedvolume.Label, bool) {
-	label, ok := namedvolume.LabelOf(r)
-	return label, ok && label.Framework == m.frameworkName()
-}
-
-func (m *Marathon) frameworkName() string { return cmp.Or(m.config.Name, "marathon") }
-
-// volumesReported compares the records with the volumes that the master knows.
-func (m *Marathon) volumesReported(s *framework.Session, report *local.ClusterVolumes) {
-	if m.volumes.report = report; report == nil {
-		return
-	}
-	agents := map[string][]string{} // by persistence ID
-	for _, agent := range report.Agents {
-		for _, volume := range agent.Volumes {
-			id := volume.GetDisk().GetPersistence().GetId()
-			agents[id] = append(agents[id], agent.AgentId)
-		}
-	}
-	for generations := range m.volumes.byName.Values() {
-		for _, g := range generations {
-			switch {
-			case g.State == pb.VolumeRecord_DELETED && remaining(s, releaseTimeout, parseMoment(g.DeletedAt)) == 0:
-				m.forgetVolume(g)
-			case g.Present && !report.Incomplete && !slices.Contains(agents[g.Id], g.AgentId):
-				g.Present = false
-				m.keepVolume(g)
-			}
-		}
-	}
-	for _, agent := range report.Agents {
-		for r := range resources.New(agent.Volumes...).Filter(resources.PersistentVolumes).All() {
-			if label, ours := m.labelOf(r); ours {
-				m.observeVolume(s, label, r, agent.AgentId, agent.Host)
-			}
-		}
-	}
-}
-
-// observeVolume records that a volume exists on an agent, and returns its generation.
-func (m *Marathon) observeVolume(s *framework.Session, label namedvolume.Label, r *resources.Resource, agentID, host string) *pb.VolumeRecord {
-	g := ordered.First(m.volumes.byName.Get(label.Name), func(g *pb.VolumeRecord) bool { return g.Id == r.PersistenceID() })
-	switch {
-	case g == nil:
-		return m.adoptVolume(s, label, r, agentID, host)
-	case g.Present && g.AgentId != agentID: // This is a copy of the agent's disk.
-		return g
-	case g.Present && g.Host == host:
-		return g
-	case g.State == pb.VolumeRecord_DELETED:
-		g.State = pb.VolumeRecord_DELETING
-	case !g.Created:
-		m.sendVolumeEvent(s, "created", g)
-	}
-	moved := g.AgentId != agentID // The agent has a new ID, and has ended the tasks of the old one.
-	g.AgentId, g.Host, g.Present, g.Created = agentID, host, true, true
-	m.keepVolume(g)
-	if g.State == pb.VolumeRecord_CURRENT && moved {
-		m.evictFrom(s, g.Name)
-	} else if g.State == pb.VolumeRecord_CURRENT {
-		m.wakeUsers(g.Name)
-	}
-	return g
-}
-
-// adoptVolume adds an unknown volume, for example after the stored state was restored from a backup. It becomes current
-// if its generation is the highest.
-func (m *Marathon) adoptVolume(s *framework.Session, label namedvolume.Label, r *resources.Resource, agentID, host string) *pb.VolumeRecord {
-	g := &pb.VolumeRecord{
-		Id: r.PersistenceID(), Name: label.Name, Generation: label.Generation, Restored: label.Restored, State: pb.VolumeRecord_REPLACED,
-		Role: r.ReservationRole(), AgentId: agentID, Host: host, Present: true, Created: true, Used: true,
-		Disk: &pb.PersistentVolume{Type: new(kindOfDisk(r.Disk().GetSource()))}, Reserved: int64(r.Scalar().Float()), Since: timestamp(s), Uuid: s.NewID(),
-	}
-	if size := m.requestedSize(g.Name); size > 0 {
-		g.Disk.Size = &size
-	} else if size := namedvolume.SizeOf(r); size > 0 {
-		g.Disk.Size = &size
-	}
-	s.Log().Warn().Str("volume", g.Name).Int32("generation", g.Generation).Str("host", host).Msg("adopting an unknown volume")
-	highest := g.Generation > m.volumes.highest(g.Name)
-	m.addVolume(g)
-	m.keepVolume(g)
-	m.sendVolumeEvent(s, "adopted", g)
-	if highest {
-		m.replaceVolume(s, g)
-	}
-	return g
-}
+func (m *Marathon) frameworkName() string { return cmp.Or(m.config.Name, volumes.DefaultManager) }
 
 func kindOfDisk(source *mesos.Resource_DiskInfo_Source) string {
 	switch source.GetType() {
@@ -167,9 +77,6 @@ func resizes(g *pb.VolumeRecord) bool {
 
 // adjustVolume destroys or resizes an offered volume, if its record asks for that.
 func (m *Marathon) adjustVolume(g *pb.VolumeRecord, r *resources.Resource, one *openOffer) {
-	if g.AgentId != one.offer.GetAgentId().GetValue() {
-		return
-	}
 	if size := int64(r.Scalar().Float()); size != g.Reserved {
 		g.Reserved = size
 		m.keepVolume(g)
@@ -178,7 +85,7 @@ func (m *Marathon) adjustVolume(g *pb.VolumeRecord, r *resources.Resource, one *
 	switch growth := g.Disk.GetSize() - g.Reserved; {
 	case g.State == pb.VolumeRecord_DELETING:
 		one.operations = append(one.operations, release(volume)...)
-	case g.State == pb.VolumeRecord_REPLACED || !resizes(g):
+	case !resizes(g):
 	case growth < 0:
 		one.operations = append(one.operations, &mesos.Offer_Operation{
 			Type:         mesos.Offer_Operation_SHRINK_VOLUME.Enum(),
@@ -215,24 +122,45 @@ func diskOn(g *pb.VolumeRecord, one *openOffer) *mesos.Resource {
 	return diskFor(wanted, one.all)
 }
 
-// placeVolume creates a new generation on the offer with the most free disk space among those that suit its apps.
-func (m *Marathon) placeVolume(s *framework.Session, g *pb.VolumeRecord, users []*app, list []*openOffer) {
-	if m.awaitsAgents(g) {
+// placeVolume creates a new generation on an offer that suits its apps. It prefers hosts with few volumes of their peers, and then
+// those with the most free disk space.
+func (m *Marathon) placeVolume(s *framework.Session, g *pb.VolumeRecord, users map[string][]*app, list []*openOffer) {
+	if m.awaitsAgents(g) || !m.volumes.link.Answered(m.volumes.needed) {
 		return
 	}
+	apps, peers := companions(g.Name, users), m.peerVolumes(g.Name, users)
+	crowding := func(one *openOffer) int { return peers[one.offer.GetAgentId().GetValue()] }
 	var best *openOffer
 	for _, one := range list {
-		if one.to == m.roles.Get(g.Role) && diskOn(g, one) != nil && m.suitsHost(s, g, users, one) && (best == nil || one.room.Disk() > best.room.Disk()) {
+		if one.to == m.roles.Get(g.Role) && diskOn(g, one) != nil && m.suitsHost(s, g, apps, one) &&
+			(best == nil || cmp.Or(cmp.Compare(crowding(one), crowding(best)), cmp.Compare(best.room.Disk(), one.room.Disk())) < 0) {
 			best = one
 		}
 	}
-	if best == nil {
+	// Another agent may be offered to another role or framework at the moment.
+	if best == nil || g.Host == "" && crowding(best) > 0 && m.offered.Len() > len(peers) && remaining(s, m.config.Refuse+time.Second, parseMoment(g.Since)) > 0 {
 		return
 	}
-	g.Generation = max(g.Generation, m.volumes.highest(g.Name)+1) // One may have been adopted meanwhile.
-	g.Id = flatID(g.Name) + "#" + strconv.Itoa(int(g.Generation)) + "#" + g.Uuid
-	g.AgentId, g.Host = best.offer.GetAgentId().GetValue(), best.offer.GetHostname()
+	m.volumes.Place(g, best.offer.GetAgentId().GetValue(), best.offer.GetHostname())
 	m.createVolume(g, best)
+}
+
+// peerVolumes counts, by agent, the volumes of other apps that have the same group and image as an app of this volume. They are
+// often the members of a replicated database.
+func (m *Marathon) peerVolumes(name string, users map[string][]*app) map[string]int {
+	image := func(a *app) string { return repositoryOf(a.definition().GetContainer().GetDocker().GetImage()) }
+	peers := map[string]int{}
+	for other, apps := range users { // any order: it only counts
+		g := m.volumes.Current(other)
+		if g.GetAgentId() != "" && slices.ContainsFunc(apps, func(peer *app) bool {
+			return !slices.Contains(users[name], peer) && slices.ContainsFunc(users[name], func(own *app) bool {
+				return image(own) != "" && image(own) == image(peer) && appid.Parent(own.id()) == appid.Parent(peer.id())
+			})
+		}) {
+			peers[g.AgentId]++
+		}
+	}
+	return peers
 }
 
 // companions returns the apps that must run on the host of a volume: those that name it, and those that share another
@@ -250,7 +178,7 @@ func companions(name string, users map[string][]*app) (apps []*app) {
 
 // awaitsAgents reports whether an agent that hasn't registered yet may have an unknown volume with the name of a new one.
 func (m *Marathon) awaitsAgents(g *pb.VolumeRecord) bool {
-	return m.volumes.report.GetIncomplete() && g.State == pb.VolumeRecord_CURRENT
+	return len(m.volumes.Returning()) > 0 && g.State == pb.VolumeRecord_CURRENT
 }
 
 // suitsHost reports whether the apps that name a new generation can run on the agent of an offer. A host that the client
@@ -275,7 +203,7 @@ func (m *Marathon) suitsHost(s *framework.Session, g *pb.VolumeRecord, users []*
 		}
 		for _, name := range volumeNames(definition) {
 			// A volume on a lost host is about to be restored, too.
-			other := m.volumes.current(name)
+			other := m.volumes.Current(name)
 			if name != g.Name && other.GetAgentId() != "" && (other.Present || !other.Used) && other.AgentId != agentID {
 				return false
 			}
@@ -300,5 +228,6 @@ func (m *Marathon) createVolume(g *pb.VolumeRecord, one *openOffer) {
 	})
 	one.operations = append(one.operations, reserve(reserved), create(m.asVolume(reserved, g.Id, "volume")))
 	g.Reserved = int64(disk.GetScalar().GetValue())
+	m.hurryVolumes()
 	m.journal.Keep(keyVolume+g.Uuid, g) // It needs the same offers as before, so declined ones stay declined.
 }

@@ -1,55 +1,26 @@
 package marathon
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
+	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ledger"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
-// generationOf returns the text after the @ in the ID of a generation. Two can have the same number if one was adopted.
-func (v *volumes) generationOf(g *pb.VolumeRecord) string {
-	text := strconv.Itoa(int(g.Generation))
-	if slices.ContainsFunc(v.byName.Get(g.Name), func(other *pb.VolumeRecord) bool {
-		return other != g && other.Generation == g.Generation && other.State != pb.VolumeRecord_DELETED
-	}) {
-		text += "-" + g.Uuid[max(0, len(g.Uuid)-6):]
-	}
-	return text
-}
-
-// idOf returns the ID of a generation for clients.
-func (v *volumes) idOf(g *pb.VolumeRecord) string {
-	if g.State == pb.VolumeRecord_CURRENT {
-		return g.Name
-	}
-	return g.Name + "@" + v.generationOf(g)
-}
-
-// volumeStates contains the results of stateOfVolume.
-var volumeStates = []string{"creating", "ready", "unavailable", "restoring", "replaced", "deleting"}
-
-func stateOfVolume(g *pb.VolumeRecord) string {
-	switch {
-	case g.State != pb.VolumeRecord_CURRENT:
-		return strings.ToLower(g.State.String())
-	case g.Present:
-		return "ready"
-	case g.Created:
-		return "unavailable"
-	}
-	return "creating"
-}
-
 func (m *Marathon) volumeStatus(g *pb.VolumeRecord, users map[string][]*app) *pb.VolumeStatus {
 	status := &pb.VolumeStatus{
-		Id: m.volumes.idOf(g), Name: g.Name, Generation: g.Generation, State: stateOfVolume(g), Available: g.Present,
+		Id: m.volumes.ID(g), Name: g.Name, Generation: g.Generation, State: m.volumes.State(g), Available: m.volumes.Available(g),
 		Host: g.Host, AgentId: g.AgentId, PersistenceId: g.Id, Size: g.Disk.GetSize(), CreatedAt: g.Since, Problem: m.problemOf(g), Restored: g.Restored,
+	}
+	if used := g.Seen.GetLastUse(); used != 0 {
+		status.LastUsedAt = time.Unix(used, 0).UTC().Format(timeFormat)
 	}
 	if g.State == pb.VolumeRecord_CURRENT {
 		status.Apps = appIDs(users[g.Name])
@@ -59,28 +30,39 @@ func (m *Marathon) volumeStatus(g *pb.VolumeRecord, users map[string][]*app) *pb
 
 // problemOf returns what a generation waits for, and what to do; empty if it waits for nothing.
 func (m *Marathon) problemOf(g *pb.VolumeRecord) string {
-	id := m.volumes.idOf(g)
+	id := m.volumes.ID(g)
 	disk := "free disk space"
 	if size := g.Disk.GetSize(); size > 0 {
 		disk = fmt.Sprintf("%d MB of free disk space", size)
 	}
 	switch {
-	case g.State == pb.VolumeRecord_REPLACED, g.State == pb.VolumeRecord_DELETED:
 	case g.State == pb.VolumeRecord_DELETING:
-		return fmt.Sprintf("volume %s is deleted when %s is offered", id, g.Host)
+		return fmt.Sprintf("volume %s is deleted when %s is offered%s", id, g.Host, ifText(!g.Present, ", or marked as gone with `troupe drain --mark_gone "+g.AgentId+"`"))
+	case g.State != pb.VolumeRecord_CURRENT && g.State != pb.VolumeRecord_RESTORING:
+		return m.volumes.Note(g)
+	case g.Id == "" && m.volumes.failure != "":
+		return fmt.Sprintf("volume %s is waiting for the master to report the existing volumes: %s", id, m.volumes.failure)
 	case g.Id == "" && m.awaitsAgents(g):
-		return fmt.Sprintf("volume %s is created when all agents have registered with the new leading master, because one of them may have it", id)
+		return fmt.Sprintf("volume %s is created when all agents have registered with the new leading master, because one of them may have it: %s", id,
+			strings.Join(m.volumes.Returning()[:min(len(m.volumes.Returning()), 5)], ", "))
 	case g.Id == "" && g.Host != "":
-		return fmt.Sprintf("volume %s is waiting for an active, upgraded agent on %s with %s; `troupe agents` lists the hosts", id, g.Host, disk)
+		return fmt.Sprintf("volume %s is waiting for an active, upgraded agent on %s with %s; `troupe agents` lists the hosts%s", id, g.Host, disk,
+			ifText(g.State == pb.VolumeRecord_CURRENT, ", and `troupe volume create "+id+" --host=HOST` chooses another one"))
 	case g.Id == "":
 		return fmt.Sprintf("volume %s is waiting for an active, upgraded agent with %s that has room for its apps and meets their constraints", id, disk)
-	case !g.Present && (!g.Created || g.State == pb.VolumeRecord_RESTORING):
+	case g.State == pb.VolumeRecord_RESTORING && !m.volumes.Available(g):
 		return fmt.Sprintf("volume %s is being created on %s", id, g.Host)
-	case !g.Present:
-		return fmt.Sprintf("volume %s is on %s, which is not available or has lost it. If it won't return, continue on another host with "+
-			"`troupe volume restore %[1]s FILE --host=HOST`, or with --empty instead of FILE", id, g.Host)
+	case g.State == pb.VolumeRecord_CURRENT && m.volumes.Obstacle(g) != "":
+		return m.volumes.Obstacle(g)
 	case resizes(g):
 		return fmt.Sprintf("volume %s has %d of %d MB reserved, and is resized when %s has room", id, g.Reserved, g.Disk.GetSize(), g.Host)
+	}
+	return ""
+}
+
+func ifText(condition bool, text string) string {
+	if condition {
+		return text
 	}
 	return ""
 }
@@ -89,11 +71,13 @@ func (m *Marathon) problemOf(g *pb.VolumeRecord) string {
 func (m *Marathon) volumeProblem(a *app) (problem, lacks string) {
 	var first *pb.VolumeRecord
 	for _, name := range volumeNames(a.current()) {
-		switch g := m.volumes.current(name); {
+		switch g := m.volumes.Current(name); {
 		case g == nil:
 			return fmt.Sprintf("volume %s doesn't exist; create it with `troupe volume create %[1]s`", name), ""
-		case !g.Present:
-			return m.problemOf(g), ""
+		case !m.volumes.Usable(g):
+			return cmp.Or(m.problemOf(g), "the master hasn't reported volume "+name+" yet"+ifText(m.volumes.failure != "", ": "+m.volumes.failure)), ""
+		case m.strayWriter(g) != "":
+			return fmt.Sprintf("volume %s is in use by the task %s, which belongs to no app and is being stopped", name, m.strayWriter(g)), ""
 		case first == nil:
 			first = g
 		case g.AgentId != first.AgentId:
@@ -125,12 +109,12 @@ func (m *Marathon) volumeProblem(a *app) (problem, lacks string) {
 	return fmt.Sprintf("%s has its volume %s, but is not offered; it may be drained, deactivated or full", first.Host, first.Name), ""
 }
 
-// volumeTroubles reports lost volumes whose apps wait for an unreachable instance, and are therefore in no queue.
-func (m *Marathon) volumeTroubles(troubled map[string]bool) (found []*trouble.Trouble) {
+// volumeTroubles reports the volumes that can't be used, unless the problem of a waiting app names them, and those that nobody uses.
+func (m *Marathon) volumeTroubles(troubled map[string]bool) []*trouble.Trouble {
+	found := m.volumes.Troubles()
 	var users map[string][]*app
-	for open := range m.volumes.open.Values() {
-		g := open.record
-		if stateOfVolume(g) != "unavailable" {
+	for g := range m.volumes.All {
+		if m.volumes.State(g) != "unavailable" {
 			continue
 		}
 		if users == nil {
@@ -138,13 +122,17 @@ func (m *Marathon) volumeTroubles(troubled map[string]bool) (found []*trouble.Tr
 		}
 		one := &trouble.Trouble{Kind: "volume_unavailable", Severity: trouble.Severity_WARNING, Text: m.problemOf(g), Next: "troupe volume list"}
 		one.Affected = []string{"volume " + g.Name}
+		disputed := m.volumes.IsDisputed(g)
+		if disputed {
+			one.Severity = trouble.Severity_CRITICAL
+		}
 		for _, a := range users[g.Name] {
 			if slices.ContainsFunc(a.instances, func(i *instance) bool { return i.state == mesos.TaskState_TASK_UNREACHABLE }) {
 				one.Severity, one.Affected = trouble.Severity_CRITICAL, append(one.Affected, "app "+a.id())
 			}
 		}
 		one.AffectedCount = uint32(len(one.Affected))
-		if !slices.ContainsFunc(users[g.Name], func(a *app) bool { return troubled[a.id()] }) {
+		if disputed || !slices.ContainsFunc(users[g.Name], func(a *app) bool { return troubled[a.id()] }) {
 			found = append(found, one)
 		}
 	}
@@ -159,17 +147,15 @@ func (m *Marathon) sendVolumeEvent(s *framework.Session, what string, g *pb.Volu
 
 // addVolumeGauges counts the generations by state, if there are any.
 func (m *Marathon) addVolumeGauges(gauges map[string]int64) {
-	if m.volumes.byName.Len() == 0 {
+	if m.volumes.Len() == 0 {
 		return
 	}
-	for _, state := range volumeStates {
+	for _, state := range ledger.States {
 		gauges["volumes."+state+".gauge"] = 0
 	}
-	for generations := range m.volumes.byName.Values() {
-		for _, g := range generations {
-			if g.State != pb.VolumeRecord_DELETED {
-				gauges["volumes."+stateOfVolume(g)+".gauge"]++
-			}
+	for g := range m.volumes.All {
+		if g.State != pb.VolumeRecord_DELETED {
+			gauges["volumes."+m.volumes.State(g)+".gauge"]++
 		}
 	}
 }

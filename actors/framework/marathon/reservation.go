@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/internal/volumes"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
@@ -20,22 +21,17 @@ import (
 
 // An instance with persistent volumes exists longer than its tasks. Its resources are reserved with a label that
 // identifies it, and are offered again when a task has ended. The next task is then launched there. Reservations
-// without an instance are removed as soon as they are offered.
-
-// The labels of reservations, as in Marathon.
-const (
-	labelFramework = "marathon_framework_id"
-	labelInstance  = "marathon_task_id"
-)
+// without an instance are removed as soon as they are offered. Their volumes are destroyed only if a request has ended the
+// instance; see orphanedvolume.go.
 
 // ownerOf returns the framework and the instance for which a resource is reserved; empty if there is none.
 func ownerOf(r *resources.Resource) (framework, instance string) {
 	for _, reservation := range r.Reservations() {
 		for _, label := range reservation.GetLabels().GetLabels() {
 			switch label.GetKey() {
-			case labelFramework:
+			case volumes.LabelFramework:
 				framework = label.GetValue()
-			case labelInstance:
+			case volumes.LabelInstance:
 				instance = label.GetValue()
 			}
 		}
@@ -62,7 +58,7 @@ func (i *instance) reservation() string { return cmp.Or(i.record.GetReservation(
 func (m *Marathon) reservationFor(s *framework.Session, i *instance) *mesos.Resource_ReservationInfo {
 	info := &mesos.Resource_ReservationInfo{
 		Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: textOf(i.made.role),
-		Labels: labels(map[string]string{labelFramework: s.FrameworkID().GetValue(), labelInstance: i.reservation()}),
+		Labels: labels(map[string]string{volumes.LabelFramework: s.FrameworkID().GetValue(), volumes.LabelInstance: i.reservation()}),
 	}
 	if m.config.Principal != "" {
 		info.Principal = &m.config.Principal
@@ -93,6 +89,9 @@ func (m *Marathon) launchResident(s *framework.Session, a *app, offer *mesos.Off
 
 // flatID converts the ID of an app or volume to a file name.
 func flatID(id string) string { return strings.Join(segments(id), "_") }
+
+// unflatten is the inverse of flatID for apps.
+func unflatten(flat string) string { return "/" + strings.ReplaceAll(flat, "_", "/") }
 
 // sandboxPath returns the place of an instance's nth volume in the sandbox. mountVolumes adds an absolute path.
 func sandboxPath(containerPath string, n int) string {
@@ -177,7 +176,12 @@ func (m *Marathon) useReservations(s *framework.Session, offer *mesos.Offer, all
 		})
 		i := m.instances[owner]
 		if i == nil {
-			operations = append(operations, release(reserved)...)
+			if m.releases[owner] == nil {
+				reserved = reserved.Subtract(reserved.Filter(resources.PersistentVolumes))
+			}
+			if !reserved.IsEmpty() {
+				operations = append(operations, release(reserved)...)
+			}
 			// The volumes of a pod are offered last, after its executor has ended.
 			if !reserved.Filter(resources.PersistentVolumes).IsEmpty() {
 				m.confirmRelease(s, owner)
@@ -478,9 +482,10 @@ func release(reserved resources.Resources) []*mesos.Offer_Operation {
 	})
 }
 
-// releaseLater schedules the release of the resources of an instance.
+// releaseLater schedules the release of the resources of an instance. If it has only lost its host, its volumes are kept.
 func (m *Marathon) releaseLater(s *framework.Session, i *instance) {
-	if len(i.volumes()) == 0 {
+	isLost := i.state == mesos.TaskState_TASK_GONE_BY_OPERATOR || i.state == mesos.TaskState_TASK_UNREACHABLE
+	if len(i.volumes()) == 0 || isLost && !i.app.record.GetDeleted() && !i.record.GetWiped() {
 		return
 	}
 	id := i.reservation()

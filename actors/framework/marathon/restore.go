@@ -53,7 +53,6 @@ func (m *Marathon) Restored(s *framework.Session, entries []*local.Entry) error 
 	for _, instance := range sortedKeys(m.releases) {
 		m.releaseSoon(s, instance)
 	}
-	m.volumesReported(s, m.volumes.report)
 	m.settle(s)
 	return nil
 }
@@ -111,7 +110,8 @@ func (m *Marathon) restore(s *framework.Session, entry *local.Entry) (err error)
 		}
 	case strings.HasPrefix(entry.Key, keyVolume):
 		if volume := (&pb.VolumeRecord{}); decodes(volume) {
-			m.addVolume(volume)
+			m.volumes.Add(volume)
+			m.indexVolume(volume)
 		}
 	case strings.HasPrefix(entry.Key, keyLost):
 		m.journal.Forget(entry.Key)

@@ -190,7 +190,7 @@ func (m *Marathon) followRun(s *framework.Session, status *mesos.TaskStatus) (ha
 	}
 	of, message := r.record.Run, cmp.Or(status.GetMessage(), status.GetState().String())
 	if state := status.GetState(); state == mesos.TaskState_TASK_RUNNING || state == mesos.TaskState_TASK_FINISHED {
-		m.noteUsedVolumes(r)
+		m.noteUsedVolumes(r.record.Definition, r.record.Run.AgentId)
 	}
 	switch state := status.GetState(); {
 	case status.GetReason() == mesos.TaskStatus_REASON_INVALID_OFFERS && of.State == runStarting && !r.adopted: // No agent has received it.
@@ -349,16 +349,6 @@ func (m *Marathon) stopRunsOf(s *framework.Session, a *app) {
 	for _, r := range slices.Collect(m.runs.Values()) {
 		if r.record.Run.AppId == a.id() {
 			m.stopRun(s, r, "the app was deleted")
-		}
-	}
-}
-
-// noteUsedVolumes records that the named volumes of a run may contain data.
-func (m *Marathon) noteUsedVolumes(r *run) {
-	for _, name := range volumeNames(r.record.Definition) {
-		if g := m.volumes.current(name); g != nil && g.AgentId == r.record.Run.AgentId && !g.Used {
-			g.Used = true
-			m.keepVolume(g)
 		}
 	}
 }

@@ -75,12 +75,12 @@ func (m *Marathon) checkNamedVolumes(p *problems, c change) {
 			p.add(at+"/name", "%v", err)
 			continue
 		}
-		g := m.volumes.current(name)
+		g := m.volumes.Current(name)
 		if g.GetAgentId() == "" || slices.Contains(had, name) {
 			continue
 		}
 		for _, otherName := range names {
-			if other := m.volumes.current(otherName); other.GetAgentId() != "" && other.AgentId != g.AgentId {
+			if other := m.volumes.Current(otherName); other.GetAgentId() != "" && other.AgentId != g.AgentId {
 				p.add(at+"/name", "volume %s is on %s, and volume %s on %s; all volumes of an app must be on one host", name, g.Host, other.Name, other.Host)
 				break
 			}

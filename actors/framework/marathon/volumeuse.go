@@ -140,7 +140,7 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 		for _, before := range writableMounts(c.before) {
 			effect := &pb.VolumeEffect{Name: before.name, Warning: true}
 			switch after, writes := writableMountOf(c.after, before.name); {
-			case !m.volumes.current(before.name).GetUsed():
+			case !m.volumes.Current(before.name).GetUsed():
 			case !slices.Contains(volumeNames(c.after), before.name):
 				add(effect, "leaves the volume %s, which has data", before.name)
 			case writes && !slices.ContainsFunc(kept, func(m writableMount) bool { return m.name == before.name && m.path == before.path }):
@@ -148,7 +148,7 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 			}
 		}
 		for _, mount := range addedMounts(c) {
-			if g := m.volumes.current(mount.name); !g.GetUsed() && !slices.Contains(volumeNames(c.before), mount.name) {
+			if g := m.volumes.Current(mount.name); !g.GetUsed() && !slices.Contains(volumeNames(c.before), mount.name) {
 				add(&pb.VolumeEffect{Name: mount.name, Empty: true, Warning: c.before != nil}, "gets the new, empty volume %s", mount.name)
 			}
 			for _, other := range writers(c, mount) {

@@ -46,7 +46,7 @@ type Client struct {
 func NewClient() *Client {
 	return &Client{
 		possible: []wishes{{}}, past: map[string][]past{}, deployments: map[string]wishes{}, disowned: map[string]bool{},
-		generations: generations{mounted: map[string]int32{}, used: map[int32]bool{}, kept: map[string]bool{}},
+		generations: generations{mounted: map[string]int32{}, kept: map[string]bool{}},
 		releases:    releases{tasks: map[string]release{}, released: map[int]bool{}},
 	}
 }
@@ -213,7 +213,6 @@ func (c *Client) runs(task string) bool { return slices.Contains(slices.Collect(
 // Look must be called regularly. It checks that apps with a single instance never have two running, on any agents.
 func (c *Client) Look() {
 	c.lookAtReleases()
-	c.lookAtVolumes()
 	running := map[string]string{}
 	for task := range c.Tasks {
 		app := appOf(task)

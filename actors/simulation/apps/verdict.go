@@ -48,7 +48,7 @@ func (c *Client) judge(status *pb.AppStatus) {
 // permanently if its agent has a new ID, because its volume may never have been created. Only an operator can resolve this.
 func (c *Client) outOfReach(status *pb.AppStatus) bool {
 	if status.GetApp().GetId() == storeID { // It follows its named volume.
-		return c.awaitsUncreatedVolume()
+		return false
 	}
 	return slices.ContainsFunc(status.GetTasks(), func(task *pb.Task) bool {
 		isReplaced := !slices.Contains(slices.Collect(c.Agents), task.GetSlaveId())

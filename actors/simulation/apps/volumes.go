@@ -29,8 +29,6 @@ type generations struct {
 	lowest int32
 	// mounted contains the generation of each launched task.
 	mounted map[string]int32
-	// used contains the generations on which a task has run.
-	used map[int32]bool
 	// kept contains the generations that were current, by persistence ID: false once their deletion was requested.
 	kept map[string]bool
 }
@@ -125,25 +123,6 @@ func generationOf(id string) int32 {
 	number, _, _ := strings.Cut(rest, "#")
 	generation, _ := strconv.Atoi(number)
 	return int32(generation)
-}
-
-// lookAtVolumes records the generations that are in use.
-func (c *Client) lookAtVolumes() {
-	for task := range c.Tasks {
-		if generation, ok := c.generations.mounted[task]; ok {
-			c.generations.used[generation] = true
-		}
-	}
-}
-
-// awaitsUncreatedVolume reports whether storeID waits for a volume that has never been used. A master offers a new volume
-// before its agent has created it. If the operation is lost, Marathon can't tell that from the loss of a disk with data.
-func (c *Client) awaitsUncreatedVolume() bool {
-	var latest int32
-	for _, generation := range c.generations.mounted { // any order: it finds the maximum
-		latest = max(latest, generation)
-	}
-	return latest >= c.generations.lowest && !c.generations.used[latest] && strings.Contains(c.waiting(storeID).GetVolumeProblem(), "has lost it")
 }
 
 // judgeVolumes checks that no task continues on a replaced generation after its agent has returned.

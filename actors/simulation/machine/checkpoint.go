@@ -32,7 +32,9 @@ var errDiskFull = errors.New("no space left on device")
 
 // Receive implements actors.Actor.
 func (c *checkpoint) Receive(ctx actors.Context, msg actors.Message) {
-	switch msg.(type) {
+	switch msg := msg.(type) {
+	case *local.SyncDiskRecords:
+		ctx.Reply(c.syncRecords(msg))
 	case *local.Started:
 		c.started(ctx)
 	case *simulation.SyncDue:

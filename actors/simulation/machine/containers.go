@@ -188,6 +188,9 @@ func (c *containers) start(ct *container) (*program, error) {
 		if isNamed && !slices.ContainsFunc(c.machine.disk.resources.GetResources(), isMounted) {
 			return nil, fmt.Errorf("volume '%s' doesn't exist on this agent", mount.ID)
 		}
+		if err := c.machine.disk.attach(mount); err != nil {
+			return nil, err
+		}
 	}
 	if ct.destroyed {
 		return nil, errors.New("container destroyed during preparing")

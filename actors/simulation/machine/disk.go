@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-project/troupe/actors/simulation/internal/volumedisk"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/wire"
@@ -29,6 +30,7 @@ type disk struct {
 	agents    map[string]*agentFolder
 
 	resources *local.ResourceState
+	volumes   volumedisk.Volumes
 	// writing is the batch that a crash would interrupt now.
 	writing []*write
 }
@@ -65,7 +67,7 @@ type taskFolder struct {
 }
 
 func newDisk(workDir string) *disk {
-	return &disk{workDir: workDir, sandboxes: map[string]bool{}, runs: map[location]bool{}}
+	return &disk{volumes: volumedisk.Volumes{}, workDir: workDir, sandboxes: map[string]bool{}, runs: map[location]bool{}}
 }
 
 // in returns the directory with that name, and creates it if necessary.

@@ -45,7 +45,7 @@ func newWrite(msg actors.Message, now time.Time, boot int) *write {
 	case *local.StoreResources:
 		// The target state is applied in two steps. A crash can occur before or after the second one.
 		state := &local.ResourceState{Operations: msg.GetOperations(), Resources: msg.GetResources()}
-		return &write{err: proto.CheckInitialized(state), content: func(d *disk) { d.resources = state }}
+		return &write{err: proto.CheckInitialized(state), content: func(d *disk) { d.storeResources(state) }}
 	case *local.StoreDrainConfig:
 		return writeDrainConfig(msg)
 	case *local.StoreDeparture:

@@ -18,6 +18,7 @@ import (
 //	PUT    /v2/volumes/NAME          creates a volume: host, size
 //	POST   /v2/volumes/NAME::restore adds a generation that isn't used yet: host, size, empty
 //	POST   /v2/volumes/ID::commit    makes that generation the current one
+//	POST   /v2/volumes/ID::use       makes a copy the current one: host, generation
 //	DELETE /v2/volumes/ID            destroys a generation
 func (g *Gateway) volumes(w http.ResponseWriter, r *http.Request, path []string) {
 	if len(path) == 0 {
@@ -35,6 +36,8 @@ func (g *Gateway) volumes(w http.ResponseWriter, r *http.Request, path []string)
 		change.Kind = pb.ChangeVolume_RESTORE
 	case "commit":
 		change.Kind = pb.ChangeVolume_COMMIT
+	case "use":
+		change.Kind = pb.ChangeVolume_USE
 	default:
 		sendError(w, http.StatusNotFound, "URI not found")
 		return
@@ -63,18 +66,19 @@ func volumeJSON(volume *pb.VolumeStatus) object {
 	return shown
 }
 
-// readVolume reads the settings of a new generation. A misspelled one is an error, because it would put data elsewhere.
+// readVolume reads the settings of a new generation, or the place of a copy. A misspelled one is an error, because it would put data elsewhere.
 func (g *Gateway) readVolume(w http.ResponseWriter, r *http.Request, change *pb.ChangeVolume) bool {
 	var settings struct {
-		Host  string
-		Size  int64
-		Empty bool
+		Host       string
+		Size       int64
+		Empty      bool
+		Generation int32
 	}
 	ok := g.read(w, r, func(body []byte) error {
 		decoder := json.NewDecoder(bytes.NewReader(body))
 		decoder.DisallowUnknownFields()
 		return decoder.Decode(&settings)
 	})
-	change.Host, change.Size, change.Empty = settings.Host, settings.Size, settings.Empty
+	change.Host, change.Size, change.Empty, change.Generation = settings.Host, settings.Size, settings.Empty, settings.Generation
 	return ok
 }

@@ -34,7 +34,6 @@ type chronosFlags struct {
 	disableAfter, history uint32
 	notices               notify.Options
 	slack, mattermost     string
-	marathon              cli.Service // for named volumes
 }
 
 func newChronosCommand(line []string) *cobra.Command {
@@ -84,7 +83,7 @@ func newChronosFlags(set *flags.Set) *chronosFlags {
 	set.DurationVar(&f.scheduler.MinUnreachableTime, "min_unreachable_time", "how long a run must be unreachable before the next one may replace it")
 	set.Uint32Var(&f.disableAfter, "disable_after_failures", "number of consecutive failures after which a job is disabled; 0: never")
 	set.Uint32Var(&f.history, "job_history_limit", "number of finished runs to keep per job")
-	f.marathon = cli.Service{Flag: "marathon", Cluster: cli.ClusterOf(set, f.master, f.way)}.DefineAddress(set)
+	set.Text("marathon", "", "no effect: the masters report the hosts of named volumes")
 
 	set.Section("High availability")
 	set.TextVar(&f.hosts, "zk_hosts", "ZooKeeper servers for leader election and job storage: host:port,…")
@@ -150,9 +149,6 @@ func (f *chronosFlags) start(ctx context.Context, log zerolog.Logger, tell func(
 			KeyFormer: chronos.KeyFormer, KeyTakeover: chronos.KeyTakeover,
 		}).Succeed
 	}
-	if secret := f.options.HTTP.Secret; secret != "" { // The masters forward the requests for volumes to Marathon.
-		f.set.SetLogin(f.options.HTTP.Principal, secret)
-	}
 	f.options.Info.Roles = []string{f.scheduler.Role}
 	f.scheduler.Retry, f.scheduler.Refuse = time.Duration(f.retry)*time.Millisecond, time.Duration(f.refuse)*time.Millisecond
 	for _, chat := range []string{f.slack, f.mattermost} {
@@ -163,10 +159,7 @@ func (f *chronosFlags) start(ctx context.Context, log zerolog.Logger, tell func(
 	f.notices.Log, f.scheduler.Notify = log, f.notices.Anybody()
 	f.scheduler.DisableAfter, f.scheduler.History = int32(f.disableAfter), int(f.history)
 	s.options.Prepare = func(messenger actors.Messenger) error {
-		if _, err := messenger.Open(chronos.Notifier, notify.New(f.notices)); err != nil {
-			return err
-		}
-		_, err := messenger.Open(chronos.Locator, volumeLocator{ctx, f.marathon})
+		_, err := messenger.Open(chronos.Notifier, notify.New(f.notices))
 		return err
 	}
 	return s.lead(ctx, func() framework.Scheduler { return chronos.New(f.scheduler) },

@@ -89,7 +89,6 @@ func newMarathonFlags(set *flags.Set) *marathonFlags {
 		firstPort: 10000, lastPort: 20000, launchesPerOffer: 5,
 		scheduler: marathon.Config{Role: "*", DefaultRoles: "any", GPUs: "restricted", Executor: "//cmd", Bridge: "mesos-bridge", Placement: "spread"}, newGroups: "off",
 	}
-	f.volumes = true
 	info := f.options.Info
 	set.Gather(f.check)
 	f.define()

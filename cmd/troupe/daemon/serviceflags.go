@@ -34,12 +34,12 @@ import (
 // serviceFlags are the common flags of framework daemons with an API, such as Marathon. They configure the master, the
 // storage, the API's address and the election.
 type serviceFlags struct {
-	daemon  string // prefix of its variables and directories
-	volumes bool   // whether the scheduler is notified of the agents' named volumes
-	set     *flags.Set
-	unused  flags.AllUnused
-	way     cli.AccessFlags
-	master  cli.MasterPlace
+	daemon string // prefix of its variables and directories
+
+	set    *flags.Set
+	unused flags.AllUnused
+	way    cli.AccessFlags
+	master cli.MasterPlace
 	*loggingFlags
 	*traceFlags
 	serviceListen

@@ -45,16 +45,12 @@ func (s *service) followVersions(ctx context.Context, messenger actors.Messenger
 				masters.Follow(net.JoinHostPort(host, strconv.Itoa(int(now.Leader.GetPort()))))
 			}
 		})()
-		var volumes volumeReports
 		for began, digest := time.Now(), ""; ; {
 			versions, next, err := masters.VersionsAfter(digest)
 			isComplete := err == nil && len(versions.GetServers()) > 0
 			if isComplete {
 				if versions.UsualVersion == "" { // A master of an earlier version doesn't report the agents.
 					versions.UsualVersion, versions.UsualAgents, versions.OtherAgents = known.UsualVersion, known.UsualAgents, known.OtherAgents
-				}
-				if s.volumes { // first, because named volumes are neither created nor used while the versions are unknown
-					isComplete = volumes.poll(masters, messenger, scheduler)
 				}
 				if !proto.Equal(versions, known) {
 					known = versions

@@ -155,11 +155,12 @@ func containerOf(ctx context.Context, e cli.Endpoint, framework, id string) (age
 }
 
 // bestTask returns the running task with an ID or a name. Of several with the same name, it is the healthy one that has
-// run longest.
+// run longest, unless its volume was replaced.
 func bestTask(ctx context.Context, e cli.Endpoint, framework, id string) (task cli.TaskState, hasOthers bool, err error) {
 	task, err = runningTask(ctx, e, framework, id)
 	if several, is := errors.AsType[*cli.SeveralTasks](err); is && several.SameName {
-		return several.Best(), true, nil
+		task, err = preferCurrentVolume(ctx, e, several.Best(), several.All())
+		return task, true, err
 	}
 	return task, false, err
 }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/url"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"text/tabwriter"
@@ -41,10 +40,11 @@ type Volume struct {
 	CreatedAt     string   `json:"createdAt"`
 	Problem       string   `json:"problem"`
 	Restored      bool     `json:"restored"`
+	LastUsedAt    string   `json:"lastUsedAt"`
 }
 
 // IsCurrent reports whether tasks use this generation.
-func (v Volume) IsCurrent() bool { return v.ID == v.Name }
+func (v Volume) IsCurrent() bool { return v.ID == v.Name && v.State != "orphaned" }
 
 func (v Volume) size() string {
 	if v.Size == 0 {
@@ -129,11 +129,12 @@ func newVolumeCommand() *cobra.Command {
 		Use:   "volume",
 		Short: "Manage named volumes",
 		Long: `Manage named volumes. A named volume is on one host, where all apps and jobs that name it run. It outlives them, and only
-"troupe volume delete" removes it.
+"troupe volume delete" removes it. Tasks start only on the data that it last had.
 
-A restore adds a generation. The one that it replaces is kept as NAME@GENERATION, for backup and delete.`,
+A restore adds a generation. The one that it replaces is kept as NAME@GENERATION, for backup, use and delete.`,
 	}
-	parent.AddCommand(newVolumeListCommand(), newVolumeCreateCommand(), newVolumeBackupCommand(), newVolumeRestoreCommand(), newVolumeDeleteCommand())
+	parent.AddCommand(newVolumeListCommand(), newVolumeCreateCommand(), newVolumeBackupCommand(), newVolumeRestoreCommand(),
+		newVolumeUseCommand(), newVolumeDeleteCommand(), newVolumePruneCommand())
 	return parent
 }
 
@@ -246,8 +247,8 @@ func newVolumeDeleteCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "delete NAME[@GENERATION]",
 		Short: "Delete a named volume and its data",
-		Long: `Delete one generation of a named volume and its data. This is refused while apps or jobs name the volume. On a terminal, the
-command asks for confirmation.`,
+		Long: `Delete one generation of a named volume and its data. This is refused while a task uses it, or apps or jobs name it. On a
+terminal, the command asks for confirmation.`,
 		Args: cli.Arguments(1, 1, "a volume name"),
 	}
 	set := flags.On(command.Flags())
@@ -268,21 +269,24 @@ func (p marathonAddress) deleteVolume(ctx context.Context, out io.Writer, id str
 	if err != nil {
 		return err
 	}
-	if len(volume.Apps) == 0 { // Otherwise Marathon refuses.
-		if err := p.refuseForJobs(ctx, volume); err != nil {
+	if len(volume.Apps) == 0 && !yes { // Otherwise Marathon refuses.
+		if err := terminal.Confirm("Delete " + cli.Printable(volume.ID+" on "+cmp.Or(volume.Host, "its host")) + " and all its data?"); err != nil {
 			return err
 		}
-		if !yes {
-			if err := terminal.Confirm("Delete " + cli.Printable(volume.ID+" on "+cmp.Or(volume.Host, "its host")) + " and all its data?"); err != nil {
-				return err
-			}
-		}
 	}
+	if err := p.destroyVolume(ctx, out, volume); err != nil {
+		return err
+	}
+	return p.printKept(ctx, out, volume.Name)
+}
+
+// destroyVolume deletes a volume, and waits for that if its agent is connected.
+func (p marathonAddress) destroyVolume(ctx context.Context, out io.Writer, volume Volume) error {
 	deleting, err := p.volume(ctx, "DELETE", volume.ID, "", nil)
 	if err != nil {
 		return err
 	}
-	deleting, err = p.awaitVolume(ctx, deleting, func(v Volume) bool { return v.State != "deleting" || !volume.Available })
+	deleting, err = p.awaitVolume(ctx, deleting, func(v Volume) bool { return v.State != "deleting" || !deleting.Available })
 	switch {
 	case cli.IsNotFound(err) || err == nil && deleting.State != "deleting":
 		fmt.Fprintln(out, cli.Printable(volume.ID)+": deleted")
@@ -291,7 +295,7 @@ func (p marathonAddress) deleteVolume(ctx context.Context, out io.Writer, id str
 	default:
 		fmt.Fprintln(out, cli.Printable(deleting.Problem))
 	}
-	return p.printKept(ctx, out, volume.Name)
+	return nil
 }
 
 // printKept names the replaced generations of a volume, which still use disk space.
@@ -305,13 +309,10 @@ func (p marathonAddress) printKept(ctx context.Context, out io.Writer, name stri
 	return err
 }
 
-// listedJob contains the fields of a job that relate it to groups and volumes.
+// listedJob contains the fields of a job that relate it to a group.
 type listedJob struct {
 	Name                 string
 	EnvironmentVariables []*chronos.Variable
-	Container            struct {
-		Volumes []struct{ Persistent *struct{ Name string } }
-	}
 }
 
 func (j listedJob) group() string {
@@ -334,28 +335,4 @@ func (p marathonAddress) jobs(ctx context.Context) (jobs []listedJob, err error)
 		err = json.Unmarshal(answer, &jobs)
 	}
 	return jobs, err
-}
-
-// refuseForJobs returns an error if jobs of the cluster's Chronos name a volume. Marathon doesn't know them.
-func (p marathonAddress) refuseForJobs(ctx context.Context, volume Volume) error {
-	if !volume.IsCurrent() {
-		return nil
-	}
-	jobs, err := p.jobs(ctx)
-	if err != nil {
-		return fmt.Errorf("check whether jobs use the volume: %w", err)
-	}
-	var names []string
-	for _, job := range jobs {
-		for _, v := range job.Container.Volumes {
-			if v.Persistent != nil && appid.Under(job.group(), v.Persistent.Name) == volume.Name {
-				names = append(names, job.Name)
-			}
-		}
-	}
-	if len(names) == 0 {
-		return nil
-	}
-	return cli.Refused(fmt.Errorf("volume %s is in use by the jobs %s; delete them or remove the volume from them first",
-		cli.Printable(volume.Name), cli.Printable(strings.Join(slices.Compact(names), ", "))))
 }

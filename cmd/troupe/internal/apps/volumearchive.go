@@ -138,8 +138,8 @@ func newVolumeRestoreCommand() *cobra.Command {
 		Long: `Fill a new generation of a volume from a tar archive, which can be compressed with gzip. FILE can be - for standard input. With
 --host, this moves the volume and its apps, even if its former host is lost.
 
-The apps use the new generation once it is complete. The former one is kept as NAME@GENERATION, and is never used again. While an
-instance runs on the volume, the restore is refused.`,
+The apps use the new generation once it is complete. The former one is kept as NAME@GENERATION, and "troupe volume use" returns
+to it. While a task runs on the volume, the restore is refused.`,
 		Example: `  troupe volume restore shop/data db.tar --host=host2
   troupe volume restore shop/data --empty --host=host2`,
 		Args: cli.Arguments(1, 2, "a volume name"),
@@ -229,10 +229,13 @@ func (p marathonAddress) restoreVolume(ctx context.Context, name string, setting
 		p.abandon(ctx, volume.ID)
 		return volume, fmt.Errorf("%w\n%s was not replaced", err, cli.Printable(volume.Name))
 	}
-	return p.volume(ctx, "POST", volume.ID, "::commit", nil)
+	if volume, err = p.volume(ctx, "POST", volume.ID, "::commit", nil); err != nil {
+		return volume, err
+	}
+	return p.awaitRecord(ctx, volume)
 }
 
-// abandon deletes the generation of a failed restore. If that fails too, the next restore deletes it.
+// abandon deletes the generation of a failed restore. If that fails too, it stays in the list.
 func (p marathonAddress) abandon(ctx context.Context, id string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.ToolTimeout)
 	defer cancel()

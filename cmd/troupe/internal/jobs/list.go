@@ -163,6 +163,8 @@ func explainJob(status *pb.JobStatus) *explain.Explanation {
 	e := &explain.Explanation{About: "job", ID: job.Name, Name: job.Name, Summary: nextRun(status), Reasons: []*explain.Reason{}}
 	named := text.ShellLine(job.Name)
 	switch {
+	case status.Queued && strings.Contains(status.Unused, "volume"):
+		e.Because("no_room", "it is due, and waits for its volumes: "+status.Unused, "troupe volume list shows their hosts and problems.")
 	case status.Queued && status.Unused != "":
 		e.Because("no_room", "it is due, and waits for resources: "+status.Unused, explain.AddRoom)
 	case status.Queued:

@@ -1,0 +1,198 @@
+package ledger
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/actors/internal/volumes"
+	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/wire"
+)
+
+// States contains the results of State, except that of deleted entries.
+var States = []string{"creating", "ready", "unavailable", "restoring", "replaced", "deleting", "copy", "foreign", "orphaned"}
+
+// State returns the state of an entry for clients.
+func (l *Ledger) State(g *Entry) string {
+	switch current := l.Current(g.Name); {
+	case g.State == Copy && g.Id != current.GetId() && covers(current, g):
+		return "replaced"
+	case g.State != Current:
+		return strings.ToLower(g.State.String())
+	case !g.Created, g.Present && !g.Used && l.recording(g) != "":
+		return "creating"
+	case !g.Present, l.damage(g) != "", l.report != nil && l.dispute(g) != "":
+		return "unavailable"
+	}
+	return "ready"
+}
+
+// Usable reports whether tasks can start on an entry, which can be nil.
+func (l *Ledger) Usable(g *Entry) bool {
+	return g != nil && g.State == Current && l.copies[g.Uuid] != nil && l.Obstacle(g) == ""
+}
+
+// Available reports whether the files of an entry can be read, or those of a restore be written.
+func (l *Ledger) Available(g *Entry) bool {
+	c := l.copies[g.Uuid]
+	r := c.GetFound().GetRecord()
+	switch {
+	case c == nil || c.Unrecorded:
+		return c != nil
+	case g.State == Current:
+		return r != nil && l.recording(g) == ""
+	case g.State == Restoring:
+		return r.GetState() == wire.DiskRecord_RESTORING
+	}
+	return true
+}
+
+// Unfit returns why a request can't choose an entry; empty if it can.
+func (l *Ledger) Unfit(g *Entry) string {
+	switch c, found := l.copies[g.Uuid], l.found(g); {
+	case c == nil, !c.Unrecorded && found == nil:
+		return "its agent is not connected, or no longer has it"
+	case c.Unrecorded:
+		return ""
+	case found.Record == nil, found.Record.Used && !found.HasFiles:
+		return volumes.Refusal(found, "", 0)
+	case g.Restored && !found.HasFiles:
+		return "it has no files, because its archive was not received"
+	}
+	return ""
+}
+
+// Obstacle returns why tasks can't start on the current entry, and what to do; empty if they can, or if it has no agent yet.
+func (l *Ledger) Obstacle(g *Entry) string {
+	switch {
+	case g.Id == "":
+		return ""
+	case !g.Created:
+		return fmt.Sprintf("volume %s is being created on %s%s; if that host is lost, %s", g.Name, g.Host, l.failure(g), restoreAdvice(g))
+	case !g.Present:
+		return fmt.Sprintf("volume %s is on %s, which is not available or has lost it. If it won't return, %s%s", g.Name, g.Host, restoreAdvice(g), l.alternatives(g))
+	}
+	for _, obstacle := range []func(*Entry) string{l.damage, l.dispute, l.recording} {
+		if why := obstacle(g); why != "" {
+			return why
+		}
+	}
+	return ""
+}
+
+func restoreAdvice(g *Entry) string {
+	return fmt.Sprintf("continue on another host with `troupe volume restore %s FILE --host=HOST`, or with --empty instead of FILE", g.Name)
+}
+
+// failure returns the error that the agent of an entry has reported, as a suffix.
+func (l *Ledger) failure(g *Entry) string {
+	if text := l.found(g).GetError(); text != "" {
+		return ": " + text
+	}
+	return ""
+}
+
+// damage returns what is wrong with the disk of the current entry.
+func (l *Ledger) damage(g *Entry) string {
+	switch r := l.found(g).GetRecord(); {
+	case l.copies[g.Uuid] == nil, !g.Created:
+	case !l.isIntact(g) && (r == nil || continues(r, g)):
+		return fmt.Sprintf("volume %s can't be used on %s: %s. Mount or repair the disk, or %s%s",
+			g.Name, g.Host, volumes.Refusal(l.found(g), "", 0), restoreAdvice(g), l.alternatives(g))
+	case !l.isIntact(g):
+		return fmt.Sprintf("volume %s lacks data that it had on %s; the disk may be an older copy. Bring back the disk with that data, or %s%s",
+			g.Name, volumes.Describe(g.Host, g.Generation, g.Seen), restoreAdvice(g), l.alternatives(g))
+	case isRetired(g):
+		return fmt.Sprintf("volume %s was replaced by a copy that no connected host has. Start that host, or %s%s", g.Name, restoreAdvice(g), l.alternatives(g))
+	}
+	return ""
+}
+
+// dispute returns why the current entry may not be the latest one.
+func (l *Ledger) dispute(g *Entry) string {
+	switch {
+	case len(l.rivals(g)) > 0 && g.Id != "":
+		return fmt.Sprintf("volume %s has copies that were written separately. Compare them with `troupe volume backup`, then %s%s", g.Name, restoreAdvice(g), l.alternatives(g))
+	case l.report == nil:
+		return fmt.Sprintf("volume %s is used when Marathon has received the master's report about it", g.Name)
+	case l.awaiting && !l.confirmed[g.Name]:
+		return fmt.Sprintf("volume %s is used when these hosts have registered, or %.0f seconds after Marathon's start, because one may have a later generation: %s",
+			g.Name, volumes.ReturnTimeout.Seconds(), strings.Join(l.Returning()[:min(len(l.Returning()), mostListed)], ", "))
+	}
+	return ""
+}
+
+// recording returns a text while the disk of the current entry doesn't have its state yet.
+func (l *Ledger) recording(g *Entry) string {
+	if c := l.copies[g.Uuid]; c != nil && !c.Unrecorded && (c.Found == nil || l.wantedRecord(g) != nil) {
+		return fmt.Sprintf("volume %s is waiting for %s to write its record%s", g.Name, g.Host, l.failure(g))
+	}
+	return ""
+}
+
+// mostListed limits lists of hosts in a text.
+const mostListed = 5
+
+// alternatives lists the copies that a request can choose, as the end of a sentence.
+func (l *Ledger) alternatives(current *Entry) string {
+	var copies []string
+	for _, g := range slices.Backward(l.Of(current.Name)) {
+		switch r := l.found(g).GetRecord(); {
+		case g.State == Deleting || g.State == Deleted:
+		case l.Unfit(g) == "":
+			copies = append(copies, volumes.Describe(g.Host, g.Generation, r))
+		case g.State == Copy:
+			copies = append(copies, volumes.Describe(g.Host, g.Generation, g.Seen)+", which is not available")
+		}
+	}
+	if len(copies) == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", or choose one of these copies with `troupe volume use %s --host=HOST --generation=N`: %s",
+		current.Name, strings.Join(copies[:min(len(copies), mostListed)], "; "))
+}
+
+// Note returns what to do about an entry that is kept although nobody has asked for it; empty for others.
+func (l *Ledger) Note(g *Entry) string {
+	id := l.ID(g)
+	use := fmt.Sprintf("`troupe volume use %s --host=%s --generation=%d`", g.Name, g.Host, g.Generation)
+	switch state, current := l.State(g), l.Current(g.Name); {
+	case state == "foreign":
+		return fmt.Sprintf("volume %s on %s belongs to another cluster; %s adopts it, and `troupe volume delete %[1]s` deletes it", id, g.Host, use)
+	case state == "orphaned":
+		return fmt.Sprintf("volume %s on %s belongs to an instance that Marathon doesn't know; `troupe volume use %[1]s --host=%[2]s` gives it back to "+
+			"its app, and `troupe volume delete %[1]s` deletes it", id, g.Host)
+	case state == "copy", state == "replaced" && g.Id == current.GetId() && g.Present:
+		return fmt.Sprintf("volume %s on %s is an unused copy; %s continues on it, and `troupe volume delete %[1]s` deletes it",
+			id, volumes.Describe(g.Host, g.Generation, g.Seen), use)
+	}
+	return ""
+}
+
+// Troubles reports the volumes that are kept for a person to decide about.
+func (l *Ledger) Troubles() (found []*trouble.Trouble) {
+	add := func(name, text string) {
+		found = append(found, &trouble.Trouble{
+			Kind: "volume_unused", Severity: trouble.Severity_WARNING, Text: text, Next: "troupe volume list", Affected: []string{"volume " + name}, AffectedCount: 1,
+		})
+	}
+	for g := range l.All {
+		if note := l.Note(g); note != "" {
+			add(g.Name, note)
+		}
+	}
+	for _, c := range l.report.GetRefused() {
+		if label := volumes.Label(c); label.Name != "" {
+			add(label.Name, fmt.Sprintf("volume %s has a copy on %s, which isn't used: that machine has the ID of the agent %s, so its disk is probably a clone. "+
+				"Stop its agent, or delete WORK_DIR/meta/slaves/latest there to give it its own ID", label.Name,
+				volumes.Describe(c.Host, label.Generation, c.GetFound().GetRecord()), c.AgentId))
+		}
+	}
+	return found
+}
+
+// IsDisputed reports whether a person must decide about the current entry, whether or not a task waits for it.
+func (l *Ledger) IsDisputed(g *Entry) bool {
+	return l.damage(g) != "" || g.Id != "" && len(l.rivals(g)) > 0
+}

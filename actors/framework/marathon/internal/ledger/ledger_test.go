@@ -1,0 +1,301 @@
+package ledger
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors/internal/volumes"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/wire"
+)
+
+const name = "/data"
+
+// world contains a ledger, its store, and one copy on each connected host. A host's name is also its agent's ID.
+type world struct {
+	*testing.T
+	*Ledger
+	now       time.Time
+	ids       int
+	stored    map[string]*Entry
+	disks     map[string]*wire.VolumeCopy
+	returning []string
+	gone      []string
+}
+
+func (w *world) Now() time.Time                         { return w.now }
+func (w *world) NewID() string                          { w.ids++; return fmt.Sprint("u", w.ids) }
+func (w *world) Keep(g *Entry)                          { w.stored[g.Uuid] = g }
+func (w *world) Forget(g *Entry)                        { delete(w.stored, g.Uuid) }
+func (w *world) Announce(string, *Entry)                {}
+func (w *world) Evict(string)                           {}
+func (w *world) Wake(string)                            {}
+func (w *world) Complete(*Entry, *wire.VolumeCopy)      {}
+func (w *world) Orphan(*wire.VolumeCopy) (string, bool) { return "", false }
+
+// newWorld returns a world with a volume on h1 that has been used.
+func newWorld(t *testing.T) *world {
+	w := &world{T: t, Ledger: &Ledger{}, now: time.Unix(1767225600, 0), stored: map[string]*Entry{}, disks: map[string]*wire.VolumeCopy{}}
+	w.create(Current, "h1")
+	w.write("h1")
+	w.expect("h1")
+	return w
+}
+
+func (w *world) create(state pb.VolumeRecord_State, host string) *Entry {
+	g := &Entry{Name: name, State: state}
+	w.New(w, g)
+	w.Place(g, host, host)
+	w.disks[host] = &wire.VolumeCopy{Found: &wire.FoundVolume{Id: g.Id}, Resource: &mesos.Resource{
+		Name: new("disk"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: new(32.0)},
+		Disk: &mesos.Resource_DiskInfo{Persistence: &mesos.Resource_DiskInfo_Persistence{Id: new(g.Id)}},
+		Reservations: []*mesos.Resource_ReservationInfo{{
+			Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: new("troupe"),
+			Labels: namedvolume.Label{Framework: "marathon", Name: name, Generation: g.Generation}.Proto(),
+		}},
+	}}
+	w.sync()
+	return g
+}
+
+func (w *world) copies() (copies []*wire.VolumeCopy) {
+	for _, host := range slices.Sorted(maps.Keys(w.disks)) {
+		c := proto.CloneOf(w.disks[host])
+		c.AgentId, c.Host = host, host
+		copies = append(copies, c)
+	}
+	return copies
+}
+
+// sync exchanges reports and changes until nothing changes any more.
+func (w *world) sync() {
+	for range 5 {
+		w.Observe(w, &wire.VolumesSynced{ClusterId: "c", Copies: w.copies(), Returning: w.returning, GoneAgents: w.gone})
+		for _, change := range w.Request().Changes {
+			w.disks[change.AgentId].Found.Record = change.Record
+		}
+	}
+	if changes := w.Request().Changes; len(changes) > 0 {
+		w.Fatalf("the records don't settle: %v", changes)
+	}
+}
+
+// write lets a task use the copy on a host.
+func (w *world) write(host string) {
+	found := w.disks[host].Found
+	found.Record, found.HasFiles = volumes.Count(found.Record, w.NewID(), w.now), true
+	found.Record.Used = true
+}
+
+func (w *world) snapshot(host string) *wire.VolumeCopy { return proto.CloneOf(w.disks[host]) }
+
+func (w *world) disconnect(host string) *wire.VolumeCopy {
+	defer w.sync()
+	defer delete(w.disks, host)
+	return w.disks[host]
+}
+
+// backUp returns a function that starts a new ledger from the present store.
+func (w *world) backUp() (restore func()) {
+	var entries []*Entry
+	for _, key := range slices.Sorted(maps.Keys(w.stored)) {
+		entries = append(entries, proto.CloneOf(w.stored[key]))
+	}
+	return func() {
+		w.Ledger, w.stored = &Ledger{}, map[string]*Entry{}
+		for _, g := range entries {
+			g = proto.CloneOf(g)
+			w.Add(g)
+			w.Keep(g)
+		}
+	}
+}
+
+func (w *world) on(host string) *Entry {
+	return w.Of(name)[slices.IndexFunc(w.Of(name), func(g *Entry) bool { return g.Host == host })]
+}
+
+// expect checks that tasks start on a host, or wait for a reason that contains the text. The master, with what the ledger has
+// published, must send jobs to the same host or to none.
+func (w *world) expect(want string) {
+	w.Helper()
+	w.sync()
+	g := w.Current(name)
+	got, host := w.Obstacle(g), ""
+	if w.Usable(g) {
+		got, host = g.Host, g.Host
+	}
+	if _, isHost := w.disks[want]; isHost && got != want || !strings.Contains(got, want) {
+		w.Fatalf("got %q, want %q", got, want)
+	}
+	if located := (volumes.Knowledge{Name: name, ClusterID: "c", Published: true, Wanted: w.Request().Wanted[0], Copies: w.copies()}).Locate(); located.AgentId != host {
+		w.Fatalf("the master locates %v, want %q", located, host)
+	}
+}
+
+func (w *world) expectState(host, want string) {
+	w.Helper()
+	if got := w.State(w.on(host)); got != want {
+		w.Fatalf("the copy on %s is %s, want %s", host, got, want)
+	}
+}
+
+func TestUnmountedDisk(t *testing.T) {
+	w := newWorld(t)
+	disk := w.snapshot("h1")
+	w.disks["h1"].Found = &wire.FoundVolume{Id: disk.Found.Id}
+	w.expect("its disk may not be mounted")
+	w.Ledger = &Ledger{}
+	w.expect("its disk may not be mounted")
+	w.disks["h1"] = disk
+	w.expect("h1")
+}
+
+func TestSameDiskOnAnotherAgent(t *testing.T) {
+	w := newWorld(t)
+	w.disks["h2"] = w.disconnect("h1")
+	if w.expect("h2"); len(w.Of(name)) != 1 {
+		t.Errorf("got %v", w.Of(name))
+	}
+}
+
+func TestCloneWhileOriginalRestarts(t *testing.T) {
+	w := newWorld(t)
+	clone := w.snapshot("h1")
+	w.write("h1")
+	w.sync()
+	original := w.disconnect("h1")
+	w.disks["h2"] = clone
+	w.expect("is on h1, which is not available")
+	w.disks["h1"] = original
+	if w.expect("h1"); len(w.Troubles()) != 1 {
+		t.Errorf("got %v", w.Troubles())
+	}
+	w.Ledger = &Ledger{}
+	w.expect("h1")
+}
+
+func TestRolledBackDisk(t *testing.T) {
+	w := newWorld(t)
+	older := w.snapshot("h1")
+	w.write("h1")
+	w.sync()
+	restore := w.backUp()
+	w.disks["h1"] = older
+	w.expect("the disk may be an older copy")
+	w.Choose(w, w.on("h1"))
+	w.expect("h1")
+	restore() // The disk knows the decision.
+	w.expect("h1")
+}
+
+func TestCopiesThatWereBothWritten(t *testing.T) {
+	w := newWorld(t)
+	w.disks["h2"] = w.snapshot("h1")
+	w.write("h1")
+	w.write("h2")
+	w.write("h2")
+	w.expect("written separately")
+	other := w.disconnect("h2")
+	w.expect("written separately")
+	w.disks["h2"] = other
+	w.sync()
+	w.Choose(w, w.on("h1"))
+	w.expect("h1")
+	w.expectState("h2", "replaced")
+	w.Ledger = &Ledger{}
+	w.expect("h1")
+}
+
+func TestForeignVolume(t *testing.T) {
+	other := newWorld(t)
+	other.Choose(other, other.create(Restoring, "h2"))
+	other.sync()
+	other.write("h2")
+	w := newWorld(t)
+	w.disks["h2"] = other.disks["h2"]
+	w.disks["h2"].Found.Record.ClusterId = "other"
+	w.expect("h1")
+	w.expectState("h2", "foreign")
+	w.Choose(w, w.on("h2"))
+	w.expect("h2")
+}
+
+func TestBackupFromBeforeRestore(t *testing.T) {
+	w := newWorld(t)
+	before := w.backUp()
+	g := w.create(Restoring, "h2")
+	during := w.backUp()
+	before()
+	w.expect("h1") // It isn't committed.
+	during()
+	w.sync()
+	w.Choose(w, w.Find(w.ID(g)))
+	w.expect("h2")
+	for _, restore := range []func(){before, during} {
+		late := w.disconnect("h2")
+		restore()
+		w.expect("was replaced by a copy that no connected host has")
+		w.disks["h2"] = late
+		w.expect("h2")
+	}
+}
+
+func TestBackupFromBeforeRestoreOfLostHost(t *testing.T) {
+	w := newWorld(t)
+	restore := w.backUp()
+	lost := w.disconnect("h1")
+	w.Choose(w, w.create(Restoring, "h2"))
+	w.sync()
+	w.write("h2")
+	late := w.disconnect("h2")
+	for _, isWritten := range []bool{false, true} {
+		restore()
+		w.disks, w.returning = map[string]*wire.VolumeCopy{"h1": proto.CloneOf(lost)}, []string{"h2"}
+		w.expect("a later generation: h2")
+		want := "h2"
+		if isWritten {
+			w.now, want = w.now.Add(volumes.ReturnTimeout), "written separately"
+			w.expect("h1")
+			w.write("h1")
+		}
+		w.disks["h2"], w.returning = late, nil
+		w.expect(want)
+	}
+}
+
+func TestDeletionOnGoneHost(t *testing.T) {
+	w := newWorld(t)
+	w.disconnect("h1")
+	w.Delete(w, w.on("h1"))
+	w.expectState("h1", "deleting")
+	w.gone = []string{"h1"}
+	w.sync()
+	w.expectState("h1", "deleted")
+}
+
+// Version 0.1.0 has stored no decisions, and its disks get records without a state.
+func TestUpgrade(t *testing.T) {
+	w := newWorld(t)
+	former, g := w.on("h1"), w.create(Restoring, "h2")
+	w.write("h2")
+	former.State, former.Decision, former.Seen = Replaced, 0, nil
+	g.State, g.Used, g.Seen = Current, true, nil
+	upgrade := w.backUp()
+	for _, start := range []func(){upgrade, func() { w.Ledger = &Ledger{} }} {
+		for _, c := range w.disks {
+			c.Found.Record = &wire.DiskRecord{Id: c.Found.Id, Name: name, Generation: c.Found.Record.Generation, Used: true}
+		}
+		start()
+		w.expect("h2")
+		w.expectState("h1", "replaced")
+	}
+}

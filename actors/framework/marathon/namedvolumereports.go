@@ -1,0 +1,92 @@
+package marathon
+
+import (
+	"time"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/framework"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/wire"
+)
+
+// The pauses between two reports of the master: while an agent is writing a record, normally, and without volumes.
+const (
+	hastyReports = 100 * time.Millisecond
+	usualReports = time.Second
+	idleReports  = 10 * time.Second
+)
+
+// hurryVolumes shortens the pauses after a change, so that tasks and commands don't wait long for its confirmation.
+func (m *Marathon) hurryVolumes() {
+	m.volumes.haste = 20
+	m.volumes.link.Ask()
+}
+
+// volumesSynced handles the master's report, and the timer for the next one.
+func (m *Marathon) volumesSynced(s *framework.Session, msg actors.Message) {
+	v := &m.volumes
+	blocked := !v.link.Answered(v.needed) || len(v.Returning()) > 0
+	report := v.link.Receive(s, msg)
+	if report == nil {
+		return
+	}
+	if v.failure = report.Error; v.failure != "" {
+		m.resumeVolumeCalls(s, v.failure)
+		return
+	}
+	v.Observe(volumeEffects{m, s}, report)
+	m.resumeVolumeCalls(s, "")
+	if blocked && len(v.Returning()) == 0 { // New volumes have declined their offers.
+		for open := range v.open.Values() {
+			m.role(open.record.Role).more = true
+		}
+	}
+	switch {
+	case v.haste > 0 && v.IsBusy():
+		v.haste--
+		v.link.AskAfter(s, hastyReports)
+	case v.Len() > 0 || len(v.Returning()) > 0:
+		v.link.AskAfter(s, usualReports)
+	default:
+		v.link.AskAfter(s, idleReports)
+	}
+}
+
+// volumeEffects implements ledger.Scheduler for one turn.
+type volumeEffects struct {
+	m *Marathon
+	*framework.Session
+}
+
+func (e volumeEffects) Keep(g *pb.VolumeRecord) { e.m.keepVolume(g) }
+
+func (e volumeEffects) Forget(g *pb.VolumeRecord) {
+	e.m.indexVolume(g)
+	e.m.journal.Forget(keyVolume + g.Uuid)
+}
+
+func (e volumeEffects) Announce(what string, g *pb.VolumeRecord) {
+	if what == "adopted" {
+		e.Log().Warn().Str("volume", g.Name).Int32("generation", g.Generation).Str("host", g.Host).Msg("found an unknown volume")
+		e.m.hurryVolumes()
+	}
+	e.m.sendVolumeEvent(e.Session, what, g)
+}
+
+func (e volumeEffects) Evict(name string) { e.m.evictFrom(e.Session, name) }
+
+func (e volumeEffects) Wake(name string) { e.m.wakeUsers(name) }
+
+func (e volumeEffects) Complete(g *pb.VolumeRecord, c *wire.VolumeCopy) {
+	for r := range resources.New(c.Resource).All() {
+		g.Role, g.Reserved, g.Disk = r.ReservationRole(), int64(r.Scalar().Float()), &pb.PersistentVolume{Type: new(kindOfDisk(r.Disk().GetSource()))}
+	}
+	if size := e.m.requestedSize(g.Name); size > 0 {
+		g.Disk.Size = &size
+	} else if g.Reserved != namedvolume.DefaultReservation || g.State == pb.VolumeRecord_ORPHANED {
+		g.Disk.Size = new(g.Reserved)
+	}
+	g.Since = timestamp(e.Session)
+}

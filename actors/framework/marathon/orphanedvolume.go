@@ -1,0 +1,84 @@
+package marathon
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/actors/internal/volumes"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/wire"
+)
+
+// The volume of an instance is orphaned if Marathon doesn't know the instance, and no request has ended it. This happens after
+// a restore of an older backup, and when a host returns that was marked as gone. The ledger lists such a volume until a
+// request deletes it, or gives it back to its app.
+
+// partsOfVolumeID splits the persistence ID of an instance's volume, which launchResident has composed.
+func partsOfVolumeID(id string) (appID, inSandbox, uuid string) {
+	flat, rest, _ := strings.Cut(id, "#")
+	inSandbox, uuid, _ = strings.Cut(rest, "#")
+	return unflatten(flat), inSandbox, uuid
+}
+
+// instanceOfCopy returns the instance in the label of a volume's reservation.
+func instanceOfCopy(c *wire.VolumeCopy) (instance string) {
+	for r := range resources.New(c.GetResource()).All() {
+		_, instance = ownerOf(r)
+	}
+	return instance
+}
+
+func (e volumeEffects) Orphan(c *wire.VolumeCopy) (name string, isOrphan bool) {
+	appID, _, uuid := partsOfVolumeID(volumes.ID(c))
+	instance := instanceOfCopy(c)
+	return appID + "." + uuid[max(0, len(uuid)-8):], e.m.instances[instance] == nil && e.m.releases[instance] == nil
+}
+
+// reclaimVolume gives the app of an orphaned volume a suspended instance with this volume, and with the others of the former one.
+func (m *Marathon) reclaimVolume(g *pb.VolumeRecord) *pb.Refused {
+	appID, _, _ := partsOfVolumeID(g.Id)
+	a, id := m.apps.Get(appID), instanceOfCopy(m.volumes.Copy(g))
+	if refused := m.require(rights.Deployer, appID); refused != nil {
+		return refused
+	}
+	switch {
+	case !resident(a.definition()) || isPod(a.definition()):
+		return refuse(conflict, "Volume %s needs the app %s with a persistent volume; create it with 0 instances first. Pods are not supported", g.Name, appID)
+	case m.instances[id] != nil:
+		return nil // The request was repeated.
+	case a.awaiting() > 0:
+		return refuse(conflict, "App %s has other volumes without a task, which it might use instead of %s; scale it up until it uses them, "+
+			"or delete it and create it again with 0 instances", appID, g.Name)
+	}
+	if refused := m.refuseUsed(g); refused != nil {
+		return refused
+	}
+	definition := a.definition()
+	task := &pb.Task{
+		Id: new(id + taskSuffix), AppId: &appID, SlaveId: new(g.AgentId), Host: new(g.Host), Role: new(g.Role), Version: definition.Version,
+		State: new(mesos.TaskState_TASK_KILLED.String()),
+	}
+	all := slices.Collect(m.volumes.All)
+	for n, volume := range persistentVolumes(definition) {
+		at := slices.IndexFunc(all, func(other *pb.VolumeRecord) bool {
+			_, inSandbox, _ := partsOfVolumeID(other.Id)
+			return other.State == pb.VolumeRecord_ORPHANED && other.AgentId == g.AgentId && instanceOfCopy(m.volumes.Copy(other)) == id &&
+				inSandbox == sandboxPath(volume.GetContainerPath(), n)
+		})
+		if at < 0 {
+			return refuse(conflict, "App %s has a volume at %s, but the instance of %s had none there", appID, volume.GetContainerPath(), g.Name)
+		}
+		_, _, uuid := partsOfVolumeID(all[at].Id)
+		task.LocalVolumes = append(task.LocalVolumes, &pb.LocalVolume{ContainerPath: volume.ContainerPath, PersistenceId: new(all[at].Id), RunSpecId: &appID, Uuid: &uuid})
+	}
+	i := m.restoreInstance(a, &pb.InstanceRecord{
+		Task: task, Suspended: new(true), Configuration: definition.GetVersionInfo().LastConfigChangeAt, HealthChecks: new(effectiveChecks(definition)),
+	})
+	m.add(a, i)
+	m.keepInstance(i)
+	m.markDirty(appID)
+	return nil
+}

@@ -1,0 +1,37 @@
+// Package volumes contains the rules by which agents, masters and frameworks judge the copies of named volumes.
+//
+// The disk is the truth. Each copy has a wire.DiskRecord next to its files, so a copy of the disk is also a copy of the
+// record. The state of the masters and of Marathon can be older than the disks, and a disk can be older than that state.
+//
+//	agent     writes the records, refuses tasks, and reports the records after they are on disk (actors/agent/volume.go)
+//	master    collects the reports, knows which tasks use a volume, and tells frameworks where it is (actors/master/volume.go)
+//	Marathon  stores what is wanted and what it has last seen, and has its decisions recorded (its package ledger)
+//
+// Invariants:
+//
+//  1. A task starts only on a copy whose record exists, belongs to this cluster, is committed and not replaced, and has
+//     the files that it had. The agent checks this for every framework (Refusal).
+//  2. The counter of a record grows when a task starts, and every few seconds while one runs. A framework passes the
+//     highest counter that it has seen with each task, so the agent also refuses an older copy.
+//  3. Without a request, one copy takes the place of another only if it Supersedes it. Two copies that were both written
+//     never supersede each other, so tasks wait for a person.
+//  4. Each request that chooses a copy is a decision with a higher number than all known ones. It is recorded on the
+//     chosen disk before tasks start there, and afterwards on the disks of the copies that it replaces.
+//  5. A record changes only if it is still the one that the sender of the change has seen.
+//  6. Only a request destroys a volume, and the master refuses that while a task uses it.
+//
+// Crashes and older backups can interrupt a decision at three points:
+//
+//   - Only Marathon has stored it. Marathon repeats the change. If its state is lost, nothing has changed: the command
+//     hasn't succeeded yet, and no task has started.
+//   - The chosen disk has it, too. Its record lists the predecessors with their counters, so it supersedes them unless
+//     they were written since. If its agent is missing, Marathon waits for ReturnTimeout after its own start.
+//   - The replaced disk has it, too. Its agent stops the tasks on it, and refuses new ones.
+//
+// The master stores nothing about volumes. After a failover, it locates them once Marathon has published its choices.
+//
+// Writes after the last report of a counter can't be known. A copy from those last seconds counts as the same disk.
+//
+// Outdated agents keep no records, and outdated masters don't report them. Such a copy is trusted. An upgraded agent gives
+// a record to each volume that has files. It is UNDECIDED, and allows tasks, until an upgraded Marathon sets its state.
+package volumes

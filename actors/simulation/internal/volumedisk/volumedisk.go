@@ -1,0 +1,39 @@
+// Package volumedisk describes the named volumes on a simulated machine, for faults and checks.
+package volumedisk
+
+import (
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/wire"
+)
+
+// Volume is the directory of a named volume. Its record and rows are replaced, never modified.
+type Volume struct {
+	Record   *wire.DiskRecord
+	HasFiles bool
+	// Rows are the numbers that writers have appended.
+	Rows []int
+}
+
+// Volumes is the file system with the directories, by persistence ID.
+type Volumes map[string]Volume
+
+// Image is a copy of a machine's disks, without its tasks.
+type Image struct {
+	// Agent is nil if the agent must register as a new one.
+	Agent     *mesos.AgentInfo
+	Resources []*mesos.Resource
+	Volumes   Volumes
+}
+
+// User is a running task that has mounted a volume.
+type User struct{ Task, Volume string }
+
+// Disk is the disk of a machine. Call Mount and Load only while the machine is off.
+type Disk interface {
+	// Volumes returns the mounted file system, which the caller may change.
+	Volumes() Volumes
+	Mount(Volumes)
+	Save() Image
+	Load(Image)
+	Users() []User
+}

@@ -1,0 +1,121 @@
+package machine
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors/simulation/internal/volumedisk"
+	"github.com/troupe-project/troupe/messages/local"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/wire"
+)
+
+// namedVolumes returns the persistence IDs of the named volumes in the stored resources.
+func (d *disk) namedVolumes() (ids []string) {
+	for r := range resources.New(d.resources.GetResources()...).Filter(resources.PersistentVolumes).Filter(namedvolume.Reserved).All() {
+		ids = append(ids, r.PersistenceID())
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// storeResources also removes the directories of destroyed volumes.
+func (d *disk) storeResources(state *local.ResourceState) {
+	before := d.namedVolumes()
+	d.resources = state
+	after := d.namedVolumes()
+	for _, id := range before {
+		if !slices.Contains(after, id) {
+			delete(d.volumes, id)
+		}
+	}
+}
+
+// syncRecords is the counterpart of volume.SyncRecords.
+func (c *checkpoint) syncRecords(msg *local.SyncDiskRecords) *local.DiskRecordsSynced {
+	d, synced := c.machine.disk, &local.DiskRecordsSynced{}
+	for _, id := range d.namedVolumes() {
+		found, v := &wire.FoundVolume{Id: id}, d.volumes[id]
+		for _, change := range msg.Changes {
+			switch {
+			case change.Record.GetId() != id || !proto.Equal(change.Expected, v.Record):
+			case v.Record == nil && c.machine.Faults.DiskFull, fails(c.dice, c.machine.Faults.StoresFail):
+				found.Error = "input/output error"
+			default:
+				v.Record = change.Record
+				d.volumes[id] = v
+			}
+		}
+		found.Record, found.HasFiles = v.Record, v.HasFiles
+		synced.Volumes = append(synced.Volumes, found)
+	}
+	return synced
+}
+
+// attach is the counterpart of volume.Mounts.Attach for a named volume.
+func (d *disk) attach(mount namedvolume.Mount) error {
+	if !slices.Contains(d.namedVolumes(), mount.ID) {
+		return nil
+	}
+	v := d.volumes[mount.ID]
+	if !v.HasFiles && (mount.Content == namedvolume.FromArchive || v.Record == nil || v.Record.Used) {
+		return fmt.Errorf("volume '%s': its files are missing", mount.ID)
+	}
+	v.HasFiles = true
+	d.volumes[mount.ID] = v
+	return nil
+}
+
+// Disk gives faults and checks access to the named volumes. It is not meant for use outside Troupe.
+func (m *Machine) Disk() volumedisk.Disk { return volumeDisk{m} }
+
+type volumeDisk struct{ *Machine }
+
+func (m volumeDisk) Volumes() volumedisk.Volumes { return m.disk.volumes }
+
+func (m volumeDisk) Mount(volumes volumedisk.Volumes) { m.disk.volumes = volumes }
+
+func (m volumeDisk) Save() volumedisk.Image {
+	return volumedisk.Image{Resources: m.disk.resources.GetResources(), Volumes: maps.Clone(m.disk.volumes), Agent: m.disk.agents[m.disk.latest].agentInfo()}
+}
+
+func (m volumeDisk) Load(image volumedisk.Image) {
+	m.disk = newDisk(m.workDir)
+	m.disk.resources, m.disk.volumes = &local.ResourceState{Resources: image.Resources}, maps.Clone(image.Volumes)
+	clear(m.containers)
+	if image.Agent != nil {
+		w := newWrite(&local.StoreAgent{Agent: image.Agent}, m.clock(), m.boots-1)
+		w.content(m.disk)
+		for _, rename := range w.renames {
+			rename(m.disk)
+		}
+	}
+}
+
+func (m volumeDisk) Users() (users []volumedisk.User) {
+	running := slices.Collect(m.Tasks)
+	for _, ct := range m.containers { // any order: the result is sorted
+		for _, volume := range ct.order.GetContainer().GetVolumes() {
+			if mount, ok := namedvolume.MountOf(volume); ok && slices.Contains(running, ct.order.GetTaskId().GetValue()) {
+				users = append(users, volumedisk.User{Task: ct.order.GetTaskId().GetValue(), Volume: mount.ID})
+			}
+		}
+	}
+	slices.SortFunc(users, func(a, b volumedisk.User) int {
+		return cmp.Or(cmp.Compare(a.Task, b.Task), cmp.Compare(a.Volume, b.Volume))
+	})
+	return users
+}
+
+func (f *agentFolder) agentInfo() *mesos.AgentInfo {
+	if f == nil {
+		return nil
+	}
+	return f.info
+}

@@ -1,0 +1,124 @@
+package apps
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
+)
+
+func newVolumeUseCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "use NAME[@GENERATION]",
+		Short: "Choose the copy of a volume that apps and jobs use",
+		Long: `Choose the copy of a volume that apps and jobs use: an older disk, one of two that were written separately, a replaced
+generation, or the volume of another cluster. The choice is recorded on its disk.
+
+Data that only the other copies have is no longer used. They are kept as replaced. While a task runs on another copy, the command
+is refused. An orphaned volume is given back to its app.`,
+		Example: `  troupe volume use shop/data --host=host2
+  troupe volume use shop/data --host=host1 --generation=1`,
+		Args: cli.Arguments(1, 1, "a volume name"),
+	}
+	way := defineMarathonPlace(flags.On(command.Flags()))
+	host := command.Flags().String("host", "", "host of the copy, or the ID of its agent; optional with @GENERATION")
+	generation := command.Flags().Uint16("generation", 0, "generation of the copy, if the host has several")
+	command.ValidArgsFunction = way.completeVolume
+	command.RunE = func(command *cobra.Command, args []string) error {
+		ctx, out := command.Context(), command.OutOrStdout()
+		if *host == "" && !strings.Contains(args[0], "@") {
+			return cli.UsageError{Err: errors.New("flag --host is required; `troupe volume list` shows the copies")}
+		}
+		volume, err := way.volume(ctx, "POST", args[0], "::use", map[string]any{"host": *host, "generation": *generation})
+		if err == nil && volume.State == "orphaned" {
+			_, err = fmt.Fprintln(out, cli.Printable(volume.ID)+": given back to its app, whose next instance uses it")
+			return err
+		}
+		if err == nil {
+			volume, err = way.awaitRecord(ctx, volume)
+		}
+		if err != nil {
+			return cli.ForScripts(err)
+		}
+		fmt.Fprintln(out, volume)
+		return way.printKept(ctx, out, volume.Name)
+	}
+	return command
+}
+
+// awaitRecord waits until the disk of a chosen copy has recorded the choice, so that an older backup can't undo it.
+func (p marathonAddress) awaitRecord(ctx context.Context, chosen Volume) (Volume, error) {
+	volume, err := p.awaitVolume(ctx, chosen, func(v Volume) bool { return v.Available || v.PersistenceID != chosen.PersistenceID })
+	if err == nil && volume.PersistenceID != chosen.PersistenceID {
+		err = errors.New(cli.Printable("another generation of " + chosen.Name + " has been chosen in the meantime; see `troupe volume list`"))
+	}
+	return volume, err
+}
+
+func newVolumePruneCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "prune",
+		Short: "Delete replaced and orphaned volumes",
+		Long: `Delete the replaced and orphaned volumes and their data, after listing them and asking for confirmation. Scripts need --yes.
+
+The replaced generations of a volume that is not ready are kept, because they may be needed.`,
+		Args: cli.NoArguments,
+	}
+	way, yes := defineMarathonPlace(flags.On(command.Flags())), defineYes(command)
+	command.RunE = func(command *cobra.Command, _ []string) error {
+		return cli.ForScripts(way.pruneVolumes(command.Context(), command.OutOrStdout(), *yes))
+	}
+	return command
+}
+
+func (p marathonAddress) pruneVolumes(ctx context.Context, out io.Writer, yes bool) error {
+	volumes, err := VolumesOf(ctx, p.Service)
+	if err != nil {
+		return err
+	}
+	var unused []Volume
+	for _, v := range volumes {
+		switch {
+		case v.State != "replaced" && v.State != "orphaned":
+		case slices.ContainsFunc(volumes, func(other Volume) bool { return other.Name == v.Name && other.IsCurrent() && other.State != "ready" }):
+			fmt.Fprintln(out, cli.Printable(v.ID+" is kept, because "+v.Name+" is not ready"))
+		default:
+			unused = append(unused, v)
+		}
+	}
+	if len(unused) == 0 {
+		_, err := fmt.Fprintln(out, "no volumes to delete")
+		return err
+	}
+	if !yes {
+		for _, v := range unused {
+			fmt.Fprintln(out, v)
+		}
+		if !terminal.IsAttended() {
+			return cli.UsageError{Err: errors.New("nothing was deleted; without a terminal, add --yes")}
+		}
+		if err := terminal.Confirm("Delete these volumes and all their data?"); err != nil {
+			return err
+		}
+	}
+	for _, v := range unused {
+		// The list may be old by now, and the ID may refer to a volume that has been chosen since.
+		now, failure := p.volume(ctx, "GET", v.ID, "", nil)
+		if failure == nil && (now.State != v.State || now.PersistenceID != v.PersistenceID) {
+			failure = errors.New(cli.Printable(v.ID + " is kept, because it has changed"))
+		}
+		if failure == nil {
+			failure = p.destroyVolume(ctx, out, now)
+		}
+		err = errors.Join(err, failure)
+	}
+	return err
+}

@@ -1,0 +1,87 @@
+package volume_test
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/isolation/volume"
+	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/wire"
+)
+
+// sync applies changes, and returns what is found of the volume "a".
+func (a *agent) sync(changes ...*wire.RecordChange) *wire.FoundVolume {
+	all, _ := a.Volumes()
+	return volume.SyncRecords(all, changes)[0]
+}
+
+func (a *agent) recordFile() string { return filepath.Join(a.directory, "a", "record") }
+
+// sampleRecord is the content of testdata/record.1.
+var sampleRecord = &wire.DiskRecord{
+	Id: "a", Name: "/shop/data", Generation: 2, ClusterId: "c1", State: wire.DiskRecord_CURRENT, Decision: 3, Used: true, Counter: 41, LastUse: 1767225600,
+	Predecessors: []*wire.Predecessor{{Id: "z", Counter: 7}}, Periods: []*wire.UsePeriod{{Id: "p1"}, {Id: "p2", Start: 30}},
+}
+
+func TestRecordOfFormat1CanBeRead(t *testing.T) {
+	a := newAgent(t)
+	sample, err := os.ReadFile("testdata/record.1")
+	must(t, err, os.WriteFile(a.recordFile(), sample, 0o600))
+	if found := a.sync(); !proto.Equal(found.Record, sampleRecord) {
+		t.Errorf("got %v", found)
+	}
+	must(t, os.WriteFile(a.recordFile(), append([]byte("2"), sample[1:]...), 0o600))
+	if found := a.sync(); found.Record != nil || !strings.Contains(found.Error, "format 2") {
+		t.Errorf("a later format gives %v", found)
+	}
+}
+
+func TestInterruptedWriteLeavesOneRecord(t *testing.T) {
+	a := newAgent(t)
+	former := a.sync().Record
+	before, err := os.ReadFile(a.recordFile())
+	a.sync(&wire.RecordChange{Expected: former, Record: sampleRecord})
+	after, err2 := os.ReadFile(a.recordFile())
+	must(t, err, err2)
+	line := len(after) / 2
+	for written, want := range map[int]*wire.DiskRecord{20: former, line: sampleRecord, line + 20: sampleRecord} {
+		must(t, os.WriteFile(a.recordFile(), append(bytes.Clone(after[:written]), before[written:]...), 0o600))
+		if found := a.sync(); !proto.Equal(found.Record, want) {
+			t.Errorf("after %d bytes: got %v, want %v", written, found, want)
+		}
+	}
+	must(t, os.WriteFile(a.recordFile(), make([]byte, len(after)), 0o600))
+	if found := a.sync(&wire.RecordChange{Record: sampleRecord}); found.Record != nil || !strings.Contains(found.Error, "damaged") {
+		t.Errorf("a damaged record gives %v", found)
+	}
+}
+
+func TestOnlyTheExpectedRecordIsReplaced(t *testing.T) {
+	a := newAgent(t)
+	for _, expected := range []*wire.DiskRecord{nil, {Id: "a", Counter: 1}} {
+		if found := a.sync(&wire.RecordChange{Expected: expected, Record: sampleRecord}); found.Record.GetCounter() != 0 {
+			t.Errorf("expecting %v gives %v", expected, found)
+		}
+	}
+	must(t, os.Rename(filepath.Join(a.directory, "b", "record"), a.recordFile()))
+	if found := a.sync(); found.Record != nil || !strings.Contains(found.Error, "another volume") {
+		t.Errorf("the disk of another volume gives %v", found)
+	}
+}
+
+func TestMissingFilesAreNotReplaced(t *testing.T) {
+	a := newAgent(t)
+	a.sync(&wire.RecordChange{Expected: a.sync().Record, Record: sampleRecord})
+	must(t, os.Remove(filepath.Join(a.directory, "b", "record")))
+	for _, id := range []string{"a", "b"} {
+		err := a.attach(t.Context(), "1", namedvolume.Mount{ID: id, Content: namedvolume.FromImage}, nil, func(*os.Root) error { return nil })
+		if err == nil || !strings.Contains(err.Error(), "files are missing") {
+			t.Errorf("volume %s: got %v", id, err)
+		}
+	}
+}
