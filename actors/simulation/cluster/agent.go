@@ -59,7 +59,7 @@ func (c *Cluster) addAgent(i int) *agentHost {
 	c.keep(h.Node)
 	h.Boot(func(n *simulation.Node) {
 		config := agentConfig(n, h.hostname)
-		if c.Options.Marathon { // Some of its tasks need an upgraded agent.
+		if c.Options.Marathon || c.Options.Volumes { // Some of its tasks need an upgraded agent.
 			config.TroupeVersion = version.Reported()
 		}
 		config.CheckpointPid = n.Spawn("checkpoint", machine.Checkpoint, nil).Text()

@@ -28,8 +28,9 @@ type Cluster struct {
 	frameworks   []*frameworkHost
 	operators    *operators
 	storm        *storm
-	apps         *apps.Client // nil without Marathon
-	jobs         *jobs.Client // nil without Chronos
+	apps         *apps.Client    // nil without Marathon
+	jobs         *jobs.Client    // nil without Chronos
+	volumes      *volumeWorkload // nil without Options.Volumes
 }
 
 // New returns a cluster in which nothing has happened yet. It returns the same errors as Options.Validate, except for
@@ -81,6 +82,9 @@ func New(options Options) (*Cluster, error) {
 	}
 	if c.jobs != nil {
 		c.addChronos()
+	}
+	if options.Volumes {
+		c.volumes = c.addVolumeWorkload()
 	}
 	if options.Faults.Has(Operators) {
 		c.operators = c.addOperators()

@@ -26,6 +26,9 @@ type Options struct {
 	Chronos bool
 	// Network adds a router to each agent, and puts Marathon's apps on the network "troupe".
 	Network bool
+	// Volumes adds Marathon and Chronos with writers on named volumes, a random operator, and faults of disks. Copies of disks
+	// and restored backups violate the assumptions of package checks, so it has its own checks, and no other frameworks.
+	Volumes bool
 	// Storm is the duration of the phase with faults. Calm is the time to converge afterwards.
 	Storm, Calm time.Duration
 	// Faults contains the kinds of faults during the storm. It can be empty.
@@ -81,6 +84,8 @@ func (o Options) validateSizes() error {
 		return errors.New("apps on Marathon require at least one agent")
 	case o.Chronos && o.Agents == 0:
 		return errors.New("jobs on Chronos require at least one agent")
+	case o.Volumes && (o.Agents == 0 || o.Marathon || o.Chronos || o.Network || o.Frameworks > 0):
+		return errors.New("the operator of volumes requires at least one agent, and no other frameworks")
 	case o.Frameworks > 0 && o.Agents == 0:
 		return fmt.Errorf("%d frameworks require at least one agent for their tasks", o.Frameworks)
 	case o.Storm <= 0 || o.Storm > maxStorm:

@@ -63,11 +63,17 @@ func (c *Cluster) Run(ctx context.Context, tell func(Progress)) error {
 	if c.jobs != nil {
 		c.jobs.Rest()
 	}
+	if c.volumes != nil {
+		c.volumes.resting = true
+	}
 	if err := c.pass(ctx, c.Options.Calm, tell); err != nil {
 		return err
 	}
 	if err := c.World.Finish(); err != nil {
 		return err
+	}
+	if c.volumes != nil {
+		return c.volumes.finish()
 	}
 	return c.satisfied()
 }

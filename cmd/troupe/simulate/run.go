@@ -101,7 +101,9 @@ func (f *simulateFlags) record(ctx context.Context, options cluster.Options, tal
 
 // runCluster simulates one cluster with all checkers. If out is not nil, it receives a recording.
 func runCluster(ctx context.Context, options cluster.Options, out io.Writer, tally *tally) (err error) {
-	options.Recorders = []actors.Recorder{checks.New()}
+	if !options.Volumes { // It has its own.
+		options.Recorders = []actors.Recorder{checks.New()}
+	}
 	if out != nil {
 		// The name and the time are the same for every run of a seed.
 		seed := strconv.FormatUint(options.Seed, 10)
@@ -167,6 +169,9 @@ func (f *simulateFlags) command(o cluster.Options) string {
 	}
 	if o.Chronos {
 		line += " --chronos"
+	}
+	if o.Volumes {
+		line += " --volumes"
 	}
 	if *f.twice {
 		line += " --twice"

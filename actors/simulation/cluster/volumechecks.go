@@ -1,0 +1,226 @@
+package cluster
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/simulation/checks"
+	"github.com/troupe-project/troupe/actors/simulation/internal/volumedisk"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// The checks of Options.Volumes:
+//
+//	rows      a writer starts with every acknowledged row, unless a request has given them up
+//	writers   two apps never write to one copy, and two copies aren't written for long while both agents are connected
+//	files     a volume with files disappears only after a request that names it
+//	recovery  after the faults, each app runs, if necessary because the operator has followed the advice in a problem
+
+// settleTime is the time for which a volume must be listed as ready after a row was written, until the row counts as acknowledged.
+// Nobody can tell a copy from the last seconds from the original. It also limits how long two copies may be written.
+const settleTime = time.Minute
+
+type volumeChecks struct {
+	lastRow int
+	// started contains the tasks that have been seen.
+	started map[string]bool
+	// data contains what is expected of each name.
+	data map[string]*expectedData
+	// existing contains the persistence IDs of the volumes with files on each host, at the last look.
+	existing map[*agentHost][]string
+	// deletable contains the persistence IDs that requests have named.
+	deletable map[string]bool
+	// available contains the time since which each copy has been listed as available.
+	available map[place]time.Time
+}
+
+// place identifies a copy as Marathon does.
+type place struct{ agent, volume string }
+
+type expectedData struct {
+	acknowledged []int
+	// candidate are the rows that the current copy had when it was listed as ready at a place, and has been since.
+	candidate []int
+	at        place
+	since     time.Time
+	// forgotten means that Marathon has started from a backup since the last acknowledgment.
+	forgotten bool
+	// split is the time since which two connected copies have had writers.
+	split time.Time
+}
+
+func newVolumeChecks() volumeChecks {
+	c := volumeChecks{started: map[string]bool{}, data: map[string]*expectedData{}, existing: map[*agentHost][]string{}, deletable: map[string]bool{}}
+	for _, group := range dataGroups {
+		c.data[group+"/data"] = &expectedData{}
+	}
+	return c
+}
+
+func (w *volumeWorkload) fail(checker, format string, args ...any) {
+	w.cluster.World.Fail(&checks.Violation{Checker: checker, Time: w.cluster.World.Now(), What: fmt.Sprintf(format, args...)})
+}
+
+// nameOf returns the name in a persistence ID.
+func nameOf(id string) string {
+	flat, _, _ := strings.Cut(id, "#")
+	return "/" + strings.ReplaceAll(flat, "_", "/")
+}
+
+// permit records what a request may lose, and returns a function that takes this back.
+func (w *volumeWorkload) permit(request actors.Message) (undo func()) {
+	change, _ := request.(*pb.ChangeVolume)
+	name, _, _ := strings.Cut(change.GetId(), "@")
+	d, target := w.data[name], w.find(change.GetId())
+	if change.GetKind() == pb.ChangeVolume_DELETE {
+		w.deletable[target.GetPersistenceId()] = true
+	}
+	if kind := change.GetKind(); kind != pb.ChangeVolume_COMMIT && kind != pb.ChangeVolume_USE && (kind != pb.ChangeVolume_DELETE || change.Id != name) {
+		return nil
+	}
+	before := d.acknowledged
+	d.acknowledged, d.at = nil, place{}
+	return func() { d.acknowledged = before }
+}
+
+// forget records that Marathon starts from a backup.
+func (w *volumeWorkload) forget() {
+	for _, d := range w.data { // any order: each is independent
+		d.forgotten, d.at = true, place{}
+	}
+	w.available = nil
+}
+
+// hostsAt returns the hosts with a copy. A clone can have the ID of its original.
+func (w *volumeWorkload) hostsAt(at place) []*agentHost {
+	return slices.DeleteFunc(slices.Clone(w.cluster.agents), func(h *agentHost) bool {
+		return h.machine.AgentID() != at.agent || !h.machine.Disk().Volumes()[at.volume].HasFiles
+	})
+}
+
+// observe acknowledges rows according to a list of Marathon. interrupted means that the previous list is too old to count.
+func (w *volumeWorkload) observe(listed []*pb.VolumeStatus, interrupted bool) {
+	now, available := w.cluster.World.Now(), map[place]time.Time{}
+	ready := map[string]place{}
+	for _, v := range listed {
+		at := place{v.AgentId, v.PersistenceId}
+		if since, was := w.available[at]; v.Available && was && !interrupted {
+			available[at] = since
+		} else if v.Available {
+			available[at] = now
+		}
+		if v.State == "ready" && v.Available {
+			ready[v.Name] = at
+		}
+	}
+	w.available = available
+	for name, d := range w.data { // any order: each is independent
+		hosts := w.hostsAt(ready[name])
+		switch {
+		case len(hosts) != 1:
+			d.at = place{}
+			continue
+		case interrupted || d.at != ready[name]:
+		case now.Sub(d.since) < settleTime:
+			continue
+		case len(d.candidate) > len(d.acknowledged) && hasPrefix(d.candidate, d.acknowledged):
+			d.acknowledged, d.forgotten = d.candidate, false
+		}
+		d.candidate, d.at, d.since = hosts[0].machine.Disk().Volumes()[ready[name].volume].Rows, ready[name], now
+	}
+}
+
+func hasPrefix(rows, prefix []int) bool {
+	return len(rows) >= len(prefix) && slices.Equal(rows[:len(prefix)], prefix)
+}
+
+// isConnected reports whether Marathon has listed the copy on a host as available for some time.
+func (w *volumeWorkload) isConnected(h *agentHost, volume string) bool {
+	at, now := place{h.machine.AgentID(), volume}, w.cluster.World.Now()
+	since, is := w.available[at]
+	return is && h.Running() && len(w.hostsAt(at)) == 1 && now.Sub(since) > 20*time.Second && now.Sub(w.listedAt) < 5*time.Second
+}
+
+// watch lets each writer append a row, and checks the disks, once a second.
+func (w *volumeWorkload) watch() {
+	written := map[string]int{} // connected copies by name
+	for _, h := range w.cluster.agents {
+		disk, writers := h.machine.Disk(), map[string]string{}
+		for _, user := range disk.Users() {
+			v := disk.Volumes()[user.Volume]
+			if !w.started[user.Task] {
+				w.started[user.Task] = true
+				w.checkRows(h, user, v.Rows)
+			}
+			w.lastRow++
+			v.Rows = append(slices.Clip(v.Rows), w.lastRow)
+			disk.Volumes()[user.Volume] = v
+			app, _, isApp := strings.Cut(user.Task, ".instance-")
+			if other, known := writers[user.Volume]; isApp && known && other != app {
+				w.fail("writers", "%s and %s both write to %s on %s", other, app, user.Volume, h.hostname)
+			} else if isApp && !known {
+				if writers[user.Volume] = app; w.isConnected(h, user.Volume) {
+					written[nameOf(user.Volume)]++
+				}
+			}
+		}
+		w.checkFiles(h)
+	}
+	for _, name := range slices.Sorted(maps.Keys(w.data)) {
+		if d, now := w.data[name], w.cluster.World.Now(); written[name] < 2 {
+			d.split = now
+		} else if now.Sub(d.split) > settleTime {
+			w.fail("writers", "%s has had writers on two connected hosts for %v", name, settleTime)
+		}
+	}
+	w.cluster.World.After(time.Second, w.watch)
+}
+
+// checkRows checks the rows with which a writer starts. After a backup was restored, only the disks know the later rows, so
+// they count only if such a disk is connected.
+func (w *volumeWorkload) checkRows(h *agentHost, user volumedisk.User, rows []int) {
+	d := w.data[nameOf(user.Volume)]
+	if hasPrefix(rows, d.acknowledged) {
+		return
+	}
+	if d.forgotten && !slices.ContainsFunc(w.cluster.agents, func(other *agentHost) bool {
+		for id, v := range other.machine.Disk().Volumes() { // any order: only whether there is one
+			if hasPrefix(v.Rows, d.acknowledged) && w.isConnected(other, id) {
+				return true
+			}
+		}
+		return false
+	}) {
+		d.acknowledged = nil
+		return
+	}
+	w.fail("rows", "%s starts on %s at %s with %d rows, which lack some of the %d acknowledged ones", user.Task, user.Volume, h.hostname, len(rows), len(d.acknowledged))
+}
+
+func (w *volumeWorkload) checkFiles(h *agentHost) {
+	volumes := h.machine.Disk().Volumes()
+	for _, id := range w.existing[h] {
+		if !volumes[id].HasFiles && !w.deletable[id] {
+			w.fail("files", "%s has disappeared from %s without a request", id, h.hostname)
+		}
+	}
+	w.existing[h] = slices.DeleteFunc(slices.Sorted(maps.Keys(volumes)), func(id string) bool { return !volumes[id].HasFiles })
+}
+
+// finish checks that each group has a running app.
+func (w *volumeWorkload) finish() error {
+	running := slices.Collect(w.cluster.tasks)
+	for _, group := range dataGroups {
+		if !slices.ContainsFunc(running, func(task string) bool { return strings.HasPrefix(task, group[1:]+"_") }) {
+			return &checks.Violation{
+				Checker: "recovery", Time: w.cluster.World.Now(),
+				What: fmt.Sprintf("the app of %s doesn't run after the faults; its volume is %v", group, w.find(group+"/data")),
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,171 @@
+package cluster
+
+import (
+	"fmt"
+	"maps"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors/simulation/coordination"
+	"github.com/troupe-project/troupe/actors/simulation/internal/volumedisk"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/wire"
+)
+
+// volumeFaults are the faults of Options.Volumes. They occur in addition to those of the storm.
+type volumeFaults struct {
+	// snapshots contains earlier states of disks, and backup one of Marathon's store.
+	snapshots []snapshot
+	backup    coordination.Entries
+	// unmounted contains the file systems with volumes that their hosts have booted without.
+	unmounted  map[*agentHost]volumedisk.Volumes
+	foreigners int
+}
+
+type snapshot struct {
+	of       *agentHost
+	hostname string
+	volumedisk.Image
+}
+
+func (w *volumeWorkload) nextFault() {
+	w.cluster.World.After(w.cluster.storm.between(10*time.Second, 3*time.Minute), func() {
+		if !w.resting {
+			faults := []func(){w.takeSnapshot, w.takeSnapshot, w.rollBack, w.clone, w.clone, w.unmount, w.joinForeign, w.backUp, w.restore}
+			faults[w.dice.Intn(len(faults))]()
+			w.nextFault()
+		}
+	})
+}
+
+// anyHost returns a random host that has volumes, or one that has none; nil if there is no such host.
+func (w *volumeWorkload) anyHost(withVolumes bool) *agentHost {
+	agents := w.cluster.agents
+	for i, first := 0, w.dice.Intn(len(agents)); i < len(agents); i++ {
+		if h := agents[(first+i)%len(agents)]; w.unmounted[h] == nil && len(h.machine.Disk().Volumes()) > 0 == withVolumes {
+			return h
+		}
+	}
+	return nil
+}
+
+// whileOff changes the disk of a host during a reboot.
+func (w *volumeWorkload) whileOff(h *agentHost, change func(volumedisk.Disk)) {
+	s := w.cluster.storm
+	s.hold(h.Node)
+	h.PowerOff()
+	h.machine.Reboot()
+	change(h.machine.Disk())
+	delete(w.existing, h)
+	if s.over {
+		s.release(h.Node)
+		return
+	}
+	s.during(5*time.Second, 2*time.Minute, func() { s.release(h.Node) })
+}
+
+func (w *volumeWorkload) takeSnapshot() {
+	if h := w.anyHost(true); h != nil {
+		w.snapshots = append(w.snapshots, snapshot{h, h.hostname, h.machine.Disk().Save()})
+	}
+}
+
+// anySnapshot returns one of the last snapshots.
+func (w *volumeWorkload) anySnapshot() (_ snapshot, found bool) {
+	if len(w.snapshots) == 0 {
+		return snapshot{}, false
+	}
+	return w.snapshots[len(w.snapshots)-1-w.dice.Intn(min(3, len(w.snapshots)))], true
+}
+
+func (w *volumeWorkload) rollBack() {
+	if one, found := w.anySnapshot(); found && w.unmounted[one.of] == nil {
+		w.whileOff(one.of, func(disk volumedisk.Disk) {
+			one.of.hostname = one.hostname
+			disk.Load(one.Image)
+		})
+	}
+}
+
+// clone boots another host from a snapshot: with the name and the agent ID of the original, with only its ID, or with neither.
+// The original often restarts meanwhile.
+func (w *volumeWorkload) clone() {
+	one, found := w.anySnapshot()
+	h := w.anyHost(false)
+	if !found || h == nil || h == one.of {
+		return
+	}
+	w.whileOff(h, func(disk volumedisk.Disk) {
+		switch w.dice.Intn(3) {
+		case 0:
+			h.hostname = one.hostname
+		case 1:
+			one.Agent = nil
+		}
+		disk.Load(one.Image)
+	})
+	if w.dice.Intn(2) == 0 {
+		w.cluster.storm.kill(one.of.Node, 5*time.Minute)
+	}
+}
+
+// unmount boots a host without the file system of its volumes. What is written to the mount point is hidden later.
+func (w *volumeWorkload) unmount() {
+	h := w.anyHost(true)
+	if h == nil {
+		return
+	}
+	if w.unmounted == nil {
+		w.unmounted = map[*agentHost]volumedisk.Volumes{}
+	}
+	w.whileOff(h, func(disk volumedisk.Disk) {
+		w.unmounted[h] = disk.Volumes()
+		disk.Mount(volumedisk.Volumes{})
+	})
+	w.cluster.storm.during(time.Minute, 10*time.Minute, func() {
+		w.whileOff(h, func(disk volumedisk.Disk) { disk.Mount(w.unmounted[h]) })
+		delete(w.unmounted, h)
+	})
+}
+
+// joinForeign boots a host with volumes of another cluster, which have the same names and later decisions.
+func (w *volumeWorkload) joinForeign() {
+	one, found := w.anySnapshot()
+	h := w.anyHost(false)
+	if !found || h == nil {
+		return
+	}
+	w.foreigners++
+	image := volumedisk.Image{Volumes: volumedisk.Volumes{}}
+	for _, r := range one.Resources {
+		if record := one.Volumes[r.GetDisk().GetPersistence().GetId()].Record; record != nil {
+			id := fmt.Sprintf("%s-%d", record.Id, w.foreigners)
+			r = proto.CloneOf(r)
+			r.Disk.Persistence = &mesos.Resource_DiskInfo_Persistence{Id: &id}
+			image.Resources = append(image.Resources, r)
+			image.Volumes[id] = volumedisk.Volume{HasFiles: true, Rows: []int{-w.foreigners}, Record: &wire.DiskRecord{
+				Id: id, Name: record.Name, Generation: record.Generation, ClusterId: "other", State: wire.DiskRecord_CURRENT, Decision: 100, Used: true,
+			}}
+		}
+	}
+	w.whileOff(h, func(disk volumedisk.Disk) { disk.Load(image) })
+}
+
+func (w *volumeWorkload) backUp() { w.backup = maps.Clone(w.marathon.entries) }
+
+// restore starts Marathon from its backup, often together with the masters, which then forget the reports of the agents.
+func (w *volumeWorkload) restore() {
+	if len(w.backup) == 0 {
+		return
+	}
+	s := w.cluster.storm
+	s.kill(w.marathon.Node, time.Minute)
+	w.marathon.entries = maps.Clone(w.backup)
+	w.forget()
+	if w.dice.Intn(2) == 0 {
+		for _, n := range w.cluster.masters {
+			s.kill(n, 30*time.Second)
+		}
+	}
+}

@@ -1,0 +1,234 @@
+package cluster
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/chronos"
+	"github.com/troupe-project/troupe/actors/framework/marathon"
+	"github.com/troupe-project/troupe/actors/simulation"
+	chronospb "github.com/troupe-project/troupe/messages/chronos"
+	"github.com/troupe-project/troupe/messages/local"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	simulationpb "github.com/troupe-project/troupe/messages/simulation"
+)
+
+// With Options.Volumes, apps and a job append numbered rows to named volumes, while an operator sends the requests of the manual's
+// commands in any order. This file contains the operator, volumefaults.go the faults of disks, and volumechecks.go the checks.
+
+// dataGroups each have the volume "data", and an app that writes to it.
+var dataGroups = []string{"/shop", "/blog"}
+
+// volumeWorkload is the state that survives the nodes.
+type volumeWorkload struct {
+	cluster  *Cluster
+	dice     *actors.Dice
+	marathon *frameworkHost
+	resting  bool
+	// listed is Marathon's last list of volumes, and apps that of its apps.
+	listed   []*pb.VolumeStatus
+	apps     []*pb.AppStatus
+	listedAt time.Time
+	// troubled contains the time since which each current volume has had a problem.
+	troubled map[string]time.Time
+	volumeFaults
+	volumeChecks
+}
+
+const (
+	dataOperatorKind actors.Kind = "data-operator"
+	jobOperatorKind  actors.Kind = "job-operator"
+)
+
+func (c *Cluster) addVolumeWorkload() *volumeWorkload {
+	w := &volumeWorkload{cluster: c, dice: c.World.Dice("volumes"), marathon: &frameworkHost{}, troubled: map[string]time.Time{}, volumeChecks: newVolumeChecks()}
+	add := func(h *frameworkHost, role string, scheduler framework.Configured, kind actors.Kind, operator func() actors.Actor) {
+		kinds := map[actors.Kind]actors.Spec{
+			marathon.Kind: marathon.Spec(), chronos.Kind: chronos.Spec(),
+			kind: {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return operator() }},
+		}
+		c.addService(h, kinds, role, scheduler, func(n *simulation.Node) { n.Spawn(string(kind), kind, nil) })
+	}
+	add(w.marathon, marathonRole, marathon.New(marathon.Config{Role: marathonRole}), dataOperatorKind, func() actors.Actor { return &dataOperator{volumeWorkload: w} })
+	add(&frameworkHost{}, "*", chronos.New(chronos.Config{}), jobOperatorKind, func() actors.Actor { return jobOperator{w} })
+	w.watch()
+	w.nextFault()
+	return w
+}
+
+func schedulerOf(ctx actors.Context) actors.PID {
+	return actors.PID{Name: frameworkName, Address: ctx.Self().Address}
+}
+
+// jobOperator adds and deletes a job that writes to the first volume.
+type jobOperator struct{ *volumeWorkload }
+
+// Receive implements actors.Actor.
+func (o jobOperator) Receive(ctx actors.Context, msg actors.Message) {
+	switch msg.(type) {
+	case *local.Started:
+	case *simulationpb.WorkloadDue:
+		ctx.Send(schedulerOf(ctx), o.drawJob())
+	default:
+		return
+	}
+	ctx.After(o.cluster.storm.between(10*time.Second, 5*time.Minute), &simulationpb.WorkloadDue{})
+}
+
+func (o jobOperator) drawJob() actors.Message {
+	if o.resting || o.dice.Intn(3) == 0 {
+		return &chronospb.DeleteJob{Name: "dump"}
+	}
+	return &chronospb.PutJob{Job: &chronospb.Job{
+		Name: "dump", Command: "sleep 8", Cpus: 0.1, Mem: 32, Disk: 1, Schedule: "R//PT1M",
+		Container: &chronospb.Container{Type: "MESOS", Volumes: []*chronospb.Volume{
+			{ContainerPath: "data", Persistent: &chronospb.PersistentVolume{Name: dataGroups[0] + "/data"}},
+		}},
+	}}
+}
+
+// dataOperator sends one request at a time to one life of Marathon.
+type dataOperator struct {
+	*volumeWorkload
+	// undo tells the checks that the last request was refused.
+	undo func()
+}
+
+// Receive implements actors.Actor.
+func (o *dataOperator) Receive(ctx actors.Context, msg actors.Message) {
+	switch msg := msg.(type) {
+	case *simulationpb.WorkloadDue:
+		o.undo = nil
+		ctx.Send(schedulerOf(ctx), &pb.FindApps{})
+		return
+	case *pb.AppsFound:
+		o.apps = msg.Apps
+		ctx.Send(schedulerOf(ctx), &pb.FindVolumes{})
+		return
+	case *pb.VolumesFound:
+		o.look(msg.Volumes)
+		if request := o.draw(); request != nil {
+			o.undo = o.permit(request)
+			ctx.Send(schedulerOf(ctx), request)
+			return
+		}
+	case *pb.Refused:
+		if o.undo != nil {
+			o.undo()
+		}
+	}
+	ctx.After(2*time.Second, &simulationpb.WorkloadDue{})
+}
+
+// look records Marathon's list.
+func (w *volumeWorkload) look(listed []*pb.VolumeStatus) {
+	now := w.cluster.World.Now()
+	w.observe(listed, now.Sub(w.listedAt) > 5*time.Second)
+	w.listed, w.listedAt = listed, now
+	for _, group := range dataGroups {
+		if name := group + "/data"; w.find(name).GetProblem() == "" {
+			delete(w.troubled, name)
+		} else if w.troubled[name].IsZero() {
+			w.troubled[name] = now
+		}
+	}
+}
+
+// find returns the listed volume with an ID; nil if there is none.
+func (w *volumeWorkload) find(id string) *pb.VolumeStatus {
+	if i := slices.IndexFunc(w.listed, func(v *pb.VolumeStatus) bool { return v.Id == id }); i >= 0 {
+		return w.listed[i]
+	}
+	return nil
+}
+
+// anyVolume returns a random listed volume that matches; nil if there is none.
+func (w *volumeWorkload) anyVolume(matches func(*pb.VolumeStatus) bool) *pb.VolumeStatus {
+	found := slices.DeleteFunc(slices.Clone(w.listed), func(v *pb.VolumeStatus) bool { return !matches(v) })
+	if len(found) == 0 {
+		return nil
+	}
+	return found[w.dice.Intn(len(found))]
+}
+
+// appOf returns the app of a group; nil if it has none.
+func (w *volumeWorkload) appOf(group string) *pb.App {
+	for _, status := range w.apps {
+		if strings.HasPrefix(status.App.GetId(), group+"/") {
+			return status.App
+		}
+	}
+	return nil
+}
+
+// adviceAfter is how long the operator waits before following the advice in a problem.
+const adviceAfter = 3 * time.Minute
+
+// draw returns the next request; nil if there is none.
+func (w *volumeWorkload) draw() actors.Message {
+	group := dataGroups[w.dice.Intn(len(dataGroups))]
+	name, app := group+"/data", w.appOf(group)
+	filled := w.anyVolume(func(v *pb.VolumeStatus) bool { return v.Name == name && v.State == "restoring" && v.Available })
+	since, isTroubled := w.troubled[name]
+	switch n := w.dice.Intn(120); {
+	case isTroubled && w.cluster.World.Now().Sub(since) > adviceAfter && n < 30:
+		return w.advised(name, filled)
+	case app == nil && (w.resting || n < 40), w.resting && app.GetInstances() == 0:
+		return w.define(group, app, 1)
+	case w.resting:
+	case n < 2 || app.GetInstances() == 0 && n < 14:
+		return w.define(group, app, 1)
+	case n < 4:
+		return w.define(group, app, 0)
+	case n == 4 && app != nil: // The next definition may have the other name.
+		return &pb.ChangeApps{Force: true, Changes: []*pb.AppChange{{Kind: pb.AppChange_DELETE, App: &pb.App{Id: app.Id}}}}
+	case n == 5 || app.GetInstances() == 0 && n < 24:
+		return &pb.ChangeVolume{Kind: pb.ChangeVolume_RESTORE, Id: name, Empty: true, Host: w.cluster.storm.anyAgent().hostname}
+	case n < 60 && filled != nil:
+		return &pb.ChangeVolume{Kind: pb.ChangeVolume_COMMIT, Id: filled.Id}
+	case n == 60 || n == 61 || app.GetInstances() == 0 && n < 30:
+		if v := w.anyVolume(func(v *pb.VolumeStatus) bool { return v.Name == name }); v != nil && n%2 == 0 {
+			return &pb.ChangeVolume{Kind: pb.ChangeVolume_DELETE, Id: v.Id}
+		} else if v != nil {
+			return use(v)
+		}
+	}
+	return nil
+}
+
+func use(v *pb.VolumeStatus) *pb.ChangeVolume {
+	return &pb.ChangeVolume{Kind: pb.ChangeVolume_USE, Id: v.Name, Host: v.AgentId, Generation: v.Generation}
+}
+
+// advised returns a request that the problem of a volume names; nil if it names none.
+func (w *volumeWorkload) advised(name string, filled *pb.VolumeStatus) actors.Message {
+	problem := w.find(name).GetProblem()
+	other := w.anyVolume(func(v *pb.VolumeStatus) bool { return v.Name == name && v.Available && v.State != "deleting" })
+	switch restores := strings.Contains(problem, "troupe volume restore"); {
+	case other != nil && strings.Contains(problem, "troupe volume use") && (!restores || w.dice.Intn(2) == 0):
+		return &pb.ChangeVolume{Kind: pb.ChangeVolume_USE, Id: other.Id, Host: other.AgentId, Generation: other.Generation}
+	case restores && filled != nil:
+		return &pb.ChangeVolume{Kind: pb.ChangeVolume_COMMIT, Id: filled.Id}
+	case restores:
+		return &pb.ChangeVolume{Kind: pb.ChangeVolume_RESTORE, Id: name, Empty: true, Host: w.cluster.storm.anyAgent().hostname}
+	case strings.Contains(problem, "troupe volume create"):
+		return &pb.ChangeVolume{Kind: pb.ChangeVolume_CREATE, Id: name, Host: w.cluster.storm.anyAgent().hostname}
+	}
+	return nil
+}
+
+// define returns a request that creates, scales or updates the app of a group.
+func (w *volumeWorkload) define(group string, app *pb.App, instances int32) *pb.ChangeApps {
+	id := group + []string{"/db", "/pg"}[w.dice.Intn(2)]
+	if app != nil {
+		id = app.GetId()
+	}
+	return &pb.ChangeApps{Force: true, Changes: []*pb.AppChange{{Whole: true, App: &pb.App{
+		Id: &id, Cmd: new("trap 'sleep 3; exit 0' TERM; sleep infinity"), Instances: &instances, Cpus: new(0.5), Mem: new(float64(32 + 32*w.dice.Intn(2))),
+		MaxLaunchDelaySeconds: new(60.0),
+		Container:             &pb.Container{Volumes: []*pb.Volume{{ContainerPath: new("data"), Persistent: &pb.PersistentVolume{Name: new("data")}}}},
+	}}}}
+}
