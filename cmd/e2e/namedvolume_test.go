@@ -159,6 +159,7 @@ func TestAppStartsOnlyOnItsData(t *testing.T) {
 		scale("0")
 		c.await("saved", "volume", "backup", "data", filepath.Join(t.TempDir(), "db.tar"))
 	}
+	c.succeeds("", "volume", "create", "data", "--host=host1")
 	c.succeeds("", "app", "run", "db", "--cpus=0.1", "--mem=32", "--volume=data:files", "--command=printf x >> files/rows; exec sleep 1000")
 	rows("x")
 	stop()
@@ -220,7 +221,7 @@ func TestOrphanedVolumeIsKept(t *testing.T) {
 	c.await("belongs to an instance that Marathon doesn't know", "trouble")
 	name := strings.TrimSpace(troupe(t, []string{"MESOS_MASTER=" + c.master.address}, "volume", "list", "-o", "name").stdout)
 	c.await("rows", "volume", "backup", name, "-")
-	c.await("given back to its app", "volume", "use", name, "--host=host1")
+	c.await("given back to its app", "volume", "use", name+"@1")
 	c.succeeds("", "app", "scale", "shop/own", "1")
 	c.await("^xx", "exec", "shop/own", "--", "cat", "files/rows")
 	c.await("APPS\n$", "volume", "list")

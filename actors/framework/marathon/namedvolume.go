@@ -32,8 +32,6 @@ type namedVolumes struct {
 	// open contains the generations that need offers, by UUID. The counters of the roles include them.
 	open ordered.Map[string, openVolume]
 	link volumelink.Link
-	// needed is the number of the request whose response must precede the creation of a volume.
-	needed uint64
 	// haste is the number of further requests that may follow each other quickly.
 	haste int
 	// deferred contains the calls that wait for a response, oldest first.
@@ -73,9 +71,6 @@ func (m *Marathon) newVolume(s *framework.Session, name, role string, state pb.V
 	g := &pb.VolumeRecord{Name: name, State: state, Role: volumeRole(role), Disk: proto.CloneOf(disk), Since: timestamp(s)}
 	g.Disk.Name, g.Disk.Shared, g.Disk.NoCopy = nil, nil, nil
 	m.volumes.New(volumeEffects{m, s}, g)
-	if state == pb.VolumeRecord_CURRENT { // An agent may have joined with such a volume since the last report.
-		m.volumes.needed = m.volumes.link.Ask()
-	}
 	return g
 }
 

@@ -15,7 +15,7 @@ import (
 const (
 	hastyReports = 100 * time.Millisecond
 	usualReports = time.Second
-	idleReports  = 10 * time.Second
+	idleReports  = 3 * time.Second
 )
 
 // hurryVolumes shortens the pauses after a change, so that tasks and commands don't wait long for its confirmation.
@@ -27,7 +27,7 @@ func (m *Marathon) hurryVolumes() {
 // volumesSynced handles the master's report, and the timer for the next one.
 func (m *Marathon) volumesSynced(s *framework.Session, msg actors.Message) {
 	v := &m.volumes
-	blocked := !v.link.Answered(v.needed) || len(v.Returning()) > 0
+	blocked := !v.link.Answered(1) || len(v.Returning()) > 0
 	report := v.link.Receive(s, msg)
 	if report == nil {
 		return
