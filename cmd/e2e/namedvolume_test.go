@@ -181,7 +181,7 @@ func TestAppStartsOnlyOnItsData(t *testing.T) {
 	if err := errors.Join(os.CopyFS(disk+".new", os.DirFS(snapshot)), os.Rename(disk+".new", disk)); err != nil {
 		t.Fatal(err)
 	}
-	c.await(`lacks data that it had on host1 \(generation 1, last used .*troupe volume use /data`, "why", "/db")
+	c.await(`lacks data that it had on host1 \(generation 1, last used (?s:.*)troupe volume use /data`, "why", "/db")
 	c.succeeds("/data: ready on host1", "volume", "use", "data", "--host=host1")
 	rows("xx") // one from the snapshot
 

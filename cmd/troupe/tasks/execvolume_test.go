@@ -21,7 +21,7 @@ func TestTaskOnReplacedVolumeIsNotChosen(t *testing.T) {
 		master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprintf(w, `{"tasks": [{"container": {"volumes": [{"source": {"docker_volume": {"driver": "troupe.persistent", "name": %q}}}]}}]}`, volume)
 		}))
-		got, err := preferCurrentVolume(t.Context(), cli.Endpoint{Scheme: "http", Address: master.Listener.Addr().String(), Client: master.Client()}, all[0], all)
+		got, err := preferCurrentVolume(t.Context(), cli.Endpoint{Access: cli.Access{Scheme: "http", Client: master.Client()}, Address: master.Listener.Addr().String()}, all[0], all)
 		if master.Close(); err != nil || got.ID != want {
 			t.Errorf("with %s: got %q, %v; want %q", volume, got.ID, err, want)
 		}
