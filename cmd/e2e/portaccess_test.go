@@ -36,10 +36,14 @@ func TestWhoReachesPorts(t *testing.T) {
 	if output, err := exec.Command("sh", "-ec", setUp, outside.Path()).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, output)
 	}
-	image := imagetest.Serve(t, nil).Push("web", imagetest.Image(t, v1.Config{
+	registry := imagetest.Serve(t, nil)
+	image := registry.Push("web", imagetest.Image(t, v1.Config{
 		Env: []string{"PATH=/bin"}, Cmd: []string{"sh", "-c", "trap exit TERM; busybox httpd -p 80; sleep 1000 & wait"},
 	}, imagetest.Busybox(t)))
-	d := startLocal(t, "--marathon", "--agents=2", "--work_dir="+processtest.TempDir(t)) // The default ports are free in this network.
+	// The default ports are free in this network. Confined apps can use a registry on loopback only if the agents configure it.
+	d := asDaemon(t, "local", []string{"local", "--marathon", "--agents=2", "--work_dir=" + processtest.TempDir(t)})
+	d.address, d.env = "127.0.0.1:5050", []string{"MESOS_DOCKER_REGISTRY=" + registry.URL}
+	d.restart()
 	defer d.kill(syscall.SIGINT)
 	d.awaitAgents(2)
 	c, environment := networkCommands{t, d.address}, []string{"MESOS_MASTER=" + d.address}
