@@ -378,6 +378,7 @@ func TestDeletionOfVolumesIsConfirmed(t *testing.T) {
 	for question, args := range map[string][]string{
 		"deletes the volumes of /shop/own and their data: files on host":           {"app", "delete", "shop/own"},
 		"Removing app /shop/own deletes its volumes and their data: files on host": {"apply", "--prune", group},
+		"app /shop/db leaves the volume /shop/data, which has data":                {"app", "update", "shop/db", "--volume=dada:files"},
 		"Delete /spare on host1 and all its data?":                                 {"volume", "delete", "spare"},
 	} {
 		p := sitDown(t, append(args, master)...)

@@ -60,6 +60,9 @@ func newAppRunCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if err := way.confirmEffects(command, app); err != nil {
+			return err
+		}
 		err = way.rollOut(command, "PUT", id, app)
 		if lacksPrivatePorts(err) && (*given.port != 0 || *given.file == "") { // Nothing was changed.
 			fmt.Fprintln(command.ErrOrStderr(), "warning: the app's port bypasses the firewall of its host, because this cluster doesn't support private ports yet")
@@ -99,6 +102,9 @@ func newAppUpdateCommand() *cobra.Command {
 		}
 		if len(app) == 1 {
 			return cli.UsageError{Err: errors.New("nothing to change; set --file, --command, --instances, --cpus, --mem, --env, --image, --volume, --network, --domain, --port or --health")}
+		}
+		if err := way.confirmEffects(command, app); err != nil {
+			return err
 		}
 		// PATCH, because PUT would create a new app if the ID is misspelled.
 		return way.rollOut(command, "PATCH", id, app)

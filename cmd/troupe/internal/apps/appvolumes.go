@@ -1,13 +1,17 @@
 package apps
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
@@ -132,6 +136,38 @@ func (p marathonAddress) ownVolumes(ctx context.Context, id string, pod bool) (v
 // OwnVolumes returns the persistent volumes that are deleted with an app or a pod, such as "data on host1".
 func OwnVolumes(ctx context.Context, d Declared, id string, pod bool) ([]string, error) {
 	return d.ownVolumes(ctx, id, pod)
+}
+
+// confirmEffects asks on a terminal before the fields of a change endanger the data in named volumes. Scripts get warnings.
+// It ignores errors, which the change itself reports.
+func (f rollouts) confirmEffects(command *cobra.Command, fields map[string]any) error {
+	if fields["container"] == nil {
+		return nil
+	}
+	ctx, id, definition := command.Context(), appid.Absolute(fmt.Sprint(fields["id"])), map[string]any{}
+	if existing, err := f.app(ctx, id); err == nil {
+		json.Unmarshal(existing.text, &definition) // It was decoded before.
+	}
+	if containers, _ := json.Marshal([]any{definition["container"], fields["container"]}); !bytes.Contains(containers, []byte(`"persistent"`)) {
+		return nil
+	}
+	maps.Copy(definition, fields)
+	planned, _, _ := Declared{f}.Plan(ctx, []map[string]any{definition}, false)
+	var warnings []string
+	for _, change := range planned {
+		for _, effect := range change.Volumes {
+			if effect.Warning {
+				warnings = append(warnings, cli.Printable("app "+id+" "+effect.Text))
+			}
+		}
+	}
+	if len(warnings) > 0 && terminal.IsAttended() {
+		return terminal.Confirm(strings.Join(warnings, "\n") + "\nContinue?")
+	}
+	for _, warning := range warnings {
+		fmt.Fprintln(command.ErrOrStderr(), "warning: "+warning)
+	}
+	return nil
 }
 
 // confirmDeletion asks on a terminal before an app with volumes without a name is deleted.
