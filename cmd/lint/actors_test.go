@@ -20,7 +20,7 @@ func TestEveryActorChecksItsImage(t *testing.T) {
 	}
 	for _, folder := range folders {
 		name := folder.Name()
-		if !folder.IsDir() || imports.DomainActor("github.com/troupe-project/troupe/actors/"+name) == "" {
+		if !folder.IsDir() || name == imports.SharedRules || imports.DomainActor("github.com/troupe-project/troupe/actors/"+name) == "" {
 			continue
 		}
 		if _, err := os.Stat(filepath.Join("../../actors", name, "image_test.go")); err != nil {

@@ -180,7 +180,7 @@ func TestEveryMessageHasAPlan(t *testing.T) {
 		if !strings.HasPrefix(name, "mesos.") && !strings.HasPrefix(name, "troupe.wire.") {
 			return true
 		}
-		if message.Descriptor().ParentFile().Path() == "wire/network.proto" { // They are only sent in the binary format.
+		if file := message.Descriptor().ParentFile().Path(); file == "wire/network.proto" || file == "wire/volumes.proto" { // They are only sent in the binary format.
 			return true
 		}
 		count++

@@ -81,6 +81,10 @@ var mayUseProtoactor = []string{module + "actors/live", module + "cluster/transp
 // exchange messages, and package purity checks that they don't use clocks, random numbers or I/O.
 var around = []string{"actortest", "contract", "image", "live", "ordered", "panics", "replay", "simulation", "trace", "watches"}
 
+// SharedRules is the directory in actors/ with functions that several domain actors call. It has no actor, but follows
+// their rules.
+const SharedRules = "internal"
+
 // stateOnly lists the packages in actors/ that domain actors may import for their state. These packages don't run
 // anything.
 var stateOnly = []string{module + "actors/ordered", module + "actors/image"}
@@ -138,7 +142,7 @@ func Forbidden(from, to string, isTest bool) string {
 	}
 	fromActor, toActor := DomainActor(from), DomainActor(to)
 	switch {
-	case fromActor == "" || fromActor == toActor:
+	case fromActor == "" || fromActor == toActor || toActor == SharedRules:
 		return ""
 	case toActor != "":
 		return "domain actors exchange messages; they do not call each other"

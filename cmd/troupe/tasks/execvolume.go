@@ -5,12 +5,12 @@ import (
 	"context"
 	"math"
 	"net/url"
-	"regexp"
 	"slices"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/pattern"
 )
 
 // preferCurrentVolume corrects the choice among tasks with the same name. Those with a named volume are on different agents only
@@ -34,7 +34,7 @@ func preferCurrentVolume(ctx context.Context, e cli.Endpoint, best cli.TaskState
 }
 
 // generationID matches the persistence IDs of named volumes, which contain a number where others have a path.
-var generationID = regexp.MustCompile(`^[^#]+#\d+#`)
+var generationID = pattern.Of(`^[^#]+#\d+#`)
 
 func hasNamedVolume(ctx context.Context, e cli.Endpoint, task cli.TaskState) (bool, error) {
 	var found struct {
@@ -51,7 +51,7 @@ func hasNamedVolume(ctx context.Context, e cli.Endpoint, task cli.TaskState) (bo
 	err := e.Get(ctx, "/master/tasks?"+url.Values{"framework_id": {task.FrameworkID}, "task_id": {task.ID}}.Encode(), &found)
 	for _, t := range found.Tasks {
 		for _, v := range t.Container.Volumes {
-			if v.Source.Volume.Driver == namedvolume.Driver && generationID.MatchString(v.Source.Volume.Name) {
+			if v.Source.Volume.Driver == namedvolume.Driver && generationID().MatchString(v.Source.Volume.Name) {
 				return true, err
 			}
 		}
