@@ -85,3 +85,31 @@ func TestMissingFilesAreNotReplaced(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTasksMayEmptyAVolume(t *testing.T) {
+	a := newAgent(t)
+	rows := filepath.Join(a.directory, "a", volume.Data, "rows")
+	use := func() *wire.FoundVolume {
+		former := a.sync().Record
+		return a.sync(&wire.RecordChange{Expected: former, Record: &wire.DiskRecord{Id: "a", Used: true, Counter: former.Counter + 1}})
+	}
+	expect := func(when string, found *wire.FoundVolume, want bool) {
+		t.Helper()
+		if found.HasFiles != want || found.Error != "" {
+			t.Errorf("%s: got %v", when, found)
+		}
+	}
+	must(t, os.Mkdir(filepath.Dir(rows), 0o755))
+	use()
+	expect("never written", a.sync(), true)
+	must(t, os.WriteFile(rows, nil, 0o644))
+	use()
+	must(t, os.Remove(rows))
+	expect("emptied without a task", a.sync(), false)
+	expect("read again", a.sync(), false)
+	must(t, os.WriteFile(rows, nil, 0o644))
+	expect("brought back", a.sync(), true)
+	must(t, os.Remove(rows))
+	expect("emptied by a task", use(), true)
+	expect("after that task", a.sync(), true)
+}

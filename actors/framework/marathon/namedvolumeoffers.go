@@ -125,7 +125,7 @@ func diskOn(g *pb.VolumeRecord, one *openOffer) *mesos.Resource {
 // placeVolume creates a new generation on an offer that suits its apps. It prefers hosts with few volumes of their peers, and then
 // those with the most free disk space.
 func (m *Marathon) placeVolume(s *framework.Session, g *pb.VolumeRecord, users map[string][]*app, list []*openOffer) {
-	if m.awaitsAgents(g) || !m.volumes.link.Answered(1) {
+	if m.awaitsAgents(g) || m.volumes.Withheld(g) != "" || !m.volumes.link.Answered(1) {
 		return
 	}
 	apps, peers := companions(g.Name, users), m.peerVolumes(g.Name, users)

@@ -42,6 +42,8 @@ func (m *Marathon) problemOf(g *pb.VolumeRecord) string {
 		return m.volumes.Note(g)
 	case g.Id == "" && m.volumes.failure != "":
 		return fmt.Sprintf("volume %s is waiting for the master to report the existing volumes: %s", id, m.volumes.failure)
+	case m.volumes.Withheld(g) != "":
+		return m.volumes.Withheld(g)
 	case g.Id == "" && m.awaitsAgents(g):
 		return fmt.Sprintf("volume %s is created when all agents have registered with the new leading master, because one of them may have it: %s", id,
 			strings.Join(m.volumes.Returning()[:min(len(m.volumes.Returning()), 5)], ", "))
@@ -111,7 +113,7 @@ func (m *Marathon) volumeProblem(a *app) (problem, lacks string) {
 
 // volumeTroubles reports the volumes that can't be used, unless the problem of a waiting app names them, and those that nobody uses.
 func (m *Marathon) volumeTroubles(troubled map[string]bool) []*trouble.Trouble {
-	found := m.volumes.Troubles()
+	found := append(m.volumes.Troubles(), m.reclaimedTroubles()...)
 	var users map[string][]*app
 	for g := range m.volumes.All {
 		if m.volumes.State(g) != "unavailable" {

@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -9,6 +10,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -35,6 +37,16 @@ func (e volumeEffects) Orphan(c *wire.VolumeCopy) (name string, isOrphan bool) {
 	appID, _, uuid := partsOfVolumeID(volumes.ID(c))
 	instance := instanceOfCopy(c)
 	return appID + "." + uuid[max(0, len(uuid)-8):], e.m.instances[instance] == nil && e.m.releases[instance] == nil
+}
+
+// orphansOf returns the orphaned volumes of an app's former instances.
+func (m *Marathon) orphansOf(id string) (orphans []*pb.VolumeRecord) {
+	for g := range m.volumes.All {
+		if appID, _, _ := partsOfVolumeID(g.Id); g.State == pb.VolumeRecord_ORPHANED && appID == id {
+			orphans = append(orphans, g)
+		}
+	}
+	return orphans
 }
 
 // reclaimVolume gives the app of an orphaned volume a suspended instance with this volume, and with the others of the former one.
@@ -81,4 +93,34 @@ func (m *Marathon) reclaimVolume(g *pb.VolumeRecord) *pb.Refused {
 	m.keepInstance(i)
 	m.markDirty(appID)
 	return nil
+}
+
+// isReclaimed reports whether reclaimVolume has added an instance, and no task has been launched for it since.
+func (i *instance) isReclaimed() bool { return i.record.GetSuspended() && i.staged == 0 }
+
+// yields reports whether a reclaimed instance leaves the next tasks to the others, so that a restart doesn't change an app's data.
+func (i *instance) yields() bool { return i.isReclaimed() && i.app.awaiting() > i.app.queue.missing }
+
+// reclaimedTroubles reports the volumes that were given back to an app that needs no further instance. The ledger no longer
+// lists them.
+func (m *Marathon) reclaimedTroubles() (found []*trouble.Trouble) {
+	for _, a := range m.apps {
+		if !resident(a.definition()) || a.queue.missing > 0 {
+			continue
+		}
+		for _, i := range a.instances {
+			if !i.isReclaimed() {
+				continue
+			}
+			text := fmt.Sprintf("app %s doesn't use the volume on %s that was given back to it; scale it up to start an instance there", a.id(), i.agent.host)
+			if len(a.instances) > 1 {
+				text += fmt.Sprintf(". To use it instead of a running instance's volume, delete that one and its data with `DELETE /v2/apps%s/tasks/TASK?wipe=true`", a.id())
+			}
+			found = append(found, &trouble.Trouble{
+				Kind: "volume_unused", Severity: trouble.Severity_WARNING, Text: text, Affected: []string{"app " + a.id()}, AffectedCount: 1,
+				Next: fmt.Sprintf("troupe app scale %s %d", a.id(), a.definition().GetInstances()+1),
+			})
+		}
+	}
+	return found
 }

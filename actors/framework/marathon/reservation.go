@@ -188,7 +188,7 @@ func (m *Marathon) useReservations(s *framework.Session, offer *mesos.Offer, all
 			}
 			continue
 		}
-		if a := i.app; i.awaitsVolumes() && a.queue.ready() {
+		if a := i.app; i.awaitsVolumes() && a.queue.ready() && !i.yields() {
 			more, left, why := m.relaunch(s, i, offer, reserved, room)
 			a.queue.offers.count(s, offer, why)
 			operations, room = append(operations, more...), left

@@ -136,6 +136,12 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 			effect.Text = fmt.Sprintf(format, args...)
 			planned[n].Volumes = append(planned[n].Volumes, effect)
 		}
+		if c.before == nil && resident(c.after) && c.after.GetInstances() > 0 && !isPod(c.after) {
+			for _, g := range m.orphansOf(c.id) {
+				add(&pb.VolumeEffect{Name: g.Name, Warning: true},
+					"starts on empty volumes instead of the orphaned %s on %s; to use that one, create the app with 0 instances, and run `troupe volume use`", g.Name, g.Host)
+			}
+		}
 		kept := writableMounts(c.after)
 		for _, before := range writableMounts(c.before) {
 			effect := &pb.VolumeEffect{Name: before.name, Warning: true}
@@ -149,7 +155,13 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 		}
 		for _, mount := range addedMounts(c) {
 			if g := m.volumes.Current(mount.name); !g.GetUsed() && !slices.Contains(volumeNames(c.before), mount.name) {
-				add(&pb.VolumeEffect{Name: mount.name, Empty: true, Warning: c.before != nil}, "gets the new, empty volume %s", mount.name)
+				effect := &pb.VolumeEffect{Name: mount.name, Empty: true, Warning: c.before != nil}
+				if kept := m.volumes.Kept(mount.name); kept == nil || m.rights().Level(appid.Parent(mount.name)) < rights.Viewer {
+					add(effect, "gets the new, empty volume %s", mount.name)
+				} else {
+					effect.Warning = true
+					add(effect, "doesn't get the data of the %s volume %s on %s, unless `troupe volume use` chooses it", m.volumes.State(kept), m.volumes.ID(kept), kept.Host)
+				}
 			}
 			for _, other := range writers(c, mount) {
 				if m.levelFor(other.GetId()) >= rights.Viewer {

@@ -39,7 +39,8 @@ is refused. An orphaned volume is given back to its app.`,
 		}
 		volume, err := way.volume(ctx, "POST", args[0], "::use", map[string]any{"host": *host, "generation": *generation})
 		if err == nil && volume.State == "orphaned" {
-			_, err = fmt.Fprintln(out, cli.Printable(volume.ID)+": given back to its app, whose next instance uses it")
+			_, err = fmt.Fprintln(out, cli.Printable(volume.ID)+": given back to its app, but not in use yet. Scale the app up by one to start an instance on it; "+
+				"running instances keep their own volumes, also when they restart")
 			return err
 		}
 		if err == nil {

@@ -81,6 +81,22 @@ func (l *Ledger) Obstacle(g *Entry) string {
 	return ""
 }
 
+// Withheld returns why the current entry isn't created as an empty volume, and what to do; empty if it can be. After a restore of
+// a backup without the cluster's ID, the cluster's own later volumes are foreign. A request that names a host has decided.
+func (l *Ledger) Withheld(g *Entry) string {
+	if g.State != Current || g.Id != "" || g.Host != "" {
+		return ""
+	}
+	for _, other := range slices.Backward(l.Of(g.Name)) {
+		if other.State == Foreign && other.Used {
+			return fmt.Sprintf("volume %s isn't created, because a foreign volume with this name has data on %s. Adopt it with "+
+				"`troupe volume use %[1]s --host=%[3]s --generation=%[4]d`, or start without data with `troupe volume create %[1]s --host=HOST`",
+				g.Name, volumes.Describe(other.Host, other.Generation, other.Seen), other.Host, other.Generation)
+		}
+	}
+	return ""
+}
+
 func restoreAdvice(g *Entry) string {
 	return fmt.Sprintf("continue on another host with `troupe volume restore %s FILE --host=HOST`, or with --empty instead of FILE", g.Name)
 }

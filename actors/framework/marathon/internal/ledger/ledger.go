@@ -93,6 +93,16 @@ func (l *Ledger) Current(name string) *Entry {
 	return ordered.First(l.Of(name), func(g *Entry) bool { return g.State == Current })
 }
 
+// Kept returns the last entry of a name that has data which tasks don't use; nil if there is none.
+func (l *Ledger) Kept(name string) *Entry {
+	for _, g := range slices.Backward(l.Of(name)) {
+		if g.Used && g.State != Current && g.State != Deleting && g.State != Deleted {
+			return g
+		}
+	}
+	return nil
+}
+
 // Add adds a new or stored entry.
 func (l *Ledger) Add(g *Entry) {
 	if g.State == Current { // Version 0.1.0 has stored no decisions.

@@ -229,6 +229,23 @@ func TestForeignVolume(t *testing.T) {
 	w.expect("h2")
 }
 
+func TestForeignVolumeWithholdsAnEmptyOne(t *testing.T) {
+	w := newWorld(t)
+	w.Ledger, w.disks["h1"].Found.Record.ClusterId = &Ledger{}, "other"
+	w.sync()
+	g := &Entry{Name: name, State: Current}
+	w.New(w, g)
+	w.sync()
+	if got := w.Withheld(g); !strings.Contains(got, "`troupe volume use /data --host=h1 --generation=1`") || w.Kept(name) != w.on("h1") {
+		t.Fatalf("got %q, and %v is kept", got, w.Kept(name))
+	}
+	if got := w.Withheld(&Entry{Name: name, State: Current, Host: "h2"}); got != "" {
+		t.Errorf("with a chosen host: got %q", got)
+	}
+	w.Choose(w, w.on("h1"))
+	w.expect("h1")
+}
+
 func TestBackupFromBeforeRestore(t *testing.T) {
 	w := newWorld(t)
 	before := w.backUp()
