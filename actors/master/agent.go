@@ -247,13 +247,13 @@ func (m *Master) agentAt(ctx actors.Context, id string) *agent {
 	return a
 }
 
-func (m *Master) connection() *wire.AgentConnection {
+func (m *Master) connection(a *agent) *wire.AgentConnection {
 	total := time.Duration(m.config.GetAgentPingTimeoutNanos()) * time.Duration(m.config.GetMaxAgentPingTimeouts())
 	connection := &wire.AgentConnection{TotalPingTimeoutSeconds: proto.Float64(total.Seconds())}
 	if cluster := m.config.GetCluster(); cluster != "" {
 		connection.Cluster = &cluster
 	}
-	if id := m.volumes.clusterID; id != "" {
+	if id := m.volumes.clusterID; id != "" && !usesLibprocess(a.pid) {
 		connection.ClusterId = &id
 	}
 	if m.config.GetNetworkRange() != "" {

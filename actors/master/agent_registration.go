@@ -44,7 +44,7 @@ func (m *Master) registerAgent(ctx actors.Context, msg *wire.RegisterAgent) {
 	}
 	if old := m.agentsByAddress.Get(withoutIncarnation(pid)); old != nil {
 		if old.connected && old.pid == pid {
-			ctx.Reply(&wire.AgentRegistered{AgentId: old.agentID, Connection: m.connection()})
+			ctx.Reply(&wire.AgentRegistered{AgentId: old.agentID, Connection: m.connection(old)})
 			return
 		}
 		m.removeAgent(ctx, old, "a new agent registered at the same address", "registered")
@@ -97,7 +97,7 @@ func (ad *admission) stored(ctx actors.Context, m *Master, changed bool) {
 	}
 	ctx.Count("master/slave_registrations", 1)
 	m.addAgent(ctx, a)
-	ctx.Send(pid, &wire.AgentRegistered{AgentId: a.agentID, Connection: m.connection()})
+	ctx.Send(pid, &wire.AgentRegistered{AgentId: a.agentID, Connection: m.connection(a)})
 	ctx.Log().Info().Str("agent", a.id).Str("at", pid.String()).Msg("registered agent")
 }
 

@@ -268,7 +268,7 @@ func (m *Master) reportMissingTasks(ctx actors.Context, givenUp []*task, msg *wi
 // reregistrationResponse returns the response to a re-registered agent. It contains the addresses of libmesos
 // schedulers, because an UpdateFramework message for each would count as their reconnection; see below.
 func (m *Master) reregistrationResponse(a *agent, msg *wire.ReregisterAgent) *wire.AgentReregistered {
-	answer := &wire.AgentReregistered{AgentId: a.agentID, Connection: m.connection()}
+	answer := &wire.AgentReregistered{AgentId: a.agentID, Connection: m.connection(a)}
 	for _, info := range msg.GetFrameworks() {
 		f := m.frameworks.Get(info.GetId().GetValue())
 		if f == nil {
