@@ -18,6 +18,8 @@ const (
 	// stallTimeout is how long a client can neither send the next part of a body nor accept one.
 	stallTimeout = time.Minute
 	idleTimeout  = 90 * time.Second
+	// firstRequestTimeout is how long a balancer that stops waits for the request of a connection that it has accepted.
+	firstRequestTimeout = 2 * time.Second
 	// maxStreams is the number of concurrent requests on an HTTP/2 connection.
 	maxStreams = 100
 	// receiveWindow limits the unread data of an HTTP/2 connection.
@@ -90,7 +92,9 @@ type clientConnection struct {
 	client netip.Addr
 	// idleSince is the time in nanoseconds since which it waits for a complete request; 0: it has one.
 	idleSince atomic.Int64
-	once      sync.Once
+	// isUsed means that a request has arrived.
+	isUsed atomic.Bool
+	once   sync.Once
 }
 
 // Close implements net.Conn.
@@ -113,7 +117,26 @@ func noteState(conn net.Conn, state http.ConnState) {
 	if state == http.StateNew || state == http.StateIdle {
 		since = time.Now().UnixNano()
 	}
-	conn.(*clientConnection).idleSince.Store(since)
+	client := conn.(*clientConnection)
+	client.idleSince.Store(since)
+	client.isUsed.Store(state != http.StateNew)
+}
+
+// awaitFirstRequests waits until a request has arrived on each open connection, at most for firstRequestTimeout.
+func (a *connections) awaitFirstRequests() {
+	isWaiting := func() bool {
+		a.openMu.Lock()
+		defer a.openMu.Unlock()
+		for c := range a.open {
+			if !c.isUsed.Load() {
+				return true
+			}
+		}
+		return false
+	}
+	for end := time.Now().Add(firstRequestTimeout); isWaiting() && time.Now().Before(end); {
+		time.Sleep(10 * time.Millisecond)
+	}
 }
 
 // admit returns nil if there is no room for the connection.

@@ -44,6 +44,7 @@ type fixture struct {
 	t                    *testing.T
 	plain, secure, stats string
 	tls                  *tls.Config
+	stop                 func()
 }
 
 // serve starts a server for the domain shop, with these instances. change can be nil.
@@ -68,9 +69,10 @@ func serve(t *testing.T, change func(*Server), backends ...string) *fixture {
 		change(server)
 	}
 	var running sync.WaitGroup
-	running.Go(func() { server.Run(t.Context()) })
+	ctx, stop := context.WithCancel(t.Context())
+	running.Go(func() { server.Run(ctx) })
 	t.Cleanup(running.Wait)
-	f := &fixture{t, plain.Addr().String(), secure.Addr().String(), stats.Addr().String(), &tls.Config{RootCAs: x509.NewCertPool(), ServerName: shop}}
+	f := &fixture{t, plain.Addr().String(), secure.Addr().String(), stats.Addr().String(), &tls.Config{RootCAs: x509.NewCertPool(), ServerName: shop}, stop}
 	f.tls.RootCAs.AppendCertsFromPEM(pem)
 	return f
 }
@@ -570,5 +572,25 @@ func TestCopy(t *testing.T) {
 		if (loaded != nil) != valid || valid && (loaded.thumbprint == "" || loaded.secured()[shop].GetBackends()[0] != "10.0.0.2:31000") {
 			t.Errorf("%s: got %v", content, loaded)
 		}
+	}
+}
+
+// A balancer that stops still answers the request of a connection that it has accepted.
+func TestRequestDuringShutdown(t *testing.T) {
+	f := serve(t, nil, instance(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "hello") }))
+	conn := must(tls.Dial("tcp", f.secure, f.tls))
+	defer conn.Close()
+	f.stop()
+	hosttest.Eventually(t, "the port should be closed", func() error {
+		other, err := net.Dial("tcp", f.secure)
+		if err != nil {
+			return nil
+		}
+		other.Close()
+		return errors.New("it is open")
+	})
+	fmt.Fprintf(conn, "GET / HTTP/1.1\r\nHost: %s\r\n\r\n", shop)
+	if got := answer(http.ReadResponse(bufio.NewReader(conn), nil)); got != "200 hello" {
+		t.Errorf("got %s", got)
 	}
 }

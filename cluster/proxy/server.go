@@ -77,8 +77,9 @@ func (s *Server) Run(ctx context.Context) error {
 		p.securePort = ":" + strconv.Itoa(securePort)
 	}
 	server, failed := s.httpServer(p), make(chan error, 2)
-	go func() { failed <- server.Serve(limitedListener{plain, clients}) }()
-	go func() { failed <- server.ServeTLS(limitedListener{secure, clients}, "", "") }()
+	var accepting sync.WaitGroup
+	accepting.Go(func() { failed <- server.Serve(limitedListener{plain, clients}) })
+	accepting.Go(func() { failed <- server.ServeTLS(limitedListener{secure, clients}, "", "") })
 	close(open)
 	s.Feed.SetPorts(plainPort, securePort)
 	s.Log.Info().Stringer("http", plain.Addr()).Stringer("https", secure.Addr()).Msg("balancer started")
@@ -89,6 +90,11 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 	last, cancel := context.WithTimeout(following, shutdownTimeout)
 	defer cancel()
+	// Shutdown drops each request that arrives after its start, and clients don't repeat the first one of a connection.
+	plain.Close()
+	secure.Close()
+	accepting.Wait()
+	clients.awaitFirstRequests()
 	if server.Shutdown(last) != nil {
 		server.Close()
 	}
