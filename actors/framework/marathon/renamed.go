@@ -40,6 +40,7 @@ func (m *Marathon) renameAgent(offer *mesos.Offer) {
 			if i.agent.id.GetValue() == id {
 				i.agent.host = offer.GetHostname()
 				m.keepInstance(i)
+				m.markDirty(a.id())
 			}
 		}
 	}
