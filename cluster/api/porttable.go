@@ -16,6 +16,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
 )
@@ -126,7 +127,7 @@ func (m *Master) currentPortTable(ctx context.Context) *versionedTable {
 	}
 	table := &versionedTable{PortTable: routing.PortTable{Servers: m.serverAddresses(ctx)}, versions: map[string]uint64{}}
 	began := time.Now()
-	table.Agents, table.Open = m.portAgents(), m.openPorts()
+	table.Agents, table.Open = m.portAgents(), openPorts(m.view.TasksWithPorts())
 	table.Version = hashOf(table.Agents, table.Servers)
 	for group, ports := range table.Open {
 		table.versions[group] = hashOf(ports)
@@ -177,14 +178,20 @@ func (m *Master) portAgents() (agents []routing.PortAgent) {
 	return agents
 }
 
-// openPorts returns the ports in the resources of tasks, by the groups whose clients may reach them.
-func (m *Master) openPorts() map[string][]routing.OpenPort {
+// openPorts returns the ports of tasks, by the groups whose clients may reach them.
+func openPorts(tasks []*mesos.Task) map[string][]routing.OpenPort {
 	open := map[string][]routing.OpenPort{}
-	for _, task := range m.view.TasksWithPorts() {
+	for _, task := range tasks {
 		own := routing.PortGroups(rights.GroupOf(task.GetTaskId().GetValue(), task.Labels), task.Container)
-		for _, port := range resourcePorts(task) {
+		held := resourcePorts(task)
+		ports := held
+		named, _ := routing.HostPorts(task.Labels) // They can be in the range of another agent on the same host.
+		for _, port := range named {
+			ports = append(ports, port.Number)
+		}
+		for _, port := range ports {
 			groups := own
-			if routing.ListsPort(task.Labels, routing.FixedPortsLabel, uint32(port)) {
+			if !slices.Contains(held, port) || routing.ListsPort(task.Labels, routing.FixedPortsLabel, uint32(port)) {
 				groups = []string{routing.AllGroups}
 			}
 			for _, group := range groups {
