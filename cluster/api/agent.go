@@ -235,6 +235,8 @@ func (a *Agent) endpoints() endpoints {
 		{"/container-file", inside, "Reads or writes a file in a running container, with container_id=ID&path=PATH.", a.reads.File},
 		{"/volume-archive", access.Rule{Realm: access.ReadWrite, Identify: true}.ByGroup(),
 			"Reads the files of a named volume as a tar archive, or fills a new one with PUT: id=PERSISTENCE_ID.", a.volumeArchive},
+		{"/image-volumes", access.Rule{Realm: access.ReadWrite, Identify: true}.ByGroup(),
+			"Paths that an image declares with VOLUME: image=NAME&group=GROUP. With lookup=true, the image need not be stored.", a.imageVolumes},
 		{"/containerizer/debug", access.ByPath("").In(access.ReadOnly), "Pending operations of the containerizer.", get(a.pending)},
 	}...)
 	all.shared = append(all.shared, endpoint{

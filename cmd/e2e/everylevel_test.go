@@ -49,7 +49,7 @@ var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 		{rootViewers, rootViewers}:     "/metrics /metrics/snapshot",
 	},
 	access.AgentEndpoints: {
-		{groupViewers, groupViewers}: "/api/v1 /state /containers /monitor/statistics /task-usage /usage-history /metrics/tasks /files/browse /files/read /files/download /forward /container-file /volume-archive",
+		{groupViewers, groupViewers}: "/api/v1 /state /containers /monitor/statistics /task-usage /usage-history /metrics/tasks /files/browse /files/read /files/download /forward /container-file /volume-archive /image-volumes",
 		{rootViewers, rootViewers}:   "/metrics /metrics/snapshot",
 	},
 	access.MasterCalls: {
@@ -129,6 +129,8 @@ func (c *shared) testRoutes(t *testing.T) {
 			}
 		}
 	}
+	c.try(t, groupViewers, "GET", c.agent.address+"/image-volumes?image=none&group=/shop", "")
+	c.try(t, rootViewers, "GET", c.agent.address+"/image-volumes?image=none&group=/other", "")
 	// Invalid calls are rejected first, so these are the valid ones of TestEveryCall.
 	ids := strings.NewReplacer("<agent>", own.agent, "<spare>", own.agent, "<framework>", own.framework, "<container>", own.container, "<new>", "new", "<user>", "root")
 	for node, of := range map[*daemon]struct {

@@ -161,6 +161,9 @@ func (ct *container) buildSpec(account *host.Account) error {
 	if err != nil {
 		return err
 	}
+	if order, err = ct.withHostname(order); err != nil {
+		return err
+	}
 	environment, err := command.Environment(order.GetEnvironment())
 	if err != nil {
 		return err

@@ -236,6 +236,18 @@ func (s *Composing) RunCommand(ctx context.Context, order *local.RunCheck) *loca
 	return s.docker.RunCommand(ctx, order)
 }
 
+// ImageVolumes returns the paths that the image of a Docker container would declare with VOLUME. With lookUp, it queries the
+// registry for an image that isn't stored. Otherwise, the error is fs.ErrNotExist.
+func (s *Composing) ImageVolumes(ctx context.Context, order *local.LaunchContainer, lookUp bool) ([]string, error) {
+	switch {
+	case s.docker != nil && docker.Supports(order):
+		return s.docker.ImageVolumes(ctx, order, lookUp)
+	case s.Images != nil:
+		return s.Images.ImageVolumes(ctx, order, lookUp)
+	}
+	return nil, errors.New("this agent can't run container images")
+}
+
 // ImageCheck returns the HEALTHCHECK of a container's image with its command, or nil if there is none.
 func (s *Composing) ImageCheck(ctx context.Context, id *mesos.ContainerID) (*dockerrun.Check, *mesos.CommandInfo, error) {
 	return s.of(id).ImageCheck(ctx, id)

@@ -150,8 +150,8 @@ func (ct *dockerContainer) rehearse(ctx context.Context, credentials string) err
 	return nil
 }
 
-// foreignURLs returns the addresses of an image's layers outside of its registry.
-func (c *Containerizer) foreignURLs(ctx context.Context, named reference.Named, credentials string) (urls []string, err error) {
+// findImage looks up an image without the engine. It connects only to addresses that confined containers may use.
+func (c *Containerizer) findImage(ctx context.Context, named reference.Named, credentials string) (v1.Image, error) {
 	wanted, err := name.ParseReference(named.String(), name.Insecure) // The engine may allow plain HTTP.
 	if err != nil {
 		return nil, err
@@ -164,8 +164,13 @@ func (c *Containerizer) foreignURLs(ctx context.Context, named reference.Named, 
 		})
 	}
 	transport := c.registries.Transport(&http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true})
-	image, err := remote.Image(wanted, remote.WithContext(ctx), remote.WithAuth(login), remote.WithTransport(transport),
+	return remote.Image(wanted, remote.WithContext(ctx), remote.WithAuth(login), remote.WithTransport(transport),
 		remote.WithPlatform(v1.Platform{OS: "linux", Architecture: runtime.GOARCH}))
+}
+
+// foreignURLs returns the addresses of an image's layers outside of its registry.
+func (c *Containerizer) foreignURLs(ctx context.Context, named reference.Named, credentials string) (urls []string, err error) {
+	image, err := c.findImage(ctx, named, credentials)
 	if err != nil {
 		return nil, err
 	}

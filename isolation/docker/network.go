@@ -105,7 +105,7 @@ func (ct *dockerContainer) addDNS(r *request) error {
 
 // stateOf returns the state to store for a started container.
 func stateOf(made types.InspectResponse) state {
-	s := state{ID: made.ID, PID: uint32(made.State.Pid), StopSignal: made.Config.StopSignal}
+	s := state{ID: made.ID, PID: uint32(made.State.Pid), StopSignal: made.Config.StopSignal, Hostname: made.Config.Hostname}
 	if made.NetworkSettings == nil {
 		return s
 	}

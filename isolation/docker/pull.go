@@ -153,6 +153,9 @@ func (ct *dockerContainer) agentCredentials(named reference.Named) (string, erro
 
 // readSandbox reads a file in the sandbox. It doesn't follow links out of the sandbox.
 func (ct *dockerContainer) readSandbox(name string) (string, error) {
+	if ct.order.GetSandbox() == "" { // The order is only for ImageVolumes.
+		return "", fs.ErrNotExist
+	}
 	root, err := taskfiles.OpenSandbox(ct.order.GetSandbox())
 	if err != nil {
 		return "", err

@@ -22,7 +22,7 @@ import (
 // Recover takes over the containers of the previous agent, including terminated ones. It destroys containers that are
 // not in known. It reads the runtime directory, because the engine may be unavailable. The engine is queried for each
 // container later, and now only for those whose start was interrupted.
-func (c *Containerizer) Recover(_ context.Context, known []*mesos.ContainerID) ([]*local.RecoveredContainer, error) {
+func (c *Containerizer) Recover(ctx context.Context, known []*mesos.ContainerID) ([]*local.RecoveredContainer, error) {
 	entries, err := os.ReadDir(filepath.Join(c.options.RuntimeDir, "docker"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -42,6 +42,7 @@ func (c *Containerizer) Recover(_ context.Context, known []*mesos.ContainerID) (
 		c.mu.Unlock()
 		switch {
 		case !orphan:
+			ct.keepHostname(ctx)
 			recovered = append(recovered, &local.RecoveredContainer{
 				ContainerId: ct.id, Pid: ct.state.PID, NetworkInfos: ct.state.networks()})
 		case !c.options.KeepOrphans:

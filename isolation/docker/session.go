@@ -285,6 +285,8 @@ type state struct {
 	Network   string   `json:"network,omitempty"`
 	// Rotation contains the limits of the output files.
 	Rotation []rotate.Limits `json:"rotation,omitempty"`
+	// Hostname is missing in the states of versions up to 0.1.0.
+	Hostname string `json:"hostname,omitempty"`
 }
 
 func (d directory) state() (s state, err error) {

@@ -36,17 +36,24 @@ func isPortable(name string) bool {
 }
 
 // Pack writes the files of a directory as an archive, in which the directory itself has the name "./".
-func Pack(to io.Writer, root *os.Root) error {
+func Pack(to io.Writer, root *os.Root) error { return pack(to, root, nil) }
+
+// pack is Pack with the content of a volume's hostnamesFile; nil if it has none.
+func pack(to io.Writer, root *os.Root, hostnames []byte) error {
 	buffered := bufio.NewWriterSize(to, 256<<10)
 	sum := sha256.New()
 	p := packer{out: tar.NewWriter(io.MultiWriter(buffered, sum)), root: root, linked: map[[2]uint64]string{}}
-	if err := cmp.Or(p.out.WriteHeader(formatHeader()), p.add(".")); err != nil {
+	err := p.out.WriteHeader(commentHeader(archiveFormat))
+	if err == nil && hostnames != nil {
+		err = p.out.WriteHeader(commentHeader(hostnamesComment + string(hostnames)))
+	}
+	if err := cmp.Or(err, p.add(".")); err != nil {
 		return err
 	}
 	if err := p.out.Close(); err != nil {
 		return err
 	}
-	_, err := buffered.Write(checksumBlock(sum))
+	_, err = buffered.Write(checksumBlock(sum))
 	return cmp.Or(err, buffered.Flush())
 }
 
@@ -149,10 +156,11 @@ func attributesOf(file *os.File) (map[string]string, error) {
 // part of each name is the directory itself. Unpack fails if the archive is empty, incomplete or damaged, or if a name
 // leaves the directory.
 func Unpack(root *os.Root, archive io.Reader, strip bool) error {
-	return unpack(root, archive, strip, &meter{ctx: context.Background()})
+	return unpack(root, archive, strip, &meter{ctx: context.Background()}, new([]byte))
 }
 
-func unpack(root *os.Root, archive io.Reader, strip bool, space *meter) error {
+// unpack is Unpack with a limit. It sets hostnames if the archive has a hostnamesComment.
+func unpack(root *os.Root, archive io.Reader, strip bool, space *meter, hostnames *[]byte) error {
 	buffered := bufio.NewReaderSize(archive, 256<<10)
 	source := &endWatcher{Reader: buffered}
 	if magic, _ := buffered.Peek(2); bytes.Equal(magic, []byte{0x1f, 0x8b}) {
@@ -179,7 +187,10 @@ func unpack(root *os.Root, archive io.Reader, strip bool, space *meter) error {
 		if err != nil {
 			return fmt.Errorf("%w: expected a complete tar file: %w", errArchive, err)
 		}
-		announced, empty = announced || isFormatHeader(header), empty && header.Typeflag == tar.TypeXGlobalHeader
+		announced, empty = announced || commentOf(header) == archiveFormat, empty && header.Typeflag == tar.TypeXGlobalHeader
+		if names, found := strings.CutPrefix(commentOf(header), hostnamesComment); found {
+			*hostnames = []byte(names)
+		}
 		if err := u.add(header, in); err != nil {
 			return fmt.Errorf("unpack %.200q: %w", header.Name, err)
 		}

@@ -23,12 +23,16 @@ const (
 	maxPadding = 1 << 20
 )
 
-func formatHeader() *tar.Header {
-	return &tar.Header{Typeflag: tar.TypeXGlobalHeader, Name: "pax_global_header", PAXRecords: map[string]string{"comment": archiveFormat}}
+func commentHeader(comment string) *tar.Header {
+	return &tar.Header{Typeflag: tar.TypeXGlobalHeader, Name: "pax_global_header", PAXRecords: map[string]string{"comment": comment}}
 }
 
-func isFormatHeader(header *tar.Header) bool {
-	return header.Typeflag == tar.TypeXGlobalHeader && header.PAXRecords["comment"] == archiveFormat
+// commentOf returns the comment of a global header; empty for other entries.
+func commentOf(header *tar.Header) string {
+	if header.Typeflag != tar.TypeXGlobalHeader {
+		return ""
+	}
+	return header.PAXRecords["comment"]
 }
 
 func checksumBlock(sum hash.Hash) []byte {

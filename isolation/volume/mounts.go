@@ -28,6 +28,7 @@ import (
 //	data       the files; it exists only when they are complete
 //	partial    files that are being copied from an image or an archive
 //	record     the state of a named volume; see record.go
+//	hostnames  host names that apps keep from an earlier version; see hostname.go
 const (
 	Data    = "data"
 	partial = "partial"
@@ -303,7 +304,13 @@ func (m *Mounts) Backup(ctx context.Context, id string, to io.Writer) error {
 			return err
 		}
 		defer root.Close()
-		return Pack(to, root)
+		var hostnames []byte
+		if namedvolume.Reserved(r) {
+			if _, hostnames, err = readHostnames(directory); err != nil {
+				return err
+			}
+		}
+		return pack(to, root, hostnames)
 	})
 }
 
@@ -320,7 +327,13 @@ func (m *Mounts) Restore(ctx context.Context, id string, archive io.Reader) erro
 		if filled {
 			return conflict("the volume already has files, which a restore never overwrites")
 		}
-		return fillOnce(directory, func(root *os.Root) error { return unpack(root, archive, false, space) })
+		return fillOnce(directory, func(root *os.Root) error {
+			var hostnames []byte
+			if err := unpack(root, archive, false, space, &hostnames); err != nil {
+				return err
+			}
+			return restoreHostnames(directory, hostnames)
+		})
 	})
 }
 

@@ -134,6 +134,8 @@ type Mount struct {
 	Content Content
 	// Exclusive makes the container wait until others with the same value have stopped using the volume; it can be empty.
 	Exclusive string
+	// Sole is the app whose only instance the container is, if the mount is not Exclusive. Either one determines the host name.
+	Sole string
 	// Limit is the size in MB for isolators that limit disk usage; 0: none.
 	Limit int64
 	// Counter is the lowest value that the counter in the record of a named volume may have. A lower one shows an older copy.
@@ -149,6 +151,9 @@ func (m Mount) At(containerPath string, readOnly bool) *mesos.Volume {
 	add("content", string(m.Content))
 	if m.Exclusive != "" {
 		add("exclusive", m.Exclusive)
+	}
+	if m.Sole != "" {
+		add("sole", m.Sole)
 	}
 	if m.Limit > 0 {
 		add("limit", strconv.FormatInt(m.Limit, 10))
@@ -179,6 +184,8 @@ func MountOf(volume *mesos.Volume) (m Mount, ok bool) {
 			m.Content = Content(value)
 		case "exclusive":
 			m.Exclusive = value
+		case "sole":
+			m.Sole = value
 		case "limit":
 			m.Limit, _ = strconv.ParseInt(value, 10, 64)
 		case "counter":

@@ -251,6 +251,9 @@ func withServicePorts(after, before *pb.App) *pb.App {
 
 // check returns an error if definitions are invalid or conflict with other apps.
 func (m *Marathon) check(p *problems, changes []change, groups map[string]*pb.GroupRecord, force bool) *pb.Refused {
+	for _, c := range changes {
+		adjustAnonymousVolumes(c.after)
+	}
 	if refused := m.checkLimits(changes, groups); refused != nil {
 		return refused
 	}

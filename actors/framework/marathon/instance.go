@@ -327,6 +327,7 @@ func (m *Marathon) scaleDown(s *framework.Session, chosen []*instance, force boo
 		}
 		after := changes[len(changes)-1].after
 		setInstances(after, max(0, after.GetInstances()-1))
+		adjustAnonymousVolumes(after)
 	}
 	if refused := cmp.Or(checkScaling(changes), m.checkLimits(changes, m.groups)); refused != nil {
 		s.Reply(refused)

@@ -267,6 +267,11 @@ func (m *Marathon) mountVolumes(definition *pb.App, task *mesos.TaskInfo, instan
 		}
 		if instance && isUnshared(volume) {
 			mount.Exclusive = definition.GetId()
+		} else if instance && definition.GetInstances() == 1 && !computed(definition) {
+			mount.Sole = definition.GetId()
+		}
+		if isAnonymous(definition, volume) {
+			removeTmpfs(task.Container, volume.GetContainerPath())
 		}
 		namedvolume.Add(task.Container, mount.At(volume.GetContainerPath(), volume.GetMode() == "RO"))
 	}

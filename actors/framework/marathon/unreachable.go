@@ -20,7 +20,7 @@ const disabled = "disabled"
 
 // unreachableTimeouts returns the times in an app's unreachableStrategy; ok is false if it is disabled.
 func unreachableTimeouts(a *pb.App) (inactive, expunge time.Duration, ok bool) {
-	if a.GetUnreachableStrategy().GetStringValue() == disabled {
+	if a.GetUnreachableStrategy().GetStringValue() == disabled || hasAnonymousVolumes(a) {
 		return 0, 0, false
 	}
 	fields := a.GetUnreachableStrategy().GetStructValue().GetFields()

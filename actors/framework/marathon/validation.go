@@ -12,6 +12,7 @@ import (
 
 // validate reports errors in a complete definition.
 func (c Config) validate(p *problems, a *pb.App) {
+	a = withoutAnonymousVolumes(a)
 	validateMinRunningTime(p, a)
 	validatePriority(p, a)
 	validateFiles(p, a)
@@ -32,6 +33,7 @@ func (c Config) validate(p *problems, a *pb.App) {
 	validatePorts(p, a)
 	validateContainer(p, a)
 	validateVolumes(p, a)
+	validateAnonymousVolumes(p, a)
 	for i, artifact := range a.GetFetch() {
 		validateArtifact(p, fmt.Sprintf("/fetch(%d)", i), artifact)
 	}

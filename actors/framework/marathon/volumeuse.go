@@ -22,6 +22,7 @@ import (
 type writableMount struct {
 	name, path string
 	shared     bool
+	anonymous  bool
 	index      int // in the volumes of the definition
 }
 
@@ -29,7 +30,7 @@ func writableMounts(a *pb.App) (mounts []writableMount) {
 	for i, volume := range a.GetContainer().GetVolumes() {
 		if isNamed(volume) && volume.GetMode() != "RO" {
 			name := appid.Volume(a.GetId(), volume.Persistent.GetName())
-			mounts = append(mounts, writableMount{name, path.Clean(volume.GetContainerPath()), volume.Persistent.GetShared(), i})
+			mounts = append(mounts, writableMount{name, path.Clean(volume.GetContainerPath()), volume.Persistent.GetShared(), isAnonymous(a, volume), i})
 		}
 	}
 	return mounts
@@ -147,6 +148,8 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 			effect := &pb.VolumeEffect{Name: before.name, Warning: true}
 			switch after, writes := writableMountOf(c.after, before.name); {
 			case !m.volumes.Current(before.name).GetUsed():
+			case before.anonymous && !writes && c.after.GetInstances() > 1:
+				add(effect, "leaves the volume %s until it has one instance again; its instances start without the files in %s, and lose them at each restart", before.name, before.path)
 			case !slices.Contains(volumeNames(c.after), before.name):
 				add(effect, "leaves the volume %s, which has data", before.name)
 			case writes && !slices.ContainsFunc(kept, func(m writableMount) bool { return m.name == before.name && m.path == before.path }):
@@ -156,11 +159,14 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 		for _, mount := range addedMounts(c) {
 			if g := m.volumes.Current(mount.name); !g.GetUsed() && !slices.Contains(volumeNames(c.before), mount.name) {
 				effect := &pb.VolumeEffect{Name: mount.name, Empty: true, Warning: c.before != nil}
-				if kept := m.volumes.Kept(mount.name); kept == nil || m.rights().Level(appid.Parent(mount.name)) < rights.Viewer {
-					add(effect, "gets the new, empty volume %s", mount.name)
-				} else {
+				switch kept := m.volumes.Kept(mount.name); {
+				case kept != nil && m.rights().Level(appid.Parent(mount.name)) >= rights.Viewer:
 					effect.Warning = true
 					add(effect, "doesn't get the data of the %s volume %s on %s, unless `troupe volume use` chooses it", m.volumes.State(kept), m.volumes.ID(kept), kept.Host)
+				case mount.anonymous && c.before.GetInstances() > 0:
+					add(effect, "gets the new, empty volume %s instead of its files in %s; docs/compose.md shows how to copy them first", mount.name, mount.path)
+				default:
+					add(effect, "gets the new, empty volume %s", mount.name)
 				}
 			}
 			for _, other := range writers(c, mount) {

@@ -131,7 +131,7 @@ func (c *common) convertCompose(command *cobra.Command, paths []string, sources 
 		return others, converted, err
 	}
 	existing, unavailable := c.marathon.Existing(command.Context())
-	if converted, err = c.compose.read(command, &compose{documents: documents, stored: existing.ByID()}); err != nil || unavailable != nil {
+	if converted, err = c.compose.read(command, &compose{documents: documents, stored: existing.ByID(), applied: existing.AppliedInstances()}); err != nil || unavailable != nil {
 		return nil, nil, cmp.Or(err, unavailable) // Mistakes in the files come first.
 	}
 	defer converted.printNotes(command.ErrOrStderr())

@@ -22,7 +22,7 @@ import (
 //	composekeys.go         refuses the keys that have no equivalent
 //	composevolumenames.go  chooses the named volumes for volumes and paths
 //	composeservice.go      converts a service, with composenetwork.go, composeneighbors.go, composestorage.go,
-//	                       composehostpaths.go and composegpus.go
+//	                       composeanonymous.go, composehostpaths.go and composegpus.go
 //	composecluster.go      adapts the apps to a cluster, with composeconfined.go
 //	composedata.go         plans the secrets and volumes that they need
 type compose struct {
@@ -35,6 +35,8 @@ type compose struct {
 	importing bool
 	// stored contains the apps in the cluster, by ID; nil without a cluster.
 	stored map[string]object
+	// applied contains their numbers of instances in the file that was applied last.
+	applied map[string]int
 
 	// written is the project with its paths as they are in the files. In project, all of them are absolute.
 	project, written *types.Project
@@ -44,6 +46,8 @@ type compose struct {
 	volumeNames map[volumeSource]string
 	keptFolders []string           // have a volume in the cluster, although only folders in them are mounted now
 	anchors     map[string]*anchor // by the full names of their volumes
+	// renamedHosts are the IDs of the existing apps that get another host name with an anchor.
+	renamedHosts []string
 
 	apps []definition
 	// values are the secrets to store, by name. folders fill new volumes, and external volumes must exist; both by the full

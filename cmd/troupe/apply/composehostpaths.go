@@ -127,6 +127,9 @@ func (c *compose) placeAnchors(ctx context.Context, marathon apps.Declared) erro
 			a.agent, a.host = agents[0], hosts[agents[0]]
 		}
 		if len(hosts) <= 1 {
+			for _, one := range users {
+				c.checkHostname(one)
+			}
 			continue
 		}
 		for _, one := range users {
@@ -137,4 +140,16 @@ func (c *compose) placeAnchors(ctx context.Context, marathon apps.Declared) erro
 		}
 	}
 	return nil
+}
+
+// checkHostname warns if an app restarts with another host name to get its first named volume. Its files can depend on the name.
+func (c *compose) checkHostname(one definition) {
+	stored := c.stored[one.id]
+	isNamed := func(volume any) bool { return field(volume, "persistent", "name") != nil }
+	isHostname := func(parameter any) bool { return field(parameter, "key") == "hostname" }
+	isHost := func(network any) bool { return field(network, "mode") == "host" }
+	if instancesOf(stored) == 1 && !slices.ContainsFunc(listAt(stored, "container", "volumes"), isNamed) &&
+		!slices.ContainsFunc(listAt(one.fields, "container", "docker", "parameters"), isHostname) && !slices.ContainsFunc(listAt(stored, "networks"), isHost) {
+		c.renamedHosts = append(c.renamedHosts, one.id)
+	}
 }

@@ -29,8 +29,8 @@ func (s *composeService) setVolumes() {
 		switch {
 		case volume.Type == types.VolumeTypeTmpfs:
 			s.parameter("tmpfs", volume.Target+tmpfsOptions(cmp.Or(volume.Tmpfs, &types.ServiceVolumeTmpfs{})))
-		case volume.Type == types.VolumeTypeVolume && volume.Source == "": // It is a directory that ends with the container.
-			if s.ReadOnly {
+		case volume.Type == types.VolumeTypeVolume && volume.Source == "": // See composeanonymous.go.
+			if s.ReadOnly { // With several instances, it has no volume.
 				s.parameter("tmpfs", volume.Target+":exec")
 			}
 		case volume.Type == types.VolumeTypeVolume:

@@ -32,6 +32,9 @@ func (p planner) noteVolumes(ctx context.Context, changes []change) (err error) 
 
 // describeVolumes adds the warnings among the effects of a change to it, and returns the other effects as notes.
 func (p planner) describeVolumes(c *change, effects []apps.VolumeEffect) (notes []string) {
+	if p.project != nil && slices.Contains(p.project.renamedHosts, c.ID) {
+		c.Warnings = append(c.Warnings, "gets another host name a last time; if it finds its files by that name, as RabbitMQ does, set hostname to the present one")
+	}
 	for _, effect := range effects {
 		switch {
 		case effect.Empty && p.project != nil && p.project.folders[effect.Name] != "": // apply fills it first.

@@ -78,6 +78,7 @@ func newAppRunCommand() *cobra.Command {
 		}
 		if err == nil {
 			way.reportPorts(command, id)
+			way.warnOfEmptiedFolders(command, id)
 		}
 		return err
 	}
@@ -203,6 +204,9 @@ func newAppScaleCommand() *cobra.Command {
 		instances, err := strconv.ParseUint(args[1], 10, 31)
 		if err != nil {
 			return cli.UsageError{Err: fmt.Errorf("%q: expected a number of instances", args[1])}
+		}
+		if err := (rollouts{marathonAddress: way}).confirmEffects(command, map[string]any{"id": args[0], "instances": instances}); err != nil {
+			return err
 		}
 		// PATCH, because PUT would create a new app if the ID is misspelled.
 		return way.changeApp(command, args[0], "PATCH", appPath(args[0], ""), map[string]any{"instances": instances})

@@ -141,18 +141,20 @@ func OwnVolumes(ctx context.Context, d Declared, id string, pod bool) ([]string,
 // confirmEffects asks on a terminal before the fields of a change endanger the data in named volumes. Scripts get warnings.
 // It ignores errors, which the change itself reports.
 func (f rollouts) confirmEffects(command *cobra.Command, fields map[string]any) error {
-	if fields["container"] == nil {
+	if fields["container"] == nil && fields["instances"] == nil {
 		return nil
 	}
 	ctx, id, definition := command.Context(), appid.Absolute(fmt.Sprint(fields["id"])), map[string]any{}
 	if existing, err := f.app(ctx, id); err == nil {
 		json.Unmarshal(existing.text, &definition) // It was decoded before.
 	}
-	if containers, _ := json.Marshal([]any{definition["container"], fields["container"]}); !bytes.Contains(containers, []byte(`"persistent"`)) {
+	containers, _ := json.Marshal([]any{definition["container"], fields["container"]})
+	changesVolumes := fields["container"] != nil && bytes.Contains(containers, []byte(`"persistent"`))
+	if labels, _ := definition["labels"].(map[string]any); !changesVolumes && labels[AnonymousLabel] == nil {
 		return nil
 	}
 	maps.Copy(definition, fields)
-	planned, _, _ := Declared{f}.Plan(ctx, []map[string]any{definition}, false)
+	planned, _, _ := Declared{f}.Plan(ctx, []map[string]any{definition}, true)
 	var warnings []string
 	for _, change := range planned {
 		for _, effect := range change.Volumes {

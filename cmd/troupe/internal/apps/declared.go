@@ -257,6 +257,17 @@ func (e Existing) ByID() map[string]map[string]any {
 	return all
 }
 
+// AppliedInstances returns the numbers of instances in the files that were applied last, by ID.
+func (e Existing) AppliedInstances() map[string]int {
+	all := map[string]int{}
+	for _, service := range e.Services {
+		if n, err := strconv.Atoi(fmt.Sprint(service.applied)); err == nil {
+			all[service.ID] = n
+		}
+	}
+	return all
+}
+
 // Existing reads all apps, pods and groups.
 func (d Declared) Existing(ctx context.Context) (Existing, error) {
 	all, err := d.services(ctx)

@@ -19,6 +19,9 @@ type Definition struct {
 	Fields map[string]any
 	// VersionInfo is the version with which the definition was compared before it is applied.
 	VersionInfo map[string]any
+
+	// applied is the number of instances in the file that was applied last; nil if there was none.
+	applied any
 }
 
 // theSame is the result of differenceTo if there is no difference.
@@ -42,6 +45,8 @@ func newService(definition map[string]any, pod bool) *Definition {
 	}
 	s := &Definition{Pod: pod, Fields: definition}
 	s.ID, _ = definition["id"].(string)
+	info, _ := definition["versionInfo"].(map[string]any)
+	s.applied = info["appliedInstances"]
 	for _, name := range shownOnly {
 		delete(definition, name)
 	}

@@ -69,12 +69,12 @@ func (m Marathons) Explain(ctx context.Context, leader cli.Endpoint, id string) 
 	var without []string
 	for _, place := range places {
 		ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
-		explanation, err := place.explain(ctx, id)
+		explanation, err := place.explain(ctx, leader, id)
 		if err != nil && !cli.IsNotFound(err) && m.service.Configured().Address == "" {
 			// Marathon may require a credential. The master forwards requests with the identity of its user.
 			through := marathonAddress{Service: m.service}
 			through.Credential = cli.CredentialFlag{} // It is only for an address that the user has named.
-			if forwarded, other := through.explain(ctx, id); other == nil || cli.IsNotFound(other) || isUntrusted(err) {
+			if forwarded, other := through.explain(ctx, leader, id); other == nil || cli.IsNotFound(other) || isUntrusted(err) {
 				explanation, err = forwarded, other
 			}
 		}
@@ -87,7 +87,7 @@ func (m Marathons) Explain(ctx context.Context, leader cli.Endpoint, id string) 
 	return nil, errors.New(strings.Join(without, "; "))
 }
 
-func (p marathonAddress) explain(ctx context.Context, id string) (*explain.Explanation, error) {
+func (p marathonAddress) explain(ctx context.Context, leader cli.Endpoint, id string) (*explain.Explanation, error) {
 	app, err := p.appOrDomain(ctx, id)
 	if err != nil {
 		return p.explainNotCreated(ctx, id, err)
@@ -99,6 +99,9 @@ func (p marathonAddress) explain(ctx context.Context, id string) (*explain.Expla
 	e := &explain.Explanation{About: "app", ID: app.ID, Name: app.ID, Summary: fmt.Sprintf("%d of %d instances are running.", app.TasksRunning, app.Instances), Reasons: []*explain.Reason{}}
 	if app.volumes, err = p.namedVolumes(ctx, app); err != nil {
 		return nil, err
+	}
+	if problem, advice := app.emptiedFolders(ctx, leader); problem != "" {
+		defer e.Because("image_volume", problem, advice)
 	}
 	defer explainVolumes(e, app.volumes)
 	defer app.Domains.explain(e)

@@ -16,8 +16,9 @@ type Agents struct {
 }
 
 type agent struct {
-	ID, PID   string
-	Resources struct {
+	ID, PID, Hostname string
+	Active            bool
+	Resources         struct {
 		GPUs  float64
 		Ports string
 	}

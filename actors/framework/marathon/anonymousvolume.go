@@ -1,0 +1,102 @@
+package marathon
+
+import (
+	"fmt"
+	"hash/crc32"
+	"path"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/namedvolume"
+)
+
+// An anonymous volume keeps a folder of an app while it has at most one instance. It is a named volume that Marathon adds to
+// the definition and removes from it, so it never prevents scaling. Its data stays meanwhile.
+//
+// The app's strategies don't change with these volumes, because they apply again when it has several instances. Until then,
+// updates stop the instance first, and an unreachable one is not replaced.
+
+// anonymousLabel contains the paths of an app's anonymous volumes, separated by colons. `troupe apply` sets it for Compose.
+const anonymousLabel = "TROUPE_ANONYMOUS_VOLUMES"
+
+func anonymousPaths(a *pb.App) []string {
+	return strings.FieldsFunc(a.GetLabels()[anonymousLabel], func(r rune) bool { return r == ':' })
+}
+
+// anonymousName returns the name of an app's anonymous volume in its group, such as db-var-lib-mysql-1a2b3c4d.
+func anonymousName(a *pb.App, at string) string {
+	const longest = 60
+	whole := path.Base(a.GetId()) + at
+	words := strings.Join(strings.FieldsFunc(whole, func(r rune) bool { return !strings.ContainsRune(lower+digits, r) }), "-")
+	return fmt.Sprintf("%.*s-%08x", longest, words, crc32.ChecksumIEEE([]byte(whole)))
+}
+
+func isAnonymous(a *pb.App, volume *pb.Volume) bool {
+	return isUnshared(volume) && a.GetLabels()[anonymousLabel] != "" && volume.Persistent.GetName() == anonymousName(a, volume.GetContainerPath())
+}
+
+func hasAnonymousVolumes(a *pb.App) bool {
+	return slices.ContainsFunc(a.GetContainer().GetVolumes(), func(volume *pb.Volume) bool { return isAnonymous(a, volume) })
+}
+
+// withoutAnonymousVolumes returns the part of a definition that its client has chosen.
+func withoutAnonymousVolumes(a *pb.App) *pb.App {
+	if hasAnonymousVolumes(a) {
+		a = proto.CloneOf(a)
+		a.Container.Volumes = slices.DeleteFunc(a.Container.Volumes, func(volume *pb.Volume) bool { return isAnonymous(a, volume) })
+	}
+	return a
+}
+
+// adjustAnonymousVolumes gives a new definition the anonymous volumes that its number of instances allows.
+func adjustAnonymousVolumes(a *pb.App) {
+	if a.GetContainer() == nil || isPod(a) {
+		return
+	}
+	before := len(a.Container.Volumes)
+	if a.GetInstances() > 1 || computed(a) || resident(a) || a.GetUpgradeStrategy().GetCanary() != nil {
+		if hasAnonymousVolumes(a) {
+			a.Container = withoutAnonymousVolumes(a).Container
+		}
+	} else {
+		for _, at := range anonymousPaths(a) {
+			if !slices.ContainsFunc(a.Container.Volumes, func(other *pb.Volume) bool { return path.Clean(other.GetContainerPath()) == at }) {
+				a.Container.Volumes = append(a.Container.Volumes, &pb.Volume{ContainerPath: &at, Persistent: &pb.PersistentVolume{Name: new(anonymousName(a, at))}})
+			}
+		}
+	}
+	if len(a.Container.Volumes) != before {
+		a.Version, a.VersionInfo = nil, nil // It is no longer a copy of a stored definition.
+		completeVolumes(a)
+	}
+}
+
+func validateAnonymousVolumes(p *problems, a *pb.App) {
+	const label = "/labels/" + anonymousLabel
+	for _, at := range anonymousPaths(a) {
+		if a.GetContainer().GetDocker() == nil {
+			p.add(label, "requires a container with an image")
+			return
+		}
+		if !path.IsAbs(at) || at == "/" || at != path.Clean(at) {
+			p.add(label, "expected absolute paths that are separated by colons, such as /data:/var/log, not '%s'", at)
+		} else if err := namedvolume.CheckName(appid.Volume(a.GetId(), anonymousName(a, at))); err != nil {
+			p.add(label, "%v", err)
+		}
+	}
+}
+
+// removeTmpfs removes the tmpfs that stands in for an anonymous volume in a read-only container. It would hide the volume.
+func removeTmpfs(container *mesos.ContainerInfo, at string) {
+	if docker := container.GetDocker(); docker != nil {
+		docker.Parameters = slices.DeleteFunc(docker.Parameters, func(p *mesos.Parameter) bool {
+			target, _, _ := strings.Cut(p.GetValue(), ":")
+			return p.GetKey() == "tmpfs" && path.Clean(target) == at
+		})
+	}
+}

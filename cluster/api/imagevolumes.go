@@ -1,0 +1,66 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net/http"
+	"path"
+	"time"
+
+	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/messages/local"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/secrets"
+)
+
+// imageInspector is an optional interface of AgentConfig.Containers.
+type imageInspector interface {
+	ImageVolumes(ctx context.Context, order *local.LaunchContainer, lookUp bool) ([]string, error)
+}
+
+// imageLookupTimeout limits the requests to a registry.
+const imageLookupTimeout = 15 * time.Second
+
+// imageVolumes handles /image-volumes, which Mesos doesn't have. Users other than the admins of / see only the images that a
+// confined app of the group could use, and viewers only the stored ones among them.
+func (a *Agent) imageVolumes(w http.ResponseWriter, r *http.Request) {
+	if !web.Allow(w, r, http.MethodGet) {
+		return
+	}
+	query, who := web.Query(r), access.Rights(r)
+	image, group := query.Get("image"), path.Join("/", query.Get("group"))
+	if image == "" {
+		web.BadRequest("Expecting 'image=value' in query.\n").Send(w)
+		return
+	}
+	if refused := who.Require(rights.Viewer, group); refused != nil {
+		web.Refuse(http.StatusForbidden, refused.Error()).Send(w)
+		return
+	}
+	inspector, ok := a.config.Containers.(imageInspector)
+	if !ok {
+		web.Refuse(http.StatusNotImplemented, "this agent can't run container images").Send(w)
+		return
+	}
+	order := &local.LaunchContainer{Container: &mesos.ContainerInfo{
+		Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: &image},
+	}}
+	if who.Level("/") < rights.Admin {
+		order.Labels = &mesos.Labels{Labels: []*mesos.Label{
+			{Key: new(rights.ConfinedLabel), Value: new("true")}, {Key: new(secrets.GroupLabel), Value: &group},
+		}}
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), imageLookupTimeout)
+	defer cancel()
+	switch paths, err := inspector.ImageVolumes(ctx, order, query.Get("lookup") == "true" && who.Level(group) >= rights.Deployer); {
+	case errors.Is(err, fs.ErrNotExist):
+		web.Refuse(http.StatusNotFound, "the agent doesn't have the image").Send(w)
+	case err != nil:
+		web.Refuse(http.StatusBadGateway, err.Error()).Send(w)
+	default:
+		web.JSON(w, r, web.NewBody(web.PlainJSON(map[string][]string{"volumes": append([]string{}, paths...)})))
+	}
+}

@@ -1,0 +1,144 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"github.com/troupe-project/troupe/isolation/docker/dockertest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/isolation/image/imagetest"
+	"github.com/troupe-project/troupe/isolation/network/networktest"
+)
+
+func imageWithVolume(t *testing.T) v1.Image {
+	return imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}, Volumes: map[string]struct{}{"/data": {}}}, imagetest.Busybox(t),
+		imagetest.Layer(t, imagetest.Link("bin/tar", "busybox"), imagetest.Folder("data"), imagetest.File("data/rows", "i")))
+}
+
+// output returns the standard output of a command that must succeed.
+func (c *volumeCluster) output(args ...string) string {
+	c.t.Helper()
+	got := troupe(c.t, []string{"MESOS_MASTER=" + c.master.address}, args...)
+	if got.status != 0 {
+		c.t.Fatalf("troupe %q: %v", args, got)
+	}
+	return got.stdout
+}
+
+// A Compose service keeps the VOLUME of its image, its anonymous volumes and its host name, and can still be scaled. One that
+// has run without them gets a warning, and its files can be copied as the manual shows.
+func TestComposeKeepsAnonymousVolumes(t *testing.T) {
+	t.Parallel()
+	if !networktest.Alone(t) {
+		return
+	}
+	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, output)
+	}
+	image := imagetest.Serve(t, nil).Push("store:1", imageWithVolume(t))
+	c := startVolumeCluster(t, "--isolation=filesystem/linux,docker/runtime,network/cni,namespaces/pid", "--image_providers=docker")
+	file := filepath.Join(t.TempDir(), "compose.yaml")
+	writeService := func(more string) {
+		write(t, file, fmt.Sprintf(`{name: shop, services: {db: {image: %q, command: sleep 9999, init: true, network_mode: bridge,
+  healthcheck: {test: [CMD, "true"], interval: 1s}, %s}}}`, image, more))
+	}
+	shell := func(pattern, script string) {
+		t.Helper()
+		c.succeeds(pattern, "exec", "shop/db", "--", "sh", "-c", script)
+	}
+
+	// Without a cluster, the conversion doesn't know the image, like earlier versions.
+	writeService("")
+	imported := filepath.Join(t.TempDir(), "shop.yaml")
+	write(t, imported, c.output("import", "compose", file))
+	c.succeeds("", "apply", imported)
+	c.succeeds("the files in /data are lost at each restart", "why", "/shop/db")
+	shell("", "printf x >> /data/rows")
+	warning := regexp.MustCompile(`gets the new, empty volume (\S+) instead of its files in /data`).FindStringSubmatch(c.output("plan", file))
+	if warning == nil {
+		t.Fatalf("the plan has no warning: %s", c.output("plan", file))
+	}
+	writeService("volumes: [/srv/shop:/data]")
+	c.succeeds("gets another host name a last time", "plan", file)
+	writeService("")
+	saved := writeTemporary(t, []byte(c.output("exec", "shop/db", "--", "tar", "-cf", "-", "-C", "/data", ".")))
+	c.succeeds("", "volume", "restore", warning[1], saved, "--host=host1")
+	if plan := c.output("plan", file); strings.Contains(plan, "empty volume") {
+		t.Errorf("the plan still has a warning: %s", plan)
+	}
+
+	writeService("read_only: true, volumes: [/missing]")
+	c.succeeds("", "apply", file)
+	shell("", "printf y >> /data/rows && cat /proc/sys/kernel/hostname > /missing/name")
+	c.succeeds("2 of 2 instances(?s:.*)leaves the volume "+warning[1]+" until it has one instance again", "app", "scale", "shop/db", "2")
+	shell("^i", "cat /data/rows && touch /missing/file && ! test -e /missing/name")
+	c.succeeds(`nothing to change(?s:.*)loses the files in /data at each restart`, "plan", file)
+	c.succeeds("", "app", "scale", "shop/db", "1")
+	shell("^ixy", `cat /data/rows && test "$(cat /missing/name)" = "$(cat /proc/sys/kernel/hostname)"`)
+	c.succeeds("nothing to change", "plan", file)
+	if why := c.output("why", "/shop/db"); strings.Contains(why, "VOLUME") {
+		t.Errorf("the explanation still has a warning: %s", why)
+	}
+
+	// A service that writes to a path of the host has only a shared volume.
+	writeService(fmt.Sprintf("volumes: [%q]", t.TempDir()+":/data"))
+	c.succeeds("", "apply", file)
+	restartAgent := func(pattern string) {
+		t.Helper()
+		c.hosts["host1"].kill(syscall.SIGKILL)
+		c.hosts["host1"].restart()
+		c.await("", "exec", "shop/db", "--", "true")
+		c.succeeds("", "app", "restart", "shop/db")
+		shell(pattern, "cat /proc/sys/kernel/hostname")
+	}
+	restartAgent("^shop-db-")
+
+	// Without this file, the container looks like one of an earlier version, which is named after its ID.
+	markers, _ := filepath.Glob(filepath.Join(c.workDirs["host1"], "run/containers/*/named"))
+	for _, marker := range markers {
+		os.Remove(marker)
+	}
+	restartAgent(`^[0-9a-f-]{36}\n`)
+}
+
+// With a Docker engine, `app run` warns about the VOLUME of an image, and an app with a volume keeps its host name. So does one
+// whose instance an earlier agent has started.
+func TestHostNameInDocker(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	engine := dockertest.Start(t)
+	engine.Load("store:1", imageWithVolume(t))
+	c := startVolumeCluster(t, "--containerizers=docker,mesos", "--docker_socket="+engine.Socket)
+	checked := "--file=" + writeTemporary(t, []byte(`{"cpus": 0.1, "mem": 32, "networks": [{"mode": "container/bridge"}], "taskKillGracePeriodSeconds": 1, `+startedOnce+`}`))
+	hostname := func() string {
+		return strings.TrimSpace(c.output("exec", "mq", "--", "cat", "/proc/sys/kernel/hostname"))
+	}
+
+	c.succeeds("warning: the files in /data are lost at each restart.*troupe app update /mq --volume=/data", "app", "run", "mq", checked, "--image=store:1", "--command=exec sleep 9999")
+	c.succeeds("", "app", "update", "mq", "--volume=/data")
+	if got := hostname(); got != "mq-3b018c8f" {
+		t.Errorf("got the host name %q", got)
+	}
+
+	c.hosts["host1"].kill(syscall.SIGKILL)
+	states, _ := filepath.Glob(filepath.Join(c.workDirs["host1"], "*/docker/*/state*"))
+	if len(states) != 1 {
+		t.Fatalf("got the state files %q", states)
+	}
+	state, _ := os.ReadFile(states[0])
+	write(t, states[0], strings.Replace(string(state), `"hostname"`, `"unknown"`, 1))
+	c.hosts["host1"].restart()
+	c.await("", "exec", "mq", "--", "true")
+	c.succeeds("", "app", "restart", "mq")
+	if got := hostname(); len(got) != 12 || !strings.Contains(string(state), `"`+got) {
+		t.Errorf("got the host name %q after the container %s", got, state)
+	}
+}

@@ -1,0 +1,106 @@
+package apply
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+)
+
+// This file finds the folders for which Docker creates anonymous volumes: those in the file, and those that images declare
+// with VOLUME. It lists them in a label, and Marathon gives the app volumes for them while it has one instance.
+
+func anonymousPaths(app object) []string {
+	label, _ := field(app, "labels", apps.AnonymousLabel).(string)
+	return strings.FieldsFunc(label, func(r rune) bool { return r == ':' })
+}
+
+// setAnonymousVolumes keeps the anonymous volumes in the file.
+func (s *composeService) setAnonymousVolumes() {
+	var paths []string
+	for _, volume := range s.Volumes {
+		if volume.Type == types.VolumeTypeVolume && volume.Source == "" && !volume.ReadOnly {
+			paths = append(paths, path.Join("/", volume.Target))
+		}
+	}
+	s.keepPaths(s.placeOf("volumes"), s.app, paths)
+}
+
+// isReleaseStep reports whether an app only runs to completion.
+func isReleaseStep(app object) bool { return app["release"] != nil && instancesOf(app) == 0 }
+
+// keepPaths adds anonymous volumes to an app.
+func (c *compose) keepPaths(place string, app object, paths []string) {
+	id := fmt.Sprint(app["id"])
+	stored := c.stored[id]
+	if len(paths) == 0 || isReleaseStep(app) || stored != nil && field(stored, "labels", composeLabel) == nil { // See keepFormer.
+		return
+	}
+	// As in Marathon, an app keeps the number to which it was scaled until the file has another one.
+	instances := instancesOf(app)
+	if applied, found := c.applied[id]; found && applied == instances {
+		instances = instancesOf(stored)
+	} else if !found {
+		instances = max(instances, instancesOf(stored))
+	}
+	if instances > 1 || app["everyAgent"] == true || app["autoscale"] != nil || field(app, "upgradeStrategy", "canary") != nil {
+		c.note(place, "%s loses the files in %s at each restart, because it can have several instances", id, strings.Join(paths, " and "))
+		if stored != nil && len(anonymousPaths(stored)) == 0 { // The label would restart it without a benefit.
+			return
+		}
+	}
+	all := anonymousPaths(app)
+	for _, at := range paths {
+		if strings.Contains(at, ":") {
+			c.note(place, "%s loses the files in %s at each restart, because the path contains a colon; use a named volume", id, at)
+		} else {
+			all = append(all, at)
+		}
+	}
+	if app["labels"] == nil {
+		app["labels"] = object{}
+	}
+	if labels, isObject := app["labels"].(object); isObject && len(all) > 0 {
+		slices.Sort(all)
+		labels[apps.AnonymousLabel] = strings.Join(slices.Compact(all), ":")
+	}
+}
+
+// imageLookups is the maximum number of images that are looked up at the same time.
+const imageLookups = 16
+
+// keepImageVolumes adds the anonymous volumes of the images. If those of an image are unknown, its app keeps the ones that it has.
+func (c *compose) keepImageVolumes(ctx context.Context, marathon apps.Declared, agents preflight.Agents) {
+	declared, failures := make([][]string, len(c.apps)), make([]error, len(c.apps))
+	var lookups errgroup.Group
+	lookups.SetLimit(imageLookups)
+	for i, one := range c.apps {
+		image, _ := field(one.fields, "container", "docker", "image").(string)
+		if image == "" || isReleaseStep(one.fields) {
+			continue
+		}
+		hosts := map[string]string{}
+		if c.stored[one.id] != nil {
+			marathon.AddHosts(ctx, one.id, hosts) // Without them, any agent is queried.
+		}
+		lookups.Go(func() error {
+			declared[i], failures[i] = agents.ImageVolumes(ctx, image, c.group, sortedKeys(hosts))
+			return nil
+		})
+	}
+	lookups.Wait()
+	for i, one := range c.apps {
+		if failures[i] != nil {
+			declared[i] = anonymousPaths(c.stored[one.id])
+			c.note(one.place(), "%s may lose files at each restart if its image declares a VOLUME that the file doesn't list; failed to look up the image: %v", one.id, failures[i])
+		}
+		c.keepPaths(one.place(), one.fields, apps.Unmounted(one.fields, declared[i]))
+	}
+}

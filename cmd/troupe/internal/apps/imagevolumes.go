@@ -1,0 +1,102 @@
+package apps
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/text"
+)
+
+// This file warns about the folders that the image of an app declares with VOLUME, and that no volume keeps.
+
+// AnonymousLabel contains the paths at which Marathon gives an app with one instance volumes, separated by colons.
+const AnonymousLabel = "TROUPE_ANONYMOUS_VOLUMES"
+
+// mounts contains the fields of a definition that determine where its files are.
+type mounts struct {
+	Container struct {
+		Volumes []struct{ ContainerPath string }
+		Docker  struct {
+			Image      string
+			Parameters []struct{ Key, Value string }
+		}
+	}
+}
+
+// Unmounted returns those of an image's paths that are in no volume or tmpfs of an app's definition.
+func Unmounted(definition any, paths []string) (unmounted []string) {
+	var app mounts
+	encoded, _ := json.Marshal(definition)
+	json.Unmarshal(encoded, &app) // Marathon reports invalid fields.
+	var targets []string
+	for _, volume := range app.Container.Volumes {
+		targets = append(targets, volume.ContainerPath)
+	}
+	for _, parameter := range app.Container.Docker.Parameters {
+		switch parts := strings.Split(parameter.Value, ":"); {
+		case parameter.Key == "tmpfs":
+			targets = append(targets, parts[0])
+		case parameter.Key == "volume" && len(parts) > 1:
+			targets = append(targets, parts[1])
+		}
+	}
+	for _, at := range paths {
+		at = path.Join("/", at)
+		if at != "/" && !slices.ContainsFunc(targets, func(target string) bool { return strings.HasPrefix(at+"/", path.Clean(target)+"/") }) {
+			unmounted = append(unmounted, at)
+		}
+	}
+	return unmounted
+}
+
+// hasRunningImage reports whether an agent has the image of an app, and returns both.
+func (a shownApp) hasRunningImage() (image, agentID string, found bool) {
+	var app mounts
+	json.Unmarshal(a.text, &app) // It was decoded before.
+	for _, task := range a.Tasks {
+		if task.State == "TASK_RUNNING" && app.Container.Docker.Image != "" {
+			return app.Container.Docker.Image, task.SlaveID, true
+		}
+	}
+	return "", "", false
+}
+
+// emptiedFolders describes the folders of an app's image that are emptied at each restart. The problem is empty if none are known.
+func (a shownApp) emptiedFolders(ctx context.Context, leader cli.Endpoint) (problem, advice string) {
+	image, agentID, found := a.hasRunningImage()
+	if !found {
+		return "", ""
+	}
+	paths := Unmounted(a, preflight.StoredImageVolumes(ctx, leader, agentID, image, appid.Parent(a.ID)))
+	if len(paths) == 0 {
+		return "", ""
+	}
+	problem = fmt.Sprintf("the files in %s are lost at each restart: the image declares a VOLUME there, but the app has no volume", strings.Join(paths, " and "))
+	if a.Instances > 1 {
+		return problem, "To keep them, give each instance a persistent volume without a name, or run only one instance."
+	}
+	return problem, "To keep future files, add an empty volume: " + text.ShellLine("troupe", "app", "update", a.ID, "--volume="+paths[0])
+}
+
+// warnOfEmptiedFolders prints the result of emptiedFolders after a change.
+func (f rollouts) warnOfEmptiedFolders(command *cobra.Command, id string) {
+	ctx := command.Context()
+	app, _ := f.app(ctx, id) // The change has succeeded, and `troupe why` has the same warning.
+	if _, _, found := app.hasRunningImage(); !found {
+		return
+	}
+	if leader := preflight.Leader(ctx, f.Service); leader != nil {
+		if problem, advice := app.emptiedFolders(ctx, *leader); problem != "" {
+			fmt.Fprintln(command.ErrOrStderr(), cli.Printable("warning: "+problem+". "+advice))
+		}
+	}
+}

@@ -1,0 +1,48 @@
+package docker
+
+import (
+	"context"
+	"io/fs"
+	"maps"
+	"slices"
+
+	"github.com/containerd/errdefs"
+
+	"github.com/troupe-project/troupe/messages/local"
+)
+
+// ImageVolumes returns the paths that the image of a container declares with VOLUME. It downloads no layers. Without lookUp,
+// the error for an image that the engine lacks is fs.ErrNotExist.
+func (c *Containerizer) ImageVolumes(ctx context.Context, order *local.LaunchContainer, lookUp bool) ([]string, error) {
+	next := c.newContainer(order)
+	defer next.cancel()
+	defer context.AfterFunc(ctx, next.cancel)()
+	switch stored, err := next.inspectImage(); {
+	case err == nil:
+		if _, err := next.admit(ctx, stored); err != nil || stored.Config == nil {
+			return nil, err
+		}
+		return slices.Sorted(maps.Keys(stored.Config.Volumes)), nil
+	case !errdefs.IsNotFound(err):
+		return nil, err
+	case !lookUp:
+		return nil, fs.ErrNotExist
+	}
+	named, err := imageName(order) // The engine can't return the configuration of an image without pulling it.
+	if err != nil {
+		return nil, err
+	}
+	credentials, err := next.agentCredentials(named)
+	if err != nil {
+		return nil, err
+	}
+	image, err := c.findImage(ctx, named, credentials)
+	if err != nil {
+		return nil, err
+	}
+	config, err := image.ConfigFile()
+	if err != nil {
+		return nil, err
+	}
+	return slices.Sorted(maps.Keys(config.Config.Volumes)), nil
+}

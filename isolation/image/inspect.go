@@ -1,0 +1,46 @@
+package image
+
+import (
+	"context"
+	"io/fs"
+	"maps"
+	"slices"
+
+	"github.com/troupe-project/troupe/messages/local"
+)
+
+// ImageVolumes returns the paths that the image of a Docker container declares with VOLUME. It downloads no layers. Without
+// lookUp, the error for an image that isn't stored is fs.ErrNotExist.
+func (s *Store) ImageVolumes(ctx context.Context, order *local.LaunchContainer, lookUp bool) ([]string, error) {
+	ctx = ForContainer(ctx, order.GetLabels())
+	reference, err := s.source.reference(order.GetContainer().GetDocker().GetImage())
+	if err != nil {
+		return nil, err
+	}
+	stored, err := s.recorded(reference)
+	if err != nil && !lookUp {
+		return nil, fs.ErrNotExist
+	} else if err != nil {
+		stored = nil
+	}
+	if _, err := s.admit(ctx, nil, reference, stored); err != nil {
+		return nil, err
+	}
+	if stored != nil {
+		return slices.Sorted(maps.Keys(stored.Config.Volumes)), nil
+	}
+	credentials, err := s.credentials(nil)
+	if err != nil {
+		return nil, err
+	}
+	image, err := s.source.find(ctx, reference, credentials)
+	if err != nil {
+		return nil, err
+	}
+	defer closeImage(image)
+	config, err := image.ConfigFile()
+	if err != nil {
+		return nil, err
+	}
+	return slices.Sorted(maps.Keys(config.Config.Volumes)), nil
+}

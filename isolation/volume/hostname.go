@@ -1,0 +1,144 @@
+package volume
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/text"
+)
+
+// Programs such as RabbitMQ find their files by the host name. The only instance of an app with a named volume therefore
+// always has the same one, which is derived from the app's ID.
+//
+// Agents up to version 0.1.0 used the ID of the container. If the agent recovers such a container, it stores this name in
+// the volume's file "hostnames", and the app keeps it. Archives of the volume contain the file in a comment.
+
+const (
+	hostnamesFile   = "hostnames"
+	hostnamesFormat = 1
+	maxHostnames    = 256 << 10 // bytes
+	maxHostname     = 64        // HOST_NAME_MAX
+	// hostnamesComment begins the comment of a global header.
+	hostnamesComment = "troupe host names "
+)
+
+type hostnames struct {
+	Format int               `json:"format"`
+	ByApp  map[string]string `json:"byApp"`
+}
+
+func isHostnameCharacter(r rune) bool {
+	return 'a' <= r && r <= 'z' || '0' <= r && r <= '9' || r == '-'
+}
+
+func decodeHostnames(content []byte) (names hostnames, err error) {
+	if len(content) > maxHostnames || json.Unmarshal(content, &names) != nil || names.Format != hostnamesFormat || names.ByApp == nil {
+		return names, fmt.Errorf("expected host names in the format %d", hostnamesFormat)
+	}
+	for _, name := range names.ByApp {
+		if name == "" || len(name) > maxHostname || strings.TrimFunc(name, isHostnameCharacter) != "" {
+			return names, fmt.Errorf("invalid host name %.80q", name)
+		}
+	}
+	return names, nil
+}
+
+// readHostnames returns the stored names of a volume, and their encoding. It is nil if there are none.
+func readHostnames(directory string) (names hostnames, content []byte, err error) {
+	name := filepath.Join(directory, hostnamesFile)
+	file, err := openRecord(name, os.O_RDONLY)
+	if errors.Is(err, fs.ErrNotExist) {
+		return hostnames{hostnamesFormat, map[string]string{}}, nil, nil
+	} else if err != nil {
+		return names, nil, err
+	}
+	defer file.Close()
+	if content, err = io.ReadAll(io.LimitReader(file, maxHostnames+1)); err != nil {
+		return names, nil, err
+	}
+	if names, err = decodeHostnames(content); err != nil {
+		return names, nil, fmt.Errorf("%s: %w; correct or remove the file", name, err)
+	}
+	return names, content, nil
+}
+
+// restoreHostnames stores the names from an archive; content is nil if it has none.
+func restoreHostnames(directory string, content []byte) error {
+	name := filepath.Join(directory, hostnamesFile)
+	if content == nil {
+		return os.RemoveAll(name) // An interrupted restore may have left it.
+	}
+	if _, err := decodeHostnames(content); err != nil {
+		return fmt.Errorf("%w: %w", errArchive, err)
+	}
+	return text.ReplaceFile(name, content, 0o600)
+}
+
+// derivedHostname returns a name such as shop-db-1a2b3c4d. The suffix keeps it from hiding the name of a service.
+func derivedHostname(app string) string {
+	words := strings.Join(strings.FieldsFunc(app, func(r rune) bool { return !isHostnameCharacter(r) }), "-")
+	const longest = 40
+	return strings.TrimLeft(fmt.Sprintf("%s-%08x", words[max(0, len(words)-longest):], crc32.ChecksumIEEE([]byte(app))), "-")
+}
+
+// Hostname returns the default host name of a container with its own network; empty if its volumes don't require one.
+func (m *Mounts) Hostname(ctx context.Context, info *mesos.ContainerInfo) (hostname string, err error) {
+	for _, volume := range info.GetVolumes() {
+		mount, _ := namedvolume.MountOf(volume)
+		app := cmp.Or(mount.Exclusive, mount.Sole)
+		if app == "" {
+			continue
+		}
+		directory, _, err := m.Find(ctx, mount.ID)
+		if err != nil {
+			return "", err
+		}
+		names, _, err := readHostnames(directory)
+		if kept := names.ByApp[app]; err != nil || kept != "" {
+			return kept, err
+		}
+		hostname = derivedHostname(app)
+	}
+	return hostname, nil
+}
+
+// KeepHostname makes Hostname return the name of a running container for the later instances of its app. It ignores the
+// containers of other tasks. Calls must not overlap.
+func (m *Mounts) KeepHostname(ctx context.Context, order *local.LaunchContainer, hostname string) (err error) {
+	flat, _, isInstance := strings.Cut(order.GetTaskId().GetValue(), ".instance-") // Earlier versions don't set Mount.Sole.
+	for _, volume := range order.GetContainer().GetVolumes() {
+		if mount, ok := namedvolume.MountOf(volume); ok && isInstance {
+			err = errors.Join(err, m.keepHostname(ctx, mount.ID, "/"+strings.ReplaceAll(flat, "_", "/"), hostname))
+		}
+	}
+	return err
+}
+
+func (m *Mounts) keepHostname(ctx context.Context, id, app, hostname string) error {
+	directory, r, err := m.Find(ctx, id)
+	if err != nil || !namedvolume.Reserved(r) {
+		return err
+	}
+	names, _, err := readHostnames(directory)
+	if err != nil || names.ByApp[app] == hostname {
+		return err
+	}
+	names.ByApp[app] = hostname
+	content, _ := json.Marshal(names) // It contains only strings and a number.
+	if _, err := decodeHostnames(content); err != nil {
+		return err
+	}
+	return text.ReplaceFile(filepath.Join(directory, hostnamesFile), content, 0o600)
+}
