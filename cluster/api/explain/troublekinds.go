@@ -26,6 +26,7 @@ var kinds = []func(s *snapshot, now time.Time) []*trouble.Trouble{
 	disconnectedAgents,
 	impededAgents,
 	drainingAgents,
+	deactivatedAgents,
 	downMachines,
 	reportedByAgents,
 	missingFrameworks,
@@ -214,6 +215,16 @@ func drainingAgents(s *snapshot, _ time.Time) []*trouble.Trouble {
 			draining.Text, draining.Next = "agent "+hostOf(a)+" is drained and gets no tasks", command("reactivate", s.argumentFor(a))
 		}
 		return draining
+	})
+}
+
+// deactivatedAgents returns the agents that get no new tasks without being drained, as after an incomplete `troupe drain --move`.
+func deactivatedAgents(s *snapshot, _ time.Time) []*trouble.Trouble {
+	return s.agentsThat(func(a *view.Agent) bool { return a.Fact.Deactivated && a.Fact.DrainInfo == nil && a.Fact.Connected }, func(a *view.Agent) *trouble.Trouble {
+		return &trouble.Trouble{
+			Kind: "agent_deactivated", Severity: trouble.Severity_NOTICE, Next: command("reactivate", s.argumentFor(a)),
+			Text: "agent " + hostOf(a) + " is deactivated and gets no new tasks",
+		}
 	})
 }
 

@@ -94,6 +94,8 @@ func TestTroubles(t *testing.T) {
 			want: "WARNING agent_missing: agent host-of-S1 hasn't re-registered since the master failover [] ssh host-of-S1 journalctl --unit=troupe-agent --output=cat --lines=5\n"},
 		"an agent is drained": {facts: []any{agentFact("S1", func(a *local.AgentChanged) { a.DrainInfo = &mesos.DrainInfo{State: mesos.DrainState_DRAINED.Enum()} })},
 			want: "NOTICE agent_draining: agent host-of-S1 is drained and gets no tasks [] troupe reactivate host-of-S1\n"},
+		"an agent is deactivated": {facts: []any{agentFact("S1", func(a *local.AgentChanged) { a.Deactivated = true })},
+			want: "NOTICE agent_deactivated: agent host-of-S1 is deactivated and gets no new tasks [] troupe reactivate host-of-S1\n"},
 		"one of two agents of a host is drained": {facts: []any{
 			agentFact("S1", func(a *local.AgentChanged) { a.DrainInfo = &mesos.DrainInfo{State: mesos.DrainState_DRAINED.Enum()} }),
 			agentFact("S2", func(a *local.AgentChanged) { a.Agent.Hostname = new("host-of-S1") })},
