@@ -112,7 +112,7 @@ func (m *Marathon) volumeProblem(a *app) (problem, lacks string) {
 }
 
 // volumeTroubles reports the volumes that can't be used, unless the problem of a waiting app names them, and those that nobody uses.
-func (m *Marathon) volumeTroubles(troubled map[string]bool) []*trouble.Trouble {
+func (m *Marathon) volumeTroubles(ofApps []*trouble.Trouble) []*trouble.Trouble {
 	found := append(m.volumes.Troubles(), m.reclaimedTroubles()...)
 	var users map[string][]*app
 	for g := range m.volumes.All {
@@ -134,7 +134,7 @@ func (m *Marathon) volumeTroubles(troubled map[string]bool) []*trouble.Trouble {
 			}
 		}
 		one.AffectedCount = uint32(len(one.Affected))
-		if disputed || !slices.ContainsFunc(users[g.Name], func(a *app) bool { return troubled[a.id()] }) {
+		if disputed || !slices.ContainsFunc(ofApps, func(other *trouble.Trouble) bool { return strings.Contains(other.Text, one.Text) }) {
 			found = append(found, one)
 		}
 	}

@@ -131,7 +131,7 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 			}
 		}
 	}
-	found = append(found, m.volumeTroubles(troubled)...)
+	found = append(found, m.volumeTroubles(found)...)
 	found = append(found, m.autoscaleTroubles()...)
 	found = append(found, m.domainTroubles(s)...)
 	found = append(found, m.missingBalancers(s)...)
