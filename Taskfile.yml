@@ -16,6 +16,7 @@ vars:
   PACKAGES: $(($(nproc) + 1))
   # With less garbage collection, the compiler and the linters need less processor time. It has no effect on their results.
   TOOLS: -toolexec='env GOGC=400'
+  OPERATOR: go test -vet=off -count=1 -timeout 0 -v ./cmd/package -run TestRandomOperator -args --duration=30m
   # The race detector would find nothing in these packages and take minutes. Actors and messages have no goroutines,
   # which `task lint` checks for actors, a simulated cluster has only one, and the tests of these commands run separate
   # processes. The tests of `troupe simulate` include parallel clusters.
@@ -105,6 +106,7 @@ tasks:
     cmds:
       - go test -vet=off -count=1 -timeout 90m ./cmd/package -run 'TestRelease|TestUpgradeFromRelease|TestStack' -release
       - go test -vet=off -count=1 -timeout 90m ./cmd/e2e -run TestLargestRequests -repetitions 1000
+      - task: chaos-volumes
       - task: simulate
         vars: {SEEDS: 250} # for each of four kinds of cluster, so 1,000 new seeds in all
 
@@ -115,9 +117,16 @@ tasks:
       - go test -vet=off -count=1 ./cmd/troupe/program ./cmd/e2e -run 'TestReleased(Commands|Routes|Output)' -promise
 
   chaos:
-    desc: Test real processes in separate namespaces with random faults for half an hour (root; task chaos -- --duration=5m --seed=7)
+    desc: Test real processes with random faults, and then run chaos-volumes, for half an hour each (root; task chaos -- --duration=5m --seed=7)
     cmds:
       - go run ./cmd/chaos {{.CLI_ARGS}}
+      # Flags other than --duration and --seed select a variant of the first part, which then runs alone.
+      - '{{if not (regexMatch "--(only|clock|chronos|quorum|patience|keep|help)" .CLI_ARGS)}}{{.OPERATOR}} {{.CLI_ARGS}}{{end}}'
+
+  chaos-volumes:
+    desc: Test the volumes of installed packages with a random operator for half an hour (root; task chaos-volumes -- --duration=5m --seed=7)
+    cmds:
+      - '{{.OPERATOR}} {{.CLI_ARGS}}'
 
   bench:
     desc: Measure the performance (task bench -- offers allocation)
