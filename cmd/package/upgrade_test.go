@@ -13,37 +13,27 @@ import (
 )
 
 // lastRelease is the commit from which TestUpgradeFromRelease upgrades.
-const lastRelease = "9d8de443"
+const lastRelease = "72e00a37"
 
-// Three hosts of the last release are upgraded one by one, with a failover of the master and of Marathon after each. Tasks
-// keep running. A new field is refused, with the hosts to upgrade, until the last host is upgraded, and again after that
-// host is downgraded.
 func TestUpgradeFromRelease(t *testing.T) {
 	if !*releaseCheck {
 		t.Skip("runs only with -release")
 	}
 	current := onlyPackage(t, makePackages(t, []string{"deb"}, version.Number))
 	released := onlyPackage(t, releasedPackages(t))
-	u := &upgrade{t: t}
-	network := machine.NewNetwork(t, "10.0.0.100")
-	for i := range 3 {
-		address := fmt.Sprintf("10.0.0.%d", i+1)
-		m := network.Boot(fmt.Sprintf("host%d", i+1), address)
-		m.Put(released, "/root/released.deb")
-		m.Put(current, "/root/current.deb")
-		// The last release requires that the name of each host resolves to its address, on all hosts.
-		m.MustRun(`{ echo 127.0.0.1 localhost; printf '10.0.0.%s host%s\n' 1 1 2 2 3 3; } > /etc/hosts
-			apt-get install -y ./released.deb && echo 'resources: cpus:4' >> /etc/troupe/agent.yaml`)
-		u.hosts = append(u.hosts, &upgradedHost{Machine: m, address: address})
-	}
+	t.Run("features", func(t *testing.T) { upgradeFeatures(t, newUpgrade(t, released, current)) })
+	t.Run("volumes", func(t *testing.T) { upgradeVolumes(t, newUpgrade(t, released, current)) })
+}
+
+// Three hosts of the last release are upgraded one by one, with a failover of the master and of Marathon after each. Tasks
+// keep running. A new field is refused, with the hosts to upgrade, until the last host is upgraded, and again after that
+// host is downgraded.
+func upgradeFeatures(t *testing.T, u *upgrade) {
 	u.createCluster()
 	before := u.processes()
 
 	for i, h := range u.hosts {
-		t.Log("upgrade", h.address)
-		h.MustRun("apt-get install -y ./current.deb")
-		h.upgraded = true
-		u.awaitCluster()
+		u.install(h)
 		if i == 0 {
 			u.refuseWithEarlierLeaders(h)
 		}
@@ -70,7 +60,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 	u.awaitCluster()
 
 	t.Log("downgrade", last.address)
-	last.MustRun("apt-get install -y --allow-downgrades ./released.deb")
+	last.MustRun("apt-get install -y --allow-downgrades /home/eve/dist/troupe_*.deb")
 	last.upgraded = false
 	u.awaitCluster()
 	u.awaitRefusal("downgraded")
@@ -78,7 +68,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 	for _, h := range u.hosts[:2] {
 		h.MustRun("systemctl restart troupe-marathon")
 	}
-	last.Await("journalctl --unit=troupe-marathon | grep 'marathon/level/checked: unknown type of entry'")
+	last.Await("journalctl --unit=troupe-marathon | grep 'checked uses a feature of a newer version'")
 	first.Await("troupe app scale counter 2")
 }
 
@@ -104,14 +94,33 @@ func onlyPackage(t *testing.T, folder string) string {
 }
 
 type upgrade struct {
-	t     *testing.T
+	*site
 	hosts []*upgradedHost
 }
 
 type upgradedHost struct {
-	*machine.Machine
-	address  string
+	*host
 	upgraded bool
+}
+
+// newUpgrade boots three hosts with the last release.
+func newUpgrade(t *testing.T, released, current string) *upgrade {
+	u := &upgrade{site: &site{Network: machine.NewNetwork(t, "10.0.0.254"), t: t, deb: released}}
+	for range 3 {
+		h := u.addHost()
+		h.Put(current, "/root/current.deb")
+		h.MustRun("echo 'resources: cpus:4' >> /etc/troupe/agent.yaml")
+		u.hosts = append(u.hosts, &upgradedHost{host: h})
+	}
+	return u
+}
+
+// install upgrades a host.
+func (u *upgrade) install(h *upgradedHost) {
+	u.t.Log("upgrade", h.address)
+	h.MustRun("apt-get install -y ./current.deb")
+	h.upgraded = true
+	u.awaitCluster()
 }
 
 // createCluster uses the commands of the last release. Each host runs a master, an agent, Marathon, Chronos and a task.
@@ -177,8 +186,7 @@ func (u *upgrade) failOver() {
 	u.awaitCluster()
 }
 
-// awaitRefusal waits until an app with a new field is refused, with the masters that are not upgraded. A leading master of
-// the last release is the only one that is named.
+// awaitRefusal waits until an app with a new field is refused, with the masters that are not upgraded.
 func (u *upgrade) awaitRefusal(id string) {
 	var outdated, upgraded []string
 	for _, h := range u.hosts {
@@ -200,22 +208,15 @@ func (u *upgrade) awaitRefusal(id string) {
 func (u *upgrade) refuseWithEarlierLeaders(h *upgradedHost) {
 	const services = "troupe-master troupe-marathon troupe-chronos"
 	h.MustRun("systemctl stop " + services)
-	for _, command := range []string{
-		`echo '{"id": "migrated", "cmd": "sleep 1000", "release": {"cmd": "true"}}' | troupe apply -`,
-		`echo '{"name": "dump", "schedule": "@daily", "command": "true", "environmentVariables": [{"name": "A", "secret": "a"}]}' > job.json; troupe job add --file=job.json`,
-		"echo value | troupe secret set shop/db",
-		"troupe volume create shop/data",
-	} {
-		h.Await("{ " + command + "; } 2>&1 | grep 'an older version'")
-	}
+	h.Await("{ " + applyNewField("ignored") + "; } 2>&1 | grep 'an older version'")
 	h.MustRun("systemctl start " + services)
 	u.awaitCluster()
 }
 
-// newFieldApp writes the definition of an app with a field of version.Features.
+// newFieldApp writes the definition of an app with a field of version.Features that the last release lacks.
 func newFieldApp(id string) string {
-	return `echo '{"id": "` + id + `", "instances": 0, "mem": 32, "healthChecks": [{"protocol": "IMAGE", "maxConsecutiveFailures": 0}],
-		"container": {"type": "DOCKER", "docker": {"image": "web"}}}' > app.json`
+	return `echo '{"id": "` + id + `", "instances": 0, "mem": 32, "networks": [{"mode": "container/bridge"}],
+		"container": {"docker": {"image": "web"}, "portMappings": [{"containerPort": 80, "hostPort": 0, "private": true}]}}' > app.json`
 }
 
 func applyNewField(id string) string { return newFieldApp(id) + " && troupe apply app.json" }
