@@ -18,12 +18,27 @@ type formerTask struct {
 	runningSince float64
 }
 
+// launchTime returns the launch time of a stored task. If writing the task has failed, only the update that reports this has it.
+// Without it, the master would take the task for any later launch with the same ID.
+func launchTime(checkpoint *local.TaskCheckpoint) int64 {
+	if checkpoint.GetLaunch() != nil {
+		return checkpoint.Launch.GetLaunchedNanos()
+	}
+	for _, r := range slices.Backward(checkpoint.GetUpdates()) {
+		if r.GetType() == wire.StatusUpdateRecord_UPDATE {
+			return r.GetUpdate().GetLaunchedNanos()
+		}
+	}
+	return 0
+}
+
 // latestLaunch removes updates of earlier launches with the same ID in the same executor.
 func latestLaunch(checkpoint *local.TaskCheckpoint) *local.TaskCheckpoint {
+	launched := launchTime(checkpoint)
 	earlier := func(r *wire.StatusUpdateRecord) bool {
-		return r.GetType() == wire.StatusUpdateRecord_UPDATE && r.GetUpdate().GetLaunchedNanos() != checkpoint.GetLaunch().GetLaunchedNanos()
+		return r.GetType() == wire.StatusUpdateRecord_UPDATE && r.GetUpdate().GetLaunchedNanos() != launched
 	}
-	if checkpoint.GetLaunch() == nil || !slices.ContainsFunc(checkpoint.GetUpdates(), earlier) {
+	if !slices.ContainsFunc(checkpoint.GetUpdates(), earlier) {
 		return checkpoint
 	}
 	return &local.TaskCheckpoint{

@@ -202,7 +202,7 @@ func (a *Agent) recoverExecutor(ctx actors.Context, f *framework, run *local.Exe
 
 func (a *Agent) recoverTask(ctx actors.Context, e *executor, former *local.TaskCheckpoint, completed bool, whole map[string]bool) {
 	t := &task{executor: e, info: former.GetLaunch().GetInfo(), state: former.GetTask(), shelf: local.LocalTaskChanged_LAUNCHED,
-		launched: former.GetLaunch().GetLaunchedNanos(), former: newFormerTask(former, whole)}
+		launched: launchTime(former), former: newFormerTask(former, whole)}
 	e.everSent = true
 	for _, record := range former.GetUpdates() {
 		if record.GetType() != wire.StatusUpdateRecord_UPDATE {
