@@ -45,24 +45,19 @@ var appBugs = []*bug{
 	{
 		name: "considers an instance ended while it is still ending", checker: "single", says: "allows one instance",
 		plant: func() mistake {
-			return mistake{received: change(func(event *schedulerv1.Event) []actors.Message {
-				if status := event.GetUpdate().GetStatus(); status.GetState() == mesos.TaskState_TASK_KILLING {
-					status.State = mesos.TaskState_TASK_KILLED.Enum()
-				}
-				return as(event)
-			})}
+			return mistake{received: misread(".instance-", mesos.TaskState_TASK_KILLING, mesos.TaskState_TASK_KILLED)}
 		},
 	},
 	{
 		name: "takes a failed release for a success", checker: "release", says: "before its release has succeeded",
 		plant: func() mistake {
-			return mistake{received: misreadRuns(mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_FINISHED)}
+			return mistake{received: misread(".run-", mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_FINISHED)}
 		},
 	},
 	{
 		name: "considers a release ended while it is still ending", checker: "releases", says: "two release tasks",
 		plant: func() mistake {
-			return mistake{received: misreadRuns(mesos.TaskState_TASK_KILLING, mesos.TaskState_TASK_KILLED)}
+			return mistake{received: misread(".run-", mesos.TaskState_TASK_KILLING, mesos.TaskState_TASK_KILLED)}
 		},
 	},
 	{
@@ -135,10 +130,10 @@ var appBugs = []*bug{
 	},
 }
 
-// misreadRuns replaces a state in the updates of runs.
-func misreadRuns(state, mistaken mesos.TaskState) func(actors.Message) []actors.Message {
+// misread replaces a state in the updates of the tasks whose IDs contain kind.
+func misread(kind string, state, mistaken mesos.TaskState) func(actors.Message) []actors.Message {
 	return change(func(event *schedulerv1.Event) []actors.Message {
-		if status := event.GetUpdate().GetStatus(); status.GetState() == state && strings.Contains(status.GetTaskId().GetValue(), ".run-") {
+		if status := event.GetUpdate().GetStatus(); status.GetState() == state && strings.Contains(status.GetTaskId().GetValue(), kind) {
 			status.State = &mistaken
 		}
 		return as(event)
