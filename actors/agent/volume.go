@@ -4,8 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/internal/volumes"
 	"github.com/troupe-project/troupe/actors/ordered"
@@ -83,7 +81,7 @@ func (a *Agent) syncVolumes(ctx actors.Context) {
 			next = volumes.Count(next, v.period, ctx.Now())
 			v.counter, v.due = next.Counter, false
 		}
-		if next != nil && !proto.Equal(next, found.Record) {
+		if next != nil && !volumes.Equal(next, found.Record) {
 			request.Changes = append(request.Changes, &wire.RecordChange{Expected: found.Record, Record: next})
 		}
 		if v != nil {
@@ -100,14 +98,14 @@ func (vs *namedVolumes) nextRecord(found *wire.FoundVolume) *wire.DiskRecord {
 	switch {
 	case v == nil, next == nil && found.Error != "" && v.change == nil:
 		return nil
-	case v.change != nil && proto.Equal(v.change.Expected, next):
+	case v.change != nil && volumes.Equal(v.change.Expected, next):
 		next = v.change.Record
 	case next == nil && (v.isNew || found.HasFiles): // The files are from an earlier version.
 		next = &wire.DiskRecord{Id: found.Id, Name: v.label.Name, Generation: v.label.Generation}
 	case next == nil:
 		return nil
 	}
-	next = proto.CloneOf(next)
+	next = volumes.Copy(next)
 	next.Used = next.Used || found.HasFiles
 	if next.ClusterId == "" {
 		next.ClusterId = vs.clusterID
@@ -117,14 +115,16 @@ func (vs *namedVolumes) nextRecord(found *wire.FoundVolume) *wire.DiskRecord {
 
 func (a *Agent) diskRecordsSynced(ctx actors.Context, msg *local.DiskRecordsSynced) {
 	vs := &a.volumes
-	changed := !slices.EqualFunc(vs.found, msg.Volumes, func(a, b *wire.FoundVolume) bool { return proto.Equal(a, b) })
+	changed := !slices.EqualFunc(vs.found, msg.Volumes, func(a, b *wire.FoundVolume) bool {
+		return a.Id == b.Id && a.HasFiles == b.HasFiles && a.Error == b.Error && volumes.Equal(a.Record, b.Record)
+	})
 	vs.found, vs.unread, vs.syncing = msg.Volumes, false, false
 	for _, found := range vs.found {
 		if v := vs.byID.Get(found.Id); v != nil && found.Record != nil {
 			v.isNew = false
 		}
 		next := vs.nextRecord(found)
-		vs.again = vs.again || changed && next != nil && found.Error == "" && !proto.Equal(next, found.Record)
+		vs.again = vs.again || changed && next != nil && found.Error == "" && !volumes.Equal(next, found.Record)
 	}
 	if changed {
 		a.stopReplacedTasks(ctx)

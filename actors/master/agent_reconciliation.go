@@ -103,6 +103,7 @@ func (m *Master) orphanedTaskEnded(a *agent, update *wire.StatusUpdate) {
 	one := taskKey{update.GetFrameworkId().GetValue(), update.GetStatus().GetTaskId().GetValue()}
 	if a.orphanedTasks[one] && (update.GetStatus().GetState().IsTerminal() || update.GetLatestState().IsTerminal()) {
 		delete(a.orphanedTasks, one)
+		m.volumes.changes++
 		m.noteTermination(a)
 	}
 }

@@ -164,6 +164,7 @@ func (m *Master) Receive(ctx actors.Context, msg actors.Message) {
 	m.finishDrains(ctx)
 	m.sendTable(ctx)
 	m.divideBatches()
+	m.releaseVolumeRequests(ctx)
 	m.publishFacts(ctx)
 	m.sendQueued(ctx)
 }
@@ -195,9 +196,9 @@ func (m *Master) receive(ctx actors.Context, msg actors.Message) {
 
 	// Messages from frameworks.
 	case *wire.SyncVolumes:
-		ctx.Reply(m.syncVolumes(ctx, caller{pid: ctx.Sender()}, msg))
+		m.syncVolumes(ctx, caller{pid: ctx.Sender()}, msg)
 	case *local.HandleSyncVolumes:
-		ctx.Reply(m.syncVolumes(ctx, caller{principal: msg.Principal, http: true, streamID: msg.StreamId}, msg.Request))
+		m.syncVolumes(ctx, caller{principal: msg.Principal, http: true, streamID: msg.StreamId}, msg.Request)
 
 	// Messages from the allocator.
 	case *local.ResourcesAllocated:

@@ -1,7 +1,6 @@
 package master
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -25,6 +24,7 @@ type namedVolumes struct {
 	latest ordered.Map[string, *wire.VolumeCopy]
 	// refused contains the machines that have tried to register with the ID of another one, by address.
 	refused ordered.Map[string, refusedMachine]
+	volumeWatch
 }
 
 type refusedMachine struct {
@@ -39,6 +39,8 @@ const refusedTimeout = 2 * time.Minute
 type volumeUse struct {
 	managed *wire.ManagedVolumes // nil if it creates no volumes
 	claims  []*wire.VolumeClaim
+	// sequence is that of the request.
+	sequence uint64
 }
 
 func (m *Master) updateVolumes(ctx actors.Context, msg *wire.UpdateVolumes) {
@@ -49,6 +51,9 @@ func (m *Master) updateVolumes(ctx actors.Context, msg *wire.UpdateVolumes) {
 
 // storeVolumes replaces the report of an agent.
 func (m *Master) storeVolumes(a *agent, report []*wire.FoundVolume) {
+	if len(a.volumes)+len(report) > 0 {
+		m.volumes.changes++
+	}
 	for _, former := range a.volumes {
 		if volumes.Find(report, former.Id) == nil && m.volumes.latest.Get(former.Id).GetAgentId() == a.id { // It was destroyed.
 			m.volumes.latest.Delete(former.Id)
@@ -89,6 +94,7 @@ func (m *Master) refusesCopy(ctx actors.Context, a *agent, msg *wire.ReregisterA
 	}
 	ctx.Log().Warn().Str("agent", a.id).Str("at", pid.String()).Str("connected", a.pid.String()).Msg("ignoring reregistration from another address, because " + why)
 	if len(report) > 0 {
+		m.volumes.changes++
 		m.volumes.refused.Set(hostOf(pid), refusedMachine{ctx.Now(), copiesOf(a.id, hostOf(pid), resources.New(msg.GetCheckpointedResources()...), report)})
 	}
 	return true
@@ -157,32 +163,6 @@ func (m *Master) volumeCopies(matches func(*wire.VolumeCopy) bool) (copies, lost
 		}
 	}
 	return copies, lost
-}
-
-// syncVolumes handles the request of a framework.
-func (m *Master) syncVolumes(ctx actors.Context, from caller, request *wire.SyncVolumes) *wire.VolumesSynced {
-	synced := &wire.VolumesSynced{Sequence: request.GetSequence()}
-	f := m.frameworks.Get(request.GetFrameworkId())
-	if a := authenticate(f, from); a != accepted {
-		synced.Error = a.message
-		return synced
-	}
-	if m.isService(f) {
-		f.volumes = &volumeUse{request.Managed, request.Claims}
-	} else if len(request.Claims) > 0 {
-		synced.Error = fmt.Sprintf("the principal '%s' is not in --service_principals of the masters", f.info.GetPrincipal())
-		return synced
-	}
-	synced.ClusterId = m.volumes.clusterID
-	for _, r := range m.recovering.All() {
-		synced.Returning = append(synced.Returning, r.info.GetHostname())
-	}
-	if request.Managed != nil {
-		m.reportCopies(ctx, f, request.Managed, synced)
-	} else if len(request.Claims) > 0 {
-		m.locateVolumes(request.Claims, synced)
-	}
-	return synced
 }
 
 // isService reports whether a framework is trusted with volumes that it hasn't created.

@@ -26,7 +26,11 @@ import (
 const networkTimeout = 5 * time.Second
 
 func askMaster[Answer actors.Message](ctx context.Context, m *Master, question actors.Message) (answer Answer, err error) {
-	ctx, cancel := context.WithTimeout(ctx, networkTimeout)
+	return askMasterFor[Answer](ctx, m, question, networkTimeout)
+}
+
+func askMasterFor[Answer actors.Message](ctx context.Context, m *Master, question actors.Message, timeout time.Duration) (answer Answer, err error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	reply, err := m.config.Messenger.Ask(ctx, m.config.Actor, question)
 	answer, ok := reply.(Answer)

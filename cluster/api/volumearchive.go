@@ -97,9 +97,9 @@ func (m *Master) syncVolumes(w http.ResponseWriter, r *http.Request, media web.M
 	if !m.ready(w, r) {
 		return
 	}
-	synced, err := askMaster[*wire.VolumesSynced](r.Context(), m, &local.HandleSyncVolumes{
+	synced, err := askMasterFor[*wire.VolumesSynced](r.Context(), m, &local.HandleSyncVolumes{
 		Request: request, Principal: m.config.Principal(r), StreamId: r.Header.Get(stream.IDHeader),
-	})
+	}, networkTimeout+namedvolume.HoldTime(request))
 	if err != nil {
 		web.Unavailable("the master doesn't respond: " + err.Error()).Send(w)
 		return

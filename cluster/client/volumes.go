@@ -5,12 +5,14 @@ import (
 	"net/http"
 
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // syncVolumes sends a request about named volumes. name is that of the framework.
 func (s *Scheduler) syncVolumes(request *wire.SyncVolumes, name string) *wire.VolumesSynced {
-	answer, _, err := s.askInstances(&local.InstanceCall{Call: &local.InstanceCall_SyncVolumes{SyncVolumes: request}}, "", s.streamID(), 0)
+	hold := namedvolume.HoldTime(request)
+	answer, _, err := s.askInstances(&local.InstanceCall{Call: &local.InstanceCall_SyncVolumes{SyncVolumes: request}}, "", s.streamID(), hold)
 	synced := answer.GetVolumesSynced()
 	if status := statusOf(err); status == http.StatusBadRequest || status == http.StatusNotFound {
 		synced, err = s.listVolumes(request, name)

@@ -11,9 +11,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // ErrConflict means that an agent refuses a backup or a restore because of the volume's state.
@@ -84,8 +86,11 @@ func (l Label) Proto() *mesos.Labels {
 }
 
 // LabelOf returns the label of a resource, and whether it has a valid one.
-func LabelOf(r *resources.Resource) (l Label, ok bool) {
-	for _, reservation := range r.Reservations() {
+func LabelOf(r *resources.Resource) (l Label, ok bool) { return LabelIn(r.Reservations()) }
+
+// LabelIn is LabelOf for the reservations of a resource.
+func LabelIn(reservations []*mesos.Resource_ReservationInfo) (l Label, ok bool) {
+	for _, reservation := range reservations {
 		for _, label := range reservation.GetLabels().GetLabels() {
 			switch value := label.GetValue(); label.GetKey() {
 			case keyFramework:
@@ -203,4 +208,14 @@ func Add(container *mesos.ContainerInfo, volume *mesos.Volume) {
 		at = len(container.Volumes)
 	}
 	container.Volumes = slices.Insert(container.Volumes, at, volume)
+}
+
+// HoldTime returns how long the master may wait for a change before it responds to a request; 0 if it responds immediately. The
+// framework then sends one that isn't held, which covers lost messages and changes that only depend on time. It is not meant for use
+// outside Troupe.
+func HoldTime(request *wire.SyncVolumes) time.Duration {
+	if request.GetKnownRevision() == 0 || len(request.GetManaged().GetChanges()) > 0 {
+		return 0
+	}
+	return time.Minute
 }

@@ -547,7 +547,10 @@ type SyncVolumes struct {
 	// Set by a framework that creates volumes. It receives their copies.
 	Managed *ManagedVolumes `protobuf:"bytes,3,opt,name=managed" json:"managed,omitempty"`
 	// Set by other frameworks. They receive the locations of the volumes that their jobs name.
-	Claims        []*VolumeClaim `protobuf:"bytes,4,rep,name=claims" json:"claims,omitempty"`
+	Claims []*VolumeClaim `protobuf:"bytes,4,rep,name=claims" json:"claims,omitempty"`
+	// The revision of the previous response, or 0. While it is still the current one, the master holds the request until something
+	// changes, or until the framework sends another request. It never holds one with changes of records.
+	KnownRevision uint64 `protobuf:"varint,5,opt,name=known_revision,json=knownRevision" json:"known_revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -608,6 +611,13 @@ func (x *SyncVolumes) GetClaims() []*VolumeClaim {
 		return x.Claims
 	}
 	return nil
+}
+
+func (x *SyncVolumes) GetKnownRevision() uint64 {
+	if x != nil {
+		return x.KnownRevision
+	}
+	return 0
 }
 
 type ManagedVolumes struct {
@@ -851,8 +861,10 @@ type VolumesSynced struct {
 	// IDs of frameworks that haven't sent their claims to this master.
 	SilentFrameworks []string          `protobuf:"bytes,10,rep,name=silent_frameworks,json=silentFrameworks" json:"silent_frameworks,omitempty"`
 	Locations        []*VolumeLocation `protobuf:"bytes,11,rep,name=locations" json:"locations,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Grows whenever the response may change. Each master counts by itself; 0 if it is too old to hold requests.
+	Revision      uint64 `protobuf:"varint,12,opt,name=revision" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VolumesSynced) Reset() {
@@ -960,6 +972,13 @@ func (x *VolumesSynced) GetLocations() []*VolumeLocation {
 		return x.Locations
 	}
 	return nil
+}
+
+func (x *VolumesSynced) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
 }
 
 // A volume on an agent.
@@ -1193,12 +1212,13 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\x06record\x18\x02 \x01(\v2\x17.troupe.wire.DiskRecordR\x06record\x12\x19\n" +
 	"\bagent_id\x18\x03 \x01(\tR\aagentId\"H\n" +
 	"\x11ChangeDiskRecords\x123\n" +
-	"\achanges\x18\x01 \x03(\v2\x19.troupe.wire.RecordChangeR\achanges\"\xb5\x01\n" +
+	"\achanges\x18\x01 \x03(\v2\x19.troupe.wire.RecordChangeR\achanges\"\xdc\x01\n" +
 	"\vSyncVolumes\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x125\n" +
 	"\amanaged\x18\x03 \x01(\v2\x1b.troupe.wire.ManagedVolumesR\amanaged\x120\n" +
-	"\x06claims\x18\x04 \x03(\v2\x18.troupe.wire.VolumeClaimR\x06claims\"\x9f\x01\n" +
+	"\x06claims\x18\x04 \x03(\v2\x18.troupe.wire.VolumeClaimR\x06claims\x12%\n" +
+	"\x0eknown_revision\x18\x05 \x01(\x04R\rknownRevision\"\x9f\x01\n" +
 	"\x0eManagedVolumes\x121\n" +
 	"\x06wanted\x18\x01 \x03(\v2\x19.troupe.wire.WantedVolumeR\x06wanted\x123\n" +
 	"\achanges\x18\x02 \x03(\v2\x19.troupe.wire.RecordChangeR\achanges\x12%\n" +
@@ -1214,7 +1234,7 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\vVolumeClaim\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04jobs\x18\x02 \x03(\tR\x04jobs\x12!\n" +
-	"\fframework_id\x18\x03 \x01(\tR\vframeworkId\"\xca\x03\n" +
+	"\fframework_id\x18\x03 \x01(\tR\vframeworkId\"\xe6\x03\n" +
 	"\rVolumesSynced\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1d\n" +
@@ -1229,7 +1249,8 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\x06claims\x18\t \x03(\v2\x18.troupe.wire.VolumeClaimR\x06claims\x12+\n" +
 	"\x11silent_frameworks\x18\n" +
 	" \x03(\tR\x10silentFrameworks\x129\n" +
-	"\tlocations\x18\v \x03(\v2\x1b.troupe.wire.VolumeLocationR\tlocations\"\xd1\x01\n" +
+	"\tlocations\x18\v \x03(\v2\x1b.troupe.wire.VolumeLocationR\tlocations\x12\x1a\n" +
+	"\brevision\x18\f \x01(\x04R\brevision\"\xd1\x01\n" +
 	"\n" +
 	"VolumeCopy\x12\x19\n" +
 	"\bagent_id\x18\x01 \x01(\tR\aagentId\x12\x12\n" +

@@ -16,7 +16,7 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// A job that names a volume runs on the volume's agent. A restore can move volumes at any time, so Chronos asks the master while
+// A job that names a volume runs on the volume's agent. A restore can move volumes at any time, so Chronos watches them while
 // such a job waits. It also tells the master which volumes its jobs name, which prevents their deletion.
 
 // Locator was the name of the adapter that asked Marathon for volumes.
@@ -24,7 +24,7 @@ import (
 // Deprecated: Chronos asks the master.
 const Locator = "volumes"
 
-// locateInterval is the time between two requests while jobs wait.
+// locateInterval is the shortest time between two requests while jobs wait.
 const locateInterval = time.Second
 
 // namedVolumes contains what Chronos knows about named volumes.
@@ -150,7 +150,7 @@ func (c *Chronos) volumesSynced(s *framework.Session, synced *wire.VolumesSynced
 			continue
 		}
 		c.changed = true
-		c.volumes.link.AskAfter(s, locateInterval)
+		c.volumes.link.WatchAfter(s, locateInterval)
 		if _, problem := c.volumeAgent(j.record); problem != "" {
 			j.unused = problem
 		} else {

@@ -143,6 +143,8 @@ type world struct {
 	offered, reserved map[string]resources.Resources
 	// report is the master's response about volumes, without its sequence.
 	report *wire.VolumesSynced
+	// reports counts its changes.
+	reports uint64
 }
 
 func (w *world) run(t *testing.T, d *datadriven.TestData) {
@@ -539,7 +541,7 @@ func (w *world) see(effects actortest.Effects) {
 		case *schedulerv1.Call:
 			w.hear(msg)
 		case *wire.SyncVolumes:
-			w.receive(master, w.synced(msg))
+			w.sync(msg)
 		case *pb.MeasureLoad:
 			w.measure(msg)
 		case *pb.AppsFound:

@@ -78,6 +78,7 @@ func (m *Marathon) newVolume(s *framework.Session, name, role string, state pb.V
 func (m *Marathon) keepVolume(g *pb.VolumeRecord) {
 	m.journal.Keep(keyVolume+g.Uuid, g)
 	m.indexVolume(g)
+	m.volumes.link.Refresh()
 }
 
 // indexVolume restores the invariants after a generation has changed, and requests offers if it needs them.

@@ -18,9 +18,11 @@ import (
 
 // The agents of scripts are outdated, so their volumes have no records. Package ledger and the simulation test those.
 
-// synced returns the master's response to a request about volumes.
-func (w *world) synced(request *wire.SyncVolumes) *wire.VolumesSynced {
-	return &wire.VolumesSynced{Sequence: request.Sequence, Copies: w.report.GetCopies(), Returning: w.report.GetReturning()}
+// sync responds to a request about volumes, unless the master would hold it.
+func (w *world) sync(request *wire.SyncVolumes) {
+	if revision := w.reports + 1; request.KnownRevision != revision {
+		w.receive(master, &wire.VolumesSynced{Sequence: request.Sequence, Revision: revision, Copies: w.report.GetCopies(), Returning: w.report.GetReturning()})
+	}
 }
 
 func (w *world) copiesOn(agent, host string) (copies []*wire.VolumeCopy) {
@@ -44,6 +46,7 @@ func (w *world) reportVolumes(d *datadriven.TestData) {
 		}
 		w.report.Copies = append(w.report.Copies, w.copiesOn(agent, arg.Key)...)
 	}
+	w.reports++
 	w.receive(client, &local.SyncVolumesDue{})
 }
 
@@ -55,6 +58,7 @@ func (w *world) reportVolumesOf(host string, isLost bool) {
 	}
 	if len(copies)+len(w.report.GetCopies()) > 0 {
 		w.report = &wire.VolumesSynced{Copies: copies, Returning: w.report.GetReturning()}
+		w.reports++
 		w.receive(client, &local.SyncVolumesDue{})
 	}
 }

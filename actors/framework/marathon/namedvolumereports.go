@@ -11,11 +11,11 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// The pauses between two reports of the master: while an agent is writing a record, normally, and without volumes.
+// The master reports only after changes. These are the shortest pauses between two reports: while an agent is writing a record,
+// and otherwise.
 const (
 	hastyReports = 100 * time.Millisecond
 	usualReports = time.Second
-	idleReports  = 3 * time.Second
 )
 
 // hurryVolumes shortens the pauses after a change, so that tasks and commands don't wait long for its confirmation.
@@ -43,15 +43,14 @@ func (m *Marathon) volumesSynced(s *framework.Session, msg actors.Message) {
 			m.role(open.record.Role).more = true
 		}
 	}
-	switch {
-	case v.haste > 0 && v.IsBusy():
-		v.haste--
-		v.link.AskAfter(s, hastyReports)
-	case v.Len() > 0 || len(v.Returning()) > 0:
-		v.link.AskAfter(s, usualReports)
-	default:
-		v.link.AskAfter(s, idleReports)
+	if v.IsAwaiting() { // A report also ends this wait when its time is over.
+		v.link.Refresh()
 	}
+	pause := usualReports
+	if v.haste > 0 && v.IsBusy() {
+		v.haste, pause = v.haste-1, hastyReports
+	}
+	v.link.WatchAfter(s, pause)
 }
 
 // volumeEffects implements ledger.Scheduler for one turn.
@@ -64,6 +63,7 @@ func (e volumeEffects) Keep(g *pb.VolumeRecord) { e.m.keepVolume(g) }
 
 func (e volumeEffects) Forget(g *pb.VolumeRecord) {
 	e.m.indexVolume(g)
+	e.m.volumes.link.Refresh()
 	e.m.journal.Forget(keyVolume + g.Uuid)
 }
 

@@ -523,5 +523,6 @@ func (m *Marathon) released(instance string) {
 		m.rolesChanged = true
 		delete(m.releases, instance)
 		m.journal.Forget(keyRelease + instance)
+		m.volumes.link.Refresh() // If its volumes still exist, they are orphaned now.
 	}
 }

@@ -5,11 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
-	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -30,11 +27,28 @@ const (
 	LabelInstance  = "marathon_task_id"
 )
 
+// Copy returns a record whose fields can be set. It shares the lists, which must not be modified. Records are copied and
+// compared for each step of a counter, and the functions of package proto would take a third of the time of a simulation.
+func Copy(r *wire.DiskRecord) *wire.DiskRecord {
+	return &wire.DiskRecord{
+		Id: r.Id, Name: r.Name, Generation: r.Generation, ClusterId: r.ClusterId, State: r.State, Decision: r.Decision,
+		Predecessors: r.Predecessors, Used: r.Used, Counter: r.Counter, Periods: r.Periods, LastUse: r.LastUse,
+	}
+}
+
+// Equal reports whether two records, which can be nil, have the same content.
+func Equal(a, b *wire.DiskRecord) bool {
+	return a == b || a != nil && b != nil && a.Counter == b.Counter && a.LastUse == b.LastUse && a.Used == b.Used && a.Id == b.Id &&
+		a.Name == b.Name && a.Generation == b.Generation && a.ClusterId == b.ClusterId && a.State == b.State && a.Decision == b.Decision &&
+		slices.EqualFunc(a.Predecessors, b.Predecessors, func(a, b *wire.Predecessor) bool { return a.Id == b.Id && a.Counter == b.Counter }) &&
+		slices.EqualFunc(a.Periods, b.Periods, func(a, b *wire.UsePeriod) bool { return a.Id == b.Id && a.Start == b.Start })
+}
+
 // Count returns a record whose counter has grown in a period of use.
 func Count(r *wire.DiskRecord, period string, now time.Time) *wire.DiskRecord {
-	r = proto.CloneOf(r)
+	r = Copy(r)
 	if n := len(r.Periods); n == 0 || r.Periods[n-1].Id != period {
-		r.Periods = append(r.Periods[max(0, n+1-MaxHistory):], &wire.UsePeriod{Id: period, Start: r.Counter})
+		r.Periods = append(slices.Clip(r.Periods[max(0, n+1-MaxHistory):]), &wire.UsePeriod{Id: period, Start: r.Counter})
 	}
 	r.Counter, r.LastUse = r.Counter+1, now.Unix()
 	return r
@@ -139,10 +153,8 @@ func ID(c *wire.VolumeCopy) string { return c.GetResource().GetDisk().GetPersist
 
 // Label returns the label of a copy; the zero value if it has no name.
 func Label(c *wire.VolumeCopy) namedvolume.Label {
-	for r := range resources.New(c.Resource).All() {
-		if label, ok := namedvolume.LabelOf(r); ok {
-			return label
-		}
+	if label, ok := namedvolume.LabelIn(c.GetResource().GetReservations()); ok {
+		return label
 	}
 	return namedvolume.Label{}
 }

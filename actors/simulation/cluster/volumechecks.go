@@ -157,7 +157,7 @@ func (w *volumeWorkload) watch() {
 				w.checkRows(h, user, v.Rows)
 			}
 			w.lastRow++
-			v.Rows = append(slices.Clip(v.Rows), w.lastRow)
+			v.Rows = append(v.Rows, w.lastRow)
 			disk.Volumes()[user.Volume] = v
 			app, _, isApp := strings.Cut(user.Task, ".instance-")
 			if other, known := writers[user.Volume]; isApp && known && other != app {

@@ -3,23 +3,24 @@ package machine
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
+	"github.com/troupe-project/troupe/actors/internal/volumes"
 	"github.com/troupe-project/troupe/actors/simulation/internal/volumedisk"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
-	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // namedVolumes returns the persistence IDs of the named volumes in the stored resources.
 func (d *disk) namedVolumes() (ids []string) {
-	for r := range resources.New(d.resources.GetResources()...).Filter(resources.PersistentVolumes).Filter(namedvolume.Reserved).All() {
-		ids = append(ids, r.PersistenceID())
+	for _, r := range d.resources.GetResources() {
+		if id := r.GetDisk().GetPersistence().GetId(); id != "" {
+			if _, isNamed := namedvolume.LabelIn(r.Reservations); isNamed {
+				ids = append(ids, id)
+			}
+		}
 	}
 	slices.Sort(ids)
 	return ids
@@ -44,7 +45,7 @@ func (c *checkpoint) syncRecords(msg *local.SyncDiskRecords) *local.DiskRecordsS
 		found, v := &wire.FoundVolume{Id: id}, d.volumes[id]
 		for _, change := range msg.Changes {
 			switch {
-			case change.Record.GetId() != id || !proto.Equal(change.Expected, v.Record):
+			case change.Record.GetId() != id || !volumes.Equal(change.Expected, v.Record):
 			case v.Record == nil && c.machine.Faults.DiskFull, fails(c.dice, c.machine.Faults.StoresFail):
 				found.Error = "input/output error"
 			default:
@@ -82,12 +83,12 @@ func (m volumeDisk) Volumes() volumedisk.Volumes { return m.disk.volumes }
 func (m volumeDisk) Mount(volumes volumedisk.Volumes) { m.disk.volumes = volumes }
 
 func (m volumeDisk) Save() volumedisk.Image {
-	return volumedisk.Image{Resources: m.disk.resources.GetResources(), Volumes: maps.Clone(m.disk.volumes), Agent: m.disk.agents[m.disk.latest].agentInfo()}
+	return volumedisk.Image{Resources: m.disk.resources.GetResources(), Volumes: m.disk.volumes.Clone(), Agent: m.disk.agents[m.disk.latest].agentInfo()}
 }
 
 func (m volumeDisk) Load(image volumedisk.Image) {
 	m.disk = newDisk(m.workDir)
-	m.disk.resources, m.disk.volumes = &local.ResourceState{Resources: image.Resources}, maps.Clone(image.Volumes)
+	m.disk.resources, m.disk.volumes = &local.ResourceState{Resources: image.Resources}, image.Volumes.Clone()
 	clear(m.containers)
 	if image.Agent != nil {
 		w := newWrite(&local.StoreAgent{Agent: image.Agent}, m.clock(), m.boots-1)

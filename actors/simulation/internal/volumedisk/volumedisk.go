@@ -2,11 +2,13 @@
 package volumedisk
 
 import (
+	"slices"
+
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// Volume is the directory of a named volume. Its record and rows are replaced, never modified.
+// Volume is the directory of a named volume. Its record is replaced, never modified, and rows are only appended.
 type Volume struct {
 	Record   *wire.DiskRecord
 	HasFiles bool
@@ -16,6 +18,16 @@ type Volume struct {
 
 // Volumes is the file system with the directories, by persistence ID.
 type Volumes map[string]Volume
+
+// Clone returns a copy to which other rows can be appended.
+func (vs Volumes) Clone() Volumes {
+	clone := Volumes{}
+	for id, v := range vs { // any order: the result is a map
+		v.Rows = slices.Clip(v.Rows)
+		clone[id] = v
+	}
+	return clone
+}
 
 // Image is a copy of a machine's disks, without its tasks.
 type Image struct {

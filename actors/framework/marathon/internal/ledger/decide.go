@@ -3,8 +3,6 @@ package ledger
 import (
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/troupe-project/troupe/actors/internal/volumes"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/wire"
@@ -24,7 +22,7 @@ func isRetired(g *Entry) bool {
 func intended(g *Entry) *wire.DiskRecord {
 	r := &wire.DiskRecord{Id: g.Id, Name: g.Name, Generation: g.Generation, Used: g.Used}
 	if g.Seen != nil {
-		r = proto.CloneOf(g.Seen)
+		r = volumes.Copy(g.Seen)
 	}
 	if !isRetired(g) {
 		r.State, r.Decision, r.Predecessors = wire.DiskRecord_CURRENT, g.Decision, g.Predecessors
@@ -194,7 +192,7 @@ func (l *Ledger) wantedRecord(g *Entry) *wire.DiskRecord {
 	}
 	next := &wire.DiskRecord{Id: g.Id, Name: g.Name, Generation: g.Generation} // Its agent has crashed after its creation.
 	if r != nil {
-		next = proto.CloneOf(r)
+		next = volumes.Copy(r)
 	}
 	// A copy is marked as replaced only after its successor is marked as current.
 	isSettled := current.GetId() == "" || current.Seen.GetDecision() >= current.Decision || l.copies[current.Uuid].GetUnrecorded()
@@ -213,7 +211,7 @@ func (l *Ledger) wantedRecord(g *Entry) *wire.DiskRecord {
 	default:
 		return nil
 	}
-	if next.ClusterId = l.report.ClusterId; proto.Equal(next, r) {
+	if next.ClusterId = l.report.ClusterId; volumes.Equal(next, r) {
 		return nil
 	}
 	return next

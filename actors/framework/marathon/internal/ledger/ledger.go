@@ -200,5 +200,8 @@ func (l *Ledger) Tasks(g *Entry) []string { return l.copies[g.GetUuid()].GetTask
 // Returning returns the hosts whose agents haven't registered with the leading master yet.
 func (l *Ledger) Returning() []string { return l.report.GetReturning() }
 
+// IsAwaiting reports whether volumes may be waiting for returning agents, which they do only for a limited time.
+func (l *Ledger) IsAwaiting() bool { return l.awaiting && l.Len() > 0 }
+
 // found returns what the agent of an entry has last reported; nil if it hasn't.
 func (l *Ledger) found(g *Entry) *wire.FoundVolume { return l.copies[g.Uuid].GetFound() }

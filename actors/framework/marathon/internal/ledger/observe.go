@@ -178,16 +178,16 @@ func stateAfter(g *Entry, r *wire.DiskRecord, clusterID string) (state pb.Volume
 // see remembers a record, unless it lacks data that the current generation has had.
 func (l *Ledger) see(s Scheduler, g *Entry, r *wire.DiskRecord, inUse bool) {
 	before := g.Seen
-	if proto.Equal(before, r) || g.State == Current && !continues(r, g) {
+	if volumes.Equal(before, r) || g.State == Current && !continues(r, g) {
 		return
 	}
 	g.Seen, g.Used = r, g.Used || volumes.Written(r)
 	if r.Decision > g.Decision && g.State != Deleting {
 		g.Decision, g.Predecessors = r.Decision, r.Predecessors
 	}
-	counted := proto.CloneOf(r)
+	counted := volumes.Copy(r)
 	counted.Counter, counted.LastUse = before.GetCounter(), before.GetLastUse()
-	if !inUse || !proto.Equal(counted, before) || r.Counter/storedCounts != before.Counter/storedCounts {
+	if !inUse || !volumes.Equal(counted, before) || r.Counter/storedCounts != before.Counter/storedCounts {
 		s.Keep(g)
 	}
 }
