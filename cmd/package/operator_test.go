@@ -211,10 +211,10 @@ func (o *operator) download(h *host, script string) string {
 // copiesOn returns the rows of all volumes on a host.
 func copiesOn(h *host) map[place][]int {
 	copies := map[place][]int{}
-	output, _, _ := h.Run("cd " + workDir + `/volumes/roles && for file in */*/data/rows; do rows=$(cat "$file") && echo "$file" $rows; done 2> /dev/null`)
+	output, _, _ := h.Run("cd " + workDir + `/volumes/roles 2> /dev/null && shopt -s nullglob && for folder in */*; do echo "$folder:" $(cat "$folder/data/rows"); done 2> /dev/null`)
 	for line := range strings.Lines(output) {
-		if file, rows, found := strings.Cut(line, "/data/rows"); found {
-			copies[place{h.address, filepath.Base(file)}] = parseRows(rows)
+		if folder, rows, found := strings.Cut(line, ":"); found {
+			copies[place{h.address, filepath.Base(folder)}] = parseRows(rows)
 		}
 	}
 	return copies

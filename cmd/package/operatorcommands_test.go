@@ -228,12 +228,15 @@ func (o *operator) restoreMasters() {
 	o.troupe("restore cluster.backup --force --masters=10.0.0.1:5050,10.0.0.2:5050,10.0.0.3:5050")
 }
 
-// join gives a host a new certificate, with an invitation from another one.
+// join makes a host leave the cluster, as the command advises, and join it again.
 func (o *operator) join(h *host) {
 	inviting := choose(o, slices.DeleteFunc(o.running(), func(other *host) bool { return other == h }))
 	output, _ := o.troupeOn(inviting, "invite --master")
 	if command := joinCommand.FindString(output); command != "" {
-		o.troupeOn(h, "%s --again", command)
+		h.MustRun("systemctl disable --now troupe-master")
+		if _, status := o.troupeOn(h, "%s --again", command); status != 0 {
+			h.MustRun("systemctl enable --now troupe-master")
+		}
 	}
 }
 
