@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// statusRefused is the exit status of a command that is not possible in the current state.
-const statusRefused = 5
+// refusal matches the output of a command about a volume that has changed nothing.
+var refusal = regexp.MustCompile(`troupe volume \w+: Volume |was not replaced`)
 
 type operatorAction struct {
 	name string
@@ -153,7 +153,7 @@ func (o *operator) replaceRows(volume string, rows []int, since time.Time, comma
 		if status == 0 {
 			o.model.keep(volume, func(s *state) bool { return s == next })
 			o.counts["commands that replaced the rows"]++
-		} else if status == statusRefused || strings.Contains(output, "was not replaced") {
+		} else if refusal.MatchString(output) {
 			o.model.keep(volume, func(s *state) bool { return s != next })
 		}
 	})
@@ -199,7 +199,7 @@ func (o *operator) deleteCopy(e entry) {
 	if e.ID == e.Name && (len(e.Apps) == 0 || o.hasRestored) {
 		return
 	}
-	if _, status := o.troupe("volume delete %s --yes", e.ID); status != statusRefused && e.ID != e.Name {
+	if output, _ := o.troupe("volume delete %s --yes", e.ID); !refusal.MatchString(output) && e.ID != e.Name {
 		o.named[e.place()] = true
 	}
 }
