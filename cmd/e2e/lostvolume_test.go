@@ -23,7 +23,7 @@ func TestVolumeOnLostHost(t *testing.T) {
 
 	agent.kill(syscall.SIGKILL)
 	const reason = "for the unreachable host localhost, which has its persistent volumes"
-	for _, command := range []string{"trouble", "why /db", "app show /db"} {
+	for _, command := range []string{"trouble", "why /db", "app show /db", "app list"} {
 		eventually(t, "troupe "+command+" names the lost host", func() error {
 			if got := troupe(t, []string{"MESOS_MASTER=" + master.address}, strings.Fields(command)...); !strings.Contains(got.stdout, reason) {
 				return errors.New(got.stdout + got.stderr)

@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/internal/confine"
+	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -37,6 +38,7 @@ func (m *Marathon) findVolumes(s *framework.Session, msg *pb.FindVolumes) {
 			found.Volumes = append(found.Volumes, m.volumeStatus(g, users))
 		}
 	}
+	found.Volumes = append(found.Volumes, m.reclaimedVolumes()...)
 	slices.SortStableFunc(found.Volumes, func(a, b *pb.VolumeStatus) int { return strings.Compare(a.Name, b.Name) })
 	s.Reply(found)
 }
@@ -50,6 +52,9 @@ func (m *Marathon) lookUpVolume(id string, level rights.Level) (*pb.VolumeRecord
 	}
 	g := m.volumes.Find(appid.Absolute(id))
 	if g == nil {
+		if reclaimed := ordered.First(m.reclaimedVolumes(), func(v *pb.VolumeStatus) bool { return v.Name == name }); reclaimed != nil {
+			return nil, refuse(conflict, "Volume %s was given back to the app %s; it is used and deleted with that app", name, reclaimed.Apps[0])
+		}
 		return nil, refuse(notFound, "Volume '%s' does not exist; `troupe volume list` shows all", appid.Absolute(id))
 	}
 	return g, nil

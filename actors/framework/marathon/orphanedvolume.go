@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/internal/volumes"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -33,10 +34,15 @@ func instanceOfCopy(c *wire.VolumeCopy) (instance string) {
 	return instance
 }
 
+// orphanName returns the name under which the volume of an instance is listed.
+func orphanName(persistenceID string) string {
+	appID, _, uuid := partsOfVolumeID(persistenceID)
+	return appID + "." + uuid[max(0, len(uuid)-8):]
+}
+
 func (e volumeEffects) Orphan(c *wire.VolumeCopy) (name string, isOrphan bool) {
-	appID, _, uuid := partsOfVolumeID(volumes.ID(c))
 	instance := instanceOfCopy(c)
-	return appID + "." + uuid[max(0, len(uuid)-8):], e.m.instances[instance] == nil && e.m.releases[instance] == nil
+	return orphanName(volumes.ID(c)), e.m.instances[instance] == nil && e.m.releases[instance] == nil
 }
 
 // orphansOf returns the orphaned volumes of an app's former instances.
@@ -101,8 +107,36 @@ func (i *instance) isReclaimed() bool { return i.record.GetSuspended() && i.stag
 // yields reports whether a reclaimed instance leaves the next tasks to the others, so that a restart doesn't change an app's data.
 func (i *instance) yields() bool { return i.isReclaimed() && i.app.awaiting() > i.app.queue.missing }
 
-// reclaimedTroubles reports the volumes that were given back to an app that needs no further instance. The ledger no longer
-// lists them.
+// reclaimedVolumes describes the volumes that were given back to their apps, until a task starts on them.
+func (m *Marathon) reclaimedVolumes() (found []*pb.VolumeStatus) {
+	for _, a := range m.apps {
+		if !resident(a.definition()) || m.rights().Level(appid.Parent(a.id())) < rights.Viewer {
+			continue
+		}
+		for _, i := range a.instances {
+			for _, own := range i.volumes() {
+				name := orphanName(own.GetPersistenceId())
+				if !i.isReclaimed() || m.volumes.Find(name) != nil { // The ledger lists it until the next report.
+					continue
+				}
+				status := &pb.VolumeStatus{
+					Id: name, Name: name, Generation: 1, State: "reclaimed", Host: i.agent.host, AgentId: i.agent.id.GetValue(),
+					PersistenceId: own.GetPersistenceId(), Apps: []string{a.id()},
+					Problem: fmt.Sprintf("volume %s belongs to the app %s again, and is used by the next instance that is added", name, a.id()),
+				}
+				for _, volume := range persistentVolumes(a.definition()) {
+					if volume.GetContainerPath() == own.GetContainerPath() {
+						status.Size = volume.Persistent.GetSize()
+					}
+				}
+				found = append(found, status)
+			}
+		}
+	}
+	return found
+}
+
+// reclaimedTroubles reports the volumes that were given back to an app that needs no further instance.
 func (m *Marathon) reclaimedTroubles() (found []*trouble.Trouble) {
 	for _, a := range m.apps {
 		if !resident(a.definition()) || a.queue.missing > 0 {

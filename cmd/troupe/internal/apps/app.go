@@ -3,12 +3,14 @@ package apps
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -129,6 +131,9 @@ func newAppListCommand() *cobra.Command {
 				return cli.Listed{}, err
 			}
 			waits, err := way.waits(ctx)
+			if err == nil && slices.ContainsFunc(found.Apps, func(app shownApp) bool { return app.TasksRunning < app.Instances && waits[app.ID] == "" }) {
+				err = way.addLostHosts(ctx, waits)
+			}
 			listed := cli.Listed{Objects: found.Apps, Table: func(out io.Writer) error {
 				table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 				fmt.Fprintln(table, "APP\tRUNNING\tHEALTHY\tSTATUS")
@@ -294,10 +299,13 @@ type appFields struct {
 	Version                               string
 	Names                                 shownNames   // on request
 	Domains                               shownDomains // on request
-	Labels                                map[string]string
-	LastTaskFailure                       struct{ Host, Message, State, TaskID, Timestamp, Version string }
-	Rollout                               progress // on request
-	Tasks                                 []struct {
+	Container                             struct {
+		Volumes []struct{ Persistent *struct{} }
+	}
+	Labels          map[string]string
+	LastTaskFailure struct{ Host, Message, State, TaskID, Timestamp, Version string }
+	Rollout         progress // on request
+	Tasks           []struct {
 		ID, State, Host, SlaveID, Version string
 		Ports                             []int
 		Canary, Leaving                   bool
@@ -321,13 +329,34 @@ func (a shownApp) failedCheck() string {
 	return ""
 }
 
-func (a shownApp) status(waits map[string]string) string {
+// addLostHosts adds the apps that wait for the host of their volumes to waits. They are not in the launch queue, because
+// their unreachable instances are not replaced.
+func (p marathonAddress) addLostHosts(ctx context.Context, waits map[string]string) error {
+	var found struct{ Apps []shownApp }
+	if err := p.call(ctx, "GET", "/v2/apps?embed=apps.tasks", nil, &found); err != nil {
+		return err
+	}
+	for _, app := range found.Apps {
+		waits[app.ID] = cmp.Or(app.lostHost(), waits[app.ID])
+	}
+	return nil
+}
+
+// lostHost describes the unreachable host that has the volumes of an instance; empty if there is none.
+func (a shownApp) lostHost() string {
+	hasVolumes := slices.ContainsFunc(a.Container.Volumes, func(v struct{ Persistent *struct{} }) bool { return v.Persistent != nil })
 	for _, task := range a.Tasks {
-		if task.State == "TASK_UNREACHABLE" && len(task.LocalVolumes) > 0 {
+		if task.State == "TASK_UNREACHABLE" && (hasVolumes || len(task.LocalVolumes) > 0) {
 			return "waiting for the unreachable host " + cli.Printable(task.Host) + ", which has its persistent volumes"
 		}
 	}
+	return ""
+}
+
+func (a shownApp) status(waits map[string]string) string {
 	switch {
+	case a.lostHost() != "":
+		return a.lostHost()
 	case a.Rollout.isAtGate():
 		return cli.Printable(a.gate())
 	case waits[a.ID] != "":

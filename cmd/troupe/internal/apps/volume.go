@@ -44,7 +44,9 @@ type Volume struct {
 }
 
 // IsCurrent reports whether tasks use this generation.
-func (v Volume) IsCurrent() bool { return v.ID == v.Name && v.State != "orphaned" }
+func (v Volume) IsCurrent() bool {
+	return v.ID == v.Name && v.State != "orphaned" && v.State != "reclaimed"
+}
 
 func (v Volume) size() string {
 	if v.Size == 0 {

@@ -33,7 +33,7 @@ func (l *Ledger) Usable(g *Entry) bool {
 	return g != nil && g.State == Current && l.copies[g.Uuid] != nil && l.Obstacle(g) == ""
 }
 
-// Available reports whether the files of an entry can be read, or those of a restore be written.
+// Available reports whether the files of an entry can be read, those of a restore be written, or those of a deleted one be removed.
 func (l *Ledger) Available(g *Entry) bool {
 	c := l.copies[g.Uuid]
 	r := c.GetFound().GetRecord()
@@ -45,7 +45,7 @@ func (l *Ledger) Available(g *Entry) bool {
 	case g.State == Restoring:
 		return r.GetState() == wire.DiskRecord_RESTORING
 	}
-	return true
+	return r != nil || c.Found == nil || c.Found.HasFiles || g.State == Deleting
 }
 
 // Unfit returns why a request can't choose an entry; empty if it can.
@@ -113,6 +113,12 @@ func (l *Ledger) failure(g *Entry) string {
 func (l *Ledger) damage(g *Entry) string {
 	switch r := l.found(g).GetRecord(); {
 	case l.copies[g.Uuid] == nil, !g.Created:
+	case !l.isIntact(g) && r == nil && l.failure(g) != "":
+		return fmt.Sprintf("volume %s can't be used on %s: %s. If only that file is damaged, remove it, and run `troupe volume use %[1]s --host=%[2]s`. "+
+			"Otherwise, mount or repair the disk, or %[4]s%[5]s", g.Name, g.Host, volumes.Refusal(l.found(g), "", 0), restoreAdvice(g), l.alternatives(g))
+	case !l.isIntact(g) && r == nil && g.Seen == nil && !g.Used: // Earlier versions didn't record the use by jobs.
+		return fmt.Sprintf("volume %s is from an earlier version, and has no files on %s. If no app or job has ever written to it, run "+
+			"`troupe volume restore %[1]s --empty --host=%[2]s`. Otherwise, mount its disk", g.Name, g.Host)
 	case !l.isIntact(g) && (r == nil || continues(r, g)):
 		return fmt.Sprintf("volume %s can't be used on %s: %s. Mount or repair the disk, or %s%s",
 			g.Name, g.Host, volumes.Refusal(l.found(g), "", 0), restoreAdvice(g), l.alternatives(g))
@@ -120,7 +126,7 @@ func (l *Ledger) damage(g *Entry) string {
 		return fmt.Sprintf("volume %s lacks data that it had on %s; the disk may be an older copy. Bring back the disk with that data, or %s%s",
 			g.Name, volumes.Describe(g.Host, g.Generation, g.Seen), restoreAdvice(g), l.alternatives(g))
 	case isRetired(g):
-		return fmt.Sprintf("volume %s was replaced by a copy that no connected host has. Start that host, or %s%s", g.Name, restoreAdvice(g), l.alternatives(g))
+		return fmt.Sprintf("volume %s on %s was replaced by a later copy, whose host is not connected. Start that host, or %s%s", g.Name, g.Host, restoreAdvice(g), l.alternatives(g))
 	}
 	return ""
 }

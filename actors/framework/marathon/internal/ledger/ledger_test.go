@@ -148,6 +148,38 @@ func (w *world) expectState(host, want string) {
 	}
 }
 
+func TestReplacedCopyWithoutFilesIsNotAvailable(t *testing.T) {
+	w := newWorld(t)
+	w.Choose(w, w.create(Restoring, "h2"))
+	w.expect("h2")
+	if !w.Available(w.on("h1")) {
+		t.Error("the replaced copy is not available")
+	}
+	w.disks["h1"].Found = &wire.FoundVolume{Id: w.on("h1").Id}
+	if w.sync(); w.Available(w.on("h1")) {
+		t.Error("the replaced copy is available without its files")
+	}
+}
+
+func TestDamagedRecord(t *testing.T) {
+	w := newWorld(t)
+	found := w.disks["h1"].Found
+	found.Record, found.Error = nil, "record: it is damaged"
+	w.expect("remove it, and run `troupe volume use /data --host=h1`")
+	found.Record, found.Error = &wire.DiskRecord{Id: found.Id, Name: name, Generation: 1, ClusterId: "c", Used: true}, "" // from the agent
+	w.expect("troupe volume use")
+	w.Choose(w, w.on("h1"))
+	w.expect("h1")
+}
+
+// Nobody can tell such a volume from one that only jobs have used, and whose disk is not mounted.
+func TestUnusedVolumeOfEarlierVersion(t *testing.T) {
+	w := newWorld(t)
+	g := w.on("h1")
+	g.Seen, g.Used, w.disks["h1"].Found = nil, false, &wire.FoundVolume{Id: g.Id}
+	w.expect("If no app or job has ever written to it, run `troupe volume restore /data --empty --host=h1`")
+}
+
 func TestUnmountedDisk(t *testing.T) {
 	w := newWorld(t)
 	disk := w.snapshot("h1")
@@ -260,7 +292,7 @@ func TestBackupFromBeforeRestore(t *testing.T) {
 	for _, restore := range []func(){before, during} {
 		late := w.disconnect("h2")
 		restore()
-		w.expect("was replaced by a copy that no connected host has")
+		w.expect("was replaced by a later copy, whose host is not connected")
 		w.disks["h2"] = late
 		w.expect("h2")
 	}
