@@ -100,6 +100,7 @@ tasks:
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=3 --quorum --hours=0.25 --pause=3secs {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=0 --chronos --hours=0.25 --calm=20mins {{.CLI_ARGS}}
       - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=4 --frameworks=0 --marathon --network --hours=0.1 --calm=20mins {{.CLI_ARGS}}
+      - go run ./cmd/troupe simulate --seeds={{.SEEDS}} --agents=5 --frameworks=0 --volumes --pause=1mins --calm=20mins {{.CLI_ARGS}}
 
   release-check:
     desc: Run the checks that take too long for CI, before a release (root)
@@ -108,7 +109,7 @@ tasks:
       - go test -vet=off -count=1 -timeout 90m ./cmd/e2e -run TestLargestRequests -repetitions 1000
       - task: chaos-volumes
       - task: simulate
-        vars: {SEEDS: 250} # for each of four kinds of cluster, so 1,000 new seeds in all
+        vars: {SEEDS: 250} # for each of five kinds of cluster, so 1,250 new seeds in all
 
   promise:
     desc: Record the Go API, commands, flags, routes, columns and exit statuses of the working tree as released

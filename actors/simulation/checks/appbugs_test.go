@@ -43,7 +43,7 @@ var appBugs = []*bug{
 		},
 	},
 	{
-		name: "considers an instance ended while it is still ending", checker: "single", says: "allows one instance",
+		name: "considers an instance ended while it is still ending", checker: "single", says: "allows one instance", skip: 2,
 		plant: func() mistake {
 			return mistake{received: misread(".instance-", mesos.TaskState_TASK_KILLING, mesos.TaskState_TASK_KILLED)}
 		},
@@ -55,7 +55,7 @@ var appBugs = []*bug{
 		},
 	},
 	{
-		name: "considers a release ended while it is still ending", checker: "releases", says: "two release tasks",
+		name: "considers a release ended while it is still ending", checker: "releases", says: "two release tasks", skip: 2,
 		plant: func() mistake {
 			return mistake{received: misread(".run-", mesos.TaskState_TASK_KILLING, mesos.TaskState_TASK_KILLED)}
 		},
@@ -107,7 +107,7 @@ var appBugs = []*bug{
 		},
 	},
 	{
-		name: "reverses the order of priorities", checker: "priority", says: "which is not higher", faults: "master",
+		name: "reverses the order of priorities", checker: "priority", says: "which is not higher", skip: 2, faults: "master",
 		plant: func() mistake { return mistake{received: reversePriorities, sent: reversePriorities} },
 	},
 	{
@@ -208,9 +208,15 @@ func runApps(t *testing.T, seed uint64, sorts string, planted *bug) error {
 // without it.
 func TestInjectedMarathonBugsAreDetected(t *testing.T) {
 	hosttest.Long(t)
+	type run struct {
+		seed   uint64
+		faults string
+	}
+	passed := map[run]bool{} // without a bug
 	for _, b := range appBugs {
 		t.Run(strings.ReplaceAll(b.name, " ", "_"), func(t *testing.T) {
-			for seed := uint64(1); seed <= seeds; seed++ {
+			for n := range uint64(seeds) {
+				seed := 1 + (b.skip+n)%seeds
 				err := runApps(t, seed, b.faults, b)
 				if err == nil || b.breaksToo != "" && strings.HasPrefix(err.Error(), b.breaksToo+": ") {
 					continue
@@ -219,9 +225,13 @@ func TestInjectedMarathonBugsAreDetected(t *testing.T) {
 					t.Fatalf("seed %d: found %q, expected %s to report %q", seed, text, b.checker, b.says)
 				}
 				t.Logf("seed %d: %v", seed, err)
+				if passed[run{seed, b.faults}] {
+					return
+				}
 				if err := runApps(t, seed, b.faults, nil); err != nil {
 					t.Fatalf("seed %d also fails without the bug: %v", seed, err)
 				}
+				passed[run{seed, b.faults}] = true
 				return
 			}
 			t.Fatalf("not found in %d seeds", seeds)

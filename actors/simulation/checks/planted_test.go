@@ -26,6 +26,8 @@ type bug struct {
 	breaksToo string
 	// faults are the types of faults required to trigger the bug; empty means all.
 	faults string
+	// skip is the number of seeds that TestInjectedMarathonBugsAreDetected tries last, because they have missed the bug before.
+	skip uint64
 	// setting changes the environment so that the bug has an effect. It is not an error, and also applies without the
 	// bug.
 	setting *bug

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/simulation/checks"
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
@@ -28,7 +30,15 @@ func TestFormerFailures(t *testing.T) {
 		}
 		t.Run(line, func(t *testing.T) {
 			t.Parallel()
-			if _, err := simulate(t, parseSeed(t, line)); err != nil {
+			options := parseSeed(t, line)
+			if !options.Volumes { // It has its own checks.
+				options.Recorders = []actors.Recorder{checks.New()}
+			}
+			c, err := cluster.New(options)
+			if err == nil {
+				err = c.Run(t.Context(), nil)
+			}
+			if err != nil {
 				t.Error(err)
 			}
 		})
@@ -42,6 +52,7 @@ func TestFormerFailures(t *testing.T) {
 func parseSeed(t *testing.T, line string) cluster.Options {
 	t.Helper()
 	options := cluster.Options{Calm: cluster.DefaultCalm}
+	line, options.Volumes = strings.CutSuffix(line, " volumes")
 	line, options.Network = strings.CutSuffix(line, " network")
 	line, options.Marathon = strings.CutSuffix(line, " marathon")
 	line, options.Quorum = strings.CutSuffix(line, " quorum")

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +16,7 @@ import (
 //
 //	rows      a writer starts with every acknowledged row, unless a request has given them up
 //	writers   two apps never write to one copy, and two copies aren't written for long while both agents are connected
-//	files     a volume with files disappears only after a request that names it
+//	files     a volume with files disappears only after a request that names it, or its app if it has no name
 //	recovery  after the faults, each app runs, if necessary because the operator has followed the advice in a problem
 
 // settleTime is the time for which a volume must be listed as ready after a row was written, until the row counts as acknowledged.
@@ -32,7 +31,7 @@ type volumeChecks struct {
 	data map[string]*expectedData
 	// existing contains the persistence IDs of the volumes with files on each host, at the last look.
 	existing map[*agentHost][]string
-	// deletable contains the persistence IDs that requests have named.
+	// deletable contains the persistence IDs and the apps that requests have deleted.
 	deletable map[string]bool
 	// available contains the time since which each copy has been listed as available.
 	available map[place]time.Time
@@ -55,8 +54,8 @@ type expectedData struct {
 
 func newVolumeChecks() volumeChecks {
 	c := volumeChecks{started: map[string]bool{}, data: map[string]*expectedData{}, existing: map[*agentHost][]string{}, deletable: map[string]bool{}}
-	for _, group := range dataGroups {
-		c.data[group+"/data"] = &expectedData{}
+	for _, name := range dataVolumes {
+		c.data[name] = &expectedData{}
 	}
 	return c
 }
@@ -65,7 +64,7 @@ func (w *volumeWorkload) fail(checker, format string, args ...any) {
 	w.cluster.World.Fail(&checks.Violation{Checker: checker, Time: w.cluster.World.Now(), What: fmt.Sprintf(format, args...)})
 }
 
-// nameOf returns the name in a persistence ID.
+// nameOf returns the name in a persistence ID, which is that of the app for a volume without a name.
 func nameOf(id string) string {
 	flat, _, _ := strings.Cut(id, "#")
 	return "/" + strings.ReplaceAll(flat, "_", "/")
@@ -73,13 +72,16 @@ func nameOf(id string) string {
 
 // permit records what a request may lose, and returns a function that takes this back.
 func (w *volumeWorkload) permit(request actors.Message) (undo func()) {
+	if apps, ok := request.(*pb.ChangeApps); ok && apps.Changes[0].Kind == pb.AppChange_DELETE {
+		w.deletable[apps.Changes[0].App.GetId()] = true
+	}
 	change, _ := request.(*pb.ChangeVolume)
 	name, _, _ := strings.Cut(change.GetId(), "@")
 	d, target := w.data[name], w.find(change.GetId())
 	if change.GetKind() == pb.ChangeVolume_DELETE {
 		w.deletable[target.GetPersistenceId()] = true
 	}
-	if kind := change.GetKind(); kind != pb.ChangeVolume_COMMIT && kind != pb.ChangeVolume_USE && (kind != pb.ChangeVolume_DELETE || change.Id != name) {
+	if kind := change.GetKind(); d == nil || kind != pb.ChangeVolume_COMMIT && kind != pb.ChangeVolume_USE && (kind != pb.ChangeVolume_DELETE || change.Id != name) {
 		return nil
 	}
 	before := d.acknowledged
@@ -170,7 +172,7 @@ func (w *volumeWorkload) watch() {
 		}
 		w.checkFiles(h)
 	}
-	for _, name := range slices.Sorted(maps.Keys(w.data)) {
+	for _, name := range dataVolumes {
 		if d, now := w.data[name], w.cluster.World.Now(); written[name] < 2 {
 			d.split = now
 		} else if now.Sub(d.split) > settleTime {
@@ -184,7 +186,7 @@ func (w *volumeWorkload) watch() {
 // they count only if such a disk is connected.
 func (w *volumeWorkload) checkRows(h *agentHost, user volumedisk.User, rows []int) {
 	d := w.data[nameOf(user.Volume)]
-	if hasPrefix(rows, d.acknowledged) {
+	if d == nil || hasPrefix(rows, d.acknowledged) { // A volume without a name has no record that shows an older disk.
 		return
 	}
 	if d.forgotten && !slices.ContainsFunc(w.cluster.agents, func(other *agentHost) bool {
@@ -204,11 +206,18 @@ func (w *volumeWorkload) checkRows(h *agentHost, user volumedisk.User, rows []in
 func (w *volumeWorkload) checkFiles(h *agentHost) {
 	volumes := h.machine.Disk().Volumes()
 	for _, id := range w.existing[h] {
-		if !volumes[id].HasFiles && !w.deletable[id] {
+		if !volumes[id].HasFiles && !w.deletable[id] && !w.deletable[nameOf(id)] {
 			w.fail("files", "%s has disappeared from %s without a request", id, h.hostname)
 		}
 	}
-	w.existing[h] = slices.DeleteFunc(slices.Sorted(maps.Keys(volumes)), func(id string) bool { return !volumes[id].HasFiles })
+	existing := w.existing[h][:0]
+	for id, v := range volumes { // any order: the result is sorted
+		if v.HasFiles {
+			existing = append(existing, id)
+		}
+	}
+	slices.Sort(existing)
+	w.existing[h] = existing
 }
 
 // finish checks that each group has a running app.

@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"maps"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -39,15 +40,24 @@ func (w *volumeWorkload) nextFault() {
 	})
 }
 
-// anyHost returns a random host that has volumes, or one that has none; nil if there is no such host.
+// anyHost returns a random host that has named volumes, or one that has none; nil if there is no such host.
 func (w *volumeWorkload) anyHost(withVolumes bool) *agentHost {
 	agents := w.cluster.agents
 	for i, first := 0, w.dice.Intn(len(agents)); i < len(agents); i++ {
-		if h := agents[(first+i)%len(agents)]; w.unmounted[h] == nil && len(h.machine.Disk().Volumes()) > 0 == withVolumes {
+		if h := agents[(first+i)%len(agents)]; w.unmounted[h] == nil && hasNamedVolumes(h) == withVolumes {
 			return h
 		}
 	}
 	return nil
+}
+
+func hasNamedVolumes(h *agentHost) bool {
+	for id := range h.machine.Disk().Volumes() { // any order: only whether there is one
+		if !strings.HasPrefix(nameOf(id), unnamedGroup) {
+			return true
+		}
+	}
+	return false
 }
 
 // whileOff changes the disk of a host during a reboot.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -20,7 +21,13 @@ import (
 // commands in any order. This file contains the operator, volumefaults.go the faults of disks, and volumechecks.go the checks.
 
 // dataGroups each have the volume "data", and an app that writes to it.
-var dataGroups = []string{"/shop", "/blog"}
+var (
+	dataGroups  = []string{"/shop", "/blog"}
+	dataVolumes = []string{"/shop/data", "/blog/data"}
+)
+
+// unnamedGroup contains apps whose volumes have no name. Their IDs are never reused, so a deletion refers to known volumes.
+const unnamedGroup = "/cache"
 
 // volumeWorkload is the state that survives the nodes.
 type volumeWorkload struct {
@@ -34,6 +41,9 @@ type volumeWorkload struct {
 	listedAt time.Time
 	// troubled contains the time since which each current volume has had a problem.
 	troubled map[string]time.Time
+	// pruning contains the volumes that `troupe volume prune` has listed and not yet deleted.
+	pruning     []*pb.VolumeStatus
+	unnamedApps int
 	volumeFaults
 	volumeChecks
 }
@@ -174,17 +184,23 @@ func (w *volumeWorkload) draw() actors.Message {
 	filled := w.anyVolume(func(v *pb.VolumeStatus) bool { return v.Name == name && v.State == "restoring" && v.Available })
 	since, isTroubled := w.troubled[name]
 	switch n := w.dice.Intn(120); {
+	case len(w.pruning) > 0:
+		return w.pruneNext()
 	case isTroubled && w.cluster.World.Now().Sub(since) > adviceAfter && n < 30:
 		return w.advised(name, filled)
 	case app == nil && (w.resting || n < 40), w.resting && app.GetInstances() == 0:
 		return w.define(group, app, 1)
 	case w.resting:
+	case n == 119 && w.dice.Intn(2) == 0:
+		w.prune()
+	case n > 110:
+		return w.drawUnnamed()
 	case n < 2 || app.GetInstances() == 0 && n < 14:
 		return w.define(group, app, 1)
 	case n < 4:
 		return w.define(group, app, 0)
 	case n == 4 && app != nil: // The next definition may have the other name.
-		return &pb.ChangeApps{Force: true, Changes: []*pb.AppChange{{Kind: pb.AppChange_DELETE, App: &pb.App{Id: app.Id}}}}
+		return deleteApp(app)
 	case n == 5 || app.GetInstances() == 0 && n < 24:
 		return &pb.ChangeVolume{Kind: pb.ChangeVolume_RESTORE, Id: name, Empty: true, Host: w.cluster.storm.anyAgent().hostname}
 	case n < 60 && filled != nil:
@@ -197,6 +213,49 @@ func (w *volumeWorkload) draw() actors.Message {
 		}
 	}
 	return nil
+}
+
+// drawUnnamed returns a request about volumes without a name; nil if there is none.
+func (w *volumeWorkload) drawUnnamed() actors.Message {
+	app, orphan := w.appOf(unnamedGroup), w.anyVolume(func(v *pb.VolumeStatus) bool { return v.State == "orphaned" })
+	id := app.GetId()
+	switch n := w.dice.Intn(12); {
+	case app == nil:
+		w.unnamedApps++
+		id = fmt.Sprintf("%s/db%d", unnamedGroup, w.unnamedApps)
+	case n == 0:
+		return deleteApp(app)
+	case n == 1 && orphan != nil:
+		return &pb.ChangeVolume{Kind: pb.ChangeVolume_DELETE, Id: orphan.Id}
+	case n < 6 && orphan != nil:
+		return use(orphan)
+	case n < 9:
+		return nil
+	}
+	return w.putWriter(id, int32(w.dice.Intn(3)), &pb.Volume{ContainerPath: new("/data"), Persistent: &pb.PersistentVolume{Size: new(int64(32))}})
+}
+
+// prune lists the volumes that `troupe volume prune` deletes.
+func (w *volumeWorkload) prune() {
+	w.pruning = slices.DeleteFunc(slices.Clone(w.listed), func(v *pb.VolumeStatus) bool {
+		current := w.find(v.Name)
+		return v.State != "orphaned" && (v.State != "replaced" || current != nil && current.State != "ready")
+	})
+}
+
+// pruneNext returns the next request of `troupe volume prune`; nil if its volume has changed, or the command is interrupted.
+func (w *volumeWorkload) pruneNext() actors.Message {
+	v, now := w.pruning[0], w.find(w.pruning[0].Id)
+	if w.pruning = w.pruning[1:]; w.dice.Intn(8) == 0 {
+		w.pruning = nil
+	} else if now.GetState() == v.State && now.PersistenceId == v.PersistenceId {
+		return &pb.ChangeVolume{Kind: pb.ChangeVolume_DELETE, Id: v.Id}
+	}
+	return nil
+}
+
+func deleteApp(app *pb.App) *pb.ChangeApps {
+	return &pb.ChangeApps{Force: true, Changes: []*pb.AppChange{{Kind: pb.AppChange_DELETE, App: &pb.App{Id: app.Id}}}}
 }
 
 func use(v *pb.VolumeStatus) *pb.ChangeVolume {
@@ -226,9 +285,13 @@ func (w *volumeWorkload) define(group string, app *pb.App, instances int32) *pb.
 	if app != nil {
 		id = app.GetId()
 	}
+	return w.putWriter(id, instances, &pb.Volume{ContainerPath: new("data"), Persistent: &pb.PersistentVolume{Name: new("data")}})
+}
+
+func (w *volumeWorkload) putWriter(id string, instances int32, volume *pb.Volume) *pb.ChangeApps {
 	return &pb.ChangeApps{Force: true, Changes: []*pb.AppChange{{Whole: true, App: &pb.App{
 		Id: &id, Cmd: new("trap 'sleep 3; exit 0' TERM; sleep infinity"), Instances: &instances, Cpus: new(0.5), Mem: new(float64(32 + 32*w.dice.Intn(2))),
 		MaxLaunchDelaySeconds: new(60.0),
-		Container:             &pb.Container{Volumes: []*pb.Volume{{ContainerPath: new("data"), Persistent: &pb.PersistentVolume{Name: new("data")}}}},
+		Container:             &pb.Container{Volumes: []*pb.Volume{volume}},
 	}}}}
 }

@@ -31,6 +31,8 @@ type disk struct {
 
 	resources *local.ResourceState
 	volumes   volumedisk.Volumes
+	// named contains the sorted persistence IDs of the named volumes in resources.
+	named []string
 	// writing is the batch that a crash would interrupt now.
 	writing []*write
 }

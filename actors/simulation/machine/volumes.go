@@ -13,26 +13,22 @@ import (
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// namedVolumes returns the persistence IDs of the named volumes in the stored resources.
-func (d *disk) namedVolumes() (ids []string) {
-	for _, r := range d.resources.GetResources() {
+// storeResources also removes the directories of destroyed volumes.
+func (d *disk) storeResources(state *local.ResourceState) {
+	before := d.resources.GetResources()
+	d.resources, d.named = state, nil
+	var kept []string
+	for _, r := range state.GetResources() {
 		if id := r.GetDisk().GetPersistence().GetId(); id != "" {
+			kept = append(kept, id)
 			if _, isNamed := namedvolume.LabelIn(r.Reservations); isNamed {
-				ids = append(ids, id)
+				d.named = append(d.named, id)
 			}
 		}
 	}
-	slices.Sort(ids)
-	return ids
-}
-
-// storeResources also removes the directories of destroyed volumes.
-func (d *disk) storeResources(state *local.ResourceState) {
-	before := d.namedVolumes()
-	d.resources = state
-	after := d.namedVolumes()
-	for _, id := range before {
-		if !slices.Contains(after, id) {
+	slices.Sort(d.named)
+	for _, r := range before {
+		if id := r.GetDisk().GetPersistence().GetId(); !slices.Contains(kept, id) {
 			delete(d.volumes, id)
 		}
 	}
@@ -41,7 +37,7 @@ func (d *disk) storeResources(state *local.ResourceState) {
 // syncRecords is the counterpart of volume.SyncRecords.
 func (c *checkpoint) syncRecords(msg *local.SyncDiskRecords) *local.DiskRecordsSynced {
 	d, synced := c.machine.disk, &local.DiskRecordsSynced{}
-	for _, id := range d.namedVolumes() {
+	for _, id := range d.named {
 		found, v := &wire.FoundVolume{Id: id}, d.volumes[id]
 		for _, change := range msg.Changes {
 			switch {
@@ -59,13 +55,13 @@ func (c *checkpoint) syncRecords(msg *local.SyncDiskRecords) *local.DiskRecordsS
 	return synced
 }
 
-// attach is the counterpart of volume.Mounts.Attach for a named volume.
+// attach is the counterpart of volume.Mounts.Attach.
 func (d *disk) attach(mount namedvolume.Mount) error {
-	if !slices.Contains(d.namedVolumes(), mount.ID) {
+	if mount.ID == "" {
 		return nil
 	}
 	v := d.volumes[mount.ID]
-	if !v.HasFiles && (mount.Content == namedvolume.FromArchive || v.Record == nil || v.Record.Used) {
+	if !v.HasFiles && slices.Contains(d.named, mount.ID) && (mount.Content == namedvolume.FromArchive || v.Record == nil || v.Record.Used) {
 		return fmt.Errorf("volume '%s': its files are missing", mount.ID)
 	}
 	v.HasFiles = true
@@ -73,7 +69,7 @@ func (d *disk) attach(mount namedvolume.Mount) error {
 	return nil
 }
 
-// Disk gives faults and checks access to the named volumes. It is not meant for use outside Troupe.
+// Disk gives faults and checks access to the volumes. It is not meant for use outside Troupe.
 func (m *Machine) Disk() volumedisk.Disk { return volumeDisk{m} }
 
 type volumeDisk struct{ *Machine }
@@ -88,7 +84,8 @@ func (m volumeDisk) Save() volumedisk.Image {
 
 func (m volumeDisk) Load(image volumedisk.Image) {
 	m.disk = newDisk(m.workDir)
-	m.disk.resources, m.disk.volumes = &local.ResourceState{Resources: image.Resources}, image.Volumes.Clone()
+	m.disk.storeResources(&local.ResourceState{Resources: image.Resources})
+	m.disk.volumes = image.Volumes.Clone()
 	clear(m.containers)
 	if image.Agent != nil {
 		w := newWrite(&local.StoreAgent{Agent: image.Agent}, m.clock(), m.boots-1)
@@ -100,6 +97,9 @@ func (m volumeDisk) Load(image volumedisk.Image) {
 }
 
 func (m volumeDisk) Users() (users []volumedisk.User) {
+	if len(m.containers) == 0 {
+		return nil
+	}
 	running := slices.Collect(m.Tasks)
 	for _, ct := range m.containers { // any order: the result is sorted
 		for _, volume := range ct.order.GetContainer().GetVolumes() {
