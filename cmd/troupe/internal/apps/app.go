@@ -131,7 +131,7 @@ func newAppListCommand() *cobra.Command {
 				return cli.Listed{}, err
 			}
 			waits, err := way.waits(ctx)
-			if err == nil && slices.ContainsFunc(found.Apps, func(app shownApp) bool { return app.TasksRunning < app.Instances && waits[app.ID] == "" }) {
+			if err == nil && slices.ContainsFunc(found.Apps, func(app shownApp) bool { return app.TasksRunning < app.Instances }) {
 				err = way.addLostHosts(ctx, waits)
 			}
 			listed := cli.Listed{Objects: found.Apps, Table: func(out io.Writer) error {
@@ -329,8 +329,7 @@ func (a shownApp) failedCheck() string {
 	return ""
 }
 
-// addLostHosts adds the apps that wait for the host of their volumes to waits. They are not in the launch queue, because
-// their unreachable instances are not replaced.
+// addLostHosts adds the apps that wait for the host of their volumes to waits. The launch queue does not name that host.
 func (p marathonAddress) addLostHosts(ctx context.Context, waits map[string]string) error {
 	var found struct{ Apps []shownApp }
 	if err := p.call(ctx, "GET", "/v2/apps?embed=apps.tasks", nil, &found); err != nil {
