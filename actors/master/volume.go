@@ -78,12 +78,14 @@ func copiesOf(agentID, host string, all resources.Resources, report []*wire.Foun
 	return copies
 }
 
-// refusesCopy reports whether a machine must not take over the ID of a registered agent from another address. Of two copies of a
-// disk, the one with the later volumes gets it. Otherwise, a connected agent keeps it.
+// refusesCopy reports whether a machine must not take over the ID of a registered agent. Of two copies of a disk, the one with the
+// later volumes gets it. Otherwise, a connected agent keeps it. The clone of a whole host announces the address of the original.
 func (m *Master) refusesCopy(ctx actors.Context, a *agent, msg *wire.ReregisterAgent, pid actors.PID) bool {
 	report := msg.GetVolumes().GetVolumes()
 	older, newer := isBehind(report, a.volumes), isBehind(a.volumes, report)
-	if hostOf(a.pid) == hostOf(pid) || newer && !older || older == newer && (!a.connected || a.health.missed > 0) {
+	responds := a.connected && a.health.missed == 0
+	isRestart := hostOf(a.pid) == hostOf(pid) && (a.pid == pid || len(report) == 0 || !responds)
+	if isRestart || newer && !older || older == newer && !responds {
 		m.volumes.refused.Delete(hostOf(pid))
 		return false
 	}
@@ -92,7 +94,7 @@ func (m *Master) refusesCopy(ctx actors.Context, a *agent, msg *wire.ReregisterA
 	if older {
 		why = "its volumes are older than those of the agent"
 	}
-	ctx.Log().Warn().Str("agent", a.id).Str("at", pid.String()).Str("connected", a.pid.String()).Msg("ignoring reregistration from another address, because " + why)
+	ctx.Log().Warn().Str("agent", a.id).Str("at", pid.String()).Str("connected", a.pid.String()).Msg("ignoring reregistration from another machine, because " + why)
 	if len(report) > 0 {
 		m.volumes.changes++
 		m.volumes.refused.Set(hostOf(pid), refusedMachine{ctx.Now(), copiesOf(a.id, hostOf(pid), resources.New(msg.GetCheckpointedResources()...), report)})

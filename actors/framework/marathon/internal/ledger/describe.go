@@ -206,8 +206,8 @@ func (l *Ledger) Troubles() (found []*trouble.Trouble) {
 	}
 	for _, c := range l.report.GetRefused() {
 		if label := volumes.Label(c); label.Name != "" {
-			add(label.Name, fmt.Sprintf("volume %s has a copy on %s, which isn't used: that machine has the ID of the agent %s, so its disk is probably a clone. "+
-				"Stop its agent, or delete WORK_DIR/meta/slaves/latest there to give it its own ID", label.Name,
+			add(label.Name, fmt.Sprintf("volume %s has a copy on %s, which isn't used: a second machine has the ID of the agent %s, so its disk is probably a clone. "+
+				"Stop the clone's agent, or give it its own address in agent.yaml and its own ID, by deleting WORK_DIR/meta/slaves/latest there", label.Name,
 				volumes.Describe(c.Host, label.Generation, c.GetFound().GetRecord()), c.AgentId))
 		}
 	}
