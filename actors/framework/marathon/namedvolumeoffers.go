@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ledger"
 	"github.com/troupe-project/troupe/actors/internal/volumes"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -41,7 +42,7 @@ func (m *Marathon) tendVolumes(s *framework.Session, list []*openOffer) {
 			continue
 		}
 		one := ordered.First(list, func(one *openOffer) bool {
-			return one.offer.GetAgentId().GetValue() == g.AgentId && one.to == m.roles.Get(g.Role)
+			return ledger.IsOn(g, one.offer.GetAgentId().GetValue(), one.offer.GetHostname()) && one.to == m.roles.Get(g.Role)
 		})
 		if one == nil {
 			continue

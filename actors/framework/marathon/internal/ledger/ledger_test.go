@@ -331,6 +331,17 @@ func TestDeletionOnGoneHost(t *testing.T) {
 	w.expectState("h1", "deleted")
 }
 
+func TestDeletionSparesClone(t *testing.T) {
+	w := newWorld(t)
+	clone := w.disconnect("h1")
+	w.Delete(w, w.on("h1"))
+	clone.AgentId, clone.Host = "h1", "h2"
+	w.Observe(w, &wire.VolumesSynced{ClusterId: "c", Copies: []*wire.VolumeCopy{clone}})
+	if original, copied := w.on("h1").State, w.on("h2").State; original != Deleting || copied == Deleting {
+		t.Errorf("the original is %v, and the clone %v", original, copied)
+	}
+}
+
 // Version 0.1.0 has stored no decisions, and its disks get records without a state.
 func TestUpgrade(t *testing.T) {
 	w := newWorld(t)

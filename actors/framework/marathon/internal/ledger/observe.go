@@ -80,7 +80,7 @@ func (l *Ledger) match(s Scheduler, copies []*wire.VolumeCopy) {
 			}
 			label = namedvolume.Label{Name: name, Generation: 1}
 		}
-		if g := ordered.First(l.Of(label.Name), func(g *Entry) bool { return g.Id == volumes.ID(c) && g.AgentId == c.AgentId }); g != nil {
+		if g := ordered.First(l.Of(label.Name), func(g *Entry) bool { return g.Id == volumes.ID(c) && IsOn(g, c.AgentId, c.Host) }); g != nil {
 			l.observe(s, g, c)
 		} else if c.Unrecorded || c.Found != nil {
 			rest = append(rest, unmatched{c, label})
@@ -97,6 +97,12 @@ func (l *Ledger) match(s Scheduler, copies []*wire.VolumeCopy) {
 		}
 		l.observe(s, g, c.VolumeCopy)
 	}
+}
+
+// IsOn reports whether an entry belongs to an agent. A deletion applies only to the host that it has named, because a clone on
+// another one has the same agent ID.
+func IsOn(g *Entry, agentID, host string) bool {
+	return g.AgentId == agentID && (g.Host == host || g.State != Deleting && g.State != Deleted)
 }
 
 // isSameDisk reports whether a copy on another agent is the entry's, as far as anybody can know.
