@@ -226,6 +226,12 @@ func TestOrphanedVolumeIsKept(t *testing.T) {
 	c.succeeds("", "app", "scale", "shop/own", "1")
 	c.await("^xx", "exec", "shop/own", "--", "cat", "files/rows")
 	c.await("APPS\n$", "volume", "list")
+
+	var own struct{ Tasks []struct{ ID string } }
+	c.marathon.request("GET", "/v2/apps/shop/own/tasks", "", http.StatusOK, &own)
+	c.fails("does not exist", "app", "wipe", "shop/own", "other")
+	c.succeeds("given up", "app", "wipe", "shop/own", own.Tasks[0].ID)
+	c.await("^x$", "exec", "shop/own", "--", "cat", "files/rows")
 }
 
 // A job runs on the host of its volume, and `troupe trouble` reports it when it waits or fails.

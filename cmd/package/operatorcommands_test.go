@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
 )
 
 // refusal matches the output of a command about a volume that has changed nothing.
@@ -107,8 +109,13 @@ func (o *operator) applyNotes(name string) {
 }
 
 func (o *operator) deleteNotes(name string) {
+	o.giveUpNotes(name, "app delete /notes/"+name+" --yes --force")
+}
+
+// giveUpNotes types a command that deletes the volume of such an app.
+func (o *operator) giveUpNotes(name, command string) {
 	orphans := o.entries()
-	o.troupe("app delete /notes/%s --yes --force", name)
+	o.troupe("%s", command)
 	for at := range o.sizes {
 		if strings.HasPrefix(at.persistenceID, "notes_"+name) && !slices.ContainsFunc(orphans, func(e entry) bool { return e.place() == at }) {
 			o.named[at] = true
@@ -243,7 +250,8 @@ func (o *operator) join(h *host) {
 var (
 	joinCommand  = regexp.MustCompile(`join \S+ --token=\S+`)
 	agentAdvice  = regexp.MustCompile(`troupe ((?:reactivate|drain --mark_gone) [\w.-]+)`)
-	cloneAdvice  = regexp.MustCompile(`has a copy on (\S+) .* delete WORK_DIR/meta/slaves/latest`)
+	wipeAdvice   = regexp.MustCompile(`troupe (app wipe /notes/(\w+) [\w.-]+)`)
+	cloneAdvice  = regexp.MustCompile(`has a copy on (\S+) .* deleting WORK_DIR/meta/slaves/latest`)
 	volumeAdvice = regexp.MustCompile("`troupe volume restore (\\S+) FILE --host=HOST`")
 	listedCopy   = regexp.MustCompile(`(?:=N.:|;) (\S+) \(generation (\d+), [^)]*\)(, which is not available)?`)
 )
@@ -270,7 +278,12 @@ func (o *operator) followAdvice() {
 			}
 		}
 	}
-	follow(agentAdvice, "reactivate or remove an agent", func(command, _ string) { o.troupe("%s", command) })
+	follow(agentAdvice, "reactivate or remove an agent", func(command, line string) {
+		_, status := o.troupe("%s", command)
+		if wipe := wipeAdvice.FindStringSubmatch(line); wipe != nil && status == cli.StatusNotFound {
+			o.giveUpNotes(wipe[2], wipe[1])
+		}
+	})
 	follow(cloneAdvice, "give a clone its own ID", func(address, _ string) {
 		for _, h := range o.running() {
 			if h.address == address {

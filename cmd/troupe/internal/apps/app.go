@@ -35,7 +35,7 @@ Commands that change an app wait until the change is deployed, and show what it 
 	parent.AddCommand(
 		newAppRunCommand(), newAppListCommand(), newAppShowCommand(), newAppScaleCommand(),
 		newAppUpdateCommand(), newAppVersionsCommand(), newAppRollbackCommand(), newAppCancelCommand(), newAppLogsCommand(), newAppBlueGreenCommand(),
-		newAppPromoteCommand(), newAppRebalanceCommand(),
+		newAppPromoteCommand(), newAppRebalanceCommand(), newAppWipeCommand(),
 		newAppChangeCommand("restart", "Replace all instances of an app", "POST", "/restart"),
 		newAppChangeCommand("delete", "Delete an app and stop its instances", "DELETE", ""),
 	)

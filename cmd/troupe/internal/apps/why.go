@@ -147,8 +147,11 @@ func (a shownApp) explainUnreachable(e *explain.Explanation) {
 			reason, loss = "an instance waits for the unreachable host "+task.Host+", which has its persistent volumes", " and its data"
 		}
 		// The hostname would mean the host's current agent, if it has registered with another ID.
-		e.Because("unreachable", reason, "Start the host. If it is permanently lost, give up the instance"+loss+": "+
-			text.ShellLine("troupe", "drain", "--mark_gone", task.SlaveID)).Task = task.ID
+		advice := "Start the host. If it is permanently lost, give up the instance" + loss + ": " + text.ShellLine("troupe", "drain", "--mark_gone", task.SlaveID)
+		if len(task.LocalVolumes) > 0 { // Such an instance outlasts the removal of its agent.
+			advice += " (if that agent is not found: " + text.ShellLine("troupe", "app", "wipe", a.ID, task.ID) + ")"
+		}
+		e.Because("unreachable", reason, advice).Task = task.ID
 	}
 }
 

@@ -40,13 +40,13 @@ func TestMarathonOfContext(t *testing.T) {
 // The hostname can belong to a new agent, whose tasks and volumes the advice must not remove.
 func TestAdviceForUnreachableHost(t *testing.T) {
 	var app shownApp
-	tasks := `{"tasks": [{"id": "db.1", "state": "TASK_UNREACHABLE", "host": "attic", "slaveId": "S0", "localVolumes": [{}]}]}`
+	tasks := `{"id": "/db", "tasks": [{"id": "db.1", "state": "TASK_UNREACHABLE", "host": "attic", "slaveId": "S0", "localVolumes": [{}]}]}`
 	if err := json.Unmarshal([]byte(tasks), &app); err != nil {
 		t.Fatal(err)
 	}
 	e := &explain.Explanation{}
 	app.explainUnreachable(e)
-	if len(e.Reasons) != 1 || !strings.HasSuffix(e.Reasons[0].Advice, "and its data: troupe drain --mark_gone S0") {
+	if len(e.Reasons) != 1 || !strings.HasSuffix(e.Reasons[0].Advice, "troupe drain --mark_gone S0 (if that agent is not found: troupe app wipe /db db.1)") {
 		t.Errorf("reasons: %+v", e.Reasons)
 	}
 }
