@@ -81,12 +81,17 @@ func TestComposeKeepsAnonymousVolumes(t *testing.T) {
 	c.succeeds("2 of 2 instances(?s:.*)leaves the volume "+warning[1]+" until it has one instance again", "app", "scale", "shop/db", "2")
 	shell("^i", "cat /data/rows && touch /missing/file && ! test -e /missing/name")
 	c.succeeds(`nothing to change(?s:.*)loses the files in /data at each restart`, "plan", file)
+	c.succeeds("keeps the files in /data for /shop/db", "volume", "list")
 	c.succeeds("", "app", "scale", "shop/db", "1")
 	shell("^ixy", `cat /data/rows && test "$(cat /missing/name)" = "$(cat /proc/sys/kernel/hostname)"`)
 	c.succeeds("nothing to change", "plan", file)
 	if why := c.output("why", "/shop/db"); strings.Contains(why, "VOLUME") {
 		t.Errorf("the explanation still has a warning: %s", why)
 	}
+	renamed := filepath.Join(t.TempDir(), "compose.yaml")
+	write(t, renamed, fmt.Sprintf("{name: shop, services: {pg: {image: %q, network_mode: bridge}}}", image))
+	c.succeeds("! starts without the data of /shop/db, which stays in the volume "+warning[1], "plan", "--prune", renamed)
+	c.succeeds("", "app", "update", "shop/db", "--volume=extra:/extra")
 
 	// A service that writes to a path of the host has only a shared volume.
 	writeService(fmt.Sprintf("volumes: [%q]", t.TempDir()+":/data"))

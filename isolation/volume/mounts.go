@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // Containers that refer to a persistent volume with a namedvolume.Mount see only one folder of its directory:
@@ -185,16 +186,21 @@ func (m *Mounts) Attach(ctx context.Context, container *mesos.ContainerID, mount
 		return err
 	}
 	defer m.unlock(mount.ID)
+	var record *wire.DiskRecord
+	if namedvolume.Reserved(r) { // The agent's last read can be seconds old, and the disk may have been damaged or unmounted since.
+		if record, err = readRecord(directory, mount.ID); err != nil {
+			return fmt.Errorf("its record can't be read: %w", err)
+		}
+	}
 	switch filled, err := isFilled(directory); {
 	case err != nil:
 		return err
 	case filled:
 	case mount.Content == namedvolume.FromArchive:
 		return errors.New("its files are missing; its disk may not be mounted, or its restore was not completed")
+	case namedvolume.Reserved(r) && (record == nil || record.Used):
+		return errors.New("its files are missing; its disk may not be mounted")
 	default:
-		if err := refuseToFill(directory, r); err != nil {
-			return err
-		}
 		if err := fillOnce(directory, fill); err != nil {
 			return fmt.Errorf("fill the new volume: %w", err)
 		}

@@ -185,16 +185,3 @@ func wasEmptied(directory string, inUse bool) bool {
 	}
 	return false
 }
-
-// refuseToFill returns an error if a volume without files must not get new ones. The agent has checked the record before the
-// launch, but the disk may have been unmounted since.
-func refuseToFill(directory string, r *resources.Resource) error {
-	if !namedvolume.Reserved(r) {
-		return nil
-	}
-	record, err := readRecord(directory, r.PersistenceID())
-	if err == nil && (record == nil || record.Used) {
-		err = errors.New("its files are missing; its disk may not be mounted")
-	}
-	return err
-}

@@ -86,6 +86,15 @@ func TestMissingFilesAreNotReplaced(t *testing.T) {
 	}
 }
 
+// The agent may not have noticed the damage yet.
+func TestDamagedRecordPreventsLaunch(t *testing.T) {
+	a := newAgent(t)
+	must(t, os.Mkdir(filepath.Join(a.directory, "a", volume.Data), 0o755), os.WriteFile(a.recordFile(), []byte("junk\n"), 0o600))
+	if err := a.attach(t.Context(), "1", namedvolume.Mount{ID: "a"}, nil, nil); err == nil || !strings.Contains(err.Error(), "it is damaged") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestOnlyTasksMayEmptyAVolume(t *testing.T) {
 	a := newAgent(t)
 	rows := filepath.Join(a.directory, "a", volume.Data, "rows")

@@ -65,7 +65,7 @@ func adjustAnonymousVolumes(a *pb.App) {
 		}
 	} else {
 		for _, at := range anonymousPaths(a) {
-			if !slices.ContainsFunc(a.Container.Volumes, func(other *pb.Volume) bool { return path.Clean(other.GetContainerPath()) == at }) {
+			if !mountsAt(a, at) {
 				a.Container.Volumes = append(a.Container.Volumes, &pb.Volume{ContainerPath: &at, Persistent: &pb.PersistentVolume{Name: new(anonymousName(a, at))}})
 			}
 		}
@@ -74,6 +74,22 @@ func adjustAnonymousVolumes(a *pb.App) {
 		a.Version, a.VersionInfo = nil, nil // It is no longer a copy of a stored definition.
 		completeVolumes(a)
 	}
+}
+
+// suspensionNote names the app that gets an unused anonymous volume again; empty if there is none.
+func (m *Marathon) suspensionNote(name string) string {
+	for _, a := range m.apps {
+		for _, at := range anonymousPaths(a.definition()) {
+			if appid.Volume(a.id(), anonymousName(a.definition(), at)) == name && !mountsAt(a.definition(), at) {
+				return fmt.Sprintf("volume %s keeps the files in %s for %s, which uses them again when it has only one instance", name, at, a.id())
+			}
+		}
+	}
+	return ""
+}
+
+func mountsAt(a *pb.App, at string) bool {
+	return slices.ContainsFunc(a.GetContainer().GetVolumes(), func(volume *pb.Volume) bool { return path.Clean(volume.GetContainerPath()) == at })
 }
 
 func validateAnonymousVolumes(p *problems, a *pb.App) {

@@ -24,6 +24,9 @@ func (m *Marathon) volumeStatus(g *pb.VolumeRecord, users map[string][]*app) *pb
 	}
 	if g.State == pb.VolumeRecord_CURRENT {
 		status.Apps = appIDs(users[g.Name])
+		if len(status.Apps) == 0 && status.Problem == "" {
+			status.Problem = m.suspensionNote(g.Name)
+		}
 	}
 	return status
 }

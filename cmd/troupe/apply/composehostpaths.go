@@ -146,10 +146,9 @@ func (c *compose) placeAnchors(ctx context.Context, marathon apps.Declared) erro
 func (c *compose) checkHostname(one definition) {
 	stored := c.stored[one.id]
 	isNamed := func(volume any) bool { return field(volume, "persistent", "name") != nil }
-	isHostname := func(parameter any) bool { return field(parameter, "key") == "hostname" }
 	isHost := func(network any) bool { return field(network, "mode") == "host" }
 	if instancesOf(stored) == 1 && !slices.ContainsFunc(listAt(stored, "container", "volumes"), isNamed) &&
-		!slices.ContainsFunc(listAt(one.fields, "container", "docker", "parameters"), isHostname) && !slices.ContainsFunc(listAt(stored, "networks"), isHost) {
+		!setsHostname(one.fields) && !slices.ContainsFunc(listAt(stored, "networks"), isHost) {
 		c.renamedHosts = append(c.renamedHosts, one.id)
 	}
 }

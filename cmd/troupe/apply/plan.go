@@ -45,6 +45,8 @@ type change struct {
 	first bool
 	// writers are the other apps in the files that write to the volumes that this app gets.
 	writers []string
+	// empty are the volumes that this app gets without data.
+	empty []string
 
 	// unfinished means that an earlier change to this definition is incomplete. apply waits for it.
 	unfinished bool
@@ -113,6 +115,7 @@ func (p planner) plan(ctx context.Context, found definitions, prune bool) ([]cha
 		return nil, err
 	}
 	unlisted, err := p.unlisted(ctx, found, existing, prune)
+	describeRenames(all, unlisted, writersByVolume(of(app)), existing.ByID())
 	return append(all, unlisted...), err
 }
 

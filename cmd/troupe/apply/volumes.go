@@ -36,11 +36,15 @@ func (p planner) describeVolumes(c *change, effects []apps.VolumeEffect) (notes 
 		c.Warnings = append(c.Warnings, "gets another host name a last time; if it finds its files by that name, as RabbitMQ does, set hostname to the present one")
 	}
 	for _, effect := range effects {
-		switch {
-		case effect.Empty && p.project != nil && p.project.folders[effect.Name] != "": // apply fills it first.
-		case effect.Warning:
+		if effect.Empty && p.project != nil && p.project.folders[effect.Name] != "" { // apply fills it first.
+			continue
+		}
+		if effect.Empty {
+			c.empty = append(c.empty, effect.Name)
+		}
+		if effect.Warning {
 			c.Warnings = append(c.Warnings, effect.Text)
-		default:
+		} else {
 			notes = append(notes, effect.Text)
 		}
 	}

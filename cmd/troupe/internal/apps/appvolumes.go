@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"path"
 	"slices"
@@ -22,7 +23,8 @@ import (
 
 // addVolumes adds the volumes of --volume to an app. One that the app has at the same path is changed instead.
 func addVolumes(app map[string]any, values []string) error {
-	defaultName := path.Base(appid.Absolute(fmt.Sprint(app["id"])))
+	id := appid.Absolute(fmt.Sprint(app["id"]))
+	defaultName := path.Base(id)
 	for _, value := range values {
 		flag, err := volumeflag.Parse(value)
 		if err != nil {
@@ -38,7 +40,7 @@ func addVolumes(app map[string]any, values []string) error {
 		for _, other := range volumes {
 			other, _ := other.(map[string]any)
 			disk, _ := other["persistent"].(map[string]any)
-			stateful = stateful || disk != nil
+			stateful = stateful || disk != nil && !isAnonymous(id, other)
 			if path.Clean(fmt.Sprint(other["containerPath"])) == path.Clean(flag.Path) {
 				volume = other
 			} else if flag.Name == "" && disk["name"] == defaultName {
@@ -58,12 +60,20 @@ func addVolumes(app map[string]any, values []string) error {
 			disk["size"] = flag.Size
 		}
 		volume["mode"] = map[bool]string{false: "RW", true: "RO"}[flag.ReadOnly]
-		if !stateful { // An existing app has the defaults of apps without volumes.
+		if !stateful && !isAnonymous(id, volume) { // An existing app has the defaults of apps without volumes.
 			orDefault(app, "unreachableStrategy", "disabled")
 			orDefault(app, "upgradeStrategy", map[string]any{"minimumHealthCapacity": 0.5, "maximumOverCapacity": 0})
 		}
 	}
 	return nil
+}
+
+// isAnonymous recognizes a volume that Marathon has added for AnonymousLabel by the checksum in its name. Such a volume doesn't
+// change the strategies of its app.
+func isAnonymous(id string, volume map[string]any) bool {
+	disk, _ := volume["persistent"].(map[string]any)
+	sum := crc32.ChecksumIEEE([]byte(path.Base(id) + fmt.Sprint(volume["containerPath"])))
+	return strings.HasSuffix(fmt.Sprint(disk["name"]), fmt.Sprintf("-%08x", sum))
 }
 
 func orDefault(fields map[string]any, name string, value any) {

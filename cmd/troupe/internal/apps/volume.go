@@ -257,7 +257,7 @@ terminal, the command asks for confirmation.`,
 	way, yes := defineMarathonPlace(set), defineYes(command)
 	command.ValidArgsFunction = way.completeVolume
 	command.RunE = func(command *cobra.Command, args []string) error {
-		return cli.ForScripts(way.deleteVolume(command.Context(), command.OutOrStdout(), args[0], *yes))
+		return cli.ForScripts(way.deleteVolume(command.Context(), command.OutOrStdout(), command.ErrOrStderr(), args[0], *yes))
 	}
 	return command
 }
@@ -266,10 +266,13 @@ func defineYes(command *cobra.Command) *bool {
 	return command.Flags().BoolP("yes", "y", false, "delete volumes without asking for confirmation")
 }
 
-func (p marathonAddress) deleteVolume(ctx context.Context, out io.Writer, id string, yes bool) error {
+func (p marathonAddress) deleteVolume(ctx context.Context, out, errorOutput io.Writer, id string, yes bool) error {
 	volume, err := p.volume(ctx, "GET", id, "", nil)
 	if err != nil {
 		return err
+	}
+	if volume.State == "ready" && len(volume.Apps) == 0 && volume.Problem != "" { // An app may need it later.
+		fmt.Fprintln(errorOutput, cli.Printable("warning: "+volume.Problem))
 	}
 	if len(volume.Apps) == 0 && !yes { // Otherwise Marathon refuses.
 		if err := terminal.Confirm("Delete " + cli.Printable(volume.ID+" on "+cmp.Or(volume.Host, "its host")) + " and all its data?"); err != nil {

@@ -1,0 +1,100 @@
+package apply
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+)
+
+// This file describes what the renaming of an app means for its data. Marathon can't, because it sees only the new app.
+
+// describeRenames relates the apps that the files no longer contain to the new ones. stored contains the existing definitions.
+func describeRenames(changes, unlisted []change, declared volumeWriters, stored map[string]map[string]any) {
+	var created []*change
+	for i := range changes {
+		if c := &changes[i]; c.Kind == app && c.Action == create {
+			created = append(created, c)
+		}
+	}
+	for i := range unlisted {
+		former := &unlisted[i]
+		if former.Kind != app {
+			continue
+		}
+		before := stored[former.ID]
+		for _, name := range sortedKeys(writtenVolumes(former.ID, before)) {
+			if len(declared[name]) > 0 {
+				continue
+			}
+			if c, empty := emptySuccessor(created, *former, before, name); c != nil {
+				c.Warnings = append(c.Warnings, fmt.Sprintf("starts without the data of %s, which stays in the volume %s; to continue with it, first copy it to %s "+
+					"with `troupe volume backup` and `troupe volume restore`", former.ID, name, empty))
+			}
+			if former.Action == remove {
+				former.Note = strings.TrimPrefix(former.Note+"; its volume "+name+" stays", "; ")
+			}
+		}
+		for _, c := range created {
+			if former.Action == remove && sharesVolume(*c, former.ID, before) && hasStableHostname(before) && hasStableHostname(c.after) && !setsHostname(c.after) {
+				c.Warnings = append(c.Warnings, fmt.Sprintf("gets another host name than %s; if it finds its files by that name, as RabbitMQ does, "+
+					"set hostname to the output of `troupe exec %[1]s -- hostname`", former.ID))
+			}
+		}
+	}
+}
+
+// emptySuccessor returns the new app that probably replaces a former one, and the empty volume that it gets instead of the
+// one with this name; nil if there is none. An app that stays is only replaced by one with the same image and path.
+func emptySuccessor(created []*change, former change, before object, name string) (successor *change, empty string) {
+	image := field(before, "container", "docker", "image")
+	best := -1
+	if former.Action != remove {
+		best = 2
+	}
+	for _, c := range created {
+		for _, other := range c.empty {
+			likeness := 0
+			if image != nil && image == field(c.after, "container", "docker", "image") {
+				likeness += 2
+			}
+			if mountPath(c.ID, c.after, other) == mountPath(former.ID, before, name) {
+				likeness++
+			}
+			if likeness > best {
+				best, successor, empty = likeness, c, other
+			}
+		}
+	}
+	return successor, empty
+}
+
+// mountPath returns the first path at which an app has a named volume.
+func mountPath(id string, fields object, name string) string {
+	for _, volume := range listAt(fields, "container", "volumes") {
+		if relative, isNamed := field(volume, "persistent", "name").(string); isNamed && appid.Volume(id, relative) == name {
+			return path.Clean(fmt.Sprint(field(volume, "containerPath")))
+		}
+	}
+	return ""
+}
+
+// sharesVolume reports whether a new app writes to a volume to which another one writes.
+func sharesVolume(c change, id string, other object) bool {
+	written := writtenVolumes(id, other)
+	return slices.ContainsFunc(sortedKeys(writtenVolumes(c.ID, c.after)), func(name string) bool {
+		_, found := written[name]
+		return found
+	})
+}
+
+// hasStableHostname reports whether an app with a named volume has a host name of its own that restarts keep.
+func hasStableHostname(fields object) bool {
+	return instancesOf(fields) <= 1 && slices.ContainsFunc(listAt(fields, "networks"), func(network any) bool { return field(network, "mode") != "host" })
+}
+
+func setsHostname(fields object) bool {
+	return slices.ContainsFunc(listAt(fields, "container", "docker", "parameters"), func(parameter any) bool { return field(parameter, "key") == "hostname" })
+}
