@@ -195,6 +195,8 @@ func (m *Mounts) Attach(ctx context.Context, container *mesos.ContainerID, mount
 	switch filled, err := isFilled(directory); {
 	case err != nil:
 		return err
+	case filled && namedvolume.Reserved(r) && refusesUse(directory, record, time.Now().Unix()):
+		return errors.New("its files are missing; they were removed while no task used it")
 	case filled:
 	case mount.Content == namedvolume.FromArchive:
 		return errors.New("its files are missing; its disk may not be mounted, or its restore was not completed")

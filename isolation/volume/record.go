@@ -142,6 +142,9 @@ func SyncRecords(byDirectory map[string]*resources.Resource, changes []*wire.Rec
 		counter := record.GetCounter()
 		for _, change := range changes {
 			if err == nil && change.Record.GetId() == found.Id && proto.Equal(change.Expected, record) {
+				if change.Record.Counter > counter {
+					refusesUse(directory, record, change.Record.LastUse) // Afterwards, the new task would seem to have removed the files.
+				}
 				if err = writeRecord(directory, change.Record, record == nil); err == nil {
 					record = change.Record
 				}
@@ -159,29 +162,4 @@ func SyncRecords(byDirectory map[string]*resources.Resource, changes []*wire.Rec
 	}
 	slices.SortFunc(all, func(a, b *wire.FoundVolume) int { return cmp.Compare(a.Id, b.Id) })
 	return all
-}
-
-// nonEmptyFile exists next to the record if the volume had at least one file when a task last used it.
-const nonEmptyFile = "nonempty"
-
-// wasEmptied reports whether all files of a volume were removed while no task used it. Tasks may empty their volume.
-// It keeps nonEmptyFile up to date. What fails is repeated by the next call.
-func wasEmptied(directory string, inUse bool) bool {
-	data, err := os.OpenFile(filepath.Join(directory, Data), os.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
-	if err != nil { // An agent without root privileges may not read it.
-		return false
-	}
-	defer data.Close()
-	marker := filepath.Join(directory, nonEmptyFile)
-	_, err = os.Lstat(marker)
-	hadFiles := err == nil
-	switch names, err := data.Readdirnames(1); {
-	case len(names) > 0 && !hadFiles:
-		if file, err := openRecord(marker, os.O_WRONLY|os.O_CREATE|os.O_EXCL); err == nil {
-			file.Close()
-		}
-	case err == io.EOF && hadFiles:
-		return !inUse || os.Remove(marker) != nil
-	}
-	return false
 }

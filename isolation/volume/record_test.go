@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -121,4 +122,35 @@ func TestOnlyTasksMayEmptyAVolume(t *testing.T) {
 	must(t, os.Remove(rows))
 	expect("emptied by a task", use(), true)
 	expect("after that task", a.sync(), true)
+}
+
+// The agent counts a launch as a use, before or after the container mounts the volume.
+func TestFilesRemovedJustBeforeLaunch(t *testing.T) {
+	for _, countsFirst := range []bool{false, true} {
+		a := newAgent(t)
+		rows := filepath.Join(a.directory, "a", volume.Data, "rows")
+		use := func(at time.Time) *wire.FoundVolume {
+			former := a.sync().Record
+			return a.sync(&wire.RecordChange{Expected: former, Record: &wire.DiskRecord{Id: "a", Used: true, Counter: former.Counter + 1, LastUse: at.Unix()}})
+		}
+		attach := func() error { return a.attach(t.Context(), "1", namedvolume.Mount{ID: "a"}, nil, nil) }
+		must(t, os.Mkdir(filepath.Dir(rows), 0o755), os.WriteFile(rows, nil, 0o644))
+		use(time.Now().Add(-time.Minute))
+		must(t, os.Remove(rows))
+		if countsFirst {
+			use(time.Now())
+		}
+		if err := attach(); err == nil || !strings.Contains(err.Error(), "files are missing") {
+			t.Errorf("counted first: %v: got %v", countsFirst, err)
+		}
+		if found := use(time.Now()); found.HasFiles {
+			t.Errorf("counted first: %v: got %v", countsFirst, found)
+		}
+		must(t, os.WriteFile(rows, nil, 0o644), attach())
+		use(time.Now())
+		must(t, os.Remove(rows))
+		if now := a.sync().Record.LastUse; !use(time.Unix(now, 0)).HasFiles {
+			t.Errorf("counted first: %v: a task can't empty the volume after its files have returned", countsFirst)
+		}
+	}
 }
