@@ -13,7 +13,7 @@ import (
 // unreserved contains the labels that Troupe knows and that are not reserved. Add one only if users are meant to set it
 // and its value is validated, or if no definition can set it.
 var unreserved = strings.Fields(`
-	TROUPE_DOMAIN TROUPE_CERTIFICATE TROUPE_MIN_RUNNING_TIME TROUPE_COMPOSE GPU_SCHEDULING_BEHAVIOR
+	TROUPE_DOMAIN TROUPE_CERTIFICATE TROUPE_MIN_RUNNING_TIME TROUPE_COMPOSE TROUPE_ANONYMOUS_VOLUMES GPU_SCHEDULING_BEHAVIOR
 	aliases groups addresses dns internal network-scope
 	marathon_framework_id marathon_task_id MESOS_TASK_ID json.info info
 	files MesosContainerizer.NetworkSettings.IPAddress Docker.NetworkSettings.IPAddress`)
