@@ -91,6 +91,8 @@ type operator struct {
 	// sizes contains the numbers of rows on the disks, and named the copies that a command may delete.
 	sizes map[place]int
 	named map[place]bool
+	// listed contains the last entry of each copy. A list can lack copies while a master takes over.
+	listed map[place]entry
 }
 
 // place identifies a copy of a volume.
@@ -114,7 +116,7 @@ func (e entry) place() place { return place{e.Host, e.PersistenceID} }
 func newOperator(s *site, seed uint64) *operator {
 	o := &operator{
 		site: s, dice: rand.New(rand.NewPCG(seed, 0)), model: newRowModel(s.t.Errorf), began: time.Now(), counts: map[string]int{},
-		database: "db", archives: map[string][]archive{}, sizes: map[place]int{}, named: map[place]bool{},
+		database: "db", archives: map[string][]archive{}, sizes: map[place]int{}, named: map[place]bool{}, listed: map[place]entry{},
 	}
 	s.serveWriters(o.model)
 	for range 4 {
@@ -196,7 +198,13 @@ func query[T any](o *operator, command string) (result T) {
 	return result
 }
 
-func (o *operator) entries() []entry { return query[[]entry](o, "volume list") }
+func (o *operator) entries() []entry {
+	entries := query[[]entry](o, "volume list")
+	for _, e := range entries {
+		o.listed[e.place()] = e
+	}
+	return entries
+}
 
 // download returns the path of a new file of the test with the output of a script.
 func (o *operator) download(h *host, script string) string {

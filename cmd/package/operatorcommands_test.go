@@ -212,9 +212,9 @@ func (o *operator) deleteCopy(e entry) {
 }
 
 func (o *operator) pruneVolumes() {
-	before := o.entries()
+	o.entries()
 	output, _ := o.troupe("volume prune --yes")
-	for _, e := range before {
+	for _, e := range o.listed {
 		if e.State == "replaced" || e.State == "orphaned" || e.ID != e.Name && slices.Contains(strings.Fields(output), e.ID) {
 			o.named[e.place()] = true
 		}
