@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // privateHost is an agent's store with its containerizer.
@@ -62,6 +63,8 @@ func (h *privateHost) task(name, script string) (order *local.LaunchContainer, f
 	plain.Reservations[0].Role, named.Reservations[0].Role = &name, &name
 	named.Reservations[0].Labels = namedvolume.Label{Name: "/" + name, Generation: 1}.Proto()
 	h.checkpoints.stored(&local.StoreResources{Resources: append(h.checkpoints.load().GetResources(), plain, named)})
+	record := &wire.DiskRecord{Id: "named-" + name, Name: "/" + name, Generation: 1}
+	h.checkpoints.ask(&local.SyncDiskRecords{Changes: []*wire.RecordChange{{Record: record}}})
 	executor := storeExecutor()
 	executor.Executor, executor.ContainerId = &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: &name}}, &mesos.ContainerID{Value: &name}
 	executor.Durable = false
