@@ -27,7 +27,7 @@ func confinedContainers(a *agent) {
 			}})
 		return a.options.Guard
 	}
-	server := a.order("server", "echo up; exec busybox httpd -f -p 31000 & exec busybox httpd -f -p 31001")
+	server := a.order("guarded-server", "echo up; exec busybox httpd -f -p 31000 & exec busybox httpd -f -p 31001")
 	server.Container.Docker.Network = mesos.ContainerInfo_DockerInfo_HOST.Enum()
 	client := func(id, script string) *local.LaunchContainer {
 		order := a.order(id, "reach() { busybox nc "+gateway+" $1 </dev/null 2>/dev/null; }; until reach 31001; do sleep 0.1; done; "+script)
@@ -36,7 +36,7 @@ func confinedContainers(a *agent) {
 		return order
 	}
 	const awaitFilter = "while reach 31000; do sleep 0.1; done; reach 31001 && echo filtered"
-	earlier := client("earlier", "until reach 31000; do sleep 0.1; done; echo up; "+awaitFilter)
+	earlier := client("guarded-earlier", "until reach 31000; do sleep 0.1; done; echo up; "+awaitFilter)
 	a.start(server)
 	a.start(earlier)
 
@@ -52,7 +52,7 @@ func confinedContainers(a *agent) {
 		a.t.Fatal(err)
 	}
 	a.await("up\nfiltered\n", func() string { return a.output(earlier, "stdout") })
-	a.expect(client("later", awaitFilter), "filtered\n")
+	a.expect(client("guarded-later", awaitFilter), "filtered\n")
 
 	ended := make(chan *local.ContainerTerminated, 1)
 	a.Wait(server.ContainerId, func(end *local.ContainerTerminated) { ended <- end })
