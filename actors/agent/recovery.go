@@ -302,14 +302,19 @@ func (a *Agent) containersRecovered(ctx actors.Context, msg *local.ContainersRec
 }
 
 // wasWaiting reports whether a command task's executor had not started when the agent stopped, because it was waiting
-// for an earlier run or for the disk.
+// for an earlier run. A missing status alone doesn't show that: a task can run to its end while the disk refuses its updates.
 func (e *executor) wasWaiting() bool {
 	for _, t := range e.tasks.All() {
 		if t.lastStatus() != nil {
 			return false
 		}
 	}
-	return e.commandTask
+	for earlier := range e.framework.completed.Values() {
+		if earlier.id() == e.id() {
+			return e.commandTask
+		}
+	}
+	return false
 }
 
 // terminateTasks sends SIGTERM to the tasks of a built-in executor that is not taken over. They have until the shutdown
