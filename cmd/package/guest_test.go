@@ -83,7 +83,8 @@ task before the network stops: up saved
 func runGuest(t *testing.T, folder, kernel string) string {
 	const bootPatience, stepPatience = 3 * time.Minute, 6 * time.Minute
 	// The guest's clock keeps running while other tests use the processors, so it gets a larger share of them.
-	qemu := exec.Command("nice", "-n", "-5", "qemu-system-x86_64", "-M", "q35", "-accel", "tcg", "-smp", "2", "-m", "1536",
+	// It has one processor, because QEMU 7.2 can hang with several when the kernel patches its own code.
+	qemu := exec.Command("nice", "-n", "-5", "qemu-system-x86_64", "-M", "q35", "-accel", "tcg", "-smp", "1", "-m", "1536",
 		"-nodefaults", "-no-user-config", "-display", "none", "-no-reboot", "-serial", "file:console", "-serial", "stdio",
 		"-drive", "if=none,id=disk,format=raw,snapshot=on,file=disk.img", "-device", "nvme,serial=disk,drive=disk", "-kernel", kernel,
 		"-append", "root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet panic=-1 no_timer_check mitigations=off systemd.unit=check.service")

@@ -29,7 +29,7 @@ import (
 // kernels is the directory where .ci/setup installs Debian's kernel for virtual machines.
 const kernels = "/usr/local/lib/troupe-guest"
 
-// patience is the timeout for all tests in a guest, and bootPatience that for its boot, which sometimes hangs.
+// patience is the timeout for all tests in a guest, and bootPatience that for its boot.
 const (
 	patience     = 8 * time.Minute
 	bootPatience = 90 * time.Second
@@ -72,7 +72,8 @@ func Test(t *testing.T, options Options) {
 	}
 	arguments := []string{
 		// no_timer_check: on a busy host, the kernel's check of the timer can fail and cause a panic.
-		"-M", "q35", "-accel", "tcg", "-smp", "2", "-m", "768", "-nodefaults", "-no-user-config", "-display", "none", "-serial", "stdio", "-no-reboot",
+		// thread=single: with a thread for each processor, QEMU 7.2 can hang when the kernel patches its own code.
+		"-M", "q35", "-accel", "tcg,thread=single", "-smp", "2", "-m", "768", "-nodefaults", "-no-user-config", "-display", "none", "-serial", "stdio", "-no-reboot",
 		"-kernel", kernel, "-initrd", root + ".cpio",
 		"-append", "console=ttyS0 quiet panic=-1 no_timer_check mitigations=off cgroup_no_v1=all hugepages=4 " + inside + "=1",
 	}
