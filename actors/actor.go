@@ -155,6 +155,7 @@ const (
 	ReconcileAllTasks      Behaviour = 53
 	ReconcileLostAgent     Behaviour = 54
 	WatchStartingMaster    Behaviour = 55
+	KillEndedTask          Behaviour = 56
 )
 
 // Behaviors contains all changes that this build knows, with descriptions.
@@ -167,6 +168,7 @@ var Behaviours = map[Behaviour]string{
 	ReconcileAllTasks:      "a framework first asks the master for all its tasks, and then for those that the master has not reported",
 	ReconcileLostAgent:     "when an agent is lost, a framework asks within a second for the tasks that the master has not reported",
 	WatchStartingMaster:    "a framework watches a master again that started between the watch and the subscription",
+	KillEndedTask:          "a framework kills a task that a master reports as running after an agent has reported its end",
 }
 
 // shortestPause is the time in which the fastest services start.

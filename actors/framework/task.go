@@ -249,6 +249,9 @@ func isUncertain(status *mesos.TaskStatus) bool {
 
 // killReappeared kills a lost task that reappears. Once the task has really ended, the framework stops asking about it.
 func (f *Framework) killReappeared(s *Session, known *task, status *mesos.TaskStatus) {
+	// A copy of an agent's disk has the same ID, and reports the end of tasks that still run on the original.
+	contradicted := known.state.IsTerminal() && len(status.GetUuid()) == 0 && !status.GetState().IsTerminal()
+	known.lost = known.lost || contradicted && s.Behaves(actors.KillEndedTask)
 	switch state := status.GetState(); {
 	case !known.lost:
 	case state.IsTerminal() && !isUncertain(status):

@@ -203,7 +203,8 @@ func (l *Ledger) wantedRecord(g *Entry) *wire.DiskRecord {
 		next.State = wire.DiskRecord_RESTORING
 	case r == nil || !isSettled:
 		return nil
-	case g.State == Replaced:
+	// A copy can be deleted before its disk knows that it was replaced. Its agent must still stop the tasks on it.
+	case g.State == Replaced, g.State == Deleting && r.Decision < g.Decision && len(l.Tasks(g)) > 0:
 		next.State, next.Decision = wire.DiskRecord_REPLACED, max(g.Decision, r.Decision)
 	// An identical copy may be the same disk, whose former agent is not yet known to be lost.
 	case g.State == Copy && covers(current, g) && !volumes.Contains(r, intended(current)):

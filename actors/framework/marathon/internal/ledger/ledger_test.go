@@ -331,6 +331,20 @@ func TestDeletionOnGoneHost(t *testing.T) {
 	w.expectState("h1", "deleted")
 }
 
+// The record makes the agent stop a task that would otherwise keep writing, and prevent the deletion.
+func TestDeletedCopyReturnsWithTask(t *testing.T) {
+	w := newWorld(t)
+	former := w.disconnect("h1")
+	w.Choose(w, w.create(Restoring, "h2"))
+	w.Delete(w, w.on("h1"))
+	w.disks["h1"], former.Tasks = former, []string{"db"}
+	w.expect("h2")
+	w.expectState("h1", "deleting")
+	if got := former.Found.Record.State; got != wire.DiskRecord_REPLACED {
+		t.Errorf("the record on h1 is %v", got)
+	}
+}
+
 func TestDeletionSparesClone(t *testing.T) {
 	w := newWorld(t)
 	clone := w.disconnect("h1")
