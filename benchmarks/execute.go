@@ -44,7 +44,7 @@ func (e *environment) timeCommandLine(ctx context.Context, master *daemon) []rep
 	fork := report.Milliseconds(times[2]).Median()
 	return []report.Measurement{
 		report.Median("`troupe execute --command=true`", "ms", report.Milliseconds(times[0])).Over(baseline, fork).Within(50),
-		report.Median("`troupe version`", "ms", report.Milliseconds(times[1])).Over(baseline, fork).Within(15),
+		report.Median("`troupe version`", "ms", report.Milliseconds(times[1])).Over(baseline, fork).Within(20),
 	}
 }
 

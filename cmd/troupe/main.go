@@ -2,9 +2,6 @@
 // started with the name of a Mesos program (mesos-master, mesos-slave, mesos-execute, …), it behaves like that program.
 package main
 
-import (
-	_ "github.com/troupe-project/troupe/cmd/troupe/internal/lazyinit/postpone"
-	"github.com/troupe-project/troupe/cmd/troupe/program"
-)
+import "github.com/troupe-project/troupe/cmd/troupe/program"
 
 func main() { program.Main() }

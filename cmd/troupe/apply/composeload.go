@@ -23,7 +23,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/lazyinit"
 	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -32,7 +31,6 @@ import (
 // documents of the files that the user has named.
 
 var prepareLoader = sync.OnceFunc(func() {
-	lazyinit.Postponed()
 	dotenv.RegisterFormat(dotenv.DotEnv, parseEnvFile)
 	dotenv.RegisterFormat("raw", parseRawEnvFile)
 })
