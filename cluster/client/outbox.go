@@ -211,23 +211,45 @@ func (s *Scheduler) leads(e *pendingRequest, address string) {
 	e.at = address
 }
 
+// identificationTimeout is how long a subscription at an unknown address may stay pending after the leader has changed.
+const identificationTimeout = 2 * time.Second
+
 // Follow replaces the configured masters by those that a detector found. It cancels the event stream and pending calls
-// to previous masters, because if a host is unreachable, these would otherwise hang for a minute. Requests that a
-// redirect has already sent to one of the new masters continue, because closing the stream would remove a framework
-// without a failover timeout.
+// to previous masters, because if a host is unreachable, these would otherwise hang for a minute. Requests that have
+// already reached one of the new masters continue, under whichever address, because closing the stream would remove a
+// framework without a failover timeout.
 func (s *Scheduler) Follow(masters ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if slices.Equal(masters, s.masters) {
 		return
 	}
+	// Only its response shows whether a subscription at another address has reached the new leader.
+	var undecided *pendingRequest
+	if s.stream != nil && !s.stream.granted && !slices.Contains(s.masters, s.stream.at) {
+		undecided = s.stream.pendingRequest
+		time.AfterFunc(identificationTimeout, func() {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if !s.isFollowed(undecided.at) {
+				undecided.cancel()
+			}
+		})
+	}
 	s.masters = masters
-	if !slices.Contains(masters, s.leader) {
+	if !s.isFollowed(s.leader) {
 		s.leader = ""
 	}
 	for e := range s.requests {
-		if !slices.Contains(masters, e.at) {
+		if e != undecided && !s.isFollowed(e.at) {
 			e.cancel()
 		}
 	}
+}
+
+// isFollowed reports whether an address leads to one of the current masters. The caller must hold s.mu.
+func (s *Scheduler) isFollowed(address string) bool {
+	return slices.Contains(s.masters, address) || slices.ContainsFunc([]*subscription{s.stream, s.former}, func(stream *subscription) bool {
+		return stream != nil && stream.granted && stream.at == address && slices.Contains(s.masters, stream.announced)
+	})
 }

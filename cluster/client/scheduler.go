@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
+	"strconv"
 	"sync"
 	"time"
 
@@ -18,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -72,6 +75,7 @@ type Scheduler struct {
 	leader   string // last host:port that responded
 	stream   *subscription
 	last     *subscription // the latest one, even if it has ended
+	former   *subscription // a granted one that stays open until the master grants its replacement
 	requests map[*pendingRequest]bool
 	closed   bool
 }
@@ -80,10 +84,12 @@ type Scheduler struct {
 type subscription struct {
 	id      string // Mesos-Stream-Id
 	batches bool   // the master accepts several calls in one request
-	cancel  context.CancelFunc
-	asked   time.Time
+	*pendingRequest
+	asked time.Time
 	// granted is set after SUBSCRIBED was received and forwarded to the framework.
 	granted bool
+	// announced is the master's own address in SUBSCRIBED. Detectors report it, even if the request has used another one.
+	announced string
 }
 
 // acknowledgments is the number of concurrent acknowledgments. Most calls are acknowledgments, and if thousands of
@@ -186,7 +192,7 @@ func (s *Scheduler) subscribe(messenger actors.Messenger, from actors.PID, call 
 		return
 	}
 	e := s.send(0)
-	stream := &subscription{cancel: e.cancel, asked: time.Now()}
+	stream := &subscription{pendingRequest: e, asked: time.Now()}
 	s.replace(stream)
 	go func() {
 		defer s.end(e)
@@ -237,15 +243,32 @@ func (s *Scheduler) isAsked(call *schedulerv1.Call) bool {
 func (s *Scheduler) accepts(stream *subscription, event *schedulerv1.Event) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	stream.granted = stream.granted || event.GetType() == schedulerv1.Event_SUBSCRIBED
+	if s.stream == stream && event.GetType() == schedulerv1.Event_SUBSCRIBED {
+		stream.granted, stream.announced = true, MasterAddress(event.GetSubscribed().GetMasterInfo())
+		if s.former != nil {
+			s.former.cancel()
+			s.former = nil
+		}
+	}
 	return s.stream == stream
 }
 
-// replace sets the current stream. It closes the previous one, or ends its wait for a master.
+// MasterAddress returns the address of a master for HTTP clients, with the hostname in its certificate.
+func MasterAddress(master *mesos.MasterInfo) string {
+	host := cmp.Or(master.GetHostname(), master.GetAddress().GetIp())
+	return net.JoinHostPort(host, strconv.Itoa(int(master.GetPort())))
+}
+
+// replace sets the current stream, and ends the previous one's wait for a master. It leaves a granted stream open, because the
+// master removes a framework without a failover timeout as soon as its stream closes.
 func (s *Scheduler) replace(stream *subscription) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.last != nil {
+	switch {
+	case s.last == nil:
+	case s.last.granted:
+		s.former = s.last
+	default:
 		s.last.cancel()
 	}
 	s.stream, s.last = stream, stream

@@ -165,10 +165,10 @@ func TestFaultyMasters(t *testing.T) {
 // A disconnected master doesn't respond at all. When the framework follows another master, it doesn't wait for the
 // previous one.
 func TestNewMasterCancelsPendingCalls(t *testing.T) {
-	hosttest.Long(t)
-	end := make(chan struct{})
+	arrived, end := make(chan struct{}, 2), make(chan struct{})
 	silent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.(http.Flusher).Flush()
+		arrived <- struct{}{}
 		<-end
 	}))
 	defer silent.Close()
@@ -184,10 +184,12 @@ func TestNewMasterCancelsPendingCalls(t *testing.T) {
 		master.Receive(messenger, actors.PID{Name: "framework"}, call(schedulerv1.Call_REVIVE))
 		close(called)
 	}()
+	<-arrived
+	<-arrived
 	master.Follow("127.0.0.1:1")
 	select {
 	case <-called:
-	case <-time.After(hosttest.Patience):
+	case <-time.After(callTimeout * 2 / 3):
 		t.Fatal("the call waits for the former master")
 	}
 	for {
@@ -244,6 +246,93 @@ func TestStreamAfterRedirectIsKept(t *testing.T) {
 			}
 		})
 	}
+}
+
+// subscribingMaster announces the address leader:5050. It passes each subscription to the test, which grants it.
+func subscribingMaster(t *testing.T) (address string, subscriptions chan openStream) {
+	subscriptions = make(chan openStream)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		io.Copy(io.Discard, r.Body)
+		stream := openStream{r.Context(), make(chan schedulerv1.Event_Type, 2)}
+		subscriptions <- stream
+		for {
+			select {
+			case <-stream.Done():
+				return
+			case kind := <-stream.events:
+				content, _ := proto.Marshal(&schedulerv1.Event{Type: &kind, Subscribed: &schedulerv1.Event_Subscribed{
+					FrameworkId: &mesos.FrameworkID{Value: new("F1")},
+					MasterInfo:  &mesos.MasterInfo{Id: new("m"), Ip: new(uint32(0)), Hostname: new("leader"), Port: new(uint32(5050))},
+				}})
+				w.Write(codec.AppendRecord(nil, content))
+				w.(http.Flusher).Flush()
+			}
+		}
+	}))
+	t.Cleanup(server.Close)
+	return server.Listener.Addr().String(), subscriptions
+}
+
+type openStream struct {
+	context.Context
+	events chan schedulerv1.Event_Type
+}
+
+// deliver sends an event, which must be the framework's next message.
+func (s openStream) deliver(t *testing.T, kind schedulerv1.Event_Type, to mailbox) {
+	t.Helper()
+	s.events <- kind
+	msg := to.next(t)
+	if event, _ := msg.(*schedulerv1.Event); event.GetType() != kind {
+		t.Fatalf("the framework received %v, want %v", msg, kind)
+	}
+}
+
+// The client has found the new leader in its list, and the detector then reports it under its hostname.
+func TestStreamAtAnotherAddressOfLeaderIsKept(t *testing.T) {
+	for _, granted := range []bool{true, false} {
+		t.Run(fmt.Sprint("granted ", granted), func(t *testing.T) {
+			address, subscriptions := subscribingMaster(t)
+			messenger, scheduler := make(mailbox, 10), NewScheduler(Config{Masters: []string{address}})
+			defer scheduler.Close()
+			scheduler.Follow("127.0.0.1:1")
+			scheduler.Receive(messenger, actors.PID{Name: "framework"}, call(schedulerv1.Call_SUBSCRIBE))
+			stream := <-subscriptions
+			if !granted {
+				scheduler.Follow("leader:5050")
+			}
+			stream.deliver(t, schedulerv1.Event_SUBSCRIBED, messenger)
+			scheduler.Follow("leader:5050")
+			stream.deliver(t, schedulerv1.Event_HEARTBEAT, messenger)
+
+			scheduler.Follow("127.0.0.1:1")
+			if _, disconnected := messenger.next(t).(*local.NodeDisconnected); !disconnected {
+				t.Error("the stream of a former leader stays open")
+			}
+		})
+	}
+}
+
+// A framework with an ID repeats its subscription before it has seen the response. The master must never be without its stream.
+func TestGrantedStreamOutlastsRepeatedSubscribe(t *testing.T) {
+	address, subscriptions := subscribingMaster(t)
+	messenger, scheduler := make(mailbox, 10), NewScheduler(Config{Masters: []string{address}})
+	defer scheduler.Close()
+	subscribe := call(schedulerv1.Call_SUBSCRIBE)
+	subscribe.FrameworkId = &mesos.FrameworkID{Value: new("F1")}
+	scheduler.Receive(messenger, actors.PID{Name: "framework"}, subscribe)
+	first := <-subscriptions
+	first.deliver(t, schedulerv1.Event_SUBSCRIBED, messenger)
+
+	scheduler.Receive(messenger, actors.PID{Name: "framework"}, subscribe)
+	second := <-subscriptions
+	second.deliver(t, schedulerv1.Event_HEARTBEAT, messenger)
+	if first.Err() != nil {
+		t.Error("the first stream was closed before the second one was granted")
+	}
+	first.events <- schedulerv1.Event_ERROR // "Framework failed over"
+	second.deliver(t, schedulerv1.Event_SUBSCRIBED, messenger)
+	<-first.Done()
 }
 
 // A call without a response may have been executed. It is not sent to another master, which could execute it again.

@@ -60,7 +60,7 @@ func reportInstance(ctx context.Context, candidate *mesos.MasterInfo, options Op
 	instances := client.NewInstances(config, options.Info.GetName(), candidate)
 	defer detector.Watch(source, zerolog.Nop(), func(_ context.Context, now election.Status, _ bool) {
 		if now.Leader != nil {
-			instances.Follow(httpAddress(now.Leader))
+			instances.Follow(client.MasterAddress(now.Leader))
 		}
 	})()
 	instances.Report(ctx)

@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/cluster/client"
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cluster/sleep"
@@ -148,7 +149,7 @@ func (i *Instance) follow(leader *mesos.MasterInfo) {
 		i.Follow("")
 		return
 	}
-	i.Follow(httpAddress(leader))
+	i.Follow(client.MasterAddress(leader))
 }
 
 // candidate describes this instance to the others, in the same format as masters.

@@ -1,11 +1,8 @@
 package driver
 
 import (
-	"cmp"
 	"context"
-	"net"
 	"net/http"
-	"strconv"
 	"strings"
 
 	"github.com/troupe-project/troupe/actors"
@@ -16,7 +13,6 @@ import (
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/transport"
 	"github.com/troupe-project/troupe/messages/local"
-	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
 // link connects a framework with its masters.
@@ -144,13 +140,7 @@ func followOverHTTP(
 		if now.Leader == nil {
 			return // The former leader may still answer.
 		}
-		scheduler.Follow(httpAddress(now.Leader))
+		scheduler.Follow(client.MasterAddress(now.Leader))
 		messenger.Send(framework, &local.MasterDetected{Pid: adapter.Text(), Same: true})
 	})
-}
-
-// httpAddress returns the address for HTTP clients, with the hostname in the master's certificate.
-func httpAddress(master *mesos.MasterInfo) string {
-	host := cmp.Or(master.GetHostname(), master.GetAddress().GetIp())
-	return net.JoinHostPort(host, strconv.Itoa(int(master.GetPort())))
 }

@@ -1,11 +1,8 @@
 package daemon
 
 import (
-	"cmp"
 	"context"
-	"net"
 	"net/http"
-	"strconv"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -41,8 +38,7 @@ func (s *service) followVersions(ctx context.Context, messenger actors.Messenger
 		defer answered()
 		defer detector.Watch(s.options.Leader, zerolog.Nop(), func(_ context.Context, now election.Status, _ bool) {
 			if now.Leader != nil {
-				host := cmp.Or(now.Leader.GetHostname(), now.Leader.GetAddress().GetIp())
-				masters.Follow(net.JoinHostPort(host, strconv.Itoa(int(now.Leader.GetPort()))))
+				masters.Follow(client.MasterAddress(now.Leader))
 			}
 		})()
 		for began, digest := time.Now(), ""; ; {
