@@ -130,6 +130,8 @@ func (al *Allocator) Receive(ctx actors.Context, msg actors.Message) {
 		al.activateFramework(ctx, msg)
 	case *local.DeactivateFramework:
 		al.deactivateFramework(ctx, msg)
+	case *local.DemoteFramework:
+		al.demoteFramework(ctx, msg)
 	case *local.UpdateFrameworkRoles:
 		al.updateFrameworkRoles(ctx, msg)
 	case *local.SuppressOffers:

@@ -27,7 +27,7 @@
 //
 //  1. selects those that are dirty and that a framework may want (candidates),
 //  2. offers resources to roles whose guarantee is not satisfied (first stage),
-//  3. offers the rest by fair share (second stage),
+//  3. offers the rest by fair share (second stage), and repeats both stages for demoted frameworks,
 //  4. sends all offers to the master in one message. It contains AssignedResources for each framework, which consist of
 //     a parcel for each agent: the resources that are offered there in one role. Similar agents share a parcel. The
 //     master creates a batch of offers from the AssignedResources of each framework.

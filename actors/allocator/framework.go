@@ -17,8 +17,10 @@ type framework struct {
 	// known is set after the master has added the framework. Before that, it only holds the resources that agents
 	// reported.
 	known, active bool
-	capabilities  capabilities
-	clients       []*client
+	// demoted frameworks are served after all others.
+	demoted      bool
+	capabilities capabilities
+	clients      []*client
 
 	// offered contains its offers of the current run.
 	offered []pendingOffer
@@ -167,6 +169,12 @@ func (al *Allocator) deactivateFramework(ctx actors.Context, msg *local.Deactiva
 		al.dropFiltersOf(c)
 	}
 	al.dropInverseFiltersOf(f)
+}
+
+func (al *Allocator) demoteFramework(ctx actors.Context, msg *local.DemoteFramework) {
+	if f := al.knownFramework(ctx, "DemoteFramework", msg.GetFrameworkId()); f != nil {
+		f.demoted = msg.GetDemoted()
+	}
 }
 
 // removeFramework returns all resources that the framework holds.

@@ -19,7 +19,9 @@ type run struct {
 	// required contains the resources that must remain free for guarantees. guaranteeing is set in the first stage.
 	required     vector
 	guaranteeing bool
-	proposal     proposal
+	// demoted is set while the demoted frameworks are served, and postponed if one of them was skipped before.
+	demoted, postponed bool
+	proposal           proposal
 }
 
 // pendingOffer is an offer of the current run.
@@ -74,7 +76,7 @@ func (al *Allocator) allocationDue(ctx actors.Context, msg *local.AllocationDue)
 	al.makeInverseOffers(ctx)
 }
 
-// allocate creates offers in two stages: for unsatisfied guarantees, and then by fair share. It returns their number.
+// allocate creates offers, and returns their number.
 func (al *Allocator) allocate(ctx actors.Context) int {
 	ctx.Count("allocator/mesos/allocation_runs", 1)
 	al.expireFilters(al.readClock(ctx))
@@ -86,12 +88,11 @@ func (al *Allocator) allocate(ctx actors.Context) int {
 		return 0
 	}
 	r := &run{al: al, agents: agents, required: al.requiredHeadroom()}
-	if al.someGuaranteeUnmet() {
-		r.guaranteeing = true
-		r.serveAgents()
-		r.guaranteeing = false
+	r.serveStages()
+	if r.postponed {
+		r.demoted = true
+		r.serveStages()
 	}
-	r.serveAgents()
 	for _, a := range agents {
 		a.offeredShared, a.offered = nil, false
 	}
@@ -154,6 +155,16 @@ func (al *Allocator) someGuaranteeUnmet() bool {
 	return slices.ContainsFunc(al.quotaRoles, func(r *role) bool {
 		return r.active > 0 && r.lacksGuarantee()
 	})
+}
+
+// serveStages creates offers for unsatisfied guarantees, and then by fair share.
+func (r *run) serveStages() {
+	if r.al.someGuaranteeUnmet() {
+		r.guaranteeing = true
+		r.serveAgents()
+		r.guaranteeing = false
+	}
+	r.serveAgents()
 }
 
 // serveAgents processes all agents once, in random order, so that no agent is always last.
@@ -236,6 +247,10 @@ func (r *run) serveFrameworks(role *role, a *agent) bool {
 	available := r.al.available(a, role)
 	for i, claim := range r.al.frameworksInOrder(role) {
 		if a.refused.now.clients.has(claim.client.index) {
+			continue
+		}
+		if claim.client.framework.demoted != r.demoted {
+			r.postponed = true
 			continue
 		}
 		p.client, p.offer, p.narrowed = claim.client, available, false

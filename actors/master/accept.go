@@ -36,6 +36,7 @@ type acceptance struct {
 // accept handles an ACCEPT of one or more offers.
 func (m *Master) accept(ctx actors.Context, f *framework, call *schedulerv1.Call_Accept, who rights.Set) {
 	countLaunches(ctx, call)
+	m.setDemotion(ctx, f, 0)
 	offers, err := m.acceptedOffers(f, call.GetOfferIds())
 	if err != nil {
 		m.acceptInvalid(ctx, f, call, err)

@@ -44,6 +44,7 @@ func (m *Master) restoreAllocator(ctx actors.Context) {
 		ctx.Send(m.allocator, m.whitelist)
 	}
 	for _, f := range m.frameworks.All() {
+		f.demotion = 0
 		m.addFrameworkToAllocator(ctx, f)
 	}
 	for a := range m.agents.All() {

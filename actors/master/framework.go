@@ -41,6 +41,8 @@ type framework struct {
 
 	suppressed  []string // sorted
 	constraints *schedulerv1.OfferConstraints
+	// demotion is positive while it is unresponsive; see offercontention.go.
+	demotion time.Duration
 
 	reconciliation *reconciliation // nil if none is in progress
 	// It has asked for all of its tasks on this connection, so the tasks of agents that return later are reported too.

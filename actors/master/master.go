@@ -75,6 +75,8 @@ type Master struct {
 
 	offers      offerBook
 	offerExpiry expiryQueue
+	// Invariant: contentionCheck is set while a framework is unresponsive.
+	contentionCheck actors.Timer
 
 	inverseOffers ordered.Map[string, *inverseOffer]
 	maintenance   *local.SetMaintenance                    // published; replaced by plan, never modified
@@ -226,6 +228,8 @@ func (m *Master) receive(ctx actors.Context, msg actors.Message) {
 		m.failoverDue(ctx, msg)
 	case *local.OfferExpiryDue:
 		m.expireOffers(ctx)
+	case *local.OfferContentionDue:
+		m.checkContention(ctx)
 	case *local.TaskReportsDue:
 		m.reconciliationDue(ctx, msg.GetFrameworkId())
 	case *local.HeartbeatDue:

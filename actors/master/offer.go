@@ -30,6 +30,7 @@ func (m *Master) offerResources(ctx actors.Context, msg *local.ResourcesAllocate
 		m.madeOffers(b)
 	}
 	m.armOfferExpiry(ctx)
+	m.watchContention(ctx)
 }
 
 // newBatch creates offers from the valid parts of an allocation; nil: there are none. pages contains the descriptions
@@ -255,10 +256,14 @@ func (m *Master) sendRescind(o offer) {
 	})
 }
 
-func (m *Master) rescindOffersOf(ctx actors.Context, a *agent) {
-	for _, o := range slices.Clone(a.offers) {
+func (m *Master) rescindAll(ctx actors.Context, list []offer) {
+	for _, o := range list {
 		m.rescind(ctx, o)
 	}
+}
+
+func (m *Master) rescindOffersOf(ctx actors.Context, a *agent) {
+	m.rescindAll(ctx, slices.Clone(a.offers))
 }
 
 func (m *Master) discardOffersOf(ctx actors.Context, f *framework) {
@@ -275,6 +280,7 @@ func (m *Master) discardOffersOf(ctx actors.Context, f *framework) {
 // decline handles declined offers. Allocator and view receive one message per batch.
 func (m *Master) decline(ctx actors.Context, f *framework, decline *local.DeclineOffers) {
 	ctx.Count("master/messages_decline_offers", 1)
+	m.setDemotion(ctx, f, 0)
 	if decline.GetIdPrefix() != m.offerPrefix() {
 		return
 	}
@@ -318,6 +324,7 @@ func (m *Master) declineEach(ctx actors.Context, f *framework, call *schedulerv1
 		return
 	}
 	ctx.Count("master/messages_decline_offers", 1)
+	m.setDemotion(ctx, f, 0)
 	for _, id := range call.GetDecline().GetOfferIds() {
 		if o, ok := m.findOffer(id); ok && o.batch.framework == f {
 			f.activity.add(offersDeclined, 1)
@@ -388,9 +395,7 @@ func (m *Master) expireOffers(ctx actors.Context) {
 	q.armed = false
 	n := 0
 	for n < len(q.waiting) && !q.waiting[n].due.After(ctx.Now()) {
-		for _, o := range q.waiting[n].outstanding() {
-			m.rescind(ctx, o)
-		}
+		m.rescindAll(ctx, q.waiting[n].outstanding())
 		q.waiting[n] = nil
 		n++
 	}

@@ -183,7 +183,7 @@ func show(effects actortest.Effects, d *datadriven.TestData) string {
 			if msg.GetType() == schedulerv1.Event_HEARTBEAT && !all {
 				continue
 			}
-		case *wire.PingAgent, *local.AgentPingsDue, *local.HeartbeatDue, *local.RegistryPruningDue:
+		case *wire.PingAgent, *local.AgentPingsDue, *local.HeartbeatDue, *local.RegistryPruningDue, *local.OfferContentionDue:
 			if !all {
 				continue
 			}

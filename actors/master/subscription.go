@@ -286,6 +286,7 @@ func (m *Master) revive(ctx actors.Context, f *framework, call *schedulerv1.Call
 	}
 	f.suppressed = still
 	ctx.Send(m.allocator, &local.ReviveOffers{FrameworkId: f.frameworkID, Roles: roles})
+	m.reclaimOffers(ctx, f)
 	m.changedFramework(f)
 }
 

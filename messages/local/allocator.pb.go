@@ -553,6 +553,59 @@ func (x *DeactivateFramework) GetFrameworkId() *v1.FrameworkID {
 	return nil
 }
 
+// A demoted framework is offered only the resources that no other framework takes.
+type DemoteFramework struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	FrameworkId   *v1.FrameworkID        `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
+	Demoted       bool                   `protobuf:"varint,2,opt,name=demoted" json:"demoted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DemoteFramework) Reset() {
+	*x = DemoteFramework{}
+	mi := &file_local_allocator_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DemoteFramework) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DemoteFramework) ProtoMessage() {}
+
+func (x *DemoteFramework) ProtoReflect() protoreflect.Message {
+	mi := &file_local_allocator_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DemoteFramework.ProtoReflect.Descriptor instead.
+func (*DemoteFramework) Descriptor() ([]byte, []int) {
+	return file_local_allocator_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *DemoteFramework) GetFrameworkId() *v1.FrameworkID {
+	if x != nil {
+		return x.FrameworkId
+	}
+	return nil
+}
+
+func (x *DemoteFramework) GetDemoted() bool {
+	if x != nil {
+		return x.Demoted
+	}
+	return false
+}
+
 // Replaces info, suppressed roles and constraints.
 type UpdateFrameworkRoles struct {
 	state            protoimpl.MessageState      `protogen:"open.v1"`
@@ -565,7 +618,7 @@ type UpdateFrameworkRoles struct {
 
 func (x *UpdateFrameworkRoles) Reset() {
 	*x = UpdateFrameworkRoles{}
-	mi := &file_local_allocator_proto_msgTypes[9]
+	mi := &file_local_allocator_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -577,7 +630,7 @@ func (x *UpdateFrameworkRoles) String() string {
 func (*UpdateFrameworkRoles) ProtoMessage() {}
 
 func (x *UpdateFrameworkRoles) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[9]
+	mi := &file_local_allocator_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -590,7 +643,7 @@ func (x *UpdateFrameworkRoles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFrameworkRoles.ProtoReflect.Descriptor instead.
 func (*UpdateFrameworkRoles) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{9}
+	return file_local_allocator_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *UpdateFrameworkRoles) GetFramework() *v1.FrameworkInfo {
@@ -631,7 +684,7 @@ type AddAgent struct {
 
 func (x *AddAgent) Reset() {
 	*x = AddAgent{}
-	mi := &file_local_allocator_proto_msgTypes[10]
+	mi := &file_local_allocator_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -643,7 +696,7 @@ func (x *AddAgent) String() string {
 func (*AddAgent) ProtoMessage() {}
 
 func (x *AddAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[10]
+	mi := &file_local_allocator_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -656,7 +709,7 @@ func (x *AddAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddAgent.ProtoReflect.Descriptor instead.
 func (*AddAgent) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{10}
+	return file_local_allocator_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AddAgent) GetAgent() *v1.AgentInfo {
@@ -717,7 +770,7 @@ type RemoveAgent struct {
 
 func (x *RemoveAgent) Reset() {
 	*x = RemoveAgent{}
-	mi := &file_local_allocator_proto_msgTypes[11]
+	mi := &file_local_allocator_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -729,7 +782,7 @@ func (x *RemoveAgent) String() string {
 func (*RemoveAgent) ProtoMessage() {}
 
 func (x *RemoveAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[11]
+	mi := &file_local_allocator_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -742,7 +795,7 @@ func (x *RemoveAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAgent.ProtoReflect.Descriptor instead.
 func (*RemoveAgent) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{11}
+	return file_local_allocator_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RemoveAgent) GetAgentId() *v1.AgentID {
@@ -764,7 +817,7 @@ type UpdateAgentResources struct {
 
 func (x *UpdateAgentResources) Reset() {
 	*x = UpdateAgentResources{}
-	mi := &file_local_allocator_proto_msgTypes[12]
+	mi := &file_local_allocator_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -776,7 +829,7 @@ func (x *UpdateAgentResources) String() string {
 func (*UpdateAgentResources) ProtoMessage() {}
 
 func (x *UpdateAgentResources) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[12]
+	mi := &file_local_allocator_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -789,7 +842,7 @@ func (x *UpdateAgentResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateAgentResources.ProtoReflect.Descriptor instead.
 func (*UpdateAgentResources) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{12}
+	return file_local_allocator_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *UpdateAgentResources) GetAgent() *v1.AgentInfo {
@@ -822,7 +875,7 @@ type ActivateAgent struct {
 
 func (x *ActivateAgent) Reset() {
 	*x = ActivateAgent{}
-	mi := &file_local_allocator_proto_msgTypes[13]
+	mi := &file_local_allocator_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -834,7 +887,7 @@ func (x *ActivateAgent) String() string {
 func (*ActivateAgent) ProtoMessage() {}
 
 func (x *ActivateAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[13]
+	mi := &file_local_allocator_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -847,7 +900,7 @@ func (x *ActivateAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivateAgent.ProtoReflect.Descriptor instead.
 func (*ActivateAgent) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{13}
+	return file_local_allocator_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ActivateAgent) GetAgentId() *v1.AgentID {
@@ -866,7 +919,7 @@ type DeactivateAgent struct {
 
 func (x *DeactivateAgent) Reset() {
 	*x = DeactivateAgent{}
-	mi := &file_local_allocator_proto_msgTypes[14]
+	mi := &file_local_allocator_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -878,7 +931,7 @@ func (x *DeactivateAgent) String() string {
 func (*DeactivateAgent) ProtoMessage() {}
 
 func (x *DeactivateAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[14]
+	mi := &file_local_allocator_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -891,7 +944,7 @@ func (x *DeactivateAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeactivateAgent.ProtoReflect.Descriptor instead.
 func (*DeactivateAgent) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{14}
+	return file_local_allocator_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DeactivateAgent) GetAgentId() *v1.AgentID {
@@ -911,7 +964,7 @@ type UpdateUnavailability struct {
 
 func (x *UpdateUnavailability) Reset() {
 	*x = UpdateUnavailability{}
-	mi := &file_local_allocator_proto_msgTypes[15]
+	mi := &file_local_allocator_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -923,7 +976,7 @@ func (x *UpdateUnavailability) String() string {
 func (*UpdateUnavailability) ProtoMessage() {}
 
 func (x *UpdateUnavailability) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[15]
+	mi := &file_local_allocator_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -936,7 +989,7 @@ func (x *UpdateUnavailability) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateUnavailability.ProtoReflect.Descriptor instead.
 func (*UpdateUnavailability) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{15}
+	return file_local_allocator_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *UpdateUnavailability) GetAgentId() *v1.AgentID {
@@ -964,7 +1017,7 @@ type UpdateWhitelist struct {
 
 func (x *UpdateWhitelist) Reset() {
 	*x = UpdateWhitelist{}
-	mi := &file_local_allocator_proto_msgTypes[16]
+	mi := &file_local_allocator_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -976,7 +1029,7 @@ func (x *UpdateWhitelist) String() string {
 func (*UpdateWhitelist) ProtoMessage() {}
 
 func (x *UpdateWhitelist) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[16]
+	mi := &file_local_allocator_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -989,7 +1042,7 @@ func (x *UpdateWhitelist) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWhitelist.ProtoReflect.Descriptor instead.
 func (*UpdateWhitelist) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{16}
+	return file_local_allocator_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *UpdateWhitelist) GetEnabled() bool {
@@ -1020,7 +1073,7 @@ type RecoverResources struct {
 
 func (x *RecoverResources) Reset() {
 	*x = RecoverResources{}
-	mi := &file_local_allocator_proto_msgTypes[17]
+	mi := &file_local_allocator_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1032,7 +1085,7 @@ func (x *RecoverResources) String() string {
 func (*RecoverResources) ProtoMessage() {}
 
 func (x *RecoverResources) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[17]
+	mi := &file_local_allocator_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1045,7 +1098,7 @@ func (x *RecoverResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverResources.ProtoReflect.Descriptor instead.
 func (*RecoverResources) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{17}
+	return file_local_allocator_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RecoverResources) GetFrameworkId() *v1.FrameworkID {
@@ -1088,7 +1141,7 @@ type RecoverOffers struct {
 
 func (x *RecoverOffers) Reset() {
 	*x = RecoverOffers{}
-	mi := &file_local_allocator_proto_msgTypes[18]
+	mi := &file_local_allocator_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1100,7 +1153,7 @@ func (x *RecoverOffers) String() string {
 func (*RecoverOffers) ProtoMessage() {}
 
 func (x *RecoverOffers) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[18]
+	mi := &file_local_allocator_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1113,7 +1166,7 @@ func (x *RecoverOffers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverOffers.ProtoReflect.Descriptor instead.
 func (*RecoverOffers) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{18}
+	return file_local_allocator_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RecoverOffers) GetFrameworkId() *v1.FrameworkID {
@@ -1151,7 +1204,7 @@ type ApplyConversion struct {
 
 func (x *ApplyConversion) Reset() {
 	*x = ApplyConversion{}
-	mi := &file_local_allocator_proto_msgTypes[19]
+	mi := &file_local_allocator_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1163,7 +1216,7 @@ func (x *ApplyConversion) String() string {
 func (*ApplyConversion) ProtoMessage() {}
 
 func (x *ApplyConversion) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[19]
+	mi := &file_local_allocator_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1176,7 +1229,7 @@ func (x *ApplyConversion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyConversion.ProtoReflect.Descriptor instead.
 func (*ApplyConversion) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{19}
+	return file_local_allocator_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ApplyConversion) GetFrameworkId() *v1.FrameworkID {
@@ -1218,7 +1271,7 @@ type SuppressOffers struct {
 
 func (x *SuppressOffers) Reset() {
 	*x = SuppressOffers{}
-	mi := &file_local_allocator_proto_msgTypes[20]
+	mi := &file_local_allocator_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1230,7 +1283,7 @@ func (x *SuppressOffers) String() string {
 func (*SuppressOffers) ProtoMessage() {}
 
 func (x *SuppressOffers) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[20]
+	mi := &file_local_allocator_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1243,7 +1296,7 @@ func (x *SuppressOffers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuppressOffers.ProtoReflect.Descriptor instead.
 func (*SuppressOffers) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{20}
+	return file_local_allocator_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SuppressOffers) GetFrameworkId() *v1.FrameworkID {
@@ -1271,7 +1324,7 @@ type ReviveOffers struct {
 
 func (x *ReviveOffers) Reset() {
 	*x = ReviveOffers{}
-	mi := &file_local_allocator_proto_msgTypes[21]
+	mi := &file_local_allocator_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1283,7 +1336,7 @@ func (x *ReviveOffers) String() string {
 func (*ReviveOffers) ProtoMessage() {}
 
 func (x *ReviveOffers) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[21]
+	mi := &file_local_allocator_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1296,7 +1349,7 @@ func (x *ReviveOffers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReviveOffers.ProtoReflect.Descriptor instead.
 func (*ReviveOffers) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{21}
+	return file_local_allocator_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ReviveOffers) GetFrameworkId() *v1.FrameworkID {
@@ -1322,7 +1375,7 @@ type UpdateWeights struct {
 
 func (x *UpdateWeights) Reset() {
 	*x = UpdateWeights{}
-	mi := &file_local_allocator_proto_msgTypes[22]
+	mi := &file_local_allocator_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1334,7 +1387,7 @@ func (x *UpdateWeights) String() string {
 func (*UpdateWeights) ProtoMessage() {}
 
 func (x *UpdateWeights) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[22]
+	mi := &file_local_allocator_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1347,7 +1400,7 @@ func (x *UpdateWeights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWeights.ProtoReflect.Descriptor instead.
 func (*UpdateWeights) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{22}
+	return file_local_allocator_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *UpdateWeights) GetWeights() []*v1.WeightInfo {
@@ -1367,7 +1420,7 @@ type UpdateQuotas struct {
 
 func (x *UpdateQuotas) Reset() {
 	*x = UpdateQuotas{}
-	mi := &file_local_allocator_proto_msgTypes[23]
+	mi := &file_local_allocator_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1379,7 +1432,7 @@ func (x *UpdateQuotas) String() string {
 func (*UpdateQuotas) ProtoMessage() {}
 
 func (x *UpdateQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[23]
+	mi := &file_local_allocator_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1392,7 +1445,7 @@ func (x *UpdateQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateQuotas.ProtoReflect.Descriptor instead.
 func (*UpdateQuotas) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{23}
+	return file_local_allocator_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *UpdateQuotas) GetQuotas() []*quota.QuotaConfig {
@@ -1412,7 +1465,7 @@ type ResourcesAllocated struct {
 
 func (x *ResourcesAllocated) Reset() {
 	*x = ResourcesAllocated{}
-	mi := &file_local_allocator_proto_msgTypes[24]
+	mi := &file_local_allocator_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1424,7 +1477,7 @@ func (x *ResourcesAllocated) String() string {
 func (*ResourcesAllocated) ProtoMessage() {}
 
 func (x *ResourcesAllocated) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[24]
+	mi := &file_local_allocator_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1437,7 +1490,7 @@ func (x *ResourcesAllocated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourcesAllocated.ProtoReflect.Descriptor instead.
 func (*ResourcesAllocated) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{24}
+	return file_local_allocator_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ResourcesAllocated) GetAllocations() []*FrameworkAllocation {
@@ -1457,7 +1510,7 @@ type FrameworkAllocation struct {
 
 func (x *FrameworkAllocation) Reset() {
 	*x = FrameworkAllocation{}
-	mi := &file_local_allocator_proto_msgTypes[25]
+	mi := &file_local_allocator_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1469,7 +1522,7 @@ func (x *FrameworkAllocation) String() string {
 func (*FrameworkAllocation) ProtoMessage() {}
 
 func (x *FrameworkAllocation) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[25]
+	mi := &file_local_allocator_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1482,7 +1535,7 @@ func (x *FrameworkAllocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FrameworkAllocation.ProtoReflect.Descriptor instead.
 func (*FrameworkAllocation) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{25}
+	return file_local_allocator_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *FrameworkAllocation) GetFrameworkId() *v1.FrameworkID {
@@ -1509,7 +1562,7 @@ type InverseOffersAllocated struct {
 
 func (x *InverseOffersAllocated) Reset() {
 	*x = InverseOffersAllocated{}
-	mi := &file_local_allocator_proto_msgTypes[26]
+	mi := &file_local_allocator_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1521,7 +1574,7 @@ func (x *InverseOffersAllocated) String() string {
 func (*InverseOffersAllocated) ProtoMessage() {}
 
 func (x *InverseOffersAllocated) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[26]
+	mi := &file_local_allocator_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1534,7 +1587,7 @@ func (x *InverseOffersAllocated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InverseOffersAllocated.ProtoReflect.Descriptor instead.
 func (*InverseOffersAllocated) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{26}
+	return file_local_allocator_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *InverseOffersAllocated) GetAllocations() []*InverseAllocation {
@@ -1555,7 +1608,7 @@ type InverseAllocation struct {
 
 func (x *InverseAllocation) Reset() {
 	*x = InverseAllocation{}
-	mi := &file_local_allocator_proto_msgTypes[27]
+	mi := &file_local_allocator_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1567,7 +1620,7 @@ func (x *InverseAllocation) String() string {
 func (*InverseAllocation) ProtoMessage() {}
 
 func (x *InverseAllocation) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[27]
+	mi := &file_local_allocator_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1580,7 +1633,7 @@ func (x *InverseAllocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InverseAllocation.ProtoReflect.Descriptor instead.
 func (*InverseAllocation) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{27}
+	return file_local_allocator_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *InverseAllocation) GetFrameworkId() *v1.FrameworkID {
@@ -1617,7 +1670,7 @@ type UpdateInverseOffer struct {
 
 func (x *UpdateInverseOffer) Reset() {
 	*x = UpdateInverseOffer{}
-	mi := &file_local_allocator_proto_msgTypes[28]
+	mi := &file_local_allocator_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1629,7 +1682,7 @@ func (x *UpdateInverseOffer) String() string {
 func (*UpdateInverseOffer) ProtoMessage() {}
 
 func (x *UpdateInverseOffer) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[28]
+	mi := &file_local_allocator_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1642,7 +1695,7 @@ func (x *UpdateInverseOffer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateInverseOffer.ProtoReflect.Descriptor instead.
 func (*UpdateInverseOffer) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{28}
+	return file_local_allocator_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *UpdateInverseOffer) GetFrameworkId() *v1.FrameworkID {
@@ -1682,7 +1735,7 @@ type CountFilters struct {
 
 func (x *CountFilters) Reset() {
 	*x = CountFilters{}
-	mi := &file_local_allocator_proto_msgTypes[29]
+	mi := &file_local_allocator_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1694,7 +1747,7 @@ func (x *CountFilters) String() string {
 func (*CountFilters) ProtoMessage() {}
 
 func (x *CountFilters) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[29]
+	mi := &file_local_allocator_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1707,7 +1760,7 @@ func (x *CountFilters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountFilters.ProtoReflect.Descriptor instead.
 func (*CountFilters) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{29}
+	return file_local_allocator_proto_rawDescGZIP(), []int{30}
 }
 
 type FiltersCounted struct {
@@ -1720,7 +1773,7 @@ type FiltersCounted struct {
 
 func (x *FiltersCounted) Reset() {
 	*x = FiltersCounted{}
-	mi := &file_local_allocator_proto_msgTypes[30]
+	mi := &file_local_allocator_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1732,7 +1785,7 @@ func (x *FiltersCounted) String() string {
 func (*FiltersCounted) ProtoMessage() {}
 
 func (x *FiltersCounted) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[30]
+	mi := &file_local_allocator_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1745,7 +1798,7 @@ func (x *FiltersCounted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FiltersCounted.ProtoReflect.Descriptor instead.
 func (*FiltersCounted) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{30}
+	return file_local_allocator_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *FiltersCounted) GetActive() map[string]uint32 {
@@ -1770,7 +1823,7 @@ type ExplainRefusals struct {
 
 func (x *ExplainRefusals) Reset() {
 	*x = ExplainRefusals{}
-	mi := &file_local_allocator_proto_msgTypes[31]
+	mi := &file_local_allocator_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1782,7 +1835,7 @@ func (x *ExplainRefusals) String() string {
 func (*ExplainRefusals) ProtoMessage() {}
 
 func (x *ExplainRefusals) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[31]
+	mi := &file_local_allocator_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1795,7 +1848,7 @@ func (x *ExplainRefusals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRefusals.ProtoReflect.Descriptor instead.
 func (*ExplainRefusals) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{31}
+	return file_local_allocator_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ExplainRefusals) GetFrameworkId() *v1.FrameworkID {
@@ -1840,7 +1893,7 @@ type RefusalsExplained struct {
 
 func (x *RefusalsExplained) Reset() {
 	*x = RefusalsExplained{}
-	mi := &file_local_allocator_proto_msgTypes[32]
+	mi := &file_local_allocator_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1852,7 +1905,7 @@ func (x *RefusalsExplained) String() string {
 func (*RefusalsExplained) ProtoMessage() {}
 
 func (x *RefusalsExplained) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[32]
+	mi := &file_local_allocator_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1865,7 +1918,7 @@ func (x *RefusalsExplained) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefusalsExplained.ProtoReflect.Descriptor instead.
 func (*RefusalsExplained) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{32}
+	return file_local_allocator_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RefusalsExplained) GetRefusals() []*Refusal {
@@ -1909,7 +1962,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_local_allocator_proto_msgTypes[33]
+	mi := &file_local_allocator_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1921,7 +1974,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[33]
+	mi := &file_local_allocator_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1934,7 +1987,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{33}
+	return file_local_allocator_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Refusal) GetFrameworkId() *v1.FrameworkID {
@@ -2006,7 +2059,7 @@ type AllocationDue struct {
 
 func (x *AllocationDue) Reset() {
 	*x = AllocationDue{}
-	mi := &file_local_allocator_proto_msgTypes[34]
+	mi := &file_local_allocator_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2018,7 +2071,7 @@ func (x *AllocationDue) String() string {
 func (*AllocationDue) ProtoMessage() {}
 
 func (x *AllocationDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[34]
+	mi := &file_local_allocator_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2031,7 +2084,7 @@ func (x *AllocationDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocationDue.ProtoReflect.Descriptor instead.
 func (*AllocationDue) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{34}
+	return file_local_allocator_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AllocationDue) GetInterval() bool {
@@ -2056,7 +2109,7 @@ type AllocatorRecoveryDue struct {
 
 func (x *AllocatorRecoveryDue) Reset() {
 	*x = AllocatorRecoveryDue{}
-	mi := &file_local_allocator_proto_msgTypes[35]
+	mi := &file_local_allocator_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2068,7 +2121,7 @@ func (x *AllocatorRecoveryDue) String() string {
 func (*AllocatorRecoveryDue) ProtoMessage() {}
 
 func (x *AllocatorRecoveryDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_allocator_proto_msgTypes[35]
+	mi := &file_local_allocator_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2081,7 +2134,7 @@ func (x *AllocatorRecoveryDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocatorRecoveryDue.ProtoReflect.Descriptor instead.
 func (*AllocatorRecoveryDue) Descriptor() ([]byte, []int) {
-	return file_local_allocator_proto_rawDescGZIP(), []int{35}
+	return file_local_allocator_proto_rawDescGZIP(), []int{36}
 }
 
 var File_local_allocator_proto protoreflect.FileDescriptor
@@ -2128,7 +2181,10 @@ const file_local_allocator_proto_rawDesc = "" +
 	"\x11ActivateFramework\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\"O\n" +
 	"\x13DeactivateFramework\x128\n" +
-	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\"\xcb\x01\n" +
+	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\"e\n" +
+	"\x0fDemoteFramework\x128\n" +
+	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12\x18\n" +
+	"\ademoted\x18\x02 \x01(\bR\ademoted\"\xcb\x01\n" +
 	"\x14UpdateFrameworkRoles\x125\n" +
 	"\tframework\x18\x01 \x01(\v2\x17.mesos.v1.FrameworkInfoR\tframework\x12)\n" +
 	"\x10suppressed_roles\x18\x02 \x03(\tR\x0fsuppressedRoles\x12Q\n" +
@@ -2241,7 +2297,7 @@ func file_local_allocator_proto_rawDescGZIP() []byte {
 	return file_local_allocator_proto_rawDescData
 }
 
-var file_local_allocator_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_local_allocator_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_local_allocator_proto_goTypes = []any{
 	(*AllocatorConfig)(nil),              // 0: troupe.local.AllocatorConfig
 	(*ResourceQuantities)(nil),           // 1: troupe.local.ResourceQuantities
@@ -2252,118 +2308,120 @@ var file_local_allocator_proto_goTypes = []any{
 	(*RemoveFramework)(nil),              // 6: troupe.local.RemoveFramework
 	(*ActivateFramework)(nil),            // 7: troupe.local.ActivateFramework
 	(*DeactivateFramework)(nil),          // 8: troupe.local.DeactivateFramework
-	(*UpdateFrameworkRoles)(nil),         // 9: troupe.local.UpdateFrameworkRoles
-	(*AddAgent)(nil),                     // 10: troupe.local.AddAgent
-	(*RemoveAgent)(nil),                  // 11: troupe.local.RemoveAgent
-	(*UpdateAgentResources)(nil),         // 12: troupe.local.UpdateAgentResources
-	(*ActivateAgent)(nil),                // 13: troupe.local.ActivateAgent
-	(*DeactivateAgent)(nil),              // 14: troupe.local.DeactivateAgent
-	(*UpdateUnavailability)(nil),         // 15: troupe.local.UpdateUnavailability
-	(*UpdateWhitelist)(nil),              // 16: troupe.local.UpdateWhitelist
-	(*RecoverResources)(nil),             // 17: troupe.local.RecoverResources
-	(*RecoverOffers)(nil),                // 18: troupe.local.RecoverOffers
-	(*ApplyConversion)(nil),              // 19: troupe.local.ApplyConversion
-	(*SuppressOffers)(nil),               // 20: troupe.local.SuppressOffers
-	(*ReviveOffers)(nil),                 // 21: troupe.local.ReviveOffers
-	(*UpdateWeights)(nil),                // 22: troupe.local.UpdateWeights
-	(*UpdateQuotas)(nil),                 // 23: troupe.local.UpdateQuotas
-	(*ResourcesAllocated)(nil),           // 24: troupe.local.ResourcesAllocated
-	(*FrameworkAllocation)(nil),          // 25: troupe.local.FrameworkAllocation
-	(*InverseOffersAllocated)(nil),       // 26: troupe.local.InverseOffersAllocated
-	(*InverseAllocation)(nil),            // 27: troupe.local.InverseAllocation
-	(*UpdateInverseOffer)(nil),           // 28: troupe.local.UpdateInverseOffer
-	(*CountFilters)(nil),                 // 29: troupe.local.CountFilters
-	(*FiltersCounted)(nil),               // 30: troupe.local.FiltersCounted
-	(*ExplainRefusals)(nil),              // 31: troupe.local.ExplainRefusals
-	(*RefusalsExplained)(nil),            // 32: troupe.local.RefusalsExplained
-	(*Refusal)(nil),                      // 33: troupe.local.Refusal
-	(*AllocationDue)(nil),                // 34: troupe.local.AllocationDue
-	(*AllocatorRecoveryDue)(nil),         // 35: troupe.local.AllocatorRecoveryDue
-	nil,                                  // 36: troupe.local.ResourceQuantities.QuantitiesEntry
-	nil,                                  // 37: troupe.local.FiltersCounted.ActiveEntry
-	(*v1.DomainInfo)(nil),                // 38: mesos.v1.DomainInfo
-	(*quota.QuotaConfig)(nil),            // 39: mesos.v1.quota.QuotaConfig
-	(*v1.WeightInfo)(nil),                // 40: mesos.v1.WeightInfo
-	(*v1.FrameworkInfo)(nil),             // 41: mesos.v1.FrameworkInfo
-	(*scheduler.OfferConstraints)(nil),   // 42: mesos.v1.scheduler.OfferConstraints
-	(*v1.AgentID)(nil),                   // 43: mesos.v1.AgentID
-	(*v1.Resource)(nil),                  // 44: mesos.v1.Resource
-	(*v1.FrameworkID)(nil),               // 45: mesos.v1.FrameworkID
-	(*v1.AgentInfo)(nil),                 // 46: mesos.v1.AgentInfo
-	(*v1.AgentInfo_Capability)(nil),      // 47: mesos.v1.AgentInfo.Capability
-	(*v1.Unavailability)(nil),            // 48: mesos.v1.Unavailability
-	(*v1.Filters)(nil),                   // 49: mesos.v1.Filters
-	(*AssignedResources)(nil),            // 50: troupe.local.AssignedResources
-	(*allocator.InverseOfferStatus)(nil), // 51: mesos.v1.allocator.InverseOfferStatus
+	(*DemoteFramework)(nil),              // 9: troupe.local.DemoteFramework
+	(*UpdateFrameworkRoles)(nil),         // 10: troupe.local.UpdateFrameworkRoles
+	(*AddAgent)(nil),                     // 11: troupe.local.AddAgent
+	(*RemoveAgent)(nil),                  // 12: troupe.local.RemoveAgent
+	(*UpdateAgentResources)(nil),         // 13: troupe.local.UpdateAgentResources
+	(*ActivateAgent)(nil),                // 14: troupe.local.ActivateAgent
+	(*DeactivateAgent)(nil),              // 15: troupe.local.DeactivateAgent
+	(*UpdateUnavailability)(nil),         // 16: troupe.local.UpdateUnavailability
+	(*UpdateWhitelist)(nil),              // 17: troupe.local.UpdateWhitelist
+	(*RecoverResources)(nil),             // 18: troupe.local.RecoverResources
+	(*RecoverOffers)(nil),                // 19: troupe.local.RecoverOffers
+	(*ApplyConversion)(nil),              // 20: troupe.local.ApplyConversion
+	(*SuppressOffers)(nil),               // 21: troupe.local.SuppressOffers
+	(*ReviveOffers)(nil),                 // 22: troupe.local.ReviveOffers
+	(*UpdateWeights)(nil),                // 23: troupe.local.UpdateWeights
+	(*UpdateQuotas)(nil),                 // 24: troupe.local.UpdateQuotas
+	(*ResourcesAllocated)(nil),           // 25: troupe.local.ResourcesAllocated
+	(*FrameworkAllocation)(nil),          // 26: troupe.local.FrameworkAllocation
+	(*InverseOffersAllocated)(nil),       // 27: troupe.local.InverseOffersAllocated
+	(*InverseAllocation)(nil),            // 28: troupe.local.InverseAllocation
+	(*UpdateInverseOffer)(nil),           // 29: troupe.local.UpdateInverseOffer
+	(*CountFilters)(nil),                 // 30: troupe.local.CountFilters
+	(*FiltersCounted)(nil),               // 31: troupe.local.FiltersCounted
+	(*ExplainRefusals)(nil),              // 32: troupe.local.ExplainRefusals
+	(*RefusalsExplained)(nil),            // 33: troupe.local.RefusalsExplained
+	(*Refusal)(nil),                      // 34: troupe.local.Refusal
+	(*AllocationDue)(nil),                // 35: troupe.local.AllocationDue
+	(*AllocatorRecoveryDue)(nil),         // 36: troupe.local.AllocatorRecoveryDue
+	nil,                                  // 37: troupe.local.ResourceQuantities.QuantitiesEntry
+	nil,                                  // 38: troupe.local.FiltersCounted.ActiveEntry
+	(*v1.DomainInfo)(nil),                // 39: mesos.v1.DomainInfo
+	(*quota.QuotaConfig)(nil),            // 40: mesos.v1.quota.QuotaConfig
+	(*v1.WeightInfo)(nil),                // 41: mesos.v1.WeightInfo
+	(*v1.FrameworkInfo)(nil),             // 42: mesos.v1.FrameworkInfo
+	(*scheduler.OfferConstraints)(nil),   // 43: mesos.v1.scheduler.OfferConstraints
+	(*v1.AgentID)(nil),                   // 44: mesos.v1.AgentID
+	(*v1.Resource)(nil),                  // 45: mesos.v1.Resource
+	(*v1.FrameworkID)(nil),               // 46: mesos.v1.FrameworkID
+	(*v1.AgentInfo)(nil),                 // 47: mesos.v1.AgentInfo
+	(*v1.AgentInfo_Capability)(nil),      // 48: mesos.v1.AgentInfo.Capability
+	(*v1.Unavailability)(nil),            // 49: mesos.v1.Unavailability
+	(*v1.Filters)(nil),                   // 50: mesos.v1.Filters
+	(*AssignedResources)(nil),            // 51: troupe.local.AssignedResources
+	(*allocator.InverseOfferStatus)(nil), // 52: mesos.v1.allocator.InverseOfferStatus
 }
 var file_local_allocator_proto_depIdxs = []int32{
 	1,  // 0: troupe.local.AllocatorConfig.min_allocatable_resources:type_name -> troupe.local.ResourceQuantities
-	38, // 1: troupe.local.AllocatorConfig.domain:type_name -> mesos.v1.DomainInfo
-	36, // 2: troupe.local.ResourceQuantities.quantities:type_name -> troupe.local.ResourceQuantities.QuantitiesEntry
-	39, // 3: troupe.local.RecoverAllocator.quotas:type_name -> mesos.v1.quota.QuotaConfig
-	40, // 4: troupe.local.RecoverAllocator.weights:type_name -> mesos.v1.WeightInfo
-	41, // 5: troupe.local.AddFramework.framework:type_name -> mesos.v1.FrameworkInfo
+	39, // 1: troupe.local.AllocatorConfig.domain:type_name -> mesos.v1.DomainInfo
+	37, // 2: troupe.local.ResourceQuantities.quantities:type_name -> troupe.local.ResourceQuantities.QuantitiesEntry
+	40, // 3: troupe.local.RecoverAllocator.quotas:type_name -> mesos.v1.quota.QuotaConfig
+	41, // 4: troupe.local.RecoverAllocator.weights:type_name -> mesos.v1.WeightInfo
+	42, // 5: troupe.local.AddFramework.framework:type_name -> mesos.v1.FrameworkInfo
 	4,  // 6: troupe.local.AddFramework.used:type_name -> troupe.local.AgentResources
-	42, // 7: troupe.local.AddFramework.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
-	43, // 8: troupe.local.AgentResources.agent_id:type_name -> mesos.v1.AgentID
-	44, // 9: troupe.local.AgentResources.resources:type_name -> mesos.v1.Resource
-	45, // 10: troupe.local.FrameworkResources.framework_id:type_name -> mesos.v1.FrameworkID
-	44, // 11: troupe.local.FrameworkResources.resources:type_name -> mesos.v1.Resource
-	45, // 12: troupe.local.RemoveFramework.framework_id:type_name -> mesos.v1.FrameworkID
-	45, // 13: troupe.local.ActivateFramework.framework_id:type_name -> mesos.v1.FrameworkID
-	45, // 14: troupe.local.DeactivateFramework.framework_id:type_name -> mesos.v1.FrameworkID
-	41, // 15: troupe.local.UpdateFrameworkRoles.framework:type_name -> mesos.v1.FrameworkInfo
-	42, // 16: troupe.local.UpdateFrameworkRoles.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
-	46, // 17: troupe.local.AddAgent.agent:type_name -> mesos.v1.AgentInfo
-	47, // 18: troupe.local.AddAgent.capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	48, // 19: troupe.local.AddAgent.unavailability:type_name -> mesos.v1.Unavailability
-	44, // 20: troupe.local.AddAgent.total:type_name -> mesos.v1.Resource
-	5,  // 21: troupe.local.AddAgent.used:type_name -> troupe.local.FrameworkResources
-	43, // 22: troupe.local.RemoveAgent.agent_id:type_name -> mesos.v1.AgentID
-	46, // 23: troupe.local.UpdateAgentResources.agent:type_name -> mesos.v1.AgentInfo
-	47, // 24: troupe.local.UpdateAgentResources.capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	44, // 25: troupe.local.UpdateAgentResources.total:type_name -> mesos.v1.Resource
-	43, // 26: troupe.local.ActivateAgent.agent_id:type_name -> mesos.v1.AgentID
-	43, // 27: troupe.local.DeactivateAgent.agent_id:type_name -> mesos.v1.AgentID
-	43, // 28: troupe.local.UpdateUnavailability.agent_id:type_name -> mesos.v1.AgentID
-	48, // 29: troupe.local.UpdateUnavailability.unavailability:type_name -> mesos.v1.Unavailability
-	45, // 30: troupe.local.RecoverResources.framework_id:type_name -> mesos.v1.FrameworkID
-	43, // 31: troupe.local.RecoverResources.agent_id:type_name -> mesos.v1.AgentID
-	44, // 32: troupe.local.RecoverResources.resources:type_name -> mesos.v1.Resource
-	49, // 33: troupe.local.RecoverResources.filters:type_name -> mesos.v1.Filters
-	45, // 34: troupe.local.RecoverOffers.framework_id:type_name -> mesos.v1.FrameworkID
-	50, // 35: troupe.local.RecoverOffers.allotment:type_name -> troupe.local.AssignedResources
-	49, // 36: troupe.local.RecoverOffers.filters:type_name -> mesos.v1.Filters
-	45, // 37: troupe.local.ApplyConversion.framework_id:type_name -> mesos.v1.FrameworkID
-	43, // 38: troupe.local.ApplyConversion.agent_id:type_name -> mesos.v1.AgentID
-	44, // 39: troupe.local.ApplyConversion.consumed:type_name -> mesos.v1.Resource
-	44, // 40: troupe.local.ApplyConversion.converted:type_name -> mesos.v1.Resource
-	45, // 41: troupe.local.SuppressOffers.framework_id:type_name -> mesos.v1.FrameworkID
-	45, // 42: troupe.local.ReviveOffers.framework_id:type_name -> mesos.v1.FrameworkID
-	40, // 43: troupe.local.UpdateWeights.weights:type_name -> mesos.v1.WeightInfo
-	39, // 44: troupe.local.UpdateQuotas.quotas:type_name -> mesos.v1.quota.QuotaConfig
-	25, // 45: troupe.local.ResourcesAllocated.allocations:type_name -> troupe.local.FrameworkAllocation
-	45, // 46: troupe.local.FrameworkAllocation.framework_id:type_name -> mesos.v1.FrameworkID
-	50, // 47: troupe.local.FrameworkAllocation.allotment:type_name -> troupe.local.AssignedResources
-	27, // 48: troupe.local.InverseOffersAllocated.allocations:type_name -> troupe.local.InverseAllocation
-	45, // 49: troupe.local.InverseAllocation.framework_id:type_name -> mesos.v1.FrameworkID
-	43, // 50: troupe.local.InverseAllocation.agent_ids:type_name -> mesos.v1.AgentID
-	48, // 51: troupe.local.InverseAllocation.unavailabilities:type_name -> mesos.v1.Unavailability
-	45, // 52: troupe.local.UpdateInverseOffer.framework_id:type_name -> mesos.v1.FrameworkID
-	43, // 53: troupe.local.UpdateInverseOffer.agent_id:type_name -> mesos.v1.AgentID
-	51, // 54: troupe.local.UpdateInverseOffer.status:type_name -> mesos.v1.allocator.InverseOfferStatus
-	49, // 55: troupe.local.UpdateInverseOffer.filters:type_name -> mesos.v1.Filters
-	37, // 56: troupe.local.FiltersCounted.active:type_name -> troupe.local.FiltersCounted.ActiveEntry
-	45, // 57: troupe.local.ExplainRefusals.framework_id:type_name -> mesos.v1.FrameworkID
-	43, // 58: troupe.local.ExplainRefusals.agent_id:type_name -> mesos.v1.AgentID
-	33, // 59: troupe.local.RefusalsExplained.refusals:type_name -> troupe.local.Refusal
-	45, // 60: troupe.local.Refusal.framework_id:type_name -> mesos.v1.FrameworkID
-	43, // 61: troupe.local.Refusal.agent_id:type_name -> mesos.v1.AgentID
-	62, // [62:62] is the sub-list for method output_type
-	62, // [62:62] is the sub-list for method input_type
-	62, // [62:62] is the sub-list for extension type_name
-	62, // [62:62] is the sub-list for extension extendee
-	0,  // [0:62] is the sub-list for field type_name
+	43, // 7: troupe.local.AddFramework.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
+	44, // 8: troupe.local.AgentResources.agent_id:type_name -> mesos.v1.AgentID
+	45, // 9: troupe.local.AgentResources.resources:type_name -> mesos.v1.Resource
+	46, // 10: troupe.local.FrameworkResources.framework_id:type_name -> mesos.v1.FrameworkID
+	45, // 11: troupe.local.FrameworkResources.resources:type_name -> mesos.v1.Resource
+	46, // 12: troupe.local.RemoveFramework.framework_id:type_name -> mesos.v1.FrameworkID
+	46, // 13: troupe.local.ActivateFramework.framework_id:type_name -> mesos.v1.FrameworkID
+	46, // 14: troupe.local.DeactivateFramework.framework_id:type_name -> mesos.v1.FrameworkID
+	46, // 15: troupe.local.DemoteFramework.framework_id:type_name -> mesos.v1.FrameworkID
+	42, // 16: troupe.local.UpdateFrameworkRoles.framework:type_name -> mesos.v1.FrameworkInfo
+	43, // 17: troupe.local.UpdateFrameworkRoles.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
+	47, // 18: troupe.local.AddAgent.agent:type_name -> mesos.v1.AgentInfo
+	48, // 19: troupe.local.AddAgent.capabilities:type_name -> mesos.v1.AgentInfo.Capability
+	49, // 20: troupe.local.AddAgent.unavailability:type_name -> mesos.v1.Unavailability
+	45, // 21: troupe.local.AddAgent.total:type_name -> mesos.v1.Resource
+	5,  // 22: troupe.local.AddAgent.used:type_name -> troupe.local.FrameworkResources
+	44, // 23: troupe.local.RemoveAgent.agent_id:type_name -> mesos.v1.AgentID
+	47, // 24: troupe.local.UpdateAgentResources.agent:type_name -> mesos.v1.AgentInfo
+	48, // 25: troupe.local.UpdateAgentResources.capabilities:type_name -> mesos.v1.AgentInfo.Capability
+	45, // 26: troupe.local.UpdateAgentResources.total:type_name -> mesos.v1.Resource
+	44, // 27: troupe.local.ActivateAgent.agent_id:type_name -> mesos.v1.AgentID
+	44, // 28: troupe.local.DeactivateAgent.agent_id:type_name -> mesos.v1.AgentID
+	44, // 29: troupe.local.UpdateUnavailability.agent_id:type_name -> mesos.v1.AgentID
+	49, // 30: troupe.local.UpdateUnavailability.unavailability:type_name -> mesos.v1.Unavailability
+	46, // 31: troupe.local.RecoverResources.framework_id:type_name -> mesos.v1.FrameworkID
+	44, // 32: troupe.local.RecoverResources.agent_id:type_name -> mesos.v1.AgentID
+	45, // 33: troupe.local.RecoverResources.resources:type_name -> mesos.v1.Resource
+	50, // 34: troupe.local.RecoverResources.filters:type_name -> mesos.v1.Filters
+	46, // 35: troupe.local.RecoverOffers.framework_id:type_name -> mesos.v1.FrameworkID
+	51, // 36: troupe.local.RecoverOffers.allotment:type_name -> troupe.local.AssignedResources
+	50, // 37: troupe.local.RecoverOffers.filters:type_name -> mesos.v1.Filters
+	46, // 38: troupe.local.ApplyConversion.framework_id:type_name -> mesos.v1.FrameworkID
+	44, // 39: troupe.local.ApplyConversion.agent_id:type_name -> mesos.v1.AgentID
+	45, // 40: troupe.local.ApplyConversion.consumed:type_name -> mesos.v1.Resource
+	45, // 41: troupe.local.ApplyConversion.converted:type_name -> mesos.v1.Resource
+	46, // 42: troupe.local.SuppressOffers.framework_id:type_name -> mesos.v1.FrameworkID
+	46, // 43: troupe.local.ReviveOffers.framework_id:type_name -> mesos.v1.FrameworkID
+	41, // 44: troupe.local.UpdateWeights.weights:type_name -> mesos.v1.WeightInfo
+	40, // 45: troupe.local.UpdateQuotas.quotas:type_name -> mesos.v1.quota.QuotaConfig
+	26, // 46: troupe.local.ResourcesAllocated.allocations:type_name -> troupe.local.FrameworkAllocation
+	46, // 47: troupe.local.FrameworkAllocation.framework_id:type_name -> mesos.v1.FrameworkID
+	51, // 48: troupe.local.FrameworkAllocation.allotment:type_name -> troupe.local.AssignedResources
+	28, // 49: troupe.local.InverseOffersAllocated.allocations:type_name -> troupe.local.InverseAllocation
+	46, // 50: troupe.local.InverseAllocation.framework_id:type_name -> mesos.v1.FrameworkID
+	44, // 51: troupe.local.InverseAllocation.agent_ids:type_name -> mesos.v1.AgentID
+	49, // 52: troupe.local.InverseAllocation.unavailabilities:type_name -> mesos.v1.Unavailability
+	46, // 53: troupe.local.UpdateInverseOffer.framework_id:type_name -> mesos.v1.FrameworkID
+	44, // 54: troupe.local.UpdateInverseOffer.agent_id:type_name -> mesos.v1.AgentID
+	52, // 55: troupe.local.UpdateInverseOffer.status:type_name -> mesos.v1.allocator.InverseOfferStatus
+	50, // 56: troupe.local.UpdateInverseOffer.filters:type_name -> mesos.v1.Filters
+	38, // 57: troupe.local.FiltersCounted.active:type_name -> troupe.local.FiltersCounted.ActiveEntry
+	46, // 58: troupe.local.ExplainRefusals.framework_id:type_name -> mesos.v1.FrameworkID
+	44, // 59: troupe.local.ExplainRefusals.agent_id:type_name -> mesos.v1.AgentID
+	34, // 60: troupe.local.RefusalsExplained.refusals:type_name -> troupe.local.Refusal
+	46, // 61: troupe.local.Refusal.framework_id:type_name -> mesos.v1.FrameworkID
+	44, // 62: troupe.local.Refusal.agent_id:type_name -> mesos.v1.AgentID
+	63, // [63:63] is the sub-list for method output_type
+	63, // [63:63] is the sub-list for method input_type
+	63, // [63:63] is the sub-list for extension type_name
+	63, // [63:63] is the sub-list for extension extendee
+	0,  // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_local_allocator_proto_init() }
@@ -2378,7 +2436,7 @@ func file_local_allocator_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_allocator_proto_rawDesc), len(file_local_allocator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   38,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -62,6 +62,8 @@ type MasterConfig struct {
 	MaxExecutorsPerAgent uint32 `protobuf:"varint,23,opt,name=max_executors_per_agent,json=maxExecutorsPerAgent" json:"max_executors_per_agent,omitempty"`
 	// How long no agent is marked unreachable while more than half of the agents are missing; 0: no wait.
 	AgentOutageTimeoutNanos int64 `protobuf:"varint,24,opt,name=agent_outage_timeout_nanos,json=agentOutageTimeoutNanos" json:"agent_outage_timeout_nanos,omitempty"`
+	// Time until an offer is rescinded while another framework wants offers; 0: never.
+	ContendedOfferTimeoutNanos int64 `protobuf:"varint,25,opt,name=contended_offer_timeout_nanos,json=contendedOfferTimeoutNanos" json:"contended_offer_timeout_nanos,omitempty"`
 	// "auto" or a /14 for the network "troupe"; empty: the cluster doesn't provide it.
 	NetworkRange string `protobuf:"bytes,56,opt,name=network_range,json=networkRange" json:"network_range,omitempty"`
 	// Principals of the frameworks that may use the cluster's network and secrets; empty: all.
@@ -279,6 +281,13 @@ func (x *MasterConfig) GetMaxExecutorsPerAgent() uint32 {
 func (x *MasterConfig) GetAgentOutageTimeoutNanos() int64 {
 	if x != nil {
 		return x.AgentOutageTimeoutNanos
+	}
+	return 0
+}
+
+func (x *MasterConfig) GetContendedOfferTimeoutNanos() int64 {
+	if x != nil {
+		return x.ContendedOfferTimeoutNanos
 	}
 	return 0
 }
@@ -572,6 +581,43 @@ func (*OfferExpiryDue) Descriptor() ([]byte, []int) {
 	return file_local_master_proto_rawDescGZIP(), []int{7}
 }
 
+// Check for unanswered offers that other frameworks wait for.
+type OfferContentionDue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OfferContentionDue) Reset() {
+	*x = OfferContentionDue{}
+	mi := &file_local_master_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OfferContentionDue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OfferContentionDue) ProtoMessage() {}
+
+func (x *OfferContentionDue) ProtoReflect() protoreflect.Message {
+	mi := &file_local_master_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OfferContentionDue.ProtoReflect.Descriptor instead.
+func (*OfferContentionDue) Descriptor() ([]byte, []int) {
+	return file_local_master_proto_rawDescGZIP(), []int{8}
+}
+
 // Send a HEARTBEAT event to every framework.
 type HeartbeatDue struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -581,7 +627,7 @@ type HeartbeatDue struct {
 
 func (x *HeartbeatDue) Reset() {
 	*x = HeartbeatDue{}
-	mi := &file_local_master_proto_msgTypes[8]
+	mi := &file_local_master_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -593,7 +639,7 @@ func (x *HeartbeatDue) String() string {
 func (*HeartbeatDue) ProtoMessage() {}
 
 func (x *HeartbeatDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_master_proto_msgTypes[8]
+	mi := &file_local_master_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -606,7 +652,7 @@ func (x *HeartbeatDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatDue.ProtoReflect.Descriptor instead.
 func (*HeartbeatDue) Descriptor() ([]byte, []int) {
-	return file_local_master_proto_rawDescGZIP(), []int{8}
+	return file_local_master_proto_rawDescGZIP(), []int{9}
 }
 
 // Remove expired entries from the registry.
@@ -618,7 +664,7 @@ type RegistryPruningDue struct {
 
 func (x *RegistryPruningDue) Reset() {
 	*x = RegistryPruningDue{}
-	mi := &file_local_master_proto_msgTypes[9]
+	mi := &file_local_master_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -630,7 +676,7 @@ func (x *RegistryPruningDue) String() string {
 func (*RegistryPruningDue) ProtoMessage() {}
 
 func (x *RegistryPruningDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_master_proto_msgTypes[9]
+	mi := &file_local_master_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -643,14 +689,14 @@ func (x *RegistryPruningDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryPruningDue.ProtoReflect.Descriptor instead.
 func (*RegistryPruningDue) Descriptor() ([]byte, []int) {
-	return file_local_master_proto_rawDescGZIP(), []int{9}
+	return file_local_master_proto_rawDescGZIP(), []int{10}
 }
 
 var File_local_master_proto protoreflect.FileDescriptor
 
 const file_local_master_proto_rawDesc = "" +
 	"\n" +
-	"\x12local/master.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\"\xf2\v\n" +
+	"\x12local/master.proto\x12\ftroupe.local\x1a\x14mesos/v1/mesos.proto\"\xb5\f\n" +
 	"\fMasterConfig\x12(\n" +
 	"\x04info\x18\x01 \x01(\v2\x14.mesos.v1.MasterInfoR\x04info\x12#\n" +
 	"\rallocator_pid\x18\x02 \x01(\tR\fallocatorPid\x12#\n" +
@@ -676,7 +722,8 @@ const file_local_master_proto_rawDesc = "" +
 	"\x18registry_max_agent_count\x18\x15 \x01(\r:\x06102400B\x05\xaa\x01\x02\b\x01R\x15registryMaxAgentCount\x12\x18\n" +
 	"\acluster\x18\x16 \x01(\tR\acluster\x125\n" +
 	"\x17max_executors_per_agent\x18\x17 \x01(\rR\x14maxExecutorsPerAgent\x12;\n" +
-	"\x1aagent_outage_timeout_nanos\x18\x18 \x01(\x03R\x17agentOutageTimeoutNanos\x12#\n" +
+	"\x1aagent_outage_timeout_nanos\x18\x18 \x01(\x03R\x17agentOutageTimeoutNanos\x12A\n" +
+	"\x1dcontended_offer_timeout_nanos\x18\x19 \x01(\x03R\x1acontendedOfferTimeoutNanos\x12#\n" +
 	"\rnetwork_range\x188 \x01(\tR\fnetworkRange\x12-\n" +
 	"\x12service_principals\x189 \x03(\tR\x11servicePrincipals\"\x14\n" +
 	"\x12AllocatorRestarted\"\x0f\n" +
@@ -687,7 +734,8 @@ const file_local_master_proto_rawDesc = "" +
 	"\x0fAgentRemovalDue\"9\n" +
 	"\x14FrameworkFailoverDue\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\"\x10\n" +
-	"\x0eOfferExpiryDue\"\x0e\n" +
+	"\x0eOfferExpiryDue\"\x14\n" +
+	"\x12OfferContentionDue\"\x0e\n" +
 	"\fHeartbeatDue\"\x14\n" +
 	"\x12RegistryPruningDueB<Z5github.com/troupe-project/troupe/messages/local;local\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
@@ -703,7 +751,7 @@ func file_local_master_proto_rawDescGZIP() []byte {
 	return file_local_master_proto_rawDescData
 }
 
-var file_local_master_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_local_master_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_local_master_proto_goTypes = []any{
 	(*MasterConfig)(nil),           // 0: troupe.local.MasterConfig
 	(*AllocatorRestarted)(nil),     // 1: troupe.local.AllocatorRestarted
@@ -713,14 +761,15 @@ var file_local_master_proto_goTypes = []any{
 	(*AgentRemovalDue)(nil),        // 5: troupe.local.AgentRemovalDue
 	(*FrameworkFailoverDue)(nil),   // 6: troupe.local.FrameworkFailoverDue
 	(*OfferExpiryDue)(nil),         // 7: troupe.local.OfferExpiryDue
-	(*HeartbeatDue)(nil),           // 8: troupe.local.HeartbeatDue
-	(*RegistryPruningDue)(nil),     // 9: troupe.local.RegistryPruningDue
-	(*v1.MasterInfo)(nil),          // 10: mesos.v1.MasterInfo
-	(*v1.WeightInfo)(nil),          // 11: mesos.v1.WeightInfo
+	(*OfferContentionDue)(nil),     // 8: troupe.local.OfferContentionDue
+	(*HeartbeatDue)(nil),           // 9: troupe.local.HeartbeatDue
+	(*RegistryPruningDue)(nil),     // 10: troupe.local.RegistryPruningDue
+	(*v1.MasterInfo)(nil),          // 11: mesos.v1.MasterInfo
+	(*v1.WeightInfo)(nil),          // 12: mesos.v1.WeightInfo
 }
 var file_local_master_proto_depIdxs = []int32{
-	10, // 0: troupe.local.MasterConfig.info:type_name -> mesos.v1.MasterInfo
-	11, // 1: troupe.local.MasterConfig.weights:type_name -> mesos.v1.WeightInfo
+	11, // 0: troupe.local.MasterConfig.info:type_name -> mesos.v1.MasterInfo
+	12, // 1: troupe.local.MasterConfig.weights:type_name -> mesos.v1.WeightInfo
 	2,  // [2:2] is the sub-list for method output_type
 	2,  // [2:2] is the sub-list for method input_type
 	2,  // [2:2] is the sub-list for extension type_name
@@ -739,7 +788,7 @@ func file_local_master_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_master_proto_rawDesc), len(file_local_master_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

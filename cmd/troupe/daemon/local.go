@@ -292,6 +292,9 @@ func (f *localFlags) masterOptions(workDir string, port uint16, log zerolog.Logg
 		if !masterFlags.set.Changed("agent_reregister_timeout") {
 			options.Master.AgentReregisterTimeoutNanos = new(int64(agentReturnTimeout))
 		}
+		if !masterFlags.set.Changed("contended_offer_timeout") {
+			options.Master.ContendedOfferTimeoutNanos = int64(10 * time.Second)
+		}
 		if !masterFlags.set.Changed("network_range") && os.Geteuid() == 0 {
 			options.Master.NetworkRange = routing.Auto
 		}

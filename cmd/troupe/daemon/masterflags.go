@@ -65,6 +65,7 @@ func newMasterFlags(set *flags.Set) *masterFlags {
 	set.BoolVar(&allocator.FilterGpuResources, "filter_gpu_resources", "offer agents with GPUs only to frameworks with the capability GPU_RESOURCES")
 	set.PathVar(&f.options.Whitelist, "whitelist", "file with the hostnames of agents to make offers for, one per line, reread every 5secs; *: all")
 	set.NanosVar(&master.OfferTimeoutNanos, "offer_timeout", "time until unanswered offers are rescinded; 0ns: never")
+	set.NanosVar(&master.ContendedOfferTimeoutNanos, "contended_offer_timeout", "time until unanswered offers are rescinded if another framework waits; 0ns: never")
 
 	set.Section("Agents")
 	set.NanosVar(master.AgentPingTimeoutNanos, "agent_ping_timeout", "timeout for an agent to answer a ping")

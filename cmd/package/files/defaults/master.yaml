@@ -11,6 +11,7 @@ authenticate_http_readwrite: true
 refuse_other_sites: true
 service_principals: troupe
 network_range: auto
+contended_offer_timeout: 10secs
 secrets_authority: /etc/troupe/ssl
 # An agent is unreachable after about 15 seconds, unless most agents are missing. See also marathon.yaml.
 agent_ping_timeout: 2secs
