@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/internal/volumes"
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -282,6 +284,10 @@ func (a *Agent) addMember(ctx actors.Context, e *executor) {
 	if entry == nil || n.router.IsZero() || n.report.GetCni() || a.phase != recovering && !n.provided {
 		return
 	}
+	entry.Names = routing.MemberNames(e.hostname())
+	if entry.Service == "" {
+		entry.Names = routing.MemberNames(e.hostname(), e.info.GetDiscovery().GetName())
+	}
 	n.members.Set(e.containerID(), &member{entry: entry})
 	if a.phase != recovering {
 		a.changeMembers(ctx, &wire.UpdateMembers{Members: []*routing.Member{entry}})
@@ -291,6 +297,21 @@ func (a *Agent) addMember(ctx actors.Context, e *executor) {
 	if address, _ := netip.ParseAddr(entry.Address); address.Is4() {
 		n.next = max(n.next, int(address.As4()[3])-1)
 	}
+}
+
+// hostname returns the host name that the containerizer gives an executor with its own network.
+func (e *executor) hostname() string {
+	name, container := e.containerID(), e.info.GetContainer()
+	for _, mount := range volumes.Mounts(container) {
+		name = cmp.Or(mount.Hostname(), name)
+	}
+	name = cmp.Or(container.GetHostname(), name)
+	for _, parameter := range container.GetDocker().GetParameters() {
+		if parameter.GetKey() == "hostname" {
+			name = parameter.GetValue()
+		}
+	}
+	return name
 }
 
 // removeMember frees the address of a terminated executor.

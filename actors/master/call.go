@@ -65,6 +65,10 @@ type caller struct {
 
 // handleSchedulerCall handles a call from the HTTP gateway, or of an authenticated framework that is an actor.
 func (m *Master) handleSchedulerCall(ctx actors.Context, msg *local.HandleSchedulerCall) {
+	if ctx.Sender() == ctx.Self() {
+		m.resumeCall(ctx, msg)
+		return
+	}
 	stream, err := actors.ParsePID(msg.GetStreamPid())
 	if err != nil {
 		ctx.Reply(&local.CallAnswered{Status: statusBadRequest, Message: err.Error()})
@@ -142,6 +146,9 @@ func (m *Master) call(ctx actors.Context, from caller, call *schedulerv1.Call) a
 		return a
 	}
 	f.activity.count(calling, int32(call.GetType()))
+	if m.deferCall(ctx, f, call, from.rights) {
+		return accepted
+	}
 	return m.handle(ctx, f, call, from.rights)
 }
 

@@ -44,6 +44,7 @@ type framework struct {
 	// demotion is positive while it is unresponsive; see offercontention.go.
 	demotion time.Duration
 
+	deferred       *deferredCalls  // nil if there are none
 	reconciliation *reconciliation // nil if none is in progress
 	// It has asked for all of its tasks on this connection, so the tasks of agents that return later are reported too.
 	askedForAll bool

@@ -51,6 +51,7 @@ func launchError(op *mesos.Offer_Operation, kind string) string {
 func (acc *acceptance) normalizedTask(info *mesos.TaskInfo) *mesos.TaskInfo {
 	info = copyTaskInfo(info)
 	info.Resources = acc.framework.needs.of(info.Resources, acc.role)
+	info.Container = acc.withNetworkGroup(info.Container, info.Labels)
 	if info.Executor != nil {
 		info.Executor = acc.normalizedExecutor(info.Executor)
 		if info.Executor.FrameworkId == nil {
@@ -74,6 +75,7 @@ func (acc *acceptance) normalizedTask(info *mesos.TaskInfo) *mesos.TaskInfo {
 func (acc *acceptance) normalizedExecutor(e *mesos.ExecutorInfo) *mesos.ExecutorInfo {
 	e = copyExecutor(e)
 	e.Resources = normalized(e.Resources, acc.role)
+	e.Container = acc.withNetworkGroup(e.Container, e.Labels)
 	return e
 }
 

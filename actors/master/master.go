@@ -11,6 +11,7 @@ import (
 	quotav1 "github.com/troupe-project/troupe/messages/mesos/v1/quota"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -152,6 +153,11 @@ func (m *Master) Receive(ctx actors.Context, msg actors.Message) {
 	case *local.NodeDisconnected:
 		m.lost(ctx, msg.GetPid())
 		m.network.disconnected(msg.GetPid())
+	case *local.ClusterVersions:
+		m.network.outdated = ""
+		if err := version.Network.Check(msg); err != nil {
+			m.network.outdated = err.Error()
+		}
 	case *local.UpdateWhitelist:
 		// Sent at the start and after each change.
 		m.whitelist = msg

@@ -10,13 +10,13 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/local"
-	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // The network "troupe" has no effect, and nothing is stored for it, until a framework joins it. This file handles
-// frameworks and readers, network_hosts.go the range and the blocks, and network_table.go the distribution of the table.
+// frameworks and readers, network_launch.go their tasks, network_hosts.go the range and the blocks, and network_table.go the
+// distribution of the table.
 
 // network is the master's state of the network "troupe".
 type network struct {
@@ -27,6 +27,8 @@ type network struct {
 	publisher    string
 	blocks       map[string]*routing.Host // by agent ID; replaced, never modified
 	nextBlock    int
+	// outdated is the reason why a launch may not start the network yet; empty if it may.
+	outdated string
 	// departed contains agents that were forgotten in this turn.
 	departed []string
 	// revoked contains the addresses of revoked agents, until their connections end. They can't authenticate again.
@@ -109,16 +111,6 @@ func (m *Master) mayJoinNetwork(f *framework) error {
 	if allowed := m.config.GetServicePrincipals(); len(allowed) > 0 && !slices.Contains(allowed, f.info.GetPrincipal()) {
 		return fmt.Errorf("the principal '%s' may not use the network %s, because it is not in --service_principals of the masters",
 			f.info.GetPrincipal(), routing.Name)
-	}
-	return nil
-}
-
-// validateNetwork refuses containers of frameworks that may not join the network.
-func (m *Master) validateNetwork(f *framework, containers ...*mesos.ContainerInfo) error {
-	for _, container := range containers {
-		if (routing.Joined(container) != nil || routing.SharedWith(container) != "") && m.whyDisabled() == "" {
-			return m.mayJoinNetwork(f)
-		}
 	}
 	return nil
 }

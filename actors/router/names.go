@@ -15,6 +15,12 @@ const instanceDomain = "marathon.mesos"
 func (r *Router) resolve(query *local.ResolveName) *local.NameResolved {
 	name, client := strings.ToLower(strings.TrimSuffix(query.Name, ".")), r.table.Members[query.Client]
 	resolved := &local.NameResolved{}
+	if query.Address != "" {
+		if member := r.table.Members[query.Address]; len(member.GetNames()) > 0 && routing.Reaches(client.GetGroups(), member.Groups) {
+			resolved.Name = member.Names[0]
+		}
+		return resolved
+	}
 	if strings.HasSuffix(name, "."+routing.Domain) {
 		for _, service := range r.table.Named(name) {
 			resolved.Addresses = append(resolved.Addresses, r.virtual[service.Id])
@@ -39,7 +45,8 @@ func (r *Router) resolve(query *local.ResolveName) *local.NameResolved {
 	case service != nil:
 		resolved.Addresses = []string{r.virtual[service.Id]}
 	default:
-		resolved.Foreign = true
+		resolved.Addresses = r.table.ResolveMembers(client.GetGroups(), name)
+		resolved.Foreign = len(resolved.Addresses) == 0
 	}
 	return resolved
 }

@@ -189,6 +189,44 @@ func TestNames(t *testing.T) {
 	}
 }
 
+func TestNamesOfMembers(t *testing.T) {
+	s := newScene()
+	named := func(n int, group string, names ...string) *routing.Member {
+		m := member(0, n, "", group)
+		m.Names = routing.MemberNames(names...)
+		return m
+	}
+	s.apply(app("/a/db", 1))
+	s.apply(&routing.Change{Members: []*routing.Member{
+		named(2, "/a", "Host-2", "worker"), named(3, "/a", "host-3", "worker"), named(4, "/a/dev", "db", "worker"),
+		named(5, "/b", "not a name", "leader.mesos"), named(6, "/a", "ended"),
+	}})
+	s.apply(&routing.Change{RemovedMembers: []string{"10.212.0.6"}})
+	for _, row := range []struct{ client, name, address, want string }{
+		{client: "10.212.0.3", name: "HOST-2.", want: "10.212.0.2"},
+		{client: "10.212.0.4", name: "host-2.", want: "10.212.0.2"},
+		{client: "10.212.0.5", name: "host-2.", want: "foreign"},
+		{client: "10.212.0.3", name: "worker.", want: "10.212.0.2 10.212.0.3"},
+		{client: "10.212.0.4", name: "worker.", want: "10.212.0.4"},
+		{client: "10.212.0.4", name: "db.", want: "10.215.192.1"},
+		{client: "10.212.0.5", name: "leader.mesos.", want: "foreign"},
+		{client: "10.212.0.3", name: "ended.", want: "foreign"},
+		{client: "10.212.0.3", address: "10.212.0.2", want: "host-2"},
+		{client: "10.212.0.5", address: "10.212.0.2"},
+		{client: "10.212.0.5", address: "10.212.0.5"},
+		{client: "10.212.0.3", address: "10.212.0.6"},
+	} {
+		resolved := actortest.SentOf[*local.NameResolved](s.Receive(kernelPID, &local.ResolveName{Client: row.client, Name: row.name, Address: row.address}))[0]
+		got := strings.Join(resolved.Addresses, " ") + resolved.Name
+		if resolved.Foreign {
+			got = "foreign"
+		}
+		if got != row.want {
+			t.Errorf("%+v: got %q", row, got)
+		}
+	}
+}
+
 func TestAddressPassesToAnotherService(t *testing.T) {
 	s := newScene()
 	s.apply(app("/shop/z", 1, member(1, 2, "")))

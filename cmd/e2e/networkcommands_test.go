@@ -87,6 +87,20 @@ func TestCommandsOfNetwork(t *testing.T) {
 	c.await("It works: db is /data/db, with 2 instances.", "why /shop/web --to=db:80")
 	c.await("doesn't listen on TCP port 81", "why /shop/web --to=db:81")
 
+	t.Run("host names", func(t *testing.T) {
+		shell := func(app, line string) string {
+			return troupe(t, []string{"MESOS_MASTER=" + d.address}, "exec", "-i=false", app, "--", "sh", "-c", line).stdout
+		}
+		c.expect(0, "", "app run /shop/queue --volume=data:/data"+small)
+		for _, app := range []string{"/data/db", "/shop/queue"} {
+			name, address, _ := strings.Cut(strings.TrimSpace(shell(app, "echo $(busybox hostname) $MESOS_CONTAINER_IP")), " ")
+			eventually(t, "another app resolves "+name+" and "+address, func() error {
+				got := shell("/shop/web", "busybox nslookup -type=A "+name+".; busybox nslookup "+address)
+				return errorUnless(strings.Contains(got, "Address: "+address) && strings.Contains(got, "name = "+name), got)
+			})
+		}
+	})
+
 	t.Run("page of the app", func(t *testing.T) {
 		b := openBrowser(t)
 		b.must("Page.navigate", map[string]any{"url": "http://" + d.address + "/#/apps/data/db"}, nil)

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
@@ -86,13 +85,6 @@ func restoreHostnames(directory string, content []byte) error {
 	return text.ReplaceFile(name, content, 0o600)
 }
 
-// derivedHostname returns a name such as shop-db-1a2b3c4d. The suffix keeps it from hiding the name of a service.
-func derivedHostname(app string) string {
-	words := strings.Join(strings.FieldsFunc(app, func(r rune) bool { return !isHostnameCharacter(r) }), "-")
-	const longest = 40
-	return strings.TrimLeft(fmt.Sprintf("%s-%08x", words[max(0, len(words)-longest):], crc32.ChecksumIEEE([]byte(app))), "-")
-}
-
 // Hostname returns the default host name of a container with its own network; empty if its volumes don't require one.
 func (m *Mounts) Hostname(ctx context.Context, info *mesos.ContainerInfo) (hostname string, err error) {
 	for _, volume := range info.GetVolumes() {
@@ -109,7 +101,7 @@ func (m *Mounts) Hostname(ctx context.Context, info *mesos.ContainerInfo) (hostn
 		if kept := names.ByApp[app]; err != nil || kept != "" {
 			return kept, err
 		}
-		hostname = derivedHostname(app)
+		hostname = mount.Hostname()
 	}
 	return hostname, nil
 }

@@ -598,9 +598,11 @@ func (*ProbesDue) Descriptor() ([]byte, []int) {
 
 // A DNS query of a member.
 type ResolveName struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Client        string                 `protobuf:"bytes,1,opt,name=client" json:"client,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name" json:"name,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Client string                 `protobuf:"bytes,1,opt,name=client" json:"client,omitempty"`
+	Name   string                 `protobuf:"bytes,2,opt,name=name" json:"name,omitempty"`
+	// The address in the name of a reverse query; empty for other queries.
+	Address       string `protobuf:"bytes,3,opt,name=address" json:"address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -649,12 +651,21 @@ func (x *ResolveName) GetName() string {
 	return ""
 }
 
+func (x *ResolveName) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
 type NameResolved struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name is not one of this network. The name servers of the host are asked instead.
 	Foreign bool `protobuf:"varint,1,opt,name=foreign" json:"foreign,omitempty"`
 	// Otherwise, no addresses mean that the name doesn't exist.
-	Addresses     []string `protobuf:"bytes,2,rep,name=addresses" json:"addresses,omitempty"`
+	Addresses []string `protobuf:"bytes,2,rep,name=addresses" json:"addresses,omitempty"`
+	// The answer to a reverse query; empty if there is none.
+	Name          string `protobuf:"bytes,3,opt,name=name" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -701,6 +712,13 @@ func (x *NameResolved) GetAddresses() []string {
 		return x.Addresses
 	}
 	return nil
+}
+
+func (x *NameResolved) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
 }
 
 // agent to router process: all containers that must have an interface. Response: ContainersAttached.
@@ -1097,13 +1115,15 @@ const file_local_kernel_proto_rawDesc = "" +
 	"\rProbeAnswered\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05large\x18\x02 \x01(\bR\x05large\"\v\n" +
-	"\tProbesDue\"9\n" +
+	"\tProbesDue\"S\n" +
 	"\vResolveName\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\"F\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\"Z\n" +
 	"\fNameResolved\x12\x18\n" +
 	"\aforeign\x18\x01 \x01(\bR\aforeign\x12\x1c\n" +
-	"\taddresses\x18\x02 \x03(\tR\taddresses\"p\n" +
+	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"p\n" +
 	"\x10AttachContainers\x12 \n" +
 	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\x12:\n" +
 	"\vattachments\x18\x02 \x03(\v2\x18.troupe.local.AttachmentR\vattachments\"\xe4\x01\n" +

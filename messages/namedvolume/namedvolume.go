@@ -5,8 +5,10 @@
 package namedvolume
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"path"
 	"slices"
 	"strconv"
@@ -218,4 +220,16 @@ func HoldTime(request *wire.SyncVolumes) time.Duration {
 		return 0
 	}
 	return time.Minute
+}
+
+// Hostname returns the default host name of a container with this mount, such as shop-db-1a2b3c4d; empty if it needs no stable
+// one. The suffix keeps it from hiding the name of a service.
+func (m Mount) Hostname() string {
+	app := cmp.Or(m.Exclusive, m.Sole)
+	if app == "" {
+		return ""
+	}
+	words := strings.Join(strings.FieldsFunc(app, func(r rune) bool { return !('a' <= r && r <= 'z' || '0' <= r && r <= '9' || r == '-') }), "-")
+	const longest = 40
+	return strings.TrimLeft(fmt.Sprintf("%s-%08x", words[max(0, len(words)-longest):], crc32.ChecksumIEEE([]byte(app))), "-")
 }

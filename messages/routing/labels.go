@@ -75,12 +75,19 @@ func CheckAliases(label string) error {
 		return fmt.Errorf("%d aliases exceed the limit of %d", len(aliases), maxListed)
 	}
 	for _, alias := range aliases {
-		if len(alias) > 253 || !validAlias().MatchString(alias) {
-			return fmt.Errorf("invalid alias '%s': expected a hostname, such as postgres", alias)
+		if err := checkAlias(alias); err != nil {
+			return err
 		}
-		if strings.HasSuffix(alias, ".mesos") {
-			return fmt.Errorf("invalid alias '%s': names that end with .mesos are reserved", alias)
-		}
+	}
+	return nil
+}
+
+func checkAlias(alias string) error {
+	if len(alias) > 253 || !validAlias().MatchString(alias) {
+		return fmt.Errorf("invalid alias '%s': expected a hostname, such as postgres", alias)
+	}
+	if strings.HasSuffix(alias, ".mesos") {
+		return fmt.Errorf("invalid alias '%s': names that end with .mesos are reserved", alias)
 	}
 	return nil
 }

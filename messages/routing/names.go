@@ -40,3 +40,13 @@ func Visible(groups []string) []string {
 func Reaches(client, target []string) bool {
 	return slices.ContainsFunc(Visible(client), func(group string) bool { return slices.Contains(target, group) })
 }
+
+// MemberNames returns the names that a member can have in DNS, without duplicates.
+func MemberNames(candidates ...string) (names []string) {
+	for _, name := range candidates {
+		if name = strings.ToLower(name); checkAlias(name) == nil && name != "localhost" && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}

@@ -178,7 +178,10 @@ type Member struct {
 	// ID of the Service of which it is an instance; empty for a client, such as a job.
 	Service string `protobuf:"bytes,5,opt,name=service" json:"service,omitempty"`
 	// It is about to be stopped and gets no new connections through its service. It is still a client.
-	Withdrawn     bool `protobuf:"varint,6,opt,name=withdrawn" json:"withdrawn,omitempty"`
+	Withdrawn bool `protobuf:"varint,6,opt,name=withdrawn" json:"withdrawn,omitempty"`
+	// Names of this address in its groups, in lower case: the container's host name, and the name in a client's DiscoveryInfo.
+	// The first one answers reverse queries. Names of services take precedence.
+	Names         []string `protobuf:"bytes,7,rep,name=names" json:"names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -253,6 +256,13 @@ func (x *Member) GetWithdrawn() bool {
 		return x.Withdrawn
 	}
 	return false
+}
+
+func (x *Member) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
 }
 
 // An app or a pod on the network.
@@ -966,14 +976,15 @@ const file_routing_routing_proto_rawDesc = "" +
 	"\vcertificate\x18\x06 \x01(\v2\x1b.troupe.routing.CertificateR\vcertificate\"9\n" +
 	"\vCertificate\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
-	"\x06issued\x18\x02 \x01(\x03R\x06issued\"\xa9\x01\n" +
+	"\x06issued\x18\x02 \x01(\x03R\x06issued\"\xbf\x01\n" +
 	"\x06Member\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x19\n" +
 	"\bagent_id\x18\x02 \x01(\tR\aagentId\x12\x1a\n" +
 	"\binstance\x18\x03 \x01(\tR\binstance\x12\x16\n" +
 	"\x06groups\x18\x04 \x03(\tR\x06groups\x12\x18\n" +
 	"\aservice\x18\x05 \x01(\tR\aservice\x12\x1c\n" +
-	"\twithdrawn\x18\x06 \x01(\bR\twithdrawn\"_\n" +
+	"\twithdrawn\x18\x06 \x01(\bR\twithdrawn\x12\x14\n" +
+	"\x05names\x18\a \x03(\tR\x05names\"_\n" +
 	"\aService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\rR\x06number\x12\x14\n" +

@@ -16,8 +16,8 @@ type Table struct {
 	Services  map[string]*Service  // by ID
 	Endpoints map[string]*Endpoint // by instance
 
-	// Addresses of members by agent ID and by service, and IDs of services by short and full name.
-	onHost, ofService, named index
+	// Addresses of members by agent ID, by service and by name, and IDs of services by short and full name.
+	onHost, ofService, withName, named index
 }
 
 // index contains sets of keys.
@@ -49,7 +49,7 @@ type Touched struct {
 func (t *Table) Apply(change *Change) Touched {
 	if t.Hosts == nil {
 		t.Hosts, t.Members, t.Services, t.Endpoints = map[string]*Host{}, map[string]*Member{}, map[string]*Service{}, map[string]*Endpoint{}
-		t.onHost, t.ofService, t.named = index{}, index{}, index{}
+		t.onHost, t.ofService, t.withName, t.named = index{}, index{}, index{}, index{}
 	}
 	if change.GetRange() != "" {
 		t.Range = change.GetRange()
@@ -126,6 +126,12 @@ func (t *Table) applyMembers(change *Change, touched *Touched) {
 		if after != nil {
 			t.onHost.add(after.AgentId, address)
 			t.ofService.add(after.Service, address)
+		}
+		for _, name := range before.GetNames() {
+			t.withName.remove(name, address)
+		}
+		for _, name := range after.GetNames() {
+			t.withName.add(name, address)
 		}
 		touched.Members = append(touched.Members, address)
 		touched.Targets = append(touched.Targets, before.GetService(), after.GetService())
@@ -238,4 +244,21 @@ func (t *Table) Resolve(groups []string, name string) *Service {
 		}
 	}
 	return nil
+}
+
+// ResolveMembers returns the addresses of the members with a name in lower case, in the nearest group that a client in these
+// groups reaches.
+func (t *Table) ResolveMembers(groups []string, name string) (addresses []string) {
+	candidates := lookUp(t.Members, t.withName.sorted(name))
+	for _, group := range Visible(groups) {
+		for _, member := range candidates {
+			if slices.Contains(member.Groups, group) {
+				addresses = append(addresses, member.Address)
+			}
+		}
+		if len(addresses) > 0 {
+			break
+		}
+	}
+	return addresses
 }

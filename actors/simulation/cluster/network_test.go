@@ -415,6 +415,63 @@ func TestWhoMayJoin(t *testing.T) {
 	}
 }
 
+// plainScheduler launches two named tasks on the network with its first offer, and kills the second one at once.
+type plainScheduler struct{ statuses map[string]*mesos.TaskStatus }
+
+func (p *plainScheduler) Offers(s *framework.Session, offers []*mesos.Offer) {
+	var tasks []*mesos.TaskInfo
+	for _, name := range []string{"kept", "killed"} {
+		task := framework.Command(name, "sleep infinity", "cpus:0.1;mem:32")
+		task.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{{Name: new(routing.Name)}}}
+		task.Discovery = &mesos.DiscoveryInfo{Visibility: mesos.DiscoveryInfo_FRAMEWORK.Enum(), Name: &name}
+		tasks = append(tasks, task)
+	}
+	s.Suppress()
+	s.Launch(offers[0], tasks...)
+	s.Kill("killed")
+	s.Decline(offers[1:]...)
+}
+
+func (p *plainScheduler) Update(_ *framework.Session, status *mesos.TaskStatus) {
+	p.statuses[status.GetTaskId().GetValue()] = status
+}
+
+func (s *scene) runPlainScheduler() map[string]*mesos.TaskStatus {
+	p := &plainScheduler{map[string]*mesos.TaskStatus{}}
+	s.addScheduler("plain", func() framework.Scheduler { return p })
+	s.pass(20 * time.Second)
+	return p.statuses
+}
+
+func TestFirstTaskStartsNetwork(t *testing.T) {
+	s := newScene(t, 2)
+	statuses := s.runPlainScheduler()
+	if statuses["kept"].GetState() != mesos.TaskState_TASK_RUNNING || statuses["killed"].GetState() != mesos.TaskState_TASK_KILLED {
+		t.Fatal(statuses)
+	}
+	for _, h := range s.agents {
+		if table := h.table(); len(table.Members) != 1 || len(table.ResolveMembers([]string{"/"}, "kept")) != 1 {
+			t.Errorf("the table of %s: %v", h.hostname, table.Snapshot())
+		}
+	}
+}
+
+func TestTaskThatMayNotStartNetwork(t *testing.T) {
+	outdated := newScene(t, 1)
+	outdated.Leader().AddKind(askerKind, actorOf(func(ctx actors.Context, _ actors.Message) {
+		ctx.Send(outdated.Leader().PID("master"), &local.ClusterVersions{Servers: []*local.ServerVersion{{Name: "master", Address: "old:5050"}}})
+	}))
+	outdated.Leader().Spawn("versions", askerKind, nil)
+	for want, s := range map[string]*scene{ // any order: each has its own cluster
+		"upgrade master at old:5050":  outdated,
+		"not in --service_principals": newScene(t, 1, func(o *Options) { o.MasterConfig.ServicePrincipals = []string{"marathon"} }),
+	} {
+		if status := s.runPlainScheduler()["kept"]; status.GetState() != mesos.TaskState_TASK_ERROR || !strings.Contains(status.GetMessage(), want) || len(s.changes) > 0 {
+			t.Errorf("got %v and %d changes of the table, want %q and none", status, len(s.changes), want)
+		}
+	}
+}
+
 func stormWithNetwork(seed uint64, faults Faults) (*Cluster, error) {
 	options := Options{Seed: seed, Masters: 3, Agents: 4, Marathon: true, Network: true, Storm: 6 * time.Minute, Calm: 20 * time.Minute, Recorders: []actors.Recorder{checks.New()}}
 	options.Faults = faults.Possible(options)

@@ -82,18 +82,24 @@ func (s *nameServer) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 
 // answer returns nil for the names of other networks.
 func (s *nameServer) answer(client string, query *dns.Msg) *dns.Msg {
-	question, resolved := query.Question[0], &local.NameResolved{}
+	question := query.Question[0]
+	request := &local.ResolveName{Client: client, Name: question.Name}
 	// Servers such as MySQL look up the address of each client, and would wait for a name server that can't know it.
-	if !s.network.Load().Contains(reversedAddress(question.Name)) {
-		resolved = s.resolve(&local.ResolveName{Client: client, Name: question.Name})
+	if address := reversedAddress(question.Name); s.network.Load().Contains(address) {
+		request.Address = address.String()
 	}
+	resolved := s.resolve(request)
 	if resolved.Foreign {
 		return nil
 	}
 	response := new(dns.Msg).SetReply(query)
 	response.Authoritative, response.RecursionAvailable = true, true
-	if len(resolved.Addresses) == 0 {
+	if len(resolved.Addresses) == 0 && resolved.Name == "" {
 		response.Rcode = dns.RcodeNameError
+	}
+	if resolved.Name != "" && (question.Qtype == dns.TypePTR || question.Qtype == dns.TypeANY) {
+		header := dns.RR_Header{Name: question.Name, Rrtype: dns.TypePTR, Class: dns.ClassINET, Ttl: ttl}
+		response.Answer = append(response.Answer, &dns.PTR{Hdr: header, Ptr: dns.Fqdn(resolved.Name)})
 	}
 	for _, text := range resolved.Addresses {
 		if address, ok := parseAddress(text); ok && (question.Qtype == dns.TypeA || question.Qtype == dns.TypeANY) {
