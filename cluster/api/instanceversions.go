@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
@@ -26,12 +27,25 @@ func (m *Master) awaitVersions(w http.ResponseWriter, r *http.Request, framework
 	defer cancel()
 	for {
 		versions := m.versions(r.Context(), framework)
+		versions.Quotas = m.quotasFor(access.Rights(r))
 		digest := digestOf(versions, m.namedVolumes(access.Rights(r), framework))
 		if digest != r.Header.Get(calls.DigestHeader) || !sleep.UntilNext(waiting, digestInterval) {
 			w.Header().Set(calls.DigestHeader, digest)
 			return versions
 		}
 	}
+}
+
+// quotasFor returns the quotas for a framework with these permissions. It learns only the names of roles that it may not use.
+func (m *Master) quotasFor(who rights.Set) (quotas []*local.RoleQuota) {
+	for _, config := range m.view.QuotaStatus(nil).Configs {
+		quota := &local.RoleQuota{Role: config.GetRole(), Limits: config.Limits}
+		if err := who.Check(rights.RegisterFramework, quota.Role); err != nil {
+			quota.Limits, quota.Refusal = nil, err.Error()
+		}
+		quotas = append(quotas, quota)
+	}
+	return quotas
 }
 
 func digestOf(messages ...proto.Message) string {

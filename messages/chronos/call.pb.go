@@ -522,7 +522,9 @@ type JobStatus struct {
 	// Parents that have not succeeded since the last run of the job.
 	Awaited []string `protobuf:"bytes,10,rep,name=awaited" json:"awaited,omitempty"`
 	// Time of the next retry after a failed run, in milliseconds since 1970; 0: none.
-	Retry         int64 `protobuf:"varint,11,opt,name=retry" json:"retry,omitempty"`
+	Retry int64 `protobuf:"varint,11,opt,name=retry" json:"retry,omitempty"`
+	// The role for which a queued job needs an offer.
+	Role          string `protobuf:"bytes,12,opt,name=role" json:"role,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -632,6 +634,13 @@ func (x *JobStatus) GetRetry() int64 {
 		return x.Retry
 	}
 	return 0
+}
+
+func (x *JobStatus) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
 }
 
 // Runs a job immediately. Response: Done.
@@ -1301,7 +1310,7 @@ const file_chronos_call_proto_rawDesc = "" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"]\n" +
 	"\tJobsFound\x12-\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x19.troupe.chronos.JobStatusR\x04jobs\x12!\n" +
-	"\fframework_id\x18\x02 \x01(\tR\vframeworkId\"\xc0\x02\n" +
+	"\fframework_id\x18\x02 \x01(\tR\vframeworkId\"\xd4\x02\n" +
 	"\tJobStatus\x12%\n" +
 	"\x03job\x18\x01 \x01(\v2\x13.troupe.chronos.JobR\x03job\x12\x16\n" +
 	"\x06queued\x18\x02 \x01(\bR\x06queued\x12\x16\n" +
@@ -1314,7 +1323,8 @@ const file_chronos_call_proto_rawDesc = "" +
 	"\x04left\x18\t \x01(\x03R\x04left\x12\x18\n" +
 	"\aawaited\x18\n" +
 	" \x03(\tR\aawaited\x12\x14\n" +
-	"\x05retry\x18\v \x01(\x03R\x05retry\"h\n" +
+	"\x05retry\x18\v \x01(\x03R\x05retry\x12\x12\n" +
+	"\x04role\x18\f \x01(\tR\x04role\"h\n" +
 	"\x06RunJob\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\targuments\x18\x02 \x01(\tR\targuments\x12,\n" +

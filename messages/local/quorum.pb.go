@@ -70,7 +70,7 @@ func (x ChangeMember_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeMember_Kind.Descriptor instead.
 func (ChangeMember_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{23, 0}
+	return file_local_quorum_proto_rawDescGZIP(), []int{24, 0}
 }
 
 type QuorumConfig struct {
@@ -1560,7 +1560,9 @@ type ClusterVersions struct {
 	UsualVersion string `protobuf:"bytes,2,opt,name=usual_version,json=usualVersion" json:"usual_version,omitempty"`
 	UsualAgents  uint32 `protobuf:"varint,3,opt,name=usual_agents,json=usualAgents" json:"usual_agents,omitempty"`
 	// The versions of the other registered agents, by ID.
-	OtherAgents   map[string]string `protobuf:"bytes,4,rep,name=other_agents,json=otherAgents" json:"other_agents,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	OtherAgents map[string]string `protobuf:"bytes,4,rep,name=other_agents,json=otherAgents" json:"other_agents,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The roles with a quota, sorted. They are part of this response because services wait for its changes.
+	Quotas        []*RoleQuota `protobuf:"bytes,5,rep,name=quotas" json:"quotas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1623,6 +1625,74 @@ func (x *ClusterVersions) GetOtherAgents() map[string]string {
 	return nil
 }
 
+func (x *ClusterVersions) GetQuotas() []*RoleQuota {
+	if x != nil {
+		return x.Quotas
+	}
+	return nil
+}
+
+type RoleQuota struct {
+	state  protoimpl.MessageState      `protogen:"open.v1"`
+	Role   string                      `protobuf:"bytes,1,opt,name=role" json:"role,omitempty"`
+	Limits map[string]*v1.Value_Scalar `protobuf:"bytes,2,rep,name=limits" json:"limits,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Why the requesting framework may not subscribe to the role; empty if it may.
+	Refusal       string `protobuf:"bytes,3,opt,name=refusal" json:"refusal,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RoleQuota) Reset() {
+	*x = RoleQuota{}
+	mi := &file_local_quorum_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RoleQuota) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RoleQuota) ProtoMessage() {}
+
+func (x *RoleQuota) ProtoReflect() protoreflect.Message {
+	mi := &file_local_quorum_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RoleQuota.ProtoReflect.Descriptor instead.
+func (*RoleQuota) Descriptor() ([]byte, []int) {
+	return file_local_quorum_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *RoleQuota) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *RoleQuota) GetLimits() map[string]*v1.Value_Scalar {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
+func (x *RoleQuota) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
 type ServerVersion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "master", or the name of a framework.
@@ -1638,7 +1708,7 @@ type ServerVersion struct {
 
 func (x *ServerVersion) Reset() {
 	*x = ServerVersion{}
-	mi := &file_local_quorum_proto_msgTypes[19]
+	mi := &file_local_quorum_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1650,7 +1720,7 @@ func (x *ServerVersion) String() string {
 func (*ServerVersion) ProtoMessage() {}
 
 func (x *ServerVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[19]
+	mi := &file_local_quorum_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1663,7 +1733,7 @@ func (x *ServerVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerVersion.ProtoReflect.Descriptor instead.
 func (*ServerVersion) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{19}
+	return file_local_quorum_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ServerVersion) GetName() string {
@@ -1713,7 +1783,7 @@ type QuorumCommand struct {
 
 func (x *QuorumCommand) Reset() {
 	*x = QuorumCommand{}
-	mi := &file_local_quorum_proto_msgTypes[20]
+	mi := &file_local_quorum_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1725,7 +1795,7 @@ func (x *QuorumCommand) String() string {
 func (*QuorumCommand) ProtoMessage() {}
 
 func (x *QuorumCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[20]
+	mi := &file_local_quorum_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1738,7 +1808,7 @@ func (x *QuorumCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumCommand.ProtoReflect.Descriptor instead.
 func (*QuorumCommand) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{20}
+	return file_local_quorum_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *QuorumCommand) GetProposer() string {
@@ -1838,7 +1908,7 @@ type RecordMembers struct {
 
 func (x *RecordMembers) Reset() {
 	*x = RecordMembers{}
-	mi := &file_local_quorum_proto_msgTypes[21]
+	mi := &file_local_quorum_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1850,7 +1920,7 @@ func (x *RecordMembers) String() string {
 func (*RecordMembers) ProtoMessage() {}
 
 func (x *RecordMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[21]
+	mi := &file_local_quorum_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1863,7 +1933,7 @@ func (x *RecordMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordMembers.ProtoReflect.Descriptor instead.
 func (*RecordMembers) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{21}
+	return file_local_quorum_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RecordMembers) GetMembers() []*MemberRecord {
@@ -1886,7 +1956,7 @@ type MemberRecord struct {
 
 func (x *MemberRecord) Reset() {
 	*x = MemberRecord{}
-	mi := &file_local_quorum_proto_msgTypes[22]
+	mi := &file_local_quorum_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1898,7 +1968,7 @@ func (x *MemberRecord) String() string {
 func (*MemberRecord) ProtoMessage() {}
 
 func (x *MemberRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[22]
+	mi := &file_local_quorum_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1911,7 +1981,7 @@ func (x *MemberRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRecord.ProtoReflect.Descriptor instead.
 func (*MemberRecord) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{22}
+	return file_local_quorum_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *MemberRecord) GetAddress() string {
@@ -1946,7 +2016,7 @@ type ChangeMember struct {
 
 func (x *ChangeMember) Reset() {
 	*x = ChangeMember{}
-	mi := &file_local_quorum_proto_msgTypes[23]
+	mi := &file_local_quorum_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1958,7 +2028,7 @@ func (x *ChangeMember) String() string {
 func (*ChangeMember) ProtoMessage() {}
 
 func (x *ChangeMember) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[23]
+	mi := &file_local_quorum_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1971,7 +2041,7 @@ func (x *ChangeMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMember.ProtoReflect.Descriptor instead.
 func (*ChangeMember) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{23}
+	return file_local_quorum_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ChangeMember) GetKind() ChangeMember_Kind {
@@ -1999,7 +2069,7 @@ type ChangeMasters struct {
 
 func (x *ChangeMasters) Reset() {
 	*x = ChangeMasters{}
-	mi := &file_local_quorum_proto_msgTypes[24]
+	mi := &file_local_quorum_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2011,7 +2081,7 @@ func (x *ChangeMasters) String() string {
 func (*ChangeMasters) ProtoMessage() {}
 
 func (x *ChangeMasters) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[24]
+	mi := &file_local_quorum_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2024,7 +2094,7 @@ func (x *ChangeMasters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMasters.ProtoReflect.Descriptor instead.
 func (*ChangeMasters) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{24}
+	return file_local_quorum_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ChangeMasters) GetAdd() string {
@@ -2055,7 +2125,7 @@ type MastersChanged struct {
 
 func (x *MastersChanged) Reset() {
 	*x = MastersChanged{}
-	mi := &file_local_quorum_proto_msgTypes[25]
+	mi := &file_local_quorum_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2067,7 +2137,7 @@ func (x *MastersChanged) String() string {
 func (*MastersChanged) ProtoMessage() {}
 
 func (x *MastersChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[25]
+	mi := &file_local_quorum_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2080,7 +2150,7 @@ func (x *MastersChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MastersChanged.ProtoReflect.Descriptor instead.
 func (*MastersChanged) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{25}
+	return file_local_quorum_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *MastersChanged) GetRefusal() string {
@@ -2123,7 +2193,7 @@ type BeginEpoch struct {
 
 func (x *BeginEpoch) Reset() {
 	*x = BeginEpoch{}
-	mi := &file_local_quorum_proto_msgTypes[26]
+	mi := &file_local_quorum_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2135,7 +2205,7 @@ func (x *BeginEpoch) String() string {
 func (*BeginEpoch) ProtoMessage() {}
 
 func (x *BeginEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[26]
+	mi := &file_local_quorum_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2148,7 +2218,7 @@ func (x *BeginEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginEpoch.ProtoReflect.Descriptor instead.
 func (*BeginEpoch) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{26}
+	return file_local_quorum_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *BeginEpoch) GetMaster() *v1.MasterInfo {
@@ -2209,7 +2279,7 @@ type CopyFrameworkData struct {
 
 func (x *CopyFrameworkData) Reset() {
 	*x = CopyFrameworkData{}
-	mi := &file_local_quorum_proto_msgTypes[27]
+	mi := &file_local_quorum_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2221,7 +2291,7 @@ func (x *CopyFrameworkData) String() string {
 func (*CopyFrameworkData) ProtoMessage() {}
 
 func (x *CopyFrameworkData) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[27]
+	mi := &file_local_quorum_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2234,7 +2304,7 @@ func (x *CopyFrameworkData) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFrameworkData.ProtoReflect.Descriptor instead.
 func (*CopyFrameworkData) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{27}
+	return file_local_quorum_proto_rawDescGZIP(), []int{28}
 }
 
 type FrameworkDataCopied struct {
@@ -2247,7 +2317,7 @@ type FrameworkDataCopied struct {
 
 func (x *FrameworkDataCopied) Reset() {
 	*x = FrameworkDataCopied{}
-	mi := &file_local_quorum_proto_msgTypes[28]
+	mi := &file_local_quorum_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2259,7 +2329,7 @@ func (x *FrameworkDataCopied) String() string {
 func (*FrameworkDataCopied) ProtoMessage() {}
 
 func (x *FrameworkDataCopied) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[28]
+	mi := &file_local_quorum_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2272,7 +2342,7 @@ func (x *FrameworkDataCopied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FrameworkDataCopied.ProtoReflect.Descriptor instead.
 func (*FrameworkDataCopied) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{28}
+	return file_local_quorum_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *FrameworkDataCopied) GetFrameworks() []*FrameworkData {
@@ -2305,7 +2375,7 @@ type FrameworkData struct {
 
 func (x *FrameworkData) Reset() {
 	*x = FrameworkData{}
-	mi := &file_local_quorum_proto_msgTypes[29]
+	mi := &file_local_quorum_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2317,7 +2387,7 @@ func (x *FrameworkData) String() string {
 func (*FrameworkData) ProtoMessage() {}
 
 func (x *FrameworkData) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[29]
+	mi := &file_local_quorum_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2330,7 +2400,7 @@ func (x *FrameworkData) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FrameworkData.ProtoReflect.Descriptor instead.
 func (*FrameworkData) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{29}
+	return file_local_quorum_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *FrameworkData) GetFramework() string {
@@ -2397,7 +2467,7 @@ type QuorumState struct {
 
 func (x *QuorumState) Reset() {
 	*x = QuorumState{}
-	mi := &file_local_quorum_proto_msgTypes[30]
+	mi := &file_local_quorum_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2409,7 +2479,7 @@ func (x *QuorumState) String() string {
 func (*QuorumState) ProtoMessage() {}
 
 func (x *QuorumState) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[30]
+	mi := &file_local_quorum_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2422,7 +2492,7 @@ func (x *QuorumState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumState.ProtoReflect.Descriptor instead.
 func (*QuorumState) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{30}
+	return file_local_quorum_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *QuorumState) GetCluster() string {
@@ -2506,7 +2576,7 @@ type RefuseMember struct {
 
 func (x *RefuseMember) Reset() {
 	*x = RefuseMember{}
-	mi := &file_local_quorum_proto_msgTypes[31]
+	mi := &file_local_quorum_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2518,7 +2588,7 @@ func (x *RefuseMember) String() string {
 func (*RefuseMember) ProtoMessage() {}
 
 func (x *RefuseMember) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[31]
+	mi := &file_local_quorum_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2531,7 +2601,7 @@ func (x *RefuseMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefuseMember.ProtoReflect.Descriptor instead.
 func (*RefuseMember) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{31}
+	return file_local_quorum_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RefuseMember) GetAddress() string {
@@ -2557,7 +2627,7 @@ type ShowQuorum struct {
 
 func (x *ShowQuorum) Reset() {
 	*x = ShowQuorum{}
-	mi := &file_local_quorum_proto_msgTypes[32]
+	mi := &file_local_quorum_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2569,7 +2639,7 @@ func (x *ShowQuorum) String() string {
 func (*ShowQuorum) ProtoMessage() {}
 
 func (x *ShowQuorum) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[32]
+	mi := &file_local_quorum_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2582,7 +2652,7 @@ func (x *ShowQuorum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowQuorum.ProtoReflect.Descriptor instead.
 func (*ShowQuorum) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{32}
+	return file_local_quorum_proto_rawDescGZIP(), []int{33}
 }
 
 type QuorumShown struct {
@@ -2603,7 +2673,7 @@ type QuorumShown struct {
 
 func (x *QuorumShown) Reset() {
 	*x = QuorumShown{}
-	mi := &file_local_quorum_proto_msgTypes[33]
+	mi := &file_local_quorum_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2615,7 +2685,7 @@ func (x *QuorumShown) String() string {
 func (*QuorumShown) ProtoMessage() {}
 
 func (x *QuorumShown) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[33]
+	mi := &file_local_quorum_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2628,7 +2698,7 @@ func (x *QuorumShown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumShown.ProtoReflect.Descriptor instead.
 func (*QuorumShown) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{33}
+	return file_local_quorum_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *QuorumShown) GetMembers() []*QuorumMember {
@@ -2700,7 +2770,7 @@ type QuorumMember struct {
 
 func (x *QuorumMember) Reset() {
 	*x = QuorumMember{}
-	mi := &file_local_quorum_proto_msgTypes[34]
+	mi := &file_local_quorum_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2712,7 +2782,7 @@ func (x *QuorumMember) String() string {
 func (*QuorumMember) ProtoMessage() {}
 
 func (x *QuorumMember) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[34]
+	mi := &file_local_quorum_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2725,7 +2795,7 @@ func (x *QuorumMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumMember.ProtoReflect.Descriptor instead.
 func (*QuorumMember) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{34}
+	return file_local_quorum_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *QuorumMember) GetAddress() string {
@@ -2788,7 +2858,7 @@ type InitQuorum struct {
 
 func (x *InitQuorum) Reset() {
 	*x = InitQuorum{}
-	mi := &file_local_quorum_proto_msgTypes[35]
+	mi := &file_local_quorum_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2800,7 +2870,7 @@ func (x *InitQuorum) String() string {
 func (*InitQuorum) ProtoMessage() {}
 
 func (x *InitQuorum) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[35]
+	mi := &file_local_quorum_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2813,7 +2883,7 @@ func (x *InitQuorum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitQuorum.ProtoReflect.Descriptor instead.
 func (*InitQuorum) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{35}
+	return file_local_quorum_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *InitQuorum) GetWithout() []string {
@@ -2840,7 +2910,7 @@ type RestoreQuorum struct {
 
 func (x *RestoreQuorum) Reset() {
 	*x = RestoreQuorum{}
-	mi := &file_local_quorum_proto_msgTypes[36]
+	mi := &file_local_quorum_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2852,7 +2922,7 @@ func (x *RestoreQuorum) String() string {
 func (*RestoreQuorum) ProtoMessage() {}
 
 func (x *RestoreQuorum) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[36]
+	mi := &file_local_quorum_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2865,7 +2935,7 @@ func (x *RestoreQuorum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreQuorum.ProtoReflect.Descriptor instead.
 func (*RestoreQuorum) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{36}
+	return file_local_quorum_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RestoreQuorum) GetState() *QuorumState {
@@ -2897,7 +2967,7 @@ type QuorumHeartbeatDue struct {
 
 func (x *QuorumHeartbeatDue) Reset() {
 	*x = QuorumHeartbeatDue{}
-	mi := &file_local_quorum_proto_msgTypes[37]
+	mi := &file_local_quorum_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2909,7 +2979,7 @@ func (x *QuorumHeartbeatDue) String() string {
 func (*QuorumHeartbeatDue) ProtoMessage() {}
 
 func (x *QuorumHeartbeatDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[37]
+	mi := &file_local_quorum_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2922,7 +2992,7 @@ func (x *QuorumHeartbeatDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumHeartbeatDue.ProtoReflect.Descriptor instead.
 func (*QuorumHeartbeatDue) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{37}
+	return file_local_quorum_proto_rawDescGZIP(), []int{38}
 }
 
 type CampaignDue struct {
@@ -2933,7 +3003,7 @@ type CampaignDue struct {
 
 func (x *CampaignDue) Reset() {
 	*x = CampaignDue{}
-	mi := &file_local_quorum_proto_msgTypes[38]
+	mi := &file_local_quorum_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2945,7 +3015,7 @@ func (x *CampaignDue) String() string {
 func (*CampaignDue) ProtoMessage() {}
 
 func (x *CampaignDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[38]
+	mi := &file_local_quorum_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2958,7 +3028,7 @@ func (x *CampaignDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CampaignDue.ProtoReflect.Descriptor instead.
 func (*CampaignDue) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{38}
+	return file_local_quorum_proto_rawDescGZIP(), []int{39}
 }
 
 type QuorumRetryDue struct {
@@ -2969,7 +3039,7 @@ type QuorumRetryDue struct {
 
 func (x *QuorumRetryDue) Reset() {
 	*x = QuorumRetryDue{}
-	mi := &file_local_quorum_proto_msgTypes[39]
+	mi := &file_local_quorum_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2981,7 +3051,7 @@ func (x *QuorumRetryDue) String() string {
 func (*QuorumRetryDue) ProtoMessage() {}
 
 func (x *QuorumRetryDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_quorum_proto_msgTypes[39]
+	mi := &file_local_quorum_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2994,7 +3064,7 @@ func (x *QuorumRetryDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumRetryDue.ProtoReflect.Descriptor instead.
 func (*QuorumRetryDue) Descriptor() ([]byte, []int) {
-	return file_local_quorum_proto_rawDescGZIP(), []int{39}
+	return file_local_quorum_proto_rawDescGZIP(), []int{40}
 }
 
 var File_local_quorum_proto protoreflect.FileDescriptor
@@ -3106,15 +3176,23 @@ const file_local_quorum_proto_rawDesc = "" +
 	"\x0evolumes_synced\x18G \x01(\v2\x1a.troupe.wire.VolumesSyncedH\x00R\rvolumesSyncedB\b\n" +
 	"\x06answer\",\n" +
 	"\fListVersions\x12\x1c\n" +
-	"\tframework\x18\x01 \x01(\tR\tframework\"\xa3\x02\n" +
+	"\tframework\x18\x01 \x01(\tR\tframework\"\xd4\x02\n" +
 	"\x0fClusterVersions\x125\n" +
 	"\aservers\x18\x01 \x03(\v2\x1b.troupe.local.ServerVersionR\aservers\x12#\n" +
 	"\rusual_version\x18\x02 \x01(\tR\fusualVersion\x12!\n" +
 	"\fusual_agents\x18\x03 \x01(\rR\vusualAgents\x12Q\n" +
-	"\fother_agents\x18\x04 \x03(\v2..troupe.local.ClusterVersions.OtherAgentsEntryR\votherAgents\x1a>\n" +
+	"\fother_agents\x18\x04 \x03(\v2..troupe.local.ClusterVersions.OtherAgentsEntryR\votherAgents\x12/\n" +
+	"\x06quotas\x18\x05 \x03(\v2\x17.troupe.local.RoleQuotaR\x06quotas\x1a>\n" +
 	"\x10OtherAgentsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"q\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc9\x01\n" +
+	"\tRoleQuota\x12\x12\n" +
+	"\x04role\x18\x01 \x01(\tR\x04role\x12;\n" +
+	"\x06limits\x18\x02 \x03(\v2#.troupe.local.RoleQuota.LimitsEntryR\x06limits\x12\x18\n" +
+	"\arefusal\x18\x03 \x01(\tR\arefusal\x1aQ\n" +
+	"\vLimitsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
+	"\x05value\x18\x02 \x01(\v2\x16.mesos.v1.Value.ScalarR\x05value:\x028\x01\"q\n" +
 	"\rServerVersion\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x18\n" +
@@ -3232,7 +3310,7 @@ func file_local_quorum_proto_rawDescGZIP() []byte {
 }
 
 var file_local_quorum_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_local_quorum_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_local_quorum_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_local_quorum_proto_goTypes = []any{
 	(ChangeMember_Kind)(0),      // 0: troupe.local.ChangeMember.Kind
 	(*QuorumConfig)(nil),        // 1: troupe.local.QuorumConfig
@@ -3254,88 +3332,94 @@ var file_local_quorum_proto_goTypes = []any{
 	(*InstanceResponse)(nil),    // 17: troupe.local.InstanceResponse
 	(*ListVersions)(nil),        // 18: troupe.local.ListVersions
 	(*ClusterVersions)(nil),     // 19: troupe.local.ClusterVersions
-	(*ServerVersion)(nil),       // 20: troupe.local.ServerVersion
-	(*QuorumCommand)(nil),       // 21: troupe.local.QuorumCommand
-	(*RecordMembers)(nil),       // 22: troupe.local.RecordMembers
-	(*MemberRecord)(nil),        // 23: troupe.local.MemberRecord
-	(*ChangeMember)(nil),        // 24: troupe.local.ChangeMember
-	(*ChangeMasters)(nil),       // 25: troupe.local.ChangeMasters
-	(*MastersChanged)(nil),      // 26: troupe.local.MastersChanged
-	(*BeginEpoch)(nil),          // 27: troupe.local.BeginEpoch
-	(*CopyFrameworkData)(nil),   // 28: troupe.local.CopyFrameworkData
-	(*FrameworkDataCopied)(nil), // 29: troupe.local.FrameworkDataCopied
-	(*FrameworkData)(nil),       // 30: troupe.local.FrameworkData
-	(*QuorumState)(nil),         // 31: troupe.local.QuorumState
-	(*RefuseMember)(nil),        // 32: troupe.local.RefuseMember
-	(*ShowQuorum)(nil),          // 33: troupe.local.ShowQuorum
-	(*QuorumShown)(nil),         // 34: troupe.local.QuorumShown
-	(*QuorumMember)(nil),        // 35: troupe.local.QuorumMember
-	(*InitQuorum)(nil),          // 36: troupe.local.InitQuorum
-	(*RestoreQuorum)(nil),       // 37: troupe.local.RestoreQuorum
-	(*QuorumHeartbeatDue)(nil),  // 38: troupe.local.QuorumHeartbeatDue
-	(*CampaignDue)(nil),         // 39: troupe.local.CampaignDue
-	(*QuorumRetryDue)(nil),      // 40: troupe.local.QuorumRetryDue
-	nil,                         // 41: troupe.local.ClusterVersions.OtherAgentsEntry
-	(*wire.LogSnapshot)(nil),    // 42: troupe.wire.LogSnapshot
-	(*wire.LogEntry)(nil),       // 43: troupe.wire.LogEntry
-	(*wire.QuorumIdentity)(nil), // 44: troupe.wire.QuorumIdentity
-	(*v1.MasterInfo)(nil),       // 45: mesos.v1.MasterInfo
-	(*Entry)(nil),               // 46: troupe.local.Entry
-	(*ListVolumes)(nil),         // 47: troupe.local.ListVolumes
-	(*wire.SyncVolumes)(nil),    // 48: troupe.wire.SyncVolumes
-	(*EntriesFetched)(nil),      // 49: troupe.local.EntriesFetched
-	(*EntriesStored)(nil),       // 50: troupe.local.EntriesStored
-	(*ClusterVolumes)(nil),      // 51: troupe.local.ClusterVolumes
-	(*wire.VolumesSynced)(nil),  // 52: troupe.wire.VolumesSynced
+	(*RoleQuota)(nil),           // 20: troupe.local.RoleQuota
+	(*ServerVersion)(nil),       // 21: troupe.local.ServerVersion
+	(*QuorumCommand)(nil),       // 22: troupe.local.QuorumCommand
+	(*RecordMembers)(nil),       // 23: troupe.local.RecordMembers
+	(*MemberRecord)(nil),        // 24: troupe.local.MemberRecord
+	(*ChangeMember)(nil),        // 25: troupe.local.ChangeMember
+	(*ChangeMasters)(nil),       // 26: troupe.local.ChangeMasters
+	(*MastersChanged)(nil),      // 27: troupe.local.MastersChanged
+	(*BeginEpoch)(nil),          // 28: troupe.local.BeginEpoch
+	(*CopyFrameworkData)(nil),   // 29: troupe.local.CopyFrameworkData
+	(*FrameworkDataCopied)(nil), // 30: troupe.local.FrameworkDataCopied
+	(*FrameworkData)(nil),       // 31: troupe.local.FrameworkData
+	(*QuorumState)(nil),         // 32: troupe.local.QuorumState
+	(*RefuseMember)(nil),        // 33: troupe.local.RefuseMember
+	(*ShowQuorum)(nil),          // 34: troupe.local.ShowQuorum
+	(*QuorumShown)(nil),         // 35: troupe.local.QuorumShown
+	(*QuorumMember)(nil),        // 36: troupe.local.QuorumMember
+	(*InitQuorum)(nil),          // 37: troupe.local.InitQuorum
+	(*RestoreQuorum)(nil),       // 38: troupe.local.RestoreQuorum
+	(*QuorumHeartbeatDue)(nil),  // 39: troupe.local.QuorumHeartbeatDue
+	(*CampaignDue)(nil),         // 40: troupe.local.CampaignDue
+	(*QuorumRetryDue)(nil),      // 41: troupe.local.QuorumRetryDue
+	nil,                         // 42: troupe.local.ClusterVersions.OtherAgentsEntry
+	nil,                         // 43: troupe.local.RoleQuota.LimitsEntry
+	(*wire.LogSnapshot)(nil),    // 44: troupe.wire.LogSnapshot
+	(*wire.LogEntry)(nil),       // 45: troupe.wire.LogEntry
+	(*wire.QuorumIdentity)(nil), // 46: troupe.wire.QuorumIdentity
+	(*v1.MasterInfo)(nil),       // 47: mesos.v1.MasterInfo
+	(*Entry)(nil),               // 48: troupe.local.Entry
+	(*ListVolumes)(nil),         // 49: troupe.local.ListVolumes
+	(*wire.SyncVolumes)(nil),    // 50: troupe.wire.SyncVolumes
+	(*EntriesFetched)(nil),      // 51: troupe.local.EntriesFetched
+	(*EntriesStored)(nil),       // 52: troupe.local.EntriesStored
+	(*ClusterVolumes)(nil),      // 53: troupe.local.ClusterVolumes
+	(*wire.VolumesSynced)(nil),  // 54: troupe.wire.VolumesSynced
+	(*v1.Value_Scalar)(nil),     // 55: mesos.v1.Value.Scalar
 }
 var file_local_quorum_proto_depIdxs = []int32{
-	42, // 0: troupe.local.QuorumLogRead.snapshot:type_name -> troupe.wire.LogSnapshot
-	43, // 1: troupe.local.QuorumLogRead.entries:type_name -> troupe.wire.LogEntry
-	44, // 2: troupe.local.QuorumLogRead.identity:type_name -> troupe.wire.QuorumIdentity
-	42, // 3: troupe.local.WriteQuorumLog.snapshot:type_name -> troupe.wire.LogSnapshot
-	43, // 4: troupe.local.WriteQuorumLog.entries:type_name -> troupe.wire.LogEntry
-	44, // 5: troupe.local.WriteQuorumLog.identity:type_name -> troupe.wire.QuorumIdentity
-	45, // 6: troupe.local.JoinElection.master:type_name -> mesos.v1.MasterInfo
-	45, // 7: troupe.local.LeadershipChanged.leader:type_name -> mesos.v1.MasterInfo
-	35, // 8: troupe.local.LeadershipChanged.unable:type_name -> troupe.local.QuorumMember
-	46, // 9: troupe.local.ChangeEntries.put:type_name -> troupe.local.Entry
-	45, // 10: troupe.local.RegisterInstance.instance:type_name -> mesos.v1.MasterInfo
-	45, // 11: troupe.local.InstanceRegistered.leader:type_name -> mesos.v1.MasterInfo
+	44, // 0: troupe.local.QuorumLogRead.snapshot:type_name -> troupe.wire.LogSnapshot
+	45, // 1: troupe.local.QuorumLogRead.entries:type_name -> troupe.wire.LogEntry
+	46, // 2: troupe.local.QuorumLogRead.identity:type_name -> troupe.wire.QuorumIdentity
+	44, // 3: troupe.local.WriteQuorumLog.snapshot:type_name -> troupe.wire.LogSnapshot
+	45, // 4: troupe.local.WriteQuorumLog.entries:type_name -> troupe.wire.LogEntry
+	46, // 5: troupe.local.WriteQuorumLog.identity:type_name -> troupe.wire.QuorumIdentity
+	47, // 6: troupe.local.JoinElection.master:type_name -> mesos.v1.MasterInfo
+	47, // 7: troupe.local.LeadershipChanged.leader:type_name -> mesos.v1.MasterInfo
+	36, // 8: troupe.local.LeadershipChanged.unable:type_name -> troupe.local.QuorumMember
+	48, // 9: troupe.local.ChangeEntries.put:type_name -> troupe.local.Entry
+	47, // 10: troupe.local.RegisterInstance.instance:type_name -> mesos.v1.MasterInfo
+	47, // 11: troupe.local.InstanceRegistered.leader:type_name -> mesos.v1.MasterInfo
 	14, // 12: troupe.local.InstanceCall.stand:type_name -> troupe.local.RegisterInstance
 	11, // 13: troupe.local.InstanceCall.read:type_name -> troupe.local.ReadEntries
 	12, // 14: troupe.local.InstanceCall.change:type_name -> troupe.local.ChangeEntries
 	18, // 15: troupe.local.InstanceCall.versions:type_name -> troupe.local.ListVersions
-	47, // 16: troupe.local.InstanceCall.volumes:type_name -> troupe.local.ListVolumes
-	48, // 17: troupe.local.InstanceCall.sync_volumes:type_name -> troupe.wire.SyncVolumes
+	49, // 16: troupe.local.InstanceCall.volumes:type_name -> troupe.local.ListVolumes
+	50, // 17: troupe.local.InstanceCall.sync_volumes:type_name -> troupe.wire.SyncVolumes
 	15, // 18: troupe.local.InstanceResponse.standing:type_name -> troupe.local.InstanceRegistered
-	49, // 19: troupe.local.InstanceResponse.fetched:type_name -> troupe.local.EntriesFetched
-	50, // 20: troupe.local.InstanceResponse.stored:type_name -> troupe.local.EntriesStored
+	51, // 19: troupe.local.InstanceResponse.fetched:type_name -> troupe.local.EntriesFetched
+	52, // 20: troupe.local.InstanceResponse.stored:type_name -> troupe.local.EntriesStored
 	19, // 21: troupe.local.InstanceResponse.versions:type_name -> troupe.local.ClusterVersions
-	51, // 22: troupe.local.InstanceResponse.volumes:type_name -> troupe.local.ClusterVolumes
-	52, // 23: troupe.local.InstanceResponse.volumes_synced:type_name -> troupe.wire.VolumesSynced
-	20, // 24: troupe.local.ClusterVersions.servers:type_name -> troupe.local.ServerVersion
-	41, // 25: troupe.local.ClusterVersions.other_agents:type_name -> troupe.local.ClusterVersions.OtherAgentsEntry
-	27, // 26: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
-	12, // 27: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
-	24, // 28: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
-	22, // 29: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
-	23, // 30: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
-	0,  // 31: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
-	45, // 32: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
-	30, // 33: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
-	45, // 34: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
-	46, // 35: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
-	45, // 36: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
-	46, // 37: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
-	30, // 38: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
-	23, // 39: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
-	35, // 40: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
-	31, // 41: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
-	42, // [42:42] is the sub-list for method output_type
-	42, // [42:42] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	53, // 22: troupe.local.InstanceResponse.volumes:type_name -> troupe.local.ClusterVolumes
+	54, // 23: troupe.local.InstanceResponse.volumes_synced:type_name -> troupe.wire.VolumesSynced
+	21, // 24: troupe.local.ClusterVersions.servers:type_name -> troupe.local.ServerVersion
+	42, // 25: troupe.local.ClusterVersions.other_agents:type_name -> troupe.local.ClusterVersions.OtherAgentsEntry
+	20, // 26: troupe.local.ClusterVersions.quotas:type_name -> troupe.local.RoleQuota
+	43, // 27: troupe.local.RoleQuota.limits:type_name -> troupe.local.RoleQuota.LimitsEntry
+	28, // 28: troupe.local.QuorumCommand.begin_epoch:type_name -> troupe.local.BeginEpoch
+	12, // 29: troupe.local.QuorumCommand.change_entries:type_name -> troupe.local.ChangeEntries
+	25, // 30: troupe.local.QuorumCommand.change_member:type_name -> troupe.local.ChangeMember
+	23, // 31: troupe.local.QuorumCommand.record_members:type_name -> troupe.local.RecordMembers
+	24, // 32: troupe.local.RecordMembers.members:type_name -> troupe.local.MemberRecord
+	0,  // 33: troupe.local.ChangeMember.kind:type_name -> troupe.local.ChangeMember.Kind
+	47, // 34: troupe.local.BeginEpoch.master:type_name -> mesos.v1.MasterInfo
+	31, // 35: troupe.local.FrameworkDataCopied.frameworks:type_name -> troupe.local.FrameworkData
+	47, // 36: troupe.local.FrameworkData.leader:type_name -> mesos.v1.MasterInfo
+	48, // 37: troupe.local.FrameworkData.entries:type_name -> troupe.local.Entry
+	47, // 38: troupe.local.QuorumState.leader:type_name -> mesos.v1.MasterInfo
+	48, // 39: troupe.local.QuorumState.entries:type_name -> troupe.local.Entry
+	31, // 40: troupe.local.QuorumState.frameworks:type_name -> troupe.local.FrameworkData
+	24, // 41: troupe.local.QuorumState.records:type_name -> troupe.local.MemberRecord
+	36, // 42: troupe.local.QuorumShown.members:type_name -> troupe.local.QuorumMember
+	32, // 43: troupe.local.RestoreQuorum.state:type_name -> troupe.local.QuorumState
+	55, // 44: troupe.local.RoleQuota.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
+	45, // [45:45] is the sub-list for method output_type
+	45, // [45:45] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_local_quorum_proto_init() }
@@ -3361,7 +3445,7 @@ func file_local_quorum_proto_init() {
 		(*InstanceResponse_Volumes)(nil),
 		(*InstanceResponse_VolumesSynced)(nil),
 	}
-	file_local_quorum_proto_msgTypes[20].OneofWrappers = []any{
+	file_local_quorum_proto_msgTypes[21].OneofWrappers = []any{
 		(*QuorumCommand_BeginEpoch)(nil),
 		(*QuorumCommand_ChangeEntries)(nil),
 		(*QuorumCommand_ChangeMember)(nil),
@@ -3373,7 +3457,7 @@ func file_local_quorum_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_quorum_proto_rawDesc), len(file_local_quorum_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   41,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

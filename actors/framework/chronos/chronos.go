@@ -56,6 +56,9 @@ type Chronos struct {
 	// more: more jobs are waiting than at the last request for offers. suppressed: the master sends no offers.
 	more, suppressed bool
 	lostCalls        framework.LostCalls
+	// groupRoles are the subscribed roles in addition to Config.Role. rolesLost: their last change may not have reached the master.
+	groupRoles []string
+	rolesLost  bool
 	// takenOver is the time at which jobs were imported from another program, in milliseconds since 1970; 0 if never.
 	// learning: its active runs are not known yet.
 	takenOver int64
@@ -110,6 +113,7 @@ func New(config Config) *Chronos {
 // Subscribed asks the master about every run, and kills unneeded runs again.
 func (c *Chronos) Subscribed(s *framework.Session, _ *schedulerv1.Event_Subscribed) {
 	c.suppressed = false
+	c.rolesLost = len(c.groupRoles) > 0 // They may have changed while the subscription was pending.
 	c.troubles.Begin(s)
 	c.network.Subscribed(s)
 	c.volumes.link.Subscribed()
@@ -140,7 +144,7 @@ func (c *Chronos) Subscribed(s *framework.Session, _ *schedulerv1.Event_Subscrib
 func (c *Chronos) Receive(s *framework.Session, msg actors.Message) {
 	if versions, ok := msg.(*local.ClusterVersions); ok {
 		if c.versions = versions; c.restored && c.levels.Len() > 0 {
-			c.more = true // Declined offers can suit now.
+			c.more, c.changed = true, true // Declined offers can suit now, and quotas may have changed.
 			c.settle(s)
 		}
 		return
@@ -229,6 +233,7 @@ func (c *Chronos) wantOffers(s *framework.Session) {
 	if s.FrameworkID() == nil {
 		return
 	}
+	c.reviewRoles(s)
 	idle := c.waiting.Len() == 0 || c.learning
 	switch {
 	case idle && !c.suppressed:
@@ -275,7 +280,7 @@ func (c *Chronos) Refused(s *framework.Session, call schedulerv1.Call_Type, _ st
 // askDue asks the master about active runs, and tells it again whether offers are needed.
 func (c *Chronos) askDue(s *framework.Session) {
 	c.lostCalls.Due()
-	c.more, c.suppressed = true, false
+	c.more, c.suppressed, c.rolesLost = true, false, len(c.groupRoles) > 0
 	s.Reconcile()
 }
 

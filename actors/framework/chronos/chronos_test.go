@@ -55,7 +55,7 @@ var (
 //	job                   creates or changes jobs, one JSON object per line
 //	plan                  prints the effect of such changes without making them
 //	run|success|kill|delete NAME [ARGUMENTS]   client requests for a job
-//	offer HOST RESOURCES [attributes=…]        offers the resources of an agent
+//	offer HOST RESOURCES [attributes=…] [role=…]  offers the resources of an agent
 //	update N STATE [agent] [reason=…]  status of the Nth launched task, from the master or, with `agent`, from an agent
 //	found ID STATE        the master reports a task that was not launched here
 //	stored NAME           turns the stored record of a job into one of version 0.1.0
@@ -186,6 +186,9 @@ func (w *world) run(d *datadriven.TestData) {
 		offer := &mesos.Offer{
 			Id: &mesos.OfferID{Value: new(fmt.Sprintf("O%d", w.offers))}, Hostname: new(argument(0)), AgentId: &mesos.AgentID{Value: new("S-" + argument(0))},
 			Resources: framework.MustParse(argument(1)).Protos(),
+		}
+		if role, given := d.Arg("role"); given {
+			offer.AllocationInfo = &mesos.Resource_AllocationInfo{Role: &role.Vals[0]}
 		}
 		if d.HasArg("attributes") {
 			var text string
@@ -411,6 +414,8 @@ func (w *world) hear(call *schedulerv1.Call) {
 				fmt.Fprintf(&w.out, "kill %d\n", i+1)
 			}
 		}
+	case schedulerv1.Call_UPDATE_FRAMEWORK:
+		fmt.Fprintln(&w.out, "roles", call.GetUpdateFramework().GetFrameworkInfo().GetRoles())
 	case schedulerv1.Call_ACKNOWLEDGE:
 	default:
 		fmt.Fprintln(&w.out, strings.ToLower(call.GetType().String()))

@@ -103,6 +103,8 @@ func (c *Chronos) review(s *framework.Session, j *job) {
 		c.waiting.Set(j.name(), true)
 		j.queued, c.more = now, true
 		c.locateVolumes(j.record.Job)
+	} else if quota := c.quotaOf(j.record.Job); quota != nil && !slices.Contains(c.groupRoles, quota.Role) {
+		c.more = true // The waiting job has moved to another group.
 	}
 	c.wakeAt(j, j.later(now))
 }

@@ -53,6 +53,9 @@ func (c *Chronos) Offers(s *framework.Session, offers []*mesos.Offer) {
 
 // place launches the runs that a job needs, as long as there are enough resources.
 func (c *Chronos) place(s *framework.Session, j *job, rooms []*room) {
+	if rooms = c.roomsInRole(j.record.Job, rooms); len(rooms) == 0 {
+		return
+	}
 	if rooms = c.roomsWithVolumes(j, rooms); len(rooms) == 0 {
 		return
 	}

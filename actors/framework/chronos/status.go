@@ -36,6 +36,9 @@ func (c *Chronos) status(j *job) *pb.JobStatus {
 		Schedule: r.Job.Schedule, Left: r.Left, Runs: r.Runs, Past: r.Past,
 	})
 	status.Job = j.shown()
+	if status.Queued {
+		status.Role = c.roleOf(r.Job)
+	}
 	if !r.Job.Disabled && r.Left != 0 {
 		status.Next = r.Next
 	}

@@ -25,7 +25,7 @@ func (c *Chronos) findTroubles(s *framework.Session) (found []*trouble.Trouble) 
 	now := s.Now()
 	for _, name := range sortedKeys(c.jobs) {
 		j := c.jobs[name]
-		one := j.failing(c.config.DisableAfter)
+		one := cmp.Or(c.quotaTrouble(j.record.Job), j.failing(c.config.DisableAfter))
 		if one == nil && !c.learning && c.waiting.Has(name) {
 			one = c.waits(j, now)
 		}
