@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/isolation/process/processtest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 )
@@ -128,6 +129,47 @@ func TestWhy(t *testing.T) {
 	if result := troupe(t, nil, "why", "--master="+master.address, "nobody"); !strings.Contains(result.stderr, "no framework, task or agent nobody") {
 		t.Errorf("output for an unknown name: %s", result)
 	}
+}
+
+// An app or a job that would fit on an agent is not advised to use larger ones.
+func TestWhyNamesHoldersAndQuotas(t *testing.T) {
+	t.Parallel()
+	master := start(t, "master", "--registry=in_memory")
+	start(t, "agent", "--master="+master.address, "--work_dir="+processtest.TempDir(t), "--resources=cpus:4;mem:1024;mem(db):4096;disk:4096", "--registration_backoff_factor=10ms")
+	marathon := startMarathon(t, master)
+	chronos := start(t, "chronos", "--master="+master.address, "--work_dir="+t.TempDir())
+	expect := func(want string, args ...string) {
+		t.Helper()
+		eventually(t, fmt.Sprint(args, " prints ", want), func() error {
+			got := troupe(t, []string{"MESOS_MASTER=" + master.address}, args...)
+			return errorUnless(strings.Contains(got.stdout, want) && !strings.Contains(got.stdout, "larger agents"), got)
+		})
+	}
+	explains := func(id, fields, want string) {
+		t.Helper()
+		marathon.request("POST", "/v2/apps", `{"id": "`+id+`", "cmd": "exec sleep 1000", `+fields+`}`, http.StatusCreated, nil)
+		expect(want, "why", id)
+	}
+	explains("/lab/first", `"cpus": 3, "role": "lab"`, "1 of 1 instances are running")
+	explains("/second", `"cpus": 2`, "it needs cpus:2, which on 1 agent would fit without the running tasks: framework marathon uses 3 in role lab")
+	explains("/large", `"cpus": 0.1, "mem": 2048`, "it needs mem:2048, which on 1 agent would fit without the reservations of other roles: db")
+
+	expect("quota of role lab", "quota", "set", "lab", "--limit=cpus:3.25")
+	const limited = "it needs cpus:0.5, and the quota of role lab has a limit of cpus:3.25, of which it uses 3"
+	explains("/lab/third", `"cpus": 0.5, "role": "lab"`, limited)
+
+	job := func(name, cpus string) {
+		definition := strings.Replace(fmt.Sprintf(confinedJob, name, "/lab"), "{", `{"confined": true, "cpus": `+cpus+`, `, 1)
+		chronos.request("POST", "/v1/scheduler/iso8601", definition, http.StatusNoContent, nil)
+	}
+	job("huge", "3.5")
+	expect("job huge can't run: it requests cpus:3.5", "trouble", "--output=json") // Chronos knows the quota now.
+	job("report", "0.5")
+	chronos.request("PUT", "/v1/scheduler/job/report", "", http.StatusNoContent, nil)
+	expect(limited, "why", "report")
+
+	expect("quota of role web", "quota", "set", "web", "--guarantee=cpus:0.75")
+	explains("/fourth", `"cpus": 0.5`, "the free resources are kept for role web")
 }
 
 // The master has no information about apps: `troupe why` asks the Marathon among its frameworks, or the specified one.

@@ -8,6 +8,7 @@
 package explain
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -22,6 +23,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -45,7 +47,7 @@ type Answer struct {
 
 // Explanation describes one framework, task or agent.
 type Explanation struct {
-	// About is "framework", "task" or "agent".
+	// About is "framework", "task", "agent" or "resources".
 	About string `json:"about"`
 	ID    string `json:"id"`
 	// Name is the hostname of an agent.
@@ -99,7 +101,12 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	query := web.Query(r)
-	asked := false
+	need, err := resources.ParseQuantities(query.Get("resources"))
+	if err != nil {
+		web.BadRequest("Invalid query parameter 'resources': " + err.Error()).Send(w)
+		return
+	}
+	asked := !need.IsEmpty()
 	for _, about := range subjects {
 		asked = asked || query.Get(about) != ""
 	}
@@ -109,7 +116,11 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
-	explanations, err := h.explain(ctx, access.Rights(r), query)
+	s := h.snapshot(access.Rights(r))
+	explanations, err := h.explain(ctx, s, query)
+	if !need.IsEmpty() {
+		explanations = append(explanations, s.explainDemand(demand{cmp.Or(query.Get("role"), resources.AnyRole), need}))
+	}
 	switch {
 	case err != nil:
 		web.Unavailable("the allocator does not respond: " + err.Error()).Send(w)
@@ -148,12 +159,9 @@ func missing(query url.Values) string {
 	return text
 }
 
-func (h *Handler) explain(ctx context.Context, who rights.Set, query url.Values) (explanations []*Explanation, err error) {
-	s := h.snapshot(who)
-	if who.SeesOnlyGroups() { // The allocator's reasons name the roles of other groups.
-		return s.explainTasks(query.Get("task")), nil
-	}
-	if key := query.Get("framework"); key != "" {
+func (h *Handler) explain(ctx context.Context, s *snapshot, query url.Values) (explanations []*Explanation, err error) {
+	seesAllocator := !s.who.SeesOnlyGroups() // Its reasons name the roles of other groups.
+	if key := query.Get("framework"); key != "" && seesAllocator {
 		if explanations, err = h.frameworks(ctx, s, key); err != nil {
 			return nil, err
 		}
@@ -161,7 +169,7 @@ func (h *Handler) explain(ctx context.Context, who rights.Set, query url.Values)
 	if key := query.Get("task"); key != "" {
 		explanations = append(explanations, s.explainTasks(key)...)
 	}
-	if key := query.Get("agent"); key != "" {
+	if key := query.Get("agent"); key != "" && seesAllocator {
 		agents, err := h.agents(ctx, s, key)
 		if err != nil {
 			return nil, err

@@ -219,21 +219,33 @@ func (r room) limitInTheWay(f *view.Framework, lacks string) string {
 			if lacks != "" && limit.Name != lacks {
 				continue
 			}
-			if used := role.Consumed.Get(limit.Name); limit.Amount-used < r.most[limit.Name] {
-				return fmt.Sprintf("the quota of role %s has a limit of %s:%v, of which it uses %v", role.Name, limit.Name, limit.Amount.Float(), used.Float())
+			if limit.Amount-role.Consumed.Get(limit.Name) < r.most[limit.Name] {
+				return describeLimit(role, limit)
 			}
 		}
 	}
 	return ""
 }
 
+func describeLimit(role *view.Role, limit resources.Quantity) string {
+	return fmt.Sprintf("the quota of role %s has a limit of %s:%v, of which it uses %v", role.Name, limit.Name, limit.Amount.Float(), role.Consumed.Get(limit.Name).Float())
+}
+
 // guaranteeInTheWay describes the largest unused quota guarantee of other roles for the resource that a framework
 // lacks. It returns an empty string if the guarantees leave at least as much as an agent has free.
-func (r room) guaranteeInTheWay(f *view.Framework, lacks string) (text string) {
+func (r room) guaranteeInTheWay(f *view.Framework, lacks string) string {
+	if text, left := r.unusedGuarantees(lacks, func(role string) bool { return canUseRole(f, role) }); left < r.most[lacks] {
+		return text
+	}
+	return ""
+}
+
+// unusedGuarantees describes the largest unused guarantee of other roles for a resource, and returns what all of them leave free.
+func (r room) unusedGuarantees(lacks string, isOwn func(role string) bool) (text string, left resources.Milli) {
 	left, most := r.all[lacks], resources.Milli(0)
 	for _, role := range r.roles {
 		guarantee, used := role.Guarantee.Get(lacks), role.Consumed.Get(lacks)
-		if guarantee <= used || canUseRole(f, role.Name) {
+		if guarantee <= used || isOwn(role.Name) {
 			continue
 		}
 		left -= guarantee - used
@@ -242,10 +254,7 @@ func (r room) guaranteeInTheWay(f *view.Framework, lacks string) (text string) {
 			text = fmt.Sprintf("the free resources are kept for role %s, whose quota guarantees it %s:%v, of which it uses %v", role.Name, lacks, guarantee.Float(), used.Float())
 		}
 	}
-	if left >= r.most[lacks] {
-		return ""
-	}
-	return text
+	return text, left
 }
 
 // canUseRole reports whether a framework can use the resources of a role, because it has this role or one below it.

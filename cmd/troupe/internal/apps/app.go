@@ -19,6 +19,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -289,6 +290,7 @@ func (a shownApp) MarshalJSON() ([]byte, error) { return a.text, nil }
 
 // appFields contains the fields of an app that the commands use.
 type appFields struct {
+	preflight.Demand
 	ID                                    string
 	Instances, TasksRunning, TasksHealthy int
 	EveryAgent                            bool

@@ -112,6 +112,7 @@ func (p marathonAddress) explain(ctx context.Context, leader cli.Endpoint, id st
 		if item.App.ID == app.ID || item.Pod.ID == app.ID {
 			e.Summary = fmt.Sprintf("%d of %d instances are running, and %d %s to be launched.", app.TasksRunning, app.Instances, item.Count, map[bool]string{true: "waits", false: "wait"}[item.Count == 1])
 			item.explain(app, e)
+			preflight.ExplainShortage(ctx, leader, e, app.Demand)
 			return e, nil
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/text"
@@ -155,7 +156,11 @@ func (c Chronos) Explain(ctx context.Context, name string) (*explain.Explanation
 	if err != nil {
 		return nil, err
 	}
-	return explainJob(job), nil
+	e := explainJob(job)
+	if leader, _ := c.configured.Cluster.Leader(ctx); leader != nil {
+		preflight.ExplainShortage(ctx, *leader, e, preflight.Demand{Role: job.Role, CPUs: job.Job.Cpus, Mem: job.Job.Mem, Disk: job.Job.Disk})
+	}
+	return e, nil
 }
 
 func explainJob(status *pb.JobStatus) *explain.Explanation {

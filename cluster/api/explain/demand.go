@@ -1,0 +1,139 @@
+package explain
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/cluster/api/view"
+	"github.com/troupe-project/troupe/messages/resources"
+)
+
+// maxHolders is the number of frameworks and roles that are named for a missing resource.
+const maxHolders = 3
+
+// demand is the request of one task that a framework hasn't launched yet.
+type demand struct {
+	role string
+	need resources.Quantities
+}
+
+// explainDemand explains who has the resources that a task needs. It finds no holders if every agent is too small.
+func (s *snapshot) explainDemand(d demand) *Explanation {
+	e := &Explanation{About: "resources", ID: d.need.String(), Name: d.role}
+	var large []*view.Agent
+	free := 0
+	for _, a := range s.agents {
+		if condition(a) == nil && a.Total.ContainsQuantities(d.need) {
+			if large = append(large, a); d.freeOn(a).ContainsQuantities(d.need) {
+				free++
+			}
+		}
+	}
+	e.Summary = fmt.Sprintf("Active agents that are large enough: %d; with enough free resources: %d.", len(large), free)
+	room := s.room(s.view.Roles(s.who))
+	for _, q := range d.need {
+		if limit := d.exceededLimit(room, q); limit != nil {
+			e.Reasons = append(e.Reasons, limit)
+		}
+		if guarantee := d.obstructingGuarantee(room, q); guarantee != nil && free > 0 {
+			e.Reasons = append(e.Reasons, guarantee)
+		}
+		if free == 0 {
+			e.Reasons = append(e.Reasons, s.shortage(d, q, large)...)
+		}
+	}
+	return e
+}
+
+// freeOn returns the unused resources of an agent that the role may use, including offered ones.
+func (d demand) freeOn(a *view.Agent) resources.Resources {
+	return a.Total.Subtract(a.Used.Unallocate()).Filter(resources.AllocatableTo(d.role))
+}
+
+// exceededLimit returns nil unless the quota of the demand's role leaves less of a resource than it needs.
+func (d demand) exceededLimit(r room, need resources.Quantity) *Reason {
+	for _, role := range r.roles {
+		for _, limit := range role.Limit {
+			if resources.InSubtree(d.role, role.Name) && limit.Name == need.Name && limit.Amount-role.Consumed.Get(need.Name) < need.Amount {
+				reason := because("quota", "it needs %s:%v, and %s", need.Name, need.Amount.Float(), describeLimit(role, limit))
+				reason.Role = role.Name
+				return reason
+			}
+		}
+	}
+	return nil
+}
+
+// obstructingGuarantee returns nil unless the guarantees of other roles leave less of a resource than the demand needs.
+func (d demand) obstructingGuarantee(r room, need resources.Quantity) *Reason {
+	text, left := r.unusedGuarantees(need.Name, func(role string) bool { return resources.InSubtree(d.role, role) })
+	if text == "" || left >= need.Amount {
+		return nil
+	}
+	return because("quota", "%s", text)
+}
+
+// shortage describes the uses and the reservations of a resource, if some of the agents have too little of it left.
+func (s *snapshot) shortage(d demand, need resources.Quantity, agents []*view.Agent) (reasons []*Reason) {
+	var inUse, reserved int
+	var roles []string
+	for _, a := range agents {
+		switch unused := a.Total.Subtract(a.Used.Unallocate()); {
+		case unused.Scalar(need.Name) < need.Amount:
+			inUse++
+		case d.freeOn(a).Scalar(need.Name) < need.Amount:
+			reserved++
+			for r := range s.who.Visible(unused).Filter(resources.Not(resources.AllocatableTo(d.role))).All() {
+				if r.Name() == need.Name && len(roles) < maxHolders && !slices.Contains(roles, r.ReservationRole()) {
+					roles = append(roles, r.ReservationRole())
+				}
+			}
+		}
+	}
+	add := func(cause string, agents int, why string, holders []string) {
+		if len(holders) > 0 {
+			why += ": " + strings.Join(holders, ", ")
+		}
+		reason := because(cause, "it needs %s:%v, which on %s would fit without %s", need.Name, need.Amount.Float(), count(agents, "agent"), why)
+		reason.Agents, reasons = agents, append(reasons, reason)
+	}
+	if inUse > 0 {
+		add("in_use", inUse, "the running tasks", s.largestUsers(need.Name))
+	}
+	if reserved > 0 {
+		add("reserved", reserved, "the reservations of other roles", roles)
+	}
+	return reasons
+}
+
+// largestUsers describes the frameworks and roles that use the most of a resource in the cluster.
+func (s *snapshot) largestUsers(name string) (descriptions []string) {
+	if s.who.SeesOnlyGroups() { // The visible part could be the smallest one.
+		return nil
+	}
+	type use struct {
+		framework, role string
+		amount          resources.Milli
+	}
+	var uses []use
+	for _, f := range s.registered {
+		byRole := map[string]resources.Milli{}
+		for r := range f.Used.All() {
+			if r.Name() == name {
+				byRole[r.AllocationRole()] += r.Quantity()
+			}
+		}
+		for role, amount := range byRole {
+			uses = append(uses, use{nameOfFramework(f), role, amount})
+		}
+	}
+	slices.SortFunc(uses, func(a, b use) int {
+		return cmp.Or(cmp.Compare(b.amount, a.amount), cmp.Compare(a.framework, b.framework), cmp.Compare(a.role, b.role))
+	})
+	for _, u := range uses[:min(len(uses), maxHolders)] {
+		descriptions = append(descriptions, fmt.Sprintf("framework %s uses %v in role %s", u.framework, u.amount.Float(), u.role))
+	}
+	return descriptions
+}
