@@ -334,7 +334,7 @@ type Principal struct {
 	Name string
 	// Groups are the groups of a user in an identity provider. ACLs name them as "group:" and the group.
 	Groups []string
-	// Expires is the end of a user's login; zero for other credentials.
+	// Expires is the end of a user's login or of a token; zero for other credentials.
 	Expires time.Time
 	// Claims are the claims of a token.
 	Claims map[string]string

@@ -6,7 +6,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -24,7 +26,9 @@ type Masters struct {
 	Client *http.Client
 
 	mu    sync.Mutex
-	known map[[sha256.Size]byte]accepted // by the digest of the Authorization header
+	known map[[sha256.Size]byte]accepted // by the digest of the proof
+	// watching means that a call of recheck is scheduled or running.
+	watching bool
 
 	grants grantsProbe
 }
@@ -32,7 +36,15 @@ type Masters struct {
 // accepted is a principal that a master has accepted.
 type accepted struct {
 	who Principal
-	at  time.Time
+	// proof is the Authorization header.
+	proof string
+	// checked is the time of the master's last response, and used that of the client's last request.
+	checked, used time.Time
+}
+
+// isValid reports whether a response of this age may still be used.
+func (a accepted) isValid(age time.Duration) bool {
+	return time.Since(a.checked) < age && (a.who.Expires.IsZero() || time.Now().Before(a.who.Expires))
 }
 
 const (
@@ -41,8 +53,9 @@ const (
 	// leaderlessValidity is how long accepted credentials remain valid while no master responds.
 	leaderlessValidity = time.Hour
 	askTimeout         = 10 * time.Second
-	// mostKnown limits the memory for accepted credentials.
-	mostKnown = 10_000
+	// unusedTimeout and maxKnown limit the credentials that a daemon keeps checking.
+	unusedTimeout = 10 * time.Minute
+	maxKnown      = 200
 )
 
 // Authenticate implements Authenticator.
@@ -55,31 +68,84 @@ func (m *Masters) authenticate(r *http.Request, timeout time.Duration) (Principa
 	if proof == "" || m.Leader == nil {
 		return Principal{}, errNoProof
 	}
-	digest := sha256.Sum256([]byte(proof))
-	m.mu.Lock()
-	known := m.known[digest]
-	m.mu.Unlock()
-	if time.Since(known.at) < recheckInterval {
+	if known := m.use(proof); known.isValid(recheckInterval) {
 		return known.who, nil
 	}
 	who, err := m.ask(r.Context(), proof, timeout)
-	if err != nil && r.Context().Err() != nil { // Otherwise, a revoked client could disconnect early to avoid the check.
-		return Principal{}, err
+	switch {
+	case err == nil:
+		m.remember(proof, who)
+	case err == errUnproved:
+		m.update(proof, who, err)
+	case r.Context().Err() == nil: // Otherwise, a revoked client could disconnect early to avoid the check.
+		if known := m.use(proof); known.isValid(leaderlessValidity) {
+			return known.who, nil
+		}
 	}
-	if err != nil && err != errUnproved && time.Since(known.at) < leaderlessValidity {
-		return known.who, nil
+	return who, err
+}
+
+// use returns the last response about a proof; the zero value if there is none.
+func (m *Masters) use(proof string) accepted {
+	digest := sha256.Sum256([]byte(proof))
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	known, exists := m.known[digest]
+	if exists {
+		known.used = time.Now()
+		m.known[digest] = known
+	}
+	return known
+}
+
+// remember adds an accepted proof, if necessary instead of the least recently used one.
+func (m *Masters) remember(proof string, who Principal) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.known == nil {
+		m.known = map[[sha256.Size]byte]accepted{}
+	}
+	m.known[sha256.Sum256([]byte(proof))] = accepted{who, proof, time.Now(), time.Now()}
+	if len(m.known) > maxKnown {
+		oldest := slices.MinFunc(slices.Collect(maps.Values(m.known)), func(a, b accepted) int { return a.used.Compare(b.used) })
+		delete(m.known, sha256.Sum256([]byte(oldest.proof)))
+	}
+	if !m.watching {
+		m.watching = true
+		time.AfterFunc(2*recheckInterval, m.recheck)
+	}
+}
+
+// update applies the result of ask to a known proof.
+func (m *Masters) update(proof string, who Principal, err error) {
+	digest := sha256.Sum256([]byte(proof))
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch known, exists := m.known[digest]; {
+	case !exists:
+	case err == nil && time.Since(known.used) < unusedTimeout:
+		known.who, known.checked = who, time.Now()
+		m.known[digest] = known
+	case err == nil, err == errUnproved, !known.isValid(leaderlessValidity):
+		delete(m.known, digest)
+	}
+}
+
+// recheck asks the leading master about all known proofs, also those of silent clients. A client could otherwise keep a revoked
+// credential by not using it until no master responds.
+func (m *Masters) recheck() {
+	m.mu.Lock()
+	all := slices.Collect(maps.Values(m.known))
+	m.mu.Unlock()
+	for _, known := range all {
+		who, err := m.ask(context.Background(), known.proof, askTimeout)
+		m.update(known.proof, who, err)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err != nil {
-		delete(m.known, digest)
-		return Principal{}, err
+	if m.watching = len(m.known) > 0; m.watching {
+		time.AfterFunc(2*recheckInterval, m.recheck)
 	}
-	if m.known == nil || len(m.known) >= mostKnown {
-		m.known = map[[sha256.Size]byte]accepted{}
-	}
-	m.known[digest] = accepted{who, time.Now()}
-	return who, nil
 }
 
 func (m *Masters) ask(ctx context.Context, proof string, timeout time.Duration) (who Principal, err error) {
@@ -111,6 +177,8 @@ func (m *Masters) ask(ctx context.Context, proof string, timeout time.Duration) 
 		Groups    []string          `json:"groups"`
 		ReadOnly  bool              `json:"read_only"`
 		ACLs      []json.RawMessage `json:"acls"`
+		// Expires is in seconds since 1970; 0: never.
+		Expires int64 `json:"expires"`
 		// Grants is present for limited principals.
 		Grants map[string]rights.Level `json:"grants"`
 	}
@@ -121,6 +189,9 @@ func (m *Masters) ask(ctx context.Context, proof string, timeout time.Duration) 
 		return who, errUnproved
 	}
 	who = Principal{Name: answer.Principal, Groups: answer.Groups, ReadOnly: answer.ReadOnly, masters: m}
+	if answer.Expires != 0 {
+		who.Expires = time.Unix(answer.Expires, 0)
+	}
 	if answer.Grants != nil {
 		who.limited, who.limits = true, &limits{levels: answer.Grants}
 	}

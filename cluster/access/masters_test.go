@@ -3,8 +3,10 @@ package access_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -28,9 +30,9 @@ func TestMastersDecide(t *testing.T) {
 		}
 	}))
 	defer master.Close()
-	leaderless := false
+	var leaderless atomic.Bool
 	masters := &access.Masters{Client: master.Client(), Leader: func(context.Context) (string, error) {
-		if leaderless {
+		if leaderless.Load() {
 			return "", errors.New("no leading master")
 		}
 		return master.URL, nil
@@ -59,7 +61,7 @@ func TestMastersDecide(t *testing.T) {
 			t.Errorf("%q at %s: status %d, want %d", test.name, test.endpoint, got, test.want)
 		}
 	}
-	leaderless = true
+	leaderless.Store(true)
 	if known, unknown := status("ann", read), status("eve", read); known != allowed || unknown != http.StatusUnauthorized {
 		t.Errorf("without a leading master: known %d, unknown %d", known, unknown)
 	}
@@ -72,10 +74,10 @@ func (f roundTrip) RoundTrip(r *http.Request) (*http.Response, error) { return f
 // Without a leading master, known credentials remain valid, but not for clients that disconnect before the check ends.
 func TestDisconnectedClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		leaderless := false
+		var leaderless atomic.Bool
 		masters := &access.Masters{
 			Leader: func(context.Context) (string, error) {
-				if leaderless {
+				if leaderless.Load() {
 					return "", errors.New("no leading master")
 				}
 				return "http://master", nil
@@ -96,11 +98,60 @@ func TestDisconnectedClient(t *testing.T) {
 			t.Errorf("with a leading master: %q", got)
 		}
 		hosttest.Advance(time.Minute)
-		leaderless = true
+		leaderless.Store(true)
 		ended, end := context.WithCancel(t.Context())
 		end()
 		if connected, disconnected := principal(t.Context()), principal(ended); connected != "ann" || disconnected != "" {
 			t.Errorf("without a leading master: connected %q, disconnected %q", connected, disconnected)
 		}
+	})
+}
+
+// A daemon learns of a revocation without a request of the client, which could otherwise wait until no master leads.
+func TestRevocationOutlastsTheLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var revoked, leaderless atomic.Bool
+		expires := time.Now().Add(30 * time.Minute).Unix()
+		masters := &access.Masters{
+			Leader: func(context.Context) (string, error) { return "http://master", nil },
+			Client: &http.Client{Transport: roundTrip(func(r *http.Request) (*http.Response, error) {
+				w := httptest.NewRecorder()
+				switch name, _, _ := r.BasicAuth(); {
+				case leaderless.Load():
+					w.WriteHeader(http.StatusServiceUnavailable)
+				case name == "revoked" && revoked.Load():
+					w.WriteHeader(http.StatusUnauthorized)
+				case name == "expiring":
+					fmt.Fprintf(w, `{"principal": "expiring", "expires": %d}`, expires)
+				default:
+					fmt.Fprintf(w, `{"principal": %q, "read_only": %v}`, name, name == "lowered" && revoked.Load())
+				}
+				return w.Result(), nil
+			})},
+		}
+		expect := func(mayChange bool, names ...string) {
+			t.Helper()
+			for _, name := range names {
+				r := httptest.NewRequest(http.MethodDelete, "/", nil)
+				r.SetBasicAuth(name, "secret")
+				if who, err := masters.Authenticate(r); (err == nil && !who.ReadOnly) != mayChange {
+					t.Errorf("%s: got %v, %v", name, who, err)
+				}
+			}
+		}
+		expect(true, "unused")
+		hosttest.Advance(11 * time.Minute)
+		expect(true, "valid", "revoked", "lowered", "expiring")
+		revoked.Store(true)
+		hosttest.Advance(5 * time.Second)
+		leaderless.Store(true)
+		hosttest.Advance(time.Minute)
+		expect(true, "valid", "expiring")
+		expect(false, "revoked", "lowered", "unused")
+		hosttest.Advance(30 * time.Minute)
+		expect(true, "valid")
+		expect(false, "expiring")
+		hosttest.Advance(30 * time.Minute)
+		expect(false, "valid")
 	})
 }

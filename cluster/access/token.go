@@ -145,7 +145,11 @@ func (g *Grants) Authenticate(r *http.Request) (Principal, error) {
 	if name != "" && tokenPrefix+name != principal || !isValid(table.grantees[principal].GetToken(), digest[:]) {
 		return Principal{}, errTokenInvalid
 	}
-	return Principal{Name: principal, token: digest[:]}, nil
+	who := Principal{Name: principal, token: digest[:]}
+	if end := table.grantees[principal].Token.Expires; end != 0 {
+		who.Expires = time.Unix(end, 0)
+	}
+	return who, nil
 }
 
 // Challenge implements Authenticator. Tokens use the schemes of other authenticators.

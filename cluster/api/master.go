@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -231,6 +232,9 @@ func (m *Master) rights(w http.ResponseWriter, r *http.Request) {
 	}
 	if query.Get("acls") == "true" {
 		body = state.List(body, "acls", m.config.Access.AllRights(r), func(dst []byte, one *local.Rights) []byte { return codec.AppendJSON(dst, one) })
+		if !who.Expires.IsZero() {
+			body = strconv.AppendInt(state.Field(body, "expires"), who.Expires.Unix(), 10)
+		}
 	}
 	web.JSON(w, r, web.NewBody(append(body, '}')))
 }
