@@ -97,6 +97,20 @@ func TestLoopbackWithoutRules(t *testing.T) {
 	container.await(listener.Addr().String()) // The filter was the only protection.
 }
 
+// A machine with a route to a container's address reaches only the ports that the host publishes.
+func TestNoDirectAccessFromOtherMachines(t *testing.T) {
+	other := neighbor(t, "other", "198.51.100")
+	container, address := start(t, "c", 31000)
+	second, _ := start(t, "d", 31001)
+	direct := address.String() + ":80"
+	other.await("198.51.100.1:31000")
+	container.await("198.51.100.2:80")
+	second.await(direct)
+	if other.probe(direct) == nil {
+		t.Error("the other machine has connected to", direct)
+	}
+}
+
 // The host routes between its other networks only if ip_forward is set.
 func TestHostIsNoRouter(t *testing.T) {
 	left := neighbor(t, "left", "198.51.100")

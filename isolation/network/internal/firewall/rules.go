@@ -10,8 +10,9 @@ import (
 	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 	"github.com/google/nftables/userdata"
-	"github.com/troupe-project/troupe/messages/routing"
 	"golang.org/x/sys/unix"
+
+	"github.com/troupe-project/troupe/messages/routing"
 )
 
 // The rules are the same for any number of containers, so the cost of a packet doesn't grow with them.
@@ -121,7 +122,10 @@ func chains(nameServer netip.Addr) []chain {
 		newChain("input", nat, nftables.ChainHookInput, nftables.ChainPriorityNATSource, local...),
 		newChain("output", nat, nftables.ChainHookOutput, nftables.ChainPriorityNATDest, outgoing...),
 		newChain("forward", filter, nftables.ChainHookForward, nftables.ChainPriorityFilter,
-			newRule("no routing while net.ipv4.ip_forward is 0", isUplink(expr.MetaKeyIIFNAME), isUplink(expr.MetaKeyOIFNAME), drop)),
+			newRule("no routing while net.ipv4.ip_forward is 0", isUplink(expr.MetaKeyIIFNAME), isUplink(expr.MetaKeyOIFNAME), drop),
+			// A neighbor can add a route to the addresses of containers.
+			newRule("other machines reach only published ports", toContainer(), link(expr.MetaKeyIIFNAME, expr.CmpOpNeq),
+				lacksBits(expr.CtKeySTATE, expr.CtStateBitESTABLISHED|expr.CtStateBitRELATED), lacksBits(expr.CtKeySTATUS, translatedDestination), drop)),
 		newChain("postrouting", nat, nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource,
 			newRule("from containers to other hosts", isContainer(source, source), link(expr.MetaKeyOIFNAME, expr.CmpOpNeq), masquerade),
 			newRule("from containers to their own ports", isContainer(source, destination), masquerade),
@@ -172,6 +176,17 @@ func toContainer() part   { return link(expr.MetaKeyOIFNAME, expr.CmpOpEq) }
 
 func isUplink(key expr.MetaKey) part {
 	return part{&expr.Meta{Key: key, Register: first}, &expr.Lookup{SourceRegister: first, SetName: uplinkSet.Name}}
+}
+
+// translatedDestination is IPS_DST_NAT in the status of a connection.
+const translatedDestination = 1 << 5
+
+// lacksBits matches the packets of connections that have none of these bits in their state or status.
+func lacksBits(key expr.CtKey, bits uint32) part {
+	return part{
+		&expr.Ct{Key: key, Register: first}, masked(binaryutil.NativeEndian.PutUint32(bits)),
+		&expr.Cmp{Op: expr.CmpOpEq, Register: first, Data: make([]byte, 4)},
+	}
 }
 
 // toThisHost matches packets to any address of the host.
