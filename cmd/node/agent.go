@@ -36,6 +36,7 @@ import (
 	"github.com/troupe-project/troupe/messages/egress"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/version"
 )
@@ -188,8 +189,8 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	config.HearsSchedulers = true
 	config.NamedPorts = options.Network.HostPorts.Named
 	config.TroupeVersion = version.Reported()
-	cluster := &daemons{own: uint16(port)}
-	options.egress.IsTroupe = cluster.isTroupe
+	cluster := &daemons{own: uint16(port), ranges: routing.PortRanges(info.GetResources())}
+	options.egress = egress.Policy{IsTroupe: cluster.isTroupe, IsContainer: network.LeadsToContainer}
 	storedSecrets := useStoredSecrets(&options, config)
 	startGuard := n.openGuard(&options, config, storedSecrets)
 

@@ -18,7 +18,7 @@ import (
 
 // usualPorts are the default ports of masters, agents, Chronos, Marathon, the API of DNS, and the statistics and app IDs of
 // balancers. Ports 80 and 443 of balancers are missing on purpose: they serve apps, which can be registries.
-var usualPorts = []uint16{5050, 5051, 4400, 8080, 8123, 9090, 9091}
+var usualPorts = []uint16{5050, 5051, 4400, 4443, 8080, 8443, 8123, 9090, 9091}
 
 const (
 	// daemonsLifetime is how long an agent uses the master's list of daemons.
@@ -31,6 +31,8 @@ const (
 type daemons struct {
 	// own is the agent's port.
 	own uint16
+	// ranges are the first and last ports in the agent's resources. Tasks of all groups get them, on other agents too.
+	ranges [][2]uint16
 	// fetch returns the host:port of all masters and agents. It is set before the agent starts.
 	fetch func(context.Context) ([]string, error)
 
@@ -51,7 +53,8 @@ func (d *daemons) isTroupe(ctx context.Context, to netip.AddrPort) bool {
 		return true
 	}
 	inCluster := known == nil || local || slices.ContainsFunc(known, func(one netip.AddrPort) bool { return one.Addr() == to.Addr() })
-	return inCluster && (to.Port() == d.own || slices.Contains(usualPorts, to.Port()))
+	isForTasks := slices.ContainsFunc(d.ranges, func(r [2]uint16) bool { return r[0] <= to.Port() && to.Port() <= r[1] })
+	return inCluster && (isForTasks || to.Port() == d.own || slices.Contains(usualPorts, to.Port()))
 }
 
 // list returns the last known addresses if no master answers.

@@ -22,6 +22,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/network/bridge"
 	"github.com/troupe-project/troupe/isolation/network/internal/firewall"
 	"github.com/troupe-project/troupe/isolation/network/router/routertest"
+	"github.com/troupe-project/troupe/messages/egress"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -405,5 +406,16 @@ func TestGuardClosesPrivatePorts(t *testing.T) {
 	}
 	if report := s.guard.newReport(); !report.HasFirewall || !slices.Contains(report.Addresses, parseAddresses(here)[0]) || strings.Contains(fmt.Sprint(report.Addresses), "172.30.") {
 		t.Errorf("the report is %+v", report)
+	}
+}
+
+func TestLeadsToContainer(t *testing.T) {
+	s := newGuardScene(t)
+	policy := egress.Policy{IsContainer: LeadsToContainer}
+	if err := policy.Check(t.Context(), netip.AddrPortFrom(s.launch("/blog", 31001).Addresses[0], 80)); !errors.Is(err, egress.ErrForbidden) {
+		t.Errorf("the address of a container: %v", err)
+	}
+	if err := policy.Check(t.Context(), netip.MustParseAddrPort("198.51.100.2:80")); err != nil {
+		t.Errorf("the address of another machine: %v", err)
 	}
 }

@@ -238,3 +238,13 @@ func readHostNetwork() (hostNetwork, error) {
 	h.all, h.outer, h.bridges = sortedSet(h.all, netip.Addr.Compare), sortedSet(h.outer, netip.Addr.Compare), sortedSet(h.bridges, netip.Prefix.Compare)
 	return h, err
 }
+
+// LeadsToContainer reports whether this host routes an address to the built-in bridge, the network "troupe" or a bridge of a
+// Docker engine. It sends no packet.
+func LeadsToContainer(address netip.Addr) bool {
+	routes, _ := netlink.RouteGet(address.AsSlice()) // Without a route, no connection succeeds.
+	return slices.ContainsFunc(routes, func(route netlink.Route) bool {
+		link, err := netlink.LinkByIndex(route.LinkIndex)
+		return err != nil || firewall.IsLink(link.Attrs().Name) || engineBridge().MatchString(link.Attrs().Name)
+	})
+}

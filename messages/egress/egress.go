@@ -3,8 +3,8 @@
 //
 //	client := http.Client{Transport: policy.Transport(base)}
 //
-// Such requests never reach loopback, link-local addresses, the metadata services of clouds, or Troupe's own ports. The
-// policy applies to the address of each connection, so neither DNS nor a redirect can bypass it.
+// Such requests never reach loopback, link-local addresses, the metadata services of clouds, containers, or Troupe's own ports.
+// The policy applies to the address of each connection, so neither DNS nor a redirect can bypass it.
 package egress
 
 import (
@@ -24,10 +24,13 @@ import (
 // ErrForbidden is wrapped by the errors for addresses that the policy refuses.
 var ErrForbidden = errors.New("not allowed for confined apps and jobs")
 
-// Policy decides which addresses a limited user may choose. The zero value knows no ports of Troupe.
+// Policy decides which addresses a limited user may choose. The zero value knows neither containers nor ports of Troupe.
 type Policy struct {
-	// IsTroupe reports whether an address is that of a daemon in the cluster. If it doesn't know, it returns true.
+	// IsTroupe reports whether an address is that of a daemon in the cluster, or a port that agents assign to tasks. If it
+	// doesn't know, it returns true.
 	IsTroupe func(context.Context, netip.AddrPort) bool
+	// IsContainer reports whether an address leads to a container. Daemons reach those of all groups.
+	IsContainer func(netip.Addr) bool
 }
 
 var (
@@ -61,6 +64,9 @@ func (p Policy) Check(ctx context.Context, to netip.AddrPort) error {
 	}
 	if to = netip.AddrPortFrom(to.Addr().WithZone("").Unmap(), to.Port()); p.IsTroupe != nil && p.IsTroupe(ctx, to) {
 		return fmt.Errorf("%s is a port of Troupe, which is %w", to, ErrForbidden)
+	}
+	if p.IsContainer != nil && p.IsContainer(to.Addr()) {
+		return fmt.Errorf("%s is the address of a container, which is %w", to.Addr(), ErrForbidden)
 	}
 	return nil
 }
