@@ -182,6 +182,8 @@ func TestAppStartsOnlyOnItsData(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.await(`lacks data that it had on host1 \(generation 1, last used (?s:.*)troupe volume use /data`, "why", "/db")
+	c.fails("may have later data", "volume", "backup", "data", writeTemporary(t, nil))
+	c.succeeds("warning: .*lacks data", "volume", "backup", "data", filepath.Join(t.TempDir(), "older.tar"))
 	c.succeeds("/data: ready on host1", "volume", "use", "data", "--host=host1")
 	rows("xx") // one from the snapshot
 

@@ -4,6 +4,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -28,7 +29,8 @@ func listData(directory string) (hasFiles, known bool) {
 		return false, false
 	}
 	defer data.Close()
-	names, err := data.Readdirnames(1)
+	names, err := data.Readdirnames(2)
+	names = slices.DeleteFunc(names, func(name string) bool { return name == "lost+found" }) // A new file system has this folder.
 	return len(names) > 0, err == nil || err == io.EOF
 }
 

@@ -307,6 +307,9 @@ func (m *Mounts) Backup(ctx context.Context, id string, to io.Writer) error {
 				return conflict("the volume has no files: no task has used it yet, or its disk is not mounted")
 			}
 		}
+		if namedvolume.Reserved(r) && wasEmptied(directory, false) {
+			return conflict("its files are missing; they were removed, or their disk is not mounted")
+		}
 		root, err := taskfiles.OpenRoot(directory, below, inroot.Refuse)
 		if err != nil {
 			return err

@@ -2,6 +2,8 @@ package volume_test
 
 import (
 	"bytes"
+	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -117,6 +119,11 @@ func TestOnlyTasksMayEmptyAVolume(t *testing.T) {
 	must(t, os.Remove(rows))
 	expect("emptied without a task", a.sync(), false)
 	expect("read again", a.sync(), false)
+	must(t, os.Mkdir(filepath.Join(filepath.Dir(rows), "lost+found"), 0o700))
+	expect("a new file system", a.sync(), false)
+	if err := a.Backup(t.Context(), "a", io.Discard); !errors.Is(err, namedvolume.ErrConflict) {
+		t.Errorf("a backup of missing files: got %v", err)
+	}
 	must(t, os.WriteFile(rows, nil, 0o644))
 	expect("brought back", a.sync(), true)
 	must(t, os.Remove(rows))

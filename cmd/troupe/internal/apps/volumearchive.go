@@ -48,6 +48,12 @@ No task may use the volume, so scale its apps to 0 first. Tasks that start durin
 			return cli.ForScripts(err)
 		}
 		defer archive.Close()
+		if volume.State == "unavailable" { // For example, its disk was rolled back, so an earlier archive can have later data.
+			if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() {
+				return cli.ForScripts(cli.Refused(fmt.Errorf("%s is not replaced, because it may have later data; choose a new file: %s", file, cli.Printable(volume.Problem))))
+			}
+			fmt.Fprintln(command.ErrOrStderr(), "warning:", cli.Printable(volume.Problem))
+		}
 		if file == "-" {
 			_, err = io.Copy(out, archive)
 			return incomplete(err)
