@@ -832,7 +832,9 @@ type InstanceRecord struct {
 	// How long it has to run before it is ready; absent: it is ready when it runs, or has run for that long.
 	MinRunningTime *durationpb.Duration `protobuf:"bytes,16,opt,name=min_running_time,json=minRunningTime" json:"min_running_time,omitempty"`
 	// No task has shown yet that its volumes were created. They are created again if their agent is offered without them.
-	Unconfirmed   *bool `protobuf:"varint,70,opt,name=unconfirmed" json:"unconfirmed,omitempty"`
+	Unconfirmed *bool `protobuf:"varint,70,opt,name=unconfirmed" json:"unconfirmed,omitempty"`
+	// An earlier task has run on its volumes, so the agent must not create their files again.
+	Filled        *bool `protobuf:"varint,71,opt,name=filled" json:"filled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -996,6 +998,13 @@ func (x *InstanceRecord) GetMinRunningTime() *durationpb.Duration {
 func (x *InstanceRecord) GetUnconfirmed() bool {
 	if x != nil && x.Unconfirmed != nil {
 		return *x.Unconfirmed
+	}
+	return false
+}
+
+func (x *InstanceRecord) GetFilled() bool {
+	if x != nil && x.Filled != nil {
+		return *x.Filled
 	}
 	return false
 }
@@ -1321,7 +1330,7 @@ const file_marathon_task_proto_rawDesc = "" +
 	"\n" +
 	"started_at\x18\t \x01(\tR\tstartedAt\x12!\n" +
 	"\fcontainer_id\x18\n" +
-	" \x01(\tR\vcontainerId\"\x9c\a\n" +
+	" \x01(\tR\vcontainerId\"\xb4\a\n" +
 	"\x0eInstanceRecord\x12)\n" +
 	"\x04task\x18\x01 \x01(\v2\x15.troupe.marathon.TaskR\x04task\x123\n" +
 	"\n" +
@@ -1346,7 +1355,8 @@ const file_marathon_task_proto_rawDesc = "" +
 	"\x06canary\x18\x1e \x01(\bR\x06canary\x122\n" +
 	"\aleaving\x18\x1f \x01(\v2\x18.troupe.marathon.LeavingR\aleaving\x12C\n" +
 	"\x10min_running_time\x18\x10 \x01(\v2\x19.google.protobuf.DurationR\x0eminRunningTime\x12 \n" +
-	"\vunconfirmed\x18F \x01(\bR\vunconfirmed\x1a]\n" +
+	"\vunconfirmed\x18F \x01(\bR\vunconfirmed\x12\x16\n" +
+	"\x06filled\x18G \x01(\bR\x06filled\x1a]\n" +
 	"\vHealthEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x05R\x03key\x128\n" +
 	"\x05value\x18\x02 \x01(\v2\".troupe.marathon.HealthCheckResultR\x05value:\x028\x01\"N\n" +

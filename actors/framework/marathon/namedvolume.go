@@ -284,6 +284,9 @@ func mountOwnVolumes(definition *pb.App, i *instance, task *mesos.TaskInfo) {
 		for _, volume := range persistentVolumes(definition) {
 			if at := volume.GetContainerPath(); path.IsAbs(at) && at == own.GetContainerPath() {
 				mount := namedvolume.Mount{ID: own.GetPersistenceId(), Content: contentOf(volume)}
+				if i.record.GetFilled() {
+					mount.Content = namedvolume.FromArchive
+				}
 				namedvolume.Add(task.Container, mount.At(at, false))
 			}
 		}

@@ -334,6 +334,9 @@ func (m *Marathon) resume(
 	if i.record.GetUnconfirmed() && i.started == 0 {
 		again.record.Unconfirmed = new(true)
 	}
+	if i.record.GetFilled() || i.started != 0 {
+		again.record.Filled = new(true)
+	}
 	if again.made.role != i.made.role { // The volumes are reserved for that role.
 		made := *again.made
 		made.role, again.made = i.made.role, &made
