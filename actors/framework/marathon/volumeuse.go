@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -143,6 +144,7 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 					"starts on empty volumes instead of the orphaned %s on %s; to use that one, create the app with 0 instances, and run `troupe volume use`", g.Name, g.Host)
 			}
 		}
+		planned[n].Volumes = append(planned[n].Volumes, m.hostEffects(c)...)
 		kept := writableMounts(c.after)
 		for _, before := range writableMounts(c.before) {
 			effect := &pb.VolumeEffect{Name: before.name, Warning: true}
@@ -176,4 +178,44 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 			}
 		}
 	}
+}
+
+// hostEffects warns if a change separates an app from the files that it has written on its host: by another source for a mount,
+// or by constraints that exclude the host.
+func (m *Marathon) hostEffects(c change) (effects []*pb.VolumeEffect) {
+	warn := func(name, format string, args ...any) {
+		effects = append(effects, &pb.VolumeEffect{Name: name, Warning: true, Text: fmt.Sprintf(format, args...)})
+	}
+	host := m.excludedHost(c)
+	if names := volumeNames(c.after); host != "" && len(names) > 0 && m.volumes.Current(names[0]).GetHost() == host {
+		warn(names[0], "can't start, because its constraints exclude %s, which has its volume %s", host, names[0])
+		host = ""
+	}
+	for _, before := range c.before.GetContainer().GetVolumes() {
+		source, at := path.Clean(before.GetHostPath()), path.Clean(before.GetContainerPath())
+		after := ordered.First(c.after.GetContainer().GetVolumes(), func(v *pb.Volume) bool { return path.Clean(v.GetContainerPath()) == at })
+		switch {
+		case before.GetHostPath() == "" || before.GetMode() == "RO" || after.GetHostPath() == "":
+		case path.Clean(after.GetHostPath()) != source:
+			warn(source, "gets the files of %s at %s, instead of those of %s", after.GetHostPath(), at, source)
+		case host != "" && path.IsAbs(source):
+			warn(source, "leaves %s, which keeps the files in %s; copy them to the next host first", host, source)
+		}
+	}
+	return effects
+}
+
+// excludedHost returns the host of an instance that the constraints no longer allow after a change; empty if there is none.
+func (m *Marathon) excludedHost(c change) string {
+	if c.before == nil || len(c.after.GetContainer().GetVolumes()) == 0 {
+		return ""
+	}
+	for _, rule := range constraintsOf(c.after) {
+		for _, i := range m.apps.Get(c.id).instances {
+			if !rule.allows(i.agent.location, nil, 1) {
+				return i.agent.host
+			}
+		}
+	}
+	return ""
 }

@@ -73,7 +73,9 @@ func choosesHosts(service types.ServiceConfig) bool {
 	}
 	placement := service.Deploy.Placement
 	return isGlobal(service) || placement.MaxReplicas > 0 || len(placement.Preferences) > 0 ||
-		slices.ContainsFunc(placement.Constraints, func(constraint string) bool { return strings.HasPrefix(constraint, "node.hostname") })
+		slices.ContainsFunc(placement.Constraints, func(constraint string) bool {
+			return strings.HasPrefix(constraint, "node.hostname") && !strings.Contains(constraint, "!=")
+		})
 }
 
 // stayWithHostPaths mounts the anchors of a service's paths.

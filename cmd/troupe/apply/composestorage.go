@@ -115,6 +115,10 @@ func (s *composeService) mountVolume(key string, volume types.ServiceVolumeConfi
 			volume.Source, config.Driver)
 		return
 	case len(driver) == 0:
+		if s.fixedName(volume.Source) != "" {
+			s.note(s.place("volumes."+volume.Source+".name"), "volume %s is %s, whatever its name; only an external volume is the same in all projects",
+				volume.Source, appid.Under(s.group, name))
+		}
 	case slices.ContainsFunc(sortedKeys(driver), func(option string) bool { return option != "type" && option != "device" && option != "o" }):
 		s.refuse(s.place("volumes."+volume.Source+".driver_opts"), "volume %s: of the driver_opts, only type, device and o have an equivalent", volume.Source)
 		return

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // This file decides which named volume has the files of each volume and each path of a project. Different sources get
@@ -149,4 +151,22 @@ func (c *compose) outermostVolume(folder string) (outermost string) {
 		}
 	}
 	return outermost
+}
+
+// fixedName returns the name by which Docker would find a volume of the project in other projects too; empty if it has none.
+func (c *compose) fixedName(volume string) string {
+	if config := c.project.Volumes[volume]; !config.External && config.Name != c.project.Name+"_"+volume {
+		return config.Name
+	}
+	return ""
+}
+
+// fixedNameOf is like fixedName for the full name of a volume in the cluster.
+func (c *compose) fixedNameOf(name string) string {
+	for source, relative := range c.volumeNames {
+		if source.volume != "" && appid.Under(c.group, relative) == name {
+			return c.fixedName(source.volume)
+		}
+	}
+	return ""
 }

@@ -42,6 +42,10 @@ func (p planner) describeVolumes(c *change, effects []apps.VolumeEffect) (notes 
 		if effect.Empty {
 			c.empty = append(c.empty, effect.Name)
 		}
+		if effect.Empty && p.project != nil && p.project.fixedNameOf(effect.Name) != "" {
+			effect.Warning = true
+			effect.Text += "; unlike in Docker, its name " + p.project.fixedNameOf(effect.Name) + " doesn't give it the data of another project's volume"
+		}
 		if effect.Warning {
 			c.Warnings = append(c.Warnings, effect.Text)
 		} else {
