@@ -39,6 +39,11 @@ func (m *Master) reregisterAgent(ctx actors.Context, msg *wire.ReregisterAgent) 
 		m.reregisterKnown(ctx, known, msg, pid)
 		return
 	}
+	if m.isKnownClone(pid) {
+		ctx.Log().Warn().Str("agent", id).Str("at", pid.String()).Msg("ignoring reregistration from a clone of a missing agent")
+		m.noteRefusal(ctx, msg, pid, false)
+		return
+	}
 	m.reregisterReturned(ctx, msg, pid)
 }
 

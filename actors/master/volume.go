@@ -28,8 +28,12 @@ type namedVolumes struct {
 }
 
 type refusedMachine struct {
-	at     time.Time
-	copies []*wire.VolumeCopy
+	// pid is the life of its agent. since and at are the times of that life's first and last attempts.
+	pid       actors.PID
+	since, at time.Time
+	// isClone means that it has run next to the registered agent, and has volumes whose age no record shows.
+	isClone bool
+	copies  []*wire.VolumeCopy
 }
 
 // refusedTimeout is how long a refused machine is reported. Its agent tries again at least once a minute.
@@ -85,7 +89,7 @@ func (m *Master) refusesCopy(ctx actors.Context, a *agent, msg *wire.ReregisterA
 	older, newer := isBehind(report, a.volumes), isBehind(a.volumes, report)
 	responds := a.connected && a.health.missed == 0
 	isRestart := hostOf(a.pid) == hostOf(pid) && (a.pid == pid || len(report) == 0 || !responds)
-	if isRestart || newer && !older || older == newer && !responds {
+	if isRestart || newer && !older || older == newer && !responds && !m.isKnownClone(pid) {
 		m.volumes.refused.Delete(hostOf(pid))
 		return false
 	}
@@ -93,13 +97,37 @@ func (m *Master) refusesCopy(ctx actors.Context, a *agent, msg *wire.ReregisterA
 	why := "the agent is still connected"
 	if older {
 		why = "its volumes are older than those of the agent"
+	} else if !responds {
+		why = "it is a clone of the agent"
 	}
 	ctx.Log().Warn().Str("agent", a.id).Str("at", pid.String()).Str("connected", a.pid.String()).Msg("ignoring reregistration from another machine, because " + why)
-	if len(report) > 0 {
-		m.volumes.changes++
-		m.volumes.refused.Set(hostOf(pid), refusedMachine{ctx.Now(), copiesOf(a.id, hostOf(pid), resources.New(msg.GetCheckpointedResources()...), report)})
-	}
+	m.noteRefusal(ctx, msg, pid, responds && hostOf(a.pid) != hostOf(pid))
 	return true
+}
+
+// noteRefusal remembers a refused machine with volumes. besideOriginal means that the agent responds at another address.
+func (m *Master) noteRefusal(ctx actors.Context, msg *wire.ReregisterAgent, pid actors.PID, besideOriginal bool) {
+	machine := m.volumes.refused.Get(hostOf(pid))
+	if machine.pid != pid {
+		machine = refusedMachine{pid: pid, since: ctx.Now()}
+	}
+	machine.at = ctx.Now()
+	machine.copies = copiesOf(msg.GetAgent().GetId().GetValue(), hostOf(pid), resources.New(msg.GetCheckpointedResources()...), msg.GetVolumes().GetVolumes())
+	// A host that has only changed its address would have missed a ping at the former one by now.
+	if besideOriginal && machine.at.Sub(machine.since) > 2*time.Duration(m.config.GetAgentPingTimeoutNanos()) {
+		machine.isClone = slices.ContainsFunc(machine.copies, func(c *wire.VolumeCopy) bool { return c.Found == nil })
+	}
+	if len(machine.copies) > 0 {
+		m.volumes.changes++
+		m.volumes.refused.Set(hostOf(pid), machine)
+	}
+}
+
+// isKnownClone reports whether a machine must not replace its original even while that is missing, because tasks would start on
+// older files. An operator overrides this by restarting its agent.
+func (m *Master) isKnownClone(pid actors.PID) bool {
+	machine := m.volumes.refused.Get(hostOf(pid))
+	return machine.pid == pid && machine.isClone
 }
 
 // isBehind reports whether a volume has a lower counter in one report than in another.
