@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/fstest"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
@@ -96,6 +97,7 @@ func TestComposeKeepsAnonymousVolumes(t *testing.T) {
 	write(t, renamed, fmt.Sprintf("{name: shop, services: {pg: {image: %q, network_mode: bridge}}}", image))
 	c.succeeds("! starts without the data of /shop/db, which stays in the volume "+warning[1], "plan", "--prune", renamed)
 	c.succeeds("", "app", "update", "shop/db", "--volume=extra:/extra")
+	c.succeeds("warning: app /shop/db leaves the volume /shop/extra", "app", "rollback", "shop/db")
 
 	// A service that writes to a path of the host has only a shared volume.
 	writeService(fmt.Sprintf("volumes: [%q]", t.TempDir()+":/data"))
@@ -116,6 +118,25 @@ func TestComposeKeepsAnonymousVolumes(t *testing.T) {
 		os.Remove(marker)
 	}
 	restartAgent(`^[0-9a-f-]{36}\n`)
+
+	// A pinned service stays on its host without the constraint, also while it has no instance there.
+	writeService("volumes: [/srv/shop:/data], deploy: {replicas: 0, placement: {constraints: [node.hostname==host2]}}")
+	c.succeeds("", "apply", file)
+	writeService("volumes: [/srv/shop:/data]")
+	c.await("keeps the users of /srv/shop on host2", "plan", file)
+
+	// Later projects notice the volumes of the deleted one.
+	c.succeeds("", "app", "delete", "shop/db")
+	image += "-missing"
+	writeService("")
+	c.fails("/shop/db would start without the volume /shop/db-", "plan", file)
+	writeService("volumes: [/data, /missing]")
+	c.succeeds("", "plan", file)
+	if err := os.CopyFS(filepath.Join(filepath.Dir(file), "extra"), fstest.MapFS{"stale": {}}); err != nil {
+		t.Fatal(err)
+	}
+	writeService("volumes: [./extra:/extra]")
+	c.succeeds("! lacks what was written to /shop/extra", "plan", "--group=renamed", file)
 }
 
 // With a Docker engine, `app run` warns about the VOLUME of an image, and an app with a volume keeps its host name. So does one

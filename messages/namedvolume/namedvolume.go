@@ -16,6 +16,7 @@ import (
 	"time"
 
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -232,4 +233,25 @@ func (m Mount) Hostname() string {
 	words := strings.Join(strings.FieldsFunc(app, func(r rune) bool { return !('a' <= r && r <= 'z' || '0' <= r && r <= '9' || r == '-') }), "-")
 	const longest = 40
 	return strings.TrimLeft(fmt.Sprintf("%s-%08x", words[max(0, len(words)-longest):], crc32.ChecksumIEEE([]byte(app))), "-")
+}
+
+// maxAnonymousWords is the length of the readable part of an AnonymousName.
+const maxAnonymousWords = 60
+
+// AnonymousName returns the name of the volume that keeps a folder of an app, such as db-var-lib-mysql-1a2b3c4d.
+func AnonymousName(app, folder string) string {
+	whole := path.Base(app) + folder
+	return fmt.Sprintf("%.*s-%08x", maxAnonymousWords, joinWords(whole), crc32.ChecksumIEEE([]byte(whole)))
+}
+
+func joinWords(text string) string {
+	return strings.Join(strings.FieldsFunc(text, func(r rune) bool { return !('a' <= r && r <= 'z' || '0' <= r && r <= '9') }), "-")
+}
+
+var checksumSuffix = pattern.Of(`-[0-9a-f]{8}$`)
+
+// MayBeAnonymous reports whether an absolute name has the form of an app's AnonymousName for some folder.
+func MayBeAnonymous(name, app string) bool {
+	prefix := fmt.Sprintf("%.*s", maxAnonymousWords, joinWords(path.Base(app))+"-")
+	return path.Dir(name) == path.Dir(app) && strings.HasPrefix(path.Base(name), prefix) && checksumSuffix().MatchString(name)
 }

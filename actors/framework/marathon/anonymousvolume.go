@@ -2,7 +2,6 @@ package marathon
 
 import (
 	"fmt"
-	"hash/crc32"
 	"path"
 	"slices"
 	"strings"
@@ -28,16 +27,8 @@ func anonymousPaths(a *pb.App) []string {
 	return strings.FieldsFunc(a.GetLabels()[anonymousLabel], func(r rune) bool { return r == ':' })
 }
 
-// anonymousName returns the name of an app's anonymous volume in its group, such as db-var-lib-mysql-1a2b3c4d.
-func anonymousName(a *pb.App, at string) string {
-	const longest = 60
-	whole := path.Base(a.GetId()) + at
-	words := strings.Join(strings.FieldsFunc(whole, func(r rune) bool { return !strings.ContainsRune(lower+digits, r) }), "-")
-	return fmt.Sprintf("%.*s-%08x", longest, words, crc32.ChecksumIEEE([]byte(whole)))
-}
-
 func isAnonymous(a *pb.App, volume *pb.Volume) bool {
-	return isUnshared(volume) && a.GetLabels()[anonymousLabel] != "" && volume.Persistent.GetName() == anonymousName(a, volume.GetContainerPath())
+	return isUnshared(volume) && a.GetLabels()[anonymousLabel] != "" && volume.Persistent.GetName() == namedvolume.AnonymousName(a.GetId(), volume.GetContainerPath())
 }
 
 func hasAnonymousVolumes(a *pb.App) bool {
@@ -66,7 +57,7 @@ func adjustAnonymousVolumes(a *pb.App) {
 	} else {
 		for _, at := range anonymousPaths(a) {
 			if !mountsAt(a, at) {
-				a.Container.Volumes = append(a.Container.Volumes, &pb.Volume{ContainerPath: &at, Persistent: &pb.PersistentVolume{Name: new(anonymousName(a, at))}})
+				a.Container.Volumes = append(a.Container.Volumes, &pb.Volume{ContainerPath: &at, Persistent: &pb.PersistentVolume{Name: new(namedvolume.AnonymousName(a.GetId(), at))}})
 			}
 		}
 	}
@@ -80,7 +71,7 @@ func adjustAnonymousVolumes(a *pb.App) {
 func (m *Marathon) suspensionNote(name string) string {
 	for _, a := range m.apps {
 		for _, at := range anonymousPaths(a.definition()) {
-			if appid.Volume(a.id(), anonymousName(a.definition(), at)) == name && !mountsAt(a.definition(), at) {
+			if appid.Volume(a.id(), namedvolume.AnonymousName(a.id(), at)) == name && !mountsAt(a.definition(), at) {
 				return fmt.Sprintf("volume %s keeps the files in %s for %s, which uses them again when it has only one instance", name, at, a.id())
 			}
 		}
@@ -101,7 +92,7 @@ func validateAnonymousVolumes(p *problems, a *pb.App) {
 		}
 		if !path.IsAbs(at) || at == "/" || at != path.Clean(at) {
 			p.add(label, "expected absolute paths that are separated by colons, such as /data:/var/log, not '%s'", at)
-		} else if err := namedvolume.CheckName(appid.Volume(a.GetId(), anonymousName(a, at))); err != nil {
+		} else if err := namedvolume.CheckName(appid.Volume(a.GetId(), namedvolume.AnonymousName(a.GetId(), at))); err != nil {
 			p.add(label, "%v", err)
 		}
 	}

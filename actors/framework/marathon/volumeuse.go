@@ -94,7 +94,7 @@ func (m *Marathon) checkWriters(p *problems, changes []change) {
 				if !sameProgram(c.after, other) {
 					continue
 				}
-				advice := "delete " + other.GetId() + " first, or apply the file with --prune; the volume keeps its data. To run both, declare them in one file"
+				advice := "delete " + other.GetId() + " first, or apply the file of its group with --prune; the volume keeps its data. To run both, declare them in one file"
 				if m.apps.Get(other.GetId()).definition() == nil {
 					advice = "it was deleted, so wait until its instances have ended"
 				}
@@ -156,6 +156,8 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 				add(effect, "leaves the volume %s, which has data", before.name)
 			case writes && !slices.ContainsFunc(kept, func(m writableMount) bool { return m.name == before.name && m.path == before.path }):
 				add(effect, "gets the data of the volume %s at %s instead of %s", before.name, after.path, before.path)
+			case writes && after.shared && !before.shared:
+				add(effect, "lets several instances write to the volume %s at the same time, which destroys the files of most databases", before.name)
 			}
 		}
 		for _, mount := range addedMounts(c) {

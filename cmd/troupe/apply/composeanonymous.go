@@ -10,8 +10,10 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
 // This file finds the folders for which Docker creates anonymous volumes: those in the file, and those that images declare
@@ -77,7 +79,7 @@ func (c *compose) keepPaths(place string, app object, paths []string) {
 const imageLookups = 16
 
 // keepImageVolumes adds the anonymous volumes of the images. If those of an image are unknown, its app keeps the ones that it has.
-func (c *compose) keepImageVolumes(ctx context.Context, marathon apps.Declared, agents preflight.Agents) {
+func (c *compose) keepImageVolumes(ctx context.Context, marathon apps.Declared, agents preflight.Agents) error {
 	declared, failures := make([][]string, len(c.apps)), make([]error, len(c.apps))
 	var lookups errgroup.Group
 	lookups.SetLimit(imageLookups)
@@ -102,5 +104,28 @@ func (c *compose) keepImageVolumes(ctx context.Context, marathon apps.Declared, 
 			c.note(one.place(), "%s may lose files at each restart if its image declares a VOLUME that the file doesn't list; failed to look up the image: %v", one.id, failures[i])
 		}
 		c.keepPaths(one.place(), one.fields, apps.Unmounted(one.fields, declared[i]))
+		if failures[i] != nil && c.stored[one.id] == nil {
+			if err := refuseWithoutKeptVolume(ctx, marathon, one, failures[i]); err != nil {
+				return err
+			}
+		}
 	}
+	return nil
+}
+
+// refuseWithoutKeptVolume returns an error if a new app, whose image is unknown, would start without an anonymous volume that a
+// deleted app with its ID has left.
+func refuseWithoutKeptVolume(ctx context.Context, marathon apps.Declared, one definition, failure error) error {
+	existing, err := apps.VolumesOf(ctx, marathon.Service)
+	if cli.IsNotFound(err) { // This Marathon has no named volumes.
+		return nil
+	}
+	for _, volume := range existing {
+		isItsFolder := func(at string) bool { return namedvolume.AnonymousName(one.id, at) == path.Base(volume.ID) }
+		if len(volume.Apps) == 0 && namedvolume.MayBeAnonymous(volume.ID, one.id) && !slices.ContainsFunc(anonymousPaths(one.fields), isItsFolder) {
+			return cli.Refused(fmt.Errorf("%s: %s would start without the volume %s; make its image available, or list the volume's folder in "+
+				"the service's volumes. Failed to look up the image: %w", one.place(), one.id, volume.ID, failure))
+		}
+	}
+	return err
 }

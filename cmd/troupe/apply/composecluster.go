@@ -36,7 +36,9 @@ func (c *compose) adapt(ctx context.Context, p planner) error {
 			staysOnBridge = staysOnBridge || !joinsNetwork(before)
 		}
 	}
-	c.keepImageVolumes(ctx, p.marathon, agents)
+	if err := c.keepImageVolumes(ctx, p.marathon, agents); err != nil {
+		return err
+	}
 	if err := c.placeAnchors(ctx, p.marathon); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -108,7 +109,13 @@ func (p planner) planVolumes(ctx context.Context) (changes []change, err error) 
 		if unreadable := checkReadable(p.project.folders[name]); unreadable != nil {
 			err = errors.Join(err, fmt.Errorf("fill the volume %s from %s: %w; run the command as a user who can read all its files", name, folder, unreadable))
 		}
-		changes = append(changes, change{Kind: filledVolume, ID: name, Action: create, Note: "filled from " + folder})
+		filled := change{Kind: filledVolume, ID: name, Action: create, Note: "filled from " + folder}
+		for _, other := range existing {
+			if path.Base(other.ID) == path.Base(name) && len(other.Apps) == 0 && other.LastUsedAt != "" {
+				filled.Warnings = append(filled.Warnings, "lacks what was written to "+other.ID+"; if the project was renamed, continue with --group="+path.Dir(other.ID))
+			}
+		}
+		changes = append(changes, filled)
 	}
 	return changes, err
 }

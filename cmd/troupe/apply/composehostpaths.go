@@ -2,7 +2,9 @@ package apply
 
 import (
 	"context"
+	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -125,6 +127,11 @@ func (c *compose) placeAnchors(ctx context.Context, marathon apps.Declared) erro
 				}
 			}
 		}
+		for _, one := range users {
+			if host := pinnedHost(c.stored[one.id]); host != "" && len(hosts) == 0 { // It may be down, and still has the files.
+				hosts[host] = host
+			}
+		}
 		if agents := sortedKeys(hosts); len(agents) == 1 {
 			a.agent, a.host = agents[0], hosts[agents[0]]
 		}
@@ -142,6 +149,18 @@ func (c *compose) placeAnchors(ctx context.Context, marathon apps.Declared) erro
 		}
 	}
 	return nil
+}
+
+// pinnedHost returns the host that deploy.placement has named for a stored app; empty if there is none.
+func pinnedHost(stored object) string {
+	for _, constraint := range listAt(stored, "constraints") {
+		if parts, _ := constraint.([]any); len(parts) == 3 && parts[0] == swarmFields["node.hostname"] && parts[1] == "LIKE" {
+			if host := strings.ReplaceAll(fmt.Sprint(parts[2]), `\`, ""); regexp.QuoteMeta(host) == parts[2] {
+				return host
+			}
+		}
+	}
+	return ""
 }
 
 // checkHostname warns if an app restarts with another host name to get its first named volume. Its files can depend on the name.

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"hash/crc32"
 	"maps"
 	"path"
 	"slices"
@@ -19,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
 // addVolumes adds the volumes of --volume to an app. One that the app has at the same path is changed instead.
@@ -68,12 +68,11 @@ func addVolumes(app map[string]any, values []string) error {
 	return nil
 }
 
-// isAnonymous recognizes a volume that Marathon has added for AnonymousLabel by the checksum in its name. Such a volume doesn't
+// isAnonymous recognizes a volume that Marathon has added for AnonymousLabel by its name. Such a volume doesn't
 // change the strategies of its app.
 func isAnonymous(id string, volume map[string]any) bool {
 	disk, _ := volume["persistent"].(map[string]any)
-	sum := crc32.ChecksumIEEE([]byte(path.Base(id) + fmt.Sprint(volume["containerPath"])))
-	return strings.HasSuffix(fmt.Sprint(disk["name"]), fmt.Sprintf("-%08x", sum))
+	return disk["name"] == namedvolume.AnonymousName(id, fmt.Sprint(volume["containerPath"]))
 }
 
 func orDefault(fields map[string]any, name string, value any) {
@@ -151,7 +150,7 @@ func OwnVolumes(ctx context.Context, d Declared, id string, pod bool) ([]string,
 // confirmEffects asks on a terminal before the fields of a change endanger the data in named volumes. Scripts get warnings.
 // It ignores errors, which the change itself reports.
 func (f rollouts) confirmEffects(command *cobra.Command, fields map[string]any) error {
-	if fields["container"] == nil && fields["instances"] == nil {
+	if fields["container"] == nil && fields["instances"] == nil && fields["constraints"] == nil {
 		return nil
 	}
 	ctx, id, definition := command.Context(), appid.Absolute(fmt.Sprint(fields["id"])), map[string]any{}
@@ -159,7 +158,7 @@ func (f rollouts) confirmEffects(command *cobra.Command, fields map[string]any) 
 		json.Unmarshal(existing.text, &definition) // It was decoded before.
 	}
 	containers, _ := json.Marshal([]any{definition["container"], fields["container"]})
-	changesVolumes := fields["container"] != nil && bytes.Contains(containers, []byte(`"persistent"`))
+	changesVolumes := (fields["container"] != nil || fields["constraints"] != nil) && bytes.Contains(containers, []byte(`"containerPath"`))
 	if labels, _ := definition["labels"].(map[string]any); !changesVolumes && labels[AnonymousLabel] == nil {
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"reflect"
 	"slices"
 	"text/tabwriter"
@@ -154,6 +155,12 @@ func newAppRollbackCommand() *cobra.Command {
 			}
 			if version = found.lastWorkingVersion(); version == "" {
 				return errors.New(args[0] + " has no earlier version that worked")
+			}
+		}
+		var former map[string]any
+		if way.call(command.Context(), "GET", appPath(args[0], "/versions/"+url.PathEscape(version)), nil, &former) == nil { // The rollback reports errors.
+			if err := way.confirmEffects(command, former); err != nil {
+				return err
 			}
 		}
 		return way.rollOut(command, "PUT", args[0], map[string]any{"version": version})
