@@ -21,6 +21,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/secretstore"
+	"github.com/troupe-project/troupe/messages/egress"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -34,7 +35,9 @@ type Config struct {
 	// Resolver and ChallengePort locate a domain as the ACME server does.
 	Resolver      *net.Resolver
 	ChallengePort uint16
-	Log           zerolog.Logger
+	// Egress limits the addresses at which the domains of confined apps are checked.
+	Egress egress.Policy
+	Log    zerolog.Logger
 }
 
 // Adapter responds to TendCertificate. Create it with New.

@@ -64,7 +64,11 @@ func (a *Adapter) check(ctx context.Context, domain string, confined bool) error
 // sent except the status, because the deployer of an app chooses the server.
 func (a *Adapter) requestChallenge(ctx context.Context, domain string, address netip.AddrPort, confined bool) error {
 	// The port is that of the balancers on purpose. Only an admin's domain may point to loopback.
-	if err := (egress.Policy{}).Check(ctx, address); err != nil && (confined || !address.Addr().IsLoopback()) {
+	var policy egress.Policy
+	if confined {
+		policy = a.Egress
+	}
+	if err := policy.Check(ctx, address); err != nil && (confined || !address.Addr().IsLoopback()) {
 		return fmt.Errorf("is not checked: %w", err)
 	}
 	token := rand.Text()

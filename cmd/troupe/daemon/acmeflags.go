@@ -18,6 +18,8 @@ import (
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/isolation/network"
+	"github.com/troupe-project/troupe/messages/egress"
 )
 
 // acmeFlags configure how Marathon orders certificates for domains.
@@ -72,7 +74,8 @@ func (f *acmeFlags) certifier(s *service) (*certificates.Adapter, error) {
 		}}
 	}
 	return certificates.New(s.term, certificates.Config{
-		Store: s.secrets(), Directory: f.directory, Client: client, Resolver: resolver, ChallengePort: f.challengePort, Log: s.log,
+		Egress: egress.Policy{IsContainer: network.LeadsToContainer},
+		Store:  s.secrets(), Directory: f.directory, Client: client, Resolver: resolver, ChallengePort: f.challengePort, Log: s.log,
 	}), nil
 }
 
