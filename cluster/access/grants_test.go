@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -226,7 +227,14 @@ func TestStandbyAsksTheLeader(t *testing.T) {
 			token, _ = l.CreateToken(r, l.store, "ci", []access.Grant{{Level: rights.Viewer, Group: "/shop"}}, 0)
 		})
 		standby.Grants.Lead(nil)
-		standby.Grants.Leader.Leader, standby.Grants.Leader.Client = leaderAddress, &http.Client{Transport: l}
+		var isLeaderLost atomic.Bool
+		standby.Grants.Leader.Client = &http.Client{Transport: l}
+		standby.Grants.Leader.Leader = func(ctx context.Context) (string, error) {
+			if isLeaderLost.Load() {
+				return "", errors.New("no leader")
+			}
+			return leaderAddress(ctx)
+		}
 		check := func(when string, want string) {
 			got := ""
 			for _, proof := range []string{basic("ops"), basic("ann"), "Bearer " + token.Secret, l.provided("new@example.com")} {
@@ -237,7 +245,7 @@ func TestStandbyAsksTheLeader(t *testing.T) {
 			}
 		}
 		check("with a leader", "200/200 200/403 200/403 403/403 ")
-		standby.Grants.Leader.Leader = func(context.Context) (string, error) { return "", errors.New("no leader") }
+		isLeaderLost.Store(true)
 		hosttest.Advance(2 * time.Hour)
 		check("without a leader", "200/503 503/503 503/503 503/503 ")
 

@@ -97,8 +97,8 @@ func TestDisconnectedClient(t *testing.T) {
 		if got := principal(t.Context()); got != "ann" {
 			t.Errorf("with a leading master: %q", got)
 		}
-		hosttest.Advance(time.Minute)
 		leaderless.Store(true)
+		hosttest.Advance(time.Minute)
 		ended, end := context.WithCancel(t.Context())
 		end()
 		if connected, disconnected := principal(t.Context()), principal(ended); connected != "ann" || disconnected != "" {
