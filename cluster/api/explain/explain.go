@@ -103,7 +103,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	query := web.Query(r)
 	need, err := resources.ParseQuantities(query.Get("resources"))
 	if err != nil {
-		web.BadRequest("Invalid query parameter 'resources': " + err.Error()).Send(w)
+		web.BadRequest("Invalid query parameter 'resources': %v", err).Send(w)
 		return
 	}
 	asked := !need.IsEmpty()
