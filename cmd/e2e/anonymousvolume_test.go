@@ -125,6 +125,10 @@ func TestComposeKeepsAnonymousVolumes(t *testing.T) {
 	writeService("volumes: [/srv/shop:/data]")
 	c.await("keeps the users of /srv/shop on host2", "plan", file)
 
+	write(t, renamed, fmt.Sprintf(`{name: shop, services: {pg: {image: %q, network_mode: bridge, volumes: ["/srv/shop:/data"]}}}`, image))
+	c.succeeds("! writes to /srv/shop at the same time as /shop/db", "plan", renamed)
+	c.succeeds("is removed first", "plan", "--prune", renamed)
+
 	// Later projects notice the volumes of the deleted one.
 	c.succeeds("", "app", "delete", "shop/db")
 	image += "-missing"

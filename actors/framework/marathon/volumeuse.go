@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
 
-	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -182,7 +181,7 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 	}
 }
 
-// hostEffects warns if a change separates an app from the files that it has written on its host: by another source for a mount,
+// hostEffects warns if a change separates an app from the files that it has written on its host: by a changed or removed mount,
 // or by constraints that exclude the host.
 func (m *Marathon) hostEffects(c change) (effects []*pb.VolumeEffect) {
 	warn := func(name, format string, args ...any) {
@@ -193,18 +192,34 @@ func (m *Marathon) hostEffects(c change) (effects []*pb.VolumeEffect) {
 		warn(names[0], "can't start, because its constraints exclude %s, which has its volume %s", host, names[0])
 		host = ""
 	}
-	for _, before := range c.before.GetContainer().GetVolumes() {
-		source, at := path.Clean(before.GetHostPath()), path.Clean(before.GetContainerPath())
-		after := ordered.First(c.after.GetContainer().GetVolumes(), func(v *pb.Volume) bool { return path.Clean(v.GetContainerPath()) == at })
-		switch {
-		case before.GetHostPath() == "" || before.GetMode() == "RO" || after.GetHostPath() == "":
-		case path.Clean(after.GetHostPath()) != source:
-			warn(source, "gets the files of %s at %s, instead of those of %s", after.GetHostPath(), at, source)
+	before, after := volumesByPath(c.before), volumesByPath(c.after)
+	for _, at := range sortedKeys(before) {
+		switch source, next := path.Clean(before[at].GetHostPath()), after[at].GetHostPath(); {
+		case before[at].GetHostPath() == "" || before[at].GetMode() == "RO" || c.after == nil:
+		case next == "":
+			warn(source, "no longer gets the files of %s at %s", source, at)
+		case path.Clean(next) != source:
+			warn(source, "gets the files of %s at %s, instead of those of %s", next, at, source)
 		case host != "" && path.IsAbs(source):
 			warn(source, "leaves %s, which keeps the files in %s; copy them to the next host first", host, source)
 		}
 	}
+	written := writableMounts(c.before)
+	for _, at := range sortedKeys(after) {
+		source := after[at].GetHostPath()
+		if source != "" && before[at] == nil && slices.ContainsFunc(written, func(outer writableMount) bool { return strings.HasPrefix(at, outer.path+"/") }) {
+			warn(source, "gets the files of %s at %s, which hide those of its volume there", source, at)
+		}
+	}
 	return effects
+}
+
+func volumesByPath(a *pb.App) map[string]*pb.Volume {
+	byPath := map[string]*pb.Volume{}
+	for _, volume := range a.GetContainer().GetVolumes() {
+		byPath[path.Clean(volume.GetContainerPath())] = volume
+	}
+	return byPath
 }
 
 // excludedHost returns the host of an instance that the constraints no longer allow after a change; empty if there is none.

@@ -28,6 +28,10 @@ type anchor struct {
 // systemPaths have no data that services must find again.
 var systemPaths = []string{"/dev", "/proc", "/sys", "/run", "/var/run", "/lib/modules", "/etc/localtime", "/etc/timezone"}
 
+func isSystemPath(name string) bool {
+	return name == "/" || slices.ContainsFunc(systemPaths, func(system string) bool { return isWithin(name, system) })
+}
+
 // isWithin reports whether a path on a host is a folder or in it.
 func isWithin(name, folder string) bool {
 	return strings.HasPrefix(name+"/", strings.TrimSuffix(folder, "/")+"/")
@@ -47,7 +51,7 @@ func (c *compose) hostPathOf(service types.ServiceConfig, n int) string {
 		return ""
 	}
 	source = path.Clean(source)
-	if source == "/" || slices.ContainsFunc(systemPaths, func(system string) bool { return isWithin(source, system) }) {
+	if isSystemPath(source) {
 		return ""
 	}
 	return source

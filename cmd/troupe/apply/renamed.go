@@ -37,7 +37,15 @@ func describeRenames(changes, unlisted []change, declared volumeWriters, stored 
 				former.Note = strings.TrimPrefix(former.Note+"; its volume "+name+" stays", "; ")
 			}
 		}
+		written := writtenHostPaths(before)
 		for _, c := range created {
+			if !former.first && len(written) > 0 && field(before, "container", "docker", "image") == field(c.after, "container", "docker", "image") {
+				for _, at := range writtenHostPaths(c.after) {
+					if slices.Contains(written, at) {
+						c.Warnings = append(c.Warnings, "writes to "+at+" at the same time as "+former.ID+"; if that is its former name, delete that app first")
+					}
+				}
+			}
 			if former.Action == remove && sharesVolume(*c, former.ID, before) && hasStableHostname(before) && hasStableHostname(c.after) && !setsHostname(c.after) {
 				c.Warnings = append(c.Warnings, fmt.Sprintf("gets another host name than %s; if it finds its files by that name, as RabbitMQ does, "+
 					"set hostname to the output of `troupe exec %[1]s -- hostname`", former.ID))

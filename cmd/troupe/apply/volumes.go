@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"path"
 	"slices"
 	"strings"
 
@@ -98,6 +99,17 @@ func writtenVolumes(id string, fields object) map[string]bool {
 	return volumes
 }
 
+// writtenHostPaths returns the paths of the host with data to which an app can write.
+func writtenHostPaths(fields object) (paths []string) {
+	for _, volume := range listAt(fields, "container", "volumes") {
+		source, _ := field(volume, "hostPath").(string)
+		if mode, _ := field(volume, "mode").(string); path.IsAbs(source) && !isSystemPath(path.Clean(source)) && !strings.EqualFold(mode, "RO") {
+			paths = append(paths, path.Clean(source))
+		}
+	}
+	return paths
+}
+
 // addedVolumes is like writtenVolumes, without those to which the app could write before.
 func addedVolumes(one definition, before object) map[string]bool {
 	volumes := writtenVolumes(one.id, one.fields)
@@ -128,11 +140,12 @@ func (w volumeWriters) joinedBy(one definition, before object) (others []string)
 	return slices.DeleteFunc(others, func(id string) bool { return id == one.id })
 }
 
-// predecessors returns the apps that --prune removes, and that write to a volume that an app in the files gets, as after
+// predecessors returns the apps that --prune removes, and that write to a volume or a path that an app in the files gets, as after
 // renaming a database. They must have stopped before that app starts, unless both share the volume.
 func (d definitions) predecessors(existing apps.Existing) (ids []string) {
 	stored := existing.ByID()
 	added := map[string]bool{} // whether all new writers share the volume
+	addedPaths := map[string]bool{}
 	for _, one := range d.all {
 		if one.kind != app {
 			continue
@@ -141,14 +154,21 @@ func (d definitions) predecessors(existing apps.Existing) (ids []string) {
 			othersShare, hasOthers := added[name]
 			added[name] = shared && (othersShare || !hasOthers)
 		}
+		for _, at := range writtenHostPaths(one.fields) {
+			addedPaths[at] = addedPaths[at] || !slices.Contains(writtenHostPaths(stored[one.id]), at)
+		}
 		delete(stored, one.id)
 	}
 	for _, id := range sortedKeys(stored) {
+		// Services of Compose never overlap on such a path. Other apps may, for example on a folder for logs.
+		precedes := field(stored[id], "labels", composeLabel) != nil &&
+			slices.ContainsFunc(writtenHostPaths(stored[id]), func(at string) bool { return addedPaths[at] })
 		for name, shared := range writtenVolumes(id, stored[id]) {
-			if successorsShare, isAdded := added[name]; isAdded && !(shared && successorsShare) && d.covers(id) {
-				ids = append(ids, id)
-				break
-			}
+			successorsShare, isAdded := added[name]
+			precedes = precedes || isAdded && !(shared && successorsShare)
+		}
+		if precedes && d.covers(id) {
+			ids = append(ids, id)
 		}
 	}
 	return ids
