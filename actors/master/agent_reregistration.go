@@ -44,6 +44,7 @@ func (m *Master) reregisterAgent(ctx actors.Context, msg *wire.ReregisterAgent) 
 		m.noteRefusal(ctx, msg, pid, false)
 		return
 	}
+	m.volumes.refused.Delete(pid)
 	m.reregisterReturned(ctx, msg, pid)
 }
 

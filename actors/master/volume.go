@@ -2,7 +2,6 @@ package master
 
 import (
 	"slices"
-	"time"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/internal/volumes"
@@ -22,22 +21,10 @@ type namedVolumes struct {
 	// latest contains the latest record of each generation, by persistence ID. It outlasts the agent's connection, and a
 	// report from an older copy of its disk.
 	latest ordered.Map[string, *wire.VolumeCopy]
-	// refused contains the machines that have tried to register with the ID of another one, by address.
-	refused ordered.Map[string, refusedMachine]
+	// refused contains the machines that have tried to register with the ID of another one, by the life of their agent.
+	refused ordered.Map[actors.PID, refusedMachine]
 	volumeWatch
 }
-
-type refusedMachine struct {
-	// pid is the life of its agent. since and at are the times of that life's first and last attempts.
-	pid       actors.PID
-	since, at time.Time
-	// isClone means that it has run next to the registered agent, and has volumes whose age no record shows.
-	isClone bool
-	copies  []*wire.VolumeCopy
-}
-
-// refusedTimeout is how long a refused machine is reported. Its agent tries again at least once a minute.
-const refusedTimeout = 2 * time.Minute
 
 // volumeUse is what a framework has last published.
 type volumeUse struct {
@@ -80,61 +67,6 @@ func copiesOf(agentID, host string, all resources.Resources, report []*wire.Foun
 		copies = append(copies, &wire.VolumeCopy{AgentId: agentID, Host: host, Resource: r, Found: volumes.Find(report, r.GetDisk().GetPersistence().GetId())})
 	}
 	return copies
-}
-
-// refusesCopy reports whether a machine must not take over the ID of a registered agent. Of two copies of a disk, the one with the
-// later volumes gets it. Otherwise, a connected agent keeps it. The clone of a whole host announces the address of the original.
-func (m *Master) refusesCopy(ctx actors.Context, a *agent, msg *wire.ReregisterAgent, pid actors.PID) bool {
-	report := msg.GetVolumes().GetVolumes()
-	older, newer := isBehind(report, a.volumes), isBehind(a.volumes, report)
-	responds := a.connected && a.health.missed == 0
-	isRestart := hostOf(a.pid) == hostOf(pid) && (a.pid == pid || len(report) == 0 || !responds)
-	if isRestart || newer && !older || older == newer && !responds && !m.isKnownClone(pid) {
-		m.volumes.refused.Delete(hostOf(pid))
-		return false
-	}
-	// This is the copy of a machine, or the old connection is not yet known to be broken. The agent will retry.
-	why := "the agent is still connected"
-	if older {
-		why = "its volumes are older than those of the agent"
-	} else if !responds {
-		why = "it is a clone of the agent"
-	}
-	ctx.Log().Warn().Str("agent", a.id).Str("at", pid.String()).Str("connected", a.pid.String()).Msg("ignoring reregistration from another machine, because " + why)
-	m.noteRefusal(ctx, msg, pid, responds && hostOf(a.pid) != hostOf(pid))
-	return true
-}
-
-// noteRefusal remembers a refused machine with volumes. besideOriginal means that the agent responds at another address.
-func (m *Master) noteRefusal(ctx actors.Context, msg *wire.ReregisterAgent, pid actors.PID, besideOriginal bool) {
-	machine := m.volumes.refused.Get(hostOf(pid))
-	if machine.pid != pid {
-		machine = refusedMachine{pid: pid, since: ctx.Now()}
-	}
-	machine.at = ctx.Now()
-	machine.copies = copiesOf(msg.GetAgent().GetId().GetValue(), hostOf(pid), resources.New(msg.GetCheckpointedResources()...), msg.GetVolumes().GetVolumes())
-	// A host that has only changed its address would have missed a ping at the former one by now.
-	if besideOriginal && machine.at.Sub(machine.since) > 2*time.Duration(m.config.GetAgentPingTimeoutNanos()) {
-		machine.isClone = slices.ContainsFunc(machine.copies, func(c *wire.VolumeCopy) bool { return c.Found == nil })
-	}
-	if len(machine.copies) > 0 {
-		m.volumes.changes++
-		m.volumes.refused.Set(hostOf(pid), machine)
-	}
-}
-
-// isKnownClone reports whether a machine must not replace its original even while that is missing, because tasks would start on
-// older files. An operator overrides this by restarting its agent.
-func (m *Master) isKnownClone(pid actors.PID) bool {
-	machine := m.volumes.refused.Get(hostOf(pid))
-	return machine.pid == pid && machine.isClone
-}
-
-// isBehind reports whether a volume has a lower counter in one report than in another.
-func isBehind(report, other []*wire.FoundVolume) bool {
-	return slices.ContainsFunc(report, func(found *wire.FoundVolume) bool {
-		return found.Record != nil && found.Record.Counter < volumes.Find(other, found.Id).GetRecord().GetCounter()
-	})
 }
 
 // volumeUsers returns the IDs of the tasks and executors on an agent that mount or hold each volume, by persistence ID.
@@ -221,11 +153,8 @@ func (m *Master) reportCopies(ctx actors.Context, f *framework, request *wire.Ma
 			ctx.Send(m.agents.Get(change.AgentId).pid, &wire.ChangeDiskRecords{Changes: []*wire.RecordChange{change}})
 		}
 	}
-	for address, machine := range m.volumes.refused.All() {
-		if ctx.Now().Sub(machine.at).Abs() > refusedTimeout {
-			m.volumes.refused.Delete(address)
-			continue
-		}
+	m.forgetRefusals(ctx)
+	for machine := range m.volumes.refused.Values() {
 		synced.Refused = append(synced.Refused, slices.DeleteFunc(slices.Clone(machine.copies), func(c *wire.VolumeCopy) bool { return !isOwn(c) })...)
 	}
 	for _, id := range request.MissingAgents {
