@@ -68,8 +68,9 @@ func (m *Marathon) reclaimVolume(g *pb.VolumeRecord) *pb.Refused {
 	case m.instances[id] != nil:
 		return nil // The request was repeated.
 	case a.awaiting() > 0:
-		return refuse(conflict, "App %s has other volumes without a task, which it might use instead of %s; scale it up until it uses them, "+
-			"or delete it and create it again with 0 instances", appID, g.Name)
+		return refuse(conflict, "App %s has other volumes without a task, which it might use instead of %s. If they still exist, scale it up "+
+			"until it uses them; an instance whose volume is gone starts with an empty one. If you need none of its other volumes, "+
+			"delete the app, which deletes them, and create it again with 0 instances", appID, g.Name)
 	}
 	if refused := m.refuseUsed(g); refused != nil {
 		return refused

@@ -207,14 +207,14 @@ func (l *Ledger) Troubles() (found []*trouble.Trouble) {
 	for _, c := range l.report.GetRefused() {
 		if label := volumes.Label(c); label.Name != "" {
 			add(label.Name, fmt.Sprintf("volume %s has a copy on %s, which isn't used: a second machine has the ID of the agent %s, so its disk is probably a clone. "+
-				"Stop the clone's agent, or give it its own address in agent.yaml and its own ID, by deleting WORK_DIR/meta/slaves/latest there", label.Name,
+				"Shut down the clone, or give it its own address in agent.yaml and its own ID, by deleting WORK_DIR/meta/slaves/latest there", label.Name,
 				volumes.Describe(c.Host, label.Generation, c.GetFound().GetRecord()), c.AgentId))
 			continue
 		}
 		flat, _, _ := strings.Cut(volumes.ID(c), "#")
 		app := "/" + strings.ReplaceAll(flat, "_", "/")
 		add(app, fmt.Sprintf("a volume of %s has a copy on %s, which isn't used: a second machine has the ID of the agent %s, so its disk is probably a clone. "+
-			"Stop the clone's agent. If the original is lost, restart the clone's agent instead to continue with its older files", app, c.Host, c.AgentId))
+			"Shut down the clone. If the original is lost, restart the clone's agent instead to continue with its older files", app, c.Host, c.AgentId))
 	}
 	return found
 }
