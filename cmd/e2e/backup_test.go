@@ -229,7 +229,7 @@ func TestRestoreToZooKeeper(t *testing.T) {
 	for _, master := range e.masters {
 		master.restart()
 	}
-	e.leader().awaitAgents(1)
+	e.awaitAgents(1)
 	if after := agentIDs(t, e.leader()); !slices.Equal(before, after) {
 		t.Errorf("agents after the restore: %v, before: %v", after, before)
 	}

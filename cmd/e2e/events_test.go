@@ -121,8 +121,7 @@ func TestOperatorEvents(t *testing.T) {
 	for err := error(nil); err == nil; {
 		_, err = next()
 	}
-	successor := e.leader()
-	successor.awaitAgents(1)
+	successor := e.awaitAgents(1)
 	event, err := watchEvents(t, successor, inJSON)()
 	if err != nil {
 		t.Fatal(err)

@@ -68,35 +68,61 @@ func (e *electorate) startAgents(dir string, n int) {
 		e.agents = append(e.agents, start(e.t, "agent", "--master="+e.zk, "--zk_session_timeout=2secs", "--work_dir="+filepath.Join(dir, fmt.Sprintf("agent-%d", i)),
 			"--resources=cpus:4;mem:1024;disk:1024;ports:[31000-31100]", "--registration_backoff_factor=10ms"))
 	}
-	e.leader().awaitAgents(float64(n))
+	e.awaitAgents(float64(n))
 	awaitStoredIDs(e.t, e.agents...)
 }
 
 // leader waits until the running masters agree on a leader that handles requests.
-func (e *electorate) leader() (leader *daemon) {
+func (e *electorate) leader() *daemon {
 	e.t.Helper()
-	eventually(e.t, "a master is leading", func() error {
-		leader = nil
-		for _, master := range e.masters {
-			if master.command == nil {
-				continue
-			}
-			address, err := redirect(master)
-			if err != nil {
-				return err
-			}
-			i := slices.IndexFunc(e.masters, func(m *daemon) bool { return m.address == address })
-			if i < 0 || leader != nil && e.masters[i] != leader {
-				return fmt.Errorf("according to %s, the leader is %s", master.address, address)
-			}
-			leader = e.masters[i]
+	return e.awaitLeader("a master is leading", func(*daemon) error { return nil })
+}
+
+// awaitAgents waits until a leader has n active agents, and returns it.
+func (e *electorate) awaitAgents(n float64) *daemon {
+	e.t.Helper()
+	return e.awaitLeader("all agents are registered with a leader", func(leader *daemon) error { return leader.checkAgents(n) })
+}
+
+// awaitLeader waits for a leader that handles requests and passes a check. One election can directly follow another, and a
+// master that loses its leadership redirects the request, so the masters are asked before and after it.
+func (e *electorate) awaitLeader(what string, check func(leader *daemon) error) (leader *daemon) {
+	e.t.Helper()
+	eventually(e.t, what, func() (err error) {
+		if leader, err = e.agreedLeader(); err != nil {
+			return err
 		}
-		if leader == nil || leader.command == nil {
-			return errors.New("the leader does not run")
+		if err := errors.Join(leader.get("/state-summary", &struct{}{}), check(leader)); err != nil {
+			return err
 		}
-		return leader.get("/state-summary", &struct{}{})
+		if now, err := e.agreedLeader(); now != leader {
+			return errors.Join(fmt.Errorf("%s is no longer leading", leader.address), err)
+		}
+		return nil
 	})
 	return leader
+}
+
+// agreedLeader returns the master that all running masters name as their leader.
+func (e *electorate) agreedLeader() (leader *daemon, err error) {
+	for _, master := range e.masters {
+		if master.command == nil {
+			continue
+		}
+		address, err := redirect(master)
+		if err != nil {
+			return nil, err
+		}
+		i := slices.IndexFunc(e.masters, func(m *daemon) bool { return m.address == address })
+		if i < 0 || leader != nil && e.masters[i] != leader {
+			return nil, fmt.Errorf("according to %s, the leader is %s", master.address, address)
+		}
+		leader = e.masters[i]
+	}
+	if leader == nil || leader.command == nil {
+		return nil, errors.New("the leader does not run")
+	}
+	return leader, nil
 }
 
 // redirect returns the leader's address according to a master.
@@ -144,8 +170,7 @@ func killLeaders(t *testing.T, e *electorate) {
 	for range 2 {
 		killed := e.leader()
 		killed.kill(syscall.SIGKILL)
-		next := e.leader()
-		next.awaitAgents(2)
+		next := e.awaitAgents(2)
 		if after := agentIDs(t, next); !slices.Equal(before, after) {
 			t.Errorf("agents after the failover: %v, before: %v", after, before)
 		}
@@ -174,8 +199,7 @@ func freezeLeader(t *testing.T, e *electorate) {
 	process := frozen.command
 	process.Process.Signal(syscall.SIGSTOP)
 	frozen.command = nil // it can't answer requests
-	next := e.leader()
-	next.awaitAgents(1)
+	next := e.awaitAgents(1)
 	frozen.command = process
 	process.Process.Signal(syscall.SIGCONT)
 	if now := e.leader(); now != next {
@@ -206,7 +230,7 @@ func TestZooKeeperOutage(t *testing.T) {
 	})
 	servers.Restart(0)
 	servers.Await(0)
-	e.leader().awaitAgents(1)
+	e.awaitAgents(1)
 	release()
 	if got := <-outcome; got != "TASK_FINISHED: Command exited with status 0" {
 		t.Errorf("the task ended as %s", got)
@@ -244,7 +268,7 @@ func TestZooKeeperDataLoss(t *testing.T) {
 	for _, master := range e.masters {
 		master.restart()
 	}
-	e.leader().awaitAgents(1)
+	e.awaitAgents(1)
 	if after := agentIDs(t, e.leader()); !slices.Equal(before, after) {
 		t.Errorf("agents: %v, before: %v", after, before)
 	}
@@ -280,7 +304,7 @@ func TestLostQuorum(t *testing.T) {
 			break
 		}
 	}
-	e.leader().awaitAgents(1)
+	e.awaitAgents(1)
 }
 
 // Commands find the leader with every supported type of address.
@@ -335,8 +359,7 @@ func TestFrameworksAfterFailover(t *testing.T) {
 	absent := subscribe(t, first, inJSON, info)
 	first.kill(syscall.SIGKILL)
 
-	next := e.leader()
-	next.awaitAgents(1)
+	next := e.awaitAgents(1)
 	known := frameworks(t, next)
 	if len(known.Frameworks) != 1 || known.Frameworks[0].ID != absent.id.GetValue() || !known.Frameworks[0].Recovered {
 		t.Errorf("frameworks after the failover: %+v, want %s, recovered", known.Frameworks, absent.id.GetValue())

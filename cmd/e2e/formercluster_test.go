@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/troupe-project/troupe/cluster/libprocess/libprocesstest"
-	"github.com/troupe-project/troupe/messages/mesos/v0"
+	v0 "github.com/troupe-project/troupe/messages/mesos/v0"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -94,9 +94,9 @@ func TestMastersRolledBack(t *testing.T) {
 		for _, master := range e.masters {
 			master.restart()
 		}
-		e.leader().awaitAgents(1)
+		e.awaitAgents(1)
 	}
-	e.leader().awaitAgents(1)
+	e.awaitAgents(1)
 	restart(func(workDir, snapshot string) error { return os.CopyFS(snapshot, os.DirFS(workDir)) })
 	for i := range 10 { // The epoch contains the length of the log.
 		if ran := (night{t, nil}).troupe("weights", "set", fmt.Sprintf("role%d=2", i), "--master="+e.zk); ran.status != 0 {

@@ -48,7 +48,7 @@ func TestAppsOfGuides(t *testing.T) {
 			"--work_dir="+filepath.Join(processtest.TempDir(t), fmt.Sprintf("agent-%d", i)), "--registration_backoff_factor=10ms",
 			"--resources=cpus:4;mem:4096;disk:1024;ports:["+strings.Join(ports, ",")+"]"))
 	}
-	e.leader().awaitAgents(2)
+	e.awaitAgents(2)
 	marathons := startMarathons(t, 2, &daemon{address: e.zk})
 
 	any := marathons.standby(t)
@@ -86,7 +86,7 @@ func TestAppsOfGuides(t *testing.T) {
 	e.leader().kill(syscall.SIGKILL)
 	marathons.leader(t).kill(syscall.SIGKILL)
 	any = marathons.leader(t)
-	e.leader().awaitAgents(2)
+	e.awaitAgents(2)
 	if after := settled(t, any, "/nginx-app", 3); !slices.Equal(after.taskIDs(), before.taskIDs()) {
 		t.Errorf("the tasks are %v under the next leaders, and were %v", after.taskIDs(), before.taskIDs())
 	}

@@ -81,7 +81,7 @@ func TestFollowedLogsAfterFailover(t *testing.T) {
 		return nil
 	})
 	e.leader().kill(syscall.SIGKILL)
-	e.leader().awaitAgents(1)
+	e.awaitAgents(1)
 	select {
 	case err := <-ended:
 		t.Fatalf("it ended with the leader: %v, %s", err, told)
@@ -170,8 +170,7 @@ func TestAddAndRemoveMasters(t *testing.T) {
 
 	dead := e.leader()
 	dead.kill(syscall.SIGKILL)
-	next := e.leader()
-	next.awaitAgents(1)
+	next := e.awaitAgents(1)
 	other := list[0]
 	for _, master := range e.masters {
 		if master != dead && master != next {

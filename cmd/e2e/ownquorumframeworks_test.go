@@ -87,7 +87,7 @@ func TestDeploymentsDuringFailover(t *testing.T) {
 		return nil
 	})
 	e.leader().kill(syscall.SIGKILL)
-	e.leader().awaitAgents(1)
+	e.awaitAgents(1)
 	if err := os.WriteFile(ready, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}

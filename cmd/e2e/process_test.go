@@ -245,16 +245,19 @@ func ownPorts(t *testing.T) string {
 // awaitAgents waits until this many agents are active.
 func (d *daemon) awaitAgents(n float64) {
 	d.t.Helper()
-	eventually(d.t, "all agents are registered", func() error {
-		metrics := map[string]float64{}
-		if err := d.get("/metrics/snapshot", &metrics); err != nil {
-			return err
-		}
-		if active := metrics["master/slaves_active"]; active != n {
-			return fmt.Errorf("%v of %v agents are active", active, n)
-		}
-		return nil
-	})
+	eventually(d.t, "all agents are registered", func() error { return d.checkAgents(n) })
+}
+
+// checkAgents fails unless a master has n active agents.
+func (d *daemon) checkAgents(n float64) error {
+	metrics := map[string]float64{}
+	if err := d.get("/metrics/snapshot", &metrics); err != nil {
+		return err
+	}
+	if active := metrics["master/slaves_active"]; active != n {
+		return fmt.Errorf("%v of %v agents are active", active, n)
+	}
+	return nil
 }
 
 // result is the result of a command line.

@@ -77,9 +77,9 @@ func TestRollingUpgrade(t *testing.T) {
 			t.Errorf("%s %s ended with %v", d.name, d.address, err)
 		}
 		d.command = nil
-		e.leader().awaitAgents(float64(agents - btoi(d.name == "agent")))
+		e.awaitAgents(float64(agents - btoi(d.name == "agent")))
 		d.restart()
-		e.leader().awaitAgents(agents)
+		e.awaitAgents(agents)
 	}
 	if after := agentIDs(t, e.leader()); !slices.Equal(before, after) {
 		t.Errorf("agents after the upgrade: %v, before: %v", after, before)
