@@ -6,8 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"google.golang.org/protobuf/reflect/protoreflect"
-
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -44,11 +42,16 @@ var Features = []Feature{
 	{3, "records of volumes", "", Agents},
 }
 
-// JobFields are the fields of jobs that earlier versions don't know. Chronos enforces this feature.
+// JobFields are the fields of jobs that earlier versions don't know.
 var JobFields = Feature{2, "jobs with secrets, files, named volumes or confinement", "", Servers | Agents}
 
 // JobPaths are the paths of JobFields that apps don't have.
 var JobPaths = []string{"environmentVariables.secret", "container.volumes.secret", "container.pullConfig"}
+
+// jobFeatures contains JobFields once for each of its paths.
+var jobFeatures = JobFields.at(append([]string{
+	"container.volumes.content", "container.volumes.file", "container.volumes.persistent.name", "confined",
+}, JobPaths...))
 
 // Features of Marathon that aren't fields.
 var (
@@ -77,9 +80,16 @@ type Feature struct {
 	// Name is a plural noun phrase for messages.
 	Name string
 	// Field is the path of the field in an app's definition, with the names of JSON; empty for other features. If
-	// =VALUE or !=VALUE follows, the feature consists only of these values. Marathon enforces such features by itself.
+	// =VALUE or !=VALUE follows, the feature consists only of these values. Kind enforces such features.
 	Field string
 	Needs Needs
+}
+
+func (f Feature) at(paths []string) (features []Feature) {
+	for _, f.Field = range paths {
+		features = append(features, f)
+	}
+	return features
 }
 
 // Needs is a set of the nodes that a feature requires to be upgraded.
@@ -156,44 +166,4 @@ func Outdated(versions *local.ClusterVersions, level int) string {
 	}
 	slices.Sort(list)
 	return strings.Join(list, ", ")
-}
-
-// Find returns the first place at which a definition uses the feature, such as /healthChecks(1)/protocol; empty if it
-// doesn't.
-func (f Feature) Find(definition protoreflect.ProtoMessage) string {
-	if f.Field == "" {
-		return ""
-	}
-	path, wanted, compare := strings.Cut(f.Field, "=")
-	path, negate := strings.CutSuffix(path, "!")
-	return find(definition.ProtoReflect(), path, func(value protoreflect.Value) bool {
-		return !compare || (value.String() == wanted) != negate
-	})
-}
-
-func find(message protoreflect.Message, path string, matches func(protoreflect.Value) bool) string {
-	name, rest, nested := strings.Cut(path, ".")
-	field := message.Descriptor().Fields().ByJSONName(name)
-	if !message.Has(field) {
-		return ""
-	}
-	below := func(value protoreflect.Value) (place string, found bool) {
-		if !nested {
-			return "", matches(value)
-		}
-		place = find(value.Message(), rest, matches)
-		return place, place != ""
-	}
-	if !field.IsList() {
-		if place, found := below(message.Get(field)); found {
-			return "/" + name + place
-		}
-		return ""
-	}
-	for i, list := 0, message.Get(field).List(); i < list.Len(); i++ {
-		if place, found := below(list.Get(i)); found {
-			return fmt.Sprintf("/%s(%d)%s", name, i, place)
-		}
-	}
-	return ""
 }

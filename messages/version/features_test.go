@@ -1,11 +1,14 @@
 package version
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/troupe-project/troupe/messages/chronos"
+	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -56,6 +59,38 @@ func TestFind(t *testing.T) {
 		}
 		if got := (Feature{Field: field}).Find((*marathon.App)(nil)); got != "" {
 			t.Errorf("%s in a deleted app: %q", field, got)
+		}
+	}
+}
+
+// Jobs pass the same gate as apps. All their new fields are one feature, so a job that uses one can get another.
+func TestJobGate(t *testing.T) {
+	job := func(definition string) *chronos.Job {
+		parsed := &chronos.Job{}
+		if err := protojson.Unmarshal([]byte(definition), parsed); err != nil {
+			t.Fatal(err)
+		}
+		return parsed
+	}
+	outdated := &local.ClusterVersions{Servers: []*local.ServerVersion{{Name: "chronos", Version: "0.1.0+1"}}}
+	for definition, want := range map[string]string{
+		`{"confined": false, "environmentVariables": [{"value": "a"}]}`: "",
+		`{"confined": true}`: "/confined",
+		`{"environmentVariables": [{"value": "a"}, {"secret": "a"}]}`: "/environmentVariables(1)/secret",
+		`{"container": {"pullConfig": {}}}`:                           "/container/pullConfig",
+		`{"container": {"volumes": [{"content": ""}]}}`:               "/container/volumes(0)/content",
+		`{"container": {"volumes": [{"persistent": {"name": "a"}}]}}`: "/container/volumes(0)/persistent/name",
+	} {
+		got := ""
+		Job.Check(outdated, (*chronos.Job)(nil), job(definition), func(place string, _ error) { got = place })
+		Job.Check(outdated, job(`{"confined": true}`), job(definition), func(_ string, err error) { t.Errorf("change to %s: %v", definition, err) })
+		var body any
+		if err := json.Unmarshal([]byte(definition), &body); err != nil {
+			t.Fatal(err)
+		}
+		_, inJSON := Job.NewestField(body)
+		if level := Job.Level(job(definition), Servers); got != want || level != inJSON || (level > 0) != (want != "") {
+			t.Errorf("%s: refused at %q, want %q; level %d, and %d in JSON", definition, got, want, level, inJSON)
 		}
 	}
 }

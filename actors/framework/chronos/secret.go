@@ -29,10 +29,6 @@ func filesOf(job *pb.Job) (files []secrets.File) {
 	return files
 }
 
-func hasSecretsOrFiles(job *pb.Job) bool {
-	return len(job.Secrets()) > 0 || slices.ContainsFunc(filesOf(job), secrets.File.IsFile)
-}
-
 // checkSecrets returns an error if a job's secrets or configuration files are invalid.
 func checkSecrets(job *pb.Job) (refused *pb.Refused) {
 	report := func(format string, args ...any) {

@@ -70,7 +70,7 @@ func (c *Chronos) task(job *pb.Job, run *pb.Run, offer *mesos.Offer, taken resou
 	if job.GetConfined() {
 		confine.Task(info)
 	}
-	version.Require(info, int(levelOf(job)))
+	version.Require(info, version.Job.Level(job, version.Agents))
 	return info
 }
 

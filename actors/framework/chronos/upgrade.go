@@ -13,33 +13,24 @@ import (
 // earlier version then refuses to lead, instead of running the job without the fields that it doesn't know.
 const keyLevel = "chronos/level/"
 
-// levelOf returns the level that a job requires of Chronos; 0 if any version will do.
-func levelOf(job *pb.Job) int32 {
-	if hasNamedVolumes(job) || hasSecretsOrFiles(job) || job.GetConfined() {
-		return int32(version.JobFields.Level)
+// checkLevel refuses fields that a server doesn't support.
+func (c *Chronos) checkLevel(job *pb.Job, existing *job) (refused *pb.Refused) {
+	var before *pb.Job
+	if existing != nil {
+		before = existing.record.Job
 	}
-	return 0
-}
-
-// checkLevel refuses fields that a server doesn't support. A job that already uses one can still be changed.
-func (c *Chronos) checkLevel(job *pb.Job, existing *job) *pb.Refused {
-	if c.versions == nil || levelOf(job) == 0 || existing != nil && levelOf(existing.record.Job) > 0 {
-		return nil
-	}
-	if err := version.JobFields.Check(c.versions); err != nil {
-		return refuse("job '%s': %v", job.Name, err)
-	}
-	return nil
+	version.Job.Check(c.versions, before, job, func(_ string, err error) { refused = refuse("job '%s': %v", job.Name, err) })
+	return refused
 }
 
 // isOutdated reports whether an agent must be upgraded for the runs of a job.
 func (c *Chronos) isOutdated(job *pb.Job, agent string) bool {
-	return c.versions != nil && version.Level(version.OfAgent(c.versions, agent)) < int(levelOf(job))
+	return c.versions != nil && version.Level(version.OfAgent(c.versions, agent)) < version.Job.Level(job, version.Agents)
 }
 
 // keepLevel stores or removes the entry of a job after its definition has changed; job is nil if it was deleted.
 func (c *Chronos) keepLevel(name string, job *pb.Job) {
-	switch level := levelOf(job); {
+	switch level := int32(version.Job.Level(job, version.Servers)); {
 	case level == c.levels.Get(name):
 	case level == 0:
 		c.levels.Delete(name)

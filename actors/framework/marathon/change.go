@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // change contains the definitions of an app before and after a change; nil if it doesn't exist.
@@ -287,7 +288,7 @@ func (m *Marathon) check(p *problems, changes []change, groups map[string]*pb.Gr
 			return refuse(invalid, "All service ports from %d to %d are in use; --local_port_max can extend the range", m.config.FirstPort, m.config.LastPort)
 		}
 		m.confine(p, c)
-		m.checkFeatures(p, c)
+		version.App.Check(m.versions, c.before, c.after, func(place string, err error) { p.add(place, "%v", err) })
 		m.checkService(p, c)
 		if refused := m.requireGroups(c); refused != nil {
 			return refused

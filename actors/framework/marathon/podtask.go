@@ -45,7 +45,7 @@ func (m *Marathon) groupOf(
 		task := podTask(definition, container, id+"."+container.GetName()+"."+strconv.Itoa(n), ports, at)
 		task.Resources = own.Protos()
 		listPortAccess(task, portsOf(definition)[at:at+len(its)], its)
-		version.Require(task, levelOf(definition, version.Agents))
+		version.Require(task, version.App.Level(definition, version.Agents))
 		task.Command.Environment = m.config.podEnvironment(definition, container, offer, task.GetTaskId().GetValue(), ports)
 		group.Tasks = append(group.Tasks, task)
 		few.Containers = append(few.Containers, &pb.ContainerRecord{
