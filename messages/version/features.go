@@ -50,7 +50,7 @@ var JobPaths = []string{"environmentVariables.secret", "container.volumes.secret
 
 // jobFeatures contains JobFields once for each of its paths.
 var jobFeatures = JobFields.at(append([]string{
-	"container.volumes.content", "container.volumes.file", "container.volumes.persistent.name", "confined",
+	"container.volumes.content", "container.volumes.file", "container.volumes.persistent.name", "confined=true",
 }, JobPaths...))
 
 // Features of Marathon that aren't fields.

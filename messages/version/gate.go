@@ -60,11 +60,11 @@ func (k Kind) Check(versions *local.ClusterVersions, before, after protoreflect.
 // level would ignore it. The level is 0 if all versions know the fields. The JSON consists of maps and slices.
 func (k Kind) NewestField(body any) (field string, level int) {
 	for _, feature := range k.features() {
+		path := strings.TrimSuffix(strings.TrimPrefix(feature.Field, "pod."), "=true")
 		// Earlier versions refuse unknown values of their fields by themselves.
-		if feature.Level <= level || feature.Needs&Servers == 0 || feature.Field == "" || strings.Contains(feature.Field, "=") {
+		if feature.Level <= level || feature.Needs&Servers == 0 || path == "" || strings.Contains(path, "=") {
 			continue
 		}
-		path := strings.TrimPrefix(feature.Field, "pod.")
 		if _, found := find(body, path, isSet); found {
 			field, level = path, feature.Level
 		}
@@ -81,12 +81,12 @@ func (f Feature) Find(definition protoreflect.ProtoMessage) string {
 	path, wanted, compare := strings.Cut(f.Field, "=")
 	path, negate := strings.CutSuffix(path, "!")
 	place, _ := find(definition.ProtoReflect(), path, func(value any) bool {
-		return compare && (fmt.Sprint(value) == wanted) != negate || !compare && isSet(value)
+		return !compare || (fmt.Sprint(value) == wanted) != negate
 	})
 	return place
 }
 
-// isSet reports whether a value differs from false and 0, which mean the same to a node that ignores the field.
+// isSet reports whether a JSON value differs from false and 0.
 func isSet(value any) bool {
 	return value != json.Number("0") && (value == "" || !reflect.ValueOf(value).IsZero())
 }
