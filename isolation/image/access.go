@@ -4,11 +4,9 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -16,8 +14,6 @@ import (
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"github.com/google/go-containerregistry/pkg/v1/remote"
-	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
 	"github.com/troupe-project/troupe/isolation/download"
 	"github.com/troupe-project/troupe/isolation/internal/imageaccess"
@@ -80,27 +76,29 @@ func (s *Store) use(ctx context.Context, stored *record, reference name.Referenc
 		return s.source.(registry).ask(ctx, reference, credentials)
 	}}
 	use.Group, _ = ctx.Value(groupKey{}).(string)
-	switch found, err := credentials.Resolve(reference.Context()); {
-	case found == authn.Anonymous:
-	case err != nil, !credentials.own: // Only the agent's helpers can fail.
-		use.Login = imageaccess.AgentLogin
-	default:
-		config, _ := found.Authorization() // It returns its fields.
-		login, _ := json.Marshal([]string{config.Username, config.Password, config.Auth, config.IdentityToken, config.RegistryToken})
-		use.Login = string(login)
-	}
+	use.Login = credentials.login(reference.Context())
 	return use
 }
 
-// ask returns nil if the registry would provide an image. It uses HEAD, which doesn't count as a pull for rate limits.
+// login identifies the credentials for a repository; see imageaccess.Use.
+func (k keychain) login(repository name.Repository) string {
+	found, err := k.Resolve(repository)
+	switch {
+	case found == authn.Anonymous:
+		return ""
+	case err != nil, !k.own: // Only the agent's helpers can fail.
+		return imageaccess.AgentLogin
+	}
+	config, _ := found.Authorization() // It returns its fields.
+	login, _ := json.Marshal([]string{config.Username, config.Password, config.Auth, config.IdentityToken, config.RegistryToken})
+	return string(login)
+}
+
+// ask returns nil if the registry would provide an image.
 func (r registry) ask(ctx context.Context, wanted name.Reference, credentials keychain) error {
-	_, err := remote.Head(wanted, remote.WithContext(ctx), remote.WithAuthFromKeychain(credentials), remote.WithTransport(r.transportFor(ctx)))
-	status, _ := errors.AsType[*transport.Error](err)
+	_, err := r.digest(ctx, wanted, credentials)
 	if isDenial(err) {
 		return fmt.Errorf("%w by %s", imageaccess.ErrDenied, wanted.Context().RegistryStr())
-	}
-	if err != nil && (status == nil && strings.Contains(err.Error(), "did not include") || status != nil && status.StatusCode == http.StatusMethodNotAllowed) {
-		_, err = r.find(ctx, wanted, credentials) // Simple registries don't support HEAD, or omit its headers.
 	}
 	return err
 }

@@ -24,6 +24,7 @@ import (
 // remoteImage is an image in a registry, whose layers resume broken downloads.
 type remoteImage struct {
 	v1.Image
+	digest      string          // of the manifest or index to which its name refers
 	ctx         context.Context // of the pull
 	registry    registry
 	repository  name.Repository

@@ -7,7 +7,7 @@
 //
 // A Store pulls missing images and keeps them in one directory, --docker_store_dir:
 //
-//	images/<hash>       layers and configuration of an image name at the time of the pull (store.go)
+//	images/<hash>       layers and configuration of an image name at the time of the pull (record.go)
 //	access/<hash>       for whom the registry has provided an image (access.go)
 //	layers/<digest>     unpacked layers in the format of overlayfs, shared by images and containers (layer.go, unpack.go)
 //	mountpoints/        the lowest layer of all containers (mountpoints.go)

@@ -160,9 +160,3 @@ func search(index v1.ImageIndex, matches match.Matcher) ([]v1.Image, error) {
 	}
 	return images, nil
 }
-
-// matchesPlatform reports whether an image is for this platform. It ignores the variant, because tools specify arm64
-// with and without v8.
-func matchesPlatform(d v1.Descriptor) bool {
-	return d.Platform != nil && d.Platform.Satisfies(platform)
-}

@@ -1,6 +1,7 @@
 package image
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -49,6 +50,10 @@ func ParseGarbageConfig(text string) (config GarbageConfig, err error) {
 	return config, nil
 }
 
+// restartTime is how long the image of a terminated container is kept for the next one, unless a pull needs the space. The
+// registry may no longer have it. This is twice the default limit of Marathon's backoff.
+const restartTime = 10 * time.Minute
+
 // freeSpace removes unused images while the free disk space is below the limit. It does nothing while an image is being
 // pulled.
 func (s *Store) freeSpace() {
@@ -56,7 +61,8 @@ func (s *Store) freeSpace() {
 		return
 	}
 	defer s.using.Unlock()
-	if err := s.collect(s.options.Excluded, s.hasFreeSpace); err != nil {
+	enough := func(next []stored) bool { return s.hasFreeSpace() || time.Since(next[0].released) < restartTime }
+	if _, err := s.collect(s.options.Excluded, nil, enough); err != nil {
 		s.options.Log.Error().Err(err).Msg("failed to remove images, and the disk is nearly full")
 	}
 }
@@ -64,6 +70,39 @@ func (s *Store) freeSpace() {
 // Prune removes all unused images except those that the operator or the caller excludes. It waits until no image is
 // being pulled.
 func (s *Store) Prune(ctx context.Context, excluded []*mesos.Image) error {
+	if err := s.lockExclusively(ctx); err != nil {
+		return err
+	}
+	defer s.using.Unlock()
+	names := slices.Clone(s.options.Excluded)
+	for _, image := range excluded {
+		names = append(names, image.GetDocker().GetName())
+	}
+	_, err := s.collect(names, nil, func([]stored) bool { return false })
+	return err
+}
+
+// makeRoom removes the older half of the unused images for a pull with these layers, and reports whether it has removed
+// anything. The size of the unpacked layers is unknown; halving needs few attempts, and keeps images for rollbacks.
+func (s *Store) makeRoom(ctx context.Context, layers []string) bool {
+	if s.lockExclusively(ctx) != nil {
+		return false
+	}
+	defer s.using.Unlock()
+	s.deleteRemoved()
+	unused := 0
+	removed, err := s.collect(s.options.Excluded, layers, func(next []stored) bool {
+		unused = max(unused, len(next))
+		return len(next) <= unused/2
+	})
+	if err != nil {
+		s.options.Log.Error().Err(err).Msg("failed to remove images, and the disk is full")
+	}
+	return removed > 0
+}
+
+// lockExclusively locks s.using when no image is being pulled.
+func (s *Store) lockExclusively(ctx context.Context) error {
 	for !s.using.TryLock() { // A blocked call to Lock would prevent containers from starting.
 		select {
 		case <-time.After(pruneInterval):
@@ -71,41 +110,42 @@ func (s *Store) Prune(ctx context.Context, excluded []*mesos.Image) error {
 			return fmt.Errorf("images are being pulled: %w", ctx.Err())
 		}
 	}
-	defer s.using.Unlock()
-	names := slices.Clone(s.options.Excluded)
-	for _, image := range excluded {
-		names = append(names, image.GetDocker().GetName())
-	}
-	return s.collect(names, func() bool { return false })
+	return nil
 }
 
-// pruneInterval is the time between two attempts of Prune.
+// pruneInterval is the time between two attempts of lockExclusively.
 const pruneInterval = 100 * time.Millisecond
 
-// collect removes unused images, least recently used first, until enough returns true.
-func (s *Store) collect(excluded []string, enough func() bool) error {
+// collect removes unused images, least recently used first, until enough returns true for the remaining ones. It keeps the
+// needed layers, and returns the number of images and layers that it has removed.
+func (s *Store) collect(excluded, needed []string, enough func(unused []stored) bool) (removed int, err error) {
 	kept := map[string]bool{}
 	for _, image := range excluded {
 		reference, err := s.source.reference(image)
 		if err != nil {
-			return err
+			return 0, err
 		}
 		kept[reference.Name()] = true
 	}
 	inUse := s.layersInUse()
-	unused := func(layer string) bool { return !inUse[layer] }
+	for _, layer := range needed {
+		inUse[layer] = true
+	}
 	images := s.images()
-	for {
-		s.sweep(inUse, images)
-		next := slices.IndexFunc(images, func(i stored) bool { return !kept[i.Name] && slices.ContainsFunc(i.Layers, unused) })
-		if next < 0 || enough() {
-			return nil
+	unused := slices.DeleteFunc(slices.Clone(images), func(i stored) bool {
+		return kept[i.Name] || !slices.ContainsFunc(i.Layers, func(layer string) bool { return !inUse[layer] })
+	})
+	for ; ; unused = unused[1:] {
+		if removed += s.sweep(inUse, images); len(unused) == 0 || enough(unused) {
+			return removed, nil
 		}
-		s.options.Log.Info().Str("image", images[next].Name).Msg("removing unused image")
-		if err := errors.Join(os.Remove(images[next].path), s.ledger.Forget(images[next].Name)); err != nil {
-			return err
+		next := unused[0]
+		s.options.Log.Info().Str("image", next.Name).Msg("removing unused image")
+		if err := errors.Join(os.Remove(next.path), s.ledger.Forget(next.Name)); err != nil {
+			return removed, err
 		}
-		images = slices.Delete(images, next, next+1)
+		s.released.Delete(next.Digest)
+		images, removed = slices.DeleteFunc(images, func(i stored) bool { return i.path == next.path }), removed+1
 	}
 }
 
@@ -122,6 +162,8 @@ type stored struct {
 	*record
 	path string
 	used time.Time
+	// released is when its last container ended; zero if that was before the start of the agent.
+	released time.Time
 }
 
 // images returns all stored images, least recently used first.
@@ -138,9 +180,11 @@ func (s *Store) images() []stored {
 			os.Remove(path)
 			continue
 		}
-		images = append(images, stored{found, path, info.ModTime()})
+		ended, _ := s.released.Load(found.Digest)
+		released, _ := ended.(time.Time)
+		images = append(images, stored{found, path, info.ModTime(), released})
 	}
-	slices.SortFunc(images, func(a, b stored) int { return a.used.Compare(b.used) })
+	slices.SortFunc(images, func(a, b stored) int { return cmp.Or(a.released.Compare(b.released), a.used.Compare(b.used)) })
 	return images
 }
 
@@ -148,15 +192,15 @@ func (s *Store) images() []stored {
 func (s *Store) layersInUse() map[string]bool {
 	inUse := map[string]bool{}
 	for _, link := range host.Glob(s.path(rootsFolder), "*/*/*") {
-		if layer, err := os.Readlink(link); err == nil {
+		if layer, err := os.Readlink(link); err == nil && filepath.Base(link) != digestLink {
 			inUse[filepath.Base(layer)] = true
 		}
 	}
 	return inUse
 }
 
-// sweep removes the layers that neither a container nor an image uses.
-func (s *Store) sweep(inUse map[string]bool, images []stored) {
+// sweep removes the layers that neither a container nor an image uses, and returns their number.
+func (s *Store) sweep(inUse map[string]bool, images []stored) (count int) {
 	needed := maps.Clone(inUse)
 	for _, image := range images {
 		for _, layer := range image.Layers {
@@ -176,5 +220,7 @@ func (s *Store) sweep(inUse map[string]bool, images []stored) {
 			continue
 		}
 		os.RemoveAll(removed)
+		count++
 	}
+	return count
 }

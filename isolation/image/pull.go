@@ -3,12 +3,14 @@ package image
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"runtime"
 	"slices"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/name"
@@ -25,6 +27,29 @@ func concurrentLayers() int { return min(runtime.GOMAXPROCS(0)+2, 16) }
 
 // progressInterval is the time between two progress messages.
 const progressInterval = 10 * time.Second
+
+// pullWithRoom pulls an image. If it doesn't fit on the disk, unused images are removed, and the pull is repeated. The caller
+// holds s.using, which is temporarily unlocked for garbage collection.
+func (s *Store) pullWithRoom(ctx context.Context, reference name.Reference, credentials keychain, progress *progress) (*record, error) {
+	s.using.RUnlock()
+	s.freeSpace()
+	s.using.RLock()
+	for {
+		pulled, err := s.pull(ctx, reference, credentials, progress)
+		if !isFull(err) {
+			return pulled, err
+		}
+		s.using.RUnlock()
+		freed := s.makeRoom(ctx, progress.layers)
+		s.using.RLock()
+		if !freed {
+			return nil, fmt.Errorf("%w; no unused image is left to remove from %s", err, s.options.Dir)
+		}
+		progress.notify("Removed unused images, because the image '%s' didn't fit on the disk", progress.image)
+	}
+}
+
+func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
 // pull stores all layers of an image, and then its record.
 func (s *Store) pull(ctx context.Context, reference name.Reference, credentials keychain, progress *progress) (*record, error) {
@@ -52,11 +77,12 @@ func (s *Store) pull(ctx context.Context, reference name.Reference, credentials 
 	if len(digests) != len(layers) {
 		return nil, fmt.Errorf("the image has %d layers, but %d digests", len(layers), len(digests))
 	}
-	pulled := newRecord(reference, config)
+	pulled := newRecord(reference, image, config)
 	if config.Architecture != "" && config.Architecture != platform.Architecture {
 		progress.notify("The image '%s' is for %s, but this host is %s", progress.image, config.Platform(), platform)
 	}
-	progress.of = len(layers)
+	progress.of, progress.layers = len(layers), pulled.Layers
+	progress.done.Store(0)
 	stop := progress.report(log)
 	defer stop()
 	group.SetLimit(concurrentLayers())
@@ -78,6 +104,9 @@ func (s *Store) pull(ctx context.Context, reference name.Reference, credentials 
 	log.Info().Int("layers", len(layers)).Int64("megabytes", progress.bytes.Load()>>20).
 		Str("took", took).Msg("pulled an image")
 	progress.notify("Pulled image '%s' in %s", progress.image, took)
+	if err := s.keepFormer(reference, pulled); err != nil {
+		return nil, err
+	}
 	s.notePull(ctx, pulled, reference, credentials)
 	return pulled, s.write(pulled)
 }
@@ -121,8 +150,10 @@ type progress struct {
 	image string
 	say   func(line string)
 	of    int
-	done  atomic.Int64
-	bytes atomic.Int64
+	// layers are those of the image, once they are known.
+	layers []string
+	done   atomic.Int64
+	bytes  atomic.Int64
 }
 
 func (p *progress) notify(format string, arguments ...any) {

@@ -10,9 +10,9 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/authn"
@@ -28,14 +28,18 @@ import (
 // registry pulls images from a Docker or OCI registry.
 type registry struct {
 	// host is the default registry. The registries in insecure are accessed with plain HTTP if they have no TLS.
-	host      string
+	host string
+	// prefix is the path of the default registry with a slash at the end, or empty.
+	prefix    string
 	insecure  []string
 	transport http.RoundTripper
 	// guarded is the transport for confined containers.
 	guarded http.RoundTripper
 	// resumeDelay is the time before the second attempt to resume a download.
 	resumeDelay time.Duration
-	log         zerolog.Logger
+	// paused contains a *busyError for each kind of request that a registry has refused with a long Retry-After.
+	paused *sync.Map
+	log    zerolog.Logger
 }
 
 // newSource returns the source for the value of --docker_registry.
@@ -59,7 +63,12 @@ func (s *Store) newSource() (source, error) {
 			return fmt.Errorf("%s sent no data for %v", request.URL.Host, options.StallTimeout)
 		}}
 	}
-	r := registry{host: name.DefaultRegistry, insecure: slices.Clone(options.InsecureRegistries), transport: watched(base), guarded: watched(s.registries.Transport(base))}
+	layered := func(wrap func(*http.Transport) http.RoundTripper) http.RoundTripper {
+		secure := &certified{folder: cmp.Or(options.certificates, dockerCertificates), base: base, wrap: wrap, usual: wrap(base)}
+		return privateRedirects{patient{watched(secure), options.StallTimeout}, s.registries.IsConfigured}
+	}
+	r := registry{host: name.DefaultRegistry, insecure: slices.Clone(options.InsecureRegistries), paused: &sync.Map{}}
+	r.transport, r.guarded = layered(func(t *http.Transport) http.RoundTripper { return t }), layered(s.registries.Transport)
 	r.resumeDelay, r.log = options.StallTimeout/60, options.Log
 	if text == "" {
 		return r, nil
@@ -68,12 +77,15 @@ func (s *Store) newSource() (source, error) {
 		text = "https://" + text
 	}
 	address, err := url.Parse(text)
-	if err != nil || address.Host == "" || strings.Trim(address.Path, "/") != "" || address.User != nil ||
+	if err != nil || address.Host == "" || address.User != nil ||
 		address.Scheme != "https" && address.Scheme != "http" {
-		return nil, errors.New("expected https://HOST[:PORT], or a directory with image archives: /PATH or hdfs://HOST[:PORT]/PATH")
+		return nil, errors.New("expected https://HOST[:PORT][/PATH], or a directory with image archives: /PATH or hdfs://HOST[:PORT]/PATH")
 	}
 	if address.Host != "registry-1.docker.io" { // the server of Docker Hub, which is the default
 		r.host = address.Host
+		if path := strings.TrimPrefix(strings.Trim(address.Path, "/")+"/", "v2/"); path != "/" { // Some mirrors are configured with the path of the API.
+			r.prefix = path
+		}
 		if address.Scheme == "http" {
 			r.insecure = append(r.insecure, r.host)
 		}
@@ -85,6 +97,9 @@ func (r registry) reference(image string) (name.Reference, error) {
 	if scheme, rest, found := strings.Cut(image, "://"); found {
 		host, _, _ := strings.Cut(rest, "/")
 		return nil, fmt.Errorf("leave out %s:// in the name; if the registry has no TLS, add %s to the agent's --insecure_registries", scheme, host)
+	}
+	if first, _, isPath := strings.Cut(image, "/"); r.prefix != "" && !(isPath && (strings.ContainsAny(first, ".:") || first == "localhost")) {
+		image = r.host + "/" + r.prefix + image
 	}
 	reference, err := name.ParseReference(image, name.WithDefaultRegistry(r.host))
 	if err == nil && slices.Contains(r.insecure, reference.Context().RegistryStr()) {
@@ -101,21 +116,89 @@ func (r registry) transportFor(ctx context.Context) http.RoundTripper {
 	return r.transport
 }
 
+func (r registry) options(ctx context.Context, credentials keychain) []remote.Option {
+	return []remote.Option{remote.WithContext(ctx), remote.WithAuthFromKeychain(credentials), remote.WithTransport(r.transportFor(ctx)), remote.WithJobs(concurrentLayers())}
+}
+
+// request calls send with the name of an image in the registry. Mirrors of Docker Hub have its official images in library/,
+// so that is the second attempt for a name without a slash. While the registry has asked for a pause, send isn't called.
+func (r registry) request(method string, wanted name.Reference, credentials keychain, send func(name.Reference) error) error {
+	repository := wanted.Context()
+	key := method + " " + repository.Name() + " " + hash(credentials.login(repository))
+	if paused, found := r.paused.Load(key); found && time.Now().Before(paused.(*busyError).until) {
+		return paused.(*busyError)
+	}
+	r.paused.Delete(key)
+	err := send(wanted)
+	if official := r.official(wanted); official != nil && (isMissing(err) || isDenial(err)) {
+		if second := send(official); !isMissing(second) && !isDenial(second) {
+			err = second
+		}
+	}
+	if busy, isBusy := errors.AsType[*busyError](err); isBusy {
+		r.paused.Store(key, busy)
+		return busy
+	}
+	return err
+}
+
+// official returns the name of an image in library/ of the default registry; nil if it can't be an official image.
+func (r registry) official(wanted name.Reference) name.Reference {
+	short := strings.TrimPrefix(wanted.String(), r.host+"/"+r.prefix)
+	if r.host == name.DefaultRegistry || strings.Contains(short, "/") {
+		return nil
+	}
+	official, err := r.reference("library/" + short)
+	if err != nil {
+		return nil
+	}
+	return official
+}
+
 func (r registry) find(ctx context.Context, wanted name.Reference, credentials keychain) (v1.Image, error) {
-	r.transport = r.transportFor(ctx) // also for the layers
-	found, err := remote.Get(wanted, remote.WithContext(ctx), remote.WithAuthFromKeychain(credentials), remote.WithTransport(r.transport),
-		remote.WithPlatform(platform), remote.WithJobs(concurrentLayers()))
+	var found *remote.Descriptor
+	result := &remoteImage{ctx: ctx, registry: r, credentials: credentials}
+	result.registry.transport = r.transportFor(ctx)
+	err := r.request(http.MethodGet, wanted, credentials, func(actual name.Reference) (err error) {
+		result.repository = actual.Context()
+		found, err = remote.Get(actual, r.options(ctx, credentials)...)
+		return err
+	})
 	if err != nil {
 		return nil, explain(err, wanted, credentials)
 	}
-	image, err := found.Image()
-	if err != nil && found.MediaType.IsIndex() {
-		return nil, cmp.Or(otherPlatforms(found), err)
+	result.digest = found.Digest.String()
+	if !found.MediaType.IsIndex() {
+		result.Image, err = found.Image()
+		return result, err
 	}
+	index, err := found.ImageIndex()
+	if err == nil {
+		result.Image, err = imageForPlatform(index, 0)
+	}
+	return result, err
+}
+
+// digest returns the digest of an image's manifest or index. It uses HEAD, which doesn't count as a pull for rate limits.
+func (r registry) digest(ctx context.Context, wanted name.Reference, credentials keychain) (digest string, err error) {
+	err = r.request(http.MethodHead, wanted, credentials, func(actual name.Reference) error {
+		found, err := remote.Head(actual, r.options(ctx, credentials)...)
+		status, _ := errors.AsType[*transport.Error](err)
+		if err != nil && (status == nil && strings.Contains(err.Error(), "did not include") || status != nil && status.StatusCode == http.StatusMethodNotAllowed) {
+			var whole *remote.Descriptor // Simple registries don't support HEAD, or omit its headers.
+			if whole, err = remote.Get(actual, r.options(ctx, credentials)...); err == nil {
+				found = &whole.Descriptor
+			}
+		}
+		if err == nil {
+			digest = found.Digest.String()
+		}
+		return err
+	})
 	if err != nil {
-		return nil, err
+		return "", explain(err, wanted, credentials)
 	}
-	return &remoteImage{image, ctx, r, wanted.Context(), credentials}, nil
+	return digest, nil
 }
 
 // explain adds what users can do about common errors.
@@ -124,6 +207,8 @@ func explain(err error, wanted name.Reference, credentials keychain) error {
 	switch {
 	case strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
 		return fmt.Errorf("%w; to use the registry without TLS, add %s to the agent's --insecure_registries", err, host)
+	case strings.Contains(err.Error(), "certificate signed by unknown authority"):
+		return fmt.Errorf("%w; save the certificate of its CA as %s/%s/ca.crt", err, dockerCertificates, host)
 	case !isDenial(err):
 		return err
 	}
@@ -138,28 +223,3 @@ func isDenial(err error) bool {
 	status, ok := errors.AsType[*transport.Error](err)
 	return ok && (status.StatusCode == http.StatusUnauthorized || status.StatusCode == http.StatusForbidden)
 }
-
-// otherPlatforms returns an error with the platforms of an image that doesn't exist for this one, or nil if it does.
-func otherPlatforms(found *remote.Descriptor) error {
-	index, err := found.ImageIndex()
-	if err != nil {
-		return err
-	}
-	manifest, err := index.IndexManifest()
-	if err != nil {
-		return err
-	}
-	var others []string
-	for _, image := range manifest.Manifests {
-		if image.Platform == nil || image.Platform.Satisfies(platform) {
-			return nil
-		}
-		if image.Platform.OS != "unknown" { // Attestations have this platform.
-			others = append(others, image.Platform.String())
-		}
-	}
-	return fmt.Errorf("the image doesn't exist for %s, but for %s", platform, strings.Join(others, ", "))
-}
-
-// platform is the platform of images that exist for several platforms.
-var platform = v1.Platform{OS: "linux", Architecture: runtime.GOARCH}

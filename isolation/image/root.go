@@ -36,6 +36,7 @@ const MainRoot = "root"
 // names are short and relative, because an image can have 127 layers, and the mount options must fit in a memory page.
 //
 //	0, 1, …     links to the layers, topmost first
+//	digest      see digestLink
 //	upper       changes of the container
 //	work        working directory of overlayfs
 const (
@@ -59,6 +60,11 @@ func (s *Store) MakeRoot(ctx context.Context, id *mesos.ContainerID, name string
 	}
 	if name == MainRoot {
 		s.configs.Store(container.Key(id), &found.Config)
+	}
+	if found.Digest != "" {
+		if err := os.Symlink(found.Digest, filepath.Join(directory, digestLink)); err != nil {
+			return nil, err
+		}
 	}
 	root := &Root{Directory: directory}
 	layers := topmostFirst(found.Layers)
@@ -134,6 +140,9 @@ const deletionDelay = time.Second
 // so that they don't delay the end of the task.
 func (s *Store) RemoveRoots(id *mesos.ContainerID) error {
 	s.configs.Delete(container.Key(id))
+	if digest := s.ImageDigest(context.Background(), id); digest != "" {
+		s.released.Store(digest, time.Now())
+	}
 	removed := s.path(removedFolder, rand.Text())
 	if syscall.Rename(s.rootsOf(id), removed) != nil { // There are none, or the disk is full.
 		return s.deleteRoots(s.rootsOf(id))

@@ -3,7 +3,6 @@ package image
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -54,6 +53,8 @@ type Options struct {
 	// Pulled is called with the duration of each successful pull; optional.
 	Pulled func(took time.Duration)
 	Log    zerolog.Logger
+
+	certificates string // replaces dockerCertificates in tests
 }
 
 // Store manages the images of one agent. Its methods are safe for concurrent use.
@@ -72,6 +73,8 @@ type Store struct {
 	// using is locked for reading from the lookup of an image until a root refers to its layers. Garbage collection
 	// must not remove layers in between.
 	using sync.RWMutex
+	// released contains the times at which containers ended, by the digests of their images.
+	released sync.Map
 	// removalErrors counts containers whose root file systems couldn't be removed.
 	removalErrors atomic.Int64
 	// deleting is locked while roots in removedFolder are deleted.
@@ -171,8 +174,12 @@ func (s *Store) getOrPull(ctx context.Context, wanted *mesos.Image, say func(lin
 	if err != nil {
 		return nil, fmt.Errorf("image '%s': %w", text, err)
 	}
-	known, err := s.recorded(reference)
-	if err != nil || !wanted.GetCached() {
+	stored, err := s.recorded(reference)
+	if err != nil {
+		stored = nil
+	}
+	known := stored
+	if !wanted.GetCached() {
 		known = nil
 	}
 	if _, err := s.admit(ctx, wanted, reference, known); err != nil {
@@ -185,10 +192,16 @@ func (s *Store) getOrPull(ctx context.Context, wanted *mesos.Image, say func(lin
 	if err != nil {
 		return nil, fmt.Errorf("image '%s': %w", text, err)
 	}
-	s.using.RUnlock()
-	s.freeSpace()
-	s.using.RLock()
-	pulled, err := s.pull(ctx, reference, credentials, &progress{image: text, say: say})
+	if stored != nil && stored.Digest != "" {
+		if current, err := s.isCurrent(ctx, stored, reference, credentials); err == nil && current { // The pull reports errors.
+			s.notePull(ctx, stored, reference, credentials)
+			return stored, nil
+		}
+	}
+	pulled, err := s.pullWithRoom(ctx, reference, credentials, &progress{image: text, say: say})
+	if _, byDigest := reference.(name.Digest); byDigest && isMissing(err) {
+		err = fmt.Errorf("%w; the registry may have deleted it after its tag had moved; `troupe app restart --pull` deploys the current image of an app's tag", err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("failed to pull image '%s': %w", text, err)
 	}
@@ -223,7 +236,7 @@ func (s *Store) Refresh(ctx context.Context, wanted *mesos.Image, say func(line 
 		current, err = s.isCurrent(ctx, known, reference, credentials)
 	}
 	if err == nil && !current {
-		_, err = s.pull(ctx, reference, credentials, &progress{image: text, say: say})
+		_, err = s.pullWithRoom(ctx, reference, credentials, &progress{image: text, say: say})
 	}
 	if err != nil {
 		say(fmt.Sprintf("Using the stored image '%s', because looking for a newer one failed: %v", text, err))
@@ -234,72 +247,20 @@ func (s *Store) Refresh(ctx context.Context, wanted *mesos.Image, say func(line 
 func (s *Store) isCurrent(ctx context.Context, known *record, reference name.Reference, credentials keychain) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
+	if source, isRegistry := s.source.(registry); isRegistry {
+		digest, err := source.digest(ctx, reference, credentials)
+		return digest == known.Digest, err
+	}
 	image, err := s.source.find(ctx, reference, credentials)
 	if err != nil {
 		return false, err
 	}
+	defer closeImage(image)
 	config, err := image.ConfigFile()
 	if err != nil {
 		return false, err
 	}
 	stored, err1 := json.Marshal(known)
-	found, err2 := json.Marshal(newRecord(reference, config))
+	found, err2 := json.Marshal(newRecord(reference, image, config))
 	return string(stored) == string(found), errors.Join(err1, err2)
-}
-
-// record describes a pulled image.
-type record struct {
-	Name string
-	// Layers contains the digests of the uncompressed layers, lowest first.
-	Layers []string
-	Config v1.Config
-}
-
-func newRecord(reference name.Reference, config *v1.ConfigFile) *record {
-	r := &record{Name: reference.Name(), Config: config.Config}
-	for _, digest := range config.RootFS.DiffIDs {
-		r.Layers = append(r.Layers, digest.Hex)
-	}
-	return r
-}
-
-// hash converts a text to a short file name.
-func hash(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
-
-// recorded returns the record of an image if all its layers exist.
-func (s *Store) recorded(reference name.Reference) (*record, error) {
-	path := s.path(imagesFolder, hash(reference.Name()))
-	found, err := readRecord(path)
-	if err != nil {
-		return nil, err
-	}
-	for _, layer := range found.Layers {
-		if _, err := os.Stat(s.path(layersFolder, layer)); err != nil {
-			return nil, err
-		}
-	}
-	now := time.Now()
-	return found, os.Chtimes(path, now, now) // Garbage collection removes the least recently used images first.
-}
-
-func readRecord(path string) (*record, error) {
-	found := &record{}
-	return found, host.ReadJSON(path, found)
-}
-
-// write stores the record of an image after all its layers were stored. Concurrent calls are safe.
-func (s *Store) write(r *record) error {
-	content, err := json.Marshal(r)
-	if err != nil {
-		return err
-	}
-	staged, err := os.CreateTemp(s.path(stagingFolder), "image-")
-	if err != nil {
-		return err
-	}
-	_, err = staged.Write(content)
-	if err := errors.Join(err, staged.Close()); err != nil {
-		return err
-	}
-	return os.Rename(staged.Name(), s.path(imagesFolder, hash(r.Name)))
 }

@@ -402,6 +402,9 @@ func TestLayoutWithSeveralPlatforms(t *testing.T) {
 	}
 	foreign := v1.Platform{OS: platform.OS, Architecture: "s390x"}
 	variant := v1.Platform{OS: platform.OS, Architecture: platform.Architecture, Variant: "v8"}
+	if platform.Architecture == "amd64" {
+		variant.Variant = "v1"
+	}
 	newer := v1.Platform{OS: platform.OS, Architecture: platform.Architecture, Variant: "v9"}
 	for name, index := range map[string]v1.ImageIndex{
 		"nested": mutate.AppendManifests(empty.Index, mutate.IndexAddendum{Add: mutate.AppendManifests(empty.Index,
@@ -462,6 +465,10 @@ func TestGarbageCollection(t *testing.T) {
 	}
 	s.options.DiskHeadroom = 1 // always more than is free
 	s.RemoveRoots(id("unused"))
+	if s.freeSpace(); len(s.images()) != 2 {
+		t.Error("the image of a container that may restart was removed")
+	}
+	s.released.Clear()
 	s.freeSpace()
 	if images, layers := s.images(), s.layersInUse(); len(images) != 1 || !strings.Contains(images[0].Name, "/used") || len(layers) != 2 {
 		t.Errorf("images %v, layers in use %v", images, layers)
@@ -470,6 +477,7 @@ func TestGarbageCollection(t *testing.T) {
 		t.Errorf("remaining layers %v", layers)
 	}
 	s.RemoveRoots(id("used"))
+	s.released.Clear()
 	s.freeSpace()
 	if layers, _ := os.ReadDir(s.path(layersFolder)); len(layers) != 0 {
 		t.Errorf("remaining layers %v", layers)
@@ -506,6 +514,7 @@ func TestExcludedImages(t *testing.T) {
 		}
 	}
 	pull("always:1", "other:1")
+	s.released.Clear()
 	s.freeSpace()
 	expect("always:1")
 	s.options.DiskHeadroom = 0

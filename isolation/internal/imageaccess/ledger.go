@@ -192,3 +192,9 @@ func (l *Ledger) Forget(image string) error {
 	}
 	return nil
 }
+
+// Copy gives another name of the same content the entry of an image.
+func (l *Ledger) Copy(image, other string) error {
+	known := l.read(image)
+	return l.update(other, func(e *entry) { *e = *known })
+}

@@ -1,0 +1,58 @@
+package image
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+
+	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
+
+	"github.com/troupe-project/troupe/messages/local"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+)
+
+// digestLink is a symbolic link in the main root of a container, whose text is the digest of the image.
+const digestLink = "digest"
+
+// ImageDigest returns the digest of a container's image in its registry; empty if it is unknown.
+func (s *Store) ImageDigest(_ context.Context, id *mesos.ContainerID) string {
+	digest, _ := os.Readlink(filepath.Join(s.rootsOf(id), MainRoot, digestLink))
+	return digest
+}
+
+// LookUpDigest returns the digest that the registry has for the image of an order, which must contain the values of its
+// secrets. The error wraps fs.ErrNotExist if the registry doesn't have the image.
+func (s *Store) LookUpDigest(ctx context.Context, order *local.LaunchContainer) (string, error) {
+	source, isRegistry := s.source.(registry)
+	if !isRegistry {
+		return "", errors.New("images from a folder have no digests (--docker_registry)")
+	}
+	ctx = ForContainer(ctx, order.GetLabels())
+	wanted := order.GetContainer().GetMesos().GetImage()
+	reference, err := source.reference(wanted.GetDocker().GetName())
+	if err != nil {
+		return "", err
+	}
+	if _, err := s.admit(ctx, wanted, reference, nil); err != nil {
+		return "", err
+	}
+	credentials, err := s.credentials(wanted.GetDocker())
+	if err != nil {
+		return "", err
+	}
+	digest, err := source.digest(ctx, reference, credentials)
+	if isMissing(err) {
+		return "", fmt.Errorf("%s doesn't have the image: %w", reference.Context().RegistryStr(), fs.ErrNotExist)
+	}
+	return digest, err
+}
+
+// isMissing reports whether a registry has responded that it doesn't have an image.
+func isMissing(err error) bool {
+	status, ok := errors.AsType[*transport.Error](err)
+	return ok && status.StatusCode == http.StatusNotFound
+}
