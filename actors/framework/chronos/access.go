@@ -1,10 +1,12 @@
 package chronos
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/troupe-project/troupe/actors"
 	pb "github.com/troupe-project/troupe/messages/chronos"
+	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
@@ -23,23 +25,34 @@ func (c *Chronos) require(level rights.Level, group string) *pb.Refused {
 	return nil
 }
 
-// authorize checks a request for one job. A job that the sender may not view is treated like one that doesn't exist.
+// authorize is the table of permissions: it lists each request with the level and the job that it requires. Receive
+// checks it before any handler runs. A request that isn't listed is refused.
 func (c *Chronos) authorize(msg actors.Message) *pb.Refused {
-	if put, ok := msg.(*pb.PutJob); ok {
-		return c.authorizeJob(put.Job, rights.Deployer)
-	}
-	request, named := msg.(interface{ GetName() string })
-	if !named || c.jobs[request.GetName()] == nil {
+	switch msg := msg.(type) {
+	case *pb.FindJobs: // A list omits the jobs that the sender may not view.
+		return c.requireFor(rights.Viewer, msg.Name)
+	case *pb.PlanJobs: // The plan has a refusal for each job that the sender may not view.
 		return nil
+	case *pb.PutJob:
+		return c.authorizeJob(msg.Job, rights.Deployer)
+	case *pb.DeleteJob, *pb.RunJob, *pb.MarkSuccess, *pb.KillRuns, *pb.AddProgress:
+		return c.requireFor(rights.Deployer, msg.(interface{ GetName() string }).GetName())
+	case interface{ GetCaller() *local.Caller }:
+		return &pb.Refused{Status: forbidden, Message: fmt.Sprintf("Not authorized: no permission is defined for the request %T", msg)}
 	}
-	j := c.jobs[request.GetName()]
-	if !c.sees(j) {
-		return noSuchJob(j.name())
-	}
-	if _, reads := msg.(*pb.FindJobs); reads {
+	return nil // Timers have no sender, and the gateway requires a level in / for requests without the field caller.
+}
+
+// requireFor treats a job that the sender may not view like one that doesn't exist.
+func (c *Chronos) requireFor(level rights.Level, name string) *pb.Refused {
+	switch j := c.jobs[name]; {
+	case j == nil:
 		return nil
+	case !c.sees(j):
+		return noSuchJob(name)
+	default:
+		return c.require(level, j.record.Job.Group())
 	}
-	return c.require(rights.Deployer, j.record.Job.Group())
 }
 
 // authorizeJob checks a new definition. It requires the level in its group, and in that of the job that it replaces.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // Release and canary steps are gates: the versions that a deployment would start after one are untried until their own
@@ -96,7 +95,7 @@ func (m *Marathon) aborts() []*pb.Abort {
 	var all []*pb.Abort
 	seen := map[string]bool{}
 	for _, record := range m.histories("/") {
-		if abort := record.Abort; abort != nil && !seen[abort.GetDeploymentId()] && m.levelFor(record.GetId()) >= rights.Viewer {
+		if abort := record.Abort; abort != nil && !seen[abort.GetDeploymentId()] && m.sees(record.GetId()) {
 			all, seen[abort.GetDeploymentId()] = append(all, abort), true
 		}
 	}

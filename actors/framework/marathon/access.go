@@ -8,69 +8,156 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
+// authorize is the table of permissions: it lists each request with the level and the groups that it requires. Receive
+// checks it before any handler runs, so a refusal doesn't reveal whether an app or a volume exists. A request that isn't
+// listed is refused.
+//
+// Handlers check only what a request doesn't name: lists omit what the sender may not view, and admit checks the changes
+// that result from a request.
+func (m *Marathon) authorize(msg actors.Message) *pb.Refused {
+	const viewer, deployer, admin = rights.Viewer, rights.Deployer, rights.Admin
+	switch msg := msg.(type) {
+	case *pb.FindInfo, *pb.FindDeployments, *pb.FindQueue, *pb.FindMoves:
+		return nil
+	case *pb.FindApps:
+		return m.requireFor(viewer, optional(msg.Id)...)
+	case *pb.FindVersions:
+		return m.requireFor(viewer, msg.Id)
+	case *pb.FindGroups:
+		return m.require(viewer, optional(msg.VersionsOf)...)
+	case *pb.FindVolumes:
+		if msg.Id == "" {
+			return nil
+		}
+		return m.requireFor(viewer, withoutGeneration(msg.Id))
+	case *pb.FindRuns:
+		if msg.Id == "" {
+			return nil
+		}
+		return m.requireForRun(viewer, msg.Id)
+	case *pb.ChangeApps:
+		if msg.DryRun {
+			return m.requireFor(viewer, requestedApps(msg)...)
+		}
+		return m.requireFor(deployer, requestedApps(msg)...)
+	case *pb.ChangeGroup:
+		if msg.Kind == pb.AppChange_UPDATE { // It changes enforceRole.
+			return m.require(admin, "/")
+		}
+		return m.require(deployer, msg.Group.GetId())
+	case *pb.KillTasks:
+		if msg.AppId != "" {
+			return m.requireFor(deployer, msg.AppId)
+		}
+		return m.requireFor(deployer, appsOf(m.chosen(msg))...)
+	case *pb.MoveInstances:
+		if len(msg.AgentIds) > 0 {
+			return m.require(admin, "/")
+		}
+		return m.requireFor(deployer, appsOf(m.instancesToMove(msg))...)
+	case *pb.Rebalance:
+		if appid.Absolute(msg.Id) == "/" { // all apps that the sender may deploy
+			return nil
+		}
+		return m.require(deployer, msg.Id)
+	case *pb.ResetDelay:
+		return m.requireFor(deployer, msg.AppId)
+	case *pb.StartRun:
+		return m.requireFor(deployer, msg.AppId)
+	case *pb.RenewRun:
+		return m.requireForRun(deployer, msg.Id)
+	case *pb.DeleteRun:
+		return m.requireForRun(deployer, msg.Id)
+	case *pb.CancelDeployment:
+		return m.requireForDeployment(deployer, msg.Id)
+	case *pb.PromoteDeployment:
+		return m.requireForDeployment(deployer, msg.Id)
+	case *pb.ChangeVolume:
+		return m.requireFor(deployer, withoutGeneration(msg.Id))
+	case interface{ GetCaller() *local.Caller }:
+		return refuse(forbidden, "Not authorized: no permission is defined for the request %T", msg)
+	}
+	return nil // Timers have no sender, and the gateway requires a level in / for requests without the field caller.
+}
+
+// optional returns the ID of a request that lists objects if it names none.
+func optional(id string) []string {
+	if id == "" {
+		return nil
+	}
+	return []string{id}
+}
+
+func requestedApps(msg *pb.ChangeApps) (ids []string) {
+	for _, asked := range msg.Changes {
+		ids = append(ids, asked.GetApp().GetId())
+	}
+	return ids
+}
+
+func appsOf(instances []*instance) (ids []string) {
+	for _, i := range instances {
+		ids = append(ids, i.app.id())
+	}
+	return ids
+}
+
 // rights returns the permissions of the current request's sender. Marathon's own changes have all permissions.
 func (m *Marathon) rights() rights.Set { return m.caller.GetRights() }
 
-// require returns a refusal unless the sender of the current request has the level for all these apps or groups.
-func (m *Marathon) require(level rights.Level, ids ...string) *pb.Refused {
-	for _, id := range ids {
-		if err := m.rights().Require(level, id); err != nil {
+// levelFor returns the sender's level in the group of an app or a volume.
+func (m *Marathon) levelFor(id string) rights.Level { return m.rights().Level(appid.Parent(id)) }
+
+// sees reports whether the sender may view an app or a volume.
+func (m *Marathon) sees(id string) bool { return m.levelFor(id) >= rights.Viewer }
+
+// require returns a refusal unless the sender has the level in all these groups.
+func (m *Marathon) require(level rights.Level, groups ...string) *pb.Refused {
+	for _, group := range groups {
+		if err := m.rights().Require(level, appid.Absolute(group)); err != nil {
 			return refuse(forbidden, "%v", err)
 		}
 	}
 	return nil
 }
 
-// sees reports whether the sender of the current request may view an app.
-func (m *Marathon) sees(id string) bool { return m.rights().Level(appid.Parent(id)) >= rights.Viewer }
-
-// refusesApp replies with a refusal unless the sender has the level in the group of an app. The refusal is the same
-// whether the app exists or not.
-func (m *Marathon) refusesApp(s *framework.Session, level rights.Level, id string) bool {
-	refused := m.require(level, appid.Parent(appid.Absolute(id)))
-	if refused != nil {
-		s.Reply(refused)
-	}
-	return refused != nil
-}
-
-// authorizeRequest checks the apps that a request names, before other refusals can reveal anything about them.
-func (m *Marathon) authorizeRequest(msg *pb.ChangeApps) *pb.Refused {
-	level := rights.Deployer
-	if msg.DryRun {
-		level = rights.Viewer
-	}
-	for _, asked := range msg.Changes {
-		if refused := m.require(level, appid.Parent(appid.Absolute(asked.GetApp().GetId()))); refused != nil {
+// requireFor is like require, for the groups of these apps or volumes.
+func (m *Marathon) requireFor(level rights.Level, ids ...string) *pb.Refused {
+	for _, id := range ids {
+		if refused := m.require(level, appid.Parent(appid.Absolute(id))); refused != nil {
 			return refused
 		}
 	}
 	return nil
 }
 
-// authorize checks the changes that result from a request.
-func (m *Marathon) authorize(changes []change) *pb.Refused {
-	for _, c := range changes {
-		if refused := m.require(rights.Deployer, appid.Parent(c.id)); refused != nil {
-			return refused
-		}
+// requireForRun treats a run that the sender may not view like one that doesn't exist.
+func (m *Marathon) requireForRun(level rights.Level, id string) *pb.Refused {
+	r := m.runs.Get(id)
+	if r == nil || !m.sees(r.record.Run.AppId) {
+		return refuse(notFound, "Run '%s' does not exist", id)
 	}
-	return nil
+	return m.requireFor(level, r.record.Run.AppId)
 }
 
-// authorizeGroup checks the group that a request names.
-func (m *Marathon) authorizeGroup(id string, msg *pb.ChangeGroup) *pb.Refused {
-	if msg.Kind == pb.AppChange_UPDATE { // It changes enforceRole.
-		return m.require(rights.Admin, "/")
+// requireForDeployment requires the level for all apps of a deployment, without naming those that the sender doesn't see.
+func (m *Marathon) requireForDeployment(level rights.Level, id string) *pb.Refused {
+	d := m.deployments.Get(id)
+	if d == nil {
+		return refuse(notFound, "DeploymentPlan %s does not exist", id)
 	}
-	return m.require(rights.Deployer, id)
+	if slices.ContainsFunc(affected(d.record), func(app string) bool { return !m.sees(app) }) {
+		return refuse(forbidden, "Not authorized: the deployment %s changes apps of other groups", id)
+	}
+	return m.requireFor(level, affected(d.record)...)
 }
 
 // authorizeRegrouping checks the records of groups that a request changes. An enforced role subjects a group to its
@@ -88,19 +175,6 @@ func (m *Marathon) authorizeRegrouping(next *regrouping) *pb.Refused {
 	for _, id := range released {
 		if id != "/" && appid.Parent(id) == "/" && m.enforced(segments(id)[0], m.groups) && m.rights().Level("/") < rights.Admin {
 			return refuse(forbidden, "Not authorized: %s has enforceRole, so only an admin of / can delete the group or turn that off", id)
-		}
-	}
-	return nil
-}
-
-// authorizeCancel requires the level for all apps of a deployment, without naming those that the sender doesn't see.
-func (m *Marathon) authorizeCancel(d *deployment) *pb.Refused {
-	for _, id := range affected(d.record) {
-		if !m.sees(id) {
-			return refuse(forbidden, "Not authorized: the deployment %s changes apps of other groups", d.id())
-		}
-		if refused := m.require(rights.Deployer, appid.Parent(id)); refused != nil {
-			return refused
 		}
 	}
 	return nil

@@ -214,14 +214,7 @@ func (m *Marathon) promotionDue(s *framework.Session, msg *pb.PromotionDue) {
 }
 
 func (m *Marathon) promoteDeployment(s *framework.Session, msg *pb.PromoteDeployment) {
-	d := m.deployments.Get(msg.Id)
-	if d == nil {
-		s.Reply(refuse(notFound, "DeploymentPlan %s does not exist", msg.Id))
-		return
-	}
-	switch refused := m.authorizeCancel(d); {
-	case refused != nil:
-		s.Reply(refused)
+	switch d := m.deployments.Get(msg.Id); {
 	case !d.isInCanaryStep():
 		s.Reply(refuse(conflict, "The deployment %s has no canaries that wait for promotion", msg.Id))
 	case d.record.CanariesReadyAt == nil && !msg.Force:

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
@@ -31,10 +32,6 @@ func (c change) unchanged() bool {
 
 // changeApps handles all client requests that change one or several apps. Each request starts one deployment.
 func (m *Marathon) changeApps(s *framework.Session, msg *pb.ChangeApps) {
-	if refused := m.authorizeRequest(msg); refused != nil {
-		s.Reply(refused)
-		return
-	}
 	changes, refused := m.changesOf(msg)
 	switch {
 	case refused != nil:
@@ -99,8 +96,10 @@ func (m *Marathon) refuseChange(s *framework.Session, group string, refused *pb.
 
 // admit returns an error if the changes are invalid or currently not possible.
 func (m *Marathon) admit(p *problems, changes []change, groups map[string]*pb.GroupRecord, force bool) *pb.Refused {
-	if refused := m.authorize(changes); refused != nil {
-		return refused
+	for _, c := range changes {
+		if refused := m.requireFor(rights.Deployer, c.id); refused != nil {
+			return refused
+		}
 	}
 	if refused := m.check(p, changes, groups, force); refused != nil {
 		return refused

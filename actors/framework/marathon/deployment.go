@@ -431,14 +431,6 @@ func (m *Marathon) findDeployments(s *framework.Session, msg *pb.FindDeployments
 
 func (m *Marathon) cancelDeployment(s *framework.Session, msg *pb.CancelDeployment) {
 	canceled := m.deployments.Get(msg.Id)
-	if canceled == nil {
-		s.Reply(refuse(notFound, "DeploymentPlan %s does not exist", msg.Id))
-		return
-	}
-	if refused := m.authorizeCancel(canceled); refused != nil {
-		s.Reply(refused)
-		return
-	}
 	if msg.Force {
 		m.giveUp(s, []*deployment{canceled}, nil)
 		m.journal.Answer(s, &pb.AppsChanged{})

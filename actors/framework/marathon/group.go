@@ -1,7 +1,6 @@
 package marathon
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -30,7 +29,7 @@ type regrouping struct {
 
 func (m *Marathon) changeGroup(s *framework.Session, msg *pb.ChangeGroup) {
 	id := appid.Absolute(msg.Group.GetId())
-	switch exists, refused := m.hasGroup(id), cmp.Or(m.authorizeGroup(id, msg), m.checkTree(msg.Group)); {
+	switch exists, refused := m.hasGroup(id), m.checkTree(msg.Group); {
 	case refused != nil:
 		s.Reply(refused)
 		return
@@ -305,10 +304,6 @@ func (m *Marathon) findGroups(s *framework.Session, msg *pb.FindGroups) {
 		}
 	}
 	if group := appid.Absolute(msg.VersionsOf); msg.VersionsOf != "" {
-		if refused := m.require(rights.Viewer, group); refused != nil {
-			s.Reply(refused)
-			return
-		}
 		if !m.hasGroup(group) {
 			s.Reply(refuse(notFound, "Group '%s' does not exist", group))
 			return

@@ -14,7 +14,6 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // instance is an instance of an app or a pod. It may have a running task.
@@ -261,17 +260,11 @@ func addressesOf(status *mesos.TaskStatus) []*pb.IpAddress {
 
 // killTasks kills tasks on request. They are replaced unless the request also scales the app down.
 func (m *Marathon) killTasks(s *framework.Session, msg *pb.KillTasks) {
-	if msg.AppId != "" && m.refusesApp(s, rights.Deployer, msg.AppId) {
-		return
-	}
 	if id := appid.Absolute(msg.AppId); msg.AppId != "" && (m.apps.Get(id).definition() == nil || isPod(m.apps.Get(id).definition()) != msg.Pod) {
 		s.Reply(noSuch(id, msg.Pod))
 		return
 	}
 	chosen := m.chosen(msg)
-	if slices.ContainsFunc(chosen, func(i *instance) bool { return m.refusesApp(s, rights.Deployer, i.app.id()) }) {
-		return
-	}
 	if msg.Scale {
 		running := slices.DeleteFunc(chosen, func(i *instance) bool { return i.record.GetSuspended() })
 		m.scaleDown(s, running, msg.Force)

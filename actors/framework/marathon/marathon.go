@@ -219,6 +219,10 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		return
 	}
 	m.caller = rights.CallerOf(msg)
+	if refused := m.authorize(msg); refused != nil {
+		msg = nil
+		s.Reply(refused)
+	}
 	switch msg := msg.(type) {
 	case *pb.FindApps:
 		m.findApps(s, msg)

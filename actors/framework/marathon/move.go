@@ -9,7 +9,6 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
@@ -51,22 +50,12 @@ func (a *app) updateLeaving() {
 }
 
 func (m *Marathon) moveInstances(s *framework.Session, msg *pb.MoveInstances) {
-	chosen := m.instancesOnAgents(msg.AgentIds)
-	refused := m.checkUpgraded(version.Moves)
-	if len(msg.AgentIds) > 0 && refused == nil {
-		refused = m.require(rights.Admin, "/")
-	}
-	for _, id := range msg.TaskIds {
-		if i := m.instances[id]; i != nil && refused == nil && !slices.Contains(chosen, i) {
-			chosen, refused = append(chosen, i), m.requireFor(rights.Deployer, i.app.id())
-		}
-	}
-	if refused != nil {
+	if refused := m.checkUpgraded(version.Moves); refused != nil {
 		s.Reply(refused)
 		return
 	}
 	answer := &pb.MovesFound{}
-	for _, i := range chosen {
+	for _, i := range m.instancesToMove(msg) {
 		if i.app.canMove() && i.record.GetLeaving() == nil && !i.record.GetKilling() {
 			m.move(s, i, m.mark(i.app, msg.MinRunningTime))
 		}
@@ -76,6 +65,16 @@ func (m *Marathon) moveInstances(s *framework.Session, msg *pb.MoveInstances) {
 		answer.Moves = append(answer.Moves, i.shownMove(s))
 	}
 	m.journal.Answer(s, answer)
+}
+
+func (m *Marathon) instancesToMove(msg *pb.MoveInstances) []*instance {
+	chosen := m.instancesOnAgents(msg.AgentIds)
+	for _, id := range msg.TaskIds {
+		if i := m.instances[id]; i != nil && !slices.Contains(chosen, i) {
+			chosen = append(chosen, i)
+		}
+	}
+	return chosen
 }
 
 // instancesOnAgents returns the instances that have a task on one of these agents.
@@ -109,7 +108,7 @@ func (m *Marathon) findMoves(s *framework.Session, msg *pb.FindMoves) {
 		}
 	}
 	for _, a := range m.apps {
-		if (a.record.Rebalancing != nil || a.rebalancer.moved > 0) && m.levelFor(a.id()) >= rights.Viewer {
+		if (a.record.Rebalancing != nil || a.rebalancer.moved > 0) && m.sees(a.id()) {
 			found.Moved[a.id()] = a.rebalancer.moved
 			if a.record.Rebalancing != nil {
 				found.Rebalancing = append(found.Rebalancing, a.id())
@@ -124,7 +123,7 @@ func (m *Marathon) findMoves(s *framework.Session, msg *pb.FindMoves) {
 			}
 		}
 	}
-	found.Moves = slices.DeleteFunc(found.Moves, func(move *pb.Move) bool { return m.levelFor(move.AppId) < rights.Viewer })
+	found.Moves = slices.DeleteFunc(found.Moves, func(move *pb.Move) bool { return !m.sees(move.AppId) })
 	s.Reply(found)
 }
 

@@ -25,7 +25,7 @@ const maxVolumeSize = 1 << 40
 func (m *Marathon) findVolumes(s *framework.Session, msg *pb.FindVolumes) {
 	found, users := &pb.VolumesFound{}, m.usersByVolume()
 	if msg.Id != "" {
-		g, refused := m.lookUpVolume(msg.Id, rights.Viewer)
+		g, refused := m.lookUpVolume(msg.Id)
 		if refused != nil {
 			s.Reply(refused)
 			return
@@ -34,7 +34,7 @@ func (m *Marathon) findVolumes(s *framework.Session, msg *pb.FindVolumes) {
 		return
 	}
 	for g := range m.volumes.All {
-		if g.State != pb.VolumeRecord_DELETED && m.rights().Level(appid.Parent(g.Name)) >= rights.Viewer {
+		if g.State != pb.VolumeRecord_DELETED && m.sees(g.Name) {
 			found.Volumes = append(found.Volumes, m.volumeStatus(g, users))
 		}
 	}
@@ -44,12 +44,8 @@ func (m *Marathon) findVolumes(s *framework.Session, msg *pb.FindVolumes) {
 }
 
 // lookUpVolume returns the current generation for NAME, and any generation for NAME@GENERATION.
-func (m *Marathon) lookUpVolume(id string, level rights.Level) (*pb.VolumeRecord, *pb.Refused) {
-	name, _, _ := strings.Cut(id, "@")
-	name = appid.Absolute(name)
-	if refused := m.require(level, appid.Parent(name)); refused != nil {
-		return nil, refused
-	}
+func (m *Marathon) lookUpVolume(id string) (*pb.VolumeRecord, *pb.Refused) {
+	name := withoutGeneration(id)
 	g := m.volumes.Find(appid.Absolute(id))
 	if g == nil {
 		if reclaimed := ordered.First(m.reclaimedVolumes(), func(v *pb.VolumeStatus) bool { return v.Name == name }); reclaimed != nil {
@@ -60,6 +56,12 @@ func (m *Marathon) lookUpVolume(id string, level rights.Level) (*pb.VolumeRecord
 	return g, nil
 }
 
+// withoutGeneration returns the absolute name in NAME or NAME@GENERATION.
+func withoutGeneration(id string) string {
+	name, _, _ := strings.Cut(appid.Absolute(id), "@") // The ledger also resolves ".." after the @ first.
+	return name
+}
+
 // deferredCall is a request that waits for the master's next report, which shows the tasks and jobs that use a volume.
 type deferredCall struct {
 	from   actors.PID
@@ -68,10 +70,7 @@ type deferredCall struct {
 }
 
 func (m *Marathon) changeVolume(s *framework.Session, msg *pb.ChangeVolume) {
-	name, _, _ := strings.Cut(msg.Id, "@")
-	switch refused := m.require(rights.Deployer, appid.Parent(appid.Absolute(name))); {
-	case refused != nil:
-		s.Reply(refused)
+	switch {
 	case msg.Kind == pb.ChangeVolume_CREATE:
 		m.journal.Answer(s, m.applyVolumeChange(s, msg))
 	case !m.connected:
@@ -108,7 +107,7 @@ func (m *Marathon) applyVolumeChange(s *framework.Session, msg *pb.ChangeVolume)
 		g, refused = m.addGeneration(s, msg)
 	} else if msg.Kind == pb.ChangeVolume_USE {
 		g, refused = m.useVolume(s, msg)
-	} else if g, refused = m.lookUpVolume(msg.Id, rights.Deployer); refused == nil && msg.Kind == pb.ChangeVolume_COMMIT {
+	} else if g, refused = m.lookUpVolume(msg.Id); refused == nil && msg.Kind == pb.ChangeVolume_COMMIT {
 		refused = m.commitVolume(s, g)
 	} else if refused == nil {
 		refused = m.deleteVolume(s, g)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/troupe-project/troupe/actors/internal/volumes"
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -111,7 +110,7 @@ func (i *instance) yields() bool { return i.isReclaimed() && i.app.awaiting() > 
 // reclaimedVolumes describes the volumes that were given back to their apps, until a task starts on them.
 func (m *Marathon) reclaimedVolumes() (found []*pb.VolumeStatus) {
 	for _, a := range m.apps {
-		if !resident(a.definition()) || m.rights().Level(appid.Parent(a.id())) < rights.Viewer {
+		if !resident(a.definition()) || !m.sees(a.id()) {
 			continue
 		}
 		for _, i := range a.instances {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -20,14 +19,14 @@ func (m *Marathon) rollout(a *app) *pb.Rollout {
 		return rollout
 	}
 	for _, id := range sortedKeys(d.releases) {
-		if r := d.releases[id]; !r.hasResult() && m.levelFor(id) >= rights.Viewer {
+		if r := d.releases[id]; !r.hasResult() && m.sees(id) {
 			rollout.Releases = append(rollout.Releases, m.shownRun(r))
 		}
 	}
 	if d.isInCanaryStep() {
 		statuses, _ := m.canaryStatuses(d)
 		for _, status := range statuses {
-			if m.levelFor(status.AppId) >= rights.Viewer {
+			if m.sees(status.AppId) {
 				rollout.Canaries = append(rollout.Canaries, status)
 			}
 		}
@@ -57,7 +56,7 @@ func (m *Marathon) addPlannedGates(planned []*pb.PlannedChange, changes []change
 // noSuchApp is like noSuch, but explains why a new app has disappeared.
 func (m *Marathon) noSuchApp(id string, pod bool) *pb.Refused {
 	refused, record := noSuch(id, pod), m.past.Get(id)
-	if abort := record.GetAbort(); abort != nil && m.levelFor(id) >= rights.Viewer {
+	if abort := record.GetAbort(); abort != nil && m.sees(id) {
 		refused.Message += "; it was not created, because " + abort.GetReason()
 	}
 	return refused

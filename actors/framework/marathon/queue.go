@@ -9,7 +9,6 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // queue is the state of an app that waits for suitable offers, or for the end of a delay after failed tasks.
@@ -143,9 +142,6 @@ func (m *Marathon) launchDue(msg *pb.LaunchDue) {
 }
 
 func (m *Marathon) resetDelay(s *framework.Session, msg *pb.ResetDelay) {
-	if m.refusesApp(s, rights.Deployer, msg.AppId) {
-		return
-	}
 	a := m.apps.Get(msg.AppId)
 	if a == nil || a.queue.missing == 0 {
 		s.Reply(refuse(notFound, "Application %s not found in tasks queue.", msg.AppId))

@@ -41,8 +41,6 @@ func (m *Marathon) rebalance(s *framework.Session, msg *pb.Rebalance) {
 	apps = slices.DeleteFunc(apps, func(a *app) bool { return m.levelFor(a.id()) < rights.Deployer })
 	refused := m.checkUpgraded(version.Moves)
 	switch {
-	case id != "/" && m.require(rights.Deployer, id) != nil:
-		refused = m.require(rights.Deployer, id)
 	case len(apps) == 0 && !m.hasGroup(id):
 		refused = refuse(notFound, "No app, pod or group '%s' exists", id)
 	case m.config.Placement == PlacementPack:

@@ -29,9 +29,6 @@ func (m *Marathon) startRun(s *framework.Session, msg *pb.StartRun) {
 // oneOffDefinition returns the definition for a one-off command, or the reason why it can't run.
 func (m *Marathon) oneOffDefinition(msg *pb.StartRun) (*pb.App, *pb.Refused) {
 	id := appid.Absolute(msg.AppId)
-	if refused := m.requireFor(rights.Deployer, id); refused != nil {
-		return nil, refused
-	}
 	a := m.apps.Get(id)
 	switch {
 	case a.definition() == nil || isPod(a.definition()):
@@ -94,43 +91,14 @@ func (m *Marathon) checkUpgraded(feature version.Feature) *pb.Refused {
 	return nil
 }
 
-// levelFor returns the level of the request's sender in the group of an app.
-func (m *Marathon) levelFor(app string) rights.Level { return m.rights().Level(appid.Parent(app)) }
-
-// requireFor returns a refusal unless the sender has the level in the groups of all these apps.
-func (m *Marathon) requireFor(level rights.Level, apps ...string) *pb.Refused {
-	for _, app := range apps {
-		if refused := m.require(level, appid.Parent(app)); refused != nil {
-			return refused
-		}
-	}
-	return nil
-}
-
-// requestedRun returns a run if it exists and the sender has the level for its app. Otherwise it responds with an error.
-func (m *Marathon) requestedRun(s *framework.Session, id string, level rights.Level) *run {
-	r := m.runs.Get(id)
-	if r == nil || m.levelFor(r.record.Run.AppId) < rights.Viewer {
-		s.Reply(refuse(notFound, "Run '%s' does not exist", id))
-		return nil
-	}
-	if refused := m.requireFor(level, r.record.Run.AppId); refused != nil {
-		s.Reply(refused)
-		return nil
-	}
-	return r
-}
-
 func (m *Marathon) findRuns(s *framework.Session, msg *pb.FindRuns) {
 	if msg.Id != "" {
-		if r := m.requestedRun(s, msg.Id, rights.Viewer); r != nil {
-			m.answerWithRun(s, r)
-		}
+		m.answerWithRun(s, m.runs.Get(msg.Id))
 		return
 	}
 	found := &pb.RunsFound{}
 	for _, r := range m.sortedRuns() {
-		if id := r.record.Run.AppId; (msg.AppId == "" || id == appid.Absolute(msg.AppId)) && m.levelFor(id) >= rights.Viewer {
+		if id := r.record.Run.AppId; (msg.AppId == "" || id == appid.Absolute(msg.AppId)) && m.sees(id) {
 			found.Runs = append(found.Runs, m.shownRun(r))
 		}
 	}
@@ -138,17 +106,13 @@ func (m *Marathon) findRuns(s *framework.Session, msg *pb.FindRuns) {
 }
 
 func (m *Marathon) renewRun(s *framework.Session, msg *pb.RenewRun) {
-	if r := m.requestedRun(s, msg.Id, rights.Deployer); r != nil {
-		r.renew(s)
-		m.answerWithRun(s, r)
-	}
+	r := m.runs.Get(msg.Id)
+	r.renew(s)
+	m.answerWithRun(s, r)
 }
 
 func (m *Marathon) deleteRun(s *framework.Session, msg *pb.DeleteRun) {
-	r := m.requestedRun(s, msg.Id, rights.Deployer)
-	if r == nil {
-		return
-	}
+	r := m.runs.Get(msg.Id)
 	if m.canForget(r) {
 		m.forgetRun(r)
 	}

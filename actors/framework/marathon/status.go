@@ -9,15 +9,11 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	"github.com/troupe-project/troupe/messages/rights"
 )
 
 func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 	found := &pb.AppsFound{}
 	if msg.Id != "" {
-		if m.refusesApp(s, rights.Viewer, msg.Id) {
-			return
-		}
 		a := m.apps.Get(appid.Absolute(msg.Id))
 		if a.definition() == nil || isPod(a.definition()) != msg.Pods {
 			s.Reply(m.noSuchApp(appid.Absolute(msg.Id), msg.Pods))
@@ -100,9 +96,6 @@ func tallyOf(instances []*instance) tally {
 }
 
 func (m *Marathon) findVersions(s *framework.Session, msg *pb.FindVersions) {
-	if m.refusesApp(s, rights.Viewer, msg.Id) {
-		return
-	}
 	a := m.apps.Get(appid.Absolute(msg.Id))
 	if a.definition() == nil || isPod(a.definition()) != msg.Pod {
 		s.Reply(noSuch(appid.Absolute(msg.Id), msg.Pod))

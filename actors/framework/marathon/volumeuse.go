@@ -163,7 +163,7 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 			if g := m.volumes.Current(mount.name); !g.GetUsed() && !slices.Contains(volumeNames(c.before), mount.name) {
 				effect := &pb.VolumeEffect{Name: mount.name, Empty: true, Warning: c.before != nil}
 				switch kept := m.volumes.Kept(mount.name); {
-				case kept != nil && m.rights().Level(appid.Parent(mount.name)) >= rights.Viewer:
+				case kept != nil && m.sees(mount.name):
 					effect.Warning = true
 					add(effect, "doesn't get the data of the %s volume %s on %s, unless `troupe volume use` chooses it", m.volumes.State(kept), m.volumes.ID(kept), kept.Host)
 				case mount.anonymous && c.before.GetInstances() > 0:
@@ -173,7 +173,7 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 				}
 			}
 			for _, other := range writers(c, mount) {
-				if m.levelFor(other.GetId()) >= rights.Viewer {
+				if m.sees(other.GetId()) {
 					add(&pb.VolumeEffect{Name: mount.name, Warning: true}, "writes to the volume %s at the same time as %s", mount.name, other.GetId())
 				}
 			}

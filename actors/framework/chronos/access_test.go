@@ -1,0 +1,30 @@
+package chronos
+
+import (
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+
+	_ "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// The table lists every request of Chronos. Those of Marathon stand in for a request that was forgotten.
+func TestUnlistedRequestsAreRefused(t *testing.T) {
+	counts := map[bool]int{}
+	protoregistry.GlobalTypes.RangeMessages(func(kind protoreflect.MessageType) bool {
+		if message := kind.Descriptor(); message.Fields().ByName("caller") != nil {
+			isOwn := strings.Contains(string(message.FullName()), ".chronos.")
+			counts[isOwn]++
+			refused := New(Config{}).authorize(kind.New().Interface())
+			if isListed := !strings.Contains(refused.GetMessage(), "no permission is defined"); isListed != isOwn {
+				t.Errorf("%s: listed in authorize: got %t, want %t", message.FullName(), isListed, isOwn)
+			}
+		}
+		return true
+	})
+	if counts[true] == 0 || counts[false] == 0 {
+		t.Errorf("found %d own and %d other requests", counts[true], counts[false])
+	}
+}
