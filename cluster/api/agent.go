@@ -211,6 +211,7 @@ func init() {
 // endpoints returns all endpoints of an agent.
 func (a *Agent) endpoints() endpoints {
 	all := a.commonEndpoints(access.Within(access.Files...).In(access.ReadOnly).ByGroup()) // the path determines which of the actions is required
+	all.permissions = a.permissions()
 	containers := access.Rule{Realm: access.ReadOnly, Needs: access.ByPath("").Needs, Within: []rights.Action{rights.ViewContainer}, Groups: true}
 	// The usage of tasks, which Mesos doesn't have, requires the permissions for both /monitor/statistics and /state.
 	taskUsage := access.Rule{Realm: access.ReadOnly, Needs: containers.Needs, Path: "/monitor/statistics", Groups: true, Within: []rights.Action{

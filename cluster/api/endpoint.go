@@ -29,6 +29,10 @@ type endpoints struct {
 	apart []endpoint
 	// shared are endpoints that every libprocess process has, without a prefix.
 	shared []endpoint
+	// permissions is the table for the endpoints that depend on levels; see permissions.go. Only a daemon that is ready
+	// decides their requests; nil: it always is.
+	permissions []permission
+	ready       precondition
 }
 
 // rules returns the access rules of the endpoints.
@@ -46,14 +50,14 @@ func (e endpoints) rules() map[string]access.Rule {
 func (e endpoints) addTo(routes *web.Routes, guard *access.Guard, fresh func(http.Handler) http.Handler) {
 	routes.Guard = guard.Protect
 	for _, one := range e.apart {
-		routes.Own(one.path, one.serve)
+		routes.Own(one.path, e.authorized(one))
 	}
 	routes.Guard = func(path string, reads http.Handler) http.Handler { return guard.Protect(path, fresh(reads)) }
 	for _, one := range e.own {
-		routes.Own(one.path, one.serve)
+		routes.Own(one.path, e.authorized(one))
 	}
 	for _, one := range e.shared {
-		routes.Shared(one.path, one.serve)
+		routes.Shared(one.path, e.authorized(one))
 	}
 }
 

@@ -18,9 +18,6 @@ import (
 
 // access handles /access, which Mesos doesn't have. Viewers of a group see its grants, so that they can plan its file.
 func (m *Master) access(w http.ResponseWriter, r *http.Request) {
-	if !m.ready(w, r) || !web.Allow(w, r, http.MethodGet, http.MethodPost) {
-		return
-	}
 	if r.Method == http.MethodPost {
 		m.changeGrants(w, r)
 		return
@@ -77,25 +74,8 @@ func describeGrant(grant access.Grant) string {
 	return grant.Principal + " " + grant.Level.String() + " " + grant.Group
 }
 
-// mayChangeAccess reports whether the sender of a request is an admin of any group. Otherwise it responds.
-func (m *Master) mayChangeAccess(w http.ResponseWriter, r *http.Request) bool {
-	switch {
-	case !m.config.Access.Require(w, r):
-	case !access.SameOrigin(r):
-		web.Refuse(http.StatusForbidden, "Requests of other web sites are not allowed").Send(w)
-	case len(access.Rights(r).Groups(rights.Admin)) == 0:
-		web.Refuse(http.StatusForbidden, "Not authorized: only admins of a group can change its grants and tokens").Send(w)
-	default:
-		return true
-	}
-	return false
-}
-
-// readAccessChange decodes the body of a change, if the caller may make one and the cluster supports it. Otherwise it responds.
+// readAccessChange decodes the body of a change, if the cluster supports it. Otherwise it responds.
 func (m *Master) readAccessChange(w http.ResponseWriter, r *http.Request, into any) bool {
-	if !m.mayChangeAccess(w, r) {
-		return false
-	}
 	const largest = 1 << 20
 	decoder := json.NewDecoder(http.MaxBytesReader(w, r.Body, largest))
 	decoder.DisallowUnknownFields()
@@ -123,25 +103,17 @@ func sendChangeError(w http.ResponseWriter, err error) {
 
 // tokens handles /tokens, which Mesos doesn't have.
 func (m *Master) tokens(w http.ResponseWriter, r *http.Request) {
-	_, name, _ := strings.Cut(r.URL.Path, "/tokens")
-	methods := []string{http.MethodGet, http.MethodPost}
-	if name = strings.Trim(name, "/"); name != "" {
-		methods = []string{http.MethodDelete}
-	}
-	if !m.ready(w, r) || !web.Allow(w, r, methods...) {
-		return
-	}
-	switch {
-	case r.Method == http.MethodPost:
+	switch r.Method {
+	case http.MethodPost:
 		m.createToken(w, r)
-	case r.Method != http.MethodDelete:
-		m.listTokens(w, r)
-	case m.mayChangeAccess(w, r):
-		if err := m.config.Access.RevokeToken(r, m.config.Grants, name); err != nil {
+	case http.MethodDelete:
+		if err := m.config.Access.RevokeToken(r, m.config.Grants, strings.Trim(nameBelow(r, "/tokens"), "/")); err != nil {
 			sendChangeError(w, err)
 			return
 		}
 		web.Value(w, http.StatusOK, struct{}{})
+	default:
+		m.listTokens(w, r)
 	}
 }
 

@@ -27,17 +27,10 @@ const imageLookupTimeout = 15 * time.Second
 // imageVolumes handles /image-volumes, which Mesos doesn't have. Users other than the admins of / see only the images that a
 // confined app of the group could use, and viewers only the stored ones among them.
 func (a *Agent) imageVolumes(w http.ResponseWriter, r *http.Request) {
-	if !web.Allow(w, r, http.MethodGet) {
-		return
-	}
 	query, who := web.Query(r), access.Rights(r)
 	image, group := query.Get("image"), path.Join("/", query.Get("group"))
 	if image == "" {
 		web.BadRequest("Expecting 'image=value' in query.\n").Send(w)
-		return
-	}
-	if refused := who.Require(rights.Viewer, group); refused != nil {
-		web.Refuse(http.StatusForbidden, refused.Error()).Send(w)
 		return
 	}
 	inspector, ok := a.config.Containers.(imageInspector)

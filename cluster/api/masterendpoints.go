@@ -19,6 +19,7 @@ func (m *Master) endpoints() endpoints {
 	// framework's own principal can read its data. Other principals must be allowed to view and control all frameworks.
 	stored := access.Needs(append([]rights.Action{rights.RegisterFramework, rights.RunTask, rights.TeardownFramework}, access.Cluster...)...)
 	all := m.commonEndpoints(access.Rule{Realm: access.ReadOnly, Needs: access.Files[1:]})
+	all.permissions, all.ready = m.permissions(), m.ready
 	all.apart = append(all.apart, []endpoint{
 		{"/api/v1/scheduler", access.Rule{Realm: access.Scheduler, Forwards: true}, "The v1 scheduler API: SUBSCRIBE opens a stream of events, other calls change something.",
 			m.schedulers.ServeHTTP},

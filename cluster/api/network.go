@@ -63,11 +63,8 @@ func (m *Master) joinNetwork(w http.ResponseWriter, r *http.Request) {
 	web.JSON(w, r, web.NewBody(codec.AppendJSON(nil, joined)))
 }
 
-// showNetwork returns the state of the network for a GET. If it fails, it sends the error and returns nil.
+// showNetwork returns the state of the network. If it fails, it sends the error and returns nil.
 func (m *Master) showNetwork(w http.ResponseWriter, r *http.Request, withTable bool) *routing.Network {
-	if !m.ready(w, r) || !web.Allow(w, r, http.MethodGet) {
-		return nil
-	}
 	shown, err := askMaster[*routing.Network](r.Context(), m, &local.ShowNetwork{WithTable: withTable})
 	if err != nil {
 		web.Unavailable("the master doesn't respond: " + err.Error()).Send(w)
@@ -98,10 +95,6 @@ func (m *Master) explainConnection(w http.ResponseWriter, r *http.Request) {
 	connection, err := explain.ParseConnection(query.Get("app"), query.Get("to"))
 	if err != nil {
 		web.BadRequest("%v", err).Send(w)
-		return
-	}
-	if err := who.Require(rights.Viewer, connection.From); err != nil {
-		web.Refuse(http.StatusForbidden, err.Error()).Send(w)
 		return
 	}
 	explanation := connection.Explain(shown, who, func(probe *wire.ProbePort) *wire.PortProbed {

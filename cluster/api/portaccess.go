@@ -21,9 +21,6 @@ import (
 
 // appPorts handles GET /network/ports.
 func (m *Master) appPorts(w http.ResponseWriter, r *http.Request) {
-	if !m.ready(w, r) || !web.Allow(w, r, http.MethodGet) {
-		return
-	}
 	if web.Query(r).Get("app") == "" {
 		web.BadRequest("Expecting the query parameter 'app'").Send(w)
 		return

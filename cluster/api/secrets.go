@@ -68,19 +68,9 @@ func sendMessage(w http.ResponseWriter, r *http.Request, message proto.Message) 
 }
 
 func (m *Master) secrets(w http.ResponseWriter, r *http.Request) error {
-	_, name, _ := strings.Cut(r.URL.Path, secretstore.Path)
-	name = strings.TrimPrefix(name, "/")
+	name := nameBelow(r, secretstore.Path)
 	if name == "" {
-		if !web.Allow(w, r, http.MethodGet) {
-			return nil
-		}
 		return m.listSecrets(w, r)
-	}
-	if !web.Allow(w, r, http.MethodGet, http.MethodPut, http.MethodPost, http.MethodDelete) || !m.config.Access.Require(w, r) {
-		return nil
-	}
-	if err := m.mayChangeSecret(r, name); err != nil {
-		return forbid(err)
 	}
 	if err := secrets.CheckName(name); err != nil {
 		return web.Refuse(http.StatusUnprocessableEntity, err.Error())
@@ -99,16 +89,15 @@ func (m *Master) secrets(w http.ResponseWriter, r *http.Request) error {
 	return err
 }
 
-// mayChangeSecret returns an error unless the caller may change a secret. One without a group serves only unconfined
+// mayUseSecret returns an error unless the caller may change a secret. One without a group serves only unconfined
 // apps, which belong to the admins of /.
-func (m *Master) mayChangeSecret(r *http.Request, name string) error {
+func (m *Master) mayUseSecret(r *http.Request) error {
+	name := nameBelow(r, secretstore.Path)
 	switch owner := secrets.Owner(name); {
-	case !access.SameOrigin(r):
-		return errors.New("requests of other web sites are not allowed")
 	case secrets.IsInternal(name) && !m.isService(r):
 		return errors.New("names that begin with a dot are for the services in --service_principals")
 	case secrets.IsInternal(name), owner == "/":
-		return access.Rights(r).Require(rights.Admin, "/")
+		return adminOfRoot(r)
 	default:
 		return access.Rights(r).Require(rights.Deployer, owner)
 	}
@@ -185,12 +174,6 @@ func (m *Master) deleteSecret(w http.ResponseWriter, r *http.Request, name strin
 }
 
 func (m *Master) secretsKey(w http.ResponseWriter, r *http.Request) error {
-	if !web.Allow(w, r, http.MethodPost, http.MethodPut, http.MethodDelete) || !m.config.Access.Require(w, r) {
-		return nil
-	}
-	if err := m.mayChangeSecret(r, ""); err != nil {
-		return forbid(err)
-	}
 	if r.Method == http.MethodDelete {
 		return m.config.Secrets.ResetKey(r.Context())
 	}

@@ -26,19 +26,16 @@ type Volumes interface {
 	Restore(ctx context.Context, id string, archive io.Reader) error
 }
 
-// volumeArchive handles /volume-archive, which Mesos doesn't have.
-func (a *Agent) volumeArchive(w http.ResponseWriter, r *http.Request) {
-	if !web.Allow(w, r, http.MethodGet, http.MethodPut) {
-		return
-	}
+// deployerOfVolume requires the level deployer in the group of the requested volume.
+func (a *Agent) deployerOfVolume(w http.ResponseWriter, r *http.Request) bool {
 	id := web.Query(r).Get("id")
 	switch {
 	case id == "":
 		web.BadRequest("Expecting 'id=value' in query, with the persistence ID of a named volume.\n").Send(w)
-		return
+		return false
 	case a.config.Volumes == nil || !a.recovered(): // Until then, it is unknown which containers use the volume.
 		web.Unavailable("Agent has not finished recovery").Send(w)
-		return
+		return false
 	}
 	name, err := a.config.Volumes.Name(r.Context(), id)
 	if err != nil {
@@ -46,10 +43,13 @@ func (a *Agent) volumeArchive(w http.ResponseWriter, r *http.Request) {
 	}
 	access.Note(r, name)
 	access.NoteChange(r, true) // Reading reveals the data, like a command in a task.
-	if refused := access.Rights(r).Require(rights.Deployer, path.Dir(name)); refused != nil {
-		web.Refuse(http.StatusForbidden, refused.Error()).Send(w)
-		return
-	}
+	return permitted(w, access.Rights(r).Require(rights.Deployer, path.Dir(name)))
+}
+
+// volumeArchive handles /volume-archive, which Mesos doesn't have.
+func (a *Agent) volumeArchive(w http.ResponseWriter, r *http.Request) {
+	id := web.Query(r).Get("id")
+	name, err := a.config.Volumes.Name(r.Context(), id)
 	web.Long(w, r)
 	out := &archiveWriter{ResponseWriter: w}
 	switch {

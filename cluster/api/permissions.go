@@ -1,0 +1,141 @@
+package api
+
+import (
+	"errors"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/secretstore"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/routing"
+)
+
+// The guard checks the actions in the rule of an endpoint. An endpoint that is open to groups and has no actions depends on
+// levels alone. The tables in this file list its requests, and are checked before its handler. Other requests are refused.
+
+// permission is a row of such a table.
+type permission struct {
+	methods string
+	// path is that of the endpoint. With a trailing slash, the row applies to requests with a name below the endpoint.
+	path  string
+	check precondition
+}
+
+// precondition reports whether a request may proceed. Otherwise it responds.
+type precondition func(http.ResponseWriter, *http.Request) bool
+
+func (m *Master) permissions() []permission {
+	return []permission{
+		{"GET", secretstore.Path, filtered},
+		{"GET PUT POST DELETE", secretstore.Path + "/", m.authenticated(m.mayUseSecret)},
+		{"POST PUT DELETE", secretstore.KeyPath, m.authenticated(adminOfRoot)},
+		{"GET", "/access", filtered},
+		{"POST", "/access", m.authenticated(adminOfAnyGroup)},
+		{"GET", "/tokens", filtered},
+		{"POST", "/tokens", m.authenticated(adminOfAnyGroup)},
+		{"DELETE", "/tokens/", m.authenticated(adminOfAnyGroup)},
+		{"GET", "/network/state", filtered},
+		{"GET", "/network/explain", viewerOf("app")},
+		{"GET", routing.AppPortsPath, filtered},
+	}
+}
+
+func (a *Agent) permissions() []permission {
+	return []permission{
+		{"GET PUT", "/volume-archive", a.deployerOfVolume},
+		{"GET", "/image-volumes", viewerOf("group")},
+	}
+}
+
+// dependsOnLevels reports whether an endpoint with this rule needs rows in the table.
+func dependsOnLevels(rule access.Rule) bool {
+	return rule.Groups && !rule.Forwards && len(rule.Needs)+len(rule.Within) == 0
+}
+
+// authorized returns the handler of an endpoint behind its rows in the table.
+func (e endpoints) authorized(one endpoint) http.HandlerFunc {
+	if !dependsOnLevels(one.rule) {
+		return one.serve
+	}
+	rowsOf := func(path string) []permission {
+		return slices.DeleteFunc(slices.Clone(e.permissions), func(row permission) bool { return row.path != path })
+	}
+	own, named := rowsOf(one.path), rowsOf(one.path+"/")
+	return func(w http.ResponseWriter, r *http.Request) {
+		if e.ready != nil && !e.ready(w, r) {
+			return
+		}
+		rows := own
+		if len(named) > 0 && nameBelow(r, one.path) != "" {
+			rows = named
+		}
+		var methods []string
+		for _, row := range rows {
+			methods = append(methods, strings.Fields(row.methods)...)
+			if slices.Contains(methods, r.Method) || r.Method == http.MethodHead && slices.Contains(methods, http.MethodGet) {
+				if row.check(w, r) {
+					one.serve(w, r)
+				}
+				return
+			}
+		}
+		if len(rows) == 0 {
+			web.Refuse(http.StatusForbidden, "Not authorized: no permission is defined for "+one.path).Send(w)
+			return
+		}
+		web.Allow(w, r, methods...)
+	}
+}
+
+// nameBelow returns the part of a request's path after its endpoint.
+func nameBelow(r *http.Request, endpoint string) string {
+	_, name, _ := strings.Cut(r.URL.Path, endpoint)
+	return strings.TrimPrefix(name, "/")
+}
+
+// permitted reports whether there is no refusal. Otherwise it responds with status 403.
+func permitted(w http.ResponseWriter, refusal error) bool {
+	if refusal != nil {
+		web.Refuse(http.StatusForbidden, refusal.Error()).Send(w)
+	}
+	return refusal == nil
+}
+
+// filtered is for lists, whose handlers omit what the caller may not view.
+func filtered(http.ResponseWriter, *http.Request) bool { return true }
+
+// viewerOf requires the level viewer for the group or app in a query parameter.
+func viewerOf(parameter string) precondition {
+	return func(w http.ResponseWriter, r *http.Request) bool {
+		return permitted(w, access.Rights(r).Require(rights.Viewer, path.Join("/", web.Query(r).Get(parameter))))
+	}
+}
+
+// authenticated also requires a credential if the cluster has any, and refuses requests of other web sites.
+func (m *Master) authenticated(require func(*http.Request) error) precondition {
+	return func(w http.ResponseWriter, r *http.Request) bool {
+		if !m.config.Access.Require(w, r) {
+			return false
+		}
+		if !access.SameOrigin(r) {
+			web.Refuse(http.StatusForbidden, "Requests of other web sites are not allowed").Send(w)
+			return false
+		}
+		return permitted(w, require(r))
+	}
+}
+
+func adminOfRoot(r *http.Request) error { return access.Rights(r).Require(rights.Admin, "/") }
+
+// adminOfAnyGroup leaves the groups of each change to the store of grants, which checks them while it holds its lock.
+func adminOfAnyGroup(r *http.Request) error {
+	if len(access.Rights(r).Groups(rights.Admin)) == 0 {
+		//lint:ignore ST1005 Errors for clients of Mesos begin with a capital letter.
+		return errors.New("Not authorized: only admins of a group can change its grants and tokens")
+	}
+	return nil
+}
