@@ -53,10 +53,10 @@ func (g *Guard) edit(r *http.Request, store *Store, dryRun bool, change func(*ed
 		e, who := &editor{grantees: grantees}, Of(r)
 		if g != nil && g.Grants != nil {
 			e.grants = g.Grants
-			who = e.grants.limitBy(store.loaded.Load(), who) // It may have lost a grant while it waited for the store.
+			who = e.grants.limitBy(store.cache.Peek(), who) // It may have lost a grant while it waited for the store.
 		}
 		e.caller = rights.Levels(g.ownLevels(who))
-		before := store.loaded.Load().grantees
+		before := store.cache.Peek().grantees
 		if err := change(e); err != nil {
 			return err
 		}

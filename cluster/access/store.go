@@ -3,16 +3,14 @@ package access
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/cluster/internal/registrycache"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -23,19 +21,17 @@ type Store struct {
 	// Ask sends a message to the registrar, and returns its response.
 	Ask func(ctx context.Context, question proto.Message) (proto.Message, error)
 
-	mu     sync.Mutex // held during a change, and while the registry is read
-	loaded atomic.Pointer[grantTable]
+	cache registrycache.Cache[grantTable]
 	// learned is called with the lock whenever the registry shows whether the cluster has had a grant; optional.
 	learned func(enforced bool)
 }
 
-// publish makes a table the current one. The caller must hold the lock.
-func (s *Store) publish(table *grantTable) *grantTable {
+// newTable returns the table for entries that the registry contains. The caller must hold the lock.
+func (s *Store) newTable(enforced bool, grantees map[string]*local.Grantee) *grantTable {
 	if s.learned != nil {
-		s.learned(table.enforced)
+		s.learned(enforced)
 	}
-	s.loaded.Store(table)
-	return table
+	return newGrantTable(enforced, grantees)
 }
 
 // grantTable is an immutable copy of the stored entries.
@@ -60,7 +56,7 @@ func (s *Store) IsEnforced() bool {
 	if s == nil {
 		return false
 	}
-	table := s.loaded.Load()
+	table := s.cache.Peek()
 	return table != nil && table.enforced
 }
 
@@ -75,15 +71,15 @@ func (s *Store) table(ctx context.Context) (*grantTable, error) {
 	if s == nil {
 		return nil, errUndecided
 	}
-	if table := s.loaded.Load(); table != nil {
+	if table := s.cache.Peek(); table != nil {
 		return table, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, recoveryWait)
 	defer cancel()
 	for {
-		s.mu.Lock()
+		s.cache.Lock()
 		table := s.read(ctx)
-		s.mu.Unlock()
+		s.cache.Unlock()
 		if table != nil {
 			return table, nil
 		}
@@ -95,19 +91,18 @@ func (s *Store) table(ctx context.Context) (*grantTable, error) {
 
 // read returns nil if the registry is unavailable. The caller must hold the lock.
 func (s *Store) read(ctx context.Context) *grantTable {
-	if table := s.loaded.Load(); table != nil {
-		return table
-	}
-	answer, _ := s.Ask(ctx, &local.ListGrantees{})
-	listed, ok := answer.(*local.GranteesListed)
-	if !ok || listed.Error != "" {
-		return nil
-	}
-	grantees := make(map[string]*local.Grantee, len(listed.Grantees))
-	for _, one := range listed.Grantees {
-		grantees[one.Principal] = one
-	}
-	return s.publish(newGrantTable(listed.Enforced, grantees))
+	table, _ := s.cache.Load(func() (*grantTable, error) {
+		listed, err := registrycache.Ask[*local.GranteesListed](ctx, s.Ask, &local.ListGrantees{})
+		if err != nil {
+			return nil, err
+		}
+		grantees := make(map[string]*local.Grantee, len(listed.Grantees))
+		for _, one := range listed.Grantees {
+			grantees[one.Principal] = one
+		}
+		return s.newTable(listed.Enforced, grantees), nil
+	})
+	return table
 }
 
 // List returns the principals that have or had grants, sorted by name, and whether the cluster has had a grant. The caller
@@ -131,8 +126,8 @@ func (s *Store) update(ctx context.Context, dryRun bool, edit func(grantees map[
 	if _, err := s.table(ctx); err != nil {
 		return err
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.cache.Lock()
+	defer s.cache.Unlock()
 	before := s.read(ctx)
 	if before == nil {
 		return errUndecided
@@ -147,16 +142,10 @@ func (s *Store) update(ctx context.Context, dryRun bool, edit func(grantees map[
 	} else if size == 0 || dryRun {
 		return nil
 	}
-	// The client may disconnect, but the result must be known. The registrar has its own timeout.
-	answer, err := s.Ask(context.WithoutCancel(ctx), &local.ApplyRegistryOperation{Operation: &local.ApplyRegistryOperation_SetGrantees{SetGrantees: change}})
-	if applied, _ := answer.(*local.RegistryOperationApplied); err == nil && applied.GetError() != "" {
-		err = errors.New(applied.GetError())
-	}
-	if err != nil {
-		s.loaded.Store(nil)
+	if err := s.cache.Write(ctx, s.Ask, &local.ApplyRegistryOperation{Operation: &local.ApplyRegistryOperation_SetGrantees{SetGrantees: change}}); err != nil {
 		return fmt.Errorf("failed to store the change, which may or may not be in effect: %w", err)
 	}
-	s.publish(newGrantTable(true, after))
+	s.cache.Set(s.newTable(true, after))
 	return nil
 }
 

@@ -68,7 +68,7 @@ func (g *Guard) CreateToken(r *http.Request, store *Store, name string, levels [
 		switch {
 		case exists:
 			return &ChangeError{http.StatusConflict, "the token " + name + " already exists; choose another name, or first run `troupe token revoke " + name + "`"}
-		case len(store.loaded.Load().tokens) >= mostTokens:
+		case len(store.cache.Peek().tokens) >= mostTokens:
 			return invalid("the cluster has %d tokens, which is the limit; revoke unused ones with `troupe token revoke`", mostTokens)
 		}
 		return nil

@@ -7,12 +7,12 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cluster/internal/registrycache"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -31,20 +31,21 @@ const (
 	maxBytesOfGroup   = 2 << 20 // of the longer value of each secret, so at most twice as much is stored
 )
 
-// registrarTimeout is longer than the time in which the registrar stores a change or fails.
-const registrarTimeout = 2 * time.Minute
-
 // Store reads and changes the secrets of a leading master. It must be the only one that changes them in the registry.
 // Its methods return errors of the type *Error, and changes are durable when they return.
 type Store struct {
-	ask        func(context.Context, actors.Message) (actors.Message, error)
+	ask        registrycache.Registrar
 	protection Protection
 
-	mu sync.Mutex
-	// secrets is a copy of the registry's entries, which are never modified; nil: it must be read.
+	cache     registrycache.Cache[contents]
+	*contents      // of the cache, while it is locked
+	key       *Key // nil: it isn't unwrapped yet
+}
+
+// contents is a copy of the registry's entries, which are never modified.
+type contents struct {
 	secrets map[string]*local.StoredSecret
 	stored  *local.DataKey // nil: none was needed yet
-	key     *Key           // nil: it isn't unwrapped yet
 }
 
 // New returns a store that sends its messages to the registrar with ask.
@@ -54,38 +55,30 @@ func New(ask func(context.Context, actors.Message) (actors.Message, error), prot
 
 // locked calls do with exclusive access to the loaded secrets.
 func locked[T any](ctx context.Context, s *Store, do func() (T, error)) (result T, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.secrets == nil {
-		answer, err := s.ask(ctx, &local.ListSecrets{})
-		listed, ok := answer.(*local.SecretsListed)
-		if err != nil || !ok || listed.Error != "" {
-			return result, refuse(http.StatusServiceUnavailable, "failed to read the registry: %s", reason(err, listed.GetError()))
-		}
-		s.secrets, s.stored = map[string]*local.StoredSecret{}, listed.Key
-		for _, secret := range listed.Secrets {
-			s.secrets[secret.Name] = secret
-		}
+	s.cache.Lock()
+	defer s.cache.Unlock()
+	if s.contents, err = s.cache.Load(func() (*contents, error) { return s.read(ctx) }); err != nil {
+		return result, err
 	}
 	return do()
 }
 
-func reason(err error, reported string) string {
+func (s *Store) read(ctx context.Context) (*contents, error) {
+	listed, err := registrycache.Ask[*local.SecretsListed](ctx, s.ask, &local.ListSecrets{})
 	if err != nil {
-		return err.Error()
+		return nil, refuse(http.StatusServiceUnavailable, "failed to read the registry: %v", err)
 	}
-	return reported
+	read := &contents{map[string]*local.StoredSecret{}, listed.Key}
+	for _, secret := range listed.Secrets {
+		read.secrets[secret.Name] = secret
+	}
+	return read, nil
 }
 
-// write stores a change. It waits for the result even if the client disconnects, so that the copy stays correct.
+// write stores a change, and applies it to the copy.
 func (s *Store) write(ctx context.Context, change *local.ChangeSecrets) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), registrarTimeout)
-	defer cancel()
-	answer, err := s.ask(ctx, &local.ApplyRegistryOperation{Operation: &local.ApplyRegistryOperation_ChangeSecrets{ChangeSecrets: change}})
-	applied, ok := answer.(*local.RegistryOperationApplied)
-	if err != nil || !ok || applied.Error != "" {
-		s.secrets = nil
-		return refuse(http.StatusServiceUnavailable, "failed to write the registry: %s", reason(err, applied.GetError()))
+	if err := s.cache.Write(ctx, s.ask, &local.ApplyRegistryOperation{Operation: &local.ApplyRegistryOperation_ChangeSecrets{ChangeSecrets: change}}); err != nil {
+		return refuse(http.StatusServiceUnavailable, "failed to write the registry: %v", err)
 	}
 	for _, name := range change.Delete {
 		delete(s.secrets, name)

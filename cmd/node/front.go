@@ -63,9 +63,15 @@ func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // renew replaces the handler. If its view panics, it calls panicked: otherwise, clients would permanently see the last
-// state. services and grants are nil between terms.
-func (f *front) renew(services *operator.Services, grants *access.Store, panicked alarm) (*openView, error) {
+// state. The term and its services are nil between terms.
+func (f *front) renew(t *term, services *operator.Services, panicked alarm) (*openView, error) {
 	f.serial++
+	var grants *access.Store
+	if t != nil {
+		grants = f.openGrants(t)
+	}
+	secrets := secretstore.New(t.askRegistrar, f.options.protection())
+	f.secrets.Store(secrets)
 	runtime := f.node.runtime
 	config := api.MasterConfig{
 		Messenger: runtime.Messenger(), Actor: runtime.PID(masterName), Registrar: runtime.PID(registrarName),
@@ -75,7 +81,7 @@ func (f *front) renew(services *operator.Services, grants *access.Store, panicke
 		Hooks: f.options.Hooks, LossesPID: f.losses, ToAgents: f.toAgents, Provider: f.options.Provider, ServicePrincipals: f.options.ServicePrincipals, Network: f.options.Master.GetNetworkRange() != "", MaxSubscribers: int(f.options.MaxSubscribers), Troubles: f.monitor.all,
 		Grants:   grants,
 		Services: services, Versions: f.versions, Masters: f.masters, CheckRegistry: registrar.Check,
-		Secrets: f.openSecrets(),
+		Secrets: secrets,
 		Silent:  func() map[string]time.Time { return f.node.transport.Silent(unusualSilence) },
 	}
 	if own, ok := f.agreement.(*ownQuorum); ok {
@@ -126,7 +132,7 @@ func (v *openView) close() {
 func (f *front) lead(t *term) (string, error) {
 	f.leave()
 	services := &operator.Services{}
-	view, err := f.renew(services, f.openGrants(t), t.fail)
+	view, err := f.renew(t, services, t.fail)
 	if err != nil {
 		return "", err
 	}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/isolation/host"
@@ -74,10 +73,7 @@ func (f *front) followGrants() {
 
 // openGrants returns the store of a term, which this master uses until the term ends.
 func (f *front) openGrants(t *term) *access.Store {
-	runtime := f.node.runtime
-	store := &access.Store{Ask: func(ctx context.Context, question proto.Message) (proto.Message, error) {
-		return runtime.Messenger().Ask(ctx, runtime.PID(registrarName), question)
-	}}
+	store := &access.Store{Ask: t.askRegistrar}
 	f.grants().Lead(store)
 	t.closers = append(t.closers, func() error { f.grants().Lead(nil); return nil })
 	return store

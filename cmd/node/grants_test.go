@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/loopback"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
+	"github.com/troupe-project/troupe/messages/local"
 )
 
 // startClosed starts a master that knows the credentials of a service and of a user.
@@ -99,5 +100,19 @@ func TestRecordOfGrants(t *testing.T) {
 		if read != want || change != http.StatusServiceUnavailable {
 			t.Errorf("with the record %q: status %d for a read, %d for a change", content, read, change)
 		}
+	}
+}
+
+// The store of an ended term can't reach the registrar that has the same name in a later one.
+func TestGrantsAreFencedByTheTerm(t *testing.T) {
+	master := startBrittleMaster(t, "", "127.0.0.1:0")
+	earlier := &term{node: master}
+	store := master.front.openGrants(earlier)
+	if _, err := store.Ask(t.Context(), &local.ListGrantees{}); err != nil {
+		t.Fatal(err)
+	}
+	earlier.end()
+	if _, err := store.Ask(t.Context(), &local.ListGrantees{}); err == nil {
+		t.Error("the store has reached the registrar after its term")
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/api"
 	"github.com/troupe-project/troupe/cluster/invitation"
 	"github.com/troupe-project/troupe/cluster/secretstore"
@@ -64,20 +63,6 @@ func (o MasterOptions) protection() secretstore.Protection {
 	return p
 }
 
-// openSecrets returns the store for a new handler. It reads the registry when it is first used.
-func (f *front) openSecrets() *secretstore.Store {
-	runtime := f.node.runtime
-	var store *secretstore.Store
-	store = secretstore.New(func(ctx context.Context, question actors.Message) (actors.Message, error) {
-		if f.secrets.Load() != store { // A slow request must not write behind the store of a later term.
-			return nil, errors.New("the master's term has ended")
-		}
-		return runtime.Messenger().Ask(ctx, runtime.PID(registrarName), question)
-	}, f.options.protection())
-	f.secrets.Store(store)
-	return store
-}
-
 // missingDataKey reports secrets that the leading master can't decrypt, as after a restore on new hosts.
 func (f *front) missingDataKey(ctx context.Context) []*trouble.Trouble {
 	if f.services.Load() == nil {
@@ -94,9 +79,9 @@ func (f *front) missingDataKey(ctx context.Context) []*trouble.Trouble {
 }
 
 const (
-	// secretPatience is how long a launch waits for a master that provides its secrets.
-	secretPatience = time.Minute
-	secretRetry    = 500 * time.Millisecond
+	// secretTimeout is how long a launch waits for a master that provides its secrets.
+	secretTimeout = time.Minute
+	secretRetry   = 500 * time.Millisecond
 )
 
 // secretClient gets the values of stored secrets for the containers of an agent.
@@ -124,7 +109,7 @@ func (c *secretClient) connect(options AgentOptions, client *http.Client, agent 
 
 // get implements secret.Masters. It waits for the end of a failover.
 func (c *secretClient) get(ctx context.Context, order *local.LaunchContainer, name string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, secretPatience)
+	ctx, cancel := context.WithTimeout(ctx, secretTimeout)
 	defer cancel()
 	var unavailable error
 	for {

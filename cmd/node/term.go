@@ -2,7 +2,9 @@ package node
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"sync/atomic"
 
 	"google.golang.org/protobuf/proto"
 
@@ -20,7 +22,8 @@ type term struct {
 	started []actors.PID
 	closers []func() error
 	// over receives the reason why one of the term's actors has ended.
-	over chan error
+	over  chan error
+	ended atomic.Bool
 }
 
 // beginTerm starts the actors of a leading master.
@@ -98,6 +101,16 @@ func (t *term) spawn(name string, kind actors.Kind, config actors.Message) (acto
 	return pid, nil
 }
 
+// askRegistrar is the way to the registrar for the caches of secrets and grants. The registrar of a later term has the same
+// name, and a slow request must not write behind the caches of that term. t is nil between terms.
+func (t *term) askRegistrar(ctx context.Context, request actors.Message) (actors.Message, error) {
+	if t == nil || t.ended.Load() {
+		return nil, errors.New("the master's term has ended")
+	}
+	runtime := t.node.runtime
+	return runtime.Messenger().Ask(ctx, runtime.PID(registrarName), request)
+}
+
 // fail makes the term's owner end it. Only the first reason counts.
 func (t *term) fail(reason error) {
 	select {
@@ -108,6 +121,7 @@ func (t *term) fail(reason error) {
 
 // end stops everything that the term started, in reverse order. After it returns, this node makes no more decisions.
 func (t *term) end() {
+	t.ended.Store(true)
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	for _, pid := range slices.Backward(t.started) {
