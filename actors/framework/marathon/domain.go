@@ -2,72 +2,97 @@ package marathon
 
 import (
 	"cmp"
-	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
 
-// This file reads and validates the labels that give an app its domains. route.go sends them to the load balancers,
-// certificate.go obtains their certificates, and domainstatus.go explains both.
+// This file connects apps with their domains: it validates the labels, and finds the instances and ports for package
+// internal/ingress.
 
-const (
-	maxDomainsPerApp = 100
-	// maxDomainLength is the limit of DNS.
-	maxDomainLength = 253
-)
+// Certifier is the name of the adapter that orders and stores certificates; see TendCertificate. The scheduler decides
+// when it does so, and never sees a key.
+const Certifier = ingress.Certifier
 
-// domainSpec is an item of the label TROUPE_DOMAIN.
-type domainSpec struct {
-	name string
-	port string // a number or a name; empty: the first port
+const maxDomainsPerApp = 100
+
+// routedApps implements ingress.Apps.
+type routedApps struct{ m *Marathon }
+
+func (r routedApps) Definition(id string) *pb.App { return r.m.apps.Get(id).definition() }
+
+func (r routedApps) Serve(id string, targets []*ingress.Target) {
+	a := r.m.apps.Get(id)
+	instances := a.serving()
+	for _, target := range targets {
+		protection := protectionOf(a.definition(), target.Domain, target.Secure)
+		target.Unmet, target.HSTS = protection.unmet, protection.hsts
+		for _, i := range instances {
+			if address := i.backend(target.Domain); address != "" {
+				target.Backends = append(target.Backends, address)
+			}
+		}
+	}
 }
 
-// domainsOf returns the items of a definition's label, which may be invalid.
-func domainsOf(definition *pb.App) (specs []domainSpec) {
-	label := definition.GetLabels()[pb.DomainLabel]
-	if label == "" {
-		return nil
-	}
-	for item := range strings.SplitSeq(label, ",") {
-		name, port, _ := strings.Cut(strings.TrimSpace(item), ":")
-		specs = append(specs, domainSpec{strings.ToLower(name), port})
-	}
-	return specs
+func (r routedApps) Runs(task string) bool {
+	return r.m.instances[task] != nil && r.m.instances[task].runs()
 }
 
-// invalid returns why the name is not a domain; empty if it is one.
-func (d domainSpec) invalid() string {
-	parts := strings.Split(d.name, ".")
-	switch {
-	case strings.HasPrefix(d.port, "//"):
-		return fmt.Sprintf("'%s:%s' is a URL; expected only its host name, such as shop.example.com", d.name, d.port)
-	case strings.HasPrefix(d.name, "*"):
-		return fmt.Sprintf("'%s': wildcards are not supported; list each name", d.name)
-	case len(d.name) > maxDomainLength:
-		return fmt.Sprintf("a name has %d characters, over the limit of %d", len(d.name), maxDomainLength)
-	case len(parts) < 2, consistsOf(parts[len(parts)-1], digits),
-		slices.ContainsFunc(parts, func(part string) bool { return !isName(part, "-") || len(part) > 63 }):
-		return fmt.Sprintf("'%s': expected a domain such as shop.example.com, of letters, digits and hyphens; write international names in Punycode", d.name)
+func (r routedApps) Withdrawn(s *framework.Session, task string) {
+	if i := r.m.instances[task]; i != nil {
+		if i.withdrawing = false; i.record.GetKilling() {
+			i.requestKill(s)
+		}
 	}
-	return ""
 }
 
-// isLocal reports whether browsers resolve the name to their own machine. No authority certifies such names.
-func isLocal(domain string) bool { return strings.HasSuffix(domain, ".localhost") }
+// serving returns the instances that get requests: the ready ones. If there are none, it returns those that have passed
+// all checks, but haven't run for the minimum time or have an agent that only the master may have lost.
+func (a *app) serving() []*instance {
+	var ready, likely []*instance
+	for _, i := range a.instances {
+		checked := (i.made.healthChecks == 0 || i.healthy()) && (i.record.GetReadiness() == nil || i.record.Readiness.GetReady())
+		switch {
+		case i.ready():
+			ready = append(ready, i)
+		case checked && !i.record.GetKilling() && (i.runs() || i.isUnreachable()):
+			likely = append(likely, i)
+		}
+	}
+	if len(ready) == 0 {
+		return likely
+	}
+	return ready
+}
 
-// target returns the port of the domain in a definition: its index or, on a container network, an undeclared number.
-func (d domainSpec) target(definition *pb.App) (index, number *int32, found bool) {
+// leaveRoutes delays the kill of an instance that balancers may use.
+func (m *Marathon) leaveRoutes(s *framework.Session, i *instance) {
+	var addresses []string
+	if i.runs() {
+		for _, domain := range append(ingress.DomainsOf(i.app.at(i.made.version)), m.ingress.Routed(i.app.id())...) {
+			addresses = append(addresses, i.backend(domain))
+		}
+	}
+	if i.withdrawing = len(addresses) > 0; i.withdrawing {
+		m.ingress.Withdraw(s, i.taskID, addresses)
+		m.ingress.Reroute(i.app.id(), i.app.definition())
+	}
+}
+
+// portOfDomain returns the port of a domain in a definition: its index or, on a container network, an undeclared number.
+func portOfDomain(d ingress.Domain, definition *pb.App) (index, number *int32, found bool) {
 	ports, own := portsOf(definition), definition.Networks[0].GetMode() == modeContainer
-	wanted, err := strconv.ParseUint(d.port, 10, 16)
+	wanted, err := strconv.ParseUint(d.Port, 10, 16)
 	isNumber := err == nil && wanted > 0
 	for n, p := range ports {
-		matches := d.port == "" || p.name == d.port || isNumber && p.declared == int32(wanted)
+		matches := d.Port == "" || p.name == d.Port || isNumber && p.declared == int32(wanted)
 		if matches && strings.Contains(cmp.Or(p.protocol, "tcp"), "tcp") && (p.published || own) {
 			return new(int32(n)), nil, true
 		}
@@ -77,18 +102,18 @@ func (d domainSpec) target(definition *pb.App) (index, number *int32, found bool
 
 // backend returns the address at which the instance serves a domain; empty if it has none. An instance of an earlier
 // version keeps the port of that version.
-func (i *instance) backend(domain domainSpec) string {
+func (i *instance) backend(domain ingress.Domain) string {
 	definition := i.app.at(i.made.version)
 	if definition == nil {
 		return ""
 	}
-	for _, own := range domainsOf(definition) {
-		if own.name == domain.name {
+	for _, own := range ingress.DomainsOf(definition) {
+		if own.Name == domain.Name {
 			domain = own
 		}
 	}
 	definition = withPorts(definition, i.taskID)
-	index, number, found := domain.target(definition)
+	index, number, found := portOfDomain(domain, definition)
 	if !found || len(i.addresses) == 0 && (index == nil || i.hostPorts(definition)[*index] == 0) {
 		return ""
 	}
@@ -104,28 +129,28 @@ func (m *Marathon) checkDomains(p *problems, changes []change) {
 	}
 	for _, c := range changes {
 		p.at = c.at
-		specs := domainsOf(c.after)
+		specs := ingress.DomainsOf(c.after)
 		checkCertificateLabel(p, c.after, len(specs) > 0)
 		if len(specs) > maxDomainsPerApp {
 			p.add(at, "%d domains are over the limit of %d per app", len(specs), maxDomainsPerApp)
 			continue
 		}
 		for _, spec := range specs {
-			owner := claimed[spec.name]
-			if known := m.ingress.domains.Get(spec.name); owner == "" && known != nil && !changed[known.owner()] {
-				owner = known.owner()
+			owner := claimed[spec.Name]
+			if current := m.ingress.Owner(spec.Name); owner == "" && !changed[current] {
+				owner = current
 			}
 			switch {
-			case spec.invalid() != "":
-				p.add(at, "%s", spec.invalid())
+			case spec.Invalid() != "":
+				p.add(at, "%s", spec.Invalid())
 			case owner == c.id:
-				p.add(at, "%s is listed more than once", spec.name)
+				p.add(at, "%s is listed more than once", spec.Name)
 			case owner != "":
-				p.add(at, "%s already belongs to %s; remove it there first", spec.name, m.describeOwner(owner))
+				p.add(at, "%s already belongs to %s; remove it there first", spec.Name, m.describeOwner(owner))
 			default:
 				checkDomainPort(p, c.after, spec)
 			}
-			claimed[spec.name] = c.id
+			claimed[spec.Name] = c.id
 		}
 	}
 }
@@ -138,17 +163,17 @@ func (m *Marathon) describeOwner(id string) string {
 	return "the app " + id
 }
 
-func checkDomainPort(p *problems, definition *pb.App, spec domainSpec) {
+func checkDomainPort(p *problems, definition *pb.App, spec ingress.Domain) {
 	if len(definition.Networks) == 0 {
 		return // validateNetworks reports this.
 	}
 	const at = "/labels/" + pb.DomainLabel
-	switch _, _, found := spec.target(definition); {
+	switch _, _, found := portOfDomain(spec, definition); {
 	case found:
-	case spec.port == "":
-		p.add(at, "%s needs a TCP port, but the app has none that a load balancer can reach; add one, for example with --port", spec.name)
+	case spec.Port == "":
+		p.add(at, "%s needs a TCP port, but the app has none that a load balancer can reach; add one, for example with --port", spec.Name)
 	default:
-		p.add(at, "%s: the app has no TCP port '%s' that a load balancer can reach; expected the number or name of one of its ports", spec.name, spec.port)
+		p.add(at, "%s: the app has no TCP port '%s' that a load balancer can reach; expected the number or name of one of its ports", spec.Name, spec.Port)
 	}
 }
 

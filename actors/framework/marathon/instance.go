@@ -31,7 +31,7 @@ type instance struct {
 	reach     actors.Timer       // runs while the instance is unreachable
 	// removal is set while the agent, which has been removed from the cluster, may still be killing the instance.
 	removal actors.Timer
-	// withdrawing means that its kill waits for the load balancers; see withdrawal.go.
+	// withdrawing means that its kill waits for the load balancers; see leaveRoutes.
 	withdrawing bool
 }
 

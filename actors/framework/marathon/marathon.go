@@ -25,6 +25,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/journal"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -96,7 +97,7 @@ type Marathon struct {
 	ports     portIndex
 	troubles  troubles
 	services  services
-	ingress   ingress
+	ingress   ingress.Ingress
 	lostCalls framework.LostCalls
 	// versions are those of the cluster's nodes. They are nil in simulations and offline plans, which allow all features.
 	versions *local.ClusterVersions
@@ -169,6 +170,7 @@ func New(config Config) *Marathon {
 	config.replacedAtOnce = atOnce()
 	m := &Marathon{config: config, instances: map[string]*instance{}, agents: map[string]*agent{}, releases: map[string]*pb.ReleaseRecord{}, groups: map[string]*pb.GroupRecord{}, locks: map[string]*deployment{}, counts: map[string]int64{}}
 	m.ports = portIndex{map[int32]int{}, config.FirstPort}
+	m.ingress.ACMEDirectory = config.ACMEDirectory
 	m.role(config.Role)
 	m.partaking = []string{config.Role}
 	return m
@@ -189,7 +191,7 @@ func (m *Marathon) Subscribed(s *framework.Session, event *schedulerv1.Event_Sub
 	m.troubles.Begin(s)
 	m.services.link.Subscribed(s)
 	m.volumes.link.Subscribed()
-	m.awaitBalancers(s)
+	m.ingress.AwaitBalancers(s)
 	m.noteLocalAgents(event.GetMasterInfo())
 	m.adoptRuns(s)
 	for _, a := range m.apps {
@@ -280,16 +282,8 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		s.Reply(&pb.InfoFound{FrameworkId: s.FrameworkID().GetValue(), MasterUrl: m.masterURL})
 	case *pb.FindMetrics:
 		m.findMetrics(s)
-	case *pb.FetchRoutes:
-		m.fetchRoutes(s, msg)
-	case *pb.RoutesDue:
-		m.sendRoutes(s, m.ingress.balancers.Get(msg.Balancer))
-	case *pb.WithdrawalsDue:
-		m.withdrawalsDue()
-	case *pb.FindCertificate:
-		m.findCertificate(s, msg)
-	case *pb.CertificateTended:
-		m.certificateTended(s, msg)
+	case *pb.FetchRoutes, *pb.RoutesDue, *pb.WithdrawalsDue, *pb.FindCertificate, *pb.CertificateTended:
+		m.ingress.Receive(s, &m.journal, msg)
 	case *pb.AskDue:
 		m.askDue(s)
 	case *pb.LaunchDue:
@@ -344,11 +338,11 @@ func (m *Marathon) settle(s *framework.Session) {
 				m.balance(s, a)
 			}
 			m.noteProgress(id)
-			m.reroute(id)
+			m.ingress.Reroute(id, m.apps.Get(id).definition())
 		}
 		m.advance(s)
 	}
-	m.settleRoutes(s)
+	m.ingress.Settle(s, &m.journal, routedApps{m})
 	m.journal.Write(s)
 	m.sendServices(s)
 	m.volumes.link.Send(s, func() *wire.SyncVolumes { return &wire.SyncVolumes{Managed: m.volumes.Request()} })

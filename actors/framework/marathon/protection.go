@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -26,7 +26,7 @@ type protection struct {
 }
 
 // protectionOf reads the labels of a definition that apply to one of its domains, which is served with or without TLS.
-func protectionOf(definition *pb.App, domain domainSpec, secure bool) (found protection) {
+func protectionOf(definition *pb.App, domain ingress.Domain, secure bool) (found protection) {
 	for _, label := range sortedKeys(definition.GetLabels()) {
 		value := strings.ToLower(strings.TrimSpace(definition.Labels[label]))
 		setting, isForPort := balancerSetting(label)
@@ -46,33 +46,15 @@ func protectionOf(definition *pb.App, domain domainSpec, secure bool) (found pro
 }
 
 // isForOtherPort reports whether it is certain that a label such as HAPROXY_1_AUTH doesn't apply to a domain.
-func isForOtherPort(definition *pb.App, label string, domain domainSpec) bool {
+func isForOtherPort(definition *pb.App, label string, domain ingress.Domain) bool {
 	text := strings.Split(label, "_")[1]
 	index, err := strconv.Atoi(text)
 	ports := portsOf(definition)
-	served, _, _ := domain.target(definition)
+	served, _, _ := portOfDomain(domain, definition)
 	if err != nil || index >= len(ports) || served == nil || int(*served) == index {
 		return false
 	}
 	hosts := strings.FieldsFunc(strings.ToLower(definition.Labels["HAPROXY_"+text+"_VHOST"]), func(r rune) bool { return r == ',' || r <= ' ' })
 	sameServer := ports[index].container != 0 && ports[index].container == ports[*served].container
-	return !sameServer && !slices.Contains(hosts, domain.name)
-}
-
-// hasBuiltin reports whether a connected balancer may be the built-in one.
-func (g *ingress) hasBuiltin(now time.Time) bool {
-	for b := range g.balancers.Values() {
-		if b.connected(now) && !b.last.Balancer.GetHaproxy() {
-			return true
-		}
-	}
-	return false
-}
-
-// denial explains why the built-in balancer denies the requests for a domain.
-func denial(label string) *pb.DomainProblem {
-	return &pb.DomainProblem{
-		Cause: "protection_unsupported", Text: "the built-in load balancer denies all requests, because it can't enforce the label " + label,
-		Advice: "Serve the app with HAProxy (troupe lb --domain_certificates), or remove the label to serve it to everyone.",
-	}
+	return !sameServer && !slices.Contains(hosts, domain.Name)
 }

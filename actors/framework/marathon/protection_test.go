@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -20,7 +21,7 @@ func TestProtectiveLabels(t *testing.T) {
 			name, value, _ := strings.Cut(label, "=")
 			definition.Labels["HAPROXY_"+name] = value
 		}
-		return protectionOf(definition, domainSpec{name: "shop.example"}, secure).unmet != ""
+		return protectionOf(definition, ingress.Domain{Name: "shop.example"}, secure).unmet != ""
 	}
 	for want, all := range map[bool]string{
 		true: `0_AUTH=x 00_AUTH=x 0_BACKEND_NETWORK_ALLOWED_ACL=10.0.0.0/8 0_PATH=/public 0_ENABLED=false 0_BACKEND_HTTP_OPTIONS=deny 0_UNKNOWN=x

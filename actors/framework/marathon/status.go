@@ -22,7 +22,7 @@ func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 		status := m.status(a, true)
 		status.Rollout, status.Names = m.rollout(a), m.namesOf(a)
 		status.Scaling = m.scalingNotes(s, a)
-		status.Domains = m.domainStatuses(s, a)
+		status.Domains = m.ingress.Statuses(s.Now(), a.id(), m.describeOwner)
 		found.Apps = append(found.Apps, status)
 		s.Reply(found)
 		return

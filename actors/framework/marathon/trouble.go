@@ -71,7 +71,7 @@ func (t *troubles) failed(s *framework.Session, i *instance) {
 
 // watchTroubles schedules the next check if there may be problems.
 func (m *Marathon) watchTroubles(s *framework.Session) {
-	m.troubles.Await(s, m.hasWaitingApps() || m.ingress.domains.Len() > 0 || m.troubles.repeated || len(m.troubles.outdated) > 0 || m.deployments.Len() > 0 || m.balancers.Incomplete() || m.volumes.Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
+	m.troubles.Await(s, m.hasWaitingApps() || m.ingress.HasDomains() || m.troubles.repeated || len(m.troubles.outdated) > 0 || m.deployments.Len() > 0 || m.balancers.Incomplete() || m.volumes.Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
 }
 
 func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
@@ -133,7 +133,7 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 	}
 	found = append(found, m.volumeTroubles(found)...)
 	found = append(found, m.autoscaleTroubles()...)
-	found = append(found, m.domainTroubles(s)...)
+	found = append(found, m.ingress.Troubles(now)...)
 	found = append(found, m.missingBalancers(s)...)
 	return append(found, m.outdatedTroubles()...)
 }

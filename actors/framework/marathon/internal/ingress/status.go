@@ -1,4 +1,4 @@
-package marathon
+package ingress
 
 import (
 	"fmt"
@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -16,37 +15,38 @@ const (
 	// expiryWarning is how long before its expiry a certificate is reported.
 	expiryWarning = 14 * 24 * time.Hour
 	startBalancer = "sudo systemctl enable --now troupe-lb"
-	minuteFormat  = "2006-01-02 15:04 UTC"
+	// maxAffected is the number of apps that a problem lists by name.
+	maxAffected  = 5
+	minuteFormat = "2006-01-02 15:04 UTC"
 )
 
-// domainStatuses returns the domains of an app, with the reasons why they don't work.
-func (m *Marathon) domainStatuses(s *framework.Session, a *app) (statuses []*pb.DomainStatus) {
-	g, now := &m.ingress, s.Now()
-	r := g.routes.Get(a.id())
+// Statuses returns the domains of an app, with the reasons why they don't work. describe names another app.
+func (g *Ingress) Statuses(now time.Time, id string, describe func(id string) string) (statuses []*pb.DomainStatus) {
+	r := g.routes.Get(id)
 	if r == nil {
 		return nil
 	}
 	for _, spec := range r.specs {
-		d := g.domains.Get(spec.name)
+		d := g.domains.Get(spec.Name)
 		c := &d.certificate
-		status := &pb.DomainStatus{Name: spec.name, Url: urlOf(spec.name, c.source, g.serving(now))}
+		status := &pb.DomainStatus{Name: spec.Name, Url: urlOf(spec.Name, c.source, g.serving(now))}
 		statuses = append(statuses, status)
-		if d.owner() != a.id() {
-			status.Problems = []*pb.DomainProblem{{Cause: "domain_taken", Text: "it belongs to " + m.describeOwner(d.owner()), Advice: "Remove it from one of the apps."}}
+		if d.owner() != id {
+			status.Problems = []*pb.DomainProblem{{Cause: "domain_taken", Text: "it belongs to " + describe(d.owner()), Advice: "Remove it from one of the apps."}}
 			continue
 		}
 		if c.stored.GetCertificate() != "" {
 			status.Expires = c.stored.NotAfter.AsTime().Format(time.RFC3339)
 		}
 		if c.source == pb.Domain_ACME {
-			status.Directory = m.config.ACMEDirectory
+			status.Directory = g.ACMEDirectory
 		}
-		served := r.sent.Domains[slices.IndexFunc(r.sent.Domains, func(one *pb.Domain) bool { return one.Name == spec.name })]
+		served := r.sent.Domains[slices.IndexFunc(r.sent.Domains, func(one *pb.Domain) bool { return one.Name == spec.Name })]
 		status.Problems = g.routeProblems(now, r, served)
 		if served.Denied && (g.hasBuiltin(now) || g.serving(now) == nil) {
 			status.Problems = append(status.Problems, denial(d.unmet))
 		}
-		if problem := c.explain(now, spec.name); problem != nil && (!problem.Pending || g.serving(now) != nil) {
+		if problem := c.explain(now, spec.Name); problem != nil && (!problem.Pending || g.serving(now) != nil) {
 			status.Problems = append(status.Problems, problem)
 		}
 	}
@@ -66,7 +66,7 @@ func urlOf(domain string, source pb.Domain_Source, at *pb.Balancer) string {
 }
 
 // routeProblems returns the reasons why requests for a domain don't reach an instance.
-func (g *ingress) routeProblems(now time.Time, r *route, served *pb.Domain) (found []*pb.DomainProblem) {
+func (g *Ingress) routeProblems(now time.Time, r *route, served *pb.Domain) (found []*pb.DomainProblem) {
 	switch {
 	case !g.distributed(now, r.number), g.serving(now) == nil && now.Before(g.withdrawals.notBefore):
 		found = append(found, &pb.DomainProblem{Cause: "route_pending", Text: "the load balancers haven't confirmed its route yet", Pending: true})
@@ -151,18 +151,17 @@ func (c *certificate) expiry(now time.Time) string {
 	return "expires at " + end.Format(minuteFormat)
 }
 
-// domainTroubles reports missing balancers, denied domains, and certificates that are missing or expire soon.
-func (m *Marathon) domainTroubles(s *framework.Session) (found []*trouble.Trouble) {
-	g, now := &m.ingress, s.Now()
+// Troubles reports missing balancers, denied domains, and certificates that are missing or expire soon.
+func (g *Ingress) Troubles(now time.Time) (found []*trouble.Trouble) {
 	if g.domains.Len() == 0 {
 		return nil
 	}
-	g.news = true // Certificates become due as time passes.
+	g.changed = true // Certificates become due as time passes.
 	g.forgetBalancers(now)
 	for b := range g.balancers.Values() {
 		if host := b.last.Balancer.GetHost(); !b.connected(now) {
 			found = append(found, &trouble.Trouble{
-				Kind: "balancer_gone", Severity: trouble.Severity_WARNING, Since: inSeconds(b.seen), Next: balancerLog(host),
+				Kind: "balancer_gone", Severity: trouble.Severity_WARNING, Since: float64(b.seen.UnixMicro()) / 1e6, Next: balancerLog(host),
 				Text: "load balancer on " + host + " is disconnected; it is down, or doesn't learn of new instances and certificates (forgotten after a day)",
 			})
 		}
@@ -170,7 +169,7 @@ func (m *Marathon) domainTroubles(s *framework.Session) (found []*trouble.Troubl
 	if g.serving(now) == nil && !now.Before(g.withdrawals.notBefore) {
 		none := &trouble.Trouble{Kind: "no_balancer", Severity: trouble.Severity_CRITICAL, Next: startBalancer, Text: "apps have domains, but no load balancer is connected"}
 		for id := range g.routes.All() {
-			if none.AffectedCount++; none.AffectedCount <= mostAffected {
+			if none.AffectedCount++; none.AffectedCount <= maxAffected {
 				none.Affected = append(none.Affected, "app "+id)
 			}
 		}
@@ -200,4 +199,22 @@ func (m *Marathon) domainTroubles(s *framework.Session) (found []*trouble.Troubl
 		found = append(found, one)
 	}
 	return found
+}
+
+// hasBuiltin reports whether a connected balancer may be the built-in one.
+func (g *Ingress) hasBuiltin(now time.Time) bool {
+	for b := range g.balancers.Values() {
+		if b.connected(now) && !b.last.Balancer.GetHaproxy() {
+			return true
+		}
+	}
+	return false
+}
+
+// denial explains why the built-in balancer denies the requests for a domain.
+func denial(label string) *pb.DomainProblem {
+	return &pb.DomainProblem{
+		Cause: "protection_unsupported", Text: "the built-in load balancer denies all requests, because it can't enforce the label " + label,
+		Advice: "Serve the app with HAProxy (troupe lb --domain_certificates), or remove the label to serve it to everyone.",
+	}
 }

@@ -1,4 +1,4 @@
-package marathon
+package ingress
 
 import (
 	"time"
@@ -9,18 +9,17 @@ import (
 	"github.com/troupe-project/troupe/messages/secrets"
 )
 
-// Certifier is the name of the adapter that orders and stores certificates; see TendCertificate. The scheduler decides
-// when it does so, and never sees a key.
+// Certifier is the name of the adapter that orders and stores certificates.
 const Certifier = "certificates"
 
 const (
-	// maxTending is the number of certificates that the adapter works on at the same time.
-	maxTending = 8
+	// maxPending is the number of certificates that the adapter works on at the same time.
+	maxPending = 8
 	// orderInterval is the minimum time after a failed order. Authorities block accounts with frequent failures.
 	orderInterval = time.Hour
-	// checkPatience is how long the challenge URL of a domain must fail before a certificate is ordered anyway. The
+	// checkTimeout is how long the challenge URL of a domain must fail before a certificate is ordered anyway. The
 	// authority may reach an address that Marathon can't, such as the public one of its own network.
-	checkPatience = 5 * time.Minute
+	checkTimeout = 5 * time.Minute
 	// A step without a result is repeated after minRetry, and then with exponential backoff up to maxRetry.
 	minRetry, maxRetry = 2 * time.Second, time.Minute
 	// ownReload is the interval at which the secret of a team's own certificate is read.
@@ -36,7 +35,7 @@ type certificate struct {
 	// problem is the error of the last step; invalid means that the team's secret is its cause.
 	problem string
 	invalid bool
-	tending bool
+	pending bool
 	// next is the earliest time of the next step, and pause the last delay after a step without a result.
 	next  time.Time
 	pause time.Duration
@@ -45,11 +44,11 @@ type certificate struct {
 }
 
 // sourceOf returns where the certificate of a domain comes from.
-func (m *Marathon) sourceOf(domain string, definition *pb.App) (source pb.Domain_Source, secret string) {
+func (g *Ingress) sourceOf(domain string, definition *pb.App) (source pb.Domain_Source, secret string) {
 	switch secret = definition.GetLabels()[pb.CertificateLabel]; {
 	case secret != "":
 		return pb.Domain_OWN, secrets.Name(secret)
-	case m.config.ACMEDirectory == "" || isLocal(domain):
+	case g.ACMEDirectory == "" || isLocal(domain):
 		return pb.Domain_NONE, ""
 	}
 	return pb.Domain_ACME, ""
@@ -77,7 +76,7 @@ func (c *certificate) nextOrder() time.Time {
 // due returns the step to take now, if any.
 func (c *certificate) due(now time.Time) (step pb.TendCertificate_Step, due bool) {
 	switch {
-	case c.source == pb.Domain_NONE || c.tending || now.Before(c.next):
+	case c.source == pb.Domain_NONE || c.pending || now.Before(c.next):
 		return 0, false
 	case c.stored == nil || c.source == pb.Domain_OWN:
 		return pb.TendCertificate_LOAD, true
@@ -86,17 +85,17 @@ func (c *certificate) due(now time.Time) (step pb.TendCertificate_Step, due bool
 	case now.Before(c.nextOrder()):
 		// An unchecked order was expected to fail. It doesn't delay the order after the domain has been corrected.
 		return pb.TendCertificate_ORDER, c.stored.Failure.GetUnchecked()
-	case !c.checkFailsSince.IsZero() && now.Sub(c.checkFailsSince) >= checkPatience:
+	case !c.checkFailsSince.IsZero() && now.Sub(c.checkFailsSince) >= checkTimeout:
 		return pb.TendCertificate_ORDER_UNCHECKED, true
 	}
 	return pb.TendCertificate_ORDER, true
 }
 
-// tendCertificates starts the steps that are due. Orders wait until the balancers can answer their challenges. The
+// startSteps starts the steps that are due. Orders wait until the balancers can answer their challenges. The
 // longest wait comes first, so that failing domains can't occupy the adapter.
-func (m *Marathon) tendCertificates(s *framework.Session) {
-	g, now := &m.ingress, s.Now()
-	for g.tending < maxTending {
+func (g *Ingress) startSteps(s *framework.Session, apps Apps) {
+	now := s.Now()
+	for g.pending < maxPending {
 		var first *certificate
 		var request *pb.TendCertificate
 		for name, d := range g.domains.All() {
@@ -107,31 +106,30 @@ func (m *Marathon) tendCertificates(s *framework.Session) {
 				continue
 			}
 			first, request = c, &pb.TendCertificate{Name: &pb.CertificateName{Domain: name, Secret: c.secret}, Step: step, Replaces: c.stored.GetCertificate()}
-			request.Confined = m.apps.Get(d.owner()).definition().GetConfined()
+			request.Confined = apps.Definition(d.owner()).GetConfined()
 		}
 		if first == nil {
 			return
 		}
-		first.tending = true
-		g.tending++
+		first.pending = true
+		g.pending++
 		s.Send(actors.PID{Name: Certifier, Address: s.Self().Address}, request)
 	}
 }
 
-func (m *Marathon) certificateTended(s *framework.Session, msg *pb.CertificateTended) {
-	g := &m.ingress
-	g.tending--
-	g.news = true
+func (g *Ingress) finishStep(s *framework.Session, msg *pb.CertificateTended) {
+	g.pending--
+	g.changed = true
 	if msg.Thumbprint != "" && msg.Thumbprint != g.thumbprint {
 		g.number++
 		g.thumbprint, g.thumbprintNumber = msg.Thumbprint, g.number
 	}
 	d := g.domains.Get(msg.Name.GetDomain())
-	if d == nil || !d.certificate.tending || d.certificate.secret != msg.Name.GetSecret() {
+	if d == nil || !d.certificate.pending || d.certificate.secret != msg.Name.GetSecret() {
 		return
 	}
 	if msg.Error == "" && msg.Certificate != d.certificate.stored.GetCertificate() {
-		m.reroute(d.owner())
+		g.dirty.Set(d.owner(), true)
 	}
 	d.certificate.record(s.Now(), msg)
 }
@@ -139,7 +137,7 @@ func (m *Marathon) certificateTended(s *framework.Session, msg *pb.CertificateTe
 // record stores the result of a step, and sets the time of the next one.
 func (c *certificate) record(now time.Time, result *pb.CertificateTended) {
 	first := c.stored == nil
-	c.tending, c.problem, c.invalid = false, result.Error, result.Invalid
+	c.pending, c.problem, c.invalid = false, result.Error, result.Invalid
 	if result.Error == "" {
 		c.stored = result
 		if result.CheckFailure == "" {
@@ -163,10 +161,10 @@ func (c *certificate) record(now time.Time, result *pb.CertificateTended) {
 }
 
 // findCertificate tells the API which certificate a balancer gets for a domain.
-func (m *Marathon) findCertificate(s *framework.Session, msg *pb.FindCertificate) {
-	d := m.ingress.domains.Get(msg.Domain)
+func (g *Ingress) findCertificate(s *framework.Session, msg *pb.FindCertificate) {
+	d := g.domains.Get(msg.Domain)
 	if d == nil || d.certificate.source == pb.Domain_NONE {
-		s.Reply(refuse(notFound, "No app has a certificate for '%s'", msg.Domain))
+		s.Reply(&pb.Refused{Status: notFound, Message: "No app has a certificate for '" + msg.Domain + "'"})
 		return
 	}
 	s.Reply(&pb.CertificateName{Domain: msg.Domain, Secret: d.certificate.secret})

@@ -1,0 +1,325 @@
+// Package ingress contains what load balancers need to serve the domains of Marathon's apps: routes and certificates. All of
+// it follows from the apps, from the stored certificates and from the requests of balancers, so none of it is stored.
+//
+// The scheduler reports changed apps, passes on the messages of balancers and of the Certifier, and ends each turn with Settle:
+//
+//	g.Reroute(id, definition)
+//	g.Receive(s, &journal, msg)
+//	g.Settle(s, &journal, apps)
+//
+// Balancers request the changes after the last one that they have applied. Each request therefore confirms that change,
+// which lets Marathon wait until no balancer uses an instance before it kills the instance (see withdrawal.go).
+package ingress
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/journal"
+	"github.com/troupe-project/troupe/actors/ordered"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// Apps is what the ingress needs from the scheduler.
+type Apps interface {
+	// Definition returns the latest definition of an app; nil if it has none.
+	Definition(id string) *pb.App
+	// Serve completes the domains of an app with the instances and the protection that its definition requires.
+	Serve(id string, targets []*Target)
+	// Runs reports whether a task is running.
+	Runs(task string) bool
+	// Withdrawn is called when a task may be killed; see Withdraw.
+	Withdrawn(s *framework.Session, task string)
+}
+
+// Target describes where the requests for a domain go. Apps.Serve sets the fields after Secure.
+type Target struct {
+	Domain
+	Secure   bool // It has a certificate.
+	Backends []string
+	// Unmet is the first label of the app that the built-in balancer doesn't implement; empty if there is none.
+	Unmet string
+	HSTS  bool
+}
+
+// Ingress is a part of the scheduler's state. The zero value is ready to use.
+type Ingress struct {
+	// ACMEDirectory is the URL at which the Certifier orders certificates; empty means that it doesn't.
+	ACMEDirectory string
+
+	term string // empty until the first balancer connects
+	// number counts the changes of routes. Balancers that haven't confirmed complete get all routes, because one was removed.
+	number, complete uint64
+	routes           ordered.Map[string, *route]  // by app ID
+	domains          ordered.Map[string, *domain] // by name
+	// dirty contains the apps whose routes may have changed in this turn.
+	//
+	// Invariant: it is empty between turns.
+	dirty     ordered.Map[string, bool]
+	balancers ordered.Map[string, *balancer] // by host and name
+	// thumbprint is that of the ACME account, which the change thumbprintNumber has set.
+	thumbprint       string
+	thumbprintNumber uint64
+	pending          int // number of requests to the Certifier without a response
+	withdrawals      withdrawals
+	// changed means that routes or confirmations have changed in this turn.
+	changed bool
+}
+
+// route contains the domains of an app.
+type route struct {
+	specs  []Domain // valid ones only
+	sent   *pb.Route
+	number uint64 // of its last change
+}
+
+// domain is a name in the label of an app.
+type domain struct {
+	// claims are the IDs of the apps with this domain; the first one has it. Requests can't create a second claim, but
+	// the rollback of a deployment can.
+	claims      []string
+	number      uint64 // of the change that added it
+	certificate certificate
+	unmet       string // the label because of which the built-in balancer denies all requests
+}
+
+func (d *domain) owner() string { return d.claims[0] }
+
+// balancer is a load balancer that fetches routes.
+type balancer struct {
+	last *pb.FetchRoutes
+	seen time.Time
+	// waiter has sent last, and has no response yet, while timer runs.
+	waiter actors.PID
+	timer  actors.Timer
+}
+
+const (
+	maxBalancers = 1000
+	// maxRoutesWait limits the time for which a request waits for changes.
+	maxRoutesWait = 2 * time.Second
+	// balancerTimeout is the time without a request after which a balancer counts as disconnected.
+	balancerTimeout = 10 * time.Second
+	// balancerForgotten is the time after which a disconnected balancer is not reported any more.
+	balancerForgotten = 24 * time.Hour
+)
+
+// HTTP status codes of refusals.
+const forbidden, notFound = 403, 404
+
+func (b *balancer) connected(now time.Time) bool { return now.Sub(b.seen) < balancerTimeout }
+
+// confirms reports whether a balancer has applied a change.
+func (g *Ingress) confirms(b *balancer, number uint64) bool {
+	return b.last.Term == g.term && b.last.Number >= number
+}
+
+// distributed reports whether all connected balancers have applied a change.
+func (g *Ingress) distributed(now time.Time, number uint64) bool {
+	for b := range g.balancers.Values() {
+		if b.connected(now) && !g.confirms(b, number) {
+			return false
+		}
+	}
+	return true
+}
+
+// serving returns a connected balancer with an open port; nil if there is none.
+func (g *Ingress) serving(now time.Time) *pb.Balancer {
+	for b := range g.balancers.Values() {
+		if b.connected(now) && b.last.Balancer.GetHttpPort() > 0 {
+			return b.last.Balancer
+		}
+	}
+	return nil
+}
+
+// Receive handles a request of a balancer, a response of the Certifier, or a timer.
+func (g *Ingress) Receive(s *framework.Session, out *journal.Journal, msg actors.Message) {
+	switch msg := msg.(type) {
+	case *pb.FetchRoutes:
+		g.fetchRoutes(s, out, msg)
+	case *pb.RoutesDue:
+		g.sendRoutes(s, out, g.balancers.Get(msg.Balancer))
+	case *pb.WithdrawalsDue:
+		g.withdrawals.ticking, g.changed = false, true
+	case *pb.FindCertificate:
+		g.findCertificate(s, msg)
+	case *pb.CertificateTended:
+		g.finishStep(s, msg)
+	}
+}
+
+func (g *Ingress) fetchRoutes(s *framework.Session, out *journal.Journal, msg *pb.FetchRoutes) {
+	key := msg.Balancer.GetHost() + " " + msg.Balancer.GetName()
+	if g.term == "" {
+		g.term = s.NewID()
+	}
+	g.forgetBalancers(s.Now())
+	if former := g.balancers.Get(key); former != nil {
+		g.sendRoutes(s, out, former)
+	} else if g.balancers.Len() >= maxBalancers {
+		s.Reply(&pb.Refused{Status: forbidden, Message: fmt.Sprintf("There are already %d load balancers, which is the limit", maxBalancers)})
+		return
+	}
+	g.changed = true
+	if msg.Stopping {
+		g.balancers.Delete(key)
+		s.Reply(&pb.RoutesFetched{})
+		return
+	}
+	wait := min(max(msg.Wait.AsDuration(), 0), maxRoutesWait)
+	g.balancers.Set(key, &balancer{last: msg, seen: s.Now(), waiter: s.Sender(), timer: s.After(wait, &pb.RoutesDue{Balancer: key})})
+}
+
+func (g *Ingress) forgetBalancers(now time.Time) {
+	for key, b := range g.balancers.All() {
+		if now.Sub(b.seen) > balancerForgotten {
+			g.balancers.Delete(key)
+		}
+	}
+}
+
+// sendRoutes responds to the request of a balancer, if one is waiting.
+func (g *Ingress) sendRoutes(s *framework.Session, out *journal.Journal, b *balancer) {
+	if b == nil || b.timer == 0 {
+		return
+	}
+	s.Cancel(b.timer)
+	b.timer = 0
+	fetched := &pb.RoutesFetched{Term: g.term, Number: g.number, Complete: !g.confirms(b, g.complete), Thumbprint: g.thumbprint}
+	if !g.confirms(b, g.number) {
+		for r := range g.routes.Values() {
+			if fetched.Complete || r.number > b.last.Number {
+				fetched.Routes = append(fetched.Routes, r.sent)
+			}
+		}
+	}
+	out.Send(b.waiter, fetched)
+}
+
+// Reroute marks an app whose domains or instances may have changed. definition is nil for a deleted app.
+func (g *Ingress) Reroute(id string, definition *pb.App) {
+	if g.routes.Has(id) || definition.GetLabels()[pb.DomainLabel] != "" {
+		g.dirty.Set(id, true)
+	}
+}
+
+// HasDomains reports whether any app has a domain.
+func (g *Ingress) HasDomains() bool { return g.domains.Len() > 0 }
+
+// Owner returns the ID of the app that has a domain; empty if there is none.
+func (g *Ingress) Owner(name string) string {
+	if d := g.domains.Get(name); d != nil {
+		return d.owner()
+	}
+	return ""
+}
+
+// Routed returns the domains in the route of an app. The caller must not modify them.
+func (g *Ingress) Routed(id string) []Domain {
+	if r := g.routes.Get(id); r != nil {
+		return r.specs
+	}
+	return nil
+}
+
+// Settle ends a turn: it updates the routes of changed apps, sends them, and continues whatever has waited for
+// the balancers.
+func (g *Ingress) Settle(s *framework.Session, out *journal.Journal, apps Apps) {
+	for id := range g.dirty.All() { // A domain can move between two apps, so all claims come first.
+		g.claimDomains(id, apps.Definition(id))
+	}
+	for id := range g.dirty.All() {
+		g.dirty.Delete(id)
+		g.updateRoute(id, apps)
+	}
+	if !g.changed {
+		return
+	}
+	g.changed = false
+	for b := range g.balancers.Values() {
+		if !g.confirms(b, g.number) {
+			g.sendRoutes(s, out, b)
+		}
+	}
+	g.endWithdrawals(s, apps)
+	g.startSteps(s, apps)
+}
+
+// claimDomains makes the domains agree with the label of an app.
+func (g *Ingress) claimDomains(id string, definition *pb.App) {
+	specs := slices.DeleteFunc(DomainsOf(definition), func(spec Domain) bool { return spec.Invalid() != "" })
+	r := g.routes.Get(id)
+	if r == nil {
+		r = &route{}
+		g.routes.Set(id, r)
+	}
+	if slices.Equal(specs, r.specs) {
+		return
+	}
+	for _, former := range r.specs {
+		d := g.domains.Get(former.Name)
+		if d == nil || slices.ContainsFunc(specs, func(spec Domain) bool { return spec.Name == former.Name }) {
+			continue
+		}
+		if d.claims = slices.DeleteFunc(d.claims, func(other string) bool { return other == id }); len(d.claims) == 0 {
+			g.domains.Delete(former.Name)
+		} else {
+			g.dirty.Set(d.owner(), true)
+		}
+	}
+	for _, spec := range specs {
+		switch d := g.domains.Get(spec.Name); {
+		case d == nil:
+			g.domains.Set(spec.Name, &domain{claims: []string{id}})
+		case !slices.Contains(d.claims, id):
+			d.claims = append(d.claims, id)
+		}
+	}
+	r.specs = specs
+}
+
+// updateRoute gives the route of an app a new number if it has changed.
+func (g *Ingress) updateRoute(id string, apps Apps) {
+	r := g.routes.Get(id)
+	if len(r.specs) == 0 {
+		g.routes.Delete(id)
+		if r.sent != nil {
+			g.number++
+			g.complete, g.changed = g.number, true
+		}
+		return
+	}
+	var targets []*Target
+	for _, spec := range r.specs {
+		d := g.domains.Get(spec.Name)
+		if d.owner() != id {
+			continue
+		}
+		if d.number == 0 {
+			d.number = g.number + 1
+		}
+		g.changed = d.certificate.use(g.sourceOf(spec.Name, apps.Definition(id))) || g.changed
+		targets = append(targets, &Target{Domain: spec, Secure: d.certificate.source != pb.Domain_NONE})
+	}
+	apps.Serve(id, targets)
+	next := &pb.Route{AppId: id}
+	for _, target := range targets {
+		d := g.domains.Get(target.Name)
+		served := &pb.Domain{Name: target.Name, Source: d.certificate.source, Certificate: d.certificate.stored.GetCertificate(), Hsts: target.HSTS}
+		if d.unmet, served.Denied = target.Unmet, target.Unmet != ""; !served.Denied {
+			served.Backends = target.Backends
+		}
+		next.Domains = append(next.Domains, served)
+	}
+	if !proto.Equal(next, r.sent) {
+		g.number++
+		r.sent, r.number, g.changed = next, g.number, true
+	}
+}
