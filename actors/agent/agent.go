@@ -123,6 +123,8 @@ func (a *Agent) Receive(ctx actors.Context, msg actors.Message) {
 		a.agentRegistered(ctx, msg)
 	case *wire.AgentReregistered:
 		a.agentReregistered(ctx, msg)
+	case *wire.CloneRefused:
+		a.cloneRefused(ctx, msg)
 	case *wire.PingAgent:
 		a.pingAgent(ctx, msg)
 	case *local.PingTimeoutDue:

@@ -137,6 +137,9 @@ func describeReregistration(m *wire.ReregisterAgent) string {
 			parts = append(parts, fmt.Sprint("launched=", at))
 		}
 	}
+	if m.GetIsClone() {
+		parts = append(parts, "clone")
+	}
 	for _, f := range m.GetCompletedFrameworks() {
 		parts = append(parts, fmt.Sprintf("completed %s with %d tasks", f.GetFrameworkInfo().GetId().GetValue(), len(f.GetTasks())))
 	}

@@ -29,6 +29,8 @@ type registration struct {
 	admitted bool
 	// unstored means that the agent's ID is not on disk yet.
 	unstored bool
+	// isClone means that a master has given the ID to another running machine, and hasn't admitted this one since.
+	isClone bool
 
 	ping        actors.Timer
 	pingTimeout time.Duration
@@ -190,6 +192,7 @@ func (a *Agent) reregisterAgent() *wire.ReregisterAgent {
 		Impediment:            a.disk.reported(),
 		Troubles:              a.troubles,
 		Volumes:               a.volumeReport(),
+		IsClone:               ifTrue(a.registration.isClone),
 		HearsSchedulers:       ifTrue(a.config.GetHearsSchedulers()),
 		NamedPorts:            ifTrue(a.config.GetNamedPorts()),
 		SecretAccess:          a.config.GetSecretAccess(),
@@ -248,7 +251,7 @@ func (a *Agent) agentRegistered(ctx actors.Context, msg *wire.AgentRegistered) {
 
 // admitted records the master's response and its settings.
 func (a *Agent) admitted(connection *wire.AgentConnection) {
-	a.registration.admitted = true
+	a.registration.admitted, a.registration.isClone = true, false
 	a.registration.pingTimeout = pingTimeout(connection)
 	a.registration.cluster = connection.GetCluster()
 	a.network.provided = connection.GetNetwork()
@@ -308,6 +311,22 @@ func (a *Agent) agentReregistered(ctx actors.Context, msg *wire.AgentReregistere
 	}
 	for _, reconciliation := range msg.GetReconciliations() {
 		a.reconcileTasks(ctx, reconciliation)
+	}
+}
+
+// cloneRefused kills all tasks, because frameworks consider them gone, and may have started them again.
+func (a *Agent) cloneRefused(ctx actors.Context, msg *wire.CloneRefused) {
+	if !a.fromMaster(ctx, msg) || a.phase == recovering || a.phase == terminating {
+		return
+	}
+	ctx.Log().Error().Str("agent", a.id()).Msg("another machine has the ID of this agent, so one is a clone; killing all tasks")
+	if a.registration.isClone = true; a.phase == registered {
+		a.detectMaster(ctx)
+	}
+	for e := range a.executors() {
+		for _, t := range e.tasks.All() {
+			a.kill(ctx, t, nil)
+		}
 	}
 }
 

@@ -7,68 +7,91 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/internal/volumes"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
-// This file decides which of two machines with the same agent ID may register.
+// This file decides which of two machines with the same agent ID may register. A machine that keeps running next to the registered
+// one is a clone. Its agent remembers this decision until it restarts or is admitted, so the decision survives a failover and a
+// restore of the masters. Only this master remembers it for an outdated agent.
 
 type refusedMachine struct {
 	// since and at are the times of its first and last attempts.
 	since, at time.Time
-	// isClone means that it has run next to the registered agent, and has volumes whose age no record shows.
-	isClone bool
-	copies  []*wire.VolumeCopy
+	isClone   bool
+	copies    []*wire.VolumeCopy
 }
 
 // refusedTimeout is how long a refused machine is reported. Its agent tries again at least once a minute.
 const refusedTimeout = 2 * time.Minute
 
-// refusesCopy reports whether a machine must not take over the ID of a registered agent. Of two copies of a disk, the one with the
-// later volumes gets it. Otherwise, a connected agent keeps it. The clone of a whole host announces the address of the original.
-func (m *Master) refusesCopy(ctx actors.Context, a *agent, msg *wire.ReregisterAgent, pid actors.PID) bool {
-	report := msg.GetVolumes().GetVolumes()
-	older, newer := isBehind(report, a.volumes), isBehind(a.volumes, report)
-	responds := a.connected && a.health.missed == 0
-	hasVolumes := len(report) > 0 || a.checkpointed.Any(resources.PersistentVolumes)
-	isRestart := hostOf(a.pid) == hostOf(pid) && (a.pid == pid || !hasVolumes || !responds)
-	if newer && !older || !m.isKnownClone(pid) && (isRestart || older == newer && !responds) {
+// refusesCopy reports whether a machine must not have its agent ID at present. Its agent will retry.
+func (m *Master) refusesCopy(ctx actors.Context, msg *wire.ReregisterAgent, pid actors.PID) bool {
+	id, machine := msg.GetAgent().GetId().GetValue(), m.volumes.refused.Get(pid)
+	machine.isClone = machine.isClone || msg.GetIsClone()
+	why := m.copyRefusal(msg, pid, machine.isClone)
+	if why == "" {
 		m.volumes.refused.Delete(pid)
 		return false
 	}
-	// This is the copy of a machine, or the old connection is not yet known to be broken. The agent will retry.
-	why := "the agent is still connected"
-	if older {
-		why = "its volumes are older than those of the agent"
-	} else if !responds {
-		why = "it is a clone of the agent"
+	ctx.Log().Warn().Str("agent", id).Str("at", pid.String()).Msg("ignoring reregistration from another machine, because " + why)
+	if machine.at, machine.copies = ctx.Now(), reportedCopies(msg, pid); machine.since.IsZero() {
+		machine.since = machine.at
 	}
-	ctx.Log().Warn().Str("agent", a.id).Str("at", pid.String()).Str("connected", a.pid.String()).Msg("ignoring reregistration from another machine, because " + why)
-	m.noteRefusal(ctx, msg, pid, responds)
+	// If the agent had only restarted or changed its address, its former life would have missed a ping by now.
+	if a := m.agents.Get(id); a != nil && a.responds() && machine.at.Sub(machine.since) > 2*time.Duration(m.config.GetAgentPingTimeoutNanos()) {
+		machine.isClone = true
+	}
+	if machine.isClone && !msg.GetIsClone() {
+		refuseClone(ctx, pid, msg.GetTroupeVersion())
+	}
+	m.forgetRefusals(ctx)
+	m.volumes.refused.Set(pid, machine)
+	if len(machine.copies) > 0 {
+		m.volumes.changes++
+	}
 	return true
 }
 
-// noteRefusal remembers a refused machine with volumes. besideOriginal means that the registered agent responds.
-func (m *Master) noteRefusal(ctx actors.Context, msg *wire.ReregisterAgent, pid actors.PID, besideOriginal bool) {
-	machine := m.volumes.refused.Get(pid)
-	if machine.since.IsZero() {
-		machine.since = ctx.Now()
+// copyRefusal returns why a machine can't have its agent ID; empty if it can. Of two copies of a disk, the one with the later
+// volumes gets it. Otherwise, a connected agent keeps it. The clone of a whole host announces the address of the original.
+func (m *Master) copyRefusal(msg *wire.ReregisterAgent, pid actors.PID, isClone bool) string {
+	id, report := msg.GetAgent().GetId().GetValue(), msg.GetVolumes().GetVolumes()
+	a := m.agents.Get(id)
+	if a == nil {
+		// A clone replaces an unreachable original only if records show the age of all its volumes.
+		if isClone && (m.recovering.Has(id) || slices.ContainsFunc(reportedCopies(msg, pid), func(c *wire.VolumeCopy) bool { return c.Found == nil })) {
+			return "it is a clone of a missing agent"
+		}
+		return ""
 	}
-	m.forgetRefusals(ctx)
-	machine.at = ctx.Now()
-	machine.copies = copiesOf(msg.GetAgent().GetId().GetValue(), hostOf(pid), resources.New(msg.GetCheckpointedResources()...), msg.GetVolumes().GetVolumes())
-	// If the agent had only restarted or changed its address, its former life would have missed a ping by now.
-	if besideOriginal && machine.at.Sub(machine.since) > 2*time.Duration(m.config.GetAgentPingTimeoutNanos()) {
-		machine.isClone = slices.ContainsFunc(machine.copies, func(c *wire.VolumeCopy) bool { return c.Found == nil })
+	older, newer := isBehind(report, a.volumes), isBehind(a.volumes, report)
+	hasVolumes := len(report) > 0 || a.checkpointed.Any(resources.PersistentVolumes)
+	switch {
+	case a.pid == pid, newer && !older:
+		return ""
+	case isClone:
+		return "it is a clone of the agent at " + a.pid.String()
+	case hostOf(a.pid) == hostOf(pid) && (!hasVolumes || !a.responds()), older == newer && !a.responds():
+		return ""
+	case older:
+		return "its volumes are older than those of the agent at " + a.pid.String()
 	}
-	if len(machine.copies) > 0 {
-		m.volumes.changes++
-		m.volumes.refused.Set(pid, machine)
-	}
+	return "the agent is still connected at " + a.pid.String() // Or the connection is not yet known to be broken.
 }
 
-// isKnownClone reports whether a machine must not replace its original even while that is missing, because tasks would start on
-// older files. An operator overrides this by restarting its agent.
-func (m *Master) isKnownClone(pid actors.PID) bool { return m.volumes.refused.Get(pid).isClone }
+func (a *agent) responds() bool { return a.connected && a.health.missed == 0 }
+
+func reportedCopies(msg *wire.ReregisterAgent, pid actors.PID) []*wire.VolumeCopy {
+	return copiesOf(msg.GetAgent().GetId().GetValue(), hostOf(pid), resources.New(msg.GetCheckpointedResources()...), msg.GetVolumes().GetVolumes())
+}
+
+// refuseClone notifies an agent that another machine has its ID, unless the agent is too old to know the message.
+func refuseClone(ctx actors.Context, pid actors.PID, troupeVersion string) {
+	if version.Level(troupeVersion) >= volumes.Level {
+		ctx.Send(pid, &wire.CloneRefused{})
+	}
+}
 
 // forgetRefusals removes the machines that have stopped trying.
 func (m *Master) forgetRefusals(ctx actors.Context) {

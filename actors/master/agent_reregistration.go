@@ -35,30 +35,21 @@ func (m *Master) reregisterAgent(ctx actors.Context, msg *wire.ReregisterAgent) 
 	if m.refusesMachine(ctx, msg.GetAgent()) {
 		return
 	}
-	if known := m.agents.Get(id); known != nil {
+	switch known := m.agents.Get(id); {
+	// An agent must not change its machine, because maintenance is scheduled by machine. The address of a machine can
+	// change, and so does its name if that is only the address.
+	case known != nil && known.hostname() != msg.GetAgent().GetHostname() && !mesos.IsAddress(known.hostname()):
+		ctx.Reply(&wire.ShutdownAgent{Message: proto.String("Agent attempted to reregister with different IP / hostname")})
+	case m.refusesCopy(ctx, msg, pid):
+	case known != nil:
 		m.reregisterKnown(ctx, known, msg, pid)
-		return
+	default:
+		m.reregisterReturned(ctx, msg, pid)
 	}
-	if m.isKnownClone(pid) {
-		ctx.Log().Warn().Str("agent", id).Str("at", pid.String()).Msg("ignoring reregistration from a clone of a missing agent")
-		m.noteRefusal(ctx, msg, pid, false)
-		return
-	}
-	m.volumes.refused.Delete(pid)
-	m.reregisterReturned(ctx, msg, pid)
 }
 
 // reregisterKnown handles an agent that is registered with this master.
 func (m *Master) reregisterKnown(ctx actors.Context, a *agent, msg *wire.ReregisterAgent, pid actors.PID) {
-	// An agent must not change its machine, because maintenance is scheduled by machine. The address of a machine can
-	// change, and so does its name if that is only the address.
-	if was := a.info.GetHostname(); was != msg.GetAgent().GetHostname() && !mesos.IsAddress(was) {
-		ctx.Reply(&wire.ShutdownAgent{Message: proto.String("Agent attempted to reregister with different IP / hostname")})
-		return
-	}
-	if m.refusesCopy(ctx, a, msg, pid) {
-		return
-	}
 	info := upgradedInfo(msg.GetAgent())
 	if equalInfos(info, a.info) && usesLibprocess(pid) == usesLibprocess(a.pid) {
 		m.resumeAgent(ctx, a, info, msg, pid)
@@ -111,6 +102,9 @@ func (r *reregistration) stored(ctx actors.Context, m *Master, _ bool) {
 // resumeAgent updates a known agent and reconciles its tasks.
 func (m *Master) resumeAgent(ctx actors.Context, a *agent, info *mesos.AgentInfo, msg *wire.ReregisterAgent, pid actors.PID) {
 	if a.pid != pid {
+		if a.connected { // The message is dropped if the agent has only restarted.
+			refuseClone(ctx, a.pid, a.troupeVersion)
+		}
 		ctx.Unwatch(a.pid)
 		m.forgetAddress(a)
 		a.pid = pid

@@ -81,6 +81,9 @@ func (acc *acceptance) normalizedExecutor(e *mesos.ExecutorInfo) *mesos.Executor
 
 // launchTask sends a valid task to the agent.
 func (acc *acceptance) launchTask(ctx actors.Context, info *mesos.TaskInfo) {
+	if acc.refusesSecondWriter(ctx, info) {
+		return
+	}
 	acc.limitByQuota(info)
 	consumed := acc.m.sums.Of(info.Resources).Value()
 	newExecutor := true
@@ -151,6 +154,9 @@ func (acc *acceptance) launchGroup(ctx actors.Context, op *mesos.Offer_Operation
 		for _, info := range tasks {
 			acc.m.refuseTask(ctx, acc.framework, info, mesos.TaskState_TASK_ERROR, reason, message)
 		}
+		return
+	}
+	if acc.refusesSecondWriter(ctx, tasks...) {
 		return
 	}
 	newExecutor := acc.claimExecutor(executor)

@@ -7,6 +7,7 @@ import (
 	"github.com/troupe-project/troupe/actors/internal/volumes"
 	"github.com/troupe-project/troupe/actors/ordered"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
@@ -96,6 +97,26 @@ func (a *agent) volumeUsers() map[string][]string {
 		add(e.info.GetExecutorId().GetValue(), e.info.GetContainer(), e.info.GetResources())
 	}
 	return users
+}
+
+// refusesSecondWriter drops tasks if one of their volumes is mounted by a task that the master doesn't account for, and is still
+// killing. Frameworks may not have learned of that task yet.
+func (acc *acceptance) refusesSecondWriter(ctx actors.Context, tasks ...*mesos.TaskInfo) bool {
+	for _, stray := range acc.agent.orphanedUsers {
+		isUsed := func(mount namedvolume.Mount) bool {
+			return slices.ContainsFunc(volumes.Mounts(stray.GetContainer()), func(other namedvolume.Mount) bool { return other.ID == mount.ID })
+		}
+		if acc.agent.orphanedTasks[keyOf(stray)] && slices.ContainsFunc(tasks, func(info *mesos.TaskInfo) bool {
+			return slices.ContainsFunc(volumes.Mounts(info.GetContainer(), info.GetExecutor().GetContainer()), isUsed)
+		}) {
+			for _, info := range tasks {
+				acc.m.refuseTask(ctx, acc.framework, info, acc.framework.info.LostState(mesos.TaskState_TASK_DROPPED), mesos.TaskStatus_REASON_RESOURCES_UNKNOWN,
+					"A volume is in use by the task "+stray.GetTaskId().GetValue()+", which is being killed")
+			}
+			return true
+		}
+	}
+	return false
 }
 
 // volumeCopies returns the matching copies on connected agents, and later records of them that no such agent has.

@@ -2771,6 +2771,9 @@ func appendReregisterAgent(dst []byte, m *wire.ReregisterAgent) (_ []byte, ok bo
 		}
 		dst = PutLength(dst, begin)
 	}
+	if v := m.IsClone; v != nil {
+		dst = protowire.AppendVarint(append(dst, 0xe8, 0x8), protowire.EncodeBool(*v))
+	}
 	return append(dst, m.ProtoReflect().GetUnknown()...), true
 }
 
@@ -2813,6 +2816,8 @@ func (d *sharingDecoder) decodeReregisterAgent(data []byte, m *wire.ReregisterAg
 			m.TroupeVersion = d.texts.get(f.bytes)
 		case 960:
 			m.NamedPorts = bools[min(f.number, 1)]
+		case 1128:
+			m.IsClone = bools[min(f.number, 1)]
 		default:
 			d.others = append(d.others, f.whole...)
 		}

@@ -291,7 +291,9 @@ type ReregisterAgent struct {
 	// As in RegisterAgent.
 	NamedPorts *bool `protobuf:"varint,120,opt,name=named_ports,json=namedPorts" json:"named_ports,omitempty"`
 	// Unset if the agent has no named volumes.
-	Volumes       *UpdateVolumes `protobuf:"bytes,140,opt,name=volumes" json:"volumes,omitempty"`
+	Volumes *UpdateVolumes `protobuf:"bytes,140,opt,name=volumes" json:"volumes,omitempty"`
+	// This life of the agent has received CloneRefused since it was last registered.
+	IsClone       *bool `protobuf:"varint,141,opt,name=is_clone,json=isClone" json:"is_clone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -445,6 +447,51 @@ func (x *ReregisterAgent) GetVolumes() *UpdateVolumes {
 	return nil
 }
 
+func (x *ReregisterAgent) GetIsClone() bool {
+	if x != nil && x.IsClone != nil {
+		return *x.IsClone
+	}
+	return false
+}
+
+// Another running machine has the ID of this agent. The agent kills its tasks, which frameworks consider gone, and keeps trying to
+// register. It remembers the decision, so that later masters know it, too.
+type CloneRefused struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CloneRefused) Reset() {
+	*x = CloneRefused{}
+	mi := &file_wire_agents_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CloneRefused) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CloneRefused) ProtoMessage() {}
+
+func (x *CloneRefused) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_agents_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CloneRefused.ProtoReflect.Descriptor instead.
+func (*CloneRefused) Descriptor() ([]byte, []int) {
+	return file_wire_agents_proto_rawDescGZIP(), []int{4}
+}
+
 // A completed framework on this agent, and its last tasks there. Mesos: Archive.Framework.
 type CompletedFramework struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -457,7 +504,7 @@ type CompletedFramework struct {
 
 func (x *CompletedFramework) Reset() {
 	*x = CompletedFramework{}
-	mi := &file_wire_agents_proto_msgTypes[4]
+	mi := &file_wire_agents_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -469,7 +516,7 @@ func (x *CompletedFramework) String() string {
 func (*CompletedFramework) ProtoMessage() {}
 
 func (x *CompletedFramework) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[4]
+	mi := &file_wire_agents_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -482,7 +529,7 @@ func (x *CompletedFramework) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompletedFramework.ProtoReflect.Descriptor instead.
 func (*CompletedFramework) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{4}
+	return file_wire_agents_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *CompletedFramework) GetFrameworkInfo() *v1.FrameworkInfo {
@@ -522,7 +569,7 @@ type AgentReregistered struct {
 
 func (x *AgentReregistered) Reset() {
 	*x = AgentReregistered{}
-	mi := &file_wire_agents_proto_msgTypes[5]
+	mi := &file_wire_agents_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -534,7 +581,7 @@ func (x *AgentReregistered) String() string {
 func (*AgentReregistered) ProtoMessage() {}
 
 func (x *AgentReregistered) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[5]
+	mi := &file_wire_agents_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -547,7 +594,7 @@ func (x *AgentReregistered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentReregistered.ProtoReflect.Descriptor instead.
 func (*AgentReregistered) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{5}
+	return file_wire_agents_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AgentReregistered) GetAgentId() *v1.AgentID {
@@ -594,7 +641,7 @@ type AgentConnection struct {
 
 func (x *AgentConnection) Reset() {
 	*x = AgentConnection{}
-	mi := &file_wire_agents_proto_msgTypes[6]
+	mi := &file_wire_agents_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -606,7 +653,7 @@ func (x *AgentConnection) String() string {
 func (*AgentConnection) ProtoMessage() {}
 
 func (x *AgentConnection) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[6]
+	mi := &file_wire_agents_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -619,7 +666,7 @@ func (x *AgentConnection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentConnection.ProtoReflect.Descriptor instead.
 func (*AgentConnection) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{6}
+	return file_wire_agents_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AgentConnection) GetTotalPingTimeoutSeconds() float64 {
@@ -664,7 +711,7 @@ type ReconcileTasks struct {
 
 func (x *ReconcileTasks) Reset() {
 	*x = ReconcileTasks{}
-	mi := &file_wire_agents_proto_msgTypes[7]
+	mi := &file_wire_agents_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -676,7 +723,7 @@ func (x *ReconcileTasks) String() string {
 func (*ReconcileTasks) ProtoMessage() {}
 
 func (x *ReconcileTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[7]
+	mi := &file_wire_agents_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -689,7 +736,7 @@ func (x *ReconcileTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconcileTasks.ProtoReflect.Descriptor instead.
 func (*ReconcileTasks) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{7}
+	return file_wire_agents_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ReconcileTasks) GetFrameworkId() *v1.FrameworkID {
@@ -730,7 +777,7 @@ type UnregisterAgent struct {
 
 func (x *UnregisterAgent) Reset() {
 	*x = UnregisterAgent{}
-	mi := &file_wire_agents_proto_msgTypes[8]
+	mi := &file_wire_agents_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -742,7 +789,7 @@ func (x *UnregisterAgent) String() string {
 func (*UnregisterAgent) ProtoMessage() {}
 
 func (x *UnregisterAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[8]
+	mi := &file_wire_agents_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -755,7 +802,7 @@ func (x *UnregisterAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterAgent.ProtoReflect.Descriptor instead.
 func (*UnregisterAgent) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{8}
+	return file_wire_agents_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *UnregisterAgent) GetAgentId() *v1.AgentID {
@@ -776,7 +823,7 @@ type PingAgent struct {
 
 func (x *PingAgent) Reset() {
 	*x = PingAgent{}
-	mi := &file_wire_agents_proto_msgTypes[9]
+	mi := &file_wire_agents_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -788,7 +835,7 @@ func (x *PingAgent) String() string {
 func (*PingAgent) ProtoMessage() {}
 
 func (x *PingAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[9]
+	mi := &file_wire_agents_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -801,7 +848,7 @@ func (x *PingAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingAgent.ProtoReflect.Descriptor instead.
 func (*PingAgent) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{9}
+	return file_wire_agents_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PingAgent) GetConnected() bool {
@@ -820,7 +867,7 @@ type PongAgent struct {
 
 func (x *PongAgent) Reset() {
 	*x = PongAgent{}
-	mi := &file_wire_agents_proto_msgTypes[10]
+	mi := &file_wire_agents_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -832,7 +879,7 @@ func (x *PongAgent) String() string {
 func (*PongAgent) ProtoMessage() {}
 
 func (x *PongAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[10]
+	mi := &file_wire_agents_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -845,7 +892,7 @@ func (x *PongAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PongAgent.ProtoReflect.Descriptor instead.
 func (*PongAgent) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{10}
+	return file_wire_agents_proto_rawDescGZIP(), []int{11}
 }
 
 // The agent's resources or operations changed. Also sent after every registration. Mesos: UpdateSlaveMessage.
@@ -867,7 +914,7 @@ type UpdateAgent struct {
 
 func (x *UpdateAgent) Reset() {
 	*x = UpdateAgent{}
-	mi := &file_wire_agents_proto_msgTypes[11]
+	mi := &file_wire_agents_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -879,7 +926,7 @@ func (x *UpdateAgent) String() string {
 func (*UpdateAgent) ProtoMessage() {}
 
 func (x *UpdateAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[11]
+	mi := &file_wire_agents_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -892,7 +939,7 @@ func (x *UpdateAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateAgent.ProtoReflect.Descriptor instead.
 func (*UpdateAgent) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{11}
+	return file_wire_agents_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *UpdateAgent) GetAgentId() *v1.AgentID {
@@ -961,7 +1008,7 @@ type DrainAgent struct {
 
 func (x *DrainAgent) Reset() {
 	*x = DrainAgent{}
-	mi := &file_wire_agents_proto_msgTypes[12]
+	mi := &file_wire_agents_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -973,7 +1020,7 @@ func (x *DrainAgent) String() string {
 func (*DrainAgent) ProtoMessage() {}
 
 func (x *DrainAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[12]
+	mi := &file_wire_agents_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -986,7 +1033,7 @@ func (x *DrainAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainAgent.ProtoReflect.Descriptor instead.
 func (*DrainAgent) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{12}
+	return file_wire_agents_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DrainAgent) GetConfig() *v1.DrainConfig {
@@ -1006,7 +1053,7 @@ type ShutdownAgent struct {
 
 func (x *ShutdownAgent) Reset() {
 	*x = ShutdownAgent{}
-	mi := &file_wire_agents_proto_msgTypes[13]
+	mi := &file_wire_agents_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1018,7 +1065,7 @@ func (x *ShutdownAgent) String() string {
 func (*ShutdownAgent) ProtoMessage() {}
 
 func (x *ShutdownAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[13]
+	mi := &file_wire_agents_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1031,7 +1078,7 @@ func (x *ShutdownAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownAgent.ProtoReflect.Descriptor instead.
 func (*ShutdownAgent) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{13}
+	return file_wire_agents_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ShutdownAgent) GetMessage() string {
@@ -1052,7 +1099,7 @@ type AgentReregistered_Scheduler struct {
 
 func (x *AgentReregistered_Scheduler) Reset() {
 	*x = AgentReregistered_Scheduler{}
-	mi := &file_wire_agents_proto_msgTypes[14]
+	mi := &file_wire_agents_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1064,7 +1111,7 @@ func (x *AgentReregistered_Scheduler) String() string {
 func (*AgentReregistered_Scheduler) ProtoMessage() {}
 
 func (x *AgentReregistered_Scheduler) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[14]
+	mi := &file_wire_agents_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1077,7 +1124,7 @@ func (x *AgentReregistered_Scheduler) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentReregistered_Scheduler.ProtoReflect.Descriptor instead.
 func (*AgentReregistered_Scheduler) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{5, 0}
+	return file_wire_agents_proto_rawDescGZIP(), []int{6, 0}
 }
 
 func (x *AgentReregistered_Scheduler) GetFrameworkId() *v1.FrameworkID {
@@ -1103,7 +1150,7 @@ type UpdateAgent_Operations struct {
 
 func (x *UpdateAgent_Operations) Reset() {
 	*x = UpdateAgent_Operations{}
-	mi := &file_wire_agents_proto_msgTypes[15]
+	mi := &file_wire_agents_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1115,7 +1162,7 @@ func (x *UpdateAgent_Operations) String() string {
 func (*UpdateAgent_Operations) ProtoMessage() {}
 
 func (x *UpdateAgent_Operations) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[15]
+	mi := &file_wire_agents_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1128,7 +1175,7 @@ func (x *UpdateAgent_Operations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateAgent_Operations.ProtoReflect.Descriptor instead.
 func (*UpdateAgent_Operations) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{11, 0}
+	return file_wire_agents_proto_rawDescGZIP(), []int{12, 0}
 }
 
 func (x *UpdateAgent_Operations) GetOperations() []*v1.Operation {
@@ -1150,7 +1197,7 @@ type UpdateAgent_ResourceProvider struct {
 
 func (x *UpdateAgent_ResourceProvider) Reset() {
 	*x = UpdateAgent_ResourceProvider{}
-	mi := &file_wire_agents_proto_msgTypes[16]
+	mi := &file_wire_agents_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1162,7 +1209,7 @@ func (x *UpdateAgent_ResourceProvider) String() string {
 func (*UpdateAgent_ResourceProvider) ProtoMessage() {}
 
 func (x *UpdateAgent_ResourceProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[16]
+	mi := &file_wire_agents_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1175,7 +1222,7 @@ func (x *UpdateAgent_ResourceProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateAgent_ResourceProvider.ProtoReflect.Descriptor instead.
 func (*UpdateAgent_ResourceProvider) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{11, 1}
+	return file_wire_agents_proto_rawDescGZIP(), []int{12, 1}
 }
 
 func (x *UpdateAgent_ResourceProvider) GetInfo() *v1.ResourceProviderInfo {
@@ -1215,7 +1262,7 @@ type UpdateAgent_ResourceProviders struct {
 
 func (x *UpdateAgent_ResourceProviders) Reset() {
 	*x = UpdateAgent_ResourceProviders{}
-	mi := &file_wire_agents_proto_msgTypes[17]
+	mi := &file_wire_agents_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1227,7 +1274,7 @@ func (x *UpdateAgent_ResourceProviders) String() string {
 func (*UpdateAgent_ResourceProviders) ProtoMessage() {}
 
 func (x *UpdateAgent_ResourceProviders) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_agents_proto_msgTypes[17]
+	mi := &file_wire_agents_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1240,7 +1287,7 @@ func (x *UpdateAgent_ResourceProviders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateAgent_ResourceProviders.ProtoReflect.Descriptor instead.
 func (*UpdateAgent_ResourceProviders) Descriptor() ([]byte, []int) {
-	return file_wire_agents_proto_rawDescGZIP(), []int{11, 2}
+	return file_wire_agents_proto_rawDescGZIP(), []int{12, 2}
 }
 
 func (x *UpdateAgent_ResourceProviders) GetProviders() []*UpdateAgent_ResourceProvider {
@@ -1274,7 +1321,7 @@ const file_wire_agents_proto_rawDesc = "" +
 	"\bagent_id\x18\x01 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x12<\n" +
 	"\n" +
 	"connection\x18\x02 \x01(\v2\x1c.troupe.wire.AgentConnectionR\n" +
-	"connection\"\x93\a\n" +
+	"connection\"\xaf\a\n" +
 	"\x0fReregisterAgent\x12)\n" +
 	"\x05agent\x18\x02 \x02(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12$\n" +
 	"\x05tasks\x18\x03 \x03(\v2\x0e.mesos.v1.TaskR\x05tasks\x12=\n" +
@@ -1298,7 +1345,9 @@ const file_wire_agents_proto_rawDesc = "" +
 	"\rsecret_access\x18n \x01(\v2\x19.troupe.wire.SecretAccessR\fsecretAccess\x12\x1f\n" +
 	"\vnamed_ports\x18x \x01(\bR\n" +
 	"namedPorts\x125\n" +
-	"\avolumes\x18\x8c\x01 \x01(\v2\x1a.troupe.wire.UpdateVolumesR\avolumes\"\x8c\x01\n" +
+	"\avolumes\x18\x8c\x01 \x01(\v2\x1a.troupe.wire.UpdateVolumesR\avolumes\x12\x1a\n" +
+	"\bis_clone\x18\x8d\x01 \x01(\bR\aisClone\"\x0e\n" +
+	"\fCloneRefused\"\x8c\x01\n" +
 	"\x12CompletedFramework\x12>\n" +
 	"\x0eframework_info\x18\x01 \x02(\v2\x17.mesos.v1.FrameworkInfoR\rframeworkInfo\x12\x10\n" +
 	"\x03pid\x18\x02 \x01(\tR\x03pid\x12$\n" +
@@ -1376,86 +1425,87 @@ func file_wire_agents_proto_rawDescGZIP() []byte {
 	return file_wire_agents_proto_rawDescData
 }
 
-var file_wire_agents_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_wire_agents_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_wire_agents_proto_goTypes = []any{
 	(*RegisterAgent)(nil),                 // 0: troupe.wire.RegisterAgent
 	(*SecretAccess)(nil),                  // 1: troupe.wire.SecretAccess
 	(*AgentRegistered)(nil),               // 2: troupe.wire.AgentRegistered
 	(*ReregisterAgent)(nil),               // 3: troupe.wire.ReregisterAgent
-	(*CompletedFramework)(nil),            // 4: troupe.wire.CompletedFramework
-	(*AgentReregistered)(nil),             // 5: troupe.wire.AgentReregistered
-	(*AgentConnection)(nil),               // 6: troupe.wire.AgentConnection
-	(*ReconcileTasks)(nil),                // 7: troupe.wire.ReconcileTasks
-	(*UnregisterAgent)(nil),               // 8: troupe.wire.UnregisterAgent
-	(*PingAgent)(nil),                     // 9: troupe.wire.PingAgent
-	(*PongAgent)(nil),                     // 10: troupe.wire.PongAgent
-	(*UpdateAgent)(nil),                   // 11: troupe.wire.UpdateAgent
-	(*DrainAgent)(nil),                    // 12: troupe.wire.DrainAgent
-	(*ShutdownAgent)(nil),                 // 13: troupe.wire.ShutdownAgent
-	(*AgentReregistered_Scheduler)(nil),   // 14: troupe.wire.AgentReregistered.Scheduler
-	(*UpdateAgent_Operations)(nil),        // 15: troupe.wire.UpdateAgent.Operations
-	(*UpdateAgent_ResourceProvider)(nil),  // 16: troupe.wire.UpdateAgent.ResourceProvider
-	(*UpdateAgent_ResourceProviders)(nil), // 17: troupe.wire.UpdateAgent.ResourceProviders
-	(*v1.AgentInfo)(nil),                  // 18: mesos.v1.AgentInfo
-	(*v1.Resource)(nil),                   // 19: mesos.v1.Resource
-	(*v1.AgentInfo_Capability)(nil),       // 20: mesos.v1.AgentInfo.Capability
-	(*UUID)(nil),                          // 21: troupe.wire.UUID
-	(*v1.AgentID)(nil),                    // 22: mesos.v1.AgentID
-	(*v1.Task)(nil),                       // 23: mesos.v1.Task
-	(*v1.ExecutorInfo)(nil),               // 24: mesos.v1.ExecutorInfo
-	(*v1.FrameworkInfo)(nil),              // 25: mesos.v1.FrameworkInfo
-	(*trouble.Trouble)(nil),               // 26: troupe.trouble.Trouble
-	(*UpdateVolumes)(nil),                 // 27: troupe.wire.UpdateVolumes
-	(*v1.FrameworkID)(nil),                // 28: mesos.v1.FrameworkID
-	(*v1.TaskStatus)(nil),                 // 29: mesos.v1.TaskStatus
-	(*v1.DrainConfig)(nil),                // 30: mesos.v1.DrainConfig
-	(*v1.Operation)(nil),                  // 31: mesos.v1.Operation
-	(*v1.ResourceProviderInfo)(nil),       // 32: mesos.v1.ResourceProviderInfo
+	(*CloneRefused)(nil),                  // 4: troupe.wire.CloneRefused
+	(*CompletedFramework)(nil),            // 5: troupe.wire.CompletedFramework
+	(*AgentReregistered)(nil),             // 6: troupe.wire.AgentReregistered
+	(*AgentConnection)(nil),               // 7: troupe.wire.AgentConnection
+	(*ReconcileTasks)(nil),                // 8: troupe.wire.ReconcileTasks
+	(*UnregisterAgent)(nil),               // 9: troupe.wire.UnregisterAgent
+	(*PingAgent)(nil),                     // 10: troupe.wire.PingAgent
+	(*PongAgent)(nil),                     // 11: troupe.wire.PongAgent
+	(*UpdateAgent)(nil),                   // 12: troupe.wire.UpdateAgent
+	(*DrainAgent)(nil),                    // 13: troupe.wire.DrainAgent
+	(*ShutdownAgent)(nil),                 // 14: troupe.wire.ShutdownAgent
+	(*AgentReregistered_Scheduler)(nil),   // 15: troupe.wire.AgentReregistered.Scheduler
+	(*UpdateAgent_Operations)(nil),        // 16: troupe.wire.UpdateAgent.Operations
+	(*UpdateAgent_ResourceProvider)(nil),  // 17: troupe.wire.UpdateAgent.ResourceProvider
+	(*UpdateAgent_ResourceProviders)(nil), // 18: troupe.wire.UpdateAgent.ResourceProviders
+	(*v1.AgentInfo)(nil),                  // 19: mesos.v1.AgentInfo
+	(*v1.Resource)(nil),                   // 20: mesos.v1.Resource
+	(*v1.AgentInfo_Capability)(nil),       // 21: mesos.v1.AgentInfo.Capability
+	(*UUID)(nil),                          // 22: troupe.wire.UUID
+	(*v1.AgentID)(nil),                    // 23: mesos.v1.AgentID
+	(*v1.Task)(nil),                       // 24: mesos.v1.Task
+	(*v1.ExecutorInfo)(nil),               // 25: mesos.v1.ExecutorInfo
+	(*v1.FrameworkInfo)(nil),              // 26: mesos.v1.FrameworkInfo
+	(*trouble.Trouble)(nil),               // 27: troupe.trouble.Trouble
+	(*UpdateVolumes)(nil),                 // 28: troupe.wire.UpdateVolumes
+	(*v1.FrameworkID)(nil),                // 29: mesos.v1.FrameworkID
+	(*v1.TaskStatus)(nil),                 // 30: mesos.v1.TaskStatus
+	(*v1.DrainConfig)(nil),                // 31: mesos.v1.DrainConfig
+	(*v1.Operation)(nil),                  // 32: mesos.v1.Operation
+	(*v1.ResourceProviderInfo)(nil),       // 33: mesos.v1.ResourceProviderInfo
 }
 var file_wire_agents_proto_depIdxs = []int32{
-	18, // 0: troupe.wire.RegisterAgent.agent:type_name -> mesos.v1.AgentInfo
-	19, // 1: troupe.wire.RegisterAgent.checkpointed_resources:type_name -> mesos.v1.Resource
-	20, // 2: troupe.wire.RegisterAgent.agent_capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	21, // 3: troupe.wire.RegisterAgent.resource_version_uuid:type_name -> troupe.wire.UUID
-	22, // 4: troupe.wire.RegisterAgent.former_agent_id:type_name -> mesos.v1.AgentID
+	19, // 0: troupe.wire.RegisterAgent.agent:type_name -> mesos.v1.AgentInfo
+	20, // 1: troupe.wire.RegisterAgent.checkpointed_resources:type_name -> mesos.v1.Resource
+	21, // 2: troupe.wire.RegisterAgent.agent_capabilities:type_name -> mesos.v1.AgentInfo.Capability
+	22, // 3: troupe.wire.RegisterAgent.resource_version_uuid:type_name -> troupe.wire.UUID
+	23, // 4: troupe.wire.RegisterAgent.former_agent_id:type_name -> mesos.v1.AgentID
 	1,  // 5: troupe.wire.RegisterAgent.secret_access:type_name -> troupe.wire.SecretAccess
-	22, // 6: troupe.wire.AgentRegistered.agent_id:type_name -> mesos.v1.AgentID
-	6,  // 7: troupe.wire.AgentRegistered.connection:type_name -> troupe.wire.AgentConnection
-	18, // 8: troupe.wire.ReregisterAgent.agent:type_name -> mesos.v1.AgentInfo
-	23, // 9: troupe.wire.ReregisterAgent.tasks:type_name -> mesos.v1.Task
-	24, // 10: troupe.wire.ReregisterAgent.executor_infos:type_name -> mesos.v1.ExecutorInfo
-	4,  // 11: troupe.wire.ReregisterAgent.completed_frameworks:type_name -> troupe.wire.CompletedFramework
-	19, // 12: troupe.wire.ReregisterAgent.checkpointed_resources:type_name -> mesos.v1.Resource
-	25, // 13: troupe.wire.ReregisterAgent.frameworks:type_name -> mesos.v1.FrameworkInfo
-	20, // 14: troupe.wire.ReregisterAgent.agent_capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	21, // 15: troupe.wire.ReregisterAgent.resource_version_uuid:type_name -> troupe.wire.UUID
-	26, // 16: troupe.wire.ReregisterAgent.troubles:type_name -> troupe.trouble.Trouble
+	23, // 6: troupe.wire.AgentRegistered.agent_id:type_name -> mesos.v1.AgentID
+	7,  // 7: troupe.wire.AgentRegistered.connection:type_name -> troupe.wire.AgentConnection
+	19, // 8: troupe.wire.ReregisterAgent.agent:type_name -> mesos.v1.AgentInfo
+	24, // 9: troupe.wire.ReregisterAgent.tasks:type_name -> mesos.v1.Task
+	25, // 10: troupe.wire.ReregisterAgent.executor_infos:type_name -> mesos.v1.ExecutorInfo
+	5,  // 11: troupe.wire.ReregisterAgent.completed_frameworks:type_name -> troupe.wire.CompletedFramework
+	20, // 12: troupe.wire.ReregisterAgent.checkpointed_resources:type_name -> mesos.v1.Resource
+	26, // 13: troupe.wire.ReregisterAgent.frameworks:type_name -> mesos.v1.FrameworkInfo
+	21, // 14: troupe.wire.ReregisterAgent.agent_capabilities:type_name -> mesos.v1.AgentInfo.Capability
+	22, // 15: troupe.wire.ReregisterAgent.resource_version_uuid:type_name -> troupe.wire.UUID
+	27, // 16: troupe.wire.ReregisterAgent.troubles:type_name -> troupe.trouble.Trouble
 	1,  // 17: troupe.wire.ReregisterAgent.secret_access:type_name -> troupe.wire.SecretAccess
-	27, // 18: troupe.wire.ReregisterAgent.volumes:type_name -> troupe.wire.UpdateVolumes
-	25, // 19: troupe.wire.CompletedFramework.framework_info:type_name -> mesos.v1.FrameworkInfo
-	23, // 20: troupe.wire.CompletedFramework.tasks:type_name -> mesos.v1.Task
-	22, // 21: troupe.wire.AgentReregistered.agent_id:type_name -> mesos.v1.AgentID
-	7,  // 22: troupe.wire.AgentReregistered.reconciliations:type_name -> troupe.wire.ReconcileTasks
-	6,  // 23: troupe.wire.AgentReregistered.connection:type_name -> troupe.wire.AgentConnection
-	14, // 24: troupe.wire.AgentReregistered.schedulers:type_name -> troupe.wire.AgentReregistered.Scheduler
-	28, // 25: troupe.wire.ReconcileTasks.framework_id:type_name -> mesos.v1.FrameworkID
-	29, // 26: troupe.wire.ReconcileTasks.statuses:type_name -> mesos.v1.TaskStatus
-	25, // 27: troupe.wire.ReconcileTasks.framework:type_name -> mesos.v1.FrameworkInfo
-	22, // 28: troupe.wire.UnregisterAgent.agent_id:type_name -> mesos.v1.AgentID
-	22, // 29: troupe.wire.UpdateAgent.agent_id:type_name -> mesos.v1.AgentID
-	19, // 30: troupe.wire.UpdateAgent.oversubscribed_resources:type_name -> mesos.v1.Resource
-	15, // 31: troupe.wire.UpdateAgent.operations:type_name -> troupe.wire.UpdateAgent.Operations
-	21, // 32: troupe.wire.UpdateAgent.resource_version_uuid:type_name -> troupe.wire.UUID
-	17, // 33: troupe.wire.UpdateAgent.resource_providers:type_name -> troupe.wire.UpdateAgent.ResourceProviders
-	26, // 34: troupe.wire.UpdateAgent.troubles:type_name -> troupe.trouble.Trouble
-	30, // 35: troupe.wire.DrainAgent.config:type_name -> mesos.v1.DrainConfig
-	28, // 36: troupe.wire.AgentReregistered.Scheduler.framework_id:type_name -> mesos.v1.FrameworkID
-	31, // 37: troupe.wire.UpdateAgent.Operations.operations:type_name -> mesos.v1.Operation
-	32, // 38: troupe.wire.UpdateAgent.ResourceProvider.info:type_name -> mesos.v1.ResourceProviderInfo
-	19, // 39: troupe.wire.UpdateAgent.ResourceProvider.total_resources:type_name -> mesos.v1.Resource
-	15, // 40: troupe.wire.UpdateAgent.ResourceProvider.operations:type_name -> troupe.wire.UpdateAgent.Operations
-	21, // 41: troupe.wire.UpdateAgent.ResourceProvider.resource_version_uuid:type_name -> troupe.wire.UUID
-	16, // 42: troupe.wire.UpdateAgent.ResourceProviders.providers:type_name -> troupe.wire.UpdateAgent.ResourceProvider
+	28, // 18: troupe.wire.ReregisterAgent.volumes:type_name -> troupe.wire.UpdateVolumes
+	26, // 19: troupe.wire.CompletedFramework.framework_info:type_name -> mesos.v1.FrameworkInfo
+	24, // 20: troupe.wire.CompletedFramework.tasks:type_name -> mesos.v1.Task
+	23, // 21: troupe.wire.AgentReregistered.agent_id:type_name -> mesos.v1.AgentID
+	8,  // 22: troupe.wire.AgentReregistered.reconciliations:type_name -> troupe.wire.ReconcileTasks
+	7,  // 23: troupe.wire.AgentReregistered.connection:type_name -> troupe.wire.AgentConnection
+	15, // 24: troupe.wire.AgentReregistered.schedulers:type_name -> troupe.wire.AgentReregistered.Scheduler
+	29, // 25: troupe.wire.ReconcileTasks.framework_id:type_name -> mesos.v1.FrameworkID
+	30, // 26: troupe.wire.ReconcileTasks.statuses:type_name -> mesos.v1.TaskStatus
+	26, // 27: troupe.wire.ReconcileTasks.framework:type_name -> mesos.v1.FrameworkInfo
+	23, // 28: troupe.wire.UnregisterAgent.agent_id:type_name -> mesos.v1.AgentID
+	23, // 29: troupe.wire.UpdateAgent.agent_id:type_name -> mesos.v1.AgentID
+	20, // 30: troupe.wire.UpdateAgent.oversubscribed_resources:type_name -> mesos.v1.Resource
+	16, // 31: troupe.wire.UpdateAgent.operations:type_name -> troupe.wire.UpdateAgent.Operations
+	22, // 32: troupe.wire.UpdateAgent.resource_version_uuid:type_name -> troupe.wire.UUID
+	18, // 33: troupe.wire.UpdateAgent.resource_providers:type_name -> troupe.wire.UpdateAgent.ResourceProviders
+	27, // 34: troupe.wire.UpdateAgent.troubles:type_name -> troupe.trouble.Trouble
+	31, // 35: troupe.wire.DrainAgent.config:type_name -> mesos.v1.DrainConfig
+	29, // 36: troupe.wire.AgentReregistered.Scheduler.framework_id:type_name -> mesos.v1.FrameworkID
+	32, // 37: troupe.wire.UpdateAgent.Operations.operations:type_name -> mesos.v1.Operation
+	33, // 38: troupe.wire.UpdateAgent.ResourceProvider.info:type_name -> mesos.v1.ResourceProviderInfo
+	20, // 39: troupe.wire.UpdateAgent.ResourceProvider.total_resources:type_name -> mesos.v1.Resource
+	16, // 40: troupe.wire.UpdateAgent.ResourceProvider.operations:type_name -> troupe.wire.UpdateAgent.Operations
+	22, // 41: troupe.wire.UpdateAgent.ResourceProvider.resource_version_uuid:type_name -> troupe.wire.UUID
+	17, // 42: troupe.wire.UpdateAgent.ResourceProviders.providers:type_name -> troupe.wire.UpdateAgent.ResourceProvider
 	43, // [43:43] is the sub-list for method output_type
 	43, // [43:43] is the sub-list for method input_type
 	43, // [43:43] is the sub-list for extension type_name
@@ -1476,7 +1526,7 @@ func file_wire_agents_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_agents_proto_rawDesc), len(file_wire_agents_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
