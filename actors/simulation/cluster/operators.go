@@ -67,7 +67,8 @@ func (o *operators) insistFor(times int, call *masterv1.Call, then func()) {
 			if times > 2 {
 				o.cluster.World.After(repeatAfter, func() { o.insistFor(2, call, then) })
 			}
-		case answer.GetStatus() == 0:
+		// The drain of an unreachable agent ends only when it returns, which can take longer than the faults.
+		case answer.GetStatus() == 0, answer.GetMessage() == "Agent is still in the DRAINING state":
 			o.cluster.World.After(repeatAfter, func() { o.insistFor(times, call, then) })
 		case times > 1:
 			o.cluster.World.After(repeatAfter, func() { o.insistFor(times-1, call, then) })
