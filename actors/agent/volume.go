@@ -44,6 +44,8 @@ type namedVolume struct {
 	// period is the ID of this life's period of use, and counter the value that it has last written.
 	period  string
 	counter uint64
+	// writer is the last mount with a version that this life has started.
+	writer namedvolume.Mount
 	// held: a task used it at the last timer. active: that task is known to have run in this life. due: the counter must grow.
 	held, active, due bool
 }
@@ -80,6 +82,9 @@ func (a *Agent) syncVolumes(ctx actors.Context) {
 			}
 			next = volumes.Count(next, v.period, ctx.Now())
 			v.counter, v.due = next.Counter, false
+			if v.writer.Version != "" {
+				next.Writer, next.WriterVersion = v.writer.Exclusive, v.writer.Version
+			}
 		}
 		if next != nil && !volumes.Equal(next, found.Record) {
 			request.Changes = append(request.Changes, &wire.RecordChange{Expected: found.Record, Record: next})
@@ -242,7 +247,9 @@ func (a *Agent) refuseVolumes(as *assignment) *outcome {
 func (a *Agent) useVolumes(ctx actors.Context, as *assignment) {
 	for _, mount := range as.mounts() {
 		if v := a.volumes.byID.Get(mount.ID); v != nil {
-			v.due, v.active = true, true
+			if v.due, v.active = true, true; mount.Version != "" {
+				v.writer = mount
+			}
 			a.syncVolumes(ctx)
 		}
 	}

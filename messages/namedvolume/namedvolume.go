@@ -16,7 +16,6 @@ import (
 	"time"
 
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -148,6 +147,8 @@ type Mount struct {
 	Limit int64
 	// Counter is the lowest value that the counter in the record of a named volume may have. A lower one shows an older copy.
 	Counter uint64
+	// Version is the time of the configuration of the app in Exclusive, if it writes to the volume.
+	Version string
 }
 
 // At returns the volume of a container.
@@ -168,6 +169,9 @@ func (m Mount) At(containerPath string, readOnly bool) *mesos.Volume {
 	}
 	if m.Counter > 0 {
 		add("counter", strconv.FormatUint(m.Counter, 10))
+	}
+	if m.Version != "" {
+		add("version", m.Version)
 	}
 	volume := &mesos.Volume{ContainerPath: &containerPath, Mode: mesos.Volume_RW.Enum(), Source: &mesos.Volume_Source{
 		Type:         mesos.Volume_Source_DOCKER_VOLUME.Enum(),
@@ -194,6 +198,8 @@ func MountOf(volume *mesos.Volume) (m Mount, ok bool) {
 			m.Exclusive = value
 		case "sole":
 			m.Sole = value
+		case "version":
+			m.Version = value
 		case "limit":
 			m.Limit, _ = strconv.ParseInt(value, 10, 64)
 		case "counter":
@@ -235,23 +241,16 @@ func (m Mount) Hostname() string {
 	return strings.TrimLeft(fmt.Sprintf("%s-%08x", words[max(0, len(words)-longest):], crc32.ChecksumIEEE([]byte(app))), "-")
 }
 
-// maxAnonymousWords is the length of the readable part of an AnonymousName.
-const maxAnonymousWords = 60
-
 // AnonymousName returns the name of the volume that keeps a folder of an app, such as db-var-lib-mysql-1a2b3c4d.
 func AnonymousName(app, folder string) string {
 	whole := path.Base(app) + folder
-	return fmt.Sprintf("%.*s-%08x", maxAnonymousWords, joinWords(whole), crc32.ChecksumIEEE([]byte(whole)))
+	words := strings.FieldsFunc(whole, func(r rune) bool { return !('a' <= r && r <= 'z' || '0' <= r && r <= '9') })
+	return fmt.Sprintf("%.60s-%08x", strings.Join(words, "-"), crc32.ChecksumIEEE([]byte(whole)))
 }
 
-func joinWords(text string) string {
-	return strings.Join(strings.FieldsFunc(text, func(r rune) bool { return !('a' <= r && r <= 'z' || '0' <= r && r <= '9') }), "-")
-}
+var systemPaths = []string{"/dev", "/proc", "/sys", "/run", "/var/run", "/lib/modules", "/etc/localtime", "/etc/timezone"}
 
-var checksumSuffix = pattern.Of(`-[0-9a-f]{8}$`)
-
-// MayBeAnonymous reports whether an absolute name has the form of an app's AnonymousName for some folder.
-func MayBeAnonymous(name, app string) bool {
-	prefix := fmt.Sprintf("%.*s", maxAnonymousWords, joinWords(path.Base(app))+"-")
-	return path.Dir(name) == path.Dir(app) && strings.HasPrefix(path.Base(name), prefix) && checksumSuffix().MatchString(name)
+// IsSystemPath reports whether a clean path of a host has no data that an app must find again.
+func IsSystemPath(name string) bool {
+	return name == "/" || slices.ContainsFunc(systemPaths, func(system string) bool { return strings.HasPrefix(name+"/", system+"/") })
 }

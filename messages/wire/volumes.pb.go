@@ -94,8 +94,11 @@ type DiskRecord struct {
 	Counter uint64 `protobuf:"varint,9,opt,name=counter" json:"counter,omitempty"`
 	// The latest periods in which the counter has grown, oldest first.
 	Periods []*UsePeriod `protobuf:"bytes,10,rep,name=periods" json:"periods,omitempty"`
-	// Seconds since 1970, only for display.
-	LastUse       int64 `protobuf:"varint,11,opt,name=last_use,json=lastUse" json:"last_use,omitempty"`
+	// Seconds since 1970. A wrong clock never makes a copy count as later than another one.
+	LastUse int64 `protobuf:"varint,11,opt,name=last_use,json=lastUse" json:"last_use,omitempty"`
+	// The app that has last started as a writer without sharing the volume, and the time of that app's configuration.
+	Writer        string `protobuf:"bytes,12,opt,name=writer" json:"writer,omitempty"`
+	WriterVersion string `protobuf:"bytes,13,opt,name=writer_version,json=writerVersion" json:"writer_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -207,10 +210,26 @@ func (x *DiskRecord) GetLastUse() int64 {
 	return 0
 }
 
+func (x *DiskRecord) GetWriter() string {
+	if x != nil {
+		return x.Writer
+	}
+	return ""
+}
+
+func (x *DiskRecord) GetWriterVersion() string {
+	if x != nil {
+		return x.WriterVersion
+	}
+	return ""
+}
+
 type Predecessor struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
-	Counter       uint64                 `protobuf:"varint,2,opt,name=counter" json:"counter,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Id      string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
+	Counter uint64                 `protobuf:"varint,2,opt,name=counter" json:"counter,omitempty"`
+	// As in DiskRecord; 0 if unknown. A copy that was used later has other writes, whatever its counter is.
+	LastUse       int64 `protobuf:"varint,3,opt,name=last_use,json=lastUse" json:"last_use,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -255,6 +274,13 @@ func (x *Predecessor) GetId() string {
 func (x *Predecessor) GetCounter() uint64 {
 	if x != nil {
 		return x.Counter
+	}
+	return 0
+}
+
+func (x *Predecessor) GetLastUse() int64 {
+	if x != nil {
+		return x.LastUse
 	}
 	return 0
 }
@@ -1171,7 +1197,7 @@ var File_wire_volumes_proto protoreflect.FileDescriptor
 
 const file_wire_volumes_proto_rawDesc = "" +
 	"\n" +
-	"\x12wire/volumes.proto\x12\vtroupe.wire\x1a\x14mesos/v1/mesos.proto\"\xbb\x03\n" +
+	"\x12wire/volumes.proto\x12\vtroupe.wire\x1a\x14mesos/v1/mesos.proto\"\xfa\x03\n" +
 	"\n" +
 	"DiskRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
@@ -1188,15 +1214,18 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\acounter\x18\t \x01(\x04R\acounter\x120\n" +
 	"\aperiods\x18\n" +
 	" \x03(\v2\x16.troupe.wire.UsePeriodR\aperiods\x12\x19\n" +
-	"\blast_use\x18\v \x01(\x03R\alastUse\"@\n" +
+	"\blast_use\x18\v \x01(\x03R\alastUse\x12\x16\n" +
+	"\x06writer\x18\f \x01(\tR\x06writer\x12%\n" +
+	"\x0ewriter_version\x18\r \x01(\tR\rwriterVersion\"@\n" +
 	"\x05State\x12\r\n" +
 	"\tUNDECIDED\x10\x00\x12\r\n" +
 	"\tRESTORING\x10\x01\x12\v\n" +
 	"\aCURRENT\x10\x02\x12\f\n" +
-	"\bREPLACED\x10\x03\"7\n" +
+	"\bREPLACED\x10\x03\"R\n" +
 	"\vPredecessor\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
-	"\acounter\x18\x02 \x01(\x04R\acounter\"1\n" +
+	"\acounter\x18\x02 \x01(\x04R\acounter\x12\x19\n" +
+	"\blast_use\x18\x03 \x01(\x03R\alastUse\"1\n" +
 	"\tUsePeriod\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05start\x18\x02 \x01(\x04R\x05start\"\x81\x01\n" +

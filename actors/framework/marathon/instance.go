@@ -123,10 +123,15 @@ func (m *Marathon) keepInstance(i *instance) {
 
 // drop removes an instance that has ended.
 func (m *Marathon) drop(s *framework.Session, a *app, ended *instance) {
+	m.releaseLater(s, ended)
+	m.forgetInstance(a, ended)
+}
+
+// forgetInstance removes an instance without deleting its volumes.
+func (m *Marathon) forgetInstance(a *app, ended *instance) {
 	a.instances = slices.DeleteFunc(a.instances, func(i *instance) bool { return i == ended })
 	a.recount = true
 	m.unregister(ended)
-	m.releaseLater(s, ended)
 	m.journal.Forget(keyInstance + ended.taskID)
 	m.markDirty(a.id())
 }

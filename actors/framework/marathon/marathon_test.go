@@ -268,6 +268,8 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 		w.rollOut(t, d)
 	case "report": // the master's list of the named volumes on these hosts; HOST=AGENT gives one another ID
 		w.reportVolumes(d)
+	case "writer": // the app that a record in the last report names, and the time of its configuration
+		w.reportWriter(d.CmdArgs[0].Key, d.CmdArgs[1].Key, d.Input)
 	case "lose": // The last operations on a host have not reached it.
 		delete(w.reserved, "S-"+d.CmdArgs[0].Key)
 	case "hang-up":

@@ -227,6 +227,9 @@ func (m *Marathon) noteUsedVolumes(definition *pb.App, agentID string) {
 // volumeAgent returns the agent on which the tasks of a definition must run, if it has named volumes. The ID is empty
 // while they can't run anywhere: a volume is not created yet or unavailable, or the volumes are on different agents.
 func (m *Marathon) volumeAgent(definition *pb.App) (agentID string, pinned bool) {
+	if m.laterVolume(definition.GetId()) != nil {
+		return "", true
+	}
 	for _, name := range volumeNames(definition) {
 		g := m.volumes.Current(name)
 		if !m.volumes.Usable(g) || m.strayWriter(g) != "" || pinned && g.AgentId != agentID {
@@ -235,6 +238,18 @@ func (m *Marathon) volumeAgent(definition *pb.App) (agentID string, pinned bool)
 		agentID, pinned = g.AgentId, true
 	}
 	return agentID, pinned
+}
+
+// laterVolume returns a volume that an app lacks, although it has written to it with a later configuration than all known ones; nil
+// if there is none. After a restore of an older backup, the app would otherwise return to the data that it had left.
+func (m *Marathon) laterVolume(id string) *pb.VolumeRecord {
+	return ordered.First(m.volumes.WrittenBy(id), func(g *pb.VolumeRecord) bool {
+		a := m.apps.Get(id)
+		return a.definition() != nil && !slices.Contains(volumeNames(a.definition()), g.Name) &&
+			!slices.ContainsFunc(a.record.Versions, func(known *pb.App) bool {
+				return known.GetVersionInfo().GetLastConfigChangeAt() >= g.Seen.WriterVersion
+			})
+	})
 }
 
 // strayWriter returns a task on a volume whose app is unknown; empty if there is none. After a restore of an older backup, it can
@@ -267,7 +282,9 @@ func (m *Marathon) mountVolumes(definition *pb.App, task *mesos.TaskInfo, instan
 			mount.Content = namedvolume.FromArchive
 		}
 		if instance && isUnshared(volume) {
-			mount.Exclusive = definition.GetId()
+			if mount.Exclusive = definition.GetId(); volume.GetMode() != "RO" {
+				mount.Version = definition.GetVersionInfo().GetLastConfigChangeAt()
+			}
 		} else if instance && definition.GetInstances() == 1 && !computed(definition) {
 			mount.Sole = definition.GetId()
 		}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/internal/volumes"
 	"github.com/troupe-project/troupe/messages/local"
@@ -45,6 +46,18 @@ func (w *world) reportVolumes(d *datadriven.TestData) {
 			w.reserved["S-"+arg.Vals[0]], agent = w.reserved[agent], "S-"+arg.Vals[0]
 		}
 		w.report.Copies = append(w.report.Copies, w.copiesOn(agent, arg.Key)...)
+	}
+	w.reports++
+	w.receive(client, &local.SyncVolumesDue{})
+}
+
+// reportWriter gives a reported volume a record with its last writer.
+func (w *world) reportWriter(name, app, version string) {
+	w.report = proto.CloneOf(w.report)
+	for _, c := range w.report.Copies {
+		if volumes.Label(c).Name == name {
+			c.Found = &wire.FoundVolume{HasFiles: true, Record: &wire.DiskRecord{Id: volumes.ID(c), Used: true, Writer: app, WriterVersion: version}}
+		}
 	}
 	w.reports++
 	w.receive(client, &local.SyncVolumesDue{})

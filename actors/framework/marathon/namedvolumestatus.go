@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ledger"
+	"github.com/troupe-project/troupe/actors/internal/volumes"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -74,6 +75,10 @@ func ifText(condition bool, text string) string {
 
 // volumeProblem returns why volumes keep an app waiting, and the resource that their host lacks; empty if they don't.
 func (m *Marathon) volumeProblem(a *app) (problem, lacks string) {
+	if g := m.laterVolume(a.id()); g != nil {
+		return fmt.Sprintf("its definition is outdated, probably from a backup: a later one of %s wrote to the volume %s on %s. Apply the latest "+
+			"definition, or continue without that volume with `troupe app restart %s`", g.Seen.WriterVersion, g.Name, volumes.Describe(g.Host, g.Generation, g.Seen), a.id()), ""
+	}
 	var first *pb.VolumeRecord
 	for _, name := range volumeNames(a.current()) {
 		switch g := m.volumes.Current(name); {

@@ -3,9 +3,10 @@ package marathon
 import (
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ledger"
 	"github.com/troupe-project/troupe/actors/internal/volumes"
+	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -18,13 +19,6 @@ import (
 // a restore of an older backup, and when a host returns that was marked as gone. The ledger lists such a volume until a
 // request deletes it, or gives it back to its app.
 
-// partsOfVolumeID splits the persistence ID of an instance's volume, which launchResident has composed.
-func partsOfVolumeID(id string) (appID, inSandbox, uuid string) {
-	flat, rest, _ := strings.Cut(id, "#")
-	inSandbox, uuid, _ = strings.Cut(rest, "#")
-	return unflatten(flat), inSandbox, uuid
-}
-
 // instanceOfCopy returns the instance in the label of a volume's reservation.
 func instanceOfCopy(c *wire.VolumeCopy) (instance string) {
 	for r := range resources.New(c.GetResource()).All() {
@@ -35,7 +29,7 @@ func instanceOfCopy(c *wire.VolumeCopy) (instance string) {
 
 // orphanName returns the name under which the volume of an instance is listed.
 func orphanName(persistenceID string) string {
-	appID, _, uuid := partsOfVolumeID(persistenceID)
+	appID, _, uuid := ledger.SplitID(persistenceID)
 	return appID + "." + uuid[max(0, len(uuid)-8):]
 }
 
@@ -47,7 +41,7 @@ func (e volumeEffects) Orphan(c *wire.VolumeCopy) (name string, isOrphan bool) {
 // orphansOf returns the orphaned volumes of an app's former instances.
 func (m *Marathon) orphansOf(id string) (orphans []*pb.VolumeRecord) {
 	for g := range m.volumes.All {
-		if appID, _, _ := partsOfVolumeID(g.Id); g.State == pb.VolumeRecord_ORPHANED && appID == id {
+		if appID, _, _ := ledger.SplitID(g.Id); g.State == pb.VolumeRecord_ORPHANED && appID == id {
 			orphans = append(orphans, g)
 		}
 	}
@@ -55,8 +49,9 @@ func (m *Marathon) orphansOf(id string) (orphans []*pb.VolumeRecord) {
 }
 
 // reclaimVolume gives the app of an orphaned volume a suspended instance with this volume, and with the others of the former one.
+// It takes the place of an instance whose volumes are missing, if there is one.
 func (m *Marathon) reclaimVolume(g *pb.VolumeRecord) *pb.Refused {
-	appID, _, _ := partsOfVolumeID(g.Id)
+	appID, _, _ := ledger.SplitID(g.Id)
 	a, id := m.apps.Get(appID), instanceOfCopy(m.volumes.Copy(g))
 	if refused := m.require(rights.Deployer, appID); refused != nil {
 		return refused
@@ -66,10 +61,11 @@ func (m *Marathon) reclaimVolume(g *pb.VolumeRecord) *pb.Refused {
 		return refuse(conflict, "Volume %s needs the app %s with a persistent volume; create it with 0 instances first. Pods are not supported", g.Name, appID)
 	case m.instances[id] != nil:
 		return nil // The request was repeated.
-	case a.awaiting() > 0:
-		return refuse(conflict, "App %s has other volumes without a task, which it might use instead of %s. If they still exist, scale it up "+
-			"until it uses them; an instance whose volume is gone starts with an empty one. If you need none of its other volumes, "+
-			"delete the app, which deletes them, and create it again with 0 instances", appID, g.Name)
+	}
+	replaced := ordered.First(a.instances, m.lacksVolumes)
+	if others := a.awaiting(); others > 0 && (replaced == nil || others > max(1, a.queue.missing)) {
+		return refuse(conflict, "App %s has other volumes without a task, which it might use instead of %s. Scale it up until it uses those that exist, "+
+			"and repeat this command; if the host of one is lost, first run `troupe drain --mark_gone`", appID, g.Name)
 	}
 	if refused := m.refuseUsed(g); refused != nil {
 		return refused
@@ -82,23 +78,31 @@ func (m *Marathon) reclaimVolume(g *pb.VolumeRecord) *pb.Refused {
 	all := slices.Collect(m.volumes.All)
 	for n, volume := range persistentVolumes(definition) {
 		at := slices.IndexFunc(all, func(other *pb.VolumeRecord) bool {
-			_, inSandbox, _ := partsOfVolumeID(other.Id)
+			_, inSandbox, _ := ledger.SplitID(other.Id)
 			return other.State == pb.VolumeRecord_ORPHANED && other.AgentId == g.AgentId && instanceOfCopy(m.volumes.Copy(other)) == id &&
 				inSandbox == sandboxPath(volume.GetContainerPath(), n)
 		})
 		if at < 0 {
 			return refuse(conflict, "App %s has a volume at %s, but the instance of %s had none there", appID, volume.GetContainerPath(), g.Name)
 		}
-		_, _, uuid := partsOfVolumeID(all[at].Id)
+		_, _, uuid := ledger.SplitID(all[at].Id)
 		task.LocalVolumes = append(task.LocalVolumes, &pb.LocalVolume{ContainerPath: volume.ContainerPath, PersistenceId: new(all[at].Id), RunSpecId: &appID, Uuid: &uuid})
 	}
 	i := m.restoreInstance(a, &pb.InstanceRecord{
 		Task: task, Suspended: new(true), Configuration: definition.GetVersionInfo().LastConfigChangeAt, HealthChecks: new(effectiveChecks(definition)),
 	})
+	if replaced != nil { // If its volumes return, they are orphaned.
+		m.forgetInstance(a, replaced)
+	}
 	m.add(a, i)
 	m.keepInstance(i)
 	m.markDirty(appID)
 	return nil
+}
+
+// lacksVolumes reports whether an instance has no task, and no connected agent has any of its volumes.
+func (m *Marathon) lacksVolumes(i *instance) bool {
+	return i.record.GetSuspended() && !slices.ContainsFunc(i.volumes(), func(own *pb.LocalVolume) bool { return m.volumes.IsReported(own.GetPersistenceId()) })
 }
 
 // isReclaimed reports whether reclaimVolume has added an instance, and no task has been launched for it since.

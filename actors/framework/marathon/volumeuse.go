@@ -12,6 +12,7 @@ import (
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/rights"
 )
 
@@ -144,6 +145,9 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 			}
 		}
 		planned[n].Volumes = append(planned[n].Volumes, m.hostEffects(c)...)
+		if g := m.laterVolume(c.id); g != nil && c.after != nil && !slices.Contains(volumeNames(c.after), g.Name) {
+			add(&pb.VolumeEffect{Name: g.Name, Warning: true}, "leaves the volume %s, to which a later definition than the stored one has written", g.Name)
+		}
 		kept := writableMounts(c.after)
 		for _, before := range writableMounts(c.before) {
 			effect := &pb.VolumeEffect{Name: before.name, Warning: true}
@@ -195,7 +199,7 @@ func (m *Marathon) hostEffects(c change) (effects []*pb.VolumeEffect) {
 	before, after := volumesByPath(c.before), volumesByPath(c.after)
 	for _, at := range sortedKeys(before) {
 		switch source, next := path.Clean(before[at].GetHostPath()), after[at].GetHostPath(); {
-		case before[at].GetHostPath() == "" || before[at].GetMode() == "RO" || c.after == nil:
+		case before[at].GetHostPath() == "" || namedvolume.IsSystemPath(source) || before[at].GetMode() == "RO" || c.after == nil:
 		case next == "":
 			warn(source, "no longer gets the files of %s at %s", source, at)
 		case path.Clean(next) != source:
@@ -205,13 +209,29 @@ func (m *Marathon) hostEffects(c change) (effects []*pb.VolumeEffect) {
 		}
 	}
 	written := writableMounts(c.before)
+	covers := func(at string) bool {
+		return slices.ContainsFunc(written, func(outer writableMount) bool { return strings.HasPrefix(at+"/", outer.path+"/") })
+	}
 	for _, at := range sortedKeys(after) {
-		source := after[at].GetHostPath()
-		if source != "" && before[at] == nil && slices.ContainsFunc(written, func(outer writableMount) bool { return strings.HasPrefix(at, outer.path+"/") }) {
+		if source := after[at].GetHostPath(); source != "" && before[at] == nil && covers(at) {
 			warn(source, "gets the files of %s at %s, which hide those of its volume there", source, at)
 		}
 	}
+	for _, at := range tmpfsPaths(c.after) {
+		if !slices.Contains(tmpfsPaths(c.before), at) && covers(at) && !slices.Contains(anonymousPaths(c.after), at) {
+			warn(at, "gets an empty tmpfs at %s, which hides the files of its volume there, and loses its own at each restart", at)
+		}
+	}
 	return effects
+}
+
+func tmpfsPaths(a *pb.App) (paths []string) {
+	for _, parameter := range a.GetContainer().GetDocker().GetParameters() {
+		if target, _, _ := strings.Cut(parameter.GetValue(), ":"); parameter.GetKey() == "tmpfs" {
+			paths = append(paths, path.Clean(target))
+		}
+	}
+	return paths
 }
 
 func volumesByPath(a *pb.App) map[string]*pb.Volume {

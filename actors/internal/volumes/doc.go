@@ -16,15 +16,18 @@
 //  3. Without a request, one copy takes the place of another only if it Supersedes it. Two copies that were both written
 //     never supersede each other, so tasks wait for a person.
 //  4. Each request that chooses a copy is a decision with a higher number than all known ones. It is recorded on the
-//     chosen disk before tasks start there, and afterwards on the disks of the copies that it replaces.
+//     chosen disk before tasks start there, and afterwards on the disks of the copies that it replaces. Tasks wait
+//     while any disk knows a later decision than the current copy (ShowsLaterDecision).
 //  5. A record changes only if it is still the one that the sender of the change has seen.
 //  6. Only a request destroys a volume, and the master refuses that while a task uses it.
+//  7. A record names its last writer. That app doesn't start without the volume if Marathon only knows earlier
+//     configurations of it.
 //
 // Crashes and older backups can interrupt a decision at three points:
 //
 //   - Only Marathon has stored it. Marathon repeats the change. If its state is lost, nothing has changed: the command
 //     hasn't succeeded yet, and no task has started.
-//   - The chosen disk has it, too. Its record lists the predecessors with their counters, so it supersedes them unless
+//   - The chosen disk has it, too. Its record lists the predecessors with their last use, so it supersedes them unless
 //     they were written since. If its agent is missing, Marathon waits for ReturnTimeout after its own start.
 //   - The replaced disk has it, too. Its agent stops the tasks on it, and refuses new ones.
 //

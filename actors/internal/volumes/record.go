@@ -33,6 +33,7 @@ func Copy(r *wire.DiskRecord) *wire.DiskRecord {
 	return &wire.DiskRecord{
 		Id: r.Id, Name: r.Name, Generation: r.Generation, ClusterId: r.ClusterId, State: r.State, Decision: r.Decision,
 		Predecessors: r.Predecessors, Used: r.Used, Counter: r.Counter, Periods: r.Periods, LastUse: r.LastUse,
+		Writer: r.Writer, WriterVersion: r.WriterVersion,
 	}
 }
 
@@ -40,7 +41,10 @@ func Copy(r *wire.DiskRecord) *wire.DiskRecord {
 func Equal(a, b *wire.DiskRecord) bool {
 	return a == b || a != nil && b != nil && a.Counter == b.Counter && a.LastUse == b.LastUse && a.Used == b.Used && a.Id == b.Id &&
 		a.Name == b.Name && a.Generation == b.Generation && a.ClusterId == b.ClusterId && a.State == b.State && a.Decision == b.Decision &&
-		slices.EqualFunc(a.Predecessors, b.Predecessors, func(a, b *wire.Predecessor) bool { return a.Id == b.Id && a.Counter == b.Counter }) &&
+		a.Writer == b.Writer && a.WriterVersion == b.WriterVersion &&
+		slices.EqualFunc(a.Predecessors, b.Predecessors, func(a, b *wire.Predecessor) bool {
+			return a.Id == b.Id && a.Counter == b.Counter && a.LastUse == b.LastUse
+		}) &&
 		slices.EqualFunc(a.Periods, b.Periods, func(a, b *wire.UsePeriod) bool { return a.Id == b.Id && a.Start == b.Start })
 }
 
@@ -82,9 +86,15 @@ func Supersedes(a, b *wire.DiskRecord) bool {
 	case b.GetState() == wire.DiskRecord_REPLACED && (left != nil || a.GetId() != b.GetId()):
 		return a.GetDecision() >= b.GetDecision()
 	case isLater && left != nil:
-		return b.GetCounter() <= left.Counter
+		return b.GetCounter() <= left.Counter && (left.LastUse == 0 || b.GetLastUse() <= left.LastUse)
 	}
 	return !Written(b) && predecessor(b, a.GetId()) == nil && a.GetId() != b.GetId() && (Written(a) || isLater)
+}
+
+// ShowsLaterDecision reports whether a copy was replaced by a later decision than the given one. The copy that this decision has
+// chosen may be missing. An unused copy shows nothing, because it can also be replaced by one with an earlier decision.
+func ShowsLaterDecision(r *wire.DiskRecord, decision uint64, clusterID string) bool {
+	return r.GetState() == wire.DiskRecord_REPLACED && r.Decision > decision && Written(r) && !IsForeign(r, clusterID)
 }
 
 func predecessor(r *wire.DiskRecord, id string) *wire.Predecessor {

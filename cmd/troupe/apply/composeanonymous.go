@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"golang.org/x/sync/errgroup"
@@ -14,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/pattern"
 )
 
 // This file finds the folders for which Docker creates anonymous volumes: those in the file, and those that images declare
@@ -98,6 +100,7 @@ func (c *compose) keepImageVolumes(ctx context.Context, marathon apps.Declared, 
 		})
 	}
 	lookups.Wait()
+	existing := sync.OnceValues(func() ([]apps.Volume, error) { return apps.VolumesOf(ctx, marathon.Service) })
 	for i, one := range c.apps {
 		if failures[i] != nil {
 			declared[i] = anonymousPaths(c.stored[one.id])
@@ -105,7 +108,7 @@ func (c *compose) keepImageVolumes(ctx context.Context, marathon apps.Declared, 
 		}
 		c.keepPaths(one.place(), one.fields, apps.Unmounted(one.fields, declared[i]))
 		if failures[i] != nil && c.stored[one.id] == nil {
-			if err := refuseWithoutKeptVolume(ctx, marathon, one, failures[i]); err != nil {
+			if err := refuseWithoutKeptVolume(existing, one, failures[i]); err != nil {
 				return err
 			}
 		}
@@ -115,17 +118,26 @@ func (c *compose) keepImageVolumes(ctx context.Context, marathon apps.Declared, 
 
 // refuseWithoutKeptVolume returns an error if a new app, whose image is unknown, would start without an anonymous volume that a
 // deleted app with its ID has left.
-func refuseWithoutKeptVolume(ctx context.Context, marathon apps.Declared, one definition, failure error) error {
-	existing, err := apps.VolumesOf(ctx, marathon.Service)
+func refuseWithoutKeptVolume(volumes func() ([]apps.Volume, error), one definition, failure error) error {
+	existing, err := volumes()
 	if cli.IsNotFound(err) { // This Marathon has no named volumes.
 		return nil
 	}
 	for _, volume := range existing {
 		isItsFolder := func(at string) bool { return namedvolume.AnonymousName(one.id, at) == path.Base(volume.ID) }
-		if len(volume.Apps) == 0 && namedvolume.MayBeAnonymous(volume.ID, one.id) && !slices.ContainsFunc(anonymousPaths(one.fields), isItsFolder) {
+		if len(volume.Apps) == 0 && mayBeAnonymous(volume.ID, one.id) && !slices.ContainsFunc(anonymousPaths(one.fields), isItsFolder) {
 			return cli.Refused(fmt.Errorf("%s: %s would start without the volume %s; make its image available, or list the volume's folder in "+
 				"the service's volumes. Failed to look up the image: %w", one.place(), one.id, volume.ID, failure))
 		}
 	}
 	return err
+}
+
+var checksumSuffix = pattern.Of(`-[0-9a-f]{8}$`)
+
+// mayBeAnonymous reports whether an absolute name has the form of an app's anonymous volume for some folder.
+func mayBeAnonymous(name, app string) bool {
+	// The names of all folders begin like that of /x, whose last letter is missing only if the name was shortened.
+	prefix := strings.TrimSuffix(checksumSuffix().ReplaceAllString(namedvolume.AnonymousName(app, "/x"), ""), "x")
+	return path.Dir(name) == path.Dir(app) && strings.HasPrefix(path.Base(name), prefix) && checksumSuffix().MatchString(name)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
 // This file keeps services on the host to whose files they write. All services that mount such a path also mount an empty
@@ -23,13 +24,6 @@ type anchor struct {
 	apps []string
 	// agent and host are where its apps already run; empty if Marathon chooses.
 	agent, host string
-}
-
-// systemPaths have no data that services must find again.
-var systemPaths = []string{"/dev", "/proc", "/sys", "/run", "/var/run", "/lib/modules", "/etc/localtime", "/etc/timezone"}
-
-func isSystemPath(name string) bool {
-	return name == "/" || slices.ContainsFunc(systemPaths, func(system string) bool { return isWithin(name, system) })
 }
 
 // isWithin reports whether a path on a host is a folder or in it.
@@ -51,7 +45,7 @@ func (c *compose) hostPathOf(service types.ServiceConfig, n int) string {
 		return ""
 	}
 	source = path.Clean(source)
-	if isSystemPath(source) {
+	if namedvolume.IsSystemPath(source) {
 		return ""
 	}
 	return source

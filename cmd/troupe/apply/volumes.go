@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
 // noteVolumes adds the persistent volumes without a name to the removals of apps and pods, which delete them.
@@ -103,7 +104,7 @@ func writtenVolumes(id string, fields object) map[string]bool {
 func writtenHostPaths(fields object) (paths []string) {
 	for _, volume := range listAt(fields, "container", "volumes") {
 		source, _ := field(volume, "hostPath").(string)
-		if mode, _ := field(volume, "mode").(string); path.IsAbs(source) && !isSystemPath(path.Clean(source)) && !strings.EqualFold(mode, "RO") {
+		if mode, _ := field(volume, "mode").(string); path.IsAbs(source) && !namedvolume.IsSystemPath(path.Clean(source)) && !strings.EqualFold(mode, "RO") {
 			paths = append(paths, path.Clean(source))
 		}
 	}

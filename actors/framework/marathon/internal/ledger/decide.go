@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/troupe-project/troupe/actors/internal/volumes"
+	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -112,6 +113,13 @@ func (l *Ledger) rivals(current *Entry) []*Entry {
 	})
 }
 
+// witness returns an entry whose disk knows a later decision than the current one; nil if there is none.
+func (l *Ledger) witness(current *Entry) *Entry {
+	return ordered.First(l.Of(current.Name), func(other *Entry) bool {
+		return other != current && current.Id != "" && volumes.ShowsLaterDecision(other.Seen, current.Decision, l.report.GetClusterId())
+	})
+}
+
 func (l *Ledger) nextDecision(name string) (next uint64) {
 	for _, g := range l.Of(name) {
 		if g.Id != "" {
@@ -125,19 +133,17 @@ func (l *Ledger) nextDecision(name string) (next uint64) {
 // they contain.
 func (l *Ledger) Choose(s Scheduler, g *Entry) {
 	decision := l.nextDecision(g.Name)
-	counters := map[string]uint64{}
 	var predecessors []*wire.Predecessor
 	for _, other := range l.Of(g.Name) {
 		if other.Id == "" || other.State == Foreign || other.State == Deleted || other == g && (g.State != Current || l.isIntact(g)) {
 			continue
 		}
-		if _, known := counters[other.Id]; !known {
-			predecessors = append(predecessors, &wire.Predecessor{Id: other.Id})
+		p := ordered.First(predecessors, func(p *wire.Predecessor) bool { return p.Id == other.Id })
+		if p == nil {
+			p = &wire.Predecessor{Id: other.Id}
+			predecessors = append(predecessors, p)
 		}
-		counters[other.Id] = max(counters[other.Id], other.Seen.GetCounter())
-	}
-	for _, p := range predecessors {
-		p.Counter = counters[p.Id]
+		p.Counter, p.LastUse = max(p.Counter, other.Seen.GetCounter()), max(p.LastUse, other.Seen.GetLastUse())
 	}
 	g.Predecessors = predecessors[max(0, len(predecessors)-volumes.MaxHistory):]
 	if r := l.found(g).GetRecord(); r != nil {

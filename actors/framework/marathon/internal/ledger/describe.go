@@ -138,6 +138,9 @@ func (l *Ledger) dispute(g *Entry) string {
 		return fmt.Sprintf("volume %s has copies that were written separately. Compare them with `troupe volume backup`, then %s%s", g.Name, restoreAdvice(g), l.alternatives(g))
 	case l.report == nil:
 		return fmt.Sprintf("volume %s is used when Marathon has received the master's report about it", g.Name)
+	case l.witness(g) != nil:
+		return fmt.Sprintf("volume %s on %s is outdated: the disk of %s shows that another copy was chosen later, which is not available. Start its host "+
+			"and mount its disk, or %s%s", g.Name, g.Host, l.witness(g).Host, restoreAdvice(g), l.alternatives(g))
 	case l.awaiting && !l.confirmed[g.Name]:
 		return fmt.Sprintf("volume %s is used when these hosts have registered, or %.0f seconds after Marathon's start, because one may have a later generation: %s",
 			g.Name, volumes.ReturnTimeout.Seconds(), strings.Join(l.Returning()[:min(len(l.Returning()), mostListed)], ", "))
@@ -211,8 +214,7 @@ func (l *Ledger) Troubles() (found []*trouble.Trouble) {
 				volumes.Describe(c.Host, label.Generation, c.GetFound().GetRecord()), c.AgentId))
 			continue
 		}
-		flat, _, _ := strings.Cut(volumes.ID(c), "#")
-		app := "/" + strings.ReplaceAll(flat, "_", "/")
+		app, _, _ := SplitID(volumes.ID(c))
 		add(app, fmt.Sprintf("a volume of %s has a copy on %s, which isn't used: a second machine has the ID of the agent %s, so its disk is probably a clone. "+
 			"Shut down the clone. If the original is lost, restart the clone's agent instead to continue with its older files", app, c.Host, c.AgentId))
 	}
@@ -221,5 +223,5 @@ func (l *Ledger) Troubles() (found []*trouble.Trouble) {
 
 // IsDisputed reports whether a person must decide about the current entry, whether or not a task waits for it.
 func (l *Ledger) IsDisputed(g *Entry) bool {
-	return l.damage(g) != "" || g.Id != "" && len(l.rivals(g)) > 0
+	return l.damage(g) != "" || g.Id != "" && len(l.rivals(g)) > 0 || l.report != nil && l.witness(g) != nil
 }

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-project/troupe/actors/internal/volumes"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/wire"
@@ -50,6 +51,8 @@ type Ledger struct {
 	awaiting bool
 	// confirmed contains the names whose current generation is known to be the latest, even while agents are missing.
 	confirmed map[string]bool
+	// written contains the names of volumes by the app that has last written to them.
+	written map[string][]string
 }
 
 // Scheduler carries out the effects of a change.
@@ -103,6 +106,21 @@ func (l *Ledger) Kept(name string) *Entry {
 	return nil
 }
 
+// WrittenBy returns the current entries whose records name an app as their last writer.
+func (l *Ledger) WrittenBy(app string) (entries []*Entry) {
+	for _, name := range l.written[app] {
+		if g := l.Current(name); g.GetSeen().GetWriter() == app {
+			entries = append(entries, g)
+		}
+	}
+	return entries
+}
+
+// IsReported reports whether a connected agent has a volume with a persistence ID.
+func (l *Ledger) IsReported(id string) bool {
+	return slices.ContainsFunc(l.report.GetCopies(), func(c *wire.VolumeCopy) bool { return volumes.ID(c) == id })
+}
+
 // Add adds a new or stored entry.
 func (l *Ledger) Add(g *Entry) {
 	if g.State == Current { // Version 0.1.0 has stored no decisions.
@@ -137,6 +155,13 @@ func (l *Ledger) Place(g *Entry, agentID, host string) {
 		g.Decision = l.nextDecision(g.Name)
 	}
 	l.sort(g.Name)
+}
+
+// SplitID splits the persistence ID of an instance's volume.
+func SplitID(id string) (app, inSandbox, uuid string) {
+	flat, rest, _ := strings.Cut(id, "#")
+	inSandbox, uuid, _ = strings.Cut(rest, "#")
+	return "/" + strings.ReplaceAll(flat, "_", "/"), inSandbox, uuid
 }
 
 // Highest returns the highest generation of a name that was sent to an agent; 0 if there is none.

@@ -373,3 +373,42 @@ func TestUpgrade(t *testing.T) {
 		w.expectState("h1", "replaced")
 	}
 }
+
+// The state and the disk of h1 are from before a decision that only a replaced copy on h2 still shows.
+func TestReplacedCopyShowsLaterDecision(t *testing.T) {
+	w := newWorld(t)
+	restore, old := w.backUp(), w.snapshot("h1")
+	w.Choose(w, w.create(Restoring, "h2"))
+	w.sync()
+	w.write("h2")
+	w.sync()
+	w.Choose(w, w.create(Restoring, "h3"))
+	w.expect("h3")
+	delete(w.disks, "h3")
+	w.disks["h1"] = old
+	restore()
+	if w.expect("the disk of h2 shows that another copy was chosen later"); !w.IsDisputed(w.Current(name)) {
+		t.Error("the volume is not reported as critical")
+	}
+	w.Choose(w, w.on("h1"))
+	w.expect("h1")
+}
+
+// A decision gives up only the writes before it, even if later ones on a rolled-back disk have lower counters.
+func TestPredecessorWrittenAfterRollback(t *testing.T) {
+	w := newWorld(t)
+	restore, old := w.backUp(), w.snapshot("h1")
+	w.write("h1")
+	w.write("h1")
+	w.sync()
+	w.Choose(w, w.create(Restoring, "h2"))
+	w.sync()
+	w.write("h2")
+	chosen := w.disconnect("h2")
+	w.disks["h1"], w.now = old, w.now.Add(time.Hour)
+	restore()
+	w.expect("h1")
+	w.write("h1")
+	w.disks["h2"] = chosen
+	w.expect("written separately")
+}

@@ -29,7 +29,7 @@ func (l *Ledger) Observe(s Scheduler, report *wire.VolumesSynced) {
 	for g := range l.All {
 		usable[g] = l.Usable(g)
 	}
-	l.report, l.copies = report, map[string]*wire.VolumeCopy{}
+	l.report, l.copies, l.written = report, map[string]*wire.VolumeCopy{}, map[string][]string{}
 	l.awaiting = len(report.Returning) > 0 && s.Now().Sub(l.began).Abs() < volumes.ReturnTimeout
 	l.match(s, report.Copies)
 	for g := range l.All {
@@ -52,6 +52,9 @@ func (l *Ledger) Observe(s Scheduler, report *wire.VolumesSynced) {
 		if g := l.Current(name); g != nil {
 			l.confirmed[name] = l.confirmed[name] || len(l.Tasks(g)) > 0 || len(report.Returning) == 0
 			l.claim(s, g, claims[name])
+			if app := g.Seen.GetWriter(); app != "" {
+				l.written[app] = append(l.written[app], name)
+			}
 			if l.Usable(g) && !usable[g] {
 				s.Wake(name)
 			}
