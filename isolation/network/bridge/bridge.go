@@ -153,7 +153,7 @@ func addLink(handle *netlink.Handle, name string, c Container, gateway netip.Add
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(firewall.AllowLoopback(name), handle.AddrAdd(link, &netlink.Addr{IPNet: single(gateway)})); err != nil {
+	if err := cmp.Or(firewall.Prepare(name, gateway), handle.AddrAdd(link, &netlink.Addr{IPNet: single(gateway)})); err != nil {
 		return nil, err
 	}
 	return link, handle.LinkSetUp(link)

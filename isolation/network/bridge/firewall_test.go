@@ -93,7 +93,7 @@ func TestLoopbackWithoutRules(t *testing.T) {
 	if container.probe(listener.Addr().String()) == nil {
 		t.Error("the container has connected to", listener.Addr())
 	}
-	command(t, "tc qdisc delete dev "+firewall.Link("c", "eth0")+" ingress")
+	command(t, "tc qdisc delete dev "+firewall.Link("c", "eth0")+" clsact")
 	container.await(listener.Addr().String()) // The filter was the only protection.
 }
 
@@ -108,6 +108,59 @@ func TestNoDirectAccessFromOtherMachines(t *testing.T) {
 	second.await(direct)
 	if other.probe(direct) == nil {
 		t.Error("the other machine has connected to", direct)
+	}
+}
+
+// While the table is missing, as after `nft flush ruleset`, other machines reach no container. The host still does.
+func TestNoDirectAccessWithoutRules(t *testing.T) {
+	other := neighbor(t, "other", "198.51.100")
+	container, address := start(t, "c", 31000)
+	direct, link := address.String()+":80", firewall.Link("c", "eth0")
+	var receiver net.PacketConn
+	if err := container.do(func() (err error) { receiver, err = net.ListenPacket("udp4", ":80"); return err }); err != nil {
+		t.Fatal(err)
+	}
+	defer receiver.Close()
+	receivesDatagram := func() bool {
+		if err := other.do(func() error {
+			sender, err := net.Dial("udp4", direct)
+			if err == nil {
+				defer sender.Close()
+				_, err = sender.Write([]byte("x"))
+			}
+			return err
+		}); err != nil {
+			t.Fatal(err)
+		}
+		receiver.SetDeadline(time.Now().Add(200 * time.Millisecond))
+		_, _, err := receiver.ReadFrom(make([]byte, 1))
+		return err == nil
+	}
+	expectClosed := func(when string) {
+		t.Helper()
+		if connects, receives := other.probe(direct) == nil, receivesDatagram(); connects || receives {
+			t.Errorf("%s, the other machine reaches %s by TCP: %v, by UDP: %v", when, direct, connects, receives)
+		}
+		if got := ask(direct); !strings.HasPrefix(got, "c ") {
+			t.Errorf("%s, the host gets %q", when, got)
+		}
+	}
+	command(t, `nft 'add table ip troupe { flags dormant; }'`) // A repair would restore a deleted table.
+	expectClosed("after its start")
+
+	command(t, "tc qdisc delete dev "+link+" clsact; tc qdisc add dev "+link+" ingress") // as in version 0.1.0
+	other.await(direct)
+	hosttest.Eventually(t, "a datagram arrives without the filter", func() error {
+		if !receivesDatagram() {
+			return errors.New("none has arrived")
+		}
+		return nil
+	})
+	for range 2 {
+		if err := firewall.Add(firewall.Container{ID: "c", Interface: "eth0", Address: address}); err != nil {
+			t.Fatal(err)
+		}
+		expectClosed("after a restart of the agent")
 	}
 }
 

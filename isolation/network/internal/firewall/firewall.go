@@ -34,7 +34,7 @@ type Container struct {
 	ID, Interface string
 	Address       netip.Addr
 	Ports         []Port
-	// IsPrepared means that AllowLoopback was called for the interface.
+	// IsPrepared means that Prepare was called for the interface.
 	IsPrepared bool
 }
 
@@ -51,6 +51,16 @@ type Port struct {
 // Subnets contains the candidates for the addresses of containers. The first address of each is the host's.
 var Subnets = []netip.Prefix{
 	netip.MustParsePrefix("172.30.0.0/16"), netip.MustParsePrefix("10.213.0.0/16"), netip.MustParsePrefix("192.168.213.0/24"),
+}
+
+// gatewayOf returns the host's address in the subnet of a container.
+func gatewayOf(container netip.Addr) netip.Addr {
+	for _, subnet := range Subnets {
+		if subnet.Contains(container) {
+			return subnet.Addr().Next()
+		}
+	}
+	return netip.IPv4Unspecified() // No packet with this source is forwarded.
 }
 
 // prefix begins the names of all interfaces on the host.
@@ -97,7 +107,7 @@ func Add(added ...Container) error {
 		if c.IsPrepared {
 			continue
 		}
-		if err := allowLoopback(Link(c.ID, c.Interface), warn); err != nil {
+		if err := prepare(Link(c.ID, c.Interface), gatewayOf(c.Address), warn); err != nil {
 			return err
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"net/netip"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
@@ -151,14 +150,10 @@ func (w *policyWriter) addInput(p Policy) {
 
 // laterPackets returns the rules that accept all packets except those that open a connection on policyInterface.
 func laterPackets(direction expr.MetaKey) []rule {
-	isEstablished := part{
-		&expr.Ct{Key: expr.CtKeySTATE, Register: first}, masked(binaryutil.NativeEndian.PutUint32(expr.CtStateBitESTABLISHED | expr.CtStateBitRELATED)),
-		&expr.Cmp{Op: expr.CmpOpNeq, Register: first, Data: make([]byte, 4)},
-	}
 	return []rule{
 		newRule("other interfaces", onInterface(direction, expr.CmpOpNeq), acceptPacket),
 		newRule("established TCP connections", opensTCP(expr.CmpOpNeq), acceptPacket),
-		newRule("other established flows", hasProtocol(expr.CmpOpNeq, unix.IPPROTO_TCP), isEstablished, acceptPacket),
+		newRule("other established flows", hasProtocol(expr.CmpOpNeq, unix.IPPROTO_TCP), connectionBits(expr.CtKeySTATE, established, some), acceptPacket),
 		newRule("neighbor discovery", hasProtocol(expr.CmpOpEq, unix.IPPROTO_ICMPV6), acceptPacket),
 	}
 }
@@ -198,7 +193,10 @@ func (w *policyWriter) toPorts(name string, destinations []netip.AddrPort) part 
 }
 
 // Offsets in the headers of TCP and UDP.
-const sourcePort, destinationPort = 0, 2
+const sourcePort, destinationPort, tcpFlags = 0, 2, 13
+
+// Bits in tcpFlags.
+const tcpSYN, tcpRST, tcpACK = 0x02, 0x04, 0x10
 
 func portInRange(offset uint32, from, to uint16) part {
 	return part{
@@ -210,9 +208,8 @@ func portInRange(offset uint32, from, to uint16) part {
 
 // opensTCP matches the packets of TCP that have SYN without ACK, or all its other ones.
 func opensTCP(operator expr.CmpOp) part {
-	const flags, syn, ack = 13, 0x02, 0x10
-	return append(hasProtocol(expr.CmpOpEq, unix.IPPROTO_TCP), &expr.Payload{DestRegister: first, Base: expr.PayloadBaseTransportHeader, Offset: flags, Len: 1},
-		masked([]byte{syn | ack}), &expr.Cmp{Op: operator, Register: first, Data: []byte{syn}})
+	return append(hasProtocol(expr.CmpOpEq, unix.IPPROTO_TCP), &expr.Payload{DestRegister: first, Base: expr.PayloadBaseTransportHeader, Offset: tcpFlags, Len: 1},
+		masked([]byte{tcpSYN | tcpACK}), &expr.Cmp{Op: operator, Register: first, Data: []byte{tcpSYN}})
 }
 
 // loadAddress matches IPv4, and loads the source or destination into the first register.

@@ -125,11 +125,16 @@ func chains(nameServer netip.Addr) []chain {
 			newRule("no routing while net.ipv4.ip_forward is 0", isUplink(expr.MetaKeyIIFNAME), isUplink(expr.MetaKeyOIFNAME), drop),
 			// A neighbor can add a route to the addresses of containers.
 			newRule("other machines reach only published ports", toContainer(), link(expr.MetaKeyIIFNAME, expr.CmpOpNeq),
-				lacksBits(expr.CtKeySTATE, expr.CtStateBitESTABLISHED|expr.CtStateBitRELATED), lacksBits(expr.CtKeySTATUS, translatedDestination), drop)),
+				connectionBits(expr.CtKeySTATE, established, none), connectionBits(expr.CtKeySTATUS, translatedDestination, none), drop)),
 		newChain("postrouting", nat, nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource,
 			newRule("from containers to other hosts", isContainer(source, source), link(expr.MetaKeyOIFNAME, expr.CmpOpNeq), masquerade),
 			newRule("from containers to their own ports", isContainer(source, destination), masquerade),
 			newRule("from the loopback interface to containers", address(source, loopback), toContainer(), masquerade)),
+		newChain("checked", filter, nftables.ChainHookPostrouting, nftables.ChainPriorityLast,
+			newRule("the interfaces of containers drop packets without this mark", toContainer(), part{
+				&expr.Immediate{Register: first, Data: binaryutil.NativeEndian.PutUint32(checkedMark)},
+				&expr.Meta{Key: expr.MetaKeyMARK, Register: first, SourceRegister: true},
+			})),
 	}
 }
 
@@ -178,14 +183,20 @@ func isUplink(key expr.MetaKey) part {
 	return part{&expr.Meta{Key: key, Register: first}, &expr.Lookup{SourceRegister: first, SetName: uplinkSet.Name}}
 }
 
-// translatedDestination is IPS_DST_NAT in the status of a connection.
-const translatedDestination = 1 << 5
+const (
+	// established contains the states of packets that belong to a known connection.
+	established = expr.CtStateBitESTABLISHED | expr.CtStateBitRELATED
+	// translatedDestination is IPS_DST_NAT in the status of a connection.
+	translatedDestination = 1 << 5
+	// none and some are the comparisons of connectionBits.
+	none, some = expr.CmpOpEq, expr.CmpOpNeq
+)
 
-// lacksBits matches the packets of connections that have none of these bits in their state or status.
-func lacksBits(key expr.CtKey, bits uint32) part {
+// connectionBits matches the packets of connections that have none or some of these bits in their state or status.
+func connectionBits(key expr.CtKey, bits uint32, comparison expr.CmpOp) part {
 	return part{
 		&expr.Ct{Key: key, Register: first}, masked(binaryutil.NativeEndian.PutUint32(bits)),
-		&expr.Cmp{Op: expr.CmpOpEq, Register: first, Data: make([]byte, 4)},
+		&expr.Cmp{Op: comparison, Register: first, Data: make([]byte, 4)},
 	}
 }
 
