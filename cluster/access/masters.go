@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -26,20 +27,27 @@ type Masters struct {
 	Client *http.Client
 
 	mu    sync.Mutex
-	known map[[sha256.Size]byte]accepted // by the digest of the proof
-	// watching means that a call of recheck is scheduled or running.
-	watching bool
+	known map[proofDigest]*accepted
+	// pending has an entry for each proof with an open request to the master.
+	pending map[proofDigest]*pendingChecks
 
 	grants grantsProbe
 }
 
+type proofDigest [sha256.Size]byte
+
+func digestOf(proof string) proofDigest { return sha256.Sum256([]byte(proof)) }
+
+// pendingChecks numbers the concurrent checks of a proof, so that a late response never replaces a newer one.
+type pendingChecks struct{ started, finished, latestAnswered int }
+
 // accepted is a principal that a master has accepted.
 type accepted struct {
 	who Principal
-	// proof is the Authorization header.
-	proof string
 	// checked is the time of the master's last response, and used that of the client's last request.
 	checked, used time.Time
+	// timer calls recheck.
+	timer *time.Timer
 }
 
 // isValid reports whether a response of this age may still be used.
@@ -50,6 +58,8 @@ func (a accepted) isValid(age time.Duration) bool {
 const (
 	// recheckInterval is how long a revoked credential can remain valid. A stream can last twice as long.
 	recheckInterval = 2 * time.Second
+	// silentInterval is the time after a check at which the daemon repeats it without a request of the client.
+	silentInterval = 2 * recheckInterval
 	// leaderlessValidity is how long accepted credentials remain valid while no master responds.
 	leaderlessValidity = time.Hour
 	askTimeout         = 10 * time.Second
@@ -71,13 +81,9 @@ func (m *Masters) authenticate(r *http.Request, timeout time.Duration) (Principa
 	if known := m.use(proof); known.isValid(recheckInterval) {
 		return known.who, nil
 	}
-	who, err := m.ask(r.Context(), proof, timeout)
-	switch {
-	case err == nil:
-		m.remember(proof, who)
-	case err == errUnproved:
-		m.update(proof, who, err)
-	case r.Context().Err() == nil: // Otherwise, a revoked client could disconnect early to avoid the check.
+	who, err := m.check(r.Context(), proof, timeout, true)
+	// A revoked client could disconnect early to avoid the check.
+	if err != nil && err != errUnproved && r.Context().Err() == nil {
 		if known := m.use(proof); known.isValid(leaderlessValidity) {
 			return known.who, nil
 		}
@@ -87,64 +93,83 @@ func (m *Masters) authenticate(r *http.Request, timeout time.Duration) (Principa
 
 // use returns the last response about a proof; the zero value if there is none.
 func (m *Masters) use(proof string) accepted {
-	digest := sha256.Sum256([]byte(proof))
+	digest := digestOf(proof)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	known, exists := m.known[digest]
-	if exists {
-		known.used = time.Now()
-		m.known[digest] = known
+	known := m.known[digest]
+	if known == nil {
+		return accepted{}
 	}
-	return known
+	known.used = time.Now()
+	return *known
 }
 
-// remember adds an accepted proof, if necessary instead of the least recently used one.
-func (m *Masters) remember(proof string, who Principal) {
+// check asks the leading master about a proof, and records the response unless a later check already has one. isUsed means that
+// a client has sent the proof.
+func (m *Masters) check(ctx context.Context, proof string, timeout time.Duration, isUsed bool) (Principal, error) {
+	digest := digestOf(proof)
 	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.known == nil {
-		m.known = map[[sha256.Size]byte]accepted{}
+	if m.pending == nil {
+		m.pending, m.known = map[proofDigest]*pendingChecks{}, map[proofDigest]*accepted{}
 	}
-	m.known[sha256.Sum256([]byte(proof))] = accepted{who, proof, time.Now(), time.Now()}
-	if len(m.known) > maxKnown {
-		oldest := slices.MinFunc(slices.Collect(maps.Values(m.known)), func(a, b accepted) int { return a.used.Compare(b.used) })
-		delete(m.known, sha256.Sum256([]byte(oldest.proof)))
-	}
-	if !m.watching {
-		m.watching = true
-		time.AfterFunc(2*recheckInterval, m.recheck)
-	}
-}
+	checks := cmp.Or(m.pending[digest], &pendingChecks{})
+	checks.started++
+	number := checks.started
+	m.pending[digest] = checks
+	m.mu.Unlock()
 
-// update applies the result of ask to a known proof.
-func (m *Masters) update(proof string, who Principal, err error) {
-	digest := sha256.Sum256([]byte(proof))
+	who, err := m.ask(ctx, proof, timeout)
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	switch known, exists := m.known[digest]; {
-	case !exists:
-	case err == nil && time.Since(known.used) < unusedTimeout:
+	if checks.finished++; checks.finished == checks.started {
+		delete(m.pending, digest)
+	}
+	if number < checks.latestAnswered || err != nil && err != errUnproved {
+		return who, err
+	}
+	checks.latestAnswered = number
+	switch known := m.known[digest]; {
+	case err != nil:
+		m.forget(digest)
+	case known != nil:
 		known.who, known.checked = who, time.Now()
-		m.known[digest] = known
-	case err == nil, err == errUnproved, !known.isValid(leaderlessValidity):
+		known.timer.Reset(silentInterval)
+	case isUsed:
+		m.remember(proof, who)
+	}
+	return who, err
+}
+
+// remember adds an accepted proof, if necessary instead of the least recently used one. The caller must hold m.mu.
+func (m *Masters) remember(proof string, who Principal) {
+	if len(m.known) == maxKnown {
+		m.forget(slices.MinFunc(slices.Collect(maps.Keys(m.known)), func(a, b proofDigest) int { return m.known[a].used.Compare(m.known[b].used) }))
+	}
+	m.known[digestOf(proof)] = &accepted{who, time.Now(), time.Now(), time.AfterFunc(silentInterval, func() { m.recheck(proof) })}
+}
+
+// forget removes a proof, if it is known. The caller must hold m.mu.
+func (m *Masters) forget(digest proofDigest) {
+	if known := m.known[digest]; known != nil {
+		known.timer.Stop()
 		delete(m.known, digest)
 	}
 }
 
-// recheck asks the leading master about all known proofs, also those of silent clients. A client could otherwise keep a revoked
-// credential by not using it until no master responds.
-func (m *Masters) recheck() {
-	m.mu.Lock()
-	all := slices.Collect(maps.Values(m.known))
-	m.mu.Unlock()
-	for _, known := range all {
-		who, err := m.ask(context.Background(), known.proof, askTimeout)
-		m.update(known.proof, who, err)
-	}
+// recheck asks the leading master about the proof of a silent client, which could otherwise keep a revoked credential by not
+// using it until no master responds. Each proof has its own timer, so a slow response delays no other one.
+func (m *Masters) recheck(proof string) {
+	_, err := m.check(context.Background(), proof, askTimeout, false)
+	digest := digestOf(proof)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.watching = len(m.known) > 0; m.watching {
-		time.AfterFunc(2*recheckInterval, m.recheck)
+	switch known := m.known[digest]; {
+	case known == nil:
+	case err == nil && time.Since(known.used) >= unusedTimeout, !known.isValid(leaderlessValidity):
+		m.forget(digest)
+	case err != nil:
+		known.timer.Reset(silentInterval)
 	}
 }
 

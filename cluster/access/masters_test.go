@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -153,5 +154,106 @@ func TestRevocationOutlastsTheLeader(t *testing.T) {
 		expect(false, "expiring")
 		hosttest.Advance(30 * time.Minute)
 		expect(false, "valid")
+	})
+}
+
+// slowMaster responds with the state at the time of a request, after the delay for its principal.
+type slowMaster struct {
+	mu       sync.Mutex
+	status   int
+	readOnly bool
+	delays   map[string]time.Duration
+	requests int
+}
+
+func (m *slowMaster) set(change func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	change()
+}
+
+func (m *slowMaster) RoundTrip(r *http.Request) (*http.Response, error) {
+	name, _, _ := r.BasicAuth()
+	w, delay := httptest.NewRecorder(), time.Duration(0)
+	m.set(func() {
+		w.WriteHeader(m.status)
+		fmt.Fprintf(w, `{"principal": %q, "read_only": %v}`, name, m.readOnly)
+		delay = m.delays[name]
+		m.requests++
+	})
+	select {
+	case <-time.After(delay):
+		return w.Result(), nil
+	case <-r.Context().Done():
+		return nil, r.Context().Err()
+	}
+}
+
+func newSlowMaster() (master *slowMaster, mayChange func(name string) bool) {
+	master = &slowMaster{status: http.StatusOK, delays: map[string]time.Duration{}}
+	masters := &access.Masters{Leader: leaderAddress, Client: &http.Client{Transport: master}}
+	return master, func(name string) bool {
+		r := httptest.NewRequest(http.MethodDelete, "/", nil)
+		r.SetBasicAuth(name, "secret")
+		who, err := masters.Authenticate(r)
+		return err == nil && !who.ReadOnly
+	}
+}
+
+// A late response doesn't restore permissions that a newer one has removed.
+func TestLateResponse(t *testing.T) {
+	for name, reduce := range map[string]func(*slowMaster){
+		"revoked": func(m *slowMaster) { m.status = http.StatusUnauthorized },
+		"lowered": func(m *slowMaster) { m.readOnly = true },
+	} {
+		for _, isRecheck := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				master, mayChange := newSlowMaster()
+				if isRecheck && !mayChange("ann") {
+					t.Fatal("ann is refused at first")
+				}
+				master.set(func() { master.delays["ann"] = 6 * time.Second })
+				if !isRecheck {
+					go mayChange("ann")
+				}
+				hosttest.Advance(5 * time.Second)
+				master.set(func() { reduce(master); clear(master.delays) })
+				mayChange("ann")
+				master.set(func() { master.status = http.StatusServiceUnavailable })
+				hosttest.Advance(time.Minute)
+				if mayChange("ann") {
+					t.Errorf("%s, late recheck %v: ann has the former permissions", name, isRecheck)
+				}
+			})
+		}
+	}
+}
+
+// A slow check delays no other one, and the requests of a client replace the rechecks.
+func TestRechecksAreIndependent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		master, mayChange := newSlowMaster()
+		for range 10 {
+			mayChange("busy")
+			hosttest.Advance(3 * time.Second)
+		}
+		master.set(func() {
+			if master.requests != 10 {
+				t.Errorf("10 requests have caused %d checks", master.requests)
+			}
+		})
+		const users = 100
+		for n := range users {
+			mayChange(fmt.Sprint(n))
+			master.set(func() { master.delays[fmt.Sprint(n)] = time.Second / 2 })
+		}
+		master.set(func() { master.status = http.StatusUnauthorized })
+		hosttest.Advance(5 * time.Second)
+		master.set(func() { master.status = http.StatusServiceUnavailable; clear(master.delays) })
+		for n := range users {
+			if mayChange(fmt.Sprint(n)) {
+				t.Fatalf("user %d is still accepted", n)
+			}
+		}
 	})
 }
