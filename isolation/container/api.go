@@ -256,7 +256,11 @@ func (ct *container) followFiles(ctx context.Context, each func(*agentv1.Process
 	}
 }
 
+// openOutput refuses a link, since a client that may read the output may not be allowed to read its target.
 func openOutput(sandbox *os.Root, name string) (*os.File, error) {
+	if info, err := sandbox.Lstat(name); err == nil && !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("the task has replaced its file %s with a link or another special file", name)
+	}
 	return sandbox.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0)
 }
 

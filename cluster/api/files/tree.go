@@ -69,12 +69,23 @@ func (t *Tree) open(virtual string) (*os.File, error) {
 			return nil, fs.ErrPermission
 		}
 		if found {
-			return openBelow(real, strings.TrimPrefix(virtual[len(prefix):], "/"))
+			return t.openAttached(prefix, real, strings.TrimPrefix(virtual[len(prefix):], "/"))
 		}
 		if prefix == "/" {
 			return nil, fmt.Errorf("%w: %s", ErrNotFound, virtual)
 		}
 	}
+}
+
+// openAttached opens a path below an attachment. A reader who may see only some files, such as the output of a task, must
+// also be allowed to see the target of a link.
+func (t *Tree) openAttached(virtual, real, rest string) (*os.File, error) {
+	if rest != "" && !t.who.SeesAll(rights.AccessSandbox) {
+		if target, found := resolve(real, rest); found && target != rest && !t.attachments.Shows(t.who, path.Join(virtual, target)) {
+			return nil, fs.ErrPermission
+		}
+	}
+	return openBelow(real, rest)
 }
 
 func openBelow(real, rest string) (*os.File, error) {

@@ -296,8 +296,8 @@ func (v *OfAgent) Shows(who rights.Set, virtual string) bool {
 	return false
 }
 
-// logPath matches a sandbox, those of the tasks of a pod in it, and their current and rotated output.
-var logPath = pattern.Of(`^(/(containers|tasks)(/[^/]+)?)?(/std(out|err)(\.[0-9]+)?(\.gz)?)?$`)
+// logPath matches a sandbox, those of the tasks of a pod in it, and their current and rotated output with its times.
+var logPath = pattern.Of(`^(/(containers|tasks)(/[^/]+)?)?(/std(out|err)(\.[0-9]+)?(\.gz)?|/\.std(out|err)\.times)?$`)
 
 func (v *OfAgent) ownerOf(sandbox string) (owner rights.Owner, known bool) {
 	v.mu.RLock()
