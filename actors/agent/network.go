@@ -284,10 +284,11 @@ func (a *Agent) addMember(ctx actors.Context, e *executor) {
 	if entry == nil || n.router.IsZero() || n.report.GetCni() || a.phase != recovering && !n.provided {
 		return
 	}
-	entry.Names = routing.MemberNames(e.hostname())
+	names := []string{e.hostname()}
 	if entry.Service == "" {
-		entry.Names = routing.MemberNames(e.hostname(), e.info.GetDiscovery().GetName())
+		names = append(names, e.info.GetDiscovery().GetName())
 	}
+	entry.Names = routing.MemberNames(names...)
 	n.members.Set(e.containerID(), &member{entry: entry})
 	if a.phase != recovering {
 		a.changeMembers(ctx, &wire.UpdateMembers{Members: []*routing.Member{entry}})

@@ -2,6 +2,7 @@ package router
 
 import (
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/troupe-project/troupe/messages/local"
@@ -22,13 +23,18 @@ func (r *Router) resolve(query *local.ResolveName) *local.NameResolved {
 		return resolved
 	}
 	if strings.HasSuffix(name, "."+routing.Domain) {
-		for _, service := range r.table.Named(name) {
+		for _, service := range r.reachable(client, name) {
 			resolved.Addresses = append(resolved.Addresses, r.virtual[service.Id])
 		}
 		return resolved
 	}
 	if app, found := strings.CutSuffix(name, "."+instanceDomain); found {
-		for _, service := range r.table.Named(app + "." + routing.Domain) {
+		fullName := app + "." + routing.Domain
+		services := r.reachable(client, fullName)
+		if len(services) == 0 && len(r.table.Named(fullName)) > 0 {
+			return resolved // Mesos-DNS would reveal the instances.
+		}
+		for _, service := range services {
 			for _, member := range r.table.MembersOf(service.Id) {
 				if !member.Withdrawn && r.table.Endpoints[member.Instance] != nil {
 					resolved.Addresses = append(resolved.Addresses, member.Address)
@@ -49,4 +55,9 @@ func (r *Router) resolve(query *local.ResolveName) *local.NameResolved {
 		resolved.Foreign = len(resolved.Addresses) == 0
 	}
 	return resolved
+}
+
+// reachable returns the services with a name that a client may connect to.
+func (r *Router) reachable(client *routing.Member, name string) []*routing.Service {
+	return slices.DeleteFunc(r.table.Named(name), func(service *routing.Service) bool { return !routing.Reaches(client.GetGroups(), service.Groups) })
 }

@@ -176,6 +176,8 @@ func TestNames(t *testing.T) {
 		{"10.212.0.2", "db.a.marathon.vip.mesos.", "[10.215.192.1]"},
 		{"10.212.0.2", "no.marathon.vip.mesos.", "[]"},
 		{"10.212.0.3", "db.a.marathon.mesos.", "[10.212.0.2 10.212.1.2]"},
+		{"10.212.0.4", "db.a.marathon.vip.mesos.", "[]"},
+		{"10.212.0.4", "db.a.marathon.mesos.", "[]"},
 		{"10.212.0.3", "other.marathon.mesos.", "foreign"},
 	} {
 		resolved := actortest.SentOf[*local.NameResolved](s.Receive(kernelPID, &local.ResolveName{Client: row[0], Name: row[1]}))[0]

@@ -9,7 +9,7 @@ import (
 // Domain is the end of the full names of services.
 const Domain = "marathon.vip.mesos"
 
-// FullName returns the name of a service that resolves in every group: db.shop.marathon.vip.mesos for /shop/db.
+// FullName returns the name of a service that is unique among all groups: db.shop.marathon.vip.mesos for /shop/db.
 func FullName(id string) string {
 	parts := strings.Split(strings.Trim(id, "/"), "/")
 	slices.Reverse(parts)
