@@ -16,6 +16,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/rs/zerolog"
 	"github.com/xdg-go/scram"
@@ -112,11 +113,21 @@ func WithoutSecret(err error) error {
 	return fmt.Errorf("expected the path of a file, not its content: %w", at.Err)
 }
 
-// warnOfRights logs a warning if users outside of the group of the file can read it.
+// warnedFiles contains the paths for which warnOfRights has logged a warning.
+var warnedFiles sync.Map
+
+// warnOfRights logs a warning if users outside of the group of the file can read it. A process reads its credential for
+// several connections, but warns only once.
 func warnOfRights(path string, log zerolog.Logger) {
-	if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o037 != 0 {
-		log.Warn().Str("file", path).Stringer("mode", info.Mode().Perm()).
-			Msg("credential file is accessible to other users; restrict it with chmod 600")
+	info, err := os.Stat(path)
+	if err != nil || info.Mode().Perm()&0o037 == 0 {
+		warnedFiles.Delete(path)
+		return
+	}
+	if warning := log.Warn(); warning.Enabled() {
+		if _, isRepeated := warnedFiles.LoadOrStore(path, true); !isRepeated {
+			warning.Str("file", path).Stringer("mode", info.Mode().Perm()).Msg("credential file is accessible to other users; restrict it with chmod 600")
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package access_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -107,5 +108,21 @@ func TestFilePermissions(t *testing.T) {
 		if strings.Contains(log.String(), "chmod 600") != warned || strings.Contains(log.String(), "hidden") {
 			t.Errorf("%v: the log has %q", mode, &log)
 		}
+	}
+}
+
+func TestWarnsOnceAboutMode(t *testing.T) {
+	file := t.TempDir() + "/credential"
+	if err := errors.Join(os.WriteFile(file, []byte("ann secret"), 0o600), os.Chmod(file, 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	var logged strings.Builder
+	for _, log := range []zerolog.Logger{zerolog.Nop(), zerolog.New(&logged), zerolog.New(&logged)} {
+		if _, err := access.ReadCredential(file, log); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if strings.Count(logged.String(), "chmod 600") != 1 {
+		t.Errorf("the log is:\n%s", &logged)
 	}
 }
