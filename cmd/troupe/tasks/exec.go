@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"sync"
 
@@ -248,27 +249,38 @@ func watchUntilExit(
 	ctx context.Context, leader cli.Endpoint, task cli.TaskState, agent cli.Endpoint, container *mesos.ContainerID, gone *inputStop,
 ) (int, error) {
 	status, began, err := watch(ctx, agent, container)
-	for warned := false; err != nil && began && ctx.Err() == nil; {
-		if !warned {
-			gone.now()
-			fmt.Fprint(os.Stderr, "\r\nagent is not responding, reconnecting\r\n")
-			warned = true
-		}
+	for failures := 1; err != nil && began && ctx.Err() == nil; failures++ {
+		gone.now()
 		if !sleep.For(ctx, remoteInterval) {
 			return 0, ctx.Err()
 		}
-		if found, lookErr := leader.FindTasks(ctx, task.FrameworkID, task.ID); lookErr == nil && found[0].Ended() {
+		found, lookErr := leader.FindTasks(ctx, task.FrameworkID, task.ID)
+		if lookErr == nil && found[0].Ended() {
 			if found[0].State == mesos.TaskState_TASK_FINISHED.String() {
 				return 0, nil
 			}
 			return 0, fmt.Errorf("task %s finished while its agent was unreachable: %s", task.ID, found[0].State)
 		}
 		var again bool
-		if status, again, err = watch(ctx, agent, container); again {
-			warned = false
+		switch status, again, err = watch(ctx, agent, container); {
+		case again:
+			failures = 0
+		case isRevocation(err, lookErr):
+			return 0, fmt.Errorf("your access to task %s has ended: %w", task.ID, err)
+		case failures == 1:
+			fmt.Fprint(os.Stderr, "\r\nagent is not responding, reconnecting\r\n")
 		}
 	}
 	return status, err
+}
+
+// isRevocation reports whether the errors of an agent and of the leading master mean that the user has lost access. A
+// restarted agent also refuses valid credentials until it reaches a master, so the master has to agree.
+func isRevocation(ofAgent, ofMaster error) bool {
+	refused, _ := errors.AsType[agentRefusal](ofAgent)
+	atMaster, _ := errors.AsType[*cli.HTTPError](ofMaster)
+	return refused.status == http.StatusForbidden ||
+		refused.status != 0 && atMaster != nil && (atMaster.Status == http.StatusUnauthorized || atMaster.Status == http.StatusForbidden)
 }
 
 // watch does this until the agent stops responding. began reports whether the agent knew the container.

@@ -228,6 +228,12 @@ type unexecuted struct {
 	status int
 }
 
+// agentRefusal is a response of an agent with an error status of HTTP.
+type agentRefusal struct {
+	error
+	status int
+}
+
 // converse makes a call to an agent whose response lasts as long as a container, or arrives when the container has
 // ended. A failed agent is detected through the connection.
 func converse(ctx context.Context, e cli.Endpoint, call *agentv1.Call) (io.ReadCloser, error) {
@@ -260,7 +266,7 @@ func converse(ctx context.Context, e cli.Endpoint, call *agentv1.Call) (io.ReadC
 		if response.StatusCode == http.StatusForbidden {
 			refusal = errors.New(strings.TrimRight(refusal.Error(), ".") + cli.HostCredentialHint())
 		}
-		return nil, refusal
+		return nil, agentRefusal{refusal, response.StatusCode}
 	}
 	return response.Body, nil
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -57,5 +58,38 @@ func TestConverseWithAgentOfMesos(t *testing.T) {
 	}
 	if status, err := endOf(t.Context(), at, id); err != nil || status != 3 {
 		t.Errorf("the exit status is %d, %v", status, err)
+	}
+}
+
+// After a revocation, attach ends with the reason. It keeps waiting for a restarted agent that can't verify credentials yet.
+func TestAttachAfterRevocation(t *testing.T) {
+	for _, test := range []struct {
+		atAgent, atMaster int
+		want              string
+	}{
+		{http.StatusUnauthorized, http.StatusUnauthorized, "your access to task web has ended: refused"},
+		{http.StatusForbidden, http.StatusOK, "your access to task web has ended: refused"},
+		{http.StatusUnauthorized, http.StatusOK, "finished while its agent was unreachable"},
+	} {
+		var attached, lookups atomic.Int32
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.Method == http.MethodGet:
+				w.WriteHeader(test.atMaster)
+				state := "TASK_RUNNING"
+				if lookups.Add(1) > 1 {
+					state = "TASK_KILLED"
+				}
+				io.WriteString(w, `{"tasks": [{"id": "web", "state": "`+state+`"}]}`)
+			case r.Header.Get("Accept") != inRecords || attached.Add(1) > 1:
+				http.Error(w, "refused", test.atAgent)
+			}
+		}))
+		at := cli.Endpoint{Access: cli.Access{Scheme: "http", Client: server.Client()}, Address: server.Listener.Addr().String()}
+		_, err := watchUntilExit(t.Context(), at, cli.TaskState{ID: "web"}, at, &mesos.ContainerID{Value: new("c")}, &inputStop{})
+		if err == nil || !strings.Contains(err.Error(), test.want) {
+			t.Errorf("%+v: got %v", test, err)
+		}
+		server.Close()
 	}
 }
