@@ -96,7 +96,7 @@ func (e *electorate) awaitLeader(what string, check func(leader *daemon) error) 
 			return err
 		}
 		if now, err := e.agreedLeader(); now != leader {
-			return errors.Join(fmt.Errorf("%s is no longer leading", leader.address), err)
+			return errors.Join(fmt.Errorf("%s lost leadership", leader.address), err)
 		}
 		return nil
 	})

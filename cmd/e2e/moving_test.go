@@ -76,7 +76,7 @@ func (m *mover) run() {
 	m.t.Helper()
 	m.agent.args = append(slices.Clone(m.agentFlags), "--master="+m.at.place)
 	m.agent.restart()
-	m.leader().awaitAgents(1)
+	(&electorate{t: m.t, masters: m.at.masters}).awaitAgents(1)
 	args := []string{"--master=" + m.at.place}
 	if m.at.marathon != "" {
 		args = append(args, m.at.marathon)

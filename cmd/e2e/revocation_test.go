@@ -166,8 +166,7 @@ func TestRevocationInQuorum(t *testing.T) {
 				t.Errorf("%s, %s accepts the revoked host or refuses a later one", when, master.address)
 			}
 		}
-		c.leader().awaitAgents(1)
-		c.leader().awaitLogged("its certificate was revoked")
+		c.awaitAgents(1).awaitLogged("its certificate was revoked")
 	}
 	check("after the revocation")
 
