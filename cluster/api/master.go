@@ -72,6 +72,8 @@ type MasterConfig struct {
 	// Silent returns the addresses of nodes that have not sent anything for longer than usual, with the times of their
 	// last messages; nil: unknown.
 	Silent func() map[string]time.Time
+	// IsRevoked reports whether the host of an agent was revoked; nil: none was.
+	IsRevoked func(hostname string) bool
 	// Services records connected services; nil: they aren't recorded.
 	Services *operator.Services
 	// Versions returns those of the masters, of the instances of Marathon and Chronos, and of the instances of the given
@@ -189,7 +191,7 @@ func (m *Master) prepare() {
 		},
 	}
 	why := &explain.Handler{View: m.view, Messenger: m.config.Messenger, Allocator: m.config.Allocator, MaxExecutors: m.config.MaxExecutors, Ready: m.ready}
-	m.troubles = &explain.Troubles{Handler: why, Own: m.ownTroubles, Silent: m.config.Silent, Quorum: m.config.Quorum != nil}
+	m.troubles = &explain.Troubles{Handler: why, Own: m.ownTroubles, Silent: m.config.Silent, IsRevoked: m.config.IsRevoked, Quorum: m.config.Quorum != nil}
 }
 
 // logFile returns the attachment for the log, if it is a file.

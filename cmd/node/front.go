@@ -81,8 +81,9 @@ func (f *front) renew(t *term, services *operator.Services, panicked alarm) (*op
 		Hooks: f.options.Hooks, LossesPID: f.losses, ToAgents: f.toAgents, Provider: f.options.Provider, ServicePrincipals: f.options.ServicePrincipals, Network: f.options.Master.GetNetworkRange() != "", MaxSubscribers: int(f.options.MaxSubscribers), Troubles: f.monitor.all,
 		Grants:   grants,
 		Services: services, Versions: f.versions, Masters: f.masters, CheckRegistry: registrar.Check,
-		Secrets: secrets,
-		Silent:  func() map[string]time.Time { return f.node.transport.Silent(unusualSilence) },
+		Secrets:   secrets,
+		IsRevoked: func(hostname string) bool { return f.hosts.isRevoked(hostname) },
+		Silent:    func() map[string]time.Time { return f.node.transport.Silent(unusualSilence) },
 	}
 	if own, ok := f.agreement.(*ownQuorum); ok {
 		config.Quorum, config.Members = own.Ask, func() []string { return own.Now().GetMembers() }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,6 +28,8 @@ type joinedHosts struct {
 	front  *front
 	server *invitation.Server
 	term   atomic.Pointer[hostsInTerm] // nil unless this master has read its registry
+	// all contains the hosts of the last call of Exclude.
+	all atomic.Pointer[[]*local.JoinedHost]
 	// elected wakes the synchronization. A restored registry may contain the tunnels of revoked hosts.
 	elected chan struct{}
 }
@@ -171,7 +174,25 @@ func (h *joinedHosts) Certificates() (certificates []*x509.Certificate) {
 	return certificates
 }
 
+// isRevoked reports whether hosts with this name or address have joined, and all of them were revoked. h can be nil.
+func (h *joinedHosts) isRevoked(hostname string) (revoked bool) {
+	if h == nil || h.all.Load() == nil || hostname == "" {
+		return false
+	}
+	for _, host := range *h.all.Load() {
+		if host.Hostname != hostname && host.Address != hostname && !strings.HasPrefix(hostname, host.Hostname+".") {
+			continue
+		}
+		if host.Joined > host.Revoked {
+			return false
+		}
+		revoked = true
+	}
+	return revoked
+}
+
 func (h *joinedHosts) Exclude(ctx context.Context, hosts []*local.JoinedHost) error {
+	h.all.Store(&hosts)
 	h.front.node.transport.CloseRevoked()
 	term := h.leading()
 	if term == nil {

@@ -203,6 +203,7 @@ type snapshot struct {
 	own                   []*trouble.Trouble      // of this master's node
 	silent                map[string]time.Time    // nodes, by address
 	failedStart           func(host string, lost time.Time) string
+	isRevoked             func(hostname string) bool
 	quorum                bool               // the masters have a built-in one
 	agentsOnHost          map[string]int     // filled by the first call of argumentFor
 	newestOnHost          map[string]float64 // time of the last registration; filled by the first call of hasSuccessor

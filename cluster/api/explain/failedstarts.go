@@ -74,8 +74,13 @@ func (t *Troubles) AgentFailed(w http.ResponseWriter, r *http.Request) {
 	web.Empty(w, http.StatusOK)
 }
 
-// explainStart adds the reason why the agent on a host can't start again to the trouble of the lost agent.
-func (s *snapshot) explainStart(lost *trouble.Trouble, host string) *trouble.Trouble {
+// explainAbsence adds to the trouble of a lost agent why it can't return: its host was revoked, or it can't start.
+func (s *snapshot) explainAbsence(lost *trouble.Trouble, id, host string) *trouble.Trouble {
+	if s.isRevoked != nil && s.isRevoked(host) {
+		lost.Text += "; its host was revoked, so stop its tasks there and remove the agent, or let the host join again"
+		lost.Next = command("drain") + " --mark_gone " + text.ShellLine(id)
+		return lost
+	}
 	if s.failedStart == nil || host == "" {
 		return lost
 	}

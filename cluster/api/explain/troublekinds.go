@@ -30,6 +30,8 @@ var kinds = []func(s *snapshot, now time.Time) []*trouble.Trouble{
 	downMachines,
 	reportedByAgents,
 	missingFrameworks,
+	crashingFrameworks,
+	tasksOutsideQuota,
 	reportedByFrameworks,
 	failingTasks,
 	slowTasks,
@@ -106,7 +108,7 @@ func unreachableAgents(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 		if s.hasSuccessor(lost) {
 			problem.Text, problem.Next = problem.Text+"; its host has registered with another ID", command("why", id)
 		} else {
-			s.explainStart(problem, lost.Hostname)
+			s.explainAbsence(problem, id, lost.Hostname)
 		}
 		found = append(found, suffering[id].addAffectedTasks(problem))
 	}
@@ -141,10 +143,10 @@ func expectedAgents(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		if now.Sub(atSeconds(s.self.ElectedTime)) < returnTime {
 			continue
 		}
-		found = append(found, s.explainStart(&trouble.Trouble{
+		found = append(found, s.explainAbsence(&trouble.Trouble{
 			Kind: "agent_missing", Severity: trouble.Severity_WARNING, Since: s.self.ElectedTime, Next: agentLog(info.GetHostname()),
 			Text: "agent " + info.GetHostname() + " hasn't re-registered since the master failover",
-		}, info.GetHostname()))
+		}, info.GetId().GetValue(), info.GetHostname()))
 	}
 	return found
 }
@@ -192,9 +194,9 @@ func disconnectedAgents(s *snapshot, _ time.Time) []*trouble.Trouble {
 		if since.IsZero() {
 			since = quietSince(a) // Its connection is still open, and times out soon.
 		}
-		return s.explainStart(&trouble.Trouble{
+		return s.explainAbsence(&trouble.Trouble{
 			Kind: "agent_disconnected", Since: inSeconds(since), Next: agentLog(hostOf(a)), Text: "agent " + hostOf(a) + " doesn't respond",
-		}, hostOf(a))
+		}, a.ID(), hostOf(a))
 	})
 }
 
@@ -342,6 +344,37 @@ func missingFrameworks(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 			gone = newAffected(active, f).addAffectedTasks(gone)
 		}
 		found = append(found, gone)
+	}
+	return found
+}
+
+const (
+	// crashWindow is the time in which manyCrashes disconnections of a framework are reported.
+	crashWindow = 10 * time.Minute
+	manyCrashes = 5
+)
+
+// crashingFrameworks returns Marathon and Chronos if they keep losing their connection. systemd restarts them within seconds,
+// so they are connected most of the time. The trouble ends when a connection has lasted twice as long as the former ones.
+func crashingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
+	for _, f := range s.registered {
+		info := f.Fact.Framework
+		recent := slices.DeleteFunc(slices.Clone(f.Disconnections), func(at time.Time) bool { return now.Sub(at) > crashWindow })
+		if len(recent) < manyCrashes || !slices.Contains(packagedFrameworks, info.GetName()) {
+			continue
+		}
+		first, last := recent[0], recent[len(recent)-1]
+		if now.Sub(last) > max(wellAgain, 2*last.Sub(first)/time.Duration(len(recent)-1)) {
+			continue
+		}
+		crashing := &trouble.Trouble{
+			Kind: "framework_restarts", Severity: trouble.Severity_WARNING, Since: inSeconds(first), Next: command("why", nameOfFramework(f)),
+			Text: fmt.Sprintf("framework %s keeps losing its connection, at least %d times so far; it may be crashing", nameOfFramework(f), len(recent)),
+		}
+		if info.GetHostname() != "" {
+			crashing.Next = text.ShellLine("ssh", info.GetHostname()) + " journalctl --unit=" + units.Of(info.GetName()) + " --lines=50"
+		}
+		found = append(found, crashing)
 	}
 	return found
 }

@@ -32,6 +32,8 @@ type Troubles struct {
 	// Silent returns the addresses of nodes that have sent nothing for longer than usual, and since when. Nil:
 	// unknown.
 	Silent func() map[string]time.Time
+	// IsRevoked reports whether the host of an agent was revoked. Nil: none was.
+	IsRevoked func(hostname string) bool
 	// Quorum is set if the masters have a built-in quorum.
 	Quorum bool
 	// Services is ignored.
@@ -73,7 +75,7 @@ func (t *Troubles) visibleSnapshot(who rights.Set) *snapshot {
 	if t.Silent != nil {
 		s.silent = t.Silent()
 	}
-	s.failedStart, s.quorum = t.starts.since, t.Quorum
+	s.failedStart, s.isRevoked, s.quorum = t.starts.since, t.IsRevoked, t.Quorum
 	return s
 }
 

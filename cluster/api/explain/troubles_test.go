@@ -250,3 +250,58 @@ func TestWaitingTasksAreExplained(t *testing.T) {
 		t.Errorf("what the framework reported has changed: %v", waits.Troubles)
 	}
 }
+
+// The agent of a revoked host won't return, so its log doesn't help.
+func TestRevokedHost(t *testing.T) {
+	w := newWorld(t, agentFact("S1", func(a *local.AgentChanged) { a.Connected = false }), &local.AgentRecovering{Agent: agentFact("S2").Agent},
+		&local.AgentForgotten{AgentId: &mesos.AgentID{Value: new("S3")}, Reason: local.AgentForgotten_UNREACHABLE, Hostname: "host-of-S3"},
+		agentFact("S4", func(a *local.AgentChanged) { a.Connected = false }))
+	w.troubles(led)
+	h := &Troubles{Handler: &Handler{View: w.view}, IsRevoked: func(host string) bool { return host != "host-of-S4" }}
+	got := lines(h.visibleSnapshot(rights.Set{}).troubles(night))
+	for _, want := range []string{"--mark_gone S1\n", "--mark_gone S2\n", "--mark_gone S3\n", "ssh host-of-S4 journalctl"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%q is missing in:\n%s", want, got)
+		}
+	}
+}
+
+func TestCrashingMarathon(t *testing.T) {
+	connected := stoppedMarathon()
+	connected.Connected = true
+	for crashes, isReported := range map[int]bool{manyCrashes - 1: false, manyCrashes: true, 30: true} {
+		facts := []any{connected}
+		for range crashes {
+			facts = append(facts, stoppedMarathon(), connected)
+		}
+		w := newWorld(t, facts...)
+		w.troubles(led)
+		s := (&Handler{View: w.view}).snapshot(rights.Set{})
+		if got := lines(s.troubles(time.Now())); strings.HasSuffix(got, "it may be crashing [] ssh s1 journalctl --unit=troupe-marathon --lines=50\n") != isReported {
+			t.Errorf("after %d crashes: %q", crashes, got)
+		}
+		if got := lines(s.troubles(time.Now().Add(5 * time.Minute))); got != "" {
+			t.Errorf("five minutes after %d crashes: %q", crashes, got)
+		}
+	}
+}
+
+func TestAppsOutsideQuota(t *testing.T) {
+	app := func(id, role string, isConfined bool) *local.TaskChanged {
+		fact := taskFact("F", id+".instance-1", id, mesos.TaskState_TASK_RUNNING, 0, "")
+		cpus, _ := resources.Parse("cpus:1", "*")
+		fact.Task.Resources = []*mesos.Resource{proto.CloneOf(cpus.Protos()[0])}
+		fact.Task.Resources[0].AllocationInfo = &mesos.Resource_AllocationInfo{Role: &role}
+		if isConfined {
+			fact.Task.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(rights.ConfinedLabel), Value: new("true")}}}
+		}
+		return fact
+	}
+	w := newWorld(t, agentFact("S1"), frameworkFact("F", "marathon"),
+		app("shop_api_web", "*", true), app("shop_db", "shop", true), app("shop_monitor", "*", false), app("blog_web", "*", true))
+	w.view.Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: []*local.MasterFact{{Fact: &local.MasterFact_Roles{Roles: &local.RolesChanged{
+		Quotas: []*quotav1.QuotaConfig{{Role: new("shop"), Limits: map[string]*mesos.Value_Scalar{"cpus": {Value: new(3.0)}}}}}}}}})
+	if got := w.troubles(led); !strings.HasPrefix(got, "WARNING quota_bypassed: the quota of role shop") || !strings.Contains(got, " [shop_api_web of marathon] ") || strings.Count(got, "\n") != 1 {
+		t.Errorf("got %q", got)
+	}
+}

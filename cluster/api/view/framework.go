@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/cluster/api/state"
@@ -24,7 +25,9 @@ type Framework struct {
 	Executors                     []*Executor
 	Offers                        []*mesos.Offer
 	States                        States
-	node                          *frameworkNode // contains the pages; nil if some tasks are hidden from the reader
+	// Disconnections contains the times at which it last lost its connection to this master, the latest last.
+	Disconnections []time.Time
+	node           *frameworkNode // contains the pages; nil if some tasks are hidden from the reader
 }
 
 // taskPages contains the encoded tasks of a framework by category.
@@ -35,17 +38,18 @@ func (f *Framework) ID() string { return f.Fact.Framework.GetId().GetValue() }
 
 // frameworkNode collects the data for a Framework.
 type frameworkNode struct {
-	id         string
-	fact       *local.FrameworkChanged // nil while only tasks or offers of the framework are known
-	used       resources.Resources
-	tasks      taskIndex
-	superseded map[taskKey]int // see supersede
-	states     States
-	agents     ordered.Set[string, *agentCount, byID]
-	executors  ordered.Map[executorKey, *Executor]
-	offers     offerList
-	pages      taskPages
-	forms      *[forms]taskPages // for the v1 API; nil: not requested yet
+	id             string
+	fact           *local.FrameworkChanged // nil while only tasks or offers of the framework are known
+	used           resources.Resources
+	tasks          taskIndex
+	superseded     map[taskKey]int // see supersede
+	states         States
+	disconnections []time.Time // replaced, never modified
+	agents         ordered.Set[string, *agentCount, byID]
+	executors      ordered.Map[executorKey, *Executor]
+	offers         offerList
+	pages          taskPages
+	forms          *[forms]taskPages // for the v1 API; nil: not requested yet
 }
 
 // agentCount is the number of a framework's current and earlier tasks on an agent.
@@ -86,6 +90,8 @@ func (n *frameworkNode) snapshot(agents offers.Described) *Framework {
 		Offers:      n.offers.values(agents),
 		States:      n.states,
 		node:        n,
+
+		Disconnections: n.disconnections,
 	}
 }
 
@@ -118,6 +124,10 @@ func (v *OfMaster) frameworkChanged(fact *local.FrameworkChanged) {
 	v.frameworksVersion++
 	node := v.frameworkNode(fact.Framework.GetId().GetValue())
 	record(v.away, node.id, !fact.Connected && !fact.Completed)
+	if node.fact.GetConnected() && !fact.Connected {
+		const kept = 10
+		node.disconnections = slices.Concat(node.disconnections[max(0, len(node.disconnections)+1-kept):], []time.Time{time.Now()})
+	}
 	was := node.isCompleted()
 	if was == fact.Completed {
 		node.fact = fact
