@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
+
+	"github.com/troupe-project/troupe/messages/calls"
 )
 
 // A master that reaches no leader doesn't know the grants. Hosts and services can't have any, so they keep all their
@@ -91,5 +93,8 @@ func (g *Grants) refusesUndecided(r *http.Request, rule Rule) bool {
 }
 
 func refuseUndecided(w http.ResponseWriter) {
+	if _, enabled := w.Header()[calls.CodeHeader]; enabled { // like web.SetCode, whose package imports this one
+		w.Header().Set(calls.CodeHeader, calls.CodeNoLeader)
+	}
 	respond(w, http.StatusServiceUnavailable, "No leader elected: "+errUndecided.Error())
 }

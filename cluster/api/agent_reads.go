@@ -15,7 +15,7 @@ import (
 
 func (a *Agent) state(w http.ResponseWriter, r *http.Request) {
 	if !a.recovered() {
-		web.Unavailable("Agent has not finished recovery").Send(w)
+		web.Recovering("Agent").Send(w)
 		return
 	}
 	web.JSON(w, r, a.view.StateBody(access.Rights(r), a.config.Build, a.config.Flags))

@@ -212,7 +212,7 @@ func (m *Master) rights(w http.ResponseWriter, r *http.Request) {
 	who, query := access.Of(r), web.Query(r)
 	switch {
 	case who.IsUndecided() && query.Get("acls") == "true":
-		web.Unavailable("No leader elected").Send(w)
+		web.NoLeader("").Send(w)
 		return
 	case who.IsLimited() && query.Get("grants") != "true": // A daemon of an earlier version would ignore the limits.
 		web.Refuse(http.StatusForbidden, who.Name+" is limited to groups, which the client doesn't support; upgrade it").Send(w)

@@ -153,7 +153,7 @@ func (m *Master) ready(w http.ResponseWriter, r *http.Request) bool {
 		return false
 	}
 	if !m.view.Self().Recovered {
-		web.Unavailable("Master has not finished recovery").Send(w)
+		web.Recovering("Master").Send(w)
 		return false
 	}
 	return true
@@ -167,14 +167,14 @@ func (m *Master) redirect(w http.ResponseWriter, r *http.Request) {
 	self := m.view.Self()
 	leader := self.Leader
 	if leader == nil {
-		text := "No leader elected"
+		details := ""
 		if self.Leaderless != "" {
-			text += ": " + self.Leaderless
+			details += ": " + self.Leaderless
 		}
 		if self.Elsewhere != "" {
-			text += "; another master may lead, which --master=" + self.Elsewhere + " finds"
+			details += "; another master may lead, which --master=" + self.Elsewhere + " finds"
 		}
-		web.Unavailable(text).Send(w)
+		web.NoLeader(details).Send(w)
 		return
 	}
 	location := "//" + net.JoinHostPort(leader.GetHostname(), strconv.Itoa(int(leader.GetPort())))

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/webui"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/version"
 )
@@ -126,10 +127,11 @@ func isDots(segment string) bool { return segment == "." || segment == ".." }
 var (
 	headersToService = []string{
 		"Accept", "Accept-Language", "Content-Type", "Content-Encoding", "If-Match", "If-None-Match", "If-Modified-Since", "Last-Event-Id", "Traceparent", "Tracestate",
-		"Troupe-Expect", version.Header,
+		"Troupe-Expect", version.Header, calls.CodeHeader,
 	}
 	headersFromService = []string{
 		"Allow", "Cache-Control", "Content-Type", "Content-Encoding", "Etag", "Last-Modified", "Marathon-Deployment-Id", "Retry-After", "Vary", version.Header,
+		calls.CodeHeader,
 	}
 )
 

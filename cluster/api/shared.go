@@ -45,6 +45,7 @@ type common struct {
 
 // ServeHTTP implements http.Handler.
 func (c *common) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	web.EnableCodes(w, r)
 	handler := c.routes.Find(r.URL.Path)
 	if handler == nil {
 		handler = c.fallback

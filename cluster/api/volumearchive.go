@@ -34,7 +34,7 @@ func (a *Agent) deployerOfVolume(w http.ResponseWriter, r *http.Request) bool {
 		web.BadRequest("Expecting 'id=value' in query, with the persistence ID of a named volume.\n").Send(w)
 		return false
 	case a.config.Volumes == nil || !a.recovered(): // Until then, it is unknown which containers use the volume.
-		web.Unavailable("Agent has not finished recovery").Send(w)
+		web.Recovering("Agent").Send(w)
 		return false
 	}
 	name, err := a.config.Volumes.Name(r.Context(), id)
@@ -67,7 +67,8 @@ func (a *Agent) volumeArchive(w http.ResponseWriter, r *http.Request) {
 		a.config.Log.Warn().Err(err).Str("volume", name).Msg("backup of a volume failed")
 		panic(http.ErrAbortHandler) // so that the client notices the incomplete archive
 	case errors.Is(err, namedvolume.ErrConflict):
-		web.Refuse(http.StatusConflict, err.Error()).Send(w)
+		web.SetCode(w, http.StatusConflict, err)
+		web.Text(w, http.StatusConflict, err.Error())
 	case errors.Is(err, fs.ErrInvalid):
 		web.BadRequest("%v", err).Send(w)
 	case errors.Is(err, fs.ErrNotExist):

@@ -18,6 +18,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/internal/inroot"
 	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -47,6 +48,12 @@ func (p problem) Unwrap() error { return p.kind }
 var errNoVolume = problem{fs.ErrNotExist, "the volume doesn't exist on this agent"}
 
 func conflict(text string) error { return problem{namedvolume.ErrConflict, text} }
+
+// inUseError is a conflict that ends when the volume's tasks stop.
+type inUseError struct{ error }
+
+func (e inUseError) Unwrap() error { return e.error }
+func (inUseError) GetCode() string { return calls.CodeVolumeInUse }
 
 // Mounts provides the volumes to which containers refer, and their archives. The first three fields are required.
 type Mounts struct {
@@ -363,7 +370,7 @@ func (m *Mounts) alone(ctx context.Context, id string, use func(directory string
 		return err
 	}
 	if len(users) > 0 {
-		return conflict("the volume is in use by a task")
+		return inUseError{conflict("the volume is in use by a task")}
 	}
 	filled, err := isFilled(directory)
 	if err != nil {

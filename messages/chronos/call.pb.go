@@ -25,8 +25,10 @@ const (
 type Refused struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// HTTP status code.
-	Status        int32  `protobuf:"varint,1,opt,name=status" json:"status,omitempty"`
-	Message       string `protobuf:"bytes,2,opt,name=message" json:"message,omitempty"`
+	Status  int32  `protobuf:"varint,1,opt,name=status" json:"status,omitempty"`
+	Message string `protobuf:"bytes,2,opt,name=message" json:"message,omitempty"`
+	// A code of package calls; empty if the status says it all.
+	Code          string `protobuf:"bytes,3,opt,name=code" json:"code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -71,6 +73,13 @@ func (x *Refused) GetStatus() int32 {
 func (x *Refused) GetMessage() string {
 	if x != nil {
 		return x.Message
+	}
+	return ""
+}
+
+func (x *Refused) GetCode() string {
+	if x != nil {
+		return x.Code
 	}
 	return ""
 }
@@ -1282,10 +1291,11 @@ var File_chronos_call_proto protoreflect.FileDescriptor
 
 const file_chronos_call_proto_rawDesc = "" +
 	"\n" +
-	"\x12chronos/call.proto\x12\x0etroupe.chronos\x1a\x11chronos/job.proto\x1a\x14chronos/record.proto\x1a\x12local/rights.proto\";\n" +
+	"\x12chronos/call.proto\x12\x0etroupe.chronos\x1a\x11chronos/job.proto\x1a\x14chronos/record.proto\x1a\x12local/rights.proto\"O\n" +
 	"\aRefused\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\x05R\x06status\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\x06\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\x12\x12\n" +
+	"\x04code\x18\x03 \x01(\tR\x04code\"\x06\n" +
 	"\x04Done\"{\n" +
 	"\x06PutJob\x12%\n" +
 	"\x03job\x18\x01 \x01(\v2\x13.troupe.chronos.JobR\x03job\x12\x1c\n" +

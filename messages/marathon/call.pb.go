@@ -86,7 +86,9 @@ type Refused struct {
 	Message string     `protobuf:"bytes,2,opt,name=message" json:"message,omitempty"`
 	Details []*Problem `protobuf:"bytes,3,rep,name=details" json:"details,omitempty"`
 	// The deployments that conflict with the change.
-	Deployments   []string `protobuf:"bytes,4,rep,name=deployments" json:"deployments,omitempty"`
+	Deployments []string `protobuf:"bytes,4,rep,name=deployments" json:"deployments,omitempty"`
+	// A code of package calls; empty if the status says it all.
+	Code          string `protobuf:"bytes,5,opt,name=code" json:"code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -147,6 +149,13 @@ func (x *Refused) GetDeployments() []string {
 		return x.Deployments
 	}
 	return nil
+}
+
+func (x *Refused) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
 }
 
 type Problem struct {
@@ -2873,12 +2882,13 @@ var File_marathon_call_proto protoreflect.FileDescriptor
 
 const file_marathon_call_proto_rawDesc = "" +
 	"\n" +
-	"\x13marathon/call.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x19marathon/deployment.proto\x1a\x16marathon/scaling.proto\x1a\x14marathon/route.proto\x1a\x12marathon/run.proto\x1a\x13marathon/task.proto\x1a\x14mesos/v1/mesos.proto\"\x91\x01\n" +
+	"\x13marathon/call.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x12local/rights.proto\x1a\x12marathon/app.proto\x1a\x19marathon/deployment.proto\x1a\x16marathon/scaling.proto\x1a\x14marathon/route.proto\x1a\x12marathon/run.proto\x1a\x13marathon/task.proto\x1a\x14mesos/v1/mesos.proto\"\xa5\x01\n" +
 	"\aRefused\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\x05R\x06status\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x122\n" +
 	"\adetails\x18\x03 \x03(\v2\x18.troupe.marathon.ProblemR\adetails\x12 \n" +
-	"\vdeployments\x18\x04 \x03(\tR\vdeployments\"5\n" +
+	"\vdeployments\x18\x04 \x03(\tR\vdeployments\x12\x12\n" +
+	"\x04code\x18\x05 \x01(\tR\x04code\"5\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06errors\x18\x02 \x03(\tR\x06errors\"\xac\x01\n" +

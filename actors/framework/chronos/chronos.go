@@ -27,6 +27,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/internal/membership"
 	"github.com/troupe-project/troupe/actors/framework/journal"
 	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/calls"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
@@ -268,7 +269,9 @@ func refuse(format string, args ...any) *pb.Refused {
 	return &pb.Refused{Status: badRequest, Message: fmt.Sprintf(format, args...)}
 }
 
-func noSuchJob(name string) *pb.Refused { return refuse("Job '%s' not found", name) }
+func noSuchJob(name string) *pb.Refused {
+	return &pb.Refused{Status: badRequest, Message: "Job '" + name + "' not found", Code: calls.CodeNotFound}
+}
 
 func sortedKeys[V any](of map[string]V) []string { return slices.Sorted(maps.Keys(of)) }
 

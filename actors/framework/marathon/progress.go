@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/messages/calls"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -58,6 +59,7 @@ func (m *Marathon) noSuchApp(id string, pod bool) *pb.Refused {
 	refused, record := noSuch(id, pod), m.past.Get(id)
 	if abort := record.GetAbort(); abort != nil && m.sees(id) {
 		refused.Message += "; it was not created, because " + abort.GetReason()
+		refused.Code = calls.CodeNotCreated
 	}
 	return refused
 }

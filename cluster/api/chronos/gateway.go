@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/gateway"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/standby"
+	"github.com/troupe-project/troupe/messages/calls"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 )
 
@@ -62,6 +63,7 @@ func init() {
 
 // ServeHTTP implements http.Handler.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	web.EnableCodes(w, r)
 	path := "/" + strings.Join(strings.FieldsFunc(r.URL.Path, func(c rune) bool { return c == '/' }), "/")
 	if path == "/metrics" || path == "/metrics/prometheus" {
 		g.Serve("/metrics", w, r, func(w http.ResponseWriter, r *http.Request) { g.metrics(w, r, path != "/metrics") })
@@ -78,7 +80,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	sendError(w, http.StatusNotFound, "Unknown path "+path)
+	sendFailure(w, web.Refuse(http.StatusNotFound, "Unknown path "+path).WithCode(calls.CodeUnknownPath))
 }
 
 // handler handles a resource. path is the part after its name.
@@ -126,12 +128,13 @@ func (g *Gateway) leader(w http.ResponseWriter, r *http.Request, _ string) {
 type object = gateway.Object
 
 func sendError(w http.ResponseWriter, status int, message string) {
-	web.Value(w, status, object{"status": http.StatusText(status), "message": message})
+	sendFailure(w, web.Refuse(status, message))
 }
 
 func sendFailure(w http.ResponseWriter, err error) {
 	status, message := gateway.Describe(err)
-	sendError(w, status, message)
+	web.SetCode(w, status, err)
+	web.Value(w, status, object{"status": http.StatusText(status), "message": message})
 }
 
 // jobJSON returns a job in the format of Chronos, with either a schedule or parents. Clients use this to distinguish

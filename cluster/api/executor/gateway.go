@@ -75,7 +75,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		web.Refuse(http.StatusNotImplemented, "").Send(w)
 	default:
 		if !g.Recovered() {
-			web.Unavailable("Agent has not finished recovery").Send(w)
+			web.Recovering("Agent").Send(w)
 			return
 		}
 		g.Call(w, r, &local.HandleExecutorCall{Call: call, Principal: g.Principal(r)})

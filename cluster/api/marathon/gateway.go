@@ -62,6 +62,7 @@ func New(config Config, messenger actors.Messenger, scheduler actors.PID) *Gatew
 
 // ServeHTTP implements http.Handler. It ignores double and trailing slashes, which some clients add.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	web.EnableCodes(w, r)
 	header := w.Header()
 	header.Set("Cache-Control", "no-cache, no-store, must-revalidate")
 	header.Set("Pragma", "no-cache")
@@ -91,7 +92,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	sendError(w, http.StatusNotFound, "URI not found")
+	sendFailure(w, errUnknownPath)
 }
 
 // handler handles a resource. path contains the parts after its name.

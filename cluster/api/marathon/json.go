@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/api/gateway"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/messages/calls"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -72,6 +73,8 @@ func sendError(w http.ResponseWriter, status int, message string) {
 	sendFailure(w, web.Refuse(status, message))
 }
 
+var errUnknownPath = web.Refuse(http.StatusNotFound, "URI not found").WithCode(calls.CodeUnknownPath)
+
 // sendFailure sends an error with its details.
 func sendFailure(w http.ResponseWriter, err error) {
 	status, message := gateway.Describe(err)
@@ -91,6 +94,7 @@ func sendFailure(w http.ResponseWriter, err error) {
 	default:
 		body = object{"message": "Invalid JSON", "details": message}
 	}
+	web.SetCode(w, status, err)
 	web.Value(w, status, body)
 }
 

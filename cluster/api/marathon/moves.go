@@ -16,7 +16,7 @@ func (g *Gateway) moves(w http.ResponseWriter, r *http.Request, path []string) {
 			web.Value(w, http.StatusOK, objectOf(found, "moves", "rebalancing"))
 		}
 	case path[0] != "rebalance":
-		sendError(w, http.StatusNotFound, "URI not found")
+		sendFailure(w, errUnknownPath)
 	case g.Allowed(w, r, http.MethodPost):
 		minimum, ok := minRunningTime(w, r)
 		if !ok {

@@ -24,7 +24,7 @@ func (g *Gateway) routes(w http.ResponseWriter, r *http.Request, path []string) 
 		g.certificate(w, r, strings.ToValidUTF8(path[1], "?"))
 		return
 	case len(path) > 0:
-		sendError(w, http.StatusNotFound, "URI not found")
+		sendFailure(w, errUnknownPath)
 		return
 	}
 	query := r.URL.Query()

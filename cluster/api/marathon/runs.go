@@ -14,7 +14,7 @@ import (
 func (g *Gateway) runs(w http.ResponseWriter, r *http.Request, path []string) {
 	switch {
 	case len(path) > 1:
-		sendError(w, http.StatusNotFound, "URI not found")
+		sendFailure(w, errUnknownPath)
 	case len(path) == 1 && r.Method == http.MethodPut:
 		g.sendRun(w, r, http.StatusOK, &pb.RenewRun{Id: path[0]})
 	case len(path) == 1 && r.Method == http.MethodDelete:

@@ -26,7 +26,7 @@ func (g *Gateway) tasks(w http.ResponseWriter, r *http.Request, path []string) {
 		return
 	}
 	if len(path) > 0 {
-		sendError(w, http.StatusNotFound, "URI not found")
+		sendFailure(w, errUnknownPath)
 		return
 	}
 	if !g.Allowed(w, r, http.MethodGet) {

@@ -39,7 +39,7 @@ func (g *Gateway) volumes(w http.ResponseWriter, r *http.Request, path []string)
 	case "use":
 		change.Kind = pb.ChangeVolume_USE
 	default:
-		sendError(w, http.StatusNotFound, "URI not found")
+		sendFailure(w, errUnknownPath)
 		return
 	}
 	switch {

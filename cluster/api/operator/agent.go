@@ -36,7 +36,7 @@ type Agent struct {
 
 func (a *Agent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !a.View.Self().Recovered {
-		web.Unavailable("Agent has not finished recovery").Send(w)
+		web.Recovering("Agent").Send(w)
 		return
 	}
 	if !web.Allow(w, r, http.MethodPost) {

@@ -15,7 +15,7 @@ const (
 )
 
 // NotAcceptable is sent to clients that accept neither JSON nor protobuf.
-var NotAcceptable = &Refusal{http.StatusNotAcceptable, "Expecting 'Accept' to allow 'application/x-protobuf' or 'application/json'"}
+var NotAcceptable = Refuse(http.StatusNotAcceptable, "Expecting 'Accept' to allow 'application/x-protobuf' or 'application/json'")
 
 // Negotiate selects the format of the response by the Accept header. The default is JSON.
 func Negotiate(r *http.Request) (MediaType, *Refusal) {

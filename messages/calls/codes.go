@@ -1,0 +1,21 @@
+package calls
+
+// CodeHeader contains the code of a refusal, on which clients can depend instead of its text. Only responses to requests
+// with this header have it, so that other clients get the responses of Mesos, Marathon and Chronos.
+const CodeHeader = "Troupe-Code"
+
+// Codes of refusals. Other refusals have the name of their HTTP status, such as conflict or bad_request.
+const (
+	// CodeNoLeader means that no master leads. The request had no effect.
+	CodeNoLeader = "no_leader"
+	// CodeRecovering means that a master or agent has just started. The request had no effect.
+	CodeRecovering = "recovering"
+	// CodeUnknownPath means that the server doesn't have the endpoint.
+	CodeUnknownPath = "unknown_path"
+	// CodeNotFound means that the object of the request doesn't exist.
+	CodeNotFound = "not_found"
+	// CodeNotCreated means that an app doesn't exist because its first deployment was aborted.
+	CodeNotCreated = "not_created"
+	// CodeVolumeInUse means that a task uses the volume.
+	CodeVolumeInUse = "volume_in_use"
+)
