@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"slices"
@@ -15,6 +14,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
 )
@@ -176,27 +176,6 @@ func (m *Masters) recheck(proof string) {
 func (m *Masters) ask(ctx context.Context, proof string, timeout time.Duration) (who Principal, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	leader, err := m.Leader(ctx)
-	if err != nil {
-		return who, fmt.Errorf("find the leading master: %w", err)
-	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, leader+"/rights?acls=true&grants=true", nil)
-	if err != nil {
-		return who, err
-	}
-	request.Header.Set("Authorization", proof)
-	response, err := m.Client.Do(request)
-	if err != nil {
-		return who, fmt.Errorf("ask the leading master: %w", err)
-	}
-	defer response.Body.Close()
-	switch response.StatusCode {
-	case http.StatusOK:
-	case http.StatusUnauthorized, http.StatusForbidden:
-		return who, errUnproved
-	default:
-		return who, fmt.Errorf("the leading master returned %s", response.Status)
-	}
 	var answer struct {
 		Principal string            `json:"principal"`
 		Groups    []string          `json:"groups"`
@@ -207,8 +186,12 @@ func (m *Masters) ask(ctx context.Context, proof string, timeout time.Duration) 
 		// Grants is present for limited principals.
 		Grants map[string]rights.Level `json:"grants"`
 	}
-	if err := json.NewDecoder(io.LimitReader(response.Body, 16<<20)).Decode(&answer); err != nil {
-		return who, fmt.Errorf("read the response of the leading master: %w", err)
+	leader := rest.Client{HTTP: m.Client, Leader: m.Leader, Header: http.Header{"Authorization": {proof}}}
+	_, err = leader.Call(ctx, http.MethodGet, "/rights?acls=true&grants=true", nil, &answer)
+	if status := rest.StatusOf(err); status == http.StatusUnauthorized || status == http.StatusForbidden {
+		return who, errUnproved
+	} else if err != nil {
+		return who, fmt.Errorf("ask the leading master: %w", err)
 	}
 	if answer.Principal == "" { // This master doesn't require authentication, so it has verified nothing.
 		return who, errUnproved

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
 )
@@ -60,22 +61,7 @@ func (m *Masters) askForGrants(ctx context.Context) (enforced bool, err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, recheckInterval)
 	defer cancel()
-	leader, err := m.Leader(ctx)
-	if err != nil {
-		return false, err
-	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, leader+"/health", nil)
-	if err != nil {
-		return false, err
-	}
-	request.Header.Set(enforcesHeader, "?")
-	response, err := m.Client.Do(request)
-	if err != nil {
-		return false, err
-	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return false, errUndecided
-	}
-	return response.Header.Get(enforcesHeader) == "true", nil
+	leader := rest.Client{HTTP: m.Client, Leader: m.Leader, Header: http.Header{enforcesHeader: {"?"}}}
+	header, err := leader.Call(ctx, http.MethodGet, "/health", nil, nil)
+	return err == nil && header.Get(enforcesHeader) == "true", err
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/bluegreen"
+	"github.com/troupe-project/troupe/cluster/rest"
 )
 
 // Marathon is the API of a Marathon instance at http://host:port.
@@ -42,21 +43,13 @@ const (
 )
 
 func (m Marathon) get(ctx context.Context, path, media string) (io.ReadCloser, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(m.Address, "/")+path, nil)
-	if err != nil {
-		return nil, err
-	}
-	request.Header.Set("Accept", media)
+	header := http.Header{"Accept": {media}}
 	for name, value := range m.Header {
-		request.Header.Set(name, value)
+		header.Set(name, value)
 	}
-	response, err := m.Client.Do(request)
+	response, err := rest.Client{HTTP: m.Client, URL: m.Address, Header: header}.Open(ctx, http.MethodGet, path, nil)
 	if err != nil {
 		return nil, err
-	}
-	if response.StatusCode != http.StatusOK {
-		response.Body.Close()
-		return nil, fmt.Errorf("%s returned %s", request.URL.Redacted(), response.Status)
 	}
 	return response.Body, nil
 }

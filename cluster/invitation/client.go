@@ -1,7 +1,6 @@
 package invitation
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
@@ -10,10 +9,10 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"strings"
 	"time"
+
+	"github.com/troupe-project/troupe/cluster/rest"
 )
 
 // Path is the path of Handler on masters.
@@ -44,10 +43,7 @@ func Rejoin(ctx context.Context, master string, token Token, name, secret string
 	}
 	trusted := x509.NewCertPool()
 	trusted.AppendCertsFromPEM(authority)
-	body, err := json.Marshal(request{token.secret[:], name, proofOf(secret, digest(token.secret[:]))})
-	if err != nil {
-		return nil, err
-	}
+	body := request{token.secret[:], name, proofOf(secret, digest(token.secret[:]))}
 	answer, err := send(ctx, &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: trusted}, http.MethodPost, master, body)
 	if err != nil {
 		return nil, err
@@ -56,22 +52,17 @@ func Rejoin(ctx context.Context, master string, token Token, name, secret string
 	return member, json.Unmarshal(answer, member)
 }
 
-func send(ctx context.Context, config *tls.Config, method, master string, body []byte) ([]byte, error) {
-	request, err := http.NewRequestWithContext(ctx, method, "https://"+master+Path, bytes.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	client := http.Client{Timeout: 20 * time.Second, Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}
-	response, err := client.Do(request)
-	if err != nil {
+func send(ctx context.Context, config *tls.Config, method, master string, body any) (answer []byte, err error) {
+	client := &http.Client{Timeout: 20 * time.Second, Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}
+	_, err = rest.Client{HTTP: client, URL: "https://" + master, Limit: mostBytes}.Call(ctx, method, Path, body, &answer)
+	switch refused := rest.Refusal(err); {
+	case err == nil:
+		return answer, nil
+	case refused == nil:
 		return nil, fmt.Errorf("can't reach the master: %w", err)
+	case refused.StatusCode == http.StatusForbidden, refused.StatusCode == http.StatusServiceUnavailable:
+		return nil, errors.New(refused.Text())
+	default:
+		return nil, fmt.Errorf("%s returned %s for %s; run `sudo troupe invite` there", master, refused.Status, Path)
 	}
-	defer response.Body.Close()
-	answer, err := io.ReadAll(io.LimitReader(response.Body, mostBytes))
-	if err == nil && (response.StatusCode == http.StatusForbidden || response.StatusCode == http.StatusServiceUnavailable) {
-		err = errors.New(strings.TrimSpace(string(answer)))
-	} else if err == nil && response.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s returned %s for %s; run `sudo troupe invite` there", master, response.Status, Path)
-	}
-	return answer, err
 }

@@ -1,18 +1,16 @@
 package invitation
 
 import (
-	"bytes"
 	"context"
 	"crypto/hmac"
 	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"strings"
 	"time"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -150,30 +148,16 @@ func (m Master) post(ctx context.Context, path string, request, response any) er
 
 // send makes a request in JSON. A nil response ignores the body.
 func (m Master) send(ctx context.Context, method, path, authorization string, request, response any) error {
-	body, err := json.Marshal(request)
+	body, err := json.Marshal(request) // The handlers expect null instead of an empty body.
 	if err != nil {
 		return err
 	}
-	sent, err := http.NewRequestWithContext(ctx, method, "https://"+m.Address+path, bytes.NewReader(body))
-	if err != nil {
-		return err
+	master := rest.Client{HTTP: m.Client, URL: "https://" + m.Address, Header: http.Header{"Authorization": {authorization}}, Limit: mostListBytes}
+	_, err = master.Call(ctx, method, path, body, response)
+	if refused := rest.Refusal(err); refused != nil {
+		return &refusal{refused.StatusCode, refused.Text()}
 	}
-	sent.Header.Set("Authorization", authorization)
-	received, err := m.Client.Do(sent)
-	if err != nil {
-		return err
-	}
-	defer received.Body.Close()
-	if body, err = io.ReadAll(io.LimitReader(received.Body, mostListBytes)); err != nil {
-		return err
-	}
-	if received.StatusCode != http.StatusOK {
-		return &refusal{received.StatusCode, strings.TrimSpace(string(body))}
-	}
-	if response == nil {
-		return nil
-	}
-	return json.Unmarshal(body, response)
+	return err
 }
 
 // exchange is the request and the response of mergePath.

@@ -13,6 +13,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/opt"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v0"
@@ -163,17 +164,9 @@ func IsMaster(ctx context.Context, address string) bool {
 	}
 	for _, scheme := range []string{"http", "https"} {
 		// All Troupe masters have this endpoint, and no Mesos master does.
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+address+"/masters", nil)
-		if err != nil {
-			return false
-		}
-		answer, err := client.Do(request)
-		if err != nil {
-			continue
-		}
-		answer.Body.Close()
-		if answer.StatusCode != http.StatusBadRequest { // some servers respond with it to plain HTTP on a TLS port
-			return answer.StatusCode == http.StatusNotFound
+		header, err := rest.Client{HTTP: client, URL: scheme + "://" + address}.Call(ctx, http.MethodGet, "/masters", nil, nil)
+		if status := rest.StatusOf(err); header != nil && status != http.StatusBadRequest { // Some servers respond with it to plain HTTP on a TLS port.
+			return status == http.StatusNotFound
 		}
 	}
 	return false

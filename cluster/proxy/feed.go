@@ -2,12 +2,11 @@ package proxy
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,9 +14,9 @@ import (
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/text"
 )
 
 // Consumer uses the routes of a Feed. Its methods are not called concurrently.
@@ -201,17 +200,9 @@ func (f *Feed) get(caller context.Context, path string, timeout time.Duration) (
 	}()
 	ctx, cancel := context.WithTimeout(caller, timeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, *marathon+path, nil)
-	if err != nil {
-		return nil, err
-	}
-	response, err := f.Client.Do(request)
+	_, err = rest.Client{HTTP: f.Client, URL: *marathon, Limit: maxResponse}.Call(ctx, http.MethodGet, path, nil, &content)
 	if failed, ok := err.(*url.Error); ok { // Its text contains the query.
-		return nil, fmt.Errorf("%s: %w", request.URL.Host, failed.Err)
-	}
-	defer response.Body.Close()
-	if content, err = io.ReadAll(io.LimitReader(response.Body, maxResponse)); err == nil && response.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s%s returned %s: %.300s", request.URL.Host, request.URL.Path, response.Status, text.FirstLine(string(content)))
+		failed.URL, _, _ = strings.Cut(failed.URL, "?")
 	}
 	return content, err
 }

@@ -1,16 +1,14 @@
 package secretstore
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
-	"io"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
+	"github.com/troupe-project/troupe/cluster/rest"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -83,36 +81,20 @@ func (c Client) Names(ctx context.Context, prefix string) (names []string, err e
 
 func pathOf(name string) string { return (&url.URL{Path: Path + "/" + name}).EscapedPath() }
 
-const (
-	requestTimeout = 30 * time.Second
-	// longestResponse is enough for the longest list.
-	longestResponse = 16 << 20
-)
+const requestTimeout = 30 * time.Second
 
-func (c Client) send(ctx context.Context, method, path string, body []byte) ([]byte, error) {
+func (c Client) send(ctx context.Context, method, path string, body []byte) (answer []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	leader, err := c.Leader(ctx)
-	if err != nil {
-		return nil, refuse(http.StatusServiceUnavailable, "no leading master: %v", err)
-	}
-	request, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(leader, "/")+path, bytes.NewReader(body))
-	if err != nil {
-		return nil, refuse(http.StatusBadRequest, "%v", err)
-	}
-	response, err := c.HTTP.Do(request)
-	if err != nil {
-		return nil, refuse(http.StatusServiceUnavailable, "the leading master doesn't respond: %v", err)
-	}
-	defer response.Body.Close()
-	answer, err := io.ReadAll(io.LimitReader(response.Body, longestResponse))
-	switch {
-	case err != nil:
-		return nil, refuse(http.StatusServiceUnavailable, "read the response of the leading master: %v", err)
-	case response.StatusCode == http.StatusNotFound && !bytes.Contains(answer, []byte("secret")):
+	_, err = rest.Client{HTTP: c.HTTP, Leader: c.Leader}.Call(ctx, method, path, body, &answer)
+	switch refused := rest.Refusal(err); {
+	case err == nil:
+		return answer, nil
+	case refused == nil:
+		return nil, refuse(http.StatusServiceUnavailable, "no response from a leading master: %v", err)
+	case rest.CodeOf(err) == calls.CodeUnknownPath:
 		return nil, refuse(http.StatusNotImplemented, "the leading master stores no secrets, because it has an earlier version")
-	case response.StatusCode >= http.StatusMultipleChoices:
-		return nil, &Error{response.StatusCode, cmp.Or(strings.TrimSpace(string(answer)), response.Status)}
+	default:
+		return nil, &Error{refused.StatusCode, refused.Text()}
 	}
-	return answer, nil
 }

@@ -2,8 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
@@ -13,6 +11,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 )
 
@@ -93,6 +92,9 @@ func isLocal(address netip.Addr) bool {
 	})
 }
 
+// maxClusterResponse limits responses of the masters that grow with the cluster.
+const maxClusterResponse = 1 << 30
+
 // daemonsAt returns a function that asks the leading master for the addresses of all masters and agents. authorize adds
 // the agent's credential to a request.
 func daemonsAt(client *http.Client, page func() (string, error), authorize func(*http.Request)) func(context.Context) ([]string, error) {
@@ -105,26 +107,13 @@ func daemonsAt(client *http.Client, page func() (string, error), authorize func(
 			Agents  []struct{ PID string } `json:"slaves"`
 			Members []struct{ Address string }
 		}
-		get := func(path string) error {
-			request, err := http.NewRequestWithContext(ctx, http.MethodGet, leader+path, nil)
-			if err != nil {
-				return err
-			}
-			authorize(request)
-			response, err := client.Do(request)
-			if err != nil {
-				return err
-			}
-			defer response.Body.Close()
-			if response.StatusCode != http.StatusOK {
-				return fmt.Errorf("%s returned %s", request.URL, response.Status)
-			}
-			return json.NewDecoder(response.Body).Decode(&answer)
-		}
-		if err := get("slaves"); err != nil {
+		credentials := &http.Request{Header: http.Header{}}
+		authorize(credentials)
+		master := rest.Client{HTTP: client, URL: leader, Header: credentials.Header, Limit: maxClusterResponse}
+		if _, err := master.Call(ctx, http.MethodGet, "/slaves", nil, &answer); err != nil {
 			return nil, err
 		}
-		_ = get("masters") // A single master has no such list.
+		_, _ = master.Call(ctx, http.MethodGet, "/masters", nil, &answer) // A single master has no such list.
 		_, own, _ := strings.Cut(strings.TrimSuffix(leader, "/"), "://")
 		addresses := []string{own}
 		for _, agent := range answer.Agents {

@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/procfs"
 
 	"github.com/troupe-project/troupe/cluster/api"
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cluster/transport"
 	"github.com/troupe-project/troupe/cluster/units"
@@ -189,16 +190,11 @@ func wasSet(before, now time.Time) bool {
 
 // clockOffset returns how far this host's clock is ahead of that of a node.
 func clockOffset(ctx context.Context, client *http.Client, page string) (time.Duration, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, page+"health", nil)
-	if err != nil {
+	header, err := rest.Client{HTTP: client, URL: page}.Call(ctx, http.MethodGet, "/health", nil, nil)
+	if header == nil { // A refusal also has the time.
 		return 0, err
 	}
-	response, err := client.Do(request)
-	if err != nil {
-		return 0, err
-	}
-	response.Body.Close()
-	there, err := http.ParseTime(response.Header.Get("Date"))
+	there, err := http.ParseTime(header.Get("Date"))
 	return time.Now().Round(0).Sub(there).Round(time.Second), err
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/api"
 	"github.com/troupe-project/troupe/cluster/api/operator"
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/webui"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -107,17 +108,9 @@ func askVersions(ctx context.Context, to api.ToAgents, members []*local.QuorumMe
 func askVersion(ctx context.Context, to api.ToAgents, address string) (reported string, missing bool) {
 	ctx, cancel := context.WithTimeout(ctx, versionTimeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, to.Scheme+"://"+address+"/health", nil)
-	if err != nil {
-		return "", true
-	}
-	request.Header.Set(version.Header, version.Reported())
-	response, err := to.Client.Do(request)
-	if err != nil {
-		return "", true
-	}
-	response.Body.Close()
-	return response.Header.Get(version.Header), response.StatusCode != http.StatusOK
+	node := rest.Client{HTTP: to.Client, URL: to.Scheme + "://" + address, Header: http.Header{version.Header: {version.Reported()}}}
+	header, err := node.Call(ctx, http.MethodGet, "/health", nil, nil)
+	return header.Get(version.Header), err != nil
 }
 
 // versions returns those of the masters, and of the instances of Marathon, Chronos and the given framework. Instances of
