@@ -4,7 +4,6 @@ import (
 	"archive/tar"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -250,8 +250,7 @@ func (p planner) printAddresses(ctx context.Context, out io.Writer) {
 				}
 			}
 		}
-		answer, err := p.marathon.Send(ctx, "GET", "/v2/apps"+one.id, nil)
-		if err != nil || json.Unmarshal(answer, &shown) != nil {
+		if p.marathon.Get(ctx, builtin.AppPath(one.id, ""), &shown) != nil {
 			continue // The change is complete, and `troupe app show` lists the ports too.
 		}
 		for _, task := range shown.App.Tasks {

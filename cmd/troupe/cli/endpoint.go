@@ -21,8 +21,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/election"
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -161,14 +163,10 @@ func (e Endpoint) Call(ctx context.Context, call, into proto.Message) error {
 	return nil
 }
 
-// noLeader is part of the response of a master that knows no leader.
-const noLeader = "No leader elected"
-
 // isStarting reports whether a master or agent refused a call because it has just been elected or started.
 func isStarting(err error) bool {
-	refused, is := errors.AsType[*HTTPError](err)
-	return is && refused.Status == http.StatusServiceUnavailable &&
-		(strings.Contains(refused.text, noLeader) || strings.Contains(refused.text, "has not finished recovery"))
+	code := rest.CodeOf(err)
+	return code == calls.CodeNoLeader || code == calls.CodeRecovering
 }
 
 // ChangeMasters asks the leading master to add or remove a master of the built-in quorum.
@@ -207,53 +205,63 @@ func (e Endpoint) AskWith(ctx context.Context, method, path string, body io.Read
 			return nil, nil, err
 		}
 	}
-	target := url.URL{Scheme: e.Scheme, Host: e.Address}
-	target.Path, target.RawQuery, _ = strings.Cut(path, "?")
-	ctx, watch := withTimeout(ctx, e.leading)
-	request, err := http.NewRequestWithContext(ctx, method, target.String(), body)
-	if err != nil {
-		return nil, nil, fmt.Errorf("address %q: %w", e.Address, err)
-	}
+	header := http.Header{"Accept-Encoding": {"identity"}} // compressing a long response takes longer than sending it
 	if body != nil {
-		request.Header.Set("Content-Type", media)
+		header.Set("Content-Type", media)
 	}
 	if media != inJSON {
-		request.Header.Set("Accept", media)
+		header.Set("Accept", media)
 	}
 	for name, value := range headers {
-		request.Header.Set(name, value)
+		header.Set(name, value)
 	}
-	request.Header.Set("Accept-Encoding", "identity") // compressing a long response takes longer than sending it
-	response, err := e.Client.Do(request)
-	if err != nil {
-		defer watch.end()
-		e.leading.failed()
-		if errors.Is(err, io.EOF) && e.Scheme == "http" {
-			return nil, nil, fmt.Errorf("connect to %s: connection closed; if it uses TLS, set --ssl_enabled or --ssl_ca_file", e.Name())
-		}
-		var request *url.Error // which repeats the request
-		if errors.As(err, &request) {
-			err = request.Err
-		}
-		if watch.timedOut() {
-			err = errSilence
-		}
-		return nil, nil, withStatus(StatusUnreachable, fmt.Errorf("connect to %s: %w", e.Name(), err))
+	var target url.URL
+	target.Path, target.RawQuery, _ = strings.Cut(path, "?")
+	ctx, watch := withTimeout(ctx, e.leading)
+	response, err := rest.Client{HTTP: e.Client, URL: e.Scheme + "://" + e.Address, Header: header}.Open(ctx, method, target.RequestURI(), body)
+	if err == nil {
+		watch.body = response.Body
+		return watch, response.Header, nil
 	}
-	watch.body = response.Body
-	if response.StatusCode >= http.StatusMultipleChoices {
-		defer watch.Close()
-		text, _ := io.ReadAll(io.LimitReader(watch, 1024))
-		switch response.StatusCode {
+	defer watch.end()
+	if refused := rest.Refusal(err); refused != nil {
+		text := string(refused.Body[:min(len(refused.Body), 1024)])
+		switch refused.StatusCode {
 		case http.StatusUnauthorized:
-			text = []byte("set --credential to a file with a valid principal and secret, or run `troupe login` if the cluster has an identity provider" + HostCredentialHint())
+			text = "set --credential to a file with a valid principal and secret, or run `troupe login` if the cluster has an identity provider" + HostCredentialHint()
 		case http.StatusForbidden:
-			text = append(bytes.TrimRight(text, ".\n"), HostCredentialHint()...)
+			text = strings.TrimRight(text, ".\n") + HostCredentialHint()
 		}
-		return nil, nil, &HTTPError{response.StatusCode, fmt.Sprintf("%s returned %s for %s: %s", e.Address, response.Status, target.Path, text)}
+		return nil, nil, refusal{&HTTPError{refused.StatusCode, fmt.Sprintf("%s returned %s for %s: %s", e.Address, refused.Status, target.Path, text)}, refused}
 	}
-	return watch, response.Header, nil
+	if isInvalidURL(err) {
+		return nil, nil, fmt.Errorf("address %q: %w", e.Address, err)
+	}
+	e.leading.failed()
+	if errors.Is(err, io.EOF) && e.Scheme == "http" {
+		return nil, nil, fmt.Errorf("connect to %s: connection closed; if it uses TLS, set --ssl_enabled or --ssl_ca_file", e.Name())
+	}
+	if request, is := errors.AsType[*url.Error](err); is { // It repeats the request.
+		err = request.Err
+	}
+	if watch.timedOut() {
+		err = errSilence
+	}
+	return nil, nil, withStatus(StatusUnreachable, fmt.Errorf("connect to %s: %w", e.Name(), err))
 }
+
+func isInvalidURL(err error) bool {
+	failed, is := err.(*url.Error)
+	return is && failed.Op == "parse"
+}
+
+// refusal is an *HTTPError or a *ServiceError, with the response for rest.CodeOf.
+type refusal struct {
+	error
+	response *rest.Error
+}
+
+func (r refusal) Unwrap() []error { return []error{r.error, r.response} }
 
 // Name returns the address, with its source if the user didn't specify it.
 func (e Endpoint) Name() string {

@@ -2,10 +2,10 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
@@ -23,7 +23,7 @@ func (s Service) checkFields(ctx context.Context, body any) error {
 	}
 	s.reported = new(string)
 	_, err := s.Send(ctx, http.MethodGet, s.Sign, nil)
-	if refused, is := errors.AsType[*ServiceError](err); is && refused.StatusCode == http.StatusForbidden && *s.reported != "" {
+	if rest.StatusOf(err) == http.StatusForbidden && *s.reported != "" {
 		err = nil // A user who is limited to groups may not read the path, but the refusal has the version.
 	}
 	if err == nil && version.Level(*s.reported) < level {

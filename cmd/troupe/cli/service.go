@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,8 +13,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
@@ -147,8 +147,8 @@ func (e connectionError) Unwrap() error { return e.error }
 // canRepeat reports whether a request that failed because of a failover can be sent again: it only reads, or the service
 // hasn't received it.
 func canRepeat(err error, reads bool) bool {
-	if refused, is := errors.AsType[*ServiceError](err); is {
-		return reads && refused.StatusCode >= http.StatusBadGateway || strings.Contains(string(refused.Body), noLeader)
+	if status := rest.StatusOf(err); status != 0 {
+		return reads && status >= http.StatusBadGateway || rest.CodeOf(err) == calls.CodeNoLeader
 	}
 	if failed, is := errors.AsType[connectionError](err); is {
 		return reads || !failed.sent
@@ -162,31 +162,28 @@ func (s Service) send(ctx context.Context, method, path string, body any) ([]byt
 	if err != nil {
 		return nil, err
 	}
-	command := ctx
-	ctx, watch := withTimeout(ctx, nil)
-	defer watch.end()
-	var content io.Reader
-	if body != nil {
-		text, err := json.Marshal(body)
-		if err != nil {
-			return nil, err
-		}
-		content = bytes.NewReader(text)
-	}
-	request, err := http.NewRequestWithContext(ctx, method, s.URL(path), content)
-	if err != nil {
+	api := rest.Client{URL: s.URL("")}
+	if _, err := url.Parse(s.URL(path)); err != nil {
 		return nil, UsageError{Err: fmt.Errorf("flag --%s: %w", s.Flag, errors.Unwrap(err))}
 	}
-	if s.reported != nil {
-		request.Header.Set(version.Header, version.Reported())
-	}
-	client, err := s.client(request.URL.String())
-	if err != nil {
+	if api.HTTP, err = s.client(s.URL(path)); err != nil {
 		return nil, err
 	}
-	response, err := client.Do(request)
-	if err != nil && command.Err() != nil {
-		return nil, context.Cause(command) // The user has interrupted the command.
+	if s.reported != nil {
+		api.Header = http.Header{version.Header: {version.Reported()}}
+	}
+	request, watch := withTimeout(ctx, nil)
+	defer watch.end()
+	response, err := api.Open(request, method, path, body)
+	if refused := rest.Refusal(err); refused != nil {
+		s.noteVersion(refused.Header)
+		return nil, s.explainRefusal(ctx, refused)
+	}
+	if err != nil && ctx.Err() != nil {
+		return nil, context.Cause(ctx) // The user has interrupted the command.
+	}
+	if _, sent := err.(*url.Error); err != nil && !sent { // The body can't be encoded.
+		return nil, err
 	}
 	if err != nil {
 		dial, isDial := errors.AsType[*net.OpError](err)
@@ -195,30 +192,37 @@ func (s Service) send(ctx context.Context, method, path string, body any) ([]byt
 		}
 		return nil, connectionError{fmt.Errorf("%w; set --%s to the address of %s", err, s.Flag, s.kind()), !isDial || dial.Op != "dial"}
 	}
+	s.noteVersion(response.Header)
 	watch.body = response.Body
 	defer response.Body.Close()
 	answer, err := io.ReadAll(watch)
 	if err != nil {
 		return nil, connectionError{err, true}
 	}
+	return answer, nil
+}
+
+func (s Service) noteVersion(header http.Header) {
 	if s.reported != nil {
-		*s.reported = response.Header.Get(version.Header)
+		*s.reported = header.Get(version.Header)
 	}
-	if response.StatusCode < http.StatusBadRequest {
-		return answer, nil
-	}
-	if response.StatusCode == http.StatusNotFound && s.Sign != "" {
-		probe := s
-		probe.Sign = ""
-		_, err := probe.send(ctx, http.MethodGet, s.Sign, nil)
-		if refused, isRefused := errors.AsType[*ServiceError](err); isRefused && refused.StatusCode == http.StatusNotFound {
-			return nil, connectionError{fmt.Errorf("no %s at %s; set --%s to its address", s.kind(), s.Name(), s.Flag), false}
+}
+
+// explainRefusal returns a *ServiceError, unless another kind of service has responded.
+func (s Service) explainRefusal(ctx context.Context, refused *rest.Error) error {
+	status := refused.Status
+	switch refused.StatusCode {
+	case http.StatusUnauthorized, http.StatusForbidden:
+		status += HostCredentialHint()
+	case http.StatusNotFound:
+		if sign := s.Sign; sign != "" {
+			s.Sign = ""
+			if _, err := s.send(ctx, http.MethodGet, sign, nil); rest.StatusOf(err) == http.StatusNotFound {
+				return connectionError{fmt.Errorf("no %s at %s; set --%s to its address", s.kind(), s.Name(), s.Flag), false}
+			}
 		}
 	}
-	if response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden {
-		response.Status += HostCredentialHint()
-	}
-	return nil, &ServiceError{response.StatusCode, response.Status, answer}
+	return refusal{&ServiceError{refused.StatusCode, status, refused.Body}, refused}
 }
 
 // client returns the client for a URL of the service. It sends a credential that the user has given for the service or for

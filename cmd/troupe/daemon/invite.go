@@ -20,6 +20,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/invitation"
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/transport"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
@@ -345,15 +346,10 @@ func reachMaster(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+localMaster+"/health", nil)
-	if err != nil {
-		return err
+	if _, err = (rest.Client{HTTP: client, URL: "https://" + localMaster}).Call(ctx, http.MethodGet, "/health", nil, nil); rest.Refusal(err) != nil {
+		return nil
 	}
-	response, err := client.Do(request)
-	if err != nil {
-		return err
-	}
-	return response.Body.Close()
+	return err
 }
 
 // await repeats a check until it succeeds.

@@ -2,10 +2,8 @@ package migrate
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"os"
@@ -19,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/actors/registrar"
 	"github.com/troupe-project/troupe/cluster/predecessor"
 	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -150,18 +149,10 @@ func (f *framework) ask(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, page.JoinPath("/v2/info").String(), nil)
-	if err != nil {
-		return
-	}
-	answer, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return
-	}
-	defer answer.Body.Close()
-	said := &marathon{}
-	if json.NewDecoder(io.LimitReader(answer.Body, longest)).Decode(said) == nil && said.Version != "" {
-		f.marathon = said
+	info := &marathon{}
+	_, err = rest.Client{URL: page.JoinPath("/v2/info").String(), Limit: longest}.Call(ctx, http.MethodGet, "", nil, info)
+	if err == nil && info.Version != "" {
+		f.marathon = info
 	}
 }
 

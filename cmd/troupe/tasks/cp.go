@@ -16,9 +16,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
+	"github.com/troupe-project/troupe/messages/calls"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -84,14 +87,11 @@ func copyTo(ctx context.Context, leader cli.Endpoint, framework, task, from, to 
 		return err
 	}
 	query := url.Values{"container_id": {containerText(container)}, "path": {to}, "name": {filepath.Base(from)}, "mode": {strconv.FormatUint(uint64(info.Mode().Perm()), 8)}}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPut, agent.Scheme+"://"+agent.Address+"/container-file?"+query.Encode(), file)
-	if err != nil {
-		return err
+	var content io.Reader = file
+	if info.Mode().IsRegular() && info.Size() > 0 { // The agent then notices an incomplete file.
+		content = io.NewSectionReader(file, 0, info.Size())
 	}
-	if info.Mode().IsRegular() {
-		request.ContentLength = info.Size()
-	}
-	response, err := insideAgent(agent, request)
+	response, err := insideAgent(ctx, agent, http.MethodPut, "/container-file?"+query.Encode(), nil, content)
 	if err != nil {
 		return err
 	}
@@ -104,11 +104,7 @@ func copyFromImage(ctx context.Context, leader cli.Endpoint, framework, task, fr
 		return err
 	}
 	query := url.Values{"container_id": {containerText(container)}, "path": {from}}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, agent.Scheme+"://"+agent.Address+"/container-file?"+query.Encode(), nil)
-	if err != nil {
-		return err
-	}
-	response, err := insideAgent(agent, request)
+	response, err := insideAgent(ctx, agent, http.MethodGet, "/container-file?"+query.Encode(), nil, nil)
 	if err != nil {
 		return err
 	}
@@ -138,28 +134,20 @@ func containerText(id *mesos.ContainerID) string {
 }
 
 // insideAgent sends a request about the inside of a container, and converts error responses.
-func insideAgent(agent cli.Endpoint, request *http.Request) (*http.Response, error) {
-	response, err := agent.Client.Do(request)
-	if err != nil {
-		return nil, fmt.Errorf("connect to agent %s: %w", agent.Address, err)
-	}
-	if response.StatusCode < http.StatusMultipleChoices {
+func insideAgent(ctx context.Context, agent cli.Endpoint, method, path string, header http.Header, body io.Reader) (*http.Response, error) {
+	response, err := builtin.Agent(agent, header).Open(ctx, method, path, body)
+	switch refused := rest.Refusal(err); {
+	case err == nil:
 		return response, nil
-	}
-	defer response.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(response.Body, 4096))
-	if err != nil {
-		return nil, err
-	}
-	if response.StatusCode == http.StatusNotFound && len(text) == 0 { // The endpoint itself doesn't exist.
+	case refused == nil:
+		return nil, fmt.Errorf("connect to agent %s: %w", agent.Address, err)
+	case rest.CodeOf(err) == calls.CodeUnknownPath:
 		return nil, fmt.Errorf("agent %s can't forward ports and copy files; upgrade it", agent.Address)
+	case refused.StatusCode == http.StatusNotFound:
+		return nil, cli.NotFound(errors.New(refused.Text()))
+	case refused.StatusCode == http.StatusForbidden, refused.StatusCode == http.StatusUnauthorized:
+		return nil, cli.Refused(errors.New(refused.Text()))
+	default:
+		return nil, errors.New(refused.Text())
 	}
-	err = errors.New(cmp.Or(strings.TrimSpace(string(text)), response.Status))
-	switch response.StatusCode {
-	case http.StatusNotFound:
-		err = cli.NotFound(err)
-	case http.StatusForbidden, http.StatusUnauthorized:
-		err = cli.Refused(err)
-	}
-	return nil, err
 }

@@ -1,7 +1,6 @@
 package tasks
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -17,8 +16,10 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/codec"
@@ -116,16 +117,8 @@ func (s execSession) talk(ctx context.Context, screen *terminal.Raw, typed <-cha
 	}
 	go func() {
 		defer close(over)
-		request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.agent.Scheme+"://"+s.agent.Address+"/api/v1", body)
-		if err != nil {
-			return
-		}
-		request.Header.Set("Content-Type", inRecords)
-		request.Header.Set("Message-Content-Type", cli.InProtobuf)
-		response, err := s.agent.Client.Do(request)
-		if err == nil {
-			response.Body.Close()
-		}
+		header := http.Header{"Content-Type": {inRecords}, "Message-Content-Type": {cli.InProtobuf}}
+		_, err := builtin.Agent(s.agent, header).Call(ctx, http.MethodPost, "/api/v1", body, nil)
 		body.CloseWithError(errors.Join(errors.New("command closed its standard input"), err))
 	}()
 	send(&agentv1.Call_AttachContainerInput{Type: agentv1.Call_AttachContainerInput_CONTAINER_ID.Enum(), ContainerId: s.id})
@@ -241,34 +234,27 @@ func converse(ctx context.Context, e cli.Endpoint, call *agentv1.Call) (io.ReadC
 	if err != nil {
 		return nil, err
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, e.Scheme+"://"+e.Address+"/api/v1", bytes.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	request.Header.Set("Content-Type", cli.InProtobuf)
 	// Agents of Mesos reject Message-Accept if the answer is a single message, which they prefer if Accept allows it.
-	request.Header.Set("Accept", cli.InProtobuf)
+	header := http.Header{"Content-Type": {cli.InProtobuf}, "Accept": {cli.InProtobuf}}
 	if call.GetType() != agentv1.Call_WAIT_CONTAINER {
-		request.Header.Set("Accept", inRecords)
-		request.Header.Set("Message-Accept", cli.InProtobuf)
+		header.Set("Accept", inRecords)
+		header.Set("Message-Accept", cli.InProtobuf)
 	}
-	response, err := e.Client.Do(request)
-	if err != nil {
+	response, err := builtin.Agent(e, header).Open(ctx, http.MethodPost, "/api/v1", body)
+	refused := rest.Refusal(err)
+	if err == nil {
+		return response.Body, nil
+	} else if refused == nil {
 		return nil, fmt.Errorf("connect to agent %s: %w", e.Address, err)
 	}
-	if response.StatusCode != http.StatusOK {
-		defer response.Body.Close()
-		text, _ := io.ReadAll(io.LimitReader(response.Body, 4096))
-		refusal := errors.New(strings.TrimSpace(string(text)))
-		if status, err := strconv.Atoi(response.Header.Get(calls.ExitStatusHeader)); err == nil {
-			return nil, unexecuted{refusal, status}
-		}
-		if response.StatusCode == http.StatusForbidden {
-			refusal = errors.New(strings.TrimRight(refusal.Error(), ".") + cli.HostCredentialHint())
-		}
-		return nil, agentRefusal{refusal, response.StatusCode}
+	reason := refused.Text()
+	if status, err := strconv.Atoi(refused.Header.Get(calls.ExitStatusHeader)); err == nil {
+		return nil, unexecuted{errors.New(reason), status}
 	}
-	return response.Body, nil
+	if refused.StatusCode == http.StatusForbidden {
+		reason = strings.TrimRight(reason, ".") + cli.HostCredentialHint()
+	}
+	return nil, agentRefusal{errors.New(reason), refused.StatusCode}
 }
 
 // copyOutput writes the output of a container until it has ended.

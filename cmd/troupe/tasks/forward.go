@@ -251,13 +251,8 @@ func (f *forwarding) connect(ctx context.Context, local, remote int) (io.ReadWri
 // dial opens a connection through the agent. The error is NotFound if the container doesn't run anymore.
 func (t *forwardTarget) dial(port int) (io.ReadWriteCloser, error) {
 	query := url.Values{"container_id": {t.container}, "port": {strconv.Itoa(port)}}
-	request, err := http.NewRequest(http.MethodPost, t.agent.Scheme+"://"+t.agent.Address+"/forward?"+query.Encode(), nil)
-	if err != nil {
-		return nil, err
-	}
-	request.Header.Set("Connection", "Upgrade")
-	request.Header.Set("Upgrade", "tcp")
-	response, err := insideAgent(t.agent, request)
+	upgrade := http.Header{"Connection": {"Upgrade"}, "Upgrade": {"tcp"}}
+	response, err := insideAgent(context.Background(), t.agent, http.MethodPost, "/forward?"+query.Encode(), upgrade, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -19,8 +19,8 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
-	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -67,14 +67,14 @@ func newAppRunCommand() *cobra.Command {
 			return err
 		}
 		err = way.rollOut(command, "PUT", id, app)
-		if lacksPrivatePorts(err) && (*given.port != 0 || *given.file == "") { // Nothing was changed.
+		if builtin.RefusesField(err, "container.portMappings."+privateField) && (*given.port != 0 || *given.file == "") { // Nothing was changed.
 			fmt.Fprintln(command.ErrOrStderr(), "warning: the app's port bypasses the firewall of its host, because this cluster doesn't support private ports yet")
 			for _, mapping := range portMappings(app) {
 				delete(mapping, privateField)
 			}
 			err = way.rollOut(command, "PUT", id, app)
 		}
-		if checked && err != nil && strings.Contains(err.Error(), "/healthChecks(0)") { // Nothing was changed.
+		if checked && builtin.RefusesField(err, "healthChecks") { // Nothing was changed.
 			fmt.Fprintln(command.ErrOrStderr(), "warning: the HEALTHCHECK of the image is ignored, because this cluster doesn't support it yet")
 			delete(app, "healthChecks")
 			err = way.rollOut(command, "PUT", id, app)
@@ -116,29 +116,24 @@ func newAppUpdateCommand() *cobra.Command {
 	return command
 }
 
-// appPath returns the API path of an app. Slashes in IDs are not escaped.
-func appPath(id, below string) string {
-	return "/v2/apps" + (&url.URL{Path: appid.Absolute(id)}).EscapedPath() + below
-}
-
 func newAppListCommand() *cobra.Command {
 	command := &cobra.Command{Use: "list", Short: "List apps with their running instances", Args: cli.NoArguments}
 	set := flags.On(command.Flags())
 	way, listing := defineMarathonPlace(set), cli.DefineListing(set)
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
-			var found struct{ Apps []shownApp }
-			if err := way.call(ctx, "GET", "/v2/apps", nil, &found); err != nil {
+			apps, err := way.apps(ctx, "")
+			if err != nil {
 				return cli.Listed{}, err
 			}
 			waits, err := way.waits(ctx)
-			if err == nil && slices.ContainsFunc(found.Apps, func(app shownApp) bool { return app.TasksRunning < app.Instances }) {
+			if err == nil && slices.ContainsFunc(apps, func(app shownApp) bool { return app.TasksRunning < app.Instances }) {
 				err = way.addLostHosts(ctx, waits)
 			}
-			listed := cli.Listed{Objects: found.Apps, Table: func(out io.Writer) error {
+			listed := cli.Listed{Objects: apps, Table: func(out io.Writer) error {
 				table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 				fmt.Fprintln(table, "APP\tRUNNING\tHEALTHY\tSTATUS")
-				for _, app := range found.Apps {
+				for _, app := range apps {
 					healthy := "-"
 					if len(app.HealthChecks) > 0 {
 						healthy = strconv.Itoa(app.TasksHealthy)
@@ -147,7 +142,7 @@ func newAppListCommand() *cobra.Command {
 				}
 				return table.Flush()
 			}}
-			for _, app := range found.Apps {
+			for _, app := range apps {
 				listed.Names = append(listed.Names, app.ID)
 			}
 			return listed, err
@@ -215,7 +210,7 @@ func newAppScaleCommand() *cobra.Command {
 			return err
 		}
 		// PATCH, because PUT would create a new app if the ID is misspelled.
-		return way.changeApp(command, args[0], "PATCH", appPath(args[0], ""), map[string]any{"instances": instances})
+		return way.changeApp(command, args[0], "PATCH", builtin.AppPath(args[0], ""), map[string]any{"instances": instances})
 	}
 	return command
 }
@@ -265,7 +260,7 @@ func newAppChangeCommand(name, short, method, below string) *cobra.Command {
 				return err
 			}
 		}
-		return way.changeApp(command, args[0], method, appPath(args[0], below), nil)
+		return way.changeApp(command, args[0], method, builtin.AppPath(args[0], below), nil)
 	}
 	return command
 }
@@ -333,14 +328,11 @@ func (a shownApp) failedCheck() string {
 
 // addLostHosts adds the apps that wait for the host of their volumes to waits. The launch queue does not name that host.
 func (p marathonAddress) addLostHosts(ctx context.Context, waits map[string]string) error {
-	var found struct{ Apps []shownApp }
-	if err := p.call(ctx, "GET", "/v2/apps?embed=apps.tasks", nil, &found); err != nil {
-		return err
-	}
-	for _, app := range found.Apps {
+	apps, err := p.apps(ctx, "?embed=apps.tasks")
+	for _, app := range apps {
 		waits[app.ID] = cmp.Or(app.lostHost(), waits[app.ID])
 	}
-	return nil
+	return err
 }
 
 // lostHost describes the unreachable host that has the volumes of an instance; empty if there is none.

@@ -3,7 +3,6 @@ package apps
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -21,27 +20,30 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
-	"github.com/troupe-project/troupe/messages/text"
 )
 
 // marathonAddress configures how the commands for apps access Marathon.
 type marathonAddress struct {
-	cli.Service
+	builtin.MarathonClient
 	force *bool // nil for commands that change nothing
 	quiet *bool // as force
 }
 
 var marathon = builtin.Marathon
 
+func clientOf(service cli.Service) marathonAddress {
+	return marathonAddress{MarathonClient: builtin.MarathonClient{Service: service}}
+}
+
 func defineMarathonPlace(set *flags.Set) marathonAddress {
-	return marathonAddress{Service: marathon.Define(set)}
+	return clientOf(marathon.Define(set))
 }
 
 // marathonAt returns the Marathon at an address, which gets no credentials.
 func marathonAt(address string) marathonAddress {
 	at := marathon
 	at.Address = address
-	return marathonAddress{Service: at}
+	return clientOf(at)
 }
 
 // complete returns the IDs of the apps as shell completions for a command's first argument, without the leading slash,
@@ -51,9 +53,8 @@ func (p marathonAddress) complete(command *cobra.Command, args []string, typed s
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	return cli.CompleteFrom(func(ctx context.Context) (ids []string, err error) {
-		var found struct{ Apps []shownApp }
-		err = p.call(ctx, "GET", "/v2/apps", nil, &found)
-		for _, app := range found.Apps {
+		apps, err := p.apps(ctx, "")
+		for _, app := range apps {
 			ids = append(ids, strings.TrimPrefix(app.ID, "/"))
 		}
 		return ids, err
@@ -95,68 +96,8 @@ func (p marathonAddress) report(command *cobra.Command, id string) error {
 	return err
 }
 
-// call sends a request to Marathon, and decodes the JSON response.
-func (p marathonAddress) call(ctx context.Context, method, path string, body, into any) error {
-	answer, err := p.send(ctx, method, path, body)
-	if err != nil || into == nil {
-		return err
-	}
-	return p.decode(path, answer, into)
-}
-
-func (p marathonAddress) decode(path string, answer []byte, into any) error {
-	if err := json.Unmarshal(answer, into); err != nil {
-		return fmt.Errorf("%s is not a Marathon API: %w", p.Name()+path, err)
-	}
-	return nil
-}
-
-func (p marathonAddress) send(ctx context.Context, method, path string, body any) ([]byte, error) {
-	answer, err := p.Send(ctx, method, path, body)
-	refused, isRefused := errors.AsType[*cli.ServiceError](err)
-	if !isRefused {
-		return answer, err
-	}
-	err = refusedByMarathon(refused.Status, refused.Body)
-	if refused.StatusCode == http.StatusNotFound {
-		err = cli.NotFound(err)
-	}
-	return nil, err
-}
-
-// refusedByMarathon converts an error response into an error, with one line per mistake.
-func refusedByMarathon(status string, answer []byte) error {
-	var refused struct {
-		Message     string
-		Details     json.RawMessage
-		Deployments []struct{ ID string }
-	}
-	if json.Unmarshal(answer, &refused) != nil || refused.Message == "" {
-		if detail := text.FirstLine(string(answer)); detail != "" && !strings.HasPrefix(detail, "<") { // of a master that forwards requests
-			return fmt.Errorf("marathon returned %s: %s", status, cli.Printable(detail))
-		}
-		return fmt.Errorf("marathon returned %s", status)
-	}
-	var mistakes []struct {
-		Path   string
-		Errors []string
-	}
-	message := refused.Message
-	if json.Unmarshal(refused.Details, &mistakes) == nil {
-		for _, mistake := range mistakes {
-			message += "\n  " + mistake.Path + ": " + strings.Join(mistake.Errors, "; ")
-		}
-	} else if len(refused.Details) > 0 {
-		message += ": " + string(refused.Details)
-	}
-	if len(refused.Deployments) > 0 {
-		locked := &lockedError{error: errors.New(message)}
-		for _, d := range refused.Deployments {
-			locked.ids = append(locked.ids, d.ID)
-		}
-		return locked
-	}
-	return errors.New(message)
+func (p marathonAddress) apps(ctx context.Context, query string) ([]shownApp, error) {
+	return builtin.Apps[shownApp](ctx, p.MarathonClient, query)
 }
 
 func (p marathonAddress) app(ctx context.Context, id string) (shownApp, error) {
@@ -165,19 +106,11 @@ func (p marathonAddress) app(ctx context.Context, id string) (shownApp, error) {
 
 func (p marathonAddress) appWith(ctx context.Context, id, query string) (shownApp, error) {
 	var found struct{ App shownApp }
-	err := p.call(ctx, "GET", appPath(id, query), nil, &found)
+	err := p.Get(ctx, builtin.AppPath(id, query), &found)
 	if err == nil && found.App.ID == "" { // "" requests the list of all apps, and * that of a group.
 		err = cli.UsageError{Err: fmt.Errorf("invalid app id %q", id)}
 	}
 	return found.App, err
-}
-
-type shownDeployment struct {
-	ID                      string
-	AffectedApps            []string
-	AffectedPods            []string
-	CurrentStep, TotalSteps int
-	CurrentActions          []struct{ Action string }
 }
 
 // lookAgain is the interval at which a command checks whether a deployment is complete.
@@ -200,11 +133,7 @@ func (p marathonAddress) begin(ctx context.Context, method, path string, body an
 	if *p.force || method == http.MethodDelete {
 		query.Set("force", strconv.FormatBool(*p.force))
 	}
-	path += "?" + query.Encode()
-	answer, err := p.send(ctx, method, path, body)
-	if err == nil && len(answer) > 0 { // The response to the removal of a pod is empty.
-		err = p.decode(path, answer, &begun)
-	}
+	err = p.Call(ctx, method, path+"?"+query.Encode(), body, &begun)
 	return begun, p.explainConflict(ctx, err)
 }
 
@@ -229,22 +158,21 @@ func (p marathonAddress) await(ctx context.Context, begun begunDeployment) error
 	advice := "`troupe app list` shows its progress"
 	interrupted := func() error { return fmt.Errorf("the deployment continues; %s: %w", advice, context.Cause(ctx)) }
 	for gated := false; ; {
-		var deployments []shownDeployment
-		err := p.call(ctx, "GET", "/v2/deployments", nil, &deployments)
+		deployments, err := p.Deployments(ctx)
 		if ctx.Err() != nil {
 			return interrupted()
 		}
 		if err != nil {
 			return err
 		}
-		at := slices.IndexFunc(deployments, func(d shownDeployment) bool { return d.ID == begun.DeploymentID })
+		at := slices.IndexFunc(deployments, func(d builtin.Deployment) bool { return d.ID == begun.DeploymentID })
 		switch {
 		case at < 0 && gated:
 			return p.checkAborted(ctx, begun.DeploymentID)
 		case at < 0, p.gateOf(ctx, deployments[at]).Rollout.awaitsPromotion():
 			return nil
 		}
-		gated = gated || deployments[at].isAtGate()
+		gated = gated || deployments[at].IsAtGate()
 		advice = cancelAdvice(deployments[at])
 		waits, err := p.waits(ctx)
 		if err != nil && ctx.Err() == nil {
@@ -266,7 +194,7 @@ func (p marathonAddress) await(ctx context.Context, begun begunDeployment) error
 }
 
 // cancelAdvice returns advice on how to end a deployment.
-func cancelAdvice(d shownDeployment) string {
+func cancelAdvice(d builtin.Deployment) string {
 	if len(d.AffectedApps) == 0 {
 		return "use --force with another change to replace it"
 	}
@@ -277,7 +205,7 @@ func cancelAdvice(d shownDeployment) string {
 type lockedError struct {
 	error
 	ids         []string
-	deployments []shownDeployment // as far as they still exist
+	deployments []builtin.Deployment // as far as they still exist
 }
 
 // isOwn reports whether the deployment in progress affects only the app or pod to be changed.
@@ -288,15 +216,19 @@ func (l *lockedError) isOwn() bool {
 // explainConflict adds details to the error if a change was rejected because of another deployment: its ID, and what it
 // is waiting for.
 func (p marathonAddress) explainConflict(ctx context.Context, refused error) error {
-	locked, is := errors.AsType[*lockedError](refused)
-	if !is {
+	conflict, is := errors.AsType[*builtin.Refusal](refused)
+	if !is || len(conflict.Deployments) == 0 {
 		return refused
 	}
-	var all []shownDeployment
+	locked := &lockedError{error: refused}
+	for _, d := range conflict.Deployments {
+		locked.ids = append(locked.ids, d.ID)
+	}
 	waits, err := p.waits(ctx)
-	if err != nil || p.call(ctx, "GET", "/v2/deployments", nil, &all) != nil {
-		return refused
+	if err != nil {
+		return locked
 	}
+	all, _ := p.Deployments(ctx) // Marathon's message is sufficient.
 	text := "another deployment is in progress"
 	for _, d := range all {
 		if !slices.Contains(locked.ids, d.ID) {
@@ -309,7 +241,7 @@ func (p marathonAddress) explainConflict(ctx context.Context, refused error) err
 		}
 	}
 	if len(locked.deployments) == 0 {
-		return refused
+		return locked
 	}
 	next := cancelAdvice(locked.deployments[0])
 	if app := p.gateOf(ctx, locked.deployments[0]); app.Rollout.awaitsPromotion() {
@@ -339,7 +271,7 @@ type waiting struct {
 
 func (p marathonAddress) queue(ctx context.Context) ([]waiting, error) {
 	var found struct{ Queue []waiting }
-	err := p.call(ctx, "GET", "/v2/queue", nil, &found)
+	err := p.Get(ctx, "/v2/queue", &found)
 	return found.Queue, err
 }
 

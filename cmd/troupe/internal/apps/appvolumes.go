@@ -15,6 +15,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/volumeflag"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -127,11 +128,11 @@ func (p marathonAddress) ownVolumes(ctx context.Context, id string, pod bool) (v
 		App       struct{ Tasks []instance }
 		Instances []instance
 	}
-	path := appPath(id, "")
+	path := builtin.AppPath(id, "")
 	if pod {
 		path = (&Definition{ID: id, Pod: true}).path() + "::status"
 	}
-	if err := p.call(ctx, "GET", path, nil, &found); err != nil && !cli.IsNotFound(err) {
+	if err := p.Get(ctx, path, &found); err != nil && !cli.IsNotFound(err) {
 		return nil, err
 	}
 	for _, one := range append(found.App.Tasks, found.Instances...) {

@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 )
 
 // blueGreen is a deployment that replaces an app with one of the other color, like zdd of marathon-lb.
@@ -119,7 +120,7 @@ func (d *blueGreen) run(command *cobra.Command) error {
 // group returns the apps of a deployment group, the oldest first.
 func (d *blueGreen) group(ctx context.Context, name string) ([]bluegreen.App, error) {
 	var found struct{ Apps []bluegreen.App }
-	if err := d.call(ctx, "GET", "/v2/apps?embed=apps.tasks&embed=apps.deployments&label="+bluegreen.DeploymentGroup, nil, &found); err != nil {
+	if err := d.Get(ctx, "/v2/apps?embed=apps.tasks&embed=apps.deployments&label="+bluegreen.DeploymentGroup, &found); err != nil {
 		return nil, err
 	}
 	apps := slices.DeleteFunc(found.Apps, func(app bluegreen.App) bool { return app.Labels[bluegreen.DeploymentGroup] != name })
@@ -143,7 +144,7 @@ func (d *blueGreen) begin(ctx context.Context, app *colouredApp, there []bluegre
 		return app.print(d.out)
 	}
 	fmt.Fprintf(d.out, "starting %s with %v instances\n", app.id(), app.definition["instances"])
-	return d.change(ctx, "PUT", appPath(app.id(), ""), app.definition)
+	return d.change(ctx, "PUT", builtin.AppPath(app.id(), ""), app.definition)
 }
 
 // swap runs all remaining steps. Each of them begins with the current state.
@@ -203,7 +204,7 @@ func (d *blueGreen) take(ctx context.Context, swap *bluegreen.Swap, next bluegre
 	switch {
 	case next.Scale != "":
 		fmt.Fprintf(d.out, "scaling %s to %d instances\n", next.Scale, next.Instances)
-		return false, d.change(ctx, "PATCH", appPath(next.Scale, ""), map[string]any{"instances": next.Instances})
+		return false, d.change(ctx, "PATCH", builtin.AppPath(next.Scale, ""), map[string]any{"instances": next.Instances})
 	case next.Kill != nil:
 		if err := d.runHook(ctx, swap, next.Kill); err != nil {
 			return false, err
@@ -212,14 +213,14 @@ func (d *blueGreen) take(ctx context.Context, swap *bluegreen.Swap, next bluegre
 		return false, d.change(ctx, "POST", "/v2/tasks/delete?scale=true", map[string]any{"ids": next.Kill})
 	case next.Delete != "":
 		fmt.Fprintf(d.out, "deleting %s\n", next.Delete)
-		if err := d.change(ctx, "DELETE", appPath(next.Delete, ""), nil); err != nil {
+		if err := d.change(ctx, "DELETE", builtin.AppPath(next.Delete, ""), nil); err != nil {
 			return false, err
 		}
 		if swap.Incoming.Instances == swap.Goal {
 			return true, nil
 		}
 		fmt.Fprintf(d.out, "scaling %s to %d instances\n", swap.Incoming.ID, swap.Goal)
-		return true, d.change(ctx, "PATCH", appPath(swap.Incoming.ID, ""), map[string]any{"instances": swap.Goal})
+		return true, d.change(ctx, "PATCH", builtin.AppPath(swap.Incoming.ID, ""), map[string]any{"instances": swap.Goal})
 	}
 	return true, nil
 }
@@ -229,10 +230,10 @@ func (d *blueGreen) runHook(ctx context.Context, swap *bluegreen.Swap, ids []str
 		return nil
 	}
 	var outgoing, incoming struct{ App map[string]any }
-	if err := d.call(ctx, "GET", appPath(swap.Outgoing.ID, ""), nil, &outgoing); err != nil {
+	if err := d.Get(ctx, builtin.AppPath(swap.Outgoing.ID, ""), &outgoing); err != nil {
 		return err
 	}
-	if err := d.call(ctx, "GET", appPath(swap.Incoming.ID, ""), nil, &incoming); err != nil {
+	if err := d.Get(ctx, builtin.AppPath(swap.Incoming.ID, ""), &incoming); err != nil {
 		return err
 	}
 	hook := exec.CommandContext(ctx, *d.hook, encoded(outgoing.App), encoded(ids), encoded(incoming.App))

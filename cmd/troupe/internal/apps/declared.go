@@ -1,8 +1,8 @@
 package apps
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +16,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/messages/pattern"
 )
 
@@ -27,8 +28,10 @@ type Declared struct{ rollouts }
 func DefineDeclared(set *flags.Set, cluster *cli.Cluster) Declared {
 	service := marathon.DefineAddress(set)
 	service.Cluster = cluster
+	client := clientOf(service)
+	client.force = new(bool)
 	return Declared{rollouts{
-		marathonAddress: marathonAddress{Service: service, force: new(bool)},
+		marathonAddress: client,
 		detach:          new(bool), rollback: new(bool), timeout: new(10 * time.Minute),
 	}}
 }
@@ -83,23 +86,16 @@ var mistakePath = pattern.Of(`^\((\d+)\)(.*)$`)
 // Plan compares definitions with the existing apps and pods. force means that the numbers of instances in the
 // definitions count even if somebody has scaled the apps since. The apps in writers don't count as other writers of volumes.
 func (d Declared) Plan(ctx context.Context, definitions []map[string]any, force bool, writers ...string) ([]PlannedService, []Invalid, error) {
-	answer, err := d.Send(ctx, "POST", declaredPath("/v2/plan", force, writers), plain(definitions))
-	refused, isRefused := errors.AsType[*cli.ServiceError](err)
-	switch {
-	case isRefused && refused.StatusCode == http.StatusNotFound:
-		return nil, nil, fmt.Errorf("%s can't plan changes: it isn't Troupe's Marathon, or is an older version", d.Name())
-	case isRefused:
-		var mistakes struct {
-			Details []struct {
-				Path   string
-				Errors []string
-			}
+	var planned struct {
+		Changes []struct {
+			PlannedService
+			plannedGates
 		}
-		if json.Unmarshal(refused.Body, &mistakes) != nil || len(mistakes.Details) == 0 {
-			return nil, nil, refusedByMarathon(refused.Status, refused.Body)
-		}
+	}
+	err := d.Call(ctx, "POST", declaredPath("/v2/plan", force, writers), plain(definitions), &planned)
+	if refused, is := errors.AsType[*builtin.Refusal](err); is && len(refused.Mistakes) > 0 {
 		var all []Invalid
-		for _, mistake := range mistakes.Details {
+		for _, mistake := range refused.Mistakes {
 			one := Invalid{Path: mistake.Path}
 			if parts := mistakePath().FindStringSubmatch(mistake.Path); parts != nil {
 				one.Index, _ = strconv.Atoi(parts[1])
@@ -110,17 +106,12 @@ func (d Declared) Plan(ctx context.Context, definitions []map[string]any, force 
 			}
 		}
 		return nil, all, nil
-	case err != nil:
-		return nil, nil, err
 	}
-	var planned struct {
-		Changes []struct {
-			PlannedService
-			plannedGates
-		}
+	if err != nil {
+		return nil, nil, cmp.Or(d.Unsupported(err, "can't plan changes"), err)
 	}
-	if err := json.Unmarshal(answer, &planned); err != nil || len(planned.Changes) != len(definitions) {
-		return nil, nil, fmt.Errorf("unexpected response of %s to /v2/plan: %w", d.Name(), err)
+	if len(planned.Changes) != len(definitions) {
+		return nil, nil, fmt.Errorf("unexpected response of %s to /v2/plan", d.Name())
 	}
 	services := make([]PlannedService, len(definitions))
 	for i, change := range planned.Changes {
@@ -305,11 +296,11 @@ func (d Declared) Remove(ctx context.Context, id string, pod bool) error {
 	if err := d.change(ctx, "DELETE", (&Definition{ID: id, Pod: pod}).path(), nil); err != nil || !pod {
 		return err
 	}
-	var all []shownDeployment
-	if err := d.call(ctx, "GET", "/v2/deployments", nil, &all); err != nil {
+	all, err := d.Deployments(ctx)
+	if err != nil {
 		return err
 	}
-	if at := slices.IndexFunc(all, func(one shownDeployment) bool { return slices.Contains(one.AffectedPods, id) }); at >= 0 {
+	if at := slices.IndexFunc(all, func(one builtin.Deployment) bool { return slices.Contains(one.AffectedPods, id) }); at >= 0 {
 		return d.await(ctx, begunDeployment{DeploymentID: all[at].ID})
 	}
 	return nil

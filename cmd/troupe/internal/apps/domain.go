@@ -158,7 +158,7 @@ func (p marathonAddress) appOrDomain(ctx context.Context, name string) (shownApp
 		return app, notFound
 	}
 	var found struct{ Apps []shownApp }
-	if err := p.call(ctx, "GET", "/v2/apps?label="+pb.DomainLabel, nil, &found); err != nil {
+	if err := p.Get(ctx, "/v2/apps?label="+pb.DomainLabel, &found); err != nil {
 		return app, err
 	}
 	for _, one := range found.Apps {

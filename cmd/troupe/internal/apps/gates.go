@@ -14,9 +14,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cluster/api/explain"
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -107,7 +110,7 @@ func promotionAdvice(id string) string {
 // aborts returns the known aborts, oldest first; nil if they can't be read. Other versions of Marathon return deployments
 // instead.
 func (p marathonAddress) aborts(ctx context.Context) (all []*abort) {
-	p.call(ctx, "GET", "/v2/deployments?aborted=true", nil, &all)
+	p.Get(ctx, "/v2/deployments?aborted=true", &all)
 	return slices.DeleteFunc(all, func(a *abort) bool { return a.DeploymentID == "" })
 }
 
@@ -207,7 +210,7 @@ func (a shownApp) explainRollout(e *explain.Explanation) {
 
 // explainNotCreated explains a new app that an abort has deleted. For other apps, it returns the error of the request.
 func (p marathonAddress) explainNotCreated(ctx context.Context, id string, missing error) (*explain.Explanation, error) {
-	if !cli.IsNotFound(missing) || !strings.Contains(missing.Error(), "not created") {
+	if rest.CodeOf(missing) != calls.CodeNotCreated {
 		return nil, missing
 	}
 	for _, a := range slices.Backward(p.aborts(ctx)) {
@@ -225,7 +228,7 @@ func (p marathonAddress) oneOffs(ctx context.Context, id string) (lines []string
 	var found struct {
 		Runs []struct{ ID, DeploymentID, State, Message, TaskID, Host, EndedAt string }
 	}
-	p.call(ctx, "GET", "/v2/runs?"+url.Values{"appId": {id}}.Encode(), nil, &found)
+	p.Get(ctx, "/v2/runs?"+url.Values{"appId": {id}}.Encode(), &found)
 	for _, run := range found.Runs {
 		switch {
 		case run.DeploymentID != "" || run.EndedAt != "":
@@ -238,14 +241,9 @@ func (p marathonAddress) oneOffs(ctx context.Context, id string) (lines []string
 	return lines
 }
 
-// isAtGate reports whether the deployment waits for a release or canaries.
-func (d shownDeployment) isAtGate() bool {
-	return len(d.CurrentActions) > 0 && slices.Contains([]string{"ReleaseApplication", "CanaryApplication"}, d.CurrentActions[0].Action)
-}
-
 // gateOf returns an app of a deployment that waits at a gate, with the state of the gate; otherwise an empty app.
-func (p marathonAddress) gateOf(ctx context.Context, d shownDeployment) (app shownApp) {
-	if d.isAtGate() && len(d.AffectedApps) > 0 {
+func (p marathonAddress) gateOf(ctx context.Context, d builtin.Deployment) (app shownApp) {
+	if d.IsAtGate() && len(d.AffectedApps) > 0 {
 		app, _ = p.rolloutOf(ctx, d.AffectedApps[0])
 	}
 	return app
@@ -286,7 +284,7 @@ also promotes the canaries of other apps in the same step of the deployment. To 
 		}
 		r := &rollout{rollouts: way, out: command.ErrOrStderr(), id: args[0], before: app, seen: map[string]time.Time{}}
 		path := fmt.Sprintf("/v2/deployments/%s/promote?force=%t", url.PathEscape(app.Deployments[0].ID), *way.force)
-		if err := way.call(ctx, "POST", path, nil, &r.begun); err != nil {
+		if err := way.Call(ctx, "POST", path, nil, &r.begun); err != nil {
 			return err
 		}
 		return r.finish(command)

@@ -138,7 +138,7 @@ func (i importer) takeGroups(ctx context.Context, groups []serviceGroup) error {
 			continue
 		}
 		body := map[string]any{"dependencies": group.Dependencies}
-		if _, err := i.to.send(ctx, "PUT", "/v2/groups/"+strings.Trim(group.ID, "/"), body); err != nil {
+		if err := i.to.Call(ctx, "PUT", "/v2/groups/"+strings.Trim(group.ID, "/"), body, nil); err != nil {
 			return fmt.Errorf("dependencies of the group %s: %w", cli.Printable(group.ID), err)
 		}
 	}

@@ -35,7 +35,7 @@ cluster; the credentials for Marathon come from MARATHON_CREDENTIAL, or from its
 		Args: cli.Arguments(1, 2, "an app id"),
 	}
 	set := flags.On(command.Flags())
-	way := marathonAddress{Service: marathon.DefineAddress(set)} // --credential is the cluster's.
+	way := clientOf(marathon.DefineAddress(set)) // --credential is the cluster's.
 	logs := tasks.DefineLogs(command)
 	way.Cluster = cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		app := instanceLogs{way: way, leader: leader, id: args[0], logs: logs}
@@ -169,7 +169,7 @@ func (p marathonAddress) leader(ctx context.Context) (cli.Endpoint, error) {
 			Leader string `json:"mesos_leader_ui_url"`
 		} `json:"marathon_config"`
 	}
-	if err := p.call(ctx, "GET", "/v2/info", nil, &info); err != nil {
+	if err := p.Get(ctx, "/v2/info", &info); err != nil {
 		return cli.Endpoint{}, err
 	}
 	leader, err := url.Parse(info.Config.Leader)

@@ -1,6 +1,7 @@
 package apps
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,11 +47,8 @@ func DefineMoveTimeout(set *flags.Set) *time.Duration {
 
 // moves lists the leaving instances, or all instances on some agents.
 func (p marathonAddress) moves(ctx context.Context, agents []string) (found moves, err error) {
-	err = p.call(ctx, "GET", "/v2/moves?"+url.Values{"agentId": agents}.Encode(), nil, &found)
-	if cli.IsNotFound(err) && err.Error() == "URI not found" {
-		err = fmt.Errorf("%s can't move instances: it isn't Troupe's Marathon, or is an older version", p.Name())
-	}
-	return found, err
+	err = p.Get(ctx, "/v2/moves?"+url.Values{"agentId": agents}.Encode(), &found)
+	return found, cmp.Or(p.Unsupported(err, "can't move instances"), err)
 }
 
 // awaitMoves calls look until it reports the end. If only stuck moves remain or nothing changes, the error names them.
@@ -89,20 +87,20 @@ func awaitMoves(ctx context.Context, timeout time.Duration, look func() (open []
 
 // CheckMoves returns an error unless Marathon can move instances. Other versions would kill them instead.
 func CheckMoves(ctx context.Context, m Marathons) error {
-	_, err := marathonAddress{Service: m.service}.moves(ctx, nil)
+	_, err := clientOf(m.service).moves(ctx, nil)
 	return err
 }
 
 // MoveFrom replaces the instances on deactivated agents elsewhere, and waits until they and the runs there have ended.
 // check is called before instances are marked.
 func MoveFrom(ctx context.Context, m Marathons, agents []string, timeout time.Duration, check func() error) error {
-	p := marathonAddress{Service: m.service}
+	p := clientOf(m.service)
 	return awaitMoves(ctx, timeout, func() (open []move, done bool, err error) {
 		found, err := p.moves(ctx, agents)
 		// An instance may also have been launched just before its agent was deactivated.
 		if err == nil && slices.ContainsFunc(found.Moves, func(one move) bool { return one.State == "movable" }) {
 			if err = check(); err == nil {
-				err = p.call(ctx, "POST", "/v2/tasks/delete?replace=true&minRunningTime="+minRunningTime, map[string]any{"agentIds": agents}, &found)
+				err = p.Call(ctx, "POST", "/v2/tasks/delete?replace=true&minRunningTime="+minRunningTime, map[string]any{"agentIds": agents}, &found)
 			}
 			if err == nil {
 				found, err = p.moves(ctx, agents)
@@ -135,7 +133,7 @@ func (p marathonAddress) rebalance(ctx context.Context, out io.Writer, id string
 	if _, err := p.moves(ctx, nil); err != nil {
 		return err
 	}
-	if err := p.call(ctx, "POST", "/v2/moves/rebalance"+(&url.URL{Path: id}).EscapedPath()+"?minRunningTime="+minRunningTime, nil, &begun); err != nil {
+	if err := p.Call(ctx, "POST", "/v2/moves/rebalance"+(&url.URL{Path: id}).EscapedPath()+"?minRunningTime="+minRunningTime, nil, &begun); err != nil {
 		return err
 	}
 	for _, skipped := range begun.Moves {

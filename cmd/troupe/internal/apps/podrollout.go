@@ -18,15 +18,14 @@ func (r *rollout) read(ctx context.Context) (shownApp, error) {
 		Rollout            progress
 		TerminationHistory []struct{ Message string }
 	}
-	if err := r.call(ctx, "GET", (&Definition{ID: r.id, Pod: true}).path()+"::status?embed=pod.rollout", nil, &status); err != nil {
+	if err := r.Get(ctx, (&Definition{ID: r.id, Pod: true}).path()+"::status?embed=pod.rollout", &status); err != nil {
 		return shownApp{}, err
 	}
 	pod := shownApp{appFields: appFields{ID: r.id, Version: status.Spec.Version, Instances: status.Spec.Scaling.Instances, Rollout: status.Rollout}}
 	for _, ended := range status.TerminationHistory {
 		pod.LastTaskFailure.Message = ended.Message
 	}
-	var deployments []shownDeployment
-	err := r.call(ctx, "GET", "/v2/deployments", nil, &deployments)
+	deployments, err := r.Deployments(ctx)
 	for _, d := range deployments {
 		if slices.Contains(d.AffectedPods, r.id) {
 			pod.Deployments = append(pod.Deployments, struct{ ID string }{d.ID})

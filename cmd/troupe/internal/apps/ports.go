@@ -48,11 +48,6 @@ func (f appFlags) keepPrivate(ctx context.Context, app map[string]any, marathon 
 	return nil
 }
 
-// lacksPrivatePorts reports whether a change was refused because the cluster is not upgraded for its private ports.
-func lacksPrivatePorts(err error) bool {
-	return err != nil && (strings.Contains(err.Error(), "container.portMappings."+privateField) || strings.Contains(err.Error(), "private ports can't be used until"))
-}
-
 // clientsOf contains the words for who can reach a port: for a table, and for a sentence.
 var clientsOf = map[routing.PortAccess]struct{ short, long string }{
 	routing.AccessHost:     {"its host", "only to its host"},

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 )
 
 // DefineRestarts defines the flags for Restart.
@@ -25,7 +26,7 @@ func HasInstances(s Definition) bool { return s.instances() > 0 }
 // fail, the error has the status cli.StatusNotRunning.
 func Restart(ctx context.Context, d Declared, out io.Writer, id string, pod bool) error {
 	r := &rollout{rollouts: d.rollouts, out: out, id: id, pod: pod, seen: map[string]time.Time{}}
-	path := appPath(id, "/restart")
+	path := builtin.AppPath(id, "/restart")
 	if pod {
 		path = (&Definition{ID: id, Pod: true}).path() + "::restart"
 	}

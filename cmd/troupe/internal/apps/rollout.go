@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -95,10 +96,10 @@ func (r *rollout) finish(command *cobra.Command) (err error) {
 
 // begin sends the change. It replaces a deployment that only waits for new instances that fail.
 func (r *rollout) begin(ctx context.Context, method string, body any) (begunDeployment, error) {
-	begun, err := r.marathonAddress.begin(ctx, method, appPath(r.id, ""), body)
+	begun, err := r.marathonAddress.begin(ctx, method, builtin.AppPath(r.id, ""), body)
 	if locked, is := errors.AsType[*lockedError](err); is && r.before.stuck(locked) {
 		fmt.Fprintf(r.out, "%s: replacing the deployment in progress, because its new instances fail\n", r.id)
-		return r.withForce().begin(ctx, method, appPath(r.id, ""), body)
+		return r.withForce().begin(ctx, method, builtin.AppPath(r.id, ""), body)
 	}
 	return begun, err
 }
@@ -129,7 +130,7 @@ func (r *rollout) await(ctx context.Context) error {
 func awaitRollouts(ctx context.Context, all []*rollout) (*rollout, error) {
 	r, err := follow(ctx, slices.Clone(all))
 	if _, failed := errors.AsType[*rolloutFailure](err); err != nil && !failed && ctx.Err() != nil {
-		var deployment shownDeployment
+		var deployment builtin.Deployment
 		if !r.pod {
 			deployment.AffectedApps = []string{r.id}
 		}
@@ -341,13 +342,13 @@ func (r *rollout) restore(ctx context.Context) (string, error) {
 		if r.before.ID != "" {
 			return "", errors.New("no earlier version worked")
 		}
-		return "Deleted the app, because it has no version that worked.", r.withForce().change(ctx, "DELETE", appPath(r.id, ""), nil)
+		return "Deleted the app, because it has no version that worked.", r.withForce().change(ctx, "DELETE", builtin.AppPath(r.id, ""), nil)
 	}
 	back := &rollout{rollouts: r.rollouts, out: r.out, id: r.id, seen: map[string]time.Time{}}
 	if back.before, err = r.rolloutOf(ctx, r.id); err != nil {
 		return "", err
 	}
-	if back.begun, err = r.withForce().begin(ctx, "PUT", appPath(r.id, ""), map[string]any{"version": version}); err != nil {
+	if back.begun, err = r.withForce().begin(ctx, "PUT", builtin.AppPath(r.id, ""), map[string]any{"version": version}); err != nil {
 		return "", err
 	}
 	if err := back.await(ctx); err != nil {

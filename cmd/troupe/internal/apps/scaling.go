@@ -47,7 +47,7 @@ func (p marathonAddress) appOrPod(ctx context.Context, id string) (shownApp, err
 		Instances []struct{ Status string }
 		Scaling   scalingNotes
 	}
-	if p.call(ctx, "GET", (&Definition{ID: id, Pod: true}).path()+"::status"+embedScaling, nil, &status) != nil {
+	if p.Get(ctx, (&Definition{ID: id, Pod: true}).path()+"::status"+embedScaling, &status) != nil {
 		return app, err
 	}
 	pod := appFields{ID: status.ID, Instances: status.Spec.Scaling.Instances, Scaling: status.Scaling}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -63,7 +64,7 @@ func (s *Definition) path() string {
 	if s.Pod {
 		return "/v2/pods" + appid.Absolute(s.ID)
 	}
-	return appPath(s.ID, "")
+	return builtin.AppPath(s.ID, "")
 }
 
 // instances returns the configured number of instances.
@@ -160,7 +161,7 @@ type services struct {
 func (p marathonAddress) services(ctx context.Context) (services, error) {
 	var root serviceGroup
 	const query = "/v2/groups?embed=group.groups&embed=group.apps&embed=group.pods"
-	if err := p.call(ctx, "GET", query, nil, &root); err != nil {
+	if err := p.Get(ctx, query, &root); err != nil {
 		return services{}, fmt.Errorf("list apps of %s: %w", p.Name(), err)
 	}
 	var found services
@@ -257,20 +258,13 @@ func (p marathonAddress) put(ctx context.Context, s *Definition, create bool) er
 	if create && s.Pod {
 		method, path = "POST", "/v2/pods"
 	}
-	if _, err := p.send(ctx, method, path+"?minRunningTime="+minRunningTime, s.Fields); err != nil {
+	if err := p.Call(ctx, method, path+"?minRunningTime="+minRunningTime, s.Fields, nil); err != nil {
 		return err
 	}
 	for {
-		var deployments []struct{ AffectedApps, AffectedPods []string }
-		if err := p.call(ctx, "GET", "/v2/deployments", nil, &deployments); err != nil {
+		deployments, err := p.Deployments(ctx)
+		if err != nil || !slices.ContainsFunc(deployments, func(d builtin.Deployment) bool { return d.Affects(s.ID) }) {
 			return err
-		}
-		busy := false
-		for _, d := range deployments {
-			busy = busy || slices.Contains(append(d.AffectedApps, d.AffectedPods...), s.ID)
-		}
-		if !busy {
-			return nil
 		}
 		if !sleep.For(ctx, lookAgain) {
 			return fmt.Errorf("the deployment of %s continues without this command: %w", s.ID, context.Cause(ctx))

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 )
 
 // Dependencies are imported first, whether apps or groups declare them.
@@ -43,7 +44,7 @@ func TestPodsKeepMaxInstances(t *testing.T) {
 // Special characters of URLs are part of the ID, so that a misspelled ID doesn't match another app.
 func TestAppPaths(t *testing.T) {
 	for id, want := range map[string]string{"web": "/v2/apps/web/restart", "/shop//web/": "/v2/apps/shop/web/restart", "web#2?force=true": "/v2/apps/web%232%3Fforce=true/restart"} {
-		if got := appPath(id, "/restart"); got != want {
+		if got := builtin.AppPath(id, "/restart"); got != want {
 			t.Errorf("%q is at %s, want %s", id, got, want)
 		}
 	}

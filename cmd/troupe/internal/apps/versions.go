@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 )
 
 // versions contains all definitions of an app, newest first.
@@ -28,12 +29,12 @@ type versions struct {
 
 func (p marathonAddress) versions(ctx context.Context, id string) (versions, error) {
 	var found versions
-	if err := p.call(ctx, "GET", appPath(id, "/versions?embed=definitions"), nil, &found); err != nil {
+	if err := p.Get(ctx, builtin.AppPath(id, "/versions?embed=definitions"), &found); err != nil {
 		return found, err
 	}
 	for _, version := range found.Versions[len(found.Definitions):] { // Other Marathon implementations list only the names.
 		var definition map[string]any
-		if err := p.call(ctx, "GET", appPath(id, "/versions/"+version), nil, &definition); err != nil {
+		if err := p.Get(ctx, builtin.AppPath(id, "/versions/"+version), &definition); err != nil {
 			return found, err
 		}
 		found.Definitions = append(found.Definitions, definition)
@@ -158,7 +159,7 @@ func newAppRollbackCommand() *cobra.Command {
 			}
 		}
 		var former map[string]any
-		if way.call(command.Context(), "GET", appPath(args[0], "/versions/"+url.PathEscape(version)), nil, &former) == nil { // The rollback reports errors.
+		if way.Get(command.Context(), builtin.AppPath(args[0], "/versions/"+url.PathEscape(version)), &former) == nil { // The rollback reports errors.
 			if err := way.confirmEffects(command, former); err != nil {
 				return err
 			}

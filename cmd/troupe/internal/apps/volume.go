@@ -66,14 +66,14 @@ func volumePath(id string) string {
 // VolumesOf returns all generations of the named volumes of a Marathon instance.
 func VolumesOf(ctx context.Context, marathon cli.Service) ([]Volume, error) {
 	found := struct{ Volumes []Volume }{}
-	err := marathonAddress{Service: marathon}.call(ctx, "GET", "/v2/volumes", nil, &found)
+	err := clientOf(marathon).Get(ctx, "/v2/volumes", &found)
 	return found.Volumes, withoutVolumes(marathon, err)
 }
 
 // withoutVolumes explains the response of a Marathon instance that doesn't have the resource.
 func withoutVolumes(marathon cli.Service, err error) error {
-	if cli.IsNotFound(err) && strings.Contains(err.Error(), "URI not found") {
-		return cli.NotFound(fmt.Errorf("%s has no named volumes: it isn't Troupe's Marathon, or is an older version", marathon.Name()))
+	if unsupported := clientOf(marathon).Unsupported(err, "has no named volumes"); unsupported != nil {
+		return cli.NotFound(unsupported)
 	}
 	return err
 }
@@ -84,7 +84,7 @@ func (p marathonAddress) volume(ctx context.Context, method, id, action string, 
 		return Volume{}, cli.UsageError{Err: fmt.Errorf("invalid volume name %q", id)}
 	}
 	var found struct{ Volume Volume }
-	err := p.call(ctx, method, volumePath(id)+action, body, &found)
+	err := p.Call(ctx, method, volumePath(id)+action, body, &found)
 	return found.Volume, withoutVolumes(p.Service, err)
 }
 

@@ -12,12 +12,14 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -109,29 +111,22 @@ func (p marathonAddress) transfer(ctx context.Context, volume Volume, method str
 	if err != nil {
 		return nil, fmt.Errorf("find the agent on %s: %w", cli.Printable(volume.Host), err)
 	}
-	target := url.URL{Scheme: agent.Scheme, Host: agent.Address, Path: "/volume-archive", RawQuery: url.Values{"id": {volume.PersistenceID}}.Encode()}
-	request, err := http.NewRequestWithContext(ctx, method, target.String(), archive)
-	if err != nil {
-		return nil, err
-	}
-	request.Header.Set("Accept-Encoding", "identity")
-	response, err := agent.Client.Do(request)
-	if err != nil {
+	path := "/volume-archive?" + url.Values{"id": {volume.PersistenceID}}.Encode()
+	response, err := builtin.Agent(agent, http.Header{"Accept-Encoding": {"identity"}}).Open(ctx, method, path, archive)
+	refused := rest.Refusal(err)
+	if err == nil {
+		return response.Body, nil
+	} else if refused == nil {
 		return nil, fmt.Errorf("transfer the archive to or from agent %s: %w", agent.Address, errors.Unwrap(err))
 	}
-	if response.StatusCode == http.StatusOK {
-		return response.Body, nil
-	}
-	defer response.Body.Close()
-	text, _ := io.ReadAll(io.LimitReader(response.Body, 4096)) // An incomplete message is still useful.
-	reason := cmp.Or(strings.TrimSpace(string(text)), response.Status)
-	if response.StatusCode == http.StatusConflict && strings.HasSuffix(reason, "in use by a task") {
+	reason := refused.Text()
+	if rest.CodeOf(err) == calls.CodeVolumeInUse {
 		reason += "; wait for its job, or stop its app"
 		if len(volume.Apps) > 0 {
 			reason += " with `troupe app scale " + volume.Apps[0] + " 0`"
 		}
 	}
-	if err = errors.New(cli.Printable(volume.Name + ": " + reason)); response.StatusCode < http.StatusInternalServerError {
+	if err = errors.New(cli.Printable(volume.Name + ": " + reason)); refused.StatusCode < http.StatusInternalServerError {
 		err = cli.Refused(err)
 	}
 	return nil, err

@@ -35,7 +35,7 @@ func (m Marathons) In(cluster *cli.Cluster) Marathons {
 // places returns the Marathon instances to query. Addresses that frameworks report get no credentials.
 func (m Marathons) places(ctx context.Context, leader cli.Endpoint) ([]marathonAddress, error) {
 	if named := m.service.Configured(); named.Address != "" {
-		return []marathonAddress{{Service: named}}, nil
+		return []marathonAddress{clientOf(named)}, nil
 	}
 	found, err := leader.ServiceURLs(ctx, "marathon")
 	if err != nil {
@@ -72,7 +72,7 @@ func (m Marathons) Explain(ctx context.Context, leader cli.Endpoint, id string) 
 		explanation, err := place.explain(ctx, leader, id)
 		if err != nil && !cli.IsNotFound(err) && m.service.Configured().Address == "" {
 			// Marathon may require a credential. The master forwards requests with the identity of its user.
-			through := marathonAddress{Service: m.service}
+			through := clientOf(m.service)
 			through.Credential = cli.CredentialFlag{} // It is only for an address that the user has named.
 			if forwarded, other := through.explain(ctx, leader, id); other == nil || cli.IsNotFound(other) || isUntrusted(err) {
 				explanation, err = forwarded, other

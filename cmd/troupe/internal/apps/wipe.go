@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 )
 
@@ -29,7 +30,7 @@ A new instance starts with empty volumes. Named volumes are kept.`,
 				return err
 			}
 		}
-		if err := way.call(command.Context(), http.MethodDelete, appPath(id, "/tasks/"+url.PathEscape(task)+"?wipe=true"), nil, nil); err != nil {
+		if err := way.Call(command.Context(), http.MethodDelete, builtin.AppPath(id, "/tasks/"+url.PathEscape(task)+"?wipe=true"), nil, nil); err != nil {
 			return cli.ForScripts(err)
 		}
 		_, err := fmt.Fprintf(command.OutOrStdout(), "%s: given up\n", cli.Printable(task))

@@ -1,7 +1,12 @@
-// Package builtin describes how commands reach the APIs of the built-in frameworks.
+// Package builtin is the commands' client for the APIs of the built-in frameworks, and for long requests to agents.
 package builtin
 
-import "github.com/troupe-project/troupe/cmd/troupe/cli"
+import (
+	"net/http"
+
+	"github.com/troupe-project/troupe/cluster/rest"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+)
 
 var (
 	// Marathon is the service for apps.
@@ -9,3 +14,8 @@ var (
 	// Chronos is the service for jobs.
 	Chronos = cli.Service{Flag: "chronos", Sign: "/v1/scheduler/leader"}
 )
+
+// Agent returns a client without timeouts, for sessions and transfers.
+func Agent(agent cli.Endpoint, header http.Header) rest.Client {
+	return rest.Client{HTTP: agent.Client, URL: agent.Scheme + "://" + agent.Address, Header: header}
+}

@@ -46,7 +46,7 @@ func (c Chronos) Plan(ctx context.Context, definitions []map[string]any) ([]Plan
 		if refused.StatusCode == http.StatusNotFound {
 			return nil, nil, fmt.Errorf("%s can't plan changes: it isn't Troupe's Chronos, or is an older version", service.Name())
 		}
-		return nil, nil, refusedByChronos(service, refused)
+		return nil, nil, refusedByChronos(service, err)
 	}
 	if err != nil {
 		return nil, nil, err

@@ -11,8 +11,10 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/messages/calls"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -46,8 +48,8 @@ func (p chronosAddress) service() cli.Service {
 func (p chronosAddress) send(ctx context.Context, method, path string, body any) ([]byte, error) {
 	service := p.service()
 	answer, err := service.Send(ctx, method, "/v1/scheduler/"+path, body)
-	if refused, isRefused := errors.AsType[*cli.ServiceError](err); isRefused {
-		return nil, refusedByChronos(service, refused)
+	if rest.Refusal(err) != nil {
+		return nil, refusedByChronos(service, err)
 	}
 	if cli.IsNotFound(err) { // For scripts, "not found" is about the job, not about Chronos.
 		return nil, noChronosError{err}
@@ -55,12 +57,13 @@ func (p chronosAddress) send(ctx context.Context, method, path string, body any)
 	return answer, err
 }
 
-func refusedByChronos(service cli.Service, refused *cli.ServiceError) error {
+func refusedByChronos(service cli.Service, err error) error {
+	refused, _ := errors.AsType[*cli.ServiceError](err)
 	var reason struct{ Message string }
 	if json.Unmarshal(refused.Body, &reason) != nil || reason.Message == "" {
 		return fmt.Errorf("%s returned %s", service.Name(), refused.Status)
 	}
-	if strings.HasSuffix(reason.Message, "not found") { // Chronos doesn't use a specific status code for this.
+	if rest.CodeOf(err) == calls.CodeNotFound { // Its status is 400.
 		return cli.NotFound(errors.New(reason.Message))
 	}
 	return errors.New(reason.Message)

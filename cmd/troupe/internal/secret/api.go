@@ -3,14 +3,15 @@ package secret
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -55,12 +56,13 @@ func change(ctx context.Context, leader cli.Endpoint, method, name, query string
 // send returns the body of the response. Its errors begin with the master's reason, which users need most.
 func send(ctx context.Context, leader cli.Endpoint, method, path string, body []byte) ([]byte, error) {
 	answer, _, err := leader.AskWith(ctx, method, path, bytes.NewReader(body), "application/octet-stream", map[string]string{"Accept": "application/json"})
-	if refused, is := errors.AsType[*cli.HTTPError](err); is {
+	if rest.CodeOf(err) == calls.CodeUnknownPath {
+		return nil, unsupported(leader)
+	}
+	if rest.Refusal(err) != nil {
 		plain, _, _ := strings.Cut(path, "?")
-		if _, reason, _ := strings.Cut(refused.Error(), plain+": "); strings.Contains(reason, "secret") {
-			return nil, refusal{refused, cli.Printable(reason)}
-		} else if strings.HasPrefix(reason, "404 Not Found") {
-			return nil, unsupported(leader)
+		if _, reason, _ := strings.Cut(err.Error(), plain+": "); reason != "" {
+			return nil, refusal{err, cli.Printable(reason)}
 		}
 	}
 	if err != nil {
