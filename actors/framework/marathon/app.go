@@ -18,10 +18,9 @@ type app struct {
 	instances []*instance // in launch order
 	tally     tally       // counts of the instances, valid unless recount is set
 	recount   bool
-	queue     queue
+	queue     *demand   // for its instances
 	coverage  *coverage // only with everyAgent
 	scaler    *scaler   // only with autoscale
-	attempts  attempts  // to preempt other instances
 	vacant    []string  // IDs of the next tasks of instances that have no task now
 	ready     int32     // number of ready instances of the current configuration when failures were last considered
 	level     int       // the value of its entry under keyLevel; 0 if there is none
@@ -30,11 +29,16 @@ type app struct {
 	refusals     []portRefusal
 
 	hasCanaries bool        // It has canaries, or needs some.
-	canaries    *extra      // set while canaries wait for offers
+	canaries    *demand     // set while canaries wait for offers
 	leaving     *pb.Leaving // the mark of one of its leaving instances; nil if it has none
 	pulls       *pulls      // of its current update
 	rebalancer  rebalancer
-	forRun      bool // It is the stand-in of a run; see extra.go.
+}
+
+func newApp(record *pb.AppRecord) *app {
+	a := &app{record: record}
+	a.queue = &demand{app: a}
+	return a
 }
 
 func (a *app) id() string { return a.record.GetId() }
@@ -95,7 +99,7 @@ func (m *Marathon) app(id string) *app {
 	if a := m.apps.Get(id); a != nil {
 		return a
 	}
-	a := &app{record: m.past.Get(id)}
+	a := newApp(m.past.Get(id))
 	if a.record == nil {
 		a.record = &pb.AppRecord{Id: &id}
 	}

@@ -19,15 +19,15 @@ import (
 )
 
 // The autoscaler works in rounds. In each one, an adapter measures the load of an app, and the autoscaler derives a
-// demand: the number of instances for that load. The app grows to a higher demand at once, and shrinks to the highest
-// demand of the last five minutes. Whenever the load is uncertain, the demand is at least the present number.
+// recommendation: the number of instances for that load. The app grows to a higher one at once, and shrinks to the highest
+// one of the last five minutes. Whenever the load is uncertain, the recommendation is at least the present number.
 
 // Meter is the name of the adapter that measures the load of apps on this node; see messages/marathon/scaling.proto.
 const Meter = "load-meter"
 
 const (
 	roundInterval = 15 * time.Second
-	// shrinkRounds is the number of rounds for which a demand holds.
+	// shrinkRounds is the number of rounds for which a recommendation holds.
 	shrinkRounds = int(5 * time.Minute / roundInterval)
 	// warmUpRounds is the number of rounds for which an instance must have been ready before its usage counts.
 	warmUpRounds = int(time.Minute / roundInterval)
@@ -41,10 +41,10 @@ const (
 
 // scaler is the state of an app with autoscale. It is not stored: a new leader begins with the present number.
 type scaler struct {
-	timer   actors.Timer
-	version string         // of the definition in the last round
-	ready   map[string]int // by task ID: the number of rounds since the instance became ready
-	demands []demand       // of the latest rounds, oldest first
+	timer           actors.Timer
+	version         string           // of the definition in the last round
+	ready           map[string]int   // by task ID: the number of rounds since the instance became ready
+	recommendations []recommendation // of the latest rounds, oldest first
 
 	pending uint64 // correlation of the unanswered measurement; 0 if there is none
 	counted int32  // number of instances whose usage it reads
@@ -58,8 +58,8 @@ type scaler struct {
 	since        time.Time // of the present problem: missing data, or a load beyond the maximum
 }
 
-// demand is the result of a round.
-type demand struct {
+// recommendation is the result of a round.
+type recommendation struct {
 	instances int32
 	cause     string // completes the sentence "In the last five minutes, …"
 }
@@ -201,12 +201,12 @@ func (m *Marathon) endRound(s *framework.Session, a *app, measured *pb.LoadMeasu
 	if a.autoscaleProblem() != troubled {
 		sc.since, m.troubles.repeated = s.Now(), true
 	}
-	next := demand{withinRange(policy, sc.needed), "the load was higher"}
+	next := recommendation{withinRange(policy, sc.needed), "the load was higher"}
 	if cause := m.uncertainty(a); cause != "" && next.instances <= present {
-		next = demand{present, cause}
+		next = recommendation{present, cause}
 	}
-	sc.version, sc.demands = latest.GetVersion(), append(sc.demands[max(0, len(sc.demands)-shrinkRounds):], next)
-	if instances := max(next.instances, min(present, sc.highestDemand().instances)); instances != present {
+	sc.version, sc.recommendations = latest.GetVersion(), append(sc.recommendations[max(0, len(sc.recommendations)-shrinkRounds):], next)
+	if instances := max(next.instances, min(present, sc.highestRecommendation().instances)); instances != present {
 		s.Log().Info().Str("app", a.id()).Int32("from", present).Int32("to", instances).Str("load", sc.load).Msg("scaling automatically")
 		m.resize(s, a, withinRange(policy, instances), sc.load)
 	}
@@ -246,7 +246,7 @@ func instancesFor(load float64, present int32) int32 {
 	return int32(min(math.Ceil(load*(1-roundingError)), math.MaxInt32))
 }
 
-// uncertainty returns why the last measurement must not make the app shrink, as a cause of a demand; empty if it may.
+// uncertainty returns why the last measurement must not make the app shrink, as a cause of a recommendation; empty if it may.
 func (m *Marathon) uncertainty(a *app) string {
 	sc, latest := a.scaler, a.definition()
 	switch {
@@ -264,9 +264,9 @@ func (m *Marathon) uncertainty(a *app) string {
 	return ""
 }
 
-// highestDemand returns the latest of the highest demands.
-func (sc *scaler) highestDemand() (highest demand) {
-	for _, one := range sc.demands {
+// highestRecommendation returns the latest of the highest recommendations.
+func (sc *scaler) highestRecommendation() (highest recommendation) {
+	for _, one := range sc.recommendations {
 		if one.instances >= highest.instances {
 			highest = one
 		}
@@ -330,7 +330,7 @@ func (a *app) autoscaleNotes() []*pb.ScalingNote {
 		notes = append(notes, scalingNote("autoscale_waits", "its load is not known yet; usage counts after an instance has been ready for a minute", ""))
 	case withinRange(policy, sc.needed) < present:
 		notes = append(notes, scalingNote("autoscale_holds",
-			fmt.Sprintf("it doesn't shrink to %d yet: in the last five minutes, %s", withinRange(policy, sc.needed), sc.highestDemand().cause), ""))
+			fmt.Sprintf("it doesn't shrink to %d yet: in the last five minutes, %s", withinRange(policy, sc.needed), sc.highestRecommendation().cause), ""))
 	}
 	return notes
 }

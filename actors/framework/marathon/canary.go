@@ -92,10 +92,10 @@ func (m *Marathon) balanceCanaries(s *framework.Session, a *app) []*instance {
 		}
 	}
 	a.hasCanaries = d != nil || len(regular) < len(a.instances)
-	if a.canaries == nil || a.canaries.standIn.queue.missing != missing || a.canaries.standIn.current().GetVersion() != a.definition().GetVersion() || missing == 0 {
+	if a.canaries == nil || a.canaries.missing != missing || a.canaries.version.GetVersion() != a.definition().GetVersion() || missing == 0 {
 		m.withdraw(&a.canaries)
 		if missing > 0 {
-			a.canaries = m.request(s, &extra{key: a.id()}, a.definition(), missing)
+			a.canaries = m.request(s, &demand{purpose: forCanaries, key: a.id(), app: a, version: a.definition()}, missing)
 		}
 	}
 	return regular
@@ -112,15 +112,12 @@ func (i *instance) hasFailedCheck() bool {
 	return false
 }
 
-func (m *Marathon) launchCanary(s *framework.Session, standIn *app, offer *mesos.Offer, found share) *mesos.TaskInfo {
-	a := m.apps.Get(standIn.id())
-	i := m.newInstance(s, standIn, offer, found.ports, taskSuffix)
-	i.app, i.change().Canary = a, new(true)
-	m.add(a, i)
+func (m *Marathon) launchCanary(s *framework.Session, d *demand, offer *mesos.Offer, found share) *mesos.TaskInfo {
+	i := m.newInstance(s, d, offer, found.ports, taskSuffix)
+	m.add(d.app, i)
 	m.keepInstance(i)
-	m.markDirty(a.id())
-	standIn.instances = a.instances
-	return m.taskOf(standIn, i, offer, found.taken, found.ports)
+	m.markDirty(d.app.id())
+	return m.taskOf(d, i, offer, found.taken, found.ports)
 }
 
 // canaryEnded handles a canary whose task has ended by itself. One that was never launched is replaced.

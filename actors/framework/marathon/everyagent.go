@@ -149,7 +149,7 @@ func (m *Marathon) placeOnEveryAgent(s *framework.Session, a *app, left *openOff
 		if !a.coverage.uncovered.Has(agent) {
 			continue
 		}
-		found, why := m.fit(s, a, one.offer, one.room, one.all)
+		found, why := m.fit(s, a.queue, one.offer, one.room, one.all)
 		a.queue.offers.count(s, one.offer, why)
 		if why == suits {
 			m.launchOn(s, a, one, found)

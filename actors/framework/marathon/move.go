@@ -155,7 +155,7 @@ func (i *instance) shownMove(s *framework.Session) *pb.Move {
 	case a.record.GetFailures() >= blockingFailures:
 		move.State, move.Reason = "blocked", fmt.Sprintf("its replacement has failed %d times: %s", a.record.GetFailures(), a.record.GetLastFailure().GetMessage())
 	case a.queue.ready() && s.Now().Sub(a.queue.since) >= patience && s.Now().Sub(a.queue.until) >= patience:
-		move.State, move.Reason = "blocked", "its replacement can't start: "+a.waitReason()
+		move.State, move.Reason = "blocked", "its replacement can't start: "+a.queue.waitReason()
 	default:
 		move.Reason = "its replacement isn't ready yet"
 	}

@@ -53,9 +53,9 @@ func namedPorts(definition *pb.App, offer *mesos.Offer) (named []int32) {
 }
 
 // lacksPorts reports whether the named ports or the addresses of an app are known to be unavailable on an agent.
-func (m *Marathon) lacksPorts(s *framework.Session, a *app, offer *mesos.Offer, named []int32) bool {
-	if slices.ContainsFunc(a.refusals, func(r portRefusal) bool {
-		return r.agentID == offer.GetAgentId().GetValue() && s.Now().Before(r.until) && r.configuration == configurationOf(a.current())
+func (m *Marathon) lacksPorts(s *framework.Session, d *demand, offer *mesos.Offer, named []int32) bool {
+	if d.purpose == forInstances && slices.ContainsFunc(d.app.refusals, func(r portRefusal) bool {
+		return r.agentID == offer.GetAgentId().GetValue() && s.Now().Before(r.until) && r.configuration == configurationOf(d.definition())
 	}) {
 		return true
 	}

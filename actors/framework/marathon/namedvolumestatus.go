@@ -74,13 +74,13 @@ func ifText(condition bool, text string) string {
 }
 
 // volumeProblem returns why volumes keep an app waiting, and the resource that their host lacks; empty if they don't.
-func (m *Marathon) volumeProblem(a *app) (problem, lacks string) {
-	if g := m.laterVolume(a.id()); g != nil {
+func (m *Marathon) volumeProblem(d *demand) (problem, lacks string) {
+	if g := m.laterVolume(d.appID()); g != nil {
 		return fmt.Sprintf("its definition is outdated, probably from a backup: a later one of %s wrote to the volume %s on %s. Apply the latest "+
-			"definition, or continue without that volume with `troupe app restart %s`", g.Seen.WriterVersion, g.Name, volumes.Describe(g.Host, g.Generation, g.Seen), a.id()), ""
+			"definition, or continue without that volume with `troupe app restart %s`", g.Seen.WriterVersion, g.Name, volumes.Describe(g.Host, g.Generation, g.Seen), d.appID()), ""
 	}
 	var first *pb.VolumeRecord
-	for _, name := range volumeNames(a.current()) {
+	for _, name := range volumeNames(d.definition()) {
 		switch g := m.volumes.Current(name); {
 		case g == nil:
 			return fmt.Sprintf("volume %s doesn't exist; create it with `troupe volume create %[1]s`", name), ""
@@ -96,7 +96,7 @@ func (m *Marathon) volumeProblem(a *app) (problem, lacks string) {
 		}
 	}
 	// Offers of other agents end with noReservation, so all other reasons refer to the agent with the volumes.
-	declined := a.queue.offers.declined
+	declined := d.offers.declined
 	why := suits
 	for other := suits + 1; other < reasons; other++ {
 		if other != noReservation && declined[other] > declined[why] {
@@ -105,14 +105,14 @@ func (m *Marathon) volumeProblem(a *app) (problem, lacks string) {
 	}
 	lacks = descriptions[why].lacks
 	switch {
-	case first == nil && a.awaiting() >= a.queue.missing && (why == insufficientCpus || why == insufficientMemory):
-		host := a.instances[slices.IndexFunc(a.instances, (*instance).awaitsVolumes)].agent.host
-		return fmt.Sprintf("%s has its volumes, but not enough free %s; free some there, or roll back with `troupe app rollback %s`", host, lacks, a.id()), lacks
+	case first == nil && d.awaiting() >= d.missing && (why == insufficientCpus || why == insufficientMemory):
+		host := d.app.instances[slices.IndexFunc(d.app.instances, (*instance).awaitsVolumes)].agent.host
+		return fmt.Sprintf("%s has its volumes, but not enough free %s; free some there, or roll back with `troupe app rollback %s`", host, lacks, d.appID()), lacks
 	case first == nil:
 		return "", ""
 	case lacks != "":
 		return fmt.Sprintf("%s has its volume %s, but not enough free %s; free some there, or roll back with `troupe app rollback %s`",
-			first.Host, first.Name, lacks, a.id()), lacks
+			first.Host, first.Name, lacks, d.appID()), lacks
 	case why != suits:
 		return fmt.Sprintf("it can only run on %s, which has its volume %s, and there %s", first.Host, first.Name, descriptions[why].text), ""
 	}

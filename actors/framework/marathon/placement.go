@@ -78,7 +78,7 @@ func (m *Marathon) place(s *framework.Session, to *role, list []*openOffer) {
 			m.placeOnEveryAgent(s, a, left)
 			continue
 		}
-		around := m.spreadOf(a)
+		around := m.spreadOf(a.queue)
 		for a.queue.ready() {
 			best, found := m.choose(s, around, left)
 			if best == nil || m.awaitBetterOffer(s, around) {
@@ -101,7 +101,7 @@ func (m *Marathon) launchOn(s *framework.Session, a *app, on *openOffer, found s
 	}
 	a.queue.missing--
 	on.launched++
-	m.useClaim(on.offer.GetAgentId().GetValue(), a)
+	m.useClaim(on.offer.GetAgentId().GetValue(), a.queue)
 	switch {
 	case resident(a.current()):
 		on.operations = append(on.operations, m.launchResident(s, a, on.offer, found)...)
@@ -146,10 +146,10 @@ type share struct {
 	disks []*mesos.Resource // for persistent volumes
 }
 
-// fit returns the resources for one more instance, or the reason why the offer is not suitable. room contains the free
+// fit returns the resources for one more task, or the reason why the offer is not suitable. room contains the free
 // resources of the offer, and all contains all of its disks and GPUs.
-func (m *Marathon) fit(s *framework.Session, a *app, offer *mesos.Offer, room, all resources.Resources) (share, reason) {
-	definition := a.current()
+func (m *Marathon) fit(s *framework.Session, d *demand, offer *mesos.Offer, room, all resources.Resources) (share, reason) {
+	definition := d.definition()
 	room = m.usable(definition, room)
 	wanted := m.needsOf(definition)
 	switch {
@@ -157,17 +157,17 @@ func (m *Marathon) fit(s *framework.Session, a *app, offer *mesos.Offer, room, a
 		return share{}, noReservation
 	case room.IsEmpty():
 		return share{}, unfulfilledRole
-	case !m.canRunInRegion(definition, placeOf(offer)), !a.allows(definition, placeOf(offer)):
+	case !m.canRunInRegion(definition, placeOf(offer)), !d.allows(placeOf(offer)):
 		return share{}, unfulfilledConstraint
-	case m.isOutdated(s, a, offer):
+	case m.isOutdated(s, d, offer):
 		return share{}, outdatedAgent
-	case m.lacksNetwork(a, definition, offer):
+	case m.lacksNetwork(d, offer):
 		return share{}, noRouter
-	case a.awaiting() >= a.queue.missing:
+	case d.awaiting() >= d.missing:
 		return share{}, noReservation
 	case inMaintenance(offer, s.Now(), m.config.Draining):
 		return share{}, agentMaintenance
-	case m.isClaimed(offer.GetAgentId().GetValue(), a):
+	case m.isClaimed(offer.GetAgentId().GetValue(), d):
 		return share{}, claimedAgent
 	case wanted.CPUs() > room.CPUs():
 		return share{}, insufficientCpus
@@ -179,7 +179,7 @@ func (m *Marathon) fit(s *framework.Session, a *app, offer *mesos.Offer, room, a
 		return share{}, insufficientGpus
 	}
 	named := namedPorts(definition, offer)
-	if m.lacksPorts(s, a, offer, named) {
+	if m.lacksPorts(s, d, offer, named) {
 		return share{}, insufficientPorts
 	}
 	ports, enough := m.choosePorts(portsOf(definition), room.Ports(), named)
@@ -279,17 +279,19 @@ func (m *Marathon) selectsRegion(constraints []constraint, candidate location) b
 		slices.ContainsFunc(constraints, func(c constraint) bool { return c.field == fieldRegion || c.field == fieldZone })
 }
 
-// allows reports whether the app's constraints allow one more instance in a location.
-func (a *app) allows(definition *pb.App, candidate location) bool {
-	if len(definition.GetConstraints()) == 0 || a.coverage != nil { // The coverage contains only selected agents.
+// allows reports whether the constraints allow one more task in a location.
+func (d *demand) allows(candidate location) bool {
+	definition := d.definition()
+	if len(definition.GetConstraints()) == 0 || d.coverage() != nil { // The coverage contains only selected agents.
 		return true
 	}
-	return allowedBy(constraintsOf(definition), candidate, a.locations(definition), int(definition.GetInstances()))
+	return allowedBy(constraintsOf(definition), candidate, d.locations(), int(definition.GetInstances()))
 }
 
 // locations returns where the instances run that count for constraints.
-func (a *app) locations(definition *pb.App) (others []location) {
-	for _, i := range a.instances {
+func (d *demand) locations() (others []location) {
+	definition := d.definition()
+	for _, i := range d.peers() {
 		if !i.stale(definition) && i.record.GetLeaving() == nil && i.state != mesos.TaskState_TASK_UNREACHABLE {
 			others = append(others, i.agent.location)
 		}

@@ -19,7 +19,7 @@ import (
 
 // launchPod creates and launches an instance of a pod.
 func (m *Marathon) launchPod(s *framework.Session, a *app, offer *mesos.Offer, found share) *mesos.Offer_Operation {
-	i := m.newInstance(s, a, offer, found.ports, "")
+	i := m.newInstance(s, a.queue, offer, found.ports, "")
 	operation := m.groupOf(s, a, i, offer, found.taken, found.ports, 1)
 	m.add(a, i)
 	m.keepInstance(i)

@@ -53,13 +53,13 @@ type spareRoom struct {
 // roomClaim keeps an agent free for an instance.
 type roomClaim struct {
 	location
-	app     *app      // or the stand-in of its release or canaries
+	demand  *demand
 	victims []string  // IDs of their tasks
 	freed   time.Time // when the victims had stopped; zero before
 	used    bool      // The instance was launched, or is not needed any more.
 }
 
-// attempts is the history of an app's claims.
+// attempts is the history of a demand's claims.
 type attempts struct {
 	next time.Time // earliest time of the next search for victims
 	// successes counts the used claims since the last failure. An app can have that many additional claims, so that it
@@ -69,12 +69,12 @@ type attempts struct {
 	noVictims bool   // The last search has found no agent.
 }
 
-// recentAttempts returns the attempts of an app unless they belong to an earlier wait.
-func (a *app) recentAttempts() attempts {
-	if a.attempts.next.Before(a.queue.since) {
+// recentAttempts returns the attempts of a demand unless they belong to an earlier wait.
+func (d *demand) recentAttempts() attempts {
+	if d.attempts.next.Before(d.since) {
 		return attempts{}
 	}
-	return a.attempts
+	return d.attempts
 }
 
 func validatePriority(p *problems, a *pb.App) {
@@ -110,21 +110,21 @@ func (p *preemption) recordSpare(s *framework.Session, one *openOffer) {
 	}
 }
 
-// isClaimed reports whether a claim of another app keeps an app off an agent.
-func (m *Marathon) isClaimed(agent string, a *app) bool {
+// isClaimed reports whether a claim of another app keeps a demand off an agent.
+func (m *Marathon) isClaimed(agent string, d *demand) bool {
 	c := m.preemption.claims.Get(agent)
-	if c == nil || c.app.id() == a.id() {
+	if c == nil || c.demand.appID() == d.appID() {
 		return false
 	}
-	claimant := c.app.priority()
-	return a.priority() < claimant || a.priority() == claimant && !c.used
+	claimant := c.demand.priority()
+	return d.priority() < claimant || d.priority() == claimant && !c.used
 }
 
 // useClaim records a launch on an agent. Only the claimant and apps with higher priorities can launch on a claimed one.
-func (m *Marathon) useClaim(agent string, a *app) {
+func (m *Marathon) useClaim(agent string, d *demand) {
 	if c := m.preemption.claims.Get(agent); c != nil && !c.used {
 		c.used = true
-		a.attempts.successes++
+		d.attempts.successes++
 	}
 }
 
@@ -143,8 +143,8 @@ func (m *Marathon) preemptionDue(s *framework.Session) {
 			p.spare.Delete(id)
 		}
 	}
-	if a, others := m.nextClaimant(s); a != nil {
-		m.preemptFor(s, a)
+	if d, others := m.nextClaimant(s); d != nil {
+		m.preemptFor(s, d)
 		if others {
 			delay = searchInterval
 		}
@@ -155,12 +155,12 @@ func (m *Marathon) preemptionDue(s *framework.Session) {
 // reviewClaims ends the claims that have expired.
 func (m *Marathon) reviewClaims(s *framework.Session) {
 	for agent, c := range m.preemption.claims.All() {
-		a := c.app
-		if a.definition() == nil {
+		d := c.demand
+		if d.purpose == forInstances && d.app.definition() == nil {
 			m.preemption.claims.Delete(agent)
 			continue
 		}
-		c.used = c.used || a.queue.missing == 0
+		c.used = c.used || d.missing == 0
 		c.victims = slices.DeleteFunc(c.victims, func(id string) bool {
 			return m.instances[id] == nil || m.instances[id].state == mesos.TaskState_TASK_UNREACHABLE
 		})
@@ -174,17 +174,17 @@ func (m *Marathon) reviewClaims(s *framework.Session) {
 		for _, r := range m.roles.All() {
 			r.more = r.more || r.waiting.Len()+r.extras.Len() > 0 // The agent was declined for the waiting apps.
 		}
-		if !c.used && a.queue.ready() {
-			a.attempts = attempts{next: s.Now().Add(pauseAfterFailure), failedOn: c.host}
+		if !c.used && d.ready() {
+			d.attempts = attempts{next: s.Now().Add(pauseAfterFailure), failedOn: c.host}
 			m.count("preemptions.failed.counter")
-			s.Log().Warn().Str("app", a.id()).Str("host", c.host).Msg("the resources of preempted instances were not offered")
+			s.Log().Warn().Str("app", d.appID()).Str("host", c.host).Msg("the resources of preempted instances were not offered")
 		}
 	}
 }
 
-// nextClaimant returns the app with the highest priority among those that have waited long enough; nil if there is
-// none. Among equals, it is the one whose last search is oldest. It can be the stand-in of a release or of canaries.
-func (m *Marathon) nextClaimant(s *framework.Session) (next *app, others bool) {
+// nextClaimant returns the demand with the highest priority among those that have waited long enough; nil if there is
+// none. Among equals, it is the one whose last search is oldest.
+func (m *Marathon) nextClaimant(s *framework.Session) (next *demand, others bool) {
 	now, lowest := s.Now(), int32(0)
 	if now.Sub(m.preemption.since) < preemptAfter {
 		return nil, false
@@ -195,50 +195,49 @@ func (m *Marathon) nextClaimant(s *framework.Session) (next *app, others bool) {
 	waiting := m.waitingExtras()
 	for r := range m.roles.Values() {
 		for id := range r.waiting.All() {
-			waiting = append(waiting, m.apps.Get(id))
+			waiting = append(waiting, m.apps.Get(id).queue)
 		}
 	}
-	for _, a := range waiting {
-		q := &a.queue
+	for _, d := range waiting {
 		// An app that has just launched an instance may find room for more.
-		if a.priority() <= lowest || now.Before(a.attempts.next) || now.Sub(q.offers.lastUsed) < preemptionInterval ||
-			now.Sub(q.since) < preemptAfter || now.Sub(q.until) < preemptAfter {
+		if d.priority() <= lowest || now.Before(d.attempts.next) || now.Sub(d.offers.lastUsed) < preemptionInterval ||
+			now.Sub(d.since) < preemptAfter || now.Sub(d.until) < preemptAfter {
 			continue
 		}
 		others = next != nil
-		if next == nil || a.priority() > next.priority() || a.priority() == next.priority() && a.attempts.next.Before(next.attempts.next) {
-			next = a
+		if next == nil || d.priority() > next.priority() || d.priority() == next.priority() && d.attempts.next.Before(next.attempts.next) {
+			next = d
 		}
 	}
 	return next, others
 }
 
-// preemptFor claims agents for the waiting instances of an app.
-func (m *Marathon) preemptFor(s *framework.Session, a *app) {
+// preemptFor claims agents for the waiting tasks of a demand.
+func (m *Marathon) preemptFor(s *framework.Session, d *demand) {
 	var claimed []location
 	for _, c := range m.preemption.claims.All() {
-		if c.app == a && !c.used {
+		if c.demand == d && !c.used {
 			claimed = append(claimed, c.location)
 		}
 	}
-	a.attempts = attempts{next: s.Now().Add(preemptionInterval), successes: a.recentAttempts().successes}
-	wanted := min(a.queue.missing-a.awaiting(), 1+a.attempts.successes, maxClaims) - len(claimed)
+	d.attempts = attempts{next: s.Now().Add(preemptionInterval), successes: d.recentAttempts().successes}
+	wanted := min(d.missing-d.awaiting(), 1+d.attempts.successes, maxClaims) - len(claimed)
 	if wanted <= 0 {
 		return
 	}
-	chosen := m.chooseVictims(s, a, claimed, wanted)
+	chosen := m.chooseVictims(s, d, claimed, wanted)
 	if len(chosen) == 0 && len(claimed) == 0 {
-		a.attempts.next, a.attempts.noVictims = s.Now().Add(preemptAfter), true
+		d.attempts.next, d.attempts.noVictims = s.Now().Add(preemptAfter), true
 	}
 	for _, on := range chosen {
 		if len(on.victims) == 0 {
 			continue // Instances that are already stopping make enough room.
 		}
-		c := &roomClaim{location: on.agent.location, app: a}
+		c := &roomClaim{location: on.agent.location, demand: d}
 		m.preemption.claims.Set(on.agent.id.GetValue(), c)
 		for _, victim := range on.victims {
 			c.victims = append(c.victims, victim.taskID)
-			m.preempt(s, victim.instance, m.apps.Get(a.id()))
+			m.preempt(s, victim.instance, m.apps.Get(d.appID()))
 		}
 	}
 }
@@ -265,8 +264,8 @@ func (m *Marathon) preempt(s *framework.Session, victim *instance, by *app) {
 // preemptionText adds to the problem of a waiting app what priorities have to do with it.
 func (a *app) preemptionText() string {
 	switch last := a.record.GetLastPreemption(); {
-	case a.recentAttempts().failedOn != "":
-		return "; preemption on " + a.attempts.failedOn + " has failed"
+	case a.queue.recentAttempts().failedOn != "":
+		return "; preemption on " + a.queue.attempts.failedOn + " has failed"
 	case last.GetVictimAppId() == a.id() && parseMoment(last.GetTimestamp()) >= momentOf(a.queue.since):
 		return "; it was preempted by " + last.GetAppId()
 	}
@@ -290,11 +289,11 @@ func (m *Marathon) priorityNotes(s *framework.Session, a *app) (notes []*pb.Scal
 		}
 	}
 	switch {
-	case waits && a.recentAttempts().failedOn != "":
+	case waits && a.queue.recentAttempts().failedOn != "":
 		notes = append(notes, scalingNote("preemption_failed",
-			fmt.Sprintf("the room that was made on %s was not offered; the next attempt is at %s", a.attempts.failedOn, timeText(a.attempts.next)),
+			fmt.Sprintf("the room that was made on %s was not offered; the next attempt is at %s", a.queue.attempts.failedOn, timeText(a.queue.attempts.next)),
 			"Another framework took the room, the role's quota is used up, or the agent is deactivated: troupe roles, troupe agents"))
-	case waits && a.recentAttempts().noVictims && a.priority() > 0:
+	case waits && a.queue.recentAttempts().noVictims && a.priority() > 0:
 		notes = append(notes, scalingNote("no_victims", "stopping instances with lower priorities would not make room on any suitable agent", ""))
 	}
 	return notes

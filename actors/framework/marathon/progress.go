@@ -77,8 +77,8 @@ func (m *Marathon) gateTrouble(s *framework.Session, d *deployment, a *app) *tro
 			}
 		}
 	}
-	if request != nil && s.Now().Sub(request.standIn.queue.since) > usualWait {
-		waits := m.waitTrouble(request.standIn)
+	if request != nil && s.Now().Sub(request.since) > usualWait {
+		waits := m.waitTrouble(request)
 		waits.Severity, waits.Text = trouble.Severity_WARNING, what+" of "+waits.Text
 		return waits
 	}

@@ -24,7 +24,7 @@ type pulls struct {
 	configuration string
 	images        []*pb.App // pull definitions of the new images; nil once old instances may stop
 	all           ordered.Map[string, *pull]
-	request       *extra          // set while a pull waits for an offer
+	request       *demand         // set while a pull waits for an offer
 	agents        map[string]bool // IDs of those that have completed a pull
 }
 
@@ -153,7 +153,7 @@ func (m *Marathon) ensurePull(s *framework.Session, a *app, image *pb.App, on *a
 func (m *Marathon) queuePull(s *framework.Session, p *pull) {
 	p.enter(s, pullWaiting, pullOfferTimeout)
 	m.withdraw(&p.app.pulls.request) // A new request revives declined offers.
-	p.app.pulls.request = m.request(s, &extra{key: p.app.id() + pullInfix, pulls: true}, p.definition, 1)
+	p.app.pulls.request = m.request(s, &demand{purpose: forPull, key: p.app.id() + pullInfix, app: p.app, version: p.definition}, 1)
 }
 
 // enter sets the state, and a timer unless the timeout is 0.
@@ -263,8 +263,11 @@ func (m *Marathon) stopPulls(s *framework.Session, a *app) {
 }
 
 // coldCost returns the part of the placementCost that prefers agents with the app's new images.
-func (a *app) coldCost(agent string) int {
-	return countTrue(a.pulls != nil && len(a.pulls.agents) > 0 && !a.pulls.agents[agent])
+func (d *demand) coldCost(agent string) int {
+	if d.purpose != forInstances || d.app.pulls == nil {
+		return 0
+	}
+	return countTrue(len(d.app.pulls.agents) > 0 && !d.app.pulls.agents[agent])
 }
 
 // unfinishedPulls returns the pulls of an app for clients.

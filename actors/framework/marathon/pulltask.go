@@ -57,9 +57,8 @@ func imageOf(definition *pb.App) string { return definition.GetContainer().GetDo
 func (m *Marathon) launchPull(s *framework.Session, p *pull, on *openOffer) {
 	definition, room := proto.CloneOf(p.definition), m.usable(p.definition, on.room)
 	definition.Cpus, definition.Mem = new(min(pullCPUs, room.CPUs().Float())), new(min(pullMem, room.Mem().Float()))
-	standIn := &app{record: &pb.AppRecord{Id: definition.Id, Versions: []*pb.App{definition}, Running: definition.Version}, forRun: true}
-	standIn.queue.missing = 1
-	found, why := m.fit(s, standIn, on.offer, on.room, on.all)
+	d := &demand{purpose: forPull, app: p.app, version: definition, missing: 1}
+	found, why := m.fit(s, d, on.offer, on.room, on.all)
 	if why != suits || found.taken.IsEmpty() {
 		return
 	}
@@ -71,7 +70,7 @@ func (m *Marathon) launchPull(s *framework.Session, p *pull, on *openOffer) {
 		made:  &origin{version: p.app.current().GetVersion(), configuration: p.app.pulls.configuration},
 	}
 	m.pulling.Set(p.task.taskID, p)
-	task := m.taskOf(standIn, p.task, on.offer, found.taken, nil)
+	task := m.taskOf(d, p.task, on.offer, found.taken, nil)
 	task.Name, task.Discovery = new("pull."+task.GetName()), nil // The app's name in DNS is only for its instances.
 	on.tasks = append(on.tasks, task)
 }

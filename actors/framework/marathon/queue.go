@@ -11,17 +11,13 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
-// queue is the state of an app that waits for suitable offers, or for the end of a delay after failed tasks.
-type queue struct {
-	missing int // number of instances to launch
-	since   time.Time
-	delay   time.Duration // last delay; 0 if nothing has failed
-	until   time.Time     // shown to clients; the end is determined by a timer
-	pause   uint64        // number of delays, used to ignore outdated timers
-	paused  bool
-	held    bool // It has waited for a better offer.
-
-	offers offerTally
+// backoff is the state of an app that waits for the end of a delay, usually after failed tasks.
+type backoff struct {
+	delay  time.Duration // last delay; 0 if nothing has failed
+	until  time.Time     // shown to clients; the end is determined by a timer
+	pause  uint64        // number of delays, used to ignore outdated timers
+	paused bool
+	held   bool // It has waited for a better offer.
 }
 
 // viable is how long a task must run to reset the delay: its failure then counts as the first one.
@@ -34,20 +30,8 @@ func (i *instance) ranFor(s *framework.Session, d time.Duration) bool {
 }
 
 // failedRecently reports whether the tasks that replaced failed ones haven't run long enough yet.
-func (q *queue) failedRecently(s *framework.Session) bool {
-	return q.delay > 0 && s.Now().Sub(q.until) < viable
-}
-
-// ready reports whether the app can use offers.
-func (q *queue) ready() bool { return q.missing > 0 && !q.paused }
-
-// want sets the number of missing instances.
-func (q *queue) want(s *framework.Session, missing int) {
-	// Information about offers is only needed while the app waits, and takes much memory.
-	if q.missing == 0 || missing == 0 {
-		q.since, q.offers, q.held = s.Now(), offerTally{}, false
-	}
-	q.missing = missing
+func (b *backoff) failedRecently(s *framework.Session) bool {
+	return b.delay > 0 && s.Now().Sub(b.until) < viable
 }
 
 // noteFailure records the last failed task of an app for clients.
@@ -159,18 +143,17 @@ func (m *Marathon) resumeQueue(a *app) {
 
 func (m *Marathon) findQueue(s *framework.Session, msg *pb.FindQueue) {
 	found := &pb.QueueFound{}
-	for _, a := range m.queues() {
-		q := &a.queue
-		if q.missing == 0 || !m.sees(a.definition().GetId()) {
+	for _, q := range m.queues() {
+		if !m.sees(q.appID()) {
 			continue
 		}
 		item := &pb.QueueItem{
-			App: m.apps.Get(a.id()).definition(), Count: int32(q.missing), Since: q.since.UTC().Format(timeFormat),
+			App: m.apps.Get(q.appID()).definition(), Count: int32(q.missing), Since: q.since.UTC().Format(timeFormat),
 			ProcessedOffers: q.offers.processed, UnusedOffers: q.offers.unused, Rejections: q.offers.rejections(),
 			LastUnusedOfferAt: timeText(q.offers.lastUnused), LastUsedOfferAt: timeText(q.offers.lastUsed),
 		}
 		if !q.paused {
-			item.VolumeProblem, _ = m.volumeProblem(a)
+			item.VolumeProblem, _ = m.volumeProblem(q)
 		}
 		if msg.Offers {
 			item.LastUnused = m.visibleOffers(q.offers.unusedOffers())

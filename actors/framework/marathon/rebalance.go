@@ -27,7 +27,7 @@ const (
 
 // rebalancer is the state of an app's rebalancing that isn't stored.
 type rebalancer struct {
-	search *extra // set while it waits for an offer
+	search *demand // set while it waits for an offer
 	timer  actors.Timer
 	moved  int32
 }
@@ -114,7 +114,7 @@ func (m *Marathon) continueRebalancing(s *framework.Session, a *app) {
 	case m.locks[a.id()] != nil || !a.canMove(), settled && (a.record.Rebalancing.GetMoves() == 0 || len(a.crowdedAgents()) == 0):
 		m.endRebalancing(s, a)
 	case settled && r.search == nil:
-		r.search = m.request(s, &extra{key: a.id() + " move", move: true}, a.current(), 1)
+		r.search = m.request(s, &demand{purpose: forMove, key: a.id() + " move", app: a, version: a.current()}, 1)
 		r.endAfter(s, a, emptierAgentWait)
 	case !settled && (r.search != nil || r.timer == 0):
 		m.withdraw(&r.search)
@@ -130,16 +130,16 @@ func (r *rebalancer) endAfter(s *framework.Session, a *app, wait time.Duration) 
 // moveToEmptierAgent starts a move if one of the offers is suitable for it. The offer is still unused when the app's queue
 // gets its turn.
 func (m *Marathon) moveToEmptierAgent(s *framework.Session, a *app, offers []*openOffer) {
-	standIn, byAgent := a.rebalancer.search.standIn, a.instancesByAgent()
-	defer func() { standIn.instances = nil }()
+	search, byAgent := a.rebalancer.search, a.instancesByAgent()
+	defer func() { search.moving = nil }()
 	for _, crowd := range a.crowdedAgents() {
 		youngest := crowd[len(crowd)-1]
-		standIn.instances = slices.DeleteFunc(slices.Clone(a.instances), func(i *instance) bool { return i == youngest })
+		search.moving = youngest
 		for _, one := range offers {
 			if len(byAgent[one.offer.GetAgentId().GetValue()]) > len(crowd)-2 {
 				continue
 			}
-			if _, why := m.fit(s, standIn, one.offer, one.room, one.all); why == suits {
+			if _, why := m.fit(s, search, one.offer, one.room, one.all); why == suits {
 				a.record.Rebalancing.Moves = new(a.record.Rebalancing.GetMoves() - 1)
 				a.rebalancer.moved++
 				m.keep(a)

@@ -72,7 +72,7 @@ func (m *Marathon) launchResident(s *framework.Session, a *app, offer *mesos.Off
 	if isPod(a.current()) {
 		suffix = ""
 	}
-	i := m.newInstance(s, a, offer, found.ports, suffix)
+	i := m.newInstance(s, a.queue, offer, found.ports, suffix)
 	for n, volume := range persistentVolumes(a.current()) {
 		uuid := s.NewID()
 		id := flatID(a.id()) + "#" + sandboxPath(volume.GetContainerPath(), n) + "#" + uuid
@@ -144,7 +144,7 @@ func (m *Marathon) operationFor(
 	if isPod(a.current()) {
 		return m.groupOf(s, a, i, offer, taken, ports, n)
 	}
-	return launchOperation(m.taskOf(a, i, offer, taken, ports))
+	return launchOperation(m.taskOf(a.queue, i, offer, taken, ports))
 }
 
 func launchOperation(tasks ...*mesos.TaskInfo) *mesos.Offer_Operation {
@@ -204,7 +204,7 @@ func (m *Marathon) relaunch(s *framework.Session, i *instance, offer *mesos.Offe
 	recreate := i.record.GetUnconfirmed() && reserved.IsEmpty()
 	operations, reserved := m.repeatCreation(s, i, reserved)
 	switch {
-	case m.isOutdated(s, a, offer):
+	case m.isOutdated(s, a.queue, offer):
 		return nil, room, outdatedAgent
 	case !recreate && !m.complete(a, i, reserved):
 		return nil, room, noReservation
@@ -226,7 +226,7 @@ func (m *Marathon) relaunch(s *framework.Session, i *instance, offer *mesos.Offe
 	}
 	named := namedPorts(a.current(), offer)
 	ports, more, enough := m.relaunchPorts(i, reserved, available, named)
-	if !enough || m.lacksPorts(s, a, offer, named) {
+	if !enough || m.lacksPorts(s, a.queue, offer, named) {
 		return nil, room, insufficientPorts
 	}
 	left, taken := room.Subtract(more).Subtract(missing), reserved.Subtract(surplus)
@@ -329,7 +329,7 @@ func (m *Marathon) resume(
 	}
 	m.unregister(i)
 	m.journal.Forget(keyInstance + i.taskID)
-	again := m.instanceOf(s, a, offer, ports, next)
+	again := m.instanceOf(s, a.queue, offer, ports, next)
 	again.changeTask().LocalVolumes, again.record.Reservation = i.volumes(), textOf(i.record.GetReservation())
 	if i.record.GetUnconfirmed() && i.started == 0 {
 		again.record.Unconfirmed = new(true)

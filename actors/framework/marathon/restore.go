@@ -67,7 +67,7 @@ func (m *Marathon) restore(s *framework.Session, entry *local.Entry) (err error)
 	}
 	switch {
 	case strings.HasPrefix(entry.Key, keyApp):
-		a := &app{record: &pb.AppRecord{}}
+		a := newApp(&pb.AppRecord{})
 		if !decodes(a.record) {
 			return err
 		}
@@ -183,7 +183,7 @@ func Adopt(config Config, apps []*pb.AppRecord, groups []*pb.GroupRecord, instan
 		for i, given := range record.Versions {
 			record.Versions[i] = config.adopt(record.GetId(), given)
 		}
-		byID[record.GetId()] = &app{record: record}
+		byID[record.GetId()] = newApp(record)
 		keep(keyApp+record.GetId(), record)
 	}
 	for _, group := range groups {

@@ -26,7 +26,7 @@ type role struct {
 	// ranks contains the waiting apps whose rank is not 0. ranked contains their IDs, highest rank first; nil after a change.
 	ranks  ordered.Map[string, int32]
 	ranked []string
-	extras ordered.Map[string, *extra]
+	extras ordered.Map[string, *demand] // demands other than the queues of apps, by key
 }
 
 // rank orders the waiting apps by priority. Among equals, an app with everyAgent comes first, because it has no choice

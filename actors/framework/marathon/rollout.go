@@ -67,6 +67,9 @@ func validateMinRunningTime(p *problems, a *pb.App) {
 // awaitMinRunningTime sets the minimum running time of a new instance if its deployment or a move has one.
 func (m *Marathon) awaitMinRunningTime(i *instance) {
 	id, minimum := i.app.id(), i.app.leaving.GetMinRunningTime()
+	if i.record.GetCanary() { // It doesn't replace a leaving instance.
+		minimum = nil
+	}
 	if d := m.locks[id]; d != nil && len(d.record.MinRunningTimes) > 0 && (m.isDeploying(id) || m.canaryDeployment(id) != nil) {
 		minimum = cmp.Or(d.record.MinRunningTimes[id], minimum)
 	}

@@ -46,7 +46,7 @@ const (
 
 type run struct {
 	record  *pb.RunRecord
-	request *extra // set while it waits for an offer
+	request *demand // set while it waits for an offer
 	lease   actors.Timer
 	removal actors.Timer // set while a task that the master doesn't know may still be running
 	// adopted: the framework has subscribed again since the launch. A new master may reject a repeated call whose task it
@@ -144,7 +144,7 @@ func (r *run) renew(s *framework.Session) {
 // queueRun requests an offer for a waiting run, unless it has to wait for another release.
 func (m *Marathon) queueRun(s *framework.Session, r *run) {
 	if r.record.Run.State == runWaiting && r.request == nil && m.releaseInTheWay(r) == nil {
-		r.request = m.request(s, &extra{key: r.id(), run: r}, r.record.Definition, 1)
+		r.request = m.request(s, &demand{purpose: forRun, key: r.id(), run: r, version: r.record.Definition}, 1)
 	}
 }
 
@@ -162,12 +162,12 @@ func (m *Marathon) releaseInTheWay(r *run) *run {
 }
 
 func (m *Marathon) launchRun(s *framework.Session, r *run, offer *mesos.Offer, found share) *mesos.TaskInfo {
-	of, a := r.record.Run, r.request.standIn
+	of, d := r.record.Run, r.request
 	m.withdraw(&r.request)
 	r.record.Launches++
 	of.TaskId, of.AgentId, of.Host, of.Active = of.Id+"."+strconv.Itoa(int(r.record.Launches)), offer.GetAgentId().GetValue(), offer.GetHostname(), true
 	m.setRunState(s, r, runStarting, "")
-	task := m.taskOf(a, &instance{taskID: of.TaskId, app: a}, offer, found.taken, nil)
+	task := m.taskOf(d, &instance{taskID: of.TaskId}, offer, found.taken, nil)
 	task.Name, task.Discovery = new("run."+task.GetName()), nil // The app's name in DNS is only for its instances.
 	return task
 }
@@ -335,7 +335,7 @@ func (m *Marathon) runDue(s *framework.Session, msg *pb.RunDue) {
 // waitReason describes what a waiting run is waiting for.
 func (m *Marathon) waitReason(r *run) string {
 	if r.request != nil {
-		return r.request.standIn.waitReason()
+		return r.request.waitReason()
 	}
 	other := m.releaseInTheWay(r).record.Run
 	if other.State != runFailed {

@@ -217,13 +217,13 @@ func (m *Marathon) receiveNetwork(s *framework.Session, msg actors.Message) {
 	}
 }
 
-// lacksNetwork reports whether a definition needs the network "troupe", and the agent of the offer can't provide it.
-func (m *Marathon) lacksNetwork(a *app, definition *pb.App, offer *mesos.Offer) bool {
-	if sharedNetwork(definition) == nil {
+// lacksNetwork reports whether a demand needs the network "troupe", and the agent of the offer can't provide it.
+func (m *Marathon) lacksNetwork(d *demand, offer *mesos.Offer) bool {
+	if sharedNetwork(d.definition()) == nil {
 		return false
 	}
 	link := &m.services.link
-	return !link.Accepts(offer.GetAgentId().GetValue()) || link.Enabled() && !a.forRun && a.record.GetServiceNumber() == 0
+	return !link.Accepts(offer.GetAgentId().GetValue()) || link.Enabled() && !d.isOneOff() && d.app.record.GetServiceNumber() == 0
 }
 
 // joinNetwork completes the container of a task or pod for the network "troupe". Without an instance, the container is

@@ -28,7 +28,7 @@ type openOffer struct {
 	zone       string
 	cpus, mem  resources.Milli // in room
 	free       float64         // sum of the shares of CPUs and memory, relative to the largest offers
-	unfit      *app            // last app for which the offer was not suitable
+	unfit      *demand         // last demand for which the offer was not suitable
 }
 
 // openOffers contains the offers of a turn that can take more instances, with the most free resources first.
@@ -85,7 +85,7 @@ func (c placementCost) compare(other placementCost) int {
 
 // spread contains the numbers of instances of an app by location.
 type spread struct {
-	app            *app
+	demand         *demand
 	agents, former map[string]int // by ID
 	zones          map[string]int
 	least          placementCost // lower bound for all offers
@@ -93,16 +93,16 @@ type spread struct {
 	searched       int           // No better agent is known for up to this number of instances on one agent.
 }
 
-// spreadOf counts the instances of an app. With PlacementPack, it returns no counts.
-func (m *Marathon) spreadOf(a *app) *spread {
+// spreadOf counts the peers of a demand. With PlacementPack, it returns no counts.
+func (m *Marathon) spreadOf(d *demand) *spread {
 	if m.config.Placement == PlacementPack {
-		return &spread{app: a}
+		return &spread{demand: d}
 	}
-	sp := &spread{app: a, agents: map[string]int{}, former: map[string]int{}, zones: map[string]int{}}
-	for _, i := range a.instances {
+	sp := &spread{demand: d, agents: map[string]int{}, former: map[string]int{}, zones: map[string]int{}}
+	for _, i := range d.peers() {
 		switch {
 		case i.state == mesos.TaskState_TASK_UNREACHABLE || i.record.GetKilling():
-		case i.stale(a.current()):
+		case i.stale(d.definition()):
 			sp.former[i.agent.id.GetValue()]++
 		case i.record.GetLeaving() != nil: // Its replacement avoids the agent, but not the zone.
 			sp.agents[i.agent.id.GetValue()]++
@@ -125,7 +125,7 @@ func (sp *spread) add(agent string, at location) {
 // costOf returns the placementCost of an offer. emptiest is the number of instances in the zone with the fewest.
 func (sp *spread) costOf(one *openOffer, emptiest int) placementCost {
 	agent := one.offer.GetAgentId().GetValue()
-	return placementCost{sp.agents[agent], sp.zones[one.zone] - emptiest, sp.former[agent], sp.app.coldCost(agent)}
+	return placementCost{sp.agents[agent], sp.zones[one.zone] - emptiest, sp.former[agent], sp.demand.coldCost(agent)}
 }
 
 // judgedOffers is the number of unsuitable offers in a turn after which an app skips those that are too small, without
@@ -142,20 +142,20 @@ func (m *Marathon) choose(s *framework.Session, sp *spread, from *openOffers) (b
 		}
 	}
 	var least placementCost
-	need, pinned := m.needsOf(sp.app.current()), stateful(sp.app.current())
+	need, pinned := m.needsOf(sp.demand.definition()), stateful(sp.demand.definition())
 	cpus, mem := need.CPUs(), need.Mem()
 	for _, one := range from.list {
-		if one.unfit == sp.app || sp.declined >= judgedOffers && !pinned && (one.cpus < cpus || one.mem < mem) {
+		if one.unfit == sp.demand || sp.declined >= judgedOffers && !pinned && (one.cpus < cpus || one.mem < mem) {
 			continue
 		}
 		crowded := sp.costOf(one, emptiest)
 		if best != nil && crowded.compare(least) >= 0 {
 			continue
 		}
-		fits, why := m.fit(s, sp.app, one.offer, one.room, one.all)
+		fits, why := m.fit(s, sp.demand, one.offer, one.room, one.all)
 		if why != suits {
-			sp.app.queue.offers.count(s, one.offer, why)
-			one.unfit = sp.app
+			sp.demand.offers.count(s, one.offer, why)
+			one.unfit = sp.demand
 			sp.declined++
 			continue
 		}
@@ -200,19 +200,19 @@ func (m *Marathon) recordAgents(s *framework.Session, offers []*mesos.Offer) {
 // awaitBetterOffer pauses an app if the agent of the best offer has more of its instances than another agent that is
 // not offered now. It pauses an app only once until no instances are missing.
 func (m *Marathon) awaitBetterOffer(s *framework.Session, sp *spread) bool {
-	a, q := sp.app, &sp.app.queue
+	q := sp.demand
 	if q.held || sp.least.agent <= sp.searched {
 		return false
 	}
 	sp.searched = sp.least.agent
-	definition := a.current()
+	definition := q.definition()
 	for id, agent := range m.offered.All() {
-		if agent.at.Equal(s.Now()) || sp.agents[id] >= sp.least.agent || !m.canRunInRegion(definition, agent.location) || !a.allows(definition, agent.location) {
+		if agent.at.Equal(s.Now()) || sp.agents[id] >= sp.least.agent || !m.canRunInRegion(definition, agent.location) || !q.allows(agent.location) {
 			continue
 		}
 		q.pause++
 		q.held, q.paused, q.until = true, true, s.Now()
-		s.After(betterOfferTimeout, &pb.LaunchDue{AppId: a.id(), Pause: q.pause})
+		s.After(betterOfferTimeout, &pb.LaunchDue{AppId: q.appID(), Pause: q.pause})
 		return true
 	}
 	return false

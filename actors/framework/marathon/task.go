@@ -20,30 +20,30 @@ func (m *Marathon) launch(s *framework.Session, a *app, offer *mesos.Offer, take
 	i := m.nextTask(s, a, offer, ports)
 	m.add(a, i)
 	m.keepInstance(i)
-	return m.taskOf(a, i, offer, taken, ports)
+	return m.taskOf(a.queue, i, offer, taken, ports)
 }
 
-// taskOf describes the task of an instance.
-func (m *Marathon) taskOf(a *app, i *instance, offer *mesos.Offer, taken resources.Resources, ports []int32) *mesos.TaskInfo {
-	definition, id := withPorts(a.current(), i.taskID), i.taskID
+// taskOf describes a task of a demand.
+func (m *Marathon) taskOf(d *demand, i *instance, offer *mesos.Offer, taken resources.Resources, ports []int32) *mesos.TaskInfo {
+	definition, id := withPorts(d.definition(), i.taskID), i.taskID
 	info := &mesos.TaskInfo{
 		Limits: limits(definition.GetResourceLimits()),
-		Name:   new(hostname(a.id())), TaskId: &mesos.TaskID{Value: &id}, Resources: taken.Protos(),
+		Name:   new(hostname(d.appID())), TaskId: &mesos.TaskID{Value: &id}, Resources: taken.Protos(),
 		Command:   command(definition),
 		Container: container(definition, id, ports, m.config.Bridge),
 		Labels:    scopedLabels(definition, definition.GetLabels(), appFiles(definition)),
 		Discovery: discovery(definition, ports, 0, len(ports)),
 	}
-	own := m.commonOf(a.current())
+	own := m.commonOf(d.definition())
 	own.definition = definition
 	info.Command.Environment = m.config.environment(own, offer, id, ports, nil)
 	info.HealthCheck = mesosHealthCheck(definition, ports)
 	info.Check = mesosCheck(definition, ports)
 	info.KillPolicy = killPolicy(definition.GetTaskKillGracePeriodSeconds())
 	mountOwnVolumes(definition, i, info)
-	m.mountVolumes(definition, info, !a.forRun)
+	m.mountVolumes(definition, info, !d.isOneOff())
 	member := id
-	if a.forRun { // It is only a client of the app's network.
+	if d.isOneOff() {
 		member = ""
 	}
 	m.joinNetwork(info.Container, definition, member)
@@ -53,7 +53,7 @@ func (m *Marathon) taskOf(a *app, i *instance, offer *mesos.Offer, taken resourc
 	}
 	listHostPorts(definition, info, ports, taken)
 	listPortAccess(info, portsOf(definition), ports)
-	version.Require(info, m.agentLevelsOf(a.current()).required)
+	version.Require(info, m.agentLevelsOf(d.definition()).required)
 	return info
 }
 
@@ -63,11 +63,11 @@ const instanceInfix = ".instance-"
 // nextTask continues an instance whose last task has ended by itself, or creates a new one.
 func (m *Marathon) nextTask(s *framework.Session, a *app, offer *mesos.Offer, ports []int32) *instance {
 	if len(a.vacant) == 0 {
-		return m.newInstance(s, a, offer, ports, taskSuffix)
+		return m.newInstance(s, a.queue, offer, ports, taskSuffix)
 	}
 	next := a.vacant[0]
 	a.vacant = a.vacant[1:]
-	return m.instanceOf(s, a, offer, ports, next)
+	return m.instanceOf(s, a.queue, offer, ports, next)
 }
 
 // continues reports whether the app's next task can belong to the same instance. Instances with volumes are handled
@@ -87,21 +87,21 @@ func (a *app) releaseID(i *instance) {
 }
 
 // newInstance creates an instance with a new ID.
-func (m *Marathon) newInstance(s *framework.Session, a *app, offer *mesos.Offer, ports []int32, suffix string) *instance {
-	id := strings.Join(segments(a.id()), "_") + instanceInfix + s.NewID() + suffix
-	return m.instanceOf(s, a, offer, ports, id)
+func (m *Marathon) newInstance(s *framework.Session, d *demand, offer *mesos.Offer, ports []int32, suffix string) *instance {
+	id := strings.Join(segments(d.appID()), "_") + instanceInfix + s.NewID() + suffix
+	return m.instanceOf(s, d, offer, ports, id)
 }
 
 // instanceOf creates an instance with the given ID.
-func (m *Marathon) instanceOf(s *framework.Session, a *app, offer *mesos.Offer, ports []int32, id string) *instance {
-	definition := a.current()
+func (m *Marathon) instanceOf(s *framework.Session, d *demand, offer *mesos.Offer, ports []int32, id string) *instance {
+	definition := d.definition()
 	m.count("tasks.launched.counter")
 	made := &origin{
 		version: definition.GetVersion(), configuration: configurationOf(definition), role: definition.GetRole(),
 		healthChecks: effectiveChecks(definition),
 	}
 	i := &instance{
-		taskID: id, app: a, agent: m.agentAt(offer.GetAgentId().GetValue(), placeOf(offer)),
+		taskID: id, app: d.app, agent: m.agentAt(offer.GetAgentId().GetValue(), placeOf(offer)),
 		state: mesos.TaskState_TASK_STAGING, staged: momentOf(s.Now()),
 	}
 	for n, p := range portsOf(definition) {
@@ -110,7 +110,10 @@ func (m *Marathon) instanceOf(s *framework.Session, a *app, offer *mesos.Offer, 
 		}
 		made.servicePorts = append(made.servicePorts, p.service)
 	}
-	i.made = a.share(made)
+	i.made = d.app.share(made)
+	if d.purpose == forCanaries {
+		i.change().Canary = new(true)
+	}
 	if readiness := m.readinessOf(definition, id); readiness != nil {
 		i.change().Readiness = readiness
 	}

@@ -103,7 +103,7 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 	for _, r := range m.roles.All() {
 		for id := range r.waiting.All() {
 			if a := m.apps.Get(id); a != nil && !troubled[id] && a.queue.ready() && now.Sub(a.queue.since) > usualWait {
-				waits := m.withNetworkRefusal(a, m.waitTrouble(a))
+				waits := m.withNetworkRefusal(a, m.waitTrouble(a.queue))
 				waits.Text += a.preemptionText()
 				add(a, waits)
 			}
@@ -138,24 +138,24 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 	return append(found, m.outdatedTroubles()...)
 }
 
-// waitTrouble reports why an app that could be launched is waiting.
-func (m *Marathon) waitTrouble(a *app) *trouble.Trouble {
-	if a.coverage != nil {
-		return a.uncoveredTrouble()
+// waitTrouble reports why a demand that could use offers is waiting.
+func (m *Marathon) waitTrouble(d *demand) *trouble.Trouble {
+	if d.coverage() != nil {
+		return d.app.uncoveredTrouble()
 	}
-	q, id := &a.queue, a.id()
-	one := &trouble.Trouble{Kind: "app_waits", Severity: trouble.Severity_CRITICAL, Since: inSeconds(q.since), Next: "troupe why " + id}
-	if problem, lacks := m.volumeProblem(a); problem != "" {
+	id := d.appID()
+	one := &trouble.Trouble{Kind: "app_waits", Severity: trouble.Severity_CRITICAL, Since: inSeconds(d.since), Next: "troupe why " + id}
+	if problem, lacks := m.volumeProblem(d); problem != "" {
 		one.Text, one.Lacks = "app "+id+" is waiting: "+problem, lacks
 		return one
 	}
-	for _, i := range a.instances {
+	for _, i := range d.peers() {
 		if i.awaitsVolumes() && i.state == mesos.TaskState_TASK_UNREACHABLE {
 			one.Text = "app " + id + " is waiting for the unreachable host " + i.agent.host + ", which has its persistent volumes"
 			return one
 		}
 	}
-	worst := q.offers.worst()
+	worst := d.offers.worst()
 	if worst == suits {
 		one.Kind, one.Text = "no_offers", "app "+id+" is waiting and has received no offers"
 		return one
@@ -175,9 +175,9 @@ func (t *offerTally) worst() reason {
 	return worst
 }
 
-// waitReason describes why the next task of an app isn't launched.
-func (a *app) waitReason() string {
-	return cmp.Or(descriptions[a.queue.offers.worst()].text, "no resources were offered yet")
+// waitReason describes why the next task of a demand isn't launched.
+func (d *demand) waitReason() string {
+	return cmp.Or(descriptions[d.offers.worst()].text, "no resources were offered yet")
 }
 
 // ready returns the number of ready instances.

@@ -32,8 +32,8 @@ func (m *Marathon) agentLevelsOf(definition *pb.App) agentLevels {
 	return m.levels
 }
 
-// isOutdated reports whether the agent of an offer must be upgraded for the app's tasks.
-func (m *Marathon) isOutdated(s *framework.Session, a *app, offer *mesos.Offer) bool {
+// isOutdated reports whether the agent of an offer must be upgraded for the tasks of a demand.
+func (m *Marathon) isOutdated(s *framework.Session, d *demand, offer *mesos.Offer) bool {
 	if m.versions == nil {
 		return false
 	}
@@ -41,8 +41,8 @@ func (m *Marathon) isOutdated(s *framework.Session, a *app, offer *mesos.Offer) 
 	if reported == ownVersion {
 		return false
 	}
-	levels := m.agentLevelsOf(a.current())
-	if reported != m.versions.UsualVersion && m.versions.UsualAgents > 0 && s.Now().Sub(a.queue.since) < upgradedAgentWait {
+	levels := m.agentLevelsOf(d.definition())
+	if reported != m.versions.UsualVersion && m.versions.UsualAgents > 0 && s.Now().Sub(d.since) < upgradedAgentWait {
 		return version.Level(reported) < levels.preferred
 	}
 	return version.Level(reported) < levels.required

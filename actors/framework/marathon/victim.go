@@ -74,26 +74,23 @@ func preemptible(definition *pb.App) bool {
 
 // chooseVictims returns the best evictions for a number of instances, each on another agent. Other instances of the app
 // have already claimed some locations.
-func (m *Marathon) chooseVictims(s *framework.Session, a *app, claimed []location, instances int) (chosen []*eviction) {
-	definition := a.current()
+func (m *Marathon) chooseVictims(s *framework.Session, d *demand, claimed []location, instances int) (chosen []*eviction) {
+	definition := d.definition()
 	var fixed []int32
 	for _, p := range portsOf(definition) {
 		if p.published && p.fixed != 0 {
 			fixed = append(fixed, p.fixed)
 		}
 	}
-	possible := slices.DeleteFunc(m.findCandidates(a, fixed), func(e *eviction) bool { return !m.completeEviction(e, a, fixed) })
+	possible := slices.DeleteFunc(m.findCandidates(d, fixed), func(e *eviction) bool { return !m.completeEviction(e, d, fixed) })
 	slices.SortStableFunc(possible, func(a, b *eviction) int {
 		return cmp.Or(cmp.Compare(a.highest, b.highest), cmp.Compare(len(a.victims), len(b.victims)), countTrue(b.offered)-countTrue(a.offered))
 	})
-	constraints, others := constraintsOf(definition), claimed
-	if !a.forRun {
-		others = append(others, m.apps.Get(a.id()).locations(definition)...)
-	}
+	constraints, others := constraintsOf(definition), append(claimed, d.locations()...)
 	for _, e := range possible {
 		at := e.agent.location
 		offer := cmp.Or(m.preemption.spare.Get(e.agent.id.GetValue()).offer, &mesos.Offer{AgentId: e.agent.id})
-		if !m.fitsVolumes(definition, offer) || !m.selectsRegion(constraints, at) || m.isOutdated(s, a, offer) || m.lacksNetwork(a, definition, offer) ||
+		if !m.fitsVolumes(definition, offer) || !m.selectsRegion(constraints, at) || m.isOutdated(s, d, offer) || m.lacksNetwork(d, offer) ||
 			inMaintenance(offer, s.Now(), m.config.Draining) || !allowedBy(constraints, at, others, int(definition.GetInstances())) {
 			continue
 		}
@@ -105,8 +102,8 @@ func (m *Marathon) chooseVictims(s *framework.Session, a *app, claimed []locatio
 }
 
 // findCandidates groups the instances that could be stopped for an app by agent. The app needs the fixed ports.
-func (m *Marathon) findCandidates(claimant *app, fixed []int32) (all []*eviction) {
-	definition := claimant.current()
+func (m *Marathon) findCandidates(claimant *demand, fixed []int32) (all []*eviction) {
+	definition := claimant.definition()
 	need, accepted := amountsOf(m.needsOf(definition)), m.accepted(definition)
 	for _, volume := range persistentVolumes(definition) {
 		need = need.plus(amountsOf(resources.New(scalar("disk", float64(volume.GetPersistent().GetSize())))))
@@ -163,10 +160,10 @@ func (e *eviction) evict(c candidate) {
 }
 
 // completeEviction selects the victims on an agent. It returns false if they can't make room for the app there.
-func (m *Marathon) completeEviction(e *eviction, a *app, fixed []int32) bool {
-	id, definition := e.agent.id.GetValue(), a.current()
-	if c := m.preemption.claims.Get(id); e.blocked || c != nil && (!c.used || c.freed.IsZero()) || m.isClaimed(id, a) ||
-		a.coverage != nil && !a.coverage.uncovered.Has(id) {
+func (m *Marathon) completeEviction(e *eviction, d *demand, fixed []int32) bool {
+	id, definition := e.agent.id.GetValue(), d.definition()
+	if c := m.preemption.claims.Get(id); e.blocked || c != nil && (!c.used || c.freed.IsZero()) || m.isClaimed(id, d) ||
+		d.coverage() != nil && !d.coverage().uncovered.Has(id) {
 		return false
 	}
 	if spare := m.preemption.spare.Get(id); spare.offer != nil {
