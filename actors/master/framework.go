@@ -180,8 +180,8 @@ func (f *framework) receives(event schedulerv1.Event_Type) bool {
 	return true
 }
 
-// news is a message to a framework.
-type news struct {
+// queuedMessage is a message to a framework.
+type queuedMessage struct {
 	to  actors.PID
 	msg actors.Message
 }
@@ -189,15 +189,15 @@ type news struct {
 // tell sends a message to a framework at the end of the turn, after the view has received the changes. A client that
 // reads the state because of the message then sees the change.
 func (m *Master) tell(framework actors.PID, msg actors.Message) {
-	m.news = append(m.news, news{framework, msg})
+	m.outbox = append(m.outbox, queuedMessage{framework, msg})
 }
 
 func (m *Master) sendQueued(ctx actors.Context) {
-	for _, n := range m.news {
+	for _, n := range m.outbox {
 		ctx.Send(n.to, n.msg)
 	}
-	clear(m.news)
-	m.news = m.news[:0]
+	clear(m.outbox)
+	m.outbox = m.outbox[:0]
 }
 
 func errorEvent(message string) *schedulerv1.Event {

@@ -93,9 +93,9 @@ type Master struct {
 	counterNames map[taskCounter]string `image:"-"` // a cache
 	// Messages to send at the end of the turn.
 	//
-	// Invariant: both are empty. The facts are sent first, so a client that receives news finds the change in the view.
-	facts []*local.MasterFact
-	news  []news `image:"-"` // always empty between turns
+	// Invariant: both are empty. The facts are sent first, so a client that receives a message finds the change in the view.
+	facts  []*local.MasterFact
+	outbox []queuedMessage `image:"-"` // always empty between turns
 }
 
 // New creates a master, which becomes active when it receives *local.Started.

@@ -91,7 +91,7 @@ func (m Marathon) Follow(ctx context.Context, use func([]App) (again time.Durati
 	}
 	defer events.Close()
 	silence.Reset(silenceTimeout)
-	news := make(chan struct{}, 1) // Events that arrive during a request cause only one more.
+	wakeup := make(chan struct{}, 1) // Events that arrive during a request cause only one more.
 	go func() {
 		lines := bufio.NewReader(events)
 		for {
@@ -103,7 +103,7 @@ func (m Marathon) Follow(ctx context.Context, use func([]App) (again time.Durati
 			silence.Reset(silenceTimeout)
 			if strings.HasPrefix(string(line), "event:") {
 				select {
-				case news <- struct{}{}:
+				case wakeup <- struct{}{}:
 				default:
 				}
 			}
@@ -114,14 +114,14 @@ func (m Marathon) Follow(ctx context.Context, use func([]App) (again time.Durati
 		if err != nil {
 			return cmp.Or(context.Cause(ctx), err)
 		}
-		if err := useUntil(ctx, news, apps, use); err != nil {
+		if err := useUntil(ctx, wakeup, apps, use); err != nil {
 			return err
 		}
 	}
 }
 
 // useUntil calls the function with these apps, and repeats this on its request, until the apps may have changed.
-func useUntil(ctx context.Context, news <-chan struct{}, apps []App, use func([]App) (again time.Duration, err error)) error {
+func useUntil(ctx context.Context, wakeup <-chan struct{}, apps []App, use func([]App) (again time.Duration, err error)) error {
 	refetch := time.After(Refetch)
 	for {
 		again, err := use(apps)
@@ -129,7 +129,7 @@ func useUntil(ctx context.Context, news <-chan struct{}, apps []App, use func([]
 			return err
 		}
 		select {
-		case <-news:
+		case <-wakeup:
 			return nil
 		case <-refetch:
 			return nil

@@ -38,11 +38,11 @@ func TestNewLeadersAreDistinguished(t *testing.T) {
 		return &mesos.MasterInfo{Id: new("m1"), Ip: new(uint32(1)), Port: new(uint32(5050))}
 	}
 	nobody := election.Status{}
-	type news struct {
+	type notification struct {
 		epoch uint64
 		same  bool
 	}
-	told := make(chan news)
+	told := make(chan notification)
 	last := election.Status{Leader: leader(), Epoch: 9, Masters: 1}
 	stop := Watch(history{
 		{Leader: leader(), Epoch: 7, Masters: 1},
@@ -53,15 +53,15 @@ func TestNewLeadersAreDistinguished(t *testing.T) {
 		{Leader: leader(), Epoch: 7, Masters: 2},
 		{Leader: leader(), Epoch: 8, Masters: 2},
 		last,
-	}, zerolog.Nop(), func(_ context.Context, now election.Status, same bool) { told <- news{now.Epoch, same} })
+	}, zerolog.Nop(), func(_ context.Context, now election.Status, same bool) { told <- notification{now.Epoch, same} })
 	defer stop()
-	var all []news
+	var all []notification
 	for n := range told {
 		if all = append(all, n); n.epoch == last.Epoch {
 			break
 		}
 	}
-	if want := []news{{7, false}, {7, true}, {7, true}, {0, false}, {7, false}, {8, false}, {9, false}}; !slices.Equal(all, want) {
+	if want := []notification{{7, false}, {7, true}, {7, true}, {0, false}, {7, false}, {8, false}, {9, false}}; !slices.Equal(all, want) {
 		t.Errorf("detected the leaders %v, want %v", all, want)
 	}
 }

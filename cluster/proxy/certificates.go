@@ -64,11 +64,11 @@ const (
 )
 
 // keepCertificates fetches and removes certificates after changes of the routes, until ctx ends. This doesn't delay routes.
-func (f *Feed) keepCertificates(ctx context.Context, news <-chan struct{}, changed func()) {
+func (f *Feed) keepCertificates(ctx context.Context, wakeup <-chan struct{}, changed func()) {
 	var retry <-chan time.Time
 	for failure := ""; ; {
 		select {
-		case <-news:
+		case <-wakeup:
 		case <-retry:
 		case <-ctx.Done():
 			return

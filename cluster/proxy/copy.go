@@ -78,13 +78,13 @@ const (
 )
 
 // keepCopy updates the copy after changes until ctx ends.
-func (f *Feed) keepCopy(ctx context.Context, news chan struct{}) {
+func (f *Feed) keepCopy(ctx context.Context, wakeup chan struct{}) {
 	written := map[string]*certificate{} // by file name
 	for failed := false; ; {
 		select {
-		case <-news:
+		case <-wakeup:
 		case <-ctx.Done():
-			if len(news) > 0 {
+			if len(wakeup) > 0 {
 				f.save(written)
 			}
 			return
@@ -95,7 +95,7 @@ func (f *Feed) keepCopy(ctx context.Context, news chan struct{}) {
 				f.Log.Error().Err(err).Msg("failed to save the routes and certificates; after a restart, the balancer needs Marathon")
 			}
 			pause = saveRetry
-			notify(news)
+			notify(wakeup)
 		}
 		failed = err != nil
 		if !sleep.For(ctx, pause) && failed {

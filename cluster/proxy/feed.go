@@ -91,9 +91,9 @@ func (f *Feed) Start(ctx context.Context, background *sync.WaitGroup, to Consume
 	return known
 }
 
-func notify(news chan<- struct{}) {
+func notify(wakeup chan<- struct{}) {
 	select {
-	case news <- struct{}{}:
+	case wakeup <- struct{}{}:
 	default:
 	}
 }

@@ -135,7 +135,7 @@ func (m *Marathon) addScalingGauges(gauges map[string]int64) {
 		gauges["apps.autoscaled.at-maximum.gauge"] += int64(countTrue(a.exceedsMaximum()))
 		gauges["apps.autoscaled.without-data.gauge"] += int64(countTrue(a.scaler.failure != ""))
 	}
-	for a := range m.census.apps.Values() {
+	for a := range m.inventory.apps.Values() {
 		gauges["apps.every-agent.gauge"]++
 		gauges["apps.every-agent.missing-instances.gauge"] += int64(a.coverage.uncovered.Len())
 	}

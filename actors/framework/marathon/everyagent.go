@@ -12,13 +12,13 @@ import (
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
-// An app with everyAgent has one instance on each agent of the census (census.go) that its constraints select. An agent
+// An app with everyAgent has one instance on each agent of the inventory (inventory.go) that its constraints select. An agent
 // never has two, so an update stops an instance before it starts the next one.
 
 // coverage is the state of an app with everyAgent.
 type coverage struct {
 	uncovered ordered.Map[string, string] // hosts of the selected agents without an instance, by agent ID
-	// idle counts the intervals of the census in which the app could have used offers, but nothing has changed.
+	// idle counts the intervals of the inventory in which the app could have used offers, but nothing has changed.
 	idle int
 }
 
@@ -55,10 +55,10 @@ func (m *Marathon) followEveryAgent(s *framework.Session, a *app) {
 	switch used := a.current().GetEveryAgent(); {
 	case used && a.coverage == nil:
 		a.coverage = &coverage{}
-		m.joinCensus(s, a)
+		m.joinInventory(s, a)
 	case !used && a.coverage != nil:
 		a.coverage, a.record.UpdatingAgent = nil, nil
-		m.leaveCensus(s, a)
+		m.leaveInventory(s, a)
 	}
 }
 
@@ -67,7 +67,7 @@ func (m *Marathon) coverAgents(s *framework.Session, a *app) (launch int, kill [
 	current, replace := a.current(), m.isDeploying(a.id())
 	occupied, reachable, served := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	var outdated []*instance
-	stable := m.census.complete && !a.queue.paused
+	stable := m.inventory.complete && !a.queue.paused
 	for _, i := range a.instances {
 		agent := i.agent.id.GetValue()
 		occupied[agent] = true // The agent of an unreachable instance can be offered before the instance is reported.
@@ -89,7 +89,7 @@ func (m *Marathon) coverAgents(s *framework.Session, a *app) (launch int, kill [
 		kill = append(kill, m.updateNextAgent(a, outdated)...)
 	}
 	launch = a.coverage.uncovered.Len()
-	if instances := int32(len(reachable) + launch); m.census.complete || instances > current.GetInstances() {
+	if instances := int32(len(reachable) + launch); m.inventory.complete || instances > current.GetInstances() {
 		m.resize(s, a, instances, "the agents have changed")
 	}
 	return launch, kill
@@ -100,7 +100,7 @@ func (m *Marathon) findUncovered(a *app, occupied map[string]bool) {
 	current, before := a.current(), a.coverage.uncovered
 	constraints := constraintsOf(current)
 	a.coverage.uncovered = ordered.Map[string, string]{}
-	for id, agent := range m.census.agents.All() {
+	for id, agent := range m.inventory.agents.All() {
 		if occupied[id] || agent.absent || !allowedBy(constraints, agent.location, nil, 0) || !m.selectsRegion(constraints, agent.location) {
 			continue
 		}
@@ -132,7 +132,7 @@ func (m *Marathon) updateNextAgent(a *app, outdated []*instance) []*instance {
 
 // covers reports whether the deployment of an app with everyAgent is complete. Full and lost agents don't delay it.
 func (m *Marathon) covers(a *app) bool {
-	if a.coverage == nil || !m.census.complete || a.awaitsUpdatingAgent() {
+	if a.coverage == nil || !m.inventory.complete || a.awaitsUpdatingAgent() {
 		return false
 	}
 	current := a.current()

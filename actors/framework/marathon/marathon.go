@@ -71,7 +71,7 @@ type Marathon struct {
 	dirtyApps, dirtyDeployments ordered.Map[string, bool]
 	queued                      ordered.Map[string, bool] // apps whose queues have changed in this turn
 	roles                       ordered.Map[string, *role]
-	census                      census
+	inventory                   inventory
 	preemption                  preemption
 	autoscaled                  ordered.Map[string, *app] // apps with a scaler, by ID
 	rounds                      uint64                    // of all scalers
@@ -182,7 +182,7 @@ func (m *Marathon) Subscribed(s *framework.Session, event *schedulerv1.Event_Sub
 		r.suppressed = false
 	}
 	m.connected, m.preemption.since = true, s.Now()
-	m.restartCensus(s)
+	m.restartInventory(s)
 	m.region = event.GetMasterInfo().GetDomain().GetFaultDomain().GetRegion().GetName()
 	if leader := event.GetMasterInfo(); leader != nil {
 		m.masterURL = fmt.Sprintf("http://%s:%d/", cmp.Or(leader.GetHostname(), leader.GetAddress().GetHostname()), leader.GetPort())
@@ -293,7 +293,7 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 	case *pb.LoadMeasured:
 		m.loadMeasured(s, msg)
 	case *pb.CensusDue:
-		m.censusDue(s)
+		m.inventoryDue(s)
 	case *pb.PreemptionDue:
 		m.preemptionDue(s)
 	case *pb.TroublesDue:
@@ -359,8 +359,8 @@ func (m *Marathon) Offers(s *framework.Session, offers []*mesos.Offer) {
 		list[n] = m.take(s, offer)
 	}
 	m.recordAgents(s, offers)
-	m.tendVolumes(s, list)
-	m.countOffered(s, offers)
+	m.applyVolumeOperations(s, list)
+	m.addOfferedAgents(s, offers)
 	for _, to := range m.roles.All() {
 		own := slices.DeleteFunc(slices.Clone(list), func(one *openOffer) bool { return one.to != to })
 		m.placeExtras(s, to, own)

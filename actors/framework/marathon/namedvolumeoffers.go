@@ -21,8 +21,8 @@ import (
 // No task holds a named volume, so every offer of its agent to its role contains it. Operations can be lost, so they are
 // repeated until an offer or a report of the master shows their result.
 
-// tendVolumes performs the operations on volumes that a turn's offers allow.
-func (m *Marathon) tendVolumes(s *framework.Session, list []*openOffer) {
+// applyVolumeOperations performs the operations on volumes that a turn's offers allow.
+func (m *Marathon) applyVolumeOperations(s *framework.Session, list []*openOffer) {
 	for _, one := range list {
 		for r := range one.all.All() {
 			if label, ok := namedvolume.LabelOf(r); ok && label.Framework == m.frameworkName() && !resources.PersistentVolumes(r) {

@@ -125,7 +125,7 @@ func (m *Marathon) finish(s *framework.Session, one *openOffer) {
 		switch {
 		case one.to == nil || one.to.waiting.Len()+one.to.volumes+one.to.extras.Len() > 0:
 		case one.to.watched:
-			refuse = max(refuse, refuseForCensus)
+			refuse = max(refuse, refuseForInventory)
 		case one.to.releases > 0:
 			refuse = max(refuse, refuseIdly)
 		}

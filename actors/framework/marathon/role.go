@@ -22,7 +22,7 @@ type role struct {
 	volumes    int                       // number of named volumes to create or resize
 	more       bool                      // more apps are waiting than at the last request for offers
 	suppressed bool
-	watched    bool // The census needs its offers.
+	watched    bool // The inventory needs its offers.
 	// ranks contains the waiting apps whose rank is not 0. ranked contains their IDs, highest rank first; nil after a change.
 	ranks  ordered.Map[string, int32]
 	ranked []string
@@ -247,7 +247,7 @@ func (m *Marathon) wantOffers(s *framework.Session) {
 	}
 	m.reviewRoles(s)
 	for name, r := range m.roles.All() {
-		if r.watched = m.census.needsOffers(name); r.watched && r.suppressed {
+		if r.watched = m.inventory.needsOffers(name); r.watched && r.suppressed {
 			r.more = true
 		}
 		waiting := r.watched || r.releases+r.volumes+r.extras.Len() > 0 || r.waiting.Len() > 0 || name == m.config.Role && m.localAgents.Len() > 0

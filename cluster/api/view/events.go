@@ -98,11 +98,11 @@ type events struct {
 	// of distinguishes these events from those of other masters and terms.
 	of string
 
-	mu    sync.Mutex
-	first uint64 // number of kept[0]
-	kept  []*Event
-	size  int           // of all kept events
-	news  chan struct{} // closed with the next event; nil if nobody waits
+	mu        sync.Mutex
+	first     uint64 // number of kept[0]
+	kept      []*Event
+	size      int           // of all kept events
+	published chan struct{} // closed with the next event; nil if nobody waits
 }
 
 // Subscription reads events in order. It supports only one reader.
@@ -178,12 +178,12 @@ func (s *Subscription) Await(ctx context.Context) error {
 
 func (s *Subscription) await(ctx context.Context) (*Event, error) {
 	for ctx.Err() == nil {
-		event, news, err := s.events.at(s.next)
+		event, published, err := s.events.at(s.next)
 		if event != nil || err != nil {
 			return event, err
 		}
 		select {
-		case <-news:
+		case <-published:
 		case <-ctx.Done():
 		}
 	}
@@ -223,10 +223,10 @@ func (e *events) at(number uint64) (*Event, <-chan struct{}, error) {
 	if at := number - e.first; at < uint64(len(e.kept)) {
 		return e.kept[at], nil, nil
 	}
-	if e.news == nil {
-		e.news = make(chan struct{})
+	if e.published == nil {
+		e.published = make(chan struct{})
 	}
-	return nil, e.news, nil
+	return nil, e.published, nil
 }
 
 // end returns the number of the next event.
@@ -247,9 +247,9 @@ func (e *events) add(event *Event) {
 		left -= e.kept[surplus].size
 	}
 	e.drop(surplus)
-	if e.news != nil {
-		close(e.news)
-		e.news = nil
+	if e.published != nil {
+		close(e.published)
+		e.published = nil
 	}
 }
 
@@ -271,7 +271,7 @@ func (v *OfMaster) applyAndTell(fact *local.MasterFact) {
 		v.apply(fact)
 		return
 	}
-	kind := v.news(fact) // depends on the previous state
+	kind := v.eventType(fact) // depends on the previous state
 	v.apply(fact)
 	if kind == masterv1.Event_UNKNOWN {
 		return
@@ -293,8 +293,8 @@ func (v *OfMaster) applyAndTell(fact *local.MasterFact) {
 	v.events.add(event)
 }
 
-// news returns the type of event for a change, or UNKNOWN if there is none.
-func (v *OfMaster) news(fact *local.MasterFact) masterv1.Event_Type {
+// eventType returns the type of event for a change, or UNKNOWN if there is none.
+func (v *OfMaster) eventType(fact *local.MasterFact) masterv1.Event_Type {
 	switch fact := fact.Fact.(type) {
 	case *local.MasterFact_Agent:
 		if node := v.agents.Get(fact.Agent.Agent.GetId().GetValue()); node == nil || node.fact == nil {
@@ -306,14 +306,14 @@ func (v *OfMaster) news(fact *local.MasterFact) masterv1.Event_Type {
 			return masterv1.Event_AGENT_REMOVED
 		}
 	case *local.MasterFact_Framework:
-		return v.frameworkNews(fact.Framework)
+		return v.frameworkEventType(fact.Framework)
 	case *local.MasterFact_Task:
-		return v.taskNews(fact.Task)
+		return v.taskEventType(fact.Task)
 	}
 	return masterv1.Event_UNKNOWN
 }
 
-func (v *OfMaster) frameworkNews(now *local.FrameworkChanged) masterv1.Event_Type {
+func (v *OfMaster) frameworkEventType(now *local.FrameworkChanged) masterv1.Event_Type {
 	var before *local.FrameworkChanged
 	if node := v.findFramework(now.Framework.GetId().GetValue()); node != nil {
 		before = node.fact
@@ -333,7 +333,7 @@ func (v *OfMaster) frameworkNews(now *local.FrameworkChanged) masterv1.Event_Typ
 	return masterv1.Event_UNKNOWN // it suppressed or revived offers, for which there is no event
 }
 
-func (v *OfMaster) taskNews(now *local.TaskChanged) masterv1.Event_Type {
+func (v *OfMaster) taskEventType(now *local.TaskChanged) masterv1.Event_Type {
 	var before *Task
 	if node := v.findFramework(now.Task.GetFrameworkId().GetValue()); node != nil {
 		before, _ = node.tasks.former(keyOf(now.Task), now.Shelf)

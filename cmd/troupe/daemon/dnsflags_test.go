@@ -128,10 +128,10 @@ func TestFailedFrameworkLookupIsRepeated(t *testing.T) {
 	}))
 	defer master.Close()
 	follower := &dnsFollower{dnsFlags: &dnsFlags{}, zone: dns.NewZone(dns.Naming{}), log: zerolog.Nop()}
-	news := make(chan struct{}, 1)
-	news <- struct{}{}
+	wakeup := make(chan struct{}, 1)
+	wakeup <- struct{}{}
 	leader := cli.Endpoint{Access: cli.Access{Scheme: "http", Client: master.Client()}, Address: strings.TrimPrefix(master.URL, "http://")}
-	go follower.locateFrameworks(t.Context(), leader, news)
+	go follower.locateFrameworks(t.Context(), leader, wakeup)
 	for range 2 {
 		select {
 		case <-asked:

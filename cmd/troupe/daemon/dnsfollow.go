@@ -93,8 +93,8 @@ func (f *dnsFollower) followMaster(ctx context.Context, leader cli.Endpoint) err
 			f.nameMasters(ctx, at)
 		}
 	}()
-	news := make(chan struct{}, 1) // for frameworks
-	go f.locateFrameworks(ctx, leader, news)
+	wakeup := make(chan struct{}, 1) // for frameworks
+	go f.locateFrameworks(ctx, leader, wakeup)
 	for {
 		event, err := events.Next()
 		if err != nil {
@@ -110,7 +110,7 @@ func (f *dnsFollower) followMaster(ctx context.Context, leader cli.Endpoint) err
 			continue
 		}
 		select {
-		case news <- struct{}{}:
+		case wakeup <- struct{}{}:
 		default:
 		}
 	}
@@ -188,12 +188,12 @@ const locateEvery = time.Second
 
 // locateFrameworks determines the hosts of frameworks, which events don't contain: each has a hostname, and some also
 // an address to which masters connect.
-func (f *dnsFollower) locateFrameworks(ctx context.Context, leader cli.Endpoint, news <-chan struct{}) {
+func (f *dnsFollower) locateFrameworks(ctx context.Context, leader cli.Endpoint, wakeup <-chan struct{}) {
 	locations := dnsLocations{}
 	var retry <-chan time.Time // after a failed lookup
 	for {
 		select {
-		case <-news:
+		case <-wakeup:
 		case <-retry:
 		case <-ctx.Done():
 			return
