@@ -9,10 +9,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
-	"github.com/troupe-project/troupe/actors/internal/volumes"
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -284,11 +284,7 @@ func (a *Agent) addMember(ctx actors.Context, e *executor) {
 	if entry == nil || n.router.IsZero() || n.report.GetCni() || a.phase != recovering && !n.provided {
 		return
 	}
-	names := []string{e.hostname()}
-	if entry.Service == "" {
-		names = append(names, e.info.GetDiscovery().GetName())
-	}
-	entry.Names = routing.MemberNames(names...)
+	entry.Names = a.memberNames(e, entry)
 	n.members.Set(e.containerID(), &member{entry: entry})
 	if a.phase != recovering {
 		a.changeMembers(ctx, &wire.UpdateMembers{Members: []*routing.Member{entry}})
@@ -300,13 +296,29 @@ func (a *Agent) addMember(ctx actors.Context, e *executor) {
 	}
 }
 
-// hostname returns the host name that the containerizer gives an executor with its own network.
-func (e *executor) hostname() string {
-	name, container := e.containerID(), e.info.GetContainer()
-	for _, mount := range volumes.Mounts(container) {
-		name = cmp.Or(mount.Hostname(), name)
+func (a *Agent) memberNames(e *executor, entry *routing.Member) []string {
+	if entry.Service != "" {
+		return routing.MemberNames(a.hostname(e))
 	}
-	name = cmp.Or(container.GetHostname(), name)
+	return routing.MemberNames(a.hostname(e), e.info.GetDiscovery().GetName())
+}
+
+// renameMembers applies a change of the host names that volumes have kept. The recovery of a container can store one.
+func (a *Agent) renameMembers(ctx actors.Context) {
+	for id, m := range a.network.members.All() {
+		if names := a.memberNames(a.running[id], m.entry); !slices.Equal(names, m.entry.Names) {
+			m.entry = proto.CloneOf(m.entry)
+			if m.entry.Names = names; a.phase != recovering {
+				a.changeMembers(ctx, &wire.UpdateMembers{Members: []*routing.Member{m.entry}})
+			}
+		}
+	}
+}
+
+// hostname returns the host name of an executor with its own network.
+func (a *Agent) hostname(e *executor) string {
+	container := e.info.GetContainer()
+	name := cmp.Or(container.GetHostname(), namedvolume.Hostname(container, a.volumes.keptHostname), e.containerID())
 	for _, parameter := range container.GetDocker().GetParameters() {
 		if parameter.GetKey() == "hostname" {
 			name = parameter.GetValue()

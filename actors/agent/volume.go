@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/internal/volumes"
 	"github.com/troupe-project/troupe/actors/ordered"
@@ -26,6 +28,8 @@ type namedVolumes struct {
 	byID ordered.Map[string, *namedVolume]
 	// found is the result of the last read; replaced, never modified.
 	found []*wire.FoundVolume
+	// hostnames is also from that read.
+	hostnames []*local.KeptHostname
 	// clusterID is that of the last master that had one.
 	clusterID string
 	// reported: the master accepts reports.
@@ -124,6 +128,10 @@ func (a *Agent) diskRecordsSynced(ctx actors.Context, msg *local.DiskRecordsSync
 		return a.Id == b.Id && a.HasFiles == b.HasFiles && a.Error == b.Error && volumes.Equal(a.Record, b.Record)
 	})
 	vs.found, vs.unread, vs.syncing = msg.Volumes, false, false
+	if !slices.EqualFunc(vs.hostnames, msg.Hostnames, func(a, b *local.KeptHostname) bool { return proto.Equal(a, b) }) {
+		vs.hostnames = msg.Hostnames
+		a.renameMembers(ctx)
+	}
 	for _, found := range vs.found {
 		if v := vs.byID.Get(found.Id); v != nil && found.Record != nil {
 			v.isNew = false
@@ -145,6 +153,11 @@ func (a *Agent) diskRecordsSynced(ctx actors.Context, msg *local.DiskRecordsSync
 	if vs.timer == 0 && vs.byID.Len()+len(vs.found) > 0 {
 		vs.timer = ctx.After(volumeInterval, &local.SyncVolumesDue{})
 	}
+}
+
+// keptHostname returns the host name that a volume has stored for an app; empty if there is none.
+func (vs *namedVolumes) keptHostname(volumeID, app string) string {
+	return ordered.First(vs.hostnames, func(kept *local.KeptHostname) bool { return kept.Volume == volumeID && kept.App == app }).GetHostname()
 }
 
 // syncVolumesDue makes the counters of volumes in use grow, and once more after their last task. A recovered task counts only

@@ -84,7 +84,7 @@ func (s *Store) syncDiskRecords(messenger actors.Messenger, to actors.PID, msg *
 	if err != nil { // Without records, the agent starts no task on the volumes.
 		s.log.Error().Err(err).Msg("failed to list the persistent volumes")
 	}
-	messenger.Send(to, &local.DiskRecordsSynced{Volumes: volume.SyncRecords(volumes, msg.Changes)})
+	messenger.Send(to, &local.DiskRecordsSynced{Volumes: volume.SyncRecords(volumes, msg.Changes), Hostnames: volume.KeptHostnames(volumes)})
 }
 
 // Volumes returns the persistent volumes whose directories exist, by directory.

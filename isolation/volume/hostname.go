@@ -10,11 +10,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -87,23 +89,38 @@ func restoreHostnames(directory string, content []byte) error {
 
 // Hostname returns the default host name of a container with its own network; empty if its volumes don't require one.
 func (m *Mounts) Hostname(ctx context.Context, info *mesos.ContainerInfo) (hostname string, err error) {
-	for _, volume := range info.GetVolumes() {
-		mount, _ := namedvolume.MountOf(volume)
-		app := cmp.Or(mount.Exclusive, mount.Sole)
-		if app == "" {
-			continue
+	hostname = namedvolume.Hostname(info, func(id, app string) string {
+		var names hostnames
+		directory, _, failure := m.Find(ctx, id)
+		if failure == nil {
+			names, _, failure = readHostnames(directory)
 		}
-		directory, _, err := m.Find(ctx, mount.ID)
-		if err != nil {
-			return "", err
-		}
-		names, _, err := readHostnames(directory)
-		if kept := names.ByApp[app]; err != nil || kept != "" {
-			return kept, err
-		}
-		hostname = mount.Hostname()
+		err = cmp.Or(err, failure)
+		return names.ByApp[app]
+	})
+	if err != nil {
+		return "", err
 	}
 	return hostname, nil
+}
+
+// KeptHostnames returns the stored names in the named volumes among those of an agent. It omits damaged files, which fail the next
+// launch. It is not meant for use outside Troupe.
+func KeptHostnames(byDirectory map[string]*resources.Resource) (all []*local.KeptHostname) {
+	for directory, r := range byDirectory {
+		if !namedvolume.Reserved(r) {
+			continue
+		}
+		if names, _, err := readHostnames(directory); err == nil {
+			for app, hostname := range names.ByApp {
+				all = append(all, &local.KeptHostname{Volume: r.PersistenceID(), App: app, Hostname: hostname})
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b *local.KeptHostname) int {
+		return cmp.Or(cmp.Compare(a.Volume, b.Volume), cmp.Compare(a.App, b.App))
+	})
+	return all
 }
 
 // KeepHostname makes Hostname return the name of a running container for the later instances of its app. It ignores the

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-project/troupe/isolation/volume"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
@@ -63,6 +64,9 @@ func TestStoredHostnames(t *testing.T) {
 	file := filepath.Join(a.directory, "a/hostnames")
 	must(t, err, os.WriteFile(file, sample, 0o600))
 	a.checkHostname(t, instanceOf("/shop/mq", "a"), "0123456789ab")
+	if kept := volume.KeptHostnames(a.all); len(kept) != 1 || kept[0].Volume != "a" || kept[0].App != "/shop/mq" || kept[0].Hostname != "0123456789ab" {
+		t.Errorf("the agent receives the names %v", kept)
+	}
 	for _, damaged := range []string{"", `{"format": 2, "byApp": {}}`, `{"format": 1, "byApp": {"/shop/mq": "a\nb"}}`} {
 		must(t, os.WriteFile(file, []byte(damaged), 0o600))
 		if got, err := a.Hostname(t.Context(), instanceOf("/shop/mq", "a")); err == nil {

@@ -24,6 +24,7 @@ import (
 type agent struct {
 	*volume.Mounts
 	directory string
+	all       map[string]*resources.Resource
 	running   sync.Map // IDs of containers
 }
 
@@ -41,6 +42,7 @@ func newAgent(t *testing.T) *agent {
 		}
 	}
 	volume.SyncRecords(all, []*wire.RecordChange{{Record: &wire.DiskRecord{Id: "a"}}, {Record: &wire.DiskRecord{Id: "b"}}})
+	a.all = all
 	a.Mounts = &volume.Mounts{
 		UsersDir: t.TempDir(), Volumes: func() (map[string]*resources.Resource, error) { return all, nil },
 		Exists: func(id *mesos.ContainerID) bool {

@@ -329,7 +329,9 @@ func (x *SyncDiskRecords) GetChanges() []*wire.RecordChange {
 type DiskRecordsSynced struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The named volumes in the stored resources, ordered by ID.
-	Volumes       []*wire.FoundVolume `protobuf:"bytes,1,rep,name=volumes" json:"volumes,omitempty"`
+	Volumes []*wire.FoundVolume `protobuf:"bytes,1,rep,name=volumes" json:"volumes,omitempty"`
+	// Ordered by volume and app.
+	Hostnames     []*KeptHostname `protobuf:"bytes,2,rep,name=hostnames" json:"hostnames,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -371,6 +373,75 @@ func (x *DiskRecordsSynced) GetVolumes() []*wire.FoundVolume {
 	return nil
 }
 
+func (x *DiskRecordsSynced) GetHostnames() []*KeptHostname {
+	if x != nil {
+		return x.Hostnames
+	}
+	return nil
+}
+
+// The host name that a volume has stored for an app, which had it with version 0.1.0.
+type KeptHostname struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Persistence ID.
+	Volume        string `protobuf:"bytes,1,opt,name=volume" json:"volume,omitempty"`
+	App           string `protobuf:"bytes,2,opt,name=app" json:"app,omitempty"`
+	Hostname      string `protobuf:"bytes,3,opt,name=hostname" json:"hostname,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeptHostname) Reset() {
+	*x = KeptHostname{}
+	mi := &file_local_volumes_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeptHostname) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeptHostname) ProtoMessage() {}
+
+func (x *KeptHostname) ProtoReflect() protoreflect.Message {
+	mi := &file_local_volumes_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeptHostname.ProtoReflect.Descriptor instead.
+func (*KeptHostname) Descriptor() ([]byte, []int) {
+	return file_local_volumes_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *KeptHostname) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *KeptHostname) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *KeptHostname) GetHostname() string {
+	if x != nil {
+		return x.Hostname
+	}
+	return ""
+}
+
 var File_local_volumes_proto protoreflect.FileDescriptor
 
 const file_local_volumes_proto_rawDesc = "" +
@@ -393,9 +464,14 @@ const file_local_volumes_proto_rawDesc = "" +
 	"\tstream_id\x18\x03 \x01(\tR\bstreamId\"\x10\n" +
 	"\x0eSyncVolumesDue\"F\n" +
 	"\x0fSyncDiskRecords\x123\n" +
-	"\achanges\x18\x01 \x03(\v2\x19.troupe.wire.RecordChangeR\achanges\"G\n" +
+	"\achanges\x18\x01 \x03(\v2\x19.troupe.wire.RecordChangeR\achanges\"\x81\x01\n" +
 	"\x11DiskRecordsSynced\x122\n" +
-	"\avolumes\x18\x01 \x03(\v2\x18.troupe.wire.FoundVolumeR\avolumesB<Z5github.com/troupe-project/troupe/messages/local;local\x92\x03\x02\b\x02b\beditionsp\xe8\a"
+	"\avolumes\x18\x01 \x03(\v2\x18.troupe.wire.FoundVolumeR\avolumes\x128\n" +
+	"\thostnames\x18\x02 \x03(\v2\x1a.troupe.local.KeptHostnameR\thostnames\"T\n" +
+	"\fKeptHostname\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x10\n" +
+	"\x03app\x18\x02 \x01(\tR\x03app\x12\x1a\n" +
+	"\bhostname\x18\x03 \x01(\tR\bhostnameB<Z5github.com/troupe-project/troupe/messages/local;local\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
 var (
 	file_local_volumes_proto_rawDescOnce sync.Once
@@ -409,7 +485,7 @@ func file_local_volumes_proto_rawDescGZIP() []byte {
 	return file_local_volumes_proto_rawDescData
 }
 
-var file_local_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_local_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_local_volumes_proto_goTypes = []any{
 	(*ListVolumes)(nil),       // 0: troupe.local.ListVolumes
 	(*ClusterVolumes)(nil),    // 1: troupe.local.ClusterVolumes
@@ -418,22 +494,24 @@ var file_local_volumes_proto_goTypes = []any{
 	(*SyncVolumesDue)(nil),    // 4: troupe.local.SyncVolumesDue
 	(*SyncDiskRecords)(nil),   // 5: troupe.local.SyncDiskRecords
 	(*DiskRecordsSynced)(nil), // 6: troupe.local.DiskRecordsSynced
-	(*v1.Resource)(nil),       // 7: mesos.v1.Resource
-	(*wire.SyncVolumes)(nil),  // 8: troupe.wire.SyncVolumes
-	(*wire.RecordChange)(nil), // 9: troupe.wire.RecordChange
-	(*wire.FoundVolume)(nil),  // 10: troupe.wire.FoundVolume
+	(*KeptHostname)(nil),      // 7: troupe.local.KeptHostname
+	(*v1.Resource)(nil),       // 8: mesos.v1.Resource
+	(*wire.SyncVolumes)(nil),  // 9: troupe.wire.SyncVolumes
+	(*wire.RecordChange)(nil), // 10: troupe.wire.RecordChange
+	(*wire.FoundVolume)(nil),  // 11: troupe.wire.FoundVolume
 }
 var file_local_volumes_proto_depIdxs = []int32{
 	2,  // 0: troupe.local.ClusterVolumes.agents:type_name -> troupe.local.AgentVolumes
-	7,  // 1: troupe.local.AgentVolumes.volumes:type_name -> mesos.v1.Resource
-	8,  // 2: troupe.local.HandleSyncVolumes.request:type_name -> troupe.wire.SyncVolumes
-	9,  // 3: troupe.local.SyncDiskRecords.changes:type_name -> troupe.wire.RecordChange
-	10, // 4: troupe.local.DiskRecordsSynced.volumes:type_name -> troupe.wire.FoundVolume
-	5,  // [5:5] is the sub-list for method output_type
-	5,  // [5:5] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	8,  // 1: troupe.local.AgentVolumes.volumes:type_name -> mesos.v1.Resource
+	9,  // 2: troupe.local.HandleSyncVolumes.request:type_name -> troupe.wire.SyncVolumes
+	10, // 3: troupe.local.SyncDiskRecords.changes:type_name -> troupe.wire.RecordChange
+	11, // 4: troupe.local.DiskRecordsSynced.volumes:type_name -> troupe.wire.FoundVolume
+	7,  // 5: troupe.local.DiskRecordsSynced.hostnames:type_name -> troupe.local.KeptHostname
+	6,  // [6:6] is the sub-list for method output_type
+	6,  // [6:6] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_local_volumes_proto_init() }
@@ -447,7 +525,7 @@ func file_local_volumes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_volumes_proto_rawDesc), len(file_local_volumes_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -229,13 +229,23 @@ func HoldTime(request *wire.SyncVolumes) time.Duration {
 	return time.Minute
 }
 
-// Hostname returns the default host name of a container with this mount, such as shop-db-1a2b3c4d; empty if it needs no stable
-// one. The suffix keeps it from hiding the name of a service.
-func (m Mount) Hostname() string {
-	app := cmp.Or(m.Exclusive, m.Sole)
-	if app == "" {
-		return ""
+// Hostname returns the default host name of a container with its own network; empty if its volumes don't require one. kept returns
+// the name that a volume has stored for an app, if any.
+func Hostname(container *mesos.ContainerInfo, kept func(volumeID, app string) string) (hostname string) {
+	for _, volume := range container.GetVolumes() {
+		mount, _ := MountOf(volume)
+		if app := cmp.Or(mount.Exclusive, mount.Sole); app != "" {
+			if name := kept(mount.ID, app); name != "" {
+				return name
+			}
+			hostname = hostnameOf(app)
+		}
 	}
+	return hostname
+}
+
+// hostnameOf returns a name such as shop-db-1a2b3c4d. The suffix keeps it from hiding the name of a service.
+func hostnameOf(app string) string {
 	words := strings.Join(strings.FieldsFunc(app, func(r rune) bool { return !('a' <= r && r <= 'z' || '0' <= r && r <= '9' || r == '-') }), "-")
 	const longest = 40
 	return strings.TrimLeft(fmt.Sprintf("%s-%08x", words[max(0, len(words)-longest):], crc32.ChecksumIEEE([]byte(app))), "-")
