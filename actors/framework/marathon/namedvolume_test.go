@@ -100,3 +100,18 @@ func TestStoredVolumesCanBeRead(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestVolumeIsNotAvailableWithoutMaster(t *testing.T) {
+	stored, err := os.ReadFile("testdata/former/volume.binpb")
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := &world{t: t, kept: map[string][]byte{"marathon/volume/u": stored}}
+	w.start(true)
+	w.receive(master, &local.ActorTerminated{Pid: master.Text()})
+	w.out.Reset()
+	w.receive(client, &pb.FindVolumes{})
+	if got, want := w.out.String(), "is unknown, because Marathon is not connected"; !strings.Contains(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -30,12 +30,12 @@ func (m *Marathon) findVolumes(s *framework.Session, msg *pb.FindVolumes) {
 			s.Reply(refused)
 			return
 		}
-		s.Reply(&pb.VolumesFound{Volumes: []*pb.VolumeStatus{m.volumeStatus(g, users)}})
+		s.Reply(&pb.VolumesFound{Volumes: []*pb.VolumeStatus{m.volumeStatus(s, g, users)}})
 		return
 	}
 	for g := range m.volumes.All {
 		if g.State != pb.VolumeRecord_DELETED && m.sees(g.Name) {
-			found.Volumes = append(found.Volumes, m.volumeStatus(g, users))
+			found.Volumes = append(found.Volumes, m.volumeStatus(s, g, users))
 		}
 	}
 	found.Volumes = append(found.Volumes, m.reclaimedVolumes()...)
@@ -115,7 +115,7 @@ func (m *Marathon) applyVolumeChange(s *framework.Session, msg *pb.ChangeVolume)
 	if refused != nil {
 		return refused
 	}
-	return m.volumeStatus(g, m.usersByVolume())
+	return m.volumeStatus(s, g, m.usersByVolume())
 }
 
 // addGeneration handles CREATE and RESTORE.

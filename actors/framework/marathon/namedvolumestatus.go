@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
-func (m *Marathon) volumeStatus(g *pb.VolumeRecord, users map[string][]*app) *pb.VolumeStatus {
+func (m *Marathon) volumeStatus(s *framework.Session, g *pb.VolumeRecord, users map[string][]*app) *pb.VolumeStatus {
 	status := &pb.VolumeStatus{
 		Id: m.volumes.ID(g), Name: g.Name, Generation: g.Generation, State: m.volumes.State(g), Available: m.volumes.Available(g),
 		Host: g.Host, AgentId: g.AgentId, PersistenceId: g.Id, Size: g.Disk.GetSize(), CreatedAt: g.Since, Problem: m.problemOf(g), Restored: g.Restored,
@@ -28,6 +28,12 @@ func (m *Marathon) volumeStatus(g *pb.VolumeRecord, users map[string][]*app) *pb
 		if len(status.Apps) == 0 && status.Problem == "" {
 			status.Problem = m.suspensionNote(g.Name)
 		}
+	}
+	// The last report may be outdated.
+	if !m.connected {
+		status.Available, status.Problem = false, "the state of volume "+status.Id+" is unknown, because Marathon is not connected to a leading master"
+	} else if silence := m.volumes.Silence(g, s.Now()); silence != "" {
+		status.Available, status.Problem = false, cmp.Or(status.Problem, silence)
 	}
 	return status
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/troupe-project/troupe/actors/internal/volumes"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -46,6 +47,15 @@ func (l *Ledger) Available(g *Entry) bool {
 		return r.GetState() == wire.DiskRecord_RESTORING
 	}
 	return r != nil || c.Found == nil || c.Found.HasFiles || g.State == Deleting
+}
+
+// Silence returns a text if tasks use an entry, but its writes are no longer reported; empty otherwise. A connection can fail for
+// more than a minute before anybody gives it up.
+func (l *Ledger) Silence(g *Entry, now time.Time) string {
+	if since, inUse := l.counted[g.Uuid]; !inUse || now.Sub(since) <= silenceTimeout {
+		return ""
+	}
+	return fmt.Sprintf("volume %s is in use, but %s hasn't reported this for more than %.0f seconds%s", l.ID(g), g.Host, silenceTimeout.Seconds(), l.failure(g))
 }
 
 // Unfit returns why a request can't choose an entry; empty if it can.

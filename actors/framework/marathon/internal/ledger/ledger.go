@@ -51,6 +51,8 @@ type Ledger struct {
 	awaiting bool
 	// confirmed contains the names whose current generation is known to be the latest, even while agents are missing.
 	confirmed map[string]bool
+	// counted contains the time at which each entry in use was first reported with its present counter, by UUID.
+	counted map[string]time.Time
 	// written contains the names of volumes by the app that has last written to them.
 	written map[string][]string
 }

@@ -412,3 +412,22 @@ func TestPredecessorWrittenAfterRollback(t *testing.T) {
 	w.disks["h2"] = chosen
 	w.expect("written separately")
 }
+
+func TestSilenceOfVolumeInUse(t *testing.T) {
+	w := newWorld(t)
+	isSilentAfter := func(pause time.Duration) bool {
+		w.now = w.now.Add(pause)
+		w.sync()
+		return w.Silence(w.on("h1"), w.now) != ""
+	}
+	if isSilentAfter(time.Hour) {
+		t.Error("an unused volume is silent")
+	}
+	w.disks["h1"].Tasks = []string{"db"}
+	if isSilentAfter(time.Hour) || isSilentAfter(20*time.Second) || !isSilentAfter(20*time.Second) {
+		t.Error("expected silence only 30 seconds after the first report of the task")
+	}
+	if w.write("h1"); isSilentAfter(time.Second) {
+		t.Error("the volume is silent although its counter has grown")
+	}
+}

@@ -16,6 +16,8 @@ import (
 const (
 	// storedCounts is how far the counter of a volume in use grows before its entry is stored again.
 	storedCounts = 15
+	// silenceTimeout is how long the counter of a volume in use may stand still before this is reported.
+	silenceTimeout = 30 * time.Second
 	// deletedTimeout is how long a deleted volume is remembered, so that it is deleted again if it reappears.
 	deletedTimeout = 7 * 24 * time.Hour
 )
@@ -29,14 +31,23 @@ func (l *Ledger) Observe(s Scheduler, report *wire.VolumesSynced) {
 	for g := range l.All {
 		usable[g] = l.Usable(g)
 	}
+	before := l.copies
 	l.report, l.copies, l.written = report, map[string]*wire.VolumeCopy{}, map[string][]string{}
 	l.awaiting = len(report.Returning) > 0 && s.Now().Sub(l.began).Abs() < volumes.ReturnTimeout
 	l.match(s, report.Copies)
+	counted := map[string]time.Time{}
 	for g := range l.All {
 		if l.copies[g.Uuid] == nil {
 			l.miss(s, g)
+		} else if r := l.found(g).GetRecord(); r != nil && len(l.Tasks(g)) > 0 {
+			since, wasInUse := l.counted[g.Uuid]
+			if !wasInUse || r.Counter != before[g.Uuid].GetFound().GetRecord().GetCounter() {
+				since = s.Now()
+			}
+			counted[g.Uuid] = since
 		}
 	}
+	l.counted = counted
 	for _, c := range report.Lost {
 		r := c.GetFound().GetRecord()
 		if g := l.Current(r.GetName()); g != nil && g.Id == r.Id && g.AgentId == c.AgentId && r.Decision >= g.Decision && g.Seen != nil && !volumes.Contains(g.Seen, r) {
