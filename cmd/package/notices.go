@@ -36,7 +36,11 @@ func copyright(program string) ([]byte, error) {
 	if err := addNotices(out, "Go standard library", strings.TrimSpace(string(root))); err != nil {
 		return nil, err
 	}
-	listed, err := exec.Command("go", "list", "-m", "-f", "{{.Path}}\t{{.Dir}}", "all").Output()
+	arguments := []string{"list", "-m", "-f", "{{.Path}}\t{{.Dir}}"}
+	for _, module := range info.Deps { // The pattern "all" would need the network for modules that no package uses.
+		arguments = append(arguments, module.Path)
+	}
+	listed, err := exec.Command("go", arguments...).Output()
 	if err != nil {
 		return nil, fmt.Errorf("find the modules: %w", err)
 	}
