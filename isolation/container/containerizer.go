@@ -117,6 +117,9 @@ func (c *Containerizer) Gauges(add func(name string, value float64)) {
 
 // New returns a containerizer without containers. Call Recover to find the containers of a previous agent.
 func New(options Options) (*Containerizer, error) {
+	if err := checkKernel(); err != nil {
+		return nil, err
+	}
 	bootID, err := process.BootID()
 	if err != nil {
 		return nil, fmt.Errorf("read the boot id: %w", err)

@@ -48,15 +48,26 @@ func (r *running) release() {
 // errNotRunning means that the shim of a recovered container has exited.
 var errNotRunning = errors.New("the container's shim is not running")
 
+// checkKernel returns an error if adoptShim can't work. After a restart, the agent would take running containers for ended
+// ones, and kill their processes. Distributions add the system call to older kernels, so the version doesn't decide.
+func checkKernel() error {
+	fd, err := unix.PidfdOpen(os.Getpid(), 0)
+	if err != nil {
+		return fmt.Errorf("the agent requires Linux 5.3 or later, and a seccomp profile that allows pidfd_open: %w", err)
+	}
+	return unix.Close(fd)
+}
+
 // adoptShim connects to the running shim that a state file describes.
 func adoptShim(state shim.State, bootID string, in directory) (*running, error) {
 	if state.BootID != bootID {
 		return nil, errNotRunning
 	}
-	fd, err := unix.PidfdOpen(state.ShimPID, unix.PIDFD_NONBLOCK)
+	fd, err := unix.PidfdOpen(state.ShimPID, 0) // PIDFD_NONBLOCK requires Linux 5.10.
 	if err != nil {
 		return nil, errNotRunning
 	}
+	unix.SetNonblock(fd, true) // It can't fail for an open descriptor.
 	// The process ID can't be reused while the descriptor is open. Therefore compare the start time after opening it.
 	if stat, err := process.ReadStat(state.ShimPID); err != nil || stat.StartTime != state.ShimStart || !stat.Alive() {
 		unix.Close(fd)
