@@ -83,7 +83,7 @@ func (r *Router) skipFailedHosts(ctx actors.Context) {
 	}
 	slices.Sort(services)
 	change := &local.ChangeKernel{}
-	if r.updateTargets(change, slices.Compact(services)); len(change.Services) > 0 {
+	if r.updateTargets(change, slices.Compact(services)); len(change.Services)+len(change.LostMembers) > 0 {
 		ctx.Send(r.kernel, change)
 	}
 	r.report(ctx)

@@ -135,6 +135,7 @@ func (r *Router) updateTargets(change *local.ChangeKernel, services []string) {
 			address = routing.VirtualAddress(network, service.Number).String()
 			current = append(current, &local.VirtualTargets{Address: address, Targets: r.targets(id)})
 		}
+		change.LostMembers = append(change.LostMembers, r.lostMembers(id)...)
 		if former := r.virtual[id]; former != "" && former != address {
 			change.Services = append(change.Services, &local.VirtualTargets{Address: former, Removed: true})
 		}
@@ -153,6 +154,20 @@ func (r *Router) targets(service string) (addresses []string) {
 	}
 	for _, member := range members {
 		addresses = append(addresses, member.Address)
+	}
+	return addresses
+}
+
+// lostMembers returns the addresses of a service's instances that Marathon has given up, and whose host doesn't answer. Either
+// alone keeps their connections: the instance may be shutting down, or its host may return.
+func (r *Router) lostMembers(service string) (addresses []string) {
+	if len(r.skipped) == 0 || service == "" {
+		return nil
+	}
+	for _, member := range r.table.MembersOf(service) {
+		if r.skipped[member.AgentId] && r.table.Endpoints[member.Instance] == nil {
+			addresses = append(addresses, member.Address)
+		}
 	}
 	return addresses
 }

@@ -161,6 +161,28 @@ func TestFailedHostsAreSkipped(t *testing.T) {
 	expect("[10.212.1.2 10.212.2.2]")
 }
 
+// An instance is lost if it was given up and its host doesn't answer, in either order.
+func TestLostMembers(t *testing.T) {
+	s := newScene()
+	s.apply(app("/shop/db", 1, member(0, 2, ""), member(1, 2, ""), member(1, 3, ""), member(1, 4, "")))
+	expect := func(effects actortest.Effects, want ...string) {
+		t.Helper()
+		var lost []string
+		for _, change := range actortest.SentOf[*local.ChangeKernel](effects) {
+			lost = append(lost, change.LostMembers...)
+		}
+		if fmt.Sprint(lost) != fmt.Sprint(want) {
+			t.Errorf("lost members: %v, want %v", lost, want)
+		}
+	}
+	expect(s.apply(&routing.Change{RemovedEndpoints: []string{"10.212.1.2"}}))
+	for range maxMisses {
+		expect(s.Advance(time.Second))
+	}
+	expect(s.Advance(time.Second), "10.212.1.2")
+	expect(s.apply(&routing.Change{RemovedEndpoints: []string{"10.212.1.3"}}), "10.212.1.2", "10.212.1.3")
+}
+
 func TestNames(t *testing.T) {
 	s := newScene()
 	s.apply(app("/a/db", 1, member(0, 2, ""), member(1, 2, "")))

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/containernetworking/cni/pkg/types"
 
@@ -70,14 +71,23 @@ func (o *Options) runRouterPlugin(ctx context.Context, c *call) ([]byte, error) 
 	return c.result(address, gateway, o.routerResolvers(gateway))
 }
 
-// routerResolvers returns the resolv.conf of a member. With ndots:0, `db` is tried before the host's search domains. The
-// short timeout repeats a query that was lost during a restart of the router.
+// routerResolvers returns the resolv.conf of a member. With ndots:0, `db` is tried before the host's search domains. musl then
+// ignores these, so the router tries them too. The short timeout repeats a query that was lost during a restart of the router.
 func (o *Options) routerResolvers(gateway netip.Addr) types.DNS {
 	dns := o.DNS.ForNetwork(routing.Name)
 	if len(dns.Nameservers) == 0 {
 		dns = resolvconf.Read(resolvconf.File)
 	}
 	dns.Nameservers = []string{gateway.String()}
-	dns.Options = slices.Concat([]string{"timeout:2", "attempts:3"}, dns.Options, []string{"ndots:0"}) // Later options win.
+	dns.Options = uniqueOptions(slices.Concat([]string{"timeout:2", "attempts:3"}, dns.Options, []string{"ndots:0"}))
 	return dns
+}
+
+// uniqueOptions keeps the last option with each name. Of repeated ones, glibc uses the last, but musl the first.
+func uniqueOptions(options []string) (unique []string) {
+	for _, option := range options {
+		name, _, _ := strings.Cut(option, ":")
+		unique = append(slices.DeleteFunc(unique, func(earlier string) bool { return earlier == name || strings.HasPrefix(earlier, name+":") }), option)
+	}
+	return unique
 }

@@ -1,6 +1,7 @@
 package network
 
 import (
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -26,5 +27,13 @@ func TestConfigurationReplacesTheNetworkTroupe(t *testing.T) {
 	networktest.Bridge(t, options.ConfigDirs[0], routing.Name, 56)
 	if out := a.Run(join(a.Shell("configured", addresses), routing.Name)); !options.Defines(routing.Name) || !strings.Contains(out, "eth0 10.56.0.") {
 		t.Errorf("the container sees %q", out)
+	}
+}
+
+// musl uses the first of two options with one name, so the ndots of the host or the agent's flags must not appear.
+func TestResolverOptions(t *testing.T) {
+	options := Options{DNS: DNS{"": {Nameservers: []string{"192.0.2.1"}, Options: []string{"ndots:5", "timeout:1", "edns0"}}}}
+	if got := strings.Join(options.routerResolvers(netip.MustParseAddr("10.108.0.1")).Options, " "); got != "attempts:3 timeout:1 edns0 ndots:0" {
+		t.Errorf("the options are %q", got)
 	}
 }

@@ -82,10 +82,13 @@ type ChangeKernel struct {
 	// Unset if no host has changed.
 	Tunnel *Tunnel `protobuf:"bytes,2,opt,name=tunnel" json:"tunnel,omitempty"`
 	// The following lists describe all of the state, and not only differences.
-	All           bool              `protobuf:"varint,3,opt,name=all" json:"all,omitempty"`
-	Classes       []*AddressClass   `protobuf:"bytes,4,rep,name=classes" json:"classes,omitempty"`
-	Permits       []*ClassPermit    `protobuf:"bytes,5,rep,name=permits" json:"permits,omitempty"`
-	Services      []*VirtualTargets `protobuf:"bytes,6,rep,name=services" json:"services,omitempty"`
+	All      bool              `protobuf:"varint,3,opt,name=all" json:"all,omitempty"`
+	Classes  []*AddressClass   `protobuf:"bytes,4,rep,name=classes" json:"classes,omitempty"`
+	Permits  []*ClassPermit    `protobuf:"bytes,5,rep,name=permits" json:"permits,omitempty"`
+	Services []*VirtualTargets `protobuf:"bytes,6,rep,name=services" json:"services,omitempty"`
+	// The addresses of instances that were given up on hosts that don't answer. Their connections are reset, like those of
+	// removed members of other hosts.
+	LostMembers   []string `protobuf:"bytes,7,rep,name=lost_members,json=lostMembers" json:"lost_members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -158,6 +161,13 @@ func (x *ChangeKernel) GetPermits() []*ClassPermit {
 func (x *ChangeKernel) GetServices() []*VirtualTargets {
 	if x != nil {
 		return x.Services
+	}
+	return nil
+}
+
+func (x *ChangeKernel) GetLostMembers() []string {
+	if x != nil {
+		return x.LostMembers
 	}
 	return nil
 }
@@ -1080,14 +1090,15 @@ const file_local_kernel_proto_rawDesc = "" +
 	"\fRouterConfig\x12\x1b\n" +
 	"\tagent_pid\x18\x01 \x01(\tR\bagentPid\x12\x1d\n" +
 	"\n" +
-	"kernel_pid\x18\x02 \x01(\tR\tkernelPid\"\x95\x02\n" +
+	"kernel_pid\x18\x02 \x01(\tR\tkernelPid\"\xb8\x02\n" +
 	"\fChangeKernel\x12 \n" +
 	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\x12,\n" +
 	"\x06tunnel\x18\x02 \x01(\v2\x14.troupe.local.TunnelR\x06tunnel\x12\x10\n" +
 	"\x03all\x18\x03 \x01(\bR\x03all\x124\n" +
 	"\aclasses\x18\x04 \x03(\v2\x1a.troupe.local.AddressClassR\aclasses\x123\n" +
 	"\apermits\x18\x05 \x03(\v2\x19.troupe.local.ClassPermitR\apermits\x128\n" +
-	"\bservices\x18\x06 \x03(\v2\x1c.troupe.local.VirtualTargetsR\bservices\"d\n" +
+	"\bservices\x18\x06 \x03(\v2\x1c.troupe.local.VirtualTargetsR\bservices\x12!\n" +
+	"\flost_members\x18\a \x03(\tR\vlostMembers\"d\n" +
 	"\x06Tunnel\x12\x14\n" +
 	"\x05range\x18\x01 \x01(\tR\x05range\x12\x14\n" +
 	"\x05block\x18\x02 \x01(\tR\x05block\x12.\n" +

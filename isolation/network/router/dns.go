@@ -68,7 +68,7 @@ func (s *nameServer) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 	transport := w.RemoteAddr().Network()
 	response := s.answer(client, query)
 	if response == nil {
-		response = s.forward(s.upstreamOf(client), transport, query)
+		response = s.search(s.upstreamOf(client), transport, query)
 	}
 	if response.Compress = true; transport == "udp" {
 		size := dns.MinMsgSize
@@ -120,6 +120,31 @@ func reversedAddress(name string) netip.Addr {
 	slices.Reverse(parts)
 	address, _ := netip.ParseAddr(strings.Join(parts, "."))
 	return address
+}
+
+// search forwards a query for each of its candidates, until one exists. The response has an alias for a longer name.
+func (s *nameServer) search(to upstream, transport string, query *dns.Msg) (plain *dns.Msg) {
+	asked := query.Question[0].Name
+	for _, name := range to.candidates(query.Question[0]) {
+		if name == asked {
+			if plain = s.forward(to, transport, query); plain.Rcode != dns.RcodeNameError {
+				return plain
+			}
+			continue
+		}
+		longer := query.Copy()
+		longer.Question[0].Name = name
+		response := s.forward(to, transport, longer)
+		if response.Rcode == dns.RcodeNameError {
+			continue
+		}
+		if response.Question = query.Question; response.Rcode == dns.RcodeSuccess {
+			alias := &dns.CNAME{Hdr: dns.RR_Header{Name: asked, Rrtype: dns.TypeCNAME, Class: dns.ClassINET, Ttl: ttl}, Target: name}
+			response.Answer = append([]dns.RR{alias}, response.Answer...)
+		}
+		return response
+	}
+	return plain
 }
 
 // forward returns the first usable response of a name server, or a failure.

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"errors"
 	"maps"
 	"net/netip"
 	"slices"
@@ -24,7 +25,8 @@ type destination struct {
 }
 
 // flows makes the kernel forget translations to removed targets. Otherwise a steady UDP sender would keep its target
-// permanently, and a TCP client would repeat its first packet to a dead host. Established TCP connections continue.
+// permanently, and a TCP client would repeat its first packet to a dead host. Established TCP connections continue until
+// their member is removed or given up; see resets.go.
 type flows struct {
 	// unwritten waits until the filter has the new targets.
 	unwritten remainingTargets
@@ -32,24 +34,31 @@ type flows struct {
 
 	mu      sync.Mutex
 	pending remainingTargets
+	// removed contains the members whose connections are not reset yet.
+	removed map[netip.Addr]bool
 }
 
 type remainingTargets map[destination][]netip.Addr
 
 func startFlows(space namespace, log zerolog.Logger) *flows {
-	f := &flows{unwritten: remainingTargets{}, pending: remainingTargets{}, wake: make(chan struct{}, 1)}
+	f := &flows{unwritten: remainingTargets{}, pending: remainingTargets{}, removed: map[netip.Addr]bool{}, wake: make(chan struct{}, 1)}
 	go func() {
 		for range f.wake {
 			f.mu.Lock()
-			remaining := f.pending
-			f.pending = remainingTargets{}
+			remaining, removed := f.pending, f.removed
+			f.pending, f.removed = remainingTargets{}, map[netip.Addr]bool{}
 			f.mu.Unlock()
-			err := space.do(func() error {
-				_, err := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, remaining)
+			err := space.do(func() (err error) {
+				if len(remaining) > 0 {
+					_, err = netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, remaining)
+				}
+				if len(removed) > 0 {
+					err = errors.Join(err, resetConnections(removed))
+				}
 				return err
 			})
 			if err != nil {
-				log.Warn().Err(err).Msg("failed to delete flows to removed instances")
+				log.Warn().Err(err).Msg("failed to end the flows to removed instances")
 			}
 			time.Sleep(cleanInterval)
 		}
@@ -60,14 +69,23 @@ func startFlows(space namespace, log zerolog.Logger) *flows {
 // restrict marks the flows to a destination for deletion, except those with one of the targets.
 func (f *flows) restrict(to destination, targets []netip.Addr) { f.unwritten[to] = targets }
 
-// clean deletes the marked flows in the background.
+// setRemoved marks the connections of a member for a reset, or undoes this for a new member with its address.
+func (f *flows) setRemoved(member netip.Addr, isRemoved bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if delete(f.removed, member); isRemoved {
+		f.removed[member] = true
+	}
+}
+
+// clean ends the marked flows in the background.
 func (f *flows) clean() {
-	if len(f.unwritten) == 0 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.unwritten)+len(f.removed) == 0 {
 		return
 	}
-	f.mu.Lock()
 	maps.Copy(f.pending, f.unwritten)
-	f.mu.Unlock()
 	f.unwritten = remainingTargets{}
 	select {
 	case f.wake <- struct{}{}:

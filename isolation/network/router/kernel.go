@@ -85,6 +85,12 @@ func (k *kernel) change(change *local.ChangeKernel) {
 	for _, class := range change.Classes {
 		if address, ok := parseAddress(class.Address); ok {
 			k.filter.setClass(address, class.Class)
+			k.flows.setRemoved(address, class.Class == 0 && !k.block.Contains(address)) // The kernel closes those of this host.
+		}
+	}
+	for _, member := range change.LostMembers {
+		if address, ok := parseAddress(member); ok {
+			k.flows.setRemoved(address, true)
 		}
 	}
 	for _, permit := range change.Permits {

@@ -85,6 +85,7 @@ func chains(l layout) []chain {
 				&expr.Payload{DestRegister: second, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2},
 			}, lookUp(portMap), part{&expr.NAT{Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: first, RegProtoMin: second}})),
 		base("forward", filter, nftables.ChainHookForward, nftables.ChainPriorityFilter,
+			newRule("connections of removed members", part{&expr.Ct{Key: expr.CtKeyMARK, Register: first}, equals(binaryutil.NativeEndian.PutUint32(resetMark)...)}, goTo("refuse")),
 			newRule("most packets", not(to(uplinkName)), state(expr.CtStateBitESTABLISHED|expr.CtStateBitRELATED), accept),
 			newRule("not translated", state(expr.CtStateBitINVALID), drop),
 			newRule("services without instances", load(destinationField, first), lookUp(refusedSet), goTo("refuse")),

@@ -302,3 +302,50 @@ func TestKernelTunnelOnOneHost(t *testing.T) {
 	s.Apply(&routing.Change{RemovedHosts: []string{b.ID}})
 	s.expect(b.Namespace, "tcp", client.Address, 5432, "no answer")
 }
+
+// When an instance on a lost host is given up or removed, the other ends of its connections get a reset, although they send nothing.
+func TestConnectionsOfLostHost(t *testing.T) {
+	t.Parallel()
+	s := newScene(t)
+	a, lost := s.AddHost(1500), s.AddHost(1500)
+	client, cache := s.job(a, "/shop"), a.Run("/shop/cache")
+	db, removed, unreachable := s.server(lost, "/shop/db"), s.server(lost, "/shop/old"), s.server(lost, "/shop/queue")
+	var listener net.Listener
+	s.check(cache.Do(func() (err error) {
+		listener, err = (&net.ListenConfig{KeepAlive: -1}).Listen(t.Context(), "tcp4", ":5432")
+		return err
+	}))
+	defer listener.Close()
+	dial := func(from routertest.Namespace, to netip.Addr) (connection net.Conn) {
+		hosttest.Eventually(t, "connect", func() (err error) {
+			connection, err = from.DialAddress("tcp", to.String()+":5432")
+			return err
+		})
+		t.Cleanup(func() { connection.Close() })
+		s.check(connection.(*net.TCPConn).SetKeepAlive(false))
+		return connection
+	}
+	waiting := map[string]net.Conn{
+		"by name": dial(client.Namespace, s.Service("/shop/db")), "by address": dial(client.Namespace, db.Address), "of the host": dial(a.Namespace, s.Service("/shop/db")),
+		"to a removed member": dial(client.Namespace, removed.Address),
+	}
+	for _, connection := range waiting {
+		readLine(connection, hosttest.Patience)
+	}
+	dial(db.Namespace, cache.Address)
+	accepted, err := listener.Accept()
+	s.check(err)
+	defer accepted.Close()
+	waiting["of a server"] = accepted
+	continues := s.connect(client.Namespace, unreachable.Address, 5432)
+
+	s.run(s.Outside, "ip link set "+lost.ID+" down")
+	s.Apply(&routing.Change{RemovedMembers: []string{removed.Member.Address}, RemovedEndpoints: []string{db.Member.Instance}})
+	for name, connection := range waiting {
+		if got := readLine(connection, hosttest.Patience); !strings.Contains(got, "reset by peer") {
+			t.Errorf("the connection %s: %s", name, got)
+		}
+	}
+	s.run(s.Outside, "ip link set "+lost.ID+" up")
+	continues("a member that was not given up keeps its connections")
+}

@@ -366,5 +366,5 @@ func TestLargeTable(t *testing.T) {
 	s.Fill(1000, 10_000)
 	s.killRouter(h)
 	s.expect(client.Namespace, "tcp", s.resolve(client, "db"), 5432, sees(db, client.Address))
-	s.resolve(client, "app.g999.marathon.vip.mesos")
+	s.resolve(s.job(h, "/g999"), "app.g999.marathon.vip.mesos")
 }

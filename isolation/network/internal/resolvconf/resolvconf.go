@@ -2,6 +2,7 @@
 package resolvconf
 
 import (
+	"fmt"
 	"net/netip"
 	"os"
 	"strings"
@@ -25,7 +26,9 @@ func Read(file string) (dns types.DNS) {
 		case words[0] == "search":
 			dns.Search = words[1:]
 		case words[0] == "options":
-			dns.Options = words[1:]
+			dns.Options = append(dns.Options, words[1:]...)
+		case words[0] == "domain": // The last one of domain and search counts.
+			dns.Search = words[1:2]
 		}
 	}
 	return dns
@@ -40,4 +43,13 @@ func LocalServer(dns types.DNS) netip.Addr {
 		}
 	}
 	return netip.Addr{}
+}
+
+// Ndots returns the number of dots from which a name is tried before the search domains.
+func Ndots(dns types.DNS) int {
+	ndots := 1
+	for _, option := range dns.Options {
+		fmt.Sscanf(option, "ndots:%d", &ndots) // Other options don't match.
+	}
+	return ndots
 }
