@@ -19,6 +19,8 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/text"
+	"github.com/troupe-project/troupe/messages/trouble"
 )
 
 const (
@@ -28,6 +30,8 @@ const (
 	reportInterval = 15 * time.Second
 	// reportTimeout limits one report, for which a launch may wait.
 	reportTimeout = 5 * time.Second
+	// repairTime is the time in which the exceptions for containers return after a reload of the firewall.
+	repairTime = 2 * time.Second
 	// combineTime combines the changes of containers that start or end at the same time.
 	combineTime = 100 * time.Millisecond
 )
@@ -185,13 +189,35 @@ func (g *Guard) readHost() error {
 		return fmt.Errorf("read the addresses of the host: %w", err)
 	}
 	current.hasFirewall, err = firewall.RejectsIncoming()
+	if current.hasContainers {
+		current.obstacles, _ = firewall.Obstacles() // After an error, the next change reads them again.
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if err != nil { // The kernel has no nftables, or the rules have changed while they were read.
 		current.hasFirewall = g.host.hasFirewall
 	}
+	if current.obstructedSince = g.host.obstructedSince; len(g.host.obstacles) == 0 {
+		current.obstructedSince = time.Now()
+	}
 	g.host = current
 	return nil
+}
+
+// Troubles returns the firewalls of the host that cut containers off.
+func (g *Guard) Troubles(context.Context) (found []*trouble.Trouble) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if time.Since(g.host.obstructedSince) < repairTime {
+		return nil
+	}
+	for _, obstacle := range g.host.obstacles {
+		found = append(found, &trouble.Trouble{
+			Kind: "firewall_blocks", Severity: trouble.Severity_CRITICAL, Text: obstacle.Problem,
+			Next: text.ShellLine("sudo sh -c "+text.ShellLine(obstacle.Remedy)) + trouble.OnThatHost,
+		})
+	}
+	return found
 }
 
 // hasNews reports whether the next report differs from the last one that a master has received.

@@ -419,3 +419,22 @@ func TestLeadsToContainer(t *testing.T) {
 		t.Errorf("the address of another machine: %v", err)
 	}
 }
+
+// A firewall that the agent can't change is reported while the host has containers.
+func TestGuardReportsFirewall(t *testing.T) {
+	s := newGuardScene(t)
+	s.run(onHost{}, "iptables-legacy -P FORWARD DROP")
+	defer s.run(onHost{}, "iptables-legacy -P FORWARD ACCEPT")
+	s.stop()
+	if err := s.guard.readHost(); err != nil || len(s.guard.host.obstacles) > 0 {
+		t.Errorf("without containers: %v, %v", s.guard.host.obstacles, err)
+	}
+	s.restartAgent()
+	s.launch("/blog", 31001)
+	hosttest.Eventually(t, "report the firewall", func() error {
+		if found := s.guard.Troubles(t.Context()); len(found) != 1 || !strings.Contains(found[0].Next, "-I FORWARD -i troupe+ -j ACCEPT") {
+			return fmt.Errorf("found %v", found)
+		}
+		return nil
+	})
+}

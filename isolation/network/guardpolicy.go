@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/vishvananda/netlink"
 
@@ -204,6 +205,10 @@ type hostNetwork struct {
 	bridges, subnets []netip.Prefix
 
 	hasFirewall bool
+	// hasContainers means that the built-in bridge is in use. obstacles is empty otherwise.
+	hasContainers   bool
+	obstacles       []firewall.Obstacle
+	obstructedSince time.Time
 }
 
 // engineBridge matches the default names of the bridges of a Docker engine.
@@ -223,6 +228,7 @@ func readHostNetwork() (hostNetwork, error) {
 		case address.IsLoopback():
 			continue
 		case firewall.IsLink(one.Label):
+			h.hasContainers = true
 			if at := slices.IndexFunc(firewall.Subnets, func(candidate netip.Prefix) bool { return candidate.Contains(address) }); at >= 0 {
 				h.bridges = append(h.bridges, firewall.Subnets[at])
 			}

@@ -14,6 +14,7 @@ package bridge
 
 import (
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -139,7 +140,7 @@ func addLink(handle *netlink.Handle, name string, c Container, gateway netip.Add
 	}
 	defer space.Close()
 	pair := netlink.NewLinkAttrs()
-	pair.Name, pair.MTU = name, mtu
+	pair.Name, pair.MTU, pair.HardwareAddr = name, mtu, newHardwareAddress()
 	pair.NumTxQueues, pair.NumRxQueues = 1, 1 // Otherwise, the kernel creates one for each CPU, and removes the others again.
 	if err := handle.LinkAdd(&netlink.Veth{LinkAttrs: pair, PeerName: c.Interface, PeerNamespace: netlink.NsFd(space.Fd())}); err != nil {
 		return nil, err
@@ -157,6 +158,14 @@ func addLink(handle *netlink.Handle, name string, c Container, gateway netip.Add
 		return nil, err
 	}
 	return link, handle.LinkSetUp(link)
+}
+
+// newHardwareAddress returns a random, locally administered address. udev replaces one that the kernel has chosen, possibly after
+// the container has stored it in its ARP cache.
+func newHardwareAddress() net.HardwareAddr {
+	address := binary.BigEndian.AppendUint64(nil, rand.Uint64())[:6]
+	address[0] = 0x02
+	return address
 }
 
 func single(address netip.Addr) *net.IPNet {

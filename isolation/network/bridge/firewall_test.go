@@ -293,3 +293,104 @@ func TestManyDisconnect(t *testing.T) {
 		t.Errorf("ports, %v:\n%s", err, ports)
 	}
 }
+
+// udev replaces the MAC address of an interface unless a program has chosen it.
+func TestAddressOfTheLinkIsFixed(t *testing.T) {
+	neighbor(t, "other", "198.51.100")
+	start(t, "c", 31000)
+	const setByProgram = "3"
+	command(t, `unshare --mount sh -ec 'mount -t sysfs -o ro sysfs /sys; grep -x `+setByProgram+` /sys/class/net/`+firewall.Link("c", "eth0")+`/addr_assign_type'`)
+}
+
+// A VPN whose routing table precedes the main one doesn't get the packets for containers.
+func TestRoutingTableOfVPN(t *testing.T) {
+	other := neighbor(t, "other", "198.51.100")
+	neighbor(t, "vpn", "192.0.2")
+	rules := func() string {
+		output, err := exec.Command("ip", "rule").CombinedOutput()
+		if err != nil {
+			t.Fatal(err, string(output))
+		}
+		return string(output)
+	}
+	before := rules()
+	container, address := start(t, "c", 31000)
+	if now := rules(); now != before {
+		t.Errorf("without a VPN, the rules are:\n%s", now)
+	}
+	command(t, "ip route add default dev vpn table 52; ip route add throw 198.51.100.0/24 table 52")
+	for _, priority := range []string{"5270", "100"} {
+		command(t, "ip rule add pref "+priority+" lookup 52")
+		container.await("198.51.100.2:80")
+		other.await("198.51.100.1:31000")
+		if got := ask(address.String() + ":80"); !strings.HasPrefix(got, "c ") {
+			t.Errorf("the host gets %q", got)
+		}
+	}
+	stop(t, "c")
+	command(t, "ip rule delete pref 5270; ip rule delete pref 100")
+	if after := rules(); after != before {
+		t.Errorf("after the last container, the rules are:\n%s", after)
+	}
+}
+
+// awaitObstacle waits until the agent reports a firewall with this text; empty: none.
+func awaitObstacle(t *testing.T, text string) (remedy string) {
+	t.Helper()
+	hosttest.Eventually(t, "the obstacle is '"+text+"'", func() error {
+		found, err := firewall.Obstacles()
+		if err != nil || len(found) != min(len(text), 1) || text != "" && !strings.Contains(found[0].Problem, text) {
+			return fmt.Errorf("found %v, %v", found, err)
+		}
+		if text != "" {
+			remedy = found[0].Remedy
+		}
+		return nil
+	})
+	return remedy
+}
+
+// The agent can't add rules to a table that firewalld owns, so it reports the table.
+func TestFirewallWithOwner(t *testing.T) {
+	neighbor(t, "other", "198.51.100")
+	container, _ := start(t, "c", 31000)
+	owner := exec.Command("nft", "--interactive")
+	input, err := owner.StdinPipe()
+	if err := errors.Join(err, owner.Start()); err != nil {
+		t.Fatal(err)
+	}
+	defer owner.Wait()
+	defer input.Close()
+	fmt.Fprintln(input, "add table inet firewalld { flags owner; }; add chain inet firewalld forward { type filter hook forward priority 10; }; add rule inet firewalld forward reject")
+	if remedy := awaitObstacle(t, "table inet firewalld"); !strings.Contains(remedy, "NftablesTableOwner=no") {
+		t.Errorf("the remedy is %q", remedy)
+	}
+	fmt.Fprintln(input, `insert rule inet firewalld forward iifname "troupe*" accept; insert rule inet firewalld forward ct state established accept`) // like a zone
+	awaitObstacle(t, "")
+	container.await("198.51.100.2:80")
+
+	fmt.Fprintln(input, "delete table inet firewalld")
+	command(t, firewalls[1].load) // without an owner
+	container.await("198.51.100.2:80")
+	awaitObstacle(t, "")
+}
+
+// The reported commands let containers pass iptables-legacy.
+func TestLegacyFirewall(t *testing.T) {
+	other := neighbor(t, "other", "198.51.100")
+	container, _ := start(t, "c", 31000)
+	const reset = "iptables-legacy -F; iptables-legacy -P FORWARD ACCEPT"
+	defer command(t, reset)
+	for _, rules := range []string{"-P FORWARD DROP", "-A FORWARD -j REJECT"} {
+		command(t, reset+"; iptables-legacy -A FORWARD -i other -p tcp --dport 81 -j DROP")
+		awaitObstacle(t, "")
+		command(t, "iptables-legacy "+rules)
+		if container.probe("198.51.100.2:80") == nil {
+			t.Errorf("the container passes %s", rules)
+		}
+		command(t, awaitObstacle(t, "iptables-legacy"))
+		awaitObstacle(t, "")
+		container.await("198.51.100.2:80")
+		other.await("198.51.100.1:31000")
+	}
+}

@@ -55,12 +55,7 @@ var Subnets = []netip.Prefix{
 
 // gatewayOf returns the host's address in the subnet of a container.
 func gatewayOf(container netip.Addr) netip.Addr {
-	for _, subnet := range Subnets {
-		if subnet.Contains(container) {
-			return subnet.Addr().Next()
-		}
-	}
-	return netip.IPv4Unspecified() // No packet with this source is forwarded.
+	return subnetOf(netip.PrefixFrom(container, 32)).Addr().Next()
 }
 
 // prefix begins the names of all interfaces on the host.

@@ -41,24 +41,35 @@ func dropsByPolicy(chain *nftables.Chain) bool {
 	return chain.Policy != nil && *chain.Policy == nftables.ChainPolicyDrop
 }
 
-// legacyRejectsIncoming is like RejectsIncoming for iptables-legacy, whose rules nftables doesn't list.
+// legacyRejectsIncoming is like RejectsIncoming for iptables-legacy.
 func legacyRejectsIncoming() (bool, error) {
+	_, rules, err := legacyRules()
+	return slices.ContainsFunc(inLegacyChain("INPUT", rules), legacyRejectsAllPorts), err
+}
+
+func inLegacyChain(chain string, rules []string) []string {
+	return slices.DeleteFunc(slices.Clone(rules), func(line string) bool {
+		return !strings.HasPrefix(line, "-P "+chain+" ") && !strings.HasPrefix(line, "-A "+chain+" ")
+	})
+}
+
+// legacyRules returns the rules of iptables-legacy, which nftables doesn't list, and the name of the program.
+func legacyRules() (program string, rules []string, err error) {
 	if tables, _ := os.ReadFile("/proc/thread-self/net/ip_tables_names"); !bytes.Contains(tables, []byte("filter")) {
-		return false, nil
+		return "", nil, nil
 	}
-	program, err := exec.LookPath("iptables-legacy")
-	if err != nil {
-		if program, err = exec.LookPath("iptables"); err != nil {
-			return false, nil // Nothing can have added rules.
+	for _, program := range []string{"iptables-legacy", "iptables"} {
+		if _, err := exec.LookPath(program); err != nil {
+			continue
 		}
+		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		output, err := exec.CommandContext(ctx, program, "--wait", "--list-rules").Output()
+		if cancel(); err != nil {
+			return "", nil, fmt.Errorf("run %s: %w", program, err)
+		}
+		return program, strings.Split(string(output), "\n"), nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	defer cancel()
-	rules, err := exec.CommandContext(ctx, program, "--wait", "--list-rules", "INPUT").Output()
-	if err != nil {
-		return false, fmt.Errorf("run %s: %w", program, err)
-	}
-	return slices.ContainsFunc(strings.Split(string(rules), "\n"), legacyRejectsAllPorts), nil
+	return "", nil, nil // Nothing can have added rules.
 }
 
 // subscribers contains the channels of Subscribe.

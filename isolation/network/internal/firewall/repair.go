@@ -26,7 +26,7 @@ import (
 // repairDelay is the time between a change of the host's network and the repair. It combines the changes of a reload.
 const repairDelay = 200 * time.Millisecond
 
-// watch starts the repairs after changes of nftables and of the settings of interfaces. They last as long as the process.
+// watch starts the repairs after changes of nftables, of routing rules and of the settings of interfaces. They last as long as the process.
 var watch = sync.OnceValue(func() error {
 	changed := make(chan struct{}, 1)
 	notify := func() {
@@ -35,10 +35,13 @@ var watch = sync.OnceValue(func() error {
 		default:
 		}
 	}
-	for protocol, group := range map[int]uint32{unix.NETLINK_NETFILTER: unix.NFNLGRP_NFTABLES, unix.NETLINK_ROUTE: unix.RTNLGRP_IPV4_NETCONF} {
+	for protocol, groups := range map[int]uint32{
+		unix.NETLINK_NETFILTER: 1 << (unix.NFNLGRP_NFTABLES - 1),
+		unix.NETLINK_ROUTE:     1<<(unix.RTNLGRP_IPV4_NETCONF-1) | unix.RTMGRP_IPV4_RULE,
+	} {
 		socket, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, protocol)
 		if err == nil {
-			err = unix.Bind(socket, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: 1 << (group - 1)})
+			err = unix.Bind(socket, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: groups})
 		}
 		if err != nil {
 			return fmt.Errorf("subscribe to changes of the host's firewall: %w", err)
@@ -85,6 +88,7 @@ func repair() error {
 		hasFirewall = rejects
 	}
 	updateRelays()
+	warn(writeRoutingRules(h.subnets), "failed to change the routing rules; a VPN may get the packets for containers")
 	if !h.hasContainers {
 		return removeAll(conn, h)
 	}
@@ -118,6 +122,8 @@ type host struct {
 	hasContainers bool
 	// routed contains the addresses of the containers of all agents.
 	routed map[netip.Addr]bool
+	// subnets are those of the bridge and of the network "troupe" that contain containers.
+	subnets []netip.Prefix
 	// uplinks are the other interfaces, unless the host is a router. They must forward packets, but only to containers.
 	// ip_forward stays 0, so it still shows that the host isn't a router after a restart of the agent.
 	uplinks []string
@@ -142,8 +148,10 @@ func readHost() (host, error) {
 	routes, err := Routes()
 	for _, route := range routes {
 		if isContainer[route.LinkIndex] && route.Dst != nil {
-			address, _ := netip.AddrFromSlice(route.Dst.IP)
-			h.routed[address.Unmap()] = true
+			to := prefixOf(route.Dst)
+			if h.routed[to.Addr()] = true; !slices.Contains(h.subnets, subnetOf(to)) {
+				h.subnets = append(h.subnets, subnetOf(to))
+			}
 		}
 	}
 	return h, err
