@@ -141,7 +141,7 @@ func keepStart(before, now []*trouble.Trouble) {
 // finders returns the finders of a master.
 func (f *front) finders() []finder {
 	finders := []finder{endingCertificates(f.options.TLS), f.options.unclearAddress, nearFileLimit, f.node.nearConnectionLimit, f.frequentLeaderChanges, f.rejected.find, f.missingServices, fullTemporary(os.TempDir())}
-	finders = append(finders, f.missingDataKey, f.unprotected)
+	finders = append(finders, f.missingDataKey, f.unprotected, f.node.unreachableAddress(f.options.Place))
 	if _, inZooKeeper := f.agreement.(*Election); !inZooKeeper && f.options.WorkDir != "" {
 		finders = append(finders, fullRegistry(f.options.WorkDir))
 	}

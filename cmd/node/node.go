@@ -42,6 +42,9 @@ type Place struct {
 	IP       string
 	Port     uint16
 	Hostname string
+	// BehindNAT means that a router translates IP to an address of this host. If the host can't connect to IP, it gets a local
+	// route for it.
+	BehindNAT bool
 	// Candidates are the host's addresses if none of them could be selected as IP; they are reported as a problem.
 	Candidates []string
 	// TLS applies to all connections on the port; nil: unencrypted.

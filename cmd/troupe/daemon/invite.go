@@ -22,6 +22,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/invitation"
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/transport"
+	"github.com/troupe-project/troupe/cmd/internal/natroute"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/isolation/checkpoint"
@@ -268,7 +269,7 @@ func configure(daemon string, lines ...string) error {
 	set := operatorFlags(daemon)
 	lines = slices.DeleteFunc(lines, func(line string) bool {
 		flag, _, _ := strings.Cut(line, ":")
-		return (flag == "hostname" || flag == "advertise_ip") && slices.Contains(set, flag)
+		return (flag == "hostname" || flag == "advertise_ip" || flag == "behind_nat") && slices.Contains(set, flag)
 	})
 	return os.WriteFile(filepath.Join(configDir, daemon+".yaml"), []byte(own+accessBegin+strings.Join(lines, "\n")+"\n"+accessEnd), 0o644)
 }
@@ -294,6 +295,14 @@ func configureNode(daemon string, more ...string) error {
 	}
 	if daemon == "agent" {
 		lines = append(lines, "http_authenticators: basic,master")
+	}
+	if err := natroute.RemoveAll(); err != nil { // The daemons restart, and add the route that they need.
+		return fmt.Errorf("remove the route for the former public address: %w", err)
+	}
+	for _, line := range more {
+		if address, found := strings.CutPrefix(line, "advertise_ip: "); found && !natroute.IsLocal(net.ParseIP(address)) {
+			lines = append(lines, "behind_nat: true")
+		}
 	}
 	return configure(daemon, append(lines, more...)...)
 }

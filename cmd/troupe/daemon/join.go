@@ -305,7 +305,7 @@ func warnOfNames(ctx context.Context, out io.Writer, resolver *net.Resolver, age
 // copied, because many of them refer to files or differ between hosts.
 func warnOfFlags(out io.Writer, master string, daemons map[string][]string) {
 	for _, daemon := range slices.Sorted(maps.Keys(daemons)) {
-		own := append(operatorFlags(daemon), "hostname", "advertise_ip", "work_dir", "log_dir")
+		own := append(operatorFlags(daemon), "hostname", "advertise_ip", "behind_nat", "work_dir", "log_dir")
 		missing := slices.DeleteFunc(daemons[daemon], func(flag string) bool { return slices.Contains(own, flag) })
 		if len(missing) > 0 {
 			fmt.Fprintf(out, "warning: the host of %s sets %s in %s/%s.yaml; set the same here and restart troupe-%[4]s, or a failover changes the cluster's behavior\n",

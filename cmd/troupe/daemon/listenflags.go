@@ -58,6 +58,7 @@ func defineListenFlags(set *flags.Set, port uint16) *listenFlags {
 	set.Uint16Var(&f.port, "port", "port to listen on; 0: any")
 	set.TextVar(&f.known.IP, "advertise_ip", "IP address that other nodes connect to (default: --ip, or detected)")
 	set.Uint16Var(&f.known.Port, "advertise_port", "port that other nodes connect to (default: --port)")
+	set.BoolVar(&f.known.BehindNAT, "behind_nat", "route --advertise_ip to this host itself, if it is behind NAT and can't connect to that address")
 	set.TextVar(&f.known.Hostname, "hostname", "hostname to advertise (default: looked up)")
 	set.BoolVar(&f.hostnameLookup, "hostname_lookup", "look up the hostname; otherwise the IP address is advertised")
 	set.Section("TLS")
@@ -100,7 +101,10 @@ func (f *listenFlags) addresses(others []string, formerName string) (node.Place,
 			return node.Place{}, fmt.Errorf("flag --advertise_ip=%s (default: %s in the environment): expected an IP address", f.known.IP, libprocessAdvertiseIP)
 		}
 	}
-	place := node.Place{Bind: net.JoinHostPort(ip.String(), strconv.Itoa(int(f.port))), IP: known.String(), Hostname: f.known.Hostname, Candidates: several}
+	place := node.Place{
+		Bind: net.JoinHostPort(ip.String(), strconv.Itoa(int(f.port))), IP: known.String(), Hostname: f.known.Hostname, Candidates: several,
+		BehindNAT: f.known.BehindNAT,
+	}
 	if place.Port, err = f.knownPort(); err != nil {
 		return node.Place{}, err
 	}
