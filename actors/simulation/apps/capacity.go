@@ -29,7 +29,7 @@ func (c *Client) Record(life actors.Life) actors.Tape {
 	if life.Self.Name != SchedulerName || life.Kind != marathon.Kind {
 		return nil
 	}
-	return &tape{Client: c}
+	return &tape{Client: c, running: map[string]bool{}}
 }
 
 // restore loads the state stored by the previous life, whose last changes may be missing.
@@ -48,18 +48,27 @@ type tape struct {
 	ended []string // instances killed in this turn
 	// preempting is the time of a turn in which Marathon searches for victims; empty in other turns.
 	preempting string
+	now        time.Time       // of this turn
+	running    map[string]bool // tasks of routedID whose last status is TASK_RUNNING
+	polling    polling
 }
 
 func (t *tape) Received(_ actors.PID, _ actors.Timer, now time.Time, msg actors.Message) {
 	_, t.asked = msg.(*pb.KillTasks)
 	t.ended, t.preempting, t.promises.former = t.ended[:0], "", nil
+	t.now = now
 	switch msg := msg.(type) {
+	case *pb.FetchRoutes:
+		t.polling.received(now)
 	case *pb.PreemptionDue:
 		t.preempting = now.UTC().Format("2006-01-02T15:04:05.000Z")
 	case *local.EntriesFetched:
 		t.promises.restore(msg.GetEntries())
 	case *schedulerv1.Event:
 		t.releases.updated(msg.GetUpdate().GetStatus())
+		if status := msg.GetUpdate().GetStatus(); appOf(status.GetTaskId().GetValue()) == routedID {
+			t.running[status.GetTaskId().GetValue()] = status.GetState() == mesos.TaskState_TASK_RUNNING
+		}
 		if status := msg.GetUpdate().GetStatus(); status.GetState() == mesos.TaskState_TASK_GONE && !t.runs(status.GetTaskId().GetValue()) {
 			t.SaidGone(status.GetTaskId().GetValue())
 		}
@@ -77,6 +86,7 @@ func (t *tape) Sent(_ actors.PID, msg actors.Message) {
 		}
 		task := msg.GetKill().GetTaskId().GetValue()
 		if id := instanceOf(task); id != "" && t.promises.has(id, task) {
+			t.checkWithdrawn(t.promises.instances[id].GetTask())
 			t.end(id)
 		}
 	case *local.StoreEntries:

@@ -35,11 +35,12 @@ var cast = []role{
 	{id: "/shop/cart", most: 4, define: func(a *pb.App) {
 		a.HealthChecks = []*pb.HealthCheck{{Protocol: new("MESOS_TCP"), IntervalSeconds: new(10.0)}}
 	}},
-	{id: "/shop/api", most: 4, define: func(a *pb.App) {
+	{id: routedID, most: 4, define: func(a *pb.App) {
 		a.HealthChecks = []*pb.HealthCheck{{Protocol: new("HTTP"), IntervalSeconds: new(10.0), GracePeriodSeconds: new(30.0)}}
 		a.PortDefinitions = []*pb.PortDefinition{{Name: new("http-api")}}
 		a.ReadinessChecks = []*pb.ReadinessCheck{{IntervalSeconds: new(5.0), TimeoutSeconds: new(2.0)}}
 		a.Dependencies = []string{"/shop/db"}
+		a.Labels = map[string]string{pb.DomainLabel: "api.localhost"}
 	}},
 	{id: "/shop/db", most: 3, define: withVolume},
 	{id: "/lock", most: 1, single: true, define: func(a *pb.App) {

@@ -39,6 +39,7 @@ type Client struct {
 	promises    promises
 	releases    releases
 	generations generations
+	backends    []string // of routedID, as the load balancer has applied them
 	err         error
 }
 
@@ -73,11 +74,13 @@ const (
 // Kinds returns the client's actors, for the scheduler's node.
 func (c *Client) Kinds() map[actors.Kind]actors.Spec {
 	return map[actors.Kind]actors.Spec{
-		callerKind: {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return &caller{Client: c} }},
-		keeperKind: {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return &keeper{Client: c} }},
-		teamKind:   {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return &team{Client: c} }},
-		meterKind:  {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return meter{c} }},
-		proberKind: {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return prober{c} }},
+		callerKind:   {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return &caller{Client: c} }},
+		keeperKind:   {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return &keeper{Client: c} }},
+		teamKind:     {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return &team{Client: c} }},
+		outsiderKind: {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return &outsider{Client: c} }},
+		balancerKind: {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return balancer{c} }},
+		meterKind:    {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return meter{c} }},
+		proberKind:   {OnPanic: actors.EndProcess, New: func(actors.Message) actors.Actor { return prober{c} }},
 	}
 }
 
@@ -93,6 +96,8 @@ func (c *Client) Spawn(node Spawner) {
 	node.Spawn("caller", callerKind, nil)
 	node.Spawn("team", teamKind, nil)
 	node.Spawn("volume-keeper", keeperKind, nil)
+	node.Spawn("outsider", outsiderKind, nil)
+	node.Spawn("balancer", balancerKind, nil)
 }
 
 // caller sends requests to one life of the scheduler, one at a time.

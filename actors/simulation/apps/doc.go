@@ -7,6 +7,8 @@
 //	client.go      an app with a single instance never has two running at the same time
 //	scaling.go     a victim of a preemption has a lower priority; at rest, an app with everyAgent runs once on each agent
 //	volumes.go     an instance never returns to a replaced volume, and only a request destroys a named volume
+//	callers.go     a user sees no app, and changes none, without the level for its group
+//	balancer.go    a running instance leaves the routes before it is killed; at rest, the routes lead to exactly the instances
 //	verdict.go     at rest, exactly the expected instances run, and each deployment has finished or reports a reason
 //
 // A Client survives the node of its Marathon instance, like users who remember previous responses.

@@ -3,6 +3,7 @@ package apps
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -12,10 +13,12 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/simulation"
 )
 
 // A second client deploys apps with releases, canaries and images, runs one-off commands, and moves the instances of all apps.
+// It is a deployer of its group, so its apps are confined; an admin sends the moves.
 // Marathon undoes its changes by itself, so it has no wishes; releases.go checks the launched tasks instead.
 
 const (
@@ -44,8 +47,12 @@ func (t *team) Receive(ctx actors.Context, msg actors.Message) {
 		t.scheduler = actors.PID{Name: SchedulerName, Address: ctx.Self().Address}
 		ctx.After(teamPause, &simulation.WorkloadDue{})
 	case *simulation.WorkloadDue:
-		if request := t.draw(); request != nil {
+		switch request := t.draw(); request.(type) {
+		case nil:
+		case *pb.MoveInstances, *pb.Rebalance:
 			ctx.Send(t.scheduler, request)
+		default:
+			ctx.Send(t.scheduler, sentBy("team", map[string]rights.Level{path.Clean(teamGroup): rights.Deployer}, request))
 		}
 		ctx.After(time.Duration(t.TeamDice.Float64()*2*float64(teamPause)), msg)
 	case *pb.AppsChanged:
@@ -54,7 +61,7 @@ func (t *team) Receive(ctx actors.Context, msg actors.Message) {
 		}
 	case *pb.Refused:
 		if !slices.Contains([]int32{notFound, conflict, unavailable}, msg.Status) {
-			t.fail("apps", "a request about releases, canaries or moves was rejected: %v", msg)
+			t.fail("apps", "a request about releases, canaries or moves was rejected: %v %v", msg, msg.Details)
 		}
 	}
 }
@@ -98,8 +105,11 @@ func (t *team) define(id string) *pb.AppChange {
 	t.releases.builds++
 	a := &pb.App{
 		Id: &id, Cmd: new("sleep infinity"), Instances: new(int32(1 + dice.Intn(3))), Cpus: new(0.05), Mem: new(16.0), TaskKillGracePeriodSeconds: new(30.0),
-		Env: map[string]*structpb.Value{buildVariable: structpb.NewStringValue(fmt.Sprint(t.releases.builds))},
+		Env:       map[string]*structpb.Value{buildVariable: structpb.NewStringValue(fmt.Sprint(t.releases.builds))},
+		Container: &pb.Container{Type: new("DOCKER"), Docker: &pb.Docker{Image: new("slow:0s")}}, Networks: []*pb.Network{{Mode: new("container/bridge")}},
 	}
+	// A deployer can't roll back to an assigned service port that an app of another group has got since.
+	a.Container.PortMappings = []*pb.PortMapping{{ContainerPort: new(int32(80)), ServicePort: new(int32(9000 + slices.Index([]string{teamWeb, teamAPI, teamSchema}, id)))}}
 	ending := []string{"sleep 2", "sleep 20", "sleep 5", "sleep 10; exit 1", "trap '' TERM; sleep infinity"}[dice.Intn(5)]
 	release := &pb.Release{Cmd: new(releasePrefix + ending), TimeoutSeconds: new(60.0)}
 	switch id {
@@ -118,7 +128,7 @@ func (t *team) define(id string) *pb.AppChange {
 		}
 	}
 	if build := t.releases.builds; id != teamSchema && build%2 == 0 { // The update has to pull the image before it stops an instance.
-		a.Container = &pb.Container{Type: new("MESOS"), Docker: &pb.Docker{Image: new(fmt.Sprintf("slow:%ds", build%7))}}
+		a.Container.Docker.Image = new(fmt.Sprintf("slow:%ds", build%7))
 		a.UpgradeStrategy = cmp.Or(a.UpgradeStrategy, &pb.UpgradeStrategy{MinimumHealthCapacity: new(0.0), MaximumOverCapacity: new(0.0)})
 	}
 	return &pb.AppChange{App: a, Whole: true}

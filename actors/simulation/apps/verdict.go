@@ -41,6 +41,7 @@ func (c *Client) judge(status *pb.AppStatus) {
 		c.fail("complete", "%s has %d running and %d healthy instances of %d; it is waiting for %v",
 			a.GetId(), status.Running, status.Healthy, a.GetInstances(), c.waiting(a.GetId()))
 	}
+	c.judgeRoutes(status)
 }
 
 // outOfReach reports whether an app has an unreachable task that can't be replaced and whose end will never be

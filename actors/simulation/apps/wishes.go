@@ -106,6 +106,7 @@ func (c *Client) granted(answer *pb.AppsChanged) {
 
 // HTTP status codes.
 const (
+	forbidden   = 403
 	notFound    = 404
 	conflict    = 409
 	unavailable = 503

@@ -61,7 +61,7 @@ var appBugs = []*bug{
 		},
 	},
 	{
-		name: "stops a leaving instance at once", checker: "moves", says: "are guaranteed",
+		name: "stops a leaving instance at once", checker: "moves", says: "are guaranteed", breaksToo: "routes",
 		plant: func() mistake {
 			return mistake{sent: func(msg actors.Message) []actors.Message {
 				if event, ok := msg.(*pb.Event); ok && event.GetEventType() == "instance_leaving_event" {
@@ -85,7 +85,7 @@ var appBugs = []*bug{
 		},
 	},
 	{
-		name: "does not store that a volume was replaced", checker: "generations", says: "is launched on the replaced volume",
+		name: "does not store that a volume was replaced", checker: "generations", says: "is launched on the replaced volume", breaksToo: "complete",
 		plant: func() mistake {
 			return mistake{sent: change(func(stored *local.StoreEntries) []actors.Message {
 				stored.Put = slices.DeleteFunc(stored.Put, func(entry *local.Entry) bool {
@@ -109,6 +109,30 @@ var appBugs = []*bug{
 	{
 		name: "reverses the order of priorities", checker: "priority", says: "which is not higher", skip: 2, faults: "master",
 		plant: func() mistake { return mistake{received: reversePriorities, sent: reversePriorities} },
+	},
+	{
+		name: "ignores who sends a request to kill tasks", checker: "permissions", says: "without permission",
+		plant: func() mistake {
+			return mistake{received: change(func(kill *pb.KillTasks) []actors.Message {
+				kill.Caller = nil
+				return as(kill)
+			})}
+		},
+	},
+	{
+		name: "does not send the removal of an instance to the balancers", checker: "routes", says: "is killed while",
+		plant: func() mistake {
+			sent := 0
+			return mistake{sent: change(func(fetched *pb.RoutesFetched) []actors.Message {
+				if len(fetched.Routes) > 0 {
+					before := sent
+					if sent = len(fetched.Routes[0].Domains[0].Backends); sent < before {
+						fetched.Routes = nil
+					}
+				}
+				return as(fetched)
+			})}
+		},
 	},
 	{
 		name: "misses the readiness of a task", checker: "deployments", says: "has not finished",

@@ -15,14 +15,16 @@ import (
 	"github.com/troupe-project/troupe/actors/simulation/workload"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 const (
 	frameworkName = "framework"
 	frameworkPort = 8080
 
-	storeKind  actors.Kind = "store"
-	reportKind actors.Kind = "report"
+	storeKind    actors.Kind = "store"
+	reportKind   actors.Kind = "report"
+	versionsKind actors.Kind = "versions"
 )
 
 // workloadSize limits the number of simultaneous tasks per framework, so that the cluster usually has room for all of
@@ -88,11 +90,25 @@ func (c *Cluster) addService(
 			{Type: mesos.FrameworkInfo_Capability_PARTITION_AWARE.Enum()},
 		},
 	}
+	kinds[versionsKind] = actors.Spec{New: func(actors.Message) actors.Actor { return versions{c} }}
 	c.host(len(c.frameworks), h, kinds, func(n *simulation.Node) actors.PID {
+		n.Spawn("versions", versionsKind, nil)
 		spawnClients(n)
 		return n.Spawn(frameworkName, scheduler.Kind(), frameworkConfig(n, info, scheduler.Config()))
 	})
 	c.frameworks = append(c.frameworks, h)
+}
+
+// versions tells a service that all nodes have this build, so that it applies the gates of features as in production.
+type versions struct{ cluster *Cluster }
+
+// Receive implements actors.Actor.
+func (v versions) Receive(ctx actors.Context, _ actors.Message) {
+	all := &local.ClusterVersions{UsualVersion: version.Reported(), UsualAgents: uint32(len(v.cluster.agents))}
+	for _, master := range v.cluster.masters {
+		all.Servers = append(all.Servers, &local.ServerVersion{Name: "master", Address: master.Address(), Version: version.Reported()})
+	}
+	ctx.Send(schedulerOf(ctx), all)
 }
 
 // frameworkConfig returns the configuration for one life of a framework, and spawns the actors that it refers to.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -50,6 +51,9 @@ const (
 	storePatience = 20 * time.Second
 )
 
+// contendedOfferTimeout is the --contended_offer_timeout of troupe-master.
+const contendedOfferTimeout = 10 * time.Second
+
 func (c *Cluster) contenderConfig(n *simulation.Node) *pb.ContenderConfig {
 	config := &pb.ContenderConfig{
 		CoordinationPid:     c.servicePID(n),
@@ -75,6 +79,7 @@ func (c *Cluster) contenderConfig(n *simulation.Node) *pb.ContenderConfig {
 		settings := proto.CloneOf(c.Options.MasterConfig)
 		settings.Info, config.Master = config.Master.Info, settings
 	}
+	config.Master.ContendedOfferTimeoutNanos = cmp.Or(config.Master.ContendedOfferTimeoutNanos, int64(contendedOfferTimeout))
 	if c.Options.Network && config.Master.NetworkRange == "" {
 		config.Master.NetworkRange = routing.Auto
 	}

@@ -39,7 +39,8 @@ type Options struct {
 	Recorders []actors.Recorder
 	// Encode encodes and decodes messages between nodes, which is slower.
 	Encode bool
-	// MasterConfig contains settings of the masters that differ from the defaults. It can be nil.
+	// MasterConfig contains settings of the masters that differ from the defaults. It can be nil. As with troupe-master,
+	// the timeout for contended offers is ten seconds; a negative one turns it off.
 	MasterConfig *local.MasterConfig
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-project/troupe/actors/simulation/checks"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/simulation"
 )
 
@@ -96,7 +97,7 @@ const SchedulerName = "framework"
 // caller sends requests to one life of the scheduler, one at a time.
 type caller struct {
 	*Client
-	job *Job // the last requested job
+	job *Job // the last requested job; nil after a request without permission
 }
 
 // pause is the average time between two requests of a caller.
@@ -111,7 +112,9 @@ func (c *caller) Receive(ctx actors.Context, msg actors.Message) {
 		}
 		return
 	case *pb.Done:
-		if c.job.Acknowledged.IsZero() {
+		if c.job == nil {
+			c.err = &checks.Violation{Checker: "permissions", Time: c.Clock(), What: "a viewer has deleted a job"}
+		} else if c.job.Acknowledged.IsZero() {
 			c.job.Acknowledged = c.Clock()
 		}
 	case *pb.Refused: // The job may exist because of an earlier request.
@@ -147,7 +150,15 @@ func (j *Job) Request(command string) *pb.Job {
 }
 
 // ask sends a new job or, sometimes, an earlier one again, like tools that apply the same configuration repeatedly.
+// Now and then, a viewer tries to delete one.
 func (c *caller) ask(ctx actors.Context) {
+	scheduler := actors.PID{Name: SchedulerName, Address: ctx.Self().Address}
+	if len(c.names) > 0 && c.Dice.Intn(10) == 0 {
+		viewer := &local.Caller{Principal: "viewer", Rights: rights.Levels(map[string]rights.Level{"/": rights.Viewer})}
+		c.job = nil
+		ctx.Send(scheduler, &pb.DeleteJob{Name: c.names[c.Dice.Intn(len(c.names))], Caller: viewer})
+		return
+	}
 	if len(c.names) == 0 || c.Dice.Intn(4) > 0 {
 		name := fmt.Sprintf("job-%d", len(c.names))
 		c.names = append(c.names, name)
@@ -156,5 +167,5 @@ func (c *caller) ask(ctx actors.Context) {
 	} else {
 		c.job = c.history.Jobs[c.names[c.Dice.Intn(len(c.names))]]
 	}
-	ctx.Send(actors.PID{Name: SchedulerName, Address: ctx.Self().Address}, &pb.PutJob{Job: c.job.Request(fmt.Sprintf("sleep %d", c.job.Duration/time.Second))})
+	ctx.Send(scheduler, &pb.PutJob{Job: c.job.Request(fmt.Sprintf("sleep %d", c.job.Duration/time.Second))})
 }
