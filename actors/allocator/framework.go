@@ -8,6 +8,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // framework is a framework that the master added, or that an agent reported because it uses resources there.
@@ -29,6 +30,8 @@ type framework struct {
 // capabilities contains the framework capabilities that determine which resources it may be offered.
 type capabilities struct {
 	revocable, gpu, shared, multiRole, refinement, regionAware bool
+	// confined frameworks get no dynamic reservations, which contain the volumes of other groups.
+	confined bool
 }
 
 func capabilitiesOf(info *mesos.FrameworkInfo) capabilities {
@@ -38,6 +41,7 @@ func capabilitiesOf(info *mesos.FrameworkInfo) capabilities {
 		shared:      info.Can(mesos.FrameworkInfo_Capability_SHARED_RESOURCES),
 		multiRole:   info.Can(mesos.FrameworkInfo_Capability_MULTI_ROLE),
 		refinement:  info.Can(mesos.FrameworkInfo_Capability_RESERVATION_REFINEMENT),
+		confined:    secrets.IsConfined(info.GetLabels()),
 		regionAware: info.Can(mesos.FrameworkInfo_Capability_REGION_AWARE),
 	}
 }

@@ -151,12 +151,12 @@ func stripUnsupported(al *Allocator, p *proposal) bool {
 		return false
 	}
 	s, can := p.offer.special, p.client.framework.capabilities
-	if (len(s.shared) == 0 || can.shared) && (!s.revocable || can.revocable) && (!s.refined || can.refinement) {
+	if (len(s.shared) == 0 || can.shared) && (!s.revocable || can.revocable) && (!s.refined || can.refinement) && !can.confined {
 		return false
 	}
 	p.offer = p.offer.filter(al.bundles, func(r *resources.Resource) bool {
 		return (can.shared || !resources.Shared(r)) && (can.revocable || !resources.Revocable(r)) &&
-			(can.refinement || !resources.Refined(r))
+			(can.refinement || !resources.Refined(r)) && !(can.confined && (resources.DynamicallyReserved(r) || resources.PersistentVolumes(r)))
 	})
 	return p.offer.isEmpty() || belowMinimum(al, p)
 }

@@ -73,17 +73,17 @@ func (m *Master) admit(ctx actors.Context, msg *wire.RegisterAgent, pid actors.P
 	m.lastAgent++
 	m.registering[withoutIncarnation(pid)] = true
 	m.store(ctx, &local.ApplyRegistryOperation_AdmitAgent{AdmitAgent: &local.AdmitAgent{Agent: info, Libprocess: usesLibprocess(pid)}},
-		&admission{info, msg, pid})
+		&agentAdmission{info, msg, pid})
 }
 
-// admission registers a new agent after its ID is stored.
-type admission struct {
+// agentAdmission registers a new agent after its ID is stored.
+type agentAdmission struct {
 	info *mesos.AgentInfo
 	msg  *wire.RegisterAgent
 	pid  actors.PID
 }
 
-func (ad *admission) stored(ctx actors.Context, m *Master, changed bool) {
+func (ad *agentAdmission) stored(ctx actors.Context, m *Master, changed bool) {
 	info, msg, pid := ad.info, ad.msg, ad.pid
 	delete(m.registering, withoutIncarnation(pid))
 	if !changed {

@@ -160,6 +160,8 @@ func authenticate(f *framework, from caller) answer {
 	case from.principal != "" && from.principal != f.info.GetPrincipal():
 		return refused(statusBadRequest, "Authenticated principal '"+from.principal+"' does not match principal '"+
 			f.info.GetPrincipal()+"' set in `FrameworkInfo`")
+	case !f.isConfined() && !from.rights.MayAny(rights.RegisterFramework): // Its principal has got a grant since the subscription.
+		return refused(statusForbidden, "Not authorized: the principal may only run confined frameworks")
 	case !f.connected():
 		return refused(statusForbidden, "Framework is not subscribed")
 	case from.http && f.streamID == "":
@@ -204,13 +206,14 @@ func (m *Master) handle(ctx actors.Context, f *framework, call *schedulerv1.Call
 	case schedulerv1.Call_MESSAGE:
 		m.frameworkMessage(ctx, f, call.GetMessage())
 	case schedulerv1.Call_REQUEST:
-		// Requests are hints, which the hierarchical allocator ignores, as in Mesos.
 		ctx.Count("master/messages_resource_request", 1)
+		return m.checkRequest(f, call.GetRequest().GetRequests())
 	case schedulerv1.Call_UPDATE_FRAMEWORK:
-		if err := authorizeRoles(who, call.GetUpdateFramework().GetFrameworkInfo()); err != nil {
+		info, err := m.admitFramework(call.GetUpdateFramework().GetFrameworkInfo(), who)
+		if err != nil {
 			return refused(statusForbidden, err.Error())
 		}
-		return m.updateFramework(ctx, f, call.GetUpdateFramework())
+		return m.updateFramework(ctx, f, info, call.GetUpdateFramework())
 	case schedulerv1.Call_ACCEPT_INVERSE_OFFERS:
 		c := call.GetAcceptInverseOffers()
 		m.answerInverseOffers(ctx, f, c.GetInverseOfferIds(), allocatorv1.InverseOfferStatus_ACCEPT, c.GetFilters())

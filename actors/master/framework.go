@@ -63,6 +63,9 @@ type framework struct {
 	// Operations with an ID from the framework.
 	namedOperations map[string]*operation
 
+	// taskBytes is the sum of the sizes of its tasks, if it is confined.
+	taskBytes int
+
 	activity activity
 }
 
@@ -88,7 +91,9 @@ func (m *Master) newFramework(info *mesos.FrameworkInfo) *framework {
 		completed:       ring[*mesos.Task]{size: int(m.config.GetMaxCompletedTasksPerFramework())},
 		namedOperations: map[string]*operation{},
 	}
-	f.describe(info)
+	if f.describe(info); f.isConfined() {
+		f.completed.size = min(f.completed.size, maxConfinedCompleted)
+	}
 	return f
 }
 
@@ -209,8 +214,7 @@ func errorEvent(message string) *schedulerv1.Event {
 
 // updateFramework replaces the framework's description. Unlike other calls, its response confirms that the change is
 // durable.
-func (m *Master) updateFramework(ctx actors.Context, f *framework, update *schedulerv1.Call_UpdateFramework) answer {
-	info := update.GetFrameworkInfo()
+func (m *Master) updateFramework(ctx actors.Context, f *framework, info *mesos.FrameworkInfo, update *schedulerv1.Call_UpdateFramework) answer {
 	bad := func(prefix string, err error) answer {
 		return refused(statusBadRequest, prefix+err.Error())
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -21,13 +22,21 @@ func (acc *acceptance) launch(ctx actors.Context, op *mesos.Offer_Operation) {
 		return
 	}
 	for _, info := range op.GetLaunch().GetTaskInfos() {
-		info = acc.normalizedTask(info)
-		if err := acc.validateTask(info); err != nil {
+		completed, err := acc.withGroup(info)
+		if err == nil {
+			info = acc.normalizedTask(completed)
+			err = acc.validateTask(info)
+		}
+		if err != nil {
 			refuse(info, mesos.TaskStatus_REASON_TASK_INVALID, err.Error())
 			continue
 		}
-		if err := acc.rights.Runs(info, acc.framework.info); err != nil {
+		if err := acc.admit(info); err != nil {
 			refuse(info, mesos.TaskStatus_REASON_TASK_UNAUTHORIZED, err.Error())
+			continue
+		}
+		if err := acc.resolveVolumes(info); err != nil {
+			refuse(info, mesos.TaskStatus_REASON_TASK_INVALID, err.Error())
 			continue
 		}
 		acc.launchTask(ctx, info)
@@ -75,6 +84,9 @@ func (acc *acceptance) normalizedTask(info *mesos.TaskInfo) *mesos.TaskInfo {
 func (acc *acceptance) normalizedExecutor(e *mesos.ExecutorInfo) *mesos.ExecutorInfo {
 	e = copyExecutor(e)
 	e.Resources = normalized(e.Resources, acc.role)
+	if group := acc.framework.group(); group != "" {
+		e.Labels = secrets.Scope{Group: group}.AddTo(e.Labels)
+	}
 	e.Container = acc.withNetworkGroup(e.Container, e.Labels)
 	return e
 }
@@ -140,14 +152,22 @@ func (acc *acceptance) launchGroup(ctx actors.Context, op *mesos.Offer_Operation
 	message, reason := launchError(op, "LAUNCH_GROUP"), mesos.TaskStatus_REASON_TASK_GROUP_INVALID
 	var executor *mesos.ExecutorInfo
 	if message == "" {
-		executor, tasks = acc.normalizedGroup(op.GetLaunchGroup())
-		if err := acc.validateGroup(executor, tasks); err != nil {
+		var err error
+		if executor, tasks, err = acc.normalizedGroup(op.GetLaunchGroup()); err == nil {
+			err = acc.validateGroup(executor, tasks)
+		}
+		if err != nil {
 			message = err.Error()
 		}
 	}
 	for _, info := range tasks {
-		if err := acc.rights.Runs(info, acc.framework.info); err != nil && message == "" {
+		if message != "" {
+			break
+		}
+		if err := acc.admit(info); err != nil {
 			message, reason = err.Error(), mesos.TaskStatus_REASON_TASK_GROUP_UNAUTHORIZED
+		} else if err := acc.resolveVolumes(info); err != nil {
+			message = err.Error()
 		}
 	}
 	if message != "" {
@@ -183,14 +203,18 @@ func (acc *acceptance) launchGroup(ctx actors.Context, op *mesos.Offer_Operation
 }
 
 // normalizedGroup adds the group's executor to each task, for code that processes tasks separately.
-func (acc *acceptance) normalizedGroup(launch *mesos.Offer_Operation_LaunchGroup) (*mesos.ExecutorInfo, []*mesos.TaskInfo) {
+func (acc *acceptance) normalizedGroup(launch *mesos.Offer_Operation_LaunchGroup) (*mesos.ExecutorInfo, []*mesos.TaskInfo, error) {
 	executor := &mesos.ExecutorInfo{}
 	if launch.GetExecutor() != nil {
 		executor = acc.normalizedExecutor(launch.GetExecutor())
 	}
 	tasks := make([]*mesos.TaskInfo, len(launch.GetTaskGroup().GetTasks()))
 	for i, info := range launch.GetTaskGroup().GetTasks() {
-		info = copyTaskInfo(info)
+		completed, err := acc.withGroup(info)
+		if err != nil {
+			return nil, launch.TaskGroup.Tasks, err
+		}
+		info = copyTaskInfo(completed)
 		info.Resources = acc.framework.needs.of(info.Resources, acc.role)
 		switch {
 		case info.Executor != nil:
@@ -200,7 +224,7 @@ func (acc *acceptance) normalizedGroup(launch *mesos.Offer_Operation_LaunchGroup
 		}
 		tasks[i] = info
 	}
-	return executor, tasks
+	return executor, tasks, nil
 }
 
 // resourceVersions allow the agent to reject decisions that are based on outdated resources.

@@ -107,14 +107,6 @@ func (m *Master) whyDisabled() string {
 	return ""
 }
 
-func (m *Master) mayJoinNetwork(f *framework) error {
-	if allowed := m.config.GetServicePrincipals(); len(allowed) > 0 && !slices.Contains(allowed, f.info.GetPrincipal()) {
-		return fmt.Errorf("the principal '%s' may not use the network %s, because it is not in --service_principals of the masters",
-			f.info.GetPrincipal(), routing.Name)
-	}
-	return nil
-}
-
 // joinNetwork handles a framework's request. outdated is the reason why nothing new may be stored yet, if any.
 func (m *Master) joinNetwork(ctx actors.Context, from caller, request *wire.JoinNetwork, outdated string) *wire.NetworkJoined {
 	n, joined := &m.network, &wire.NetworkJoined{Sequence: request.GetSequence()}
@@ -130,8 +122,11 @@ func (m *Master) joinNetwork(ctx actors.Context, from caller, request *wire.Join
 		joined.Refusal = outdated
 		return joined
 	}
-	err := m.mayJoinNetwork(f)
-	if err == nil && n.addressRange == "" {
+	var err error
+	if !m.isService(f) {
+		err = fmt.Errorf("the principal '%s' may not use the network %s, because it is not in --service_principals of the masters",
+			f.info.GetPrincipal(), routing.Name)
+	} else if n.addressRange == "" {
 		err = m.startNetwork(ctx)
 	}
 	if err == nil && request.GetServices() != nil {

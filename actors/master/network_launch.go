@@ -18,12 +18,13 @@ import (
 // A task joins the network by naming it in a NetworkInfo. Its framework needs no other call.
 
 // validateNetwork refuses containers of frameworks that may not join the network.
-func (m *Master) validateNetwork(f *framework, containers ...*mesos.ContainerInfo) error {
+func (acc *acceptance) validateNetwork(containers ...*mesos.ContainerInfo) error {
+	m := acc.m
 	for _, container := range containers {
 		if routing.Joined(container) == nil && routing.SharedWith(container) == "" || m.whyDisabled() != "" {
 			continue
 		}
-		if err := m.mayJoinNetwork(f); err != nil || m.network.addressRange != "" {
+		if err := m.mayJoinNetwork(acc.framework, acc.rights); err != nil || m.network.addressRange != "" {
 			return err
 		}
 		if m.network.outdated != "" {
@@ -33,6 +34,10 @@ func (m *Master) validateNetwork(f *framework, containers ...*mesos.ContainerInf
 		return err
 	}
 	return nil
+}
+
+func (m *Master) mayJoinNetwork(f *framework, who rights.Set) error {
+	return m.checkGroupAccess(f, who, "the network "+routing.Name)
 }
 
 // withNetworkGroup puts a container that joins the network without groups into the group in the labels of its task or executor.
@@ -58,7 +63,7 @@ func (m *Master) deferCall(ctx actors.Context, f *framework, call *schedulerv1.C
 		return false
 	}
 	if f.deferred == nil {
-		if !m.requestBlock(ctx, f, call.GetAccept()) {
+		if !m.requestBlock(ctx, f, call.GetAccept(), who) {
 			return false
 		}
 		// The registrar responds in order, so this empty change follows the one with the block.
@@ -70,9 +75,9 @@ func (m *Master) deferCall(ctx actors.Context, f *framework, call *schedulerv1.C
 }
 
 // requestBlock starts the network for the first launch that joins it. It reports whether a launch must wait for its agent's block.
-func (m *Master) requestBlock(ctx actors.Context, f *framework, accept *schedulerv1.Call_Accept) bool {
+func (m *Master) requestBlock(ctx actors.Context, f *framework, accept *schedulerv1.Call_Accept, who rights.Set) bool {
 	n := &m.network
-	if len(accept.GetOfferIds()) == 0 || !slices.ContainsFunc(accept.Operations, joinsNetwork) || m.whyDisabled() != "" || m.mayJoinNetwork(f) != nil {
+	if len(accept.GetOfferIds()) == 0 || !slices.ContainsFunc(accept.Operations, joinsNetwork) || m.whyDisabled() != "" || m.mayJoinNetwork(f, who) != nil {
 		return false
 	}
 	o, found := m.findOffer(accept.OfferIds[0])

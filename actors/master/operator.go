@@ -11,6 +11,7 @@ import (
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // answerOperator sends the response to an operator's call.
@@ -102,14 +103,27 @@ func operationOf(call *masterv1.Call) (*mesos.AgentID, *mesos.Offer_Operation) {
 
 func (m *Master) teardownForOperator(ctx actors.Context, who rights.Set, id *mesos.FrameworkID) answer {
 	f := m.frameworks.Get(id.GetValue())
+	if f == nil || !f.isConfined() || !mayManage(who, f, f.group()) {
+		if a := authorizeTeardown(who, f); a != ok {
+			return a
+		}
+	}
+	m.endFramework(ctx, f, &response{ctx.Sender(), ok})
+	return answeredLater
+}
+
+// authorizeTeardown checks whether the ACLs allow a user to remove a framework, which can be nil, and to kill its tasks.
+func authorizeTeardown(who rights.Set, f *framework) answer {
+	if !who.MayAny(rights.TeardownFramework) && who.Level("/") < rights.Admin { // The response doesn't reveal whether it exists.
+		return refused(statusForbidden, "Not authorized: the ACLs ("+rights.TeardownFramework.ACL+") do not allow it, and a deployer can end only the confined tasks and frameworks of their groups")
+	}
 	if f == nil {
 		return refused(statusBadRequest, "No framework found with specified ID")
 	}
 	if err := who.Check(rights.TeardownFramework, f.info.GetPrincipal()); err != nil {
 		return refused(statusForbidden, err.Error())
 	}
-	m.endFramework(ctx, f, &response{ctx.Sender(), ok})
-	return answeredLater
+	return ok
 }
 
 // killForOperator kills a task as its framework would.
@@ -118,13 +132,16 @@ func (m *Master) killForOperator(ctx actors.Context, msg *local.KillTaskForOpera
 		return notRecovered
 	}
 	f := m.frameworks.Get(msg.GetFrameworkId().GetValue())
-	if f == nil {
-		return refused(statusBadRequest, "No framework found with specified ID")
+	var t *task
+	if f != nil {
+		t = f.tasks.Get(msg.GetTaskId().GetValue())
 	}
-	if err := rights.Set(msg.GetRights()).Check(rights.TeardownFramework, f.info.GetPrincipal()); err != nil {
-		return refused(statusForbidden, err.Error())
+	if t == nil || !secrets.IsConfined(t.proto.Labels) || !mayManage(msg.GetRights(), f, secrets.GroupOf(t.proto.Labels)) {
+		if a := authorizeTeardown(msg.GetRights(), f); a != ok {
+			return a
+		}
 	}
-	if !f.tasks.Has(msg.GetTaskId().GetValue()) {
+	if t == nil {
 		return refused(statusBadRequest, "No task found with specified ID")
 	}
 	m.kill(ctx, f, &schedulerv1.Call_Kill{TaskId: msg.GetTaskId(), KillPolicy: msg.GetKillPolicy()})

@@ -21,7 +21,7 @@ type continuation interface {
 	stored(ctx actors.Context, m *Master, changed bool)
 }
 
-var _ = image.Types(&admission{}, &reregistration{}, &unreachability{}, &departure{}, &pruned{},
+var _ = image.Types(&agentAdmission{}, &reregistration{}, &unreachability{}, &departure{}, &pruned{},
 	&subscription{}, &resubscription{}, &response{}, &weighting{}, &quotaChange{}, &policyChange{}, &pendingGone{},
 	&maintenanceChange{})
 

@@ -31,8 +31,15 @@ func arg(d *datadriven.TestData, key, usual string) string {
 	return usual
 }
 
-// rightsArg parses only=(ACTION:OBJECT,…), which allows each action for one object.
+// rightsArg parses only=(ACTION:OBJECT,…), which allows each action for one object, and deployer=(GROUP,…).
 func rightsArg(d *datadriven.TestData) (set rights.Set) {
+	if d.HasArg("deployer") {
+		levels := map[string]rights.Level{}
+		for group := range strings.SplitSeq(arg(d, "deployer", ""), ",") {
+			levels[group] = rights.Deployer
+		}
+		return append(rights.Levels(levels), &local.Rights{Action: rights.RegisterFramework.ACL}, &local.Rights{Action: rights.RunTask.ACL})
+	}
 	if !d.HasArg("only") {
 		return nil
 	}

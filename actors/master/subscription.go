@@ -1,6 +1,7 @@
 package master
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // subscribe opens a framework's stream. Errors are sent as an ERROR event, which ends the stream.
@@ -25,14 +27,15 @@ func (m *Master) subscribe(ctx actors.Context, from caller, subscribe *scheduler
 	} else {
 		ctx.Count("master/messages_reregister_framework", 1)
 	}
+	admitted, unauthorized := m.admitFramework(info, from.rights)
+	if unauthorized == nil {
+		info = admitted
+	}
 	err := m.validateFramework(info)
 	if err == nil {
 		err = validateFrameworkOptions(info.SubscribedRoles(), subscribe.GetSuppressedRoles(), subscribe.GetOfferConstraints())
 	}
-	if err == nil {
-		err = authorizeRoles(from.rights, info)
-	}
-	if err != nil {
+	if err = cmp.Or(err, unauthorized); err != nil {
 		refuse(err)
 		return
 	}
@@ -77,9 +80,10 @@ func (f *framework) isReplacedFor(from caller) bool {
 
 // claimed returns the known info of a framework for comparison with a subscription. If it has no principal, as in a
 // cluster without credentials, the first principal that subscribes owns it. Frameworks can therefore get credentials
-// while they run, before authentication is required.
+// while they run, before authentication is required. A confined framework belongs to all deployers of its group, so that
+// they can replace its token.
 func claimed(info *mesos.FrameworkInfo, principal string) *mesos.FrameworkInfo {
-	if info.Principal != nil || principal == "" {
+	if info.Principal != nil && !secrets.IsConfined(info.Labels) || principal == "" {
 		return info
 	}
 	info = proto.CloneOf(info)

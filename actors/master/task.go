@@ -3,6 +3,8 @@ package master
 import (
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -24,6 +26,8 @@ type task struct {
 	lastSent int64
 
 	placeOnAgent int
+	// size is what it counts toward framework.taskBytes.
+	size int
 }
 
 // taskKey identifies tasks of all frameworks.
@@ -85,6 +89,10 @@ func copyTask(t *mesos.Task) *mesos.Task {
 }
 
 func (m *Master) addTask(t *task) {
+	if t.framework.isConfined() {
+		t.size = proto.Size(t.proto)
+		t.framework.taskBytes += t.size
+	}
 	t.framework.tasks.Put(t)
 	t.agent.tasks.add(t)
 	m.changedTask(t.proto, local.TaskChanged_ACTIVE, nil)
@@ -140,6 +148,7 @@ func (m *Master) removeTask(ctx actors.Context, t *task) {
 
 // dropTask removes a task from its framework and agent.
 func (m *Master) dropTask(t *task) {
+	t.framework.taskBytes -= t.size
 	t.framework.tasks.Delete(t.id())
 	t.agent.tasks.remove(t)
 	delete(t.agent.killed, t)

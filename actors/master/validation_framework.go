@@ -13,6 +13,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 var (
@@ -171,6 +172,8 @@ func validateFrameworkUpdate(before, after *mesos.FrameworkInfo) error {
 	case (before.Principal == nil) != (after.Principal == nil), before.GetPrincipal() != after.GetPrincipal():
 		// The error must not reveal the previous principal.
 		return refusef("Changing framework's principal is not allowed.")
+	case secrets.FrameworkGroup(before) != secrets.FrameworkGroup(after), secrets.IsConfined(before.Labels) != secrets.IsConfined(after.Labels):
+		return refusef("The group and the confinement of a framework can't change; subscribe without the ID to start a new one")
 	case before.GetUser() != after.GetUser():
 		return refusef("Updating 'FrameworkInfo.user' is unsupported; attempted to update from '%s' to '%s'",
 			before.GetUser(), after.GetUser())

@@ -44,7 +44,7 @@ func (acc *acceptance) validateAnyTask(info *mesos.TaskInfo) error {
 	if err := acc.agent.validateLevel(info); err != nil {
 		return err
 	}
-	if err := acc.m.validateNetwork(acc.framework, info.GetContainer(), info.GetExecutor().GetContainer()); err != nil {
+	if err := acc.validateNetwork(info.GetContainer(), info.GetExecutor().GetContainer()); err != nil {
 		return err
 	}
 	if info.GetKillPolicy().GetGracePeriod().GetNanoseconds() < 0 {

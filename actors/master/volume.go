@@ -148,12 +148,6 @@ func (m *Master) volumeCopies(matches func(*wire.VolumeCopy) bool) (copies, lost
 	return copies, lost
 }
 
-// isService reports whether a framework is trusted with volumes that it hasn't created.
-func (m *Master) isService(f *framework) bool {
-	allowed := m.config.GetServicePrincipals()
-	return len(allowed) == 0 || slices.Contains(allowed, f.info.GetPrincipal())
-}
-
 // reportCopies responds to a framework that creates volumes, and passes its decisions to the agents.
 func (m *Master) reportCopies(ctx actors.Context, f *framework, request *wire.ManagedVolumes, synced *wire.VolumesSynced) {
 	isOwn := func(c *wire.VolumeCopy) bool {
@@ -194,9 +188,9 @@ func (m *Master) reportCopies(ctx actors.Context, f *framework, request *wire.Ma
 	}
 }
 
-// locateVolumes responds to a framework that only uses volumes. If several frameworks have created a volume with the same name,
+// locateVolumes returns one location for each claim. If several frameworks have created a volume with the same name,
 // the one with the usual name has priority.
-func (m *Master) locateVolumes(claims []*wire.VolumeClaim, synced *wire.VolumesSynced) {
+func (m *Master) locateVolumes(claims []*wire.VolumeClaim) (locations []*wire.VolumeLocation) {
 	known, managers, published := map[string]*volumes.Knowledge{}, map[string]*framework{}, false
 	for _, claim := range claims {
 		known[claim.Name] = &volumes.Knowledge{Name: claim.Name, ClusterID: m.volumes.clusterID}
@@ -235,6 +229,7 @@ func (m *Master) locateVolumes(claims []*wire.VolumeClaim, synced *wire.VolumesS
 	}
 	for _, claim := range claims {
 		known[claim.Name].Published = published
-		synced.Locations = append(synced.Locations, known[claim.Name].Locate())
+		locations = append(locations, known[claim.Name].Locate())
 	}
+	return locations
 }

@@ -2,6 +2,7 @@ package master
 
 import (
 	"fmt"
+	"path"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -65,8 +66,12 @@ func (m *Master) publishVolumes(from caller, msg *wire.SyncVolumes) (refusal str
 	switch a := authenticate(f, from); {
 	case a != accepted:
 		return a.message
+	case f.group() != "" && (msg.Managed != nil || !claimsOwnVolumes(f, msg.Claims)):
+		return fmt.Sprintf("a framework of %s can ask only for up to %d volumes of that group", f.group(), maxClaims)
+	case f.group() != "": // It has no stored definitions, so only its running tasks prevent a deletion.
+		return ""
 	case !m.isService(f) && len(msg.Claims) > 0:
-		return fmt.Sprintf("the principal '%s' is not in --service_principals of the masters", f.info.GetPrincipal())
+		return fmt.Sprintf("the framework belongs to no group, and the principal '%s' is not in --service_principals of the masters", f.info.GetPrincipal())
 	case !m.isService(f):
 		return ""
 	case f.volumes != nil && msg.KnownRevision != 0 && msg.Sequence <= f.volumes.sequence:
@@ -78,6 +83,15 @@ func (m *Master) publishVolumes(from caller, msg *wire.SyncVolumes) (refusal str
 		m.volumes.choices++
 	}
 	return ""
+}
+
+const maxClaims = 1000
+
+// claimsOwnVolumes reports whether the tasks of a framework that belongs to a group could mount all these volumes.
+func claimsOwnVolumes(f *framework, claims []*wire.VolumeClaim) bool {
+	return len(claims) <= maxClaims && !slices.ContainsFunc(claims, func(claim *wire.VolumeClaim) bool {
+		return f.isConfined() && path.Dir(claim.Name) != f.group()
+	})
 }
 
 // releaseVolumeRequests ends a turn. It responds to the requests for which something has changed.
@@ -127,7 +141,7 @@ func (m *Master) respondAboutVolumes(ctx actors.Context, request *volumeRequest)
 	if request.msg.Managed != nil {
 		m.reportCopies(ctx, f, request.msg.Managed, synced)
 	} else if len(request.msg.Claims) > 0 {
-		m.locateVolumes(request.msg.Claims, synced)
+		synced.Locations = m.locateVolumes(request.msg.Claims)
 	}
 	ctx.Send(request.replyTo, synced)
 }

@@ -219,6 +219,9 @@ func (g *Guard) Rights(r *http.Request, group Group, call string) rights.Set {
 		return nil
 	}
 	rule, _ := Find(group, call)
+	if group == SchedulerCalls && Of(r).limited && !slices.Contains(rule.Within, rights.RegisterFramework) {
+		rule.Within = append(slices.Clip(rule.Within), rights.RegisterFramework) // Without it, only calls of confined frameworks are allowed.
+	}
 	return g.within(r, rule)
 }
 

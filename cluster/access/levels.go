@@ -77,15 +77,24 @@ func (g *Guard) checkLimits(who Principal, rule Rule) error {
 	if rule.Groups && !rule.Forwards && rule.Realm != Marathon && len(rule.Needs)+len(rule.Within) == 0 && highest(g.ownLevels(who)) == rights.None {
 		return who.lacks(rights.Viewer) // Only levels decide here.
 	}
-	if !who.limited || rule.Anybody || who.limits.levels["/"] == rights.Admin || rule.Groups && highest(who.limits.levels) > rights.None {
+	needed := rights.Viewer
+	if rule.Realm == Scheduler {
+		needed = rights.Deployer
+	}
+	if !who.limited || rule.Anybody || who.limits.levels["/"] == rights.Admin || rule.Groups && highest(who.limits.levels) >= needed {
 		return nil
 	}
 	actions := slices.Concat(rule.Needs, rule.Within)
 	if len(actions) == 0 && (rule.Forwards || rule.Groups) {
-		actions = slices.DeleteFunc(Actions(), func(action rights.Action) bool { return !rule.Groups && action == rights.GetEndpoint })
+		actions = slices.DeleteFunc(Actions(), func(action rights.Action) bool {
+			return (!rule.Groups || needed > rights.Viewer) && action == rights.GetEndpoint
+		})
 	}
 	if slices.ContainsFunc(actions, rightsOf(g.authorizer(), who, actions).MayAny) {
 		return nil
+	}
+	if rule.Groups && needed == rights.Deployer && highest(who.limits.levels) > rights.None {
+		return errors.New("Not authorized: " + who.Name + " may only read, and frameworks require the level deployer. An admin grants it with `troupe access grant`")
 	}
 	return who.lacks(rights.Admin)
 }

@@ -79,7 +79,12 @@ func (w *Wire) Rights(principal string, group Group, name string) rights.Set {
 	if len(rule.Within) == 0 {
 		return nil
 	}
-	return rightsOf(w.Authorizer, w.Grants.ofNode(principal), rule.Within)
+	who := w.Grants.ofNode(principal)
+	set := rightsOf(w.Authorizer, who, rule.Within)
+	if rule.Groups && (w.Authorizer != nil || who.limited) {
+		set = append(set, rights.Levels((&Guard{Authorizer: w.Authorizer, Grants: w.Grants}).ownLevels(who))...)
+	}
+	return set
 }
 
 // VerdictTimeout returns how long to wait for the result of the authentication after this number of failures.
@@ -104,14 +109,14 @@ func (b Backoff) After(failures int) time.Duration {
 }
 
 // schedulerCalls contains the rules of scheduler calls over HTTP and the native protocol. A framework can only act for
-// itself, which its principal and stream ensure.
+// itself, which its principal and stream ensure. The master admits the frameworks and tasks of groups by the caller's levels.
 func schedulerCalls() map[string]Rule {
 	return map[string]Rule{
 		"UNKNOWN":          {},
-		"SUBSCRIBE":        Within(rights.RegisterFramework),
-		"UPDATE_FRAMEWORK": Within(rights.RegisterFramework),
+		"SUBSCRIBE":        Within(rights.RegisterFramework).ByGroup(),
+		"UPDATE_FRAMEWORK": Within(rights.RegisterFramework).ByGroup(),
 		"ACCEPT": Within(rights.RunTask, rights.ReserveResources, rights.UnreserveResources, rights.CreateVolume, rights.DestroyVolume, rights.ResizeVolume,
-			rights.CreateBlockDisk, rights.DestroyBlockDisk, rights.CreateMountDisk, rights.DestroyMountDisk, rights.DestroyRawDisk),
+			rights.CreateBlockDisk, rights.DestroyBlockDisk, rights.CreateMountDisk, rights.DestroyMountDisk, rights.DestroyRawDisk).ByGroup(),
 
 		"TEARDOWN":                     {},
 		"DECLINE":                      {},

@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/limited"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -20,7 +21,7 @@ func (m *Master) instances(w http.ResponseWriter, r *http.Request) {
 	call := &local.InstanceCall{}
 	media, refusal := web.Negotiate(r)
 	if refusal == nil {
-		refusal = web.ReadCall(w, r, call, m.config.BodyLimit)
+		refusal = web.ReadCall(w, r, call, limited.BodyLimit(r, m.config.BodyLimit, limited.Call))
 	}
 	if refusal == nil && call.GetSyncVolumes() != nil {
 		m.syncVolumes(w, r, media, call.GetSyncVolumes())

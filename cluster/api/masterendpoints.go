@@ -21,14 +21,14 @@ func (m *Master) endpoints() endpoints {
 	all := m.commonEndpoints(access.Rule{Realm: access.ReadOnly, Needs: access.Files[1:]})
 	all.permissions, all.ready = m.permissions(), m.ready
 	all.apart = append(all.apart, []endpoint{
-		{"/api/v1/scheduler", access.Rule{Realm: access.Scheduler, Forwards: true}, "The v1 scheduler API: SUBSCRIBE opens a stream of events, other calls change something.",
+		{"/api/v1/scheduler", access.Rule{Realm: access.Scheduler, Forwards: true}.ByGroup(), "The v1 scheduler API: SUBSCRIBE opens a stream of events, other calls change something.",
 			m.schedulers.ServeHTTP},
 		// Not in Mesos.
-		{"/framework-troubles", access.Rule{Realm: access.Scheduler, Forwards: true}, "POST reports the problems of a framework: framework_id and troubles.",
+		{"/framework-troubles", access.Rule{Realm: access.Scheduler, Forwards: true}.ByGroup(), "POST reports the problems of a framework: framework_id and troubles.",
 			m.schedulers.Troubles},
 		{"/network", access.Rule{Realm: access.Scheduler}, "POST asks which agents accept tasks on the network troupe, and publishes a framework's services.",
 			m.joinNetwork},
-		{"/instances", access.Rule{Realm: access.Scheduler, Identify: true, Within: []rights.Action{rights.RegisterFramework}},
+		{"/instances", access.Rule{Realm: access.Scheduler, Identify: true, Within: []rights.Action{rights.RegisterFramework}}.ByGroup(),
 			"POST lets instances of a framework elect a leader and store data: stand, read or change. versions lists those of the nodes.", m.instances},
 	}...)
 	all.own = append(all.own, m.secretEndpoints()...)
@@ -65,7 +65,7 @@ func (m *Master) endpoints() endpoints {
 		{"/unreserve", changes, "POST removes reservations on an agent: slaveId and resources.", m.calls.Unreserve},
 		{"/create-volumes", changes, "POST creates persistent volumes on an agent: slaveId and volumes.", m.calls.CreateVolumes},
 		{"/destroy-volumes", changes, "POST destroys persistent volumes on an agent: slaveId and volumes.", m.calls.DestroyVolumes},
-		{"/teardown", changes, "POST removes a framework and kills all its tasks: frameworkId.", m.calls.Teardown},
+		{"/teardown", changes.ByGroup(), "POST removes a framework and kills all its tasks: frameworkId.", m.calls.Teardown},
 
 		// The following endpoints are not in Mesos. Explanations contain frameworks, tasks and roles. A principal that
 		// may remove a framework may also kill its tasks. A backup contains everything.
@@ -100,7 +100,7 @@ func (m *Master) endpoints() endpoints {
 			m.releaseFramework},
 		{"/state-rows", access.Within(access.Cluster...).In(access.ReadOnly).ByGroup(),
 			"A summary of the cluster for tables, with one JSON array per line. SUBSCRIBE continues from its header Troupe-Next-Event.", m.calls.Rows},
-		{"/kill-task", access.Within(rights.TeardownFramework).In(access.ReadWrite), "POST kills a task: frameworkId, taskId and optionally gracePeriod.",
+		{"/kill-task", access.Within(rights.TeardownFramework).In(access.ReadWrite).ByGroup(), "POST kills a task: frameworkId, taskId and optionally gracePeriod.",
 			m.calls.KillTask},
 		{"/registry/backup", stored.And(rights.ViewFlags, rights.ViewRole, rights.GetQuota, rights.GetMaintenanceSchedule).In(access.ReadWrite),
 			"The registry as a file for `troupe restore`.", m.backup},

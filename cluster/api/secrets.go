@@ -232,8 +232,9 @@ func (m *Master) secretForTask(w http.ResponseWriter, r *http.Request) error {
 	if task == nil {
 		return forbid(errors.New("the masters provide secrets only to active tasks"))
 	}
-	if principal := m.view.FrameworkInfo(request.FrameworkID).GetPrincipal(); !slices.Contains(m.config.ServicePrincipals, principal) {
-		return forbid(fmt.Errorf("the masters provide secrets only to frameworks in their --service_principals, which don't include '%s'", principal))
+	if info := m.view.FrameworkInfo(request.FrameworkID); !secrets.AreProvidedTo(info, m.config.ServicePrincipals) {
+		return forbid(fmt.Errorf("the masters provide secrets only to frameworks in their --service_principals, which don't include '%s', "+
+			"and to frameworks that belong to a group if that flag is set", info.GetPrincipal()))
 	}
 	if err := secrets.CheckScope(request.Name, secrets.GroupOf(task.Labels), secrets.IsConfined(task.Labels)); err != nil {
 		return forbid(err)

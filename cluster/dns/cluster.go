@@ -7,6 +7,7 @@ import (
 
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // cluster contains the state from the master's events, and the resulting records. The records of an object are not
@@ -167,7 +168,7 @@ func (c *cluster) moveAgent(id string, to netip.AddrPort) {
 func (c *cluster) nameFramework(info *mesos.FrameworkInfo) {
 	f := c.framework(info.GetId().GetValue())
 	delete(c.former.frameworks, info.GetId().GetValue())
-	if f.name == info.GetName() {
+	if f.name == info.GetName() || secrets.IsConfined(info.Labels) { // A deployer could choose the names of other groups.
 		return
 	}
 	c.records.remove(c.ofFramework(f))

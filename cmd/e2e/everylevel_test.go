@@ -41,12 +41,13 @@ type routeLevels struct{ reads, changes audience }
 // all of them. Add one only if the handler checks groups; testRoutes then checks that it reveals nothing of other groups.
 var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 	access.MasterEndpoints: {
-		{everybody, everybody}:         "/session /login-code /rights",
-		{groupViewers, groupViewers}:   "/api/v1 /state /state-summary /state-rows /frameworks /slaves /tasks /roles /explain /trouble /agent-files /task-usage /usage-history /services /terminal /network/state /network/explain /network/ports /quota /weights",
-		{groupViewers, groupAdmins}:    "/access /tokens",
-		{groupViewers, groupDeployers}: "/secrets",
-		{groupViewers, rootAdmins}:     "/secrets-key",
-		{rootViewers, rootViewers}:     "/metrics /metrics/snapshot",
+		{everybody, everybody}:           "/session /login-code /rights",
+		{groupViewers, groupViewers}:     "/api/v1 /kill-task /teardown /state /state-summary /state-rows /frameworks /slaves /tasks /roles /explain /trouble /agent-files /task-usage /usage-history /services /terminal /network/state /network/explain /network/ports /quota /weights",
+		{groupDeployers, groupDeployers}: "/api/v1/scheduler /framework-troubles /instances",
+		{groupViewers, groupAdmins}:      "/access /tokens",
+		{groupViewers, groupDeployers}:   "/secrets",
+		{groupViewers, rootAdmins}:       "/secrets-key",
+		{rootViewers, rootViewers}:       "/metrics /metrics/snapshot",
 	},
 	access.AgentEndpoints: {
 		{groupViewers, groupViewers}: "/api/v1 /state /containers /monitor/statistics /task-usage /usage-history /metrics/tasks /files/browse /files/read /files/download /forward /container-file /volume-archive /image-volumes",

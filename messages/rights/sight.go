@@ -7,6 +7,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // Responses omit objects that the user may not see. These functions implement Mesos' rules for each type of object.
@@ -14,6 +15,9 @@ import (
 // SeesFramework reports whether the user may see a framework.
 func (s Set) SeesFramework(info *mesos.FrameworkInfo) bool {
 	return s.every(ViewFramework, func(r *local.Rights) bool {
+		if group := secrets.FrameworkGroup(info); group != "" {
+			return allowOr(r, info.GetUser(), covers(r.Groups, group))
+		}
 		return allowOr(r, info.GetUser(), covers(r.Groups, "/") || len(r.Groups) > 0 && slices.Contains(r.Services, info.GetPrincipal()))
 	})
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
-// Labels that Marathon and Chronos add to tasks and executors. Masters trust them only for frameworks in
-// --service_principals.
+// Labels that Marathon and Chronos add to tasks and executors. Masters trust them for frameworks in
+// --service_principals, and add them themselves for frameworks that belong to a group.
 const (
 	// GroupLabel is the ID of the group of the app, pod or job. It is missing for the group /.
 	GroupLabel = "troupe.group"
@@ -65,6 +65,15 @@ func (s Scope) AddTo(labels *mesos.Labels) *mesos.Labels {
 
 // GroupOf returns the group in the labels of a task or executor.
 func GroupOf(labels *mesos.Labels) string { return cmp.Or(valueOf(labels, GroupLabel), "/") }
+
+// FrameworkGroup returns the group to which a framework and all its tasks belong; empty if it has none.
+func FrameworkGroup(info *mesos.FrameworkInfo) string { return valueOf(info.GetLabels(), GroupLabel) }
+
+// AreProvidedTo reports whether masters with these service principals trust the labels of a framework's tasks. Without any, they
+// may not authenticate frameworks.
+func AreProvidedTo(info *mesos.FrameworkInfo, services []string) bool {
+	return slices.Contains(services, info.GetPrincipal()) || len(services) > 0 && FrameworkGroup(info) != ""
+}
 
 // IsConfined reports whether the labels are those of a confined task.
 func IsConfined(labels *mesos.Labels) bool { return valueOf(labels, confinedLabel) != "" }

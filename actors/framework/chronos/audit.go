@@ -13,7 +13,7 @@ import (
 )
 
 // An earlier version may have stored jobs that break the current rules. A leader checks all of them once, and reports each
-// until it is corrected. A rule in validateConfined is checked here without further steps.
+// until it is corrected. A rule in package admission or confine.Fields is checked here without further steps.
 
 // presentRules is the value of JobRecord.rules for new definitions of confined jobs.
 const presentRules = 1
@@ -32,7 +32,10 @@ func audit(record *pb.JobRecord) []*trouble.Trouble {
 			found.Report(confine.Stops)(volumePath(i), fmt.Errorf("the volume %s belongs to another group; remove it, or let a deployer of %s apply the job again", name, appid.Parent(name)))
 		}
 	}
-	validateConfined(job, found.Report(confine.RefusesChanges))
+	for _, violation := range violations(authorizedPart(record), job, nil) {
+		found.Report(confine.Stops)(violation.Path, violation.Err)
+	}
+	confine.Fields(job, found.Report(confine.RefusesChanges))
 	if record.Rules < presentRules {
 		found.Report(confine.DependsOnAgent)("/container/image", confine.Registry(job.GetContainer().GetImage()))
 	}

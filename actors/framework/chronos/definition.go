@@ -46,13 +46,10 @@ func (c *Chronos) putJob(s *framework.Session, msg *pb.PutJob) *pb.Refused {
 	if refused := c.checkLimits(job, before); refused != nil {
 		return refused
 	}
-	if refused := c.checkNetwork(job, before); refused != nil {
+	if refused := checkNetwork(job, before); refused != nil {
 		return refused
 	}
 	if refused := c.confine(job, before); refused != nil {
-		return refused
-	}
-	if refused := c.authorizeVolumes(job, before); refused != nil {
 		return refused
 	}
 	if job.GetConfined() {

@@ -5,7 +5,6 @@ import (
 
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -28,8 +27,8 @@ func networkGroups(job *pb.Job) []string {
 	return routing.Groups(label, job.Group())
 }
 
-// checkNetwork refuses new network groups that are invalid, or in which the sender may not deploy.
-func (c *Chronos) checkNetwork(job *pb.Job, existing *job) *pb.Refused {
+// checkNetwork refuses new network groups that are invalid.
+func checkNetwork(job *pb.Job, existing *job) *pb.Refused {
 	groups, had := networkGroups(job), []string(nil)
 	if existing != nil {
 		had = networkGroups(existing.record.Job)
@@ -39,11 +38,6 @@ func (c *Chronos) checkNetwork(job *pb.Job, existing *job) *pb.Refused {
 	}
 	if err := routing.CheckGroups(groups); err != nil {
 		return refuse("network of job '%s': %v", job.Name, err)
-	}
-	for _, group := range groups {
-		if err := c.rights().Require(rights.Deployer, group); err != nil && !slices.Contains(had, group) {
-			return &pb.Refused{Status: 403, Message: "Job '" + job.Name + "' can't join the network group " + group + ": " + err.Error()}
-		}
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/troupe-project/troupe/actors/framework/internal/confine"
+	"github.com/troupe-project/troupe/actors/internal/admission"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/pattern"
@@ -68,7 +68,7 @@ func (c *Chronos) task(job *pb.Job, run *pb.Run, offer *mesos.Offer, taken resou
 	info.Command, info.Container = command, container(job)
 	c.mountVolumes(job, info.Container)
 	if job.GetConfined() {
-		confine.Task(info)
+		admission.Confine(info)
 	}
 	version.Require(info, version.Job.Level(job, version.Agents))
 	return info

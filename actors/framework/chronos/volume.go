@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
-	"github.com/troupe-project/troupe/actors/framework/internal/confine"
 	"github.com/troupe-project/troupe/actors/framework/internal/volumelink"
+	"github.com/troupe-project/troupe/actors/internal/volumes"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -77,31 +77,6 @@ func checkNamedVolume(job *pb.Job, volume *pb.Volume) string {
 // volumePath returns the place of a volume's name in a job.
 func volumePath(index int) string {
 	return fmt.Sprintf("/container/volumes(%d)/persistent/name", index)
-}
-
-// authorizeVolumes refuses volumes that the sender may not give to a job. existing is nil for a new job.
-func (c *Chronos) authorizeVolumes(job *pb.Job, existing *job) *pb.Refused {
-	mountOf := func(job *pb.Job, volume *pb.Volume) confine.Mount {
-		return confine.Mount{Name: volumeName(job, volume), Writable: volume.Mode != "RO"}
-	}
-	var had []confine.Mount
-	if existing != nil {
-		before := authorizedPart(existing.record)
-		for _, volume := range before.GetContainer().GetVolumes() {
-			if volume.Persistent != nil {
-				had = append(had, mountOf(before, volume))
-			}
-		}
-	}
-	for i, volume := range job.GetContainer().GetVolumes() {
-		if volume.Persistent == nil {
-			continue
-		}
-		if err := confine.MountVolume(c.rights(), mountOf(job, volume), job.Group(), had); err != nil {
-			return &pb.Refused{Status: forbidden, Message: fmt.Sprintf("job '%s': %s: %v", job.Name, volumePath(i), err)}
-		}
-	}
-	return nil
 }
 
 // reviewClaims notifies the master if a job names other volumes than before; job is nil if it was deleted.
@@ -207,11 +182,7 @@ func (c *Chronos) mountVolumes(job *pb.Job, container *mesos.ContainerInfo) {
 		if volume.Persistent == nil {
 			continue
 		}
-		found := c.volumes.locations[volumeName(job, volume)]
-		mount := namedvolume.Mount{ID: found.GetId(), Content: namedvolume.FromImage, Limit: found.GetSize(), Counter: found.GetCounter()}
-		if found.GetFilled() {
-			mount.Content = namedvolume.FromArchive
-		}
+		mount := volumes.MountAt(c.volumes.locations[volumeName(job, volume)])
 		namedvolume.Add(container, mount.At(volume.ContainerPath, volume.Mode == "RO"))
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // An earlier version may have stored definitions that break the current rules. A leader checks all of them once, and
-// reports each until it is corrected. A rule in validateConfined is checked here without further steps.
+// reports each until it is corrected. A rule in package admission or validateConfined is checked here without further steps.
 
 // audit returns the current rules that a stored app or pod breaks. definition can be nil.
 func audit(definition *pb.App) []*trouble.Trouble {
@@ -22,6 +22,9 @@ func audit(definition *pb.App) []*trouble.Trouble {
 	}
 	confine.Labels(asWritten(definition), nil, found.Report(confine.Ignored))
 	if definition.GetConfined() {
+		for _, violation := range violations(definition, definition, nil) {
+			found.Report(confine.Stops)(placeOfViolation(definition, violation), violation.Err)
+		}
 		validateConfined(definition, found.Report(confine.RefusesChanges))
 		if definition.GetInstances() == 0 { // Otherwise its agents report the image, and they know their registries.
 			found.Report(confine.DependsOnAgent)("/container/docker/image", confine.Registry(imageOf(definition)))

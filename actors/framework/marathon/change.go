@@ -289,7 +289,7 @@ func (m *Marathon) check(p *problems, changes []change, groups map[string]*pb.Gr
 		m.confine(p, c)
 		version.App.Check(m.versions, c.before, c.after, func(place string, err error) { p.add(place, "%v", err) })
 		m.checkService(p, c)
-		if refused := m.requireGroups(c); refused != nil {
+		if refused := m.admitTasks(p, c); refused != nil {
 			return refused
 		}
 	}

@@ -9,12 +9,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework/internal/confine"
+	"github.com/troupe-project/troupe/actors/internal/admission"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
-	"github.com/troupe-project/troupe/messages/routing"
 )
 
-// This file contains the rules for confined apps. Package confine lists the fields that they may use.
+// This file contains the rules for confined apps that don't concern their tasks; see admission.go for those.
 
 // confine decides whether the new definition is confined, and checks it if so. Its service ports must be assigned.
 func (m *Marathon) confine(p *problems, c change) {
@@ -64,35 +64,15 @@ func validateConfined(a *pb.App, report func(path string, err error)) {
 		return
 	}
 	confine.Fields(a, report)
-	if a.GetContainer().GetType() != typeDocker {
-		add("/container", "a confined app needs an image in a container of type %s", typeDocker)
-	}
 	if a.GetPriority() > 0 {
 		add("/priority", "expected at most 0: a confined app can't displace apps with the default priority")
 	}
 	if policy := a.GetAutoscale(); policy != nil && policy.Url != nil && shortNameIn(policy.GetUrl()) == "" {
 		add("/autoscale/url", "a confined app can read only the URL of an app with its short name, such as http://web:8000/queue")
 	}
-	for i, network := range a.Networks {
-		if network.GetMode() != modeBridge && (network.GetMode() != modeContainer || network.GetName() != routing.Name) {
-			add(fmt.Sprintf("/networks(%d)", i), "a confined app needs the mode %s, or the network %s", modeBridge, routing.Name)
-		}
-	}
-	for i, parameter := range a.GetContainer().GetDocker().GetParameters() {
-		report(fmt.Sprintf("/container/docker/parameters(%d)", i), confine.Parameter(parameter.GetKey(), parameter.GetValue()))
-	}
-	for i, volume := range a.GetContainer().GetVolumes() {
-		report(fmt.Sprintf("/container/volumes(%d)/hostPath", i), confine.HostPath(volume.GetHostPath()))
-		if isNamed(volume) {
-			report(fmt.Sprintf("/container/volumes(%d)/persistent/name", i), confine.Volume(appid.Volume(a.GetId(), volume.Persistent.GetName()), appid.Parent(a.GetId())))
-		}
-	}
-	for _, name := range sortedKeys(a.Secrets) {
-		report("/secrets/"+name, confine.Secret(a.Secrets[name].GetSource(), appid.Parent(a.GetId())))
-	}
 	for _, name := range sortedKeys(a.Labels) {
 		if setting, isForPort := balancerSetting(name); isForPort && !slices.Contains(balancerSettings, setting) {
-			add("/labels/"+name, "a confined app can't contain templates for HAProxy; %s", confine.Remedy)
+			add("/labels/"+name, "a confined app can't contain templates for HAProxy; %s", admission.Remedy)
 		}
 	}
 }

@@ -12,7 +12,6 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -69,24 +68,6 @@ func (m *Marathon) checkService(p *problems, c change) {
 	if _, err := routing.NameServers(network.Labels[routing.DNSLabel]); err != nil && differs(routing.DNSLabel) {
 		p.add(at+routing.DNSLabel, "%v", err)
 	}
-}
-
-// requireGroups refuses a change that adds an app or its aliases to network groups in which the sender may not deploy.
-// The app's own group needs no further permission.
-func (m *Marathon) requireGroups(c change) *pb.Refused {
-	had := networkGroups(c.before)
-	if sharedNetwork(c.before).GetLabels()[routing.AliasesLabel] != sharedNetwork(c.after).GetLabels()[routing.AliasesLabel] {
-		had = nil
-	}
-	for _, group := range networkGroups(c.after) {
-		if group == appid.Parent(c.id) || slices.Contains(had, group) {
-			continue
-		}
-		if err := m.rights().Require(rights.Deployer, group); err != nil {
-			return refuse(forbidden, "%s can't join the network group %s: %v", c.id, group, err)
-		}
-	}
-	return nil
 }
 
 // serviceDefinition returns the definition that determines an app's names; nil if the app is not on the network.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework"
-	"github.com/troupe-project/troupe/actors/framework/internal/confine"
+	"github.com/troupe-project/troupe/actors/internal/admission"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -49,7 +49,7 @@ func (m *Marathon) taskOf(d *demand, i *instance, offer *mesos.Offer, taken reso
 	m.joinNetwork(info.Container, definition, member)
 	m.config.runByExecutor(definition, info)
 	if definition.GetConfined() {
-		confine.Task(info)
+		admission.Confine(info)
 	}
 	listHostPorts(definition, info, ports, taken)
 	listPortAccess(info, portsOf(definition), ports)

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupe-project/troupe/actors/framework/internal/confine"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/rights"
 )
 
 func validatePersistent(p *problems, at string, a *pb.App, volume *pb.Volume) {
@@ -57,22 +57,12 @@ func validatePodDisk(p *problems, at string, disk *pb.PersistentVolume) {
 // checkNamedVolumes rejects the volumes that a change adds to an app if they can't be used as the definition says.
 func (m *Marathon) checkNamedVolumes(p *problems, c change) {
 	had, names := volumeNames(c.before), volumeNames(c.after)
-	mountOf := func(volume *pb.Volume) confine.Mount {
-		return confine.Mount{Name: appid.Volume(c.id, volume.Persistent.GetName()), Writable: volume.GetMode() != "RO"}
-	}
-	var stored []confine.Mount
-	for _, volume := range c.before.GetContainer().GetVolumes() {
-		if isNamed(volume) {
-			stored = append(stored, mountOf(volume))
-		}
-	}
 	for n, volume := range c.after.GetContainer().GetVolumes() {
 		if !isNamed(volume) {
 			continue
 		}
 		at, name := fmt.Sprintf("/container/volumes(%d)/persistent", n), appid.Volume(c.id, volume.Persistent.GetName())
-		if err := confine.MountVolume(m.rights(), mountOf(volume), appid.Parent(c.id), stored); err != nil {
-			p.add(at+"/name", "%v", err)
+		if m.rights().Level(appid.Parent(name)) < rights.Viewer { // The message would reveal the volume's host.
 			continue
 		}
 		g := m.volumes.Current(name)

@@ -1,19 +1,18 @@
 package operator
 
 import (
-	"cmp"
 	"net/http"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/files"
+	"github.com/troupe-project/troupe/cluster/api/internal/limited"
 	"github.com/troupe-project/troupe/cluster/api/metrics"
 	"github.com/troupe-project/troupe/cluster/api/state"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/calls"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
-	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // Master is the http.Handler of the master's endpoint.
@@ -80,13 +79,7 @@ func (m *Master) state(q *masterQuestion) {
 	web.Send(q.w, q.r, string(q.media), m.stateBody(q.who, q.media))
 }
 
-// largestLimitedCall is the size of a call of a user who is limited to groups. The largest ones start a command in a task.
-const largestLimitedCall = 256 << 10
-
 // bodyLimit returns the limit for the body of a request. All requests share the memory for bodies.
 func bodyLimit(r *http.Request, configured int64) int64 {
-	if who := access.Of(r); who.IsLimited() && who.Grants()["/"] < rights.Admin {
-		return min(largestLimitedCall, cmp.Or(configured, largestLimitedCall))
-	}
-	return configured
+	return limited.BodyLimit(r, configured, limited.Call)
 }

@@ -87,7 +87,7 @@ var masterCalls = sync.OnceValue(func() map[masterv1.Call_Type]masterCall {
 		masterv1.Call_UPDATE_QUOTA:                {rule: within(rights.UpdateQuota), check: checkQuotas},
 		masterv1.Call_SET_QUOTA:                   {rule: within(rights.UpdateQuota), check: checkQuotas},
 		masterv1.Call_REMOVE_QUOTA:                {rule: within(rights.UpdateQuota)},
-		masterv1.Call_TEARDOWN:                    {rule: within(rights.TeardownFramework)},
+		masterv1.Call_TEARDOWN:                    {rule: within(rights.TeardownFramework).ByGroup()},
 		masterv1.Call_RESERVE_RESOURCES:           {rule: within(rights.ReserveResources, rights.UnreserveResources)},
 		masterv1.Call_UNRESERVE_RESOURCES:         {rule: within(rights.UnreserveResources)},
 		masterv1.Call_CREATE_VOLUMES:              {rule: within(rights.CreateVolume)},

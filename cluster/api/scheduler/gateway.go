@@ -17,6 +17,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/internal/limited"
 	"github.com/troupe-project/troupe/cluster/api/stream"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/calls"
@@ -52,7 +53,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	call := &schedulerv1.Call{}
-	if refusal := web.ReadCall(w, r, call, g.BodyLimit); refusal != nil {
+	if refusal := web.ReadCall(w, r, call, g.bodyLimit(r)); refusal != nil {
 		refusal.Send(w)
 		return
 	}
@@ -75,6 +76,10 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	g.Call(w, r, g.handle(r, call))
+}
+
+func (g *Gateway) bodyLimit(r *http.Request) int64 {
+	return limited.BodyLimit(r, g.BodyLimit, limited.SchedulerCall)
 }
 
 // admit checks whether a call may be sent to the master, and waits for its rate limit.
@@ -128,7 +133,8 @@ func (g *Gateway) subscribe(w http.ResponseWriter, r *http.Request, call *schedu
 		w.Header().Set(calls.ClusterHeader, url.PathEscape(g.Cluster))
 	}
 	// With rate limits, batches are disabled, because a waiting call would delay the following ones and cause timeouts.
-	batches := !g.Access.LimitsRates() && stream.PrefersBatches(w, r)
+	// A batch could also exceed the size that a deployer may send.
+	batches := !g.Access.LimitsRates() && !limited.Applies(r) && stream.PrefersBatches(w, r)
 	g.Subscribe(w, r, media, batches, func(pid string) actors.Message {
 		return &local.HandleSchedulerCall{
 			Call: call, Principal: principal, StreamId: id, StreamPid: pid,
@@ -155,7 +161,7 @@ func (g *Gateway) Troubles(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	report := &wire.ReportTroubles{}
-	if refusal := web.ReadCall(w, r, report, g.BodyLimit); refusal != nil {
+	if refusal := web.ReadCall(w, r, report, g.bodyLimit(r)); refusal != nil {
 		refusal.Send(w)
 		return
 	}
@@ -187,7 +193,7 @@ func (g *Gateway) batch(w http.ResponseWriter, r *http.Request) {
 		refused []Refused
 	)
 	refuse := func(call int, why *web.Refusal) { refused = append(refused, Refused{call, why.Status, why.Text}) }
-	malformed := web.ReadCalls(w, r, g.BodyLimit, func() *schedulerv1.Call { return &schedulerv1.Call{} }, func(call *schedulerv1.Call) {
+	malformed := web.ReadCalls(w, r, g.bodyLimit(r), func() *schedulerv1.Call { return &schedulerv1.Call{} }, func(call *schedulerv1.Call) {
 		switch refusal := g.admit(r, call); {
 		case refusal != nil:
 			refuse(n, refusal)

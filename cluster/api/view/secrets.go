@@ -56,7 +56,7 @@ func (v *OfMaster) ActiveTask(agent, framework, task, executor string) *mesos.Ta
 }
 
 // AddSecretUsers adds the apps, pods and jobs with active tasks that use each of the secrets. It looks at the frameworks
-// of these principals.
+// of these principals, and at those of groups.
 func (v *OfMaster) AddSecretUsers(list []*local.SecretInfo, principals []string) {
 	type use struct{ secret, kind, id string }
 	byName, users := map[string]*local.SecretInfo{}, map[use]*local.SecretUser{}
@@ -90,7 +90,7 @@ func (v *OfMaster) tasksWithSecrets(principals []string) (found []*Task) {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
 	for node := range v.frameworks.Read {
-		if !slices.Contains(principals, node.fact.GetFramework().GetPrincipal()) {
+		if !secrets.AreProvidedTo(node.fact.GetFramework(), principals) {
 			continue
 		}
 		for _, shelf := range []local.TaskChanged_Shelf{local.TaskChanged_ACTIVE, local.TaskChanged_UNREACHABLE} {

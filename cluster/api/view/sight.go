@@ -14,6 +14,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -59,6 +60,9 @@ func (f *Framework) to(who rights.Set) *Framework {
 func factTo(who rights.Set, fact *local.FrameworkChanged) *local.FrameworkChanged {
 	seen := proto.CloneOf(fact)
 	seen.Framework, seen.OfferConstraints = who.VisibleInfo(seen.Framework), nil
+	if secrets.FrameworkGroup(seen.Framework) != "" { // All of it belongs to one group.
+		return seen
+	}
 	seen.Troubles = slices.DeleteFunc(seen.Troubles, func(one *trouble.Trouble) bool {
 		one.Others = 0
 		id, isApp := strings.CutPrefix(strings.Join(one.Affected, ""), "app ")

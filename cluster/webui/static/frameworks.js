@@ -5,7 +5,7 @@ import {cluster, usage} from './cluster.js';
 import {h} from './dom.js';
 import {ago, amounts, number} from './format.js';
 import {badge, button, facts, heading, link, missing, resourceColumns, to} from './parts.js';
-import {may} from './rights.js';
+import {mayEnd} from './rights.js';
 import {table} from './table.js';
 import {taskTables} from './tasks.js';
 import {why} from './why.js';
@@ -66,10 +66,12 @@ function showFramework(id, reasons, changed) {
   if (!framework) return missing('framework', id, 'The master only keeps the most recent frameworks.');
   const info = framework.framework_info;
   const page = ownPage(info);
+  /** @param {string} key */
+  const label = (key) => info.labels?.labels?.find((/** @type {{key: string}} */ one) => one.key === key)?.value;
   return [
     heading(['Framework ', info.name], frameworkState(framework),
       page && h('a', {class: 'button', href: page, rel: 'noopener noreferrer'}, 'Web UI'),
-      !framework.completed && may('TEARDOWN_FRAMEWORK') && button('Tear down…', () => teardown(id, info.name), true)),
+      !framework.completed && mayEnd(label('troupe.group') ?? '/', label('troupe.confined') === 'true') && button('Tear down…', () => teardown(id, info.name), true)),
     reasons,
     facts([
       ['Roles', rolesOf(info)], ['User', info.user], ['Principal', info.principal], ['Host', info.hostname],

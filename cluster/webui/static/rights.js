@@ -61,6 +61,9 @@ export const mayChange = (id) => mayIn('deployer', id.replace(/\/[^/]*$/, '') ||
 /** Whether the user may open a terminal in the tasks of a group. @param {string} group @param {boolean} confined */
 export const mayEnter = (group, confined) => may('LAUNCH_NESTED_CONTAINER_SESSION') && (!limited || mayIn('admin', '/') || confined && mayIn('deployer', group));
 
+/** Whether the user may kill a task or remove a framework of a group. @param {string} group @param {boolean} confined */
+export const mayEnd = (group, confined) => may('TEARDOWN_FRAMEWORK') || limited && confined && mayIn('deployer', group);
+
 /** Whether the user sees only some groups, and therefore nothing that describes the whole cluster. */
 export const seesOnlyGroups = () => limited && !mayIn('viewer', '/');
 

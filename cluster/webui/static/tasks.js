@@ -5,7 +5,7 @@ import {cluster, readTask, taskKey} from './cluster.js';
 import {h} from './dom.js';
 import {ago, amountsOf, amountsText, isOver, number, portsText, stateKind, stateName, time} from './format.js';
 import {badge, breakable, button, facts, heading, link, logsOf, missing, resourceColumns, stateBadge, terminalLink, to} from './parts.js';
-import {may, mayEnter} from './rights.js';
+import {mayEnd, mayEnter} from './rights.js';
 import {ownerOf, servicesOf} from './services.js';
 import {table} from './table.js';
 import {usageOf} from './usage.js';
@@ -157,7 +157,7 @@ export function oneTask(framework, id) {
           ['stdout', 'stderr'].map((name) => h('a', {class: 'button', href: `${sandbox(task)}?file=${name}`}, name)),
           h('a', {class: 'button', href: sandbox(task)}, 'Files'), h('a', {class: 'button', href: logsOf(framework, task.name)}, 'All logs'),
           task.state === 'TASK_RUNNING' && mayEnter(label('troupe.group') ?? '/', label('troupe.confined') === 'true') && terminalLink(framework, id, 'button'),
-          !isOver(task.state) && may('TEARDOWN_FRAMEWORK') && button('Kill…', () => killTask(task), true)),
+          !isOver(task.state) && mayEnd(label('troupe.group') ?? '/', label('troupe.confined') === 'true') && button('Kill…', () => killTask(task), true)),
         reasons.show(),
         facts([
           ['Command', usage.command() && h('code', null, usage.command())],

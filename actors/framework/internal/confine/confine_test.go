@@ -9,7 +9,6 @@ import (
 
 	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/rights"
 )
 
 func TestEveryFieldIsClassified(t *testing.T) {
@@ -42,28 +41,6 @@ func TestEveryFieldIsClassified(t *testing.T) {
 	for name := range fields {
 		if !seen[name] {
 			t.Errorf("%s is not part of a confined definition", name)
-		}
-	}
-}
-
-// A deployer can keep or reduce the access to a volume of a group above, but not extend it.
-func TestMountVolume(t *testing.T) {
-	author := rights.Levels(map[string]rights.Level{"/shop/dev": rights.Deployer})
-	readOnly, writable := Mount{Name: "/shop/data"}, Mount{Name: "/shop/data", Writable: true}
-	for _, test := range []struct {
-		had     []Mount
-		wanted  Mount
-		allowed bool
-	}{
-		{nil, Mount{Name: "/shop/dev/data", Writable: true}, true},
-		{nil, readOnly, false},
-		{[]Mount{readOnly}, readOnly, true},
-		{[]Mount{readOnly}, writable, false},
-		{[]Mount{writable}, readOnly, true},
-		{[]Mount{writable}, writable, true},
-	} {
-		if err := MountVolume(author, test.wanted, "/shop/dev", test.had); (err == nil) != test.allowed {
-			t.Errorf("from %v to %v: got %v", test.had, test.wanted, err)
 		}
 	}
 }

@@ -1,23 +1,49 @@
 package confine
 
-import "google.golang.org/protobuf/reflect/protoreflect"
+import (
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/troupe-project/troupe/actors/internal/admission"
+)
+
+// Fields calls report with the path of each excluded field, such as /healthChecks(0)/port.
+func Fields(definition proto.Message, report func(path string, err error)) {
+	allowedFields.Check(definition, report)
+}
+
+var allowedFields = func() admission.Fields {
+	allowed := admission.Fields{}
+	for name, classified := range fields { // any order: the result is a map
+		allowed[name] = classified.allowed
+	}
+	return allowed
+}()
+
+// hasOwnFields reports whether a field contains messages that must be in the table.
+func hasOwnFields(field protoreflect.FieldDescriptor) bool {
+	return field.Message() != nil && !field.IsMap() && strings.HasPrefix(string(field.Message().FullName()), "troupe.")
+}
 
 // fields classifies the fields of definitions by their names in JSON. A field is allowed if no value of it, after the
-// checks of Marathon or Chronos, gives access to a host or to another group. Only `allowed` has an effect; `excluded` shows
+// admission of its task and the checks of Marathon or Chronos, gives access to a host or to another group. Only `allowed` has an effect; `excluded` shows
 // the test that a field wasn't forgotten.
 var fields = map[protoreflect.FullName]struct{ allowed, excluded string }{
 	"troupe.marathon.App": {
 		allowed: `id cmd args user env instances cpus mem disk gpus constraints backoffSeconds backoffFactor maxLaunchDelaySeconds
 			container healthChecks dependencies portDefinitions requirePorts networks upgradeStrategy labels acceptedResourceRoles role
 			killSelection unreachableStrategy taskKillGracePeriodSeconds tty version versionInfo readinessChecks check resourceLimits
-			secrets residency rules confined everyAgent autoscale priority release`,
-		excluded: "executor executorResources fetch pod ports uris ipAddress storeUrls",
+			secrets residency rules confined everyAgent autoscale priority release executor fetch`,
+		excluded: "executorResources pod ports uris ipAddress storeUrls",
 	},
+	"troupe.marathon.Artifact":         {allowed: "uri extract executable cache destPath"},
 	"troupe.marathon.Autoscale":        {allowed: "min max cpus mem url perInstance"},
 	"troupe.marathon.Check":            {allowed: "exec http tcp intervalSeconds timeoutSeconds delaySeconds"},
 	"troupe.marathon.Command":          {allowed: "value argv"},
 	"troupe.marathon.Container":        {allowed: "type docker volumes portMappings", excluded: "linuxInfo"},
-	"troupe.marathon.Docker":           {allowed: "image forcePullImage parameters pullConfig", excluded: "privileged credential network portMappings"},
+	"troupe.marathon.Docker":           {allowed: "image forcePullImage parameters pullConfig privileged", excluded: "credential network portMappings"},
 	"troupe.marathon.ExecCheck":        {allowed: "command"},
 	"troupe.marathon.HttpCheck":        {allowed: "portIndex path scheme", excluded: "port endpoint"},
 	"troupe.marathon.Network":          {allowed: "mode name labels"},
@@ -47,10 +73,11 @@ var fields = map[protoreflect.FullName]struct{ allowed, excluded string }{
 	"troupe.chronos.Job": {
 		allowed: `name command shell retries owner ownerName description cpus disk mem disabled softError dataProcessingJobType
 			environmentVariables arguments runAsUser concurrent maxCompletionTime container constraints parents schedule scheduleTimeZone
-			successCount errorCount errorsSinceLastSuccess lastSuccess lastError confined`,
-		excluded: "executor executorFlags taskInfoData fetch uris highPriority",
+			successCount errorCount errorsSinceLastSuccess lastSuccess lastError confined executor fetch uris`,
+		excluded: "executorFlags taskInfoData highPriority",
 	},
 	"troupe.chronos.Container":        {allowed: "type image network networkName networkInfos volumes forcePullImage parameters pullConfig"},
+	"troupe.chronos.Fetch":            {allowed: "uri executable cache extract output_file"},
 	"troupe.chronos.PullConfig":       {allowed: "secret"},
 	"troupe.chronos.NetworkInfo":      {allowed: "name protocol labels", excluded: "portMappings"},
 	"troupe.chronos.Parameter":        {allowed: "key value"},

@@ -152,7 +152,7 @@ const (
 	Call_RECONCILE_OPERATIONS         Call_Type = 16
 	// To an executor, without guaranteed delivery.
 	Call_MESSAGE Call_Type = 10
-	// Accepted and ignored.
+	// Ignored, unless `agent_id` is `*`: each such request is a task, and the status is 409 if they can never run at the same time.
 	Call_REQUEST Call_Type = 11
 	// Stops offers until REVIVE.
 	Call_SUPPRESS Call_Type = 12

@@ -1,0 +1,93 @@
+package admission
+
+import (
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/reflect/protoregistry"
+
+	"github.com/troupe-project/troupe/actors/internal/volumes"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/secrets"
+)
+
+// confinedTask returns a task of /shop/dev that is admitted without volumes.
+func confinedTask(mounts ...*mesos.Volume) *mesos.TaskInfo {
+	task := &mesos.TaskInfo{Labels: secrets.Scope{Group: "/shop/dev"}.AddTo(nil), Container: &mesos.ContainerInfo{
+		Type: mesos.ContainerInfo_DOCKER.Enum(), Volumes: mounts,
+		Docker: &mesos.ContainerInfo_DockerInfo{Network: mesos.ContainerInfo_DockerInfo_BRIDGE.Enum()},
+	}}
+	Confine(task)
+	return task
+}
+
+// A deployer can keep or reduce the access to a volume of a group above, but not extend it.
+func TestVolumeOfGroupAbove(t *testing.T) {
+	author := rights.Levels(map[string]rights.Level{"/shop/dev": rights.Deployer})
+	readOnly, writable := confinedTask(volumes.ByName("/shop/data", "/a", true)), confinedTask(volumes.ByName("../data", "/a", false))
+	for i, test := range []struct {
+		stored, task *mesos.TaskInfo
+		admitted     bool
+	}{
+		{nil, confinedTask(volumes.ByName("data", "/a", false)), true},
+		{nil, readOnly, false},
+		{readOnly, readOnly, true},
+		{readOnly, writable, false},
+		{writable, readOnly, true},
+		{writable, writable, true},
+	} {
+		if violations := Check(Request{Task: test.task, Stored: test.stored, Author: author}); (violations == nil) != test.admitted {
+			t.Errorf("case %d: got %v", i, violations)
+		}
+	}
+}
+
+// These parts of a task have no field in the definitions of apps and jobs, or only the master sees their values.
+func TestViolationsOfLaunches(t *testing.T) {
+	for path, change := range map[string]func(*mesos.TaskInfo){
+		"/container/linuxInfo":           func(task *mesos.TaskInfo) { task.Container.LinuxInfo = &mesos.LinuxInfo{} },
+		"/container/docker/volumeDriver": func(task *mesos.TaskInfo) { task.Container.Docker.VolumeDriver = new("local") },
+		"/container/docker/parameters": func(task *mesos.TaskInfo) {
+			task.Container.Docker.Parameters = task.Container.Docker.Parameters[1:]
+		},
+		"/container/docker/portMappings(0)/hostPort": func(task *mesos.TaskInfo) {
+			task.Container.Docker.PortMappings = []*mesos.ContainerInfo_DockerInfo_PortMapping{{HostPort: new(uint32(443))}}
+		},
+		"/container/volumes(0)/source/hostPath": func(task *mesos.TaskInfo) {
+			task.Container.Volumes = []*mesos.Volume{{Source: &mesos.Volume_Source{HostPath: &mesos.Volume_Source_HostPath{}}}}
+		},
+		"/container/volumes(0)/source/dockerVolume": func(task *mesos.TaskInfo) {
+			task.Container.Volumes = []*mesos.Volume{{Source: &mesos.Volume_Source{DockerVolume: &mesos.Volume_Source_DockerVolume{Driver: new("local")}}}}
+		},
+		"/container/volumes(0)" + VolumeNameSuffix: func(task *mesos.TaskInfo) {
+			task.Container.Volumes = []*mesos.Volume{namedvolume.Mount{ID: "id"}.At("/a", true)}
+		},
+		SecretsPath: func(task *mesos.TaskInfo) {
+			variables := []*mesos.Environment_Variable{{Secret: secrets.Reference("blog/db")}}
+			task.HealthCheck = &mesos.HealthCheck{Command: &mesos.CommandInfo{Environment: &mesos.Environment{Variables: variables}}}
+		},
+	} {
+		task := confinedTask()
+		change(task)
+		if violations := Check(Request{Task: task, VolumeNames: map[string]string{"id": "/blog/posts"}}); len(violations) != 1 || violations[0].Path != path {
+			t.Errorf("%s: got %v", path, violations)
+		}
+	}
+}
+
+// A misspelled name would leave all fields of a message allowed.
+func TestTaskFieldsExist(t *testing.T) {
+	for name, fields := range taskFields {
+		message, err := protoregistry.GlobalTypes.FindMessageByName(name)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		for field := range strings.FieldsSeq(fields) {
+			if message.Descriptor().Fields().ByJSONName(field) == nil {
+				t.Errorf("%s has no field %s", name, field)
+			}
+		}
+	}
+}
