@@ -156,6 +156,7 @@ const (
 	ReconcileLostAgent     Behaviour = 54
 	WatchStartingMaster    Behaviour = 55
 	KillEndedTask          Behaviour = 56
+	AskForCapacity         Behaviour = 57
 )
 
 // Behaviors contains all changes that this build knows, with descriptions.
@@ -169,6 +170,7 @@ var Behaviours = map[Behaviour]string{
 	ReconcileLostAgent:     "when an agent is lost, a framework asks within a second for the tasks that the master has not reported",
 	WatchStartingMaster:    "a framework watches a master again that started between the watch and the subscription",
 	KillEndedTask:          "a framework kills a task that a master reports as running after an agent has reported its end",
+	AskForCapacity:         "a framework holds no offers for tasks that must start together if the master says that they can never fit",
 }
 
 // shortestPause is the time in which the fastest services start.

@@ -2,11 +2,17 @@ package framework
 
 import (
 	"fmt"
+	"maps"
 	"net/url"
+	"path"
+	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/actors/internal/volumes"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // Command describes a task that runs a shell command. Resources are in text form, such as "cpus:0.1;mem:32". Command
@@ -22,6 +28,95 @@ func Command(id, command, resourcesText string, uris ...string) *mesos.TaskInfo 
 		task.Command.Uris = append(task.Command.Uris, &mesos.CommandInfo_URI{Value: &uri})
 	}
 	return task
+}
+
+// Task is the short form of a task that uses the features of Troupe. Only ID and Resources are required:
+//
+//	task := framework.Task{
+//		ID: "train-0", Resources: "cpus:1;mem:512", Image: "train:3", Command: "python train.py",
+//		NetworkName: "train-0", SecretEnv: map[string]string{"TOKEN": "lab/token"},
+//	}.Info()
+//
+// Secrets and volumes require that the framework belongs to a group (SetGroup). The tasks of a deployer need an Image.
+type Task struct {
+	// ID is also the task's name. Resources are in text form.
+	ID, Resources string
+	// Command is for a shell. Without one, the image's own command runs.
+	Command string
+	Image   string
+	// NetworkName puts the task on the network troupe, where the name resolves to the addresses of all tasks of the group that
+	// have it. Without a name, a task with an image is on the bridge.
+	NetworkName string
+	// Env contains variables with their values, and SecretEnv variables with the names of secrets, such as lab/token.
+	Env, SecretEnv map[string]string
+	// Files contains the text of configuration files by their paths in the container, and SecretFiles the names of secrets.
+	Files, SecretFiles map[string]string
+	// Volumes contains the names of existing volumes by their paths in the container. A relative name is in the framework's
+	// group, and the suffix :ro makes the mount read-only. The task must run on their host; see VolumeLocator.
+	Volumes map[string]string
+}
+
+// Info returns the task in the fields of Mesos' API. It panics if the resources can't be parsed.
+func (t Task) Info() *mesos.TaskInfo {
+	task := Command(t.ID, t.Command, t.Resources)
+	if t.Command == "" {
+		task.Command = &mesos.CommandInfo{Shell: new(false)}
+	}
+	var variables []*mesos.Environment_Variable
+	for _, name := range slices.Sorted(maps.Keys(t.Env)) {
+		variables = append(variables, &mesos.Environment_Variable{Name: &name, Value: new(t.Env[name])})
+	}
+	for _, name := range slices.Sorted(maps.Keys(t.SecretEnv)) {
+		variables = append(variables, &mesos.Environment_Variable{Name: &name, Type: mesos.Environment_Variable_SECRET.Enum(), Secret: secrets.Reference(t.SecretEnv[name])})
+	}
+	if variables != nil {
+		task.Command.Environment = &mesos.Environment{Variables: variables}
+	}
+	if t.NetworkName != "" {
+		task.Discovery = &mesos.DiscoveryInfo{Visibility: mesos.DiscoveryInfo_FRAMEWORK.Enum(), Name: &t.NetworkName}
+	}
+	if mounts := t.mounts(); t.Image != "" || t.NetworkName != "" || mounts != nil {
+		task.Container = t.container()
+		task.Container.Volumes = mounts
+	}
+	return task
+}
+
+func (t Task) container() *mesos.ContainerInfo {
+	container, mode := &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum()}, mesos.ContainerInfo_DockerInfo_BRIDGE
+	if t.NetworkName != "" {
+		container.NetworkInfos, mode = []*mesos.NetworkInfo{{Name: new(routing.Name)}}, mesos.ContainerInfo_DockerInfo_USER
+	}
+	if t.Image != "" {
+		container.Type, container.Docker = mesos.ContainerInfo_DOCKER.Enum(), &mesos.ContainerInfo_DockerInfo{Image: &t.Image, Network: &mode}
+	}
+	return container
+}
+
+// mounts returns the volumes in the order of their paths, so that none covers another.
+func (t Task) mounts() (list []*mesos.Volume) {
+	addFile := func(path string, source *mesos.Volume_Source) {
+		list = append(list, &mesos.Volume{ContainerPath: &path, Mode: mesos.Volume_RO.Enum(), Source: source})
+	}
+	for _, path := range slices.Sorted(maps.Keys(t.Volumes)) {
+		name, readOnly := strings.CutSuffix(t.Volumes[path], ":ro")
+		list = append(list, volumes.ByName(name, path, readOnly))
+	}
+	for _, path := range slices.Sorted(maps.Keys(t.Files)) {
+		addFile(path, secrets.Content(t.Files[path]))
+	}
+	for _, path := range slices.Sorted(maps.Keys(t.SecretFiles)) {
+		addFile(path, &mesos.Volume_Source{Type: mesos.Volume_Source_SECRET.Enum(), Secret: secrets.Reference(t.SecretFiles[path])})
+	}
+	return list
+}
+
+// SetGroup makes a framework belong to a group, such as /lab/vision, and returns info. Its tasks then belong to that group, and
+// its default role is the group's path.
+func SetGroup(info *mesos.FrameworkInfo, group string) *mesos.FrameworkInfo {
+	labels := slices.DeleteFunc(slices.Clone(info.GetLabels().GetLabels()), func(label *mesos.Label) bool { return label.GetKey() == secrets.GroupLabel })
+	info.Labels = &mesos.Labels{Labels: append(labels, &mesos.Label{Key: new(secrets.GroupLabel), Value: new(path.Join("/", group))})}
+	return info
 }
 
 // MustParse parses resources in text form and panics if they are invalid.

@@ -44,5 +44,7 @@
 //   - Durable state (Storing). Launches, responses and acknowledgments are sent after the state is durable.
 //   - HTTP requests of clients to the scheduler (Requesting).
 //
-// Schedulers can include HeldOffers, Deadlines, and the Journal of package journal in their state.
+// Task describes a task with an image, secrets, files, volumes and a name on the network; cmd/examples/gang uses it.
+//
+// Schedulers can include HeldOffers, Deadlines, VolumeLocator, and the Journal of package journal in their state.
 package framework

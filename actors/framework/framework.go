@@ -27,6 +27,8 @@ type Framework struct {
 	troubles *wire.ReportTroubles
 	outbox   outbox
 	waits    waits
+	// volumeRequests is the number of requests that all VolumeLocators have sent.
+	volumeRequests uint64
 	// outcome is set when the framework is about to end, and ended when it has ended.
 	outcome *local.FrameworkFinished
 	ended   bool
@@ -186,9 +188,15 @@ func (f *Framework) callRefused(ctx actors.Context, msg *wire.SchedulerCallRefus
 		f.retryLater(ctx)
 		return
 	}
+	if msg.GetType() == schedulerv1.Call_REQUEST && ctx.Behaves(actors.AskForCapacity) { // HeldOffers has sent it.
+		if msg.GetStatus() == statusConflict {
+			f.forward(ctx, msg)
+		}
+		return
+	}
 	ctx.Log().Warn().Stringer("call", msg.GetType()).Str("reason", msg.GetMessage()).Msg("the master refused a call")
 	if scheduler, ok := f.scheduler.(Refusing); ok {
-		scheduler.Refused(f.session(ctx), msg.GetType(), msg.GetMessage())
+		scheduler.Refused(&Session{Context: ctx, framework: f, refusal: msg.GetStatus()}, msg.GetType(), msg.GetMessage())
 	}
 	// With status 403, a master says that the framework is not subscribed, or no longer.
 	if msg.GetStatus() == statusForbidden && msg.GetType() != schedulerv1.Call_SUBSCRIBE {
@@ -198,7 +206,9 @@ func (f *Framework) callRefused(ctx actors.Context, msg *wire.SchedulerCallRefus
 
 // Status codes of the scheduler API that determine the next step.
 const (
+	statusUnauthorized       = 401
 	statusForbidden          = 403
+	statusConflict           = 409
 	statusServiceUnavailable = 503
 )
 

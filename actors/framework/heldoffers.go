@@ -1,13 +1,16 @@
 package framework
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/ordered"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // HeldOffers assigns tasks to offers. All offers from an agent count together, since a master may offer its free
@@ -35,6 +38,9 @@ type HeldOffers struct {
 	kept, formerly string
 	// beside are further agents reserved for tasks that must start together.
 	beside []string
+	// gang contains those tasks until the end of the round. asked identifies the last ones about which the master was asked.
+	gang   []*mesos.TaskInfo
+	asked  string
 	timers Deadlines
 }
 
@@ -49,6 +55,8 @@ type heldAgent struct {
 const (
 	holding = "holding"
 	resting = "resting"
+	// tooLarge is the prefix for gangs that the cluster can't hold. After the deadline, it may have grown.
+	tooLarge = "too large: "
 )
 
 // offerKey returns the key of an agent and role: offers for different roles can't be accepted together.
@@ -73,7 +81,7 @@ func (h *HeldOffers) Add(offers ...*mesos.Offer) {
 // returns true are considered. Place returns an offer from the agent where Settle will launch the task, or nil if there
 // is none.
 func (h *HeldOffers) Place(task *mesos.TaskInfo, suits func(offer *mesos.Offer) bool) *mesos.Offer {
-	need := resources.New(task.GetResources()...).Add(resources.New(task.GetExecutor().GetResources()...))
+	need := needOf(task)
 	var best string
 	for key, agent := range h.agents.All() {
 		switch {
@@ -107,7 +115,8 @@ func (h *HeldOffers) mayKeep() bool {
 // PlaceAll finds offers for tasks that must start together, on one or several agents: for all of them or for none.
 // suits works as in Place, and also receives the offers chosen for the preceding tasks, for example to put each task on
 // a different agent. PlaceAll returns an offer for each task, or nil if they don't all fit. In this case, the offers
-// for the first such tasks are held until there are enough resources for all.
+// for the first such tasks are held until there are enough resources for all, unless a master of Troupe says that the
+// cluster or the quota is too small for them.
 func (h *HeldOffers) PlaceAll(tasks []*mesos.TaskInfo, suits func(offer *mesos.Offer, before []*mesos.Offer) bool) []*mesos.Offer {
 	first, former := h.mayKeep(), map[string]heldAgent{}
 	for key, agent := range h.agents.All() {
@@ -117,6 +126,11 @@ func (h *HeldOffers) PlaceAll(tasks []*mesos.TaskInfo, suits func(offer *mesos.O
 	for _, task := range tasks {
 		offer := h.Place(task, func(offer *mesos.Offer) bool { return suits == nil || suits(offer, offers) })
 		if offer == nil {
+			if first && h.waits().Has(tooLarge+gangKey(tasks)) {
+				first, h.kept = false, ""
+			} else if first {
+				h.gang = tasks
+			}
 			for key, agent := range h.agents.All() {
 				if first && len(agent.tasks) > len(former[key].tasks) {
 					h.beside = append(h.beside, key)
@@ -128,6 +142,43 @@ func (h *HeldOffers) PlaceAll(tasks []*mesos.TaskInfo, suits func(offer *mesos.O
 		offers = append(offers, offer)
 	}
 	return offers
+}
+
+func needOf(task *mesos.TaskInfo) resources.Resources {
+	return resources.New(task.GetResources()...).Add(resources.New(task.GetExecutor().GetResources()...))
+}
+
+// gangKey is equal for gangs of the same size.
+func gangKey(tasks []*mesos.TaskInfo) string {
+	var sum resources.Quantities
+	for _, task := range tasks {
+		sum = sum.Add(needOf(task).Quantities())
+	}
+	return fmt.Sprint(len(tasks), " tasks with ", sum)
+}
+
+// askForCapacity asks the master whether the gang for which offers are held can ever fit. It responds only if it can't.
+func (h *HeldOffers) askForCapacity(s *Session) {
+	if h.gang == nil || !s.Behaves(actors.AskForCapacity) || h.asked == gangKey(h.gang) && h.waits().Has(holding) {
+		return
+	}
+	h.asked = gangKey(h.gang)
+	request := &schedulerv1.Call_Request{}
+	for _, task := range h.gang {
+		request.Requests = append(request.Requests, &mesos.Request{AgentId: &mesos.AgentID{Value: new("*")}, Resources: needOf(task).Protos()})
+	}
+	s.framework.call(s, &schedulerv1.Call{Type: schedulerv1.Call_REQUEST.Enum(), Request: request})
+}
+
+// giveUpGang declines the offers that are held for a gang that can never fit.
+func (h *HeldOffers) giveUpGang(s *Session, reason string) {
+	s.Log().Warn().Str("gang", h.asked).Str("reason", reason).Msg("holding no offers for tasks that can't start together in this cluster")
+	for _, agent := range h.agents.All() {
+		s.Decline(agent.offers...)
+	}
+	h.agents, h.formerly = ordered.Map[string, *heldAgent]{}, ""
+	h.waits().Drop(s, holding)
+	h.waits().Set(s, tooLarge+h.asked, h.timeout())
 }
 
 // share returns the available share of the required resources, for the scarcest resource.
@@ -161,10 +212,12 @@ func (h *HeldOffers) Settle(s *Session) {
 	switch {
 	case h.kept == "" && len(h.beside) == 0:
 		h.waits().Drop(s, holding)
-	case !h.waits().Has(holding):
-		h.waits().Set(s, holding, h.timeout())
+	default:
+		if h.askForCapacity(s); !h.waits().Has(holding) {
+			h.waits().Set(s, holding, h.timeout())
+		}
 	}
-	h.formerly, h.kept, h.beside = h.kept, "", nil
+	h.formerly, h.kept, h.beside, h.gang = h.kept, "", nil, nil
 }
 
 func (h *HeldOffers) waits() *Deadlines {
@@ -179,8 +232,12 @@ func (h *HeldOffers) timeout() time.Duration {
 	return time.Minute
 }
 
-// Due reports whether a message is a timer of HeldOffers, and declines offers that have been held for too long.
+// Due reports whether a message is for HeldOffers, and declines offers that have been held for too long or in vain.
 func (h *HeldOffers) Due(s *Session, msg actors.Message) bool {
+	if refusal, isRefusal := msg.(*wire.SchedulerCallRefused); isRefusal && h.asked != "" {
+		h.giveUpGang(s, refusal.GetMessage())
+		return true
+	}
 	what, due := h.waits().Due(msg)
 	if what == holding {
 		for _, agent := range h.agents.All() {

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // packer launches tasks in order. Each task is named after the number of CPUs that it needs.
@@ -140,9 +141,21 @@ func TestOffersAreHeldForLargeTask(t *testing.T) {
 func TestPlaceTasksTogether(t *testing.T) {
 	s := newShop(t, "2", "2", "1")
 	s.packer.together = true
-	s.offer("S1:8 S2:2 S4:0.5 S5:0.1", "DECLINE 4") // S4 may soon have enough for the last task.
+	s.offer("S1:8 S2:2 S4:0.5 S5:0.1", "DECLINE 4; REQUEST ") // S4 may soon have enough for the last task.
 	s.offer("S3:1", "ACCEPT 1 for 2; ACCEPT 2 for 2; ACCEPT 5 for 1; DECLINE 3")
 	s.expect(s.rt.Advance(time.Hour), "")
+}
+
+// Offers are released as soon as the master says that the tasks can never fit, and aren't held again for them until the timeout.
+func TestNoOffersAreHeldForImpossibleGang(t *testing.T) {
+	s := newShop(t, "2", "2", "2")
+	s.packer.together = true
+	s.offer("S1:2 S2:2", "REQUEST ")
+	refusal := &wire.SchedulerCallRefused{Type: schedulerv1.Call_REQUEST.Enum(), Status: new(uint32(statusConflict))}
+	s.expect(s.rt.Receive(master, refusal), "DECLINE 1; DECLINE 2")
+	s.offer("S1:2 S2:2", "DECLINE 3+4")
+	s.expect(s.rt.Advance(time.Minute), "")
+	s.offer("S1:2 S2:2", "REQUEST ")
 }
 
 // A task that is too large for every agent blocks one agent half of the time.

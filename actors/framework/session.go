@@ -19,6 +19,8 @@ import (
 type Session struct {
 	actors.Context
 	framework *Framework
+	// refusal is the status of the call that Refusing is notified of.
+	refusal uint32
 }
 
 func (f *Framework) session(ctx actors.Context) *Session { return &Session{Context: ctx, framework: f} }
@@ -45,6 +47,12 @@ func (s *Session) Reply(msg actors.Message) {
 
 // FrameworkID returns nil before the first subscription.
 func (s *Session) FrameworkID() *mesos.FrameworkID { return s.framework.info.Id }
+
+// Denied reports, during Refusing.Refused, whether the master has refused the credential or its permissions. After a denied
+// SUBSCRIBE, the framework keeps trying unless the scheduler calls Finish.
+func (s *Session) Denied() bool {
+	return s.refusal == statusUnauthorized || s.refusal == statusForbidden
+}
 
 // After delivers the message to the scheduler's Receive method (see Receiving) after the given time, unless Cancel
 // cancels the timer.

@@ -1,10 +1,9 @@
 // Package driver runs a framework, like the scheduler driver of Mesos. It connects a framework.Scheduler with its
 // master and stores persistent state:
 //
-//	message, err := driver.Run(ctx, driver.Options{
-//		Info: &mesos.FrameworkInfo{Name: new("greeter")},
-//		Wire: "127.0.0.1:5050", // or HTTP: &client.Config{Masters: …}
-//	}, &greeter{})
+//	message, err := driver.Run(ctx, driver.Options{Info: &mesos.FrameworkInfo{Name: new("greeter")}}, &greeter{})
+//
+// It finds the cluster like the commands of troupe, unless the Options contain a connection.
 //
 // For high availability, run a framework in several processes, each with an Instance. They elect a leader and store the scheduler's state in ZooKeeper. Options.Serve adds an API, and package cluster/standby allows all instances to answer requests.
 //
@@ -44,7 +43,7 @@ func (f *Failure) Error() string { return f.Reason }
 // first, the framework is not torn down: its tasks keep running for its failover_timeout, and the next run continues
 // with them.
 func Run(ctx context.Context, options Options, scheduler framework.Scheduler) (message string, err error) {
-	if err := options.checkMaster(); err != nil {
+	if options, err = options.withMaster(); err != nil {
 		return "", err
 	}
 	options = options.withLog()

@@ -63,6 +63,7 @@ var (
 // Run participates in the election, and runs a scheduler like the function Run while this instance is the leader. It
 // returns when a scheduler finishes, when ctx ends, or after an error that requires manual intervention.
 func (i *Instance) Run(ctx context.Context, options Options, newScheduler func() framework.Scheduler) (message string, err error) {
+	options, wrongMaster := options.withMaster()
 	if i.ByMasters && options.HTTP == nil {
 		return "", errors.New("Instance.ByMasters requires Options.HTTP with the master addresses")
 	}
@@ -70,7 +71,7 @@ func (i *Instance) Run(ctx context.Context, options Options, newScheduler func()
 		return "", errors.New("Options.StateDir can't be used with several instances")
 	}
 	_, wrongInfo := options.info()
-	if err := errors.Join(options.checkMaster(), wrongInfo); err != nil {
+	if err := errors.Join(wrongMaster, wrongInfo); err != nil {
 		return "", err // Neither another instance nor a later attempt would succeed.
 	}
 	i.abdicated = make(chan struct{}, 1)

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/client"
 	"github.com/troupe-project/troupe/cluster/election"
@@ -20,12 +21,22 @@ import (
 	"github.com/troupe-project/troupe/cluster/transport"
 	"github.com/troupe-project/troupe/messages/codec"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
-// Options configure a framework and its connection to the master. Run requires Info and either Wire or HTTP.
+// Options configure a framework and its connection to the master. Run requires Info.
+//
+// Without Wire and HTTP, the framework connects like the commands of troupe: with the address, the credential and the TLS files
+// from the environment (MESOS_MASTER, MESOS_PRINCIPAL, MESOS_SECRET), the current context, or the settings of this host.
 type Options struct {
-	// Info requires a Name. The default for User is the user of this process, as in the driver of Mesos.
+	// Info requires a Name. The default for User is the user of this process, as in the driver of Mesos, and root
+	// for a framework of a group, whose tasks then run as the user of their image.
 	Info *mesos.FrameworkInfo
+	// Group is the group to which the framework and its tasks belong, such as /lab/vision; see framework.SetGroup. A deployer of
+	// only one group can leave it out.
+	Group string
+	// Master and Context are like the flags --master and --context of the commands. Both can be empty.
+	Master, Context string
 	// Wire is the address of Troupe masters to connect to through the transport between nodes: any value of the flag
 	// --master, such as host:port or zk://host:port/path.
 	Wire string
@@ -96,25 +107,18 @@ func (o Options) withLog() Options {
 	return o
 }
 
-// checkMaster checks that there is exactly one type of connection to a master.
-func (o Options) checkMaster() error {
-	switch {
-	case o.Wire == "" && o.HTTP == nil:
-		return errors.New("Options.Wire or Options.HTTP must contain a master address, such as Wire: \"127.0.0.1:5050\"")
-	case o.Wire != "" && o.HTTP != nil:
-		return errors.New("Options.Wire and Options.HTTP can't be used together")
-	case o.HTTP != nil && len(o.HTTP.Masters) == 0:
-		return errors.New("Options.HTTP.Masters must contain a master address, such as \"127.0.0.1:5050\"")
-	}
-	return nil
-}
-
 // info returns the framework's description, with the current user as the default.
 func (o Options) info() (*mesos.FrameworkInfo, error) {
 	if o.Info == nil {
 		return nil, errors.New("Options.Info is required, with the name of the framework in Name")
 	}
 	info := proto.CloneOf(o.Info)
+	if o.Group != "" {
+		framework.SetGroup(info, o.Group)
+	}
+	if info.GetUser() == "" && secrets.FrameworkGroup(info) != "" {
+		info.User = new("root")
+	}
 	if info.GetUser() == "" {
 		self, err := user.Current()
 		if err != nil {

@@ -44,6 +44,7 @@ type agentHost struct {
 
 func (c *Cluster) addAgent(i int) *agentHost {
 	h := &agentHost{machine: machine.New(workDir, c.World.Now), hostname: fmt.Sprintf("agent-%d", i)}
+	h.machine.Secrets = c.Options.Secrets
 	if c.jobs != nil {
 		h.machine.Pace.Forget = time.Minute // Chronos runs a job again if its result was forgotten.
 	}
@@ -59,9 +60,7 @@ func (c *Cluster) addAgent(i int) *agentHost {
 	c.keep(h.Node)
 	h.Boot(func(n *simulation.Node) {
 		config := agentConfig(n, h.hostname)
-		if c.Options.Marathon || c.Options.Volumes { // Some of its tasks need an upgraded agent.
-			config.TroupeVersion = version.Reported()
-		}
+		config.TroupeVersion = version.Reported()
 		config.CheckpointPid = n.Spawn("checkpoint", machine.Checkpoint, nil).Text()
 		config.ContainersPid = n.Spawn("containers", machine.Containers, nil).Text()
 		config.ChecksPid = n.Spawn("checks", machine.Checks, nil).Text()

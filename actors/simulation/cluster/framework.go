@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/chronos"
@@ -15,6 +17,8 @@ import (
 	"github.com/troupe-project/troupe/actors/simulation/workload"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
@@ -230,8 +234,12 @@ func (g *Guest) Outcome() *local.FrameworkFinished { return g.outcome }
 // restarts with its ID and a new scheduler, like a supervised process. It also restarts one second after its master or
 // its store has ended it. Data that the scheduler needs after a restart must be stored (framework.Storing) or kept by
 // newScheduler. The store has latency, and fails like a disk. A caller that crashes the node must also restart it: Run
-// only ends its own faults.
+// only ends its own faults. A framework that belongs to a group (framework.SetGroup) is confined, like that of a deployer.
 func (c *Cluster) AddFramework(info *mesos.FrameworkInfo, newScheduler func() framework.Scheduler) *Guest {
+	if secrets.FrameworkGroup(info) != "" {
+		info = proto.CloneOf(info)
+		info.Labels.Labels = append(info.Labels.Labels, &mesos.Label{Key: new(rights.ConfinedLabel), Value: new("true")})
+	}
 	g := &Guest{}
 	// The first scheduler determines the kind and configuration for all lives, and is used in the first one.
 	first := newScheduler()

@@ -29,6 +29,8 @@ type Options struct {
 	// Volumes adds Marathon and Chronos with writers on named volumes, a random operator, and faults of disks. Copies of disks
 	// and restored backups violate the assumptions of package checks, so it has its own checks, and no other frameworks.
 	Volumes bool
+	// Secrets contains the names of the secrets that exist, such as lab/token. A task fails if it uses another one.
+	Secrets []string
 	// Storm is the duration of the phase with faults. Calm is the time to converge afterwards.
 	Storm, Calm time.Duration
 	// Faults contains the kinds of faults during the storm. It can be empty.

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/simulation"
 )
 
@@ -171,6 +172,34 @@ func (c *containers) launched(ctx actors.Context, ct *container) {
 	c.supervise(ctx, ct)
 }
 
+// resolveSecrets fails for the secrets that masters wouldn't provide.
+func (c *containers) resolveSecrets(order *local.LaunchContainer) error {
+	resolve := func(secret *mesos.Secret) error {
+		if secret.GetReference() == nil {
+			return nil
+		}
+		source := secret.Reference.GetName()
+		if err := secrets.CheckScope(source, secrets.GroupOf(order.Labels), secrets.IsConfined(order.Labels)); err != nil {
+			return err
+		}
+		if !slices.Contains(c.machine.Secrets, secrets.Name(source)) {
+			return fmt.Errorf("the secret %s doesn't exist; add it to Options.Secrets of the simulated cluster", secrets.Name(source))
+		}
+		return nil
+	}
+	for _, variable := range slices.Concat(order.GetCommand().GetEnvironment().GetVariables(), order.GetEnvironment().GetVariables()) {
+		if err := resolve(variable.Secret); err != nil {
+			return err
+		}
+	}
+	for _, volume := range order.GetContainer().GetVolumes() {
+		if err := resolve(volume.GetSource().GetSecret()); err != nil {
+			return err
+		}
+	}
+	return resolve(order.GetContainer().GetMesos().GetImage().GetDocker().GetConfig())
+}
+
 // start starts the process. This is the last step in which a launch can fail.
 func (c *containers) start(ct *container) (*program, error) {
 	if image := imageOf(ct.order); strings.HasPrefix(image, schemeMissing) {
@@ -181,6 +210,9 @@ func (c *containers) start(ct *container) (*program, error) {
 			//lint:ignore ST1005 the text is Mesos'
 			return nil, fmt.Errorf("Failed to fetch all URIs for container '%s': '%s' does not exist", ct.key, uri.GetValue())
 		}
+	}
+	if err := c.resolveSecrets(ct.order); err != nil {
+		return nil, err
 	}
 	for _, volume := range ct.order.GetContainer().GetVolumes() {
 		mount, isNamed := namedvolume.MountOf(volume)

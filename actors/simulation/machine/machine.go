@@ -38,6 +38,8 @@ type Machine struct {
 	// Pace and Faults apply to all operations that start from now on.
 	Pace   Pace
 	Faults Faults
+	// Secrets contains the names of the secrets that the masters provide.
+	Secrets []string
 
 	workDir string
 	clock   func() time.Time

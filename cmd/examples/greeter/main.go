@@ -35,11 +35,11 @@ func (g *greeter) Update(s *framework.Session, status *mesos.TaskStatus) {
 }
 
 func main() {
-	master := flag.String("master", "127.0.0.1:5050", "master address: host:port")
+	master := flag.String("master", "", "master address (default: as for the commands of troupe)")
 	flag.Parse()
 	message, err := driver.Run(context.Background(), driver.Options{
-		Info: &mesos.FrameworkInfo{Name: new("greeter")},
-		Wire: *master, // HTTP: &client.Config{Masters: []string{*master}} reaches any master of Mesos
+		Info:   &mesos.FrameworkInfo{Name: new("greeter")},
+		Master: *master,
 	}, &greeter{})
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -19,6 +19,7 @@ import (
 
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
+	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // TaskState contains the relevant fields of a task in the master's /tasks and the agent's /state.
@@ -223,6 +224,18 @@ func (e Endpoint) PreviousTask(ctx context.Context, framework, id string) (TaskS
 	return *previous, nil
 }
 
+type labeledTask struct {
+	TaskState
+	Labels []taskLabel `json:"labels"`
+}
+
+type taskLabel struct{ Key string }
+
+// hasDeployersID reports whether a deployer's framework may have chosen the ID of a task.
+func (t labeledTask) hasDeployersID() bool {
+	return slices.Contains(t.Labels, taskLabel{rights.ConfinedLabel}) && !strings.Contains(t.ID, ".instance-")
+}
+
 // FindTasks returns the tasks with an ID, newest first: several frameworks can use the same ID, and `troupe execute`
 // reuses it. The framework can be empty. Instead of an ID, users can specify the name of a task or app, or the beginning
 // of an ID. If several active tasks match, the error is a *SeveralTasks.
@@ -231,18 +244,26 @@ func (e Endpoint) FindTasks(ctx context.Context, framework, id string) ([]TaskSt
 	if framework != "" {
 		query.Set("framework_id", framework)
 	}
-	var answer struct{ Tasks []TaskState }
+	var answer struct{ Tasks []labeledTask }
 	if err := e.Get(ctx, "/master/tasks?"+query.Encode(), &answer); err != nil {
 		return nil, err
 	}
-	found := slices.DeleteFunc(answer.Tasks, func(t TaskState) bool {
-		return t.ID != id || framework != "" && t.FrameworkID != framework
-	})
-	if len(found) > 0 {
-		return found, nil
+	var byID []TaskState
+	chosenByDeployers := true
+	for _, t := range answer.Tasks {
+		if t.ID == id && (framework == "" || t.FrameworkID == framework) {
+			byID, chosenByDeployers = append(byID, t.TaskState), chosenByDeployers && t.hasDeployersID()
+		}
+	}
+	if len(byID) > 0 && (framework != "" || !chosenByDeployers) {
+		return byID, nil
 	}
 	found, err := e.tasksNamed(ctx, framework, id)
+	several, isSeveral := errors.AsType[*SeveralTasks](err)
+	isName := isSeveral && several.SameName || len(found) > 0 && (found[0].Name == id || found[0].Name == jobPrefix+id)
 	switch {
+	case len(byID) > 0 && !isName && (err == nil || isSeveral): // Otherwise, the task could pose as the app or job with this name.
+		return byID, nil
 	case err != nil:
 		return nil, err
 	case len(found) > 0:

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/actors/framework"
 	clusteraccess "github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/client"
 	"github.com/troupe-project/troupe/cmd/driver"
@@ -26,6 +27,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // executeFlags are the flags of mesos-execute.
@@ -48,14 +50,16 @@ type executeFlags struct {
 	rlimits                                     *mesos.RLimitInfo
 
 	// Additional flags that mesos-execute doesn't have.
-	labels     map[string]string
-	timeout    *time.Duration
-	follow     *bool
-	exitStatus *string
-	instances  *uint
-	detach     *bool
-	app        *string
-	marathon   cli.Service
+	labels          map[string]string
+	timeout         *time.Duration
+	follow          *bool
+	exitStatus      *string
+	instances       *uint
+	detach          *bool
+	app             *string
+	marathon        cli.Service
+	group, image    *string
+	secretVariables *[]string
 
 	upload upload
 }
@@ -79,10 +83,14 @@ are killed when this program exits. While no agent has enough resources, the rea
   task     that of the command, or 128 plus the number of the signal that killed it
   none     always 0, as with mesos-execute
 
+The status is 5 if the master refuses the task for lack of permission. The tasks of a deployer are confined, and need --image.
+
 With --app, Marathon runs the command with the image, variables, secrets, files, named volumes and networks of that app. This program prints
 the output and exits with the status of the command.`,
 		Example: `  troupe execute --name=hello --command='echo hello'   run a command and show its status
   troupe execute --name=shell -it --command=bash       open a shell on any agent
+  troupe execute --name=train --group=/lab --image=train:3 --env_secret=TOKEN=lab/token --follow
+                                                       run an image with a secret, also as a deployer
   troupe execute --app=/shop/web -it -- ./console      run a program with the settings of an app`,
 		Args: func(command *cobra.Command, args []string) error {
 			if command.Flags().Changed("app") {
@@ -116,10 +124,13 @@ the output and exits with the status of the command.`,
 	flags.MessageVar(set, &f.taskGroup, "task_group", "TaskGroupInfo in JSON, or a file with it", "agent_id")
 	set.JSONFunc("env", "environment variables, as a JSON object", flags.Into(&f.environment, flags.Variables))
 	set.JSONFunc("labels", "labels of the task, as a JSON object", flags.Into(&f.labels, flags.Variables))
+	f.secretVariables = command.Flags().StringArray("env_secret", nil, "variable with the value of a secret: VARIABLE=NAME; repeatable")
+	f.group = set.Text("group", "", "group to which the task belongs, such as /lab (default: the only group of a deployer)")
 	f.app = set.Text("app", "", "app of Marathon whose settings the command uses")
 	f.marathon = builtin.Marathon.DefineAddress(set)
 	f.marathon.Cluster = cli.ClusterOf(set, f.master, f.way)
 	set.Section("Container")
+	f.image = set.Text("image", "", "image to run as an app would, on the network troupe if the cluster has it")
 	f.containerizer = set.Text("containerizer", "mesos", "containerizer: mesos or docker")
 	f.dockerImage = set.Text("docker_image", "", "Docker image for the container")
 	f.appcImage = set.Text("appc_image", "", "appc image for the container")
@@ -151,7 +162,11 @@ the output and exits with the status of the command.`,
 		if set.Changed("app") {
 			return f.runWithApp(command, args)
 		}
-		return f.run(command)
+		err := f.run(command)
+		if *f.exitStatus != ExitAlwaysOK && cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused { // Other errors keep the status 1.
+			return cli.ForScripts(err)
+		}
+		return err
 	}
 	return command
 }
@@ -183,6 +198,9 @@ func (f *executeFlags) run(command *cobra.Command) error {
 	source, err := f.master.Source(access)
 	if err != nil {
 		return cli.UsageError{Err: err}
+	}
+	if *f.image != "" && !f.set.Changed("networks") {
+		f.useBridgeWithoutNetwork(command.Context(), scheduler.Tasks)
 	}
 	if *f.interactive {
 		dialogue, err := newDialogue(command.Context(), access, scheduler)
@@ -239,8 +257,16 @@ func plainLog() zerolog.Logger {
 	return zerolog.New(out).Level(zerolog.WarnLevel).With().Timestamp().Logger()
 }
 
+// groupRole returns the role that the master chooses because of --group; empty if it keeps that of --role.
+func (f *executeFlags) groupRole() string {
+	if *f.role != resources.AnyRole {
+		return ""
+	}
+	return strings.Trim(*f.group, "/")
+}
+
 func (f *executeFlags) backoff(e *Execution) *Waiting {
-	w := &Waiting{Role: *f.role, timeout: *f.timeout, Quiet: time.Second, Launched: make(chan struct{})}
+	w := &Waiting{Role: cmp.Or(f.groupRole(), *f.role), timeout: *f.timeout, Quiet: time.Second, Launched: make(chan struct{})}
 	w.Leader = func(ctx context.Context) (cli.Endpoint, error) { return f.master.Leader(ctx, f.way) }
 	if !e.group { // Any agent may run any of them.
 		w.Needs = resources.New(e.Tasks[0].GetResources()...)
@@ -253,11 +279,20 @@ func (f *executeFlags) backoff(e *Execution) *Waiting {
 	return w
 }
 
+// notAuthorized begins the ERROR event for a framework without permission, also in Mesos. The event has no code.
+const notAuthorized = "Not authorized"
+
+var unauthorizedReasons = []mesos.TaskStatus_Reason{mesos.TaskStatus_REASON_TASK_UNAUTHORIZED, mesos.TaskStatus_REASON_TASK_GROUP_UNAUTHORIZED}
+
 // exit determines the exit status from the results of the tasks.
 func (f *executeFlags) exit(e *Execution, failure error) error {
 	asTask := *f.exitStatus == exitAsTask || *f.interactive && !f.set.Changed("exit_status")
 	switch {
+	case e.Decisive == nil && failure != nil && strings.HasPrefix(failure.Error(), notAuthorized):
+		return cli.Refused(failure)
 	case e.Decisive == nil: // No task has ended.
+	case *f.exitStatus != ExitAlwaysOK && slices.Contains(unauthorizedReasons, e.Decisive.GetReason()):
+		return cli.Refused(failure)
 	case *f.exitStatus == ExitAlwaysOK, asTask && e.Decisive.GetState() == mesos.TaskState_TASK_FINISHED:
 		return nil
 	case asTask:
@@ -304,14 +339,16 @@ func (f *executeFlags) check() error {
 		return fmt.Errorf("flags --detach and --follow can't be used together; `troupe logs --follow` prints the output of a running task")
 	case !whole && *f.name == "":
 		return fmt.Errorf("flag --name is required")
-	case !whole && *f.shell && *f.command == "":
+	case !whole && *f.shell && *f.command == "" && *f.image == "":
 		return fmt.Errorf("flag --command is required")
 	case whole:
-		for _, name := range []string{"name", "command", "env", "labels", "appc_image", "docker_image", "volumes", "package"} {
+		for _, name := range []string{"name", "command", "env", "env_secret", "labels", "image", "appc_image", "docker_image", "volumes", "package"} {
 			if f.set.Changed(name) {
 				return fmt.Errorf("flag --%s can't be used with --task or --task_group, which describe the whole task", name)
 			}
 		}
+	case *f.image != "" && slices.ContainsFunc(notWithImage, f.set.Changed):
+		return fmt.Errorf("flag --image can't be used with --%s", notWithImage[slices.IndexFunc(notWithImage, f.set.Changed)])
 	case *f.dockerImage != "" && *f.appcImage != "":
 		return fmt.Errorf("flags --docker_image and --appc_image can't be used together")
 	}
@@ -345,6 +382,12 @@ func (f *executeFlags) frameworkInfo() (*mesos.FrameworkInfo, error) {
 	}
 	if *f.principal != "" {
 		info.Principal = f.principal
+	}
+	if *f.group != "" {
+		framework.SetGroup(info, *f.group)
+	}
+	if *f.image != "" { // As for an app, the image determines the user.
+		info.User = new("root")
 	}
 	return info, nil
 }
@@ -404,6 +447,8 @@ func (f *executeFlags) commandTask() (*mesos.TaskInfo, error) {
 	}
 	if *f.command != "" {
 		task.Command.Value = f.command
+	} else if *f.image != "" {
+		task.Command.Shell = new(false)
 	}
 	if *f.upload.file != "" {
 		uri, err := f.upload.uri()
@@ -418,6 +463,13 @@ func (f *executeFlags) commandTask() (*mesos.TaskInfo, error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.environment)) {
 		variables = append(variables, &mesos.Environment_Variable{Name: &name, Value: new(f.environment[name])})
+	}
+	for _, pair := range *f.secretVariables {
+		name, source, _ := strings.Cut(pair, "=")
+		if name == "" || source == "" {
+			return nil, fmt.Errorf("flag --env_secret=%s: expected VARIABLE=NAME, such as TOKEN=lab/token", pair)
+		}
+		variables = append(variables, &mesos.Environment_Variable{Name: &name, Type: mesos.Environment_Variable_SECRET.Enum(), Secret: secrets.Reference(secrets.Name(source))})
 	}
 	if variables != nil {
 		task.Command.Environment = &mesos.Environment{Variables: variables}

@@ -37,7 +37,8 @@ const (
 
 // notWithApp are the flags whose values come from the app.
 var notWithApp = strings.Fields(`name resources shell instances exit_status task task_group labels containerizer docker_image appc_image networks
-	volumes rlimits effective_capabilities bounding_capabilities role checkpoint partition_aware framework_capabilities principal secret package`)
+	volumes rlimits effective_capabilities bounding_capabilities role checkpoint partition_aware framework_capabilities principal secret package
+	group image env_secret`)
 
 // appRun is a run in Marathon's API.
 type appRun struct {

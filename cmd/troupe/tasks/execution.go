@@ -65,7 +65,7 @@ func (e *Execution) say(format string, args ...any) {
 }
 
 func (e *Execution) Subscribed(s *framework.Session, _ *schedulerv1.Event_Subscribed) {
-	e.Waiting.subscription("")
+	e.Waiting.subscription("", false)
 	e.say("Subscribed with ID %s", s.FrameworkID().GetValue())
 }
 
@@ -74,8 +74,8 @@ func (e *Execution) Subscribed(s *framework.Session, _ *schedulerv1.Event_Subscr
 func (e *Execution) Refused(s *framework.Session, call schedulerv1.Call_Type, reason string) {
 	switch call {
 	case schedulerv1.Call_SUBSCRIBE:
-		e.Waiting.subscription(reason)
-		if isDenied(reason) && len(e.offers) == 0 { // Launched tasks must outlive a master with wrong settings.
+		e.Waiting.subscription(reason, s.Denied())
+		if s.Denied() && len(e.offers) == 0 { // Launched tasks must outlive a master with wrong settings.
 			s.Finish("", fmt.Errorf("master rejected the subscription: %s", reason))
 		}
 	case schedulerv1.Call_ACCEPT:

@@ -29,13 +29,14 @@ type Waiting struct {
 	Launched chan struct{}
 	mu       sync.Mutex
 	refusal  string // why the subscription failed
+	denied   bool   // because of the credential or its permissions
 }
 
 // subscription records the result of the last attempt to subscribe; empty if it succeeded.
-func (w *Waiting) subscription(refusal string) {
+func (w *Waiting) subscription(refusal string, denied bool) {
 	if w != nil {
 		w.mu.Lock()
-		w.refusal = refusal
+		w.refusal, w.denied = refusal, denied
 		w.mu.Unlock()
 	}
 }
@@ -75,22 +76,17 @@ func (w *Waiting) During(ctx context.Context, run func(context.Context) error) e
 		gaveUp <- err
 	}()
 	err := run(ctx)
-	if err != nil && !w.over() && isDenied(w.lastRefusal()) {
-		err = errors.New(w.reason(ctx))
+	if _, denied := w.lastRefusal(); err != nil && !w.over() && denied {
+		err = cli.Refused(errors.New(w.reason(ctx)))
 	}
 	cancel()
 	return cmp.Or(<-gaveUp, err)
 }
 
-func (w *Waiting) lastRefusal() string {
+func (w *Waiting) lastRefusal() (refusal string, denied bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.refusal
-}
-
-// isDenied reports whether a master rejected a call because of missing credentials or permissions.
-func isDenied(refusal string) bool {
-	return strings.HasPrefix(refusal, "401 Unauthorized") || strings.HasPrefix(refusal, "403 Forbidden")
+	return w.refusal, w.denied
 }
 
 // watch returns when the job is launched or ctx ends, or with an error after the timeout.
@@ -126,14 +122,14 @@ func (w *Waiting) watch(ctx context.Context) error {
 }
 
 func (w *Waiting) reason(ctx context.Context) string {
-	refusal := w.lastRefusal()
+	refusal, denied := w.lastRefusal()
 	soon, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
 	leader, err := w.Leader(soon)
 	if err != nil {
 		return err.Error()
 	}
-	if isDenied(refusal) {
+	if denied {
 		return leader.Name() + " rejected the subscription: " + strings.TrimRight(refusal, ".\n") + cli.HostCredentialHint()
 	}
 	if refusal != "" {
