@@ -191,6 +191,8 @@ func TestGrants(t *testing.T) {
 	t.Run("audit", c.testAudit)
 	t.Run("web UI", c.testPages)
 	t.Run("volumes", c.testVolumes)
+	t.Run("frameworks", c.testFrameworks)
+	t.Run("admission", c.testAdmission)
 	t.Run("revocation", c.testRevocation)
 	t.Run("restart", c.testRestart)
 }

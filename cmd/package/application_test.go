@@ -29,6 +29,7 @@ func TestApplication(t *testing.T) {
 	a.step("reload the firewalls", noneFails, a.reloadFirewalls)
 	a.step("renew the certificate", noneFails, a.renew)
 	a.step("deploy to staging with a token", noneFails, a.useToken)
+	a.step("run the framework of a deployer", noneFails, a.runFramework)
 	a.step("change the password", storageFails, a.changePassword)
 	for _, h := range a.hosts[1:] {
 		a.step("drain and reboot "+h.name, noneFails, func() { a.maintain(h) })
