@@ -64,12 +64,12 @@ func TestGrantsSurviveFailover(t *testing.T) {
 			}
 		}
 		member := newUIClient(t, c.master)
-		logInAtProvider(t, member.client, "http://"+c.master.address+"/session/provider", "test-user2")
+		logInAtProvider(t, member.client, "http://"+c.master.address+"/session/provider", "olga")
 		member.expect(ok, `"levels":{"/shop":"deployer"}`, "GET", "/rights?grants=true", "")
 		member.expect(http.StatusForbidden, "limited to groups", "GET", "/rights?acls=true", "") // as an agent of an earlier version asks
 		other := newUIClient(t, c.master)
-		logInAtProvider(t, other.client, "http://"+c.master.address+"/session/provider", "test-user@127.0.0.1")
-		other.expect(http.StatusForbidden, "troupe access grant test-user@zitadel.ch", "GET", "/state", "")
+		logInAtProvider(t, other.client, "http://"+c.master.address+"/session/provider", "nils")
+		other.expect(http.StatusForbidden, "troupe access grant nils@example.com", "GET", "/state", "")
 		if len(masters) == 3 {
 			c.master.kill(syscall.SIGKILL)
 			masters = slices.DeleteFunc(masters, func(master *daemon) bool { return master == c.master })

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
 	"github.com/troupe-project/troupe/cluster/access"
@@ -30,7 +31,7 @@ func newHTTPClient() *http.Client {
 // proofFor logs in at a provider as a client of it does, and returns the JSON for /session/token.
 func proofFor(t *testing.T, from *identityProvider, clientID string) string {
 	t.Helper()
-	const callback = "http://127.0.0.1/callback"
+	const callback, nonce = "http://127.0.0.1/callback", "nonce"
 	config, err := provider.New(from.issuer, clientID, "", "").OAuth(callback)
 	if err != nil {
 		t.Fatal(err)
@@ -44,12 +45,12 @@ func proofFor(t *testing.T, from *identityProvider, clientID string) string {
 		}
 		return nil
 	}
-	logInAtProvider(t, client, config.AuthCodeURL("state", oauth2.S256ChallengeOption(verifier)), "test-user2")
+	logInAtProvider(t, client, config.AuthCodeURL("state", oidc.Nonce(nonce), oauth2.S256ChallengeOption(verifier)), "olga")
 	token, err := config.Exchange(t.Context(), code, oauth2.VerifierOption(verifier))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return fmt.Sprintf(`{"id_token": %q, "access_token": %q}`, token.Extra("id_token"), token.AccessToken)
+	return fmt.Sprintf(`{"id_token": %q, "access_token": %q, "nonce": %q}`, token.Extra("id_token"), token.AccessToken, nonce)
 }
 
 // Logins that exist remain valid while the identity provider is unavailable, and after the masters use another one. The
@@ -74,10 +75,10 @@ func TestProviderFailures(t *testing.T) {
 	}
 
 	former.away.Store(false)
-	if response := logInAtProvider(t, ui.client, ui.home+begin, "test-user2"); response.StatusCode != ok {
+	if response := logInAtProvider(t, ui.client, ui.home+begin, "olga"); response.StatusCode != ok {
 		t.Fatal(response.Status)
 	}
-	const known = `"principal":"test-user2@zitadel.ch"`
+	const known = `"principal":"olga@example.com"`
 	ui.expect(ok, known, "GET", "/rights", "")
 
 	// The provider becomes unavailable while a user is logging in.
@@ -85,7 +86,7 @@ func TestProviderFailures(t *testing.T) {
 		former.away.Store(r.URL.Path == "/session/callback")
 		return nil
 	}
-	if response := logInAtProvider(t, later.client, later.home+begin, "test-user2"); response.StatusCode != http.StatusBadGateway {
+	if response := logInAtProvider(t, later.client, later.home+begin, "olga"); response.StatusCode != http.StatusBadGateway {
 		t.Error(response.Status)
 	}
 	ui.expect(ok, known, "GET", "/rights", "")
@@ -103,9 +104,11 @@ func TestProviderFailures(t *testing.T) {
 	}
 	expect("issued by a different provider", proofFor(t, next, "troupe"))
 	expect("expected audience", proofFor(t, former, "other"))
-	former.expired.Store(true)
-	expect("token is expired", proofFor(t, former, "troupe"))
-	former.expired.Store(false)
+	former.setLifetime(t, time.Second)
+	expired, issued := proofFor(t, former, "troupe"), time.Now()
+	former.setLifetime(t, time.Hour)
+	eventually(t, "the token has expired", func() error { return errorUnless(time.Since(issued) > time.Second) })
+	expect("token is expired", expired)
 
 	// The masters use another provider.
 	proof := proofFor(t, former, "troupe")

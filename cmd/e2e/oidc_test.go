@@ -1,140 +1,16 @@
 package e2e
 
 import (
-	"context"
 	"errors"
-	"net"
 	"net/http"
-	"net/http/cookiejar"
 	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
-	"time"
-
-	"github.com/zitadel/oidc/v3/example/server/exampleop"
-	"github.com/zitadel/oidc/v3/example/server/storage"
-	"github.com/zitadel/oidc/v3/pkg/oidc"
-	"github.com/zitadel/oidc/v3/pkg/op"
 )
-
-// identityProvider is an OpenID Connect provider that can fail.
-type identityProvider struct {
-	issuer string
-	// away closes connections without a response, and expired issues expired ID tokens.
-	away, expired atomic.Bool
-	challenge     atomic.Value // of the last device flow
-}
-
-// checkPKCE requires PKCE in the device flow, as Keycloak does.
-func (p *identityProvider) checkPKCE(r *http.Request) error {
-	switch {
-	case r.URL.Path == "/device_authorization":
-		if r.FormValue("code_challenge_method") != "S256" {
-			return errors.New("missing parameter: code_challenge_method")
-		}
-		p.challenge.Store(r.FormValue("code_challenge"))
-	case r.FormValue("grant_type") == string(oidc.GrantTypeDeviceCode) && p.challenge.Load() != oidc.NewSHACodeChallenge(r.FormValue("code_verifier")):
-		return errors.New("PKCE verification failed")
-	}
-	return nil
-}
-
-// users is its storage with test-user2 in the group "ops", and another user without groups.
-type users struct {
-	*storage.Storage
-	provider *identityProvider
-}
-
-func (u users) SetUserinfoFromToken(ctx context.Context, info *oidc.UserInfo, tokenID, subject, origin string) error {
-	err := u.Storage.SetUserinfoFromToken(ctx, info, tokenID, subject, origin)
-	if subject == "id2" {
-		info.AppendClaims("groups", []string{"ops"})
-	}
-	return err
-}
-
-// CompleteDeviceAuthorization gets the user's name from the example's page, but the storage needs the ID.
-func (u users) CompleteDeviceAuthorization(ctx context.Context, code, _ string) error {
-	return u.Storage.CompleteDeviceAuthorization(ctx, code, "id1")
-}
-
-// GetClientByClientID allows the device flow for public clients.
-func (u users) GetClientByClientID(ctx context.Context, id string) (op.Client, error) {
-	client, err := u.Storage.GetClientByClientID(ctx, id)
-	return publicClient{client, u.provider}, err
-}
-
-type publicClient struct {
-	op.Client
-	provider *identityProvider
-}
-
-func (c publicClient) IDTokenLifetime() time.Duration {
-	if c.provider.expired.Load() {
-		return -time.Minute
-	}
-	return time.Hour
-}
-
-func (publicClient) GrantTypes() []oidc.GrantType {
-	return []oidc.GrantType{oidc.GrantTypeCode, oidc.GrantTypeDeviceCode}
-}
-
-// registerClients adds the clients of all tests, because providers in one process share them.
-var registerClients = sync.OnceFunc(func() {
-	callbacks := []string{"http://127.0.0.1/callback", "http://127.0.0.1/session/callback"}
-	storage.RegisterClients(storage.NativeClient("troupe", callbacks...), storage.NativeClient("other", callbacks...))
-})
-
-// startProvider starts an OpenID Connect provider.
-func startProvider(t *testing.T) *identityProvider {
-	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	registerClients()
-	p := &identityProvider{issuer: "http://" + listener.Addr().String() + "/"}
-	inner := exampleop.SetupServer(p.issuer, users{storage.NewStorage(storage.NewUserStore(p.issuer)), p}, nil, false)
-	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if p.away.Load() {
-			panic(http.ErrAbortHandler)
-		}
-		if err := p.checkPKCE(r); err != nil {
-			http.Error(w, err.Error(), http.StatusBadRequest)
-			return
-		}
-		inner.ServeHTTP(w, r)
-	})}
-	go server.Serve(listener)
-	t.Cleanup(func() { server.Close() })
-	return p
-}
-
-// logInAtProvider opens an address like a browser, and enters a user name and password.
-func logInAtProvider(t *testing.T, client *http.Client, address, name string) *http.Response {
-	t.Helper()
-	form, err := client.Get(address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	form.Body.Close()
-	page := form.Request.URL
-	response, err := client.PostForm(page.Scheme+"://"+page.Host+"/login/username", url.Values{
-		"id": {page.Query().Get("authRequestID")}, "username": {name}, "password": {"verysecure"},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	response.Body.Close()
-	return response
-}
 
 // Users log in at a real OpenID Connect provider, with the web UI and with `troupe login`. ACLs apply to their groups.
 func TestProviderLogin(t *testing.T) {
@@ -152,11 +28,11 @@ func TestProviderLogin(t *testing.T) {
 	// The web UI.
 	ui := newUIClient(t, master)
 	ui.expect(ok, `"provider":"127.0.0.1"`, "GET", "/session", "")
-	response := logInAtProvider(t, ui.client, "http://"+master.address+"/session/provider?to=%23%2Ftasks", "test-user2")
+	response := logInAtProvider(t, ui.client, "http://"+master.address+"/session/provider?to=%23%2Ftasks", "olga")
 	if at := response.Request.URL; response.StatusCode != ok || at.Host != master.address || at.Path != "/ui/login.html" || at.Query().Get("to") != "#/tasks" {
 		t.Fatal(response.Status, at)
 	}
-	ui.expect(ok, `"principal":"test-user2@zitadel.ch"`, "GET", "/session", "")
+	ui.expect(ok, `"principal":"olga@example.com"`, "GET", "/session", "")
 	stranger := newUIClient(t, master)
 	stranger.expect(http.StatusForbidden, "Login failed", "GET", "/session/callback?state=guess&code=guess", "")
 	stranger.expect(http.StatusForbidden, "Login failed", "POST", "/session/token", `{"id_token": "eyJhbGciOiJub25lIn0.e30."}`)
@@ -164,13 +40,9 @@ func TestProviderLogin(t *testing.T) {
 	// `troupe login` with a browser, and over SSH.
 	home := filepath.Join(dir, "home")
 	env := []string{"HOME=" + home, "XDG_CONFIG_HOME=" + home, "DISPLAY=", "WAYLAND_DISPLAY=", "MESOS_MASTER=", "PATH=" + os.Getenv("PATH")}
-	browser := func() *http.Client {
-		jar, _ := cookiejar.New(nil) // never fails
-		return &http.Client{Jar: jar}
-	}
-	end := beginLogin(t, env, `(http://\S+/auth\?\S+)`, func(found []string) { logInAtProvider(t, browser(), found[1], "test-user2") },
+	end := beginLogin(t, env, `(http://\S+/auth\?\S+)`, func(found []string) { logInAtProvider(t, newHTTPClient(), found[1], "olga") },
 		"--master="+master.address, "--device=false")
-	if !strings.Contains(end, "Logged in as test-user2@zitadel.ch until") {
+	if !strings.Contains(end, "Logged in as olga@example.com until") {
 		t.Fatal(end)
 	}
 	if files, err := filepath.Glob(filepath.Join(home, "troupe", "*")); err != nil || len(files) != 2 {
@@ -186,22 +58,9 @@ func TestProviderLogin(t *testing.T) {
 		t.Errorf("a member of ops: %v", got)
 	}
 	end = beginLogin(t, env, `Open (\S+) in a browser and enter the code (\S+)`, func(found []string) {
-		client := browser()
-		for _, page := range []struct {
-			path string
-			form url.Values
-		}{
-			{"/login", url.Values{"user_code": {found[2]}, "username": {"test-user@127.0.0.1"}, "password": {"verysecure"}}},
-			{"/confirm", url.Values{"action": {"allowed"}}},
-		} {
-			response, err := client.PostForm(found[1]+page.path, page.form)
-			if err != nil {
-				t.Fatal(err)
-			}
-			response.Body.Close()
-		}
+		logInAtProvider(t, newHTTPClient(), found[1]+"?code="+url.QueryEscape(found[2]), "nils")
 	})
-	if !strings.Contains(end, "Logged in as test-user@zitadel.ch until") {
+	if !strings.Contains(end, "Logged in as nils@example.com until") {
 		t.Fatal(end)
 	}
 	if got := troupe(t, env, "quota", "set", "dev", "--limit=cpus:2"); got.status != 5 || !strings.Contains(got.stderr, "update_quotas") {
