@@ -37,13 +37,13 @@ const set = (secret) => ask({
   about: 'The masters store the value in encrypted form. It can’t be shown again.',
   fields: [
     !secret && field('name', 'Name', {required: true, autocomplete: 'off', hint: 'shop/db is for the apps and jobs in the group /shop.'}),
-    field('value', 'Value', {rows: 4, required: true, autocomplete: 'off', spellcheck: 'false', hint: 'A line end at the end is removed.'}),
+    field('value', 'Value', {rows: 4, required: true, autocomplete: 'off', spellcheck: 'false', hint: 'A single line is stored without its line end.'}),
     field('restart', 'Restart the apps that use it', {type: 'checkbox', checked: true}),
   ],
   async act(values) {
     const name = secret?.name ?? typed(values, 'name').replace(/^\//, '');
     if (!secret && list?.secrets?.some((other) => other.name === name)) throw new Error(`The secret ${name} already exists. Change its value in the list.`);
-    const body = String(values.get('value')).replaceAll('\r\n', '\n').replace(/\n$/, '');
+    const body = String(values.get('value')).replaceAll('\r\n', '\n').replace(/^(.*)\n$/, '$1');
     const stored = await (await request(`/secrets/${escaped(name)}`, {method: 'PUT', body})).json();
     if (values.has('restart')) await restartUsers(stored);
   },

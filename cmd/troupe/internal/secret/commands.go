@@ -58,7 +58,7 @@ func newSetCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "set NAME",
 		Short: "Store a secret, and restart the apps that use it",
-		Long: `Store the value from standard input, without a line end at its end. On a terminal, the command asks for it.
+		Long: `Store the value from standard input. A single line of text is stored without its line end. On a terminal, the command asks for it.
 
 The apps and pods that use the secret are restarted one after the other, and the command waits for them. Jobs get the value at their next run.
 If the secret already has this value, only apps with older tasks are restarted, so you can repeat an interrupted command.`,

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -46,6 +47,9 @@ func (s source) read(command *cobra.Command, name string) ([]byte, error) {
 		if value = withoutLineEnd(value); len(value) == 0 {
 			return nil, errors.New("the value is empty; to store that, use --file with an empty file")
 		}
+	}
+	if encoding := unusualEncoding(value); encoding != "" {
+		fmt.Fprintf(command.ErrOrStderr(), "warning: the value %s, and tasks get it unchanged; most programs expect UTF-8 without a byte order mark\n", encoding)
 	}
 	if *s.registry != "" {
 		return dockerConfig(*s.registry, *s.user, value)
@@ -93,11 +97,23 @@ func prompt(command *cobra.Command, terminal int, name string) (value []byte, er
 	}
 }
 
+// withoutLineEnd removes the end of a single line of text, such as a password. Keys and binary data need all their bytes.
 func withoutLineEnd(value []byte) []byte {
-	if line, found := bytes.CutSuffix(value, []byte("\n")); found {
+	if line, found := bytes.CutSuffix(value, []byte("\n")); found && utf8.Valid(line) && !bytes.ContainsAny(line, "\n\x00") {
 		return bytes.TrimSuffix(line, []byte("\r"))
 	}
 	return value
+}
+
+// unusualEncoding describes the encodings that editors and shells on Windows produce; empty for others.
+func unusualEncoding(value []byte) string {
+	switch {
+	case bytes.HasPrefix(value, []byte("\xef\xbb\xbf")):
+		return "begins with a byte order mark"
+	case bytes.HasPrefix(value, []byte("\xff\xfe")), bytes.HasPrefix(value, []byte("\xfe\xff")):
+		return "seems to be in UTF-16"
+	}
+	return ""
 }
 
 // dockerConfig returns a configuration file of Docker with one login.
