@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
 
 // Cluster is the cluster in which a command finds services such as Marathon, so that one address or context is enough.
@@ -229,10 +231,31 @@ func (c *Cluster) search(ctx context.Context, name string) (place, error) {
 	}
 	for began := time.Now(); ; {
 		at, err := leader.service(ctx, name)
-		if !IsNotFound(err) || time.Since(began) > c.patience || !sleep.For(ctx, c.patience/10) {
+		if !IsNotFound(err) {
+			return at, err
+		}
+		timeout, pause := c.patience, c.patience/10
+		if leader.awaitsFramework(ctx, name) {
+			timeout, pause = FailoverTime, ToolTimeout/10
+			err = withStatus(StatusUnreachable, fmt.Errorf("%s has not registered again since the master failover; wait a minute, or see `troupe trouble`", name))
+		}
+		if time.Since(began) > timeout || !sleep.For(ctx, pause) {
 			return at, err
 		}
 	}
+}
+
+// awaitsFramework reports whether the master has just been elected, and a framework from its registry is still missing. Its
+// leading instance may have been on the host of the former master.
+func (e Endpoint) awaitsFramework(ctx context.Context, name string) bool {
+	master, err := e.MasterCall(ctx, masterv1.Call_GET_MASTER)
+	if elected := time.Unix(int64(master.GetGetMaster().GetElectedTime()), 0); err != nil || time.Since(elected) > 2*FailoverTime {
+		return false
+	}
+	listed, _ := e.MasterCall(ctx, masterv1.Call_GET_FRAMEWORKS) // After an error, none is listed.
+	return slices.ContainsFunc(listed.GetGetFrameworks().GetFrameworks(), func(f *masterv1.Response_GetFrameworks_Framework) bool {
+		return f.GetRecovered() && strings.Contains(strings.ToLower(f.GetFrameworkInfo().GetName()), name)
+	})
 }
 
 // service returns the place of a service that is registered with the master.

@@ -8,6 +8,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
 
 // If another service answers, the error says so, instead of only reporting that something doesn't exist.
@@ -85,5 +91,36 @@ func TestRepeatedRequests(t *testing.T) {
 	}
 	if sent := changes.Load(); sent != 1 {
 		t.Errorf("the service received the change %d times", sent)
+	}
+}
+
+// A command that starts right after a failover waits for the service, unless the election was long ago.
+func TestServiceDuringFailover(t *testing.T) {
+	for elected, wantFound := range map[time.Time]bool{time.Now(): true, time.Now().Add(-time.Hour): false} {
+		var asked atomic.Bool
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			call, answer := &masterv1.Call{}, &masterv1.Response{}
+			body, _ := io.ReadAll(r.Body)
+			switch proto.Unmarshal(body, call); {
+			case r.URL.Path == "/services" && asked.Load():
+				io.WriteString(w, `{"services": [{"kind": "marathon", "path": "/service"}]}`)
+				return
+			case call.GetType() == masterv1.Call_GET_MASTER:
+				asked.Store(true)
+				answer.GetMaster = &masterv1.Response_GetMaster{ElectedTime: new(float64(elected.Unix()))}
+			case call.GetType() == masterv1.Call_GET_FRAMEWORKS:
+				answer.GetFrameworks = &masterv1.Response_GetFrameworks{Frameworks: []*masterv1.Response_GetFrameworks_Framework{{
+					FrameworkInfo: &mesos.FrameworkInfo{Name: new("marathon"), User: new("")}, Active: new(false), Connected: new(false), Recovered: new(true),
+				}}}
+			}
+			encoded, _ := proto.Marshal(answer)
+			w.Write(encoded)
+		}))
+		leader := Endpoint{Access: Access{Scheme: "http", Client: &http.Client{}}, Address: server.Listener.Addr().String()}
+		_, err := Service{Flag: "marathon", Cluster: &Cluster{leader: &leader}}.Send(t.Context(), http.MethodPatch, "/v2/apps/web", nil)
+		server.Close()
+		if wantFound && err != nil || !wantFound && !IsNotFound(err) {
+			t.Errorf("elected at %v: %v", elected, err)
+		}
 	}
 }
