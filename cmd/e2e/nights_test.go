@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -466,4 +467,32 @@ func TestDrainLostHost(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A drained host is still booting when the operator reactivates it. The command waits for its agent.
+func TestReactivateDuringBoot(t *testing.T) {
+	t.Parallel()
+	master := start(t, "master", "--work_dir="+processtest.TempDir(t), "--agent_ping_timeout=1secs", "--max_agent_ping_timeouts=3")
+	agent := start(t, "agent", "--master="+master.address, "--work_dir="+processtest.TempDir(t), "--hostname=attic")
+	master.awaitAgents(1)
+	awaitStoredIDs(t, agent)
+	n := night{t, []string{"MESOS_MASTER=" + master.address}}
+	if drained := n.troupe("drain", "attic"); drained.status != 0 {
+		t.Fatal(drained)
+	}
+	agent.kill(syscall.SIGKILL)
+	eventually(t, "the agent is unreachable", func() error {
+		if !strings.Contains(n.troupe("agents", "--state=unreachable").stdout, "attic") {
+			return errors.New("it is not listed")
+		}
+		return nil
+	})
+	var reactivating sync.WaitGroup
+	reactivating.Go(func() {
+		if got := n.troupe("reactivate", "attic"); got.status != 0 || !strings.Contains(n.troupe("agents", "--state=active").stdout, "attic") {
+			t.Errorf("the agent is not active: %v", got)
+		}
+	})
+	defer reactivating.Wait()
+	agent.restart()
 }

@@ -93,9 +93,20 @@ func chooseToDrain(ctx context.Context, leader cli.Endpoint, words []string, gon
 		chosen, err = chooseAgents(ctx, leader, words)
 		return chosen, nil, err
 	}
+	listed, err := chooseListed(ctx, leader, words)
+	absent = map[string]bool{}
+	for _, a := range listed {
+		chosen = append(chosen, a.agent)
+		absent[agentID(a.agent)] = a.Active == nil || a.state() == disconnected
+	}
+	return chosen, absent, err
+}
+
+// chooseListed is like chooseAgents, but includes unreachable agents.
+func chooseListed(ctx context.Context, leader cli.Endpoint, words []string) ([]listedAgent, error) {
 	listed, err := listedAgents(ctx, leader)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	registered := map[string]bool{} // by hostname
 	for _, a := range listed {
@@ -103,18 +114,12 @@ func chooseToDrain(ctx context.Context, leader cli.Endpoint, words []string, gon
 			registered[a.GetAgentInfo().GetHostname()] = true
 		}
 	}
-	listed, err = cli.Choose("agent", listed, func(a listedAgent) []string {
+	return cli.Choose("agent", listed, func(a listedAgent) []string {
 		if a.state() == unreachable && registered[a.GetAgentInfo().GetHostname()] {
 			return []string{agentID(a.agent)} // The hostname means the host's current agent.
 		}
 		return namesOfAgent(a.agent)
 	}, words)
-	absent = map[string]bool{}
-	for _, a := range listed {
-		chosen = append(chosen, a.agent)
-		absent[agentID(a.agent)] = a.Active == nil || a.state() == disconnected
-	}
-	return chosen, absent, err
 }
 
 func markGone(a *agent) *masterv1.Call {
@@ -182,22 +187,23 @@ func markGoneIfLost(ctx context.Context, leader cli.Endpoint, a *agent) error {
 }
 
 func newDeactivateCommand() *cobra.Command {
-	return agentCommand("deactivate", "Stop offering agents' resources; running tasks continue", "deactivated", func(id *mesos.AgentID) *masterv1.Call {
+	return agentCommand("deactivate", "Stop offering agents' resources; running tasks continue", "deactivated", chooseAgents, func(id *mesos.AgentID) *masterv1.Call {
 		return &masterv1.Call{Type: masterv1.Call_DEACTIVATE_AGENT.Enum(), DeactivateAgent: &masterv1.Call_DeactivateAgent{AgentId: id}}
 	})
 }
 
 func newReactivateCommand() *cobra.Command {
-	return agentCommand("reactivate", "Offer resources of deactivated or drained agents again", "active", func(id *mesos.AgentID) *masterv1.Call {
+	return agentCommand("reactivate", "Offer resources of deactivated or drained agents again", "active", awaitAgents, func(id *mesos.AgentID) *masterv1.Call {
 		return &masterv1.Call{Type: masterv1.Call_REACTIVATE_AGENT.Enum(), ReactivateAgent: &masterv1.Call_ReactivateAgent{AgentId: id}}
 	})
 }
 
 // agentCommand returns a command that makes one call for each agent.
-func agentCommand(name, short, becomes string, call func(*mesos.AgentID) *masterv1.Call) *cobra.Command {
+func agentCommand(name, short, becomes string, choose func(context.Context, cli.Endpoint, []string) ([]*agent, error),
+	call func(*mesos.AgentID) *masterv1.Call) *cobra.Command {
 	command := &cobra.Command{Use: name + " AGENT...", Short: short, Args: cli.Arguments(1, cli.Any, "ids or hostnames of agents")}
 	cli.AtLeader(command, flags.On(command.Flags()), agentNames, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
-		chosen, err := chooseAgents(command.Context(), leader, args)
+		chosen, err := choose(command.Context(), leader, args)
 		if err != nil {
 			return err
 		}
@@ -217,6 +223,31 @@ func chooseAgents(ctx context.Context, leader cli.Endpoint, words []string) ([]*
 		return nil, err
 	}
 	return cli.Choose("agent", all, namesOfAgent, words)
+}
+
+// returnTimeout is how long a command waits for an agent whose host is booting.
+const returnTimeout = time.Minute
+
+// awaitAgents is like chooseAgents, but waits for those that are unreachable or recovering. Masters reactivate only
+// registered agents.
+func awaitAgents(ctx context.Context, leader cli.Endpoint, words []string) (chosen []*agent, err error) {
+	defer cli.ShowActivity(func() string { return "waiting for the agent to register" })()
+	for began := time.Now(); ; {
+		listed, err := chooseListed(ctx, leader, words)
+		at := slices.IndexFunc(listed, func(a listedAgent) bool { return a.Active == nil })
+		switch {
+		case err != nil || at < 0:
+			for _, a := range listed {
+				chosen = append(chosen, a.agent)
+			}
+			return chosen, err
+		case time.Since(began) > returnTimeout:
+			return nil, cli.Refused(fmt.Errorf("agent %s is still %s after %v; start troupe-agent on its host, and repeat the command",
+				hosts([]*agent{listed[at].agent}), listed[at].state(), returnTimeout))
+		case !sleep.For(ctx, changeInterval):
+			return nil, context.Cause(ctx)
+		}
+	}
 }
 
 // agentNamed returns the only agent with an ID or hostname.
