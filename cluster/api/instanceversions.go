@@ -27,7 +27,7 @@ func (m *Master) awaitVersions(w http.ResponseWriter, r *http.Request, framework
 	defer cancel()
 	for {
 		versions := m.versions(r.Context(), framework)
-		versions.Quotas = m.quotasFor(access.Rights(r))
+		versions.Quotas, versions.DeactivatedAgents = m.quotasFor(access.Rights(r)), m.view.DeactivatedAgents()
 		digest := digestOf(versions, m.namedVolumes(access.Rights(r), framework))
 		if digest != r.Header.Get(calls.DigestHeader) || !sleep.UntilNext(waiting, digestInterval) {
 			w.Header().Set(calls.DigestHeader, digest)

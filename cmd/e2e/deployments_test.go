@@ -84,6 +84,7 @@ func TestReleasesAndCanaries(t *testing.T) {
 	expect(0, "canaries ready", "apply", file)
 	expect(5, "troupe app promote /shop/web", "app", "scale", "/shop/web", "3")
 	expect(0, "canaries ready", "app", "scale", "--force", "/shop/web", "3")
+	expect(0, "4 of 3 instances running", "app", "show", "/shop/web") // The running version has grown.
 	expect(0, "running, 3 of 3", "app", "promote", "/shop/web")
 	expect(0, "4\n", "execute", "--app=/shop/web", "--command=echo $BUILD")
 	expect(0, "nothing to change", "plan", file)

@@ -1562,9 +1562,11 @@ type ClusterVersions struct {
 	// The versions of the other registered agents, by ID.
 	OtherAgents map[string]string `protobuf:"bytes,4,rep,name=other_agents,json=otherAgents" json:"other_agents,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The roles with a quota, sorted. They are part of this response because services wait for its changes.
-	Quotas        []*RoleQuota `protobuf:"bytes,5,rep,name=quotas" json:"quotas,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Quotas []*RoleQuota `protobuf:"bytes,5,rep,name=quotas" json:"quotas,omitempty"`
+	// The IDs of the deactivated agents, sorted. Like the quotas, they are here because services wait for changes.
+	DeactivatedAgents []string `protobuf:"bytes,6,rep,name=deactivated_agents,json=deactivatedAgents" json:"deactivated_agents,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *ClusterVersions) Reset() {
@@ -1628,6 +1630,13 @@ func (x *ClusterVersions) GetOtherAgents() map[string]string {
 func (x *ClusterVersions) GetQuotas() []*RoleQuota {
 	if x != nil {
 		return x.Quotas
+	}
+	return nil
+}
+
+func (x *ClusterVersions) GetDeactivatedAgents() []string {
+	if x != nil {
+		return x.DeactivatedAgents
 	}
 	return nil
 }
@@ -3176,13 +3185,14 @@ const file_local_quorum_proto_rawDesc = "" +
 	"\x0evolumes_synced\x18G \x01(\v2\x1a.troupe.wire.VolumesSyncedH\x00R\rvolumesSyncedB\b\n" +
 	"\x06answer\",\n" +
 	"\fListVersions\x12\x1c\n" +
-	"\tframework\x18\x01 \x01(\tR\tframework\"\xd4\x02\n" +
+	"\tframework\x18\x01 \x01(\tR\tframework\"\x83\x03\n" +
 	"\x0fClusterVersions\x125\n" +
 	"\aservers\x18\x01 \x03(\v2\x1b.troupe.local.ServerVersionR\aservers\x12#\n" +
 	"\rusual_version\x18\x02 \x01(\tR\fusualVersion\x12!\n" +
 	"\fusual_agents\x18\x03 \x01(\rR\vusualAgents\x12Q\n" +
 	"\fother_agents\x18\x04 \x03(\v2..troupe.local.ClusterVersions.OtherAgentsEntryR\votherAgents\x12/\n" +
-	"\x06quotas\x18\x05 \x03(\v2\x17.troupe.local.RoleQuotaR\x06quotas\x1a>\n" +
+	"\x06quotas\x18\x05 \x03(\v2\x17.troupe.local.RoleQuotaR\x06quotas\x12-\n" +
+	"\x12deactivated_agents\x18\x06 \x03(\tR\x11deactivatedAgents\x1a>\n" +
 	"\x10OtherAgentsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc9\x01\n" +

@@ -15,6 +15,8 @@ import (
 //
 //   - A change that is based on an untried version, such as scaling it, gets the gates again (isNewVersion).
 //   - If the deployment ends early and no change continues it, the app gets its running version back (undo).
+//
+// Scaling and restarts must not wait for a promotion, so they also apply to the running version (changeRunningVersions).
 
 // isUntried reports whether a stored definition was planned after a gate and has never been the running one.
 func (m *Marathon) isUntried(definition *pb.App) bool {
@@ -51,6 +53,43 @@ func (m *Marathon) running(id string) *pb.App {
 		return a.current()
 	}
 	return nil
+}
+
+// changeRunningVersions applies changes that only scale or restart an untried version to the running one, too. It adds a first
+// step for them to a planned deployment that has canaries. A release ends by itself, so they can wait for it.
+func (m *Marathon) changeRunningVersions(s *framework.Session, d *pb.Deployment, changes []change) {
+	if !slices.ContainsFunc(d.Steps, func(step *pb.Step) bool { return step.Actions[0].GetAction() == canaryApplication }) {
+		return
+	}
+	first := &pb.Step{}
+	for _, c := range changes {
+		running := m.running(c.id)
+		if running == nil || c.after == nil || c.unchanged() || !m.isUntried(c.before) || !sameConfiguration(c.before, c.after) {
+			continue
+		}
+		now := change{id: c.id, before: running, after: proto.CloneOf(running), restart: c.restart}
+		if instances := c.after.GetInstances(); instances != c.before.GetInstances() && !running.GetEveryAgent() && (instances <= 1 || !exclusive(running)) {
+			setInstances(now.after, instances)
+		}
+		if !now.unchanged() {
+			m.apply(now, m.version(s))
+			m.makeCurrent(s, m.apps.Get(c.id))
+			first.Actions = append(first.Actions, action(kindOf(now), c.id))
+		}
+	}
+	if len(first.Actions) > 0 {
+		d.Steps = slices.Insert(d.Steps, 0, first)
+		d.TotalSteps = new(int32(len(d.Steps)))
+	}
+}
+
+// precedesGate reports whether a current action is one of changeRunningVersions. Only then has an app a second update.
+func (m *Marathon) precedesGate(d *deployment, current *pb.Action) bool {
+	plan := d.record.GetDeployment()
+	if plan.GetCurrentStep() != 1 || !moves(current) || !m.isUntried(m.apps.Get(current.GetApp()).definition()) {
+		return false
+	}
+	return hasAction(plan.Steps[1:], scaleApplication, current.GetApp()) || hasAction(plan.Steps[1:], restartApplication, current.GetApp())
 }
 
 // markUntried marks the versions that a deployment starts after its first gate.

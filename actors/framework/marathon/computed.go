@@ -121,7 +121,7 @@ func dropUnusedPolicies(a *pb.App) {
 
 // scalingNotes explains the number of an app's instances; nil if only clients determine it.
 func (m *Marathon) scalingNotes(s *framework.Session, a *app) []*pb.ScalingNote {
-	return slices.Concat(a.coverageNotes(), a.autoscaleNotes(), m.priorityNotes(s, a))
+	return slices.Concat(m.coverageNotes(a), a.autoscaleNotes(), m.priorityNotes(s, a))
 }
 
 func scalingNote(kind, text, advice string) *pb.ScalingNote {

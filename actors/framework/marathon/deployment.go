@@ -116,6 +116,7 @@ func (m *Marathon) deploy(s *framework.Session, changes []change, group string, 
 		m.keep(a)
 	}
 	record := &pb.DeploymentRecord{Deployment: d, MinRunningTimes: minimums}
+	m.changeRunningVersions(s, d, changes)
 	d.Version = new(m.version(s))
 	for n, c := range all {
 		if c.unchanged() {
@@ -228,6 +229,7 @@ func (m *Marathon) begin(s *framework.Session, of *deployment, step int) {
 	m.sendStepEvent(s, "deployment_info", d)
 	for _, action := range d.GetCurrentActions() {
 		switch {
+		case m.precedesGate(of, action):
 		case moves(action):
 			m.makeCurrent(s, m.apps.Get(action.GetApp()))
 		case action.GetAction() == releaseApplication:
@@ -248,6 +250,9 @@ func (m *Marathon) makeCurrent(s *framework.Session, a *app) {
 	if configurationOf(before) != configurationOf(next) { // It has changed, or a restart was requested.
 		a.vacant, a.record.Failures = nil, nil
 		m.resumeQueue(a)
+		if a.coverage != nil && m.versions != nil { // The report of a recent deactivation can take some seconds.
+			m.restartInventory(s)
+		}
 	}
 	if before == nil || !sameConfiguration(before, next) {
 		m.sendHealthCheckEvents(s, before, next)
@@ -309,6 +314,8 @@ func (m *Marathon) isIncomplete(d *deployment, action *pb.Action) bool {
 		return !m.covers(a)
 	case slices.ContainsFunc(count, func(i *instance) bool { return i.stale(current) }):
 		return true
+	case action.GetAction() == scaleApplication && m.precedesGate(d, action): // Its earlier definition is already scaled.
+		return isScaling(count, current, 0)
 	case action.GetAction() == scaleApplication:
 		return isScaling(count, current, d.had[a.id()])
 	}

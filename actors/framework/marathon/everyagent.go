@@ -72,10 +72,11 @@ func (m *Marathon) coverAgents(s *framework.Session, a *app) (launch int, kill [
 		agent := i.agent.id.GetValue()
 		occupied[agent] = true // The agent of an unreachable instance can be offered before the instance is reported.
 		if i.state != mesos.TaskState_TASK_UNREACHABLE {
-			reachable[agent], stable = true, stable && i.ready()
+			reachable[agent], stable = true, stable && (i.ready() || m.isDeactivated(agent))
 		}
 		switch stale := i.stale(current); {
 		case i.record.GetKilling():
+		case stale && m.isDeactivated(agent): // It could not be replaced.
 		case stale && replace && i.ready():
 			outdated = append(outdated, i)
 		case stale && replace, !stale && served[agent]:
@@ -85,7 +86,7 @@ func (m *Marathon) coverAgents(s *framework.Session, a *app) (launch int, kill [
 		}
 	}
 	m.findUncovered(a, occupied)
-	if stable && !a.awaitsUpdatingAgent() {
+	if stable && !m.awaitsUpdatingAgent(a) {
 		kill = append(kill, m.updateNextAgent(a, outdated)...)
 	}
 	launch = a.coverage.uncovered.Len()
@@ -113,8 +114,14 @@ func (m *Marathon) findUncovered(a *app, occupied map[string]bool) {
 
 // awaitsUpdatingAgent reports whether an update has stopped an instance whose replacement was not launched yet. The
 // update must not continue then: a version that fits nowhere would stop all instances.
-func (a *app) awaitsUpdatingAgent() bool {
-	return a.coverage.uncovered.Has(a.record.GetUpdatingAgent())
+func (m *Marathon) awaitsUpdatingAgent(a *app) bool {
+	return a.coverage.uncovered.Has(a.record.GetUpdatingAgent()) && !m.isDeactivated(a.record.GetUpdatingAgent())
+}
+
+// isDeactivated reports whether the masters have reported that they don't offer an agent.
+func (m *Marathon) isDeactivated(agent string) bool {
+	_, found := slices.BinarySearch(m.versions.GetDeactivatedAgents(), agent)
+	return found
 }
 
 // updateNextAgent selects the agent of the first outdated instance, and returns the outdated instances there.
@@ -132,7 +139,7 @@ func (m *Marathon) updateNextAgent(a *app, outdated []*instance) []*instance {
 
 // covers reports whether the deployment of an app with everyAgent is complete. Full and lost agents don't delay it.
 func (m *Marathon) covers(a *app) bool {
-	if a.coverage == nil || !m.inventory.complete || a.awaitsUpdatingAgent() {
+	if a.coverage == nil || !m.inventory.complete || m.awaitsUpdatingAgent(a) {
 		return false
 	}
 	current := a.current()
@@ -187,11 +194,17 @@ func (a *app) uncoveredTrouble() *trouble.Trouble {
 	}
 }
 
-func (a *app) coverageNotes() []*pb.ScalingNote {
+func (m *Marathon) coverageNotes(a *app) []*pb.ScalingNote {
 	if a.coverage == nil {
 		return nil
 	}
 	notes := []*pb.ScalingNote{scalingNote("every_agent", "it runs on every agent that its constraints allow", "")}
+	for _, i := range a.instances {
+		if m.isDeploying(a.id()) && i.stale(a.current()) && m.isDeactivated(i.agent.id.GetValue()) {
+			notes = append(notes, scalingNote("agent_deactivated", "its update waits for "+i.agent.host+", which is deactivated and keeps the old instance",
+				"Reactivate or drain that agent."))
+		}
+	}
 	switch {
 	case a.current().GetInstances() == 0:
 		notes = append(notes, scalingNote("no_agents", "no such agent has been offered", "Compare its constraints with the agents' attributes: troupe agents"))

@@ -237,6 +237,19 @@ func (v *OfMaster) AgentVersions(usual string) (count uint32, others map[string]
 	return count, others
 }
 
+// DeactivatedAgents returns the sorted IDs of the registered agents that an operator has deactivated or drained.
+func (v *OfMaster) DeactivatedAgents() (ids []string) {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	for node := range v.agents.Read {
+		if node.fact.GetDeactivated() {
+			ids = append(ids, node.fact.GetAgent().GetId().GetValue())
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
 // AgentPID returns the address of a registered agent, or "".
 func (v *OfMaster) AgentPID(id string) string { return v.agentFact(id).GetPid() }
 
