@@ -48,7 +48,7 @@ type scaler struct {
 
 	pending uint64 // correlation of the unanswered measurement; 0 if there is none
 	counted int32  // number of instances whose usage it reads
-	warming bool   // There are other instances, whose usage doesn't count yet.
+	warming bool   // There are instances that have not been ready for a minute.
 	skipped string // why it doesn't read the URL
 
 	load         string // describes the last measurement
@@ -167,19 +167,20 @@ func (m *Marathon) measureDue(s *framework.Session, msg *pb.MeasureDue) {
 }
 
 // warmInstances counts a round for the ready instances, and returns the tasks whose usage counts. Instances often use
-// more while they start, which must not start even more of them.
+// more while they start, which must not start even more of them. One that has become unhealthy still counts, because it may
+// be overloaded.
 func (sc *scaler) warmInstances(a *app) (tasks []string) {
 	before := sc.ready
 	sc.ready, sc.warming = make(map[string]int, len(before)), false
 	for _, i := range active(a.instances) {
-		if i.ready() {
+		if i.ready() || i.runs() && !i.record.GetKilling() && i.hasFailedCheck() {
 			sc.ready[i.taskID] = before[i.taskID] + 1
 		}
-		if sc.ready[i.taskID] > warmUpRounds {
+		warm := sc.ready[i.taskID] > warmUpRounds
+		if warm {
 			tasks = append(tasks, i.taskID)
-		} else if !i.record.GetKilling() {
-			sc.warming = true
 		}
+		sc.warming = sc.warming || !(warm && i.ready()) && !i.record.GetKilling()
 	}
 	return tasks
 }

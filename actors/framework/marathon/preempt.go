@@ -201,7 +201,7 @@ func (m *Marathon) nextClaimant(s *framework.Session) (next *demand, others bool
 	for _, d := range waiting {
 		// An app that has just launched an instance may find room for more.
 		if d.priority() <= lowest || now.Before(d.attempts.next) || now.Sub(d.offers.lastUsed) < preemptionInterval ||
-			now.Sub(d.since) < preemptAfter || now.Sub(d.until) < preemptAfter {
+			now.Sub(d.since) < preemptAfter || now.Sub(d.until) < preemptAfter || d.app != nil && d == d.app.queue && d.app.preemptedInVain(now) {
 			continue
 		}
 		others = next != nil
@@ -210,6 +210,14 @@ func (m *Marathon) nextClaimant(s *framework.Session) (next *demand, others bool
 		}
 	}
 	return next, others
+}
+
+// preemptedInVain reports whether an app has recently preempted an instance, and its own instances have failed since.
+func (a *app) preemptedInVain(now time.Time) bool {
+	last := a.record.GetLastPreemption()
+	at := parseMoment(last.GetTimestamp())
+	return last != nil && last.GetAppId() == a.id() && now.Sub(at.time()).Abs() < pauseAfterFailure &&
+		a.record.LastFailure.GetVersion() == a.current().GetVersion() && parseMoment(a.record.LastFailure.GetTimestamp()) >= at
 }
 
 // preemptFor claims agents for the waiting tasks of a demand.
@@ -293,6 +301,10 @@ func (m *Marathon) priorityNotes(s *framework.Session, a *app) (notes []*pb.Scal
 		notes = append(notes, scalingNote("preemption_failed",
 			fmt.Sprintf("the room that was made on %s was not offered; the next attempt is at %s", a.queue.attempts.failedOn, timeText(a.queue.attempts.next)),
 			"Another framework took the room, the role's quota is used up, or the agent is deactivated: troupe roles, troupe agents"))
+	case waits && a.preemptedInVain(s.Now()):
+		next := parseMoment(a.record.LastPreemption.GetTimestamp()).time().Add(pauseAfterFailure)
+		notes = append(notes, scalingNote("preemption_paused", "an instance has failed since its last preemption; the next one is possible at "+timeText(next),
+			"A change of the app ends the pause."))
 	case waits && a.queue.recentAttempts().noVictims && a.priority() > 0:
 		notes = append(notes, scalingNote("no_victims", "stopping instances with lower priorities would not make room on any suitable agent", ""))
 	}

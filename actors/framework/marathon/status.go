@@ -83,7 +83,7 @@ func tallyOf(instances []*instance) tally {
 		if i.record.GetKilling() {
 			t.killing++
 		}
-		if i.made.healthChecks == 0 {
+		if i.made.healthChecks == 0 || i.state == mesos.TaskState_TASK_UNREACHABLE { // Its last results are outdated.
 			continue
 		}
 		if i.healthy() {
