@@ -201,6 +201,25 @@ func TestWhyApp(t *testing.T) {
 	why(`"cause": "suspended"`, nil, "--json", "/idle")
 	why("app /web: 1 of 1 instances are running.\n", nil, "/web")
 	why("App '/none' does not exist", nil, "/none")
+	why("app /fragile: ", nil, "fragile") // Its tasks have this name, too.
+	why("The task is TASK_RUNNING", nil, "web.instance-")
+
+	// An update that needs the port of the old instance, and one that would not fit without it either.
+	const port = 31100
+	file := filepath.Join(work, "fixed.json")
+	apply := func(cpus float64, args ...string) string {
+		write(t, file, fmt.Sprintf(`{"id":"/fixed","cmd":"exec sleep 1000","cpus":%v,"mem":32,"requirePorts":true,"portDefinitions":[{"port":%d}]}`, cpus, port))
+		return troupe(t, []string{"MESOS_MASTER=" + master.address}, append(args, file)...).String()
+	}
+	apply(0.1, "apply")
+	if got := apply(1000, "plan"); !strings.Contains(got, "1 instance is replaced") || strings.Contains(got, "upgradeStrategy") {
+		t.Errorf("plan of an app that is too large: %s", got)
+	}
+	needed := fmt.Sprintf("the new instance needs the port %d of the old instance fixed.instance-", port)
+	if got := apply(0.2, "apply", "--detach"); !strings.Contains(got, needed) || !strings.Contains(got, "upgradeStrategy") {
+		t.Errorf("plan of an app with a fixed port: %s", got)
+	}
+	why(needed, nil, "/fixed")
 
 	// Credentials are only sent to the specified Marathon, not to any framework with that name.
 	marathon.kill(syscall.SIGTERM)

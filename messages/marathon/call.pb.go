@@ -1215,9 +1215,11 @@ type PlannedChange struct {
 	// Number of existing instances that are replaced, because they have another configuration.
 	Replaced int32 `protobuf:"varint,6,opt,name=replaced" json:"replaced,omitempty"`
 	// The apps whose releases run first, and the number of canaries.
-	Releases      []string        `protobuf:"bytes,20,rep,name=releases" json:"releases,omitempty"`
-	Canaries      int32           `protobuf:"varint,21,opt,name=canaries" json:"canaries,omitempty"`
-	Volumes       []*VolumeEffect `protobuf:"bytes,22,rep,name=volumes" json:"volumes,omitempty"`
+	Releases []string        `protobuf:"bytes,20,rep,name=releases" json:"releases,omitempty"`
+	Canaries int32           `protobuf:"varint,21,opt,name=canaries" json:"canaries,omitempty"`
+	Volumes  []*VolumeEffect `protobuf:"bytes,22,rep,name=volumes" json:"volumes,omitempty"`
+	// The fixed ports of the app that load balancers have, as host:port.
+	BalancerPorts []string `protobuf:"bytes,23,rep,name=balancer_ports,json=balancerPorts" json:"balancer_ports,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1311,6 +1313,13 @@ func (x *PlannedChange) GetCanaries() int32 {
 func (x *PlannedChange) GetVolumes() []*VolumeEffect {
 	if x != nil {
 		return x.Volumes
+	}
+	return nil
+}
+
+func (x *PlannedChange) GetBalancerPorts() []string {
+	if x != nil {
+		return x.BalancerPorts
 	}
 	return nil
 }
@@ -2978,7 +2987,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x06DELETE\x10\x03\x12\v\n" +
 	"\aRESTART\x10\x04\"G\n" +
 	"\vAppsPlanned\x128\n" +
-	"\achanges\x18\x01 \x03(\v2\x1e.troupe.marathon.PlannedChangeR\achanges\"\xc4\x02\n" +
+	"\achanges\x18\x01 \x03(\v2\x1e.troupe.marathon.PlannedChangeR\achanges\"\xeb\x02\n" +
 	"\rPlannedChange\x12,\n" +
 	"\x06before\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x06before\x12*\n" +
 	"\x05after\x18\x02 \x01(\v2\x14.troupe.marathon.AppR\x05after\x12\x18\n" +
@@ -2990,7 +2999,8 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\breplaced\x18\x06 \x01(\x05R\breplaced\x12\x1a\n" +
 	"\breleases\x18\x14 \x03(\tR\breleases\x12\x1a\n" +
 	"\bcanaries\x18\x15 \x01(\x05R\bcanaries\x127\n" +
-	"\avolumes\x18\x16 \x03(\v2\x1d.troupe.marathon.VolumeEffectR\avolumes\"f\n" +
+	"\avolumes\x18\x16 \x03(\v2\x1d.troupe.marathon.VolumeEffectR\avolumes\x12%\n" +
+	"\x0ebalancer_ports\x18\x17 \x03(\tR\rbalancerPorts\"f\n" +
 	"\fVolumeEffect\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +

@@ -107,7 +107,8 @@ func (m *Marathon) planned(s *framework.Session, changes []change) *pb.AppsPlann
 	for _, c := range changes {
 		planned.Changes = append(planned.Changes, &pb.PlannedChange{
 			Before: c.before, After: c.after, Same: c.unchanged(), Restart: c.before != nil && kindOf(c) == restartApplication, Replaced: m.replaced(c),
-			Unfinished: c.before != nil && (m.locks[c.id] != nil || m.app(c.id).fails() || m.app(c.id).queue.failedRecently(s)),
+			Unfinished:    c.before != nil && (m.locks[c.id] != nil || m.app(c.id).fails() || m.app(c.id).queue.failedRecently(s)),
+			BalancerPorts: m.balancerPorts(s, c.after),
 		})
 	}
 	m.addPlannedGates(planned.Changes, changes)

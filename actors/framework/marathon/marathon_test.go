@@ -605,6 +605,9 @@ func (w *world) see(effects actortest.Effects) {
 			for _, change := range msg.Changes {
 				fmt.Fprintf(&w.out, "%s: same %t, restart %t, %d replaced, %d -> %d instances, since %s\n", change.After.GetId(), change.Same, change.Restart,
 					change.Replaced, change.Before.GetInstances(), change.After.GetInstances(), change.Before.GetVersionInfo().GetLastConfigChangeAt())
+				for _, address := range change.BalancerPorts {
+					fmt.Fprintln(&w.out, "  a balancer has", address)
+				}
 				for _, effect := range change.Volumes {
 					fmt.Fprintf(&w.out, "  %s (warning: %t)\n", effect.Text, effect.Warning)
 				}

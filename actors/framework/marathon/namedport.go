@@ -52,6 +52,16 @@ func namedPorts(definition *pb.App, offer *mesos.Offer) (named []int32) {
 	return named
 }
 
+// balancerPorts returns the fixed ports of a definition that load balancers have, as host:port.
+func (m *Marathon) balancerPorts(s *framework.Session, definition *pb.App) (taken []string) {
+	for _, mapping := range definition.GetContainer().GetPortMappings() {
+		if number := mapping.GetHostPort(); number != 0 && mapping.GetProtocol() != "udp" {
+			taken = append(taken, m.ingress.Listeners(s.Now(), number)...)
+		}
+	}
+	return taken
+}
+
 // lacksPorts reports whether the named ports or the addresses of an app are known to be unavailable on an agent.
 func (m *Marathon) lacksPorts(s *framework.Session, d *demand, offer *mesos.Offer, named []int32) bool {
 	if d.purpose == forInstances && slices.ContainsFunc(d.app.refusals, func(r portRefusal) bool {

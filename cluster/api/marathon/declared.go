@@ -51,6 +51,9 @@ func (g *Gateway) plan(w http.ResponseWriter, r *http.Request, _ []string) {
 		if len(change.Volumes) > 0 {
 			list[i]["volumes"] = effectsJSON(change.Volumes)
 		}
+		if len(change.BalancerPorts) > 0 {
+			list[i]["balancerPorts"] = change.BalancerPorts
+		}
 		if change.Before != nil {
 			list[i]["before"], list[i]["versionInfo"] = declaredJSON(change.Before), objectOf(change.Before.GetVersionInfo())
 		}

@@ -131,6 +131,8 @@ func (r *reader) read(from source, node *yaml.Node, above string) error {
 		return r.add(from, node, above, pod, (&marathon.Pod{}).ProtoReflect().Descriptor())
 	case has("schedule", "parents"):
 		return r.add(from, node, above, job, (&chronos.Job{}).ProtoReflect().Descriptor())
+	case has("name") && has("command", "container", "arguments") && !has("id"):
+		return from.errorf(node, `job %s has neither a schedule nor parents; to run it once, now, set schedule: "R1//P"`, member(node, "name").Value)
 	case has(groupParts...), has(roleParts...), has(groupAccess):
 		return r.readGroup(from, node, above)
 	case has("cmd", "args", "container", "instances"):
@@ -236,7 +238,8 @@ func (r *reader) add(from source, node *yaml.Node, above, kind string, as protor
 	} else if above != "/" {
 		markGroup(fields, above)
 	}
-	r.found.all = append(r.found.all, definition{kind: kind, id: id, fields: fields, source: from, node: node})
+	one := definition{kind: kind, id: id, fields: fields, source: from, node: node}
+	r.found.all, r.found.ignored = append(r.found.all, one), append(r.found.ignored, one.likelyMistakes()...)
 	return nil
 }
 
@@ -311,9 +314,12 @@ func (r *reader) value(from source, node *yaml.Node, field protoreflect.FieldDes
 }
 
 // isText reports whether the values of a field are texts: also those of environment variables, and the members of
-// constraints.
+// constraints. Other fields without a fixed type, such as the limits of resources, can be numbers.
 func isText(field protoreflect.FieldDescriptor) bool {
-	return field != nil && (field.Kind() == protoreflect.StringKind || field.Message() != nil && field.Message().FullName().Parent() == "google.protobuf")
+	if field == nil || field.Message() == nil {
+		return field != nil && field.Kind() == protoreflect.StringKind
+	}
+	return field.Message().FullName().Parent() == "google.protobuf" && (field.IsList() || field.ContainingMessage().IsMapEntry())
 }
 
 func (r *reader) scalar(from source, node *yaml.Node, field protoreflect.FieldDescriptor) (any, error) {

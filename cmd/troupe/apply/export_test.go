@@ -1,16 +1,22 @@
 package apply
 
 import (
+	"encoding/json"
 	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"reflect"
 	"testing"
 
 	"github.com/spf13/pflag"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/messages/chronos"
+	"github.com/troupe-project/troupe/messages/marathon"
 )
 
 // arbitraryText returns a text of pieces that have a meaning in YAML or for variables.
@@ -94,6 +100,68 @@ func TestExportRoundTrip(t *testing.T) {
 		for _, c := range changes {
 			if c.isOne() {
 				t.Errorf("seed %d: %s: %q", seed, c.title(), c.Fields)
+			}
+		}
+	}
+}
+
+// exampleOf returns the JSON of a message with all its fields. Texts look like numbers, and fields without a fixed type have
+// the given value.
+func exampleOf(message protoreflect.MessageDescriptor, untyped any) map[string]any {
+	var valueOf func(field protoreflect.FieldDescriptor) any
+	valueOf = func(field protoreflect.FieldDescriptor) any {
+		switch kind := field.Kind(); {
+		case field.IsMap():
+			return map[string]any{"1": valueOf(field.MapValue())}
+		case kind == protoreflect.StringKind:
+			return "1.10"
+		case kind == protoreflect.BoolKind:
+			return true
+		case field.Message() == nil:
+			return json.Number("2")
+		case field.Message().FullName().Parent() != "google.protobuf":
+			return exampleOf(field.Message(), untyped)
+		case field.Message().Name() == "Struct":
+			return map[string]any{"text": "1", "value": untyped}
+		case field.Message().Name() == "ListValue":
+			return []any{"1"}
+		case field.IsList(), field.ContainingMessage().IsMapEntry():
+			return "1"
+		}
+		return untyped
+	}
+	fields := map[string]any{}
+	for i := range message.Fields().Len() {
+		field := message.Fields().Get(i)
+		if fields[field.JSONName()] = valueOf(field); field.IsList() {
+			fields[field.JSONName()] = []any{fields[field.JSONName()]}
+		}
+	}
+	return fields
+}
+
+// Every field of apps, pods and jobs has the same value and type after it was exported and read again.
+func TestExportEveryField(t *testing.T) {
+	for _, message := range []proto.Message{&marathon.App{}, &marathon.Pod{}, &chronos.Job{}} {
+		for _, untyped := range []any{json.Number("0.5"), "unlimited"} {
+			kind := message.ProtoReflect().Descriptor()
+			want, path := exampleOf(kind, untyped), filepath.Join(t.TempDir(), "all.yaml")
+			if err := writeDefinition(path, want); err != nil {
+				t.Fatal(err)
+			}
+			sources, err := readSources([]string{path}, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			var r reader
+			got, err := r.object(sources[0], sources[0].node, r.fieldsOf(sources[0], kind))
+			if err != nil {
+				t.Fatal(err)
+			}
+			for name := range want {
+				if !reflect.DeepEqual(got[name], want[name]) {
+					t.Errorf("%s of %s: got %#v, want %#v", name, kind.Name(), got[name], want[name])
+				}
 			}
 		}
 	}

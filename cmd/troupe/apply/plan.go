@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/diff"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/cmd/troupe/operator"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -227,7 +229,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 		return nil, errors.Join(wrong...)
 	}
 	var changes []change
-	writers := writersByVolume(services)
+	writers, agents := writersByVolume(services), sync.OnceValue(func() preflight.Agents { return preflight.ListAgents(ctx, p.marathon.Service) })
 	for i, service := range planned {
 		one := services[i]
 		c := change{Kind: one.kind, ID: one.id, definition: one, after: service.After, versionInfo: service.VersionInfo}
@@ -262,7 +264,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 				c.Action = scale
 			}
 		}
-		notes := slices.Concat([]string{c.Note}, apps.Gates(service, one.id), p.describeVolumes(&c, service.Volumes))
+		notes := slices.Concat([]string{c.Note}, apps.Gates(service, one.id), p.marathon.Obstacles(ctx, one.id, service, agents), p.describeVolumes(&c, service.Volumes))
 		c.Note, c.writers = strings.TrimPrefix(strings.Join(notes, "; "), "; "), writers.joinedBy(one, service.Before)
 		changes = append(changes, c)
 	}
@@ -330,6 +332,9 @@ func (p planner) planJobs(ctx context.Context, scheduled []definition) ([]change
 		}
 		if one.Next != 0 && c.isOne() {
 			c.Note = "runs next at " + time.UnixMilli(one.Next).Format(time.DateTime)
+		}
+		if former := c.formerGroup(); former != "" {
+			c.Note = "takes it from the group " + former + ", which requires --force"
 		}
 		if c.noteHidden(one.Before); !c.isOne() && !c.hidden {
 			continue

@@ -139,3 +139,51 @@ func TestMergedLabels(t *testing.T) {
 		t.Errorf("the labels are %v", labels)
 	}
 }
+
+// The file of one group doesn't take the job of another. A job without a group can be adopted.
+func TestJobOfAnotherGroup(t *testing.T) {
+	p, stop, err := planner{marathon: apps.DefineDeclared(flags.On(pflag.NewFlagSet("", pflag.ContinueOnError)), nil)}.offline()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stop()
+	for _, step := range []struct {
+		group   string
+		refused bool
+	}{{"/", false}, {"/prod", false}, {"/staging", true}, {"/", true}, {"/prod", false}} {
+		found, err := definitionsIn("shop.yaml", "{id: "+step.group+", jobs: [{name: dump, schedule: 30 2 * * *, command: dump}]}", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		changes, err := p.plan(t.Context(), found, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err = refuseTakeovers(changes); err == nil {
+			err = p.apply(t.Context(), io.Discard, changes)
+		}
+		if (err != nil) != step.refused || step.refused && !(strings.Contains(err.Error(), "name: dump-${var.env}") && strings.Contains(changes[0].Note, "group /prod")) {
+			t.Errorf("%s: %v, with the changes %v", step.group, err, changes)
+		}
+	}
+}
+
+func TestLikelyMistakes(t *testing.T) {
+	for text, want := range map[string]string{
+		"{id: a, cmd: a, labels: {TROUPE_DOMAINS: a}}":             "TROUPE_DOMAINS has no effect in Troupe; did you mean TROUPE_DOMAIN?",
+		"{id: a, cmd: a, labels: {troupe_domain: a}}":              "did you mean TROUPE_DOMAIN?",
+		"{id: a, cmd: a, labels: {TROUPE_DOMAIN: a, TROUPE_X: b}}": "",
+		"{name: a, command: a, schedule: ''}":                      "job a has an empty schedule",
+		"{name: a, command: a, schedule: '', parents: [b]}":        "",
+		"{jobs: [{name: a, container: {image: a}}]}":               "job a has neither a schedule nor parents",
+	} {
+		found, err := definitionsIn("shop.yaml", text, nil)
+		got := strings.Join(found.ignored, "\n")
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
+	}
+}

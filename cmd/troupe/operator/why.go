@@ -8,10 +8,12 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cluster/api/explain"
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
@@ -70,12 +72,18 @@ func newWhyCommand() *cobra.Command {
 	return command
 }
 
-// explainName explains everything with this name: a framework, a task, an agent, or otherwise an app or a job.
+// explainName explains everything with this name: a framework, a task, an agent or an app, or otherwise a job or the task
+// whose ID begins with it.
 func explainName(ctx context.Context, leader cli.Endpoint, marathons apps.Marathons, chronos jobs.Chronos, name string) ([]*explain.Explanation, error) {
 	var answer explain.Answer
 	err := leader.Get(ctx, "/explain?"+url.Values{"framework": {name}, "task": {name}, "agent": {name}}.Encode(), &answer)
-	var refused *cli.HTTPError
-	if !errors.As(err, &refused) || refused.Status != http.StatusNotFound {
+	// The tasks of the app /web have the name web.
+	if slices.ContainsFunc(answer.Explanations, func(e *explain.Explanation) bool { return e.About == "task" && e.ID == "" }) {
+		if app, _ := marathons.Explain(ctx, leader, name); app != nil {
+			answer.Explanations = append(answer.Explanations, app)
+		}
+	}
+	if rest.StatusOf(err) != http.StatusNotFound {
 		return answer.Explanations, err
 	}
 	app, without := marathons.Explain(ctx, leader, name)
@@ -85,6 +93,13 @@ func explainName(ctx context.Context, leader cli.Endpoint, marathons apps.Marath
 	job, withoutJob := chronos.Explain(ctx, name)
 	if job != nil {
 		return []*explain.Explanation{job}, nil
+	}
+	found, err := leader.FindTasks(ctx, "", name)
+	if several, is := errors.AsType[*cli.SeveralTasks](err); is && !several.SameName {
+		return nil, err
+	}
+	if len(found) > 0 && found[0].BeginsWith(name) && leader.Get(ctx, "/explain?"+url.Values{"task": {found[0].ID}}.Encode(), &answer) == nil {
+		return answer.Explanations, nil
 	}
 	return nil, cli.NotFound(fmt.Errorf("%s has no framework, task or agent %s, or its version does not support this command; "+
 		"tasks are known from their launch, so check the framework for earlier ones. For apps: %w. For jobs: %w", leader.Name(), name, without, withoutJob))

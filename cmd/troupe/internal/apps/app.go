@@ -294,6 +294,7 @@ type appFields struct {
 	HealthChecks                          []struct{ Protocol string }
 	Deployments                           []struct{ ID string }
 	Version                               string
+	VersionInfo                           struct{ LastConfigChangeAt string }
 	Names                                 shownNames   // on request
 	Domains                               shownDomains // on request
 	Container                             struct {

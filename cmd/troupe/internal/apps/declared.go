@@ -44,7 +44,7 @@ func (d Declared) Inside(client *http.Client) Declared {
 
 // DefineChanges defines the flags for changes.
 func (d *Declared) DefineChanges(set *flags.Set) {
-	d.force = set.Bool("force", false, "replace deployments that are in progress")
+	d.force = set.Bool("force", false, "replace deployments that are in progress, and take jobs from other groups")
 	d.detach = set.Bool("detach", false, "don't wait until the changes are complete")
 	d.rollback = set.Bool("rollback", false, "if new instances of an app fail, restore its last version that worked")
 	d.timeout = set.Duration("timeout", 10*time.Minute, "how long to wait without progress; 0: no limit")
@@ -58,6 +58,8 @@ type PlannedService struct {
 	Unfinished    bool           // An earlier change is incomplete.
 	VersionInfo   map[string]any // of the existing one
 	Volumes       []VolumeEffect
+	// BalancerPorts are the fixed ports of the app that load balancers have, as host:port.
+	BalancerPorts []string
 	gates         plannedGates
 }
 
@@ -229,6 +231,9 @@ func (c *Change) concludeOthers(ctx context.Context, failed *rollout) error {
 	}
 	return errors.Join(all...)
 }
+
+// IsForced reports whether the user has set --force.
+func (d Declared) IsForced() bool { return *d.force }
 
 // IsDetached reports whether the user doesn't want to wait.
 func (d Declared) IsDetached() bool { return *d.detach }

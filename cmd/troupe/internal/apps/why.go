@@ -113,6 +113,9 @@ func (p marathonAddress) explain(ctx context.Context, leader cli.Endpoint, id st
 			e.Summary = fmt.Sprintf("%d of %d instances are running, and %d %s to be launched.", app.TasksRunning, app.Instances, item.Count, map[bool]string{true: "waits", false: "wait"}[item.Count == 1])
 			item.explain(app, e)
 			preflight.ExplainShortage(ctx, leader, e, app.Demand)
+			if item.Delay.Overdue && item.VolumeProblem == "" {
+				p.explainBlockedUpdate(ctx, leader, app, e)
+			}
 			return e, nil
 		}
 	}

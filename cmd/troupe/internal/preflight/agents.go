@@ -3,6 +3,7 @@ package preflight
 import (
 	"context"
 	"errors"
+	"iter"
 	"slices"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
@@ -19,9 +20,11 @@ type agent struct {
 	ID, PID, Hostname string
 	Active            bool
 	Resources         struct {
+		Demand
 		GPUs  float64
 		Ports string
 	}
+	Used Demand `json:"used_resources"`
 }
 
 // ListAgents returns the agents of the service's cluster.
@@ -32,6 +35,27 @@ func ListAgents(ctx context.Context, service cli.Service) Agents {
 		return Agents{}
 	}
 	return Agents{leader.Access, listed.Slaves}
+}
+
+// AgentsAt returns the agents of a leading master.
+func AgentsAt(ctx context.Context, leader cli.Endpoint) Agents {
+	var listed struct{ Slaves []agent }
+	if leader.Get(ctx, "/slaves", &listed) != nil {
+		return Agents{}
+	}
+	return Agents{leader.Access, listed.Slaves}
+}
+
+// Free iterates over the IDs of the active agents, with the resources that no task uses.
+func (a Agents) Free() iter.Seq2[string, Demand] {
+	return func(yield func(string, Demand) bool) {
+		for _, one := range a.list {
+			total := one.Resources
+			if one.Active && !yield(one.ID, Demand{CPUs: total.CPUs - one.Used.CPUs, Mem: total.Mem - one.Used.Mem, Disk: total.Disk - one.Used.Disk}) {
+				return
+			}
+		}
+	}
 }
 
 // EnableGPUs is the advice for agents that don't offer the GPUs of their hosts.

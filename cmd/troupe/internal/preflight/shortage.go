@@ -16,6 +16,12 @@ type Demand struct {
 	CPUs, Mem, Disk float64
 }
 
+// Within reports whether the resources are sufficient for the demand.
+func (d Demand) Within(free Demand) bool {
+	const rounding = 0.0005 // Resources have three decimal places.
+	return d.CPUs <= free.CPUs+rounding && d.Mem <= free.Mem+rounding && d.Disk <= free.Disk+rounding
+}
+
 // ExplainShortage adds to the explanation of a waiting app or job which quota or other users keep its resources from it. Its
 // framework sees only offers, and can't know that. Earlier masters add nothing.
 func ExplainShortage(ctx context.Context, leader cli.Endpoint, e *explain.Explanation, d Demand) {

@@ -139,6 +139,16 @@ func (g *Ingress) serving(now time.Time) *pb.Balancer {
 	return nil
 }
 
+// Listeners returns host:port for each connected balancer that has a port.
+func (g *Ingress) Listeners(now time.Time, port int32) (addresses []string) {
+	for b := range g.balancers.Values() {
+		if at := b.last.Balancer; b.connected(now) && (at.GetHttpPort() == port || at.GetHttpsPort() == port) {
+			addresses = append(addresses, fmt.Sprint(at.GetHost(), ":", port))
+		}
+	}
+	return addresses
+}
+
 // Receive handles a request of a balancer, a response of the Certifier, or a timer.
 func (g *Ingress) Receive(s *framework.Session, out *journal.Journal, msg actors.Message) {
 	switch msg := msg.(type) {

@@ -1,0 +1,70 @@
+package apply
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/text"
+)
+
+// Marathon and Chronos accept some definitions that are rarely intended. This file finds them.
+
+// troupeLabels are the labels of apps that have an effect in Troupe.
+var troupeLabels = []string{marathon.DomainLabel, marathon.CertificateLabel, apps.AnonymousLabel, composeLabel, "TROUPE_MIN_RUNNING_TIME"}
+
+// likelyMistakes returns warnings about mistyped labels and an empty schedule.
+func (d definition) likelyMistakes() (warnings []string) {
+	labels, _ := d.fields["labels"].(map[string]any)
+	for _, name := range slices.Sorted(maps.Keys(labels)) {
+		if meant := text.Nearest(name, troupeLabels); meant != "" && meant != name {
+			warnings = append(warnings, fmt.Sprintf("%s: the label %s has no effect in Troupe; did you mean %s?", d.source.place(find(d.node, "/labels/"+name)), name, meant))
+		}
+	}
+	if schedule, _ := d.fields["schedule"].(string); d.kind == job && schedule == "" && len(listAt(d.fields, "parents")) == 0 {
+		warnings = append(warnings, fmt.Sprintf("%s: job %s has an empty schedule, so it runs once, immediately", d.place(), d.id))
+	}
+	return warnings
+}
+
+// groupOfJob returns the group in the fields of a job, as Chronos determines it.
+func groupOfJob(fields map[string]any) string {
+	for _, variable := range listAt(fields, "environmentVariables") {
+		if value, _ := field(variable, "value").(string); field(variable, "name") == groupVariable {
+			return path.Clean("/" + value)
+		}
+	}
+	return "/"
+}
+
+// formerGroup returns the group from which the change takes a job; empty if there is none. The names of jobs are unique in
+// the whole cluster, so one file for two groups would otherwise replace the job of the first.
+func (c change) formerGroup() string {
+	former := groupOfJob(c.before)
+	if c.Kind != job || former == "/" || former == groupOfJob(c.definition.fields) || former == path.Clean("/"+rights.HiddenValue) {
+		return ""
+	}
+	return former
+}
+
+// refuseTakeovers returns an error if the changes take jobs from other groups.
+func refuseTakeovers(changes []change) error {
+	var all []error
+	for _, c := range changes {
+		if former := c.formerGroup(); former != "" {
+			all = append(all, fmt.Errorf("%s belongs to the group %s, and the names of jobs are unique in the cluster. "+
+				"Put a variable into its name, such as `name: %s-${var.env}`, or use --force to move it to %s",
+				c.title(), cli.Printable(former), cli.Printable(c.ID), cli.Printable(groupOfJob(c.definition.fields))))
+		}
+	}
+	if all == nil {
+		return nil
+	}
+	return cli.Refused(errors.Join(all...))
+}
