@@ -149,6 +149,8 @@ type Config struct {
 	MinUnreachableTime time.Duration `json:",omitempty"`
 	// NoBackoffAfter is how long an instance must have run to be replaced without a delay when it exits; 0 means never.
 	NoBackoffAfter time.Duration `json:",omitempty"`
+	// KillGracePeriod is the time between SIGTERM and SIGKILL for apps and pods that set none; 0: the agent decides.
+	KillGracePeriod time.Duration `json:",omitempty"`
 	// PullBeforeUpdate makes agents pull new images before a deployment stops old instances.
 	PullBeforeUpdate bool `json:",omitempty"`
 	// ACMEDirectory is the URL at which the Certifier orders certificates for domains; empty means that it doesn't.

@@ -161,6 +161,9 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 			w.rename(t)
 		}
 		w.clock, _ = time.ParseDuration(argument(t, d, "at"))
+		if d.HasArg("kill_grace_period") {
+			w.settings.KillGracePeriod, _ = time.ParseDuration(argument(t, d, "kill_grace_period"))
+		}
 		if d.HasArg("no_backoff_after") {
 			w.settings.NoBackoffAfter, _ = time.ParseDuration(argument(t, d, "no_backoff_after"))
 		}

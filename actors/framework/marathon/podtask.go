@@ -42,7 +42,7 @@ func (m *Marathon) groupOf(
 		}
 		own, _ := taken.Find(resources.New(need...))
 		taken = taken.Subtract(own)
-		task := podTask(definition, container, id+"."+container.GetName()+"."+strconv.Itoa(n), ports, at)
+		task := m.config.podTask(definition, container, id+"."+container.GetName()+"."+strconv.Itoa(n), ports, at)
 		task.Resources = own.Protos()
 		listPortAccess(task, portsOf(definition)[at:at+len(its)], its)
 		version.Require(task, version.App.Level(definition, version.Agents))
@@ -63,7 +63,7 @@ func (m *Marathon) groupOf(
 }
 
 // podTask describes the task of one container. firstPort is the index of its first port in the pod's list.
-func podTask(a *pb.App, container *pb.PodContainer, id string, ports []int32, firstPort int) *mesos.TaskInfo {
+func (c Config) podTask(a *pb.App, container *pb.PodContainer, id string, ports []int32, firstPort int) *mesos.TaskInfo {
 	info := &mesos.TaskInfo{
 		Name: container.Name, TaskId: &mesos.TaskID{Value: &id},
 		Labels: scopedLabels(a, container.Labels, mountedFiles(a.Pod, container)), Command: &mesos.CommandInfo{Shell: new(false)},
@@ -81,7 +81,7 @@ func podTask(a *pb.App, container *pb.PodContainer, id string, ports []int32, fi
 		info.HealthCheck = executorsCheck(a, podHealthCheck(container.HealthCheck), ports)
 	}
 	info.Check = mesosCheck(&pb.App{Check: container.Check, Networks: a.Networks, Pod: a.Pod}, ports)
-	info.KillPolicy = killPolicy(container.Lifecycle.GetKillGracePeriodSeconds())
+	info.KillPolicy = c.killPolicy(container.Lifecycle.GetKillGracePeriodSeconds())
 	info.Discovery = discovery(a, ports, firstPort, firstPort+len(container.Endpoints))
 	return info
 }

@@ -3,6 +3,7 @@ package marathon
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -39,7 +40,8 @@ func (m *Marathon) taskOf(d *demand, i *instance, offer *mesos.Offer, taken reso
 	info.Command.Environment = m.config.environment(own, offer, id, ports, nil)
 	info.HealthCheck = mesosHealthCheck(definition, ports)
 	info.Check = mesosCheck(definition, ports)
-	info.KillPolicy = killPolicy(definition.GetTaskKillGracePeriodSeconds())
+	info.KillPolicy = m.config.killPolicy(definition.GetTaskKillGracePeriodSeconds())
+	m.overrideImageUser(info, offer)
 	mountOwnVolumes(definition, i, info)
 	m.mountVolumes(definition, info, !d.isOneOff())
 	member := id
@@ -146,12 +148,25 @@ func uris(of []*pb.Artifact) []*mesos.CommandInfo_URI {
 	return list
 }
 
-// killPolicy returns the number of seconds between SIGTERM and SIGKILL as a KillPolicy; nil for the agent's default.
-func killPolicy(grace float64) *mesos.KillPolicy {
+// killPolicy converts a grace period in seconds; 0 means the default.
+func (c Config) killPolicy(own float64) *mesos.KillPolicy {
+	grace := cmp.Or(seconds(own), c.KillGracePeriod)
 	if grace <= 0 {
 		return nil
 	}
-	return &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: new(int64(seconds(grace)))}}
+	return &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: new(int64(grace))}}
+}
+
+// overrideImageUser makes the container of an app with the user root run as root. Agents take that name for the default of
+// the framework, and would use the image's USER. The first releases refuse the parameter.
+func (m *Marathon) overrideImageUser(task *mesos.TaskInfo, offer *mesos.Offer) {
+	docker := task.Container.GetDocker()
+	if docker == nil || task.Command.GetUser() != "root" || m.versions != nil && version.Level(version.OfAgent(m.versions, offer.GetAgentId().GetValue())) == 0 {
+		return
+	}
+	if !slices.ContainsFunc(docker.Parameters, func(p *mesos.Parameter) bool { return p.GetKey() == "user" }) {
+		docker.Parameters = append(docker.Parameters, &mesos.Parameter{Key: new("user"), Value: new("0")})
+	}
 }
 
 // labels converts those of a definition. It drops reserved ones, which definitions from earlier versions can contain.

@@ -119,6 +119,8 @@ func newMarathonFlags(set *flags.Set) *marathonFlags {
 		"how long an instance must be unreachable before it is replaced, even if its unreachableStrategy allows less")
 	set.DurationVar(&f.scheduler.NoBackoffAfter, "no_backoff_after",
 		"running time after which an instance that exits is replaced without a delay; 0ns: always wait for backoffSeconds")
+	set.DurationVar(&f.scheduler.KillGracePeriod, "kill_grace_period",
+		"time between SIGTERM and SIGKILL for apps without taskKillGracePeriodSeconds; 0ns: the agent's 3 seconds")
 	set.BoolVar(&f.scheduler.PullBeforeUpdate, "pull_before_update", "make agents pull the new image of an app before an update stops old instances")
 	set.UintVar(&f.draining, "draining_seconds", "how long before its maintenance an agent gets no new tasks, in seconds")
 

@@ -4,4 +4,5 @@ refuse_other_sites: true
 # With the timeouts in master.yaml, instances are replaced 36 to 40 seconds after their host was lost.
 min_unreachable_time: 22secs
 no_backoff_after: 10secs
+kill_grace_period: 10secs
 pull_before_update: true
