@@ -369,7 +369,8 @@ func TestFirewallWithOwner(t *testing.T) {
 	awaitObstacle(t, "")
 	container.await("198.51.100.2:80")
 
-	fmt.Fprintln(input, "delete table inet firewalld")
+	input.Close()
+	owner.Wait()                  // The kernel deletes the table with its owner.
 	command(t, firewalls[1].load) // without an owner
 	container.await("198.51.100.2:80")
 	awaitObstacle(t, "")
