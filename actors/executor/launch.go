@@ -101,6 +101,7 @@ func (e *Executor) containerLaunched(ctx actors.Context, msg *local.ContainerLau
 		return
 	}
 	t.launched, t.pid, t.networks, t.cgroup = true, msg.GetPid(), msg.GetNetworkInfos(), msg.GetCgroupInfo()
+	t.image = msg.GetImage()
 	if !slices.ContainsFunc(t.group.tasks, func(member *task) bool { return !member.launched }) && !t.group.dying {
 		e.groupLaunched(ctx, t.group)
 	}
@@ -110,7 +111,11 @@ func (e *Executor) containerLaunched(ctx actors.Context, msg *local.ContainerLau
 func (e *Executor) groupLaunched(ctx actors.Context, g *group) {
 	g.running = true
 	for _, t := range g.tasks {
-		e.update(ctx, e.newStatus(ctx, t, mesos.TaskState_TASK_RUNNING, outcome{}))
+		running := e.newStatus(ctx, t, mesos.TaskState_TASK_RUNNING, outcome{})
+		if t.image != "" {
+			running.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(local.ImageLabel), Value: new(t.image)}}}
+		}
+		e.update(ctx, running)
 		e.startCompletion(ctx, t, time.Duration(t.info.GetMaxCompletionTime().GetNanoseconds()))
 		e.startCheckers(ctx, t, false)
 	}

@@ -41,6 +41,8 @@ type task struct {
 	// runningSince is the time at which a recovered task was reported as running, in seconds since 1970; 0 if it
 	// wasn't.
 	runningSince float64
+	// image is NAME@DIGEST if the task has asked for it with local.ImageLabel.
+	image string
 }
 
 // group contains tasks that were launched together. The task of a command executor is a group by itself.

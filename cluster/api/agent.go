@@ -238,6 +238,8 @@ func (a *Agent) endpoints() endpoints {
 			"Reads the files of a named volume as a tar archive, or fills a new one with PUT: id=PERSISTENCE_ID.", a.volumeArchive},
 		{"/image-volumes", access.Rule{Realm: access.ReadWrite, Identify: true}.ByGroup(),
 			"Paths that an image declares with VOLUME: image=NAME&group=GROUP. With lookup=true, the image need not be stored.", a.imageVolumes},
+		{"/image-digest", access.Rule{Realm: access.ReadWrite, Identify: true}.ByGroup(),
+			"Digest to which a tag refers in its registry: image=NAME&group=GROUP.", a.imageDigest},
 		{"/containerizer/debug", access.ByPath("").In(access.ReadOnly), "Pending operations of the containerizer.", get(a.pending)},
 	}...)
 	all.shared = append(all.shared, endpoint{

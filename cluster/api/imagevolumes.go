@@ -19,36 +19,46 @@ import (
 // imageInspector is an optional interface of AgentConfig.Containers.
 type imageInspector interface {
 	ImageVolumes(ctx context.Context, order *local.LaunchContainer, lookUp bool) ([]string, error)
+	LookUpDigest(ctx context.Context, order *local.LaunchContainer) (string, error)
 }
 
 // imageLookupTimeout limits the requests to a registry.
 const imageLookupTimeout = 15 * time.Second
 
-// imageVolumes handles /image-volumes, which Mesos doesn't have. Users other than the admins of / see only the images that a
-// confined app of the group could use, and viewers only the stored ones among them.
-func (a *Agent) imageVolumes(w http.ResponseWriter, r *http.Request) {
-	query, who := web.Query(r), access.Rights(r)
+// imageRequest returns the order of a container with the image and the group in a query. For users other than the admins of
+// /, it is confined. If the order is nil, imageRequest has responded.
+func (a *Agent) imageRequest(w http.ResponseWriter, r *http.Request) (imageInspector, *local.LaunchContainer) {
+	query := web.Query(r)
 	image, group := query.Get("image"), path.Join("/", query.Get("group"))
 	if image == "" {
 		web.BadRequest("Expecting 'image=value' in query.\n").Send(w)
-		return
+		return nil, nil
 	}
 	inspector, ok := a.config.Containers.(imageInspector)
 	if !ok {
 		web.Refuse(http.StatusNotImplemented, "this agent can't run container images").Send(w)
-		return
+		return nil, nil
 	}
-	order := &local.LaunchContainer{Container: &mesos.ContainerInfo{
+	labels := []*mesos.Label{{Key: new(secrets.GroupLabel), Value: &group}}
+	if access.Rights(r).Level("/") < rights.Admin {
+		labels = append(labels, &mesos.Label{Key: new(rights.ConfinedLabel), Value: new("true")})
+	}
+	return inspector, &local.LaunchContainer{Labels: &mesos.Labels{Labels: labels}, Container: &mesos.ContainerInfo{
 		Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: &image},
 	}}
-	if who.Level("/") < rights.Admin {
-		order.Labels = &mesos.Labels{Labels: []*mesos.Label{
-			{Key: new(rights.ConfinedLabel), Value: new("true")}, {Key: new(secrets.GroupLabel), Value: &group},
-		}}
+}
+
+// imageVolumes handles /image-volumes, which Mesos doesn't have. Users other than the admins of / see only the images that a
+// confined app of the group could use, and viewers only the stored ones among them.
+func (a *Agent) imageVolumes(w http.ResponseWriter, r *http.Request) {
+	inspector, order := a.imageRequest(w, r)
+	if order == nil {
+		return
 	}
+	lookUp := web.Query(r).Get("lookup") == "true" && access.Rights(r).Level(secrets.GroupOf(order.Labels)) >= rights.Deployer
 	ctx, cancel := context.WithTimeout(r.Context(), imageLookupTimeout)
 	defer cancel()
-	switch paths, err := inspector.ImageVolumes(ctx, order, query.Get("lookup") == "true" && who.Level(group) >= rights.Deployer); {
+	switch paths, err := inspector.ImageVolumes(ctx, order, lookUp); {
 	case errors.Is(err, fs.ErrNotExist):
 		web.Refuse(http.StatusNotFound, "the agent doesn't have the image").Send(w)
 	case err != nil:

@@ -48,6 +48,7 @@ func (a *Agent) permissions() []permission {
 	return []permission{
 		{"GET PUT", "/volume-archive", a.deployerOfVolume},
 		{"GET", "/image-volumes", viewerOf("group")},
+		{"GET", "/image-digest", levelIn(rights.Deployer, "group")},
 	}
 }
 
@@ -109,9 +110,12 @@ func permitted(w http.ResponseWriter, refusal error) bool {
 func filtered(http.ResponseWriter, *http.Request) bool { return true }
 
 // viewerOf requires the level viewer for the group or app in a query parameter.
-func viewerOf(parameter string) precondition {
+func viewerOf(parameter string) precondition { return levelIn(rights.Viewer, parameter) }
+
+// levelIn requires a level for the group or app in a query parameter.
+func levelIn(level rights.Level, parameter string) precondition {
 	return func(w http.ResponseWriter, r *http.Request) bool {
-		return permitted(w, access.Rights(r).Require(rights.Viewer, path.Join("/", web.Query(r).Get(parameter))))
+		return permitted(w, access.Rights(r).Require(level, path.Join("/", web.Query(r).Get(parameter))))
 	}
 }
 

@@ -118,6 +118,7 @@ var agentRequests = []endpointRequest{
 	{"POST", "/slave(1)/forward?port=80", "", http.StatusBadRequest, ""},
 	{"GET", "/slave(1)/container-file?container_id=none&path=/a", "", http.StatusNotFound, ""},
 	{"GET", "/slave(1)/volume-archive", "", http.StatusBadRequest, ""},
+	{"GET", "/slave(1)/image-digest", "", http.StatusBadRequest, ""},
 	{"GET", "/slave(1)/image-volumes", "", http.StatusBadRequest, ""},
 }
 

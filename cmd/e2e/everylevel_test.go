@@ -50,7 +50,7 @@ var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 		{rootViewers, rootViewers}:       "/metrics /metrics/snapshot",
 	},
 	access.AgentEndpoints: {
-		{groupViewers, groupViewers}: "/api/v1 /state /containers /monitor/statistics /task-usage /usage-history /metrics/tasks /files/browse /files/read /files/download /forward /container-file /volume-archive /image-volumes",
+		{groupViewers, groupViewers}: "/api/v1 /state /containers /monitor/statistics /task-usage /usage-history /metrics/tasks /files/browse /files/read /files/download /forward /container-file /volume-archive /image-volumes /image-digest",
 		{rootViewers, rootViewers}:   "/metrics /metrics/snapshot",
 	},
 	access.MasterCalls: {
@@ -132,6 +132,7 @@ func (c *shared) testRoutes(t *testing.T) {
 	}
 	c.try(t, groupViewers, "GET", c.agent.address+"/image-volumes?image=none&group=/shop", "")
 	c.try(t, rootViewers, "GET", c.agent.address+"/image-volumes?image=none&group=/other", "")
+	c.try(t, groupDeployers, "GET", c.agent.address+"/image-digest?group=/shop", "")
 	// Invalid calls are rejected first, so these are the valid ones of TestEveryCall.
 	ids := strings.NewReplacer("<agent>", own.agent, "<spare>", own.agent, "<framework>", own.framework, "<container>", own.container, "<new>", "new", "<user>", "root")
 	for node, of := range map[*daemon]struct {

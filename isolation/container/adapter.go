@@ -26,6 +26,11 @@ type Runner interface {
 	Log() *zerolog.Logger
 }
 
+// imageReporter is an optional interface of a Runner.
+type imageReporter interface {
+	LaunchedImage(id *mesos.ContainerID) string
+}
+
 // adapter connects actors with a containerizer. The messages are defined in messages/local/containers.proto.
 type adapter struct{ containerizer Runner }
 
@@ -64,7 +69,11 @@ func (a adapter) launch(messenger actors.Messenger, from actors.PID, order *loca
 			return
 		}
 		status, _ := a.containerizer.Status(id)
-		messenger.Send(from, &local.ContainerLaunched{ContainerId: id, Pid: pid, NetworkInfos: status.GetNetworkInfos(), CgroupInfo: status.GetCgroupInfo()})
+		answer := &local.ContainerLaunched{ContainerId: id, Pid: pid, NetworkInfos: status.GetNetworkInfos(), CgroupInfo: status.GetCgroupInfo()}
+		if images, ok := a.containerizer.(imageReporter); ok {
+			answer.Image = images.LaunchedImage(id)
+		}
+		messenger.Send(from, answer)
 	}
 	a.containerizer.Launch(order, launched, func(end *local.ContainerTerminated) { messenger.Send(from, end) })
 }

@@ -57,6 +57,10 @@ func (ct *container) volumes() ([]shim.Mount, error) {
 		if !namedvolume.IsBuiltIn(volume) && (volume.GetImage() != nil || ct.containerizer.has(mountedBy[volume.GetSource().GetType()].isolator)) {
 			continue // mounted by an isolator
 		}
+		if IsDocker(ct.order) && isMissingDockerSocket(volume.GetHostPath()) {
+			WriteMessage(ct.order, fmt.Sprintf("Not mounting %s, because this host has no Docker engine", volume.GetHostPath()))
+			continue
+		}
 		mount, err := ct.volumeMount(volume)
 		if err != nil {
 			return nil, fmt.Errorf("volume '%s': %w", volume.GetContainerPath(), err)
@@ -64,6 +68,16 @@ func (ct *container) volumes() ([]shim.Mount, error) {
 		mounts = append(mounts, mount)
 	}
 	return mounts, nil
+}
+
+// isMissingDockerSocket reports whether a path of the host is that of a Docker engine that doesn't run. A directory at this
+// path would prevent the engine from starting.
+func isMissingDockerSocket(path string) bool {
+	if !filepath.IsAbs(path) || filepath.Base(path) != "docker.sock" {
+		return false
+	}
+	_, err := os.Stat(path)
+	return errors.Is(err, os.ErrNotExist)
 }
 
 func (ct *container) volumeMount(volume *mesos.Volume) (shim.Mount, error) {

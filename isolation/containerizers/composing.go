@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/docker"
@@ -39,6 +40,7 @@ type Composing struct {
 	onlyDocker bool
 	pending    pending
 	audit      imageAudit
+	digests    digestWatch
 	// withVolumes are the recovered containers whose volumes may not be mounted.
 	withVolumes atomic.Pointer[[]*local.LaunchContainer]
 }
@@ -77,6 +79,9 @@ func (s *Composing) Launch(order *local.LaunchContainer, launched func(pid uint3
 	report := launched
 	launched = func(pid uint32, err error) {
 		done()
+		if err == nil {
+			s.watchImage(order.GetContainerId(), time.Now().Add(digestInterval))
+		}
 		report(pid, err)
 	}
 	switch order, err := s.HostPorts.Admit(order); {

@@ -25,6 +25,8 @@ import (
 type imageEngine interface {
 	InheritImage(*local.LaunchContainer) error
 	CheckImage(context.Context, *local.LaunchContainer) (decided bool, err error)
+	ImageDigest(*mesos.ContainerID) string
+	LookUpDigest(context.Context, *local.LaunchContainer) (string, error)
 }
 
 // imageAudit contains the recovered confined containers whose images haven't been admitted.
@@ -51,12 +53,8 @@ func (s *Composing) noteRecovered(recovered []*local.RecoveredContainer) {
 	defer s.audit.mu.Unlock()
 	for _, one := range recovered {
 		entry := &auditedImage{}
-		switch id := one.GetContainerId(); {
-		case s.docker.Has(id):
-			entry.order, entry.engine = s.docker.Order(id), s.docker
-		case s.Images != nil:
-			entry.order, entry.engine = s.Order(id), s.Images
-		}
+		entry.order, entry.engine = s.engineOf(one.GetContainerId())
+		s.watchImage(one.GetContainerId(), time.Now())
 		if !secrets.IsConfined(entry.order.GetLabels()) || imageOf(entry.order) == "" {
 			continue
 		}
@@ -77,9 +75,10 @@ func (s *Composing) pendingImages() []*auditedImage {
 	return slices.Clone(s.audit.entries)
 }
 
-// AuditImages checks the images of recovered containers that are due. It can take as long as the registries do. Calls must
-// not overlap.
+// AuditImages checks the images of containers that are due. It can take as long as the registries do. Calls must not
+// overlap.
 func (s *Composing) AuditImages(ctx context.Context) {
+	defer s.checkDigests(ctx)
 	for _, entry := range s.pendingImages() {
 		if time.Now().Before(entry.next) {
 			continue
@@ -114,7 +113,7 @@ func (s *Composing) ImageTroubles() (found []*trouble.Trouble) {
 			Text: fmt.Sprintf("%s is running, but would no longer start: image '%s': %v", object, imageOf(entry.order), entry.problem),
 		})
 	}
-	return found
+	return append(found, s.lostImages()...)
 }
 
 // definitionOf returns the app or job of a task, and the command that shows it.

@@ -96,7 +96,7 @@ func (ct *dockerContainer) use(named reference.Named, id string) (imageaccess.Us
 	return use, err
 }
 
-// notePull records which credentials have pulled the container's image.
+// notePull records the digest of the container's image, and which credentials have pulled it.
 func (ct *dockerContainer) notePull() error {
 	named, err := imageName(ct.order)
 	if err != nil {
@@ -110,7 +110,9 @@ func (ct *dockerContainer) notePull() error {
 	if err != nil {
 		return err
 	}
-	return ct.containerizer.ledger.Pulled(ct.ctx, use)
+	err = ct.containerizer.ledger.Pulled(ct.ctx, use)
+	ct.digest = ct.digestOf(stored)
+	return err
 }
 
 // rehearsalTimeout leaves the engine time for its own request.

@@ -29,6 +29,8 @@ type dockerContainer struct {
 	order         *local.LaunchContainer
 	directory     directory
 	secrets       secret.Container
+	// digest is that of the image, once the launch has found it.
+	digest string
 	// ctx is canceled to abort the launch.
 	ctx    context.Context
 	cancel context.CancelFunc

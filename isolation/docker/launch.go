@@ -191,6 +191,7 @@ func (ct *dockerContainer) start() error {
 func (ct *dockerContainer) completeState(made types.InspectResponse) error {
 	former := ct.state
 	ct.state = stateOf(made)
+	ct.state.Digest = ct.digest
 	ct.state.Remove, ct.state.Rotation = former.Remove, former.Rotation
 	return ct.storeState()
 }

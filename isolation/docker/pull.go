@@ -39,6 +39,7 @@ func (ct *dockerContainer) pull() error {
 			if _, err := ct.admit(ct.ctx, found); err != nil {
 				return fmt.Errorf("image '%s': %w", info.GetImage(), err)
 			}
+			ct.digest = ct.digestOf(found)
 			return nil
 		case policy == "never":
 			return fmt.Errorf("image '%s' is missing, and the parameter 'pull' is 'never'", info.GetImage())

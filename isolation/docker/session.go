@@ -278,6 +278,8 @@ type state struct {
 	PID uint32 `json:"pid"`
 	// StopSignal is the stop signal of the image.
 	StopSignal string `json:"stop_signal,omitempty"`
+	// Digest is that of the image in its registry; empty if it is unknown.
+	Digest string `json:"digest,omitempty"`
 	// Remove means that the container is removed immediately after it has exited.
 	Remove bool `json:"remove,omitempty"`
 	// Addresses contains the IP addresses of the container. It is empty for the host network.

@@ -19,7 +19,7 @@ import (
 const digestLink = "digest"
 
 // ImageDigest returns the digest of a container's image in its registry; empty if it is unknown.
-func (s *Store) ImageDigest(_ context.Context, id *mesos.ContainerID) string {
+func (s *Store) ImageDigest(id *mesos.ContainerID) string {
 	digest, _ := os.Readlink(filepath.Join(s.rootsOf(id), MainRoot, digestLink))
 	return digest
 }

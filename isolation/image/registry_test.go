@@ -79,7 +79,7 @@ func TestFormerImageOfTag(t *testing.T) {
 	if _, err := s.MakeRoot(t.Context(), id("first"), MainRoot, docker("public:1"), nil); err != nil {
 		t.Fatal(err)
 	}
-	pinned := "public:1@" + s.ImageDigest(t.Context(), id("first"))
+	pinned := "public:1@" + s.ImageDigest(id("first"))
 	s.down.Store(true)
 	s.start("/a", pinned, "", "")
 	s.down.Store(false)

@@ -140,7 +140,7 @@ const deletionDelay = time.Second
 // so that they don't delay the end of the task.
 func (s *Store) RemoveRoots(id *mesos.ContainerID) error {
 	s.configs.Delete(container.Key(id))
-	if digest := s.ImageDigest(context.Background(), id); digest != "" {
+	if digest := s.ImageDigest(id); digest != "" {
 		s.released.Store(digest, time.Now())
 	}
 	removed := s.path(removedFolder, rand.Text())

@@ -191,7 +191,9 @@ type ContainerLaunched struct {
 	// The container's networks and its addresses there; empty on the host network.
 	NetworkInfos []*v1.NetworkInfo `protobuf:"bytes,3,rep,name=network_infos,json=networkInfos" json:"network_infos,omitempty"`
 	// Cgroup settings that identify the container's traffic.
-	CgroupInfo    *v1.CgroupInfo `protobuf:"bytes,4,opt,name=cgroup_info,json=cgroupInfo" json:"cgroup_info,omitempty"`
+	CgroupInfo *v1.CgroupInfo `protobuf:"bytes,4,opt,name=cgroup_info,json=cgroupInfo" json:"cgroup_info,omitempty"`
+	// NAME@DIGEST, if the order has the label troupe.image, and the image is from a registry.
+	Image         string `protobuf:"bytes,5,opt,name=image" json:"image,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -252,6 +254,13 @@ func (x *ContainerLaunched) GetCgroupInfo() *v1.CgroupInfo {
 		return x.CgroupInfo
 	}
 	return nil
+}
+
+func (x *ContainerLaunched) GetImage() string {
+	if x != nil {
+		return x.Image
+	}
+	return ""
 }
 
 type ContainerLaunchFailed struct {
@@ -1302,13 +1311,14 @@ const file_local_containers_proto_rawDesc = "" +
 	"\x06labels\x18\x0e \x01(\v2\x10.mesos.v1.LabelsR\x06labels\x1a9\n" +
 	"\vLimitsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\"\xd2\x01\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\"\xe8\x01\n" +
 	"\x11ContainerLaunched\x128\n" +
 	"\fcontainer_id\x18\x01 \x01(\v2\x15.mesos.v1.ContainerIDR\vcontainerId\x12\x10\n" +
 	"\x03pid\x18\x02 \x01(\rR\x03pid\x12:\n" +
 	"\rnetwork_infos\x18\x03 \x03(\v2\x15.mesos.v1.NetworkInfoR\fnetworkInfos\x125\n" +
 	"\vcgroup_info\x18\x04 \x01(\v2\x14.mesos.v1.CgroupInfoR\n" +
-	"cgroupInfo\"k\n" +
+	"cgroupInfo\x12\x14\n" +
+	"\x05image\x18\x05 \x01(\tR\x05image\"k\n" +
 	"\x15ContainerLaunchFailed\x128\n" +
 	"\fcontainer_id\x18\x01 \x01(\v2\x15.mesos.v1.ContainerIDR\vcontainerId\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\"\xa1\x02\n" +

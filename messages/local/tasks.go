@@ -52,3 +52,7 @@ func UnstoredTask(log []*wire.StatusUpdateRecord) *mesos.Task {
 // ImageCheck is the program of a command health check that stands for the HEALTHCHECK of the task's image. Arguments such
 // as interval=5s and timeout=1s replace the image's times.
 const ImageCheck = "troupe-image-healthcheck"
+
+// ImageLabel is the label of a task that contains the name of its image. The agent then adds the same label with
+// NAME@DIGEST to the status TASK_RUNNING, and checks daily that the registry still has this image.
+const ImageLabel = "troupe.image"

@@ -76,7 +76,7 @@ func (x AppChange_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AppChange_Kind.Descriptor instead.
 func (AppChange_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{13, 0}
+	return file_marathon_call_proto_rawDescGZIP(), []int{14, 0}
 }
 
 type Refused struct {
@@ -365,7 +365,11 @@ type AppStatus struct {
 	// Of one app that was asked for by its id.
 	Domains []*DomainStatus `protobuf:"bytes,58,rep,name=domains" json:"domains,omitempty"`
 	// Of one app on the network "troupe" that was asked for by its id.
-	Names         *ServiceNames `protobuf:"bytes,56,opt,name=names" json:"names,omitempty"`
+	Names *ServiceNames `protobuf:"bytes,56,opt,name=names" json:"names,omitempty"`
+	// Instances that have exited with 0, and are not replaced.
+	Finished int32 `protobuf:"varint,12,opt,name=finished" json:"finished,omitempty"`
+	// Of one app that was asked for by its id; absent without --pin_images.
+	Images        *Images `protobuf:"bytes,13,opt,name=images" json:"images,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -498,6 +502,66 @@ func (x *AppStatus) GetNames() *ServiceNames {
 	return nil
 }
 
+func (x *AppStatus) GetFinished() int32 {
+	if x != nil {
+		return x.Finished
+	}
+	return 0
+}
+
+func (x *AppStatus) GetImages() *Images {
+	if x != nil {
+		return x.Images
+	}
+	return nil
+}
+
+// The known images of a version.
+type Images struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// NAME@DIGEST
+	Names         []string `protobuf:"bytes,1,rep,name=names" json:"names,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Images) Reset() {
+	*x = Images{}
+	mi := &file_marathon_call_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Images) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Images) ProtoMessage() {}
+
+func (x *Images) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_call_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Images.ProtoReflect.Descriptor instead.
+func (*Images) Descriptor() ([]byte, []int) {
+	return file_marathon_call_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Images) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
 // How clients on the network "troupe" reach an app.
 type ServiceNames struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -512,7 +576,7 @@ type ServiceNames struct {
 
 func (x *ServiceNames) Reset() {
 	*x = ServiceNames{}
-	mi := &file_marathon_call_proto_msgTypes[5]
+	mi := &file_marathon_call_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -524,7 +588,7 @@ func (x *ServiceNames) String() string {
 func (*ServiceNames) ProtoMessage() {}
 
 func (x *ServiceNames) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[5]
+	mi := &file_marathon_call_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -537,7 +601,7 @@ func (x *ServiceNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceNames.ProtoReflect.Descriptor instead.
 func (*ServiceNames) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{5}
+	return file_marathon_call_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ServiceNames) GetAddress() string {
@@ -583,7 +647,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_marathon_call_proto_msgTypes[6]
+	mi := &file_marathon_call_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -595,7 +659,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[6]
+	mi := &file_marathon_call_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -608,7 +672,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{6}
+	return file_marathon_call_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Rollout) GetReady() int32 {
@@ -673,7 +737,7 @@ type Pull struct {
 
 func (x *Pull) Reset() {
 	*x = Pull{}
-	mi := &file_marathon_call_proto_msgTypes[7]
+	mi := &file_marathon_call_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -685,7 +749,7 @@ func (x *Pull) String() string {
 func (*Pull) ProtoMessage() {}
 
 func (x *Pull) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[7]
+	mi := &file_marathon_call_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -698,7 +762,7 @@ func (x *Pull) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pull.ProtoReflect.Descriptor instead.
 func (*Pull) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{7}
+	return file_marathon_call_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Pull) GetImage() string {
@@ -733,7 +797,7 @@ type PullDue struct {
 
 func (x *PullDue) Reset() {
 	*x = PullDue{}
-	mi := &file_marathon_call_proto_msgTypes[8]
+	mi := &file_marathon_call_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -745,7 +809,7 @@ func (x *PullDue) String() string {
 func (*PullDue) ProtoMessage() {}
 
 func (x *PullDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[8]
+	mi := &file_marathon_call_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -758,7 +822,7 @@ func (x *PullDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullDue.ProtoReflect.Descriptor instead.
 func (*PullDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{8}
+	return file_marathon_call_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PullDue) GetAppId() string {
@@ -786,7 +850,7 @@ type CanaryStatus struct {
 
 func (x *CanaryStatus) Reset() {
 	*x = CanaryStatus{}
-	mi := &file_marathon_call_proto_msgTypes[9]
+	mi := &file_marathon_call_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -798,7 +862,7 @@ func (x *CanaryStatus) String() string {
 func (*CanaryStatus) ProtoMessage() {}
 
 func (x *CanaryStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[9]
+	mi := &file_marathon_call_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -811,7 +875,7 @@ func (x *CanaryStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CanaryStatus.ProtoReflect.Descriptor instead.
 func (*CanaryStatus) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{9}
+	return file_marathon_call_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CanaryStatus) GetAppId() string {
@@ -848,7 +912,7 @@ type FindVersions struct {
 
 func (x *FindVersions) Reset() {
 	*x = FindVersions{}
-	mi := &file_marathon_call_proto_msgTypes[10]
+	mi := &file_marathon_call_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -860,7 +924,7 @@ func (x *FindVersions) String() string {
 func (*FindVersions) ProtoMessage() {}
 
 func (x *FindVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[10]
+	mi := &file_marathon_call_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -873,7 +937,7 @@ func (x *FindVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindVersions.ProtoReflect.Descriptor instead.
 func (*FindVersions) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{10}
+	return file_marathon_call_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *FindVersions) GetId() string {
@@ -903,14 +967,16 @@ type VersionsFound struct {
 	// Those whose deployment was canceled or replaced before it was complete.
 	Failed []string `protobuf:"bytes,2,rep,name=failed" json:"failed,omitempty"`
 	// Principals by version, as far as they are known.
-	Authors       map[string]string `protobuf:"bytes,100,rep,name=authors" json:"authors,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Authors map[string]string `protobuf:"bytes,100,rep,name=authors" json:"authors,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// By version.
+	Images        map[string]*Images `protobuf:"bytes,3,rep,name=images" json:"images,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VersionsFound) Reset() {
 	*x = VersionsFound{}
-	mi := &file_marathon_call_proto_msgTypes[11]
+	mi := &file_marathon_call_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -922,7 +988,7 @@ func (x *VersionsFound) String() string {
 func (*VersionsFound) ProtoMessage() {}
 
 func (x *VersionsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[11]
+	mi := &file_marathon_call_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -935,7 +1001,7 @@ func (x *VersionsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsFound.ProtoReflect.Descriptor instead.
 func (*VersionsFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{11}
+	return file_marathon_call_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *VersionsFound) GetVersions() []*App {
@@ -959,6 +1025,13 @@ func (x *VersionsFound) GetAuthors() map[string]string {
 	return nil
 }
 
+func (x *VersionsFound) GetImages() map[string]*Images {
+	if x != nil {
+		return x.Images
+	}
+	return nil
+}
+
 // Changes apps in one deployment. Response: AppsChanged, or AppsPlanned with `dry_run`.
 type ChangeApps struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -972,15 +1045,19 @@ type ChangeApps struct {
 	// --min_running_time says.
 	MinRunningTime *durationpb.Duration `protobuf:"bytes,5,opt,name=min_running_time,json=minRunningTime" json:"min_running_time,omitempty"`
 	// Only return the effect of the changes.
-	DryRun        bool          `protobuf:"varint,6,opt,name=dry_run,json=dryRun" json:"dry_run,omitempty"`
-	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	DryRun bool          `protobuf:"varint,6,opt,name=dry_run,json=dryRun" json:"dry_run,omitempty"`
+	Caller *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	// NAME@DIGEST. Apps with the image NAME get this digest, in a new version if they have another one.
+	Images []string `protobuf:"bytes,7,rep,name=images" json:"images,omitempty"`
+	// New versions keep the images of the previous ones.
+	KeepImages    bool `protobuf:"varint,8,opt,name=keep_images,json=keepImages" json:"keep_images,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ChangeApps) Reset() {
 	*x = ChangeApps{}
-	mi := &file_marathon_call_proto_msgTypes[12]
+	mi := &file_marathon_call_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -992,7 +1069,7 @@ func (x *ChangeApps) String() string {
 func (*ChangeApps) ProtoMessage() {}
 
 func (x *ChangeApps) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[12]
+	mi := &file_marathon_call_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1005,7 +1082,7 @@ func (x *ChangeApps) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeApps.ProtoReflect.Descriptor instead.
 func (*ChangeApps) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{12}
+	return file_marathon_call_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ChangeApps) GetChanges() []*AppChange {
@@ -1057,6 +1134,20 @@ func (x *ChangeApps) GetCaller() *local.Caller {
 	return nil
 }
 
+func (x *ChangeApps) GetImages() []string {
+	if x != nil {
+		return x.Images
+	}
+	return nil
+}
+
+func (x *ChangeApps) GetKeepImages() bool {
+	if x != nil {
+		return x.KeepImages
+	}
+	return false
+}
+
 type AppChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	App   *App                   `protobuf:"bytes,1,opt,name=app" json:"app,omitempty"`
@@ -1079,7 +1170,7 @@ type AppChange struct {
 
 func (x *AppChange) Reset() {
 	*x = AppChange{}
-	mi := &file_marathon_call_proto_msgTypes[13]
+	mi := &file_marathon_call_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1091,7 +1182,7 @@ func (x *AppChange) String() string {
 func (*AppChange) ProtoMessage() {}
 
 func (x *AppChange) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[13]
+	mi := &file_marathon_call_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1104,7 +1195,7 @@ func (x *AppChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppChange.ProtoReflect.Descriptor instead.
 func (*AppChange) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{13}
+	return file_marathon_call_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *AppChange) GetApp() *App {
@@ -1166,7 +1257,7 @@ type AppsPlanned struct {
 
 func (x *AppsPlanned) Reset() {
 	*x = AppsPlanned{}
-	mi := &file_marathon_call_proto_msgTypes[14]
+	mi := &file_marathon_call_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1178,7 +1269,7 @@ func (x *AppsPlanned) String() string {
 func (*AppsPlanned) ProtoMessage() {}
 
 func (x *AppsPlanned) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[14]
+	mi := &file_marathon_call_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1191,7 +1282,7 @@ func (x *AppsPlanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppsPlanned.ProtoReflect.Descriptor instead.
 func (*AppsPlanned) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{14}
+	return file_marathon_call_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AppsPlanned) GetChanges() []*PlannedChange {
@@ -1220,13 +1311,15 @@ type PlannedChange struct {
 	Volumes  []*VolumeEffect `protobuf:"bytes,22,rep,name=volumes" json:"volumes,omitempty"`
 	// The fixed ports of the app that load balancers have, as host:port.
 	BalancerPorts []string `protobuf:"bytes,23,rep,name=balancer_ports,json=balancerPorts" json:"balancer_ports,omitempty"`
+	// The images in the request that the app doesn't have yet.
+	NewImages     []string `protobuf:"bytes,7,rep,name=new_images,json=newImages" json:"new_images,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PlannedChange) Reset() {
 	*x = PlannedChange{}
-	mi := &file_marathon_call_proto_msgTypes[15]
+	mi := &file_marathon_call_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1238,7 +1331,7 @@ func (x *PlannedChange) String() string {
 func (*PlannedChange) ProtoMessage() {}
 
 func (x *PlannedChange) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[15]
+	mi := &file_marathon_call_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1251,7 +1344,7 @@ func (x *PlannedChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedChange.ProtoReflect.Descriptor instead.
 func (*PlannedChange) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{15}
+	return file_marathon_call_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PlannedChange) GetBefore() *App {
@@ -1324,6 +1417,13 @@ func (x *PlannedChange) GetBalancerPorts() []string {
 	return nil
 }
 
+func (x *PlannedChange) GetNewImages() []string {
+	if x != nil {
+		return x.NewImages
+	}
+	return nil
+}
+
 // What a change of an app means for the data in a named volume.
 type VolumeEffect struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1340,7 +1440,7 @@ type VolumeEffect struct {
 
 func (x *VolumeEffect) Reset() {
 	*x = VolumeEffect{}
-	mi := &file_marathon_call_proto_msgTypes[16]
+	mi := &file_marathon_call_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1352,7 +1452,7 @@ func (x *VolumeEffect) String() string {
 func (*VolumeEffect) ProtoMessage() {}
 
 func (x *VolumeEffect) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[16]
+	mi := &file_marathon_call_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1365,7 +1465,7 @@ func (x *VolumeEffect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeEffect.ProtoReflect.Descriptor instead.
 func (*VolumeEffect) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{16}
+	return file_marathon_call_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *VolumeEffect) GetName() string {
@@ -1410,7 +1510,7 @@ type AppsChanged struct {
 
 func (x *AppsChanged) Reset() {
 	*x = AppsChanged{}
-	mi := &file_marathon_call_proto_msgTypes[17]
+	mi := &file_marathon_call_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1422,7 +1522,7 @@ func (x *AppsChanged) String() string {
 func (*AppsChanged) ProtoMessage() {}
 
 func (x *AppsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[17]
+	mi := &file_marathon_call_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1435,7 +1535,7 @@ func (x *AppsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppsChanged.ProtoReflect.Descriptor instead.
 func (*AppsChanged) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{17}
+	return file_marathon_call_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AppsChanged) GetDeploymentId() string {
@@ -1488,7 +1588,7 @@ type KillTasks struct {
 
 func (x *KillTasks) Reset() {
 	*x = KillTasks{}
-	mi := &file_marathon_call_proto_msgTypes[18]
+	mi := &file_marathon_call_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1500,7 +1600,7 @@ func (x *KillTasks) String() string {
 func (*KillTasks) ProtoMessage() {}
 
 func (x *KillTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[18]
+	mi := &file_marathon_call_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1513,7 +1613,7 @@ func (x *KillTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KillTasks.ProtoReflect.Descriptor instead.
 func (*KillTasks) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{18}
+	return file_marathon_call_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *KillTasks) GetAppId() string {
@@ -1583,7 +1683,7 @@ type TasksKilled struct {
 
 func (x *TasksKilled) Reset() {
 	*x = TasksKilled{}
-	mi := &file_marathon_call_proto_msgTypes[19]
+	mi := &file_marathon_call_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1595,7 +1695,7 @@ func (x *TasksKilled) String() string {
 func (*TasksKilled) ProtoMessage() {}
 
 func (x *TasksKilled) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[19]
+	mi := &file_marathon_call_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1608,7 +1708,7 @@ func (x *TasksKilled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TasksKilled.ProtoReflect.Descriptor instead.
 func (*TasksKilled) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{19}
+	return file_marathon_call_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *TasksKilled) GetTasks() []*Task {
@@ -1637,7 +1737,7 @@ type FindDeployments struct {
 
 func (x *FindDeployments) Reset() {
 	*x = FindDeployments{}
-	mi := &file_marathon_call_proto_msgTypes[20]
+	mi := &file_marathon_call_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1649,7 +1749,7 @@ func (x *FindDeployments) String() string {
 func (*FindDeployments) ProtoMessage() {}
 
 func (x *FindDeployments) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[20]
+	mi := &file_marathon_call_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1662,7 +1762,7 @@ func (x *FindDeployments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindDeployments.ProtoReflect.Descriptor instead.
 func (*FindDeployments) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{20}
+	return file_marathon_call_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *FindDeployments) GetCaller() *local.Caller {
@@ -1690,7 +1790,7 @@ type DeploymentsFound struct {
 
 func (x *DeploymentsFound) Reset() {
 	*x = DeploymentsFound{}
-	mi := &file_marathon_call_proto_msgTypes[21]
+	mi := &file_marathon_call_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1702,7 +1802,7 @@ func (x *DeploymentsFound) String() string {
 func (*DeploymentsFound) ProtoMessage() {}
 
 func (x *DeploymentsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[21]
+	mi := &file_marathon_call_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1715,7 +1815,7 @@ func (x *DeploymentsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeploymentsFound.ProtoReflect.Descriptor instead.
 func (*DeploymentsFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{21}
+	return file_marathon_call_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DeploymentsFound) GetDeployments() []*Deployment {
@@ -1745,7 +1845,7 @@ type PromoteDeployment struct {
 
 func (x *PromoteDeployment) Reset() {
 	*x = PromoteDeployment{}
-	mi := &file_marathon_call_proto_msgTypes[22]
+	mi := &file_marathon_call_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1757,7 +1857,7 @@ func (x *PromoteDeployment) String() string {
 func (*PromoteDeployment) ProtoMessage() {}
 
 func (x *PromoteDeployment) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[22]
+	mi := &file_marathon_call_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1770,7 +1870,7 @@ func (x *PromoteDeployment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteDeployment.ProtoReflect.Descriptor instead.
 func (*PromoteDeployment) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{22}
+	return file_marathon_call_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PromoteDeployment) GetId() string {
@@ -1804,7 +1904,7 @@ type PromotionDue struct {
 
 func (x *PromotionDue) Reset() {
 	*x = PromotionDue{}
-	mi := &file_marathon_call_proto_msgTypes[23]
+	mi := &file_marathon_call_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1816,7 +1916,7 @@ func (x *PromotionDue) String() string {
 func (*PromotionDue) ProtoMessage() {}
 
 func (x *PromotionDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[23]
+	mi := &file_marathon_call_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1829,7 +1929,7 @@ func (x *PromotionDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromotionDue.ProtoReflect.Descriptor instead.
 func (*PromotionDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{23}
+	return file_marathon_call_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PromotionDue) GetDeploymentId() string {
@@ -1854,7 +1954,7 @@ type CancelDeployment struct {
 
 func (x *CancelDeployment) Reset() {
 	*x = CancelDeployment{}
-	mi := &file_marathon_call_proto_msgTypes[24]
+	mi := &file_marathon_call_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1866,7 +1966,7 @@ func (x *CancelDeployment) String() string {
 func (*CancelDeployment) ProtoMessage() {}
 
 func (x *CancelDeployment) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[24]
+	mi := &file_marathon_call_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1879,7 +1979,7 @@ func (x *CancelDeployment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDeployment.ProtoReflect.Descriptor instead.
 func (*CancelDeployment) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{24}
+	return file_marathon_call_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CancelDeployment) GetId() string {
@@ -1922,7 +2022,7 @@ type FindQueue struct {
 
 func (x *FindQueue) Reset() {
 	*x = FindQueue{}
-	mi := &file_marathon_call_proto_msgTypes[25]
+	mi := &file_marathon_call_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1934,7 +2034,7 @@ func (x *FindQueue) String() string {
 func (*FindQueue) ProtoMessage() {}
 
 func (x *FindQueue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[25]
+	mi := &file_marathon_call_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1947,7 +2047,7 @@ func (x *FindQueue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindQueue.ProtoReflect.Descriptor instead.
 func (*FindQueue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{25}
+	return file_marathon_call_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *FindQueue) GetOffers() bool {
@@ -1973,7 +2073,7 @@ type QueueFound struct {
 
 func (x *QueueFound) Reset() {
 	*x = QueueFound{}
-	mi := &file_marathon_call_proto_msgTypes[26]
+	mi := &file_marathon_call_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1985,7 +2085,7 @@ func (x *QueueFound) String() string {
 func (*QueueFound) ProtoMessage() {}
 
 func (x *QueueFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[26]
+	mi := &file_marathon_call_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1998,7 +2098,7 @@ func (x *QueueFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueFound.ProtoReflect.Descriptor instead.
 func (*QueueFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{26}
+	return file_marathon_call_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *QueueFound) GetItems() []*QueueItem {
@@ -2030,7 +2130,7 @@ type QueueItem struct {
 
 func (x *QueueItem) Reset() {
 	*x = QueueItem{}
-	mi := &file_marathon_call_proto_msgTypes[27]
+	mi := &file_marathon_call_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2042,7 +2142,7 @@ func (x *QueueItem) String() string {
 func (*QueueItem) ProtoMessage() {}
 
 func (x *QueueItem) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[27]
+	mi := &file_marathon_call_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2055,7 +2155,7 @@ func (x *QueueItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueItem.ProtoReflect.Descriptor instead.
 func (*QueueItem) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{27}
+	return file_marathon_call_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *QueueItem) GetApp() *App {
@@ -2146,7 +2246,7 @@ type UnusedOffer struct {
 
 func (x *UnusedOffer) Reset() {
 	*x = UnusedOffer{}
-	mi := &file_marathon_call_proto_msgTypes[28]
+	mi := &file_marathon_call_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2158,7 +2258,7 @@ func (x *UnusedOffer) String() string {
 func (*UnusedOffer) ProtoMessage() {}
 
 func (x *UnusedOffer) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[28]
+	mi := &file_marathon_call_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2171,7 +2271,7 @@ func (x *UnusedOffer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnusedOffer.ProtoReflect.Descriptor instead.
 func (*UnusedOffer) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{28}
+	return file_marathon_call_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *UnusedOffer) GetOffer() *v1.Offer {
@@ -2207,7 +2307,7 @@ type Rejection struct {
 
 func (x *Rejection) Reset() {
 	*x = Rejection{}
-	mi := &file_marathon_call_proto_msgTypes[29]
+	mi := &file_marathon_call_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2219,7 +2319,7 @@ func (x *Rejection) String() string {
 func (*Rejection) ProtoMessage() {}
 
 func (x *Rejection) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[29]
+	mi := &file_marathon_call_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2232,7 +2332,7 @@ func (x *Rejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejection.ProtoReflect.Descriptor instead.
 func (*Rejection) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{29}
+	return file_marathon_call_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Rejection) GetReason() string {
@@ -2267,7 +2367,7 @@ type ResetDelay struct {
 
 func (x *ResetDelay) Reset() {
 	*x = ResetDelay{}
-	mi := &file_marathon_call_proto_msgTypes[30]
+	mi := &file_marathon_call_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2279,7 +2379,7 @@ func (x *ResetDelay) String() string {
 func (*ResetDelay) ProtoMessage() {}
 
 func (x *ResetDelay) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[30]
+	mi := &file_marathon_call_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2292,7 +2392,7 @@ func (x *ResetDelay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetDelay.ProtoReflect.Descriptor instead.
 func (*ResetDelay) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{30}
+	return file_marathon_call_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ResetDelay) GetAppId() string {
@@ -2317,7 +2417,7 @@ type DelayReset struct {
 
 func (x *DelayReset) Reset() {
 	*x = DelayReset{}
-	mi := &file_marathon_call_proto_msgTypes[31]
+	mi := &file_marathon_call_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2329,7 +2429,7 @@ func (x *DelayReset) String() string {
 func (*DelayReset) ProtoMessage() {}
 
 func (x *DelayReset) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[31]
+	mi := &file_marathon_call_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2342,7 +2442,7 @@ func (x *DelayReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DelayReset.ProtoReflect.Descriptor instead.
 func (*DelayReset) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{31}
+	return file_marathon_call_proto_rawDescGZIP(), []int{32}
 }
 
 // An app's launch delay is over.
@@ -2356,7 +2456,7 @@ type LaunchDue struct {
 
 func (x *LaunchDue) Reset() {
 	*x = LaunchDue{}
-	mi := &file_marathon_call_proto_msgTypes[32]
+	mi := &file_marathon_call_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2368,7 +2468,7 @@ func (x *LaunchDue) String() string {
 func (*LaunchDue) ProtoMessage() {}
 
 func (x *LaunchDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[32]
+	mi := &file_marathon_call_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2381,7 +2481,7 @@ func (x *LaunchDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchDue.ProtoReflect.Descriptor instead.
 func (*LaunchDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{32}
+	return file_marathon_call_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *LaunchDue) GetAppId() string {
@@ -2407,7 +2507,7 @@ type AskDue struct {
 
 func (x *AskDue) Reset() {
 	*x = AskDue{}
-	mi := &file_marathon_call_proto_msgTypes[33]
+	mi := &file_marathon_call_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2419,7 +2519,7 @@ func (x *AskDue) String() string {
 func (*AskDue) ProtoMessage() {}
 
 func (x *AskDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[33]
+	mi := &file_marathon_call_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2432,7 +2532,7 @@ func (x *AskDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskDue.ProtoReflect.Descriptor instead.
 func (*AskDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{33}
+	return file_marathon_call_proto_rawDescGZIP(), []int{34}
 }
 
 // Check for problems.
@@ -2444,7 +2544,7 @@ type TroublesDue struct {
 
 func (x *TroublesDue) Reset() {
 	*x = TroublesDue{}
-	mi := &file_marathon_call_proto_msgTypes[34]
+	mi := &file_marathon_call_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2456,7 +2556,7 @@ func (x *TroublesDue) String() string {
 func (*TroublesDue) ProtoMessage() {}
 
 func (x *TroublesDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[34]
+	mi := &file_marathon_call_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2469,7 +2569,7 @@ func (x *TroublesDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TroublesDue.ProtoReflect.Descriptor instead.
 func (*TroublesDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{34}
+	return file_marathon_call_proto_rawDescGZIP(), []int{35}
 }
 
 // A task has run for its min_running_time.
@@ -2482,7 +2582,7 @@ type MinRunningDue struct {
 
 func (x *MinRunningDue) Reset() {
 	*x = MinRunningDue{}
-	mi := &file_marathon_call_proto_msgTypes[35]
+	mi := &file_marathon_call_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2494,7 +2594,7 @@ func (x *MinRunningDue) String() string {
 func (*MinRunningDue) ProtoMessage() {}
 
 func (x *MinRunningDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[35]
+	mi := &file_marathon_call_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2507,7 +2607,7 @@ func (x *MinRunningDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MinRunningDue.ProtoReflect.Descriptor instead.
 func (*MinRunningDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{35}
+	return file_marathon_call_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *MinRunningDue) GetTaskId() string {
@@ -2527,7 +2627,7 @@ type KillDue struct {
 
 func (x *KillDue) Reset() {
 	*x = KillDue{}
-	mi := &file_marathon_call_proto_msgTypes[36]
+	mi := &file_marathon_call_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2539,7 +2639,7 @@ func (x *KillDue) String() string {
 func (*KillDue) ProtoMessage() {}
 
 func (x *KillDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[36]
+	mi := &file_marathon_call_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2552,7 +2652,7 @@ func (x *KillDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KillDue.ProtoReflect.Descriptor instead.
 func (*KillDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{36}
+	return file_marathon_call_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *KillDue) GetTaskId() string {
@@ -2572,7 +2672,7 @@ type ReleaseDue struct {
 
 func (x *ReleaseDue) Reset() {
 	*x = ReleaseDue{}
-	mi := &file_marathon_call_proto_msgTypes[37]
+	mi := &file_marathon_call_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2584,7 +2684,7 @@ func (x *ReleaseDue) String() string {
 func (*ReleaseDue) ProtoMessage() {}
 
 func (x *ReleaseDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[37]
+	mi := &file_marathon_call_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2597,7 +2697,7 @@ func (x *ReleaseDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseDue.ProtoReflect.Descriptor instead.
 func (*ReleaseDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{37}
+	return file_marathon_call_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ReleaseDue) GetInstanceId() string {
@@ -2617,7 +2717,7 @@ type UnreachableDue struct {
 
 func (x *UnreachableDue) Reset() {
 	*x = UnreachableDue{}
-	mi := &file_marathon_call_proto_msgTypes[38]
+	mi := &file_marathon_call_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2629,7 +2729,7 @@ func (x *UnreachableDue) String() string {
 func (*UnreachableDue) ProtoMessage() {}
 
 func (x *UnreachableDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[38]
+	mi := &file_marathon_call_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2642,7 +2742,7 @@ func (x *UnreachableDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreachableDue.ProtoReflect.Descriptor instead.
 func (*UnreachableDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{38}
+	return file_marathon_call_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *UnreachableDue) GetTaskId() string {
@@ -2662,7 +2762,7 @@ type RemovalDue struct {
 
 func (x *RemovalDue) Reset() {
 	*x = RemovalDue{}
-	mi := &file_marathon_call_proto_msgTypes[39]
+	mi := &file_marathon_call_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2674,7 +2774,7 @@ func (x *RemovalDue) String() string {
 func (*RemovalDue) ProtoMessage() {}
 
 func (x *RemovalDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[39]
+	mi := &file_marathon_call_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2687,7 +2787,7 @@ func (x *RemovalDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovalDue.ProtoReflect.Descriptor instead.
 func (*RemovalDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{39}
+	return file_marathon_call_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RemovalDue) GetTaskId() string {
@@ -2707,7 +2807,7 @@ type FindInfo struct {
 
 func (x *FindInfo) Reset() {
 	*x = FindInfo{}
-	mi := &file_marathon_call_proto_msgTypes[40]
+	mi := &file_marathon_call_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2719,7 +2819,7 @@ func (x *FindInfo) String() string {
 func (*FindInfo) ProtoMessage() {}
 
 func (x *FindInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[40]
+	mi := &file_marathon_call_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2732,7 +2832,7 @@ func (x *FindInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindInfo.ProtoReflect.Descriptor instead.
 func (*FindInfo) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{40}
+	return file_marathon_call_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *FindInfo) GetCaller() *local.Caller {
@@ -2754,7 +2854,7 @@ type InfoFound struct {
 
 func (x *InfoFound) Reset() {
 	*x = InfoFound{}
-	mi := &file_marathon_call_proto_msgTypes[41]
+	mi := &file_marathon_call_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2766,7 +2866,7 @@ func (x *InfoFound) String() string {
 func (*InfoFound) ProtoMessage() {}
 
 func (x *InfoFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[41]
+	mi := &file_marathon_call_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2779,7 +2879,7 @@ func (x *InfoFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InfoFound.ProtoReflect.Descriptor instead.
 func (*InfoFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{41}
+	return file_marathon_call_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *InfoFound) GetFrameworkId() string {
@@ -2805,7 +2905,7 @@ type FindMetrics struct {
 
 func (x *FindMetrics) Reset() {
 	*x = FindMetrics{}
-	mi := &file_marathon_call_proto_msgTypes[42]
+	mi := &file_marathon_call_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2817,7 +2917,7 @@ func (x *FindMetrics) String() string {
 func (*FindMetrics) ProtoMessage() {}
 
 func (x *FindMetrics) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[42]
+	mi := &file_marathon_call_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2830,7 +2930,7 @@ func (x *FindMetrics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindMetrics.ProtoReflect.Descriptor instead.
 func (*FindMetrics) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{42}
+	return file_marathon_call_proto_rawDescGZIP(), []int{43}
 }
 
 // Values by Marathon's metric names without their prefix.
@@ -2845,7 +2945,7 @@ type MetricsFound struct {
 
 func (x *MetricsFound) Reset() {
 	*x = MetricsFound{}
-	mi := &file_marathon_call_proto_msgTypes[43]
+	mi := &file_marathon_call_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2857,7 +2957,7 @@ func (x *MetricsFound) String() string {
 func (*MetricsFound) ProtoMessage() {}
 
 func (x *MetricsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[43]
+	mi := &file_marathon_call_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2870,7 +2970,7 @@ func (x *MetricsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricsFound.ProtoReflect.Descriptor instead.
 func (*MetricsFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{43}
+	return file_marathon_call_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *MetricsFound) GetGauges() map[string]int64 {
@@ -2909,7 +3009,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\rwithout_tasks\x18\x05 \x01(\bR\fwithoutTasks\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\";\n" +
 	"\tAppsFound\x12.\n" +
-	"\x04apps\x18\x01 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\"\x8b\x05\n" +
+	"\x04apps\x18\x01 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\"\xd8\x05\n" +
 	"\tAppStatus\x12&\n" +
 	"\x03app\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x03app\x12+\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x15.troupe.marathon.TaskR\x05tasks\x12\x16\n" +
@@ -2925,7 +3025,11 @@ const file_marathon_call_proto_rawDesc = "" +
 	" \x03(\v2\x1f.troupe.marathon.InstanceRecordR\tinstances\x122\n" +
 	"\arollout\x18\v \x01(\v2\x18.troupe.marathon.RolloutR\arollout\x127\n" +
 	"\adomains\x18: \x03(\v2\x1d.troupe.marathon.DomainStatusR\adomains\x123\n" +
-	"\x05names\x188 \x01(\v2\x1d.troupe.marathon.ServiceNamesR\x05names\"V\n" +
+	"\x05names\x188 \x01(\v2\x1d.troupe.marathon.ServiceNamesR\x05names\x12\x1a\n" +
+	"\bfinished\x18\f \x01(\x05R\bfinished\x12/\n" +
+	"\x06images\x18\r \x01(\v2\x17.troupe.marathon.ImagesR\x06images\"\x1e\n" +
+	"\x06Images\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"V\n" +
 	"\fServiceNames\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05names\x18\x02 \x03(\tR\x05names\x12\x16\n" +
@@ -2952,14 +3056,18 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\fFindVersions\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03pod\x18\x02 \x01(\bR\x03pod\x12,\n" +
-	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\xdc\x01\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\xf4\x02\n" +
 	"\rVersionsFound\x120\n" +
 	"\bversions\x18\x01 \x03(\v2\x14.troupe.marathon.AppR\bversions\x12\x16\n" +
 	"\x06failed\x18\x02 \x03(\tR\x06failed\x12E\n" +
-	"\aauthors\x18d \x03(\v2+.troupe.marathon.VersionsFound.AuthorsEntryR\aauthors\x1a:\n" +
+	"\aauthors\x18d \x03(\v2+.troupe.marathon.VersionsFound.AuthorsEntryR\aauthors\x12B\n" +
+	"\x06images\x18\x03 \x03(\v2*.troupe.marathon.VersionsFound.ImagesEntryR\x06images\x1a:\n" +
 	"\fAuthorsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x93\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aR\n" +
+	"\vImagesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12-\n" +
+	"\x05value\x18\x02 \x01(\v2\x17.troupe.marathon.ImagesR\x05value:\x028\x01\"\xcc\x02\n" +
 	"\n" +
 	"ChangeApps\x124\n" +
 	"\achanges\x18\x01 \x03(\v2\x1a.troupe.marathon.AppChangeR\achanges\x12\x14\n" +
@@ -2968,7 +3076,10 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x03uri\x18\x04 \x01(\tR\x03uri\x12C\n" +
 	"\x10min_running_time\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x0eminRunningTime\x12\x17\n" +
 	"\adry_run\x18\x06 \x01(\bR\x06dryRun\x12,\n" +
-	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\xc8\x02\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\x12\x16\n" +
+	"\x06images\x18\a \x03(\tR\x06images\x12\x1f\n" +
+	"\vkeep_images\x18\b \x01(\bR\n" +
+	"keepImages\"\xc8\x02\n" +
 	"\tAppChange\x12&\n" +
 	"\x03app\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x03app\x12\x16\n" +
 	"\x06fields\x18\x02 \x03(\tR\x06fields\x12\x14\n" +
@@ -2987,7 +3098,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x06DELETE\x10\x03\x12\v\n" +
 	"\aRESTART\x10\x04\"G\n" +
 	"\vAppsPlanned\x128\n" +
-	"\achanges\x18\x01 \x03(\v2\x1e.troupe.marathon.PlannedChangeR\achanges\"\xeb\x02\n" +
+	"\achanges\x18\x01 \x03(\v2\x1e.troupe.marathon.PlannedChangeR\achanges\"\x8a\x03\n" +
 	"\rPlannedChange\x12,\n" +
 	"\x06before\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x06before\x12*\n" +
 	"\x05after\x18\x02 \x01(\v2\x14.troupe.marathon.AppR\x05after\x12\x18\n" +
@@ -3000,7 +3111,9 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\breleases\x18\x14 \x03(\tR\breleases\x12\x1a\n" +
 	"\bcanaries\x18\x15 \x01(\x05R\bcanaries\x127\n" +
 	"\avolumes\x18\x16 \x03(\v2\x1d.troupe.marathon.VolumeEffectR\avolumes\x12%\n" +
-	"\x0ebalancer_ports\x18\x17 \x03(\tR\rbalancerPorts\"f\n" +
+	"\x0ebalancer_ports\x18\x17 \x03(\tR\rbalancerPorts\x12\x1d\n" +
+	"\n" +
+	"new_images\x18\a \x03(\tR\tnewImages\"f\n" +
 	"\fVolumeEffect\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +
@@ -3124,7 +3237,7 @@ func file_marathon_call_proto_rawDescGZIP() []byte {
 }
 
 var file_marathon_call_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_marathon_call_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
+var file_marathon_call_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
 var file_marathon_call_proto_goTypes = []any{
 	(AppChange_Kind)(0),          // 0: troupe.marathon.AppChange.Kind
 	(*Refused)(nil),              // 1: troupe.marathon.Refused
@@ -3132,116 +3245,121 @@ var file_marathon_call_proto_goTypes = []any{
 	(*FindApps)(nil),             // 3: troupe.marathon.FindApps
 	(*AppsFound)(nil),            // 4: troupe.marathon.AppsFound
 	(*AppStatus)(nil),            // 5: troupe.marathon.AppStatus
-	(*ServiceNames)(nil),         // 6: troupe.marathon.ServiceNames
-	(*Rollout)(nil),              // 7: troupe.marathon.Rollout
-	(*Pull)(nil),                 // 8: troupe.marathon.Pull
-	(*PullDue)(nil),              // 9: troupe.marathon.PullDue
-	(*CanaryStatus)(nil),         // 10: troupe.marathon.CanaryStatus
-	(*FindVersions)(nil),         // 11: troupe.marathon.FindVersions
-	(*VersionsFound)(nil),        // 12: troupe.marathon.VersionsFound
-	(*ChangeApps)(nil),           // 13: troupe.marathon.ChangeApps
-	(*AppChange)(nil),            // 14: troupe.marathon.AppChange
-	(*AppsPlanned)(nil),          // 15: troupe.marathon.AppsPlanned
-	(*PlannedChange)(nil),        // 16: troupe.marathon.PlannedChange
-	(*VolumeEffect)(nil),         // 17: troupe.marathon.VolumeEffect
-	(*AppsChanged)(nil),          // 18: troupe.marathon.AppsChanged
-	(*KillTasks)(nil),            // 19: troupe.marathon.KillTasks
-	(*TasksKilled)(nil),          // 20: troupe.marathon.TasksKilled
-	(*FindDeployments)(nil),      // 21: troupe.marathon.FindDeployments
-	(*DeploymentsFound)(nil),     // 22: troupe.marathon.DeploymentsFound
-	(*PromoteDeployment)(nil),    // 23: troupe.marathon.PromoteDeployment
-	(*PromotionDue)(nil),         // 24: troupe.marathon.PromotionDue
-	(*CancelDeployment)(nil),     // 25: troupe.marathon.CancelDeployment
-	(*FindQueue)(nil),            // 26: troupe.marathon.FindQueue
-	(*QueueFound)(nil),           // 27: troupe.marathon.QueueFound
-	(*QueueItem)(nil),            // 28: troupe.marathon.QueueItem
-	(*UnusedOffer)(nil),          // 29: troupe.marathon.UnusedOffer
-	(*Rejection)(nil),            // 30: troupe.marathon.Rejection
-	(*ResetDelay)(nil),           // 31: troupe.marathon.ResetDelay
-	(*DelayReset)(nil),           // 32: troupe.marathon.DelayReset
-	(*LaunchDue)(nil),            // 33: troupe.marathon.LaunchDue
-	(*AskDue)(nil),               // 34: troupe.marathon.AskDue
-	(*TroublesDue)(nil),          // 35: troupe.marathon.TroublesDue
-	(*MinRunningDue)(nil),        // 36: troupe.marathon.MinRunningDue
-	(*KillDue)(nil),              // 37: troupe.marathon.KillDue
-	(*ReleaseDue)(nil),           // 38: troupe.marathon.ReleaseDue
-	(*UnreachableDue)(nil),       // 39: troupe.marathon.UnreachableDue
-	(*RemovalDue)(nil),           // 40: troupe.marathon.RemovalDue
-	(*FindInfo)(nil),             // 41: troupe.marathon.FindInfo
-	(*InfoFound)(nil),            // 42: troupe.marathon.InfoFound
-	(*FindMetrics)(nil),          // 43: troupe.marathon.FindMetrics
-	(*MetricsFound)(nil),         // 44: troupe.marathon.MetricsFound
-	nil,                          // 45: troupe.marathon.VersionsFound.AuthorsEntry
-	nil,                          // 46: troupe.marathon.MetricsFound.GaugesEntry
-	nil,                          // 47: troupe.marathon.MetricsFound.CountersEntry
-	(*local.Caller)(nil),         // 48: troupe.local.Caller
-	(*App)(nil),                  // 49: troupe.marathon.App
-	(*Task)(nil),                 // 50: troupe.marathon.Task
-	(*TaskFailure)(nil),          // 51: troupe.marathon.TaskFailure
-	(*ScalingNote)(nil),          // 52: troupe.marathon.ScalingNote
-	(*ReadinessCheckResult)(nil), // 53: troupe.marathon.ReadinessCheckResult
-	(*InstanceRecord)(nil),       // 54: troupe.marathon.InstanceRecord
-	(*DomainStatus)(nil),         // 55: troupe.marathon.DomainStatus
-	(*Run)(nil),                  // 56: troupe.marathon.Run
-	(*Abort)(nil),                // 57: troupe.marathon.Abort
-	(*durationpb.Duration)(nil),  // 58: google.protobuf.Duration
-	(*Deployment)(nil),           // 59: troupe.marathon.Deployment
-	(*v1.Offer)(nil),             // 60: mesos.v1.Offer
+	(*Images)(nil),               // 6: troupe.marathon.Images
+	(*ServiceNames)(nil),         // 7: troupe.marathon.ServiceNames
+	(*Rollout)(nil),              // 8: troupe.marathon.Rollout
+	(*Pull)(nil),                 // 9: troupe.marathon.Pull
+	(*PullDue)(nil),              // 10: troupe.marathon.PullDue
+	(*CanaryStatus)(nil),         // 11: troupe.marathon.CanaryStatus
+	(*FindVersions)(nil),         // 12: troupe.marathon.FindVersions
+	(*VersionsFound)(nil),        // 13: troupe.marathon.VersionsFound
+	(*ChangeApps)(nil),           // 14: troupe.marathon.ChangeApps
+	(*AppChange)(nil),            // 15: troupe.marathon.AppChange
+	(*AppsPlanned)(nil),          // 16: troupe.marathon.AppsPlanned
+	(*PlannedChange)(nil),        // 17: troupe.marathon.PlannedChange
+	(*VolumeEffect)(nil),         // 18: troupe.marathon.VolumeEffect
+	(*AppsChanged)(nil),          // 19: troupe.marathon.AppsChanged
+	(*KillTasks)(nil),            // 20: troupe.marathon.KillTasks
+	(*TasksKilled)(nil),          // 21: troupe.marathon.TasksKilled
+	(*FindDeployments)(nil),      // 22: troupe.marathon.FindDeployments
+	(*DeploymentsFound)(nil),     // 23: troupe.marathon.DeploymentsFound
+	(*PromoteDeployment)(nil),    // 24: troupe.marathon.PromoteDeployment
+	(*PromotionDue)(nil),         // 25: troupe.marathon.PromotionDue
+	(*CancelDeployment)(nil),     // 26: troupe.marathon.CancelDeployment
+	(*FindQueue)(nil),            // 27: troupe.marathon.FindQueue
+	(*QueueFound)(nil),           // 28: troupe.marathon.QueueFound
+	(*QueueItem)(nil),            // 29: troupe.marathon.QueueItem
+	(*UnusedOffer)(nil),          // 30: troupe.marathon.UnusedOffer
+	(*Rejection)(nil),            // 31: troupe.marathon.Rejection
+	(*ResetDelay)(nil),           // 32: troupe.marathon.ResetDelay
+	(*DelayReset)(nil),           // 33: troupe.marathon.DelayReset
+	(*LaunchDue)(nil),            // 34: troupe.marathon.LaunchDue
+	(*AskDue)(nil),               // 35: troupe.marathon.AskDue
+	(*TroublesDue)(nil),          // 36: troupe.marathon.TroublesDue
+	(*MinRunningDue)(nil),        // 37: troupe.marathon.MinRunningDue
+	(*KillDue)(nil),              // 38: troupe.marathon.KillDue
+	(*ReleaseDue)(nil),           // 39: troupe.marathon.ReleaseDue
+	(*UnreachableDue)(nil),       // 40: troupe.marathon.UnreachableDue
+	(*RemovalDue)(nil),           // 41: troupe.marathon.RemovalDue
+	(*FindInfo)(nil),             // 42: troupe.marathon.FindInfo
+	(*InfoFound)(nil),            // 43: troupe.marathon.InfoFound
+	(*FindMetrics)(nil),          // 44: troupe.marathon.FindMetrics
+	(*MetricsFound)(nil),         // 45: troupe.marathon.MetricsFound
+	nil,                          // 46: troupe.marathon.VersionsFound.AuthorsEntry
+	nil,                          // 47: troupe.marathon.VersionsFound.ImagesEntry
+	nil,                          // 48: troupe.marathon.MetricsFound.GaugesEntry
+	nil,                          // 49: troupe.marathon.MetricsFound.CountersEntry
+	(*local.Caller)(nil),         // 50: troupe.local.Caller
+	(*App)(nil),                  // 51: troupe.marathon.App
+	(*Task)(nil),                 // 52: troupe.marathon.Task
+	(*TaskFailure)(nil),          // 53: troupe.marathon.TaskFailure
+	(*ScalingNote)(nil),          // 54: troupe.marathon.ScalingNote
+	(*ReadinessCheckResult)(nil), // 55: troupe.marathon.ReadinessCheckResult
+	(*InstanceRecord)(nil),       // 56: troupe.marathon.InstanceRecord
+	(*DomainStatus)(nil),         // 57: troupe.marathon.DomainStatus
+	(*Run)(nil),                  // 58: troupe.marathon.Run
+	(*Abort)(nil),                // 59: troupe.marathon.Abort
+	(*durationpb.Duration)(nil),  // 60: google.protobuf.Duration
+	(*Deployment)(nil),           // 61: troupe.marathon.Deployment
+	(*v1.Offer)(nil),             // 62: mesos.v1.Offer
 }
 var file_marathon_call_proto_depIdxs = []int32{
 	2,  // 0: troupe.marathon.Refused.details:type_name -> troupe.marathon.Problem
-	48, // 1: troupe.marathon.FindApps.caller:type_name -> troupe.local.Caller
+	50, // 1: troupe.marathon.FindApps.caller:type_name -> troupe.local.Caller
 	5,  // 2: troupe.marathon.AppsFound.apps:type_name -> troupe.marathon.AppStatus
-	49, // 3: troupe.marathon.AppStatus.app:type_name -> troupe.marathon.App
-	50, // 4: troupe.marathon.AppStatus.tasks:type_name -> troupe.marathon.Task
-	51, // 5: troupe.marathon.AppStatus.last_failure:type_name -> troupe.marathon.TaskFailure
-	52, // 6: troupe.marathon.AppStatus.scaling:type_name -> troupe.marathon.ScalingNote
-	53, // 7: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
-	54, // 8: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
-	7,  // 9: troupe.marathon.AppStatus.rollout:type_name -> troupe.marathon.Rollout
-	55, // 10: troupe.marathon.AppStatus.domains:type_name -> troupe.marathon.DomainStatus
-	6,  // 11: troupe.marathon.AppStatus.names:type_name -> troupe.marathon.ServiceNames
-	56, // 12: troupe.marathon.Rollout.releases:type_name -> troupe.marathon.Run
-	10, // 13: troupe.marathon.Rollout.canaries:type_name -> troupe.marathon.CanaryStatus
-	57, // 14: troupe.marathon.Rollout.abort:type_name -> troupe.marathon.Abort
-	8,  // 15: troupe.marathon.Rollout.pulls:type_name -> troupe.marathon.Pull
-	48, // 16: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
-	49, // 17: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
-	45, // 18: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
-	14, // 19: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
-	58, // 20: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
-	48, // 21: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
-	49, // 22: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
-	0,  // 23: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
-	16, // 24: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
-	49, // 25: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
-	49, // 26: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
-	17, // 27: troupe.marathon.PlannedChange.volumes:type_name -> troupe.marathon.VolumeEffect
-	5,  // 28: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
-	48, // 29: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
-	50, // 30: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
-	54, // 31: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
-	48, // 32: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
-	59, // 33: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
-	57, // 34: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
-	48, // 35: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
-	58, // 36: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
-	48, // 37: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
-	48, // 38: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
-	28, // 39: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
-	49, // 40: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
-	30, // 41: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
-	29, // 42: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
-	60, // 43: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
-	48, // 44: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
-	48, // 45: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
-	46, // 46: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
-	47, // 47: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
-	48, // [48:48] is the sub-list for method output_type
-	48, // [48:48] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	51, // 3: troupe.marathon.AppStatus.app:type_name -> troupe.marathon.App
+	52, // 4: troupe.marathon.AppStatus.tasks:type_name -> troupe.marathon.Task
+	53, // 5: troupe.marathon.AppStatus.last_failure:type_name -> troupe.marathon.TaskFailure
+	54, // 6: troupe.marathon.AppStatus.scaling:type_name -> troupe.marathon.ScalingNote
+	55, // 7: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
+	56, // 8: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
+	8,  // 9: troupe.marathon.AppStatus.rollout:type_name -> troupe.marathon.Rollout
+	57, // 10: troupe.marathon.AppStatus.domains:type_name -> troupe.marathon.DomainStatus
+	7,  // 11: troupe.marathon.AppStatus.names:type_name -> troupe.marathon.ServiceNames
+	6,  // 12: troupe.marathon.AppStatus.images:type_name -> troupe.marathon.Images
+	58, // 13: troupe.marathon.Rollout.releases:type_name -> troupe.marathon.Run
+	11, // 14: troupe.marathon.Rollout.canaries:type_name -> troupe.marathon.CanaryStatus
+	59, // 15: troupe.marathon.Rollout.abort:type_name -> troupe.marathon.Abort
+	9,  // 16: troupe.marathon.Rollout.pulls:type_name -> troupe.marathon.Pull
+	50, // 17: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
+	51, // 18: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
+	46, // 19: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
+	47, // 20: troupe.marathon.VersionsFound.images:type_name -> troupe.marathon.VersionsFound.ImagesEntry
+	15, // 21: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
+	60, // 22: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
+	50, // 23: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
+	51, // 24: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
+	0,  // 25: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
+	17, // 26: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
+	51, // 27: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
+	51, // 28: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
+	18, // 29: troupe.marathon.PlannedChange.volumes:type_name -> troupe.marathon.VolumeEffect
+	5,  // 30: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
+	50, // 31: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
+	52, // 32: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
+	56, // 33: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
+	50, // 34: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
+	61, // 35: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
+	59, // 36: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
+	50, // 37: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
+	60, // 38: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
+	50, // 39: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
+	50, // 40: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
+	29, // 41: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
+	51, // 42: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
+	31, // 43: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
+	30, // 44: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
+	62, // 45: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
+	50, // 46: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
+	50, // 47: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
+	48, // 48: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
+	49, // 49: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
+	6,  // 50: troupe.marathon.VersionsFound.ImagesEntry.value:type_name -> troupe.marathon.Images
+	51, // [51:51] is the sub-list for method output_type
+	51, // [51:51] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_marathon_call_proto_init() }
@@ -3261,7 +3379,7 @@ func file_marathon_call_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_call_proto_rawDesc), len(file_marathon_call_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   47,
+			NumMessages:   49,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -470,8 +470,12 @@ type AppRecord struct {
 	// Versions that were planned after a release or canary step, and have never been the running one.
 	Untried []string `protobuf:"bytes,20,rep,name=untried" json:"untried,omitempty"`
 	// Set until the next change of the app.
-	Abort         *Abort       `protobuf:"bytes,21,opt,name=abort" json:"abort,omitempty"`
-	Rebalancing   *Rebalancing `protobuf:"bytes,22,opt,name=rebalancing" json:"rebalancing,omitempty"`
+	Abort       *Abort       `protobuf:"bytes,21,opt,name=abort" json:"abort,omitempty"`
+	Rebalancing *Rebalancing `protobuf:"bytes,22,opt,name=rebalancing" json:"rebalancing,omitempty"`
+	// The images of the configurations in versions, as far as they are known.
+	Images []*ImageRecord `protobuf:"bytes,23,rep,name=images" json:"images,omitempty"`
+	// Instances of the running version that have exited with 0, and are not replaced.
+	Finished      *int32 `protobuf:"varint,24,opt,name=finished" json:"finished,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -604,6 +608,91 @@ func (x *AppRecord) GetRebalancing() *Rebalancing {
 	return nil
 }
 
+func (x *AppRecord) GetImages() []*ImageRecord {
+	if x != nil {
+		return x.Images
+	}
+	return nil
+}
+
+func (x *AppRecord) GetFinished() int32 {
+	if x != nil && x.Finished != nil {
+		return *x.Finished
+	}
+	return 0
+}
+
+// The image to which a name refers in one configuration of an app.
+type ImageRecord struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// VersionInfo.last_config_change_at
+	Configuration *string `protobuf:"bytes,1,opt,name=configuration" json:"configuration,omitempty"`
+	Name          *string `protobuf:"bytes,2,opt,name=name" json:"name,omitempty"`
+	Digest        *string `protobuf:"bytes,3,opt,name=digest" json:"digest,omitempty"`
+	// A rollback has restored the configuration, so its tasks have this image even with forcePullImage.
+	Restored      *bool `protobuf:"varint,4,opt,name=restored" json:"restored,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImageRecord) Reset() {
+	*x = ImageRecord{}
+	mi := &file_marathon_deployment_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImageRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImageRecord) ProtoMessage() {}
+
+func (x *ImageRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_deployment_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImageRecord.ProtoReflect.Descriptor instead.
+func (*ImageRecord) Descriptor() ([]byte, []int) {
+	return file_marathon_deployment_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ImageRecord) GetConfiguration() string {
+	if x != nil && x.Configuration != nil {
+		return *x.Configuration
+	}
+	return ""
+}
+
+func (x *ImageRecord) GetName() string {
+	if x != nil && x.Name != nil {
+		return *x.Name
+	}
+	return ""
+}
+
+func (x *ImageRecord) GetDigest() string {
+	if x != nil && x.Digest != nil {
+		return *x.Digest
+	}
+	return ""
+}
+
+func (x *ImageRecord) GetRestored() bool {
+	if x != nil && x.Restored != nil {
+		return *x.Restored
+	}
+	return false
+}
+
 var File_marathon_deployment_proto protoreflect.FileDescriptor
 
 const file_marathon_deployment_proto_rawDesc = "" +
@@ -645,7 +734,7 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\ttimestamp\x18\x05 \x01(\tR\ttimestamp\"Q\n" +
 	"\vRebalancing\x12\x14\n" +
 	"\x05moves\x18\x01 \x01(\x05R\x05moves\x12,\n" +
-	"\x04mark\x18\x02 \x01(\v2\x18.troupe.marathon.LeavingR\x04mark\"\x91\x05\n" +
+	"\x04mark\x18\x02 \x01(\v2\x18.troupe.marathon.LeavingR\x04mark\"\xe3\x05\n" +
 	"\tAppRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x120\n" +
 	"\bversions\x18\x02 \x03(\v2\x14.troupe.marathon.AppR\bversions\x12A\n" +
@@ -660,10 +749,17 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\x0eservice_number\x188 \x01(\rR\rserviceNumber\x12\x18\n" +
 	"\auntried\x18\x14 \x03(\tR\auntried\x12,\n" +
 	"\x05abort\x18\x15 \x01(\v2\x16.troupe.marathon.AbortR\x05abort\x12>\n" +
-	"\vrebalancing\x18\x16 \x01(\v2\x1c.troupe.marathon.RebalancingR\vrebalancing\x1a:\n" +
+	"\vrebalancing\x18\x16 \x01(\v2\x1c.troupe.marathon.RebalancingR\vrebalancing\x124\n" +
+	"\x06images\x18\x17 \x03(\v2\x1c.troupe.marathon.ImageRecordR\x06images\x12\x1a\n" +
+	"\bfinished\x18\x18 \x01(\x05R\bfinished\x1a:\n" +
 	"\fAuthorsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B=Z;github.com/troupe-project/troupe/messages/marathon;marathonb\beditionsp\xe8\a"
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"{\n" +
+	"\vImageRecord\x12$\n" +
+	"\rconfiguration\x18\x01 \x01(\tR\rconfiguration\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
+	"\x06digest\x18\x03 \x01(\tR\x06digest\x12\x1a\n" +
+	"\brestored\x18\x04 \x01(\bR\brestoredB=Z;github.com/troupe-project/troupe/messages/marathon;marathonb\beditionsp\xe8\a"
 
 var (
 	file_marathon_deployment_proto_rawDescOnce sync.Once
@@ -677,7 +773,7 @@ func file_marathon_deployment_proto_rawDescGZIP() []byte {
 	return file_marathon_deployment_proto_rawDescData
 }
 
-var file_marathon_deployment_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_marathon_deployment_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_marathon_deployment_proto_goTypes = []any{
 	(*Deployment)(nil),           // 0: troupe.marathon.Deployment
 	(*Step)(nil),                 // 1: troupe.marathon.Step
@@ -686,36 +782,38 @@ var file_marathon_deployment_proto_goTypes = []any{
 	(*Abort)(nil),                // 4: troupe.marathon.Abort
 	(*Rebalancing)(nil),          // 5: troupe.marathon.Rebalancing
 	(*AppRecord)(nil),            // 6: troupe.marathon.AppRecord
-	nil,                          // 7: troupe.marathon.DeploymentRecord.MinRunningTimesEntry
-	nil,                          // 8: troupe.marathon.AppRecord.AuthorsEntry
-	(*ReadinessCheckResult)(nil), // 9: troupe.marathon.ReadinessCheckResult
-	(*App)(nil),                  // 10: troupe.marathon.App
-	(*Leaving)(nil),              // 11: troupe.marathon.Leaving
-	(*TaskFailure)(nil),          // 12: troupe.marathon.TaskFailure
-	(*Preemption)(nil),           // 13: troupe.marathon.Preemption
-	(*durationpb.Duration)(nil),  // 14: google.protobuf.Duration
+	(*ImageRecord)(nil),          // 7: troupe.marathon.ImageRecord
+	nil,                          // 8: troupe.marathon.DeploymentRecord.MinRunningTimesEntry
+	nil,                          // 9: troupe.marathon.AppRecord.AuthorsEntry
+	(*ReadinessCheckResult)(nil), // 10: troupe.marathon.ReadinessCheckResult
+	(*App)(nil),                  // 11: troupe.marathon.App
+	(*Leaving)(nil),              // 12: troupe.marathon.Leaving
+	(*TaskFailure)(nil),          // 13: troupe.marathon.TaskFailure
+	(*Preemption)(nil),           // 14: troupe.marathon.Preemption
+	(*durationpb.Duration)(nil),  // 15: google.protobuf.Duration
 }
 var file_marathon_deployment_proto_depIdxs = []int32{
 	1,  // 0: troupe.marathon.Deployment.steps:type_name -> troupe.marathon.Step
 	2,  // 1: troupe.marathon.Deployment.current_actions:type_name -> troupe.marathon.Action
 	2,  // 2: troupe.marathon.Step.actions:type_name -> troupe.marathon.Action
-	9,  // 3: troupe.marathon.Action.readiness_check_results:type_name -> troupe.marathon.ReadinessCheckResult
+	10, // 3: troupe.marathon.Action.readiness_check_results:type_name -> troupe.marathon.ReadinessCheckResult
 	0,  // 4: troupe.marathon.DeploymentRecord.deployment:type_name -> troupe.marathon.Deployment
-	10, // 5: troupe.marathon.DeploymentRecord.before:type_name -> troupe.marathon.App
-	7,  // 6: troupe.marathon.DeploymentRecord.min_running_times:type_name -> troupe.marathon.DeploymentRecord.MinRunningTimesEntry
-	11, // 7: troupe.marathon.Rebalancing.mark:type_name -> troupe.marathon.Leaving
-	10, // 8: troupe.marathon.AppRecord.versions:type_name -> troupe.marathon.App
-	8,  // 9: troupe.marathon.AppRecord.authors:type_name -> troupe.marathon.AppRecord.AuthorsEntry
-	12, // 10: troupe.marathon.AppRecord.last_failure:type_name -> troupe.marathon.TaskFailure
-	13, // 11: troupe.marathon.AppRecord.last_preemption:type_name -> troupe.marathon.Preemption
+	11, // 5: troupe.marathon.DeploymentRecord.before:type_name -> troupe.marathon.App
+	8,  // 6: troupe.marathon.DeploymentRecord.min_running_times:type_name -> troupe.marathon.DeploymentRecord.MinRunningTimesEntry
+	12, // 7: troupe.marathon.Rebalancing.mark:type_name -> troupe.marathon.Leaving
+	11, // 8: troupe.marathon.AppRecord.versions:type_name -> troupe.marathon.App
+	9,  // 9: troupe.marathon.AppRecord.authors:type_name -> troupe.marathon.AppRecord.AuthorsEntry
+	13, // 10: troupe.marathon.AppRecord.last_failure:type_name -> troupe.marathon.TaskFailure
+	14, // 11: troupe.marathon.AppRecord.last_preemption:type_name -> troupe.marathon.Preemption
 	4,  // 12: troupe.marathon.AppRecord.abort:type_name -> troupe.marathon.Abort
 	5,  // 13: troupe.marathon.AppRecord.rebalancing:type_name -> troupe.marathon.Rebalancing
-	14, // 14: troupe.marathon.DeploymentRecord.MinRunningTimesEntry.value:type_name -> google.protobuf.Duration
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	7,  // 14: troupe.marathon.AppRecord.images:type_name -> troupe.marathon.ImageRecord
+	15, // 15: troupe.marathon.DeploymentRecord.MinRunningTimesEntry.value:type_name -> google.protobuf.Duration
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_marathon_deployment_proto_init() }
@@ -732,7 +830,7 @@ func file_marathon_deployment_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_deployment_proto_rawDesc), len(file_marathon_deployment_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -30,11 +30,14 @@ func (m *Marathon) isUntried(definition *pb.App) bool {
 // isNewVersion reports whether a change starts a configuration that has to pass the app's gates. Scaling, restarts and
 // rollbacks don't. Their definitions are copies of stored ones, or equal to the running one.
 func (m *Marathon) isNewVersion(c change) bool {
+	if c.pullsNewImage() {
+		return true
+	}
 	if c.unchanged() || c.after.Version != nil && !m.isUntried(c.after) {
 		return false
 	}
 	running := m.running(c.id)
-	return running == nil || !sameConfiguration(running, c.after)
+	return running == nil || !sameConfiguration(running, c.after) || m.hasUntriedImages(c)
 }
 
 func (m *Marathon) hasUntried(d *deployment) bool {
@@ -122,7 +125,7 @@ func (m *Marathon) abort(s *framework.Session, d *deployment, failure *pb.Abort)
 func (m *Marathon) undo(s *framework.Session, a *app, why *pb.Abort) {
 	previous := a.current()
 	c := change{id: a.id(), before: a.definition(), after: proto.CloneOf(previous)}
-	m.apply(c, m.version(s))
+	m.apply(m.restoringImages(c), m.version(s))
 	if previous != nil {
 		c.after.VersionInfo = previous.VersionInfo // The file that has failed doesn't count as applied.
 	}

@@ -39,7 +39,7 @@ func (m *Marathon) balance(s *framework.Session, a *app) {
 	if a.hasCanaries {
 		regular = m.balanceCanaries(s, a)
 	}
-	launch, kill := compare(a.current(), regular, m.isDeploying(a.id()))
+	launch, kill := compare(a.target(), regular, m.isDeploying(a.id()))
 	if a.coverage != nil {
 		launch, kill = m.coverAgents(s, a)
 	}

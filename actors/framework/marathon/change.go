@@ -22,12 +22,16 @@ type change struct {
 	restart       bool
 	asked         *pb.AppChange // nil if the definition doesn't come from a client
 	at            string        // path of the app in the request
+	// images are those of the app in the request, as NAME@DIGEST. otherImage means that the app gets another image, from
+	// them or by a rollback, even if its definition stays the same. See image.go.
+	images                  []string
+	otherImage, keepsImages bool
 }
 
 // unchanged reports whether the requested definition equals the existing one. It then gets no new version and no
 // deployment.
 func (c change) unchanged() bool {
-	return c.before != nil && c.after != nil && !c.restart && c.before.GetInstances() == c.after.GetInstances() && sameDefinition(c.before, c.after)
+	return c.before != nil && c.after != nil && !c.restart && !c.otherImage && c.before.GetInstances() == c.after.GetInstances() && sameDefinition(c.before, c.after)
 }
 
 // changeApps handles all client requests that change one or several apps. Each request starts one deployment.
@@ -55,6 +59,9 @@ func (m *Marathon) changeApps(s *framework.Session, msg *pb.ChangeApps) {
 
 // changesOf determines the new definitions of all apps in a request.
 func (m *Marathon) changesOf(msg *pb.ChangeApps) ([]change, *pb.Refused) {
+	if refused := m.checkImages(msg); refused != nil {
+		return nil, refused
+	}
 	var changes []change
 	seen := map[string]bool{}
 	for i, asked := range msg.Changes {
@@ -71,7 +78,7 @@ func (m *Marathon) changesOf(msg *pb.ChangeApps) ([]change, *pb.Refused) {
 			c.at = fmt.Sprintf("(%d)", i)
 		}
 		seen[c.id] = true
-		changes = append(changes, c)
+		changes = append(changes, m.withImages(c, msg))
 	}
 	return changes, nil
 }

@@ -111,6 +111,11 @@ func (m *Marathon) planned(s *framework.Session, changes []change) *pb.AppsPlann
 			BalancerPorts: m.balancerPorts(s, c.after),
 		})
 	}
+	for n, c := range changes {
+		if c.pullsNewImage() {
+			planned.Changes[n].NewImages = c.images
+		}
+	}
 	m.addPlannedGates(planned.Changes, changes)
 	m.addVolumeEffects(planned.Changes, changes)
 	return planned

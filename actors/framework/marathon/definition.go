@@ -171,6 +171,9 @@ func comparableForm(a *pb.App) *pb.App {
 // clearPolicies removes the fields that only the scheduler reads. Changing them replaces no tasks.
 func clearPolicies(a *pb.App) *pb.App {
 	a.Autoscale, a.Priority, a.Release = nil, nil, nil
+	for _, label := range policyLabels {
+		delete(a.Labels, label)
+	}
 	if a.UpgradeStrategy != nil {
 		a.UpgradeStrategy.Canary = nil
 	}

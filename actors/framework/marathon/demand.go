@@ -20,6 +20,8 @@ type demand struct {
 	key     string  // in role.extras; empty for instances
 	// moving is the instance that a move would replace, while offers are compared.
 	moving *instance
+	// home is the ID of the agent that the next instance prefers; see noteHome.
+	home string
 
 	missing  int // number of tasks to launch
 	since    time.Time

@@ -18,9 +18,10 @@ type deployment struct {
 	record *pb.DeploymentRecord
 	// actions contains the actions of the current step by app ID. open contains the apps whose actions are incomplete;
 	// a completed action can become incomplete again.
-	actions map[string]*pb.Action
-	open    map[string]bool
-	had     map[string]int32 // number of instances of each app before the change
+	actions   map[string]*pb.Action
+	open      map[string]bool
+	continued map[string]bool  // apps that the next step updates; see carryOver
+	had       map[string]int32 // number of instances of each app before the change
 
 	releases  map[string]*run // by app ID
 	promotion actors.Timer    // set while the canaries of the current step wait for their automatic promotion
@@ -47,6 +48,7 @@ func (m *Marathon) addDeployment(record *pb.DeploymentRecord) *deployment {
 // updateStep determines the actions of the current step, and which of them are incomplete.
 func (m *Marathon) updateStep(d *deployment) {
 	d.actions, d.open = map[string]*pb.Action{}, map[string]bool{}
+	d.continued = continuedApps(d.record.GetDeployment())
 	for _, action := range d.record.GetDeployment().GetCurrentActions() {
 		d.actions[action.GetApp()] = action
 		if m.isIncomplete(d, action) {
@@ -180,6 +182,7 @@ func (m *Marathon) apply(c change, version string) {
 	}
 	a.record.Deleted = nil
 	a.define(c.after)
+	m.recordImages(a, c)
 }
 
 // versionInfo returns the version information of a changed app's configuration; nil if it is new. A restored
@@ -187,12 +190,16 @@ func (m *Marathon) apply(c change, version string) {
 // version by its name or sends its definition.
 func (m *Marathon) versionInfo(c change) *pb.VersionInfo {
 	switch {
-	case c.restart || c.after == nil:
+	case c.restart || c.after == nil || c.pullsNewImage():
 		return nil
+	case c.otherImage:
+		return c.after.GetVersionInfo()
 	case c.before != nil && sameConfiguration(c.before, c.after):
 		return c.before.GetVersionInfo()
 	case c.before == nil || c.after.VersionInfo != nil:
 		return c.after.GetVersionInfo()
+	case len(c.images) > 0: // An earlier configuration may have other images.
+		return nil
 	}
 	a := m.apps.Get(c.id)
 	for _, earlier := range slices.Backward(a.record.GetVersions()) {
@@ -257,6 +264,9 @@ func (m *Marathon) makeCurrent(s *framework.Session, a *app) {
 	if before == nil || !sameConfiguration(before, next) {
 		m.sendHealthCheckEvents(s, before, next)
 	}
+	if a.record.GetRunning() != next.GetVersion() {
+		a.record.Finished = nil
+	}
 	a.record.Running = next.Version
 	a.record.Untried = slices.DeleteFunc(a.record.Untried, func(version string) bool { return version == next.GetVersion() })
 	if a.hasCanaries {
@@ -306,8 +316,10 @@ func (m *Marathon) isIncomplete(d *deployment, action *pb.Action) bool {
 		return false
 	case action.GetAction() == stopApplication:
 		return true
+	case d.continued[a.id()]:
+		return !a.hasStarted()
 	}
-	current := a.current()
+	current := a.target()
 	count := active(a.instances)
 	switch {
 	case current.GetEveryAgent():
@@ -449,7 +461,7 @@ func (m *Marathon) cancelDeployment(s *framework.Session, msg *pb.CancelDeployme
 		if before.Version != nil {
 			c.after = proto.CloneOf(before)
 		}
-		back = append(back, c)
+		back = append(back, m.restoringImages(c))
 	}
 	m.giveUp(s, []*deployment{canceled}, back)
 	m.deployAndReply(s, back, "/", msg.MinRunningTime)

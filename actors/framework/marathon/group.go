@@ -269,7 +269,7 @@ func (m *Marathon) rollBack(next *regrouping, id, version string) {
 	for _, record := range m.histories(id) {
 		c := change{id: record.GetId(), before: m.apps.Get(record.GetId()).definition(), after: proto.CloneOf(definitionAt(record, version))}
 		if c.before != nil || c.after != nil {
-			next.changes = append(next.changes, c)
+			next.changes = append(next.changes, m.restoringImages(c))
 		}
 	}
 }

@@ -200,6 +200,9 @@ func (m *Marathon) Update(s *framework.Session, status *mesos.TaskStatus) {
 	default:
 		m.follow(s, i, status)
 	}
+	if !orphaned {
+		m.checkImage(s, i, status)
+	}
 	m.settle(s)
 }
 
@@ -217,7 +220,7 @@ func (m *Marathon) follow(s *framework.Session, i *instance, status *mesos.TaskS
 	m.followVolumes(i)
 	if status.GetState().IsTerminal() {
 		// If the offer was rescinded before the launch arrived, this is not a failure of the app.
-		if !i.record.GetKilling() && status.GetReason() != mesos.TaskStatus_REASON_INVALID_OFFERS {
+		if !i.record.GetKilling() && status.GetReason() != mesos.TaskStatus_REASON_INVALID_OFFERS && !m.completes(s, i, status) {
 			m.failed(s, a, i, status)
 			m.canaryEnded(i, status)
 		}
@@ -225,6 +228,7 @@ func (m *Marathon) follow(s *framework.Session, i *instance, status *mesos.TaskS
 			return
 		}
 		a.releaseID(i)
+		a.noteHome(i)
 		m.drop(s, a, i)
 		return
 	}

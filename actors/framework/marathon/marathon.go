@@ -153,6 +153,8 @@ type Config struct {
 	KillGracePeriod time.Duration `json:",omitempty"`
 	// PullBeforeUpdate makes agents pull new images before a deployment stops old instances.
 	PullBeforeUpdate bool `json:",omitempty"`
+	// PinImages makes all tasks of a version run the same images, even if their tags move.
+	PinImages bool `json:",omitempty"`
 	// ACMEDirectory is the URL at which the Certifier orders certificates for domains; empty means that it doesn't.
 	ACMEDirectory string `json:",omitempty"`
 

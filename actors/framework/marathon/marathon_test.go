@@ -171,6 +171,7 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 			clear(w.entry.balancers)
 		}
 		w.settings.PullBeforeUpdate = w.settings.PullBeforeUpdate || d.HasArg("pull_before_update")
+		w.settings.PinImages = w.settings.PinImages || d.HasArg("pin_images")
 		if d.HasArg("acme") {
 			w.settings.ACMEDirectory = "https://acme.test"
 		}
@@ -258,6 +259,11 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 				}
 			}
 		}
+	case "image": // of the Nth task
+		n, _ := strconv.Atoi(d.CmdArgs[0].Key)
+		docker, own := w.tasks[n-1].Container.GetDocker(), w.tasks[n-1].Container.GetMesos().GetImage()
+		name := strings.Replace(cmp.Or(docker.GetImage(), own.GetDocker().GetName()), "sha256:"+strings.Repeat("0", 63), "", 1)
+		fmt.Fprintln(&w.out, name, "pull:", docker.GetForcePullImage() || !own.GetCached())
 	case "labels": // of the Nth task
 		w.printLabels(d)
 	case "stored": // merges the input into the stored definition of an app, which an earlier version may have accepted
@@ -328,6 +334,11 @@ func (w *world) rename(t *testing.T) {
 		delete(w.kept, key)
 		w.kept["marathon/instance/"+record.Task.GetId()] = renamed
 	}
+}
+
+// imageArgument expands the argument image=NAME@DIGIT to a full digest.
+func imageArgument(t *testing.T, d *datadriven.TestData) []string {
+	return strings.Fields(strings.Replace(argument(t, d, "image"), "@", "@sha256:"+strings.Repeat("0", 63), 1))
 }
 
 // argument returns the value of a named argument in the script command; empty if it is missing.
@@ -447,7 +458,7 @@ func (w *world) change(t *testing.T, d *datadriven.TestData) {
 			kind = pb.AppChange_Kind(value)
 		}
 	}
-	change := &pb.ChangeApps{Force: d.HasArg("force"), DryRun: d.HasArg("plan")}
+	change := &pb.ChangeApps{Force: d.HasArg("force"), DryRun: d.HasArg("plan"), Images: imageArgument(t, d), KeepImages: d.HasArg("keep")}
 	if text := argument(t, d, "minimum"); text != "" {
 		minimum, err := time.ParseDuration(text)
 		if err != nil {
@@ -494,6 +505,9 @@ func (w *world) update(d *datadriven.TestData) {
 	}
 	if d.Input != "" {
 		status.Message = new(d.Input)
+	}
+	if image := imageArgument(w.t, d); len(image) > 0 {
+		status.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(local.ImageLabel), Value: &image[0]}}}
 	}
 	if d.HasArg("healthy") || d.HasArg("unhealthy") {
 		status.Healthy = new(d.HasArg("healthy"))

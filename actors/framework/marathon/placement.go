@@ -81,7 +81,7 @@ func (m *Marathon) place(s *framework.Session, to *role, list []*openOffer) {
 		around := m.spreadOf(a.queue)
 		for a.queue.ready() {
 			best, found := m.choose(s, around, left)
-			if best == nil || m.awaitBetterOffer(s, around) {
+			if best == nil || m.awaitBetterOffer(s, around) || a.awaitHome(s, best) {
 				break
 			}
 			a.queue.offers.count(s, best.offer, suits)
@@ -173,7 +173,7 @@ func (m *Marathon) fit(s *framework.Session, d *demand, offer *mesos.Offer, room
 		return share{}, insufficientCpus
 	case wanted.Mem() > room.Mem():
 		return share{}, insufficientMemory
-	case wanted.Disk() > room.Disk():
+	case wanted.Disk() > room.Disk(), d.avoids(offer.GetAgentId().GetValue()):
 		return share{}, insufficientDisk
 	case wanted.GPUs() > room.GPUs():
 		return share{}, insufficientGpus

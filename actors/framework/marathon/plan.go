@@ -79,6 +79,7 @@ func (m *Marathon) plan(changes []change, groups map[string]*pb.GroupRecord) *pb
 			l.updates = append(l.updates, action(kindOf(c), c.id))
 		}
 	}
+	carryOver(layers, g)
 	steps := [][]*pb.Action{stop, start}
 	for _, l := range layers {
 		steps = append(steps, l.releases, l.canaries, l.updates)
@@ -127,7 +128,7 @@ func named(actions []*pb.Action, pods []string) {
 func action(kind, id string) *pb.Action { return &pb.Action{Action: &kind, App: &id} }
 
 func kindOf(c change) string {
-	if c.before == nil || c.after.GetInstances() == 0 || !c.restart && sameConfiguration(c.before, c.after) {
+	if c.before == nil || c.after.GetInstances() == 0 || !c.restart && !c.otherImage && sameConfiguration(c.before, c.after) {
 		return scaleApplication
 	}
 	return restartApplication

@@ -14,7 +14,7 @@ import (
 
 // rollout returns the progress of an app and of its deployment.
 func (m *Marathon) rollout(a *app) *pb.Rollout {
-	rollout := &pb.Rollout{Ready: a.readyInstances(), Failures: a.record.GetFailures(), Abort: a.record.Abort, Pulls: a.unfinishedPulls()}
+	rollout := &pb.Rollout{Ready: a.readyInstances() + a.record.GetFinished(), Failures: a.record.GetFailures(), Abort: a.record.Abort, Pulls: a.unfinishedPulls()}
 	d := m.locks[a.id()]
 	if d == nil {
 		return rollout

@@ -26,6 +26,7 @@ type pulls struct {
 	all           ordered.Map[string, *pull]
 	request       *demand         // set while a pull waits for an offer
 	agents        map[string]bool // IDs of those that have completed a pull
+	full          map[string]bool // IDs of those that have failed to pull, and have no room for the new version
 }
 
 // pull brings one image to one agent.
@@ -34,6 +35,7 @@ type pull struct {
 	definition *pb.App
 	agent      *agent // nil: any agent that the app's constraints allow
 	state      pullState
+	tooSmall   bool          // The new version wouldn't fit on the agent of the last attempt.
 	task       *instance     // set while it is pullActive; not one of the app's instances
 	timer      actors.Timer  // ends pullWaiting and pullDelayed
 	delay      time.Duration // after the last failure
@@ -46,8 +48,11 @@ const (
 	pullActive
 	pullDelayed
 	pullDone
-	pullSkipped // The agent has made no suitable offer.
+	pullSkipped // The agent has made no suitable offer, or has no room for the new version.
 )
+
+// noSpace is in the message of a launch that has failed on a full disk.
+const noSpace = "no space left on device"
 
 // pullOfferTimeout is how long a pull waits for an offer. A full or deactivated agent must not prevent an update.
 const pullOfferTimeout = 10 * time.Second
@@ -72,7 +77,7 @@ func (m *Marathon) awaitPulls(s *framework.Session, a *app, kill []*instance) []
 		return kill
 	}
 	if a.pulls == nil {
-		a.pulls = &pulls{configuration: configurationOf(current), images: a.newImages(), agents: map[string]bool{}}
+		a.pulls = &pulls{configuration: configurationOf(current), images: a.newImages(), agents: map[string]bool{}, full: map[string]bool{}}
 	}
 	complete := true
 	for _, image := range a.pulls.images {
@@ -101,8 +106,10 @@ func (a *app) newImages() []*pb.App {
 		}
 	}
 	return slices.DeleteFunc(pullDefinitions(current), func(image *pb.App) bool {
+		own := pinned(a.record, current, imageOf(image))
 		lacks := func(version string) bool {
-			return !slices.ContainsFunc(used[version], func(old *pb.App) bool { return imageOf(old) == imageOf(image) })
+			return !slices.ContainsFunc(used[version], func(old *pb.App) bool { return imageOf(old) == imageOf(image) }) ||
+				own != nil && own.GetDigest() != pinned(a.record, a.at(version), imageOf(image)).GetDigest()
 		}
 		return !image.Container.Docker.GetForcePullImage() && !slices.ContainsFunc(versions, lacks)
 	})
@@ -175,6 +182,9 @@ func (m *Marathon) pullDue(s *framework.Session, msg *pb.PullDue) {
 	case p == nil || p.timer == 0:
 	case p.state == pullDelayed, !m.connected || s.Now().Sub(m.preemption.since).Abs() < pullOfferTimeout: // No master has had time for an offer.
 		m.queuePull(s, p)
+	case p.agent == nil && len(a.pulls.full) > 0: // No other agent can run the new version, so the old instances stay.
+		clear(a.pulls.full)
+		m.queuePull(s, p)
 	default:
 		s.Log().Warn().Str("app", a.id()).Str("pull", msg.Key).Msg("no offer to pull an image before the update; continuing without the pull")
 		p.enter(s, pullSkipped, 0)
@@ -213,6 +223,7 @@ func (m *Marathon) followPull(s *framework.Session, status *mesos.TaskStatus) (h
 	if p == nil {
 		return false
 	}
+	m.noteImage(p.app.id(), p.task.made.version, status)
 	if !state.IsTerminal() && state != mesos.TaskState_TASK_UNREACHABLE && state != mesos.TaskState_TASK_UNKNOWN {
 		return true
 	}
@@ -224,6 +235,12 @@ func (m *Marathon) followPull(s *framework.Session, status *mesos.TaskStatus) (h
 	p.task = nil
 	m.markDirty(p.app.id())
 	switch {
+	case p.agent != nil && isImageError(p.definition, status.GetMessage()) && (p.tooSmall || strings.Contains(status.GetMessage(), noSpace)) &&
+		!stateful(p.app.current()) && p.app.coverage == nil:
+		s.Log().Warn().Str("app", p.app.id()).Str("host", p.agent.host).Msg("failed to pull an image on an agent without room for the new version; continuing on other agents")
+		p.enter(s, pullSkipped, 0)
+		p.app.pulls.full[task.agent.id.GetValue()] = true
+		return true
 	case isImageError(p.definition, status.GetMessage()):
 		m.noteFailure(s, task, state, status.GetMessage())
 		m.countFailure(s, task)
@@ -242,7 +259,7 @@ func (m *Marathon) followPull(s *framework.Session, status *mesos.TaskStatus) (h
 // isImageError reports whether the message of a task's status says that its image, or the secret with the credentials for
 // the registry, is not available. Released agents have no separate reason for that.
 func isImageError(definition *pb.App, message string) bool {
-	return strings.Contains(message, "image '"+imageOf(definition)+"'") ||
+	return strings.Contains(message, "image '"+imageOf(definition)+"'") || strings.Contains(message, "image '"+imageOf(definition)+"@") ||
 		definition.Container.Docker.PullConfig != nil && strings.Contains(message, "secret")
 }
 
@@ -268,6 +285,23 @@ func (d *demand) coldCost(agent string) int {
 		return 0
 	}
 	return countTrue(len(d.app.pulls.agents) > 0 && !d.app.pulls.agents[agent])
+}
+
+// avoids reports whether an agent has no room for the version to which an app is being updated.
+func (d *demand) avoids(agent string) bool {
+	return d.purpose == forInstances && d.app.pulls != nil && d.app.pulls.full[agent]
+}
+
+// hasRoom reports whether an offer has the CPUs and memory for a new instance after the app's old ones there have stopped.
+func (m *Marathon) hasRoom(a *app, on *openOffer) bool {
+	need, cpus, mem := m.needsOf(a.current()), on.room.CPUs(), on.room.Mem()
+	for _, i := range a.instances {
+		if old := a.at(i.made.version); old != nil && i.stale(a.current()) && i.agent.id.GetValue() == on.offer.GetAgentId().GetValue() {
+			used := m.needsOf(old)
+			cpus, mem = cpus+used.CPUs(), mem+used.Mem()
+		}
+	}
+	return need.CPUs() <= cpus && need.Mem() <= mem
 }
 
 // unfinishedPulls returns the pulls of an app for clients.

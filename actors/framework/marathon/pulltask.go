@@ -55,6 +55,10 @@ func imageOf(definition *pb.App) string { return definition.GetContainer().GetDo
 
 // launchPull launches the task of a pull if the offer is suitable.
 func (m *Marathon) launchPull(s *framework.Session, p *pull, on *openOffer) {
+	p.tooSmall = !m.hasRoom(p.app, on)
+	if full := p.app.pulls.full; p.agent == nil && len(full) > 0 && (p.tooSmall || full[on.offer.GetAgentId().GetValue()]) {
+		return
+	}
 	definition, room := proto.CloneOf(p.definition), m.usable(p.definition, on.room)
 	definition.Cpus, definition.Mem = new(min(pullCPUs, room.CPUs().Float())), new(min(pullMem, room.Mem().Float()))
 	d := &demand{purpose: forPull, app: p.app, version: definition, missing: 1}

@@ -188,6 +188,7 @@ func (m *Marathon) followRun(s *framework.Session, status *mesos.TaskStatus) (ha
 	if r == nil || !r.record.Run.Active || r.record.Run.TaskId != task {
 		return false
 	}
+	m.noteImage(r.record.Run.AppId, r.record.Run.Version, status)
 	of, message := r.record.Run, cmp.Or(status.GetMessage(), status.GetState().String())
 	if state := status.GetState(); state == mesos.TaskState_TASK_RUNNING || state == mesos.TaskState_TASK_FINISHED {
 		m.noteUsedVolumes(r.record.Definition, r.record.Run.AgentId)

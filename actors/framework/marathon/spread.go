@@ -75,12 +75,12 @@ func (h *openOffers) used(one *openOffer, full bool) {
 }
 
 // placementCost measures how undesirable one more instance of an app is on an agent: instances on the agent count
-// first, then those in the zone, then those on the agent that are about to be replaced. Last, an agent that has pulled the
-// images of an update is better than one that hasn't.
-type placementCost struct{ agent, zone, former, cold int }
+// first, then whether it is away from the app's home, then the instances in the zone, then those on the agent that are about
+// to be replaced. Last, an agent that has pulled the images of an update is better than one that hasn't.
+type placementCost struct{ agent, away, zone, former, cold int }
 
 func (c placementCost) compare(other placementCost) int {
-	return cmp.Or(cmp.Compare(c.agent, other.agent), cmp.Compare(c.zone, other.zone), cmp.Compare(c.former, other.former), cmp.Compare(c.cold, other.cold))
+	return cmp.Or(cmp.Compare(c.agent, other.agent), cmp.Compare(c.away, other.away), cmp.Compare(c.zone, other.zone), cmp.Compare(c.former, other.former), cmp.Compare(c.cold, other.cold))
 }
 
 // spread contains the numbers of instances of an app by location.
@@ -125,7 +125,8 @@ func (sp *spread) add(agent string, at location) {
 // costOf returns the placementCost of an offer. emptiest is the number of instances in the zone with the fewest.
 func (sp *spread) costOf(one *openOffer, emptiest int) placementCost {
 	agent := one.offer.GetAgentId().GetValue()
-	return placementCost{sp.agents[agent], sp.zones[one.zone] - emptiest, sp.former[agent], sp.demand.coldCost(agent)}
+	away := countTrue(sp.demand.home != "" && sp.demand.home != agent)
+	return placementCost{sp.agents[agent], away, sp.zones[one.zone] - emptiest, sp.former[agent], sp.demand.coldCost(agent)}
 }
 
 // judgedOffers is the number of unsuitable offers in a turn after which an app skips those that are too small, without

@@ -21,6 +21,9 @@ func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 		}
 		status := m.status(a, true)
 		status.Rollout, status.Names = m.rollout(a), m.namesOf(a)
+		if m.config.PinImages {
+			status.Images = &pb.Images{Names: m.imagesOf(a.definition())}
+		}
 		status.Scaling = m.scalingNotes(s, a)
 		status.Domains = m.ingress.Statuses(s.Now(), a.id(), m.describeOwner)
 		found.Apps = append(found.Apps, status)
@@ -42,7 +45,7 @@ func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 // status returns an app as clients see it, optionally with its tasks. The result is a copy, since sent messages must
 // not change.
 func (m *Marathon) status(a *app, tasks bool) *pb.AppStatus {
-	status := &pb.AppStatus{App: a.definition(), LastFailure: a.record.GetLastFailure(), Readiness: a.readiness()}
+	status := &pb.AppStatus{App: a.definition(), LastFailure: a.record.GetLastFailure(), Readiness: a.readiness(), Finished: a.record.GetFinished()}
 	if tasks {
 		for _, i := range a.instances {
 			if isPod(a.definition()) {
@@ -103,7 +106,13 @@ func (m *Marathon) findVersions(s *framework.Session, msg *pb.FindVersions) {
 	}
 	newestFirst := slices.DeleteFunc(slices.Clone(a.record.GetVersions()), absent)
 	slices.Reverse(newestFirst)
-	s.Reply(&pb.VersionsFound{Versions: newestFirst, Failed: slices.Clone(a.record.GetFailed()), Authors: maps.Clone(a.record.GetAuthors())})
+	images := map[string]*pb.Images{}
+	for _, definition := range newestFirst {
+		if names := m.imagesOf(definition); names != nil {
+			images[definition.GetVersion()] = &pb.Images{Names: names}
+		}
+	}
+	s.Reply(&pb.VersionsFound{Versions: newestFirst, Images: images, Failed: slices.Clone(a.record.GetFailed()), Authors: maps.Clone(a.record.GetAuthors())})
 }
 
 // count increments a counter. The name is that of the metric in Marathon without its prefix.

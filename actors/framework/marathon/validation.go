@@ -14,6 +14,7 @@ import (
 func (c Config) validate(p *problems, a *pb.App) {
 	a = withoutAnonymousVolumes(a)
 	validateMinRunningTime(p, a)
+	validatePolicyLabels(p, a)
 	validatePriority(p, a)
 	validateFiles(p, a)
 	validateCanary(p, a)

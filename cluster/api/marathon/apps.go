@@ -163,6 +163,7 @@ func (g *Gateway) deploy(w http.ResponseWriter, r *http.Request, force bool, cha
 	access.Note(r, web.Convert(changes, func(change *pb.AppChange) string { return change.App.GetId() })...)
 	return gateway.Ask[*pb.AppsChanged](g.API, w, r, &pb.ChangeApps{
 		Changes: changes, Force: flag(r, "force", force), ClientIp: clientIP(r), Uri: r.URL.Path, MinRunningTime: minimum,
+		Images: r.URL.Query()["image"], KeepImages: flag(r, "keepImages", false),
 	})
 }
 
@@ -211,6 +212,13 @@ func sendDefinitions(w http.ResponseWriter, found *pb.VersionsFound) {
 		names[i], definitions[i] = definition.GetVersion(), definitionJSON(definition)
 	}
 	shown := object{"versions": names, "definitions": definitions, "failed": append([]string{}, found.Failed...)}
+	if len(found.Images) > 0 {
+		images := map[string][]string{}
+		for version, of := range found.Images {
+			images[version] = of.Names
+		}
+		shown["images"] = images
+	}
 	if len(found.Authors) > 0 {
 		shown["authors"] = found.Authors
 	}
@@ -221,7 +229,7 @@ func sendDefinitions(w http.ResponseWriter, found *pb.VersionsFound) {
 type embeds struct {
 	domains                                                            bool
 	tasks, counts, deployments, lastFailure, readiness, rollout, names bool
-	scaling                                                            bool
+	scaling, images                                                    bool
 	statsAt                                                            time.Time // time for task statistics; zero: not requested
 }
 
@@ -243,6 +251,8 @@ func (g *Gateway) embedsOf(r *http.Request) embeds {
 			e.domains = true
 		case "rollout":
 			e.rollout = true
+		case "images":
+			e.images = true
 		case "scaling":
 			e.scaling = true
 		case "taskStats":

@@ -69,6 +69,9 @@ func (g *Gateway) appendApp(text []byte, status *pb.AppStatus, e embeds) []byte 
 	if e.domains && len(status.Domains) > 0 {
 		rare("domains", objectsOf(status.Domains))
 	}
+	if e.images && status.Images != nil {
+		rare("images", append([]string{}, status.Images.Names...))
+	}
 	if e.lastFailure && status.LastFailure != nil {
 		rare("lastTaskFailure", objectOf(status.LastFailure))
 	}
@@ -91,6 +94,9 @@ func (g *Gateway) appendApp(text []byte, status *pb.AppStatus, e embeds) []byte 
 	}
 	if e.tasks {
 		rare("tasks", tasksJSON(status.Tasks))
+	}
+	if e.counts && status.Finished > 0 {
+		rare("tasksFinished", status.Finished)
 	}
 	if e.counts {
 		text = strconv.AppendInt(append(text, `,"tasksHealthy":`...), int64(status.Healthy), 10)

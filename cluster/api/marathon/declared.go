@@ -38,7 +38,7 @@ func (g *Gateway) plan(w http.ResponseWriter, r *http.Request, _ []string) {
 			}
 		}
 	}
-	planned, ok := gateway.Ask[*pb.AppsPlanned](g.API, w, r, &pb.ChangeApps{Changes: changes, DryRun: true})
+	planned, ok := gateway.Ask[*pb.AppsPlanned](g.API, w, r, &pb.ChangeApps{Changes: changes, DryRun: true, Images: r.URL.Query()["image"]})
 	if !ok {
 		return
 	}
@@ -47,6 +47,9 @@ func (g *Gateway) plan(w http.ResponseWriter, r *http.Request, _ []string) {
 		list[i] = object{"after": declaredJSON(change.After), "same": change.Same, "restart": change.Restart, "replaced": change.Replaced, "unfinished": change.Unfinished}
 		if len(change.Releases) > 0 || change.Canaries > 0 {
 			list[i]["releases"], list[i]["canaries"] = append([]string{}, change.Releases...), change.Canaries
+		}
+		if len(change.NewImages) > 0 {
+			list[i]["newImages"] = change.NewImages
 		}
 		if len(change.Volumes) > 0 {
 			list[i]["volumes"] = effectsJSON(change.Volumes)

@@ -23,7 +23,7 @@ async function restartUsers({users = []}) {
   for (const {kind, id} of users.filter((user) => user.kind !== 'job' && user.outdated)) {
     const path = kind === 'pod' ? `/v2/pods${escaped(id)}::restart` : `/v2/apps${escaped(id)}/restart`;
     try {
-      await send('POST', `${path}?minRunningTime=10s`);
+      await send('POST', `${path}?minRunningTime=10s&keepImages=true`);
     } catch (error) {
       failed.push(`${id}: ${/** @type {Error} */ (error).message}`);
     }

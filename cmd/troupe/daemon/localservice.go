@@ -124,6 +124,9 @@ func (f *localFlags) defineMarathon(set *flags.Set) localService {
 			if !marathon.set.Changed("no_backoff_after") {
 				marathon.scheduler.NoBackoffAfter = localNoBackoffAfter
 			}
+			if !marathon.set.Changed("pin_images") {
+				marathon.scheduler.PinImages = true
+			}
 			if !marathon.set.Changed("pull_before_update") {
 				marathon.scheduler.PullBeforeUpdate = true
 			}

@@ -121,6 +121,7 @@ func newMarathonFlags(set *flags.Set) *marathonFlags {
 		"running time after which an instance that exits is replaced without a delay; 0ns: always wait for backoffSeconds")
 	set.DurationVar(&f.scheduler.KillGracePeriod, "kill_grace_period",
 		"time between SIGTERM and SIGKILL for apps without taskKillGracePeriodSeconds; 0ns: the agent's 3 seconds")
+	set.BoolVar(&f.scheduler.PinImages, "pin_images", "run the same image in all tasks of an app's version, even if its tag moves")
 	set.BoolVar(&f.scheduler.PullBeforeUpdate, "pull_before_update", "make agents pull the new image of an app before an update stops old instances")
 	set.UintVar(&f.draining, "draining_seconds", "how long before its maintenance an agent gets no new tasks, in seconds")
 

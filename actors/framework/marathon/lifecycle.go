@@ -1,0 +1,140 @@
+package marathon
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/pattern"
+)
+
+// This file contains the labels with which an app starts and ends like a service of Compose. They are labels, because
+// earlier versions then run the app as they did before.
+
+const (
+	// labelRestart with the value on-failure means that an instance which exits with 0 is not replaced.
+	labelRestart = "TROUPE_RESTART"
+	// labelStartAfter lists the dependencies that only have to be started, not ready, separated by commas.
+	labelStartAfter = "TROUPE_START_AFTER"
+	// labelCompose marks the services of Compose files.
+	labelCompose = "TROUPE_COMPOSE"
+)
+
+// policyLabels are read only by the scheduler. Changing them replaces no tasks.
+var policyLabels = []string{labelRestart, labelStartAfter, labelPullPolicy}
+
+func validatePolicyLabels(p *problems, a *pb.App) {
+	for _, allowed := range [][]string{{labelRestart, "on-failure", "always"}, {labelPullPolicy, "always", "missing", "never"}} {
+		if value, given := a.GetLabels()[allowed[0]]; given && !slices.Contains(allowed[1:], value) {
+			p.add("/labels/"+allowed[0], "expected one of %s, not '%s'", strings.Join(allowed[1:], ", "), value)
+		}
+	}
+	if value, given := a.GetLabels()[labelStartAfter]; given && !nameList().MatchString(value) {
+		p.add("/labels/"+labelStartAfter, "expected names of apps in the same group, separated by commas, not '%s'", value)
+	}
+}
+
+var nameList = pattern.Of(`^[a-z0-9.-]+(,[a-z0-9.-]+)*$`)
+
+// completes records that an instance has done its work, if its app doesn't replace such instances.
+func (m *Marathon) completes(s *framework.Session, i *instance, status *mesos.TaskStatus) bool {
+	a := i.app
+	if status.GetState() != mesos.TaskState_TASK_FINISHED || !i.continues() || a.current().GetLabels()[labelRestart] != "on-failure" ||
+		a.coverage != nil || a.scaler != nil || i.record.GetLeaving() != nil {
+		return false
+	}
+	a.record.Finished, a.record.Failures = new(a.record.GetFinished()+1), nil
+	m.noteFailure(s, i, status.GetState(), status.GetMessage()) // Clients find the output of the task there.
+	m.keep(a)
+	return true
+}
+
+// target returns the current definition with the number of instances that should run now.
+func (a *app) target() *pb.App {
+	current := a.current()
+	if current != nil && a.record.GetFinished() > 0 {
+		current = proto.CloneOf(current)
+		setInstances(current, max(0, current.GetInstances()-a.record.GetFinished()))
+	}
+	return current
+}
+
+// carryOver repeats the update of an app in the next layer if no app there needs it to be ready. A step waits only for
+// the start of an app that the next step continues. Gates still wait for all earlier updates.
+func carryOver(layers []layer, g *graph) {
+	if !slices.ContainsFunc(g.ids, func(id string) bool { return g.apps[id].GetLabels()[labelStartAfter] != "" }) {
+		return
+	}
+	for n := 1; n < len(layers); n++ {
+		next := &layers[n]
+		if len(next.releases)+len(next.canaries) > 0 || len(next.updates) == 0 {
+			continue
+		}
+		needed := map[string]bool{}
+		for _, update := range next.updates {
+			id := update.GetApp()
+			started := strings.Split(g.apps[id].GetLabels()[labelStartAfter], ",")
+			for _, dependency := range g.needs(id) {
+				if !slices.ContainsFunc(started, func(name string) bool { return name != "" && appid.Under(appid.Parent(id), name) == dependency }) {
+					for _, member := range append(slices.Clone(g.members(dependency)), dependency) {
+						needed[member] = true
+					}
+				}
+			}
+		}
+		for _, update := range layers[n-1].updates {
+			if !needed[update.GetApp()] {
+				next.updates = append(next.updates, action(update.GetAction(), update.GetApp()))
+			}
+		}
+	}
+}
+
+// continuedApps returns the apps that the next step of a deployment updates.
+func continuedApps(d *pb.Deployment) map[string]bool {
+	continued := map[string]bool{}
+	if next := int(d.GetCurrentStep()); next < len(d.GetSteps()) {
+		for _, action := range d.Steps[next].GetActions() {
+			continued[action.GetApp()] = moves(action)
+		}
+	}
+	return continued
+}
+
+// hasStarted reports whether an instance of the current configuration has started, or none is missing.
+func (a *app) hasStarted() bool {
+	current := a.target()
+	return current.GetInstances() == 0 || slices.ContainsFunc(a.instances, func(i *instance) bool { return i.started != 0 && !i.stale(current) })
+}
+
+// homeTimeout is how long a service waits for an offer of its home.
+const homeTimeout = time.Second
+
+// noteHome remembers the agent of an instance that has ended, if clients know the service by the address of that host.
+func (a *app) noteHome(ended *instance) {
+	current := a.current()
+	a.queue.home = ""
+	if current.GetLabels()[labelCompose] != "" && current.GetInstances() == 1 && ended.started != 0 && ended.record.GetLeaving() == nil &&
+		slices.ContainsFunc(current.GetContainer().GetPortMappings(), func(port *pb.PortMapping) bool { return port.GetHostPort() != 0 }) {
+		a.queue.home = ended.agent.id.GetValue()
+	}
+}
+
+// awaitHome pauses an app once if the best offer is not from its home. The ports there may not have been offered yet.
+func (a *app) awaitHome(s *framework.Session, best *openOffer) bool {
+	q := a.queue
+	if a.queue.home == "" || a.queue.home == best.offer.GetAgentId().GetValue() || q.held {
+		a.queue.home = ""
+		return false
+	}
+	q.pause++
+	q.held, q.paused, q.until = true, true, s.Now()
+	s.After(homeTimeout, &pb.LaunchDue{AppId: a.id(), Pause: q.pause})
+	return true
+}
