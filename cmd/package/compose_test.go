@@ -135,7 +135,7 @@ func TestStacksUnderTroupe(t *testing.T) {
 		first.putFolder(filepath.Join(stackFiles, one.name), "/home/eve/"+one.name)
 		output := first.MustRun(asUser("cd " + one.name + " && " + shown(t, "compose", "troupe apply compose.yaml") + " --timeout=3mins || ! troupe app list"))
 		t.Log(output, first.MustRun("troupe tasks"))
-		address := regexp.MustCompile(fmt.Sprintf(`(?m)^app /%s/\w+: (http://.*:%d)$`, one.name, one.port)).FindStringSubmatch(output)
+		address := regexp.MustCompile(fmt.Sprintf(`(?m)^app /%s/\w+: (http://\S*:%d)\b`, one.name, one.port)).FindStringSubmatch(output)
 		if address == nil {
 			t.Fatalf("%s: apply doesn't print the address of port %d", one.name, one.port)
 		}

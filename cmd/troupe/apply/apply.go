@@ -179,6 +179,8 @@ func (p planner) applyServices(ctx context.Context, out io.Writer, changes []cha
 				state = "deploying"
 			} else if waits := apps.Paused(begun, c.ID); waits != "" {
 				state, paused = waits, true
+			} else if begun.HasFinished(c.ID) {
+				state = "finished"
 			}
 			fmt.Fprintln(out, c.title()+": "+state)
 		}
@@ -191,12 +193,11 @@ func (p planner) applyServices(ctx context.Context, out io.Writer, changes []cha
 			finish(connected, nil, notDone(connected...))
 			continue
 		}
-		var writers []string
+		var writers, images []string
 		for _, c := range connected {
-			writers = append(writers, c.writers...)
+			writers, images = append(writers, c.writers...), append(images, c.images...)
 		}
-		slices.Sort(writers)
-		begun, err := p.marathon.Begin(ctx, out, toApply(connected), p.force, slices.Compact(writers))
+		begun, err := p.marathon.WithImages(distinct(images)).Begin(ctx, out, toApply(connected), p.force, distinct(writers))
 		if err != nil || p.marathon.IsDetached() {
 			finish(connected, begun, err)
 			continue

@@ -11,6 +11,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 )
 
 // Commands returns the commands of this package.
@@ -46,7 +48,7 @@ func definePlanner(set *flags.Set) planner {
 }
 
 func defineCommon(set *flags.Set) *common {
-	return &common{
+	c := &common{
 		planner:       definePlanner(set),
 		variables:     set.FlagSet.StringArray("var", nil, "value for ${var.NAME} in the files, NAME=VALUE; can be repeated"),
 		variableFiles: set.FlagSet.StringArray("var-file", nil, "file with values for ${var.NAME}, as NAME: VALUE lines; can be repeated"),
@@ -57,6 +59,8 @@ func defineCommon(set *flags.Set) *common {
 		composeFile:   set.Path("compose", "", "Compose file whose services become apps, in addition to the other files"),
 		compose:       defineCompose(set),
 	}
+	set.BoolVar(&c.pull, "pull", "ask the registries for the tags of all images, and deploy those that have changed")
+	return c
 }
 
 // changes reads the files and compares them with the cluster.
@@ -96,6 +100,9 @@ func (c *common) changes(command *cobra.Command, set *flags.Set, paths []string)
 	if err != nil {
 		return nil, err
 	}
+	if converted != nil {
+		converted.printNotes(command.ErrOrStderr())
+	}
 	if *c.output == "json" {
 		return changes, writeJSON(command.OutOrStdout(), changes)
 	}
@@ -131,7 +138,11 @@ func (c *common) convertCompose(command *cobra.Command, paths []string, sources 
 		return others, converted, err
 	}
 	existing, unavailable := c.marathon.Existing(command.Context())
-	if converted, err = c.compose.read(command, &compose{documents: documents, stored: existing.ByID(), applied: existing.AppliedInstances()}); err != nil || unavailable != nil {
+	project := &compose{documents: documents, byFlag: *c.composeFile != "", stored: existing.ByID(), applied: existing.AppliedInstances()}
+	if unavailable == nil {
+		project.confines = sync.OnceValue(func() bool { return preflight.Confines(command.Context(), c.marathon.Service, project.group) })
+	}
+	if converted, err = c.compose.read(command, project); err != nil || unavailable != nil {
 		return nil, nil, cmp.Or(err, unavailable) // Mistakes in the files come first.
 	}
 	defer converted.printNotes(command.ErrOrStderr())
@@ -230,6 +241,9 @@ A definition describes an app completely: fields that are missing in the file ge
 			out = command.ErrOrStderr() // The plan is the only output for programs.
 		}
 		if saved != nil {
+			if common.pull {
+				return cli.UsageError{Err: errors.New("a saved plan contains its images; use --pull with `troupe plan`")}
+			}
 			if len(args) > 1 {
 				return cli.UsageError{Err: errors.New("a saved plan can't be applied together with other files")}
 			}

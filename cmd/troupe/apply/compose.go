@@ -33,6 +33,12 @@ type compose struct {
 	skip       bool // whether to leave out what has no equivalent
 	// importing means that the result is printed, so this command fills no volumes.
 	importing bool
+	// byFlag means that --compose has named the file.
+	byFlag bool
+	// envFiles replace .env.
+	envFiles []string
+	// confines reports whether the apps of the user in the group are confined; nil without a cluster.
+	confines func() bool
 	// stored contains the apps in the cluster, by ID; nil without a cluster.
 	stored map[string]object
 	// applied contains their numbers of instances in the file that was applied last.
@@ -61,6 +67,7 @@ type compose struct {
 	// unreadable contains the errors of secrets, which matter only if they are stored.
 	unreadable []error
 	notes      []string
+	warnings   []string
 }
 
 // composeLabel marks apps that were converted by these rules. Apps of earlier releases lack it.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -72,6 +73,7 @@ func convertScript(t *testing.T, d *datadriven.TestData, path string) (string, e
 		return out.String(), err
 	}
 	c := &compose{documents: documents, folder: filepath.Dir(path), skip: d.HasArg("skip"), importing: d.HasArg("import")}
+	c.confines = func() bool { return d.HasArg("confined") }
 	if d.HasArg("stored") {
 		content, _ := os.ReadFile(filepath.Join(c.folder, "stored.json"))
 		if err := json.Unmarshal(content, &c.stored); err != nil {
@@ -158,5 +160,17 @@ func TestCheckGPUs(t *testing.T) {
 		if err := checkGPUs([]string{"/a", "/b"}, test.total, test.largest, test.agents); !strings.Contains(fmt.Sprint(err), test.want) {
 			t.Errorf("%+v: %v", test, err)
 		}
+	}
+}
+
+func TestSocketInFolder(t *testing.T) {
+	folder := t.TempDir()
+	listener, err := net.Listen("unix", filepath.Join(folder, "db.sock"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	if err := checkReadable(folder); err == nil || !strings.Contains(err.Error(), "db.sock is a socket") {
+		t.Errorf("error %v", err)
 	}
 }

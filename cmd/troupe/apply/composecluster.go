@@ -24,7 +24,7 @@ func (c *compose) adapt(ctx context.Context, p planner) error {
 	if err := c.requireGPUs(agents.GPUs()); err != nil {
 		return cli.Refused(err)
 	}
-	if err := c.adaptConfined(preflight.Confines(ctx, p.marathon.Service, c.group), agents.Ports(), c.stored); err != nil {
+	if err := c.adaptConfined(c.confines(), agents.Ports(), c.stored); err != nil {
 		return cli.Refused(err)
 	}
 	// A stack that doesn't use the network stays as it is, because its services could otherwise not reach each other.
@@ -51,7 +51,9 @@ func (c *compose) adapt(ctx context.Context, p planner) error {
 		if reason = preflight.CheckNetwork(ctx, p.marathon.Service); !errors.Is(reason, preflight.ErrNoNetwork) {
 			return nil // If the masters can't be asked, Marathon decides.
 		}
-		if len(c.apps) > 1 {
+		if len(c.apps) > 1 && c.byFlag { // Earlier releases have applied such files.
+			c.warnings = append(c.warnings, fmt.Sprintf("the services of %s can't reach each other by name, because %v", c.group, reason))
+		} else if len(c.apps) > 1 {
 			return cli.Refused(fmt.Errorf("the services of %s must reach each other by name, but %w. For a local cluster, run `sudo troupe local --all`", c.group, reason))
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"syscall"
+	"time"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
@@ -102,12 +103,13 @@ func (p planner) planVolumes(ctx context.Context) (changes []change, err error) 
 		}
 	}
 	for _, name := range sortedKeys(p.project.folders) {
-		if exists(name) {
+		if at := slices.IndexFunc(existing, func(v apps.Volume) bool { return v.ID == name }); at >= 0 {
+			p.project.warnOfEdits(existing[at])
 			continue
 		}
 		folder := p.project.relative(p.project.folders[name])
 		if unreadable := checkReadable(p.project.folders[name]); unreadable != nil {
-			err = errors.Join(err, fmt.Errorf("fill the volume %s from %s: %w; run the command as a user who can read all its files", name, folder, unreadable))
+			err = errors.Join(err, fmt.Errorf("fill the volume %s from %s: %w", name, folder, unreadable))
 		}
 		filled := change{Kind: filledVolume, ID: name, Action: create, Note: "filled from " + folder}
 		for _, other := range existing {
@@ -120,21 +122,50 @@ func (p planner) planVolumes(ctx context.Context) (changes []change, err error) 
 	return changes, err
 }
 
-// checkReadable returns an error unless a file, or everything in a folder, can be opened.
+// warnOfEdits names the files that have changed since a volume was filled from them, if they could be configuration files.
+func (c *compose) warnOfEdits(volume apps.Volume) {
+	root := c.folders[volume.ID]
+	filled, err := time.Parse(time.RFC3339, volume.CreatedAt)
+	if err != nil || c.checkFiles(root) != nil {
+		return
+	}
+	filepath.WalkDir(root+trailingSlash(root), func(path string, _ fs.DirEntry, _ error) error {
+		if info, err := os.Stat(path); err == nil && !info.IsDir() && info.ModTime().After(filled) {
+			c.warnings = append(c.warnings, fmt.Sprintf("%s was edited after the volume %s was filled from it, so the change is not deployed; "+
+				"if the service only reads %s, add :ro to its mount", c.relative(path), volume.ID, c.relative(root)))
+		}
+		return nil
+	})
+}
+
+// trailingSlash returns the suffix with which WalkDir follows a link to a folder.
+func trailingSlash(path string) string {
+	if isFolder(path) {
+		return string(filepath.Separator)
+	}
+	return ""
+}
+
+// checkReadable returns an error unless a file, or everything in a folder, can be copied.
 func checkReadable(root string) error {
 	root, err := filepath.EvalSymlinks(root)
 	if err != nil {
 		return err
 	}
 	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || !entry.Type().IsRegular() {
-			return err
+		switch {
+		case err != nil:
+		case entry.Type().IsRegular():
+			var file *os.File
+			if file, err = os.Open(path); err == nil {
+				return file.Close()
+			}
+		case entry.IsDir(), entry.Type() == fs.ModeSymlink:
+			return nil
+		default:
+			return fmt.Errorf("%s is a socket, pipe or device, which can't be copied; stop the program that uses it, and remove it", path)
 		}
-		file, err := os.Open(path)
-		if err != nil {
-			return err
-		}
-		return file.Close()
+		return fmt.Errorf("%w; run the command as a user who can read all its files", err)
 	})
 }
 
@@ -260,6 +291,9 @@ func (p planner) printAddresses(ctx context.Context, out io.Writer) {
 					host = publishedOn(ctx, task.Host, port)
 				}
 				address := net.JoinHostPort(host, strconv.Itoa(port))
+				if field(published[i], "hostIp") != nil { // The address doesn't name the host.
+					address += " on " + task.Host
+				}
 				fmt.Fprintf(out, "app %s: %s://%s\n", one.id, schemeOf(published[i]), cli.Printable(address))
 			}
 		}

@@ -83,6 +83,9 @@ func (c *compose) load(ctx context.Context, environ []string) (others []loader.U
 // configFiles returns the input of the loader. Unknown keys are reported here, because the loader stops at the first one.
 func (c *compose) configFiles() (files []types.ConfigFile, err error) {
 	for _, document := range c.documents {
+		if err := checkDuplicates(document, document.node); err != nil {
+			return nil, err
+		}
 		c.removeUnknown(document, document.node, "", "")
 		for name, service := range pairs(member(document.node, "services")) {
 			c.removeUnknown(document, resolved(service), "services.*.", "service "+name.Value+": ")
@@ -95,6 +98,23 @@ func (c *compose) configFiles() (files []types.ConfigFile, err error) {
 		files = append(files, types.ConfigFile{Filename: filepath.Join(c.folder, filepath.Base(document.path)), Content: content})
 	}
 	return files, nil
+}
+
+// checkDuplicates returns an error for a key that a mapping has twice. The loader would name the lines of its own input.
+func checkDuplicates(from source, node *yaml.Node) error {
+	lines := map[string]int{}
+	for i, child := range node.Content {
+		if node.Kind == yaml.MappingNode && i%2 == 0 && child.Kind == yaml.ScalarNode {
+			if line, has := lines[child.Value]; has {
+				return from.errorf(child, "the key %s is already defined in line %d; remove or merge one of them", cli.Printable(child.Value), line)
+			}
+			lines[child.Value] = child.Line
+		}
+		if err := checkDuplicates(from, child); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // spellNulls keeps the encoder from turning an omitted value between braces into an empty string.
@@ -136,18 +156,26 @@ func (c *compose) removeUnknown(from source, node *yaml.Node, path, prefix strin
 	}
 }
 
-// environment returns the variables for interpolation: those in .env and, with precedence, those of the command.
+// environment returns the variables for interpolation: those in .env or the files of --env-file and, with precedence, those of
+// the command.
 func (c *compose) environment(environ []string) (types.Mapping, error) {
-	own, inFile := types.NewMapping(environ), types.Mapping{}
-	path := filepath.Join(c.folder, ".env")
-	content, err := cli.ReadInput(path, nil)
-	if errors.Is(err, fs.ErrNotExist) || isFolder(path) { // Python's virtual environments have this name, too.
-		return own, nil
+	own, inFiles, paths := types.NewMapping(environ), types.Mapping{}, c.envFiles
+	if usual := filepath.Join(c.folder, ".env"); len(paths) == 0 && !isFolder(usual) { // Python's virtual environments have this name, too.
+		paths = []string{usual}
 	}
-	if err == nil {
-		err = parseEnvFile(bytes.NewReader(content), path, inFile, own.Resolve)
+	for _, path := range paths {
+		content, err := cli.ReadInput(path, os.Stdin)
+		if errors.Is(err, fs.ErrNotExist) && len(c.envFiles) == 0 {
+			break
+		}
+		if err == nil {
+			err = parseEnvFile(bytes.NewReader(content), path, inFiles, own.Resolve)
+		}
+		if err != nil {
+			return nil, err
+		}
 	}
-	return own.Merge(inFile), err
+	return own.Merge(inFiles), nil
 }
 
 // largestEnvFile is the limit for a file with variables, in bytes.

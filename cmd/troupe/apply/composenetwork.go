@@ -117,12 +117,26 @@ func (c *compose) namesOf(service types.ServiceConfig, network string) []string 
 // groupOf returns the group for a network. Other projects can join an external one, and one that has its own name.
 func (c *compose) groupOf(name string) string {
 	switch network := c.project.Networks[name]; {
-	case bool(network.External):
+	case bool(network.External), c.isShared(name):
 		return "/" + appName(cmp.Or(network.Name, name))
 	case name == "default" && !c.hasOwnNetworks():
 		return c.group
 	}
 	return appid.Under(c.group, appName(name))
+}
+
+// isShared reports whether a network of the project has its own name, by which other projects can join it. The networks of
+// deployers stay in their group, because they may have no rights outside of it.
+func (c *compose) isShared(name string) bool {
+	own := c.project.Networks[name].Name
+	if own == c.project.Name+"_"+name || appName(own) == "" {
+		return false
+	}
+	if c.confines != nil && c.confines() {
+		c.note(c.place("networks."+name+".name"), "network %s belongs to %s, whatever its name; to share it with other projects, declare it as external", name, c.group)
+		return false
+	}
+	return true
 }
 
 // hasOwnNetworks reports whether the project separates its services. The default network must then be a subgroup too,

@@ -13,7 +13,12 @@ import (
 	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 )
+
+// Labels with which Marathon starts and ends an app like a service.
+const restartLabel, startAfterLabel = "TROUPE_RESTART", "TROUPE_START_AFTER"
 
 // object is an object in the JSON form of a definition.
 type object = map[string]any
@@ -52,7 +57,7 @@ func (c *compose) convert(config types.ServiceConfig) {
 	s.container = object{"docker": s.docker}
 	s.app = object{"id": id, "container": s.container}
 	for _, step := range []func(){
-		s.setProgram, s.setEnvironment, s.setParameters, s.setResources, s.setGPUs, s.setHealthCheck, s.setDependencies, s.setNetwork, s.setPorts,
+		s.setProgram, s.setEnvironment, s.setPullPolicy, s.setParameters, s.setResources, s.setGPUs, s.setHealthCheck, s.setDependencies, s.setNetwork, s.setPorts,
 		s.setVolumes, s.stayWithNeighbors, s.stayWithHostPaths, s.setFiles, s.setInstances, s.setPlacement, s.setStrategy, s.setExtension,
 		s.setAnonymousVolumes,
 	} {
@@ -117,8 +122,29 @@ func (s *composeService) setProgram() {
 	} else {
 		s.app["taskKillGracePeriodSeconds"] = 10 // Docker's default
 	}
-	if s.PullPolicy == types.PullPolicyAlways {
-		s.docker["forcePullImage"] = true
+}
+
+// setLabel adds a label that Marathon reads, unless the service has set it.
+func (s *composeService) setLabel(name, value string) {
+	if labels := s.app["labels"].(object); labels[name] == nil {
+		labels[name] = value
+	}
+}
+
+// setPullPolicy decides when the registry is asked for the tag. As with Compose, a restart never changes the image.
+func (s *composeService) setPullPolicy() {
+	switch s.PullPolicy {
+	case "":
+	case types.PullPolicyAlways:
+		s.docker["forcePullImage"] = true // for Marathon without --pin_images
+		s.setLabel(apps.PullPolicyLabel, "always")
+	case types.PullPolicyNever, types.PullPolicyBuild:
+		s.setLabel(apps.PullPolicyLabel, "never")
+	case types.PullPolicyMissing, types.PullPolicyIfNotPresent:
+		s.setLabel(apps.PullPolicyLabel, "missing")
+	default:
+		s.remark("pull_policy", "the registry is asked at each apply, not only %s", s.PullPolicy)
+		s.setLabel(apps.PullPolicyLabel, "always")
 	}
 }
 
@@ -271,10 +297,17 @@ func (s *composeService) setHealthCheck() {
 }
 
 func (s *composeService) setDependencies() {
+	var started []string
 	for _, name := range sortedKeys(s.DependsOn) {
 		if other, runs := s.project.Services[name]; runs && other.Image != "" {
 			s.dependOn(name)
+			if s.DependsOn[name].Condition == types.ServiceConditionStarted {
+				started = append(started, path.Base(s.idOf(name)))
+			}
 		}
+	}
+	if started != nil {
+		s.setLabel(startAfterLabel, strings.Join(started, ","))
 	}
 }
 
@@ -308,8 +341,17 @@ func (s *composeService) setInstances() {
 	default:
 		s.without("deploy.mode", "mode %s has no equivalent", mode)
 	}
-	if s.Restart == "no" || policy.Condition == "none" {
-		s.remark("restart", "it is restarted when it exits; to run it once for each version, add x-troupe: {instances: 0, release: {}}")
+	restart, _, _ := strings.Cut(cmp.Or(policy.Condition, s.Restart), ":")
+	switch {
+	case !slices.Contains([]string{"", "no", "none", "on-failure"}, restart), restart == "" && s.deploy.RestartPolicy != nil: // The default condition is any.
+	case isGlobal(s.ServiceConfig):
+		if restart != "" {
+			s.remark("restart", "a global service is restarted whenever it exits")
+		}
+	default:
+		if s.setLabel(restartLabel, "on-failure"); restart == "no" || restart == "none" {
+			s.remark("restart", "it is restarted if it fails, but not if it exits with 0")
+		}
 	}
 }
 

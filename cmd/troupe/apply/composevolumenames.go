@@ -69,10 +69,41 @@ func (c *compose) sourceOf(service types.ServiceConfig, n int) volumeSource {
 	switch info, err := os.Stat(volume.Source); {
 	case err != nil || info.IsDir():
 		return volumeSource{path: c.outermostVolume(volume.Source)}
-	case info.Mode().IsRegular() && c.checkFiles(volume.Source) != nil:
+	case info.Mode().IsRegular() && (c.checkFiles(volume.Source) != nil || c.isWritten(volume.Source)):
 		return volumeSource{path: volume.Source}
 	}
 	return volumeSource{}
+}
+
+// isWritten reports whether a text file of the project needs a volume, because a service mounts it writable. It stays a
+// configuration file if a service has it as one in the cluster, if a volume would keep several instances on one host, or
+// if the result is only printed.
+func (c *compose) isWritten(file string) (written bool) {
+	for name, service := range c.project.Services {
+		for _, volume := range service.Volumes {
+			if volume.Type != types.VolumeTypeBind || volume.Source != file {
+				continue
+			}
+			if stored, _ := c.storedMount(name, volume.Target); stored != "" && !volume.ReadOnly {
+				return true
+			}
+		}
+	}
+	for name, service := range c.project.Services {
+		for _, volume := range service.Volumes {
+			if volume.Type != types.VolumeTypeBind || volume.Source != file {
+				continue
+			}
+			isStored := slices.ContainsFunc(listAt(c.stored[c.idOf(name)], "container", "volumes"), func(stored any) bool {
+				return field(stored, "containerPath") == path.Join("/", volume.Target) && field(stored, "content") != nil
+			})
+			if isStored && !volume.ReadOnly || service.GetScale() > 1 || isGlobal(service) {
+				return false
+			}
+			written = written || !volume.ReadOnly
+		}
+	}
+	return written && !c.importing
 }
 
 // namesFor returns the possible names of the volume for a source, the preferred one first. No other source has the last one.

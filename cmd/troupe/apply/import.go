@@ -21,6 +21,7 @@ type composeFlags struct {
 	group      *string
 	volumeSize *int // in MB
 	skip       *bool
+	envFiles   *[]string
 }
 
 func defineCompose(set *flags.Set) composeFlags {
@@ -32,6 +33,7 @@ func defineCompose(set *flags.Set) composeFlags {
 		*f.volumeSize = int(size)
 		return err
 	})
+	f.envFiles = set.FlagSet.StringArray("env-file", nil, "file with the variables of a Compose file, instead of .env; can be repeated")
 	f.skip = set.Bool("skip", false, "leave out settings of a Compose file that have no equivalent, instead of reporting an error")
 	return f
 }
@@ -39,7 +41,7 @@ func defineCompose(set *flags.Set) composeFlags {
 // read converts the documents of a project, and prints what the user should know. c has the documents, and the settings
 // that aren't flags.
 func (f composeFlags) read(command *cobra.Command, c *compose) (*compose, error) {
-	c.group, c.volumeSize, c.skip = *f.group, *f.volumeSize, *f.skip
+	c.group, c.volumeSize, c.skip, c.envFiles = *f.group, *f.volumeSize, *f.skip, *f.envFiles
 	var err error
 	if c.folder, err = filepath.Abs(filepath.Dir(c.documents[0].path)); err != nil {
 		return nil, err
@@ -52,7 +54,10 @@ func (c *compose) printNotes(out io.Writer) {
 	for _, note := range c.notes {
 		fmt.Fprintln(out, "note: "+cli.Printable(note))
 	}
-	c.notes = nil
+	for _, warning := range c.warnings {
+		fmt.Fprintln(out, "warning: "+cli.Printable(warning))
+	}
+	c.notes, c.warnings = nil, nil
 }
 
 // readComposeFiles returns the documents of files, of which later ones override earlier ones.

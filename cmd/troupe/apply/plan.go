@@ -47,6 +47,8 @@ type change struct {
 	first bool
 	// writers are the other apps in the files that write to the volumes that this app gets.
 	writers []string
+	// images are those that the registry has for the tags of this app, as NAME@DIGEST.
+	images []string
 	// empty are the volumes that this app gets without data.
 	empty []string
 
@@ -68,6 +70,8 @@ type planner struct {
 	leader   func(context.Context) (cli.Endpoint, error)
 	// force means that the numbers of instances in the files count even if somebody has scaled the apps since.
 	force bool
+	// pull means that the registries are asked for all tags.
+	pull bool
 	// withoutCluster means that definitions are only checked.
 	withoutCluster bool
 	// secrets are those of the definitions that are being compared.
@@ -209,7 +213,11 @@ func dependenciesOf(group definition) []string {
 }
 
 func (p planner) planServices(ctx context.Context, services []definition) ([]change, error) {
-	planned, invalid, err := p.marathon.Plan(ctx, fieldsOf(services), p.force, p.predecessors...)
+	images, imageNotes, err := p.lookUpImages(ctx, services)
+	if err != nil {
+		return nil, err
+	}
+	planned, invalid, err := p.marathon.WithImages(distinct(slices.Concat(images...))).Plan(ctx, fieldsOf(services), p.force, p.predecessors...)
 	if err != nil {
 		return nil, err
 	}
@@ -232,7 +240,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 	writers, agents := writersByVolume(services), sync.OnceValue(func() preflight.Agents { return preflight.ListAgents(ctx, p.marathon.Service) })
 	for i, service := range planned {
 		one := services[i]
-		c := change{Kind: one.kind, ID: one.id, definition: one, after: service.After, versionInfo: service.VersionInfo}
+		c := change{Kind: one.kind, ID: one.id, definition: one, after: service.After, versionInfo: service.VersionInfo, images: images[i]}
 		instances, asked := instancesOf(service.After), instancesOf(one.fields)
 		if service.Before != nil && asked >= 0 && asked != instances && !apps.HasComputedInstances(service.After) {
 			c.Note = fmt.Sprintf("keeps %d instances, because it was scaled; --instances=file sets the %d of the file", instances, asked)
@@ -252,7 +260,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 			if c.unfinished {
 				c.Note = strings.TrimSuffix("an earlier change is incomplete; "+c.Note, "; ")
 			}
-			if c.Note == "" {
+			if c.Note == "" && imageNotes[i] == "" {
 				continue
 			}
 		default:
@@ -264,8 +272,9 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 				c.Action = scale
 			}
 		}
-		notes := slices.Concat([]string{c.Note}, apps.Gates(service, one.id), p.marathon.Obstacles(ctx, one.id, service, agents), p.describeVolumes(&c, service.Volumes))
-		c.Note, c.writers = strings.TrimPrefix(strings.Join(notes, "; "), "; "), writers.joinedBy(one, service.Before)
+		notes := slices.Concat([]string{c.Note, describeImages(service.NewImages), imageNotes[i]}, apps.Gates(service, one.id),
+			p.marathon.Obstacles(ctx, one.id, service, agents), p.describeVolumes(&c, service.Volumes))
+		c.Note, c.writers = strings.Join(slices.DeleteFunc(notes, func(note string) bool { return note == "" }), "; "), writers.joinedBy(one, service.Before)
 		changes = append(changes, c)
 	}
 	return changes, nil
@@ -284,6 +293,8 @@ func removeImageChecks(services []definition, invalid []apps.Invalid) (removed b
 	}
 	return removed
 }
+
+func distinct(all []string) []string { return slices.Compact(slices.Sorted(slices.Values(all))) }
 
 func isScaling(path string) bool { return path == "instances" || path == "scaling.instances" }
 

@@ -20,8 +20,8 @@ type savedPlan struct {
 	Changes []savedChange `json:"changes"`
 }
 
-// planFormat is the current version of the format.
-const planFormat = 1
+// planFormat is the current version of the format. Plans without images have the version 1, which earlier builds can apply.
+const planFormat = 2
 
 // largePlan is the size above which a file is only read as a plan if it begins like one. Plans can be larger than the
 // files from which they were made.
@@ -38,6 +38,7 @@ type savedChange struct {
 	Warnings    []string       `json:"warnings,omitempty"`
 	First       bool           `json:"first,omitempty"`
 	Writers     []string       `json:"writers,omitempty"`
+	Images      []string       `json:"images,omitempty"`
 }
 
 // save writes the changes to a file that only its owner can read, because definitions can contain secrets.
@@ -45,13 +46,16 @@ func save(path string, changes []change, force bool) error {
 	if err := checkCompared(changes); err != nil {
 		return err
 	}
-	plan := savedPlan{Format: planFormat, Force: force, Changes: []savedChange{}}
+	plan := savedPlan{Format: 1, Force: force, Changes: []savedChange{}}
 	for _, c := range changes {
 		if c.Kind == storedSecret || c.Kind == filledVolume {
 			return fmt.Errorf("a saved plan can't contain the data of the %s; apply the Compose file itself", c.title())
 		}
 		if c.isOne() {
-			plan.Changes = append(plan.Changes, savedChange{c.Kind, c.ID, c.Action, c.definition.fields, c.after, c.versionInfo, c.before, c.Warnings, c.first, c.writers})
+			plan.Changes = append(plan.Changes, savedChange{c.Kind, c.ID, c.Action, c.definition.fields, c.after, c.versionInfo, c.before, c.Warnings, c.first, c.writers, c.images})
+		}
+		if c.isOne() && len(c.images) > 0 {
+			plan.Format = planFormat
 		}
 	}
 	written, err := text.JSON(plan)
@@ -102,7 +106,7 @@ func (p savedPlan) changes() []change {
 	all := make([]change, len(p.Changes))
 	for i, c := range p.Changes {
 		all[i] = change{
-			Kind: c.Kind, ID: c.ID, Action: c.Action, Warnings: c.Warnings, first: c.First, writers: c.Writers,
+			Kind: c.Kind, ID: c.ID, Action: c.Action, Warnings: c.Warnings, first: c.First, writers: c.Writers, images: c.Images,
 			definition: definition{kind: c.Kind, id: c.ID, fields: c.Definition}, after: c.After, versionInfo: c.VersionInfo, before: c.Before,
 		}
 	}

@@ -37,8 +37,7 @@ Commands that change an app wait until the change is deployed, and show what it 
 		newAppRunCommand(), newAppListCommand(), newAppShowCommand(), newAppScaleCommand(),
 		newAppUpdateCommand(), newAppVersionsCommand(), newAppRollbackCommand(), newAppCancelCommand(), newAppLogsCommand(), newAppBlueGreenCommand(),
 		newAppPromoteCommand(), newAppRebalanceCommand(), newAppWipeCommand(),
-		newAppChangeCommand("restart", "Replace all instances of an app", "POST", "/restart"),
-		newAppChangeCommand("delete", "Delete an app and stop its instances", "DELETE", ""),
+		newAppRestartCommand(), newAppStopCommand(), newAppStartCommand(), newAppDeleteCommand(),
 	)
 	return []*cobra.Command{parent, newVolumeCommand()}
 }
@@ -120,11 +119,17 @@ func newAppListCommand() *cobra.Command {
 	command := &cobra.Command{Use: "list", Short: "List apps with their running instances", Args: cli.NoArguments}
 	set := flags.On(command.Flags())
 	way, listing := defineMarathonPlace(set), cli.DefineListing(set)
+	group := command.Flags().String("group", "", "list only the apps of this group")
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
 			apps, err := way.apps(ctx, "")
 			if err != nil {
 				return cli.Listed{}, err
+			}
+			if *group != "" {
+				if apps, err = inGroup(apps, *group); err != nil {
+					return cli.Listed{}, err
+				}
 			}
 			waits, err := way.waits(ctx)
 			if err == nil && slices.ContainsFunc(apps, func(app shownApp) bool { return app.TasksRunning < app.Instances }) {
@@ -158,7 +163,7 @@ func newAppShowCommand() *cobra.Command {
 	command.ValidArgsFunction = way.complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
-			app, err := way.appWith(ctx, args[0], embedScaling+"&embed=app.names&embed=app.rollout&"+embedDomains)
+			app, err := way.appWith(ctx, args[0], embedScaling+"&embed=app.images&embed=app.names&embed=app.rollout&"+embedDomains)
 			if err != nil {
 				return cli.Listed{}, err
 			}
@@ -175,10 +180,15 @@ func newAppShowCommand() *cobra.Command {
 
 func (a shownApp) print(out io.Writer, waits map[string]string) error {
 	fmt.Fprintf(out, "%s: %d of %d instances running, %s\n", cli.Printable(a.ID), a.TasksRunning, a.Instances, a.status(waits))
+	for _, image := range a.Images {
+		fmt.Fprintln(out, "image", cli.Printable(image))
+	}
 	a.Names.print(out)
 	a.Scaling.print(out)
 	a.Domains.print(out)
-	if failure := a.LastTaskFailure; failure.State != "" {
+	if failure := a.LastTaskFailure; failure.State == "TASK_FINISHED" && a.TasksFinished > 0 {
+		fmt.Fprintf(out, "finished at %s on %s\n", failure.Timestamp, cli.Printable(failure.Host))
+	} else if failure.State != "" {
 		fmt.Fprintf(out, "last failure, at %s on %s: %s %s\n", failure.Timestamp, cli.Printable(failure.Host), failure.State, cli.Printable(text.FirstLine(failure.Message)))
 	}
 	a.printRollout(out)
@@ -242,26 +252,21 @@ func newAppCancelCommand() *cobra.Command {
 	return command
 }
 
-// newAppChangeCommand returns a command that sends one request about an app.
-func newAppChangeCommand(name, short, method, below string) *cobra.Command {
-	command := &cobra.Command{Use: name + " ID", Short: short, Args: cli.Arguments(1, 1, "an app id")}
-	way := defineMarathonChange(flags.On(command.Flags()))
-	command.ValidArgsFunction = way.complete
-	yes, isGroup := new(true), new(false)
-	if method == "DELETE" {
-		yes, isGroup = defineYes(command), command.Flags().Bool("group", false, "delete the group with this ID, and all its apps and pods")
-	}
-	command.RunE = func(command *cobra.Command, args []string) error {
-		if *isGroup {
-			return way.deleteGroup(command, args[0], *yes)
+func newAppDeleteCommand() *cobra.Command {
+	var yes *bool
+	command := newStackCommand("delete", "Delete an app and stop its instances", func(command *cobra.Command, way marathonAddress, id string, isGroup bool) error {
+		if isGroup {
+			return way.deleteGroup(command, id, *yes)
 		}
 		if !*yes {
-			if err := way.confirmDeletion(command.Context(), args[0]); err != nil {
+			if err := way.confirmDeletion(command.Context(), id); err != nil {
 				return err
 			}
 		}
-		return way.changeApp(command, args[0], method, builtin.AppPath(args[0], below), nil)
-	}
+		return way.changeApp(command, id, "DELETE", builtin.AppPath(id, ""), nil)
+	})
+	yes = defineYes(command)
+	command.Flag("group").Usage = "delete the group with this ID, and all its apps and pods"
 	return command
 }
 
@@ -288,6 +293,9 @@ type appFields struct {
 	preflight.Demand
 	ID                                    string
 	Instances, TasksRunning, TasksHealthy int
+	TasksFinished                         int
+	Dependencies                          []string
+	Images                                []string // on request; nil if Marathon doesn't record them
 	EveryAgent                            bool
 	Autoscale                             *struct{}
 	Scaling                               scalingNotes // on request
@@ -361,7 +369,9 @@ func (a shownApp) status(waits map[string]string) string {
 		return "idle"
 	case a.Instances == 0:
 		return "suspended"
-	case a.TasksRunning < a.Instances:
+	case a.TasksFinished >= a.Instances:
+		return "finished"
+	case a.TasksRunning+a.TasksFinished < a.Instances:
 		return "starting"
 	}
 	return "running"

@@ -164,7 +164,7 @@ func (f rollouts) confirmEffects(command *cobra.Command, fields map[string]any) 
 		return nil
 	}
 	maps.Copy(definition, fields)
-	planned, _, _ := Declared{f}.Plan(ctx, []map[string]any{definition}, true)
+	planned, _, _ := Declared{rollouts: f}.Plan(ctx, []map[string]any{definition}, true)
 	var warnings []string
 	for _, change := range planned {
 		for _, effect := range change.Volumes {

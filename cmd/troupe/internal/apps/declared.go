@@ -21,7 +21,10 @@ import (
 )
 
 // Declared changes apps and pods to complete definitions.
-type Declared struct{ rollouts }
+type Declared struct {
+	rollouts
+	images []string // see WithImages
+}
 
 // DefineDeclared defines the flags for the connection to Marathon. Its credentials are in a variable, because
 // --credential is for the cluster.
@@ -30,10 +33,7 @@ func DefineDeclared(set *flags.Set, cluster *cli.Cluster) Declared {
 	service.Cluster = cluster
 	client := clientOf(service)
 	client.force = new(bool)
-	return Declared{rollouts{
-		marathonAddress: client,
-		detach:          new(bool), rollback: new(bool), timeout: new(10 * time.Minute),
-	}}
+	return Declared{rollouts: client.awaiting()}
 }
 
 // Inside returns a Declared that only uses this client.
@@ -60,6 +60,7 @@ type PlannedService struct {
 	Volumes       []VolumeEffect
 	// BalancerPorts are the fixed ports of the app that load balancers have, as host:port.
 	BalancerPorts []string
+	NewImages     []string // NAME@DIGEST
 	gates         plannedGates
 }
 
@@ -94,7 +95,7 @@ func (d Declared) Plan(ctx context.Context, definitions []map[string]any, force 
 			plannedGates
 		}
 	}
-	err := d.Call(ctx, "POST", declaredPath("/v2/plan", force, writers), plain(definitions), &planned)
+	err := d.Call(ctx, "POST", d.path("/v2/plan", force, writers), plain(definitions), &planned)
 	if refused, is := errors.AsType[*builtin.Refusal](err); is && len(refused.Mistakes) > 0 {
 		var all []Invalid
 		for _, mistake := range refused.Mistakes {
@@ -125,8 +126,8 @@ func (d Declared) Plan(ctx context.Context, definitions []map[string]any, force 
 	return services, nil, nil
 }
 
-func declaredPath(path string, force bool, writers []string) string {
-	query := url.Values{"writer": writers}
+func (d Declared) path(path string, force bool, writers []string) string {
+	query := url.Values{"writer": writers, "image": d.images}
 	if force {
 		query.Set("instances", "force")
 	}
@@ -167,7 +168,7 @@ func (d Declared) Begin(ctx context.Context, out io.Writer, definitions []Defini
 		}
 		change.rollouts = append(change.rollouts, r)
 	}
-	path := declaredPath("/v2/apply", force, writers)
+	path := d.path("/v2/apply", force, writers)
 	var err error
 	change.begun, err = d.begin(ctx, "POST", path, bodies)
 	if locked, is := errors.AsType[*lockedError](err); is && change.fixes(locked) {
@@ -234,6 +235,11 @@ func (c *Change) concludeOthers(ctx context.Context, failed *rollout) error {
 
 // IsForced reports whether the user has set --force.
 func (d Declared) IsForced() bool { return *d.force }
+
+// HasFinished reports whether all instances of an app in the change have exited with 0, and are not replaced.
+func (c *Change) HasFinished(id string) bool {
+	return slices.ContainsFunc(c.rollouts, func(r *rollout) bool { return r.id == id && r.app.TasksFinished >= max(r.app.Instances, 1) })
+}
 
 // IsDetached reports whether the user doesn't want to wait.
 func (d Declared) IsDetached() bool { return *d.detach }

@@ -31,15 +31,19 @@ With --follow, continue, and include instances that start later.
 --marathon is the address of the app's Marathon, and --master that of the cluster, whose agents have the files. --credential is for the
 cluster; the credentials for Marathon come from MARATHON_CREDENTIAL, or from its address.`,
 		Example: `  troupe app logs web --lines=10
-  troupe app logs web --follow`,
+  troupe app logs web --follow
+  troupe app logs --group shop --follow`,
 		Args: cli.Arguments(1, 2, "an app id"),
 	}
 	set := flags.On(command.Flags())
 	way := clientOf(marathon.DefineAddress(set)) // --credential is the cluster's.
 	logs := tasks.DefineLogs(command)
+	isGroup := command.Flags().Bool("group", false, "print the output of all apps of the group with this ID")
 	way.Cluster = cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
-		app := instanceLogs{way: way, leader: leader, id: args[0], logs: logs}
+		app := instanceLogs{way: way, leader: leader, id: args[0], isGroup: *isGroup, logs: logs}
 		switch {
+		case len(args) == 2 && *isGroup:
+			return cli.UsageError{Err: errors.New("--group and a task can't be used together")}
 		case len(args) == 2:
 			if !strings.HasPrefix(args[1], strings.ReplaceAll(strings.Trim(app.id, "/"), "/", "_")+".") {
 				return cli.UsageError{Err: fmt.Errorf("%q is not a task of app %s; `troupe app show %[2]s` lists them", args[1], app.id)}
@@ -56,56 +60,72 @@ cluster; the credentials for Marathon come from MARATHON_CREDENTIAL, or from its
 
 // instanceLogs prints the logs of all instances of an app.
 type instanceLogs struct {
-	way    marathonAddress
-	leader cli.Endpoint
-	id     string
-	logs   *tasks.Logs
+	way     marathonAddress
+	leader  cli.Endpoint
+	id      string
+	isGroup bool
+	logs    *tasks.Logs
 }
 
-// find returns the app and its tasks with readable output: those that run and, if one is missing, the last one that
-// failed.
-func (l instanceLogs) find(ctx context.Context) (shownApp, []string, error) {
-	app, err := l.way.app(ctx, l.id)
-	if err != nil {
-		return shownApp{}, nil, err
+// logSource is a task with readable output.
+type logSource struct {
+	task string
+	// label is a prefix to distinguish it from the others; empty: there is only one.
+	label string
+	// failure is the message with which it has ended.
+	failure string
+}
+
+// find returns the apps and their tasks with readable output: those that run and, if one is missing, the last one that
+// ended.
+func (l instanceLogs) find(ctx context.Context) (apps []shownApp, sources []logSource, err error) {
+	if apps, err = l.way.members(ctx, l.id, l.isGroup); err != nil {
+		return nil, nil, err
 	}
-	var ids []string
-	for _, task := range app.Tasks {
-		if task.State == "TASK_RUNNING" || task.State == "TASK_KILLING" {
-			ids = append(ids, task.ID)
+	for _, app := range apps {
+		first := len(sources)
+		for _, task := range app.Tasks {
+			if task.State == "TASK_RUNNING" || task.State == "TASK_KILLING" {
+				sources = append(sources, logSource{task: task.ID, label: l.labelOf(app, task.ID)})
+			}
+		}
+		if last := app.LastTaskFailure; len(sources)-first < app.Instances && last.TaskID != "" {
+			sources = append(sources, logSource{last.TaskID, l.labelOf(app, last.TaskID), last.Message})
 		}
 	}
-	if last := app.LastTaskFailure.TaskID; len(ids) < app.Instances && last != "" {
-		ids = append(ids, last)
-	}
-	return app, ids, nil
+	return apps, sources, nil
 }
 
-// labelOf returns a prefix to distinguish the instances of an app; empty: there is only one.
-func labelOf(app shownApp, task string) string {
-	if app.Instances < 2 {
-		return ""
+func (l instanceLogs) labelOf(app shownApp, task string) string {
+	switch {
+	case app.Instances > 1:
+		return task + " | "
+	case l.isGroup:
+		return app.ID + " | "
 	}
-	return task + " | "
+	return ""
 }
 
 func (l instanceLogs) print(ctx context.Context) error {
-	app, ids, err := l.find(ctx)
+	apps, sources, err := l.find(ctx)
 	if err != nil {
 		return err
 	}
-	if len(ids) == 0 {
+	if len(sources) == 0 {
 		waits, err := l.way.waits(ctx)
 		if err != nil {
 			return err
 		}
-		return cli.NotFound(fmt.Errorf("no output from instances of %s yet: it is %s", app.ID, app.status(waits)))
+		for _, app := range apps {
+			err = errors.Join(err, fmt.Errorf("no output from instances of %s yet: it is %s", app.ID, app.status(waits)))
+		}
+		return cli.NotFound(err)
 	}
 	var unread error // An instance that can't be read must not prevent the output of the others.
-	for _, id := range ids {
-		err := l.logs.Print(ctx, l.leader, "", id, labelOf(app, id))
-		if last := app.LastTaskFailure; cli.IsNotFound(err) && id == last.TaskID && last.Message != "" { // It never started.
-			err = cli.NotFound(fmt.Errorf("%s has no output: %s", cli.Printable(id), cli.Printable(text.FirstLine(last.Message))))
+	for _, source := range sources {
+		err := l.logs.Print(ctx, l.leader, "", source.task, source.label)
+		if cli.IsNotFound(err) && source.failure != "" { // It never started.
+			err = cli.NotFound(fmt.Errorf("%s has no output: %s", cli.Printable(source.task), cli.Printable(text.FirstLine(source.failure))))
 		}
 		unread = errors.Join(unread, err)
 	}
@@ -121,20 +141,20 @@ func (l instanceLogs) follow(ctx context.Context, command *cobra.Command) error 
 	defer reading.Wait()
 	var known []string
 	for found := false; ; found = true {
-		app, ids, err := l.find(ctx)
+		_, sources, err := l.find(ctx)
 		switch gone := cli.StatusOf(cli.ForScripts(err)) == cli.StatusNotFound; {
 		case ctx.Err() != nil, found && gone:
 			return nil // an interrupt is the normal way to stop following
 		case err != nil && !found:
 			return err
 		}
-		for _, id := range ids {
-			if slices.Contains(known, id) {
+		for _, source := range sources {
+			if slices.Contains(known, source.task) {
 				continue
 			}
-			known = append(known, id)
+			known = append(known, source.task)
 			reading.Go(func() error {
-				if err := l.logs.Print(ctx, l.leader, "", id, labelOf(app, id)); err != nil {
+				if err := l.logs.Print(ctx, l.leader, "", source.task, source.label); err != nil {
 					fmt.Fprintf(os.Stderr, "%s: %v\n", command.CommandPath(), err)
 				}
 				return nil

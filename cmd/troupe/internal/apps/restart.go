@@ -22,14 +22,15 @@ func DefineRestarts(set *flags.Set, d *Declared) {
 // HasInstances reports whether the app or pod should run.
 func HasInstances(s Definition) bool { return s.instances() > 0 }
 
-// Restart replaces all instances of an app or pod whose definition stays the same, and waits for the new ones. If they
-// fail, the error has the status cli.StatusNotRunning.
+// Restart replaces all instances of an app or pod whose definition and images stay the same, and waits for the new ones.
+// If they fail, the error has the status cli.StatusNotRunning.
 func Restart(ctx context.Context, d Declared, out io.Writer, id string, pod bool) error {
 	r := &rollout{rollouts: d.rollouts, out: out, id: id, pod: pod, seen: map[string]time.Time{}}
 	path := builtin.AppPath(id, "/restart")
 	if pod {
 		path = (&Definition{ID: id, Pod: true}).path() + "::restart"
 	}
+	path += "?keepImages=true"
 	var err error
 	if r.before, err = r.read(ctx); err != nil {
 		return err

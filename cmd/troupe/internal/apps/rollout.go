@@ -45,6 +45,11 @@ func defineRollouts(set *flags.Set) rollouts {
 	}
 }
 
+// awaiting returns the defaults of the flags, for a command without them.
+func (p marathonAddress) awaiting() rollouts {
+	return rollouts{marathonAddress: p, detach: new(bool), rollback: new(bool), timeout: new(10 * time.Minute)}
+}
+
 // rollout is one change of an app or a pod.
 type rollout struct {
 	rollouts
@@ -66,13 +71,18 @@ type rollout struct {
 
 // rollOut changes an app, and waits until new instances have replaced the old ones.
 func (f rollouts) rollOut(command *cobra.Command, method, id string, body any) error {
+	return f.rollOutAt(command, method, id, "", body)
+}
+
+// rollOutAt is like rollOut for a request below the path of the app.
+func (f rollouts) rollOutAt(command *cobra.Command, method, id, below string, body any) error {
 	ctx := command.Context()
 	r := &rollout{rollouts: f, out: command.ErrOrStderr(), id: id, seen: map[string]time.Time{}}
 	var err error
 	if r.before, err = f.rolloutOf(ctx, id); err != nil && !cli.IsNotFound(err) {
 		return err
 	}
-	if r.begun, err = r.begin(ctx, method, body); err != nil {
+	if r.begun, err = r.beginAt(ctx, method, below, body); err != nil {
 		return err
 	}
 	return r.finish(command)
@@ -94,12 +104,12 @@ func (r *rollout) finish(command *cobra.Command) (err error) {
 	return cli.ForScripts(cli.NotRunning(r.conclude(ctx, failed)))
 }
 
-// begin sends the change. It replaces a deployment that only waits for new instances that fail.
-func (r *rollout) begin(ctx context.Context, method string, body any) (begunDeployment, error) {
-	begun, err := r.marathonAddress.begin(ctx, method, builtin.AppPath(r.id, ""), body)
+// beginAt sends the change. It replaces a deployment that only waits for new instances that fail.
+func (r *rollout) beginAt(ctx context.Context, method, below string, body any) (begunDeployment, error) {
+	begun, err := r.marathonAddress.begin(ctx, method, builtin.AppPath(r.id, below), body)
 	if locked, is := errors.AsType[*lockedError](err); is && r.before.stuck(locked) {
 		fmt.Fprintf(r.out, "%s: replacing the deployment in progress, because its new instances fail\n", r.id)
-		return r.withForce().begin(ctx, method, builtin.AppPath(r.id, ""), body)
+		return r.withForce().begin(ctx, method, builtin.AppPath(r.id, below), body)
 	}
 	return begun, err
 }
@@ -275,7 +285,7 @@ func (r *rollout) outcome(ctx context.Context, app shownApp) (done bool, err err
 	if app.computed() { // The change doesn't fail if some instances lack resources.
 		app.Instances = min(app.Instances, len(app.running(r.begun.Version, true)))
 	}
-	return settled >= app.Instances || exited || checked, nil
+	return settled+app.TasksFinished >= app.Instances || exited || checked, nil
 }
 
 func (r *rollout) failureText(app shownApp) string {

@@ -30,7 +30,7 @@ const theSame = "the same"
 
 // shownOnly contains fields that describe an app's status, or repeat another field in an older format.
 var shownOnly = []string{
-	"version", "versionInfo", "tasks", "tasksStaged", "tasksRunning", "tasksHealthy", "tasksUnhealthy", "deployments", "lastTaskFailure",
+	"version", "versionInfo", "tasks", "tasksStaged", "tasksRunning", "tasksHealthy", "tasksUnhealthy", "tasksFinished", "deployments", "lastTaskFailure",
 	"taskStats", "tasksStats", "readinessCheckResults", "storeUrls",
 }
 

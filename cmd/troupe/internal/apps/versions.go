@@ -25,6 +25,8 @@ type versions struct {
 	Failed []string
 	// Authors contains the principals by version, as far as they are known.
 	Authors map[string]string
+	// Images contains NAME@DIGEST by version, as far as they are known.
+	Images map[string][]string
 }
 
 func (p marathonAddress) versions(ctx context.Context, id string) (versions, error) {
@@ -53,11 +55,17 @@ func (p marathonAddress) versions(ctx context.Context, id string) (versions, err
 // none.
 func (v versions) lastWorkingVersion() string {
 	for i, version := range v.Versions {
-		if i > 0 && !slices.Contains(v.Failed, version) && !reflect.DeepEqual(v.Definitions[i], v.Definitions[0]) {
+		if i > 0 && !slices.Contains(v.Failed, version) && (!reflect.DeepEqual(v.Definitions[i], v.Definitions[0]) || v.hasOtherImages(i, 0)) {
 			return version
 		}
 	}
 	return ""
+}
+
+// hasOtherImages reports whether the ith version is known to have other images than the jth.
+func (v versions) hasOtherImages(i, j int) bool {
+	own := v.Images[v.Versions[i]]
+	return own != nil && !slices.Equal(own, v.Images[v.Versions[j]])
 }
 
 func newAppVersionsCommand() *cobra.Command {
@@ -89,13 +97,14 @@ type shownVersion struct {
 	Result  string           `json:"result"`
 	Changes []cli.Difference `json:"changes"`
 	Author  string           `json:"author,omitempty"`
+	Images  []string         `json:"images,omitempty"`
 }
 
 // described returns all versions with their results; deploying means that the newest has none yet.
 func (v versions) described(deploying bool) []shownVersion {
 	all := make([]shownVersion, len(v.Versions))
 	for i, version := range v.Versions {
-		all[i] = shownVersion{Version: version, Result: "worked", Author: v.Authors[version], Changes: []cli.Difference{}}
+		all[i] = shownVersion{Version: version, Result: "worked", Author: v.Authors[version], Images: v.Images[version], Changes: []cli.Difference{}}
 		switch {
 		case slices.Contains(v.Failed, version):
 			all[i].Result = "failed"
@@ -116,6 +125,10 @@ func printVersions(out io.Writer, all []shownVersion) error {
 	if hasAuthors {
 		header += "\tAUTHOR"
 	}
+	hasImages := slices.ContainsFunc(all, func(version shownVersion) bool { return version.Images != nil })
+	if hasImages {
+		header += "\tIMAGE"
+	}
 	fmt.Fprintln(table, header)
 	for i, version := range all {
 		var changes []string
@@ -132,8 +145,11 @@ func printVersions(out io.Writer, all []shownVersion) error {
 			if change = cli.Printable(change); hasAuthors {
 				change += "\t" + cli.Printable(version.Author)
 			}
+			if hasImages {
+				change += "\t" + cli.Printable(shortDigests(version.Images))
+			}
 			fmt.Fprintf(table, "%s\t%s\t%s\n", version.Version, version.Result, change)
-			version.Version, version.Result, version.Author = "", "", ""
+			version.Version, version.Result, version.Author, version.Images = "", "", "", nil
 		}
 	}
 	return table.Flush()

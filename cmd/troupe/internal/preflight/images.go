@@ -22,6 +22,21 @@ const (
 // ImageVolumes returns the paths that an image for the apps of a group declares with VOLUME. An agent that lacks the image
 // queries its registry. The preferred agents, which probably have it, come first.
 func (a Agents) ImageVolumes(ctx context.Context, image, group string, preferred []string) ([]string, error) {
+	var answer struct{ Volumes []string }
+	err := a.lookUp(ctx, preferred, "/image-volumes?"+url.Values{"image": {image}, "group": {group}, "lookup": {"true"}}.Encode(), &answer)
+	return answer.Volumes, err
+}
+
+// ImageDigest returns the digest to which a tag refers in its registry. The preferred agents, which have the credentials of
+// the apps that they run, come first.
+func (a Agents) ImageDigest(ctx context.Context, image, group string, preferred []string) (string, error) {
+	var answer struct{ Digest string }
+	err := a.lookUp(ctx, preferred, "/image-digest?"+url.Values{"image": {image}, "group": {group}}.Encode(), &answer)
+	return answer.Digest, err
+}
+
+// lookUp sends a request to some agents until one of them answers.
+func (a Agents) lookUp(ctx context.Context, preferred []string, path string, answer any) error {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	var candidates []agent
@@ -34,13 +49,13 @@ func (a Agents) ImageVolumes(ctx context.Context, image, group string, preferred
 	}
 	var first error
 	for _, one := range candidates[:min(len(candidates), lookupAgents)] {
-		paths, err := one.imageVolumes(ctx, a.access, url.Values{"image": {image}, "group": {group}, "lookup": {"true"}})
+		err := one.get(ctx, a.access, path, answer)
 		if err == nil {
-			return paths, nil
+			return nil
 		}
 		first = cmp.Or(first, err)
 	}
-	return nil, cmp.Or(first, errors.New("no agent is available"))
+	return cmp.Or(first, errors.New("no agent is available"))
 }
 
 // StoredImageVolumes is like Agents.ImageVolumes for an image that one agent has. It returns none if that fails.
@@ -51,20 +66,20 @@ func StoredImageVolumes(ctx context.Context, leader cli.Endpoint, agentID, image
 	if leader.Get(ctx, "/slaves?slave_id="+url.QueryEscape(agentID), &listed) != nil || len(listed.Slaves) == 0 {
 		return nil
 	}
-	paths, _ := listed.Slaves[0].imageVolumes(ctx, leader.Access, url.Values{"image": {image}, "group": {group}})
-	return paths
+	var answer struct{ Volumes []string }
+	listed.Slaves[0].get(ctx, leader.Access, "/image-volumes?"+url.Values{"image": {image}, "group": {group}}.Encode(), &answer)
+	return answer.Volumes
 }
 
-func (one agent) imageVolumes(ctx context.Context, access cli.Access, query url.Values) ([]string, error) {
+func (one agent) get(ctx context.Context, access cli.Access, path string, answer any) error {
 	endpoint, err := access.Agent(one.PID)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	var answer struct{ Volumes []string }
-	if err := endpoint.Get(ctx, "/image-volumes?"+query.Encode(), &answer); err != nil {
-		return nil, fmt.Errorf("agent on %s: %w", one.Hostname, err)
+	if err := endpoint.Get(ctx, path, answer); err != nil {
+		return fmt.Errorf("agent on %s: %w", one.Hostname, err)
 	}
-	return answer.Volumes, nil
+	return nil
 }
 
 // Leader returns the leading master of the service's cluster, or nil.

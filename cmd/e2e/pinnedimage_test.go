@@ -1,0 +1,135 @@
+package e2e
+
+import (
+	"fmt"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"github.com/troupe-project/troupe/isolation/docker/dockertest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/isolation/image/imagetest"
+	"github.com/troupe-project/troupe/isolation/network/networktest"
+)
+
+// startImageCluster starts one agent, and Marathon with --pin_images.
+func startImageCluster(t *testing.T, agentFlags ...string) (*volumeCluster, *daemon) {
+	hosttest.NeedRoot(t, "to unpack and mount images")
+	master, agents := cluster(t, 1, agentFlags...)
+	return &volumeCluster{t: t, master: master, marathon: startMarathon(t, master, "--pin_images", "--decline_offer_duration=100")}, agents[0]
+}
+
+// An app keeps its image while the tag latest moves, until --pull deploys the new one. A rollback restores the former one,
+// also after the registry has deleted it, and `troupe trouble` reports that.
+func TestVersionKeepsItsImage(t *testing.T) {
+	t.Parallel()
+	t.Run("built-in", func(t *testing.T) {
+		t.Parallel()
+		testVersionKeepsItsImage(t, nil, "--isolation=filesystem/linux,docker/runtime,namespaces/pid", "--image_providers=docker")
+	})
+	t.Run("Docker", func(t *testing.T) {
+		t.Parallel()
+		hosttest.Long(t)
+		engine := dockertest.Start(t)
+		testVersionKeepsItsImage(t, engine, "--containerizers=docker,mesos", "--docker_socket="+engine.Socket)
+	})
+}
+
+func testVersionKeepsItsImage(t *testing.T, engine *dockertest.Engine, agentFlags ...string) {
+	var deleted atomic.Value
+	deleted.Store("nothing")
+	registry := imagetest.Serve(t, func(next http.Handler) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if strings.HasSuffix(r.URL.Path, deleted.Load().(string)) {
+				w.Header().Set("Content-Type", "application/json")
+				w.WriteHeader(http.StatusNotFound)
+				fmt.Fprint(w, `{"errors": [{"code": "MANIFEST_UNKNOWN", "message": "manifest unknown"}]}`)
+				return
+			}
+			next.ServeHTTP(w, r)
+		})
+	})
+	if engine != nil {
+		engine.Reach(strings.TrimPrefix(registry.URL, "http://"))
+	}
+	c, agent := startImageCluster(t, agentFlags...)
+	busybox := imagetest.Busybox(t)
+	push := func(build string) (name, digest string) {
+		image := imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin", "BUILD=" + build}}, busybox)
+		hash, _ := image.Digest()
+		return registry.Push("web", image), hash.String()
+	}
+	runs := func(build string) {
+		t.Helper()
+		c.succeeds("(?m)^BUILD="+build+"$", "exec", "web", "--", "env")
+	}
+	name, first := push("1")
+	file := filepath.Join(t.TempDir(), "web.yaml")
+	write(t, file, fmt.Sprintf(`{id: /web, cpus: 0.1, args: [sleep, "999"], portDefinitions: [], taskKillGracePeriodSeconds: 0.01,
+  labels: {TROUPE_MIN_RUNNING_TIME: 0s}, container: {type: DOCKER, docker: {image: %q}}}`, name))
+	c.succeeds("running", "apply", file)
+	c.succeeds("image "+name+"@"+first, "app", "show", "web")
+	c.succeeds("no new image", "app", "restart", "--pull", "web")
+
+	_, second := push("2")
+	c.succeeds("", "app", "stop", "web")
+	c.succeeds("1 of 1", "app", "start", "web")
+	runs("1")
+	c.succeeds("new image "+name+"@"+second, "apply", "--pull", file)
+	runs("2")
+	c.succeeds("(?i)nothing to change", "apply", "--pull", file)
+	c.succeeds(`(?s)`+second[:19]+`.*`+first[:19], "app", "versions", "web")
+
+	deleted.Store(first)
+	c.succeeds("", "app", "rollback", "web")
+	runs("1")
+	agent.kill(syscall.SIGKILL)
+	agent.restart() // It checks the images of recovered containers at once.
+	c.await("(?s)registry no longer has the image '"+name+"@"+first+".*troupe app restart --pull /web", "trouble")
+	c.succeeds("running", "app", "restart", "--pull", "web")
+	runs("2")
+}
+
+// The daily commands for a Compose project with a one-shot service, a writable file and Docker's socket.
+func TestComposeDayByDay(t *testing.T) {
+	t.Parallel()
+	if !networktest.Alone(t) {
+		return
+	}
+	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, output)
+	}
+	image := imagetest.Serve(t, nil).Push("tools:1", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}}, imagetest.Busybox(t)))
+	c, _ := startImageCluster(t, "--isolation=filesystem/linux,docker/runtime,namespaces/pid,network/cni", "--image_providers=docker")
+	folder, socket := t.TempDir(), filepath.Join(t.TempDir(), "docker.sock")
+	file, settings := filepath.Join(folder, "compose.yaml"), filepath.Join(folder, "settings")
+	write(t, settings, "IMAGE="+image)
+	write(t, filepath.Join(folder, "state"), "a")
+	write(t, file, `{name: shop, services: {
+  db: {image: "${IMAGE}", init: true, restart: always, command: "sh -c 'echo ready; printf b >> /state; exec sleep 999'", ports: ["127.0.0.1::80"],
+    healthcheck: {test: [CMD, "true"], interval: 1s}, volumes: ["./state:/state", "`+socket+`:/docker.sock"]},
+  seed: {image: "${IMAGE}", command: echo seeded, depends_on: [db]}}}`)
+
+	c.fails("must reach each other by name", "apply", "--env-file="+settings, file)
+	c.succeeds(`(?s)app /shop/seed: finished.*http://127.0.0.1:\d+ on \S.*warning: the services of /shop can't reach each other`, "apply", "--env-file="+settings, "--compose="+file)
+	c.succeeds(`(?s)/shop/db +1/1 .*/shop/seed +0/1 .* finished`, "app", "list", "--group", "shop")
+	c.succeeds(`(?s)/shop/db \| ready.*/shop/seed \| seeded`, "app", "logs", "--group", "shop")
+	if created, _ := filepath.Glob(socket); created != nil {
+		t.Errorf("the agent has created %s", socket)
+	}
+
+	c.succeeds("/shop/db: suspended", "app", "stop", "--group", "shop")
+	c.succeeds("/shop/db: running", "app", "start", "--group", "shop")
+	c.succeeds("^abb$", "exec", "shop/db", "--", "cat", "/state")
+	c.succeeds("(?s)/shop/db: running.*/shop/seed", "app", "restart", "--group", "shop")
+	c.succeeds("^abbb$", "exec", "shop/db", "--", "cat", "/state")
+
+	write(t, filepath.Join(folder, "state"), "edited")
+	c.succeeds(`./state was edited after.*add :ro`, "plan", "--env-file="+settings, "--compose="+file)
+}

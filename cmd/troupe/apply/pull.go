@@ -1,0 +1,56 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+)
+
+// concurrentLookups limits the requests to registries.
+const concurrentLookups = 8
+
+// lookUpImages asks the registries for the tags of all services with --pull, and otherwise for those with the pull policy
+// always. It returns the images of each service, as NAME@DIGEST, and a note for each failure that doesn't stop the command:
+// the first launch of a new service pulls its image anyway, and agents have its credentials only while it runs.
+func (p planner) lookUpImages(ctx context.Context, services []definition) (images [][]string, notes []string, err error) {
+	images, notes = make([][]string, len(services)), make([]string, len(services))
+	failures := make([]error, len(services))
+	var agents *preflight.Agents
+	var lookups errgroup.Group
+	lookups.SetLimit(concurrentLookups)
+	for i, one := range services {
+		if p.withoutCluster || !p.pull && field(one.fields, "labels", apps.PullPolicyLabel) != "always" {
+			continue
+		}
+		if agents == nil {
+			agents = new(preflight.ListAgents(ctx, p.marathon.Service))
+		}
+		lookups.Go(func() error {
+			images[i], failures[i] = p.marathon.CurrentImages(ctx, *agents, apps.Definition{ID: one.id, Pod: one.kind == pod, Fields: one.fields})
+			switch {
+			case failures[i] == nil:
+			case !p.pull && errors.Is(failures[i], apps.ErrNotPinned): // forcePullImage applies.
+				failures[i] = nil
+			case !p.pull || one.kind == app && cli.IsNotFound(p.marathon.AddHosts(ctx, one.id, map[string]string{})):
+				notes[i], failures[i] = "failed to "+failures[i].Error(), nil
+			}
+			return nil
+		})
+	}
+	lookups.Wait()
+	return images, notes, errors.Join(failures...)
+}
+
+// describeImages returns the note for the new images of a service.
+func describeImages(images []string) string {
+	if len(images) == 0 {
+		return ""
+	}
+	return "new image " + strings.Join(images, ", ")
+}

@@ -1,0 +1,176 @@
+package apps
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+)
+
+// This file contains the commands that restart, stop and start an app, or all apps of a group.
+
+// members returns an app, or all apps in a group and its subgroups.
+func (p marathonAddress) members(ctx context.Context, id string, isGroup bool) ([]shownApp, error) {
+	if !isGroup {
+		app, err := p.app(ctx, id)
+		return []shownApp{app}, err
+	}
+	all, err := p.apps(ctx, "?embed=apps.tasks&embed=apps.lastTaskFailure")
+	if err != nil {
+		return nil, err
+	}
+	return inGroup(all, id)
+}
+
+func inGroup(all []shownApp, group string) ([]shownApp, error) {
+	group = appid.Absolute(group)
+	all = slices.DeleteFunc(all, func(app shownApp) bool { return !appid.Inside(app.ID, group) })
+	if len(all) == 0 {
+		return nil, cli.NotFound(fmt.Errorf("no apps in the group %s; `troupe app list` lists all apps", cli.Printable(group)))
+	}
+	return all, nil
+}
+
+// dependenciesFirst sorts apps so that each one comes after those that it depends on.
+func dependenciesFirst(all []shownApp) (sorted []shownApp) {
+	seen := map[string]bool{}
+	var add func(app shownApp)
+	add = func(app shownApp) {
+		if seen[app.ID] {
+			return
+		}
+		seen[app.ID] = true
+		for _, other := range all {
+			if slices.ContainsFunc(app.Dependencies, func(id string) bool { return other.ID == id || appid.Inside(other.ID, id) }) {
+				add(other)
+			}
+		}
+		sorted = append(sorted, app)
+	}
+	for _, app := range all {
+		add(app)
+	}
+	return sorted
+}
+
+// newStackCommand returns a command for an app, or with --group for all apps of a group.
+func newStackCommand(name, short string, run func(command *cobra.Command, way marathonAddress, id string, isGroup bool) error) *cobra.Command {
+	command := &cobra.Command{Use: name + " ID", Short: short, Args: cli.Arguments(1, 1, "an app id")}
+	way := defineMarathonChange(flags.On(command.Flags()))
+	command.ValidArgsFunction = way.complete
+	isGroup := command.Flags().Bool("group", false, name+" all apps of the group with this ID")
+	command.RunE = func(command *cobra.Command, args []string) error { return run(command, way, args[0], *isGroup) }
+	return command
+}
+
+func newAppRestartCommand() *cobra.Command {
+	var pull bool
+	command := newStackCommand("restart", "Replace all instances of an app", func(command *cobra.Command, way marathonAddress, id string, isGroup bool) error {
+		restart := func(id string) error {
+			if pull {
+				return way.pullAndRestart(command, id)
+			}
+			return way.changeApp(command, id, "POST", builtin.AppPath(id, "/restart"), nil)
+		}
+		if !isGroup {
+			return restart(id)
+		}
+		members, err := way.members(command.Context(), id, true)
+		for _, app := range dependenciesFirst(members) {
+			if err == nil && (pull || app.Instances > 0) {
+				err = restart(app.ID)
+			}
+		}
+		return err
+	})
+	command.Flags().BoolVar(&pull, "pull", false, "ask the registry for the tag of the image, and restart only if the image has changed")
+	return command
+}
+
+func newAppStopCommand() *cobra.Command {
+	return newStackCommand("stop", "Scale an app to 0 instances; its volumes stay", func(command *cobra.Command, way marathonAddress, id string, isGroup bool) error {
+		members, err := way.members(command.Context(), id, isGroup)
+		if err != nil {
+			return err
+		}
+		var refused error
+		for _, app := range slices.Backward(dependenciesFirst(members)) {
+			switch {
+			case app.computed():
+				refused = errors.Join(refused, fmt.Errorf("%s is not stopped, because everyAgent or autoscale sets its number of instances; change its definition, or delete it", cli.Printable(app.ID)))
+			case app.Instances > 0 || !isGroup:
+				if err := way.changeApp(command, app.ID, "PATCH", builtin.AppPath(app.ID, ""), map[string]any{"instances": 0}); err != nil {
+					return errors.Join(refused, err)
+				}
+			}
+		}
+		return refused
+	})
+}
+
+func newAppStartCommand() *cobra.Command {
+	return newStackCommand("start", "Start a stopped or finished app with its last number of instances", func(command *cobra.Command, way marathonAddress, id string, isGroup bool) error {
+		members, err := way.members(command.Context(), id, isGroup)
+		if err != nil {
+			return err
+		}
+		return way.start(command, members, isGroup)
+	})
+}
+
+// start scales the stopped apps in one deployment, which follows their dependencies, and then restarts the finished ones.
+func (p marathonAddress) start(command *cobra.Command, members []shownApp, isGroup bool) error {
+	ctx := command.Context()
+	var changes []map[string]any
+	for _, app := range members {
+		if app.Instances > 0 || app.computed() {
+			continue
+		}
+		found, err := p.versions(ctx, app.ID)
+		if err != nil {
+			return err
+		}
+		if instances := found.lastInstances(); instances > 0 {
+			changes = append(changes, map[string]any{"id": app.ID, "instances": instances})
+		} else if !isGroup {
+			return fmt.Errorf("no stored version of %s has instances; use `troupe app scale %[1]s 1`", cli.Printable(app.ID))
+		}
+	}
+	if len(changes) > 0 {
+		if err := p.change(ctx, "PATCH", "/v2/apps", changes); err != nil {
+			return err
+		}
+	}
+	for _, app := range dependenciesFirst(members) {
+		if app.TasksFinished > 0 {
+			if err := p.change(ctx, "POST", builtin.AppPath(app.ID, "/restart?keepImages=true"), nil); err != nil {
+				return err
+			}
+		}
+		if err := p.report(command, app.ID); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// lastInstances returns the number of instances in the newest version that has any. It is 0 for an app that only runs as a
+// release.
+func (v versions) lastInstances() int {
+	for _, definition := range v.Definitions {
+		if release, has := definition["release"].(map[string]any); has && release["cmd"] == nil && release["args"] == nil {
+			break
+		}
+		if instances, _ := definition["instances"].(float64); instances > 0 {
+			return int(instances)
+		}
+	}
+	return 0
+}
