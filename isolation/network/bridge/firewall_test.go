@@ -328,7 +328,7 @@ func TestRoutingTableOfVPN(t *testing.T) {
 		}
 	}
 	stop(t, "c")
-	command(t, "ip rule delete pref 5270; ip rule delete pref 100")
+	command(t, "ip rule delete pref 5270; ip rule delete pref 100; ip route flush table 52")
 	if after := rules(); after != before {
 		t.Errorf("after the last container, the rules are:\n%s", after)
 	}
