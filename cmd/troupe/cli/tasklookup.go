@@ -165,7 +165,11 @@ type SeveralTasks struct {
 func (s *SeveralTasks) Error() string {
 	text := fmt.Sprintf("%d tasks match %s; use one of these ids:", len(s.tasks), Printable(s.given))
 	for _, t := range s.tasks {
-		text += fmt.Sprintf("\n  %s on %s", Printable(t.ID), Printable(s.hosts.Host(t.AgentID)))
+		text += "\n  "
+		if t.ID == s.given { // The ID alone would be ambiguous again.
+			text += Printable(t.FrameworkID) + " "
+		}
+		text += fmt.Sprintf("%s on %s", Printable(t.ID), Printable(s.hosts.Host(t.AgentID)))
 		if since := t.runningSince(); !since.IsZero() {
 			text += ", running for " + time.Since(since).Round(time.Second).String()
 		}
@@ -261,6 +265,13 @@ func (e Endpoint) FindTasks(ctx context.Context, framework, id string) ([]TaskSt
 	found, err := e.tasksNamed(ctx, framework, id)
 	several, isSeveral := errors.AsType[*SeveralTasks](err)
 	isName := isSeveral && several.SameName || len(found) > 0 && (found[0].Name == id || found[0].Name == jobPrefix+id)
+	if isSeveral {
+		found = several.tasks
+	}
+	isName = isName || slices.ContainsFunc(found, func(t TaskState) bool { return strings.HasPrefix(t.ID, id+".instance-") })
+	if isSeveral && len(byID) > 0 && slices.ContainsFunc(found, func(t TaskState) bool { return t.FrameworkID != found[0].FrameworkID }) {
+		several.SameName = false // They aren't the instances of one app, so no command may pick one.
+	}
 	switch {
 	case len(byID) > 0 && !isName && (err == nil || isSeveral): // Otherwise, the task could pose as the app or job with this name.
 		return byID, nil

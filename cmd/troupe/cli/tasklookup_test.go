@@ -2,11 +2,15 @@ package cli
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"testing"
+
+	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // Commands use the healthy instance of an app that has run longest.
@@ -67,6 +71,33 @@ func TestPreviousTask(t *testing.T) {
 		previous, err := endpoint.PreviousTask(t.Context(), "", id)
 		if previous.ID != want || IsNotFound(err) != (want == "") {
 			t.Errorf("the task before %s is %s, %v; want %s", id, previous.ID, err, want)
+		}
+	}
+}
+
+// An ID that a deployer has chosen hides neither the instances of an app nor the task of another team.
+func TestAmbiguousIDsOfDeployers(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet {
+			return // The cluster has no agents.
+		}
+		var tasks []string
+		for _, task := range [][3]string{{"shop", "blog_web", "x"}, {"marathon", "blog_web.instance-1", "web.blog"}, {"shop", "bt", "bt"}, {"blog", "bt", "bt"}, {"shop", "blog", "y"}} {
+			tasks = append(tasks, fmt.Sprintf(`{"framework_id": %q, "id": %q, "name": %q, "state": "TASK_RUNNING", "labels": [{"key": %q}]}`, task[0], task[1], task[2], rights.ConfinedLabel))
+		}
+		fmt.Fprintf(w, `{"tasks": [%s]}`, strings.Join(tasks, ","))
+	}))
+	defer server.Close()
+	endpoint := Endpoint{Access: Access{Scheme: "http", Client: server.Client()}, Address: server.Listener.Addr().String()}
+	for _, id := range []string{"blog_web", "bt"} {
+		found, err := endpoint.FindTasks(t.Context(), "", id)
+		if several, _ := errors.AsType[*SeveralTasks](err); several == nil || several.SameName || !strings.Contains(err.Error(), "shop "+id+" on") {
+			t.Errorf("%s: got %v, %v", id, found, err)
+		}
+	}
+	for _, given := range [][2]string{{"shop", "blog_web"}, {"", "blog"}} {
+		if found, err := endpoint.FindTasks(t.Context(), given[0], given[1]); len(found) != 1 || found[0].FrameworkID != "shop" {
+			t.Errorf("%q: got %v, %v", given, found, err)
 		}
 	}
 }

@@ -57,7 +57,7 @@ show new events. Arguments filter by names or ids of tasks, apps, jobs, agents a
 			switch {
 			case ctx.Err() != nil:
 				return nil // interrupting the command is not an error
-			case err == nil || !report.begun:
+			case err == nil || !report.begun || cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused: // The credential was revoked.
 				return cli.ForScripts(err)
 			}
 			fmt.Fprintln(os.Stderr, "lost the leading master, retrying:", err)

@@ -159,10 +159,12 @@ the output and exits with the status of the command.`,
 	}
 
 	command.RunE = func(command *cobra.Command, args []string) error {
+		var err error
 		if set.Changed("app") {
-			return f.runWithApp(command, args)
+			err = f.runWithApp(command, args)
+		} else {
+			err = f.run(command)
 		}
-		err := f.run(command)
 		if *f.exitStatus != ExitAlwaysOK && cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused { // Other errors keep the status 1.
 			return cli.ForScripts(err)
 		}
@@ -229,6 +231,9 @@ func (f *executeFlags) run(command *cobra.Command) error {
 	}
 	backoff := f.backoff(scheduler)
 	scheduler.Waiting = backoff
+	if credential, _ := f.way.Credential(); credential != nil { // Access has reported any error.
+		scheduler.usesToken = clusteraccess.IsToken(credential.Principal)
+	}
 	return backoff.During(command.Context(), func(ctx context.Context) error {
 		_, err := driver.Run(ctx, driver.Options{
 			Info: info,
@@ -288,7 +293,7 @@ var unauthorizedReasons = []mesos.TaskStatus_Reason{mesos.TaskStatus_REASON_TASK
 func (f *executeFlags) exit(e *Execution, failure error) error {
 	asTask := *f.exitStatus == exitAsTask || *f.interactive && !f.set.Changed("exit_status")
 	switch {
-	case e.Decisive == nil && failure != nil && strings.HasPrefix(failure.Error(), notAuthorized):
+	case (e.Decisive == nil || e.usesToken) && failure != nil && strings.HasPrefix(failure.Error(), notAuthorized):
 		return cli.Refused(failure)
 	case e.Decisive == nil: // No task has ended.
 	case *f.exitStatus != ExitAlwaysOK && slices.Contains(unauthorizedReasons, e.Decisive.GetReason()):

@@ -31,6 +31,8 @@ import (
 const (
 	// renewalInterval is well below the minute after which Marathon kills a run whose client has disconnected.
 	renewalInterval = 10 * time.Second
+	// refusalTime is how long a refused credential is tried again. A restarted Marathon refuses it until it reaches a master.
+	refusalTime = 5 * time.Second
 	// runInterval is the interval between checks of a run.
 	runInterval = 200 * time.Millisecond
 )
@@ -117,9 +119,12 @@ func (f *executeFlags) runWithApp(command *cobra.Command, args []string) error {
 func (c *runClient) path() string { return "/v2/runs/" + url.PathEscape(c.run.ID) }
 
 // send sends a request whose response is the run.
-func (c *runClient) send(ctx context.Context, method, path string, body any) error {
+func (c *runClient) send(ctx context.Context, method, path string, body any) (err error) {
 	answer, err := c.marathon.Send(ctx, method, path, body)
 	refused, isRefused := errors.AsType[*cli.ServiceError](err)
+	if isRefused && (refused.StatusCode == http.StatusUnauthorized || refused.StatusCode == http.StatusForbidden) {
+		defer func() { err = cli.Refused(err) }()
+	}
 	if err == nil {
 		return json.Unmarshal(answer, &c.run)
 	}
@@ -164,7 +169,7 @@ func (c *runClient) await(ctx context.Context, done func() (bool, error)) error 
 		}
 		if err := c.send(ctx, http.MethodGet, c.path(), nil); err == nil {
 			answered = time.Now()
-		} else if time.Since(answered) > cli.FailoverTime {
+		} else if silence := time.Since(answered); silence > cli.FailoverTime || silence > refusalTime && cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused {
 			return err
 		}
 	}

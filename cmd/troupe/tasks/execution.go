@@ -41,6 +41,8 @@ type Execution struct {
 	Watch func(s *framework.Session, offer *mesos.Offer, status *mesos.TaskStatus)
 	// Waiting is notified of the progress; it can be nil.
 	Waiting *Waiting
+	// usesToken means that the credential is a token. The masters share these, so a denial can't be due to the settings of one.
+	usesToken bool
 	// started is called when all tasks are running or have ended; it can be nil.
 	started func()
 
@@ -77,6 +79,8 @@ func (e *Execution) Refused(s *framework.Session, call schedulerv1.Call_Type, re
 		e.Waiting.subscription(reason, s.Denied())
 		if s.Denied() && len(e.offers) == 0 { // Launched tasks must outlive a master with wrong settings.
 			s.Finish("", fmt.Errorf("master rejected the subscription: %s", reason))
+		} else if s.Denied() && e.usesToken {
+			s.Finish("", fmt.Errorf("%s any more: %s", notAuthorized, reason))
 		}
 	case schedulerv1.Call_ACCEPT:
 		s.Finish("", fmt.Errorf("master rejected the job: %s", reason))
