@@ -54,6 +54,7 @@ var marathonRequests = []marathonRequest{
 	{"DELETE", "/v2/runs/none", "", http.StatusNotFound},
 	{"GET", "/v2/moves", "", ok},
 	{"POST", "/v2/moves/rebalance", "", ok},
+	{"POST", "/v2/moves/restart", `{"apps": ["/none"]}`, http.StatusNotFound},
 
 	{"GET", "/v2/apps", "", ok},
 	{"HEAD", "/v2/apps", "", ok},

@@ -488,3 +488,30 @@ func TestRestoreWithoutDataKey(t *testing.T) {
 	c.run(0, "", "app delete --force shop/web")
 	c.run(0, "", "app delete plain")
 }
+
+// Marathon restarts the users of a secret in one deployment. A wrong value reaches only the first, and the restarts continue
+// without the command.
+func TestRestartOfSecretUsers(t *testing.T) {
+	t.Parallel()
+	c := newSecretCluster(t)
+	c.startSingleMaster()
+	c.startAgent()
+	c.marathon = c.startService("marathon")
+	c.run(0, "first", "secret set shop/db")
+	c.write("shop.yaml", `{id: /shop, apps: [&a {id: a, cmd: 'test $P != bad && exec sleep 1000', cpus: 0.1, mem: 32, maxLaunchDelaySeconds: 1,
+  secrets: {db: {source: shop/db}}, env: {P: {secret: db}}, labels: {TROUPE_MIN_RUNNING_TIME: 1s}, dependencies: [b]}, {<<: *a, id: b, dependencies: []}]}`)
+	c.run(0, "", "apply shop.yaml")
+	before := c.tasks("/shop/a")
+	c.run(6, "bad", "secret set shop/db", "/shop/b: failed", "Not restarted yet: /shop/b, /shop/a")
+	if now := c.tasks("/shop/a"); !slices.Equal(now, before) {
+		t.Errorf("the wrong value has reached /shop/a: its tasks are %v, want %v", now, before)
+	}
+	c.run(0, "", "secret rollback shop/db", "app /shop/b: restarted\napp /shop/a: restarted")
+	c.run(6, "second", "secret set shop/db --timeout=1ms", "no progress")
+	eventually(t, "all instances have the new value", func() error {
+		if n := c.outdated("shop/db"); n > 0 {
+			return fmt.Errorf("%d tasks are outdated", n)
+		}
+		return nil
+	})
+}

@@ -1164,8 +1164,10 @@ type AppChange struct {
 	ForceInstances bool `protobuf:"varint,6,opt,name=force_instances,json=forceInstances" json:"force_instances,omitempty"`
 	// Apps that don't count as other writers of this app's volumes: the same file declares them, or they are removed first.
 	AcceptedWriters []string `protobuf:"bytes,7,rep,name=accepted_writers,json=acceptedWriters" json:"accepted_writers,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The update gets a step of its own, so that the following apps stay as they are if it fails.
+	OwnStep       bool `protobuf:"varint,8,opt,name=own_step,json=ownStep" json:"own_step,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AppChange) Reset() {
@@ -1245,6 +1247,13 @@ func (x *AppChange) GetAcceptedWriters() []string {
 		return x.AcceptedWriters
 	}
 	return nil
+}
+
+func (x *AppChange) GetOwnStep() bool {
+	if x != nil {
+		return x.OwnStep
+	}
+	return false
 }
 
 // The definitions before and after each change.
@@ -3079,7 +3088,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\x12\x16\n" +
 	"\x06images\x18\a \x03(\tR\x06images\x12\x1f\n" +
 	"\vkeep_images\x18\b \x01(\bR\n" +
-	"keepImages\"\xc8\x02\n" +
+	"keepImages\"\xe3\x02\n" +
 	"\tAppChange\x12&\n" +
 	"\x03app\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x03app\x12\x16\n" +
 	"\x06fields\x18\x02 \x03(\tR\x06fields\x12\x14\n" +
@@ -3087,7 +3096,8 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x04kind\x18\x03 \x01(\x0e2\x1f.troupe.marathon.AppChange.KindR\x04kind\x12\x1a\n" +
 	"\bdeclared\x18\x05 \x01(\bR\bdeclared\x12'\n" +
 	"\x0fforce_instances\x18\x06 \x01(\bR\x0eforceInstances\x12)\n" +
-	"\x10accepted_writers\x18\a \x03(\tR\x0facceptedWriters\"@\n" +
+	"\x10accepted_writers\x18\a \x03(\tR\x0facceptedWriters\x12\x19\n" +
+	"\bown_step\x18\b \x01(\bR\aownStep\"@\n" +
 	"\x04Kind\x12\a\n" +
 	"\x03PUT\x10\x00\x12\n" +
 	"\n" +

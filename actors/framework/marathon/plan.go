@@ -28,7 +28,7 @@ func isGate(action *pb.Action) bool {
 }
 
 // layer contains the actions for apps that don't depend on each other, in the order of their steps.
-type layer struct{ releases, canaries, updates []*pb.Action }
+type layer struct{ releases, canaries, updates, ownSteps []*pb.Action }
 
 // plan orders the changes: deleted apps are stopped first, then new apps are created, and finally all apps are scaled
 // or updated, each after its dependencies, its release and its canaries.
@@ -76,13 +76,18 @@ func (m *Marathon) plan(changes []change, groups map[string]*pb.GroupRecord) *pb
 			if m.needsCanaries(c) {
 				l.canaries = append(l.canaries, action(canaryApplication, c.id))
 			}
-			l.updates = append(l.updates, action(kindOf(c), c.id))
+			if c.asked.GetOwnStep() {
+				l.ownSteps = append(l.ownSteps, action(kindOf(c), c.id))
+			} else {
+				l.updates = append(l.updates, action(kindOf(c), c.id))
+			}
 		}
 	}
 	carryOver(layers, g)
 	steps := [][]*pb.Action{stop, start}
 	for _, l := range layers {
 		steps = append(steps, l.releases, l.canaries, l.updates)
+		steps = slices.AppendSeq(steps, slices.Chunk(l.ownSteps, 1))
 	}
 	for _, actions := range steps {
 		if len(actions) > 0 {

@@ -19,8 +19,12 @@ const escaped = (path) => path.split('/').map(encodeURIComponent).join('/');
 
 /** Begins to replace the instances that have another value. @param {Secret} secret */
 async function restartUsers({users = []}) {
+  const outdated = users.filter((user) => user.kind !== 'job' && user.outdated);
+  const [apps, pods] = ['app', 'pod'].map((kind) => outdated.filter((user) => user.kind === kind).map((user) => user.id));
+  // Earlier versions lack this request, and it fails if one of the apps has a deployment.
+  if (outdated.length > 1 && await send('POST', '/v2/moves/restart?minRunningTime=10s&keepImages=true', {apps, pods}).then(() => true, () => false)) return;
   const failed = [];
-  for (const {kind, id} of users.filter((user) => user.kind !== 'job' && user.outdated)) {
+  for (const {kind, id} of outdated) {
     const path = kind === 'pod' ? `/v2/pods${escaped(id)}::restart` : `/v2/apps${escaped(id)}/restart`;
     try {
       await send('POST', `${path}?minRunningTime=10s&keepImages=true`);

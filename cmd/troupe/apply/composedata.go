@@ -256,11 +256,13 @@ func (p planner) restartOutdated(ctx context.Context, out io.Writer, stored []ch
 		if err != nil {
 			return fmt.Errorf("%s: %w", c.title(), err)
 		}
+		var outdated []apps.Definition
 		for _, id := range outdatedApps(info) {
-			if err := apps.Restart(ctx, p.marathon, out, id, false); err != nil {
-				return fmt.Errorf("app %s: %w", id, err)
-			}
-			fmt.Fprintln(out, "app "+cli.Printable(id)+": restarted")
+			outdated = append(outdated, apps.Definition{ID: id})
+		}
+		err = apps.Restart(ctx, p.marathon, out, outdated, func(one apps.Definition) { fmt.Fprintln(out, "app "+cli.Printable(one.ID)+": restarted") })
+		if err != nil {
+			return fmt.Errorf("%s: %w", c.title(), err)
 		}
 	}
 	return nil

@@ -168,16 +168,19 @@ func (d Declared) Begin(ctx context.Context, out io.Writer, definitions []Defini
 		}
 		change.rollouts = append(change.rollouts, r)
 	}
-	path := d.path("/v2/apply", force, writers)
-	var err error
-	change.begun, err = d.begin(ctx, "POST", path, bodies)
-	if locked, is := errors.AsType[*lockedError](err); is && change.fixes(locked) {
-		change.begun, err = d.withForce().begin(ctx, "POST", path, bodies)
+	return change, change.begin(ctx, d.marathonAddress, d.path("/v2/apply", force, writers), bodies)
+}
+
+// begin sends the request that starts the deployment of the rollouts. It replaces the deployments that it fixes.
+func (c *Change) begin(ctx context.Context, p marathonAddress, path string, body any) (err error) {
+	c.begun, err = p.begin(ctx, "POST", path, body)
+	if locked, is := errors.AsType[*lockedError](err); is && c.fixes(locked) {
+		c.begun, err = p.withForce().begin(ctx, "POST", path, body)
 	}
-	for _, r := range change.rollouts {
-		r.begun = change.begun
+	for _, r := range c.rollouts {
+		r.begun = c.begun
 	}
-	return change, err
+	return err
 }
 
 // fixes reports whether each deployment in the way waits for failing instances of an app or pod in this change.

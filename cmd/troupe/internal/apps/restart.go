@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
+	"slices"
 	"time"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/messages/calls"
 )
 
 // DefineRestarts defines the flags for Restart.
@@ -22,32 +24,92 @@ func DefineRestarts(set *flags.Set, d *Declared) {
 // HasInstances reports whether the app or pod should run.
 func HasInstances(s Definition) bool { return s.instances() > 0 }
 
-// Restart replaces all instances of an app or pod whose definition and images stay the same, and waits for the new ones.
-// If they fail, the error has the status cli.StatusNotRunning.
-func Restart(ctx context.Context, d Declared, out io.Writer, id string, pod bool) error {
-	r := &rollout{rollouts: d.rollouts, out: out, id: id, pod: pod, seen: map[string]time.Time{}}
-	path := builtin.AppPath(id, "/restart")
-	if pod {
-		path = (&Definition{ID: id, Pod: true}).path() + "::restart"
+// Restart replaces all instances of apps and pods whose definitions and images stay the same, one after the other, and calls
+// restarted for each. It stops at the first whose new instances fail, with the status cli.StatusNotRunning. Marathon continues
+// if the command is interrupted, unless it is an earlier version or other deployments are in the way.
+func Restart(ctx context.Context, d Declared, out io.Writer, all []Definition, restarted func(Definition)) error {
+	change := &Change{}
+	for _, one := range all {
+		change.rollouts = append(change.rollouts, &rollout{rollouts: d.rollouts, out: out, id: one.ID, pod: one.Pod, seen: map[string]time.Time{}})
 	}
-	path += "?keepImages=true"
-	var err error
+	together, err := change.beginRestarts(ctx, d)
+	if err != nil {
+		return fmt.Errorf("restart: %w", err)
+	}
+	for _, r := range change.rollouts {
+		if !together {
+			if err := r.beginRestart(ctx); err != nil {
+				return fmt.Errorf("restart %s: %w", r.id, err)
+			}
+		}
+		if err := r.awaitRestart(ctx); err != nil {
+			return err
+		}
+		restarted(Definition{ID: r.id, Pod: r.pod})
+	}
+	return nil
+}
+
+// beginRestarts starts one deployment for several rollouts, and sorts them by their steps. It reports whether that was
+// possible.
+func (c *Change) beginRestarts(ctx context.Context, d Declared) (begun bool, err error) {
+	if len(c.rollouts) < 2 {
+		return false, nil
+	}
+	body := map[string][]string{}
+	for _, r := range c.rollouts {
+		if r.before, err = r.read(ctx); err != nil {
+			return false, err
+		}
+		kind := map[bool]string{false: "apps", true: "pods"}[r.pod]
+		body[kind] = append(body[kind], r.id)
+	}
+	// With force, canaries of one app would make the others wait for their promotion.
+	d.force = new(false)
+	err = c.begin(ctx, d.marathonAddress, "/v2/moves/restart?keepImages=true", body)
+	if _, locked := errors.AsType[*lockedError](err); locked || rest.CodeOf(err) == calls.CodeUnknownPath {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	deployment, err := d.deployment(ctx, c.begun.DeploymentID)
+	for _, r := range c.rollouts {
+		r.step = deployment.StepOf(r.id)
+	}
+	slices.SortStableFunc(c.rollouts, func(a, b *rollout) int { return a.step - b.step })
+	return true, err
+}
+
+// deployment returns a deployment in progress; zero if it has ended.
+func (p marathonAddress) deployment(ctx context.Context, id string) (builtin.Deployment, error) {
+	all, err := p.Deployments(ctx)
+	if at := slices.IndexFunc(all, func(d builtin.Deployment) bool { return d.ID == id }); at >= 0 {
+		return all[at], nil
+	}
+	return builtin.Deployment{}, err
+}
+
+func (r *rollout) beginRestart(ctx context.Context) (err error) {
+	path := builtin.AppPath(r.id, "/restart")
+	if r.pod {
+		path = (&Definition{ID: r.id, Pod: true}).path() + "::restart"
+	}
 	if r.before, err = r.read(ctx); err != nil {
 		return err
 	}
-	r.begun, err = d.begin(ctx, http.MethodPost, path, nil)
-	if locked, is := errors.AsType[*lockedError](err); is && (&Change{rollouts: []*rollout{r}}).fixes(locked) {
-		r.begun, err = d.withForce().begin(ctx, http.MethodPost, path, nil)
+	return (&Change{rollouts: []*rollout{r}}).begin(ctx, r.marathonAddress, path+"?keepImages=true", nil)
+}
+
+func (r *rollout) awaitRestart(ctx context.Context) error {
+	err := r.await(ctx)
+	if err == nil && r.step > 0 && r.old() > 0 && len(r.app.Deployments) == 0 {
+		err = &rolloutFailure{reason: "the deployment was canceled before its old instances were replaced", app: r.app}
 	}
-	if err != nil {
-		return fmt.Errorf("restart %s: %w", id, err)
-	}
-	err = r.await(ctx)
 	failed, isFailure := errors.AsType[*rolloutFailure](err)
 	if !isFailure {
 		return err
 	}
-	explanation := id + ": " + failed.reason
+	explanation := r.id + ": " + failed.reason
 	if failure := failed.app.LastTaskFailure; failure.TaskID != "" && failure.Version == failed.app.Version {
 		for _, line := range r.lastOutput(ctx, failure.TaskID) {
 			explanation += "\n  > " + cli.Printable(line)

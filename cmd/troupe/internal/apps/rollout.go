@@ -58,6 +58,7 @@ type rollout struct {
 	pod    bool
 	before shownApp
 	begun  begunDeployment
+	step   int                  // of the app in a deployment whose later steps aren't awaited; 0: all are
 	again  bool                 // The definition is that of an earlier change, which may be incomplete.
 	seen   map[string]time.Time // when running tasks of the new version were first seen
 	// others is the number of rollouts that are awaited at the same time. They share the status line and the requests.
@@ -214,7 +215,11 @@ func (r *rollout) look(ctx context.Context) (progressed bool, err error) {
 	} else if r.others == 0 && time.Since(r.pullRead) >= time.Second {
 		r.pull, r.pullRead = r.pullProgress(ctx), time.Now()
 	}
-	r.done, err = r.outcome(ctx, r.app)
+	if r.done, err = r.outcome(ctx, r.app); !r.done && err == nil && r.step > 0 {
+		var d builtin.Deployment
+		d, err = r.deployment(ctx, r.begun.DeploymentID)
+		r.done = d.CurrentStep > r.step
+	}
 	return r.app.Rollout.Ready != ready || r.old() != old || r.app.Rollout.isBounded(), err
 }
 

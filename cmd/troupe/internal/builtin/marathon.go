@@ -70,6 +70,7 @@ type Deployment struct {
 	AffectedApps, AffectedPods []string
 	CurrentStep, TotalSteps    int
 	CurrentActions             []struct{ Action string }
+	Steps                      []struct{ Actions []struct{ App, Pod string } }
 }
 
 // IsAtGate reports whether the deployment waits for a release or canaries.
@@ -80,6 +81,18 @@ func (d Deployment) IsAtGate() bool {
 // Affects reports whether the deployment changes an app or a pod.
 func (d Deployment) Affects(id string) bool {
 	return slices.Contains(d.AffectedApps, id) || slices.Contains(d.AffectedPods, id)
+}
+
+// StepOf returns the number of the first step for an app or a pod, counted like CurrentStep; 0 if there is none.
+func (d Deployment) StepOf(id string) int {
+	for i, step := range d.Steps {
+		for _, action := range step.Actions {
+			if action.App == id || action.Pod == id {
+				return i + 1
+			}
+		}
+	}
+	return 0
 }
 
 // Deployments returns the changes in progress.

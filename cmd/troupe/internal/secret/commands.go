@@ -61,7 +61,7 @@ func newSetCommand() *cobra.Command {
 		Long: `Store the value from standard input. A single line of text is stored without its line end. On a terminal, the command asks for it.
 
 The apps and pods that use the secret are restarted one after the other, and the command waits for them. Jobs get the value at their next run.
-If the secret already has this value, only apps with older tasks are restarted, so you can repeat an interrupted command.`,
+If the secret already has this value, only apps with older tasks are restarted, so you can repeat a command that has failed.`,
 		Example: `  troupe secret set shop/db < password
   troupe secret set shop/tls --file=shop.pem
   troupe secret set shop/pull --registry=registry.example --user=ci`,

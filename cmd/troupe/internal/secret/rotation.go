@@ -122,29 +122,29 @@ func (s *services) restart(command *cobra.Command, secret *local.SecretInfo) err
 	if len(definitions) == 0 && len(outdated) > 0 {
 		return cli.Refused(fmt.Errorf("the value is stored, but Marathon wasn't found, so %s not restarted\n%s", describe(outdated), again))
 	}
+	definitions = slices.DeleteFunc(definitions, func(one apps.Definition) bool {
+		isOutdated := slices.ContainsFunc(outdated, func(user *local.SecretUser) bool { return user.Id == one.ID })
+		return !refersTo(one, secret.Name) || !apps.HasInstances(one) || secret.Unchanged && !isOutdated
+	})
 	var pending []*local.SecretUser
 	for _, one := range definitions {
-		isOutdated := slices.ContainsFunc(outdated, func(user *local.SecretUser) bool { return user.Id == one.ID })
-		if refersTo(one, secret.Name) && apps.HasInstances(one) && (!secret.Unchanged || isOutdated) {
-			pending = append(pending, userOf(one))
-		}
+		pending = append(pending, userOf(one))
 	}
-	for i, user := range pending {
-		err := apps.Restart(ctx, s.marathon, command.ErrOrStderr(), user.Id, user.Kind == kindPod)
-		if err == nil {
-			fmt.Fprintf(command.OutOrStdout(), "%s %s: restarted\n", user.Kind, cli.Printable(user.Id))
-			continue
-		}
-		if rest := pending[i+1:]; len(rest) > 0 {
-			err = fmt.Errorf("%w\nNot restarted: %s", err, describe(rest))
-		}
-		if cli.StatusOf(cli.ForScripts(err)) != cli.StatusNotRunning {
-			return fmt.Errorf("%w\n%s", err, again)
-		}
-		if command.Name() == "set" && secret.HasPrevious {
-			return fmt.Errorf("%w\nSet another value, or go back: troupe secret rollback %s", err, secret.Name)
-		}
-		return err
+	err = apps.Restart(ctx, s.marathon, command.ErrOrStderr(), definitions, func(one apps.Definition) {
+		pending = slices.DeleteFunc(pending, func(user *local.SecretUser) bool { return user.Id == one.ID })
+		fmt.Fprintf(command.OutOrStdout(), "%s %s: restarted\n", userOf(one).Kind, cli.Printable(one.ID))
+	})
+	if err == nil {
+		return nil
 	}
-	return nil
+	if len(definitions) > 1 {
+		err = fmt.Errorf("%w\nNot restarted yet: %s", err, describe(pending))
+	}
+	if cli.StatusOf(cli.ForScripts(err)) != cli.StatusNotRunning {
+		return fmt.Errorf("%w\n%s", err, again)
+	}
+	if command.Name() == "set" && secret.HasPrevious {
+		return fmt.Errorf("%w\nSet another value, or go back: troupe secret rollback %s", err, secret.Name)
+	}
+	return err
 }
