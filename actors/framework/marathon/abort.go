@@ -81,7 +81,7 @@ func (m *Marathon) changeRunningVersions(s *framework.Session, d *pb.Deployment,
 		}
 	}
 	if len(first.Actions) > 0 {
-		d.Steps = slices.Insert(d.Steps, 0, first)
+		d.Steps = append([]*pb.Step{first}, d.Steps...)
 		d.TotalSteps = new(int32(len(d.Steps)))
 	}
 }
