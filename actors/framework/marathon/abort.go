@@ -70,7 +70,7 @@ func (m *Marathon) changeRunningVersions(s *framework.Session, d *pb.Deployment,
 		if running == nil || c.after == nil || c.unchanged() || !m.isUntried(c.before) || !sameConfiguration(c.before, c.after) {
 			continue
 		}
-		now := change{id: c.id, before: running, after: proto.CloneOf(running), restart: c.restart}
+		now := change{id: c.id, before: running, after: proto.CloneOf(running), restart: c.restart, keepsImages: true}
 		if instances := c.after.GetInstances(); instances != c.before.GetInstances() && !running.GetEveryAgent() && (instances <= 1 || !exclusive(running)) {
 			setInstances(now.after, instances)
 		}
