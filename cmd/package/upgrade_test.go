@@ -75,7 +75,9 @@ func upgradeFeatures(t *testing.T, u *upgrade) {
 // releasedPackages builds the package of the last release with its own code.
 func releasedPackages(t *testing.T) (folder string) {
 	source, folder := t.TempDir(), t.TempDir()
-	build := exec.Command("bash", "-c", `set -o pipefail; git archive "$1" | tar -x -C "$2" && cd "$2" && go run ./cmd/package --kinds=deb --version="0.0.0-$1" --dir="$3"`,
+	// That release lists all modules. With -e, one that it doesn't use may be unavailable.
+	build := exec.Command("bash", "-c", `set -o pipefail; git archive "$1" | tar -x -C "$2" && cd "$2" &&
+		GOFLAGS="$(go env GOFLAGS) -e" go run ./cmd/package --kinds=deb --version="0.0.0-$1" --dir="$3"`,
 		"build", lastRelease, source, folder)
 	build.Dir = filepath.Dir(documentation) // the repository
 	if output, err := build.CombinedOutput(); err != nil {
