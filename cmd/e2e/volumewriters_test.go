@@ -37,6 +37,16 @@ func TestChangesKeepOneWriter(t *testing.T) {
 	c.succeeds("", "apply", plan)
 	c.await("^start /shop/db\nstop\nstart /shop/pg\n$", "exec", "shop/pg", "--", "cat", "files/log")
 
+	// A failed rename brings the former app back, and not the deleted one that had the new ID.
+	renamed, err := os.ReadFile(group("data", "db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	failing := writeTemporary(t, []byte(strings.Replace(string(renamed), `"cmd": "`, `"cmd": "exit 1; `, 1)))
+	c.fails("Deleted the app", "apply", "--prune", "--rollback", failing)
+	c.await("^start /shop/db\nstop\nstart /shop/pg\nstop\nstart /shop/pg\n$", "exec", "shop/pg", "--", "cat", "files/log")
+	c.fails("no earlier version that worked", "app", "rollback", "shop/pg")
+
 	c.succeeds("app /shop/second: running", "apply", group("data", "pg", "second"))
 	c.succeeds(`"name":"data".* → .*"name":"dada".*\n +! leaves the volume /shop/data, which has data\n +! gets the new, empty volume /shop/dada\n`,
 		"plan", group("dada", "pg"))

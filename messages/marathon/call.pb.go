@@ -966,6 +966,8 @@ type VersionsFound struct {
 	Versions []*App                 `protobuf:"bytes,1,rep,name=versions" json:"versions,omitempty"`
 	// Those whose deployment was canceled or replaced before it was complete.
 	Failed []string `protobuf:"bytes,2,rep,name=failed" json:"failed,omitempty"`
+	// The version at which an earlier app with this ID was last deleted; empty if there is none.
+	DeletedAt string `protobuf:"bytes,4,opt,name=deleted_at,json=deletedAt" json:"deleted_at,omitempty"`
 	// Principals by version, as far as they are known.
 	Authors map[string]string `protobuf:"bytes,100,rep,name=authors" json:"authors,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// By version.
@@ -1016,6 +1018,13 @@ func (x *VersionsFound) GetFailed() []string {
 		return x.Failed
 	}
 	return nil
+}
+
+func (x *VersionsFound) GetDeletedAt() string {
+	if x != nil {
+		return x.DeletedAt
+	}
+	return ""
 }
 
 func (x *VersionsFound) GetAuthors() map[string]string {
@@ -3065,10 +3074,12 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\fFindVersions\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03pod\x18\x02 \x01(\bR\x03pod\x12,\n" +
-	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\xf4\x02\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\x93\x03\n" +
 	"\rVersionsFound\x120\n" +
 	"\bversions\x18\x01 \x03(\v2\x14.troupe.marathon.AppR\bversions\x12\x16\n" +
-	"\x06failed\x18\x02 \x03(\tR\x06failed\x12E\n" +
+	"\x06failed\x18\x02 \x03(\tR\x06failed\x12\x1d\n" +
+	"\n" +
+	"deleted_at\x18\x04 \x01(\tR\tdeletedAt\x12E\n" +
 	"\aauthors\x18d \x03(\v2+.troupe.marathon.VersionsFound.AuthorsEntryR\aauthors\x12B\n" +
 	"\x06images\x18\x03 \x03(\v2*.troupe.marathon.VersionsFound.ImagesEntryR\x06images\x1a:\n" +
 	"\fAuthorsEntry\x12\x10\n" +

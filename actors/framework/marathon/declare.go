@@ -23,7 +23,10 @@ func (c change) declaredInstances() int32 {
 		return current
 	case c.asked.ForceInstances || *asked < 0: // A negative number is rejected later.
 		return *asked
-	case last == nil || last.AppliedInstances == nil: // The app was created in another way.
+	case last == nil || last.AppliedInstances == nil: // The app was created in another way, or its file had no number.
+		if current == 1 { // This is the default, so nobody has scaled it up.
+			return *asked
+		}
 		return max(current, *asked)
 	case *last.AppliedInstances == *asked:
 		return current // It was scaled since.

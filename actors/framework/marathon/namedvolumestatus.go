@@ -101,6 +101,9 @@ func (m *Marathon) volumeProblem(d *demand) (problem, lacks string) {
 				first.Name, first.Host, g.Name, g.Host), ""
 		}
 	}
+	if why := m.formerWriter(d); why != "" {
+		return why, ""
+	}
 	// Offers of other agents end with noReservation, so all other reasons refer to the agent with the volumes.
 	declined := d.offers.declined
 	why := suits

@@ -49,7 +49,7 @@ func (m *Marathon) orphansOf(id string) (orphans []*pb.VolumeRecord) {
 }
 
 // reclaimVolume gives the app of an orphaned volume a suspended instance with this volume, and with the others of the former one.
-// It takes the place of an instance whose volumes are missing, if there is one.
+// It takes the place of an instance whose volumes are missing, or of the only one if that is stopped.
 func (m *Marathon) reclaimVolume(g *pb.VolumeRecord) *pb.Refused {
 	appID, _, _ := ledger.SplitID(g.Id)
 	a, id := m.apps.Get(appID), instanceOfCopy(m.volumes.Copy(g))
@@ -63,6 +63,9 @@ func (m *Marathon) reclaimVolume(g *pb.VolumeRecord) *pb.Refused {
 		return nil // The request was repeated.
 	}
 	replaced := ordered.First(a.instances, m.lacksVolumes)
+	if len(a.instances) == 1 && a.instances[0].record.GetSuspended() && !a.instances[0].isReclaimed() {
+		replaced = a.instances[0]
+	}
 	if others := a.awaiting(); others > 0 && (replaced == nil || others > max(1, a.queue.missing)) {
 		return refuse(conflict, "App %s has other volumes without a task, which it might use instead of %s. Scale it up until it uses those that exist, "+
 			"and repeat this command; if the host of one is lost, first run `troupe drain --mark_gone`", appID, g.Name)
@@ -91,7 +94,7 @@ func (m *Marathon) reclaimVolume(g *pb.VolumeRecord) *pb.Refused {
 	i := m.restoreInstance(a, &pb.InstanceRecord{
 		Task: task, Suspended: new(true), Configuration: definition.GetVersionInfo().LastConfigChangeAt, HealthChecks: new(effectiveChecks(definition)),
 	})
-	if replaced != nil { // If its volumes return, they are orphaned.
+	if replaced != nil { // Its volumes are orphaned, if they exist.
 		m.forgetInstance(a, replaced)
 	}
 	m.add(a, i)

@@ -153,7 +153,7 @@ func (m *Marathon) fit(s *framework.Session, d *demand, offer *mesos.Offer, room
 	room = m.usable(definition, room)
 	wanted := m.needsOf(definition)
 	switch {
-	case !m.fitsVolumes(definition, offer):
+	case !m.fitsVolumes(definition, offer), m.formerWriter(d) != "":
 		return share{}, noReservation
 	case room.IsEmpty():
 		return share{}, unfulfilledRole

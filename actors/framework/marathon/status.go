@@ -112,7 +112,13 @@ func (m *Marathon) findVersions(s *framework.Session, msg *pb.FindVersions) {
 			images[definition.GetVersion()] = &pb.Images{Names: names}
 		}
 	}
-	s.Reply(&pb.VersionsFound{Versions: newestFirst, Images: images, Failed: slices.Clone(a.record.GetFailed()), Authors: maps.Clone(a.record.GetAuthors())})
+	found := &pb.VersionsFound{Versions: newestFirst, Images: images, Failed: slices.Clone(a.record.GetFailed()), Authors: maps.Clone(a.record.GetAuthors())}
+	for _, definition := range a.record.GetVersions() {
+		if absent(definition) {
+			found.DeletedAt = definition.GetVersion()
+		}
+	}
+	s.Reply(found)
 }
 
 // count increments a counter. The name is that of the metric in Marathon without its prefix.

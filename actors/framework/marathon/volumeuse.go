@@ -106,6 +106,37 @@ func (m *Marathon) checkWriters(p *problems, changes []change) {
 	}
 }
 
+// formerWriter returns why the instances of an app wait for another app to leave one of their volumes; empty if they don't. That app
+// no longer wants to write to it, but still has an instance that does. Apps that were writing together don't wait for each other.
+func (m *Marathon) formerWriter(d *demand) string {
+	if d.purpose != forInstances {
+		return ""
+	}
+	a := d.app
+	for _, mount := range writableMounts(a.current()) {
+		g := m.volumes.Current(mount.name)
+		if !m.volumes.Usable(g) {
+			return ""
+		}
+		for _, other := range m.apps {
+			if _, stays := writableMountOf(other.definition(), mount.name); other == a || stays && other.definition().GetInstances() > 0 {
+				continue
+			}
+			for _, i := range other.instances {
+				if i.agent.id.GetValue() != g.AgentId {
+					continue
+				}
+				theirs, writes := writableMountOf(other.at(i.made.version), mount.name)
+				then := definitionAt(a.record, i.made.version)
+				if _, wasPair := writableMountOf(then, mount.name); writes && !(theirs.shared && mount.shared) && !(wasPair && then.GetInstances() > 0) {
+					return fmt.Sprintf("volume %s is still in use by an old instance of %s, which must stop first; see `troupe why %[2]s`", mount.name, other.id())
+				}
+			}
+		}
+	}
+	return ""
+}
+
 // sameProgram reports whether two apps have the same command and variables, and a version of the same image.
 func sameProgram(a, b *pb.App) bool {
 	return a.GetCmd() == b.GetCmd() && slices.Equal(a.GetArgs(), b.GetArgs()) &&
@@ -148,6 +179,11 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 		if g := m.laterVolume(c.id); g != nil && c.after != nil && !slices.Contains(volumeNames(c.after), g.Name) {
 			add(&pb.VolumeEffect{Name: g.Name, Warning: true}, "leaves the volume %s, to which a later definition than the stored one has written", g.Name)
 		}
+		for _, g := range m.volumes.WrittenBy(c.id) {
+			if c.before == nil && c.after != nil && !slices.Contains(volumeNames(c.after), g.Name) && m.sees(g.Name) {
+				add(&pb.VolumeEffect{Name: g.Name, Warning: true}, "doesn't get the volume %s, which has the data of a deleted app with its ID", g.Name)
+			}
+		}
 		kept := writableMounts(c.after)
 		for _, before := range writableMounts(c.before) {
 			effect := &pb.VolumeEffect{Name: before.name, Warning: true}
@@ -176,6 +212,13 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 					add(effect, "gets the new, empty volume %s", mount.name)
 				}
 			}
+			switch g := m.volumes.Current(mount.name); {
+			case !g.GetUsed() || slices.Contains(volumeNames(c.before), mount.name) || !m.sees(mount.name):
+			case mount.anonymous && c.before.GetInstances() > 0:
+				add(&pb.VolumeEffect{Name: mount.name, Warning: true}, "gets the earlier files of the volume %s instead of its present ones in %s", mount.name, mount.path)
+			case g.Seen.GetWriter() != "" && g.Seen.Writer != c.id && m.apps.Get(g.Seen.Writer) == nil && m.sees(g.Seen.Writer):
+				add(&pb.VolumeEffect{Name: mount.name}, "gets the data of the deleted app %s in the volume %s", g.Seen.Writer, mount.name)
+			}
 			for _, other := range writers(c, mount) {
 				if m.sees(other.GetId()) {
 					add(&pb.VolumeEffect{Name: mount.name, Warning: true}, "writes to the volume %s at the same time as %s", mount.name, other.GetId())
@@ -194,6 +237,10 @@ func (m *Marathon) hostEffects(c change) (effects []*pb.VolumeEffect) {
 	host := m.excludedHost(c)
 	if names := volumeNames(c.after); host != "" && len(names) > 0 && m.volumes.Current(names[0]).GetHost() == host {
 		warn(names[0], "can't start, because its constraints exclude %s, which has its volume %s", host, names[0])
+		host = ""
+	}
+	if host != "" && resident(c.before) && resident(c.after) {
+		warn(c.id, "stays on %s, which has its volumes, although its constraints exclude that host", host)
 		host = ""
 	}
 	before, after := volumesByPath(c.before), volumesByPath(c.after)

@@ -219,6 +219,9 @@ func sendDefinitions(w http.ResponseWriter, found *pb.VersionsFound) {
 		}
 		shown["images"] = images
 	}
+	if found.DeletedAt != "" {
+		shown["deletedAt"] = found.DeletedAt
+	}
 	if len(found.Authors) > 0 {
 		shown["authors"] = found.Authors
 	}

@@ -44,14 +44,14 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 	if err := p.applyData(ctx, out, of(storedSecret, filledVolume)); err != nil {
 		return err
 	}
-	for _, c := range changes {
-		if c.first {
-			if err := p.remove(ctx, out, c); err != nil {
-				return err
-			}
-		}
+	removed, err := p.removePredecessors(ctx, out, changes)
+	if err != nil {
+		return err
 	}
 	paused, err := p.applyServices(ctx, out, of(app, pod))
+	if err != nil && ctx.Err() == nil {
+		err = errors.Join(err, p.restorePredecessors(ctx, out, removed))
+	}
 	all := []error{err, p.applyGroups(ctx, out, of(group), "dependencies")}
 	for _, c := range of(job) {
 		if ctx.Err() != nil {
@@ -250,15 +250,20 @@ func connect(changes []change) [][]change {
 			}
 		}
 	}
-	users := map[string]int{} // Marathon chooses the host of a new volume for all apps that it knows.
+	// Marathon chooses the host of a new volume for all apps that it knows, and lets an app wait for one that leaves a volume.
+	users := map[string]int{}
 	for i, c := range changes {
+		names := slices.Clone(c.left)
 		for _, volume := range listAt(c.after, "container", "volumes") {
 			if name, isNamed := field(volume, "persistent", "name").(string); isNamed {
-				if j, isShared := users[appid.Volume(c.ID, name)]; isShared {
-					leader[max(find(i), find(j))] = min(find(i), find(j))
-				}
-				users[appid.Volume(c.ID, name)] = i
+				names = append(names, appid.Volume(c.ID, name))
 			}
+		}
+		for _, name := range names {
+			if j, isShared := users[name]; isShared {
+				leader[max(find(i), find(j))] = min(find(i), find(j))
+			}
+			users[name] = i
 		}
 	}
 	var groups [][]change

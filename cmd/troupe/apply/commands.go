@@ -141,6 +141,7 @@ func (c *common) convertCompose(command *cobra.Command, paths []string, sources 
 	project := &compose{documents: documents, byFlag: *c.composeFile != "", stored: existing.ByID(), applied: existing.AppliedInstances()}
 	if unavailable == nil {
 		project.confines = sync.OnceValue(func() bool { return preflight.Confines(command.Context(), c.marathon.Service, project.group) })
+		project.volumes, unavailable = existingVolumes(command.Context(), c.marathon)
 	}
 	if converted, err = c.compose.read(command, project); err != nil || unavailable != nil {
 		return nil, nil, cmp.Or(err, unavailable) // Mistakes in the files come first.

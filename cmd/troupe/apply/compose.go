@@ -41,6 +41,8 @@ type compose struct {
 	confines func() bool
 	// stored contains the apps in the cluster, by ID; nil without a cluster.
 	stored map[string]object
+	// volumes contains the full names of the volumes in the cluster.
+	volumes map[string]bool
 	// applied contains their numbers of instances in the file that was applied last.
 	applied map[string]int
 

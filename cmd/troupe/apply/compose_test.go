@@ -74,6 +74,10 @@ func convertScript(t *testing.T, d *datadriven.TestData, path string) (string, e
 	}
 	c := &compose{documents: documents, folder: filepath.Dir(path), skip: d.HasArg("skip"), importing: d.HasArg("import")}
 	c.confines = func() bool { return d.HasArg("confined") }
+	c.volumes = map[string]bool{}
+	for _, name := range values("volumes") {
+		c.volumes[name] = true
+	}
 	if d.HasArg("stored") {
 		content, _ := os.ReadFile(filepath.Join(c.folder, "stored.json"))
 		if err := json.Unmarshal(content, &c.stored); err != nil {

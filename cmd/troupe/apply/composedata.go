@@ -112,10 +112,14 @@ func (p planner) planVolumes(ctx context.Context) (changes []change, err error) 
 			err = errors.Join(err, fmt.Errorf("fill the volume %s from %s: %w", name, folder, unreadable))
 		}
 		filled := change{Kind: filledVolume, ID: name, Action: create, Note: "filled from " + folder}
+		var last apps.Volume
 		for _, other := range existing {
-			if path.Base(other.ID) == path.Base(name) && len(other.Apps) == 0 && other.LastUsedAt != "" {
-				filled.Warnings = append(filled.Warnings, "lacks what was written to "+other.ID+"; if the project was renamed, continue with --group="+path.Dir(other.ID))
+			if path.Base(other.ID) == path.Base(name) && len(other.Apps) == 0 && other.LastUsedAt > last.LastUsedAt {
+				last = other
 			}
+		}
+		if last.ID != "" {
+			filled.Warnings = []string{"lacks what was written to " + last.ID + "; if the project was renamed, continue with --group=" + path.Dir(last.ID)}
 		}
 		changes = append(changes, filled)
 	}

@@ -2,6 +2,7 @@ package apply
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"os"
@@ -12,11 +13,13 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // This file decides which named volume has the files of each volume and each path of a project. Different sources get
-// different volumes, and a service that exists in the cluster keeps its own.
+// different volumes, and each keeps its own while that exists in the cluster.
 
 // volumeSource is a volume of the project, or a file or folder on this machine.
 type volumeSource struct {
@@ -47,14 +50,58 @@ func (c *compose) nameVolumes() error {
 			}
 		}
 	}
-	for _, source := range sources {
-		if c.volumeNames[source] == "" {
-			names := c.namesFor(source)
-			name := names[slices.IndexFunc(names, func(name string) bool { return !taken[name] || name == names[len(names)-1] })]
-			c.volumeNames[source], taken[name] = name, true
+	assign := func(choose func(source volumeSource, names []string) string) {
+		for _, source := range sources {
+			if c.volumeNames[source] != "" {
+				continue
+			}
+			if name := choose(source, c.namesFor(source)); name != "" && !taken[name] {
+				c.volumeNames[source], taken[name] = name, true
+			}
 		}
 	}
+	ifExisting := func(name string) string {
+		if c.volumes[appid.Under(c.group, name)] {
+			return name
+		}
+		return ""
+	}
+	// A volume with a suffix shows whose it is, also after its service was deleted.
+	assign(func(_ volumeSource, names []string) string { return ifExisting(names[len(names)-1]) })
+	assign(func(source volumeSource, names []string) string {
+		if source.path == "" || slices.ContainsFunc(sources, func(other volumeSource) bool {
+			return other != source && c.volumeNames[other] == "" && c.namesFor(other)[0] == names[1]
+		}) {
+			return ""
+		}
+		return ifExisting(names[1])
+	})
+	assign(func(_ volumeSource, names []string) string { return names[0] })
+	// The suffix -folder or -file only distinguishes a path from a volume. Two paths would both claim it later.
+	assign(func(source volumeSource, names []string) string {
+		if source.path != "" && slices.ContainsFunc(sources, func(other volumeSource) bool { return other.volume != "" && c.volumeNames[other] == names[0] }) {
+			return names[1]
+		}
+		return ""
+	})
+	for _, source := range sources {
+		names := c.namesFor(source)
+		c.volumeNames[source] = cmp.Or(c.volumeNames[source], names[len(names)-1])
+	}
 	return nil
+}
+
+// existingVolumes returns the full names of the volumes in a cluster.
+func existingVolumes(ctx context.Context, marathon apps.Declared) (map[string]bool, error) {
+	all, err := apps.VolumesOf(ctx, marathon.Service)
+	if cli.IsNotFound(err) { // This Marathon has no named volumes.
+		return nil, nil
+	}
+	names := map[string]bool{}
+	for _, volume := range all {
+		names[volume.Name] = names[volume.Name] || volume.State != "deleting"
+	}
+	return names, err
 }
 
 // sourceOf returns the source of the named volume for a service's nth mount; the zero value if it needs none.
@@ -138,15 +185,21 @@ func (c *compose) storedMount(service, target string) (name, subpath string) {
 }
 
 // keepFolders prevents that the mounts of other services move a folder to another volume, which wouldn't have its files.
-// The volume of an outer folder stays when its own mount is removed, and a new outer folder is refused.
+// The volume of an outer folder stays when its own mount is removed, and a new outer folder is refused. This also applies after
+// the services were deleted.
 func (c *compose) keepFolders() error {
 	for _, name := range sortedKeys(c.project.Services) {
 		service := c.project.Services[name]
 		for i, volume := range service.Volumes {
 			stored, subpath := c.storedMount(name, volume.Target)
 			root, isSame := strings.CutSuffix(volume.Source, filepath.FromSlash(strings.TrimSuffix("/"+subpath, "/")))
-			if !isSame || !c.isOfProject(service, i) || !slices.Contains(c.namesFor(volumeSource{path: root}), stored) {
-				continue // The service is new, or has another source.
+			if !c.isOfProject(service, i) {
+				continue
+			}
+			if !isSame || !slices.Contains(c.namesFor(volumeSource{path: root}), stored) { // The service is new, or has another source.
+				if root, stored = c.leftFolder(volume.Source, c.sourceOf(service, i).path); stored == "" {
+					continue
+				}
 			}
 			switch outer := c.sourceOf(service, i).path; {
 			case outer == "" || outer == root:
@@ -160,6 +213,39 @@ func (c *compose) keepFolders() error {
 		}
 	}
 	return nil
+}
+
+// leftFolder returns the nearest folder around a path whose volume a deleted service has left, and that volume. They are empty if
+// there is none, or if the volume of outer exists, which the path would get.
+func (c *compose) leftFolder(source, outer string) (folder, name string) {
+	existing := func(folder string) string {
+		for _, name := range slices.Backward(c.namesFor(volumeSource{path: folder})) {
+			if c.volumes[appid.Under(c.group, name)] && !slices.ContainsFunc(sortedKeys(c.project.Volumes), func(other string) bool { return appName(other) == name }) {
+				return name
+			}
+		}
+		return ""
+	}
+	if outer == "" || existing(outer) != "" {
+		return "", ""
+	}
+	for folder = source; folder != filepath.Dir(folder); folder = filepath.Dir(folder) {
+		if name = existing(folder); name != "" && !c.isMounted(name) {
+			return folder, name
+		}
+		if _, isInside := below(c.folder, filepath.Dir(folder)); !isInside {
+			break
+		}
+	}
+	return "", ""
+}
+
+// isMounted reports whether an app in the cluster writes to a volume of the project's group.
+func (c *compose) isMounted(name string) bool {
+	return slices.ContainsFunc(sortedKeys(c.stored), func(id string) bool {
+		_, writes := writtenVolumes(id, c.stored[id])[appid.Under(c.group, name)]
+		return writes
+	})
 }
 
 // outermostVolume returns the folder whose volume contains a folder of the project, so that services see each other's

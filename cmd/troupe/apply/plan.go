@@ -49,6 +49,8 @@ type change struct {
 	writers []string
 	// images are those that the registry has for the tags of this app, as NAME@DIGEST.
 	images []string
+	// left are the volumes to which this app no longer writes.
+	left []string
 	// empty are the volumes that this app gets without data.
 	empty []string
 
@@ -275,6 +277,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 		notes := slices.Concat([]string{c.Note, describeImages(service.NewImages), imageNotes[i]}, apps.Gates(service, one.id),
 			p.marathon.Obstacles(ctx, one.id, service, agents), p.describeVolumes(&c, service.Volumes))
 		c.Note, c.writers = strings.Join(slices.DeleteFunc(notes, func(note string) bool { return note == "" }), "; "), writers.joinedBy(one, service.Before)
+		c.left = leftVolumes(one, service.Before)
 		changes = append(changes, c)
 	}
 	return changes, nil

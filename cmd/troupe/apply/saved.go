@@ -39,6 +39,7 @@ type savedChange struct {
 	First       bool           `json:"first,omitempty"`
 	Writers     []string       `json:"writers,omitempty"`
 	Images      []string       `json:"images,omitempty"`
+	Left        []string       `json:"leftVolumes,omitempty"`
 }
 
 // save writes the changes to a file that only its owner can read, because definitions can contain secrets.
@@ -52,7 +53,7 @@ func save(path string, changes []change, force bool) error {
 			return fmt.Errorf("a saved plan can't contain the data of the %s; apply the Compose file itself", c.title())
 		}
 		if c.isOne() {
-			plan.Changes = append(plan.Changes, savedChange{c.Kind, c.ID, c.Action, c.definition.fields, c.after, c.versionInfo, c.before, c.Warnings, c.first, c.writers, c.images})
+			plan.Changes = append(plan.Changes, savedChange{c.Kind, c.ID, c.Action, c.definition.fields, c.after, c.versionInfo, c.before, c.Warnings, c.first, c.writers, c.images, c.left})
 		}
 		if c.isOne() && len(c.images) > 0 {
 			plan.Format = planFormat
@@ -106,7 +107,7 @@ func (p savedPlan) changes() []change {
 	all := make([]change, len(p.Changes))
 	for i, c := range p.Changes {
 		all[i] = change{
-			Kind: c.Kind, ID: c.ID, Action: c.Action, Warnings: c.Warnings, first: c.First, writers: c.Writers, images: c.Images,
+			Kind: c.Kind, ID: c.ID, Action: c.Action, Warnings: c.Warnings, first: c.First, writers: c.Writers, images: c.Images, left: c.Left,
 			definition: definition{kind: c.Kind, id: c.ID, fields: c.Definition}, after: c.After, versionInfo: c.VersionInfo, before: c.Before,
 		}
 	}

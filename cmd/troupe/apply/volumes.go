@@ -41,6 +41,10 @@ func (p planner) describeVolumes(c *change, effects []apps.VolumeEffect) (notes 
 		if effect.Empty && p.project != nil && p.project.folders[effect.Name] != "" { // apply fills it first.
 			continue
 		}
+		if p.project != nil && p.project.folders[effect.Name] != "" && !effect.Warning { // The folder may never have filled it.
+			effect.Warning = true
+			effect.Text += ", not the files of " + p.project.relative(p.project.folders[effect.Name])
+		}
 		if effect.Empty {
 			c.empty = append(c.empty, effect.Name)
 		}
@@ -118,6 +122,11 @@ func addedVolumes(one definition, before object) map[string]bool {
 		delete(volumes, name)
 	}
 	return volumes
+}
+
+// leftVolumes returns the named volumes to which an app could write only before.
+func leftVolumes(one definition, before object) []string {
+	return sortedKeys(addedVolumes(definition{id: one.id, fields: before}, one.fields))
 }
 
 // volumeWriters contains the IDs of the apps that write to each named volume.

@@ -207,17 +207,19 @@ func (d Declared) Await(ctx context.Context, change *Change, others int) error {
 	} else if is && failed.over {
 		return cli.NotRunning(r.conclude(ctx, failed))
 	} else if is {
-		return cli.NotRunning(errors.Join(r.conclude(ctx, failed), change.concludeOthers(ctx, r)))
+		// New apps are deleted first, because they may have taken over volumes to which the others return.
+		created := change.concludeOthers(ctx, r, true)
+		return cli.NotRunning(errors.Join(r.conclude(ctx, failed), created, change.concludeOthers(ctx, r, false)))
 	}
 	return err
 }
 
 // concludeOthers names the apps whose change is incomplete because another one has failed, and rolls them back if
-// requested. They would otherwise keep their old instances with the new definition.
-func (c *Change) concludeOthers(ctx context.Context, failed *rollout) error {
+// requested. They would otherwise keep their old instances with the new definition. created selects the new or the existing apps.
+func (c *Change) concludeOthers(ctx context.Context, failed *rollout, created bool) error {
 	var all []error
 	for _, r := range c.rollouts {
-		if r == failed {
+		if r == failed || created != (r.before.ID == "") {
 			continue
 		}
 		app, err := r.read(ctx)

@@ -353,11 +353,10 @@ func (r *rollout) restore(ctx context.Context) (string, error) {
 		return "", err
 	}
 	version := versions.lastWorkingVersion()
-	if version == "" {
-		if r.before.ID != "" {
-			return "", errors.New("no earlier version worked")
-		}
+	if r.before.ID == "" {
 		return "Deleted the app, because it has no version that worked.", r.withForce().change(ctx, "DELETE", builtin.AppPath(r.id, ""), nil)
+	} else if version == "" {
+		return "", errors.New("no earlier version worked")
 	}
 	back := &rollout{rollouts: r.rollouts, out: r.out, id: r.id, seen: map[string]time.Time{}}
 	if back.before, err = r.rolloutOf(ctx, r.id); err != nil {

@@ -23,6 +23,8 @@ type versions struct {
 	Definitions []map[string]any
 	// Failed contains the versions whose deployment was not completed.
 	Failed []string
+	// DeletedAt is when an earlier app with this ID was deleted; empty if there is none.
+	DeletedAt string
 	// Authors contains the principals by version, as far as they are known.
 	Authors map[string]string
 	// Images contains NAME@DIGEST by version, as far as they are known.
@@ -52,10 +54,10 @@ func (p marathonAddress) versions(ctx context.Context, id string) (versions, err
 }
 
 // lastWorkingVersion returns the newest version before the current one that worked and differs from it; empty: there is
-// none.
+// none. Versions of a deleted app with the same ID don't count, because they may use other data.
 func (v versions) lastWorkingVersion() string {
 	for i, version := range v.Versions {
-		if i > 0 && !slices.Contains(v.Failed, version) && (!reflect.DeepEqual(v.Definitions[i], v.Definitions[0]) || v.hasOtherImages(i, 0)) {
+		if i > 0 && version > v.DeletedAt && !slices.Contains(v.Failed, version) && (!reflect.DeepEqual(v.Definitions[i], v.Definitions[0]) || v.hasOtherImages(i, 0)) {
 			return version
 		}
 	}
