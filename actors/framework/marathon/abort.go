@@ -67,7 +67,7 @@ func (m *Marathon) changeRunningVersions(s *framework.Session, d *pb.Deployment,
 	first := &pb.Step{}
 	for _, c := range changes {
 		running := m.running(c.id)
-		if running == nil || c.after == nil || c.unchanged() || !m.isUntried(c.before) || !sameConfiguration(c.before, c.after) {
+		if running == nil || c.after == nil || c.unchanged() || !m.isUntried(c.before) || !sameConfiguration(c.before, c.after) || c.otherImage {
 			continue
 		}
 		now := change{id: c.id, before: running, after: proto.CloneOf(running), restart: c.restart, keepsImages: true}
