@@ -43,7 +43,7 @@ var appBugs = []*bug{
 		},
 	},
 	{
-		name: "considers an instance ended while it is still ending", checker: "single", says: "allows one instance", skip: 2,
+		name: "considers an instance ended while it is still ending", checker: "single", says: "allows one instance", skip: 6,
 		plant: func() mistake {
 			return mistake{received: misread(".instance-", mesos.TaskState_TASK_KILLING, mesos.TaskState_TASK_KILLED)}
 		},
@@ -107,7 +107,7 @@ var appBugs = []*bug{
 		},
 	},
 	{
-		name: "reverses the order of priorities", checker: "priority", says: "which is not higher", skip: 2, faults: "master",
+		name: "reverses the order of priorities", checker: "priority", says: "which is not higher", skip: 3, faults: "master",
 		plant: func() mistake { return mistake{received: reversePriorities, sent: reversePriorities} },
 	},
 	{
@@ -141,7 +141,7 @@ var appBugs = []*bug{
 		},
 	},
 	{
-		name: "forgets removed instances", checker: "unwanted", says: "no app needs it", faults: "freeze", breaksToo: "capacity",
+		name: "forgets removed instances", checker: "unwanted", says: "no app needs it", skip: 4, faults: "freeze", breaksToo: "capacity",
 		plant: func() mistake {
 			given := map[string]bool{}
 			return mistake{received: drop(func(event *schedulerv1.Event) bool {
