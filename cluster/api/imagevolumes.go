@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"net/http"
+	"net/url"
 	"path"
 	"time"
 
@@ -25,15 +26,18 @@ type imageInspector interface {
 // imageLookupTimeout limits the requests to a registry.
 const imageLookupTimeout = 15 * time.Second
 
+func groupOfImage(query url.Values) (string, *web.Refusal) {
+	if query.Get("image") == "" {
+		return "", web.BadRequest("Expecting 'image=value' in query.\n")
+	}
+	return path.Join("/", query.Get("group")), nil
+}
+
 // imageRequest returns the order of a container with the image and the group in a query. For users other than the admins of
 // /, it is confined. If the order is nil, imageRequest has responded.
 func (a *Agent) imageRequest(w http.ResponseWriter, r *http.Request) (imageInspector, *local.LaunchContainer) {
-	query := web.Query(r)
-	image, group := query.Get("image"), path.Join("/", query.Get("group"))
-	if image == "" {
-		web.BadRequest("Expecting 'image=value' in query.\n").Send(w)
-		return nil, nil
-	}
+	image := web.Query(r).Get("image")
+	group, _ := groupOfImage(web.Query(r)) // The table of permissions has validated it.
 	inspector, ok := a.config.Containers.(imageInspector)
 	if !ok {
 		web.Refuse(http.StatusNotImplemented, "this agent can't run container images").Send(w)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
@@ -85,6 +86,14 @@ func (m *Master) networkState(w http.ResponseWriter, r *http.Request) {
 	web.JSON(w, r, web.NewBody(codec.AppendJSON(nil, shown)))
 }
 
+func sourceOfConnection(query url.Values) (string, *web.Refusal) {
+	connection, err := explain.ParseConnection(query.Get("app"), query.Get("to"))
+	if err != nil {
+		return "", web.BadRequest("%v", err)
+	}
+	return connection.From, nil
+}
+
 // explainConnection handles GET /network/explain.
 func (m *Master) explainConnection(w http.ResponseWriter, r *http.Request) {
 	shown := m.showNetwork(w, r, true)
@@ -92,11 +101,7 @@ func (m *Master) explainConnection(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	who, query := access.Rights(r), web.Query(r)
-	connection, err := explain.ParseConnection(query.Get("app"), query.Get("to"))
-	if err != nil {
-		web.BadRequest("%v", err).Send(w)
-		return
-	}
+	connection, _ := explain.ParseConnection(query.Get("app"), query.Get("to")) // sourceOfConnection has validated it.
 	explanation := connection.Explain(shown, who, func(probe *wire.ProbePort) *wire.PortProbed {
 		probed, err := askMaster[*wire.PortProbed](r.Context(), m, probe)
 		if err != nil {

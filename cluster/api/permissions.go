@@ -3,7 +3,7 @@ package api
 import (
 	"errors"
 	"net/http"
-	"path"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -39,7 +39,7 @@ func (m *Master) permissions() []permission {
 		{"POST", "/tokens", m.authenticated(adminOfAnyGroup)},
 		{"DELETE", "/tokens/", m.authenticated(adminOfAnyGroup)},
 		{"GET", "/network/state", filtered},
-		{"GET", "/network/explain", viewerOf("app")},
+		{"GET", "/network/explain", levelIn(rights.Viewer, sourceOfConnection)},
 		{"GET", routing.AppPortsPath, filtered},
 	}
 }
@@ -47,8 +47,8 @@ func (m *Master) permissions() []permission {
 func (a *Agent) permissions() []permission {
 	return []permission{
 		{"GET PUT", "/volume-archive", a.deployerOfVolume},
-		{"GET", "/image-volumes", viewerOf("group")},
-		{"GET", "/image-digest", levelIn(rights.Deployer, "group")},
+		{"GET", "/image-volumes", levelIn(rights.Viewer, groupOfImage)},
+		{"GET", "/image-digest", levelIn(rights.Deployer, groupOfImage)},
 	}
 }
 
@@ -109,13 +109,15 @@ func permitted(w http.ResponseWriter, refusal error) bool {
 // filtered is for lists, whose handlers omit what the caller may not view.
 func filtered(http.ResponseWriter, *http.Request) bool { return true }
 
-// viewerOf requires the level viewer for the group or app in a query parameter.
-func viewerOf(parameter string) precondition { return levelIn(rights.Viewer, parameter) }
-
-// levelIn requires a level for the group or app in a query parameter.
-func levelIn(level rights.Level, parameter string) precondition {
+// levelIn requires a level for the group or app that a query names. An invalid query is a bad request.
+func levelIn(level rights.Level, object func(url.Values) (string, *web.Refusal)) precondition {
 	return func(w http.ResponseWriter, r *http.Request) bool {
-		return permitted(w, access.Rights(r).Require(level, path.Join("/", web.Query(r).Get(parameter))))
+		id, invalid := object(web.Query(r))
+		if invalid != nil {
+			invalid.Send(w)
+			return false
+		}
+		return permitted(w, access.Rights(r).Require(level, id))
 	}
 }
 

@@ -132,7 +132,7 @@ func (c *shared) testRoutes(t *testing.T) {
 	}
 	c.try(t, groupViewers, "GET", c.agent.address+"/image-volumes?image=none&group=/shop", "")
 	c.try(t, rootViewers, "GET", c.agent.address+"/image-volumes?image=none&group=/other", "")
-	c.try(t, groupDeployers, "GET", c.agent.address+"/image-digest?group=/shop", "")
+	c.try(t, groupDeployers, "GET", c.agent.address+"/image-digest?image=in%20valid&group=/shop", "") // No registry is asked for an invalid name.
 	// Invalid calls are rejected first, so these are the valid ones of TestEveryCall.
 	ids := strings.NewReplacer("<agent>", own.agent, "<spare>", own.agent, "<framework>", own.framework, "<container>", own.container, "<new>", "new", "<user>", "root")
 	for node, of := range map[*daemon]struct {
