@@ -46,6 +46,12 @@ func (m *Master) instances(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if stand := call.GetStand(); stand != nil {
+		// The former host of a master has the credential of all these hosts, so authentication doesn't exclude it.
+		if host := stand.GetInstance().GetHostname(); !stand.Leaves && m.config.IsRevoked != nil && m.config.IsRevoked(host) {
+			m.config.Services.Registered(&local.RegisterInstance{Framework: stand.Framework, Instance: stand.Instance, Leaves: true})
+			web.Refuse(http.StatusForbidden, "Not authorized: the host "+host+" was revoked; stop its services, or let it join again").Send(w)
+			return
+		}
 		m.config.Services.Registered(stand)
 	}
 	if list := call.GetVersions(); list != nil {

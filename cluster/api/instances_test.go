@@ -99,3 +99,24 @@ func TestInstancesAreRecorded(t *testing.T) {
 		}
 	}
 }
+
+// An instance on a revoked host can only leave the election, although its credential is valid.
+func TestInstanceOnRevokedHost(t *testing.T) {
+	node := apitest.NewNode(func(*apitest.Node, actors.Message) (actors.Message, error) { return nil, nil })
+	m := NewMaster(MasterConfig{
+		Messenger: node.Messenger(), Actor: actors.PID{Name: "master", Address: apitest.Address}, Build: goldenBuild,
+		IsRevoked: func(hostname string) bool { return hostname == "revoked" },
+		Quorum:    func(context.Context, actors.Message) (actors.Message, error) { return &local.InstanceRegistered{}, nil },
+	})
+	m.View().Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: sightFacts()})
+	for _, test := range []struct {
+		host   string
+		leaves bool
+		want   int
+	}{{"other", false, http.StatusOK}, {"revoked", false, http.StatusForbidden}, {"revoked", true, http.StatusOK}} {
+		body := fmt.Sprintf(`{"stand":{"framework":"marathon","leaves":%v,"instance":{"id":"a","hostname":%q,"ip":0,"port":0}}}`, test.leaves, test.host)
+		if response := request(m, http.MethodPost, "/instances", body, "Content-Type", "application/json"); response.StatusCode != test.want {
+			t.Errorf("%+v: status %d", test, response.StatusCode)
+		}
+	}
+}

@@ -72,7 +72,7 @@ type MasterConfig struct {
 	// Silent returns the addresses of nodes that have not sent anything for longer than usual, with the times of their
 	// last messages; nil: unknown.
 	Silent func() map[string]time.Time
-	// IsRevoked reports whether the host of an agent was revoked; nil: none was.
+	// IsRevoked reports whether the host of an agent or of a scheduler's instance was revoked; nil: none was.
 	IsRevoked func(hostname string) bool
 	// Services records connected services; nil: they aren't recorded.
 	Services *operator.Services

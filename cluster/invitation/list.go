@@ -46,13 +46,22 @@ func (l list) merge(host *local.JoinedHost) {
 		return
 	}
 	later := slices.MaxFunc([]*local.JoinedHost{known, host}, func(a, b *local.JoinedHost) int {
-		return cmp.Or(cmp.Compare(a.Joined, b.Joined), cmp.Compare(a.Address, b.Address), cmp.Compare(a.Hostname, b.Hostname), cmp.Compare(a.Kind, b.Kind))
+		return cmp.Or(cmp.Compare(a.Joined, b.Joined), cmp.Compare(a.Address, b.Address), cmp.Compare(a.Hostname, b.Hostname), cmp.Compare(precedence(a.Kind), precedence(b.Kind)))
 	})
 	if revoked := max(known.Revoked, host.Revoked); later.Revoked != revoked {
 		later = proto.CloneOf(later)
 		later.Revoked = revoked
 	}
 	l[host.Name] = later
+}
+
+// precedence orders the kinds of two entries for the same join. A master that sees a host's certificate before its entry guesses
+// AGENT_OR_MASTER, which must not hide that the host has the authority's key.
+func precedence(kind local.JoinedHost_Kind) int {
+	if kind == local.JoinedHost_AGENT_OR_MASTER {
+		return -1
+	}
+	return int(kind)
 }
 
 func (l list) sorted() []*local.JoinedHost {

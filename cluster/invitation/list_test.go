@@ -289,3 +289,17 @@ func TestEntriesOfAnotherAuthority(t *testing.T) {
 		t.Errorf("the list is %v, %v", all, err)
 	}
 }
+
+// A master that sees the certificate of a new master before its entry doesn't make the list forget its kind.
+func TestGuessedKindNeverWins(t *testing.T) {
+	for _, kind := range []local.JoinedHost_Kind{local.JoinedHost_AGENT, local.JoinedHost_MASTER} {
+		known, guessed := &local.JoinedHost{Name: "host3", Joined: 1, Kind: kind}, &local.JoinedHost{Name: "host3", Joined: 1, Kind: local.JoinedHost_AGENT_OR_MASTER}
+		for _, order := range [][]*local.JoinedHost{{known, guessed}, {guessed, known}} {
+			all := list{}
+			all.merge(order[0])
+			if all.merge(order[1]); all["host3"].Kind != kind {
+				t.Errorf("%v has become %v", kind, all["host3"].Kind)
+			}
+		}
+	}
+}

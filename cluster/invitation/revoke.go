@@ -21,6 +21,10 @@ type Outcome struct {
 	Warnings []string            `json:"warnings,omitempty"`
 }
 
+// sharedAccess describes what a revocation leaves to the former host of a master.
+const sharedAccess = "root there still has all permissions, through the masters' credential and the authority's key. " +
+	"Delete /etc/troupe/credential and /etc/troupe/ssl/ca.key on that host; if you can't trust it, see `Revoke the host of a master` in docs/security.md"
+
 // ErrUnknownHost means that no host or client has a name.
 var ErrUnknownHost = errors.New("unknown host")
 
@@ -54,8 +58,11 @@ func (s *Server) revoke(ctx context.Context, text string) (outcome Outcome, err 
 			return outcome, err
 		}
 		outcome.Hosts = append(outcome.Hosts, revoked(host, time.Now()))
-		if host.Kind == local.JoinedHost_MASTER {
-			outcome.Warnings = append(outcome.Warnings, host.Name+" ran a master, so it has the authority's key and the masters' credential, which remain valid")
+		switch host.Kind {
+		case local.JoinedHost_MASTER:
+			outcome.Warnings = append(outcome.Warnings, host.Name+" ran a master, so "+sharedAccess)
+		case local.JoinedHost_AGENT_OR_MASTER:
+			outcome.Warnings = append(outcome.Warnings, "if "+host.Name+" ran a master, "+sharedAccess)
 		}
 	}
 	namesakes := all.where(func(host *local.JoinedHost) bool {

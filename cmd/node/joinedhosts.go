@@ -191,6 +191,15 @@ func (h *joinedHosts) isRevoked(hostname string) (revoked bool) {
 	return revoked
 }
 
+// runsMaster reports whether this master or another one of its quorum has an address, which a revoked host may have had before.
+func (f *front) runsMaster(ip string) bool {
+	addresses := []string{f.node.Address()}
+	if own, ok := f.agreement.(*ownQuorum); ok {
+		addresses = append(addresses, own.Now().GetMembers()...)
+	}
+	return slices.ContainsFunc(addresses, func(address string) bool { return strings.HasPrefix(address, ip+":") })
+}
+
 func (h *joinedHosts) Exclude(ctx context.Context, hosts []*local.JoinedHost) error {
 	h.all.Store(&hosts)
 	h.front.node.transport.CloseRevoked()

@@ -62,7 +62,11 @@ HOST is the name or the address of a host, or the name of a client from ` + "`tr
 			if host.Address != "" {
 				name += " (" + host.Address + ")"
 			}
-			if _, err := fmt.Fprintln(command.OutOrStdout(), cli.Printable(name)+" can't authenticate any more"); err != nil {
+			result := " can't authenticate any more"
+			if host.Kind == local.JoinedHost_MASTER {
+				result = " can't run an agent, Marathon or Chronos any more, but can still authenticate as the host of a master"
+			}
+			if _, err := fmt.Fprintln(command.OutOrStdout(), cli.Printable(name)+result); err != nil {
 				return err
 			}
 		}
