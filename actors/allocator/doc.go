@@ -49,7 +49,8 @@
 //   - Resources for unsatisfied guarantees must remain free, even if the role has no framework yet. The quota rule
 //     compares each offer with the headroom, which is the sum of free unreserved resources on all agents, and removes
 //     resources that guarantees need.
-//   - The same rule removes resources above the limits of the role.
+//   - The same rule removes resources above the limits of the role. A framework that belongs to a group has the limits of its
+//     top-level role, and can use what is kept free for that role's guarantee.
 //   - After a failover with quotas, nothing is offered until most agents have re-registered. Otherwise the first
 //     agents would be allocated without regard to guarantees (allocator.go).
 //

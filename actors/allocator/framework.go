@@ -32,6 +32,8 @@ type capabilities struct {
 	revocable, gpu, shared, multiRole, refinement, regionAware bool
 	// confined frameworks get no dynamic reservations, which contain the volumes of other groups.
 	confined bool
+	// inGroup frameworks share the quota of their top-level role. Others in a subrole only consume it, as in Mesos.
+	inGroup bool
 }
 
 func capabilitiesOf(info *mesos.FrameworkInfo) capabilities {
@@ -41,6 +43,7 @@ func capabilitiesOf(info *mesos.FrameworkInfo) capabilities {
 		shared:      info.Can(mesos.FrameworkInfo_Capability_SHARED_RESOURCES),
 		multiRole:   info.Can(mesos.FrameworkInfo_Capability_MULTI_ROLE),
 		refinement:  info.Can(mesos.FrameworkInfo_Capability_RESERVATION_REFINEMENT),
+		inGroup:     secrets.FrameworkGroup(info) != "",
 		confined:    secrets.IsConfined(info.GetLabels()),
 		regionAware: info.Can(mesos.FrameworkInfo_Capability_REGION_AWARE),
 	}

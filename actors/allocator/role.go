@@ -275,6 +275,14 @@ func (r *role) top() *role {
 	return r
 }
 
+// limitingRole returns the role whose limits apply to the offers of a client.
+func (c *client) limitingRole() *role {
+	if c.framework.capabilities.inGroup {
+		return c.role.top()
+	}
+	return c.role
+}
+
 // requiredHeadroom returns the resources that must remain free for all guarantees.
 func (al *Allocator) requiredHeadroom() vector {
 	var required vector
@@ -312,16 +320,20 @@ func isCharged(r *resources.Resource) bool {
 // keepQuota reduces the offer to the role's limits, and to what the guarantees of others leave. Reserved, revocable and
 // non-scalar resources are always included, because they don't count towards guarantees.
 func (al *Allocator) keepQuota(p *proposal) {
-	r := p.client.role
+	r := p.client.limitingRole()
 	if p.guaranteed {
 		al.keepToGuarantee(p)
 		return
 	}
-	charged := p.offer.charged()
-	if r.withinLimits(charged) && (len(p.required) == 0 || al.withinSurplus(p.required, charged)) {
+	charged, required := p.offer.charged(), p.required
+	if r != p.client.role {
+		required = slices.Clone(required)
+		r.addUnmet(&required, -1)
+	}
+	if r.withinLimits(charged) && (len(required) == 0 || al.withinSurplus(required, charged)) {
 		return
 	}
-	scalars := al.shrink(r, p.required, p.offer.all.Filter(isCharged), nil)
+	scalars := al.shrink(r, required, p.offer.all.Filter(isCharged), nil)
 	p.offer = al.bundles.of(p.offer.all.Filter(resources.Not(isCharged)).Add(scalars))
 	p.narrowed = true
 }

@@ -89,7 +89,7 @@ var offerRules = []rule{
 		al.keepQuota(p)
 		return p.narrowed && (p.offer.isEmpty() || belowMinimum(al, p))
 	}, func(_ *Allocator, p *proposal) string {
-		return "the limits of role " + p.client.role.name + ", or the guarantees of other roles, leave nothing to offer"
+		return "the limits of role " + p.client.limitingRole().name + ", or the guarantees of other roles, leave nothing to offer"
 	}},
 	filterRule,
 }

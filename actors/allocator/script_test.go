@@ -19,6 +19,8 @@ import (
 	quotav1 "github.com/troupe-project/troupe/messages/mesos/v1/quota"
 	"github.com/troupe-project/troupe/messages/offers"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 var (
@@ -278,6 +280,9 @@ func parseFramework(id *mesos.FrameworkID, options map[string]string) (actors.Me
 		if name != "" {
 			capability(name)
 		}
+	}
+	if _, confined := options["confined"]; confined {
+		msg.Framework.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(rights.ConfinedLabel), Value: new("true")}, {Key: new(secrets.GroupLabel), Value: new("/" + options["roles"])}}}
 	}
 	if suppressed := options["suppressed"]; suppressed != "" {
 		msg.SuppressedRoles = strings.Split(suppressed, ",")

@@ -161,7 +161,7 @@ func missing(query url.Values) string {
 
 func (h *Handler) explain(ctx context.Context, s *snapshot, query url.Values) (explanations []*Explanation, err error) {
 	seesAllocator := !s.who.SeesOnlyGroups() // Its reasons name the roles of other groups.
-	if key := query.Get("framework"); key != "" && seesAllocator {
+	if key := query.Get("framework"); key != "" {
 		if explanations, err = h.frameworks(ctx, s, key); err != nil {
 			return nil, err
 		}

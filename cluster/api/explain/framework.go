@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // frameworks explains why the frameworks with this ID or name get no offers. It considers completed frameworks only
@@ -22,6 +23,9 @@ func (h *Handler) frameworks(ctx context.Context, s *snapshot, key string) ([]*E
 	}
 	var explanations []*Explanation
 	for _, framework := range found {
+		if s.who.SeesOnlyGroups() && !secrets.IsConfined(framework.Fact.Framework.Labels) { // The reasons name the roles of other groups.
+			continue
+		}
 		explanation, err := h.framework(ctx, s, framework)
 		if err != nil {
 			return nil, err
@@ -76,7 +80,12 @@ func (h *Handler) framework(ctx context.Context, s *snapshot, f *view.Framework)
 		}
 		wants = wants || !slices.Contains([]string{"inactive", "suppressed", "unsubscribed"}, group.cause)
 	}
-	if wants {
+	if wants && secrets.FrameworkGroup(f.Fact.Framework) != "" { // Its users may not see the top-level role, whose quota they share.
+		if limit := s.room(s.view.Roles(nil)).limitInTheWay(f, ""); limit != "" {
+			e.Reasons = append(e.Reasons, because("quota", "%s", limit))
+		}
+	}
+	if wants && !s.who.SeesOnlyGroups() { // It names the roles of reservations.
 		e.Reasons = append(e.Reasons, s.taken(f)...)
 	}
 	if wants || len(s.agents) == 0 {

@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"os"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
@@ -26,10 +28,11 @@ type Waiting struct {
 	timeout time.Duration // 0 means none
 	Quiet   time.Duration // delay before the first message
 
-	Launched chan struct{}
-	mu       sync.Mutex
-	refusal  string // why the subscription failed
-	denied   bool   // because of the credential or its permissions
+	Launched  chan struct{}
+	framework atomic.Pointer[string] // its ID, after the first subscription
+	mu        sync.Mutex
+	refusal   string // why the subscription failed
+	denied    bool   // because of the credential or its permissions
 }
 
 // subscription records the result of the last attempt to subscribe; empty if it succeeded.
@@ -142,7 +145,28 @@ func (w *Waiting) reason(ctx context.Context) string {
 	case err != nil:
 		return err.Error()
 	}
-	return fmt.Sprintf("the job needs %s, but %s", w.Needs, shortage(w.Needs, w.Role, answer.GetGetAgents().GetAgents()))
+	return fmt.Sprintf("the job needs %s, but %s%s", w.Needs, shortage(w.Needs, w.Role, answer.GetGetAgents().GetAgents()), w.quota(soon, leader))
+}
+
+// quota returns the end of a reason if the master says that a quota limits the framework's offers; otherwise nothing.
+func (w *Waiting) quota(ctx context.Context, leader cli.Endpoint) string {
+	id := w.framework.Load()
+	var answer struct {
+		Explanations []struct {
+			Reasons []struct{ Cause, Text string }
+		}
+	}
+	if id == nil || leader.Get(ctx, "/explain?framework="+url.QueryEscape(*id), &answer) != nil { // Mesos has no such endpoint.
+		return ""
+	}
+	for _, explanation := range answer.Explanations {
+		for _, reason := range slices.Backward(explanation.Reasons) {
+			if reason.Cause == "quota" {
+				return "; " + cli.Printable(reason.Text)
+			}
+		}
+	}
+	return ""
 }
 
 // shortage explains why no agent offers the required resources.
