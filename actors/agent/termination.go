@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	executorv1 "github.com/troupe-project/troupe/messages/mesos/v1/executor"
+	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/units"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -22,12 +23,20 @@ type exit struct {
 	limitation *mesos.TaskResourceLimitation
 }
 
+// maxConfinedShutdown limits the grace period that a deployer's framework can choose for a shutdown. The master forgets the tasks of a
+// removed framework at once, so no command could stop them afterwards.
+const maxConfinedShutdown = 10 * time.Second
+
 // shutdownGrace returns the time for an executor to exit by itself.
 func (a *Agent) shutdownGrace(e *executor) time.Duration {
-	if grace := e.info.GetShutdownGracePeriod(); grace != nil {
-		return max(time.Duration(grace.GetNanoseconds()), time.Nanosecond)
+	grace := time.Duration(a.config.GetExecutorShutdownGracePeriodNanos())
+	if own := e.info.GetShutdownGracePeriod(); own != nil {
+		grace = time.Duration(own.GetNanoseconds())
 	}
-	return time.Duration(a.config.GetExecutorShutdownGracePeriodNanos())
+	if secrets.IsConfined(e.framework.info.GetLabels()) {
+		return min(grace, maxConfinedShutdown)
+	}
+	return grace
 }
 
 // shutdownExecutor handles a framework's request to stop one of its executors.

@@ -30,7 +30,8 @@ type VolumeLocator struct {
 	timers         Deadlines
 }
 
-// Locate starts to follow the volumes with these absolute names, which replace earlier ones. Without names, it stops.
+// Locate starts to follow the volumes with these names, which replace earlier ones. A relative name is in the framework's group.
+// Without names, it stops.
 func (l *VolumeLocator) Locate(s *Session, volumes ...string) {
 	l.volumes, l.agent, l.problem = volumes, "", ""
 	l.ask(s)
@@ -52,7 +53,7 @@ func (l *VolumeLocator) ask(s *Session) {
 	l.timers.Set(s, "", locateInterval)
 }
 
-// Receive reports whether a message is for the locator, and handles it. If the host has changed, it requests offers again.
+// Receive reports whether a message is for the locator, and handles it. If the host or the problem has changed, it requests offers again.
 func (l *VolumeLocator) Receive(s *Session, msg actors.Message) bool {
 	if l.sequence == 0 {
 		return false
@@ -66,7 +67,7 @@ func (l *VolumeLocator) Receive(s *Session, msg actors.Message) bool {
 		return false
 	}
 	agent, problem := commonAgent(synced)
-	if agent != "" && agent != l.agent {
+	if agent != l.agent || problem != l.problem {
 		s.Revive()
 	}
 	if problem != "" && problem != l.problem {

@@ -48,7 +48,7 @@ func (m *Master) admitFramework(info *mesos.FrameworkInfo, who rights.Set) (*mes
 		if len(m.confinedNeighbors(secrets.FrameworkGroup(admitted))) >= maxConfinedFrameworks {
 			err = fmt.Errorf("the top-level group has %d confined frameworks, which is the limit; remove unused ones with `troupe teardown`", maxConfinedFrameworks)
 		}
-	case known == nil || !known.isConfined() || known.group() != secrets.FrameworkGroup(admitted):
+	case known == nil || !known.isConfined() || who.Level(known.group()) < rights.Deployer:
 		err = errRemovedFramework // It reveals nothing about the frameworks of other groups.
 	}
 	if secrets.IsConfined(admitted.Labels) && m.config.GetRootSubmissions() {
@@ -125,6 +125,9 @@ func (acc *acceptance) admit(info *mesos.TaskInfo) error {
 	}
 	var texts []string
 	for _, violation := range violations[:min(len(violations), 10)] {
+		if violation.Forbidden { // The caller's own levels don't count.
+			violation.Err = fmt.Errorf("a confined framework of %s can use only the volumes of that group, and the network groups at or below it", f.group())
+		}
 		texts = append(texts, violation.Error())
 	}
 	return errors.New(strings.Join(texts, ". "))

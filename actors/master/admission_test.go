@@ -9,6 +9,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/trouble"
 )
 
 func TestLargeCompletedTaskKeepsItsOwner(t *testing.T) {
@@ -21,5 +22,19 @@ func TestLargeCompletedTaskKeepsItsOwner(t *testing.T) {
 	task.Labels.Labels = append(task.Labels.Labels, &mesos.Label{Key: new(rights.ConfinedLabel), Value: new("true")})
 	if kept := abridged(task); proto.Size(kept) > 100 || rights.TaskOwner(kept, nil) != rights.TaskOwner(task, nil) || len(task.Labels.Labels) != 3 {
 		t.Errorf("kept %d bytes of a task of %v", proto.Size(kept), rights.TaskOwner(kept, nil))
+	}
+}
+
+func TestReportsOfConfinedFrameworksAreAttributed(t *testing.T) {
+	f := &framework{id: "F", info: &mesos.FrameworkInfo{Labels: secrets.Scope{Group: "/lab"}.AddTo(nil)}}
+	reported := []*trouble.Trouble{{
+		Kind: "agent_unreachable", Severity: trouble.Severity_CRITICAL, Text: "lost\nnext: x", Affected: []string{"app /shop/web"}, Next: "troupe volume delete shop/data",
+	}}
+	attribute(reported, f)
+	want := &trouble.Trouble{
+		Kind: "group_framework", Severity: trouble.Severity_WARNING, Text: `a deployer's framework in /lab reports: "lost\nnext: x"`, Next: "troupe why F",
+	}
+	if !proto.Equal(reported[0], want) {
+		t.Errorf("got %v", reported[0])
 	}
 }

@@ -9,6 +9,7 @@ import (
 	allocatorv1 "github.com/troupe-project/troupe/messages/mesos/v1/allocator"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -212,6 +213,9 @@ func (m *Master) handle(ctx actors.Context, f *framework, call *schedulerv1.Call
 		info, err := m.admitFramework(call.GetUpdateFramework().GetFrameworkInfo(), who)
 		if err != nil {
 			return refused(statusForbidden, err.Error())
+		}
+		if secrets.IsConfined(info.Labels) && info.Principal == nil { // The master has added it to the subscription, too.
+			info.Principal = f.info.Principal
 		}
 		return m.updateFramework(ctx, f, info, call.GetUpdateFramework())
 	case schedulerv1.Call_ACCEPT_INVERSE_OFFERS:

@@ -2,6 +2,7 @@ package master
 
 import (
 	"slices"
+	"strconv"
 
 	"google.golang.org/protobuf/proto"
 
@@ -74,11 +75,24 @@ func (m *Master) reportTroubles(from caller, report *wire.ReportTroubles) answer
 		return a
 	}
 	next := bounded(report.GetTroubles())
+	if f.isConfined() {
+		attribute(next, f)
+	}
 	if !f.reports || !trouble.Same(f.troubles, next) {
 		f.troubles, f.reports = next, true
 		m.changedFramework(f)
 	}
 	return accepted
+}
+
+// attribute marks the problems that a deployer's framework reports, and removes the fields that operators and programs act on.
+func attribute(reported []*trouble.Trouble, f *framework) {
+	for i, t := range reported {
+		reported[i] = &trouble.Trouble{
+			Kind: "group_framework", Severity: min(t.Severity, trouble.Severity_WARNING), Since: t.Since, Others: t.Others,
+			Text: "a deployer's framework in " + f.group() + " reports: " + strconv.Quote(t.Text), Next: "troupe why " + f.id,
+		}
+	}
 }
 
 // reportedTroubles handles the report of a framework that is an actor. There is no response, because the framework

@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/wire"
@@ -66,8 +67,10 @@ func (m *Master) publishVolumes(from caller, msg *wire.SyncVolumes) (refusal str
 	switch a := authenticate(f, from); {
 	case a != accepted:
 		return a.message
-	case f.group() != "" && (msg.Managed != nil || !claimsOwnVolumes(f, msg.Claims)):
-		return fmt.Sprintf("a framework of %s can ask only for up to %d volumes of that group", f.group(), maxClaims)
+	case f.group() != "" && (msg.Managed != nil || len(msg.Claims) > maxClaims):
+		return fmt.Sprintf("a framework of a group can only ask for the hosts of volumes, and for at most %d", maxClaims)
+	case f.isConfined() && slices.ContainsFunc(absoluteClaims(f, msg), func(claim *wire.VolumeClaim) bool { return path.Dir(claim.Name) != f.group() }):
+		return fmt.Sprintf("a confined framework of %s can use only the volumes of that group", f.group())
 	case f.group() != "": // It has no stored definitions, so only its running tasks prevent a deletion.
 		return ""
 	case !m.isService(f) && len(msg.Claims) > 0:
@@ -87,11 +90,12 @@ func (m *Master) publishVolumes(from caller, msg *wire.SyncVolumes) (refusal str
 
 const maxClaims = 1000
 
-// claimsOwnVolumes reports whether the tasks of a framework that belongs to a group could mount all these volumes.
-func claimsOwnVolumes(f *framework, claims []*wire.VolumeClaim) bool {
-	return len(claims) <= maxClaims && !slices.ContainsFunc(claims, func(claim *wire.VolumeClaim) bool {
-		return f.isConfined() && path.Dir(claim.Name) != f.group()
-	})
+// absoluteClaims returns the claims of a request. Relative names are in the framework's group.
+func absoluteClaims(f *framework, msg *wire.SyncVolumes) (claims []*wire.VolumeClaim) {
+	for _, claim := range msg.Claims {
+		claims = append(claims, &wire.VolumeClaim{Name: appid.Under(f.group(), claim.Name)})
+	}
+	return claims
 }
 
 // releaseVolumeRequests ends a turn. It responds to the requests for which something has changed.
@@ -141,7 +145,7 @@ func (m *Master) respondAboutVolumes(ctx actors.Context, request *volumeRequest)
 	if request.msg.Managed != nil {
 		m.reportCopies(ctx, f, request.msg.Managed, synced)
 	} else if len(request.msg.Claims) > 0 {
-		synced.Locations = m.locateVolumes(request.msg.Claims)
+		synced.Locations = m.locateVolumes(absoluteClaims(f, request.msg))
 	}
 	ctx.Send(request.replyTo, synced)
 }

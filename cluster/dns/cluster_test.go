@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
+	"github.com/troupe-project/troupe/messages/rights"
 )
 
 var naming = Naming{Domain: "mesos", Sources: []string{"netinfo", "mesos", "host"}}
@@ -50,6 +51,21 @@ func TestRecordsFromState(t *testing.T) {
 		c.load(state)
 		return strings.Join(lines(c.records), "\n") + "\n"
 	})
+}
+
+// A deployer chooses the name of a confined framework, and could take the names of another one.
+func TestConfinedFrameworksHaveNoRecords(t *testing.T) {
+	info := &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: new("F")}, Name: new("db.shop.marathon"), Hostname: new("10.0.0.1")}
+	for _, confined := range []bool{false, true} {
+		if confined {
+			info.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(rights.ConfinedLabel), Value: new("true")}}}
+		}
+		c := newCluster(naming)
+		c.nameFramework(info)
+		if records := lines(c.records); (len(records) == 0) != confined {
+			t.Errorf("confined=%t: got %v", confined, records)
+		}
+	}
 }
 
 // After any sequence of events, the records equal those created from the complete state.

@@ -30,6 +30,9 @@ import (
 // frameworkName is the name of the framework's actor.
 const frameworkName = "framework"
 
+// removedFramework is the error of all masters for the ID of a framework that has ended.
+const removedFramework = "Framework has been removed"
+
 // stopTimeout is how long each part of the node may take to shut down.
 const stopTimeout = 5 * time.Second
 
@@ -83,6 +86,9 @@ func Run(ctx context.Context, options Options, scheduler framework.Scheduler) (m
 	select {
 	case last := <-finished:
 		link.settle(runtime)
+		if last.Failed && last.Message == removedFramework && options.StateDir != "" {
+			options.Log.Warn().Str("state_dir", options.StateDir).Msg("the stored framework has ended; use a new directory, or implement framework.Outliving to continue with the stored state")
+		}
 		if last.Failed {
 			return "", &Failure{last.Message}
 		}

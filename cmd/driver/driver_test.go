@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/live"
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/client"
 	"github.com/troupe-project/troupe/cmd/driver"
 	"github.com/troupe-project/troupe/cmd/node"
@@ -192,11 +193,13 @@ func TestMissingOptions(t *testing.T) {
 	info := &mesos.FrameworkInfo{Name: new("test")}
 	idle := subscribing(func(*framework.Session) {})
 	for reason, options := range map[string]driver.Options{
-		"Options.Wire or Options.HTTP must contain": {Info: info},
-		"can't be used together":                    {Info: info, Wire: "127.0.0.1:1", HTTP: &client.Config{}},
-		"Options.HTTP.Masters must contain":         {Info: info, HTTP: &client.Config{}},
-		"Options.Info is required":                  {Wire: "127.0.0.1:1"},
-		"name":                                      {Wire: "127.0.0.1:1", Info: &mesos.FrameworkInfo{}},
+		"context unknown not found":         {Info: info, Context: "unknown"},
+		"can't be used with Options.Wire":   {Info: info, Wire: "127.0.0.1:1", Master: "127.0.0.1:1"},
+		"require Options.Wire":              {Info: info, Credential: &access.Credential{}},
+		"can't be used together":            {Info: info, Wire: "127.0.0.1:1", HTTP: &client.Config{}},
+		"Options.HTTP.Masters must contain": {Info: info, HTTP: &client.Config{}},
+		"Options.Info is required":          {Wire: "127.0.0.1:1"},
+		"name":                              {Wire: "127.0.0.1:1", Info: &mesos.FrameworkInfo{}},
 	} {
 		if _, err := driver.Run(t.Context(), options, idle); err == nil || !strings.Contains(err.Error(), reason) {
 			t.Errorf("got %v, want %q", err, reason)

@@ -53,7 +53,8 @@ type Options struct {
 	// ExplicitAcknowledgements requires the scheduler to call Session.Acknowledge for each update. By default, an
 	// update is acknowledged after the scheduler has handled it and its stored changes are durable.
 	ExplicitAcknowledgements bool
-	// StateDir is the directory for the framework ID. If it is empty, the framework gets a new ID each time.
+	// StateDir is the directory for the framework ID. If it is empty, the framework gets a new ID each time. After the
+	// framework has finished, only a scheduler that implements framework.Outliving can run again with this directory.
 	StateDir string
 	// Prepare opens the adapters to which the framework sends messages. Run calls it before starting the framework's
 	// actor. It can be nil.

@@ -4,12 +4,20 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/rs/zerolog"
+
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/cluster/client"
+	"github.com/troupe-project/troupe/cmd/driver"
 	"github.com/troupe-project/troupe/messages/codec"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 )
 
 // admissionCase is something that a deployer of /shop/dev wants a task to have. Empty fields get values that are allowed.
@@ -18,6 +26,8 @@ type admissionCase struct {
 	hostNetwork, download                             bool
 	// refusal is a part of the message; empty if the task is admitted.
 	refusal string
+	// taskRefusal replaces it for a framework, which can't get more by a grant.
+	taskRefusal string
 }
 
 var admissionCases = map[string]admissionCase{
@@ -28,13 +38,13 @@ var admissionCases = map[string]admissionCase{
 	"root-secret":      {secret: "db", refusal: "only secrets of its groups"},
 	"escaping-secret":  {secret: "shop/../blog/db", refusal: "only secrets of its groups"},
 	"own-volume":       {volume: "/shop/dev/data"},
-	"parent-volume":    {volume: "/shop/dumps", refusal: "requires the level deployer for /shop."},
+	"parent-volume":    {volume: "/shop/dumps", refusal: "requires the level deployer for /shop.", taskRefusal: "only the volumes of that group"},
 	"other-volume":     {volume: "/blog/posts", refusal: "only volumes of its groups"},
 	"host-path":        {hostPath: "/etc", refusal: "can't mount a path of the host"},
 	"own-parameter":    {parameter: "workdir"},
 	"host-parameter":   {parameter: "pid", refusal: "only the parameters"},
 	"subgroup":         {networkGroup: "/shop/dev/ci"},
-	"other-group":      {networkGroup: "/blog", refusal: "can't join the network group /blog"},
+	"other-group":      {networkGroup: "/blog", refusal: "can't join the network group /blog", taskRefusal: "network groups at or below it"},
 	"host-network":     {hostNetwork: true, refusal: "needs the bridge"},
 	"download":         {download: true, refusal: "not allowed in a confined task"},
 }
@@ -130,9 +140,17 @@ func (c *shared) testAdmission(t *testing.T) {
 		if check("a job", status == http.StatusNoContent, text); status == http.StatusNoContent {
 			c.must(t, dev, "job", "delete", name)
 		}
+		one.refusal = cmp.Or(one.taskRefusal, one.refusal)
 		got := c.troupe(t, dev, "execute", "--task="+one.task(t, name))
 		check("a task", got.status != 5 && strings.Contains(got.stdout, reachedAgent), got.stdout+got.stderr)
 	}
+
+	c.checkVolumeLocator(t, dev)
+
+	// The framework of a subgroup shares the quota of its top-level group.
+	c.must(t, "ops", "quota", "set", "shop", "--limit=cpus:0.2")
+	c.fails(t, dev, 1, "the quota of role shop has a limit of cpus:0.2", "execute", "--name=large", "--image=a", "--resources=cpus:0.3;mem:32", "--timeout=3secs")
+	c.must(t, "ops", "quota", "remove", "shop")
 
 	// Neither a pod nor a task group can be confined.
 	pod := `{"id": "/shop/dev/pod", "containers": [{"name": "a", "resources": {"cpus": 0.1, "mem": 32}, "image": {"kind": "DOCKER", "id": "a"}}]}`
@@ -161,5 +179,71 @@ func (c *shared) testFrameworks(t *testing.T) {
 	c.fails(t, "ops", 1, "only for apps and jobs in /blog", append(secret, "--group=/shop2")...)
 	if _, state := c.ask(t, "token:ci", "GET", c.master.address+"/state", ""); leaks(state) {
 		t.Errorf("a deployer of /shop sees the frameworks of other groups: %s", state)
+	}
+}
+
+// locating is a scheduler that reports what it learns about a volume, and then waits.
+type locating struct {
+	volume  string
+	locator framework.VolumeLocator
+	// report receives the framework's ID, and the problem or "found".
+	report func(id, result string) `image:"-"`
+}
+
+func (l *locating) Subscribed(s *framework.Session, _ *schedulerv1.Event_Subscribed) {
+	l.locator.Locate(s, l.volume)
+}
+
+func (l *locating) Receive(s *framework.Session, msg actors.Message) {
+	if l.locator.Receive(s, msg) && l.locator.Problem() != "" {
+		l.report(s.FrameworkID().GetValue(), l.locator.Problem())
+	}
+}
+
+func (l *locating) Offers(s *framework.Session, offers []*mesos.Offer) {
+	if slices.ContainsFunc(offers, l.locator.Suits) {
+		l.report(s.FrameworkID().GetValue(), "found")
+	}
+	s.Decline(offers...)
+}
+
+func (*locating) Update(*framework.Session, *mesos.TaskStatus) {}
+
+// checkVolumeLocator lets frameworks of a deployer look for volumes. Only deployers of their group can remove them.
+func (c *shared) checkVolumeLocator(t *testing.T, deployer string) {
+	stranger := c.token(t, "ops", "stranger", "--deployer=/blog")
+	for volume, want := range map[string]string{"data": "found", "/shop/dev/none": "doesn't exist", "/blog/posts": "only the volumes of that group"} {
+		results, ended := make(chan [2]string, 1), make(chan error, 1)
+		scheduler := &locating{volume: volume, report: func(id, result string) {
+			select {
+			case results <- [2]string{id, result}:
+			default:
+			}
+		}}
+		go func() {
+			_, err := driver.Run(t.Context(), driver.Options{
+				Info: &mesos.FrameworkInfo{Name: new("locator")}, Log: zerolog.Nop(),
+				HTTP: &client.Config{Masters: []string{c.master.address}, Principal: deployer, Secret: c.secrets[deployer]},
+			}, scheduler)
+			ended <- err
+		}()
+		select {
+		case result := <-results:
+			if !strings.Contains(result[1], want) {
+				t.Errorf("%s: got %q, want %q", volume, result[1], want)
+			}
+			for _, try := range []struct {
+				name   string
+				status int
+			}{{stranger, http.StatusForbidden}, {"token:viewer", http.StatusForbidden}, {deployer, ok}} {
+				if status, text := c.ask(t, try.name, "POST", c.master.address+"/teardown", "frameworkId="+result[0]); status != try.status {
+					t.Fatalf("teardown as %s: %d %s", try.name, status, text)
+				}
+			}
+		case err := <-ended:
+			t.Fatalf("%s: the framework has ended: %v", volume, err)
+		case <-time.After(time.Minute):
+			t.Fatalf("%s: no result", volume)
+		}
 	}
 }

@@ -68,9 +68,10 @@ func TestCommandsInTheDocs(t *testing.T) {
 var packaged = map[string]string{
 	"access": images + services("marathon") +
 		"echo '{id: /shop/web, cpus: 0.1, container: {docker: {image: nginx}}, networks: [{mode: container/bridge}]}' > shop.yaml",
-	"backups":         services(),
-	"compose":         images + services("marathon") + "echo 'services: {web: {image: nginx}}' > compose.yaml",
-	"getting-started": "",
+	"backups":          services(),
+	"compose":          images + services("marathon") + "echo 'services: {web: {image: nginx}}' > compose.yaml",
+	"getting-started":  "",
+	"group-frameworks": images + services("marathon") + "echo sesame | troupe secret set lab/token",
 	// The host can't reach any ACME server.
 	"https": images + "echo 'acme_directory: https://127.0.0.1:1/directory' > /etc/troupe/marathon.yaml\n" + services("marathon") +
 		"troupe cert --dir=. shop.example.com; mv shop.example.com.crt fullchain.pem; mv shop.example.com.key key.pem",

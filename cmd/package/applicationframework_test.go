@@ -57,6 +57,8 @@ func (a *application) runFramework() {
 	}
 	h.refused(asDeployer+"troupe execute --name=one --image=shop:2 --env_secret=TOKEN=prod/db --resources='cpus:0.1;mem:64'", 5, "only secrets of its groups")
 
+	h.MustRun(asUser(asDeployer + `troupe execute --name=two --image=shop:2 --resources='cpus:0.1;mem:64' --command='sleep 1000' --detach && troupe kill two`))
+
 	// The first example connects with the settings of the host.
 	a.putProgram(h.Machine, "greeter")
 	if output := h.MustRun("timeout 60 greeter"); !strings.Contains(output, "greeted") {

@@ -22,6 +22,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -128,6 +129,9 @@ func (c *runClient) send(ctx context.Context, method, path string, body any) (er
 	if err == nil {
 		return json.Unmarshal(answer, &c.run)
 	}
+	if unsupported := (builtin.MarathonClient{Service: c.marathon}).Unsupported(err, "can't run one-off commands"); unsupported != nil {
+		return unsupported
+	}
 	var reason struct {
 		Message string
 		Details []struct {
@@ -135,11 +139,8 @@ func (c *runClient) send(ctx context.Context, method, path string, body any) (er
 			Errors []string
 		}
 	}
-	switch {
-	case !isRefused || json.Unmarshal(refused.Body, &reason) != nil || reason.Message == "":
+	if !isRefused || json.Unmarshal(refused.Body, &reason) != nil || reason.Message == "" {
 		return err
-	case reason.Message == "URI not found":
-		return fmt.Errorf("%s can't run one-off commands: it isn't Troupe's Marathon, or is an older version", c.marathon.Name())
 	}
 	for _, detail := range reason.Details {
 		reason.Message += "; " + detail.Path + ": " + strings.Join(detail.Errors, ", ")

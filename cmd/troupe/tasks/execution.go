@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -46,11 +47,12 @@ type Execution struct {
 	// started is called when all tasks are running or have ended; it can be nil.
 	started func()
 
-	offers map[string]*mesos.Offer // on which the tasks were launched
-	timed  map[string]bool         // tasks with a kill timer; "" for a group
-	ran    map[string]bool         // tasks that are running or have ended
-	ended  int
-	failed error
+	volumes framework.VolumeLocator
+	offers  map[string]*mesos.Offer // on which the tasks were launched
+	timed   map[string]bool         // tasks with a kill timer; "" for a group
+	ran     map[string]bool         // tasks that are running or have ended
+	ended   int
+	failed  error
 	// Decisive is the last status of the first failed task or, if none failed, of the last task to end.
 	Decisive *mesos.TaskStatus
 }
@@ -68,7 +70,25 @@ func (e *Execution) say(format string, args ...any) {
 
 func (e *Execution) Subscribed(s *framework.Session, _ *schedulerv1.Event_Subscribed) {
 	e.Waiting.subscription("", false)
+	if e.Waiting != nil {
+		e.Waiting.framework.Store(s.FrameworkID().Value)
+	}
 	e.say("Subscribed with ID %s", s.FrameworkID().GetValue())
+	if names := namedVolumes(e.Tasks); names != nil && len(e.offers) < len(e.Tasks) {
+		e.volumes.Locate(s, names...)
+	}
+}
+
+// namedVolumes returns the volumes that tasks mount by name.
+func namedVolumes(tasks []*mesos.TaskInfo) (names []string) {
+	for _, task := range tasks {
+		for _, volume := range task.GetContainer().GetVolumes() {
+			if source := volume.GetSource().GetDockerVolume(); source.GetDriver() == "troupe.volume" && !slices.Contains(names, source.GetName()) {
+				names = append(names, source.GetName())
+			}
+		}
+	}
+	return names
 }
 
 // Refused ends a job that the master rejected, for example because it is too large or the user has no permission, since
@@ -89,7 +109,7 @@ func (e *Execution) Refused(s *framework.Session, call schedulerv1.Call_Type, re
 
 func (e *Execution) Offers(s *framework.Session, offers []*mesos.Offer) {
 	for _, offer := range offers {
-		if len(e.offers) == len(e.Tasks) || !e.launch(s, offer) {
+		if len(e.offers) == len(e.Tasks) || !e.suits(offer) || !e.launch(s, offer) {
 			s.Decline(offer)
 			if len(e.offers) == len(e.Tasks) {
 				s.Suppress()
@@ -100,6 +120,12 @@ func (e *Execution) Offers(s *framework.Session, offers []*mesos.Offer) {
 			e.Waiting.end()
 		}
 	}
+}
+
+// suits reports whether the agent of an offer has the named volumes. If they can't be located, any agent suits, so that the master
+// refuses the task with the reason.
+func (e *Execution) suits(offer *mesos.Offer) bool {
+	return e.volumes.Suits(offer) || e.volumes.Problem() != ""
 }
 
 // launch launches everything that fits on the offer: the whole group, or as many waiting tasks as possible.
@@ -268,11 +294,16 @@ func (e *Execution) setTime(s *framework.Session, task string) {
 	s.After(e.killAfter, wrapperspb.String(task))
 }
 
-// Receive handles the kill timer.
+// Receive handles the kill timer, and the responses about volumes.
 func (e *Execution) Receive(s *framework.Session, due actors.Message) {
+	e.volumes.Receive(s, due)
+	timer, isTimer := due.(*wrapperspb.StringValue)
+	if !isTimer {
+		return
+	}
 	for _, task := range e.Tasks {
 		id := task.GetTaskId().GetValue()
-		if which := due.(*wrapperspb.StringValue).GetValue(); which == "" || which == id {
+		if which := timer.GetValue(); which == "" || which == id {
 			e.say("Asked to kill task '%s' on agent '%s'", id, e.offers[id].GetAgentId().GetValue())
 			s.Kill(id)
 		}
