@@ -157,7 +157,8 @@ func (c *shared) testAdmission(t *testing.T) {
 	if status, text := c.ask(t, dev, "POST", c.marathon.address+"/v2/pods", pod); status != http.StatusUnprocessableEntity || !strings.Contains(text, "can't be confined") {
 		t.Errorf("a pod: %d %s", status, text)
 	}
-	member := `{"name": "a", "task_id": {"value": "a"}, "command": {"value": "true"}, "resources": [{"name": "cpus", "type": "SCALAR", "scalar": {"value": 0.1}}]}`
+	member := `{"name": "a", "task_id": {"value": "a"}, "command": {"value": "true"}, "resources": [{"name": "cpus", "type": "SCALAR", "scalar": {"value": 0.1}},
+		{"name": "mem", "type": "SCALAR", "scalar": {"value": 32}}]}`
 	c.fails(t, dev, 5, "not allowed in a confined task", "execute", `--task_group={"tasks": [`+member+`]}`)
 }
 

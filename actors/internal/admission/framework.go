@@ -185,6 +185,9 @@ func checkSubmitted(task *mesos.TaskInfo, confined bool) error {
 			return fmt.Errorf("the ID of a confined task can't contain '%s', which is reserved for apps", part)
 		}
 	}
+	if need := resources.New(task.Resources...); need.CPUs() == 0 || need.Mem() == 0 { // Quotas count only what tasks request.
+		return errors.New("a confined task must request both cpus and mem")
+	}
 	if len(task.GetName()) > maxName {
 		return fmt.Errorf("the name of a confined task has at most %d characters", maxName)
 	}

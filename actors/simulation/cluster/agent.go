@@ -44,7 +44,7 @@ type agentHost struct {
 
 func (c *Cluster) addAgent(i int) *agentHost {
 	h := &agentHost{machine: machine.New(workDir, c.World.Now), hostname: fmt.Sprintf("agent-%d", i)}
-	h.machine.Secrets = c.Options.Secrets
+	h.machine.Secrets, h.machine.HasRouter = c.Options.Secrets, c.Options.Network
 	if c.jobs != nil {
 		h.machine.Pace.Forget = time.Minute // Chronos runs a job again if its result was forgotten.
 	}

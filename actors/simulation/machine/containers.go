@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/simulation"
 )
@@ -210,6 +211,9 @@ func (c *containers) start(ct *container) (*program, error) {
 			//lint:ignore ST1005 the text is Mesos'
 			return nil, fmt.Errorf("Failed to fetch all URIs for container '%s': '%s' does not exist", ct.key, uri.GetValue())
 		}
+	}
+	if routing.Joined(ct.order.GetContainer()) != nil && !c.machine.HasRouter {
+		return nil, errors.New("the network " + routing.Name + " doesn't exist; set Options.Network of the simulated cluster")
 	}
 	if err := c.resolveSecrets(ct.order); err != nil {
 		return nil, err

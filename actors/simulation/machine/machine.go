@@ -40,6 +40,8 @@ type Machine struct {
 	Faults Faults
 	// Secrets contains the names of the secrets that the masters provide.
 	Secrets []string
+	// HasRouter means that containers can join the network troupe.
+	HasRouter bool
 
 	workDir string
 	clock   func() time.Time

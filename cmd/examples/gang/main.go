@@ -121,9 +121,6 @@ func (g *gang) Refused(s *framework.Session, call schedulerv1.Call_Type, reason 
 	}
 }
 
-// Removed starts again after the master has given up the framework and its tasks.
-func (g *gang) Removed(*framework.Session) { g.active = nil }
-
 func (g *gang) Receive(s *framework.Session, msg actors.Message) { g.Due(s, msg) }
 
 func main() {
@@ -142,7 +139,8 @@ func main() {
 		os.Exit(2)
 	}
 	message, err := driver.Run(context.Background(), driver.Options{
-		Info: &mesos.FrameworkInfo{Name: &j.name, Checkpoint: new(true)}, Group: *group, Recording: driver.Recording{Dir: *recording},
+		Info:  &mesos.FrameworkInfo{Name: &j.name, Checkpoint: new(true), FailoverTimeout: new(30.0)},
+		Group: *group, Recording: driver.Recording{Dir: *recording},
 	}, &gang{job: j})
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "gang:", err)

@@ -41,7 +41,7 @@ func simulate(t *testing.T, j job, seed uint64, faults cluster.Faults) *local.Fr
 		t.Fatal(err)
 	}
 	newScheduler := func() framework.Scheduler { return &gang{job: j} }
-	info := framework.SetGroup(&mesos.FrameworkInfo{User: new("root"), Name: new("gang"), Checkpoint: new(true)}, "/lab/vision")
+	info := framework.SetGroup(&mesos.FrameworkInfo{User: new("root"), Name: new("gang"), Checkpoint: new(true), FailoverTimeout: new(3600.0)}, "/lab/vision")
 	guest := c.AddFramework(info, newScheduler)
 	if err := c.Run(t.Context(), nil); err != nil {
 		t.Fatal(err)

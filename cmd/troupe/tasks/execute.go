@@ -79,7 +79,7 @@ func newExecuteCommand() *cobra.Command {
 are killed when this program exits. While no agent has enough resources, the reason is printed to standard error.
 
 --exit_status selects the exit status:
-  failure  1 if a task failed
+  failure  1 if a task failed, or was killed by anything but --kill_after
   task     that of the command, or 128 plus the number of the signal that killed it
   none     always 0, as with mesos-execute
 

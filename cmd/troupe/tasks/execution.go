@@ -50,6 +50,7 @@ type Execution struct {
 	volumes framework.VolumeLocator
 	offers  map[string]*mesos.Offer // on which the tasks were launched
 	timed   map[string]bool         // tasks with a kill timer; "" for a group
+	killed  map[string]bool         // tasks that were killed because of that timer
 	ran     map[string]bool         // tasks that are running or have ended
 	ended   int
 	failed  error
@@ -215,7 +216,8 @@ func (e *Execution) Update(s *framework.Session, status *mesos.TaskStatus) {
 	if e.failed == nil {
 		e.Decisive = status
 	}
-	if e.ended++; state != mesos.TaskState_TASK_FINISHED && state != mesos.TaskState_TASK_KILLED && e.failed == nil {
+	expected := state == mesos.TaskState_TASK_FINISHED || state == mesos.TaskState_TASK_KILLED && e.killed[status.GetTaskId().GetValue()]
+	if e.ended++; !expected && e.failed == nil {
 		e.failed = failure(status)
 	}
 	if e.ended == len(e.Tasks) {
@@ -288,7 +290,7 @@ func (e *Execution) setTime(s *framework.Session, task string) {
 		return
 	}
 	if e.timed == nil {
-		e.timed = map[string]bool{}
+		e.timed, e.killed = map[string]bool{}, map[string]bool{}
 	}
 	e.timed[task] = true
 	s.After(e.killAfter, wrapperspb.String(task))
@@ -305,6 +307,7 @@ func (e *Execution) Receive(s *framework.Session, due actors.Message) {
 		id := task.GetTaskId().GetValue()
 		if which := timer.GetValue(); which == "" || which == id {
 			e.say("Asked to kill task '%s' on agent '%s'", id, e.offers[id].GetAgentId().GetValue())
+			e.killed[id] = true
 			s.Kill(id)
 		}
 	}
