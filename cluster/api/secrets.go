@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"crypto/sha256"
 	"crypto/subtle"
 	"crypto/tls"
@@ -21,6 +22,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/version"
@@ -228,7 +230,7 @@ func (m *Master) secretForTask(w http.ResponseWriter, r *http.Request) error {
 	if refusal := m.checkAgentToken(request.AgentID, request.Token); refusal != nil {
 		return refusal
 	}
-	task := m.view.ActiveTask(request.AgentID, request.FrameworkID, request.TaskID, request.ExecutorID)
+	task := m.activeTask(r.Context(), request)
 	if task == nil {
 		return forbid(errors.New("the masters provide secrets only to active tasks"))
 	}
@@ -244,6 +246,20 @@ func (m *Master) secretForTask(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	return sendValue(w, r, value)
+}
+
+// activeTask returns the task for which an agent asks, or nil. The master sends a launch during its turn and updates the view at the
+// end of it, so the agent can be faster. A response of the master to any question shows that this turn is over.
+func (m *Master) activeTask(ctx context.Context, request secretstore.TaskRequest) *mesos.Task {
+	find := func() *mesos.Task {
+		return m.view.ActiveTask(request.AgentID, request.FrameworkID, request.TaskID, request.ExecutorID)
+	}
+	if task := find(); task != nil || m.config.Messenger == nil {
+		return task
+	}
+	_, _ = m.config.Messenger.Ask(ctx, m.config.Actor, &local.CountFrameworks{})
+	m.view.CatchUp(ctx)
+	return find()
 }
 
 // checkAgentToken refuses a token unless the agent has registered with it.

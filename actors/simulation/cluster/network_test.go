@@ -443,8 +443,9 @@ func (s *scene) runPlainScheduler() map[string]*mesos.TaskStatus {
 	return p.statuses
 }
 
+// The framework's credential is unlimited, so it need not be a service.
 func TestFirstTaskStartsNetwork(t *testing.T) {
-	s := newScene(t, 2)
+	s := newScene(t, 2, func(o *Options) { o.MasterConfig.ServicePrincipals = []string{"marathon"} })
 	statuses := s.runPlainScheduler()
 	if statuses["kept"].GetState() != mesos.TaskState_TASK_RUNNING || statuses["killed"].GetState() != mesos.TaskState_TASK_KILLED {
 		t.Fatal(statuses)
@@ -462,13 +463,10 @@ func TestTaskThatMayNotStartNetwork(t *testing.T) {
 		ctx.Send(outdated.Leader().PID("master"), &local.ClusterVersions{Servers: []*local.ServerVersion{{Name: "master", Address: "old:5050"}}})
 	}))
 	outdated.Leader().Spawn("versions", askerKind, nil)
-	for want, s := range map[string]*scene{ // any order: each has its own cluster
-		"upgrade master at old:5050":  outdated,
-		"not in --service_principals": newScene(t, 1, func(o *Options) { o.MasterConfig.ServicePrincipals = []string{"marathon"} }),
-	} {
-		if status := s.runPlainScheduler()["kept"]; status.GetState() != mesos.TaskState_TASK_ERROR || !strings.Contains(status.GetMessage(), want) || len(s.changes) > 0 {
-			t.Errorf("got %v and %d changes of the table, want %q and none", status, len(s.changes), want)
-		}
+	const want = "upgrade master at old:5050"
+	status := outdated.runPlainScheduler()["kept"]
+	if status.GetState() != mesos.TaskState_TASK_ERROR || !strings.Contains(status.GetMessage(), want) || len(outdated.changes) > 0 {
+		t.Errorf("got %v and %d changes of the table, want %q and none", status, len(outdated.changes), want)
 	}
 }
 
