@@ -4,17 +4,48 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/trouble"
 )
+
+func TestLargeCompletedTaskKeepsItsOwner(t *testing.T) {
+	task := &mesos.Task{User: new("www"), Labels: &mesos.Labels{Labels: []*mesos.Label{
+		{Key: new("note"), Value: new(strings.Repeat("x", 1<<20))}, {Key: new(secrets.GroupLabel), Value: new("/shop")},
+	}}}
+	if abridged(task) != task {
+		t.Error("a task that isn't confined was abridged")
+	}
+	task.Labels.Labels = append(task.Labels.Labels, &mesos.Label{Key: new(rights.ConfinedLabel), Value: new("true")})
+	if kept := abridged(task); proto.Size(kept) > 100 || rights.TaskOwner(kept, nil) != rights.TaskOwner(task, nil) || len(task.Labels.Labels) != 3 {
+		t.Errorf("kept %d bytes of a task of %v", proto.Size(kept), rights.TaskOwner(kept, nil))
+	}
+}
+
+func TestReportsOfConfinedFrameworksAreAttributed(t *testing.T) {
+	f := &framework{id: "F", info: &mesos.FrameworkInfo{Labels: secrets.Scope{Group: "/lab"}.AddTo(nil)}}
+	reported := []*trouble.Trouble{{
+		Kind: "agent_unreachable", Severity: trouble.Severity_CRITICAL, Text: "lost\nnext: x", Affected: []string{"app /shop/web"}, Next: "troupe volume delete shop/data",
+	}}
+	attribute(reported, f)
+	want := &trouble.Trouble{
+		Kind: "group_framework", Severity: trouble.Severity_WARNING, Text: `a deployer's framework in /lab reports: "lost\nnext: x"`, Next: "troupe why F",
+	}
+	if !proto.Equal(reported[0], want) {
+		t.Errorf("got %v", reported[0])
+	}
+}
 
 func TestWhoMayJoinNetwork(t *testing.T) {
 	m := &Master{config: &local.MasterConfig{ServicePrincipals: []string{"marathon"}}}
 	of := func(principal string) *framework {
 		return &framework{info: &mesos.FrameworkInfo{Principal: &principal}}
 	}
-	limited := rights.Set{&local.Rights{Action: rights.RunTask.ACL}}
+	limited := rights.Levels(map[string]rights.Level{"/shop": rights.Viewer})
 	if err := m.mayJoinNetwork(of("marathon"), limited); err != nil {
 		t.Errorf("a service: %v", err)
 	}
