@@ -133,3 +133,39 @@ func TestComposeDayByDay(t *testing.T) {
 	write(t, filepath.Join(folder, "state"), "edited")
 	c.succeeds(`./state was edited after.*add :ro`, "plan", "--env-file="+settings, "--compose="+file)
 }
+
+// A stopped Compose project is upgraded, started and rolled back.
+func TestComposeUpgradeWhileStopped(t *testing.T) {
+	t.Parallel()
+	if !networktest.Alone(t) {
+		return
+	}
+	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, output)
+	}
+	image := imagetest.Serve(t, nil).Push("tools:1", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}}, imagetest.Busybox(t)))
+	c, _ := startImageCluster(t, "--isolation=filesystem/linux,docker/runtime,namespaces/pid,network/cni", "--image_providers=docker")
+	file := filepath.Join(t.TempDir(), "compose.yaml")
+	with := func(command string) string {
+		write(t, file, fmt.Sprintf(`{name: shop, services: {
+  db: {image: %q, init: true, command: sleep 999, healthcheck: {test: [CMD, "true"], interval: 1s}},
+  migrate: {image: %[1]q, command: echo migrated, depends_on: {db: {condition: service_healthy}}},
+  web: {image: %[1]q, init: true, command: %q, depends_on: {migrate: {condition: service_completed_successfully}}}}}`, image, command))
+		return "--compose=" + file
+	}
+	c.succeeds("app /shop/migrate: finished", "apply", with("sleep 999"))
+	for _, verb := range []string{"stop", "start", "restart"} {
+		c.fails("not the ID of a group", "app", verb, "--group", "")
+	}
+	c.succeeds("", "app", "stop", "--group", "shop")
+	c.fails("/shop/migrate has no instances; `troupe tasks --all`", "app", "logs", "shop/migrate")
+	c.succeeds("migrated", "logs", "shop_migrate")
+	c.fails("runs /shop/migrate, which depends on stopped services; first run `troupe app start /shop/db`", "apply", with("false"))
+	c.succeeds("/shop/db: running", "app", "start", "shop/db")
+	c.succeeds("app /shop/web: stopped", "apply", with("false"))
+	c.fails("troupe app rollback /shop/web", "app", "start", "--group", "shop")
+	c.succeeds("(?s)/shop/web: running, 1 of 1.*which changes args", "app", "rollback", "shop/web")
+
+	c.succeeds("", "app", "stop", "--group", "shop")
+	c.succeeds("app /shop/web: running", "apply", "--instances=file", with("sleep 998"))
+}

@@ -179,8 +179,10 @@ func (p planner) applyServices(ctx context.Context, out io.Writer, changes []cha
 				state = "deploying"
 			} else if waits := apps.Paused(begun, c.ID); waits != "" {
 				state, paused = waits, true
-			} else if begun.HasFinished(c.ID) {
+			} else if begun.HasFinished(c.ID) || apps.IsReleaseStep(c.after) {
 				state = "finished"
+			} else if apps.IsStopped(c.after) {
+				state = "stopped"
 			}
 			fmt.Fprintln(out, c.title()+": "+state)
 		}

@@ -110,6 +110,7 @@ func (c *compose) read(ctx context.Context, environ []string) error {
 		c.convert(c.project.Services[name])
 	}
 	c.checkAddresses()
+	c.checkSharedNames()
 	c.allowGPUAgents()
 	if len(c.wrong) > 0 {
 		return errors.Join(append(c.wrong, errors.New("change the file, or use --skip to leave out these settings"))...)

@@ -114,6 +114,29 @@ func (c *compose) namesOf(service types.ServiceConfig, network string) []string 
 	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }
 
+// checkSharedNames warns of names that several services have in one network. Docker resolves them to all of these services.
+func (c *compose) checkSharedNames() {
+	for _, network := range sortedKeys(c.project.Networks) {
+		owners := map[string][]string{}
+		for _, key := range sortedKeys(c.project.Services) {
+			service := c.project.Services[key]
+			if _, isMember := service.Networks[network]; isMember {
+				for _, name := range c.namesOf(service, network) {
+					owners[strings.ToLower(name)] = append(owners[strings.ToLower(name)], key)
+				}
+			}
+		}
+		for _, name := range sortedKeys(owners) {
+			services := distinct(owners[name])
+			warning := fmt.Sprintf("the services %s share the name %s, which reaches only one of them, even while that one is stopped; give the name to one service",
+				strings.Join(services, " and "), name)
+			if len(services) > 1 && !slices.Contains(c.warnings, warning) {
+				c.warnings = append(c.warnings, warning)
+			}
+		}
+	}
+}
+
 // groupOf returns the group for a network. Other projects can join an external one, and one that has its own name.
 func (c *compose) groupOf(name string) string {
 	switch network := c.project.Networks[name]; {

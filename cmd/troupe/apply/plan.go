@@ -238,6 +238,9 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 	if len(wrong) > 0 {
 		return nil, errors.Join(wrong...)
 	}
+	if err := checkReleases(services, planned); err != nil {
+		return nil, err
+	}
 	var changes []change
 	writers, agents := writersByVolume(services), sync.OnceValue(func() preflight.Agents { return preflight.ListAgents(ctx, p.marathon.Service) })
 	for i, service := range planned {
@@ -246,6 +249,9 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 		instances, asked := instancesOf(service.After), instancesOf(one.fields)
 		if service.Before != nil && asked >= 0 && asked != instances && !apps.HasComputedInstances(service.After) {
 			c.Note = fmt.Sprintf("keeps %d instances, because it was scaled; --instances=file sets the %d of the file", instances, asked)
+			if apps.IsStopped(service.After) {
+				c.Note += ", and `troupe app start " + one.id + "` starts it"
+			}
 		}
 		c.noteHidden(service.Before)
 		switch {

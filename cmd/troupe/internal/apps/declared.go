@@ -64,6 +64,9 @@ type PlannedService struct {
 	gates         plannedGates
 }
 
+// Releases returns the apps whose releases the change runs.
+func (s PlannedService) Releases() []string { return s.gates.Releases }
+
 // VolumeEffect is what a change of an app means for the data in a named volume.
 type VolumeEffect struct {
 	Name, Text string

@@ -117,6 +117,10 @@ func (l instanceLogs) print(ctx context.Context) error {
 			return err
 		}
 		for _, app := range apps {
+			if app.Instances == 0 {
+				err = errors.Join(err, fmt.Errorf("%s has no instances; `troupe tasks --all` lists finished tasks, and `troupe logs TASK` prints their output", app.ID))
+				continue
+			}
 			err = errors.Join(err, fmt.Errorf("no output from instances of %s yet: it is %s", app.ID, app.status(waits)))
 		}
 		return cli.NotFound(err)

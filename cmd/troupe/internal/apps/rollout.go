@@ -332,6 +332,8 @@ func (r *rollout) conclude(ctx context.Context, failed *rolloutFailure) error {
 	}
 	serving, before := len(failed.app.running(r.begun.Version, false)), r.before.TasksRunning
 	switch {
+	case before == 0 && r.before.Instances == 0 && r.canRollBack(ctx): // It was stopped.
+		explanation += "\nNo old instance is running."
 	case before == 0:
 		return fmt.Errorf("%s\nFix it and run the command again, or delete the app: troupe app delete --force %s", explanation, r.id)
 	case serving == 0:
@@ -346,13 +348,19 @@ func (r *rollout) conclude(ctx context.Context, failed *rolloutFailure) error {
 	return fmt.Errorf("%s Fix it and update again, or go back: troupe app rollback %s", explanation, r.id)
 }
 
+// canRollBack reports whether an earlier version of the app has run.
+func (r *rollout) canRollBack(ctx context.Context) bool {
+	found, err := r.versions(ctx, r.id)
+	return err == nil && found.lastWorkingVersion(false) != ""
+}
+
 // restore returns to the last version that worked. If the change created the app, restore deletes it.
 func (r *rollout) restore(ctx context.Context) (string, error) {
 	versions, err := r.versions(ctx, r.id)
 	if err != nil {
 		return "", err
 	}
-	version := versions.lastWorkingVersion()
+	version := versions.lastWorkingVersion(r.before.Instances == 0)
 	if r.before.ID == "" {
 		return "Deleted the app, because it has no version that worked.", r.withForce().change(ctx, "DELETE", builtin.AppPath(r.id, ""), nil)
 	} else if version == "" {

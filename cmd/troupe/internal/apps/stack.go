@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -66,7 +68,12 @@ func newStackCommand(name, short string, run func(command *cobra.Command, way ma
 	way := defineMarathonChange(flags.On(command.Flags()))
 	command.ValidArgsFunction = way.complete
 	isGroup := command.Flags().Bool("group", false, name+" all apps of the group with this ID")
-	command.RunE = func(command *cobra.Command, args []string) error { return run(command, way, args[0], *isGroup) }
+	command.RunE = func(command *cobra.Command, args []string) error {
+		if *isGroup && strings.Trim(args[0], ". ") == "" { // often an unset variable
+			return cli.UsageError{Err: fmt.Errorf("%q is not the ID of a group; the group of all apps is /", args[0])}
+		}
+		return run(command, way, args[0], *isGroup)
+	}
 	return command
 }
 
@@ -144,8 +151,8 @@ func (p marathonAddress) start(command *cobra.Command, members []shownApp, isGro
 		}
 	}
 	if len(changes) > 0 {
-		if err := p.change(ctx, "PATCH", "/v2/apps", changes); err != nil {
-			return err
+		if err := p.scaleUp(command, changes); err != nil {
+			return cli.ForScripts(err)
 		}
 	}
 	for _, app := range dependenciesFirst(members) {
@@ -161,11 +168,30 @@ func (p marathonAddress) start(command *cobra.Command, members []shownApp, isGro
 	return nil
 }
 
+// scaleUp sets the instances of stopped apps, and returns an error if they fail. Their definitions may never have run.
+func (p marathonAddress) scaleUp(command *cobra.Command, changes []map[string]any) (err error) {
+	ctx, way, change := command.Context(), p.awaiting(), &Change{}
+	for _, one := range changes {
+		r := &rollout{rollouts: way, out: command.ErrOrStderr(), id: fmt.Sprint(one["id"]), seen: map[string]time.Time{}}
+		if r.before, err = r.read(ctx); err != nil {
+			return err
+		}
+		change.rollouts = append(change.rollouts, r)
+	}
+	if change.begun, err = p.begin(ctx, "PATCH", "/v2/apps", changes); err != nil {
+		return err
+	}
+	for _, r := range change.rollouts {
+		r.begun = change.begun
+	}
+	return Declared{rollouts: way}.Await(ctx, change, 0)
+}
+
 // lastInstances returns the number of instances in the newest version that has any. It is 0 for an app that only runs as a
 // release.
 func (v versions) lastInstances() int {
 	for _, definition := range v.Definitions {
-		if release, has := definition["release"].(map[string]any); has && release["cmd"] == nil && release["args"] == nil {
+		if IsReleaseStep(definition) {
 			break
 		}
 		if instances, _ := definition["instances"].(float64); instances > 0 {

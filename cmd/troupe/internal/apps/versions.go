@@ -1,13 +1,16 @@
 package apps
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/url"
 	"reflect"
 	"slices"
+	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -54,14 +57,65 @@ func (p marathonAddress) versions(ctx context.Context, id string) (versions, err
 }
 
 // lastWorkingVersion returns the newest version before the current one that worked and differs from it; empty: there is
-// none. Versions of a deleted app with the same ID don't count, because they may use other data.
-func (v versions) lastWorkingVersion() string {
+// none. Versions of a deleted app with the same ID don't count, because they may use other data. Versions without
+// instances count only for an app that is stopped, and not if they were never started although another one was.
+func (v versions) lastWorkingVersion(stopped bool) string {
+	var untried string
 	for i, version := range v.Versions {
-		if i > 0 && version > v.DeletedAt && !slices.Contains(v.Failed, version) && (!reflect.DeepEqual(v.Definitions[i], v.Definitions[0]) || v.hasOtherImages(i, 0)) {
+		switch {
+		case i == 0 || !v.isComplete(i) || reflect.DeepEqual(v.Definitions[i], v.Definitions[0]) && !v.hasOtherImages(i, 0):
+		case !v.isStopped(i), stopped && v.wasStarted(i):
 			return version
+		case stopped:
+			untried = cmp.Or(untried, version)
 		}
 	}
-	return ""
+	return untried
+}
+
+// changesTo names the fields in which a version differs from the current one, as the end of a sentence.
+func (v versions) changesTo(version string) string {
+	var paths []string
+	for _, difference := range cli.Differences(v.Definitions[0], v.Definitions[slices.Index(v.Versions, version)]) {
+		paths = append(paths, difference.Path)
+	}
+	if paths == nil {
+		return ""
+	}
+	return ", which changes " + strings.Join(paths, ", ")
+}
+
+// isComplete reports whether the ith version belongs to the existing app, and its deployment hasn't failed.
+func (v versions) isComplete(i int) bool {
+	return v.Versions[i] > v.DeletedAt && !slices.Contains(v.Failed, v.Versions[i])
+}
+
+// isStopped reports whether the ith version runs nothing.
+func (v versions) isStopped(i int) bool {
+	return i < len(v.Definitions) && IsStopped(v.Definitions[i])
+}
+
+// wasStarted reports whether an earlier version had instances with the configuration of the ith one.
+func (v versions) wasStarted(i int) bool {
+	own := maps.Clone(v.Definitions[i])
+	for j := i + 1; j < len(v.Versions); j++ {
+		own["instances"] = v.Definitions[j]["instances"]
+		if v.isComplete(j) && !v.isStopped(j) && reflect.DeepEqual(own, v.Definitions[j]) && !v.hasOtherImages(i, j) {
+			return true
+		}
+	}
+	return false
+}
+
+// IsStopped reports whether the definition of an app has 0 instances, and runs nothing until somebody scales it.
+func IsStopped(definition map[string]any) bool {
+	return fmt.Sprint(definition["instances"]) == "0" && !HasComputedInstances(definition) && !IsReleaseStep(definition)
+}
+
+// IsReleaseStep reports whether an app only runs as a release.
+func IsReleaseStep(definition map[string]any) bool {
+	release, has := definition["release"].(map[string]any)
+	return has && release["cmd"] == nil && release["args"] == nil
 }
 
 // hasOtherImages reports whether the ith version is known to have other images than the jth.
@@ -112,6 +166,8 @@ func (v versions) described(deploying bool) []shownVersion {
 			all[i].Result = "failed"
 		case i == 0 && deploying:
 			all[i].Result = "deploying"
+		case v.isStopped(i):
+			all[i].Result = "stopped"
 		}
 		if i+1 < len(v.Definitions) {
 			all[i].Changes = append(all[i].Changes, cli.Differences(v.Definitions[i+1], v.Definitions[i])...)
@@ -172,8 +228,11 @@ func newAppRollbackCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if version = found.lastWorkingVersion(); version == "" {
+			if version = found.lastWorkingVersion(found.isStopped(0)); version == "" {
 				return errors.New(args[0] + " has no earlier version that worked")
+			}
+			if !*way.quiet {
+				fmt.Fprintf(command.ErrOrStderr(), "%s: restoring version %s%s\n", cli.Printable(args[0]), cli.Printable(version), cli.Printable(found.changesTo(version)))
 			}
 		}
 		var former map[string]any
