@@ -160,6 +160,48 @@ func (m *Marathon) requireForDeployment(level rights.Level, id string) *pb.Refus
 	return m.requireFor(level, affected(d.record)...)
 }
 
+// admitRestored checks the earlier definitions that a request restores by ending a deployment, like those of a rollback.
+// It can confine them. An admin of / may write any definition, so that user can always cancel a deployment.
+func (m *Marathon) admitRestored(back []change) *pb.Refused {
+	if m.rights().Level("/") >= rights.Admin {
+		return nil
+	}
+	if refused := m.check(&problems{}, back, m.groups, true); refused != nil {
+		return refused
+	}
+	return m.authorizePrerequisites(back, m.groups)
+}
+
+// authorizeDismissal checks a request that ends deployments by force. That restores the running version of each app whose
+// latest version is untried, unless next changes the app; see dismiss.
+func (m *Marathon) authorizeDismissal(ended []*deployment, next []change) *pb.Refused {
+	var back []change
+	for _, d := range ended {
+		for _, id := range affected(d.record) {
+			a := m.apps.Get(id)
+			if !m.isUntried(a.definition()) || slices.ContainsFunc(next, func(c change) bool { return c.id == id && !c.unchanged() }) {
+				continue
+			}
+			if m.levelFor(id) < rights.Deployer {
+				return refuse(forbidden, "Not authorized: ending the deployment %s would roll back apps of other groups", d.id())
+			}
+			back = append(back, change{id: id, before: a.definition(), after: proto.CloneOf(a.current())})
+		}
+	}
+	if len(back) == 0 {
+		return nil
+	}
+	if refused := m.admitRestored(back); refused != nil {
+		return refused
+	}
+	for _, c := range back {
+		if c.after.GetConfined() && !m.apps.Get(c.id).current().GetConfined() {
+			return refuse(forbidden, "Not authorized: only an admin of / can restore the version of %s that is not confined; cancel the deployment without force", c.id)
+		}
+	}
+	return nil
+}
+
 // authorizeRegrouping checks the records of groups that a request changes. An enforced role subjects a group to its
 // quota, so only an admin of / can end that.
 func (m *Marathon) authorizeRegrouping(next *regrouping) *pb.Refused {

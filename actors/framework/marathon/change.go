@@ -117,7 +117,7 @@ func (m *Marathon) admit(p *problems, changes []change, groups map[string]*pb.Gr
 	if refused := m.locked(changes); refused != nil && !force {
 		return refused
 	}
-	return nil
+	return m.authorizeDismissal(m.deploymentsOf(changes), changes)
 }
 
 // sendChangeEvents sends events about requested changes.

@@ -451,6 +451,10 @@ func (m *Marathon) findDeployments(s *framework.Session, msg *pb.FindDeployments
 func (m *Marathon) cancelDeployment(s *framework.Session, msg *pb.CancelDeployment) {
 	canceled := m.deployments.Get(msg.Id)
 	if msg.Force {
+		if refused := m.authorizeDismissal([]*deployment{canceled}, nil); refused != nil {
+			s.Reply(refused)
+			return
+		}
 		m.giveUp(s, []*deployment{canceled}, nil)
 		m.journal.Answer(s, &pb.AppsChanged{})
 		return
@@ -462,6 +466,10 @@ func (m *Marathon) cancelDeployment(s *framework.Session, msg *pb.CancelDeployme
 			c.after = proto.CloneOf(before)
 		}
 		back = append(back, m.restoringImages(c))
+	}
+	if refused := m.admitRestored(back); refused != nil {
+		s.Reply(refused)
+		return
 	}
 	m.giveUp(s, []*deployment{canceled}, back)
 	m.deployAndReply(s, back, "/", msg.MinRunningTime)

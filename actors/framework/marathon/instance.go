@@ -339,6 +339,10 @@ func (m *Marathon) scaleDown(s *framework.Session, chosen []*instance, force boo
 		s.Reply(refused)
 		return
 	}
+	if refused := m.authorizeDismissal(m.deploymentsOf(changes), changes); refused != nil {
+		s.Reply(refused)
+		return
+	}
 	for _, i := range chosen {
 		m.decommission(s, i)
 	}

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -47,7 +48,8 @@ func (p planner) checkSecrets(ctx context.Context, all []definition, provided ma
 				continue
 			}
 			err := secrets.CheckScope(name, group, false) // Marathon and Chronos check the stricter rule for confined ones.
-			if err == nil && !stored[name] {
+			// An app can use the secrets of the groups above it, which the list omits unless the user may view them.
+			if err == nil && !stored[name] && !preflight.Hides(ctx, p.marathon.Service, secrets.Owner(name)) {
 				err = fmt.Errorf("the secret %s doesn't exist; create it with: troupe secret set %[1]s", name)
 			}
 			if err != nil {

@@ -42,3 +42,9 @@ func Confines(ctx context.Context, service cli.Service, group string) bool {
 	var own struct{ Levels map[string]rights.Level }
 	return get(ctx, service, "/rights?grants=true", &own) != nil && rights.Levels(own.Levels).Confines(group)
 }
+
+// Hides reports whether the user is known to lack the permission to view a group. Lists then omit the group's objects.
+func Hides(ctx context.Context, service cli.Service, group string) bool {
+	var own struct{ Levels map[string]rights.Level }
+	return get(ctx, service, "/rights?grants=true", &own) != nil && len(own.Levels) > 0 && rights.Levels(own.Levels).Level(group) < rights.Viewer
+}
