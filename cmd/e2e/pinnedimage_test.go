@@ -125,6 +125,7 @@ func TestComposeDayByDay(t *testing.T) {
 	}
 
 	c.succeeds("/shop/db: suspended", "app", "stop", "--group", "shop")
+	c.succeeds(`/shop/db \| ready`, "app", "logs", "--group", "shop")
 	c.succeeds("/shop/db: running", "app", "start", "--group", "shop")
 	c.succeeds("^abb$", "exec", "shop/db", "--", "cat", "/state")
 	c.succeeds("(?s)/shop/db: running.*/shop/seed", "app", "restart", "--group", "shop")
@@ -158,7 +159,7 @@ func TestComposeUpgradeWhileStopped(t *testing.T) {
 		c.fails("not the ID of a group", "app", verb, "--group", "")
 	}
 	c.succeeds("", "app", "stop", "--group", "shop")
-	c.fails("/shop/migrate has no instances; `troupe tasks --all`", "app", "logs", "shop/migrate")
+	c.succeeds("migrated", "app", "logs", "shop/migrate")
 	c.succeeds("migrated", "logs", "shop_migrate")
 	c.fails("runs /shop/migrate, which depends on stopped services; first run `troupe app start /shop/db`", "apply", with("false"))
 	c.succeeds("/shop/db: running", "app", "start", "shop/db")

@@ -48,7 +48,7 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 	if err != nil {
 		return err
 	}
-	paused, err := p.applyServices(ctx, out, of(app, pod))
+	paused, err := p.applyServices(ctx, out, of(app, pod), of(storedSecret))
 	if err != nil && ctx.Err() == nil {
 		err = errors.Join(err, p.restorePredecessors(ctx, out, removed))
 	}
@@ -81,7 +81,7 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 			return err
 		}
 	}
-	return nil
+	return reportUnchecked(changes)
 }
 
 // remove deletes an app, a pod or a job, and waits until its instances have ended.
@@ -163,7 +163,8 @@ func (p planner) applyGroups(ctx context.Context, out io.Writer, changes []chang
 
 // applyServices starts one deployment for each group of apps and pods that depend on each other, so that one whose
 // instances fail doesn't block the others. paused reports whether one of them waits for the promotion of canaries.
-func (p planner) applyServices(ctx context.Context, out io.Writer, changes []change) (paused bool, err error) {
+// stored are the secrets that have just been set.
+func (p planner) applyServices(ctx context.Context, out io.Writer, changes, stored []change) (paused bool, err error) {
 	var all []error
 	var printing sync.Mutex
 	finish := func(connected []change, begun *apps.Change, err error) {
@@ -200,6 +201,11 @@ func (p planner) applyServices(ctx context.Context, out io.Writer, changes []cha
 			writers, images = append(writers, c.writers...), append(images, c.images...)
 		}
 		begun, err := p.marathon.WithImages(distinct(images)).Begin(ctx, out, toApply(connected), p.force, distinct(writers))
+		for _, c := range connected {
+			if err == nil && c.definition.usesAny(stored) {
+				begun.Retry(ctx, c.ID)
+			}
+		}
 		if err != nil || p.marathon.IsDetached() {
 			finish(connected, begun, err)
 			continue

@@ -56,6 +56,8 @@ type change struct {
 
 	// unfinished means that an earlier change to this definition is incomplete. apply waits for it.
 	unfinished bool
+	// unchecked means that the registry couldn't be asked for a new image, and the change launches no task that would pull it.
+	unchecked bool
 	// hidden means that the user may not see the values of the existing variables, which may therefore differ.
 	hidden bool
 
@@ -253,6 +255,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 				c.Note += ", and `troupe app start " + one.id + "` starts it"
 			}
 		}
+		c.unchecked = imageNotes[i] != "" && service.Before != nil && !service.Restart && instances != 0
 		c.noteHidden(service.Before)
 		switch {
 		case service.Before == nil:

@@ -54,3 +54,13 @@ func describeImages(images []string) string {
 	}
 	return "new image " + strings.Join(images, ", ")
 }
+
+// reportUnchecked returns an error for the services with the pull policy always that may still run an outdated image.
+func reportUnchecked(changes []change) (err error) {
+	for _, c := range changes {
+		if c.unchecked {
+			err = errors.Join(err, errors.New(c.title()+": keeps its image, because the lookup of its tag failed; run the command again, or set pull_policy to missing"))
+		}
+	}
+	return err
+}

@@ -60,6 +60,14 @@ func (p planner) checkSecrets(ctx context.Context, all []definition, provided ma
 	return errors.Join(wrong...)
 }
 
+// usesAny reports whether a definition refers to one of the changed secrets.
+func (d definition) usesAny(changed []change) bool {
+	_, uses := d.secretUses()
+	return slices.ContainsFunc(uses, func(use chronos.SecretUse) bool {
+		return slices.ContainsFunc(changed, func(c change) bool { return secrets.Name(c.ID) == secrets.Name(use.Source) })
+	})
+}
+
 // secretUses returns the group of a definition and its references to secrets. It skips invalid ones, which Marathon and
 // Chronos report.
 func (d definition) secretUses() (group string, uses []chronos.SecretUse) {

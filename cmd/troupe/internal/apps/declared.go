@@ -186,6 +186,16 @@ func (c *Change) begin(ctx context.Context, p marathonAddress, path string, body
 	return err
 }
 
+// Retry tells a change that something outside the definition of an app has changed, such as the value of a secret. Its earlier
+// failures then don't count.
+func (c *Change) Retry(ctx context.Context, id string) {
+	for _, r := range c.rollouts {
+		if r.id == id && r.before.ID != "" && !r.pod {
+			r.retryNow(ctx)
+		}
+	}
+}
+
 // fixes reports whether each deployment in the way waits for failing instances of an app or pod in this change.
 // Marathon continues their other changes in the deployment that replaces them.
 func (c *Change) fixes(locked *lockedError) bool {
@@ -230,6 +240,9 @@ func (c *Change) concludeOthers(ctx context.Context, failed *rollout, created bo
 			continue
 		}
 		explanation := fmt.Sprintf("%s: not complete, because it is deployed together with %s.", r.id, failed.id)
+		if d, _ := r.deployment(ctx, r.begun.DeploymentID); !*r.rollback && d.IsUpdating(r.id) {
+			explanation = fmt.Sprintf("%s: its update continues, because it doesn't wait until %s is ready.", r.id, failed.id)
+		}
 		if err == nil && *r.rollback && !r.pod {
 			var restored string
 			if restored, err = r.restore(ctx); err == nil {

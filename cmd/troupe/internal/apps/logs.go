@@ -2,6 +2,7 @@ package apps
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -26,6 +27,7 @@ func newAppLogsCommand() *cobra.Command {
 		Use:   "logs ID [TASK]",
 		Short: "Print the output of the instances of an app",
 		Long: `Print the output of all instances of an app, or of one. If an instance is missing, also print the output of the last one that failed.
+For a stopped app or a release step, print that of its last task.
 With --follow, continue, and include instances that start later.
 
 --marathon is the address of the app's Marathon, and --master that of the cluster, whose agents have the files. --credential is for the
@@ -45,7 +47,7 @@ cluster; the credentials for Marathon come from MARATHON_CREDENTIAL, or from its
 		case len(args) == 2 && *isGroup:
 			return cli.UsageError{Err: errors.New("--group and a task can't be used together")}
 		case len(args) == 2:
-			if !strings.HasPrefix(args[1], strings.ReplaceAll(strings.Trim(app.id, "/"), "/", "_")+".") {
+			if !isTaskOf(args[1], app.id) {
 				return cli.UsageError{Err: fmt.Errorf("%q is not a task of app %s; `troupe app show %[2]s` lists them", args[1], app.id)}
 			}
 			return logs.Print(command.Context(), leader, "", args[1], "")
@@ -96,6 +98,25 @@ func (l instanceLogs) find(ctx context.Context) (apps []shownApp, sources []logS
 	return apps, sources, nil
 }
 
+// lastTask returns the task of a stopped app or a release step that ended last, if the master still lists one.
+func (l instanceLogs) lastTask(ctx context.Context, app shownApp) ([]logSource, error) {
+	name, definition := app.ID, map[string]any{}
+	if json.Unmarshal(app.text, &definition) == nil && IsReleaseStep(definition) {
+		name += "/run" // The tasks of runs of /shop/migrate are named run.migrate.shop.
+	}
+	found, err := l.leader.FindTasks(ctx, "", name)
+	if _, several := errors.AsType[*cli.SeveralTasks](err); several || cli.IsNotFound(err) {
+		return nil, nil
+	} else if err != nil || !isTaskOf(found[0].ID, app.ID) {
+		return nil, err
+	}
+	return []logSource{{task: found[0].ID, label: l.labelOf(app, found[0].ID)}}, nil
+}
+
+func isTaskOf(task, app string) bool {
+	return strings.HasPrefix(task, strings.ReplaceAll(strings.Trim(app, "/"), "/", "_")+".")
+}
+
 func (l instanceLogs) labelOf(app shownApp, task string) string {
 	switch {
 	case app.Instances > 1:
@@ -111,6 +132,16 @@ func (l instanceLogs) print(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	for _, app := range apps {
+		if app.Instances > 0 || len(app.Tasks) > 0 {
+			continue
+		}
+		last, err := l.lastTask(ctx, app)
+		if err != nil {
+			return err
+		}
+		sources = append(sources, last...)
+	}
 	if len(sources) == 0 {
 		waits, err := l.way.waits(ctx)
 		if err != nil {
@@ -118,7 +149,7 @@ func (l instanceLogs) print(ctx context.Context) error {
 		}
 		for _, app := range apps {
 			if app.Instances == 0 {
-				err = errors.Join(err, fmt.Errorf("%s has no instances; `troupe tasks --all` lists finished tasks, and `troupe logs TASK` prints their output", app.ID))
+				err = errors.Join(err, fmt.Errorf("%s has no instances, and the master lists no finished task of it", app.ID))
 				continue
 			}
 			err = errors.Join(err, fmt.Errorf("no output from instances of %s yet: it is %s", app.ID, app.status(waits)))

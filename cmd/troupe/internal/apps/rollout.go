@@ -60,7 +60,10 @@ type rollout struct {
 	begun  begunDeployment
 	step   int                  // of the app in a deployment whose later steps aren't awaited; 0: all are
 	again  bool                 // The definition is that of an earlier change, which may be incomplete.
+	retry  bool                 // The cause of earlier failures may be gone, so only those of new tasks count.
 	seen   map[string]time.Time // when running tasks of the new version were first seen
+	// outdated are the tasks that existed before retryNow.
+	outdated []string
 	// others is the number of rollouts that are awaited at the same time. They share the status line and the requests.
 	others int
 	app    shownApp // its latest state
@@ -249,6 +252,7 @@ func (r *rollout) outcome(ctx context.Context, app shownApp) (done bool, err err
 	deploying := app.has(r.begun.DeploymentID)
 	if !deploying && app.Version < r.begun.Version { // An identical definition makes no new version. Versions are times.
 		r.again, r.begun.Version = true, app.Version
+		r.retry = r.retry || r.before.Rollout.Failures > 0 && len(r.before.running(app.Version, true)) > 0
 		if len(app.Deployments) > 0 {
 			r.begun.DeploymentID, deploying = app.Deployments[0].ID, true
 		}
@@ -256,9 +260,13 @@ func (r *rollout) outcome(ctx context.Context, app shownApp) (done bool, err err
 	if deploying && app.Rollout.isAtGate() { // Marathon aborts the deployment if the gate fails.
 		return app.Rollout.awaitsPromotion(), nil
 	}
+	if r.retry && r.isOutdated(app.LastTaskFailure.TaskID) {
+		app.Rollout.Failures = 0
+	}
 	failure := app.LastTaskFailure
 	hasFailed := failure.Version == r.begun.Version
-	crashed := hasFailed && failure.TaskID != r.before.LastTaskFailure.TaskID && slices.Contains([]string{"TASK_FAILED", "TASK_ERROR"}, failure.State)
+	crashed := hasFailed && failure.TaskID != r.before.LastTaskFailure.TaskID && slices.Contains([]string{"TASK_FAILED", "TASK_ERROR"}, failure.State) &&
+		!(r.retry && r.isOutdated(failure.TaskID))
 	switch created := r.before.TasksRunning == 0; {
 	case !deploying && app.Version > r.begun.Version:
 		versions, err := r.versions(ctx, r.id)
@@ -290,7 +298,26 @@ func (r *rollout) outcome(ctx context.Context, app shownApp) (done bool, err err
 	if app.computed() { // The change doesn't fail if some instances lack resources.
 		app.Instances = min(app.Instances, len(app.running(r.begun.Version, true)))
 	}
+	if checked && r.retry && r.again { // No deployment has waited for the checks.
+		return app.Rollout.Ready >= app.Instances, nil
+	}
 	return settled+app.TasksFinished >= app.Instances || exited || checked, nil
+}
+
+// isOutdated reports whether the failure of a task says nothing about this change: it had already failed, or it was launched
+// with an earlier value of a secret.
+func (r *rollout) isOutdated(task string) bool {
+	return task == r.before.LastTaskFailure.TaskID || slices.Contains(r.outdated, task)
+}
+
+// retryNow makes the rollout ignore the failures of the existing tasks, and ends the delay that they have caused.
+func (r *rollout) retryNow(ctx context.Context) {
+	r.retry = true
+	for _, task := range r.before.Tasks {
+		r.outdated = append(r.outdated, task.ID)
+	}
+	// This fails if no instance is missing. After other errors, the app starts when its delay ends.
+	r.Call(ctx, "DELETE", "/v2/queue"+r.before.ID+"/delay", nil, nil)
 }
 
 func (r *rollout) failureText(app shownApp) string {

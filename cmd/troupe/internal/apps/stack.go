@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -107,6 +108,11 @@ func newAppStopCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if *way.force {
+			if members, err = way.abortReleases(command, members); err != nil {
+				return err
+			}
+		}
 		var refused error
 		for _, app := range slices.Backward(dependenciesFirst(members)) {
 			switch {
@@ -122,18 +128,67 @@ func newAppStopCommand() *cobra.Command {
 	})
 }
 
+// abortReleases aborts the deployments that still have to run a release for these apps, because scaling would wait for it. It
+// returns the apps as they are afterward: they have their previous definitions, and new ones were deleted.
+func (p marathonAddress) abortReleases(command *cobra.Command, members []shownApp) (left []shownApp, err error) {
+	ctx := command.Context()
+	deployments, err := p.Deployments(ctx)
+	if err != nil {
+		return nil, err
+	}
+	deployments = slices.DeleteFunc(deployments, func(d builtin.Deployment) bool {
+		return !d.AwaitsRelease() || !slices.ContainsFunc(members, func(app shownApp) bool { return d.StepOf(app.ID) > 0 })
+	})
+	if len(deployments) == 0 {
+		return members, nil
+	}
+	for _, d := range deployments {
+		if err := p.Call(ctx, "DELETE", "/v2/deployments/"+url.PathEscape(d.ID)+"?force=true", nil, nil); err != nil && !cli.IsNotFound(err) {
+			return nil, err
+		}
+		fmt.Fprintf(command.ErrOrStderr(), "aborted the deployment of %s and its release, which may have done part of its work\n", cli.Printable(strings.Join(d.AffectedApps, ", ")))
+	}
+	for _, member := range members {
+		if app, err := p.app(ctx, member.ID); err == nil {
+			left = append(left, app)
+		} else if !cli.IsNotFound(err) {
+			return nil, err
+		}
+	}
+	return left, nil
+}
+
+// stoppedDependencies returns the stopped apps in an app's group on which it depends, directly or through others.
+func (p marathonAddress) stoppedDependencies(ctx context.Context, app shownApp) ([]shownApp, error) {
+	if len(app.Dependencies) == 0 {
+		return nil, nil
+	}
+	others, err := p.members(ctx, appid.Parent(app.ID), true)
+	sorted := dependenciesFirst(append([]shownApp{app}, others...))
+	needed := sorted[:slices.IndexFunc(sorted, func(other shownApp) bool { return other.ID == app.ID })]
+	return slices.DeleteFunc(needed, func(other shownApp) bool { return other.Instances > 0 }), err
+}
+
 func newAppStartCommand() *cobra.Command {
 	return newStackCommand("start", "Start a stopped or finished app with its last number of instances", func(command *cobra.Command, way marathonAddress, id string, isGroup bool) error {
 		members, err := way.members(command.Context(), id, isGroup)
 		if err != nil {
 			return err
 		}
-		return way.start(command, members, isGroup)
+		if isGroup {
+			return way.start(command, members, "")
+		}
+		needed, err := way.stoppedDependencies(command.Context(), members[0])
+		if err != nil {
+			return err
+		}
+		return way.start(command, append(needed, members[0]), members[0].ID)
 	})
 }
 
 // start scales the stopped apps in one deployment, which follows their dependencies, and then restarts the finished ones.
-func (p marathonAddress) start(command *cobra.Command, members []shownApp, isGroup bool) error {
+// It skips apps that never had instances, except for the required one.
+func (p marathonAddress) start(command *cobra.Command, members []shownApp, required string) error {
 	ctx := command.Context()
 	var changes []map[string]any
 	for _, app := range members {
@@ -146,7 +201,7 @@ func (p marathonAddress) start(command *cobra.Command, members []shownApp, isGro
 		}
 		if instances := found.lastInstances(); instances > 0 {
 			changes = append(changes, map[string]any{"id": app.ID, "instances": instances})
-		} else if !isGroup {
+		} else if app.ID == required {
 			return fmt.Errorf("no stored version of %s has instances; use `troupe app scale %[1]s 1`", cli.Printable(app.ID))
 		}
 	}
@@ -183,6 +238,7 @@ func (p marathonAddress) scaleUp(command *cobra.Command, changes []map[string]an
 	}
 	for _, r := range change.rollouts {
 		r.begun = change.begun
+		r.retryNow(ctx)
 	}
 	return Declared{rollouts: way}.Await(ctx, change, 0)
 }

@@ -85,6 +85,29 @@ func (v versions) changesTo(version string) string {
 	return ", which changes " + strings.Join(paths, ", ")
 }
 
+// beforeScaling returns the newest working version with another configuration, if the given one differs from the current one
+// only in its number of instances; empty otherwise.
+func (v versions) beforeScaling(version string) string {
+	at := slices.Index(v.Versions, version)
+	for i := at; i < len(v.Versions); i++ {
+		switch same := v.haveSameConfiguration(0, i); {
+		case !same && i == at:
+			return ""
+		case !same && v.isComplete(i) && !v.isStopped(i):
+			return v.Versions[i]
+		}
+	}
+	return ""
+}
+
+// haveSameConfiguration reports whether two versions differ at most in their numbers of instances.
+func (v versions) haveSameConfiguration(i, j int) bool {
+	a, b := maps.Clone(v.Definitions[i]), maps.Clone(v.Definitions[j])
+	delete(a, "instances")
+	delete(b, "instances")
+	return reflect.DeepEqual(a, b) && !v.hasOtherImages(i, j)
+}
+
 // isComplete reports whether the ith version belongs to the existing app, and its deployment hasn't failed.
 func (v versions) isComplete(i int) bool {
 	return v.Versions[i] > v.DeletedAt && !slices.Contains(v.Failed, v.Versions[i])
@@ -97,10 +120,8 @@ func (v versions) isStopped(i int) bool {
 
 // wasStarted reports whether an earlier version had instances with the configuration of the ith one.
 func (v versions) wasStarted(i int) bool {
-	own := maps.Clone(v.Definitions[i])
 	for j := i + 1; j < len(v.Versions); j++ {
-		own["instances"] = v.Definitions[j]["instances"]
-		if v.isComplete(j) && !v.isStopped(j) && reflect.DeepEqual(own, v.Definitions[j]) && !v.hasOtherImages(i, j) {
+		if v.isComplete(j) && !v.isStopped(j) && v.haveSameConfiguration(i, j) {
 			return true
 		}
 	}
@@ -154,6 +175,8 @@ type shownVersion struct {
 	Changes []cli.Difference `json:"changes"`
 	Author  string           `json:"author,omitempty"`
 	Images  []string         `json:"images,omitempty"`
+	// Stopped means that the version has no instances. It is not a Result, because programs know only three of those.
+	Stopped bool `json:"stopped,omitempty"`
 }
 
 // described returns all versions with their results; deploying means that the newest has none yet.
@@ -167,7 +190,7 @@ func (v versions) described(deploying bool) []shownVersion {
 		case i == 0 && deploying:
 			all[i].Result = "deploying"
 		case v.isStopped(i):
-			all[i].Result = "stopped"
+			all[i].Stopped = true
 		}
 		if i+1 < len(v.Definitions) {
 			all[i].Changes = append(all[i].Changes, cli.Differences(v.Definitions[i+1], v.Definitions[i])...)
@@ -189,6 +212,9 @@ func printVersions(out io.Writer, all []shownVersion) error {
 	}
 	fmt.Fprintln(table, header)
 	for i, version := range all {
+		if version.Stopped {
+			version.Result = "stopped"
+		}
 		var changes []string
 		for _, difference := range version.Changes {
 			changes = append(changes, difference.String())
@@ -222,26 +248,69 @@ func newAppRollbackCommand() *cobra.Command {
 	way := defineRollouts(flags.On(command.Flags()))
 	command.ValidArgsFunction = way.complete
 	command.RunE = func(command *cobra.Command, args []string) error {
-		version := args[len(args)-1]
-		if len(args) == 1 {
-			found, err := way.versions(command.Context(), args[0])
-			if err != nil {
-				return err
-			}
-			if version = found.lastWorkingVersion(found.isStopped(0)); version == "" {
-				return errors.New(args[0] + " has no earlier version that worked")
-			}
-			if !*way.quiet {
-				fmt.Fprintf(command.ErrOrStderr(), "%s: restoring version %s%s\n", cli.Printable(args[0]), cli.Printable(version), cli.Printable(found.changesTo(version)))
-			}
-		}
-		var former map[string]any
-		if way.Get(command.Context(), builtin.AppPath(args[0], "/versions/"+url.PathEscape(version)), &former) == nil { // The rollback reports errors.
-			if err := way.confirmEffects(command, former); err != nil {
-				return err
-			}
-		}
-		return way.rollOut(command, "PUT", args[0], map[string]any{"version": version})
+		return way.rollBack(command, args[0], strings.Join(args[1:], ""), len(args) == 1)
 	}
 	return command
+}
+
+// rollBack restores a version of an app, or the last one that worked. If the app's new instances fail, it replaces their
+// deployment, and also restores the other apps whose updates that deployment leaves incomplete.
+func (f rollouts) rollBack(command *cobra.Command, id, version string, last bool) error {
+	ctx := command.Context()
+	if last {
+		found, err := f.versions(ctx, id)
+		if err != nil {
+			return err
+		}
+		if version = found.lastWorkingVersion(found.isStopped(0)); version == "" {
+			return errors.New(id + " has no earlier version that worked")
+		}
+		if !*f.quiet {
+			fmt.Fprintf(command.ErrOrStderr(), "%s: restoring version %s%s\n", cli.Printable(id), cli.Printable(version), cli.Printable(found.changesTo(version)))
+			if earlier := found.beforeScaling(version); earlier != "" {
+				fmt.Fprintf(command.ErrOrStderr(), "%s: this only undoes the scaling; to undo the last update: troupe app rollback %[1]s %s\n", cli.Printable(id), cli.Printable(earlier))
+			}
+		}
+	}
+	var former map[string]any
+	if f.Get(ctx, builtin.AppPath(id, "/versions/"+url.PathEscape(version)), &former) == nil { // The rollback reports errors.
+		if err := f.confirmEffects(command, former); err != nil {
+			return err
+		}
+	}
+	own, others := f, f.blockedBy(ctx, id)
+	if len(others) > 0 {
+		fmt.Fprintf(command.ErrOrStderr(), "%s: replacing the deployment in progress, because its new instances fail\n", cli.Printable(id))
+		own.marathonAddress = f.withForce()
+	}
+	all := []error{own.rollOut(command, "PUT", id, map[string]any{"version": version})}
+	for _, other := range others {
+		if app, err := f.rolloutOf(ctx, other); err == nil && len(app.Deployments) == 0 && app.hasOutdatedInstances() {
+			all = append(all, f.rollBack(command, other, "", true))
+		}
+	}
+	return errors.Join(all...)
+}
+
+// blockedBy returns the other apps in the deployment of an app whose new instances fail.
+func (p marathonAddress) blockedBy(ctx context.Context, id string) []string {
+	app, err := p.rolloutOf(ctx, id)
+	if err != nil || len(app.Deployments) == 0 || app.Rollout.Failures == 0 || app.Rollout.isAtGate() {
+		return nil
+	}
+	d, _ := p.deployment(ctx, app.Deployments[0].ID) // Without it, Marathon refuses the rollback.
+	if len(d.AffectedPods) > 0 {                     // Pods can't be rolled back.
+		return nil
+	}
+	return slices.DeleteFunc(d.AffectedApps, func(other string) bool { return other == app.ID })
+}
+
+// hasOutdatedInstances reports whether instances of an earlier configuration still run.
+func (a shownApp) hasOutdatedInstances() bool {
+	for _, task := range a.Tasks {
+		if task.State == "TASK_RUNNING" && task.Version < a.VersionInfo.LastConfigChangeAt { // Versions are times.
+			return true
+		}
+	}
+	return false
 }

@@ -44,9 +44,25 @@ func TestRollbackWithStoppedVersions(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", history, got, want)
 		}
 		for _, shown := range v.described(false) {
-			if name := names[shown.Version]; (shown.Result == "stopped") != (name[1] == '0') {
-				t.Errorf("%s: the result of %s is %s", history, name, shown.Result)
+			if name := names[shown.Version]; shown.Result != "worked" || shown.Stopped != (name[1] == '0') {
+				t.Errorf("%s: %s is shown as %+v", history, name, shown)
 			}
+		}
+	}
+}
+
+// A rollback that only undoes scaling names the version before the last update.
+func TestVersionBeforeScaling(t *testing.T) {
+	definition := func(cmd string, instances int) map[string]any {
+		return map[string]any{"cmd": cmd, "instances": instances}
+	}
+	v := versions{
+		Versions: []string{"5", "4", "3", "2", "1"}, Failed: []string{"3"},
+		Definitions: []map[string]any{definition("c", 3), definition("c", 1), definition("b", 1), definition("a", 0), definition("a", 1)},
+	}
+	for restored, want := range map[string]string{"4": "1", "1": ""} {
+		if got := v.beforeScaling(restored); got != want {
+			t.Errorf("restoring version %s: got %q, want %q", restored, got, want)
 		}
 	}
 }

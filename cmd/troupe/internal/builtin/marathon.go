@@ -69,13 +69,30 @@ type Deployment struct {
 	ID                         string
 	AffectedApps, AffectedPods []string
 	CurrentStep, TotalSteps    int
-	CurrentActions             []struct{ Action string }
-	Steps                      []struct{ Actions []struct{ App, Pod string } }
+	CurrentActions             []struct{ Action, App string }
+	Steps                      []struct {
+		Actions []struct{ Action, App, Pod string }
+	}
 }
 
 // IsAtGate reports whether the deployment waits for a release or canaries.
 func (d Deployment) IsAtGate() bool {
 	return len(d.CurrentActions) > 0 && slices.Contains([]string{"ReleaseApplication", "CanaryApplication"}, d.CurrentActions[0].Action)
+}
+
+// AwaitsRelease reports whether the current step or a later one runs a release.
+func (d Deployment) AwaitsRelease() bool {
+	for i, step := range d.Steps {
+		if i+1 >= d.CurrentStep && len(step.Actions) > 0 && step.Actions[0].Action == "ReleaseApplication" {
+			return true
+		}
+	}
+	return false
+}
+
+// IsUpdating reports whether the current step launches or kills instances of an app.
+func (d Deployment) IsUpdating(id string) bool {
+	return !d.IsAtGate() && slices.ContainsFunc(d.CurrentActions, func(action struct{ Action, App string }) bool { return action.App == id })
 }
 
 // Affects reports whether the deployment changes an app or a pod.

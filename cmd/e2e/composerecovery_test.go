@@ -1,0 +1,122 @@
+package e2e
+
+import (
+	"fmt"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"github.com/troupe-project/troupe/isolation/image/imagetest"
+	"github.com/troupe-project/troupe/isolation/network/networktest"
+	"github.com/troupe-project/troupe/isolation/process/processtest"
+)
+
+// composeProject is the project shop on a cluster with one agent.
+type composeProject struct {
+	*volumeCluster
+	folder, image string
+	registryDown  atomic.Bool
+}
+
+// startComposeProject returns nil if the test has run in a process with its own network.
+func startComposeProject(t *testing.T) *composeProject {
+	t.Parallel()
+	if !networktest.Alone(t) {
+		return nil
+	}
+	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, output)
+	}
+	p := &composeProject{folder: t.TempDir()}
+	p.image = imagetest.Serve(t, func(next http.Handler) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if p.registryDown.Load() {
+				http.Error(w, "closed", http.StatusForbidden)
+				return
+			}
+			next.ServeHTTP(w, r)
+		})
+	}).Push("tools:1", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}}, imagetest.Busybox(t)))
+	dir := processtest.TempDir(t)
+	master := start(t, "master", "--work_dir="+filepath.Join(dir, "master"), "--allocation_interval=10ms", "--service_principals=marathon")
+	start(t, "agent", "--master="+master.address, "--work_dir="+filepath.Join(dir, "agent"), "--resources=cpus:4;mem:1024;disk:1024",
+		"--registration_backoff_factor=10ms", "--isolation=filesystem/linux,docker/runtime,namespaces/pid,network/cni,volume/secret", "--image_providers=docker")
+	master.awaitAgents(1)
+	marathon := startMarathon(t, master, "--pin_images", "--decline_offer_duration=100", "--mesos_authentication_principal=marathon")
+	p.volumeCluster = &volumeCluster{t: t, master: master, marathon: marathon}
+	return p
+}
+
+// with writes the Compose file, and returns the flag for it. In the text, BASE stands for the settings that all services have.
+func (p *composeProject) with(format string, args ...any) string {
+	base := fmt.Sprintf("image: %q, init: true, labels: {TROUPE_MIN_RUNNING_TIME: 3s}, x-troupe: {backoffSeconds: 0.1}", p.image)
+	file := filepath.Join(p.folder, "compose.yaml")
+	write(p.t, file, "{name: shop, "+strings.ReplaceAll(fmt.Sprintf(format, args...), "BASE", base)+"}")
+	return "--compose=" + file
+}
+
+// The rollback that apply advises works while another service waits for the failing one, and restores both. A service with a
+// plain depends_on doesn't wait, and apply says so.
+func TestComposeRollbackOfDependency(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	const services = `services: {db: {BASE, command: %q},
+  web: {BASE, command: %q, healthcheck: {test: [CMD, %q], interval: 1s}, depends_on: {db: {condition: %s}}}}`
+	p.succeeds("", "apply", p.with(services, "sleep 999", "sleep 999", "true", "service_started"))
+	for _, condition := range []string{"service_healthy", "service_started"} {
+		advice := "troupe app rollback /shop/db"
+		if condition == "service_started" {
+			advice += "\n/shop/web: its update continues"
+		}
+		p.fails(advice, "apply", p.with(services, "false", "sleep 998", "false", condition))
+		p.succeeds("(?s)/shop/db: running, 1 of 1.*/shop/web: running, 1 of 1", "app", "rollback", "shop/db")
+		p.succeeds("(?i)nothing to change", "plan", p.with(services, "sleep 999", "sleep 999", "true", "service_started"))
+	}
+}
+
+// The apply that repairs a secret doesn't report the failures that the earlier value has caused.
+func TestComposeRepairedSecret(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	with := func(value string) string {
+		write(t, filepath.Join(p.folder, "key"), value)
+		return p.with(`secrets: {key: {file: ./key}}, services: {web: {BASE, secrets: [key], deploy: {update_config: {order: stop-first}},
+  command: "sh -c 'grep -q good /run/secrets/key && exec sleep 999'"}}`)
+	}
+	p.succeeds("", "apply", with("good"))
+	p.fails("troupe secret rollback /?shop/key", "apply", with("bad"))
+	p.succeeds("app /shop/web: running", "apply", with("good"))
+	p.succeeds("^good$", "exec", "shop/web", "--", "cat", "/run/secrets/key")
+}
+
+// A forced stop doesn't wait for a migration, and the start of a service includes its dependencies. With the pull policy
+// always, apply fails if the registry does.
+func TestComposeStopDuringMigration(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	const services = `services: {db: {BASE, command: sleep 999, pull_policy: always}, other: {BASE, command: sleep 999},
+  migrate: {BASE, command: %q, depends_on: [db]},
+  web: {BASE, command: %q, depends_on: {migrate: {condition: service_completed_successfully}}}}`
+	p.succeeds("", "apply", p.with(services, "true", "sleep 999"))
+	p.succeeds("", "apply", "--detach", p.with(services, "sleep 999", "sleep 998"))
+	p.await("the release of /shop/migrate is running", "app", "show", "shop/web")
+	p.succeeds("(?s)/shop/web: suspended.*/shop/db: suspended.*aborted the deployment", "app", "stop", "--force", "--group", "shop")
+
+	p.succeeds("(?s)/shop/db: running.*/shop/web: running", "app", "start", "shop/web")
+	p.succeeds("/shop/other +0/0", "app", "list")
+
+	p.succeeds("", "apply", p.with(services, "true", "sleep 999"))
+	p.registryDown.Store(true)
+	p.fails("app /shop/db: keeps its image, because the lookup of its tag failed", "apply", p.with(services, "true", "sleep 999"))
+}
