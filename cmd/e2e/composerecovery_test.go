@@ -115,6 +115,18 @@ func TestComposeStopDuringMigration(t *testing.T) {
 
 	p.succeeds("(?s)/shop/db: running.*/shop/web: running", "app", "start", "shop/web")
 	p.succeeds("/shop/other +0/0", "app", "list")
+	var db, web struct {
+		Tasks []struct{ StagedAt, StartedAt string }
+	}
+	p.marathon.request("GET", "/v2/apps/shop/db/tasks", "", http.StatusOK, &db)
+	p.marathon.request("GET", "/v2/apps/shop/web/tasks", "", http.StatusOK, &web)
+	if web.Tasks[0].StagedAt < db.Tasks[0].StartedAt {
+		t.Errorf("web was launched at %s, before db started at %s", web.Tasks[0].StagedAt, db.Tasks[0].StartedAt)
+	}
+	var runs struct{ Runs []struct{ ID string } }
+	if p.marathon.request("GET", "/v2/runs", "", http.StatusOK, &runs); len(runs.Runs) != 2 {
+		t.Errorf("got the runs %v, want only those of the two applies", runs.Runs)
+	}
 
 	p.succeeds("", "apply", p.with(services, "true", "sleep 999"))
 	p.registryDown.Store(true)

@@ -190,7 +190,7 @@ func newAppStartCommand() *cobra.Command {
 // It skips apps that never had instances, except for the required one.
 func (p marathonAddress) start(command *cobra.Command, members []shownApp, required string) error {
 	ctx := command.Context()
-	var changes []map[string]any
+	var changes, steps []map[string]any
 	for _, app := range members {
 		if app.Instances > 0 || app.computed() {
 			continue
@@ -203,10 +203,12 @@ func (p marathonAddress) start(command *cobra.Command, members []shownApp, requi
 			changes = append(changes, map[string]any{"id": app.ID, "instances": instances})
 		} else if app.ID == required {
 			return fmt.Errorf("no stored version of %s has instances; use `troupe app scale %[1]s 1`", cli.Printable(app.ID))
+		} else if len(found.Definitions) > 0 && IsReleaseStep(found.Definitions[0]) {
+			steps = append(steps, map[string]any{"id": app.ID, "instances": 0})
 		}
 	}
 	if len(changes) > 0 {
-		if err := p.scaleUp(command, changes); err != nil {
+		if err := p.scaleUp(command, changes, steps); err != nil {
 			return cli.ForScripts(err)
 		}
 	}
@@ -224,7 +226,8 @@ func (p marathonAddress) start(command *cobra.Command, members []shownApp, requi
 }
 
 // scaleUp sets the instances of stopped apps, and returns an error if they fail. Their definitions may never have run.
-func (p marathonAddress) scaleUp(command *cobra.Command, changes []map[string]any) (err error) {
+// The release steps don't change or run. They are in the request because Marathon follows only the dependencies of its apps.
+func (p marathonAddress) scaleUp(command *cobra.Command, changes, steps []map[string]any) (err error) {
 	ctx, way, change := command.Context(), p.awaiting(), &Change{}
 	for _, one := range changes {
 		r := &rollout{rollouts: way, out: command.ErrOrStderr(), id: fmt.Sprint(one["id"]), seen: map[string]time.Time{}}
@@ -233,7 +236,7 @@ func (p marathonAddress) scaleUp(command *cobra.Command, changes []map[string]an
 		}
 		change.rollouts = append(change.rollouts, r)
 	}
-	if change.begun, err = p.begin(ctx, "PATCH", "/v2/apps", changes); err != nil {
+	if change.begun, err = p.begin(ctx, "PATCH", "/v2/apps", slices.Concat(changes, steps)); err != nil {
 		return err
 	}
 	for _, r := range change.rollouts {
