@@ -17,6 +17,7 @@ import (
 // Limits for the number and length of reported problems.
 const (
 	mostTroubles    = 100
+	mostOfServices  = 5000 // of frameworks that aren't confined, which serve the apps and jobs of all groups
 	longestText     = 1000
 	mostAffected    = 10
 	longestAffected = 200
@@ -24,18 +25,20 @@ const (
 
 // bounded returns the problems to keep. Those above the limit are only counted in the last one of their kind.
 func bounded(reported []*trouble.Trouble) []*trouble.Trouble {
+	return boundedTo(mostTroubles, reported)
+}
+
+func boundedTo(limit int, reported []*trouble.Trouble) []*trouble.Trouble {
 	if len(reported) == 0 {
 		return nil
 	}
-	kept := min(len(reported), mostTroubles)
+	kept := min(len(reported), limit)
 	cut := make([]*trouble.Trouble, kept)
 	for i, t := range reported[:kept] {
 		t = proto.CloneOf(t) // The sender may be in this process and share the message.
 		t.Kind, t.Text, t.Next = shortened(t.GetKind(), longestAffected), shortened(t.GetText(), longestText), shortened(t.GetNext(), longestText)
-		t.Affected = t.Affected[:min(len(t.Affected), mostAffected)]
-		for i := range t.Affected {
-			t.Affected[i] = shortened(t.Affected[i], longestAffected)
-		}
+		t.Affected, t.Hosts, t.Group = boundedNames(t.Affected), boundedNames(t.Hosts), shortened(t.Group, longestAffected)
+		t.Key, t.Cause, t.Summary, t.Consequences = "", "", "", nil
 		cut[i] = t
 	}
 	for _, t := range reported[kept:] {
@@ -47,6 +50,14 @@ func bounded(reported []*trouble.Trouble) []*trouble.Trouble {
 		}
 	}
 	return cut
+}
+
+func boundedNames(names []string) []string {
+	names = names[:min(len(names), mostAffected)]
+	for i := range names {
+		names[i] = shortened(names[i], longestAffected)
+	}
+	return names
 }
 
 func shortened(text string, most int) string {
@@ -74,8 +85,9 @@ func (m *Master) reportTroubles(from caller, report *wire.ReportTroubles) answer
 	if a := authenticate(f, from); a != accepted {
 		return a
 	}
-	next := bounded(report.GetTroubles())
+	next := boundedTo(mostOfServices, report.GetTroubles())
 	if f.isConfined() {
+		next = bounded(next)
 		attribute(next, f)
 	}
 	if !f.reports || !trouble.Same(f.troubles, next) {

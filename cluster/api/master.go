@@ -74,6 +74,8 @@ type MasterConfig struct {
 	Silent func() map[string]time.Time
 	// IsRevoked reports whether the host of an agent or of a scheduler's instance was revoked; nil: none was.
 	IsRevoked func(hostname string) bool
+	// JoinedAt returns the name of the host that has joined with an IP address, or an empty string; optional.
+	JoinedAt func(ip string) string
 	// Services records connected services; nil: they aren't recorded.
 	Services *operator.Services
 	// Versions returns those of the masters, of the instances of Marathon and Chronos, and of the instances of the given
@@ -191,7 +193,7 @@ func (m *Master) prepare() {
 		},
 	}
 	why := &explain.Handler{View: m.view, Messenger: m.config.Messenger, Allocator: m.config.Allocator, MaxExecutors: m.config.MaxExecutors, Ready: m.ready}
-	m.troubles = &explain.Troubles{Handler: why, Own: m.ownTroubles, Silent: m.config.Silent, IsRevoked: m.config.IsRevoked, Quorum: m.config.Quorum != nil}
+	m.troubles = &explain.Troubles{Handler: why, Own: m.ownTroubles, Silent: m.config.Silent, IsRevoked: m.config.IsRevoked, JoinedAt: m.config.JoinedAt, Quorum: m.config.Quorum != nil}
 }
 
 // logFile returns the attachment for the log, if it is a file.

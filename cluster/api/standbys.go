@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"net"
 	"net/url"
 	"strings"
@@ -13,6 +14,9 @@ import (
 
 // standbyDelay is the time after the subscription of a service in which all of its instances have contacted the master.
 const standbyDelay = 3 * time.Second
+
+// Problems returns all problems of the cluster with their keys and causes, most severe first.
+func (m *Master) Problems(ctx context.Context) []*trouble.Trouble { return m.troubles.All(ctx) }
 
 // ownTroubles returns the problems that this master's node has found, and missing standbys.
 func (m *Master) ownTroubles() (all []*trouble.Trouble) {

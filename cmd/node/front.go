@@ -83,6 +83,7 @@ func (f *front) renew(t *term, services *operator.Services, panicked alarm) (*op
 		Services: services, Versions: f.versions, Masters: f.masters, CheckRegistry: registrar.Check,
 		Secrets:   secrets,
 		IsRevoked: func(hostname string) bool { return f.hosts.isRevoked(hostname) && !f.runsMaster(hostname) },
+		JoinedAt:  f.hosts.nameAt,
 		Silent:    func() map[string]time.Time { return f.node.transport.Silent(unusualSilence) },
 	}
 	if own, ok := f.agreement.(*ownQuorum); ok {

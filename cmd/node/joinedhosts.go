@@ -191,6 +191,20 @@ func (h *joinedHosts) isRevoked(hostname string) (revoked bool) {
 	return revoked
 }
 
+// nameAt returns the name of the host that has last joined from an IP address, or an empty string.
+func (h *joinedHosts) nameAt(ip string) string {
+	if h == nil || h.all.Load() == nil {
+		return ""
+	}
+	var last *local.JoinedHost
+	for _, host := range *h.all.Load() {
+		if host.Address == ip && host.Joined >= last.GetJoined() {
+			last = host
+		}
+	}
+	return last.GetHostname()
+}
+
 // runsMaster reports whether this master or another one of its quorum has an address, which a revoked host may have had before.
 func (f *front) runsMaster(ip string) bool {
 	addresses := []string{f.node.Address()}

@@ -83,7 +83,7 @@ func MasterOutside(address, problem string, severity Severity) *Trouble {
 	host, _, _ := net.SplitHostPort(address)
 	short, command := OnHost(problem)
 	return &Trouble{
-		Kind: KindMasterOutside, Severity: severity, Text: "master " + address + " can't participate: " + short, Next: cmp.Or(From(command, host), "troupe masters"),
+		Kind: KindMasterOutside, Hosts: []string{host}, Severity: severity, Text: "master " + address + " can't participate: " + short, Next: cmp.Or(From(command, host), "troupe masters"),
 	}
 }
 

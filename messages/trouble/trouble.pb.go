@@ -139,7 +139,19 @@ type Trouble struct {
 	// The resource that is missing in offers, such as "cpus"; empty for other problems.
 	Lacks string `protobuf:"bytes,8,opt,name=lacks" json:"lacks,omitempty"`
 	// Number of further problems of this kind that the sender doesn't list.
-	Others        uint32 `protobuf:"varint,9,opt,name=others" json:"others,omitempty"`
+	Others uint32 `protobuf:"varint,9,opt,name=others" json:"others,omitempty"`
+	// Hosts that have the problem, or whose loss has caused it.
+	Hosts []string `protobuf:"bytes,10,rep,name=hosts" json:"hosts,omitempty"`
+	// Identifies the problem while it lasts, even if its kind or text changes, such as "agent host2".
+	Key string `protobuf:"bytes,11,opt,name=key" json:"key,omitempty"`
+	// Key of the problem that causes this one; its own key if there is none.
+	Cause string `protobuf:"bytes,12,opt,name=cause" json:"cause,omitempty"`
+	// Group of the affected app, job or framework; empty for problems of the cluster.
+	Group string `protobuf:"bytes,13,opt,name=group" json:"group,omitempty"`
+	// The text without output of tasks, which may contain passwords.
+	Summary string `protobuf:"bytes,14,opt,name=summary" json:"summary,omitempty"`
+	// Other problems with this cause; only in a list with one entry for each cause.
+	Consequences  []*Trouble `protobuf:"bytes,15,rep,name=consequences" json:"consequences,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -237,13 +249,55 @@ func (x *Trouble) GetOthers() uint32 {
 	return 0
 }
 
+func (x *Trouble) GetHosts() []string {
+	if x != nil {
+		return x.Hosts
+	}
+	return nil
+}
+
+func (x *Trouble) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Trouble) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *Trouble) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *Trouble) GetSummary() string {
+	if x != nil {
+		return x.Summary
+	}
+	return ""
+}
+
+func (x *Trouble) GetConsequences() []*Trouble {
+	if x != nil {
+		return x.Consequences
+	}
+	return nil
+}
+
 var File_trouble_trouble_proto protoreflect.FileDescriptor
 
 const file_trouble_trouble_proto_rawDesc = "" +
 	"\n" +
 	"\x15trouble/trouble.proto\x12\x0etroupe.trouble\"?\n" +
 	"\bTroubles\x123\n" +
-	"\btroubles\x18\x01 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\"\x82\x02\n" +
+	"\btroubles\x18\x01 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\"\xad\x03\n" +
 	"\aTrouble\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x124\n" +
 	"\bseverity\x18\x02 \x01(\x0e2\x18.troupe.trouble.SeverityR\bseverity\x12\x12\n" +
@@ -253,7 +307,14 @@ const file_trouble_trouble_proto_rawDesc = "" +
 	"\x0eaffected_count\x18\x06 \x01(\rR\raffectedCount\x12\x12\n" +
 	"\x04next\x18\a \x01(\tR\x04next\x12\x14\n" +
 	"\x05lacks\x18\b \x01(\tR\x05lacks\x12\x16\n" +
-	"\x06others\x18\t \x01(\rR\x06others*K\n" +
+	"\x06others\x18\t \x01(\rR\x06others\x12\x14\n" +
+	"\x05hosts\x18\n" +
+	" \x03(\tR\x05hosts\x12\x10\n" +
+	"\x03key\x18\v \x01(\tR\x03key\x12\x14\n" +
+	"\x05cause\x18\f \x01(\tR\x05cause\x12\x14\n" +
+	"\x05group\x18\r \x01(\tR\x05group\x12\x18\n" +
+	"\asummary\x18\x0e \x01(\tR\asummary\x12;\n" +
+	"\fconsequences\x18\x0f \x03(\v2\x17.troupe.trouble.TroubleR\fconsequences*K\n" +
 	"\bSeverity\x12\x18\n" +
 	"\x14SEVERITY_UNSPECIFIED\x10\x00\x12\n" +
 	"\n" +
@@ -283,11 +344,12 @@ var file_trouble_trouble_proto_goTypes = []any{
 var file_trouble_trouble_proto_depIdxs = []int32{
 	2, // 0: troupe.trouble.Troubles.troubles:type_name -> troupe.trouble.Trouble
 	0, // 1: troupe.trouble.Trouble.severity:type_name -> troupe.trouble.Severity
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	2, // 2: troupe.trouble.Trouble.consequences:type_name -> troupe.trouble.Trouble
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_trouble_trouble_proto_init() }

@@ -31,6 +31,9 @@ func (c *Chronos) findTroubles(s *framework.Session) (found []*trouble.Trouble) 
 		}
 		if one != nil {
 			one.Affected, one.AffectedCount = []string{"job " + name}, 1
+			if group := j.record.Job.Group(); group != "/" {
+				one.Group = group
+			}
 			found = append(found, one)
 		}
 	}

@@ -204,6 +204,7 @@ type snapshot struct {
 	silent                map[string]time.Time    // nodes, by address
 	failedStart           func(host string, lost time.Time) string
 	isRevoked             func(hostname string) bool
+	joinedAt              func(ip string) string
 	quorum                bool               // the masters have a built-in one
 	agentsOnHost          map[string]int     // filled by the first call of argumentFor
 	newestOnHost          map[string]float64 // time of the last registration; filled by the first call of hasSuccessor

@@ -22,6 +22,9 @@ func NetworkTroubles(network *routing.Network) (found []*trouble.Trouble) {
 		for _, host := range hosts[:min(len(hosts), listedHosts)] {
 			one.Affected = append(one.Affected, "agent "+host)
 		}
+		if len(hosts) > 0 {
+			one.Next = trouble.From(next, hosts[0])
+		}
 		found = append(found, one)
 	}
 	blocked, narrow := map[string][]string{}, map[string][]string{} // hostnames of the senders, by the receiver's ID

@@ -1,71 +1,92 @@
 package explain
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
-// manyAlike is the number of apps or jobs with the same cause from which they share one trouble.
+// absences are the kinds that the loss of a host causes. The earliest kind in this list stands for the host.
+var absences = []string{
+	"agent_unreachable", "agent_disconnected", "agent_missing", "master_missing", "zookeeper_server",
+	"framework_gone", "instance_missing", "dns_gone", "balancer_gone", "api_unreachable",
+}
+
+// assignCauses sets the causes of troubles that have their keys.
+func assignCauses(all []*trouble.Trouble) {
+	lost := map[string]*trouble.Trouble{} // by host
+	for _, one := range all {
+		one.Cause = one.Key
+		if rank := slices.Index(absences, one.Kind); rank >= 0 && len(one.Hosts) == 1 {
+			if known := lost[one.Hosts[0]]; known == nil || rank < slices.Index(absences, known.Kind) {
+				lost[one.Hosts[0]] = one
+			}
+		}
+	}
+	var rest []*trouble.Trouble
+	for _, one := range all {
+		if cause := lostHostOf(one, lost); cause != nil {
+			one.Cause = cause.Key
+		} else {
+			rest = append(rest, one)
+		}
+	}
+	shareCauses(rest)
+	causes := map[string]string{} // of the apps that can't run
+	for _, one := range all {
+		if slices.Contains(outages, one.Kind) && len(one.Affected) == 1 {
+			causes[one.Affected[0]] = one.Cause
+		}
+	}
+	for _, one := range rest {
+		if cause := causes[strings.Join(one.Affected, "")]; cause != "" && slices.Contains(followOutages, one.Kind) {
+			one.Cause = cause
+		}
+	}
+}
+
+// followOutages are the kinds that an app has because its instances don't run.
+var followOutages = []string{"domain_unserved", "autoscale_no_data"}
+
+// lostHostOf returns the trouble that stands for a lost host, if this loss explains one. Work only depends on agents.
+func lostHostOf(one *trouble.Trouble, lost map[string]*trouble.Trouble) *trouble.Trouble {
+	isAbsence := slices.Contains(absences, one.Kind)
+	for _, host := range one.Hosts {
+		cause := lost[host]
+		if cause != nil && (isAbsence && len(one.Hosts) == 1 || layerOf(one) == workLayer && layerOf(cause) == agentsLayer) {
+			return cause
+		}
+	}
+	return nil
+}
+
+// manyAlike is the number of apps or jobs with the same problem from which they share a cause.
 const manyAlike = 3
 
-// lastHost is the part of a failure's text that differs although the cause is the same.
-var lastHost = pattern.Of(`, last on \S+: `)
+// ownDetails are the parts of a text that differ although the cause is the same.
+var ownDetails = pattern.Of(`, last on \S+: |; its deployment is waiting| \d+ of \d+ `)
 
-// sameCause is what the troubles of apps or jobs have in common if their texts differ only in the names.
-type sameCause struct {
-	kind, text string
-	severity   trouble.Severity
-}
-
-// causeOf returns false if a trouble isn't about a single app or job.
-func causeOf(one *trouble.Trouble) (sameCause, bool) {
-	if len(one.Affected) != 1 || one.AffectedCount != 1 {
-		return sameCause{}, false
-	}
-	noun, _, _ := strings.Cut(one.Affected[0], " ")
-	before, after, isNamed := strings.Cut(one.Text, one.Affected[0]+" ")
-	text := before + noun + " " + lastHost().ReplaceAllString(after, ": ")
-	return sameCause{one.Kind, text, one.Severity}, isNamed && (noun == "app" || noun == "job")
-}
-
-// byCause keeps only the first trouble of many apps or jobs with the same cause, and adds the others to those that it
-// affects. These troubles are also returned as shared.
-func byCause(sorted []*trouble.Trouble) (all, shared []*trouble.Trouble) {
-	total := map[sameCause]int{}
-	for _, one := range sorted {
-		if c, ok := causeOf(one); ok {
-			total[c]++
+// shareCauses gives one cause to many apps or jobs whose texts differ only in the names.
+func shareCauses(all []*trouble.Trouble) {
+	alike := map[string][]*trouble.Trouble{}
+	for _, one := range all {
+		if len(one.Affected) != 1 || one.AffectedCount != 1 {
+			continue
 		}
-	}
-	firsts := map[sameCause]*trouble.Trouble{}
-	for _, one := range sorted {
-		c, ok := causeOf(one)
-		first := firsts[c]
-		switch {
-		case !ok || total[c] < manyAlike:
-			all = append(all, one)
-		case first == nil:
-			firsts[c], all, shared = one, append(all, one), append(shared, one)
-		default:
-			first.AffectedCount++
-			first.Others += one.Others
-			if len(first.Affected) < mostOfKind {
-				first.Affected = append(first.Affected, one.Affected...)
-			}
-			if one.Since > 0 && (first.Since == 0 || one.Since < first.Since) {
-				first.Since = one.Since
-			}
-		}
-	}
-	return all, shared
-}
-
-// mentionOthers completes the texts of the shared troubles of byCause.
-func mentionOthers(shared []*trouble.Trouble) {
-	for _, one := range shared {
 		noun, _, _ := strings.Cut(one.Affected[0], " ")
-		one.Text += "; " + count(int(one.AffectedCount)-1, "more "+noun) + " have the same problem"
+		if before, after, isNamed := strings.Cut(one.Text, one.Affected[0]+" "); isNamed && (noun == "app" || noun == "job") {
+			text := one.Kind + before + noun + ownDetails().ReplaceAllString(after, "")
+			alike[text] = append(alike[text], one)
+		}
+	}
+	for _, same := range alike {
+		if len(same) >= manyAlike {
+			first := slices.MinFunc(same, func(a, b *trouble.Trouble) int { return strings.Compare(a.Key, b.Key) })
+			for _, one := range same {
+				one.Cause = first.Key
+			}
+		}
 	}
 }

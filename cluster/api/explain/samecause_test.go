@@ -2,37 +2,99 @@ package explain
 
 import (
 	"fmt"
-	"slices"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/troupe-project/troupe/messages/local"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
-func TestAppsWithSameCauseShareTrouble(t *testing.T) {
-	failing := func(n int, message string) *trouble.Trouble {
-		app := fmt.Sprint("app /web-", n)
-		return &trouble.Trouble{
-			Kind: "app_failing", Since: float64(100 - n), Affected: []string{app}, AffectedCount: 1,
-			Text: fmt.Sprintf("marathon: %s fails repeatedly, last on host-%d: %s", app, n, message),
+func appTrouble(kind, id, text string, hosts ...string) *trouble.Trouble {
+	return &trouble.Trouble{
+		Kind: kind, Severity: trouble.Severity_CRITICAL, Affected: []string{"app " + id}, AffectedCount: 1, Text: "app " + id + " " + text, Hosts: hosts,
+	}
+}
+
+// outline lists the keys of the causes with those of their consequences.
+func outline(folded []*trouble.Trouble) (text string) {
+	for _, one := range folded {
+		text += fmt.Sprintf("%v %s\n", one.Severity, one.Key)
+		for _, consequence := range one.Consequences {
+			text += "  " + consequence.Key + "\n"
 		}
 	}
-	sorted := []*trouble.Trouble{{Kind: "no_leader", Text: "no master leads"}, failing(50, "out of memory")}
-	for n := range 30 {
-		sorted = append(sorted, failing(n, "no such image"))
+	return text
+}
+
+func TestAppsWithSameCauseShareEntry(t *testing.T) {
+	marathon := reporting("marathon")
+	marathon.Troubles = []*trouble.Trouble{appTrouble("app_failing", "/db", "fails repeatedly, last on h1: out of memory")}
+	for n := range 300 {
+		marathon.Troubles = append(marathon.Troubles, appTrouble("app_failing", fmt.Sprint("/shop/web-", n), fmt.Sprintf("fails repeatedly, last on h%d: no such image", n)))
 	}
-	all, shared := byCause(append(sorted, failing(51, "out of memory")))
-	mentionOthers(shared)
-	var got []string
+	w := newWorld(t, marathon)
+	w.troubles(led)
+	folded := shortened(trouble.Fold((&Handler{View: w.view}).snapshot(nil).everyTrouble(night)))
+	if got := outline(folded); got != "CRITICAL marathon: app /db\nCRITICAL marathon: app /shop/web-0\n" {
+		t.Fatalf("got\n%s", got)
+	}
+	shared := folded[1]
+	if shared.AffectedCount != 300 || shared.Group != "/shop" || !strings.HasSuffix(shared.Text, "no such image; 299 more apps have the same problem") {
+		t.Errorf("got %v", shared)
+	}
+}
+
+func TestLostHostIsOneEntry(t *testing.T) {
+	marathon := reporting("marathon")
+	marathon.Troubles = []*trouble.Trouble{
+		appTrouble(kindWaits, "/shop/db", "is waiting", "h2"), appTrouble("domain_unserved", "/shop/db", "has no instance"), appTrouble(kindWaits, "/large", "is waiting"),
+		{Kind: "balancer_gone", Severity: trouble.Severity_WARNING, Next: "ssh h2 journalctl"},
+	}
+	w := newWorld(t, marathon, &local.AgentForgotten{AgentId: &mesos.AgentID{Value: new("S2")}, Reason: local.AgentForgotten_UNREACHABLE, Hostname: "h2", UnreachableTime: since(time.Hour)})
+	w.troubles(led)
+	h := &Troubles{Handler: &Handler{View: w.view}, JoinedAt: func(ip string) string { return map[string]string{"10.0.0.2": "h2"}[ip] }, Own: func() []*trouble.Trouble {
+		return []*trouble.Trouble{
+			{Kind: "master_missing", Severity: trouble.Severity_WARNING, Next: "ssh 10.0.0.2 systemctl status troupe-master"},
+			{Kind: "dns_gone", Severity: trouble.Severity_WARNING, Next: "ssh 10.0.0.3 systemctl status troupe-dns"},
+		}
+	}}
+	all := h.visibleSnapshot(nil).everyTrouble(night)
+	want := `CRITICAL agent h2
+  marathon: app /shop/db
+  marathon: domain_unserved app /shop/db
+  master_missing h2
+  marathon: balancer_gone h2
+CRITICAL marathon: app /large
+WARNING dns_gone 10.0.0.3
+`
+	if got := outline(trouble.Fold(all)); got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+	var ofGroup []*trouble.Trouble
 	for _, one := range all {
-		got = append(got, fmt.Sprintf("%s (%d of %d, since %v)", one.Text, len(one.Affected), one.AffectedCount, one.Since))
+		if one.Group == "/shop" {
+			ofGroup = append(ofGroup, one)
+		}
 	}
-	want := []string{
-		"no master leads (0 of 0, since 0)",
-		"marathon: app /web-50 fails repeatedly, last on host-50: out of memory (1 of 1, since 50)",
-		"marathon: app /web-0 fails repeatedly, last on host-0: no such image; 29 more apps have the same problem (10 of 30, since 71)",
-		"marathon: app /web-51 fails repeatedly, last on host-51: out of memory (1 of 1, since 49)",
+	if folded := trouble.Fold(ofGroup); len(folded) != 1 || folded[0].Cause != "marathon: app /shop/db" || len(folded[0].Consequences) != 1 {
+		t.Errorf("the group gets %v", folded)
 	}
-	if !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+}
+
+func TestSummariesHaveNoOutput(t *testing.T) {
+	for text, want := range map[string]string{
+		"app /a fails repeatedly, last on h1: Command exited with status 3: password\nsecret":  "app /a fails repeatedly, last on h1: Command exited with status 3",
+		"job j has failed, last on h1: password; it is now disabled":                           "job j has failed, last on h1",
+		"app /a has 0 of 1 instances ready, because its health check fails: password":          "app /a has 0 of 1 instances ready, because its health check fails",
+		"task t of f has failed 2 times: it failed: password":                                  "task t of f has failed 2 times",
+		"all tasks of f fail, 3 so far; the last one: password":                                "all tasks of f fail, 3 so far",
+		`a deployer's framework in /shop reports: "password, last on h1: Command exited with"`: "a deployer's framework in /shop reports a problem",
+		"app /a is waiting: no agent has enough free CPUs":                                     "app /a is waiting: no agent has enough free CPUs",
+	} {
+		if got := withoutOutput(&trouble.Trouble{Text: text}); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/units"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -107,6 +108,7 @@ func unreachableAgents(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 		}
 		if s.hasSuccessor(lost) {
 			problem.Text, problem.Next = problem.Text+"; its host has registered with another ID", command("why", id)
+			problem.Hosts = []string{id} // The host isn't lost.
 		} else {
 			s.explainAbsence(problem, id, lost.Hostname)
 		}
@@ -162,6 +164,7 @@ func (s *snapshot) agentsThat(meant func(*view.Agent) bool, describe func(*view.
 			suffering = s.tasksByAgent(func(f *view.Framework) []*view.Task { return f.Tasks })
 		}
 		one := describe(a)
+		one.Hosts = []string{hostOf(a)}
 		one.Next = cmp.Or(one.Next, command("why", s.argumentFor(a)))
 		found = append(found, suffering[a.ID()].addAffectedTasks(one))
 	}
@@ -185,9 +188,7 @@ func (s *snapshot) argumentFor(a *view.Agent) string {
 
 func disconnectedAgents(s *snapshot, _ time.Time) []*trouble.Trouble {
 	quietSince := func(a *view.Agent) time.Time {
-		_, address, _ := strings.Cut(a.Fact.Pid, "@")
-		address, _, _ = strings.Cut(address, "#")
-		return s.silent[address]
+		return s.silent[addressOf(a)]
 	}
 	return s.agentsThat(func(a *view.Agent) bool { return !a.Fact.Connected || !quietSince(a).IsZero() }, func(a *view.Agent) *trouble.Trouble {
 		since := s.view.Away(a.ID())
@@ -239,7 +240,7 @@ func downMachines(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		}
 		host := machineName(machine.GetId())
 		down := &trouble.Trouble{
-			Kind: "agent_down", Severity: trouble.Severity_NOTICE, Next: command("maintenance", "stop", host),
+			Kind: "agent_down", Hosts: []string{host}, Severity: trouble.Severity_NOTICE, Next: command("maintenance", "stop", host),
 			Text: "agent " + host + " is down for maintenance and gets no tasks",
 		}
 		window := machine.GetUnavailability()
@@ -282,6 +283,10 @@ func reportedByAgents(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 		for _, reported := range a.Fact.Troubles {
 			reported = proto.CloneOf(reported)
 			reported.Text, reported.Next = "agent "+hostOf(a)+": "+reported.Text, trouble.From(reported.Next, hostOf(a))
+			reported.Key, reported.Hosts, reported.Group = "", []string{hostOf(a)}, ""
+			if len(reported.Affected) > 0 {
+				reported.Key = "agent " + hostOf(a) + ": "
+			}
 			found = append(found, reported)
 			if reported.Kind == kindClock {
 				wrongClocks++
@@ -331,7 +336,7 @@ func missingFrameworks(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 		}
 		name := nameOfFramework(f)
 		gone := &trouble.Trouble{
-			Kind: "framework_gone", Severity: trouble.Severity_CRITICAL, Since: inSeconds(s.view.Away(f.ID())), Next: command("why", name),
+			Kind: "framework_gone", Key: name + ": ", Severity: trouble.Severity_CRITICAL, Since: inSeconds(s.view.Away(f.ID())), Next: command("why", name),
 			Text: "framework " + name + " is disconnected",
 		}
 		if info := f.Fact.Framework; cause != "" {
@@ -368,7 +373,7 @@ func crashingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 			continue
 		}
 		crashing := &trouble.Trouble{
-			Kind: "framework_restarts", Severity: trouble.Severity_WARNING, Since: inSeconds(first), Next: command("why", nameOfFramework(f)),
+			Kind: "framework_restarts", Key: nameOfFramework(f) + ": ", Severity: trouble.Severity_WARNING, Since: inSeconds(first), Next: command("why", nameOfFramework(f)),
 			Text: fmt.Sprintf("framework %s keeps losing its connection, at least %d times so far; it may be crashing", nameOfFramework(f), len(recent)),
 		}
 		if info.GetHostname() != "" {
@@ -396,7 +401,7 @@ func reportedByFrameworks(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 		for _, reported := range f.Fact.Troubles {
 			words := reportedText(f, reported)
 			reported = proto.CloneOf(reported)
-			reported.Text = words
+			reported.Text, reported.Key, reported.Group = words, nameOfFramework(f)+": ", groupOf(f, reported)
 			found = append(found, reported)
 		}
 	}
@@ -445,7 +450,8 @@ func failingTasks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		for _, name := range names {
 			if failed := byName[name]; len(failed.times) >= manyFailures && !failed.recovered(f, now) {
 				found = append(found, newAffected([]*view.Task{failed.last}, f).addAffectedTasks(&trouble.Trouble{
-					Kind: "task_failing", Since: slices.Min(failed.times), Next: command("cat", failed.last.GetTaskId().GetValue(), "stderr"),
+					Kind: "task_failing", Key: nameOfFramework(f) + ": " + name + ": ", Group: secrets.FrameworkGroup(f.Fact.Framework),
+					Since: slices.Min(failed.times), Next: command("cat", failed.last.GetTaskId().GetValue(), "stderr"),
 					Text: fmt.Sprintf("task %s of %s has failed %d times: %s", name, nameOfFramework(f), len(failed.times), s.obstacle(failed.last).Text),
 				}))
 			}
@@ -487,7 +493,8 @@ func (s *snapshot) allTasksFail(f *view.Framework, now time.Time) *trouble.Troub
 		}
 	}
 	return newAffected(failed, f).addAffectedTasks(&trouble.Trouble{
-		Kind: "tasks_failing", Since: failed[len(failed)-1].Failure().GetTimestamp(), Next: command("cat", last.GetTaskId().GetValue(), "stderr"),
+		Kind: "tasks_failing", Key: nameOfFramework(f) + ": ", Group: secrets.FrameworkGroup(f.Fact.Framework),
+		Since: failed[len(failed)-1].Failure().GetTimestamp(), Next: command("cat", last.GetTaskId().GetValue(), "stderr"),
 		Text: fmt.Sprintf("all tasks of %s fail, %d so far; the last one: %s", nameOfFramework(f), len(failed), s.obstacle(last).Text),
 	})
 }
@@ -542,7 +549,7 @@ func slowTasks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		}
 		first := slow[0]
 		found = append(found, newAffected(slow, f).addAffectedTasks(&trouble.Trouble{
-			Kind: "task_slow", Severity: trouble.Severity_NOTICE, Since: inSeconds(since), Next: command("why", first.GetTaskId().GetValue()),
+			Kind: "task_slow", Key: nameOfFramework(f) + ": ", Severity: trouble.Severity_NOTICE, Since: inSeconds(since), Next: command("why", first.GetTaskId().GetValue()),
 			Text: fmt.Sprintf("task %s of %s isn't running yet: %s", first.GetName(), nameOfFramework(f), s.obstacle(first).Text),
 		}))
 	}

@@ -23,7 +23,7 @@ import (
 
 // Troubles serves GET /trouble, which Mesos doesn't have. It returns the problems in the cluster, most severe first.
 // The kinds of problems are defined in troublekinds.go. Without a leading master, each master responds with what it
-// knows. With group=cause, many apps or jobs with the same problem share one entry.
+// knows. With group=cause, the problems with one cause share an entry.
 type Troubles struct {
 	*Handler
 	// Own returns problems detected by this master's node, such as a missing ZooKeeper server. Nil: there is no
@@ -34,6 +34,8 @@ type Troubles struct {
 	Silent func() map[string]time.Time
 	// IsRevoked reports whether the host of an agent was revoked. Nil: none was.
 	IsRevoked func(hostname string) bool
+	// JoinedAt returns the name of the host that has joined with an IP address, or an empty string. Nil: none has.
+	JoinedAt func(ip string) string
 	// Quorum is set if the masters have a built-in quorum.
 	Quorum bool
 	// Services is ignored.
@@ -75,7 +77,7 @@ func (t *Troubles) visibleSnapshot(who rights.Set) *snapshot {
 	if t.Silent != nil {
 		s.silent = t.Silent()
 	}
-	s.failedStart, s.isRevoked, s.quorum = t.starts.since, t.IsRevoked, t.Quorum
+	s.failedStart, s.isRevoked, s.joinedAt, s.quorum = t.starts.since, t.IsRevoked, t.JoinedAt, t.Quorum
 	return s
 }
 
@@ -86,18 +88,23 @@ func (t *Troubles) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if t.View.Self().Leader != nil && !t.Ready(w, r) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), timeout)
-	defer cancel()
-	s := t.visibleSnapshot(access.Rights(r))
-	all := s.everyTrouble(time.Now())
-	var shared []*trouble.Trouble
+	all := t.visible(r.Context(), access.Rights(r))
 	if web.Query(r).Get("group") == "cause" {
-		all, shared = byCause(all)
+		all = trouble.Fold(all)
 	}
-	all = shortened(all)
+	web.JSON(w, r, web.NewBody(codec.AppendJSON(nil, &trouble.Troubles{Troubles: shortened(all)})))
+}
+
+// All returns all problems of the cluster with their keys and causes, most severe first. The caller can change them.
+func (t *Troubles) All(ctx context.Context) []*trouble.Trouble { return t.visible(ctx, nil) }
+
+func (t *Troubles) visible(ctx context.Context, who rights.Set) []*trouble.Trouble {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	s := t.visibleSnapshot(who)
+	all := s.everyTrouble(time.Now())
 	t.explainWaiting(ctx, s, all)
-	mentionOthers(shared)
-	web.JSON(w, r, web.NewBody(codec.AppendJSON(nil, &trouble.Troubles{Troubles: all})))
+	return all
 }
 
 // troubles returns the troubles at this time, with a limited number of each kind.
@@ -113,6 +120,8 @@ func (s *snapshot) everyTrouble(now time.Time) []*trouble.Trouble {
 	for _, find := range visible {
 		all = append(all, find(s, now)...)
 	}
+	s.identify(all)
+	assignCauses(all)
 	sortTroubles(all)
 	return all
 }
@@ -145,13 +154,14 @@ func shortened(sorted []*trouble.Trouble) (short []*trouble.Trouble) {
 		}
 		sum := summaries[one.Kind]
 		if sum == nil {
-			sum = &summary{&trouble.Trouble{Kind: one.Kind, Severity: one.Severity, Since: one.Since}, 0}
+			sum = &summary{&trouble.Trouble{Kind: one.Kind, Severity: one.Severity, Since: one.Since, Key: one.Kind, Cause: one.Kind}, 0}
 			summaries[one.Kind] = sum
 			short = append(short, sum.Trouble)
 		}
 		sum.others += others
 		sum.AffectedCount += one.AffectedCount
 		sum.Text = count(sum.others, "more problem") + " of this kind"
+		sum.Summary = sum.Text
 	}
 	return short
 }
@@ -161,36 +171,45 @@ func shortened(sorted []*trouble.Trouble) (short []*trouble.Trouble) {
 func (t *Troubles) explainWaiting(ctx context.Context, s *snapshot, all []*trouble.Trouble) {
 	// Computed only for waiting frameworks, because it adds up the resources of all agents.
 	room := sync.OnceValue(func() room { return s.room(t.View.Roles(s.who)) })
+	byText := map[string]*trouble.Trouble{}
+	for _, one := range all {
+		byText[one.Text] = one
+	}
 	for _, f := range s.registered {
+		known := map[[2]string]shortage{}
 		for _, reported := range f.Fact.Troubles {
-			if reported.Kind != kindNoOffers && reported.Kind != kindWaits && reported.Lacks == "" {
+			one := byText[reportedText(f, reported)]
+			if one == nil || reported.Kind != kindNoOffers && reported.Kind != kindWaits && reported.Lacks == "" {
 				continue
 			}
-			at := slices.IndexFunc(all, func(one *trouble.Trouble) bool {
-				return one.Kind == reported.Kind && one.Text == reportedText(f, reported)
-			})
-			if at < 0 {
-				continue
+			need := [2]string{reported.Kind, reported.Lacks}
+			if _, isKnown := known[need]; !isKnown {
+				known[need] = t.shortageOf(ctx, s, room(), f, reported)
 			}
-			if quota := cmp.Or(room().limitInTheWay(f, reported.Lacks), room().guaranteeInTheWay(f, reported.Lacks)); quota != "" {
-				all[at].Text += ": " + quota
-				all[at].Next = command("quota")
-				continue
-			}
-			if reserved, host := s.reservedForOthers(f, reported.Lacks); reserved != nil {
-				all[at].Text += ": " + reserved.Text
-				all[at].Next = command("why", host)
-				continue
-			}
-			if reported.Kind == kindNoOffers && !s.who.SeesOnlyGroups() {
-				if why, err := t.framework(ctx, s, f); err == nil && len(why.Reasons) > 0 {
-					first := slices.MinFunc(why.Reasons, func(a, b *Reason) int { return rank(a.Cause) - rank(b.Cause) })
-					all[at].Text += ": " + first.Text
-					all[at].Next = command("why", nameOfFramework(f))
-				}
+			if why := known[need]; why.text != "" {
+				one.Text, one.Next = one.Text+": "+why.text, why.next
 			}
 		}
 	}
+}
+
+// shortage is the reason why a framework doesn't get a resource, with the next step.
+type shortage struct{ text, next string }
+
+func (t *Troubles) shortageOf(ctx context.Context, s *snapshot, free room, f *view.Framework, waits *trouble.Trouble) shortage {
+	if quota := cmp.Or(free.limitInTheWay(f, waits.Lacks), free.guaranteeInTheWay(f, waits.Lacks)); quota != "" {
+		return shortage{quota, command("quota")}
+	}
+	if reserved, host := s.reservedForOthers(f, waits.Lacks); reserved != nil {
+		return shortage{reserved.Text, command("why", host)}
+	}
+	if waits.Kind == kindNoOffers && !s.who.SeesOnlyGroups() {
+		if why, err := t.framework(ctx, s, f); err == nil && len(why.Reasons) > 0 {
+			first := slices.MinFunc(why.Reasons, func(a, b *Reason) int { return rank(a.Cause) - rank(b.Cause) })
+			return shortage{first.Text, command("why", nameOfFramework(f))}
+		}
+	}
+	return shortage{}
 }
 
 // room contains the free amount of each resource: the total, and the maximum on a single agent.

@@ -9,7 +9,7 @@ import {at, read} from './request.js';
 import {servicesOf} from './services.js';
 import {compare} from './table.js';
 
-/** @typedef {{kind: string, severity: string, text: string, since?: number, affected?: string[], affected_count?: number, next?: string}} Trouble */
+/** @typedef {{kind: string, severity: string, text: string, since?: number, affected?: string[], affected_count?: number, next?: string, consequences?: Trouble[]}} Trouble */
 
 /** @type {Trouble[]|undefined} */
 let found;
@@ -67,24 +67,24 @@ function affectedLink(name, text) {
   return href ? link(href, name) : name;
 }
 
-/** @param {Trouble} trouble */
-function row({severity, text, since, affected = [], affected_count = 0, next}) {
+/** @param {Trouble} trouble @param {boolean} isConsequence */
+function row({severity, text, since, affected = [], affected_count = 0, next}, isConsequence) {
   const [word, kind] = severities[severity] ?? [severity, 'warn'];
-  return h('tr', null,
+  return h('tr', isConsequence ? {class: 'consequence'} : null,
     h('td', null, badge(word, kind)),
-    h('td', null, h('bdi', null, text), affected.length > 0 && h('small', {class: 'hits'}, 'affects ', affected.toSorted(compare).map((name, i) => [i > 0 && ', ', affectedLink(name, text)]), affected_count > affected.length && ` and ${number(affected_count - affected.length)} more`)),
+    h('td', null, isConsequence && h('small', null, 'as a result: '), h('bdi', null, text), affected.length > 0 && h('small', {class: 'hits'}, 'affects ', affected.toSorted(compare).map((name, i) => [i > 0 && ', ', affectedLink(name, text)]), affected_count > affected.length && ` and ${number(affected_count - affected.length)} more`)),
     h('td', {class: 'wide'}, ago(since)),
     h('td', null, next && nextStep(next, text)));
 }
 
 /** Returns the list, or a text if it is empty. With a filter, an empty list is hidden. @param {(trouble: Trouble) => boolean} [chosen] */
 export function troubles(chosen) {
-  const rows = found?.filter(chosen ?? (() => true));
+  const rows = chosen ? found?.filter((one) => chosen(one) || one.consequences?.some(chosen)) : found;
   if (!rows || chosen && rows.length === 0) return null;
   if (rows.length === 0) return h('p', {class: 'states'}, badge('all is well', 'good'));
   return h('section', {'aria-label': 'Problems', 'data-key': 'troubles'},
     h('div', {class: 'heading'}, h('h2', null, 'Problems ', h('span', {class: 'count'}, number(rows.length)))),
     h('div', {class: 'scroll', 'aria-label': 'Problems'}, h('table', {class: 'problems'},
       h('thead', null, h('tr', null, h('th', null, 'Severity'), h('th', null, 'Problem'), h('th', {class: 'wide'}, 'Since'), h('th', null, 'Next step'))),
-      h('tbody', null, rows.map(row)))));
+      h('tbody', null, rows.flatMap((one) => [row(one, false), ...(one.consequences ?? []).map((other) => row(other, true))])))));
 }

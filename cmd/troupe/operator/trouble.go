@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,10 +27,19 @@ func newTroubleCommand() *cobra.Command {
 	master, way := cli.DefineMasterFlags(set), cli.DefineAccessFlags(set)
 	format := defineFormat(set)
 	watch := set.Bool("watch", false, "refresh the list as it changes, until Ctrl-C")
+	failOn := set.String("fail_on", "", "exit with status 2 if a problem has at least this severity: notice, warning or critical")
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		asJSON, err := format()
 		if err != nil {
 			return err
+		}
+		if *failOn != "" {
+			if err := set.OneOf("fail_on", "notice", "warning", "critical"); err != nil {
+				return cli.UsageError{Err: err}
+			}
+			if *watch {
+				return cli.UsageError{Err: errors.New("--fail_on and --watch can't be used together")}
+			}
 		}
 		show := func(ctx context.Context, out io.Writer, colours bool) error {
 			path := "/trouble?group=cause"
@@ -41,16 +51,17 @@ func newTroubleCommand() *cobra.Command {
 				return err
 			}
 			if masters, err := master.Likely(way); err == nil {
-				found.Troubles = slices.Concat(quorumTroubles(survey(ctx, masters), found.Troubles), found.Troubles)
+				found.Troubles = withSurveyed(found.Troubles, quorumTroubles(survey(ctx, masters), found.Troubles))
 			}
 			if asJSON {
-				text, err := protojson.MarshalOptions{Multiline: true, UseProtoNames: true}.Marshal(found)
-				if err == nil {
+				var text []byte
+				if text, err = (protojson.MarshalOptions{Multiline: true, UseProtoNames: true}).Marshal(found); err == nil {
 					_, err = fmt.Fprintln(out, string(text))
 				}
-				return err
+			} else {
+				err = printTroubles(out, found.GetTroubles(), colours)
 			}
-			return printTroubles(out, found.GetTroubles(), colours)
+			return cmp.Or(err, failFrom(*failOn, found.GetTroubles()))
 		}
 		if *watch {
 			return cli.ForScripts(cli.Watch(command.Context(), command.OutOrStdout(), show))
@@ -58,6 +69,32 @@ func newTroubleCommand() *cobra.Command {
 		return cli.ForScripts(show(command.Context(), command.OutOrStdout(), cli.Colours(command.OutOrStdout())))
 	}
 	return command
+}
+
+// withSurveyed adds the problems that the command has found itself, each before the others of its severity.
+func withSurveyed(all, surveyed []*trouble.Trouble) []*trouble.Trouble {
+	for _, one := range slices.Backward(surveyed) {
+		one.Key = strings.TrimSpace(one.Kind + " " + strings.Join(one.Hosts, " "))
+		one.Cause, one.Summary = one.Key, one.Text
+		at := slices.IndexFunc(all, func(other *trouble.Trouble) bool { return other.Severity <= one.Severity })
+		if at < 0 {
+			at = len(all)
+		}
+		all = slices.Insert(all, at, one)
+	}
+	return all
+}
+
+// statusProblems differs from the statuses of a failed query.
+const statusProblems = cli.ExitStatus(2)
+
+// failFrom returns statusProblems if a problem has at least the severity with this name, which can be empty.
+func failFrom(name string, all []*trouble.Trouble) error {
+	limit := trouble.Severity(trouble.Severity_value[strings.ToUpper(name)])
+	if name == "" || !slices.ContainsFunc(all, func(one *trouble.Trouble) bool { return one.Severity >= limit }) {
+		return nil
+	}
+	return statusProblems
 }
 
 // defineFormat defines --output, and --json, its former name. The returned function reports whether to print JSON.
@@ -131,27 +168,34 @@ func printTroubles(out io.Writer, all []*trouble.Trouble, colours bool) error {
 	}
 	var text strings.Builder
 	for _, one := range all {
-		severity := severities[one.GetSeverity()]
-		word := severity.word
-		if colours {
-			word = "\x1b[" + severity.colour + "m" + word + "\x1b[0m"
-		}
-		fmt.Fprintf(&text, "%s: %s", word, cli.Printable(one.GetText()))
-		if since := one.GetSince(); since > 0 {
-			fmt.Fprintf(&text, " (for %s)", cli.Age(since))
-		}
-		text.WriteByte('\n')
-		if names := one.GetAffected(); len(names) > 0 {
-			fmt.Fprintf(&text, "  hits: %s", cli.Printable(strings.Join(names, ", ")))
-			if more := int(one.GetAffectedCount()) - len(names); more > 0 {
-				fmt.Fprintf(&text, ", and %d more", more)
-			}
-			text.WriteByte('\n')
-		}
-		if one.GetNext() != "" {
-			fmt.Fprintf(&text, "  next: %s\n", cli.Printable(one.GetNext()))
+		printTrouble(&text, one, "", colours)
+		for _, consequence := range one.GetConsequences() {
+			printTrouble(&text, consequence, "  - ", colours)
 		}
 	}
 	_, err := io.WriteString(out, text.String())
 	return err
+}
+
+func printTrouble(text *strings.Builder, one *trouble.Trouble, bullet string, colours bool) {
+	severity, indent := severities[one.GetSeverity()], strings.Repeat(" ", len(bullet)+2)
+	word := severity.word
+	if colours {
+		word = "\x1b[" + severity.colour + "m" + word + "\x1b[0m"
+	}
+	fmt.Fprintf(text, "%s%s: %s", bullet, word, cli.Printable(one.GetText()))
+	if since := one.GetSince(); since > 0 {
+		fmt.Fprintf(text, " (for %s)", cli.Age(since))
+	}
+	text.WriteByte('\n')
+	if names := one.GetAffected(); len(names) > 0 {
+		fmt.Fprintf(text, "%shits: %s", indent, cli.Printable(strings.Join(names, ", ")))
+		if more := int(one.GetAffectedCount()) - len(names); more > 0 {
+			fmt.Fprintf(text, ", and %d more", more)
+		}
+		text.WriteByte('\n')
+	}
+	if one.GetNext() != "" {
+		fmt.Fprintf(text, "%snext: %s\n", indent, cli.Printable(one.GetNext()))
+	}
 }
