@@ -127,6 +127,7 @@ type Master struct {
 	toServices http.RoundTripper
 	tickets    expiring.Map[string, *terminal]
 	probes     agentProbes
+	reachable  reachability
 	ports      portTables
 }
 

@@ -264,7 +264,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	stopFollowing := detector.Follow(n.runtime.Messenger(), n.transport, options.Master, self, options.Log)
 	n.atStop(func() error { stopFollowing(); return nil })
 	finders := []finder{endingCertificates(options.TLS), options.unclearAddress, nearFileLimit, n.nearConnectionLimit, hangingDisk(config.WorkDir),
-		fullTemporary(os.TempDir()), deadProxy, options.Network.Guard.Troubles, n.unreachableAddress(options.Place),
+		fillingDisks(dataDirectories(options, config)...), fullTemporary(os.TempDir()), deadProxy, options.Network.Guard.Troubles, n.unreachableAddress(options.Place),
 		wrongClock(toMaster, func() (string, error) { return options.pageOf(handler.Master()) })}
 	if !options.Attended {
 		finders = append(finders, frequentStarts(config.WorkDir, time.Now()))

@@ -141,14 +141,21 @@ func keepStart(before, now []*trouble.Trouble) {
 // finders returns the finders of a master.
 func (f *front) finders() []finder {
 	finders := []finder{endingCertificates(f.options.TLS), f.options.unclearAddress, nearFileLimit, f.node.nearConnectionLimit, f.frequentLeaderChanges, f.rejected.find, f.missingServices, fullTemporary(os.TempDir())}
-	finders = append(finders, f.missingDataKey, f.unprotected, f.node.unreachableAddress(f.options.Place))
+	finders = append(finders, f.missingDataKey, f.unprotected, f.unreachableAPIs, f.node.unreachableAddress(f.options.Place))
 	if _, inZooKeeper := f.agreement.(*Election); !inZooKeeper && f.options.WorkDir != "" {
-		finders = append(finders, fullRegistry(f.options.WorkDir))
+		finders = append(finders, fullRegistry(f.options.WorkDir), fillingDisks(f.options.WorkDir))
 	}
 	if f.agreement != nil {
 		finders = append(finders, f.agreement.finders(f)...)
 	}
 	return finders
+}
+
+func (f *front) unreachableAPIs(ctx context.Context) []*trouble.Trouble {
+	if handler := f.current.Load(); handler != nil {
+		return handler.UnreachableAPIs(ctx)
+	}
+	return nil
 }
 
 const (

@@ -25,6 +25,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/internal/membership"
+	"github.com/troupe-project/troupe/actors/framework/internal/orphans"
 	"github.com/troupe-project/troupe/actors/framework/journal"
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/calls"
@@ -67,6 +68,7 @@ type Chronos struct {
 
 	network  membership.Link
 	troubles framework.TroubleWatch
+	orphans  orphans.Tasks
 	outdated []string // names of jobs that break a current rule; see audit.go
 	changed  bool     // something has changed since the last check for problems
 	// versions are those of the cluster's nodes. They are nil in simulations and offline plans, which allow all features.

@@ -23,6 +23,8 @@ func (c *Chronos) Update(s *framework.Session, status *mesos.TaskStatus) {
 	}
 	if j == nil {
 		c.updateUnknown(s, id, state)
+		c.orphans.Update(s, id, state)
+		c.changed = c.changed || c.orphans.Len() > 0
 		c.settle(s)
 		return
 	}

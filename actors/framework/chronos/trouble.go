@@ -3,6 +3,7 @@ package chronos
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -29,6 +30,9 @@ func (c *Chronos) findTroubles(s *framework.Session) (found []*trouble.Trouble) 
 		if one == nil && !c.learning && c.waiting.Has(name) {
 			one = c.waits(j, now)
 		}
+		if one == nil {
+			one = c.overdue(j, now)
+		}
 		if one != nil {
 			one.Affected, one.AffectedCount = []string{"job " + name}, 1
 			if group := j.record.Job.Group(); group != "/" {
@@ -37,7 +41,46 @@ func (c *Chronos) findTroubles(s *framework.Session) (found []*trouble.Trouble) 
 			found = append(found, one)
 		}
 	}
+	c.changed = c.changed || c.orphans.Len() > 0
+	found = append(found, c.orphans.Troubles(s, func(id string) bool { return c.runs[id] != nil })...)
 	return append(found, c.outdatedTroubles()...)
+}
+
+// overdueTime is how late a run can start before this is reported.
+const overdueTime = 5 * time.Minute
+
+// overdue reports a job that should have started some time ago, whatever the reason is.
+func (c *Chronos) overdue(j *job, now time.Time) *trouble.Trouble {
+	r := j.record
+	c.changed = c.changed || len(r.Runs) > 0 || c.waiting.Has(j.name()) // It can become overdue without an event.
+	isLate := func(due int64) bool { return due != 0 && now.Sub(time.UnixMilli(due)) >= overdueTime }
+	report := func(due int64, reason string, hosts ...string) *trouble.Trouble {
+		return &trouble.Trouble{
+			Kind: "job_overdue", Severity: trouble.Severity_WARNING, Since: float64(due) / 1e3, Hosts: hosts,
+			Text: "job " + j.name() + " is overdue" + reason, Next: "troupe job history " + text.ShellLine(j.name()),
+		}
+	}
+	for _, run := range r.Runs {
+		if run.Started == 0 && run.Unreachable == 0 && isLate(run.Launched) {
+			return report(run.Launched, ": its run on "+run.Host+" hasn't started", run.Host)
+		}
+	}
+	var due int64
+	if !r.Job.Disabled && r.Left != 0 {
+		due = r.Next
+	}
+	for _, wish := range r.Wishes {
+		if at := max(wish.Due, wish.NotBefore); (wish.ByHand || !r.Job.Disabled) && (due == 0 || at < due) {
+			due = at
+		}
+	}
+	switch {
+	case !isLate(due), c.waiting.Has(j.name()) && !c.learning: // It has only just begun to wait; see waits.
+		return nil
+	case len(r.Runs) > 0:
+		return report(due, ": its previous run hasn't finished", strings.Fields(r.Runs[0].Host)...)
+	}
+	return report(due, "")
 }
 
 // failing reports a job that has no retries left since its last success. A job that was disabled by a user is not
@@ -49,9 +92,6 @@ func (j *job) failing(disableAfter int32) *trouble.Trouble {
 		return nil
 	}
 	one := &trouble.Trouble{Kind: "job_failing", Severity: trouble.Severity_WARNING, Next: "troupe job history " + text.ShellLine(job.Name)}
-	if failures > 1 {
-		one.Severity = trouble.Severity_CRITICAL
-	}
 	one.Text = fmt.Sprintf("job %s has failed", job.Name)
 	for i := len(j.record.Past) - 1; i >= 0 && j.record.Past[i].State != mesos.TaskState_TASK_FINISHED.String(); i-- {
 		run := j.record.Past[i]
@@ -80,7 +120,7 @@ func (c *Chronos) waits(j *job, now time.Time) *trouble.Trouble {
 		return nil
 	}
 	one := &trouble.Trouble{
-		Kind: "job_waits", Severity: trouble.Severity_CRITICAL, Since: float64(wish.Due) / 1e3, Lacks: lacking[j.unused],
+		Kind: "job_waits", Severity: trouble.Severity_WARNING, Since: float64(wish.Due) / 1e3, Lacks: lacking[j.unused],
 		Text: "job " + j.name() + " is due but waiting: " + j.unused, Next: "troupe job list",
 	}
 	if j.unused == "" {

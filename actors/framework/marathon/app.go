@@ -33,6 +33,7 @@ type app struct {
 	leaving     *pb.Leaving // the mark of one of its leaving instances; nil if it has none
 	pulls       *pulls      // of its current update
 	rebalancer  rebalancer
+	loss        loss
 }
 
 func newApp(record *pb.AppRecord) *app {

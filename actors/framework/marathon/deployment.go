@@ -25,7 +25,8 @@ type deployment struct {
 
 	releases  map[string]*run // by app ID
 	promotion actors.Timer    // set while the canaries of the current step wait for their automatic promotion
-	failure   *pb.Abort       // aborts it; nil between turns
+	progress  progress
+	failure   *pb.Abort // aborts it; nil between turns
 
 	size int `image:"-"` // of the earlier definitions in the record; 0 until the limits need it
 }

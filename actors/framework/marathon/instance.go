@@ -65,8 +65,7 @@ func (i *instance) isUnreachable() bool {
 // ready reports whether the instance is ready to serve requests: it is running, and has passed its health and readiness
 // checks, if any.
 func (i *instance) ready() bool {
-	return i.runs() && !i.record.GetKilling() && i.record.GetMinRunningTime() == nil && (i.made.healthChecks == 0 || i.healthy()) &&
-		(i.record.GetReadiness() == nil || i.record.GetReadiness().GetReady())
+	return i.serves() && i.record.GetMinRunningTime() == nil
 }
 
 // stale reports whether the instance has an outdated configuration. Definitions that differ only in the number of
@@ -188,6 +187,7 @@ func (m *Marathon) Update(s *framework.Session, status *mesos.TaskStatus) {
 	if !orphaned {
 		status = i.withReachability(s, status)
 		m.noteDeparture(i, status)
+		i.noteLoss(s, status)
 	}
 	m.countUpdate(status.GetState())
 	switch {

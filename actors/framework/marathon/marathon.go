@@ -342,6 +342,7 @@ func (m *Marathon) settle(s *framework.Session) {
 				m.balance(s, a)
 			}
 			m.noteProgress(id)
+			m.noteShortfall(s, id)
 			m.ingress.Reroute(id, m.apps.Get(id).definition())
 		}
 		m.advance(s)

@@ -141,6 +141,9 @@ func (m *Marathon) volumeTroubles(ofApps []*trouble.Trouble) []*trouble.Trouble 
 		}
 		one := &trouble.Trouble{Kind: "volume_unavailable", Severity: trouble.Severity_WARNING, Text: m.problemOf(g), Next: "troupe volume list"}
 		one.Affected = []string{"volume " + g.Name}
+		if g.Host != "" {
+			one.Hosts = []string{g.Host}
+		}
 		disputed := m.volumes.IsDisputed(g)
 		if disputed {
 			one.Severity = trouble.Severity_CRITICAL

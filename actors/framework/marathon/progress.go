@@ -86,8 +86,12 @@ func (m *Marathon) gateTrouble(s *framework.Session, d *deployment, a *app) *tro
 	if since.IsZero() || d.promotion != 0 {
 		return nil
 	}
+	severity := trouble.Severity_NOTICE
+	if s.Now().Sub(since) >= plannedTime {
+		severity = trouble.Severity_WARNING
+	}
 	return &trouble.Trouble{
-		Kind: "deployment_waits", Severity: trouble.Severity_NOTICE, Since: inSeconds(since),
+		Kind: "deployment_waits", Severity: severity, Since: inSeconds(since),
 		Text: fmt.Sprintf("the canaries of app %s are ready and not promoted", id), Next: "troupe app promote " + id,
 	}
 }

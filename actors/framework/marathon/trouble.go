@@ -3,9 +3,11 @@ package marathon
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/internal/orphans"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -18,7 +20,11 @@ type troubles struct {
 	framework.TroubleWatch
 	failing  ordered.Map[string, *failures] // by app ID
 	repeated bool                           // an app has failed again, or has a new problem, since the last check
-	outdated []string                       // IDs of apps that break a current rule; see audit.go
+	short    ordered.Map[string, moment]    // since when apps have lacked ready instances, by ID
+	unserved map[string]moment              // since when a domain hasn't been served, by app ID
+	orphans  orphans.Tasks
+	checked  moment   // time of the last check
+	outdated []string // IDs of apps that break a current rule; see audit.go
 }
 
 // failures counts the failures of an app that were caused by its own instances.
@@ -71,71 +77,116 @@ func (t *troubles) failed(s *framework.Session, i *instance) {
 
 // watchTroubles schedules the next check if there may be problems.
 func (m *Marathon) watchTroubles(s *framework.Session) {
-	m.troubles.Await(s, m.hasWaitingApps() || m.ingress.HasDomains() || m.troubles.repeated || len(m.troubles.outdated) > 0 || m.deployments.Len() > 0 || m.balancers.Incomplete() || m.volumes.Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
+	m.troubles.Await(s, m.troubles.short.Len() > 0 || m.troubles.orphans.Len() > 0 || m.hasWaitingApps() || m.ingress.HasDomains() || m.troubles.repeated || len(m.troubles.outdated) > 0 || m.deployments.Len() > 0 || m.balancers.Incomplete() || m.volumes.Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
 }
 
 func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
-	now := s.Now()
 	m.troubles.repeated = false
-	var found []*trouble.Trouble
-	troubled := map[string]bool{}
+	m.troubles.followClock(momentOf(s.Now()))
+	for d := range m.deployments.Values() {
+		m.measureProgress(s, d)
+	}
+	found := m.appTroubles(s)
+	found = append(found, m.volumeTroubles(found)...)
+	found = append(found, m.autoscaleTroubles()...)
+	found = append(found, m.ingress.Troubles(s.Now())...)
+	found = append(found, m.unservedDomains(s)...)
+	found = append(found, m.missingBalancers(s)...)
+	found = append(found, m.troubles.orphans.Troubles(s, func(id string) bool {
+		return m.instances[id] != nil && !m.instances[id].record.GetSuspended()
+	})...)
+	return append(found, m.outdatedTroubles()...)
+}
+
+// appTroubles returns at most one problem for each app: a known cause, or a symptom if that is more severe.
+func (m *Marathon) appTroubles(s *framework.Session) (found []*trouble.Trouble) {
+	index := map[string]int{}
 	add := func(a *app, one *trouble.Trouble) {
-		if d := m.locks[a.id()]; d != nil && d.open[a.id()] {
+		if one == nil {
+			return
+		}
+		if d := m.locks[a.id()]; d != nil && d.open[a.id()] && one.Kind != "deployment_stuck" {
 			one.Text += "; its deployment is waiting"
 		}
 		one.Affected, one.AffectedCount = []string{"app " + a.id()}, 1
-		troubled[a.id()] = true
-		found = append(found, one)
+		if one.Kind != "app_failing" && one.Severity > trouble.Severity_NOTICE {
+			one.Hosts = m.hostsOf(s, a)
+		}
+		switch at, isKnown := index[a.id()]; {
+		case !isKnown:
+			index[a.id()], found = len(found), append(found, one)
+		case found[at].Severity == trouble.Severity_NOTICE && one.Severity > trouble.Severity_NOTICE:
+			found[at] = one
+		default:
+			found[at].Severity = max(found[at].Severity, one.Severity)
+		}
 	}
 	for id, f := range m.troubles.failing.All() {
-		a := m.apps.Get(id)
-		if a == nil || f.over(s, a) {
+		if a := m.apps.Get(id); a == nil || f.over(s, a) {
 			m.troubles.failing.Delete(id)
-			continue
-		}
-		if last := a.record.GetLastFailure(); f.count > 1 && last != nil {
-			add(a, &trouble.Trouble{
-				Kind: "app_failing", Severity: trouble.Severity_CRITICAL, Since: inSeconds(f.first), Next: "troupe why " + id,
-				Text: fmt.Sprintf("app %s fails repeatedly, last on %s: %s", id, last.GetHost(), cmp.Or(last.GetMessage(), last.GetState())),
-			})
+		} else {
+			add(a, f.trouble(s, a))
 		}
 	}
 	for _, r := range m.roles.All() {
 		for id := range r.waiting.All() {
-			if a := m.apps.Get(id); a != nil && !troubled[id] && a.queue.ready() && now.Sub(a.queue.since) > usualWait {
+			if a := m.apps.Get(id); a != nil && a.queue.ready() && s.Now().Sub(a.queue.since) > usualWait {
 				waits := m.withNetworkRefusal(a, m.waitTrouble(a.queue))
-				waits.Text += a.preemptionText()
+				waits.Severity, waits.Text = min(waits.Severity, m.severityOf(s, a)), waits.Text+a.preemptionText()
 				add(a, waits)
 			}
 		}
 	}
 	for _, d := range m.deployments.All() {
 		for _, id := range sortedKeys(d.open) {
-			if a := m.apps.Get(id); isGate(d.actions[id]) {
-				if waits := m.gateTrouble(s, d, a); waits != nil && !troubled[id] {
-					add(a, waits)
-				}
-				continue
-			}
-			begun, _ := time.Parse(timeFormat, d.record.GetDeployment().GetVersion())
-			if a := m.apps.Get(id); a != nil && !troubled[id] && now.Sub(begun) > usualWait+d.record.GetMinRunningTimes()[id].AsDuration() && len(a.instances) > 0 {
-				waits := &trouble.Trouble{
-					Kind: "deployment_waits", Severity: trouble.Severity_NOTICE, Since: inSeconds(begun), Next: "troupe app show " + id,
-					Text: fmt.Sprintf("app %s has %d of %d instances ready", id, ready(a), a.definition().GetInstances()),
-				}
-				if why := whyNotReady(a); why != "" {
-					waits.Severity, waits.Next = trouble.Severity_WARNING, "troupe why "+id
-					waits.Text += ", because its health check fails: " + why
-				}
-				add(a, waits)
+			if a := m.apps.Get(id); a != nil {
+				add(a, m.deploymentTrouble(s, d, a))
+				add(a, m.stuckTrouble(s, a))
 			}
 		}
 	}
-	found = append(found, m.volumeTroubles(found)...)
-	found = append(found, m.autoscaleTroubles()...)
-	found = append(found, m.ingress.Troubles(now)...)
-	found = append(found, m.missingBalancers(s)...)
-	return append(found, m.outdatedTroubles()...)
+	for id := range m.troubles.short.All() {
+		a := m.apps.Get(id)
+		add(a, m.unreadyTrouble(s, a))
+	}
+	return found
+}
+
+// trouble returns nil unless the failures are repeated. They are critical unless an instance has outlasted them.
+func (f *failures) trouble(s *framework.Session, a *app) *trouble.Trouble {
+	last := a.record.GetLastFailure()
+	if f.count < 2 || last == nil {
+		return nil
+	}
+	one := &trouble.Trouble{
+		Kind: "app_failing", Severity: trouble.Severity_CRITICAL, Since: inSeconds(f.first), Next: "troupe why " + a.id(),
+		Text: fmt.Sprintf("app %s fails repeatedly, last on %s: %s", a.id(), last.GetHost(), cmp.Or(last.GetMessage(), last.GetState())),
+	}
+	if slices.ContainsFunc(a.instances, func(i *instance) bool {
+		return i.serves() && (i.started.time().Before(f.first) || i.started.time().Before(f.last) && i.ranFor(s, wellAgain))
+	}) {
+		one.Severity = trouble.Severity_WARNING
+	}
+	return one
+}
+
+// deploymentTrouble returns what a deployment is waiting for in an app; nil if the wait is short.
+func (m *Marathon) deploymentTrouble(s *framework.Session, d *deployment, a *app) *trouble.Trouble {
+	id := a.id()
+	if isGate(d.actions[id]) {
+		return m.gateTrouble(s, d, a)
+	}
+	if s.Now().Sub(d.begun()) <= usualWait+d.record.GetMinRunningTimes()[id].AsDuration() || len(a.instances) == 0 {
+		return nil
+	}
+	waits := &trouble.Trouble{
+		Kind: "deployment_waits", Severity: trouble.Severity_NOTICE, Since: inSeconds(d.begun()), Next: "troupe app show " + id,
+		Text: "app " + id + " has " + a.readyText(),
+	}
+	if whyNotReady(a) != "" {
+		waits.Severity, waits.Next = m.severityOf(s, a), "troupe why "+id
+	}
+	return waits
 }
 
 // waitTrouble reports why a demand that could use offers is waiting.

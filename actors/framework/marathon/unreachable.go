@@ -139,6 +139,7 @@ func remaining(s *framework.Session, timeout time.Duration, since moment) time.D
 // updateOrphanedTask handles an update of a task that belongs to no app.
 func (m *Marathon) updateOrphanedTask(s *framework.Session, status *mesos.TaskStatus) {
 	id := status.GetTaskId().GetValue()
+	m.troubles.orphans.Update(s, id, status.GetState())
 	switch state := status.GetState(); {
 	case state.IsTerminal():
 		m.sendUnknownTaskEvent(s, status)

@@ -11,6 +11,8 @@ import (
 type affected struct {
 	names []string
 	tasks int
+	// unattended is set if a framework of the tasks doesn't report whether its apps are still available.
+	unattended bool
 }
 
 // mostNamed is the maximum number of listed names.
@@ -26,6 +28,7 @@ func newAffected(tasks []*view.Task, of *view.Framework) *affected {
 
 func (a *affected) add(task *view.Task, of *view.Framework) {
 	a.tasks++
+	a.unattended = a.unattended || !of.Fact.Reports
 	if len(a.names) == mostNamed { // There may be a million more.
 		return
 	}
@@ -34,15 +37,15 @@ func (a *affected) add(task *view.Task, of *view.Framework) {
 	}
 }
 
-// addAffectedTasks adds the tasks to a trouble. If its severity isn't set, it becomes critical with affected tasks, and
-// a warning without.
+// addAffectedTasks adds the tasks to a trouble. If its severity isn't set, it becomes critical if an app may be
+// unavailable without a trouble of its own, and otherwise a warning.
 func (a *affected) addAffectedTasks(t *trouble.Trouble) *trouble.Trouble {
 	if a != nil {
 		t.Affected, t.AffectedCount = a.names, uint32(a.tasks)
 	}
 	if t.Severity == trouble.Severity_SEVERITY_UNSPECIFIED {
 		t.Severity = trouble.Severity_WARNING
-		if t.AffectedCount > 0 {
+		if a != nil && a.unattended {
 			t.Severity = trouble.Severity_CRITICAL
 		}
 	}

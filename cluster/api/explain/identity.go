@@ -39,7 +39,7 @@ func subjectOf(one *trouble.Trouble) string {
 	object := ""
 	if len(one.Affected) > 0 && rank < 0 && one.Kind != "no_balancer" {
 		switch noun, _, _ := strings.Cut(one.Affected[0], " "); noun {
-		case "app", "job", "volume", "agent":
+		case "app", "job", "volume", "agent", "task":
 			object = one.Affected[0]
 		}
 	}

@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -34,6 +35,7 @@ func assignCauses(all []*trouble.Trouble) {
 		}
 	}
 	shareCauses(rest)
+	shareDisks(rest)
 	causes := map[string]string{} // of the apps that can't run
 	for _, one := range all {
 		if slices.Contains(outages, one.Kind) && len(one.Affected) == 1 {
@@ -46,6 +48,36 @@ func assignCauses(all []*trouble.Trouble) {
 		}
 	}
 }
+
+// fullDisks are the kinds that a full disk causes on a host. The earliest kind in this list stands for the disk.
+var fullDisks = []string{"agent_impeded", "registry_full", "disk_filling", "tmp_full"}
+
+// shareDisks gives one cause to the full disks of a host, which its master and its agent both report.
+func shareDisks(all []*trouble.Trouble) {
+	first := map[string]string{} // keys by host
+	for _, kind := range fullDisks {
+		for _, one := range all {
+			if one.Kind == kind && len(one.Hosts) == 1 {
+				one.Cause = cmp.Or(first[one.Hosts[0]], one.Key)
+				first[one.Hosts[0]] = one.Cause
+			}
+		}
+	}
+}
+
+// withoutRemovedHosts omits the services of hosts that an operator has removed. Their agents and masters are reported
+// until they are removed, too.
+func (s *snapshot) withoutRemovedHosts(all []*trouble.Trouble) []*trouble.Trouble {
+	return slices.DeleteFunc(all, func(one *trouble.Trouble) bool {
+		if !slices.Contains(optionalServices, one.Kind) || len(one.Hosts) != 1 {
+			return false
+		}
+		return s.view.WasMarkedGone(one.Hosts[0]) || s.isRevoked != nil && s.isRevoked(one.Hosts[0])
+	})
+}
+
+// optionalServices are the kinds of missing services that a cluster can do without.
+var optionalServices = []string{"instance_missing", "dns_gone", "balancer_gone"}
 
 // followOutages are the kinds that an app has because its instances don't run.
 var followOutages = []string{"domain_unserved", "autoscale_no_data"}

@@ -80,10 +80,21 @@ func (s *snapshot) nextOfMasters() string {
 	return ""
 }
 
-func reportedByNode(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
+// plannedTime is how long a drain or an upgrade is only a notice.
+const plannedTime = time.Hour
+
+func isOverdue(since float64, now time.Time) bool {
+	return since > 0 && now.Sub(atSeconds(since)) >= plannedTime
+}
+
+func reportedByNode(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 	for _, own := range s.own {
 		own = proto.CloneOf(own)
+		if own.Kind == "upgrade_unfinished" && isOverdue(own.Since, now) {
+			own.Severity = trouble.Severity_WARNING
+		}
 		if host := s.self.Master.GetHostname(); strings.HasSuffix(own.Next, trouble.OnThatHost) {
+			own.Key = "master: " // An agent on the same host can have the same problem.
 			own.Text, own.Next = "master "+host+": "+own.Text, trouble.From(own.Next, host)
 		}
 		found = append(found, own)
@@ -211,11 +222,13 @@ func impededAgents(s *snapshot, _ time.Time) []*trouble.Trouble {
 	})
 }
 
-func drainingAgents(s *snapshot, _ time.Time) []*trouble.Trouble {
+func drainingAgents(s *snapshot, now time.Time) []*trouble.Trouble {
 	return s.agentsThat(func(a *view.Agent) bool { return a.Fact.DrainInfo != nil }, func(a *view.Agent) *trouble.Trouble {
 		draining := &trouble.Trouble{Kind: "agent_draining", Severity: trouble.Severity_NOTICE, Since: a.Fact.EstimatedDrainStartTime, Text: "agent " + hostOf(a) + " is being drained"}
 		if a.Fact.DrainInfo.GetState() == mesos.DrainState_DRAINED {
 			draining.Text, draining.Next = "agent "+hostOf(a)+" is drained and gets no tasks", command("reactivate", s.argumentFor(a))
+		} else if isOverdue(draining.Since, now) {
+			draining.Severity, draining.Text = trouble.Severity_WARNING, draining.Text+", and its tasks haven't ended within an hour"
 		}
 		return draining
 	})
@@ -265,7 +278,7 @@ func downMachines(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 func (s *snapshot) waitingWork() (names []string) {
 	for _, f := range s.registered {
 		for _, reported := range f.Fact.Troubles {
-			if f.Fact.Connected && (reported.Kind == kindWaits || reported.Kind == kindNoOffers || reported.Lacks != "") && len(names) < mostNamed {
+			if f.Fact.Connected && reported.Severity != trouble.Severity_NOTICE && (reported.Kind == kindWaits || reported.Kind == kindNoOffers || reported.Lacks != "") && len(names) < mostNamed {
 				names = append(names, cmp.Or(strings.Join(reported.Affected, ", "), nameOfFramework(f)))
 			}
 		}

@@ -121,6 +121,7 @@ func (s *snapshot) everyTrouble(now time.Time) []*trouble.Trouble {
 		all = append(all, find(s, now)...)
 	}
 	s.identify(all)
+	all = s.withoutRemovedHosts(all)
 	assignCauses(all)
 	sortTroubles(all)
 	return all

@@ -185,6 +185,9 @@ func (v *OfMaster) agentForgotten(fact *local.AgentForgotten) {
 	if lost := v.knownAgent(id); lost != nil && v.Lost != nil {
 		v.Lost(lost)
 	}
+	if host := cmp.Or(v.knownAgent(id).GetHostname(), v.unreachable[id].GetHostname()); host != "" && fact.Reason == local.AgentForgotten_GONE {
+		v.goneHosts = append(v.goneHosts[max(0, len(v.goneHosts)-mostGoneHosts):], host)
+	}
 	v.recovering.Delete(id)
 	delete(v.away, id)
 	delete(v.impeded, id)
@@ -199,6 +202,16 @@ func (v *OfMaster) agentForgotten(fact *local.AgentForgotten) {
 		node.changed()
 		v.dropAgent(id, node)
 	}
+}
+
+// mostGoneHosts limits the number of remembered hosts whose agents were marked as gone.
+const mostGoneHosts = 1000
+
+// WasMarkedGone reports whether an operator has marked the agent of a host as gone in this term, and the host has no other one.
+func (v *OfMaster) WasMarkedGone(host string) bool {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	return slices.Contains(v.goneHosts, host) && !slices.ContainsFunc(v.registered(), func(a *Agent) bool { return a.Fact.Agent.GetHostname() == host })
 }
 
 // Agents returns the registered agents, as far as a reader may view them.

@@ -45,6 +45,7 @@ type OfMaster struct {
 	agents            ordered.Map[string, *agentNode] // includes placeholders for agents of which only tasks or offers are known
 	recovering        ordered.Map[string, *local.AgentRecovering]
 	unreachable       map[string]*local.AgentForgotten    // by agent ID
+	goneHosts         []string                            // oldest first
 	away              map[string]time.Time                // times since which agents and frameworks have been disconnected, by ID
 	impeded           map[string]time.Time                // times since which agents can't launch tasks, by ID
 	leaderless        time.Time                           // time since which no leader is known; zero: there is one

@@ -1,0 +1,314 @@
+package marathon
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+// This file finds symptoms, which are problems whatever their cause is: missing instances, deployments without progress
+// and domains that aren't served. It also decides how severe the problems of an app are.
+
+const (
+	// symptomDelay is how long an app can lack ready instances, or a domain can't be served, before this is reported.
+	symptomDelay = time.Minute
+	// stallTime is the time without progress after which a deployment is stuck. An instance has this time to start, in
+	// addition to its grace period.
+	stallTime = 5 * time.Minute
+	// plannedTime is how long planned work gives only notices.
+	plannedTime = time.Hour
+)
+
+// loss describes the last instance that an app has lost.
+type loss struct {
+	at      moment
+	planned bool   // Its agent was drained, or it was moved.
+	host    string // set if it became unreachable
+}
+
+// progress is the best state that a deployment has reached in its current step.
+type progress struct {
+	step  int32
+	score int
+	at    time.Time
+}
+
+// noteLoss records why an instance ends or can't be reached.
+func (i *instance) noteLoss(s *framework.Session, status *mesos.TaskStatus) {
+	lost := loss{at: momentOf(s.Now())}
+	switch {
+	case status.GetState() == mesos.TaskState_TASK_UNREACHABLE:
+		lost.host = i.agent.host
+	case !status.GetState().IsTerminal():
+		return
+	case status.GetReason() == mesos.TaskStatus_REASON_AGENT_DRAINING, i.record.GetLeaving() != nil:
+		lost.planned = true
+	case i.record.GetKilling():
+		return
+	}
+	i.app.loss = lost
+}
+
+// wanted returns the number of instances that should be ready now.
+func (a *app) wanted() int { return int(a.target().GetInstances()) }
+
+// expected is like wanted, but also counts the instances of an app that a later step of its deployment starts.
+func (a *app) expected() int {
+	if a.current().GetInstances() == 0 {
+		return int(a.definition().GetInstances())
+	}
+	return a.wanted()
+}
+
+// followClock keeps the age of shortfalls when the clock is set back.
+func (t *troubles) followClock(now moment) {
+	for id, since := range t.short.All() {
+		if since > now || t.checked > now {
+			t.short.Set(id, min(now, since-max(0, t.checked-now)))
+		}
+	}
+	t.checked = now
+}
+
+// noteShortfall records since when a changed app has fewer ready instances than it should.
+func (m *Marathon) noteShortfall(s *framework.Session, id string) {
+	switch a := m.apps.Get(id); {
+	case a == nil || ready(a) >= a.expected():
+		m.troubles.short.Delete(id)
+	case !m.troubles.short.Has(id):
+		m.troubles.short.Set(id, momentOf(s.Now()))
+	}
+}
+
+// shortSince returns the start of an app's shortfall, or the present time if it has none.
+func (m *Marathon) shortSince(s *framework.Session, a *app) moment {
+	return cmp.Or(m.troubles.short.Get(a.id()), momentOf(s.Now()))
+}
+
+// severityOf returns the severity of missing instances. It is critical only if the app can't be used.
+func (m *Marathon) severityOf(s *framework.Session, a *app) trouble.Severity {
+	isUsable := slices.ContainsFunc(a.instances, (*instance).serves)
+	switch {
+	case m.isPlanned(s, a), m.isStarting(s, a), isUsable && m.isUpdating(s, a):
+		return trouble.Severity_NOTICE
+	case isUsable || a.wanted() == 0:
+		return trouble.Severity_WARNING
+	}
+	return trouble.Severity_CRITICAL
+}
+
+// serves reports whether an instance can be used, although a deployment may still wait for its minimum running time.
+func (i *instance) serves() bool {
+	return i.runs() && !i.record.GetKilling() && (i.made.healthChecks == 0 || i.healthy()) &&
+		(i.record.GetReadiness() == nil || i.record.GetReadiness().GetReady())
+}
+
+// isPlanned reports whether an app lacks instances because of a recent drain, move or preemption.
+func (m *Marathon) isPlanned(s *framework.Session, a *app) bool {
+	since := m.shortSince(s, a)
+	if s.Now().Sub(since.time()) >= plannedTime {
+		return false
+	}
+	if a.loss.at >= since {
+		return a.loss.planned
+	}
+	if a.coverage != nil && a.coverage.uncovered.Len() > 0 {
+		for agent := range a.coverage.uncovered.All() {
+			if !m.isDeactivated(agent) {
+				return false
+			}
+		}
+		return true
+	}
+	last := a.record.GetLastPreemption()
+	return last.GetVictimAppId() == a.id() && parseMoment(last.GetTimestamp()) >= since
+}
+
+// isStarting reports whether all instances that an app lacks are starting within their grace period, or are being replaced.
+func (m *Marathon) isStarting(s *framework.Session, a *app) bool {
+	var grace time.Duration
+	for _, check := range a.current().GetHealthChecks() {
+		grace = max(grace, seconds(check.GetGracePeriodSeconds()))
+	}
+	if isPod(a.current()) {
+		grace = podGracePeriod(a)
+	}
+	short := m.troubles.short.Get(a.id())
+	if short == 0 || s.Now().Sub(short.time()) >= stallTime+grace {
+		return false
+	}
+	expected := 0
+	for _, i := range a.instances {
+		if i.serves() || i.isInTransition(s, grace) {
+			expected++
+		}
+	}
+	return expected >= a.wanted()
+}
+
+func podGracePeriod(a *app) (longest time.Duration) {
+	for _, container := range a.current().GetPod().GetContainers() {
+		longest = max(longest, seconds(float64(container.GetHealthCheck().GetGracePeriodSeconds())))
+	}
+	return longest
+}
+
+func (i *instance) isInTransition(s *framework.Session, grace time.Duration) bool {
+	switch {
+	case i.state == mesos.TaskState_TASK_UNREACHABLE, i.state.IsTerminal(), i.awaitsVolumes():
+		return false
+	case !i.runs(), i.record.GetKilling():
+		return true
+	}
+	for _, result := range i.record.GetHealth() { // any order: this checks whether one exists
+		if !result.GetAlive() && (result.GetFirstSuccess() != "" || i.ranFor(s, grace)) {
+			return false
+		}
+	}
+	return true
+}
+
+// isUpdating reports whether a deployment that makes progress changes an app, which hasn't lost instances by accident.
+func (m *Marathon) isUpdating(s *framework.Session, a *app) bool {
+	d := m.locks[a.id()]
+	return d != nil && d.actions[a.id()] != nil && !d.isStuck(s) && s.Now().Sub(d.begun()) < plannedTime &&
+		(a.loss.at < m.shortSince(s, a) || a.loss.planned)
+}
+
+func (d *deployment) begun() time.Time {
+	return parseMoment(d.record.GetDeployment().GetVersion()).time()
+}
+
+func (d *deployment) isStuck(s *framework.Session) bool {
+	return s.Now().Sub(d.progress.at) >= stallTime
+}
+
+// measureProgress notes whether a deployment is closer to its end than ever before. Instances that start and fail again
+// are therefore no progress.
+func (m *Marathon) measureProgress(s *framework.Session, d *deployment) {
+	now := progress{step: d.record.GetDeployment().GetCurrentStep(), score: -len(d.open), at: s.Now()}
+	for id := range d.actions { // any order: this is a sum
+		a := m.apps.Get(id)
+		if a == nil {
+			continue
+		}
+		now.score -= len(a.unfinishedPulls()) + max(0, len(a.instances)-a.wanted())
+		for _, i := range a.instances {
+			switch {
+			case i.stale(a.definition()):
+				now.score -= 2
+			case i.serves():
+				now.score += 2
+			}
+		}
+	}
+	if best := d.progress; best.at.IsZero() || now.step != best.step || now.score > best.score || now.at.Before(best.at) {
+		d.progress = now
+	}
+}
+
+// stuckTrouble reports an app that a deployment has been waiting for without progress. It returns nil if there is no such
+// deployment, or if the wait is intended.
+func (m *Marathon) stuckTrouble(s *framework.Session, a *app) *trouble.Trouble {
+	d := m.locks[a.id()]
+	if d == nil || !d.open[a.id()] || !d.isStuck(s) || d.isInCanaryStep() && d.record.GetCanariesReadyAt() != "" {
+		return nil
+	}
+	severity := m.severityOf(s, a)
+	if severity == trouble.Severity_NOTICE {
+		return nil
+	}
+	text := fmt.Sprintf("app %s has made no progress in its deployment for %v minutes, and has %s", a.id(), stallTime.Minutes(), a.readyText())
+	if d.actions[a.id()].GetAction() == releaseApplication {
+		text = fmt.Sprintf("the release of app %s hasn't finished after %v minutes", a.id(), stallTime.Minutes())
+	}
+	return &trouble.Trouble{Kind: "deployment_stuck", Severity: severity, Since: inSeconds(d.progress.at), Text: text, Next: "troupe why " + a.id()}
+}
+
+// unreadyTrouble reports an app that has lacked ready instances for some time; nil if it hasn't.
+func (m *Marathon) unreadyTrouble(s *framework.Session, a *app) *trouble.Trouble {
+	since := m.shortSince(s, a).time()
+	if s.Now().Sub(since) < symptomDelay {
+		return nil
+	}
+	one := &trouble.Trouble{
+		Kind: "app_unready", Severity: m.severityOf(s, a), Since: inSeconds(since), Text: "app " + a.id() + " has " + a.readyText(), Next: "troupe why " + a.id(),
+	}
+	if a.wanted() == 0 { // If the earlier step is stuck, that is reported.
+		one.Severity, one.Text = trouble.Severity_NOTICE, one.Text+", and waits for an earlier step of its deployment"
+	}
+	return one
+}
+
+func (a *app) readyText() string {
+	text := fmt.Sprintf("%d of %d instances ready", ready(a), a.expected())
+	if why := whyNotReady(a); why != "" {
+		text += ", because its health check fails: " + why
+	}
+	return text
+}
+
+// hostsOf returns the hosts on which an app has lost instances, or has some that aren't ready.
+func (m *Marathon) hostsOf(s *framework.Session, a *app) (hosts []string) {
+	if a.loss.host != "" && a.loss.at >= m.shortSince(s, a) {
+		hosts = append(hosts, a.loss.host)
+	}
+	for _, i := range a.instances {
+		if !i.serves() && len(hosts) < mostAffected && !slices.Contains(hosts, i.agent.host) {
+			hosts = append(hosts, i.agent.host)
+		}
+	}
+	return hosts
+}
+
+// unservedCauses are the problems of domains that have no trouble of their own.
+var unservedCauses = []string{"domain_taken", "no_ready_instance", "instance_down", "route_pending", "certificate_not_received"}
+
+// unservedDomains reports the first domain of each app whose requests have failed for some time.
+func (m *Marathon) unservedDomains(s *framework.Session) (found []*trouble.Trouble) {
+	before := m.troubles.unserved
+	m.troubles.unserved = map[string]moment{}
+	if !m.ingress.HasDomains() {
+		return nil
+	}
+	for _, a := range m.apps {
+		one := m.unservedDomain(s, a)
+		if one == nil {
+			continue
+		}
+		since := cmp.Or(before[a.id()], momentOf(s.Now()))
+		m.troubles.unserved[a.id()] = since
+		if s.Now().Sub(since.time()) >= symptomDelay {
+			one.Since = inSeconds(since.time())
+			found = append(found, one)
+		}
+	}
+	return found
+}
+
+func (m *Marathon) unservedDomain(s *framework.Session, a *app) *trouble.Trouble {
+	for _, status := range m.ingress.Statuses(s.Now(), a.id(), func(string) string { return "another app" }) {
+		for _, problem := range status.Problems {
+			if !slices.Contains(unservedCauses, problem.Cause) || a.wanted() == 0 {
+				continue
+			}
+			severity := trouble.Severity_WARNING
+			switch hasNone := problem.Cause == "no_ready_instance"; {
+			case hasNone && m.troubles.short.Has(a.id()):
+				severity = m.severityOf(s, a)
+			case hasNone, problem.Cause == "instance_down" && a.wanted() == 1:
+				severity = trouble.Severity_CRITICAL
+			}
+			return &trouble.Trouble{
+				Kind: "domain_unserved", Severity: severity, Text: "domain " + status.Name + " of app " + a.id() + " isn't served: " + problem.Text,
+				Affected: []string{"app " + a.id()}, AffectedCount: 1, Next: "troupe why " + a.id(),
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,128 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/text"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+const (
+	// A disk is reported from fullPercent until it is below relievedPercent again, so that the problem doesn't flap.
+	fullPercent, relievedPercent = 85, 83
+	// criticalPercent is the usage from which writes may fail at any time.
+	criticalPercent = 97
+	// A disk grows steadily if its lowest usage has risen in growthPeriods consecutive periods. Temporary files and single
+	// downloads don't have this effect.
+	growthPeriod  = 5 * time.Minute
+	growthPeriods = 3
+	// forecastTime is how long in advance a growing disk is reported.
+	forecastTime = 24 * time.Hour
+)
+
+// diskUsage is the state of a file system. Space that is reserved for root counts as neither used nor available, as in df.
+type diskUsage struct{ used, available, usedInodes, freeInodes uint64 }
+
+// diskHistory contains the recent usage of a file system.
+type diskHistory struct {
+	lowest []uint64  // used bytes in each period; the last one hasn't ended
+	begun  time.Time // of the last period
+	isFull bool
+}
+
+// dataDirectories returns the directories in which an agent keeps volumes and images.
+func dataDirectories(options AgentOptions, config *local.AgentConfig) []string {
+	directories := []string{config.WorkDir, filepath.Join(config.WorkDir, "volumes"), filepath.Join(config.WorkDir, "images")}
+	if options.Images != nil && options.Images.Dir != "" {
+		directories = append(directories, options.Images.Dir)
+	}
+	for _, resource := range config.GetInfo().GetResources() {
+		source := resource.GetDisk().GetSource()
+		if root := cmp.Or(source.GetMount().GetRoot(), source.GetPath().GetRoot()); filepath.IsAbs(root) {
+			directories = append(directories, root)
+		}
+	}
+	return directories
+}
+
+// fillingDisks reports the file systems of these directories that are almost full, or will be full soon.
+func fillingDisks(directories ...string) finder {
+	histories := map[uint64]*diskHistory{} // by device
+	return func(context.Context) (found []*trouble.Trouble) {
+		var seen []uint64
+		for _, directory := range directories {
+			var file unix.Stat_t
+			var disk unix.Statfs_t
+			if unix.Stat(directory, &file) != nil || unix.Statfs(directory, &disk) != nil || slices.Contains(seen, uint64(file.Dev)) {
+				continue // Other finders report a missing disk.
+			}
+			device, block := uint64(file.Dev), uint64(disk.Bsize)
+			if seen = append(seen, device); histories[device] == nil {
+				histories[device] = &diskHistory{}
+			}
+			usage := diskUsage{(disk.Blocks - disk.Bfree) * block, disk.Bavail * block, disk.Files - disk.Ffree, disk.Ffree}
+			if one := histories[device].check(time.Now(), directory, usage); one != nil {
+				found = append(found, one)
+			}
+		}
+		return found
+	}
+}
+
+// check records the present usage, and returns the problem of the disk, if it has one.
+func (h *diskHistory) check(now time.Time, directory string, usage diskUsage) *trouble.Trouble {
+	h.record(now, usage.used)
+	bytes, inodes := percent(usage.used, usage.available), percent(usage.usedInodes, usage.freeInodes)
+	highest := max(bytes, inodes)
+	h.isFull = highest >= fullPercent || h.isFull && highest >= relievedPercent
+	one := &trouble.Trouble{Kind: "disk_filling", Severity: trouble.Severity_WARNING, Text: fmt.Sprintf("the disk of %s is %d%% full", directory, bytes)}
+	flag := "-h"
+	if h.isFull && inodes > bytes {
+		one.Text, flag = fmt.Sprintf("the disk of %s uses %d%% of its inodes", directory, inodes), "-i"
+	}
+	one.Next = text.ShellLine("df", flag, directory) + trouble.OnThatHost
+	if highest >= criticalPercent {
+		one.Severity = trouble.Severity_CRITICAL
+	}
+	if growth := h.growth(); growth > 0 && usage.available/growth < uint64(forecastTime/growthPeriod) {
+		one.Text += ", and will be full within a day at its present rate"
+	} else if !h.isFull {
+		return nil
+	}
+	return one
+}
+
+func (h *diskHistory) record(now time.Time, used uint64) {
+	if now.Sub(h.begun) >= growthPeriod {
+		h.lowest, h.begun = append(h.lowest[max(0, len(h.lowest)-growthPeriods-1):], used), now
+	}
+	last := &h.lowest[len(h.lowest)-1]
+	*last = min(*last, used)
+}
+
+// growth returns the smallest growth of the last periods in bytes; 0 if the disk doesn't grow steadily.
+func (h *diskHistory) growth() uint64 {
+	if len(h.lowest) < growthPeriods+2 {
+		return 0
+	}
+	steps := make([]uint64, growthPeriods)
+	for n := range steps {
+		steps[n] = h.lowest[n+1] - min(h.lowest[n], h.lowest[n+1])
+	}
+	return slices.Min(steps)
+}
+
+func percent(used, free uint64) int {
+	if used+free == 0 {
+		return 0
+	}
+	return int(100 * float64(used) / float64(used+free))
+}
