@@ -77,6 +77,8 @@ func perform(o *overlay, msg *local.ApplyRegistryOperation) (changed bool, err e
 		return setGrantees(o, op.SetGrantees), nil
 	case *local.ApplyRegistryOperation_SetJoinedHosts:
 		return setJoinedHosts(o, op.SetJoinedHosts), nil
+	case *local.ApplyRegistryOperation_SetAlertEntries:
+		return setAlertEntries(o, op.SetAlertEntries), nil
 	case *local.ApplyRegistryOperation_AdmitAgent:
 		return admitAgent(o, op.AdmitAgent)
 	case *local.ApplyRegistryOperation_UpdateAgent:

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -119,6 +120,8 @@ func decodeEntry(registry *local.Registry, key string, value []byte) error {
 		return decode(value, &local.Grantee{})
 	case prefixJoinedHost:
 		return decode(value, &local.JoinedHost{})
+	case prefixAlert:
+		return decode(value, &alerts.Record{})
 	case prefixAgent:
 		return decodeInto(&registry.Agents, &local.RegisteredAgent{}, value)
 	case prefixUnreachable:

@@ -96,6 +96,8 @@ func (r *Registrar) Receive(ctx actors.Context, msg actors.Message) {
 		r.listServices(ctx)
 	case *local.ListGrantees:
 		r.listGrantees(ctx)
+	case *local.ListAlertEntries:
+		r.listAlertEntries(ctx)
 	case *local.RegistryTimeoutDue:
 		r.registryTimeoutDue(ctx, msg)
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/http"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -24,10 +25,12 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/expiring"
 	"github.com/troupe-project/troupe/cluster/hooks"
+	"github.com/troupe-project/troupe/cluster/notify"
 	"github.com/troupe-project/troupe/cluster/provider"
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/messages/codec"
+	"github.com/troupe-project/troupe/messages/egress"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
@@ -101,6 +104,10 @@ type MasterConfig struct {
 	Network bool
 	// Secrets contains the stored secrets; nil: there are none.
 	Secrets *secretstore.Store
+	// Alerter decides about notifications; zero: there are none.
+	Alerter actors.PID
+	// Egress returns the policy for URLs of limited users, given the host:port of other daemons and the ports of tasks; optional.
+	Egress func(daemons []string, taskPorts [][2]uint16) egress.Policy
 	// Hooks are called for launched tasks. LossesPID is the adapter that calls them for lost agents.
 	Hooks     hooks.List
 	LossesPID actors.PID
@@ -129,6 +136,9 @@ type Master struct {
 	probes     agentProbes
 	reachable  reachability
 	ports      portTables
+	sender     *notify.Sender
+	// failingReceivers are the problems that the alerter has last reported.
+	failingReceivers atomic.Pointer[[]*trouble.Trouble]
 }
 
 // NewMaster creates the handler. All requests are rejected until View has been opened as an adapter and has received
@@ -146,6 +156,7 @@ func NewMaster(config MasterConfig) *Master {
 	if len(config.Hooks) > 0 {
 		m.view.Lost = func(agent *mesos.AgentInfo) { config.Messenger.Send(config.LossesPID, agent) }
 	}
+	m.sender = m.newSender()
 	m.prepare()
 	m.endpoints().addTo(m.routes, config.Access, m.view.Fresh)
 	return m

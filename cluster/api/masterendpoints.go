@@ -32,6 +32,7 @@ func (m *Master) endpoints() endpoints {
 			"POST lets instances of a framework elect a leader and store data: stand, read or change. versions lists those of the nodes.", m.instances},
 	}...)
 	all.own = append(all.own, m.secretEndpoints()...)
+	all.own = append(all.own, m.alertEndpoints()...)
 	// The response contains the machines, weights and quotas of all roles.
 	all.shared = append(all.shared, endpoint{"/registrar(1)/registry", access.Within(rights.ViewRole, rights.GetQuota, rights.GetMaintenanceSchedule).In(access.ReadOnly),
 		"The registry, which the next leading master will read.", m.registry})

@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/secretstore"
+	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -96,6 +97,8 @@ func (m *Master) secrets(w http.ResponseWriter, r *http.Request) error {
 func (m *Master) mayUseSecret(r *http.Request) error {
 	name := nameBelow(r, secretstore.Path)
 	switch owner := secrets.Owner(name); {
+	case strings.HasPrefix(name, alerts.SecretPrefix):
+		return errors.New("this secret belongs to a receiver of notifications; see `troupe alert`")
 	case secrets.IsInternal(name) && !m.isService(r):
 		return errors.New("names that begin with a dot are for the services in --service_principals")
 	case secrets.IsInternal(name), owner == "/":

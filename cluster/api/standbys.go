@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"net"
 	"net/url"
 	"strings"
@@ -15,13 +14,13 @@ import (
 // standbyDelay is the time after the subscription of a service in which all of its instances have contacted the master.
 const standbyDelay = 3 * time.Second
 
-// Problems returns all problems of the cluster with their keys and causes, most severe first.
-func (m *Master) Problems(ctx context.Context) []*trouble.Trouble { return m.troubles.All(ctx) }
-
 // ownTroubles returns the problems that this master's node has found, and missing standbys.
 func (m *Master) ownTroubles() (all []*trouble.Trouble) {
 	if m.config.Troubles != nil {
 		all = append(all, m.config.Troubles()...)
+	}
+	if failing := m.failingReceivers.Load(); failing != nil {
+		all = append(all, *failing...)
 	}
 	all = append(append(all, m.networkTroubles()...), m.firewallTroubles()...)
 	if m.config.Members != nil && m.config.Services != nil {

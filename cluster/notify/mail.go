@@ -1,18 +1,15 @@
 package notify
 
 import (
+	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
-	"mime"
 	"net"
-	"net/mail"
 	"net/netip"
-	"net/smtp"
 	"os"
-	"slices"
 	"strings"
-	"time"
+
+	"github.com/wneessen/go-mail"
 )
 
 // Mail contains the settings for email.
@@ -27,62 +24,72 @@ type Mail struct {
 	TLS bool
 }
 
-// send sends an email. Text from users is encoded before it is used in headers.
-func (m Mail) send(config *tls.Config, to, subject, message string) error {
-	receiver, err := mail.ParseAddress(to)
-	if err != nil {
-		return fmt.Errorf("invalid email address for owner: %w", err)
-	}
+// mailer sends emails through one server.
+type mailer struct {
+	Mail
+	dialer net.Dialer
+	tls    *tls.Config
+	// requireSTARTTLS requires encryption and a valid certificate from a server without Mail.TLS.
+	requireSTARTTLS bool
+}
+
+// send sends one email to all recipients. The library encodes the subject, so it can't add headers.
+func (m mailer) send(ctx context.Context, to []string, subject, body string) error {
 	host, _, err := net.SplitHostPort(m.Server)
 	if err != nil {
 		return err
 	}
-	connection, err := net.DialTimeout("tcp", m.Server, patience)
+	connection, err := m.dialer.DialContext(ctx, "tcp", m.Server)
 	if err != nil {
 		return err
 	}
 	defer connection.Close()
-	connection.SetDeadline(time.Now().Add(patience))
-	config = config.Clone()
+	defer context.AfterFunc(ctx, func() { connection.Close() })()
+	hello := helloName(connection)
+	message, err := m.compose(hello, to, subject, body)
+	if err != nil {
+		return err
+	}
+	config, policy, secured := m.tls.Clone(), mail.TLSMandatory, connection
 	config.ServerName = host
 	if m.TLS {
-		connection = tls.Client(connection, config)
+		secured, policy = tls.Client(connection, config), mail.NoTLS
+	} else if !m.requireSTARTTLS { // An attacker who can impersonate the server could also disable encryption.
+		config.InsecureSkipVerify, policy = true, mail.TLSOpportunistic
 	}
-	client, err := smtp.NewClient(connection, host)
+	options := []mail.Option{
+		mail.WithDialContextFunc(func(context.Context, string, string) (net.Conn, error) { return secured, nil }),
+		mail.WithTLSConfig(config), mail.WithTLSPolicy(policy), mail.WithHELO(hello), mail.WithTimeout(patience), mail.WithoutNoop(), mail.WithoutRset(),
+	}
+	if m.User != "" { // The policy above has decided whether the password needs encryption.
+		options = append(options, mail.WithUsername(m.User), mail.WithPassword(m.Password),
+			mail.WithOpportunisticSMTPAuth(mail.SMTPAuthPlainNoEnc, mail.SMTPAuthLoginNoEnc))
+	}
+	client, err := mail.NewClient(host, options...)
 	if err != nil {
 		return err
 	}
-	if err := client.Hello(helloName(connection)); err != nil {
+	if err := client.DialAndSendWithContext(ctx, message); !message.IsDelivered() { // A failed QUIT must not cause a second email.
 		return err
 	}
-	if offered, _ := client.Extension("STARTTLS"); offered && !m.TLS {
-		config.InsecureSkipVerify = true // An attacker who can impersonate the server could also disable encryption.
-		if err := client.StartTLS(config); err != nil {
-			return err
-		}
+	return nil
+}
+
+func (m mailer) compose(host string, to []string, subject, body string) (*mail.Msg, error) {
+	message, from := mail.NewMsg(mail.WithNoDefaultUserAgent()), m.From
+	if !strings.Contains(from, "@") {
+		from += "@" + host
 	}
-	if m.User != "" {
-		if err := client.Auth(&login{user: m.User, password: m.Password}); err != nil {
-			return err
-		}
+	if err := message.From(from); err != nil {
+		return nil, fmt.Errorf("invalid sender: %w", err)
 	}
-	if err := client.Mail(m.From); err != nil {
-		return err
+	if err := message.To(to...); err != nil {
+		return nil, fmt.Errorf("invalid recipient: %w", err)
 	}
-	if err := client.Rcpt(receiver.Address); err != nil {
-		return err
-	}
-	body, err := client.Data()
-	if err != nil {
-		return err
-	}
-	fmt.Fprintf(body, "From: %s\r\nTo: %s\r\nSubject: %s\r\nDate: %s\r\n", m.From, receiver, mime.QEncoding.Encode("utf-8", subject), time.Now().Format(time.RFC1123Z))
-	fmt.Fprintf(body, "MIME-Version: 1.0\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Transfer-Encoding: 8bit\r\n\r\n")
-	fmt.Fprintf(body, "%s\r\n", strings.ReplaceAll(strings.ReplaceAll(message, "\r\n", "\n"), "\n", "\r\n"))
-	if err := body.Close(); err != nil {
-		return err
-	}
-	return client.Quit()
+	message.Subject(subject)
+	message.SetGenHeader("Auto-Submitted", "auto-generated") // No out-of-office replies (RFC 3834).
+	message.SetBodyString(mail.TypeTextPlain, body)
+	return message, nil
 }
 
 // helloName returns the name for the HELO command (RFC 5321): the full name of this host, or else its address.
@@ -98,33 +105,4 @@ func helloName(connection net.Conn) string {
 		return "[" + address.Addr().Unmap().String() + "]"
 	}
 	return "[IPv6:" + address.Addr().WithZone("").String() + "]"
-}
-
-// login authenticates with PLAIN, or with LOGIN if the server supports nothing else. Unlike smtp.PlainAuth, it also
-// works on unencrypted connections.
-type login struct {
-	user, password string
-	answers        []string // for LOGIN
-}
-
-// Start implements smtp.Auth.
-func (l *login) Start(server *smtp.ServerInfo) (mechanism string, first []byte, err error) {
-	if slices.Contains(server.Auth, "LOGIN") && !slices.Contains(server.Auth, "PLAIN") {
-		l.answers = []string{l.user, l.password}
-		return "LOGIN", nil, nil
-	}
-	return "PLAIN", []byte("\x00" + l.user + "\x00" + l.password), nil
-}
-
-// Next implements smtp.Auth.
-func (l *login) Next(_ []byte, more bool) ([]byte, error) {
-	if !more {
-		return nil, nil
-	}
-	if len(l.answers) == 0 {
-		return nil, errors.New("unexpected request after user and password")
-	}
-	answer := l.answers[0]
-	l.answers = l.answers[1:]
-	return []byte(answer), nil
 }

@@ -1,5 +1,5 @@
-// Package notify sends notifications about failed jobs by email, to chats, and as JSON to any server. It is not meant
-// for use outside Troupe.
+// Package notify sends notifications by email, to chats, and as JSON to any server: those of Chronos about failed jobs
+// (Adapter), and those of the masters about all problems (Sender). It is not meant for use outside Troupe.
 package notify
 
 import (
@@ -85,7 +85,9 @@ func (a *Adapter) send(notice *pb.Notice) {
 	}
 	for owner := range strings.SplitSeq(notice.Job.GetOwner(), ",") {
 		if owner = strings.TrimSpace(owner); owner != "" {
-			failed(owner, a.options.Mail.send(a.tls, owner, notice.Subject, notice.Message))
+			ctx, cancel := context.WithTimeout(context.Background(), patience)
+			failed(owner, mailer{Mail: a.options.Mail, tls: a.tls}.send(ctx, []string{owner}, notice.Subject, notice.Message))
+			cancel()
 		}
 	}
 }

@@ -89,6 +89,8 @@ var masterRequests = []endpointRequest{
 	{"POST", "/master/release-framework", `{"framework":"marathon"}`, http.StatusNotFound, ""},
 	{"GET", "/master/state-rows", "", ok, ""},
 	{"GET", "/master/registry/backup", "", ok, ""},
+	{"GET", "/master/alerts", "", ok, ""},
+	{"POST", "/master/silences", `{"seconds":-1}`, http.StatusBadRequest, ""},
 	{"GET", "/master/secrets", "", ok, ""},
 	{"PUT", "/master/secrets-key", "no key", http.StatusBadRequest, ""},
 	{"POST", "/master/secret-values", "{}", http.StatusServiceUnavailable, ""},

@@ -44,7 +44,7 @@ var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 		{everybody, everybody}:           "/session /login-code /rights",
 		{groupViewers, groupViewers}:     "/api/v1 /kill-task /teardown /state /state-summary /state-rows /frameworks /slaves /tasks /roles /explain /trouble /agent-files /task-usage /usage-history /services /terminal /network/state /network/explain /network/ports /quota /weights",
 		{groupDeployers, groupDeployers}: "/api/v1/scheduler /framework-troubles /instances",
-		{groupViewers, groupAdmins}:      "/access /tokens",
+		{groupViewers, groupAdmins}:      "/access /tokens /alerts /silences",
 		{groupViewers, groupDeployers}:   "/secrets",
 		{groupViewers, rootAdmins}:       "/secrets-key",
 		{rootViewers, rootViewers}:       "/metrics /metrics/snapshot",
@@ -112,6 +112,7 @@ func (c *shared) testRoutes(t *testing.T) {
 	if status, text := c.ask(t, "ops", "PUT", c.master.address+"/secrets/blog/db", "blog-password"); status != ok {
 		t.Fatal(status, text)
 	}
+	c.must(t, "ops", "alert", "add", "blog", "--group=/blog", "--webhook=http://127.0.0.1:1/blog-password")
 	own := c.tasks["shop"]
 	query := "?framework_id=" + own.framework + "&task_id=" + own.id + "&task=" + own.id + "&embed=apps.tasks&embed=lastUnusedOffers&limit=-1&grants=true"
 	for node, group := range map[*daemon]access.Group{c.master: access.MasterEndpoints, c.agent: access.AgentEndpoints} {
@@ -124,6 +125,8 @@ func (c *shared) testRoutes(t *testing.T) {
 			switch route {
 			case "/secrets":
 				c.try(t, levels.changes, "PUT", node.address+route+"/shop/db", "value")
+			case "/alerts":
+				c.try(t, levels.changes, "POST", node.address+route+"/none", "")
 			case "/session", "/terminal": // They refuse the empty request, and testObjects has one for a task.
 			default:
 				c.try(t, levels.changes, "POST", node.address+route, "")
@@ -237,6 +240,7 @@ func (c *shared) testObjects(t *testing.T) {
 			{"GET", "/agent-files/read?offset=0&agent=" + own.agent + "&path=" + own.sandbox() + "/stdout", "", ok},
 			{"POST", "/access", `[{"principal": "group:a", "level": "viewer", "group": "/shop"}, {"principal": "group:a", "level": "viewer", "group": "/blog"}]`, forbidden},
 			{"PUT", "/secrets/blog/db", "value", forbidden}, {"DELETE", "/secrets/blog/db", "", forbidden},
+			{"POST", "/silences", `{"target": "/blog", "seconds": 60}`, forbidden},
 			{"POST", "/quota", `{"role": "shop", "guarantee": [{"name": "cpus", "type": "SCALAR", "scalar": {"value": 1}}]}`, forbidden},
 			{"PUT", "/weights", `[{"role": "shop", "weight": 9}]`, forbidden},
 		},

@@ -13,6 +13,8 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/isolation/network"
+	"github.com/troupe-project/troupe/messages/egress"
 )
 
 // usualPorts are the default ports of masters, agents, Chronos, Marathon, the API of DNS, and the statistics and app IDs of
@@ -25,10 +27,10 @@ const (
 	daemonsTimeout  = 3 * time.Second
 )
 
-// daemons tells an agent's policy for outgoing requests where Troupe listens: at the ports of masters and agents, and at
+// daemons tells a node's policy for outgoing requests where Troupe listens: at the ports of masters and agents, and at
 // the usual ports of their hosts. Other hosts can use these ports; for example, GitLab's registry has port 5050.
 type daemons struct {
-	// own is the agent's port.
+	// own is the node's port.
 	own uint16
 	// ranges are the first and last ports in the agent's resources. Tasks of all groups get them, on other agents too.
 	ranges [][2]uint16
@@ -81,6 +83,13 @@ func (d *daemons) list(ctx context.Context) []netip.AddrPort {
 		}
 	}
 	return d.known
+}
+
+// egressPolicy implements api.MasterConfig.Egress.
+func (f *front) egressPolicy(addresses []string, taskPorts [][2]uint16) egress.Policy {
+	_, port := f.node.hostPort()
+	cluster := &daemons{own: uint16(port), ranges: taskPorts, fetch: func(context.Context) ([]string, error) { return append(addresses, f.node.Address()), nil }}
+	return egress.Policy{IsTroupe: cluster.isTroupe, IsContainer: network.LeadsToContainer}
 }
 
 // isLocal reports whether an address may belong to this host.

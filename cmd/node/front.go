@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/alerter"
 	"github.com/troupe-project/troupe/actors/registrar"
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api"
@@ -81,7 +82,8 @@ func (f *front) renew(t *term, services *operator.Services, panicked alarm) (*op
 		Hooks: f.options.Hooks, LossesPID: f.losses, ToAgents: f.toAgents, Provider: f.options.Provider, ServicePrincipals: f.options.ServicePrincipals, Network: f.options.Master.GetNetworkRange() != "", MaxSubscribers: int(f.options.MaxSubscribers), Troubles: f.monitor.all,
 		Grants:   grants,
 		Services: services, Versions: f.versions, Masters: f.masters, CheckRegistry: registrar.Check,
-		Secrets:   secrets,
+		Secrets: secrets,
+		Alerter: runtime.PID(alerter.Kind), Egress: f.egressPolicy,
 		IsRevoked: func(hostname string) bool { return f.hosts.isRevoked(hostname) && !f.runsMaster(hostname) },
 		JoinedAt:  f.hosts.nameAt,
 		Silent:    func() map[string]time.Time { return f.node.transport.Silent(unusualSilence) },

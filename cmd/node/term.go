@@ -9,9 +9,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/alerter"
 	"github.com/troupe-project/troupe/actors/master"
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/messages/alerts"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -67,6 +69,13 @@ func (t *term) begin(ctx context.Context, options MasterOptions, info *mesos.Mas
 	config.Info, config.Cluster = info, options.Flags["cluster"]
 	config.AllocatorPid, config.RegistrarPid, config.ViewPid = allocatorPID.Text(), registrarPID.Text(), viewPID
 	if _, err := t.spawn(masterName, master.Kind, config); err != nil {
+		return err
+	}
+	senderPID, err := t.open("alert-sender", t.node.front.current.Load().AlertSender())
+	if err != nil {
+		return err
+	}
+	if _, err := t.spawn(alerter.Kind, alerter.Kind, &alerts.AlerterConfig{RegistrarPid: registrarPID.Text(), SenderPid: senderPID}); err != nil {
 		return err
 	}
 	if options.Whitelist != "" {

@@ -39,6 +39,7 @@ var Features = []Feature{
 	Network,
 	{3, "private ports", "container.portMappings.private", Servers | PreferredAgents},
 	JoinedHosts,
+	Notifications,
 	{3, "records of volumes", "", Agents},
 }
 
@@ -65,6 +66,9 @@ var Network = Feature{2, "service names", "", Servers}
 // JoinedHosts are the entries of `troupe join` and `troupe revoke` in the registry. Until they can be stored, the masters
 // keep them only in their files.
 var JoinedHosts = Feature{3, "joined hosts in the registry", "", Servers}
+
+// Notifications are the entries of `troupe alert` in the registry.
+var Notifications = Feature{3, "notifications", "", Servers}
 
 // Grants is the feature of `troupe access` and `troupe token`.
 var Grants = Feature{2, "grants and tokens", "", Servers}

@@ -2,6 +2,7 @@
 
 import {accessPage} from './access.js';
 import {agentList, oneAgent} from './agents.js';
+import {alertsPage} from './alerts.js';
 import {create as createApp} from './appforms.js';
 import {appPages} from './apps.js';
 import {chronos} from './chronosstate.js';
@@ -41,7 +42,7 @@ const menu = () => ({
   more: [
     ['Security', [['secrets', 'Secrets'], ...user.hidden ? [] : [['access', 'Access']]]],
     ['Scheduling', [['tasks', 'Tasks', 'logs'], ['frameworks', 'Frameworks'], ['roles', 'Roles'], ...operates() ? [['offers', 'Offers']] : []]],
-    ['Cluster', operates() ? [['maintenance', 'Maintenance'], ['masters', 'Masters'], ['flags', 'Flags'], ['log', 'Log']] : []],
+    ['Cluster', [['alerts', 'Alerts'], ...operates() ? [['maintenance', 'Maintenance'], ['masters', 'Masters'], ['flags', 'Flags'], ['log', 'Log']] : []]],
   ],
 });
 
@@ -78,6 +79,7 @@ function find(path, query) {
     case 'search': return search(query.get('for') ?? '');
     case 'offers': return offerList;
     case 'access': return accessPage();
+    case 'alerts': return alertsPage;
     case 'roles': return roleList;
     case 'secrets': return secretList;
     case 'maintenance': return maintenance;

@@ -21,6 +21,9 @@ export async function readTroubles() {
 /** The text and colour for each severity. */
 const severities = /** @type {Record<string, [string, string]>} */ ({CRITICAL: ['critical', 'bad'], WARNING: ['warning', 'warn'], NOTICE: ['notice', 'over']});
 
+/** @param {string} severity */
+export const severityBadge = (severity) => badge(...severities[severity] ?? [severity, 'warn']);
+
 /** Returns the page of an app or job. Without access through the master, it is at the service's own address. @param {string} kind @param {string} text of the problem @param {string} hash */
 function serviceLink(kind, text, hash) {
   const services = servicesOf(kind);
@@ -69,9 +72,8 @@ function affectedLink(name, text) {
 
 /** @param {Trouble} trouble @param {boolean} isConsequence */
 function row({severity, text, since, affected = [], affected_count = 0, next}, isConsequence) {
-  const [word, kind] = severities[severity] ?? [severity, 'warn'];
   return h('tr', isConsequence ? {class: 'consequence'} : null,
-    h('td', null, badge(word, kind)),
+    h('td', null, severityBadge(severity)),
     h('td', null, isConsequence && h('small', null, 'as a result: '), h('bdi', null, text), affected.length > 0 && h('small', {class: 'hits'}, 'affects ', affected.toSorted(compare).map((name, i) => [i > 0 && ', ', affectedLink(name, text)]), affected_count > affected.length && ` and ${number(affected_count - affected.length)} more`)),
     h('td', {class: 'wide'}, ago(since)),
     h('td', null, next && nextStep(next, text)));

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/agent"
+	"github.com/troupe-project/troupe/actors/alerter"
 	"github.com/troupe-project/troupe/actors/allocator"
 	"github.com/troupe-project/troupe/actors/executor"
 	"github.com/troupe-project/troupe/actors/master"
@@ -29,6 +30,8 @@ func Master() map[actors.Kind]actors.Spec {
 		"registrar": actors.SpecOf(actors.EndProcess, registrar.New),
 		"allocator": actors.SpecOf(actors.Restart, allocator.New),
 		master.Kind: actors.SpecOf(actors.EndProcess, master.New),
+		// The alerter restarts with the state in the registry.
+		alerter.Kind: actors.SpecOf(actors.Restart, alerter.New),
 		// A quorum member that panics restarts with the state on disk.
 		quorum.Kind: actors.SpecOf(actors.Restart, quorum.New),
 	}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/apply"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/alert"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/grants"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
@@ -107,7 +108,7 @@ func newRootCommand(line []string) *cobra.Command {
 	}{
 		{"Run and inspect tasks:", tasks.Commands},
 		{"Manage a cluster:", func() []*cobra.Command {
-			return slices.Concat(operator.Commands(), grants.Commands(), []*cobra.Command{newMigrateCommand()})
+			return slices.Concat(operator.Commands(), grants.Commands(), []*cobra.Command{alert.NewCommand(), newMigrateCommand()})
 		}},
 		{"Run apps and scheduled jobs:", func() []*cobra.Command {
 			return slices.Concat(apply.Commands(), apps.Commands(), jobs.Commands(), secret.Commands())

@@ -67,18 +67,36 @@ func (s source) input(command *cobra.Command, name string) ([]byte, error) {
 		defer file.Close()
 		input = file
 	} else if file, isFile := input.(*os.File); isFile && *s.file == "" && term.IsTerminal(int(file.Fd())) {
-		return prompt(command, int(file.Fd()), name)
+		return prompt(command, int(file.Fd()), "Value of "+name)
 	}
 	return io.ReadAll(io.LimitReader(input, secretstore.MaxValueBytes+1))
 }
 
+// ReadLine reads a secret line from standard input. On a terminal, it prompts for it and doesn't show it.
+func ReadLine(command *cobra.Command, what string) (string, error) {
+	var value []byte
+	var err error
+	if file, isFile := command.InOrStdin().(*os.File); isFile && term.IsTerminal(int(file.Fd())) {
+		value, err = prompt(command, int(file.Fd()), "Enter the "+what)
+	} else {
+		value, err = io.ReadAll(io.LimitReader(command.InOrStdin(), secretstore.MaxValueBytes))
+	}
+	if err != nil {
+		return "", fmt.Errorf("read the %s: %w", what, err)
+	}
+	if value = withoutLineEnd(value); len(value) == 0 || bytes.ContainsAny(value, "\r\n") {
+		return "", fmt.Errorf("expected one line with the %s on standard input", what)
+	}
+	return string(value), nil
+}
+
 // prompt reads a line from a terminal without showing it.
-func prompt(command *cobra.Command, terminal int, name string) (value []byte, err error) {
+func prompt(command *cobra.Command, terminal int, question string) (value []byte, err error) {
 	state, err := term.GetState(terminal)
 	if err != nil {
 		return nil, err
 	}
-	fmt.Fprintf(command.ErrOrStderr(), "Value of %s: ", name)
+	fmt.Fprintf(command.ErrOrStderr(), "%s: ", question)
 	defer fmt.Fprintln(command.ErrOrStderr())
 	type line struct {
 		value []byte

@@ -1,0 +1,161 @@
+package alerter
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/messages/alerts"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+// problem is one occurrence of a problem, or an event.
+type problem struct {
+	record *alerts.Problem
+	// confirmed means that it has lasted for announceAfter. Only then is it stored and part of the history.
+	confirmed bool
+	// present means that it was in the last list.
+	present bool
+	// lasted counts toward its announcement, and absent toward its end.
+	lasted, absent time.Duration
+	lastSeen       int64
+}
+
+const (
+	// announceAfter is how long a problem must last.
+	announceAfter = time.Minute
+	// maxHeadStart is the part of announceAfter that can have passed before a problem is first listed.
+	maxHeadStart = 30 * time.Second
+	// escalateAfter is how long a higher severity must last.
+	escalateAfter = 15 * time.Second
+	// maxStep limits the effect of a single list after a long pause.
+	maxStep = 30 * time.Second
+	// settleTime is how long a new leader needs to find the problems that the former one knew.
+	settleTime = 2 * time.Minute
+	// flapWindow is the time in which earlier occurrences delay the end of a problem.
+	flapWindow = 6 * time.Hour
+
+	keepProblems = 7 * 24 * time.Hour
+	// keepEvents is longer than the time for which the adapter reports an event.
+	keepEvents = time.Hour
+	// maxEnded limits the ended problems, and separately the events.
+	maxEnded = 5000
+)
+
+// resolveAfter is how long a problem must be absent, by the number of its occurrences in the flapWindow. A problem that
+// keeps returning soon counts as one.
+var resolveAfter = [...]time.Duration{30 * time.Second, 2 * time.Minute, 15 * time.Minute, time.Hour}
+
+func (p *problem) isOpen() bool { return p.record.Ended == 0 }
+
+// identity includes the group, so that a problem never moves out of the group of a receiver that knows it.
+func identity(t *trouble.Trouble) string { return t.Group + " " + t.Key }
+
+func age(ctx actors.Context, seconds int64) time.Duration {
+	return ctx.Now().Sub(time.Unix(seconds, 0))
+}
+
+// follow compares the current list with the known problems.
+func (a *Alerter) follow(ctx actors.Context, found *alerts.ProblemsFound) {
+	step := min(a.uptime-a.checked, maxStep)
+	a.checked = a.uptime
+	open, recurrences := map[string]string{}, map[string]int{}
+	for key, p := range a.problems.All() {
+		p.present = false
+		if p.isOpen() {
+			open[identity(p.record.Trouble)] = key
+		} else if age(ctx, p.record.Ended) < flapWindow {
+			recurrences[identity(p.record.Trouble)]++
+		}
+	}
+	for _, t := range found.Troubles {
+		if t.Severity < trouble.Severity_WARNING {
+			continue
+		}
+		if key, known := open[identity(t)]; known {
+			a.update(ctx, key, t, step)
+		} else {
+			open[identity(t)] = a.begin(ctx, t)
+		}
+	}
+	for key, p := range a.problems.All() {
+		t := p.record.Trouble
+		if !p.isOpen() || p.present || p.confirmed && slices.ContainsFunc(found.Unknown, func(prefix string) bool { return strings.HasPrefix(t.Key, prefix) }) {
+			continue
+		}
+		p.absent += step
+		switch {
+		case !p.confirmed && p.absent >= resolveAfter[0]:
+			a.problems.Delete(key)
+		case p.confirmed && a.uptime >= settleTime && p.absent >= resolveAfter[min(recurrences[identity(t)], len(resolveAfter)-1)]:
+			a.end(key, p)
+		}
+	}
+}
+
+func (a *Alerter) begin(ctx actors.Context, t *trouble.Trouble) (key string) {
+	now := ctx.Now().Unix()
+	p := &problem{record: &alerts.Problem{Trouble: t, Started: now}, present: true, lastSeen: now}
+	if since := int64(t.Since); since > 0 && since < now {
+		p.record.Started, p.lasted = since, min(age(ctx, since), maxHeadStart)
+	}
+	key = a.storage.newKey("problem")
+	a.problems.Set(key, p)
+	return key
+}
+
+func (a *Alerter) update(ctx actors.Context, key string, t *trouble.Trouble, step time.Duration) {
+	p := a.problems.Get(key)
+	if p.present {
+		return
+	}
+	before := p.record.Trouble
+	p.record.Trouble, p.present, p.absent, p.lastSeen = t, true, 0, ctx.Now().Unix()
+	p.lasted += step
+	switch {
+	case before.Cause != before.Key && t.Cause == t.Key: // Its cause has ended, so it may be about to end, too.
+		p.lasted = 0
+	case t.Severity > before.Severity:
+		p.lasted = min(p.lasted, announceAfter-escalateAfter)
+	}
+	if !p.confirmed && p.lasted >= announceAfter {
+		p.confirmed, p.record.Name = true, t.Kind
+		a.changed(key)
+	}
+}
+
+func (a *Alerter) end(key string, p *problem) {
+	p.record.Ended = max(p.lastSeen, p.record.Started, 1)
+	for _, n := range p.record.Notifications {
+		n.Due = true
+	}
+	a.changed(key)
+}
+
+// prune removes old problems and events. If there are too many, it first removes those that all receivers know.
+func (a *Alerter) prune(ctx actors.Context) {
+	ended := map[bool]int{} // by Problem.Event
+	for _, p := range a.problems.All() {
+		if !p.isOpen() {
+			ended[p.record.Event]++
+		}
+	}
+	for _, undelivered := range []bool{false, true} {
+		for key, p := range a.problems.All() {
+			keep := keepProblems
+			if p.record.Event && !undelivered {
+				keep = keepEvents
+			}
+			if p.isOpen() || (len(p.record.Notifications) > 0) != undelivered || age(ctx, p.record.Ended) < keep && ended[p.record.Event] <= maxEnded {
+				continue
+			}
+			for _, n := range p.record.Notifications {
+				ctx.Log().Warn().Str("receiver", n.Receiver).Str("problem", p.record.Trouble.Summary).Msg("dropping a notification that couldn't be delivered")
+			}
+			ended[p.record.Event]--
+			a.problems.Delete(key)
+			a.changed(key)
+		}
+	}
+}

@@ -1,0 +1,104 @@
+package alerter
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/messages/alerts"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+// remindAfter is the time between two messages about a critical problem.
+const remindAfter = 24 * time.Hour
+
+// notificationOf returns nil if the receiver knows nothing of the problem, or knows of its end.
+func (p *problem) notificationOf(r *receiver) *alerts.Notification {
+	for _, n := range p.record.Notifications {
+		if n.Receiver == r.record.Name {
+			return n
+		}
+	}
+	return nil
+}
+
+func (p *problem) removeNotification(r *receiver) {
+	p.record.Notifications = slices.DeleteFunc(p.record.Notifications, func(n *alerts.Notification) bool { return n.Receiver == r.record.Name })
+}
+
+// wants reports whether a problem passes the filters of a receiver and all silences.
+func (a *Alerter) wants(r *receiver, t *trouble.Trouble) bool {
+	return r.record.Type != alerts.Heartbeat && t.Severity >= r.record.Severity && alerts.Within(t.Group, r.record.Group) &&
+		!strings.HasPrefix(t.Key, r.troubleKey()) && !a.isSilenced(r, t)
+}
+
+// markProblems makes problems due that are new for a receiver, have become critical, or need a reminder.
+func (a *Alerter) markProblems(ctx actors.Context) {
+	current := map[string]*trouble.Trouble{}
+	for _, p := range a.problems.All() {
+		if p.present {
+			current[p.record.Trouble.Key] = p.record.Trouble
+		}
+	}
+	for key, p := range a.problems.All() {
+		if !p.present || p.lasted < announceAfter {
+			continue
+		}
+		t := p.record.Trouble
+		for _, r := range a.receivers.All() {
+			switch n := p.notificationOf(r); {
+			case n.GetDue(), !a.wants(r, t):
+			case n == nil && !a.standsFor(current[t.Cause], t, r):
+				p.record.Notifications = append(p.record.Notifications, &alerts.Notification{Receiver: r.record.Name, Due: true})
+				a.changed(key)
+			case n != nil && (t.Severity > n.Severity || t.Severity == trouble.Severity_CRITICAL && age(ctx, n.Delivered) >= remindAfter):
+				n.Due = true
+				a.changed(key)
+			}
+		}
+	}
+}
+
+// standsFor reports whether the message about a cause makes one about its consequence unnecessary. A cause of the same kind
+// is only the first of several apps with one problem, and doesn't.
+func (a *Alerter) standsFor(cause, consequence *trouble.Trouble, r *receiver) bool {
+	return cause != nil && cause.Cause == cause.Key && cause.Kind != consequence.Kind && cause.Severity >= consequence.Severity && a.wants(r, cause)
+}
+
+func (a *Alerter) wantedEvents() (kinds []string) {
+	for _, r := range a.receivers.All() {
+		kinds = append(kinds, r.record.Events...)
+	}
+	slices.Sort(kinds)
+	return slices.Compact(kinds)
+}
+
+// addEvents makes new events due. It also remembers silenced ones, because the adapter reports each event many times.
+func (a *Alerter) addEvents(events []*trouble.Trouble) {
+	known := map[string]bool{}
+	for _, p := range a.problems.All() {
+		if p.record.Event {
+			known[p.record.Trouble.Key] = true
+		}
+	}
+	for _, t := range events {
+		if known[t.Key] {
+			continue
+		}
+		at, wanted := max(int64(t.Since), 1), false
+		event := &alerts.Problem{Trouble: t, Name: t.Kind, Event: true, Started: at, Ended: at}
+		for _, r := range a.receivers.All() {
+			if slices.Contains(r.record.Events, t.Kind) && alerts.Within(t.Group, r.record.Group) && at >= r.record.Created {
+				if wanted = true; !a.isSilenced(r, t) {
+					event.Notifications = append(event.Notifications, &alerts.Notification{Receiver: r.record.Name, Due: true})
+				}
+			}
+		}
+		if known[t.Key] = true; wanted {
+			key := a.storage.newKey("problem")
+			a.problems.Set(key, &problem{record: event, confirmed: true})
+			a.changed(key)
+		}
+	}
+}

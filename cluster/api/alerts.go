@@ -1,0 +1,244 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/messages/alerts"
+	"github.com/troupe-project/troupe/messages/codec"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/version"
+)
+
+const (
+	alertsPath   = "/alerts"
+	silencesPath = "/silences"
+
+	// maxReceiversOfGroup applies to the limited users of a top-level group, and maxReceivers to the admins of /.
+	maxReceiversOfGroup = 20
+	maxReceivers        = 200
+	maxSilence          = 30 * 24 * time.Hour
+	maxTargetLength     = 250
+	maxAlertBody        = 32 << 10
+	// alerterTimeout is longer than a write of the registry or a delivery.
+	alerterTimeout = 25 * time.Second
+)
+
+// alertEndpoints returns the endpoints of notifications, which Mesos doesn't have.
+func (m *Master) alertEndpoints() []endpoint {
+	users := access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup()
+	return []endpoint{
+		{alertsPath, users, "The receivers of notifications and the silences; history=true adds the problems of the last week. " +
+			"PUT /alerts/NAME adds a receiver: receiver, url and replace. POST sends it a test, and DELETE removes it.", m.withSecrets(m.alerts)},
+		{silencesPath, users, "POST suspends notifications: seconds, and optionally a target. 0 seconds end the silence.", m.withSecrets(m.silence)},
+	}
+}
+
+func administersReceivers(r *http.Request) error {
+	if len(access.Rights(r).Groups(rights.Admin)) == 0 {
+		//lint:ignore ST1005 Errors for clients of Mesos begin with a capital letter.
+		return errors.New("Not authorized: only admins of a group can change its notifications")
+	}
+	return nil
+}
+
+// askAlerter returns the alerter's response. It doesn't stop when the client disconnects, because a change has further steps.
+func askAlerter[Response interface{ GetError() string }](m *Master, request proto.Message) (response Response, err error) {
+	if m.config.Alerter.Name == "" {
+		return response, web.Refuse(http.StatusNotImplemented, "this master sends no notifications")
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), alerterTimeout)
+	defer cancel()
+	answer, err := m.config.Messenger.Ask(ctx, m.config.Alerter, request)
+	response, expected := answer.(Response)
+	if changed, is := answer.(*alerts.AlertsChanged); is && changed.Status != 0 {
+		return response, web.Refuse(int(changed.Status), changed.Error)
+	}
+	if err != nil || !expected || response.GetError() != "" {
+		return response, web.Unavailable(cmp.Or(response.GetError(), "the master's alerter doesn't respond"))
+	}
+	return response, nil
+}
+
+func readAlertBody(w http.ResponseWriter, r *http.Request, into proto.Message) error {
+	refusal := web.ReadBody(w, r, maxAlertBody, func(body []byte) *web.Refusal {
+		if err := codec.UnmarshalJSON(body, into); err != nil {
+			return web.BadRequest("invalid JSON: %v", err)
+		}
+		return nil
+	})
+	if refusal != nil {
+		return refusal
+	}
+	return nil
+}
+
+// checkAlertsGate refuses to store entries with which a master of an earlier version couldn't lead.
+func (m *Master) checkAlertsGate(r *http.Request) error {
+	if m.config.Versions != nil {
+		if err := version.Notifications.Check(m.config.Versions(r.Context(), "")); err != nil {
+			return web.Refuse(http.StatusConflict, err.Error())
+		}
+	}
+	return nil
+}
+
+func (m *Master) listAlerts(w http.ResponseWriter, r *http.Request) error {
+	all, err := askAlerter[*alerts.AlertsListed](m, &alerts.ListAlerts{History: web.Query(r).Get("history") == "true"})
+	if err != nil {
+		return err
+	}
+	who, visible := access.Rights(r), &alerts.AlertsListed{}
+	sees := func(group string) bool { return who.Level(cmp.Or(group, "/")) >= rights.Viewer }
+	for _, receiver := range all.Receivers {
+		if sees(receiver.Group) {
+			receiver = proto.CloneOf(receiver)
+			receiver.Secret = ""
+			visible.Receivers = append(visible.Receivers, receiver)
+		}
+	}
+	for _, silence := range all.Silences {
+		// A silence of the cluster's admins also explains why the receivers of a group are quiet.
+		if sees(silence.Group) || silence.Group == "/" && len(visible.Receivers) > 0 && (silence.Target == "" || strings.HasPrefix(silence.Target, "/") && sees(silence.Target)) {
+			visible.Silences = append(visible.Silences, silence)
+		}
+	}
+	for _, problem := range all.Problems {
+		if !sees(problem.Trouble.Group) {
+			continue
+		}
+		if !sees("/") { // The cause can be an app of another group.
+			problem = proto.CloneOf(problem)
+			problem.Trouble.Cause = problem.Trouble.Key
+		}
+		visible.Problems = append(visible.Problems, problem)
+	}
+	sendMessage(w, r, visible)
+	return nil
+}
+
+func (m *Master) alerts(w http.ResponseWriter, r *http.Request) (err error) {
+	name, groups := nameBelow(r, alertsPath), access.Rights(r).Groups(rights.Admin)
+	switch r.Method {
+	case http.MethodGet, http.MethodHead:
+		return m.listAlerts(w, r)
+	case http.MethodPut:
+		err = m.addReceiver(w, r, name, groups)
+	case http.MethodPost:
+		err = m.testReceiver(r, name, groups)
+	default:
+		var changed *alerts.AlertsChanged
+		changed, err = askAlerter[*alerts.AlertsChanged](m, &alerts.DeleteReceiver{Name: name, Groups: groups})
+		m.deleteURL(r, changed.GetUnusedSecret())
+	}
+	if err == nil {
+		web.Empty(w, http.StatusOK)
+	}
+	return err
+}
+
+func (m *Master) addReceiver(w http.ResponseWriter, r *http.Request, name string, groups []string) error {
+	request := &alerts.NewReceiver{}
+	if err := readAlertBody(w, r, request); err != nil {
+		return err
+	}
+	who, given := access.Rights(r), request.GetReceiver()
+	receiver := &alerts.Receiver{
+		Name: name, Type: given.GetType(), Group: cmp.Or(given.GetGroup(), "/"), Severity: given.GetSeverity(), Events: given.GetEvents(), Email: given.GetEmail(),
+		From: given.GetFrom(), Secret: alerts.SecretPrefix + rand.Text(), Confined: who.Level("/") < rights.Admin, Creator: m.config.Principal(r),
+	}
+	if err := rights.CheckGrant("receiver", receiver.Group); err != nil {
+		return err
+	}
+	if err := who.Require(rights.Admin, receiver.Group); err != nil {
+		return forbid(errors.New(err.Error() + ". Your groups for --group: " + strings.Join(groups, ", ")))
+	}
+	if err := cmp.Or(m.sender.Prepare(r.Context(), receiver, request.Url), m.checkAlertsGate(r)); err != nil {
+		return err
+	}
+	add := &alerts.AddReceiver{Receiver: receiver, Replace: request.Replace, Groups: groups}
+	for _, share := range who.Shares(rights.Admin, receiver.Group) {
+		add.Limits = append(add.Limits, &alerts.ReceiverLimit{Group: share.Group, Count: uint32(share.Limit(maxReceiversOfGroup))})
+	}
+	if !receiver.Confined {
+		add.Limits = []*alerts.ReceiverLimit{{Group: "/", Count: maxReceivers}}
+	}
+	// Each receiver has a new secret, so a refused or interrupted replacement leaves the former URL in use.
+	if _, err := m.config.Secrets.Set(r.Context(), receiver.Secret, []byte(request.Url), receiver.Creator); err != nil {
+		return err
+	}
+	changed, err := askAlerter[*alerts.AlertsChanged](m, add)
+	if changed.GetStatus() == http.StatusConflict {
+		m.deleteURL(r, receiver.Secret)
+	}
+	m.deleteURL(r, changed.GetUnusedSecret())
+	return err
+}
+
+// deleteURL removes a secret that no receiver uses. A failure leaves only an encrypted value that no client can read.
+func (m *Master) deleteURL(r *http.Request, secret string) {
+	if secret == "" {
+		return
+	}
+	if err := m.config.Secrets.Delete(context.WithoutCancel(r.Context()), secret); err != nil {
+		m.config.Log.Warn().Err(err).Msg("failed to delete the URL of a former receiver")
+	}
+}
+
+func (m *Master) testReceiver(r *http.Request, name string, groups []string) error {
+	all, err := askAlerter[*alerts.AlertsListed](m, &alerts.ListAlerts{})
+	if err != nil {
+		return err
+	}
+	at := slices.IndexFunc(all.Receivers, func(one *alerts.Receiver) bool {
+		return one.Name == name && slices.ContainsFunc(groups, func(group string) bool { return alerts.Within(one.Group, group) })
+	})
+	if at < 0 {
+		return web.Refuse(http.StatusNotFound, "there is no receiver "+strconv.Quote(name)+" in the groups that you administer; see `troupe alert list`")
+	}
+	if err := m.sender.Send(r.Context(), &alerts.SendMessage{Receiver: all.Receivers[at], Test: true}); err != nil {
+		return web.Refuse(http.StatusBadGateway, "the test of "+name+" failed: "+err.Error())
+	}
+	return nil
+}
+
+func (m *Master) silence(w http.ResponseWriter, r *http.Request) error {
+	request := &alerts.SetSilence{}
+	if err := readAlertBody(w, r, request); err != nil {
+		return err
+	}
+	if request.Seconds < 0 || request.Seconds > int64(maxSilence.Seconds()) {
+		return errors.New("a silence can last up to 30 days")
+	}
+	if len(request.Target) > maxTargetLength || !utf8.ValidString(request.Target) || strings.ContainsFunc(request.Target, unicode.IsControl) {
+		return errors.New("invalid target: expected a host, an app, a group or a job")
+	}
+	request.Creator, request.Groups = m.config.Principal(r), access.Rights(r).Groups(rights.Admin)
+	if strings.HasPrefix(request.Target, "/") {
+		if err := access.Rights(r).Require(rights.Admin, request.Target); err != nil {
+			return forbid(err)
+		}
+		request.Groups = slices.DeleteFunc(request.Groups, func(group string) bool { return !alerts.Within(request.Target, group) })
+	}
+	if err := m.checkAlertsGate(r); err != nil {
+		return err
+	}
+	changed, err := askAlerter[*alerts.AlertsChanged](m, request)
+	if err == nil {
+		sendMessage(w, r, changed)
+	}
+	return err
+}
