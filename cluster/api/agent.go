@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/operator"
 	"github.com/troupe-project/troupe/cluster/api/state"
 	"github.com/troupe-project/troupe/cluster/api/stream"
+	"github.com/troupe-project/troupe/cluster/api/tasklogs"
 	"github.com/troupe-project/troupe/cluster/api/usage"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/api/web"
@@ -39,6 +40,9 @@ type AgentConfig struct {
 	Build  state.Build
 	// Containers provides data that only the containerizer has.
 	Containers operator.Containers
+	// Disk provides the sandboxes in WorkDir after the agent has forgotten their executors; optional.
+	Disk    view.Disk
+	WorkDir string
 	// Volumes provides the archives of named volumes; optional.
 	Volumes Volumes
 	// MemoryGroup returns the memory cgroup of a process, and the bytes of its inactive file cache; optional.
@@ -96,6 +100,7 @@ func NewAgent(config AgentConfig) *Agent {
 	}
 	a := &Agent{config: config, view: view.NewOfAgent()}
 	a.view.Timers = cmp.Or(config.Timers, a.view.Timers)
+	a.view.UseDisk(config.WorkDir, config.Disk)
 	a.prepare()
 	a.endpoints().addTo(a.routes, config.Access, a.view.Fresh)
 	return a
@@ -232,6 +237,7 @@ func (a *Agent) endpoints() endpoints {
 		{"/monitor/statistics", containers, "Resource usage of the executors on this agent.", a.statistics},
 		{"/task-usage", taskUsage, taskUsageHelp, a.taskUsage},
 		{"/usage-history", taskUsage, usageHistoryHelp, a.usage.ServeHTTP},
+		{tasklogs.Path, access.Within(rights.AccessSandbox).In(access.ReadOnly).ByGroup(), taskLogsHelp, a.taskLogs},
 		{"/forward", inside, "Connects a client to a port in a container, with container_id=ID&port=NUMBER and the header Upgrade: tcp.", a.reads.Forward},
 		{"/container-file", inside, "Reads or writes a file in a running container, with container_id=ID&path=PATH.", a.reads.File},
 		{"/volume-archive", access.Rule{Realm: access.ReadWrite, Identify: true}.ByGroup(),

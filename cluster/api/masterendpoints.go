@@ -108,6 +108,7 @@ func (m *Master) endpoints() endpoints {
 		// Files of agents, which check the permissions themselves.
 		{"/agent-files", access.Within(rights.AccessSandbox).In(access.ReadOnly).ByGroup(),
 			"/agent-files/{browse,read,download}: forwards requests to /files/… of the agent with agent=ID.", m.agentFiles},
+		{"/task-logs", access.Within(rights.AccessSandbox).In(access.ReadOnly).ByGroup(), taskLogsHelp, m.taskLogs},
 		{"/task-usage", access.Within(rights.ViewTask).In(access.ReadOnly).ByGroup(), taskUsageHelp, m.taskUsage},
 		{"/usage-history", access.Within(rights.ViewTask).In(access.ReadOnly).ByGroup(), usageHistoryHelp, m.usageHistory},
 		// Services, such as Marathon, and the login of the web UI.

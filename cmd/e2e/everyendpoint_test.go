@@ -59,6 +59,7 @@ var masterRequests = []endpointRequest{
 	// Mesos doesn't have these endpoints.
 	{"GET", "/master/agent-files/browse?agent=<agent>&path=/slave/log", "", ok, ""},
 	{"GET", "/master/task-usage?framework_id=<holder>&task_id=task-1", "", ok, ""},
+	{"GET", "/master/task-logs?task=task-1", "", ok, ""},
 	{"GET", "/master/usage-history?framework_id=<holder>&task_id=task-1", "", ok, ""},
 	{"GET", "/master/explain?agent=<agent>", "", ok, ""},
 	{"GET", "/master/trouble", "", ok, ""},
@@ -105,6 +106,7 @@ var agentRequests = []endpointRequest{
 	{"GET", "/slave(1)/monitor/statistics", "", ok, "agent-monitor_statistics"},
 	{"GET", "/slave(1)/containerizer/debug", "", ok, ""},
 	{"GET", "/slave(1)/task-usage?framework_id=<holder>&task_id=task-1", "", ok, ""},
+	{"GET", "/slave(1)/task-logs?task=task-1", "", ok, ""},
 	{"GET", "/slave(1)/usage-history?framework_id=<holder>&task_id=task-1", "", ok, ""},
 	{"GET", "/version", "", ok, "agent-version"},
 	{"GET", "/__processes__", "", ok, ""},

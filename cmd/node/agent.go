@@ -209,6 +209,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 		Messenger: runtime.Messenger(), Actor: runtime.PID(agentName), Flags: containerizer.flagsWith(options.Flags), Unused: options.Unused, Build: options.Build,
 		Containers: containerizer, Volumes: containerizer.volumes, Heartbeat: options.Heartbeat, LogFile: options.LogFile, Pending: containerizer.Pending,
 		Counters: runtime.Counters, Gauges: n.agentGauges(metered), Timers: timers, Log: options.Log, Access: options.guard(),
+		Disk: checkpoint.Sandboxes{WorkDir: config.WorkDir}, WorkDir: config.WorkDir,
 		VerifyExecutor: executors.verify,
 		LaunchSteps:    func(id *mesos.ContainerID) any { return containerizer.LaunchSteps(id) },
 		MemoryGroup:    func(pid uint32) (string, uint64, error) { return cgroups.MemoryGroup(options.Cgroups.Hierarchy, pid) },

@@ -34,6 +34,9 @@ type OfAgent struct {
 	attached   map[string]string
 	// home is the agent's directory that contains its sandboxes; empty before the first one.
 	home string
+	// disk has the sandboxes in workDir; optional.
+	disk    Disk
+	workDir string
 	// masterless is the time since which the agent has not been registered with a master.
 	masterless time.Time
 	// begun is the time when the recovery started, and recovery its duration in nanoseconds; 0: not finished.
@@ -278,8 +281,8 @@ func (v *OfAgent) UserOf(container string) (user string, known bool) {
 	return owner.User, known
 }
 
-// Shows reports whether a reader may view a virtual path in a sandbox. If the executor was removed from the history,
-// its user is unknown, and the reader needs permission for all users.
+// Shows reports whether a reader may view a virtual path in a sandbox. If the executor is neither in the history nor
+// in a checkpoint, its user is unknown, and the reader needs permission for all users.
 func (v *OfAgent) Shows(who rights.Set, virtual string) bool {
 	if who.SeesAll(rights.AccessSandbox) {
 		return true
@@ -300,12 +303,8 @@ func (v *OfAgent) Shows(who rights.Set, virtual string) bool {
 var logPath = pattern.Of(`^(/(containers|tasks)(/[^/]+)?)?(/std(out|err)(\.[0-9]+)?(\.gz)?|/\.std(out|err)\.times)?$`)
 
 func (v *OfAgent) ownerOf(sandbox string) (owner rights.Owner, known bool) {
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	run := v.runIn(sandbox)
-	if run == nil {
-		return owner, false
+	if stored := v.describe(sandbox).Owner; stored != nil {
+		return *stored, true
 	}
-	framework := v.frameworks.Get(run.fact.Executor.GetFrameworkId().GetValue())
-	return rights.ExecutorOwner(run.fact.Executor, framework.fact.GetFramework()), true
+	return owner, false
 }

@@ -204,6 +204,9 @@ func (v *OfAgent) Attached(virtual string) (string, bool) {
 	if real, found := v.attached[virtual]; found {
 		return real, true
 	}
+	if v.isStored(virtual) {
+		return virtual, true
+	}
 	run := strings.TrimPrefix(virtual, v.home)
 	isRun, err := path.Match("/frameworks/*/executors/*/runs/*", run)
 	return v.home + run, isRun && err == nil && v.home != ""

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/troupe-project/troupe/cluster/api/tasklogs"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
@@ -23,7 +24,7 @@ func newLogsCommand() *cobra.Command {
 		Use:   "logs [FRAMEWORK] TASK",
 		Short: "Print the output of a task, running or finished",
 		Long: `Print the output of a task, running or finished: its standard output to standard output, and its standard error to standard error. For the
-name of an app, print the output of all its instances.`,
+name of an app, print the output of all its instances. With --since, --until or --grep, also search its finished instances.`,
 		Example: `  troupe logs web --since=10m
   troupe logs web --previous --tail=20
   troupe logs web.88 -f`,
@@ -33,11 +34,21 @@ name of an app, print the output of all its instances.`,
 	logs := DefineLogs(command)
 	cli.AtLeader(command, set, taskIDs, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		framework, id := taskIn(args)
-		_, err := leader.FindTasks(command.Context(), framework, id)
-		if several, is := errors.AsType[*cli.SeveralTasks](err); is && several.SameName && !*logs.previous {
-			return logs.printAll(command.Context(), leader, several.All())
+		ctx := command.Context()
+		tasks, err := leader.FindTasks(ctx, framework, id)
+		several, isSeveral := errors.AsType[*cli.SeveralTasks](err)
+		isName := isSeveral && several.SameName
+		current := func() error {
+			if isName && !*logs.previous {
+				return logs.printAll(ctx, leader, several.All())
+			}
+			return logs.Print(ctx, leader, framework, id, "")
 		}
-		return logs.Print(command.Context(), leader, framework, id, "")
+		isID := err == nil && tasks[0].ID == id
+		if logs.Searches() && !logs.Follow() && !isID && (err == nil || isName || cli.IsNotFound(err)) {
+			return logs.Search(ctx, leader, tasklogs.Query{Task: id, Framework: framework}, current)
+		}
+		return current()
 	})
 	return command
 }
@@ -47,10 +58,12 @@ type Logs struct {
 	command *cobra.Command
 	follow  *bool
 	lines   *int
-	// since is the maximum age of the output; 0: no limit.
-	since    time.Duration
-	previous *bool
-	mu       sync.Mutex // prevents mixed output
+	// since is the maximum age of the output, and until the minimum age; 0: no limit.
+	since, until time.Duration
+	grep         *string
+	timestamps   *bool
+	previous     *bool
+	mu           sync.Mutex // prevents mixed output
 }
 
 // DefineLogs defines the flags for the amount of output.
@@ -63,7 +76,10 @@ func DefineLogs(command *cobra.Command) *Logs {
 	}
 	command.Flags().IntVar(l.lines, "tail", -1, "")
 	command.Flags().Lookup("tail").Hidden = true
-	command.Flags().Var((*age)(&l.since), "since", "print only output of this last period, such as 10m")
+	command.Flags().Var((*age)(&l.since), "since", "print only output of this last period, such as 10m or 1d")
+	command.Flags().Var((*age)(&l.until), "until", "omit output of this last period, such as 8h")
+	l.grep = command.Flags().String("grep", "", "print only lines that match this regular expression; (?i) at its beginning ignores case")
+	l.timestamps = command.Flags().Bool("timestamps", false, "print the time before each line")
 	return l
 }
 
@@ -109,17 +125,25 @@ func (l *Logs) Follow() bool { return *l.follow }
 // Print prints the output of a task. The framework can be empty. The label is printed before every line, to distinguish
 // several tasks.
 func (l *Logs) Print(ctx context.Context, leader cli.Endpoint, framework, id, label string) error {
-	if *l.previous {
-		task, err := leader.PreviousTask(ctx, framework, id)
-		if err != nil {
-			return err
-		}
-		framework, id = task.FrameworkID, task.ID
+	if err := l.check(); err != nil {
+		return err
 	}
-	box, err := sandbox.Find(ctx, leader, framework, id)
+	find := sandbox.Find
+	if *l.previous {
+		find = sandbox.Previous
+	}
+	box, err := find(ctx, leader, framework, id)
 	if err != nil {
 		return err
 	}
+	if l.needsSearch() && !*l.follow && *l.lines != 0 {
+		return l.Search(ctx, leader, tasklogs.Query{Task: box.Task.ID, Framework: box.Task.FrameworkID}, nil)
+	}
+	return l.print(ctx, leader, box, label)
+}
+
+// print prints the output in a sandbox.
+func (l *Logs) print(ctx context.Context, leader cli.Endpoint, box sandbox.Sandbox, label string) error {
 	since := time.Time{}
 	if l.since > 0 {
 		since = time.Now().Add(-l.since)
@@ -134,6 +158,12 @@ func (l *Logs) Print(ctx context.Context, leader cli.Endpoint, framework, id, la
 				defer lines.end()
 				out = lines
 			}
+			if *l.grep != "" {
+				filter, _ := tasklogs.NewFilter(*l.grep) // It was checked.
+				lines := &labeledLines{out: matchingLines{out, filter}}
+				defer lines.end()
+				out = lines
+			}
 			log := sandbox.Output{Agent: box.Agent, File: path.Join(box.Directory, name), Lines: *l.lines, Since: since}
 			return log.Print(reading, out, *l.follow, ended)
 		})
@@ -144,7 +174,7 @@ func (l *Logs) Print(ctx context.Context, leader cli.Endpoint, framework, id, la
 			return awaitOutput(reading, leader, box.Task)
 		})
 	}
-	err = both.Wait()
+	err := both.Wait()
 	if ctx.Err() != nil {
 		return nil // interrupting the command is not an error
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/troupe-project/troupe/cluster/api/tasklogs"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
@@ -27,13 +28,16 @@ func newAppLogsCommand() *cobra.Command {
 		Use:   "logs ID [TASK]",
 		Short: "Print the output of the instances of an app",
 		Long: `Print the output of all instances of an app, or of one. If an instance is missing, also print the output of the last one that failed.
-For a stopped app or a release step, print that of its last task.
-With --follow, continue, and include instances that start later.
+For a stopped app or a release step, print the output of its last instances. With --follow, continue, and include instances that start later.
+
+With --since, --until or --grep, search all instances whose output is still on a host, also finished ones and those of deleted apps. A group
+includes its jobs. Lines are printed in the order of time. If a host doesn't respond, the command names it and exits with status 1.
 
 --marathon is the address of the app's Marathon, and --master that of the cluster, whose agents have the files. --credential is for the
 cluster; the credentials for Marathon come from MARATHON_CREDENTIAL, or from its address.`,
 		Example: `  troupe app logs web --lines=10
   troupe app logs web --follow
+  troupe app logs shop/web --since=1d --grep=ERROR
   troupe app logs --group shop --follow`,
 		Args: cli.Arguments(1, 2, "an app id"),
 	}
@@ -51,10 +55,20 @@ cluster; the credentials for Marathon come from MARATHON_CREDENTIAL, or from its
 				return cli.UsageError{Err: fmt.Errorf("%q is not a task of app %s; `troupe app show %[2]s` lists them", args[1], app.id)}
 			}
 			return logs.Print(command.Context(), leader, "", args[1], "")
-		case logs.Follow():
-			return app.follow(command.Context(), command)
 		}
-		return app.print(command.Context())
+		current := func() error {
+			if logs.Follow() {
+				return app.follow(command.Context(), command)
+			}
+			return app.print(command.Context())
+		}
+		switch {
+		case !logs.Searches():
+			return current()
+		case *isGroup:
+			return logs.Search(command.Context(), leader, tasklogs.Query{Group: app.id}, current)
+		}
+		return logs.Search(command.Context(), leader, tasklogs.Query{App: app.id}, current)
 	})
 	command.ValidArgsFunction = way.complete
 	return command
@@ -98,21 +112,6 @@ func (l instanceLogs) find(ctx context.Context) (apps []shownApp, sources []logS
 	return apps, sources, nil
 }
 
-// lastTask returns the task of a stopped app or a release step that ended last, if the master still lists one.
-func (l instanceLogs) lastTask(ctx context.Context, app shownApp) ([]logSource, error) {
-	name, definition := app.ID, map[string]any{}
-	if json.Unmarshal(app.text, &definition) == nil && IsReleaseStep(definition) {
-		name += "/run" // The tasks of runs of /shop/migrate are named run.migrate.shop.
-	}
-	found, err := l.leader.FindTasks(ctx, "", name)
-	if _, several := errors.AsType[*cli.SeveralTasks](err); several || cli.IsNotFound(err) {
-		return nil, nil
-	} else if err != nil || !isTaskOf(found[0].ID, app.ID) {
-		return nil, err
-	}
-	return []logSource{{task: found[0].ID, label: l.labelOf(app, found[0].ID)}}, nil
-}
-
 func isTaskOf(task, app string) bool {
 	return strings.HasPrefix(task, strings.ReplaceAll(strings.Trim(app, "/"), "/", "_")+".")
 }
@@ -132,31 +131,28 @@ func (l instanceLogs) print(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	var unread error // An instance that can't be read must not prevent the output of the others.
+	printed := len(sources) > 0
 	for _, app := range apps {
-		if app.Instances > 0 || len(app.Tasks) > 0 {
-			continue
+		if !slices.ContainsFunc(sources, func(s logSource) bool { return tasklogs.AppOf(s.task) == app.ID }) {
+			exist, err := l.logs.PrintLast(ctx, l.leader, app.ID, l.isGroup)
+			printed, unread = printed || exist, errors.Join(unread, err)
 		}
-		last, err := l.lastTask(ctx, app)
-		if err != nil {
-			return err
-		}
-		sources = append(sources, last...)
 	}
-	if len(sources) == 0 {
+	if !printed && unread == nil {
 		waits, err := l.way.waits(ctx)
 		if err != nil {
 			return err
 		}
 		for _, app := range apps {
 			if app.Instances == 0 {
-				err = errors.Join(err, fmt.Errorf("%s has no instances, and the master lists no finished task of it", app.ID))
+				err = errors.Join(err, fmt.Errorf("%s has no instances, and no host has output of earlier ones", app.ID))
 				continue
 			}
 			err = errors.Join(err, fmt.Errorf("no output from instances of %s yet: it is %s", app.ID, app.status(waits)))
 		}
 		return cli.NotFound(err)
 	}
-	var unread error // An instance that can't be read must not prevent the output of the others.
 	for _, source := range sources {
 		err := l.logs.Print(ctx, l.leader, "", source.task, source.label)
 		if cli.IsNotFound(err) && source.failure != "" { // It never started.

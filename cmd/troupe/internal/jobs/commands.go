@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-project/troupe/cluster/api/tasklogs"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/tasks"
@@ -170,27 +171,35 @@ func newLogsCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "logs NAME",
 		Short: "Print the output of a run of a job",
-		Long: `Print the output of the last run of a job, or of an earlier one. With --follow, continue until the run finishes.
+		Long: `Print the output of the last run of a job, or of an earlier one. With --follow, continue until the run finishes. With --since, --until
+or --grep, search all runs whose output is still on a host.
 
 --chronos is the address of the job's Chronos, and --master that of the cluster, whose agents have the files. --credential is for the
 cluster; the credentials for Chronos come from CHRONOS_CREDENTIAL, or from its address.`,
 		Example: `  troupe job logs backup
-  troupe job logs backup --back=1`,
+  troupe job logs backup --back=1
+  troupe job logs backup --since=7d --grep=ERROR`,
 		Args: cli.Arguments(1, 1, aName),
 	}
 	set := flags.On(command.Flags())
 	way, logs := chronosAddress{chronos.DefineAddress(set)}, tasks.DefineLogs(command)
 	back := set.Uint("back", 0, "number of runs to go back from the last one")
 	way.configured.Cluster = cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
-		job, err := way.job(command.Context(), args[0])
-		if err != nil {
-			return err
+		oneRun := func() error {
+			job, err := way.job(command.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			runs := slices.Concat(job.Past, job.Runs)
+			if int(*back) >= len(runs) {
+				return cli.NotFound(fmt.Errorf("%s has no run that far back; %d runs are kept", args[0], len(runs)))
+			}
+			return logs.Print(command.Context(), leader, "", runs[len(runs)-1-int(*back)].TaskId, "")
 		}
-		runs := slices.Concat(job.Past, job.Runs)
-		if int(*back) >= len(runs) {
-			return cli.NotFound(fmt.Errorf("%s has no run that far back; %d runs are kept", args[0], len(runs)))
+		if logs.Searches() && !logs.Follow() && !set.Changed("back") {
+			return logs.Search(command.Context(), leader, tasklogs.Query{Job: args[0]}, oneRun)
 		}
-		return logs.Print(command.Context(), leader, "", runs[len(runs)-1-int(*back)].TaskId, "")
+		return oneRun()
 	})
 	command.ValidArgsFunction = way.complete
 	return command

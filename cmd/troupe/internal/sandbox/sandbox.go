@@ -2,6 +2,7 @@
 package sandbox
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,16 @@ type Sandbox struct {
 // same name, it is that of the best one.
 func Find(ctx context.Context, master cli.Endpoint, framework, id string) (Sandbox, error) {
 	defer cli.ShowActivity(func() string { return "looking up files of task " + cli.Printable(id) })()
+	box, err := findKnown(ctx, master, framework, id)
+	if cli.IsNotFound(err) {
+		return findStored(ctx, master, cmp.Or(box.Task.FrameworkID, framework), cmp.Or(box.Task.ID, id), err)
+	}
+	return box, err
+}
+
+// findKnown returns the sandbox of a task that the master and its agent remember. After an error, it contains the task
+// if the master knows it.
+func findKnown(ctx context.Context, master cli.Endpoint, framework, id string) (Sandbox, error) {
 	found, err := master.FindTasks(ctx, framework, id)
 	if several, is := errors.AsType[*cli.SeveralTasks](err); is && several.SameName {
 		found, err = []cli.TaskState{several.Best()}, nil
@@ -32,7 +43,7 @@ func Find(ctx context.Context, master cli.Endpoint, framework, id string) (Sandb
 	}
 	agent, err := master.AgentOf(ctx, found[0])
 	if err != nil {
-		return Sandbox{}, err
+		return Sandbox{Task: found[0]}, err
 	}
 	directory, err := directoryOf(ctx, agent, found[0])
 	return Sandbox{found[0], agent, directory}, err

@@ -1,0 +1,170 @@
+// Package tasklogs searches the output of tasks on all agents, as long as it is on their disks. It is not meant for use
+// outside Troupe.
+//
+//	found := tasklogs.Find(ctx, hosts, query)
+//	for lines := range found.Search(ctx) { ... }
+//	for _, failure := range found.Failures { ... }
+//
+// Each agent lists its matching tasks, filters their output (Scan), and sends the lines in the order of time (Serve). A
+// client merges the responses (Found.Search). No step holds more than a few buffers per running task in memory.
+package tasklogs
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+)
+
+// Path is the endpoint of agents and masters.
+const Path = "/task-logs"
+
+// Query selects tasks and lines. Exactly one of App, Group, Job and Task is set.
+type Query struct {
+	App, Group, Job string
+	// Task is an ID, its beginning, or the name of a task, app or job.
+	Task string
+	// Framework is an ID; empty: all.
+	Framework string
+	// Finished omits running tasks.
+	Finished bool
+	// Since and Until are in seconds since 1970, and inclusive; 0: no limit.
+	Since, Until int64
+	// Grep is a regular expression for lines; empty: all.
+	Grep string
+	// Lines limits each stream of a task to its last matching lines, and Last all streams together; 0: no limit.
+	Lines, Last int64
+}
+
+// maxTail limits Lines and Last, because agents hold these lines in memory.
+const maxTail = 100_000
+
+func (q *Query) texts() map[string]*string {
+	return map[string]*string{"app": &q.App, "group": &q.Group, "job": &q.Job, "task": &q.Task, "framework_id": &q.Framework, "grep": &q.Grep}
+}
+
+func (q *Query) numbers() map[string]*int64 {
+	return map[string]*int64{"since": &q.Since, "until": &q.Until, "lines": &q.Lines, "last": &q.Last}
+}
+
+// ParseQuery reads and checks the parameters of a request.
+func ParseQuery(values url.Values) (q Query, err error) {
+	for name, field := range q.texts() {
+		*field = values.Get(name)
+	}
+	for name, field := range q.numbers() {
+		if text := values.Get(name); text != "" {
+			if *field, err = strconv.ParseInt(text, 10, 64); err != nil || *field < 0 {
+				return q, fmt.Errorf("%s must be a number of at least 0, not %q", name, text)
+			}
+		}
+	}
+	q.Finished = values.Get("finished") == "true"
+	return q, q.Check()
+}
+
+// Check returns an error if the query is invalid.
+func (q Query) Check() error {
+	switch selectors := slices.DeleteFunc([]string{q.App, q.Group, q.Job, q.Task}, func(s string) bool { return s == "" }); {
+	case len(selectors) != 1:
+		return errors.New("expected exactly one app, group, job or task")
+	case max(q.Lines, q.Last) > maxTail:
+		return fmt.Errorf("a search can be limited to at most %d lines; omit the limit to get all lines", maxTail)
+	case q.Until > 0 && q.Until < q.Since:
+		return errors.New("the period ends before it begins: until is earlier than since")
+	}
+	_, err := NewFilter(q.Grep)
+	return err
+}
+
+func (q Query) values() url.Values {
+	values := url.Values{}
+	for name, field := range q.texts() {
+		if *field != "" {
+			values.Set(name, *field)
+		}
+	}
+	for name, field := range q.numbers() {
+		if *field != 0 {
+			values.Set(name, strconv.FormatInt(*field, 10))
+		}
+	}
+	if q.Finished {
+		values.Set("finished", "true")
+	}
+	return values
+}
+
+// Task is a task whose sandbox exists.
+type Task struct {
+	ID        string `json:"id"`
+	Name      string `json:"name"`
+	Framework string `json:"framework_id"`
+	// App and Job are empty unless the task belongs to one.
+	App string `json:"app,omitempty"`
+	Job string `json:"job,omitempty"`
+	// User and Group determine who may read the output.
+	User  string `json:"user"`
+	Group string `json:"group"`
+	// Directory contains the output.
+	Directory string `json:"directory"`
+	// Started is when the sandbox was created, in nanoseconds since 1970. Written is the time of the last output.
+	Started int64 `json:"started"`
+	Written int64 `json:"written"`
+	Running bool  `json:"running"`
+	// Host is set by the client.
+	Host *Host `json:"-"`
+}
+
+// AppOf returns the app whose tasks have IDs like this one, or "".
+func AppOf(id string) string {
+	if path, _, found := strings.Cut(id, ".instance-"); found {
+		return "/" + strings.ReplaceAll(path, "_", "/")
+	}
+	return ""
+}
+
+// MaySelect reports whether tasks of an executor can be selected. It saves reading the checkpoints of other apps and jobs.
+func (q Query) MaySelect(executor string) bool {
+	switch app := AppOf(executor); {
+	case q.Task != "":
+		return true
+	case strings.HasPrefix(executor, "ct:"):
+		return q.App == ""
+	default:
+		return app == "" || q.selectsApp(app)
+	}
+}
+
+func (q Query) selectsApp(app string) bool {
+	return q.App != "" && app == appid.Absolute(q.App) || q.Group != "" && appid.Inside(app, appid.Absolute(q.Group))
+}
+
+// Selects reports whether the query is about a task, regardless of the time.
+func (q Query) Selects(t Task) bool {
+	switch {
+	case q.Framework != "" && t.Framework != q.Framework, q.Finished && t.Running:
+		return false
+	case q.Task != "":
+		return t.HasName(q.Task) || strings.HasPrefix(t.ID, q.Task) || strings.HasPrefix(strings.Replace(t.ID, ".instance-", ".", 1), q.Task)
+	case t.Job != "":
+		group := appid.Absolute(q.Group)
+		return t.Job == q.Job || q.Group != "" && (t.Group == group || appid.Inside(t.Group, group))
+	}
+	return t.App != "" && q.selectsApp(t.App)
+}
+
+// HasName reports whether a text is the name of the task, or of its app or job.
+func (t Task) HasName(name string) bool {
+	return name == t.Name || name == t.Job || t.App == appid.Absolute(name)
+}
+
+// Covers reports whether a task can have written output in the period of the query.
+func (q Query) Covers(t Task) bool {
+	const second = 1e9 // File systems use a coarse clock, which can be slightly behind.
+	return (t.Running || t.Written/second+1 >= q.Since) && (q.Until == 0 || t.Started/second <= q.Until)
+}
