@@ -58,15 +58,23 @@ func TestCommandRunsInSandbox(t *testing.T) {
 	}
 }
 
-// The output of a command explains why the check fails. It is in the task's stderr file, together with the task's own
-// output.
+// The output of a command explains why the check fails. It has its own file, whose size is limited.
 func TestCommandOutput(t *testing.T) {
 	order := shell(t, "echo no answer; echo from the database >&2; exit 1")
 	for range 2 {
 		Run(context.Background(), order)
 	}
-	if content, _ := os.ReadFile(filepath.Join(order.GetSandbox(), "stderr")); string(content) != strings.Repeat("no answer\nfrom the database\n", 2) {
-		t.Errorf("stderr contains %q", content)
+	if content, _ := os.ReadFile(filepath.Join(order.GetSandbox(), "checks.log")); string(content) != strings.Repeat("no answer\nfrom the database\n", 2) {
+		t.Errorf("checks.log contains %q", content)
+	}
+	order = shell(t, "head -c 200000 /dev/zero")
+	for range 5 {
+		Run(context.Background(), order)
+	}
+	for name, want := range map[string]int{"checks.log": 200_000, "checks.log.1": 400_000, "stderr": 0} {
+		if content, _ := os.ReadFile(filepath.Join(order.GetSandbox(), name)); len(content) != want {
+			t.Errorf("%s has %d bytes, want %d", name, len(content), want)
+		}
 	}
 }
 

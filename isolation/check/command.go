@@ -21,7 +21,7 @@ import (
 const leftoverGrace = 3 * time.Second
 
 // runCommand runs a process and returns its raw wait status. Its output explains failed checks, and is written to the
-// stderr file of the task. Without a sandbox, the output is discarded. If ctx is done, runCommand stops the process and
+// file checks.log of the task. Without a sandbox, the output is discarded. If ctx is done, runCommand stops the process and
 // returns immediately.
 func runCommand(ctx context.Context, order *local.RunCheck, containers Containers) *local.CheckCompleted {
 	var visit *container.Visit // nil if the command runs in the host's namespaces
@@ -104,7 +104,7 @@ func prepare(order *local.RunCheck, visit *container.Visit) (*exec.Cmd, error) {
 			return nil, err
 		}
 	}
-	if output, err := account.OpenOutput(order.GetSandbox(), "stderr"); err == nil {
+	if output, err := account.OpenCheckOutput(order.GetSandbox()); err == nil {
 		cmd.Stdout, cmd.Stderr = output, output
 	}
 	return cmd, nil

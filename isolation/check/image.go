@@ -64,7 +64,7 @@ func (c *imageChecks) run(ctx context.Context, order *local.RunCheck, images ima
 			attempt := proto.CloneOf(order)
 			attempt.Probe, attempt.TimeoutNanos = &local.RunCheck_Command{Command: command}, int64(timed.Timeout)
 			if !decisive {
-				attempt.Sandbox = "" // Only the output that explains a change belongs in the task's stderr.
+				attempt.Sandbox = "" // Only the output that explains a change is kept.
 			}
 			if result = probe(attempt); result.GetError() != "" {
 				_, _, err := images.ImageCheck(ctx, order.GetContainerId())

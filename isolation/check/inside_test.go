@@ -123,15 +123,14 @@ func TestCommandRunsInContainerOfTask(t *testing.T) {
 	command := &mesos.CommandInfo{Value: new(script), Environment: &mesos.Environment{Variables: []*mesos.Environment_Variable{
 		{Name: new("OWN"), Value: new("check")}}}}
 	for _, agentName := range []string{"first agent", "restarted agent"} {
-		// Remove the messages about the pulled image.
-		if err := os.Truncate(order.GetSandbox()+"/stderr", 0); err != nil {
+		if err := os.RemoveAll(order.GetSandbox() + "/checks.log"); err != nil {
 			t.Fatal(err)
 		}
 		if got := runInContainer(t, agent, order, command); got.GetExitStatus() != 3<<8 || got.GetError() != "" {
 			t.Errorf("%s: %v, want exit status 3", agentName, got)
 		}
 		want := "/tmp\nimage check\nbin\ndev\netc\nproc\nsandbox\nsys\ntmp\n3\n"
-		if got := agent.File(order, "stderr"); got != want {
+		if got := agent.File(order, "checks.log"); got != want {
 			t.Errorf("%s: output %q, want %q", agentName, got, want)
 		}
 		if agentName == "first agent" {

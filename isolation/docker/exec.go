@@ -23,7 +23,7 @@ import (
 )
 
 // RunCommand runs the command of a check in a container and returns its wait status. The output is appended to the
-// task's stderr file.
+// task's file checks.log.
 func (c *Containerizer) RunCommand(ctx context.Context, order *local.RunCheck) *local.CheckCompleted {
 	failed := func(err error) *local.CheckCompleted { return &local.CheckCompleted{Error: err.Error()} }
 	ct := c.find(order.GetContainerId())
@@ -146,13 +146,13 @@ func execOptions(info *mesos.CommandInfo) (client.ExecCreateOptions, error) {
 	return options, err
 }
 
-// keepOutput appends the output of a command to the task's stderr file.
+// keepOutput appends the output of a command to the task's file checks.log.
 func (ct *dockerContainer) keepOutput(from io.Reader) error {
 	account, err := host.LookUp(ct.order.GetUser())
 	if err != nil {
 		return err
 	}
-	file, err := account.OpenOutput(ct.order.GetSandbox(), outputs[1])
+	file, err := account.OpenCheckOutput(ct.order.GetSandbox())
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
+	"github.com/troupe-project/troupe/messages/outputfiles"
 )
 
 // Account is a user to switch to. A nil Account means the agent's own user, so that no switch is necessary.
@@ -218,6 +219,20 @@ func (a *Account) OpenOutput(sandbox, name string) (*os.File, error) {
 		return nil, fmt.Errorf("open %s in the sandbox: %w", name, err)
 	}
 	return file, nil
+}
+
+// maxCheckOutput is the size from which the next check begins a new file.
+const maxCheckOutput = 256 << 10
+
+// OpenCheckOutput opens the file for the output of a check in a sandbox. It keeps one earlier file.
+func (a *Account) OpenCheckOutput(sandbox string) (*os.File, error) {
+	if root, err := taskfiles.OpenSandbox(sandbox); err == nil {
+		if info, err := root.Lstat(outputfiles.Checks); err == nil && info.Size() >= maxCheckOutput {
+			root.Rename(outputfiles.Checks, outputfiles.Checks+".1") // After an error, the next check retries.
+		}
+		root.Close()
+	}
+	return a.OpenOutput(sandbox, outputfiles.Checks)
 }
 
 // Status contains the fields of /proc/PID/status by name.

@@ -54,15 +54,24 @@ func (t *times) mark(output int) {
 	}
 }
 
+// thin makes room for new marks. Each pass halves the precision of the previous one.
 func (t *times) thin() {
+	for precision := int64(outputfiles.MaxMarks / 8); t.count > outputfiles.MaxMarks*7/8; precision /= 2 {
+		t.thinTo(precision)
+	}
+}
+
+// thinTo keeps the marks whose distance from the previous one is more than their age divided by precision. With
+// precision 0, it keeps none: a task can have filled the file with any times.
+func (t *times) thinTo(precision int64) {
 	var moved outputfiles.Mark
-	kept := 0
+	kept, previous := 0, int64(0)
 	for i := range t.count {
-		if i < outputfiles.MaxMarks/2 && i%2 == 1 || !t.read(i, &moved) {
+		if precision == 0 || !t.read(i, &moved) || kept > 0 && moved.Time-previous <= (t.next.Time-moved.Time)/precision {
 			continue
 		}
 		if i == kept || t.write(kept, &moved) {
-			kept++
+			kept, previous = kept+1, moved.Time
 		}
 	}
 	t.count = kept

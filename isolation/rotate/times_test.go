@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-project/troupe/messages/outputfiles"
 )
 
-// When the file with the times is full, every other mark in the older half is removed. A restarted agent continues it.
+// When the file with the times is full, old marks are removed. A restarted agent continues it.
 func TestTimesAreThinned(t *testing.T) {
 	folder, err := syscall.Open(t.TempDir(), syscall.O_RDONLY|syscall.O_DIRECTORY|syscall.O_CLOEXEC, 0)
 	if err != nil {
@@ -36,14 +36,25 @@ func TestTimesAreThinned(t *testing.T) {
 		t.Errorf("%d marks in an extended file, want %d", extended.count, outputfiles.MaxMarks)
 	}
 	extended.close()
-	all.thin()
-	if all.count != outputfiles.MaxMarks*3/4 {
-		t.Errorf("%d marks are left", all.count)
-	}
-	for i, want := range map[int]int64{1: 2, outputfiles.MaxMarks / 4: outputfiles.MaxMarks / 2, all.count - 1: outputfiles.MaxMarks - 1} {
-		var mark outputfiles.Mark
-		if !all.read(i, &mark) || mark.Time != want {
-			t.Errorf("mark %d is %v, want the time %d", i, mark, want)
+
+	// After two days with output in every second, the error of a time is small relative to its age.
+	const now = 2 * 24 * 3600
+	for all.next.Time = outputfiles.MaxMarks; all.next.Time < now; all.next.Time++ {
+		if all.count == outputfiles.MaxMarks {
+			all.thin()
 		}
+		all.write(all.count, &all.next)
+		all.count++
+	}
+	var mark, previous outputfiles.Mark
+	for i := range all.count {
+		all.read(i, &mark)
+		if gap := mark.Time - previous.Time; gap > 1+(now-mark.Time)/4096 {
+			t.Fatalf("a gap of %d seconds at the age of %d seconds", gap, now-mark.Time)
+		}
+		previous = mark
+	}
+	if mark.Time != now-1 {
+		t.Errorf("the last mark is %v", mark)
 	}
 }

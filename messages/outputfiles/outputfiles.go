@@ -20,9 +20,13 @@ type Mark struct {
 // MarkSize is the size of a mark in bytes.
 const MarkSize = int(unsafe.Sizeof(Mark{}))
 
-// MaxMarks limits the size of the file to 96 KB. When it is full, every other mark in the older half is removed.
-// Therefore the most recent half an hour is always exact.
-const MaxMarks = 4096
+// MaxMarks limits the size of the file to 1.5 MB, which a task that writes every second reaches after 18 hours. Then
+// marks are removed that are close to the previous one, relative to their age. Times of the last hours stay exact, and
+// those of yesterday are at most 20 seconds early.
+const MaxMarks = 1 << 16
+
+// Checks is the file in a sandbox with the output of the commands of checks and health checks.
+const Checks = "checks.log"
 
 const suffix = ".times"
 

@@ -58,8 +58,9 @@ func readMarks(file io.Reader) ([]outputfiles.Mark, error) {
 		return nil, err
 	}
 	marks := make([]outputfiles.Mark, len(content)/outputfiles.MarkSize)
-	if _, err := binary.Decode(content, binary.NativeEndian, marks); err != nil {
-		return nil, err
+	for i := range marks { // binary.Decode would take several milliseconds for a full file.
+		field := func(n int) uint64 { return binary.NativeEndian.Uint64(content[i*outputfiles.MarkSize+8*n:]) }
+		marks[i] = outputfiles.Mark{Time: int64(field(0)), Inode: field(1), Offset: int64(field(2))}
 	}
 	last := int64(0)
 	return slices.DeleteFunc(marks, func(mark outputfiles.Mark) bool {

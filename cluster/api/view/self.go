@@ -299,8 +299,9 @@ func (v *OfAgent) Shows(who rights.Set, virtual string) bool {
 	return false
 }
 
-// logPath matches a sandbox, those of the tasks of a pod in it, and their current and rotated output with its times.
-var logPath = pattern.Of(`^(/(containers|tasks)(/[^/]+)?)?(/std(out|err)(\.[0-9]+)?(\.gz)?|/\.std(out|err)\.times)?$`)
+// logPath matches a sandbox, those of the tasks of a pod in it, and their current and rotated output with its times, and that of
+// their checks.
+var logPath = pattern.Of(`^(/(containers|tasks)(/[^/]+)?)?(/std(out|err)(\.[0-9]+)?(\.gz)?|/\.std(out|err)\.times|/checks\.log(\.1)?)?$`)
 
 func (v *OfAgent) ownerOf(sandbox string) (owner rights.Owner, known bool) {
 	if stored := v.describe(sandbox).Owner; stored != nil {

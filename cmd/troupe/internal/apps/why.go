@@ -126,7 +126,8 @@ func (p marathonAddress) explain(ctx context.Context, leader cli.Endpoint, id st
 	case app.TasksRunning+len(e.Reasons) < app.Instances: // Each unreachable instance has a reason.
 		e.Because("starting", "the other instances are starting", "List them: troupe app show "+app.ID+". Then explain one: troupe why TASK")
 	case app.failedCheck() != "":
-		e.Because("unhealthy", "its health check fails: "+app.failedCheck(), "Check that it listens on the port of the health check. Show its output: troupe app logs "+app.ID)
+		e.Because("unhealthy", "its health check fails: "+app.failedCheck(), "Check that it listens on the port of the health check. Show its output: troupe app logs "+app.ID+
+			". If the check is a command, show the output of that: troupe tail --follow=false "+app.ID+" checks.log")
 	case len(app.Deployments) > 0 && !app.Rollout.isAtGate() && len(app.Rollout.Pulls) == 0:
 		e.Because("deploying", "a deployment is in progress", "It ends when all instances are healthy.")
 	}
