@@ -31,6 +31,7 @@ type benchmark struct {
 // benchmarks are in the order of README.md.
 var benchmarks = []benchmark{
 	{"execute", "troupe execute, and tasks from ACCEPT to their last status", measureExecute},
+	{"logs", "a search in 1 GB of the output of tasks, beside grep", measureLogs},
 	{"footprint", "start and memory of daemons, memory per running task", measureFootprint},
 	{"containers", "isolated containers: start, usage and recovery (root)", measureContainers},
 	{"pull", "the first start of a large image, beside tools that download and unpack it (root)", measurePull},

@@ -95,6 +95,16 @@ func TestWebUIOnBadDay(t *testing.T) {
 	b.choose("Time", "5")
 	expect(lines, "third")
 
+	// The agents search all tasks of a group, also finished ones.
+	open("#/group/%2Fshop", "Group /shop")
+	b.click("Search logs")
+	b.awaitText("no SMTP host", "third")
+	check("log-search")
+	b.setValue("[name=grep]", "first|third", "input")
+	b.press("Search")
+	b.awaitText("2 matching lines in ")
+	expect(lines, "first,third")
+
 	// The form of a job sets and removes its image.
 	open("#/jobs", "No jobs yet")
 	b.press("New job")

@@ -39,6 +39,14 @@ func (a *application) invite() {
 	if after := first.MustRun(processes); after != before {
 		a.t.Errorf("the web app's instances were the processes %s, and are %s", before, after)
 	}
+	a.compareShippedLines()
+}
+
+// compareShippedLines checks that the log shipper has read the lines that the database wrote at its start.
+func (a *application) compareShippedLines() {
+	written := asUser("troupe logs prod/db") + " 2>&1 | grep ."
+	shipped := asUser("troupe app logs prod/logs --grep=^prod_db") + " | sed 's/.*prod_db //' | grep ."
+	a.hosts[0].Await("written=$(" + written + ") && grep -q 'ready to accept connections' <<< \"$written\" && diff <(sort <<< \"$written\") <(" + shipped + " | sort)")
 }
 
 // grow makes the cluster one that tolerates the loss of any host.

@@ -17,7 +17,13 @@ type Sandboxes struct{ WorkDir string }
 // All iterates over the directories of all runs, with the IDs of their executors.
 func (s Sandboxes) All() iter.Seq2[string, string] {
 	return func(yield func(sandbox, executor string) bool) {
-		for _, executor := range host.Glob(s.WorkDir, run{"*", "*", "*", ""}.executorPath()) {
+		var executors []string
+		for _, agent := range folders(filepath.Join(s.WorkDir, slavesFolder)) {
+			if agent != trashFolder {
+				executors = append(executors, host.Glob(filepath.Join(s.WorkDir, slavesFolder, agent), frameworksFolder+"/*/"+executorsFolder+"/*")...)
+			}
+		}
+		for _, executor := range executors {
 			runs := filepath.Join(executor, runsFolder)
 			for _, container := range folders(runs) {
 				if !yield(filepath.Join(runs, container), filepath.Base(executor)) {

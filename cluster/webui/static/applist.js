@@ -5,7 +5,7 @@ import {h} from './dom.js';
 import {domainsOf} from './domains.js';
 import {ago, bytes, megabytes, number, seconds, stateName} from './format.js';
 import {hasFailed, marathon, stateOf, taskName} from './marathonstate.js';
-import {badge, breakable, button, heading, link, related} from './parts.js';
+import {badge, breakable, button, heading, link, logSearchLink, related} from './parts.js';
 import {at, read} from './request.js';
 import {mayAnywhere, mayIn} from './rights.js';
 import {scalingLabel} from './scaling.js';
@@ -115,7 +115,7 @@ export const appList = () => ({
 export const groupOf = (id) => ({
   title: id,
   show: (changed) => [
-    heading(['Group ', id], undefined, mayIn('deployer', id) && [button('Scale…', () => scaleGroup(id)), button('Destroy…', () => destroyGroup(id), true)]),
+    heading(['Group ', id], undefined, logSearchLink('group', id), mayIn('deployer', id) && [button('Scale…', () => scaleGroup(id)), button('Destroy…', () => destroyGroup(id), true)]),
     appTable('Apps in the group', [...marathon.apps.values()].filter((app) => app.id.startsWith(`${id}/`)), changed),
   ],
 });

@@ -6,7 +6,7 @@ import {h} from './dom.js';
 import {address, follow, list} from './files.js';
 import {isOver, stateName, time as timeText} from './format.js';
 import {Log, readable} from './log.js';
-import {heading, instanceLink, link, shortName, stateBadge, to} from './parts.js';
+import {heading, instanceLink, link, logSearchLink, shortName, stateBadge, to} from './parts.js';
 import {Refused} from './request.js';
 import {ownerOf} from './services.js';
 import {place} from './shell.js';
@@ -157,7 +157,7 @@ export function allLogs(framework, name) {
         lines.every((line) => line.hidden) ? 'No lines match the filter.' : 'New lines appear automatically.';
       const owner = all.length > 0 && ownerOf(all[0].task);
       return [
-        heading(['Logs of ', owner ? link(owner.href, owner.name) : name]),
+        heading(['Logs of ', owner ? link(owner.href, owner.name) : name], undefined, logSearchLink('task', name)),
         h('div', {class: 'heading'}, log.controls(choices), h('p', {class: 'empty'}, state)),
         h('p', {class: 'states sources'}, current.filter(({task}) => !selected || task.id === selected)
           .sort((a, b) => Number(isOver(a.task.state)) - Number(isOver(b.task.state))).map(({task, number, trouble}) => h('span', null, h('b', {class: `of${number % colours}`}, `${number + 1} `),

@@ -15,6 +15,7 @@ import {launch, tidy} from './launch.js';
 import {marathon, watch} from './marathonstate.js';
 import {overview} from './overview.js';
 import {allLogs} from './logs.js';
+import {logSearch} from './logsearch.js';
 import {maintenance} from './maintenance.js';
 import {flagList, masterList, masterLog, otherMasters, readFlags, readMasters} from './master.js';
 import {offerList} from './offers.js';
@@ -41,7 +42,7 @@ const menu = () => ({
   entries: [['', 'Overview'], ...servicesOf('marathon').length > 0 || isIn(apps) ? [apps] : [], ...servicesOf('chronos').length > 0 || isIn(jobs) ? [jobs] : [], ['agents', 'Agents']],
   more: [
     ['Security', [['secrets', 'Secrets'], ...user.hidden ? [] : [['access', 'Access']]]],
-    ['Scheduling', [['tasks', 'Tasks', 'logs'], ['frameworks', 'Frameworks'], ['roles', 'Roles'], ...operates() ? [['offers', 'Offers']] : []]],
+    ['Scheduling', [['tasks', 'Tasks', 'logs', 'logsearch'], ['frameworks', 'Frameworks'], ['roles', 'Roles'], ...operates() ? [['offers', 'Offers']] : []]],
     ['Cluster', [['alerts', 'Alerts'], ...operates() ? [['maintenance', 'Maintenance'], ['masters', 'Masters'], ['flags', 'Flags'], ['log', 'Log']] : []]],
   ],
 });
@@ -89,6 +90,7 @@ function find(path, query) {
     case 'tasks': return rest.length > 0 ? oneTask(id, rest[0]) : taskList;
     case 'output': return lastOutput(id, rest[0]);
     case 'logs': return allLogs(id, rest[0] ?? '');
+    case 'logsearch': return logSearch(id, rest[0] ?? '');
     case 'frameworks': return id ? oneFramework(id) : frameworkList;
     case 'agents': return id ? ofAgent(id, rest, query) : agentList;
   }
