@@ -94,6 +94,9 @@ func (a *Agent) storedTasks(who rights.Set, query tasklogs.Query) (selected []ta
 	return selected
 }
 
+// maxTaskName keeps the description of a task within the limit of clients.
+const maxTaskName = 1024
+
 // tasksOf returns the tasks of a run. Without a checkpoint, it assumes a command task, which has the ID of its executor.
 func tasksOf(run view.StoredRun) (list []tasklogs.Task) {
 	tasks := run.Tasks
@@ -104,8 +107,9 @@ func tasksOf(run view.StoredRun) (list []tasklogs.Task) {
 	// A deployer's framework chooses its IDs and names, and must not add lines to the apps and jobs of others.
 	limit := secrets.FrameworkGroup(run.Framework)
 	for _, t := range tasks {
+		name := t.GetName()
 		task := tasklogs.Task{
-			ID: t.GetTaskId().GetValue(), Name: t.GetName(), Framework: run.FrameworkID, User: owner.User, Group: owner.Group, Directory: run.Sandbox,
+			ID: t.GetTaskId().GetValue(), Name: name[:min(len(name), maxTaskName)], Framework: run.FrameworkID, User: owner.User, Group: owner.Group, Directory: run.Sandbox,
 		}
 		if run.Executor.GetType() == mesos.ExecutorInfo_DEFAULT && len(run.Tasks) > 0 {
 			task.Directory = path.Join(run.Sandbox, "tasks", task.ID)

@@ -102,11 +102,7 @@ func (f *Found) Search(ctx context.Context) iter.Seq[Lines] {
 		sources = append(sources, source{lines: func(yield func(Lines) bool) {
 			defer cancel()
 			for lines := range received {
-				switch {
-				case !wanted[key{host, lines.Task.Directory}]:
-				case lines.Problem != "":
-					f.Failures = append(f.Failures, Failure{host.Name, fmt.Errorf("%s of task %s: %s", lines.Stream, lines.Task.ID, lines.Problem)})
-				case !yield(lines):
+				if wanted[key{host, lines.Task.Directory}] && !yield(lines) {
 					return
 				}
 			}
@@ -115,7 +111,15 @@ func (f *Found) Search(ctx context.Context) iter.Seq[Lines] {
 			}
 		}})
 	}
-	return tail(f.query.Last, merge(sources))
+	return func(yield func(Lines) bool) {
+		for lines := range tail(f.query.Last, merge(sources)) {
+			if t := lines.Task; lines.Problem != "" {
+				f.Failures = append(f.Failures, Failure{t.Host.Name, fmt.Errorf("%s of task %s: %s", lines.Stream, t.ID, lines.Problem)})
+			} else if !yield(lines) {
+				return
+			}
+		}
+	}
 }
 
 // silence is how long an agent may send nothing, not even a heartbeat.

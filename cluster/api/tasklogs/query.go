@@ -120,10 +120,12 @@ type Task struct {
 	Host *Host `json:"-"`
 }
 
-// AppOf returns the app whose tasks have IDs like this one, or "".
+// AppOf returns the app whose instances, releases or other runs have IDs like this one, or "".
 func AppOf(id string) string {
-	if path, _, found := strings.Cut(id, ".instance-"); found {
-		return "/" + strings.ReplaceAll(path, "_", "/")
+	for _, infix := range []string{".instance-", ".run-"} {
+		if at := strings.LastIndex(id, infix); at > 0 && !strings.HasPrefix(id, "ct:") {
+			return "/" + strings.ReplaceAll(id[:at], "_", "/")
+		}
 	}
 	return ""
 }

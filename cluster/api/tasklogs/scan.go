@@ -2,6 +2,7 @@ package tasklogs
 
 import (
 	"bytes"
+	"cmp"
 	"container/heap"
 	"context"
 	"errors"
@@ -157,6 +158,9 @@ func (o *Output) from(offset int64) io.Reader {
 	return io.MultiReader(rest...)
 }
 
+// maxTailSize limits the memory of a tail, because lines can be long.
+const maxTailSize = 32 << 20
+
 // tail keeps only the last lines, and all problems; 0: no limit.
 func tail(limit int64, all iter.Seq[Lines]) iter.Seq[Lines] {
 	if limit == 0 {
@@ -164,18 +168,25 @@ func tail(limit int64, all iter.Seq[Lines]) iter.Seq[Lines] {
 	}
 	return func(yield func(Lines) bool) {
 		var kept, problems []Lines
-		count := int64(0)
+		count, size, shortened := int64(0), 0, false
 		for lines := range all {
 			if lines.Problem != "" {
 				problems = append(problems, lines)
 				continue
 			}
-			kept = append(kept, lines)
-			for count += int64(bytes.Count(lines.Text, []byte{'\n'})); count > limit; count-- {
-				if _, kept[0].Text, _ = bytes.Cut(kept[0].Text, []byte{'\n'}); len(kept[0].Text) == 0 {
+			kept, size = append(kept, lines), size+len(lines.Text)
+			for count += int64(bytes.Count(lines.Text, []byte{'\n'})); count > limit || size > maxTailSize; count-- {
+				length := cmp.Or(bytes.IndexByte(kept[0].Text, '\n')+1, len(kept[0].Text))
+				size, shortened = size-length, count <= limit
+				if kept[0].Text = kept[0].Text[length:]; len(kept[0].Text) == 0 {
 					kept[0], kept = Lines{}, kept[1:]
 				}
 			}
+		}
+		if shortened && count < limit {
+			note := kept[0]
+			note.Text, note.Problem = nil, "earlier lines are omitted, because the last ones exceed 32 MB"
+			problems = append(problems, note)
 		}
 		for _, lines := range append(kept, problems...) {
 			if !yield(lines) {

@@ -124,3 +124,11 @@ func TestOnlyConcurrentTasksAreOpen(t *testing.T) {
 		t.Errorf("%d lines, with up to %d open outputs, of which %d remain", count, most, open)
 	}
 }
+
+func TestTailOfLongLinesIsLimited(t *testing.T) {
+	line := Lines{Text: append(make([]byte, maxLine-1), '\n')}
+	got := slices.Collect(tail(1000, slices.Values(slices.Repeat([]Lines{line}, 40))))
+	if len(got) != maxTailSize/maxLine+1 || got[len(got)-1].Problem == "" {
+		t.Errorf("%d results, the last with the problem %q", len(got), got[len(got)-1].Problem)
+	}
+}

@@ -49,8 +49,6 @@ func (l *Logs) Search(ctx context.Context, leader cli.Endpoint, query tasklogs.Q
 		return err
 	} else if err := query.Check(); err != nil {
 		return cli.UsageError{Err: err}
-	} else if *l.follow && l.since == 0 {
-		return current()
 	}
 	found, err := sandbox.Stored(ctx, leader, query)
 	if err != nil {
@@ -117,8 +115,10 @@ func (l *Logs) printFound(ctx context.Context, found *tasklogs.Found, query task
 // that still wrote output then. It reports whether there are any.
 func (l *Logs) PrintLast(ctx context.Context, leader cli.Endpoint, app string, withLabel bool) (exist bool, err error) {
 	found, err := sandbox.Stored(ctx, leader, tasklogs.Query{App: app, Finished: true})
-	if err != nil || len(found.Tasks) == 0 {
+	if err != nil {
 		return false, err
+	} else if len(found.Tasks) == 0 {
+		return false, sandbox.Incomplete(found)
 	}
 	last := found.Tasks[len(found.Tasks)-1]
 	tasks := slices.DeleteFunc(found.Tasks, func(t *tasklogs.Task) bool { return t != last && t.Written < last.Started })

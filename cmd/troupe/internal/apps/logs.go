@@ -84,7 +84,7 @@ type instanceLogs struct {
 
 // logSource is a task with readable output.
 type logSource struct {
-	task string
+	app, task string
 	// label is a prefix to distinguish it from the others; empty: there is only one.
 	label string
 	// failure is the message with which it has ended.
@@ -101,11 +101,11 @@ func (l instanceLogs) find(ctx context.Context) (apps []shownApp, sources []logS
 		first := len(sources)
 		for _, task := range app.Tasks {
 			if task.State == "TASK_RUNNING" || task.State == "TASK_KILLING" {
-				sources = append(sources, logSource{task: task.ID, label: l.labelOf(app, task.ID)})
+				sources = append(sources, logSource{app: app.ID, task: task.ID, label: l.labelOf(app, task.ID)})
 			}
 		}
 		if last := app.LastTaskFailure; len(sources)-first < app.Instances && last.TaskID != "" {
-			sources = append(sources, logSource{last.TaskID, l.labelOf(app, last.TaskID), last.Message})
+			sources = append(sources, logSource{app.ID, last.TaskID, l.labelOf(app, last.TaskID), last.Message})
 		}
 	}
 	return apps, sources, nil
@@ -133,33 +133,36 @@ func (l instanceLogs) print(ctx context.Context) error {
 	var unread error // An instance that can't be read must not prevent the output of the others.
 	printed := len(sources) > 0
 	for _, app := range apps {
-		if !slices.ContainsFunc(sources, func(s logSource) bool { return tasklogs.AppOf(s.task) == app.ID }) {
+		if app.Instances == 0 && len(app.Tasks) == 0 {
 			exist, err := l.logs.PrintLast(ctx, l.leader, app.ID, l.isGroup)
 			printed, unread = printed || exist, errors.Join(unread, err)
 		}
-	}
-	if !printed && unread == nil {
-		waits, err := l.way.waits(ctx)
-		if err != nil {
-			return err
-		}
-		for _, app := range apps {
-			if app.Instances == 0 {
-				err = errors.Join(err, fmt.Errorf("%s has no instances, and no host has output of earlier ones", app.ID))
+		for _, source := range sources {
+			if source.app != app.ID {
 				continue
 			}
-			err = errors.Join(err, fmt.Errorf("no output from instances of %s yet: it is %s", app.ID, app.status(waits)))
+			err := l.logs.Print(ctx, l.leader, "", source.task, source.label)
+			if cli.IsNotFound(err) && source.failure != "" { // It never started.
+				err = cli.NotFound(fmt.Errorf("%s has no output: %s", cli.Printable(source.task), cli.Printable(text.FirstLine(source.failure))))
+			}
+			unread = errors.Join(unread, err)
 		}
-		return cli.NotFound(err)
 	}
-	for _, source := range sources {
-		err := l.logs.Print(ctx, l.leader, "", source.task, source.label)
-		if cli.IsNotFound(err) && source.failure != "" { // It never started.
-			err = cli.NotFound(fmt.Errorf("%s has no output: %s", cli.Printable(source.task), cli.Printable(text.FirstLine(source.failure))))
+	if printed || unread != nil {
+		return unread
+	}
+	waits, err := l.way.waits(ctx)
+	if err != nil {
+		return err
+	}
+	for _, app := range apps {
+		if app.Instances == 0 {
+			err = errors.Join(err, fmt.Errorf("%s has no instances, and no host has output of earlier ones", app.ID))
+			continue
 		}
-		unread = errors.Join(unread, err)
+		err = errors.Join(err, fmt.Errorf("no output from instances of %s yet: it is %s", app.ID, app.status(waits)))
 	}
-	return unread
+	return cli.NotFound(err)
 }
 
 // lookForInstances is the interval at which a followed app is checked for new instances.
@@ -183,6 +186,9 @@ func (l instanceLogs) follow(ctx context.Context, command *cobra.Command) error 
 				continue
 			}
 			known = append(known, source.task)
+			if !found && source.failure != "" && l.logs.Searches() {
+				continue // The search has printed the finished tasks.
+			}
 			reading.Go(func() error {
 				if err := l.logs.Print(ctx, l.leader, "", source.task, source.label); err != nil {
 					fmt.Fprintf(os.Stderr, "%s: %v\n", command.CommandPath(), err)
