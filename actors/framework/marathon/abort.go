@@ -15,6 +15,7 @@ import (
 //
 //   - A change that is based on an untried version, such as scaling it, gets the gates again (isNewVersion).
 //   - If the deployment ends early and no change continues it, the app gets its running version back (undo).
+//     A failure that would lift a restriction in this way doesn't end the deployment (halt).
 //
 // Scaling and restarts must not wait for a promotion, so they also apply to the running version (changeRunningVersions).
 
@@ -114,11 +115,41 @@ func (m *Marathon) markUntried(d *pb.Deployment) {
 	}
 }
 
-// abort ends a deployment whose release or canary has failed.
+// abort ends or halts a deployment whose release or canary has failed.
 func (m *Marathon) abort(s *framework.Session, d *deployment, failure *pb.Abort) {
 	s.Log().Warn().Str("deployment", d.id()).Str("reason", failure.GetReason()).Msg("deployment aborted")
 	m.count("deployments.aborted.counter")
+	if slices.ContainsFunc(affected(d.record), m.undoWouldLiftRestrictions) {
+		m.halt(s, d, failure)
+		return
+	}
 	m.dismiss(s, d, failure, nil)
+}
+
+// halt stops a failed deployment without undoing it. A deployer can make any release or canary fail, so a failure must not
+// restore what that user may not write. The deployment keeps its apps locked until a request cancels or replaces it, and
+// these requests are authorized.
+func (m *Marathon) halt(s *framework.Session, d *deployment, failure *pb.Abort) {
+	d.halted, d.failure = true, nil
+	failure.DeploymentId, failure.Timestamp = new(d.id()), new(timestamp(s))
+	m.stopGates(s, d)
+	for _, id := range affected(d.record) {
+		if a := m.apps.Get(id); m.isUntried(a.definition()) {
+			a.record.Abort = failure
+			m.keep(a)
+			m.markDirty(id)
+		}
+	}
+}
+
+// haltOf returns the failure that has halted a deployment; nil if there is none.
+func (m *Marathon) haltOf(d *deployment) *pb.Abort {
+	for _, id := range affected(d.record) {
+		if a := m.apps.Get(id); a != nil && a.record.Abort != nil && a.record.Abort.GetDeploymentId() == d.id() {
+			return a.record.Abort
+		}
+	}
+	return nil
 }
 
 // undo makes the running version of an app its latest definition again. A new app is deleted.

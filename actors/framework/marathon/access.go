@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/internal/admission"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -200,6 +201,19 @@ func (m *Marathon) authorizeDismissal(ended []*deployment, next []change) *pb.Re
 		}
 	}
 	return nil
+}
+
+// undoWouldLiftRestrictions reports whether the untried version of an app is confined, and a deployer of only the app's
+// group couldn't replace it with the running one.
+func (m *Marathon) undoWouldLiftRestrictions(id string) bool {
+	a := m.apps.Get(id)
+	latest := a.definition()
+	if !latest.GetConfined() || !m.isUntried(latest) || a.current() == nil {
+		return false
+	}
+	deployer := rights.Levels(map[string]rights.Level{appid.Parent(id): rights.Deployer})
+	forbidden := func(v admission.Violation) bool { return v.Forbidden }
+	return !a.current().GetConfined() || slices.ContainsFunc(violations(a.current(), latest, deployer), forbidden)
 }
 
 // authorizeRegrouping checks the records of groups that a request changes. An enforced role subjects a group to its

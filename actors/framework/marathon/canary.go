@@ -54,12 +54,12 @@ func (m *Marathon) needsCanaries(c change) bool {
 // isInCanaryStep reports whether the current step of a deployment tries canaries. Steps don't mix such actions with others.
 func (d *deployment) isInCanaryStep() bool {
 	actions := d.record.GetDeployment().GetCurrentActions()
-	return len(actions) > 0 && actions[0].GetAction() == canaryApplication
+	return !d.halted && len(actions) > 0 && actions[0].GetAction() == canaryApplication
 }
 
 // canaryDeployment returns the deployment that currently tries canaries of an app; nil if there is none.
 func (m *Marathon) canaryDeployment(id string) *deployment {
-	if d := m.locks[id]; d != nil && d.actions[id].GetAction() == canaryApplication {
+	if d := m.locks[id]; d != nil && !d.halted && d.actions[id].GetAction() == canaryApplication {
 		return d
 	}
 	return nil

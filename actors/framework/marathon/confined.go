@@ -27,6 +27,9 @@ func (m *Marathon) confine(p *problems, c change) {
 		}
 	}
 	if confined {
+		if requested == nil { // A restored configuration that wasn't confined becomes a new one, which replaces its tasks.
+			c.after.VersionInfo = nil
+		}
 		c.after.Confined = new(true)
 		validateConfined(c.after, p.report)
 	}

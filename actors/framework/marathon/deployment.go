@@ -27,6 +27,7 @@ type deployment struct {
 	promotion actors.Timer    // set while the canaries of the current step wait for their automatic promotion
 	progress  progress
 	failure   *pb.Abort // aborts it; nil between turns
+	halted    bool      // see halt
 
 	size int `image:"-"` // of the earlier definitions in the record; 0 until the limits need it
 }
@@ -38,6 +39,7 @@ func (m *Marathon) addDeployment(record *pb.DeploymentRecord) *deployment {
 	for _, before := range record.GetBefore() {
 		d.had[before.GetId()] = before.GetInstances()
 	}
+	d.halted = m.haltOf(d) != nil
 	m.deployments.Set(d.id(), d)
 	for _, id := range affected(record) {
 		m.locks[id] = d
@@ -115,6 +117,9 @@ func (m *Marathon) deploy(s *framework.Session, changes []change, group string, 
 	m.giveUp(s, replaced, all)
 	for _, c := range inherited { // Their versions aren't given up.
 		a := m.apps.Get(c.id)
+		if m.isUntried(a.definition()) { // It gets another try after a halt.
+			a.record.Abort = nil
+		}
 		a.record.Failed = slices.DeleteFunc(a.record.Failed, func(version string) bool { return version == c.after.GetVersion() })
 		m.keep(a)
 	}
@@ -282,7 +287,7 @@ func (m *Marathon) advance(s *framework.Session) {
 	for id := range m.dirtyDeployments.All() {
 		m.dirtyDeployments.Delete(id)
 		d := m.deployments.Get(id)
-		if d == nil {
+		if d == nil || d.halted {
 			continue
 		}
 		switch failure := cmp.Or(d.failure, d.failedRelease()); {
@@ -373,20 +378,27 @@ func (m *Marathon) awaitsReadiness(id string) bool {
 
 // end removes a deployment, and stops its releases and canaries.
 func (m *Marathon) end(s *framework.Session, ended *deployment) {
-	m.stopPromotion(s, ended)
 	m.deployments.Delete(ended.id())
 	for _, id := range affected(ended.record) {
 		if m.locks[id] == ended {
 			delete(m.locks, id)
 		}
-		if ended.actions[id].GetAction() == canaryApplication {
+	}
+	m.stopGates(s, ended)
+	m.journal.Forget(keyDeployment + ended.id())
+}
+
+// stopGates stops the releases and canaries of a deployment that has ended or is halted.
+func (m *Marathon) stopGates(s *framework.Session, d *deployment) {
+	m.stopPromotion(s, d)
+	for _, id := range affected(d.record) {
+		if d.actions[id].GetAction() == canaryApplication {
 			m.markDirty(id)
 		}
 	}
-	for _, id := range sortedKeys(ended.releases) {
-		m.stopRun(s, ended.releases[id], "its deployment was canceled or aborted")
+	for _, id := range sortedKeys(d.releases) {
+		m.stopRun(s, d.releases[id], "its deployment was canceled or aborted")
 	}
-	m.journal.Forget(keyDeployment + ended.id())
 }
 
 // giveUp cancels deployments. Apps that the next deployment changes keep their current definition until their step

@@ -67,6 +67,13 @@ func (m *Marathon) noSuchApp(id string, pod bool) *pb.Refused {
 // gateTrouble returns the problem of an app whose deployment waits at a gate; nil if the gate makes progress by itself.
 func (m *Marathon) gateTrouble(s *framework.Session, d *deployment, a *app) *trouble.Trouble {
 	id := a.id()
+	if d.halted {
+		failure := m.haltOf(d)
+		return &trouble.Trouble{
+			Kind: "deployment_waits", Severity: trouble.Severity_WARNING, Since: inSeconds(parseMoment(failure.GetTimestamp()).time()),
+			Text: "the deployment of app " + id + " has failed and is halted, because a rollback would lift a restriction", Next: "troupe why " + id,
+		}
+	}
 	request, what := a.canaries, "a canary"
 	if r := d.releases[id]; d.actions[id].GetAction() == releaseApplication {
 		request, what = r.request, "the release"

@@ -172,7 +172,12 @@ func (p marathonAddress) await(ctx context.Context, begun begunDeployment) error
 		case at < 0, p.gateOf(ctx, deployments[at]).Rollout.awaitsPromotion():
 			return nil
 		}
-		gated = gated || deployments[at].IsAtGate()
+		if deployments[at].IsAtGate() {
+			gated = true
+			if err := p.checkAborted(ctx, begun.DeploymentID); err != nil { // A halted deployment stays in the list.
+				return err
+			}
+		}
 		advice = cancelAdvice(deployments[at])
 		waits, err := p.waits(ctx)
 		if err != nil && ctx.Err() == nil {

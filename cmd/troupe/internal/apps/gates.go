@@ -129,6 +129,17 @@ func (r *rollout) aborted(ctx context.Context, deleted bool) *rolloutFailure {
 	return nil
 }
 
+// isHalted reports whether Marathon has stopped the app's deployment after a failure without undoing it.
+func (a shownApp) isHalted() bool {
+	abort := a.Rollout.Abort
+	return abort != nil && slices.ContainsFunc(a.Deployments, func(d struct{ ID string }) bool { return d.ID == abort.DeploymentID })
+}
+
+func haltAdvice(id string) string {
+	return "It was not rolled back, because the previous definition is less restricted; its instances keep running. " +
+		"Apply a corrected definition, or restore the previous one: troupe app cancel " + cli.Printable(id)
+}
+
 // abortedLines is how many lines of each output file of a failed release or canary are printed.
 const abortedLines = 20
 
@@ -140,6 +151,9 @@ func (r *rollout) explainAbort(ctx context.Context, failed *rolloutFailure) erro
 			explanation += "\n  > " + cli.Printable(line)
 		}
 	}
+	if r.app.isHalted() {
+		return errors.New(explanation + "\n" + haltAdvice(r.id))
+	}
 	if r.before.ID == "" {
 		return errors.New(explanation + "\nThe app was not created. Fix it and run the command again.")
 	}
@@ -150,6 +164,9 @@ func (r *rollout) explainAbort(ctx context.Context, failed *rolloutFailure) erro
 func (c *Change) concludeAbort(ctx context.Context, first *rollout, failed *rolloutFailure) error {
 	if at := slices.IndexFunc(c.rollouts, func(r *rollout) bool { return r.id == failed.abort.AppID }); at >= 0 {
 		first = c.rollouts[at]
+	}
+	if app, err := first.read(ctx); err == nil { // The abort may have been noticed at another app.
+		first.app = app
 	}
 	all := []error{first.explainAbort(ctx, failed)}
 	for _, r := range c.rollouts {
@@ -198,8 +215,11 @@ func (a shownApp) explainRollout(e *explain.Explanation) {
 	case len(p.Pulls) > 0:
 		e.Because("pulling", p.pulling(), "The old instances run until then. To keep them: troupe app rollback "+a.ID).Task = p.Pulls[0].TaskID
 	case p.Abort != nil:
-		e.Because("failed", "its last deployment was aborted at "+p.Abort.Timestamp+": "+text.FirstLine(p.Abort.Reason),
-			"It has its previous definition. Fix the new one and apply it again.").Task = p.Abort.TaskID
+		advice := "It has its previous definition. Fix the new one and apply it again."
+		if a.isHalted() {
+			advice = haltAdvice(a.ID)
+		}
+		e.Because("failed", "its last deployment was aborted at "+p.Abort.Timestamp+": "+text.FirstLine(p.Abort.Reason), advice).Task = p.Abort.TaskID
 	}
 	for _, task := range a.Tasks {
 		if task.Leaving {
@@ -249,7 +269,7 @@ func (p marathonAddress) gateOf(ctx context.Context, d builtin.Deployment) (app 
 	return app
 }
 
-// checkAborted returns an error if a deployment that has ended was aborted.
+// checkAborted returns an error if a deployment was aborted.
 func (p marathonAddress) checkAborted(ctx context.Context, deployment string) error {
 	for _, a := range p.aborts(ctx) {
 		if a.DeploymentID == deployment {
