@@ -24,6 +24,7 @@ export const flagList = {
   read: readFlags,
   show: (changed) => [heading('Flags', undefined, h('a', {class: 'button', href: '#/log'}, 'Log')), !flags ? h('p', {class: 'empty'}, 'Loading…') : table({
     title: 'All flags', rows: Object.entries(flags).map(([name, value]) => ({name, value})), changed, empty: '', text: ({name, value}) => `${name} ${value}`,
+    first: Infinity,
     columns: [{title: 'Flag', cell: ({name}) => flag(name), by: ({name}) => name}, {title: 'Value', cell: ({value}) => h('code', null, value)}],
   })],
 };
