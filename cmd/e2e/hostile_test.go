@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-project/troupe/isolation/process/processtest"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 )
@@ -105,7 +106,12 @@ func TestSlowClients(t *testing.T) {
 // stays low, and the framework counts as disconnected.
 func TestUnresponsiveScheduler(t *testing.T) {
 	t.Parallel()
-	master, agents := cluster(t, 1)
+	dir, port := processtest.TempDir(t), freePort(t)
+	master := asDaemon(t, "master", []string{"master", "--ip=127.0.0.1", "--port=" + port, "--work_dir=" + dir + "/master", "--allocation_interval=10ms"})
+	// By default, a master allows four times its live heap in garbage, so its peak would depend on the moment of a collection.
+	master.address, master.env = "127.0.0.1:"+port, []string{"GOGC=50"}
+	master.restart()
+	agents := startAgents(t, master, dir, 1)
 	info := devInfo("deaf")
 	info.FailoverTimeout = new(3600.0)
 	s := subscribe(t, master, inJSON, info) // determines the ID

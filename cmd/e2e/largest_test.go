@@ -18,6 +18,8 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
+	"github.com/troupe-project/troupe/messages/codec"
+	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 )
 
 var repetitions = flag.Int("repetitions", 2, "number of times that TestLargestRequests repeats each request; with more than 2, it uses three masters")
@@ -72,6 +74,8 @@ func largestRequests() map[string][]largeRequest {
 		"/plan":       {{"POST", "", "[" + job("a", yearly) + "," + job("b", yearly) + "," + job("c", yearly) + "]"}},
 		"/task":       {{"DELETE", "/kill/small", ""}},
 		"/api/v1":     {{"POST", "", `{"type": "GET_STATE"` + strings.Repeat(" ", 255<<10) + `}`}},
+		// These need a subscription; see testFrameworks.
+		"/api/v1/scheduler": {}, "/framework-troubles": {}, "/instances": {},
 		// Deployers can't apply pods. Deployments result from the changes above.
 		"/v2/pods": {}, "/v2/deployments": {}, "/v2/queue": {}, "/v2/events": {}, "/v2/info": {}, "/v2/plugins": {},
 		"/calendar": {}, "/graph": {}, "/jobs": {}, "/overview": {}, "/runs": {}, "/schedule": {}, "/stats": {},
@@ -119,6 +123,7 @@ func TestLargestRequests(t *testing.T) {
 			})
 		}
 	}
+	t.Run("frameworks", c.testFrameworks)
 	t.Run("larger requests", c.testLargerRequests)
 	t.Run("streams", c.testStreams)
 	if now := c.epochs(t); now != epochs {
@@ -221,6 +226,46 @@ func (c *flooded) repeat(t *testing.T, address string, r largeRequest, valid boo
 	}
 }
 
+// Each framework of the deployer has a large description, makes its largest calls, and stays after it has disconnected. At the limit
+// of the group, subscriptions are refused.
+func (c *flooded) testFrameworks(t *testing.T) {
+	const limit = 100
+	master := "http://" + c.master.address
+	credential := []string{"Authorization", "Bearer " + c.secrets["token:ci"]}
+	subscription := `{"type": "SUBSCRIBE", "subscribe": {"framework_info": {"name": "large", "user": "root", "failover_timeout": 3600,
+		"labels": {"labels": [{"key": "note", "value": "` + padding(15<<10) + `"}]}}}}`
+	list := func(n int, item string) string { return "[" + strings.Repeat(item+",", n-1) + item + "]" }
+	calls := map[string]string{
+		"/api/v1/scheduler": `{"type": "RECONCILE", "framework_id": {"value": "ID"}, "reconcile": {"tasks": ` +
+			list(4000, `{"task_id": {"value": "`+padding(200)+`"}}`) + `}}`,
+		"/framework-troubles": `{"framework_id": {"value": "ID"}, "troubles": ` + list(500, `{"kind": "a", "text": "`+padding(2000)+`"}`) + `}`,
+		"/instances": `{"sync_volumes": {"framework_id": "ID", "claims": ` +
+			list(100, `{"name": "/shop/data", "jobs": ["`+padding(2500)+`"]}`) + `}}`,
+	}
+	for n := range *repetitions {
+		response := c.open(t, "token:ci", "POST", c.master.address+"/api/v1/scheduler", subscription, inJSON)
+		record, err := codec.NewRecordReader(response.Body, 1<<20).Next()
+		event := &schedulerv1.Event{}
+		if err != nil || decode(inJSON, record, event) != nil {
+			t.Fatalf("subscription %d: %s %.300s, %v", n, response.Status, record, err)
+		}
+		if atLimit := strings.Contains(event.GetError().GetMessage(), "limit"); atLimit != (n >= limit) || !atLimit && event.Subscribed == nil {
+			t.Fatalf("subscription %d: %s", n, record)
+		}
+		if id := event.GetSubscribed().GetFrameworkId().GetValue(); id != "" {
+			headers := append([]string{"Mesos-Stream-Id", response.Header.Get("Mesos-Stream-Id")}, credential...)
+			for route, call := range calls {
+				status, text := post(t, master+route, inJSON, []byte(strings.Replace(call, "ID", id, 1)), headers...)
+				if status >= http.StatusBadRequest || strings.Contains(text, `"error"`) {
+					t.Fatalf("%s of framework %d: %d %.300s", route, n, status, text)
+				}
+			}
+		}
+		response.Body.Close()
+	}
+	c.checkMemory(t)
+}
+
 // restoreArchives sends an archive that is much larger than its volume.
 func (c *flooded) restoreArchives(t *testing.T, address string) {
 	var archive bytes.Buffer
@@ -251,6 +296,9 @@ func (c *flooded) testLargerRequests(t *testing.T) {
 		{c.marathon.address + "/v2/plan", strings.Repeat("[", 41) + strings.Repeat("]", 41)},
 		{c.chronos.address + "/v1/scheduler/iso8601", `{"arguments": [` + strings.Repeat(`"",`, 50_000) + `""]}`},
 		{c.master.address + "/api/v1", `{"type": "GET_STATE"` + strings.Repeat(" ", 256<<10) + `}`},
+		{c.master.address + "/api/v1/scheduler", `{}` + strings.Repeat(" ", 1<<20)},
+		{c.master.address + "/framework-troubles", `{}` + strings.Repeat(" ", 1<<20)},
+		{c.master.address + "/instances", `{}` + strings.Repeat(" ", 256<<10)},
 		{c.agent.address + "/api/v1", `{"type": "GET_STATE"` + strings.Repeat(" ", 256<<10) + `}`},
 	} {
 		for name, refused := range map[string]bool{"token:ci": true, "ops": false} {
@@ -283,17 +331,19 @@ func (c *flooded) testStreams(t *testing.T) {
 
 // epochs identifies the term of the leading master, and those of the services.
 func (c *flooded) epochs(t *testing.T) string {
+	type framework struct {
+		Name             string
+		ReregisteredTime float64 `json:"reregistered_time"`
+	}
 	var state struct {
 		ElectedTime float64 `json:"elected_time"`
 		Leader      string
-		Frameworks  []struct {
-			Name             string
-			ReregisteredTime float64 `json:"reregistered_time"`
-		}
+		Frameworks  []framework
 	}
 	if err := c.master.get("/state", &state); err != nil {
 		t.Fatal(err)
 	}
+	state.Frameworks = slices.DeleteFunc(state.Frameworks, func(f framework) bool { return f.Name == "large" }) // of testFrameworks
 	return fmt.Sprint(state)
 }
 

@@ -206,6 +206,12 @@ func cluster(t *testing.T, n int, agentArgs ...string) (master *daemon, agents [
 		t.Fatal(err)
 	}
 	master = start(t, "master", "--work_dir="+filepath.Join(dir, "master"), "--allocation_interval=10ms")
+	return master, startAgents(t, master, dir, n, agentArgs...)
+}
+
+// startAgents starts agents with their work directories in dir, and waits until they have registered.
+func startAgents(t *testing.T, master *daemon, dir string, n int, agentArgs ...string) (agents []*daemon) {
+	t.Helper()
 	for i := range n {
 		args := []string{
 			"--master=" + master.address, "--work_dir=" + filepath.Join(dir, fmt.Sprintf("agent-%d", i)),
@@ -216,7 +222,7 @@ func cluster(t *testing.T, n int, agentArgs ...string) (master *daemon, agents [
 	}
 	master.awaitAgents(float64(n))
 	awaitStoredIDs(t, agents...)
-	return master, agents
+	return agents
 }
 
 // awaitStoredIDs waits until the agents have stored their IDs. The master counts an agent before that, but one that is
