@@ -87,7 +87,9 @@ func Run(ctx context.Context, options Options, scheduler framework.Scheduler) (m
 	case last := <-finished:
 		link.settle(runtime)
 		if last.Failed && last.Message == removedFramework && options.StateDir != "" {
-			options.Log.Warn().Str("state_dir", options.StateDir).Msg("the stored framework has ended; use a new directory, or implement framework.Outliving to continue with the stored state")
+			options.Log.Warn().Str("state_dir", options.StateDir).Msg(
+				"the stored framework has ended, or belongs to a group in which this credential can't deploy; if the credential is right, " +
+					"use a new directory, or implement framework.Outliving to continue with the stored state")
 		}
 		if last.Failed {
 			return "", &Failure{last.Message}

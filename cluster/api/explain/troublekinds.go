@@ -352,6 +352,9 @@ func missingFrameworks(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 			Kind: "framework_gone", Key: name + ": ", Severity: trouble.Severity_CRITICAL, Since: inSeconds(s.view.Away(f.ID())), Next: command("why", name),
 			Text: "framework " + name + " is disconnected",
 		}
+		if secrets.IsConfined(f.Fact.Framework.Labels) { // Like the problems that it reports, so that no deployer can raise an alarm.
+			gone.Severity = trouble.Severity_WARNING
+		}
 		if info := f.Fact.Framework; cause != "" {
 			gone.Text += " (" + cause + ")"
 		} else if slices.Contains(packagedFrameworks, info.GetName()) && info.GetHostname() != "" {

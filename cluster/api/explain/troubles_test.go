@@ -51,6 +51,8 @@ func failure(id, name string, before time.Duration) *local.TaskChanged {
 }
 
 func TestTroubles(t *testing.T) {
+	confined := gone("shop")
+	confined.Framework.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new("troupe.confined"), Value: new("true")}}}
 	running := taskFact("F", "t1", "web", mesos.TaskState_TASK_RUNNING, 0, "")
 	lost := taskFact("F", "t1", "web", mesos.TaskState_TASK_UNREACHABLE, 0, "")
 	lost.Shelf = local.TaskChanged_UNREACHABLE
@@ -105,6 +107,8 @@ func TestTroubles(t *testing.T) {
 		})}, want: "CRITICAL docker_away: agent host-of-S1: tasks in Docker fail there [] ask it\n"},
 		"a framework is gone": {facts: []any{agentFact("S1"), gone("shop"), running},
 			want: "CRITICAL framework_gone: framework shop is disconnected; its tasks continue, but failed ones aren't replaced [web of shop] troupe why shop\n"},
+		"a deployer's framework is gone": {facts: []any{agentFact("S1"), confined, running},
+			want: "WARNING framework_gone: framework shop is disconnected; its tasks continue, but failed ones aren't replaced [web of shop] troupe why shop\n"},
 		"a disconnected framework's only task has finished": {facts: []any{agentFact("S1"), gone("shop"), taskFact("F", "t1", "web", mesos.TaskState_TASK_FINISHED, 0, "")}},
 		"a command of the web UI":                           {facts: []any{agentFact("S1"), command, running}},
 		"Marathon doesn't start": {facts: []any{agentFact("S1"), stoppedMarathon(), running},
