@@ -46,11 +46,11 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 	}
 	removed, err := p.removePredecessors(ctx, out, changes)
 	if err != nil {
-		return err
+		return errors.Join(err, notDone(of(app, pod, job)...), p.recoverPredecessors(ctx, out, removed))
 	}
 	paused, err := p.applyServices(ctx, out, of(app, pod), of(storedSecret))
-	if err != nil && ctx.Err() == nil {
-		err = errors.Join(err, p.restorePredecessors(ctx, out, removed))
+	if err != nil {
+		err = errors.Join(err, p.recoverPredecessors(ctx, out, removed))
 	}
 	all := []error{err, p.applyGroups(ctx, out, of(group), "dependencies")}
 	for _, c := range of(job) {

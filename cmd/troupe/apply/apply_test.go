@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/spf13/pflag"
@@ -43,5 +44,39 @@ func TestInterruptedApply(t *testing.T) {
 	const want = "the deployment continues; run `troupe app cancel /web` to cancel it and roll back: interrupted\njob report: not changed"
 	if err == nil || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)
+	}
+}
+
+// A rename says beforehand and afterwards that an interruption can leave neither app.
+func TestInterruptedRename(t *testing.T) {
+	ctx, interrupt := context.WithCancelCause(t.Context())
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Method == http.MethodDelete:
+			io.WriteString(w, `{"deploymentId": "d"}`)
+		case r.URL.Path == "/v2/deployments":
+			interrupt(errors.New("interrupted"))
+			<-r.Context().Done()
+		case r.URL.Path == "/v2/pods":
+			io.WriteString(w, `[]`)
+		default:
+			io.WriteString(w, `{"id": "/", "apps": [{"id": "/pg"}]}`)
+		}
+	}))
+	defer service.Close()
+	set := flags.On(pflag.NewFlagSet("", pflag.ContinueOnError))
+	p := planner{marathon: apps.DefineDeclared(set, cli.ClusterOf(set, cli.DefineMasterFlags(set), cli.DefineAccessFlags(set)))}
+	if err := set.Set("marathon", service.URL); err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	err := p.apply(ctx, &out, []change{{Kind: app, ID: "/db", Action: create}, {Kind: app, ID: "/pg", Action: remove, first: true}})
+	const want = "app /pg: interrupted during its removal: interrupted\napp /db: not created\n" +
+		"the replacement of app /pg is incomplete, and possibly no app runs on its data; the data is kept: repeat this command"
+	if err == nil || err.Error() != want {
+		t.Errorf("got %v, want %s", err, want)
+	}
+	if !strings.Contains(out.String(), "repeat it, or neither app may run") {
+		t.Errorf("no warning before the removal: %q", out.String())
 	}
 }

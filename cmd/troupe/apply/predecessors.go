@@ -12,7 +12,7 @@ import (
 
 // This file removes the apps whose data other apps take over, and creates them again if that fails.
 
-// removedApps are the predecessors that a command has removed.
+// removedApps are the predecessors whose removal a command has requested.
 type removedApps struct {
 	ids []string
 	// before contains all definitions before the removal, by ID.
@@ -24,6 +24,9 @@ func (p planner) removePredecessors(ctx context.Context, out io.Writer, changes 
 		if !c.first {
 			continue
 		}
+		if ctx.Err() != nil {
+			return removed, notDone(c)
+		}
 		if removed.before == nil {
 			existing, err := p.marathon.Existing(ctx)
 			if err != nil {
@@ -31,14 +34,33 @@ func (p planner) removePredecessors(ctx context.Context, out io.Writer, changes 
 			}
 			removed.before = existing.ByID()
 		}
-		if err := p.remove(ctx, out, c); err != nil {
-			return removed, err
-		}
-		if removed.before[c.ID] != nil {
+		if removed.before[c.ID] != nil { // Marathon may accept the request even if its answer doesn't arrive.
 			removed.ids = append(removed.ids, c.ID)
+		}
+		// A process that is killed can't say this afterwards.
+		fmt.Fprintf(out, "%s: stopping before its successor starts; if this command ends early, repeat it, or neither app may run\n", c.title())
+		if err := p.remove(ctx, out, c); err != nil {
+			if ctx.Err() != nil { // The advice to cancel the deployment doesn't apply to a deleted app.
+				err = fmt.Errorf("%s: interrupted during its removal: %w", c.title(), context.Cause(ctx))
+			}
+			return removed, err
 		}
 	}
 	return removed, nil
+}
+
+// recoverPredecessors restores the removed apps after a failure. If it can't, the error says that their data may have no app.
+func (p planner) recoverPredecessors(ctx context.Context, out io.Writer, removed removedApps) (err error) {
+	if ctx.Err() == nil {
+		if err = p.restorePredecessors(ctx, out, removed); err == nil {
+			return nil
+		}
+	}
+	for _, id := range removed.ids {
+		err = errors.Join(err, fmt.Errorf("the replacement of app %s is incomplete, and possibly no app runs on its data; "+
+			"the data is kept: repeat this command", id))
+	}
+	return err
 }
 
 // restorePredecessors creates the removed apps again whose successors were refused, aborted or rolled back.
@@ -52,6 +74,9 @@ func (p planner) restorePredecessors(ctx context.Context, out io.Writer, removed
 	}
 	var all []error
 	for _, id := range removed.ids {
+		if existing.ByID()[id] != nil { // Its removal was refused.
+			continue
+		}
 		fields := removed.before[id]
 		partners := writersNextTo(id, fields, removed.before)
 		if slices.ContainsFunc(writersNextTo(id, fields, existing.ByID()), func(other string) bool { return !slices.Contains(partners, other) }) {
