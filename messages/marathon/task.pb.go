@@ -834,7 +834,10 @@ type InstanceRecord struct {
 	// No task has shown yet that its volumes were created. They are created again if their agent is offered without them.
 	Unconfirmed *bool `protobuf:"varint,70,opt,name=unconfirmed" json:"unconfirmed,omitempty"`
 	// An earlier task has run on its volumes, so the agent must not create their files again.
-	Filled        *bool `protobuf:"varint,71,opt,name=filled" json:"filled,omitempty"`
+	Filled *bool `protobuf:"varint,71,opt,name=filled" json:"filled,omitempty"`
+	// Order in which the app's instances with volumes were told to stop, ended or became unreachable; the latest has the highest
+	// number. Absent while the task runs, and in records of earlier versions.
+	StopOrder     *int64 `protobuf:"varint,72,opt,name=stop_order,json=stopOrder" json:"stop_order,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1007,6 +1010,13 @@ func (x *InstanceRecord) GetFilled() bool {
 		return *x.Filled
 	}
 	return false
+}
+
+func (x *InstanceRecord) GetStopOrder() int64 {
+	if x != nil && x.StopOrder != nil {
+		return *x.StopOrder
+	}
+	return 0
 }
 
 type Leaving struct {
@@ -1330,7 +1340,7 @@ const file_marathon_task_proto_rawDesc = "" +
 	"\n" +
 	"started_at\x18\t \x01(\tR\tstartedAt\x12!\n" +
 	"\fcontainer_id\x18\n" +
-	" \x01(\tR\vcontainerId\"\xb4\a\n" +
+	" \x01(\tR\vcontainerId\"\xd3\a\n" +
 	"\x0eInstanceRecord\x12)\n" +
 	"\x04task\x18\x01 \x01(\v2\x15.troupe.marathon.TaskR\x04task\x123\n" +
 	"\n" +
@@ -1356,7 +1366,9 @@ const file_marathon_task_proto_rawDesc = "" +
 	"\aleaving\x18\x1f \x01(\v2\x18.troupe.marathon.LeavingR\aleaving\x12C\n" +
 	"\x10min_running_time\x18\x10 \x01(\v2\x19.google.protobuf.DurationR\x0eminRunningTime\x12 \n" +
 	"\vunconfirmed\x18F \x01(\bR\vunconfirmed\x12\x16\n" +
-	"\x06filled\x18G \x01(\bR\x06filled\x1a]\n" +
+	"\x06filled\x18G \x01(\bR\x06filled\x12\x1d\n" +
+	"\n" +
+	"stop_order\x18H \x01(\x03R\tstopOrder\x1a]\n" +
 	"\vHealthEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x05R\x03key\x128\n" +
 	"\x05value\x18\x02 \x01(\v2\".troupe.marathon.HealthCheckResultR\x05value:\x028\x01\"N\n" +

@@ -148,6 +148,7 @@ func (m *Marathon) kill(s *framework.Session, i *instance) {
 		return
 	}
 	i.change().Killing = new(true)
+	i.noteStop()
 	m.keepInstance(i)
 	m.leaveRoutes(s, i)
 	m.killDue(s, &pb.KillDue{TaskId: i.taskID})

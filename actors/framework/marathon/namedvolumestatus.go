@@ -114,9 +114,13 @@ func (m *Marathon) volumeProblem(d *demand) (problem, lacks string) {
 	}
 	lacks = descriptions[why].lacks
 	switch {
-	case first == nil && d.awaiting() >= d.missing && (why == insufficientCpus || why == insufficientMemory):
-		host := d.app.instances[slices.IndexFunc(d.app.instances, (*instance).awaitsVolumes)].agent.host
+	case first == nil && (d.missing == 0 || d.awaiting() < d.missing):
+		return "", ""
+	case first == nil && (why == insufficientCpus || why == insufficientMemory):
+		host := d.app.dueInstances()[0].agent.host
 		return fmt.Sprintf("%s has its volumes, but not enough free %s; free some there, or roll back with `troupe app rollback %s`", host, lacks, d.appID()), lacks
+	case first == nil && why == suits:
+		return d.app.resumptionProblem(), ""
 	case first == nil:
 		return "", ""
 	case lacks != "":

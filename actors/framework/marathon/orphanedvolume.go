@@ -111,9 +111,6 @@ func (m *Marathon) lacksVolumes(i *instance) bool {
 // isReclaimed reports whether reclaimVolume has added an instance, and no task has been launched for it since.
 func (i *instance) isReclaimed() bool { return i.record.GetSuspended() && i.staged == 0 }
 
-// yields reports whether a reclaimed instance leaves the next tasks to the others, so that a restart doesn't change an app's data.
-func (i *instance) yields() bool { return i.isReclaimed() && i.app.awaiting() > i.app.queue.missing }
-
 // reclaimedVolumes describes the volumes that were given back to their apps, until a task starts on them.
 func (m *Marathon) reclaimedVolumes() (found []*pb.VolumeStatus) {
 	for _, a := range m.apps {

@@ -188,7 +188,7 @@ func (m *Marathon) useReservations(s *framework.Session, offer *mesos.Offer, all
 			}
 			continue
 		}
-		if a := i.app; i.awaitsVolumes() && a.queue.ready() && !i.yields() {
+		if a := i.app; i.awaitsVolumes() && a.queue.ready() && slices.Contains(a.dueInstances(), i) {
 			more, left, why := m.relaunch(s, i, offer, reserved, room)
 			a.queue.offers.count(s, offer, why)
 			operations, room = append(operations, more...), left
@@ -368,6 +368,7 @@ func (m *Marathon) suspend(a *app, i *instance, status *mesos.TaskStatus) bool {
 		i.change().Unconfirmed = new(true)
 		m.unconfirmed.Set(i.reservation(), true)
 	}
+	i.noteStop()
 	few := i.change()
 	few.Suspended, few.Killing, few.Health, few.Readiness = new(true), nil, nil, nil
 	m.keepInstance(i)

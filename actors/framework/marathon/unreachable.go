@@ -73,8 +73,12 @@ func (i *instance) recordReachability(s *framework.Session, state mesos.TaskStat
 	switch {
 	case state == mesos.TaskState_TASK_UNREACHABLE && i.record.GetUnreachableSince() == "":
 		i.change().UnreachableSince = new(timestamp(s))
+		i.noteStop()
 	case state != mesos.TaskState_TASK_UNREACHABLE && i.record != nil:
 		i.record.UnreachableSince, i.record.Inactive = nil, nil
+		if !i.record.GetKilling() {
+			i.record.StopOrder = nil
+		}
 	}
 }
 

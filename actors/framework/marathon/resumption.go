@@ -1,0 +1,60 @@
+package marathon
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// An app that was scaled down has more instances with volumes than it runs, and each has other data. This file decides which
+// of them get the next tasks: those that ran last, so that a restart never changes an app's data.
+
+// noteStop records that an instance with volumes no longer counts as running. Only the first call for a task has an effect:
+// an instance that is slow to stop must not overtake one that was needed longer.
+func (i *instance) noteStop() {
+	if len(i.volumes()) == 0 || i.record.GetStopOrder() != 0 || i.record.GetSuspended() {
+		return
+	}
+	var last int64
+	for _, other := range i.app.instances {
+		last = max(last, other.record.GetStopOrder())
+	}
+	i.record.StopOrder = new(last + 1)
+}
+
+// resumable returns the instances that wait for their volumes, in the order in which they get tasks.
+func (a *app) resumable() []*instance {
+	waiting := slices.DeleteFunc(slices.Clone(a.instances), func(i *instance) bool { return !i.awaitsVolumes() })
+	slices.SortFunc(waiting, func(x, y *instance) int {
+		age := cmp.Compare(x.staged, y.staged)
+		if a.current().GetKillSelection() == oldestFirst {
+			age = -age
+		}
+		return cmp.Or(
+			cmp.Compare(y.record.GetStopOrder(), x.record.GetStopOrder()),
+			countTrue(x.isReclaimed())-countTrue(y.isReclaimed()),
+			// Earlier versions stored no order. The best guess is the instance that scaling down would have kept.
+			countTrue(x.record.GetSuspended())-countTrue(y.record.GetSuspended()),
+			cmp.Compare(y.made.configuration, x.made.configuration), age, cmp.Compare(x.taskID, y.taskID),
+		)
+	})
+	return waiting
+}
+
+// dueInstances returns the instances that get a task as soon as their volumes are offered.
+func (a *app) dueInstances() []*instance {
+	waiting := a.resumable()
+	return waiting[:min(len(waiting), a.queue.missing)]
+}
+
+// resumptionProblem explains why an app waits although it has further stopped instances; empty if it has none.
+func (a *app) resumptionProblem() string {
+	waiting := a.resumable()
+	if len(waiting) <= a.queue.missing {
+		return ""
+	}
+	due, spare := waiting[0], waiting[a.queue.missing]
+	return fmt.Sprintf("the instance that ran last resumes when %s, which has its volumes, is offered; if that host is down or drained, bring it back. "+
+		"The stopped instance on %s has other data; `troupe app scale %s %d` starts it in addition",
+		due.agent.host, spare.agent.host, a.id(), a.current().GetInstances()+1)
+}
