@@ -76,6 +76,9 @@ func (c *compose) nameVolumes() error {
 		}
 		return ifExisting(names[1])
 	})
+	if err := c.refuseRivals(sources, taken); err != nil {
+		return err
+	}
 	assign(func(_ volumeSource, names []string) string { return names[0] })
 	// The suffix -folder or -file only distinguishes a path from a volume. Two paths would both claim it later.
 	assign(func(source volumeSource, names []string) string {
@@ -87,6 +90,29 @@ func (c *compose) nameVolumes() error {
 	for _, source := range sources {
 		names := c.namesFor(source)
 		c.volumeNames[source] = cmp.Or(c.volumeNames[source], names[len(names)-1])
+	}
+	return nil
+}
+
+// refuseRivals returns an error if several sources could own an existing volume, and nothing in the cluster shows which one does.
+func (c *compose) refuseRivals(sources []volumeSource, taken map[string]bool) error {
+	describe := func(source volumeSource) string {
+		if source.path != "" {
+			return c.relative(source.path)
+		}
+		return "the volume " + source.volume
+	}
+	claims := map[string]volumeSource{}
+	for _, source := range sources {
+		name := c.namesFor(source)[0]
+		if c.volumeNames[source] != "" || taken[name] || !c.volumes[appid.Under(c.group, name)] || bool(c.project.Volumes[source.volume].External) {
+			continue
+		}
+		if rival, isClaimed := claims[name]; isClaimed && rival != source {
+			return fmt.Errorf("the data in %s may belong to %s or to %s, and no app shows to which; rename the one that is new, "+
+				"or first apply the file without it", appid.Under(c.group, name), describe(rival), describe(source))
+		}
+		claims[name] = source
 	}
 	return nil
 }
