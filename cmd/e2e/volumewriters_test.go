@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bufio"
 	"fmt"
 	"os"
 	"os/exec"
@@ -34,7 +35,25 @@ func TestChangesKeepOneWriter(t *testing.T) {
 
 	plan := filepath.Join(t.TempDir(), "rename.plan")
 	c.succeeds("- app /shop/db +is removed first", "plan", "--prune", "--save="+plan, group("data", "pg"))
-	c.succeeds("", "apply", plan)
+	// Ctrl-C doesn't stop a rename halfway.
+	renaming := exec.Command(binary, "apply", "--master="+c.master.address, plan)
+	printed, err := renaming.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	renaming.Stderr = renaming.Stdout
+	if err := renaming.Start(); err != nil {
+		t.Fatal(err)
+	}
+	var output string
+	for lines := bufio.NewScanner(printed); lines.Scan(); {
+		if output += lines.Text() + "\n"; strings.Contains(lines.Text(), "stopping before its successor") {
+			renaming.Process.Signal(os.Interrupt)
+		}
+	}
+	if err := renaming.Wait(); err != nil || !strings.Contains(output, "completing the rename") {
+		t.Fatalf("interrupted rename: got %v: %s", err, output)
+	}
 	c.await("^start /shop/db\nstop\nstart /shop/pg\n$", "exec", "shop/pg", "--", "cat", "files/log")
 
 	// A failed rename brings the former app back, and not the deleted one that had the new ID.

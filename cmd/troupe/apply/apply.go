@@ -44,14 +44,26 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 	if err := p.applyData(ctx, out, of(storedSecret, filledVolume)); err != nil {
 		return err
 	}
-	removed, err := p.removePredecessors(ctx, out, changes)
-	if err != nil {
-		return errors.Join(err, notDone(of(app, pod, job)...), p.recoverPredecessors(ctx, out, removed))
+	renaming, release := ctx, func() {}
+	if ctx.Err() == nil && slices.ContainsFunc(changes, func(c change) bool { return c.first }) {
+		out = &lockedWriter{to: out}
+		renaming, release = outlastInterrupt(ctx, out)
 	}
-	paused, err := p.applyServices(ctx, out, of(app, pod), of(storedSecret))
+	removed, err := p.removePredecessors(renaming, out, changes)
 	if err != nil {
-		err = errors.Join(err, p.recoverPredecessors(ctx, out, removed))
+		defer release()
+		return errors.Join(err, notDone(of(app, pod, job)...), p.recoverPredecessors(renaming, out, removed))
 	}
+	paused, err := p.applyServices(out, of(app, pod), of(storedSecret), func(connected []change) context.Context {
+		if slices.ContainsFunc(connected, removed.hasSuccessor) {
+			return renaming
+		}
+		return ctx
+	})
+	if err != nil {
+		err = errors.Join(err, p.recoverPredecessors(renaming, out, removed))
+	}
+	release()
 	all := []error{err, p.applyGroups(ctx, out, of(group), "dependencies")}
 	for _, c := range of(job) {
 		if ctx.Err() != nil {
@@ -163,8 +175,8 @@ func (p planner) applyGroups(ctx context.Context, out io.Writer, changes []chang
 
 // applyServices starts one deployment for each group of apps and pods that depend on each other, so that one whose
 // instances fail doesn't block the others. paused reports whether one of them waits for the promotion of canaries.
-// stored are the secrets that have just been set.
-func (p planner) applyServices(ctx context.Context, out io.Writer, changes, stored []change) (paused bool, err error) {
+// stored are the secrets that have just been set. contextOf returns the context for a group.
+func (p planner) applyServices(out io.Writer, changes, stored []change, contextOf func([]change) context.Context) (paused bool, err error) {
 	var all []error
 	var printing sync.Mutex
 	finish := func(connected []change, begun *apps.Change, err error) {
@@ -192,6 +204,7 @@ func (p planner) applyServices(ctx context.Context, out io.Writer, changes, stor
 	var waiting errgroup.Group
 	waiting.SetLimit(awaited)
 	for _, connected := range groups {
+		ctx := contextOf(connected)
 		if ctx.Err() != nil {
 			finish(connected, nil, notDone(connected...))
 			continue

@@ -6,8 +6,11 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"os/signal"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -47,8 +50,15 @@ func TestInterruptedApply(t *testing.T) {
 	}
 }
 
-// A rename says beforehand and afterwards that an interruption can leave neither app.
+// A second interrupt ends a rename, which says beforehand and afterwards that this can leave neither app.
 func TestInterruptedRename(t *testing.T) {
+	self, err := os.FindProcess(os.Getpid())
+	if err != nil {
+		t.Fatal(err)
+	}
+	late := make(chan os.Signal, 1) // A signal after the end of apply must not end the test.
+	signal.Notify(late, os.Interrupt)
+	defer signal.Stop(late)
 	ctx, interrupt := context.WithCancelCause(t.Context())
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
@@ -56,7 +66,10 @@ func TestInterruptedRename(t *testing.T) {
 			io.WriteString(w, `{"deploymentId": "d"}`)
 		case r.URL.Path == "/v2/deployments":
 			interrupt(errors.New("interrupted"))
-			<-r.Context().Done()
+			for r.Context().Err() == nil {
+				self.Signal(os.Interrupt)
+				time.Sleep(signalEcho / 4)
+			}
 		case r.URL.Path == "/v2/pods":
 			io.WriteString(w, `[]`)
 		default:
@@ -70,13 +83,13 @@ func TestInterruptedRename(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out strings.Builder
-	err := p.apply(ctx, &out, []change{{Kind: app, ID: "/db", Action: create}, {Kind: app, ID: "/pg", Action: remove, first: true}})
+	err = p.apply(ctx, &out, []change{{Kind: app, ID: "/db", Action: create}, {Kind: app, ID: "/pg", Action: remove, first: true}})
 	const want = "app /pg: interrupted during its removal: interrupted\napp /db: not created\n" +
 		"the replacement of app /pg is incomplete, and possibly no app runs on its data; the data is kept: repeat this command"
 	if err == nil || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)
 	}
-	if !strings.Contains(out.String(), "repeat it, or neither app may run") {
+	if !strings.Contains(out.String(), "repeat it, or neither app may run") || !strings.Contains(out.String(), "interrupt again") {
 		t.Errorf("no warning before the removal: %q", out.String())
 	}
 }

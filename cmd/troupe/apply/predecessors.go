@@ -19,6 +19,13 @@ type removedApps struct {
 	before map[string]object
 }
 
+// hasSuccessor reports whether a change takes over the data of one of the apps.
+func (r removedApps) hasSuccessor(c change) bool {
+	return slices.ContainsFunc(r.ids, func(id string) bool {
+		return len(writersNextTo(id, r.before[id], map[string]object{c.ID: c.definition.fields})) > 0
+	})
+}
+
 func (p planner) removePredecessors(ctx context.Context, out io.Writer, changes []change) (removed removedApps, err error) {
 	for _, c := range changes {
 		if !c.first {
@@ -38,7 +45,7 @@ func (p planner) removePredecessors(ctx context.Context, out io.Writer, changes 
 			removed.ids = append(removed.ids, c.ID)
 		}
 		// A process that is killed can't say this afterwards.
-		fmt.Fprintf(out, "%s: stopping before its successor starts; if this command ends early, repeat it, or neither app may run\n", c.title())
+		fmt.Fprintf(out, "%s: stopping before its successor starts; if this command is killed, repeat it, or neither app may run\n", c.title())
 		if err := p.remove(ctx, out, c); err != nil {
 			if ctx.Err() != nil { // The advice to cancel the deployment doesn't apply to a deleted app.
 				err = fmt.Errorf("%s: interrupted during its removal: %w", c.title(), context.Cause(ctx))
