@@ -226,6 +226,11 @@ func TestTroubleJobs(t *testing.T) {
 		name := strings.Split(job.definition, `"`)[3]
 		chronos.request("POST", "/v1/scheduler/iso8601", strings.Replace(job.definition, "}", `, "schedule": "R1//PT24H"}`, 1), 204, nil)
 		n.tells(job.words...)
+		for severity, want := range map[string]int{"notice": 2, "warning": 2, "critical": 0, "severe": 1} {
+			if got := n.troupe("trouble", "--fail_on="+severity); got.status != want {
+				t.Errorf("--fail_on=%s: %v, want status %d", severity, got, want)
+			}
+		}
 		chronos.request("DELETE", "/v1/scheduler/job/"+name, "", 204, nil)
 		n.quiet()
 	}

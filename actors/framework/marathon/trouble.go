@@ -179,6 +179,9 @@ func (m *Marathon) deploymentTrouble(s *framework.Session, d *deployment, a *app
 	if s.Now().Sub(d.begun()) <= usualWait+d.record.GetMinRunningTimes()[id].AsDuration() || len(a.instances) == 0 {
 		return nil
 	}
+	if stuck := m.stuckTrouble(s, a); stuck != nil {
+		return stuck
+	}
 	waits := &trouble.Trouble{
 		Kind: "deployment_waits", Severity: trouble.Severity_NOTICE, Since: inSeconds(d.begun()), Next: "troupe app show " + id,
 		Text: "app " + id + " has " + a.readyText(),

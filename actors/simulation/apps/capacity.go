@@ -26,6 +26,9 @@ type promises struct {
 
 // Record implements actors.Recorder.
 func (c *Client) Record(life actors.Life) actors.Tape {
+	if _, isMaster := life.Config.(*local.MasterConfig); isMaster {
+		return c.problems.record(life)
+	}
 	if life.Self.Name != SchedulerName || life.Kind != marathon.Kind {
 		return nil
 	}

@@ -39,6 +39,7 @@ type Client struct {
 	promises    promises
 	releases    releases
 	generations generations
+	problems    problems
 	backends    []string // of routedID, as the load balancer has applied them
 	err         error
 }
@@ -48,12 +49,13 @@ func NewClient() *Client {
 	return &Client{
 		possible: []wishes{{}}, past: map[string][]past{}, deployments: map[string]wishes{}, disowned: map[string]bool{},
 		generations: generations{mounted: map[string]int32{}, kept: map[string]bool{}},
+		problems:    problems{masters: map[string]*masterTape{}, unreported: map[string]time.Time{}},
 		releases:    releases{tasks: map[string]release{}, released: map[int]bool{}},
 	}
 }
 
 // Rest stops all changes. The last requested state must then be reached.
-func (c *Client) Rest() { c.resting = true }
+func (c *Client) Rest() { c.resting, c.problems.restedAt = true, c.Clock() }
 
 // Err implements simulation.Checker.
 func (c *Client) Err() error { return c.err }

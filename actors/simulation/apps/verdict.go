@@ -24,6 +24,7 @@ func (c *Client) Finish(now time.Time) error {
 	}
 	c.judgeVolumes()
 	c.judgeTasks()
+	c.judgeProblems()
 	return c.err
 }
 

@@ -19,10 +19,38 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/offers"
+	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // appBugs are errors in Marathon, for the checkers in package apps.
 var appBugs = []*bug{
+	{
+		name: "reports only problems with a known cause", checker: "reported", says: "shows no problem", faults: "crash",
+		plant: func() mistake {
+			return mistake{sent: change(func(report *wire.ReportTroubles) []actors.Message {
+				report.Troubles = slices.DeleteFunc(report.Troubles, func(one *trouble.Trouble) bool {
+					return one.Kind == "app_unready" || strings.HasPrefix(one.Kind, "deployment_")
+				})
+				return as(report)
+			})}
+		},
+	},
+	{
+		name: "never withdraws a problem", checker: "quiet", says: "still shows a problem",
+		plant: func() mistake {
+			var stale *trouble.Trouble
+			return mistake{sent: change(func(report *wire.ReportTroubles) []actors.Message {
+				if at := slices.IndexFunc(report.Troubles, func(one *trouble.Trouble) bool { return one.Severity > trouble.Severity_NOTICE }); at >= 0 && stale == nil {
+					stale = report.Troubles[at]
+				}
+				if stale != nil {
+					report.Troubles = append(report.Troubles, stale)
+				}
+				return as(report)
+			})}
+		},
+	},
 	{
 		name: "kills too many instances", checker: "capacity", says: "are guaranteed",
 		plant: func() mistake {

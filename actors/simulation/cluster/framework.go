@@ -195,6 +195,11 @@ func (c *Cluster) watchApps() {
 		}
 	}
 	c.apps.Look()
+	leader := ""
+	if node := c.Leader(); node != nil && node.Running() {
+		leader = node.Address()
+	}
+	c.apps.LookAtProblems(leader)
 	c.World.After(time.Second, c.watchApps)
 }
 

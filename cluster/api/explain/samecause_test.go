@@ -98,3 +98,37 @@ func TestSummariesHaveNoOutput(t *testing.T) {
 		}
 	}
 }
+
+// A host whose apps report their own state is critical only through them. After its removal, nothing of it remains.
+func TestRemovedHost(t *testing.T) {
+	marathon := reporting("marathon")
+	marathon.Troubles = []*trouble.Trouble{{Kind: "balancer_gone", Severity: trouble.Severity_WARNING, Next: "ssh host-of-S1 journalctl"}}
+	facts := []any{agentFact("S1", func(a *local.AgentChanged) { a.Connected = false }), marathon, taskFact("F", "t1", "web", mesos.TaskState_TASK_RUNNING, 0, "")}
+	listed := func(revoked string, facts ...any) string {
+		w := newWorld(t, facts...)
+		w.troubles(led)
+		h := &Troubles{Handler: &Handler{View: w.view}, IsRevoked: func(host string) bool { return host == revoked }}
+		return outline(trouble.Fold(h.All(t.Context())))
+	}
+	if got := listed("", facts...); got != "WARNING agent host-of-S1\n  marathon: balancer_gone host-of-S1\n" {
+		t.Errorf("before the removal:\n%s", got)
+	}
+	if got := listed("", append(facts, &local.AgentForgotten{AgentId: &mesos.AgentID{Value: new("S1")}, Reason: local.AgentForgotten_GONE})...); got != "" {
+		t.Errorf("after it was marked as gone:\n%s", got)
+	}
+	if got := listed("host-of-S1", marathon); got != "" {
+		t.Errorf("after it was revoked:\n%s", got)
+	}
+}
+
+func TestFullDiskIsOneEntry(t *testing.T) {
+	filling := &trouble.Trouble{Kind: "disk_filling", Severity: trouble.Severity_WARNING, Next: "df -h /var" + trouble.OnThatHost}
+	w := newWorld(t, agentFact("S1", func(a *local.AgentChanged) {
+		a.Impediment, a.Troubles = "its disk is full", []*trouble.Trouble{filling}
+	}))
+	w.troubles(led)
+	got := outline(trouble.Fold((&Troubles{Handler: &Handler{View: w.view}}).All(t.Context())))
+	if want := "CRITICAL agent_impeded host-of-S1\n  disk_filling host-of-S1\n"; got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}
