@@ -30,7 +30,7 @@ func measureLogs(ctx context.Context, e *environment) (measured []report.Measure
 		run(exec.CommandContext(ctx, e.troupe, "execute", "--master="+master.address, fmt.Sprintf("--name=web.instance-%d", i), "--checkpoint",
 			"--command=cat "+sample))
 	}
-	files := must(filepath.Glob(filepath.Join(dir, "agent/slaves/*/frameworks/*/executors/*/runs/*-*/stdout*")))
+	files := must(filepath.Glob(filepath.Join(dir, "agent/slaves/*-S*/frameworks/*/executors/*/runs/*-*/stdout*")))
 	for _, pattern := range []struct{ name, ours, flags, grep string }{
 		{"a word", "ERROR", "-hE", "ERROR"},
 		{"one of two words", "ERROR|FATAL", "-hE", "ERROR|FATAL"},

@@ -2,6 +2,7 @@ package tasklogs
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"regexp"
 	"regexp/syntax"
@@ -93,13 +94,14 @@ func shortest(literals [][]byte) int {
 	return len(slices.MinFunc(literals, func(a, b []byte) int { return len(a) - len(b) }))
 }
 
-// toLower converts the letters of ASCII, and keeps all offsets.
+// toLower sets the bit that distinguishes the cases of ASCII, in eight bytes at a time. This also makes some other
+// characters equal, which only adds candidates.
 func toLower(dst, text []byte) {
+	for ; len(text) >= 8; dst, text = dst[8:], text[8:] {
+		binary.LittleEndian.PutUint64(dst, binary.LittleEndian.Uint64(text)|0x2020202020202020)
+	}
 	for i, b := range text {
-		if b-'A' < 26 {
-			b |= 0x20
-		}
-		dst[i] = b
+		dst[i] = b | 0x20
 	}
 }
 
