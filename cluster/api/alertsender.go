@@ -4,10 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/notify"
@@ -15,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/egress"
 	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/trouble"
 )
 
 // AlertSender returns the adapter of the alerter.
@@ -38,7 +43,28 @@ func (m *Master) findProblems(ctx context.Context, request *alerts.FindProblems)
 	for _, one := range found.Troubles {
 		one.Text = "" // It can contain output of tasks.
 	}
+	if len(request.Events) > 0 {
+		found.Events = m.recentEvents()
+	}
 	return found
+}
+
+// eventKinds contains the names of events in Receiver.events.
+var eventKinds = map[string]string{trouble.KindDeploymentFinished: alerts.Deployments, trouble.KindRunFinished: alerts.Jobs}
+
+func (m *Master) recentEvents() (events []*trouble.Trouble) {
+	for _, f := range m.view.ConnectedFrameworks() {
+		for _, one := range f.Troubles {
+			if !one.IsEvent() || time.Since(time.Unix(int64(one.Since), 0)) > 2*trouble.EventLifetime {
+				continue
+			}
+			event := proto.CloneOf(one)
+			event.Kind, event.Summary, event.Text = eventKinds[one.Kind], one.Text, ""
+			event.Key = fmt.Sprintf("%s: %s at %.3f", f.Framework.GetName(), one.Text, one.Since)
+			events = append(events, event)
+		}
+	}
+	return events
 }
 
 // disconnectedSources returns the beginnings of the keys of problems that frameworks and agents can't report now.

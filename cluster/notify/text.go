@@ -83,7 +83,7 @@ func entries(message *alerts.SendMessage) (all []entry) {
 	for _, p := range message.Problems {
 		switch t := p.Trouble; {
 		case p.Event:
-			events = append(events, entry{line("FINISHED: ", t.Summary), []string{"Time: " + timestamp(p.Ended), line("Details: ", t.Next)}})
+			events = append(events, entry{line("FINISHED: ", t.Summary), []string{line("Affects: ", affected(t)), "Time: " + timestamp(p.Ended), line("Details: ", t.Next)}})
 		case p.Ended == 0:
 			current, currentByKey[t.Key] = append(current, t), p
 		default:

@@ -189,7 +189,7 @@ func (c *Chronos) Receive(s *framework.Session, msg actors.Message) {
 	case *pb.LaunchDue:
 		c.learning, c.more = false, true // All active runs are known now.
 	case *pb.TroublesDue:
-		c.troubles.Report(s, c.findTroubles(s))
+		c.troubles.Report(s, append(c.findTroubles(s), c.recentRuns(s.Now())...))
 	case *wire.NetworkJoined, *local.JoinNetworkDue:
 		c.more = c.network.Receive(s, msg) || c.more
 	case *pb.KillDue:

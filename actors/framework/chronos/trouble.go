@@ -14,6 +14,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // usualWait is how long a job can wait for an offer before this is reported.
@@ -44,6 +45,32 @@ func (c *Chronos) findTroubles(s *framework.Session) (found []*trouble.Trouble) 
 	c.changed = c.changed || c.orphans.Len() > 0
 	found = append(found, c.orphans.Troubles(s, func(id string) bool { return c.runs[id] != nil })...)
 	return append(found, c.outdatedTroubles()...)
+}
+
+// recentRuns returns the finished runs as events for notifications.
+func (c *Chronos) recentRuns(now time.Time) (events []*trouble.Trouble) {
+	if version.Notifications.Check(c.versions) != nil { // An earlier master would show the events as problems.
+		return nil
+	}
+	for _, name := range sortedKeys(c.jobs) {
+		record := c.jobs[name].record
+		for _, run := range record.Past {
+			if now.Sub(time.UnixMilli(run.Ended)) > trouble.EventLifetime {
+				continue
+			}
+			result := "has failed"
+			if run.State == mesos.TaskState_TASK_FINISHED.String() {
+				result = "has succeeded"
+			} else if run.Killed {
+				result = "was killed"
+			}
+			events = append(events, &trouble.Trouble{
+				Kind: trouble.KindRunFinished, Severity: trouble.Severity_NOTICE, Since: float64(run.Ended) / 1e3, Group: record.Job.Group(),
+				Text: "a run of job " + name + " " + result, Affected: []string{"job " + name}, AffectedCount: 1, Next: "troupe job history " + text.ShellLine(name),
+			})
+		}
+	}
+	return trouble.RecentEvents(events, now)
 }
 
 // overdueTime is how late a run can start before this is reported.

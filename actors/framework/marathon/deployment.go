@@ -234,6 +234,7 @@ func (m *Marathon) begin(s *framework.Session, of *deployment, step int) {
 	if step == len(d.GetSteps()) {
 		m.end(s, of)
 		m.count("deployments.counter")
+		m.noteFinished(s, of.record, "has succeeded")
 		m.sendEvent(s, "deployment_success", &pb.Event{Id: d.Id, Plan: m.planOf(d)})
 		return
 	}
@@ -424,6 +425,11 @@ func (m *Marathon) dismiss(s *framework.Session, of *deployment, why *pb.Abort, 
 	m.end(s, of)
 	d := of.record.GetDeployment()
 	why.DeploymentId, why.Timestamp = d.Id, new(timestamp(s))
+	if why.GetAppId() != "" { // The reason can contain output of tasks.
+		m.noteFinished(s, of.record, "has failed")
+	} else {
+		m.noteFinished(s, of.record, "was canceled or replaced")
+	}
 	m.sendEvent(s, "deployment_failed", &pb.Event{Id: d.Id, Plan: m.planOf(d), Reason: why.Reason})
 	for _, id := range affected(of.record) {
 		if changed[id] {

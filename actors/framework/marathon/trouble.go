@@ -18,6 +18,7 @@ import (
 // resources or block a deployment.
 type troubles struct {
 	framework.TroubleWatch
+	finished []*trouble.Trouble             // recent deployments; see finished.go
 	failing  ordered.Map[string, *failures] // by app ID
 	repeated bool                           // an app has failed again, or has a new problem, since the last check
 	short    ordered.Map[string, moment]    // since when apps have lacked ready instances, by ID
@@ -77,7 +78,7 @@ func (t *troubles) failed(s *framework.Session, i *instance) {
 
 // watchTroubles schedules the next check if there may be problems.
 func (m *Marathon) watchTroubles(s *framework.Session) {
-	m.troubles.Await(s, m.troubles.short.Len() > 0 || m.troubles.orphans.Len() > 0 || m.hasWaitingApps() || m.ingress.HasDomains() || m.troubles.repeated || len(m.troubles.outdated) > 0 || m.deployments.Len() > 0 || m.balancers.Incomplete() || m.volumes.Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
+	m.troubles.Await(s, len(m.troubles.finished) > 0 || m.troubles.short.Len() > 0 || m.troubles.orphans.Len() > 0 || m.hasWaitingApps() || m.ingress.HasDomains() || m.troubles.repeated || len(m.troubles.outdated) > 0 || m.deployments.Len() > 0 || m.balancers.Incomplete() || m.volumes.Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
 }
 
 func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {

@@ -415,6 +415,9 @@ func reportedByFrameworks(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 			continue
 		}
 		for _, reported := range f.Fact.Troubles {
+			if reported.IsEvent() {
+				continue
+			}
 			words := reportedText(f, reported)
 			reported = proto.CloneOf(reported)
 			reported.Text, reported.Key, reported.Group = words, nameOfFramework(f)+": ", groupOf(f, reported)

@@ -15,9 +15,12 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 	"github.com/troupe-project/troupe/messages/alerts"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/units"
@@ -42,10 +45,10 @@ func call(ctx context.Context, leader cli.Endpoint, method, path string, body pr
 		text = codec.AppendJSON(nil, body)
 	}
 	err := leader.Exchange(ctx, method, path, bytes.NewReader(text), into)
-	if answer, is := errors.AsType[*cli.HTTPError](err); is && answer.Status == http.StatusNotFound && !strings.Contains(err.Error(), "troupe alert") {
+	if rest.CodeOf(err) == calls.CodeUnknownPath {
 		return cli.NotFound(errors.New("this cluster doesn't support notifications; upgrade its masters"))
 	}
-	return err
+	return secret.WithReasonOnly(err, path)
 }
 
 // callReceiver checks the name, because one with dots or slashes would change the path.

@@ -59,17 +59,22 @@ func send(ctx context.Context, leader cli.Endpoint, method, path string, body []
 	if rest.CodeOf(err) == calls.CodeUnknownPath {
 		return nil, unsupported(leader)
 	}
-	if rest.Refusal(err) != nil {
-		plain, _, _ := strings.Cut(path, "?")
-		if _, reason, _ := strings.Cut(err.Error(), plain+": "); reason != "" {
-			return nil, refusal{err, cli.Printable(reason)}
-		}
-	}
 	if err != nil {
-		return nil, err
+		return nil, WithReasonOnly(err, path)
 	}
 	defer answer.Close()
 	return io.ReadAll(answer)
+}
+
+// WithReasonOnly removes the address, the status and the path from the text of a master's refusal.
+func WithReasonOnly(err error, path string) error {
+	if rest.Refusal(err) != nil {
+		plain, _, _ := strings.Cut(path, "?")
+		if _, reason, _ := strings.Cut(err.Error(), plain+": "); reason != "" {
+			return refusal{err, cli.Printable(reason)}
+		}
+	}
+	return err
 }
 
 // refusal shortens an error, which still determines the exit status.
