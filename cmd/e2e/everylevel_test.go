@@ -112,7 +112,8 @@ func (c *shared) testRoutes(t *testing.T) {
 	if status, text := c.ask(t, "ops", "PUT", c.master.address+"/secrets/blog/db", "blog-password"); status != ok {
 		t.Fatal(status, text)
 	}
-	c.must(t, "ops", "alert", "add", "blog", "--group=/blog", "--webhook=http://127.0.0.1:1/blog-password")
+	c.must(t, "ops", "alert", "add", "blog", "--group=/blog", "--webhook="+newInbox(t).URL+"/blog-password")
+	defer c.must(t, "ops", "alert", "delete", "blog")
 	own := c.tasks["shop"]
 	query := "?framework_id=" + own.framework + "&task_id=" + own.id + "&task=" + own.id + "&embed=apps.tasks&embed=lastUnusedOffers&limit=-1&grants=true"
 	for node, group := range map[*daemon]access.Group{c.master: access.MasterEndpoints, c.agent: access.AgentEndpoints} {

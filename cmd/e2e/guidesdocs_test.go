@@ -128,6 +128,16 @@ func withPackage(t *testing.T, repository aptRepository, host, before string) *m
 
 // settings contains the prerequisites of the other pages, apart from the program.
 var settings = map[string]string{
+	"alerts": `echo 127.0.0.1 chat.example.com checks.example.com mail.example.com >> /etc/hosts; echo sesame > password.txt
+		troupe cert --dir=. chat.example.com
+		setsid python3 -c "import http.server as h, ssl
+class Chat(h.BaseHTTPRequestHandler):
+	def do_POST(self): self.rfile.read(int(self.headers['Content-Length'])); self.send_response(204); self.end_headers()
+server, tls = h.HTTPServer(('127.0.0.1', 443), Chat), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+tls.load_cert_chain('chat.example.com.crt', 'chat.example.com.key')
+server.socket = tls.wrap_socket(server.socket, server_side=True)
+server.serve_forever()" > /run/chat.log 2>&1 &
+		SSL_CERT_FILE=$PWD/ca.crt serve troupe local`,
 	"api": "serve troupe local",
 	"apply": `serve troupe local --marathon --chronos --agents=2
 		troupe app run greeter --command='exec sleep 1000' --cpus=0.1 --mem=32`,

@@ -50,6 +50,7 @@ func TestWebUI(t *testing.T) {
 		"#/agents/" + agent + "/browse?path=/slave/log":        "This agent doesn’t write a log file.",
 		"#/tasks":                "Finished tasks",
 		"#/offers":               "Outstanding offers",
+		"#/alerts":               "Nobody is notified of problems",
 		"#/roles":                "Active roles",
 		"#/maintenance":          "No scheduled or current maintenance",
 		"#/flags":                "--allocation_interval",

@@ -90,6 +90,7 @@ func TestWebUIPictures(t *testing.T) {
 		{"framework", master.address + "/#/frameworks/" + framework, "Active tasks 6"},
 		{"roles", master.address + "/#/roles", "Active roles"},
 		{"offers", master.address + "/#/offers", "Outstanding offers"},
+		{"alerts", master.address + "/#/alerts", "Problems of the last week"},
 		{"maintenance", master.address + "/#/maintenance", "Machines"},
 		{"flags", master.address + "/#/flags", "--allocation_interval"},
 		{"masters", master.address + "/#/masters", "leading"},
