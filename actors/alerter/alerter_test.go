@@ -190,14 +190,17 @@ func TestLifeOfProblem(t *testing.T) {
 }
 
 func TestCausesAndGroups(t *testing.T) {
-	w := newWorld(t, webhook("ops", "/"), webhook("shop", "/shop"))
-	host, web, other := problemOf("host", "", critical), problemOf("web", "/shop/eu", warning), problemOf("other", "/shop2", warning)
+	pager := webhook("pager", "/")
+	pager.Severity = critical
+	w := newWorld(t, webhook("ops", "/"), webhook("shop", "/shop"), pager)
+	host, web, other := problemOf("host", "", warning), problemOf("web", "/shop/eu", critical), problemOf("other", "/shop2", warning)
 	web.Cause, other.Cause = "host", "host"
 	w.during(30*time.Second, host, web)
 	w.during(5*time.Minute, host, web, other)
 	w.during(20*time.Second, problemOf("web", "/shop/eu", warning), problemOf("other", "/shop2", warning))
 	w.during(5 * time.Minute)
 	w.expect("ops", "+host (web) (other)", "-host")
+	w.expect("pager", "+host (web)", "-host")
 	w.expect("shop", "+web", "-web")
 }
 

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -69,7 +71,7 @@ func (a *Alerter) follow(ctx actors.Context, found *alerts.ProblemsFound) {
 			recurrences[identity(p.record.Trouble)]++
 		}
 	}
-	for _, t := range found.Troubles {
+	for _, t := range withSeverityOfConsequences(found.Troubles) {
 		if t.Severity < trouble.Severity_WARNING {
 			continue
 		}
@@ -92,6 +94,27 @@ func (a *Alerter) follow(ctx actors.Context, found *alerts.ProblemsFound) {
 			a.end(key, p)
 		}
 	}
+}
+
+// withSeverityOfConsequences returns a list in which each cause is as severe as its worst consequence, as in `troupe trouble`.
+func withSeverityOfConsequences(troubles []*trouble.Trouble) []*trouble.Trouble {
+	raised, index := slices.Clone(troubles), map[string]int{}
+	for i, t := range troubles {
+		index[t.Key] = i
+	}
+	for _, t := range troubles {
+		if i, listed := index[t.Cause]; listed && isConsequence(t, raised[i]) && t.Severity > raised[i].Severity {
+			raised[i] = proto.CloneOf(raised[i])
+			raised[i].Severity = t.Severity
+		}
+	}
+	return raised
+}
+
+// isConsequence reports whether a problem follows from the one with the key in its Cause, which can be nil. A cause of the
+// same kind is only the first of several apps with one problem, so each of them is announced.
+func isConsequence(t, cause *trouble.Trouble) bool {
+	return cause != nil && cause.Cause == cause.Key && cause.Kind != t.Kind
 }
 
 func (a *Alerter) begin(ctx actors.Context, t *trouble.Trouble) (key string) {

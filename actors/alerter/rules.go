@@ -49,21 +49,16 @@ func (a *Alerter) markProblems(ctx actors.Context) {
 		for _, r := range a.receivers.All() {
 			switch n := p.notificationOf(r); {
 			case n.GetDue(), !a.wants(r, t):
-			case n == nil && !a.standsFor(current[t.Cause], t, r):
+			case n == nil && isConsequence(t, current[t.Cause]) && a.wants(r, current[t.Cause]): // The message about its cause suffices.
+			case n == nil:
 				p.record.Notifications = append(p.record.Notifications, &alerts.Notification{Receiver: r.record.Name, Due: true})
 				a.changed(key)
-			case n != nil && (t.Severity > n.Severity || t.Severity == trouble.Severity_CRITICAL && age(ctx, n.Delivered) >= remindAfter):
+			case t.Severity > n.Severity, t.Severity == trouble.Severity_CRITICAL && age(ctx, n.Delivered) >= remindAfter:
 				n.Due = true
 				a.changed(key)
 			}
 		}
 	}
-}
-
-// standsFor reports whether the message about a cause makes one about its consequence unnecessary. A cause of the same kind
-// is only the first of several apps with one problem, and doesn't.
-func (a *Alerter) standsFor(cause, consequence *trouble.Trouble, r *receiver) bool {
-	return cause != nil && cause.Cause == cause.Key && cause.Kind != consequence.Kind && cause.Severity >= consequence.Severity && a.wants(r, cause)
 }
 
 func (a *Alerter) wantedEvents() (kinds []string) {

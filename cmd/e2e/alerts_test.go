@@ -63,7 +63,9 @@ func TestAlerts(t *testing.T) {
 	c.must(t, "ops", "alert", "add", "alive", "--heartbeat="+in.URL+"/alive")
 	for _, group := range []string{"shop", "blog"} {
 		c.must(t, "ops", "app", "run", group+"/crash", "--command=echo sesame >&2; exit 3", "--cpus=0.1", "--mem=32", "--detach")
-		c.must(t, "ops", "job", "run", group+"-report")
+		write(t, c.dir+"/job.yaml", fmt.Sprintf(`{id: /%s, jobs: [{name: %[1]s-small, command: "true", schedule: "0 0 1 1 *", mem: 32, disk: 1}]}`, group))
+		c.must(t, "ops", "apply", c.dir+"/job.yaml")
+		c.must(t, "ops", "job", "run", group+"-small")
 	}
 	c.must(t, "ops", "app", "scale", "shop/web", "0")
 
@@ -72,13 +74,13 @@ func TestAlerts(t *testing.T) {
 	c.fails(t, "ann", 3, "no receiver", "alert", "delete", "pager")
 	c.fails(t, "ann", 5, "Your groups for --group: /shop", "alert", "add", "spy", "--webhook="+in.URL)
 	c.fails(t, "ann", 1, "only allowed for admins of /", "alert", "add", "spy", "--group=/shop", "--webhook="+in.URL)
-	c.fails(t, "ops", 2, "exactly one", "alert", "add", "both", "--webhook="+in.URL, "--slack="+in.URL)
+	c.fails(t, "ops", 1, "exactly one", "alert", "add", "both", "--webhook="+in.URL, "--slack="+in.URL)
 	if status, text := c.ask(t, "service", "GET", c.master.address+"/secrets/.alerts/any", ""); status != http.StatusForbidden {
 		t.Errorf("the URL of a receiver: status %d: %s", status, text)
 	}
 
 	in.await(t, "/alive", "/alive")
-	in.await(t, "/shop", "TEST", "a run of job shop-report has succeeded", "the deployment of /shop/web has succeeded", "CRITICAL", "app /shop/crash")
+	in.await(t, "/shop", "TEST", "a run of job shop-small has succeeded", "the deployment of /shop/web has succeeded", "CRITICAL", "app /shop/crash")
 	in.await(t, "/pager", `"status":"firing"`, "troupe why /shop/crash", "troupe why /blog/crash")
 	if got := in.to("/shop") + in.to("/pager"); leaks(in.to("/shop")) || strings.Contains(got, "sesame") || strings.Contains(in.to("/pager"), "succeeded") {
 		t.Errorf("the receivers have got %s", got)

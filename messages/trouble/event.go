@@ -20,7 +20,9 @@ const (
 )
 
 // IsEvent reports whether this is a finished deployment or run.
-func (x *Trouble) IsEvent() bool { return x.Kind == KindDeploymentFinished || x.Kind == KindRunFinished }
+func (x *Trouble) IsEvent() bool {
+	return x.Kind == KindDeploymentFinished || x.Kind == KindRunFinished
+}
 
 // RecentEvents sorts events by time, and returns the last ones within the EventLifetime. It modifies its argument.
 func RecentEvents(events []*Trouble, now time.Time) []*Trouble {

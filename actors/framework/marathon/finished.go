@@ -30,6 +30,8 @@ func (m *Marathon) noteFinished(s *framework.Session, d *pb.DeploymentRecord, re
 		}
 		if len(ids) > 1 {
 			event.Text, event.Next = "the deployment of apps in "+strings.TrimSuffix(group, "/")+"/ "+result, "troupe app list"
+		} else if m.apps.Get(ids[0]) == nil {
+			event.Text, event.Next = "the removal of "+ids[0]+" "+result, "troupe app list"
 		}
 		for _, id := range ids[:min(len(ids), 10)] {
 			event.Affected = append(event.Affected, "app "+id)
