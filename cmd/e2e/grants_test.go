@@ -542,7 +542,7 @@ func (c *shared) testRestart(t *testing.T) {
 		"--mesos_framework_name=open-chronos", "--work_dir="+filepath.Join(c.dir, "open-chronos"))
 	eventually(t, "the open daemons are reported", func() error {
 		got := c.troupe(t, "ops", "trouble", "-o", "json")
-		return errorUnless(strings.Count(got.stdout, "grants_unenforced") == 2 && strings.Contains(got.stdout, "agent 127.0.0.1 doesn't enforce grants") &&
+		return errorUnless(strings.Count(strings.Join(strings.Fields(got.stdout), " "), `"kind": "grants_unenforced"`) == 2 && strings.Contains(got.stdout, "agent 127.0.0.1 doesn't enforce grants") &&
 			strings.Contains(got.stdout, "open-chronos doesn't enforce grants"), got)
 	})
 }
