@@ -86,6 +86,13 @@ func testVersionKeepsItsImage(t *testing.T, engine *dockertest.Engine, agentFlag
 	c.succeeds("(?i)nothing to change", "apply", "--pull", file)
 	c.succeeds(`(?s)`+second[:19]+`.*`+first[:19], "app", "versions", "web")
 
+	// A new app gets the deployed image from the agent's store, without the registry.
+	deleted.Store("latest")
+	other := filepath.Join(t.TempDir(), "other.yaml")
+	write(t, other, fmt.Sprintf(`{id: /other, cpus: 0.1, args: [sleep, "999"], portDefinitions: [], container: {type: DOCKER, docker: {image: %q}}}`, name))
+	c.succeeds("running", "apply", other)
+	c.succeeds("(?m)^BUILD=2$", "exec", "other", "--", "env")
+
 	deleted.Store(first)
 	c.succeeds("", "app", "rollback", "web")
 	runs("1")
@@ -133,6 +140,49 @@ func TestComposeDayByDay(t *testing.T) {
 
 	write(t, filepath.Join(folder, "state"), "edited")
 	c.succeeds(`./state was edited after.*add :ro`, "plan", "--env-file="+settings, "--compose="+file)
+}
+
+// The services and the release step of a Compose project run one digest, which only a pull changes.
+func TestComposeSharesImages(t *testing.T) {
+	t.Parallel()
+	if !networktest.Alone(t) {
+		return
+	}
+	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, output)
+	}
+	registry, busybox := imagetest.Serve(t, nil), imagetest.Busybox(t)
+	push := func(build string) string {
+		return registry.Push("shop", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin", "BUILD=" + build}}, busybox))
+	}
+	c, _ := startImageCluster(t, "--isolation=filesystem/linux,docker/runtime,namespaces/pid,network/cni", "--image_providers=docker")
+	image, file, shared := push("1"), filepath.Join(t.TempDir(), "compose.yaml"), t.TempDir()
+	with := func(web string) string {
+		write(t, file, fmt.Sprintf(`{name: shop, services: {
+  migrate: {image: %q, command: "sh -c 'printf $$BUILD >> /shared/log'", volumes: ["%s:/shared"]},
+  web: {image: %[1]q, init: true, command: sleep 999, volumes: ["%[2]s:/shared:ro"], labels: {TROUPE_MIN_RUNNING_TIME: 0s},
+    depends_on: {migrate: {condition: service_completed_successfully}}, %[3]s},
+  worker: {image: %[1]q, init: true, command: sleep 999, labels: {TROUPE_MIN_RUNNING_TIME: 0s}}}}`, image, shared, web))
+		return "--compose=" + file
+	}
+	runs := func(build, migrations string) {
+		t.Helper()
+		c.succeeds("^"+build+" "+migrations+"$", "exec", "shop/web", "--", "sh", "-c", `printf "$BUILD "; cat /shared/log`)
+		c.succeeds("(?m)^BUILD="+build+"$", "exec", "shop/worker", "--", "env")
+	}
+	c.succeeds("", "apply", with("environment: {X: a}"))
+	push("2")
+	c.succeeds("", "apply", with("environment: {X: b}"))
+	c.succeeds("", "app", "restart", "shop/worker")
+	runs("1", "11")
+	c.succeeds("/shop/worker: running", "app", "restart", "--pull", "shop/web")
+	runs("2", "112")
+	push("3")
+	c.succeeds("", "app", "restart", "--pull", "--group", "shop")
+	runs("3", "1123")
+	push("4")
+	c.succeeds("/shop/worker .*new image", "apply", with("pull_policy: always"))
+	runs("4", "11234")
 }
 
 // A stopped Compose project is upgraded, started and rolled back.

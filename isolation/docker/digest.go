@@ -2,6 +2,7 @@ package docker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"strings"
@@ -34,6 +35,45 @@ func (ct *dockerContainer) digestOf(stored client.ImageInspectResult) string {
 		}
 	}
 	return ""
+}
+
+// advanceTag replaces the stored image of a tag with the one that was just pulled as NAME:TAG@DIGEST, so that later containers with
+// only the tag don't get an older image. The registry must confirm the digest, because a rollback or any user can name another one.
+func (ct *dockerContainer) advanceTag() error {
+	c, image := ct.containerizer, ct.order.GetContainer().GetDocker().GetImage()
+	text, digest, hasDigest := strings.Cut(image, "@")
+	if !hasDigest || ct.parameter("platform") != "" {
+		return nil
+	}
+	pulled, err1 := imageName(ct.order)
+	named, err2 := reference.ParseNormalizedNamed(text)
+	if err := errors.Join(err1, err2); err != nil {
+		return err
+	}
+	tag := reference.TagNameOnly(named).String()
+	credentials, err := ct.credentials(tag)
+	if err != nil {
+		return err
+	}
+	return c.engine.do(ct.ctx, func(ctx context.Context, api *client.Client) error {
+		stored, err := api.ImageInspect(ctx, tag)
+		if errdefs.IsNotFound(err) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if known, _ := c.ledger.Lookup(tag, stored.ID); !known { // The operator may have built it.
+			return nil
+		}
+		found, err := api.DistributionInspect(ctx, tag, client.DistributionInspectOptions{EncodedRegistryAuth: credentials})
+		if err != nil || found.Descriptor.Digest.String() != digest {
+			return err
+		}
+		if _, err := api.ImageTag(ctx, client.ImageTagOptions{Source: image, Target: tag}); err != nil {
+			return err
+		}
+		return c.ledger.Copy(pulled.String(), tag)
+	})
 }
 
 // ImageDigest returns the digest of a container's image in its registry; empty if it is unknown.

@@ -62,6 +62,9 @@ func (ct *dockerContainer) pull() error {
 	if err := ct.notePull(); err != nil {
 		log.Warn().Err(err).Msg("failed to record the access to an image; confined containers need the registry to start")
 	}
+	if err := ct.advanceTag(); err != nil {
+		log.Warn().Err(err).Msg("failed to update the stored image of a tag")
+	}
 	return nil
 }
 

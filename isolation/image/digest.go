@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
@@ -49,6 +50,37 @@ func (s *Store) LookUpDigest(ctx context.Context, order *local.LaunchContainer) 
 		return "", fmt.Errorf("%s doesn't have the image: %w", reference.Context().RegistryStr(), fs.ErrNotExist)
 	}
 	return digest, err
+}
+
+// advanceTag replaces the stored image of a tag with one that was requested as NAME:TAG@DIGEST, so that later containers with only
+// the tag don't get an older image. The registry must confirm the digest, because a rollback or any user can name another one.
+func (s *Store) advanceTag(ctx context.Context, wanted *mesos.Image, image *record) {
+	text, _, hasDigest := strings.Cut(wanted.GetDocker().GetName(), "@")
+	tag, err := s.source.reference(text)
+	if !hasDigest || err != nil || image.Digest == "" {
+		return
+	}
+	if stored, err := s.recorded(tag); err != nil || stored.Digest == image.Digest {
+		return
+	}
+	if _, again := s.compared.LoadOrStore(wanted.GetDocker().GetName(), true); again { // A registry that is down delays only one launch.
+		return
+	}
+	credentials, err := s.credentials(wanted.GetDocker())
+	if err != nil {
+		return
+	}
+	if current, err := s.isCurrent(ctx, image, tag, credentials); err != nil || !current {
+		return
+	}
+	tagged := *image
+	tagged.Name = tag.Name()
+	if err = s.keepFormer(tag, &tagged); err == nil {
+		err = errors.Join(s.ledger.Copy(image.Name, tagged.Name), s.write(&tagged))
+	}
+	if err != nil {
+		s.options.Log.Warn().Err(err).Str("image", tagged.Name).Msg("failed to update the stored image of a tag")
+	}
 }
 
 // isMissing reports whether a registry has responded that it doesn't have an image.

@@ -105,6 +105,26 @@ func TestFormerImageOfTag(t *testing.T) {
 	}
 }
 
+// An image that is pulled by its digest becomes the stored one of its tag, unless the registry's tag has another one.
+func TestPullByDigestAdvancesTag(t *testing.T) {
+	registry := imagetest.Serve(t, nil)
+	s := open(t, Options{Registry: registry.URL})
+	push := func(content string) string {
+		image := build(t, content)
+		digest, _ := image.Digest()
+		registry.Push("app:stable", image)
+		return "app:stable@" + digest.String()
+	}
+	oldest, first := push("0"), push("1")
+	files(t, s, "app:stable")
+	for _, pinned := range []string{push("2"), first, oldest} {
+		files(t, s, pinned)
+		if got := files(t, s, "app:stable"); got != "a=2" {
+			t.Errorf("after %s, the tag has the files %q, want a=2", pinned, got)
+		}
+	}
+}
+
 func TestPullMakesRoom(t *testing.T) {
 	hosttest.NeedRoot(t, "to mount a small disk")
 	disk := t.TempDir()

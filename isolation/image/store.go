@@ -75,6 +75,8 @@ type Store struct {
 	using sync.RWMutex
 	// released contains the times at which containers ended, by the digests of their images.
 	released sync.Map
+	// compared contains the images, as NAME:TAG@DIGEST, for which advanceTag has asked the registry.
+	compared sync.Map
 	// removalErrors counts containers whose root file systems couldn't be removed.
 	removalErrors atomic.Int64
 	// deleting is locked while roots in removedFolder are deleted.
@@ -165,7 +167,12 @@ func (s *Store) path(elements ...string) string {
 
 // getOrPull returns a stored image, or pulls it. The caller holds s.using, which is temporarily unlocked for garbage
 // collection before a pull.
-func (s *Store) getOrPull(ctx context.Context, wanted *mesos.Image, say func(line string)) (*record, error) {
+func (s *Store) getOrPull(ctx context.Context, wanted *mesos.Image, say func(line string)) (found *record, err error) {
+	defer func() {
+		if err == nil {
+			s.advanceTag(ctx, wanted, found)
+		}
+	}()
 	if wanted.GetType() != mesos.Image_DOCKER {
 		return nil, fmt.Errorf("unsupported image type %v; only DOCKER is supported", wanted.GetType())
 	}

@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -15,13 +16,14 @@ import (
 // the digest of an image from the first of these sources, and keeps it:
 //
 //   - The request, if the client has asked the registry.
-//   - The previous configuration, unless a launch asks the registry for this tag.
+//   - The previous configuration, unless a launch asks the registry for this tag. A Compose service also keeps latest.
+//   - For a Compose service, its project; see projectimage.go.
 //   - The first task that runs. Until then, tasks are launched with the tag.
 //
 // Tasks are launched with NAME@DIGEST, which agents of all versions understand. Definitions don't change.
 
 // labelPullPolicy makes replacements keep their image also with forcePullImage. With missing or never, updates and restarts
-// keep it too. With never, so do requests with digests.
+// keep it too. With never, so do requests with digests, unless the app shares the image with a Compose project.
 const labelPullPolicy = "TROUPE_PULL_POLICY"
 
 // imageWithDigest matches NAME@DIGEST.
@@ -100,7 +102,7 @@ func (m *Marathon) checkImages(msg *pb.ChangeApps) *pb.Refused {
 func (m *Marathon) withImages(c change, msg *pb.ChangeApps) change {
 	c = m.restoringImages(c)
 	c.keepsImages = msg.KeepImages
-	if c.after.GetVersionInfo() != nil && !c.restart || c.after.GetLabels()[labelPullPolicy] == "never" {
+	if c.after.GetVersionInfo() != nil && !c.restart || c.after.GetLabels()[labelPullPolicy] == "never" && !isComposeService(c.after) {
 		return c
 	}
 	for _, t := range tagsOf(c.after) {
@@ -148,7 +150,7 @@ func (m *Marathon) recordImages(a *app, c change) {
 		case previous == nil:
 		case c.keepsImages:
 			a.pin(c.after, t.name, previous.GetDigest()).Restored = previous.Restored
-		case !t.refreshed, policy == "missing", policy == "never":
+		case !t.refreshed, policy == "missing", policy == "never", isComposeService(c.after) && !t.forcePull:
 			a.pin(c.after, t.name, previous.GetDigest())
 		}
 	}
@@ -164,6 +166,12 @@ func (a *app) pin(definition *pb.App, name, digest string) *pb.ImageRecord {
 func followsTag(definition *pb.App, image *pb.ImageRecord) bool {
 	_, hasPolicy := definition.GetLabels()[labelPullPolicy]
 	return !hasPolicy && !image.GetRestored() && slices.ContainsFunc(tagsOf(definition), func(t tag) bool { return t.name == image.GetName() && t.forcePull })
+}
+
+// deploysRelease reports whether a version is being deployed with its release. Its instances then get the image of that release.
+func (m *Marathon) deploysRelease(a *app, version string) bool {
+	d := m.locks[a.id()]
+	return d != nil && version == a.definition().GetVersion() && hasAction(d.record.GetDeployment().GetSteps(), releaseApplication, a.id())
 }
 
 // pinImage gives a task the image of an app's version, and asks its agent to report the digest.
@@ -182,7 +190,10 @@ func (m *Marathon) pinImage(task *mesos.TaskInfo, id, version string) {
 	}
 	task.Labels = &mesos.Labels{Labels: append(task.GetLabels().GetLabels(), &mesos.Label{Key: new(local.ImageLabel), Value: &name})}
 	image := pinned(a.record, definition, name)
-	if image == nil || followsTag(definition, image) {
+	if image == nil {
+		image = m.projectImage(definition, name)
+	}
+	if image == nil || followsTag(definition, image) && !m.deploysRelease(a, version) {
 		return
 	}
 	full := name + "@" + image.GetDigest()
@@ -207,8 +218,9 @@ func (m *Marathon) noteImage(id, version string, status *mesos.TaskStatus) (diff
 			return image.GetDigest() != digest && !followsTag(definition, image)
 		}
 		if slices.ContainsFunc(tagsOf(definition), func(t tag) bool { return t.name == name }) {
-			a.pin(definition, name, digest)
+			image := a.pin(definition, name, cmp.Or(m.projectImage(definition, name).GetDigest(), digest))
 			m.keep(a)
+			return image.GetDigest() != digest
 		}
 	}
 	return false

@@ -240,7 +240,7 @@ func toApply(changes []change) []apps.Definition {
 	return all
 }
 
-// connect groups changes of apps that depend on each other or share a volume, directly or through others.
+// connect groups changes of apps that depend on each other, or share a volume or the new image of a Compose project, directly or through others.
 func connect(changes []change) [][]change {
 	leader := make([]int, len(changes)) // index of another change in the same group, or of itself
 	for i := range leader {
@@ -275,6 +275,9 @@ func connect(changes []change) [][]change {
 	users := map[string]int{}
 	for i, c := range changes {
 		names := slices.Clone(c.left)
+		if c.definition.fromCompose { // If a release step fails, none of them gets the image.
+			names = append(names, c.newImages...)
+		}
 		for _, volume := range listAt(c.after, "container", "volumes") {
 			if name, isNamed := field(volume, "persistent", "name").(string); isNamed {
 				names = append(names, appid.Volume(c.ID, name))

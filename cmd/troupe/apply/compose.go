@@ -11,6 +11,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/diff"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/pattern"
@@ -73,7 +74,7 @@ type compose struct {
 }
 
 // composeLabel marks apps that were converted by these rules. Apps of earlier releases lack it.
-const composeLabel, composeRules = "TROUPE_COMPOSE", "2"
+const composeLabel, composeRules = apps.ComposeLabel, "2"
 
 // isCompose reports whether a document is a Compose file.
 func isCompose(document source) bool {

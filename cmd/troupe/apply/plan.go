@@ -47,8 +47,8 @@ type change struct {
 	first bool
 	// writers are the other apps in the files that write to the volumes that this app gets.
 	writers []string
-	// images are those that the registry has for the tags of this app, as NAME@DIGEST.
-	images []string
+	// images are those that the registry has for the tags of this app, as NAME@DIGEST. newImages are those that it doesn't run yet.
+	images, newImages []string
 	// left are the volumes to which this app no longer writes.
 	left []string
 	// empty are the volumes that this app gets without data.
@@ -221,7 +221,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 	if err != nil {
 		return nil, err
 	}
-	planned, invalid, err := p.marathon.WithImages(distinct(slices.Concat(images...))).Plan(ctx, fieldsOf(services), p.force, p.predecessors...)
+	planned, invalid, err := p.marathon.WithImages(images).Plan(ctx, fieldsOf(services), p.force, p.predecessors...)
 	if err != nil {
 		return nil, err
 	}
@@ -247,7 +247,8 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 	writers, agents := writersByVolume(services), sync.OnceValue(func() preflight.Agents { return preflight.ListAgents(ctx, p.marathon.Service) })
 	for i, service := range planned {
 		one := services[i]
-		c := change{Kind: one.kind, ID: one.id, definition: one, after: service.After, versionInfo: service.VersionInfo, images: images[i]}
+		c := change{Kind: one.kind, ID: one.id, definition: one, after: service.After, versionInfo: service.VersionInfo}
+		c.images, c.newImages = apps.ImagesFor(apps.Definition{Fields: one.fields}, images), service.NewImages
 		instances, asked := instancesOf(service.After), instancesOf(one.fields)
 		if service.Before != nil && asked >= 0 && asked != instances && !apps.HasComputedInstances(service.After) {
 			c.Note = fmt.Sprintf("keeps %d instances, because it was scaled; --instances=file sets the %d of the file", instances, asked)
@@ -255,7 +256,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 				c.Note += ", and `troupe app start " + one.id + "` starts it"
 			}
 		}
-		c.unchecked = imageNotes[i] != "" && service.Before != nil && !service.Restart && instances != 0
+		c.unchecked = imageNotes[i] != "" && service.Before != nil && c.images == nil && (!service.Restart || sharesImage(one, services)) && instances != 0
 		c.noteHidden(service.Before)
 		switch {
 		case service.Before == nil:

@@ -3,6 +3,7 @@ package apply
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
@@ -16,10 +17,10 @@ import (
 const concurrentLookups = 8
 
 // lookUpImages asks the registries for the tags of all services with --pull, and otherwise for those with the pull policy
-// always. It returns the images of each service, as NAME@DIGEST, and a note for each failure that doesn't stop the command:
+// always. It returns the images, as NAME@DIGEST, and a note for each failure that doesn't stop the command:
 // the first launch of a new service pulls its image anyway, and agents have its credentials only while it runs.
-func (p planner) lookUpImages(ctx context.Context, services []definition) (images [][]string, notes []string, err error) {
-	images, notes = make([][]string, len(services)), make([]string, len(services))
+func (p planner) lookUpImages(ctx context.Context, services []definition) (all, notes []string, err error) {
+	images, notes := make([][]string, len(services)), make([]string, len(services))
 	failures := make([]error, len(services))
 	var agents *preflight.Agents
 	var lookups errgroup.Group
@@ -44,7 +45,15 @@ func (p planner) lookUpImages(ctx context.Context, services []definition) (image
 		})
 	}
 	lookups.Wait()
-	return images, notes, errors.Join(failures...)
+	return distinct(slices.Concat(images...)), notes, errors.Join(failures...)
+}
+
+// sharesImage reports whether another service of a Compose project has the same image. A launch then pulls no new one.
+func sharesImage(one definition, services []definition) bool {
+	image := func(of definition) any { return field(of.fields, "container", "docker", "image") }
+	return one.fromCompose && slices.ContainsFunc(services, func(other definition) bool {
+		return other.fromCompose && other.id != one.id && image(other) == image(one)
+	})
 }
 
 // describeImages returns the note for the new images of a service.

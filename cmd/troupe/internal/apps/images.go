@@ -21,13 +21,16 @@ import (
 // PullPolicyLabel contains the pull_policy of a Compose service.
 const PullPolicyLabel = "TROUPE_PULL_POLICY"
 
+// ComposeLabel marks the services of Compose files.
+const ComposeLabel = "TROUPE_COMPOSE"
+
 // ErrNotPinned means that Marathon doesn't know the digests of running images.
 var ErrNotPinned = errors.New("marathon doesn't record the digests of images; upgrade it, or start it with --pin_images")
 
 // CurrentImages returns the images to which the tags in the definition of an app or pod refer now, as NAME@DIGEST.
 func (d Declared) CurrentImages(ctx context.Context, agents preflight.Agents, service Definition) (images []string, err error) {
 	tags := service.tags()
-	if len(tags) == 0 {
+	if len(tags) == 0 || service.neverPulls() {
 		return nil, nil
 	}
 	var hosts []string // They have the app's credentials.
@@ -52,23 +55,44 @@ func (d Declared) CurrentImages(ctx context.Context, agents preflight.Agents, se
 	return images, nil
 }
 
-// tags returns the names of the images that may be updated.
+func memberOf(of any, name string) any {
+	fields, _ := of.(map[string]any)
+	return fields[name]
+}
+
+// tags returns the names of the images that have no digest.
 func (s Definition) tags() (tags []string) {
-	member := func(of any, name string) any {
-		fields, _ := of.(map[string]any)
-		return fields[name]
-	}
-	names := []any{member(member(s.Fields["container"], "docker"), "image")}
+	names := []any{memberOf(memberOf(s.Fields["container"], "docker"), "image")}
 	containers, _ := s.Fields["containers"].([]any)
 	for _, container := range containers {
-		names = append(names, member(member(container, "image"), "id"))
+		names = append(names, memberOf(memberOf(container, "image"), "id"))
 	}
 	for _, name := range names {
-		if tag, _ := name.(string); tag != "" && !strings.Contains(tag, "@") && member(s.Fields["labels"], PullPolicyLabel) != "never" {
+		if tag, _ := name.(string); tag != "" && !strings.Contains(tag, "@") {
 			tags = append(tags, tag)
 		}
 	}
 	return tags
+}
+
+func (s Definition) neverPulls() bool {
+	return memberOf(s.Fields["labels"], PullPolicyLabel) == "never"
+}
+
+func (s Definition) isComposeService() bool { return memberOf(s.Fields["labels"], ComposeLabel) != nil }
+
+// ImagesFor returns the images, as NAME@DIGEST, that a service gets from a request with the given ones. A Compose service also
+// gets those that were looked up for other services, whatever its pull policy is.
+func ImagesFor(service Definition, images []string) (own []string) {
+	if service.neverPulls() && !service.isComposeService() {
+		return nil
+	}
+	for _, tag := range service.tags() {
+		if at := slices.IndexFunc(images, func(image string) bool { return strings.HasPrefix(image, tag+"@") }); at >= 0 {
+			own = append(own, images[at])
+		}
+	}
+	return own
 }
 
 // WithImages returns a Declared whose plans and changes give apps these images, as NAME@DIGEST.
@@ -77,29 +101,96 @@ func (d Declared) WithImages(images []string) Declared {
 	return d
 }
 
-// pullAndRestart restarts an app if its tag refers to another image.
-func (p marathonAddress) pullAndRestart(command *cobra.Command, id string) error {
-	ctx := command.Context()
-	app, err := p.appWith(ctx, id, "?embed=app.images")
+// pulledApp is an app with its known images.
+type pulledApp struct {
+	Definition
+	images []string
+	// requested is false for the other services in the Compose project of a requested one.
+	requested bool
+}
+
+// pulledApps returns an app and the other services of its Compose project, or all apps of a group.
+func (p marathonAddress) pulledApps(ctx context.Context, id string, isGroup bool) (all []pulledApp, err error) {
+	read := func(id string) (pulledApp, error) {
+		app, err := p.appWith(ctx, id, "?embed=app.images")
+		one := pulledApp{Definition: Definition{ID: app.ID}, images: app.Images, requested: isGroup}
+		if err != nil {
+			return one, err
+		}
+		err = json.Unmarshal(app.text, &one.Fields)
+		return one, err
+	}
+	group := id
+	if !isGroup {
+		one, err := read(id)
+		one.requested = true
+		if all, id, group = append(all, one), one.ID, appid.Parent(one.ID); err != nil || !one.isComposeService() {
+			return all, err
+		}
+	}
+	members, err := p.members(ctx, group, true)
+	for _, member := range members {
+		if !isGroup && (member.ID == id || appid.Parent(member.ID) != group) {
+			continue
+		}
+		one, err := read(member.ID)
+		if err != nil {
+			return nil, err
+		}
+		if isGroup || one.isComposeService() {
+			all = append(all, one)
+		}
+	}
+	return all, err
+}
+
+// pullAndRestart asks the registries for the tags of an app or a group, and deploys the new images. The services of a Compose project
+// get them in one deployment, so that their release steps run once, and with the new image.
+func (p marathonAddress) pullAndRestart(command *cobra.Command, id string, isGroup bool) error {
+	ctx, way := command.Context(), p.awaiting()
+	all, err := p.pulledApps(ctx, id, isGroup)
 	if err != nil {
 		return err
 	}
-	service := Definition{ID: app.ID}
-	if err := json.Unmarshal(app.text, &service.Fields); err != nil {
-		return err
+	var images []string
+	agents := preflight.ListAgents(ctx, p.Service)
+	for _, app := range all {
+		if app.requested && ImagesFor(app.Definition, images) == nil {
+			found, err := Declared{rollouts: way}.CurrentImages(ctx, agents, app.Definition)
+			if err != nil {
+				return err
+			}
+			images = append(images, found...)
+		}
 	}
-	way := p.awaiting()
-	images, err := Declared{rollouts: way}.CurrentImages(ctx, preflight.ListAgents(ctx, p.Service), service)
-	if err != nil {
-		return err
-	}
-	if len(images) == 0 || slices.Equal(images, app.Images) {
-		if !*p.quiet {
+	var changed []string
+	var changes, others []map[string]any
+	for _, app := range all {
+		if own := ImagesFor(app.Definition, images); own != nil && !slices.Equal(own, app.images) {
+			changed, changes = append(changed, app.ID), append(changes, map[string]any{"id": app.ID})
+			continue
+		}
+		others = append(others, map[string]any{"id": app.ID})
+		if app.requested && !*p.quiet {
 			fmt.Fprintf(command.OutOrStdout(), "%s: no new image\n", cli.Printable(app.ID))
 		}
-		return nil
 	}
-	return way.rollOutAt(command, "POST", app.ID, "/restart?"+url.Values{"image": images}.Encode(), nil)
+	query := "?" + url.Values{"image": images}.Encode()
+	switch len(changed) {
+	case 0:
+		return nil
+	case 1:
+		return way.rollOutAt(command, "POST", changed[0], "/restart"+query, nil)
+	}
+	if err := p.changeTogether(command, query, changes, others); err != nil {
+		return cli.ForScripts(err)
+	}
+	for _, id := range changed {
+		if err := p.report(command, id); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // shortDigests returns the beginnings of the digests in images, as Docker prints them.

@@ -81,18 +81,16 @@ func newStackCommand(name, short string, run func(command *cobra.Command, way ma
 func newAppRestartCommand() *cobra.Command {
 	var pull bool
 	command := newStackCommand("restart", "Replace all instances of an app", func(command *cobra.Command, way marathonAddress, id string, isGroup bool) error {
-		restart := func(id string) error {
-			if pull {
-				return way.pullAndRestart(command, id)
-			}
-			return way.changeApp(command, id, "POST", builtin.AppPath(id, "/restart"), nil)
+		if pull {
+			return way.pullAndRestart(command, id, isGroup)
 		}
+		restart := func(id string) error { return way.changeApp(command, id, "POST", builtin.AppPath(id, "/restart"), nil) }
 		if !isGroup {
 			return restart(id)
 		}
 		members, err := way.members(command.Context(), id, true)
 		for _, app := range dependenciesFirst(members) {
-			if err == nil && (pull || app.Instances > 0) {
+			if err == nil && app.Instances > 0 {
 				err = restart(app.ID)
 			}
 		}
@@ -208,7 +206,7 @@ func (p marathonAddress) start(command *cobra.Command, members []shownApp, requi
 		}
 	}
 	if len(changes) > 0 {
-		if err := p.scaleUp(command, changes, steps); err != nil {
+		if err := p.changeTogether(command, "", changes, steps); err != nil {
 			return cli.ForScripts(err)
 		}
 	}
@@ -225,9 +223,9 @@ func (p marathonAddress) start(command *cobra.Command, members []shownApp, requi
 	return nil
 }
 
-// scaleUp sets the instances of stopped apps, and returns an error if they fail. Their definitions may never have run.
-// The release steps don't change or run. They are in the request because Marathon follows only the dependencies of its apps.
-func (p marathonAddress) scaleUp(command *cobra.Command, changes, steps []map[string]any) (err error) {
+// changeTogether updates apps in one deployment, and returns an error if their instances fail. The other apps don't change. They are
+// in the request because Marathon follows only the dependencies of its apps.
+func (p marathonAddress) changeTogether(command *cobra.Command, query string, changes, others []map[string]any) (err error) {
 	ctx, way, change := command.Context(), p.awaiting(), &Change{}
 	for _, one := range changes {
 		r := &rollout{rollouts: way, out: command.ErrOrStderr(), id: fmt.Sprint(one["id"]), seen: map[string]time.Time{}}
@@ -236,7 +234,7 @@ func (p marathonAddress) scaleUp(command *cobra.Command, changes, steps []map[st
 		}
 		change.rollouts = append(change.rollouts, r)
 	}
-	if change.begun, err = p.begin(ctx, "PATCH", "/v2/apps", slices.Concat(changes, steps)); err != nil {
+	if change.begun, err = p.begin(ctx, "PATCH", "/v2/apps"+query, slices.Concat(changes, others)); err != nil {
 		return err
 	}
 	for _, r := range change.rollouts {
