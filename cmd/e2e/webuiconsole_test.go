@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -59,7 +60,7 @@ func TestWebUIOnBadDay(t *testing.T) {
 	if text := troupe(t, env, "trouble").stdout; strings.Count(text, "is waiting:") != 1 || !strings.Contains(text, "app /batch/worker-2") {
 		t.Errorf("troupe trouble:\n%s", text)
 	}
-	if text := troupe(t, env, "trouble", "-o", "json").stdout; strings.Count(text, "is waiting:") != 3 {
+	if text := troupe(t, env, "trouble", "-o", "json").stdout; len(regexp.MustCompile(`"text": .*is waiting:`).FindAllString(text, -1)) != 3 {
 		t.Errorf("troupe trouble -o json:\n%s", text)
 	}
 
