@@ -71,11 +71,17 @@ func TestChangesKeepOneWriter(t *testing.T) {
 		"plan", group("dada", "pg"))
 	c.succeeds("warning: app /shop/pg leaves the volume /shop/data", "apply", group("dada", "pg"))
 	c.succeeds(`creates the volume /data, which doesn't exist yet \(did you mean /shop/data\?\)`, "volume", "restore", "data", "--empty")
+	c.succeeds(`creates the volume /ship/data, which doesn't exist yet\n`, "volume", "restore", "ship/data", "--empty")
 
 	c.await("", "job", "list")
 	c.succeeds("", "apply", writeTemporary(t, []byte("id: /shop\njobs: [{name: dump, schedule: 0 0 1 1 *, command: exit}]")))
 	c.succeeds("", "secret", "set", "shop/password", "--file="+writeTemporary(t, []byte("value")))
 	c.succeeds("(?s)volume /shop/data stays.*job dump stays.*secret shop/password stays", "app", "delete", "--group", "shop")
+
+	// A saved plan doesn't start an app without the data that it was to get.
+	c.succeeds("", "plan", "--save="+plan, group("data", "db"))
+	c.await("", "volume", "delete", "shop/data")
+	c.fails("the volume /shop/data has lost its data since the plan was made", "apply", plan)
 }
 
 // A command must not take half of its input for the whole.

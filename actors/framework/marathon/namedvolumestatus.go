@@ -108,7 +108,9 @@ func (m *Marathon) volumeProblem(d *demand) (problem, lacks string) {
 	declined := d.offers.declined
 	why := suits
 	for other := suits + 1; other < reasons; other++ {
-		if other != noReservation && declined[other] > declined[why] {
+		// An instance that resumes stays on its agent, so the reasons for which other agents get no new one don't apply.
+		ofPlacement := first == nil && (other == unfulfilledRole || other == unfulfilledConstraint || other == noRouter)
+		if other != noReservation && !ofPlacement && declined[other] > declined[why] {
 			why = other
 		}
 	}
@@ -120,7 +122,7 @@ func (m *Marathon) volumeProblem(d *demand) (problem, lacks string) {
 		host := d.app.dueInstances()[0].agent.host
 		return fmt.Sprintf("%s has its volumes, but not enough free %s; free some there, or roll back with `troupe app rollback %s`", host, lacks, d.appID()), lacks
 	case first == nil && why == suits:
-		return d.app.resumptionProblem(), ""
+		return m.resumptionProblem(d.app), ""
 	case first == nil:
 		return "", ""
 	case lacks != "":
@@ -129,7 +131,8 @@ func (m *Marathon) volumeProblem(d *demand) (problem, lacks string) {
 	case why != suits:
 		return fmt.Sprintf("it can only run on %s, which has its volume %s, and there %s", first.Host, first.Name, descriptions[why].text), ""
 	}
-	return fmt.Sprintf("%s has its volume %s, but is not offered; it may be drained, deactivated or full", first.Host, first.Name), ""
+	return fmt.Sprintf("it starts when %s, which has its volume %s, is offered; if that takes more than a few seconds, the host may be drained, deactivated or full",
+		first.Host, first.Name), ""
 }
 
 // volumeTroubles reports the volumes that can't be used, unless the problem of a waiting app names them, and those that nobody uses.

@@ -47,14 +47,29 @@ func (a *app) dueInstances() []*instance {
 	return waiting[:min(len(waiting), a.queue.missing)]
 }
 
-// resumptionProblem explains why an app waits although it has further stopped instances; empty if it has none.
-func (a *app) resumptionProblem() string {
+// resumptionProblem explains why an app waits if the volumes of an instance are missing, or although it has further stopped
+// instances; empty otherwise.
+func (m *Marathon) resumptionProblem(a *app) string {
+	isKnown := m.volumes.link.Answered(1) && m.volumes.failure == "" && len(m.volumes.Returning()) == 0
+	for _, i := range a.dueInstances() {
+		if !isKnown || i.record.GetUnconfirmed() || !m.lacksVolumes(i) { // Unconfirmed volumes are created again.
+			continue
+		}
+		wipe := fmt.Sprintf("troupe app wipe %s %s", a.id(), i.taskID)
+		if isPod(a.current()) {
+			wipe = fmt.Sprintf("DELETE /v2/pods%s::instances/%s?wipe=true", a.id(), i.taskID)
+		}
+		return fmt.Sprintf("no connected agent has the volumes of its instance on %s. If that host is down, bring it back. "+
+			"If the volumes were deleted, `%s` gives up the instance and its data", i.agent.host, wipe)
+	}
 	waiting := a.resumable()
 	if len(waiting) <= a.queue.missing {
 		return ""
 	}
-	due, spare := waiting[0], waiting[a.queue.missing]
-	return fmt.Sprintf("the instance that ran last resumes when %s, which has its volumes, is offered; if that host is down or drained, bring it back. "+
-		"The stopped instance on %s has other data; `troupe app scale %s %d` starts it in addition",
-		due.agent.host, spare.agent.host, a.id(), a.current().GetInstances()+1)
+	scale := fmt.Sprintf("`troupe app scale %s %d`", a.id(), a.current().GetInstances()+1)
+	if isPod(a.current()) {
+		scale = "scaling the pod up"
+	}
+	return fmt.Sprintf("the instance that ran last resumes when %s, which has its volumes, is offered. If that host is down or drained, bring it back. "+
+		"The stopped instance on %s has other data; %s starts it in addition", waiting[0].agent.host, waiting[a.queue.missing].agent.host, scale)
 }

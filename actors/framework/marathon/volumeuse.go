@@ -184,6 +184,11 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 				add(&pb.VolumeEffect{Name: g.Name, Warning: true}, "doesn't get the volume %s, which has the data of a deleted app with its ID", g.Name)
 			}
 		}
+		for _, name := range slices.Compact(slices.Sorted(slices.Values(volumeNames(c.before)))) {
+			if _, wrote := writableMountOf(c.before, name); !wrote && c.after != nil && m.volumes.Current(name).GetUsed() && !slices.Contains(volumeNames(c.after), name) {
+				add(&pb.VolumeEffect{Name: name, Warning: true}, "leaves the volume %s, whose data it reads", name)
+			}
+		}
 		kept := writableMounts(c.after)
 		for _, before := range writableMounts(c.before) {
 			effect := &pb.VolumeEffect{Name: before.name, Warning: true}

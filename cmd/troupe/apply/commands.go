@@ -253,7 +253,7 @@ A definition describes an app completely: fields that are missing in the file ge
 			}
 			common.force = saved.Force
 			changes := saved.changes()
-			if err := common.checkJobs(command.Context(), changes); err != nil {
+			if err := errors.Join(common.checkJobs(command.Context(), changes), common.checkVolumes(command.Context(), saved)); err != nil {
 				return cli.ForScripts(err)
 			}
 			return cli.ForScripts(apply(command.Context(), out, changes))

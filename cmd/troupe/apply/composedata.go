@@ -112,18 +112,28 @@ func (p planner) planVolumes(ctx context.Context) (changes []change, err error) 
 			err = errors.Join(err, fmt.Errorf("fill the volume %s from %s: %w", name, folder, unreadable))
 		}
 		filled := change{Kind: filledVolume, ID: name, Action: create, Note: "filled from " + folder}
-		var last apps.Volume
-		for _, other := range existing {
-			if path.Base(other.ID) == path.Base(name) && len(other.Apps) == 0 && other.LastUsedAt > last.LastUsedAt {
-				last = other
-			}
-		}
-		if last.ID != "" {
-			filled.Warnings = []string{"lacks what was written to " + last.ID + "; if the project was renamed, continue with --group=" + path.Dir(last.ID)}
+		if former := formerVolume(existing, name); former != "" {
+			filled.Warnings = []string{fmt.Sprintf("lacks what was written to %s, which matters only if this project was formerly in the group %s; "+
+				"in that case, continue with --group=%[2]s", former, path.Dir(former))}
 		}
 		changes = append(changes, filled)
 	}
 	return changes, err
+}
+
+// formerVolume returns the unused volume that a new one may have been before its project was renamed; empty if there is none.
+// A project that already has volumes was not renamed.
+func formerVolume(existing []apps.Volume, name string) string {
+	var last apps.Volume
+	for _, other := range existing {
+		if path.Dir(other.ID) == path.Dir(name) {
+			return ""
+		}
+		if path.Base(other.ID) == path.Base(name) && len(other.Apps) == 0 && other.LastUsedAt > last.LastUsedAt {
+			last = other
+		}
+	}
+	return last.ID
 }
 
 // warnOfEdits names the files that have changed since a volume was filled from them, if they could be configuration files.

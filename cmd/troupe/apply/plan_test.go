@@ -187,3 +187,13 @@ func TestLikelyMistakes(t *testing.T) {
 		}
 	}
 }
+
+// Only a project without volumes can be the renamed form of another one.
+func TestFormerVolume(t *testing.T) {
+	existing := []apps.Volume{{ID: "/old/data", LastUsedAt: "2026"}, {ID: "/shop/files"}}
+	for name, want := range map[string]string{"/new/data": "/old/data", "/shop/data": ""} {
+		if got := formerVolume(existing, name); got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}

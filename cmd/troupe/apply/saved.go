@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -40,6 +41,8 @@ type savedChange struct {
 	Writers     []string       `json:"writers,omitempty"`
 	Images      []string       `json:"images,omitempty"`
 	Left        []string       `json:"leftVolumes,omitempty"`
+	// WithData contains the named volumes of the app that were not empty.
+	WithData []string `json:"volumesWithData,omitempty"`
 }
 
 // save writes the changes to a file that only its owner can read, because definitions can contain secrets.
@@ -53,7 +56,10 @@ func save(path string, changes []change, force bool) error {
 			return fmt.Errorf("a saved plan can't contain the data of the %s; apply the Compose file itself", c.title())
 		}
 		if c.isOne() {
-			plan.Changes = append(plan.Changes, savedChange{c.Kind, c.ID, c.Action, c.definition.fields, c.after, c.versionInfo, c.before, c.Warnings, c.first, c.writers, c.images, c.left})
+			withData := slices.DeleteFunc(sortedKeys(writtenVolumes(c.ID, c.after)), func(name string) bool { return slices.Contains(c.empty, name) })
+			plan.Changes = append(plan.Changes, savedChange{
+				c.Kind, c.ID, c.Action, c.definition.fields, c.after, c.versionInfo, c.before, c.Warnings, c.first, c.writers, c.images, c.left, withData,
+			})
 		}
 		if c.isOne() && len(c.images) > 0 {
 			plan.Format = planFormat
@@ -112,6 +118,34 @@ func (p savedPlan) changes() []change {
 		}
 	}
 	return all
+}
+
+// checkVolumes returns an error if an app of a saved plan would get an empty volume that had data when the plan was made.
+func (p planner) checkVolumes(ctx context.Context, saved *savedPlan) error {
+	var services []savedChange
+	var fields []map[string]any
+	var predecessors, images []string
+	for _, c := range saved.Changes {
+		if c.First {
+			predecessors = append(predecessors, c.ID)
+		}
+		if (c.Kind == app || c.Kind == pod) && c.Action != remove {
+			services, fields, images = append(services, c), append(fields, c.Definition), append(images, c.Images...)
+		}
+	}
+	if !slices.ContainsFunc(services, func(c savedChange) bool { return len(c.WithData) > 0 }) {
+		return nil
+	}
+	// Marathon refuses invalid definitions again when they are applied.
+	planned, _, err := p.marathon.WithImages(distinct(images)).Plan(ctx, fields, p.force, predecessors...)
+	for i, now := range planned {
+		for _, effect := range now.Volumes {
+			if effect.Empty && slices.Contains(services[i].WithData, effect.Name) {
+				err = errors.Join(err, fmt.Errorf("app %s: the volume %s has lost its data since the plan was made; run `troupe plan` again", services[i].ID, effect.Name))
+			}
+		}
+	}
+	return err
 }
 
 // checkJobs returns an error if a job of a saved plan has changed since. For apps, Marathon checks this.

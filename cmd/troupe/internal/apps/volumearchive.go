@@ -189,8 +189,10 @@ func (p marathonAddress) noteNewVolume(ctx context.Context, out io.Writer, name 
 		return // The restore reports the error.
 	}
 	var names, namesakes []string
-	for _, volume := range volumes {
-		if names = append(names, volume.Name); path.Base(volume.Name) == path.Base(name) {
+	for _, volume := range volumes { // A similar name in another group belongs to another project.
+		if path.Dir(volume.Name) == path.Dir(name) {
+			names = append(names, volume.Name)
+		} else if "/"+path.Base(volume.Name) == name && !slices.Contains(namesakes, volume.Name) {
 			namesakes = append(namesakes, volume.Name)
 		}
 	}
@@ -198,7 +200,7 @@ func (p marathonAddress) noteNewVolume(ctx context.Context, out io.Writer, name 
 		return
 	}
 	similar := cli.DidYouMean(name, names)
-	if similar == "" && namesakes != nil { // The group is missing or wrong.
+	if similar == "" && len(namesakes) == 1 { // The group is missing.
 		similar = " (did you mean " + namesakes[0] + "?)"
 	}
 	fmt.Fprintln(out, cli.Printable("note: this creates the volume "+name+", which doesn't exist yet"+similar))
