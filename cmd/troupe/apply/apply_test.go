@@ -66,9 +66,9 @@ func TestInterruptedRename(t *testing.T) {
 			io.WriteString(w, `{"deploymentId": "d"}`)
 		case r.URL.Path == "/v2/deployments":
 			interrupt(errors.New("interrupted"))
-			for r.Context().Err() == nil {
+			// The earliest signals count as echoes of the first one.
+			for presses := time.Tick(signalEcho / 4); r.Context().Err() == nil; <-presses {
 				self.Signal(os.Interrupt)
-				time.Sleep(signalEcho / 4)
 			}
 		case r.URL.Path == "/v2/pods":
 			io.WriteString(w, `[]`)
