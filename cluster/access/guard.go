@@ -87,7 +87,11 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 					challenges = []string{`Session realm="` + g.Prefix + string(rule.Realm) + `"`}
 				}
 				w.Header().Set("WWW-Authenticate", strings.Join(challenges, ","))
-				refuse(w, http.StatusUnauthorized)
+				if who.unverified {
+					respond(w, http.StatusUnauthorized, errUnverified.Error())
+				} else {
+					refuse(w, http.StatusUnauthorized)
+				}
 				return
 			}
 			if who.IsUnnamed() && !rule.Executors {
@@ -140,7 +144,7 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 }
 
 // identify tries the authenticators in order, and returns the first authenticated principal with its grants. If these
-// are needed but unknown, only undecided is set.
+// are needed but unknown, only undecided is set. If no master has answered, only unverified is set.
 func (g *Guard) identify(authenticators []Authenticator, realm string, r *http.Request) (who Principal, challenges []string) {
 	if proof := r.Header.Get("Authorization"); proof != "" {
 		client, _ := netip.ParseAddrPort(r.RemoteAddr) // The zero value, for an invalid address, is treated as one host.
@@ -151,8 +155,10 @@ func (g *Guard) identify(authenticators []Authenticator, realm string, r *http.R
 	if g.Grants != nil {
 		authenticators = append([]Authenticator{g.Grants}, authenticators...)
 	}
+	unverified := false
 	for _, authenticator := range authenticators {
 		who, err := authenticator.Authenticate(r)
+		unverified = unverified || isMasters(authenticator) && err != nil && err != errNoProof && err != errUnproved
 		if who.secretless && slices.ContainsFunc(authenticators, isMasters) {
 			continue // Only the masters know the grants of a provider's user.
 		}
@@ -169,7 +175,7 @@ func (g *Guard) identify(authenticators []Authenticator, realm string, r *http.R
 			challenges = append(challenges, challenge)
 		}
 	}
-	return Principal{}, challenges
+	return Principal{unverified: unverified}, challenges
 }
 
 func isMasters(authenticator Authenticator) bool {
@@ -357,6 +363,7 @@ type Principal struct {
 	token      []byte
 	secretless bool
 	undecided  bool
+	unverified bool
 }
 
 // IsZero reports whether the client is not authenticated.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -67,6 +68,8 @@ const (
 	unusedTimeout = 10 * time.Minute
 	maxKnown      = 200
 )
+
+var errUnverified = errors.New("no leading master can verify the credential; try again when one leads")
 
 // Authenticate implements Authenticator.
 func (m *Masters) Authenticate(r *http.Request) (Principal, error) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -41,8 +42,10 @@ func TestMastersDecide(t *testing.T) {
 	guard := &access.Guard{Group: access.AgentEndpoints, Authenticators: map[access.Realm][]access.Authenticator{
 		access.ReadOnly: {masters}, access.ReadWrite: {masters},
 	}}
+	var answer *httptest.ResponseRecorder
 	status := func(name, endpoint string) int {
-		request, answer := httptest.NewRequest(http.MethodGet, endpoint, nil), httptest.NewRecorder()
+		request := httptest.NewRequest(http.MethodGet, endpoint, nil)
+		answer = httptest.NewRecorder()
 		if name != "" {
 			request.SetBasicAuth(name, "secret")
 		}
@@ -62,9 +65,13 @@ func TestMastersDecide(t *testing.T) {
 			t.Errorf("%q at %s: status %d, want %d", test.name, test.endpoint, got, test.want)
 		}
 	}
+	const reason = "no leading master can verify"
+	if status("bob", read); strings.Contains(answer.Body.String(), reason) {
+		t.Errorf("a wrong credential: %s", answer.Body)
+	}
 	leaderless.Store(true)
-	if known, unknown := status("ann", read), status("eve", read); known != allowed || unknown != http.StatusUnauthorized {
-		t.Errorf("without a leading master: known %d, unknown %d", known, unknown)
+	if known, unknown := status("ann", read), status("eve", read); known != allowed || unknown != http.StatusUnauthorized || !strings.Contains(answer.Body.String(), reason) {
+		t.Errorf("without a leading master: known %d, unknown %d: %s", known, unknown, answer.Body)
 	}
 }
 

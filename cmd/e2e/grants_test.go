@@ -191,6 +191,9 @@ func TestGrants(t *testing.T) {
 	t.Run("audit", c.testAudit)
 	t.Run("web UI", c.testPages)
 	t.Run("volumes", c.testVolumes)
+	t.Run("refusals", c.testRefusals)
+	t.Run("subgroup", c.testSubgroup)
+	t.Run("halt", c.testHalt)
 	t.Run("frameworks", c.testFrameworks)
 	t.Run("admission", c.testAdmission)
 	t.Run("revocation", c.testRevocation)
@@ -245,7 +248,7 @@ func (c *shared) testFirstGrant(t *testing.T) {
 	c.fails(t, "ops", 1, "a host, a service", "access", "grant", "service", "viewer", "/shop")
 	c.must(t, "ops", "access", "grant", "former", "viewer", "/shop")
 	c.must(t, "ops", "access", "revoke", "former", "/shop")
-	c.fails(t, "former", 1, "troupe access grant former viewer GROUP", "app", "list")
+	c.fails(t, "former", 5, "troupe access grant former viewer GROUP", "app", "list")
 	c.must(t, "ops", "access", "grant", "ann", "admin", "/shop")
 	c.fails(t, "ann", 5, "only an admin of / can give bob its first grant", "access", "grant", "bob", "viewer", "/shop")
 	if apps := c.must(t, "bob", "app", "list"); !strings.Contains(apps, "/blog/web") {
@@ -356,6 +359,10 @@ func (c *shared) testAccessFiles(t *testing.T) {
 	c.must(t, "ann", "apply", file)
 	if list := c.must(t, "ann", "access", "list") + c.must(t, "ann", "app", "list"); strings.Contains(list, "group:dev") || !strings.Contains(list, "/shop/web") {
 		t.Errorf("after removing a line: %s", list)
+	}
+	write(t, file, "id: /shop\naccess: {ann: admin, token:viewer: deployer}\n")
+	if plan := c.must(t, "ann", "plan", file); !strings.Contains(plan, "viewer → deployer") {
+		t.Errorf("the plan for a token's grant: %s", plan)
 	}
 	write(t, file, "id: /shop\naccess:\n  ann: owner\n")
 	c.fails(t, "ann", 1, "access.yaml:3", "plan", "--offline", file)
@@ -536,7 +543,7 @@ func (c *shared) testRestart(t *testing.T) {
 	if apps := c.must(t, "token:ci", "app", "list"); !strings.Contains(apps, "/shop/web") || leaks(apps) {
 		t.Errorf("after a restart: %s", apps)
 	}
-	c.fails(t, "former", 1, "has no grant", "app", "list")
+	c.fails(t, "former", 5, "has no grant", "app", "list")
 	start(t, "agent", "--master="+c.master.address, "--credential="+c.dir+"/service", "--work_dir="+filepath.Join(c.dir, "open"), "--resources=cpus:0.1;mem:32", "--registration_backoff_factor=10ms")
 	start(t, "chronos", "--master="+c.master.address, "--mesos_authentication_principal=service", "--mesos_authentication_secret=secret",
 		"--mesos_framework_name=open-chronos", "--work_dir="+filepath.Join(c.dir, "open-chronos"))

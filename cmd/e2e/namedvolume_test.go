@@ -431,7 +431,7 @@ func TestDeletionOfVolumesIsConfirmed(t *testing.T) {
 func (c *shared) testVolumes(t *testing.T) {
 	c.must(t, "token:ci", "volume", "create", "shop/dumps", "--size=4MB")
 	c.must(t, "ops", "volume", "create", "blog/posts", "--size=4MB")
-	c.fails(t, "token:ci", 1, "requires the level deployer for /blog.", "volume", "create", "blog/other")
+	c.fails(t, "token:ci", 5, "requires the level deployer for /blog.", "volume", "create", "blog/other")
 	if list := c.must(t, "token:viewer", "volume", "list"); !strings.Contains(list, "/shop/dumps") || strings.Contains(list, "blog") {
 		t.Errorf("a viewer of /shop sees %s", list)
 	}
@@ -444,7 +444,7 @@ func (c *shared) testVolumes(t *testing.T) {
 		return errorUnless(bytes.Contains(archive, []byte("rows")), got)
 	})
 	c.fails(t, "token:viewer", 5, "deployer", "volume", "backup", "shop/dumps", backup)
-	c.fails(t, "token:viewer", 1, "the level deployer", "volume", "restore", "shop/dumps", backup)
+	c.fails(t, "token:viewer", 5, "the level deployer", "volume", "restore", "shop/dumps", backup)
 	var other struct {
 		Volume struct{ PersistenceID string }
 	}

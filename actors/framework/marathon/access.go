@@ -123,7 +123,11 @@ func (m *Marathon) sees(id string) bool { return m.levelFor(id) >= rights.Viewer
 // require returns a refusal unless the sender has the level in all these groups.
 func (m *Marathon) require(level rights.Level, groups ...string) *pb.Refused {
 	for _, group := range groups {
-		if err := m.rights().Require(level, appid.Absolute(group)); err != nil {
+		switch err := m.rights().Require(level, appid.Absolute(group)); {
+		case err == nil:
+		case level == rights.Viewer: // Commands read an object before they change it, so this refusal comes first.
+			return refuse(forbidden, "%v. Changes and backups require the level deployer", err)
+		default:
 			return refuse(forbidden, "%v", err)
 		}
 	}

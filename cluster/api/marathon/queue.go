@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/gateway"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -146,12 +147,13 @@ func (g *Gateway) deployments(w http.ResponseWriter, r *http.Request, path []str
 	if !g.Allowed(w, r, http.MethodDelete) {
 		return
 	}
+	id := strings.Join(path, "/")
 	minimum, ok := minRunningTime(w, r)
-	if !ok {
+	if !ok || !g.noteAffected(w, r, id) {
 		return
 	}
 	force := flag(r, "force", false)
-	changed, ok := gateway.Ask[*pb.AppsChanged](g.API, w, r, &pb.CancelDeployment{Id: strings.Join(path, "/"), Force: force, MinRunningTime: minimum})
+	changed, ok := gateway.Ask[*pb.AppsChanged](g.API, w, r, &pb.CancelDeployment{Id: id, Force: force, MinRunningTime: minimum})
 	switch {
 	case !ok:
 	case force:
@@ -159,6 +161,17 @@ func (g *Gateway) deployments(w http.ResponseWriter, r *http.Request, path []str
 	default:
 		sendDeployment(w, http.StatusOK, changed)
 	}
+}
+
+// noteAffected adds the apps and pods of a deployment to the audit trail. It returns false if it has sent an error.
+func (g *Gateway) noteAffected(w http.ResponseWriter, r *http.Request, id string) bool {
+	found, ok := gateway.Ask[*pb.DeploymentsFound](g.API, w, r, &pb.FindDeployments{})
+	for _, d := range found.GetDeployments() {
+		if d.GetId() == id {
+			access.Note(r, slices.Concat(d.AffectedApps, d.AffectedPods)...)
+		}
+	}
+	return ok
 }
 
 // stepsJSON returns the steps of a deployment.

@@ -63,7 +63,7 @@ func (g *Gateway) sendRun(w http.ResponseWriter, r *http.Request, status int, ca
 
 // promote handles /v2/deployments/ID/promote.
 func (g *Gateway) promote(w http.ResponseWriter, r *http.Request, id string) {
-	if !g.Allowed(w, r, http.MethodPost) {
+	if !g.Allowed(w, r, http.MethodPost) || !g.noteAffected(w, r, id) {
 		return
 	}
 	if changed, ok := gateway.Ask[*pb.AppsChanged](g.API, w, r, &pb.PromoteDeployment{Id: id, Force: flag(r, "force", false)}); ok {

@@ -80,6 +80,9 @@ func (p planner) planAccess(ctx context.Context, all []definition) (changes []ch
 	for _, one := range all {
 		before, own := compareAccess(stored, one)
 		if c, differs := compared(one, before, one.fields); differs {
+			for i, field := range c.Fields { // A level is no secret, even if its principal is named like one.
+				c.Fields[i].Before, c.Fields[i].After = before[field.Path], one.fields[field.Path]
+			}
 			changes, needed = append(changes, c), append(needed, own...)
 		}
 	}

@@ -228,9 +228,12 @@ func (e Endpoint) AskWith(ctx context.Context, method, path string, body io.Read
 		text := string(refused.Body[:min(len(refused.Body), 1024)])
 		switch refused.StatusCode {
 		case http.StatusUnauthorized:
+			if strings.HasPrefix(text, "no leading master") { // The credential may be valid.
+				break
+			}
 			text = "set --credential to a file with a valid principal and secret, or run `troupe login` if the cluster has an identity provider" + HostCredentialHint()
 		case http.StatusForbidden:
-			text = strings.TrimRight(text, ".\n") + HostCredentialHint()
+			text = explainForbidden(strings.TrimRight(text, ".\n"), target.Path) + HostCredentialHint()
 		}
 		return nil, nil, refusal{&HTTPError{refused.StatusCode, fmt.Sprintf("%s returned %s for %s: %s", e.Address, refused.Status, target.Path, text)}, refused}
 	}
@@ -248,6 +251,19 @@ func (e Endpoint) AskWith(ctx context.Context, method, path string, body io.Read
 		err = errSilence
 	}
 	return nil, nil, withStatus(StatusUnreachable, fmt.Errorf("connect to %s: %w", e.Name(), err))
+}
+
+// explainForbidden returns the reason in a response with status 403. The endpoints of Mesos give none.
+func explainForbidden(reason, path string) string {
+	switch {
+	case reason != "" && reason != "403 Forbidden":
+		return reason
+	case strings.Contains(path, "files/"):
+		return "Not authorized: the output of a task requires the level viewer for its group. Other files require deployer, " +
+			"or admin for / if the task is not confined. The ACLs can also forbid it"
+	}
+	return "Not authorized: the ACLs or your grants don't allow it. Changes of hosts, quotas and weights require the level admin for /; " +
+		"`troupe access whoami` shows your levels"
 }
 
 func isInvalidURL(err error) bool {

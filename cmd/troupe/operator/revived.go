@@ -61,6 +61,7 @@ func presentAtMasters(ctx context.Context, access cli.Access, masters []surveyed
 // nameRevived prints the permissions that a backup brings back. unreadable is the error from reading the present entries.
 func (r restore) nameRevived(backup registry.Backup, present []*local.Entry, unreadable error) {
 	restored := registrar.Grantees(backup.Entries)
+	dropRevokedClients(restored, registrar.JoinedHosts(present))
 	if unreadable == nil && len(present) == 0 {
 		unreadable = errors.New("it is empty")
 	}
@@ -81,6 +82,16 @@ func (r restore) nameRevived(backup registry.Backup, present []*local.Entry, unr
 	case *r.dryRun:
 		fmt.Fprintln(r.warnings, "the backup brings back no tokens or grants")
 	}
+}
+
+// dropRevokedClients removes the tokens of revoked clients, which the leading master deletes again by itself.
+func dropRevokedClients(restored *local.GranteesListed, hosts []*local.JoinedHost) {
+	restored.Grantees = slices.DeleteFunc(restored.Grantees, func(grantee *local.Grantee) bool {
+		return grantee.Token != nil && slices.ContainsFunc(hosts, func(host *local.JoinedHost) bool {
+			return host.Kind == local.JoinedHost_LIMITED_CLIENT && host.Joined <= host.Revoked &&
+				grantee.Principal == "token:"+host.Name && grantee.Token.Created <= host.Joined
+		})
+	})
 }
 
 // revived describes the permissions that principals have after a restore, but not at present.

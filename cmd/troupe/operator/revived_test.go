@@ -52,3 +52,18 @@ func TestRevived(t *testing.T) {
 		t.Errorf("a backup from before the first grant brings back %q", got)
 	}
 }
+
+func TestRevokedClientsAreNotRevived(t *testing.T) {
+	restored := &local.GranteesListed{}
+	for name, created := range map[string]int64{"revoked": 10, "valid": 10, "reused": 30} {
+		restored.Grantees = append(restored.Grantees, &local.Grantee{Principal: "token:" + name, Token: &local.AccessToken{Digest: []byte(name), Created: created}})
+	}
+	const client = local.JoinedHost_LIMITED_CLIENT
+	dropRevokedClients(restored, []*local.JoinedHost{
+		{Name: "revoked", Kind: client, Joined: 10, Revoked: 20}, {Name: "valid", Kind: client, Joined: 10}, {Name: "reused", Kind: client, Joined: 10, Revoked: 20},
+	})
+	got := slices.Sorted(slices.Values(revived(restored, &local.GranteesListed{}, time.Now())))
+	if want := []string{"token reused: no grants", "token valid: no grants"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

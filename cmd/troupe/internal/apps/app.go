@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
@@ -39,7 +41,26 @@ Commands that change an app wait until the change is deployed, and show what it 
 		newAppPromoteCommand(), newAppRebalanceCommand(), newAppWipeCommand(),
 		newAppRestartCommand(), newAppStopCommand(), newAppStartCommand(), newAppDeleteCommand(),
 	)
+	for _, command := range parent.Commands() {
+		exitWithRefusals(command)
+	}
 	return []*cobra.Command{parent, newVolumeCommand()}
+}
+
+// exitWithRefusals gives a command the exit status for a missing permission. Its other errors keep their status, which
+// is 1 for a missing app.
+func exitWithRefusals(command *cobra.Command) {
+	run := command.RunE
+	if run == nil {
+		return
+	}
+	command.RunE = func(command *cobra.Command, args []string) error {
+		err := run(command, args)
+		if status := rest.StatusOf(err); status == http.StatusUnauthorized || status == http.StatusForbidden {
+			return cli.ForScripts(err)
+		}
+		return err
+	}
 }
 
 func newAppRunCommand() *cobra.Command {

@@ -25,8 +25,11 @@ type MarathonClient struct{ cli.Service }
 func (c MarathonClient) Call(ctx context.Context, method, path string, body, result any) error {
 	answer, err := c.Send(ctx, method, path, body)
 	if refused, is := errors.AsType[*cli.ServiceError](err); is {
-		if err = decodeRefusal(refused.Status, rest.Refusal(err)); refused.StatusCode == http.StatusNotFound {
+		switch err = decodeRefusal(refused.Status, rest.Refusal(err)); refused.StatusCode {
+		case http.StatusNotFound:
 			return cli.NotFound(err)
+		case http.StatusUnauthorized, http.StatusForbidden:
+			return cli.Refused(err)
 		}
 	}
 	if err != nil || result == nil || len(answer) == 0 && method != http.MethodGet {

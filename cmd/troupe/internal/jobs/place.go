@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"strings"
 
@@ -61,10 +62,15 @@ func refusedByChronos(service cli.Service, err error) error {
 	refused, _ := errors.AsType[*cli.ServiceError](err)
 	var reason struct{ Message string }
 	if json.Unmarshal(refused.Body, &reason) != nil || reason.Message == "" {
-		return fmt.Errorf("%s returned %s", service.Name(), refused.Status)
-	}
-	if rest.CodeOf(err) == calls.CodeNotFound { // Its status is 400.
+		reason.Message = service.Name() + " returned " + refused.Status
+		if detail := text.FirstLine(string(refused.Body)); detail != "" && !strings.ContainsAny(detail[:1], "<{") { // of a master or the guard
+			reason.Message += ": " + cli.Printable(detail)
+		}
+	} else if rest.CodeOf(err) == calls.CodeNotFound { // Its status is 400.
 		return cli.NotFound(errors.New(reason.Message))
+	}
+	if refused.StatusCode == http.StatusUnauthorized || refused.StatusCode == http.StatusForbidden {
+		return cli.Refused(errors.New(reason.Message))
 	}
 	return errors.New(reason.Message)
 }
