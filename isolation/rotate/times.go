@@ -31,7 +31,7 @@ func (t *times) open(folder int, name string) {
 	if t.fd = open(flags); t.fd >= 0 {
 		// The folder belongs to the task, which can have created a link to another file.
 		if syscall.Fstat(t.fd, &t.status) == nil && t.status.Mode&syscall.S_IFMT == syscall.S_IFREG && t.status.Nlink == 1 {
-			t.count = min(int(t.status.Size)/outputfiles.MarkSize, outputfiles.MaxMarks) // The task can have extended it.
+			t.count = min(int(t.status.Size)/outputfiles.MarkSize, outputfiles.MarkLimit) // The task can have extended it.
 			return
 		}
 		syscall.Close(t.fd)
@@ -46,7 +46,7 @@ func (t *times) mark(output int) {
 		return
 	}
 	t.next = outputfiles.Mark{Time: int64(t.now.Sec), Inode: t.status.Ino, Offset: t.status.Size}
-	if t.count >= outputfiles.MaxMarks {
+	if t.count >= outputfiles.MarkLimit {
 		t.thin()
 	}
 	if t.write(t.count, &t.next) {
@@ -56,7 +56,7 @@ func (t *times) mark(output int) {
 
 // thin makes room for new marks. Each pass halves the precision of the previous one.
 func (t *times) thin() {
-	for precision := int64(outputfiles.MaxMarks / 8); t.count > outputfiles.MaxMarks*7/8; precision /= 2 {
+	for precision := int64(outputfiles.MarkLimit / 8); t.count > outputfiles.MarkLimit*7/8; precision /= 2 {
 		t.thinTo(precision)
 	}
 }

@@ -16,7 +16,7 @@ func TestTimesAreThinned(t *testing.T) {
 	defer syscall.Close(folder)
 	var all times
 	all.open(folder, "stdout")
-	for i := range outputfiles.MaxMarks {
+	for i := range outputfiles.MarkLimit {
 		if !all.write(i, &outputfiles.Mark{Time: int64(i)}) {
 			t.Fatalf("mark %d wasn't written", i)
 		}
@@ -24,23 +24,23 @@ func TestTimesAreThinned(t *testing.T) {
 	all.close()
 	all.open(folder, "stdout")
 	defer all.close()
-	if all.count != outputfiles.MaxMarks {
-		t.Fatalf("%d marks after a restart, want %d", all.count, outputfiles.MaxMarks)
+	if all.count != outputfiles.MarkLimit {
+		t.Fatalf("%d marks after a restart, want %d", all.count, outputfiles.MarkLimit)
 	}
 	// A task can extend the file.
 	var extended times
 	if err := syscall.Ftruncate(all.fd, 1<<40); err != nil {
 		t.Fatal(err)
 	}
-	if extended.open(folder, "stdout"); extended.count != outputfiles.MaxMarks {
-		t.Errorf("%d marks in an extended file, want %d", extended.count, outputfiles.MaxMarks)
+	if extended.open(folder, "stdout"); extended.count != outputfiles.MarkLimit {
+		t.Errorf("%d marks in an extended file, want %d", extended.count, outputfiles.MarkLimit)
 	}
 	extended.close()
 
 	// After two days with output in every second, the error of a time is small relative to its age.
 	const now = 2 * 24 * 3600
-	for all.next.Time = outputfiles.MaxMarks; all.next.Time < now; all.next.Time++ {
-		if all.count == outputfiles.MaxMarks {
+	for all.next.Time = outputfiles.MarkLimit; all.next.Time < now; all.next.Time++ {
+		if all.count == outputfiles.MarkLimit {
 			all.thin()
 		}
 		all.write(all.count, &all.next)

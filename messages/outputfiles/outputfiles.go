@@ -20,10 +20,15 @@ type Mark struct {
 // MarkSize is the size of a mark in bytes.
 const MarkSize = int(unsafe.Sizeof(Mark{}))
 
-// MaxMarks limits the size of the file to 1.5 MB, which a task that writes every second reaches after 18 hours. Then
+// MarkLimit limits the size of the file to 1.5 MB, which a task that writes every second reaches after 18 hours. Then
 // marks are removed that are close to the previous one, relative to their age. Times of the last hours stay exact, and
 // those of yesterday are at most 20 seconds early.
-const MaxMarks = 1 << 16
+const MarkLimit = 1 << 16
+
+// MaxMarks is the limit of version 0.1.0.
+//
+// Deprecated: Use MarkLimit.
+const MaxMarks = 4096
 
 // Checks is the file in a sandbox with the output of the commands of checks and health checks.
 const Checks = "checks.log"

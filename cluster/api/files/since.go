@@ -53,7 +53,7 @@ func (t *Tree) marksOf(virtual string) ([]outputfiles.Mark, error) {
 // readMarks reads the times of an output. While its logger removes old marks, some are duplicated. The file belongs to the
 // task, which can have extended it.
 func readMarks(file io.Reader) ([]outputfiles.Mark, error) {
-	content, err := io.ReadAll(io.LimitReader(file, outputfiles.MaxMarks*int64(outputfiles.MarkSize)))
+	content, err := io.ReadAll(io.LimitReader(file, outputfiles.MarkLimit*int64(outputfiles.MarkSize)))
 	if err != nil {
 		return nil, err
 	}

@@ -11,9 +11,9 @@ import (
 
 // A task can extend the file with the times of its output. The agent reads only the part that its logger can write.
 func TestMarksAreLimited(t *testing.T) {
-	marks, err := readMarks(bytes.NewReader(make([]byte, (outputfiles.MaxMarks+1)*outputfiles.MarkSize)))
-	if err != nil || len(marks) != outputfiles.MaxMarks {
-		t.Errorf("%d marks, %v; want %d", len(marks), err, outputfiles.MaxMarks)
+	marks, err := readMarks(bytes.NewReader(make([]byte, (outputfiles.MarkLimit+1)*outputfiles.MarkSize)))
+	if err != nil || len(marks) != outputfiles.MarkLimit {
+		t.Errorf("%d marks, %v; want %d", len(marks), err, outputfiles.MarkLimit)
 	}
 }
 

@@ -15,8 +15,8 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/tasklogs"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/logsearch"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
-	"github.com/troupe-project/troupe/messages/units"
 )
 
 func newLogsCommand() *cobra.Command {
@@ -34,19 +34,19 @@ name of an app, print the output of all its instances. With --since, --until or 
 	logs := DefineLogs(command)
 	cli.AtLeader(command, set, taskIDs, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		framework, id := taskIn(args)
-		ctx := command.Context()
+		ctx, options := command.Context(), logsearch.Of(command)
 		tasks, err := leader.FindTasks(ctx, framework, id)
 		several, isSeveral := errors.AsType[*cli.SeveralTasks](err)
 		isName := isSeveral && several.SameName
 		current := func() error {
-			if isName && !*logs.previous {
+			if isName && !options.Previous {
 				return logs.printAll(ctx, leader, several.All())
 			}
 			return logs.Print(ctx, leader, framework, id, "")
 		}
 		isID := err == nil && tasks[0].ID == id
-		if logs.Searches() && !logs.Follow() && !isID && (err == nil || isName || cli.IsNotFound(err)) {
-			return logs.Search(ctx, leader, tasklogs.Query{Task: id, Framework: framework}, current)
+		if options.Searches() && !logs.Follow() && !isID && (err == nil || isName || cli.IsNotFound(err)) {
+			return options.Search(ctx, leader, tasklogs.Query{Task: id, Framework: framework}, current)
 		}
 		return current()
 	})
@@ -56,61 +56,19 @@ name of an app, print the output of all its instances. With --since, --until or 
 // Logs prints the output of tasks on the command's standard output and standard error.
 type Logs struct {
 	command *cobra.Command
-	follow  *bool
-	lines   *int
-	// since is the maximum age of the output, and until the minimum age; 0: no limit.
-	since, until time.Duration
-	grep         *string
-	timestamps   *bool
-	previous     *bool
-	mu           sync.Mutex // prevents mixed output
+	mu      sync.Mutex // prevents mixed output
 }
 
 // DefineLogs defines the flags for the amount of output.
 func DefineLogs(command *cobra.Command) *Logs {
-	l := &Logs{
-		command:  command,
-		follow:   command.Flags().BoolP("follow", "f", false, "print new output until the task finishes"),
-		lines:    command.Flags().IntP("lines", "n", -1, "number of lines to print from the end of each file, also --tail; -1: all"),
-		previous: command.Flags().BoolP("previous", "p", false, "print the output of the task before, such as the instance that was replaced"),
-	}
-	command.Flags().IntVar(l.lines, "tail", -1, "")
-	command.Flags().Lookup("tail").Hidden = true
-	command.Flags().Var((*age)(&l.since), "since", "print only output of this last period, such as 10m or 1d")
-	command.Flags().Var((*age)(&l.until), "until", "omit output of this last period, such as 8h")
-	l.grep = command.Flags().String("grep", "", "print only lines that match this regular expression; (?i) at its beginning ignores case")
-	l.timestamps = command.Flags().Bool("timestamps", false, "print the time before each line")
-	return l
+	logsearch.DefineFlags(command)
+	return &Logs{command: command}
 }
-
-// age is a flag for a duration in the format of Go or Mesos.
-type age time.Duration
-
-func (a *age) Set(text string) error {
-	d, err := time.ParseDuration(text)
-	if err != nil {
-		d, err = units.ParseDuration(text)
-	}
-	if err == nil && d <= 0 {
-		err = errors.New("must be greater than zero")
-	}
-	*a = age(d)
-	return err
-}
-
-func (a *age) String() string {
-	if *a == 0 {
-		return ""
-	}
-	return time.Duration(*a).String()
-}
-
-func (a *age) Type() string { return "duration" }
 
 // printAll prints the output of several tasks with labels.
 func (l *Logs) printAll(ctx context.Context, leader cli.Endpoint, tasks []cli.TaskState) error {
 	var all errgroup.Group
-	if !*l.follow {
+	if !l.Follow() {
 		all.SetLimit(1)
 	}
 	for _, task := range tasks {
@@ -120,33 +78,29 @@ func (l *Logs) printAll(ctx context.Context, leader cli.Endpoint, tasks []cli.Ta
 }
 
 // Follow reports whether to continue until a task has ended.
-func (l *Logs) Follow() bool { return *l.follow }
+func (l *Logs) Follow() bool { return logsearch.Of(l.command).Follow }
 
 // Print prints the output of a task. The framework can be empty. The label is printed before every line, to distinguish
 // several tasks.
 func (l *Logs) Print(ctx context.Context, leader cli.Endpoint, framework, id, label string) error {
-	if err := l.check(); err != nil {
+	options := logsearch.Of(l.command)
+	if err := options.Check(); err != nil {
 		return err
 	}
 	find := sandbox.Find
-	if *l.previous {
+	if options.Previous {
 		find = sandbox.Previous
 	}
 	box, err := find(ctx, leader, framework, id)
 	if err != nil {
 		return err
 	}
-	if l.needsSearch() && !*l.follow && *l.lines != 0 {
-		return l.Search(ctx, leader, tasklogs.Query{Task: box.Task.ID, Framework: box.Task.FrameworkID}, nil)
+	if options.NeedsSearch() && !options.Follow && options.Lines != 0 {
+		return options.Search(ctx, leader, tasklogs.Query{Task: box.Task.ID, Framework: box.Task.FrameworkID}, nil)
 	}
-	return l.print(ctx, leader, box, label)
-}
-
-// print prints the output in a sandbox.
-func (l *Logs) print(ctx context.Context, leader cli.Endpoint, box sandbox.Sandbox, label string) error {
 	since := time.Time{}
-	if l.since > 0 {
-		since = time.Now().Add(-l.since)
+	if options.Since > 0 {
+		since = time.Now().Add(-options.Since)
 	}
 	ended := make(chan struct{})
 	both, reading := errgroup.WithContext(ctx)
@@ -158,23 +112,23 @@ func (l *Logs) print(ctx context.Context, leader cli.Endpoint, box sandbox.Sandb
 				defer lines.end()
 				out = lines
 			}
-			if *l.grep != "" {
-				filter, _ := tasklogs.NewFilter(*l.grep) // It was checked.
+			if options.Grep != "" {
+				filter, _ := tasklogs.NewFilter(options.Grep) // It was checked.
 				lines := &labeledLines{out: matchingLines{out, filter}}
 				defer lines.end()
 				out = lines
 			}
-			log := sandbox.Output{Agent: box.Agent, File: path.Join(box.Directory, name), Lines: *l.lines, Since: since}
-			return log.Print(reading, out, *l.follow, ended)
+			log := sandbox.Output{Agent: box.Agent, File: path.Join(box.Directory, name), Lines: options.Lines, Since: since}
+			return log.Print(reading, out, options.Follow, ended)
 		})
 	}
-	if *l.follow {
+	if options.Follow {
 		both.Go(func() error {
 			defer close(ended)
 			return awaitOutput(reading, leader, box.Task)
 		})
 	}
-	err := both.Wait()
+	err = both.Wait()
 	if ctx.Err() != nil {
 		return nil // interrupting the command is not an error
 	}
@@ -211,4 +165,17 @@ func awaitOutput(ctx context.Context, leader cli.Endpoint, task cli.TaskState) e
 		return nil
 	}
 	return err
+}
+
+// matchingLines writes the lines that match a filter. It must get complete lines.
+type matchingLines struct {
+	out    io.Writer
+	filter *tasklogs.Filter
+}
+
+func (m matchingLines) Write(p []byte) (int, error) {
+	var text []byte
+	m.filter.Each(p, func(begin, end int) { text = append(text, p[begin:end]...) })
+	_, err := m.out.Write(text)
+	return len(p), err
 }

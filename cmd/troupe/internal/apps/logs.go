@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/logsearch"
 	"github.com/troupe-project/troupe/cmd/troupe/tasks"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -45,7 +46,7 @@ cluster; the credentials for Marathon come from MARATHON_CREDENTIAL, or from its
 	logs := tasks.DefineLogs(command)
 	isGroup := command.Flags().Bool("group", false, "print the output of all apps of the group with this ID")
 	way.Cluster = cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
-		app := instanceLogs{way: way, leader: leader, id: args[0], isGroup: *isGroup, logs: logs}
+		app := instanceLogs{way: way, leader: leader, id: args[0], isGroup: *isGroup, logs: logs, options: logsearch.Of(command)}
 		switch {
 		case len(args) == 2 && *isGroup:
 			return cli.UsageError{Err: errors.New("--group and a task can't be used together")}
@@ -62,12 +63,12 @@ cluster; the credentials for Marathon come from MARATHON_CREDENTIAL, or from its
 			return app.print(command.Context())
 		}
 		switch {
-		case !logs.Searches():
+		case !app.options.Searches():
 			return current()
 		case *isGroup:
-			return logs.Search(command.Context(), leader, tasklogs.Query{Group: app.id}, current)
+			return app.options.Search(command.Context(), leader, tasklogs.Query{Group: app.id}, current)
 		}
-		return logs.Search(command.Context(), leader, tasklogs.Query{App: app.id}, current)
+		return app.options.Search(command.Context(), leader, tasklogs.Query{App: app.id}, current)
 	})
 	command.ValidArgsFunction = way.complete
 	return command
@@ -80,6 +81,7 @@ type instanceLogs struct {
 	id      string
 	isGroup bool
 	logs    *tasks.Logs
+	options logsearch.Options
 }
 
 // logSource is a task with readable output.
@@ -134,7 +136,7 @@ func (l instanceLogs) print(ctx context.Context) error {
 	printed := len(sources) > 0
 	for _, app := range apps {
 		if app.Instances == 0 && len(app.Tasks) == 0 {
-			exist, err := l.logs.PrintLast(ctx, l.leader, app.ID, l.isGroup)
+			exist, err := l.options.PrintLast(ctx, l.leader, app.ID, l.isGroup, l.logs.Print)
 			printed, unread = printed || exist, errors.Join(unread, err)
 		}
 		for _, source := range sources {
@@ -186,7 +188,7 @@ func (l instanceLogs) follow(ctx context.Context, command *cobra.Command) error 
 				continue
 			}
 			known = append(known, source.task)
-			if !found && source.failure != "" && l.logs.Searches() {
+			if !found && source.failure != "" && l.options.Searches() {
 				continue // The search has printed the finished tasks.
 			}
 			reading.Go(func() error {

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/tasklogs"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/logsearch"
 	"github.com/troupe-project/troupe/cmd/troupe/tasks"
 )
 
@@ -196,8 +197,8 @@ cluster; the credentials for Chronos come from CHRONOS_CREDENTIAL, or from its a
 			}
 			return logs.Print(command.Context(), leader, "", runs[len(runs)-1-int(*back)].TaskId, "")
 		}
-		if logs.Searches() && !logs.Follow() && !set.Changed("back") {
-			return logs.Search(command.Context(), leader, tasklogs.Query{Job: args[0]}, oneRun)
+		if options := logsearch.Of(command); options.Searches() && !logs.Follow() && !set.Changed("back") {
+			return options.Search(command.Context(), leader, tasklogs.Query{Job: args[0]}, oneRun)
 		}
 		return oneRun()
 	})

@@ -1,4 +1,5 @@
-package tasks
+// Package logsearch implements the flags of the commands that print logs, and their search in the output of all tasks.
+package logsearch
 
 import (
 	"bytes"
@@ -6,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
@@ -16,19 +16,19 @@ import (
 )
 
 // Searches reports whether the flags select lines of all tasks of a period, and not only of the current ones.
-func (l *Logs) Searches() bool {
-	return (l.since > 0 || l.needsSearch()) && !*l.previous && *l.lines != 0
+func (o Options) Searches() bool {
+	return (o.Since > 0 || o.NeedsSearch()) && !o.Previous && o.Lines != 0
 }
 
-// needsSearch reports whether there are flags that older agents don't support.
-func (l *Logs) needsSearch() bool { return l.until > 0 || *l.grep != "" || *l.timestamps }
+// NeedsSearch reports whether there are flags that older agents don't support.
+func (o Options) NeedsSearch() bool { return o.Until > 0 || o.Grep != "" || o.Timestamps }
 
-// check returns an error for invalid flags.
-func (l *Logs) check() error {
-	if *l.follow && (l.until > 0 || *l.timestamps) {
+// Check returns an error for invalid flags.
+func (o Options) Check() error {
+	if o.Follow && (o.Until > 0 || o.Timestamps) {
 		return cli.UsageError{Err: errors.New("--follow can't be used together with --until or --timestamps")}
 	}
-	if _, err := tasklogs.NewFilter(*l.grep); err != nil {
+	if _, err := tasklogs.NewFilter(o.Grep); err != nil {
 		return cli.UsageError{Err: fmt.Errorf("flag --grep: %w", err)}
 	}
 	return nil
@@ -37,15 +37,15 @@ func (l *Logs) check() error {
 // Search prints the matching lines of the running and finished tasks that a query selects, in the order of time. It calls
 // current to print the output of the running tasks instead, if agents are too old to search, or after the finished tasks
 // with --follow.
-func (l *Logs) Search(ctx context.Context, leader cli.Endpoint, query tasklogs.Query, current func() error) error {
-	query.Grep, query.Lines, query.Finished = *l.grep, int64(max(0, *l.lines)), *l.follow
-	if l.since > 0 {
-		query.Since = time.Now().Add(-l.since).Unix()
+func (o Options) Search(ctx context.Context, leader cli.Endpoint, query tasklogs.Query, current func() error) error {
+	query.Grep, query.Lines, query.Finished = o.Grep, int64(max(0, o.Lines)), o.Follow
+	if o.Since > 0 {
+		query.Since = time.Now().Add(-o.Since).Unix()
 	}
-	if l.until > 0 {
-		query.Until = time.Now().Add(-l.until).Unix()
+	if o.Until > 0 {
+		query.Until = time.Now().Add(-o.Until).Unix()
 	}
-	if err := l.check(); err != nil {
+	if err := o.Check(); err != nil {
 		return err
 	} else if err := query.Check(); err != nil {
 		return cli.UsageError{Err: err}
@@ -54,30 +54,30 @@ func (l *Logs) Search(ctx context.Context, leader cli.Endpoint, query tasklogs.Q
 	if err != nil {
 		return err
 	}
-	if !l.needsSearch() && errors.Is(errors.Join(found.Failures...), tasklogs.ErrUnsupported) {
-		fmt.Fprintln(l.command.ErrOrStderr(), "finished tasks are omitted until all masters and agents are upgraded")
+	if !o.NeedsSearch() && errors.Is(errors.Join(found.Failures...), tasklogs.ErrUnsupported) {
+		fmt.Fprintln(o.command.ErrOrStderr(), "finished tasks are omitted until all masters and agents are upgraded")
 		return current()
 	}
 	if len(found.Tasks) > 0 && found.Tasks[0].ID == query.Task {
 		found.Failures = nil // The task is on none of the other hosts.
 	}
-	if len(found.Tasks) == 0 && len(found.Failures) == 0 && !*l.follow {
+	if len(found.Tasks) == 0 && len(found.Failures) == 0 && !o.Follow {
 		name := cmp.Or(query.App, query.Group, query.Job, query.Task)
 		return cli.NotFound(fmt.Errorf("no host has output of %s; check the name with `troupe app list`, `troupe job list` or `troupe ps --all`", cli.Printable(name)))
 	}
-	if err := l.printFound(ctx, found, query); err != nil || ctx.Err() != nil {
+	if err := o.printFound(ctx, found, query); err != nil || ctx.Err() != nil {
 		return err
 	}
-	if err = sandbox.Incomplete(found); !*l.follow {
+	if err = sandbox.Incomplete(found); !o.Follow {
 		return err
 	} else if err != nil {
-		fmt.Fprintln(l.command.ErrOrStderr(), err)
+		fmt.Fprintln(o.command.ErrOrStderr(), err)
 	}
 	return current()
 }
 
 // printFound labels the lines with their task, unless it is the only one of its app or job.
-func (l *Logs) printFound(ctx context.Context, found *tasklogs.Found, query tasklogs.Query) error {
+func (o Options) printFound(ctx context.Context, found *tasklogs.Found, query tasklogs.Query) error {
 	nameOf := func(t *tasklogs.Task) string { return cmp.Or(t.App, t.Job, t.Name) }
 	counts := map[string]int{}
 	for _, task := range found.Tasks {
@@ -93,16 +93,16 @@ func (l *Logs) printFound(ctx context.Context, found *tasklogs.Found, query task
 		} else if len(counts) > 1 || query.Group != "" {
 			label = cli.Printable(name) + " | "
 		}
-		if *l.timestamps {
+		if o.Timestamps {
 			label = time.Unix(lines.Time, 0).Format(time.RFC3339) + " " + label
 		}
 		text = text[:0]
 		for line := range bytes.Lines(lines.Text) {
 			text = append(append(text, label...), line...)
 		}
-		out := l.command.OutOrStdout()
+		out := o.command.OutOrStdout()
 		if lines.Stream == "stderr" {
-			out = l.command.ErrOrStderr()
+			out = o.command.ErrOrStderr()
 		}
 		if _, err := out.Write(text); err != nil {
 			return err
@@ -113,7 +113,8 @@ func (l *Logs) printFound(ctx context.Context, found *tasklogs.Found, query task
 
 // PrintLast prints the output of the last tasks of an app that has no running ones: the task that started last, and those
 // that still wrote output then. It reports whether there are any.
-func (l *Logs) PrintLast(ctx context.Context, leader cli.Endpoint, app string, withLabel bool) (exist bool, err error) {
+func (o Options) PrintLast(ctx context.Context, leader cli.Endpoint, app string, withLabel bool,
+	printTask func(ctx context.Context, leader cli.Endpoint, framework, id, label string) error) (exist bool, err error) {
 	found, err := sandbox.Stored(ctx, leader, tasklogs.Query{App: app, Finished: true})
 	if err != nil {
 		return false, err
@@ -129,24 +130,7 @@ func (l *Logs) PrintLast(ctx context.Context, leader cli.Endpoint, app string, w
 		} else if withLabel {
 			label = cli.Printable(app) + " | "
 		}
-		box, failure := sandbox.Of(leader, task)
-		if failure == nil {
-			failure = l.print(ctx, leader, box, label)
-		}
-		err = errors.Join(err, failure)
+		err = errors.Join(err, printTask(ctx, leader, task.Framework, task.ID, label))
 	}
 	return true, err
-}
-
-// matchingLines writes the lines that match a filter. It must get complete lines.
-type matchingLines struct {
-	out    io.Writer
-	filter *tasklogs.Filter
-}
-
-func (m matchingLines) Write(p []byte) (int, error) {
-	var text []byte
-	m.filter.Each(p, func(begin, end int) { text = append(text, p[begin:end]...) })
-	_, err := m.out.Write(text)
-	return len(p), err
 }

@@ -1,0 +1,70 @@
+package logsearch
+
+import (
+	"errors"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/messages/units"
+)
+
+// DefineFlags defines the flags that select output.
+func DefineFlags(command *cobra.Command) {
+	set := command.Flags()
+	set.BoolP("follow", "f", false, "print new output until the task finishes")
+	lines := set.IntP("lines", "n", -1, "number of lines to print from the end of each file, also --tail; -1: all")
+	set.IntVar(lines, "tail", -1, "")
+	set.Lookup("tail").Hidden = true
+	set.BoolP("previous", "p", false, "print the output of the task before, such as the instance that was replaced")
+	set.Var(new(age), "since", "print only output of this last period, such as 10m or 1d")
+	set.Var(new(age), "until", "omit output of this last period, such as 8h")
+	set.String("grep", "", "print only lines that match this regular expression; (?i) at its beginning ignores case")
+	set.Bool("timestamps", false, "print the time before each line")
+}
+
+// Options contains the values of these flags.
+type Options struct {
+	Follow, Previous, Timestamps bool
+	Lines                        int
+	// Since is the maximum age of the output, and Until the minimum age; 0: no limit.
+	Since, Until time.Duration
+	Grep         string
+	command      *cobra.Command
+}
+
+// Of returns the options of a command for which DefineFlags was called.
+func Of(command *cobra.Command) Options {
+	set, o := command.Flags(), Options{command: command}
+	o.Follow, _ = set.GetBool("follow") // The flags exist, with these types.
+	o.Previous, _ = set.GetBool("previous")
+	o.Timestamps, _ = set.GetBool("timestamps")
+	o.Lines, _ = set.GetInt("lines")
+	o.Grep, _ = set.GetString("grep")
+	o.Since, o.Until = time.Duration(*set.Lookup("since").Value.(*age)), time.Duration(*set.Lookup("until").Value.(*age))
+	return o
+}
+
+// age is a flag for a duration in the format of Go or Mesos.
+type age time.Duration
+
+func (a *age) Set(text string) error {
+	d, err := time.ParseDuration(text)
+	if err != nil {
+		d, err = units.ParseDuration(text)
+	}
+	if err == nil && d <= 0 {
+		err = errors.New("must be greater than zero")
+	}
+	*a = age(d)
+	return err
+}
+
+func (a *age) String() string {
+	if *a == 0 {
+		return ""
+	}
+	return time.Duration(*a).String()
+}
+
+func (a *age) Type() string { return "duration" }
