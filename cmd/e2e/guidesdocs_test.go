@@ -136,7 +136,9 @@ class Chat(h.BaseHTTPRequestHandler):
 server, tls = h.HTTPServer(('127.0.0.1', 443), Chat), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
 tls.load_cert_chain('chat.example.com.crt', 'chat.example.com.key')
 server.socket = tls.wrap_socket(server.socket, server_side=True)
+print('listening', flush=True)
 server.serve_forever()" > /run/chat.log 2>&1 &
+		until grep -qs listening /run/chat.log; do sleep 0.1; done
 		SSL_CERT_FILE=$PWD/ca.crt serve troupe local`,
 	"api": "serve troupe local",
 	"apply": `serve troupe local --marathon --chronos --agents=2
@@ -176,6 +178,10 @@ server.serve_forever()" > /run/chat.log 2>&1 &
 		mknod /dev/nvidia0 c 1 3; mknod /dev/nvidiactl c 1 3
 		printf '#!/bin/sh\necho one GPU' > /usr/bin/nvidia-smi; chmod +x /usr/bin/nvidia-smi
 		echo '{"cniVersion": "0.4.0", "name": "blue", "type": "bridge", "ipam": {"type": "host-local", "subnet": "10.1.0.0/24"}}' > /etc/cni/net.d/blue.conf`,
+	"logging": `serve troupe local --marathon --chronos
+		troupe app run shop/web --command='echo ERROR; exec sleep 1000' --cpus=0.1 --mem=32
+		troupe job add backup --schedule='30 2 * * *' --command='echo denied'
+		troupe job run backup`,
 	"marathon": `serve troupe local --marathon --agents=2
 		mkdir -p /etc/troupe; echo troupe secret > /etc/troupe/credential`,
 	"chronos": "serve troupe local --chronos",
