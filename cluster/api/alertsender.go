@@ -26,7 +26,9 @@ import (
 func (m *Master) AlertSender() actors.Adapter { return m.sender }
 
 func (m *Master) newSender() *notify.Sender {
-	return &notify.Sender{Cluster: m.config.Flags["cluster"], Page: m.alertsPage, Find: m.findProblems, Secret: m.receiverURL, Policy: m.egressPolicy}
+	return &notify.Sender{
+		Cluster: m.config.Flags["cluster"], Page: m.alertsPage, Find: m.findProblems, Secret: m.receiverURL, Policy: m.egressPolicy, Log: m.config.Log,
+	}
 }
 
 func (m *Master) alertsPage() string {

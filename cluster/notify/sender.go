@@ -11,10 +11,13 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"runtime/debug"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/alerts"
@@ -33,6 +36,7 @@ type Sender struct {
 	Secret func(ctx context.Context, name string) ([]byte, error)
 	// Policy returns the current policy for the URLs of limited users.
 	Policy func() egress.Policy
+	Log    zerolog.Logger
 
 	finding atomic.Bool
 	tls     *tls.Config // nil: the host's certificate authorities
@@ -58,7 +62,7 @@ func (s *Sender) Receive(messenger actors.Messenger, from actors.PID, msg actors
 	case *alerts.SendMessage: // The alerter sends one message at a time to each receiver.
 		go func() {
 			sent := &alerts.MessageSent{Id: msg.Id, Receiver: msg.Receiver.GetName()}
-			if err := s.Send(context.Background(), msg); err != nil {
+			if err := s.guard(func() error { return s.Send(context.Background(), msg) }); err != nil {
 				sent.Error = err.Error()
 			}
 			messenger.Send(from, sent)
@@ -70,10 +74,24 @@ func (s *Sender) find(messenger actors.Messenger, from actors.PID, request *aler
 	ctx, cancel := context.WithTimeout(context.Background(), sendTimeout)
 	defer cancel()
 	began := time.Now()
-	if found := s.Find(ctx, request); found != nil {
-		messenger.Send(from, found)
-	}
+	s.guard(func() error {
+		if found := s.Find(ctx, request); found != nil {
+			messenger.Send(from, found)
+		}
+		return nil
+	})
 	time.AfterFunc(min(findPause*time.Since(began), maxFindPause), func() { s.finding.Store(false) })
+}
+
+// guard converts a panic to an error. The runtime only does this for Receive, not for the goroutines that it starts.
+func (s *Sender) guard(work func() error) (err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			s.Log.Error().Any("panic", cause).Bytes("stack", debug.Stack()).Msg("the sender of notifications panicked")
+			err = errors.New("internal error; see the log of the leading master")
+		}
+	}()
+	return work()
 }
 
 // Send delivers a message. Its error is one line without the receiver's URL.

@@ -11,9 +11,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 	"unicode/utf8"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/egress"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -192,4 +194,32 @@ func TestInvalidReceivers(t *testing.T) {
 			t.Errorf("%v with %s: got %s, want %s", test.receiver, test.url, got, test.want)
 		}
 	}
+}
+
+// responses is a messenger that only collects what is sent.
+type responses struct {
+	actors.Messenger
+	sent chan actors.Message
+}
+
+func (r responses) Send(_ actors.PID, msg actors.Message) { r.sent <- msg }
+
+func TestSenderSurvivesPanics(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, messenger := newSender(), responses{sent: make(chan actors.Message, 1)}
+		s.Secret = func(context.Context, string) ([]byte, error) { panic("secret") }
+		s.Receive(messenger, actors.PID{}, lostHost())
+		if sent := (<-messenger.sent).(*alerts.MessageSent); !strings.Contains(sent.Error, "internal error") {
+			t.Errorf("the result of the delivery is %v", sent)
+		}
+
+		s.Find = func(context.Context, *alerts.FindProblems) *alerts.ProblemsFound { panic("find") }
+		s.Receive(messenger, actors.PID{}, &alerts.FindProblems{})
+		time.Sleep(maxFindPause)
+		s.Find = func(context.Context, *alerts.FindProblems) *alerts.ProblemsFound { return &alerts.ProblemsFound{} }
+		s.Receive(messenger, actors.PID{}, &alerts.FindProblems{})
+		if msg, ok := (<-messenger.sent).(*alerts.ProblemsFound); !ok {
+			t.Errorf("the response after a panic is %v", msg)
+		}
+	})
 }

@@ -113,7 +113,7 @@ func TestOneLogin(t *testing.T) {
 	bob.expect(http.StatusForbidden, "run_tasks", "POST", apps, app)
 	ann.expect(http.StatusBadRequest, "..", "GET", "/services/marathon/v2/%2e%2e/apps", "")
 	// Commands use the same way, so that they need no credentials for Marathon.
-	for name, want := range map[string]int{"ann": 0, "bob": 1} {
+	for name, want := range map[string]int{"ann": 0, "bob": 5} {
 		got := troupe(t, []string{"MESOS_MASTER=" + master.address, "MESOS_PRINCIPAL=" + name, "MESOS_SECRET=secret"}, "app", "run", "cli", "--command=true", "--instances=0", "-q")
 		if got.status != want {
 			t.Errorf("troupe app run as %s: %v", name, got)

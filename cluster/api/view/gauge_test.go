@@ -30,3 +30,21 @@ func TestLostTasksAreNotCountedAsUnreachable(t *testing.T) {
 		t.Errorf("%d tasks count as unreachable, expected 1", n)
 	}
 }
+
+// After a restart of its agent, a task can finish without ever having been reported as running.
+func TestEndedTasksAreNotLaunching(t *testing.T) {
+	v := NewOfMaster()
+	v.Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: []*local.MasterFact{{Fact: &local.MasterFact_Framework{Framework: &local.FrameworkChanged{
+		Framework: &mesos.FrameworkInfo{Id: frameworkID("F"), Name: proto.String("n"), User: proto.String("u")},
+	}}}}})
+	for _, state := range []mesos.TaskState{mesos.TaskState_TASK_STAGING, mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_FINISHED} {
+		v.Receive(nil, actors.PID{}, &local.MasterViewChanged{Facts: []*local.MasterFact{{Fact: &local.MasterFact_Task{Task: &local.TaskChanged{
+			Shelf: local.TaskChanged_ACTIVE,
+			Task:  &mesos.Task{TaskId: &mesos.TaskID{Value: proto.String("t")}, FrameworkId: frameworkID("F"), AgentId: agentID("S"), State: &state},
+		}}}}})
+		frameworks, _ := v.Frameworks(nil)
+		if launching := !v.Begun(frameworks[0].Tasks[0]).IsZero(); launching == state.IsTerminal() {
+			t.Errorf("%v: launching is %v", state, launching)
+		}
+	}
+}

@@ -16,8 +16,8 @@ import (
 type Task struct {
 	*mesos.Task
 	json fragment
-	// launched is the time when the task was added, relative to the creation of the view, until the task is running;
-	// otherwise 0.
+	// launched is the time when the task was added, relative to the creation of the view, until the task is running or
+	// has ended; otherwise 0.
 	launched time.Duration
 	// FailedBefore contains the times when earlier tasks with the same ID failed in succession, in seconds since 1970:
 	// the last ten, latest last.
@@ -178,7 +178,7 @@ func (v *OfMaster) measure(old, task *Task, status *mesos.TaskStatus) {
 	switch {
 	case old == nil && task.GetState() == mesos.TaskState_TASK_STAGING:
 		task.launched = now.Sub(v.made)
-	case old == nil || old.launched == 0:
+	case old == nil || old.launched == 0 || task.GetState().IsTerminal():
 	case task.GetState() == mesos.TaskState_TASK_RUNNING:
 		v.Timers.Launch.Observe(now.Sub(v.made) - old.launched)
 	default:
