@@ -45,7 +45,10 @@ func (f *Framework) to(who rights.Set) *Framework {
 	}
 	seen.Executors = slices.DeleteFunc(slices.Clone(f.Executors), func(e *Executor) bool { return !who.SeesExecutor(e.Info, info) })
 	if who.SeesOnlyGroups() {
-		seen.Fact, seen.Offers = factTo(who, f.Fact), nil
+		seen.Fact = factTo(who, f.Fact)
+		if secrets.FrameworkGroup(info) == "" { // The offers to a service are for all groups.
+			seen.Offers = nil
+		}
 		seen.Used, seen.Offered = who.Visible(f.Used), who.Visible(f.Offered)
 	}
 	if !who.SeesVariables(info) {
