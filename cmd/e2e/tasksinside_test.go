@@ -127,6 +127,13 @@ http.server.ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT0"])), Handler
 		t.Errorf("app scale -q: %v", got)
 	}
 	expect(0, "/web: deleted\n", "app", "delete", "web")
+
+	// Two frameworks can use the same task ID.
+	expect(0, "", "execute", "--name=same", "--detach", "--command=exec sleep 1000")
+	expect(0, "", "execute", "--name=same", "--command=echo later")
+	if got := expect(0, "an earlier one is still active", "logs", "same"); got.stdout != "later\n" {
+		t.Errorf("the output of the newest task: %v", got)
+	}
 }
 
 // reachImage copies files to and from an instance with an image, and connects to its port.

@@ -41,6 +41,11 @@ func findKnown(ctx context.Context, master cli.Endpoint, framework, id string) (
 	if err != nil {
 		return Sandbox{}, err
 	}
+	if i := slices.IndexFunc(found[1:], func(t cli.TaskState) bool { return !t.Ended() }); i >= 0 {
+		other := found[1+i]
+		fmt.Fprintf(os.Stderr, "using the newest task %s; an earlier one is still active: select it with `%s %[1]s`\n",
+			cli.Printable(other.ID), cli.Printable(other.FrameworkID))
+	}
 	agent, err := master.AgentOf(ctx, found[0])
 	if err != nil {
 		return Sandbox{Task: found[0]}, err
