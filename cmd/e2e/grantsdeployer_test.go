@@ -21,6 +21,12 @@ func (c *shared) testRefusals(t *testing.T) {
 	c.fails(t, "token:ci", 5, "level admin for /", "quota", "set", "shop", "--limit=cpus:1")
 	c.fails(t, "token:viewer", 1, "deployer", "cat", c.tasks["shop"].id, "data") // cat has only this status.
 	c.fails(t, "token:ci", 1, "does not exist", "app", "scale", "/shop/none", "2")
+
+	add := []string{"job", "add", "cleanup", "--schedule=@yearly", "--command=true", "--file=" + file}
+	write(t, file, fmt.Sprintf(confinedJob, "cleanup", "/"))
+	c.fails(t, "token:ci", 5, "--group", add...)
+	c.must(t, "token:ci", append(add, "--group=shop")...)
+	c.must(t, "token:ci", "job", "delete", "cleanup")
 }
 
 // The deployer of a subgroup applies definitions that use objects of the group above, without seeing these objects.

@@ -16,6 +16,8 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/logsearch"
 	"github.com/troupe-project/troupe/cmd/troupe/tasks"
+	pb "github.com/troupe-project/troupe/messages/chronos"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // Commands returns the commands of this package.
@@ -105,6 +107,7 @@ A schedule is a cron expression, such as "30 2 * * *", or an ISO 8601 repeating 
 	file := command.Flags().String("file", "", "file with the job definition in Chronos' JSON; -: standard input")
 	after := command.Flags().StringSlice("after", nil, "run after these jobs, instead of on a schedule")
 	image := command.Flags().String("image", "", "Docker image to run the command in")
+	group := command.Flags().String("group", "", "group of the job, such as /shop, which decides who can manage it and which secrets it can use")
 	volumes := command.Flags().StringArray("volume", nil, "named volume, NAME:PATH[:ro]; the job runs on its host; can be repeated")
 	values := map[string]any{
 		"command":          set.Text("command", "", "shell command to run"),
@@ -138,6 +141,9 @@ A schedule is a cron expression, such as "30 2 * * *", or an ISO 8601 repeating 
 		if len(*after) > 0 {
 			job["parents"] = *after
 		}
+		if *group != "" {
+			setGroup(job, *group)
+		}
 		if err := addContainer(job, *image, *volumes); err != nil {
 			return cli.UsageError{Err: err}
 		}
@@ -166,6 +172,16 @@ A schedule is a cron expression, such as "30 2 * * *", or an ISO 8601 repeating 
 		return way.report(command, name, strings.TrimPrefix(strings.TrimSuffix(nextRun(added), "."), "It "))
 	}
 	return command
+}
+
+// setGroup replaces the variable that has the group of a job.
+func setGroup(job map[string]any, group string) {
+	variables, _ := job["environmentVariables"].([]any)
+	variables = slices.DeleteFunc(variables, func(variable any) bool {
+		fields, _ := variable.(map[string]any)
+		return fields["name"] == pb.GroupVariable
+	})
+	job["environmentVariables"] = append(variables, map[string]any{"name": pb.GroupVariable, "value": appid.Absolute(group)})
 }
 
 func newLogsCommand() *cobra.Command {
