@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework/marathon"
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
@@ -20,17 +22,7 @@ import (
 var volumeBugs = []*bug{
 	{
 		name: "takes an older disk for the latest one", kind: marathon.Kind, checker: "rows", says: "lack some",
-		plant: func() mistake {
-			return mistake{received: change(func(report *wire.VolumesSynced) []actors.Message {
-				report.Lost = nil
-				for _, c := range report.Copies {
-					if r := c.GetFound().GetRecord(); r != nil {
-						r.Counter, r.Periods = 0, nil
-					}
-				}
-				return as(report)
-			})}
-		},
+		plant: ignoreCounters,
 	},
 	{
 		name: "takes a task that is being killed for ended", kind: marathon.Kind, checker: "writers", says: "both write",
@@ -73,6 +65,35 @@ var volumeBugs = []*bug{
 			})}
 		},
 	},
+}
+
+// ignoreCounters hides the use of volumes from Marathon, so that all states of a disk look the same. The bug must have no other
+// effect: rows are only acknowledged while a volume is available, and only a running app can start on an older disk.
+func ignoreCounters() mistake {
+	type place struct{ agent, volume string }
+	onDisk := map[place]*wire.DiskRecord{}
+	return mistake{
+		received: change(func(report *wire.VolumesSynced) []actors.Message {
+			report.Lost = nil
+			for _, c := range report.Copies {
+				if r := c.GetFound().GetRecord(); r != nil {
+					onDisk[place{c.AgentId, r.Id}] = proto.CloneOf(r)
+					r.Counter, r.Periods = 0, nil
+					c.Tasks = nil // A volume in use is not available if its counter stands still.
+				}
+			}
+			return as(report)
+		}),
+		// Agents refuse to change a record that differs from the expected one.
+		sent: change(func(request *wire.SyncVolumes) []actors.Message {
+			for _, c := range request.GetManaged().GetChanges() {
+				if r := onDisk[place{c.AgentId, c.GetExpected().GetId()}]; r != nil {
+					c.Expected, c.Record.Counter, c.Record.Periods = r, r.Counter, r.Periods
+				}
+			}
+			return as(request)
+		}),
+	}
 }
 
 func operateVolumes(t *testing.T, seed uint64, planted *bug) error {

@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,7 +34,7 @@ type snapshot struct {
 func (w *volumeWorkload) nextFault() {
 	w.cluster.World.After(w.cluster.storm.between(10*time.Second, 3*time.Minute), func() {
 		if !w.resting {
-			faults := []func(){w.takeSnapshot, w.takeSnapshot, w.rollBack, w.clone, w.clone, w.unmount, w.joinForeign, w.backUp, w.restore}
+			faults := []func(){w.takeSnapshot, w.rollBack, w.undoWrites, w.undoWrites, w.clone, w.clone, w.unmount, w.joinForeign, w.backUp, w.restore}
 			faults[w.dice.Intn(len(faults))]()
 			w.nextFault()
 		}
@@ -90,7 +91,32 @@ func (w *volumeWorkload) anySnapshot() (_ snapshot, found bool) {
 }
 
 func (w *volumeWorkload) rollBack() {
-	if one, found := w.anySnapshot(); found && w.unmounted[one.of] == nil {
+	if one, found := w.anySnapshot(); found {
+		w.returnTo(one)
+	}
+}
+
+// undoWrites takes a snapshot of a disk with a writer, and returns to it when later rows have been acknowledged. A random snapshot
+// rarely has the current copy of a volume.
+func (w *volumeWorkload) undoWrites() {
+	writing := slices.DeleteFunc(slices.Clone(w.cluster.agents), func(h *agentHost) bool {
+		return !slices.ContainsFunc(h.machine.Disk().Users(), func(user volumedisk.User) bool { return w.data[nameOf(user.Volume)] != nil })
+	})
+	if len(writing) == 0 {
+		return
+	}
+	h := writing[w.dice.Intn(len(writing))]
+	one := snapshot{h, h.hostname, h.machine.Disk().Save()}
+	w.snapshots = append(w.snapshots, one)
+	w.cluster.World.After(w.cluster.storm.between(2*settleTime, 4*settleTime), func() {
+		if !w.resting {
+			w.returnTo(one)
+		}
+	})
+}
+
+func (w *volumeWorkload) returnTo(one snapshot) {
+	if w.unmounted[one.of] == nil {
 		w.whileOff(one.of, func(disk volumedisk.Disk) {
 			one.of.hostname = one.hostname
 			disk.Load(one.Image)
