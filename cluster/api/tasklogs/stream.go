@@ -56,6 +56,11 @@ func Serve(all iter.Seq[Lines]) io.ReadCloser {
 		}()
 		defer pipe.Close()
 		defer close(done)
+		defer func() { // The HTTP server only recovers its own goroutines.
+			if cause := recover(); cause != nil {
+				pipe.CloseWithError(fmt.Errorf("the search panicked: %v", cause))
+			}
+		}()
 		var current *Task
 		for lines := range all {
 			f := frame{Time: lines.Time, Stream: lines.Stream, Size: len(lines.Text), Problem: lines.Problem}

@@ -132,3 +132,11 @@ func TestTailOfLongLinesIsLimited(t *testing.T) {
 		t.Errorf("%d results, the last with the problem %q", len(got), got[len(got)-1].Problem)
 	}
 }
+
+func TestPanicOnlyEndsTheResponse(t *testing.T) {
+	body := Serve(func(func(Lines) bool) { panic("unexpected file") })
+	defer body.Close()
+	if err := read(body, &Host{}, func(Lines) bool { return true }); err == nil || !strings.Contains(err.Error(), "unexpected file") {
+		t.Errorf("got the error %v, want the cause of the panic", err)
+	}
+}
