@@ -129,6 +129,9 @@ func TestComposeStopDuringMigration(t *testing.T) {
 	}
 
 	p.succeeds("", "apply", p.with(services, "true", "sleep 999"))
+	p.fails("is a release step.*troupe execute --app=/shop/migrate", "app", "start", "shop/migrate")
+	p.fails("is a release step.*troupe execute --app=/shop/migrate", "app", "restart", "shop/migrate")
+	p.succeeds("(?m)^migrated$", "execute", "--app=/shop/migrate", "--", "echo", "migrated")
 	p.registryDown.Store(true)
 	p.fails("app /shop/db: keeps its image, because the lookup of its tag failed", "apply", p.with(services, "true", "sleep 999"))
 }

@@ -86,6 +86,12 @@ func newAppRestartCommand() *cobra.Command {
 		}
 		restart := func(id string) error { return way.changeApp(command, id, "POST", builtin.AppPath(id, "/restart"), nil) }
 		if !isGroup {
+			// If the lookup fails, the restart reports the error.
+			if app, err := way.app(command.Context(), id); err == nil && app.Instances == 0 {
+				if found, err := way.versions(command.Context(), app.ID); err == nil && found.isReleaseStep() {
+					return errReleaseStep(app.ID)
+				}
+			}
 			return restart(id)
 		}
 		members, err := way.members(command.Context(), id, true)
@@ -199,9 +205,11 @@ func (p marathonAddress) start(command *cobra.Command, members []shownApp, requi
 		}
 		if instances := found.lastInstances(); instances > 0 {
 			changes = append(changes, map[string]any{"id": app.ID, "instances": instances})
+		} else if app.ID == required && found.isReleaseStep() {
+			return errReleaseStep(app.ID)
 		} else if app.ID == required {
 			return fmt.Errorf("no stored version of %s has instances; use `troupe app scale %[1]s 1`", cli.Printable(app.ID))
-		} else if len(found.Definitions) > 0 && IsReleaseStep(found.Definitions[0]) {
+		} else if found.isReleaseStep() {
 			steps = append(steps, map[string]any{"id": app.ID, "instances": 0})
 		}
 	}
@@ -242,6 +250,14 @@ func (p marathonAddress) changeTogether(command *cobra.Command, query string, ch
 		r.retryNow(ctx)
 	}
 	return Declared{rollouts: way}.Await(ctx, change, 0)
+}
+
+func (v versions) isReleaseStep() bool {
+	return len(v.Definitions) > 0 && IsReleaseStep(v.Definitions[0])
+}
+
+func errReleaseStep(id string) error {
+	return fmt.Errorf("%s is a release step, which runs before changes of the apps that depend on it; to run it now, use `troupe execute --app=%[1]s -- COMMAND`", cli.Printable(id))
 }
 
 // lastInstances returns the number of instances in the newest version that has any. It is 0 for an app that only runs as a
