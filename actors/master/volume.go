@@ -1,6 +1,7 @@
 package master
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/troupe-project/troupe/actors"
@@ -148,6 +149,9 @@ func (m *Master) volumeCopies(matches func(*wire.VolumeCopy) bool) (copies, lost
 	return copies, lost
 }
 
+// maxUnreachableHosts limits a response. The registry can contain many thousands, and messages name only a few.
+const maxUnreachableHosts = 10
+
 // reportCopies responds to a framework that creates volumes, and passes its decisions to the agents.
 func (m *Master) reportCopies(ctx actors.Context, f *framework, request *wire.ManagedVolumes, synced *wire.VolumesSynced) {
 	isOwn := func(c *wire.VolumeCopy) bool {
@@ -173,8 +177,15 @@ func (m *Master) reportCopies(ctx actors.Context, f *framework, request *wire.Ma
 		synced.Refused = append(synced.Refused, slices.DeleteFunc(slices.Clone(machine.copies), func(c *wire.VolumeCopy) bool { return !isOwn(c) })...)
 	}
 	for _, id := range request.MissingAgents {
-		if m.agents.Get(id) == nil && !m.recovering.Has(id) && !m.unreachable.Has(id) && m.transitions[id] == 0 {
+		if a := m.agents.Get(id); a == nil && !m.recovering.Has(id) && !m.unreachable.Has(id) && m.transitions[id] == 0 {
 			synced.GoneAgents = append(synced.GoneAgents, id)
+		} else if a != nil && a.connected {
+			synced.ConnectedAgents = append(synced.ConnectedAgents, id)
+		}
+	}
+	for id, u := range m.unreachable.All() {
+		if synced.Unreachable = append(synced.Unreachable, cmp.Or(u.host, id)); len(synced.Unreachable) == maxUnreachableHosts {
+			break
 		}
 	}
 	for id, other := range m.frameworks.All() {

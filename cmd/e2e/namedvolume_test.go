@@ -223,8 +223,17 @@ func TestOrphanedVolumeIsKept(t *testing.T) {
 	c.await("belongs to an instance that Marathon doesn't know", "trouble")
 	name := strings.TrimSpace(troupe(t, []string{"MESOS_MASTER=" + c.master.address}, "volume", "list", "-o", "name").stdout)
 	c.await("rows", "volume", "backup", name, "-")
+	c.await("would start without the data in its orphaned volume "+name+"(?s:.*)troupe volume use "+name, "why", "shop/own")
+	if scaled := troupe(t, []string{"MESOS_MASTER=" + c.master.address}, "app", "scale", "shop/own", "1"); !strings.Contains(scaled.stderr, "without the data in the orphaned volume "+name) {
+		t.Errorf("scaling doesn't warn: %+v", scaled)
+	}
+	c.await("app /shop/own: it runs without the data in its orphaned volume "+name, "trouble")
 	c.await("given back to its app, but not in use yet", "volume", "use", name+"@1")
-	c.await("doesn't use the volume on host(?s:.*)troupe app scale /shop/own 1", "trouble")
+	c.await("doesn't use the volume on host(?s:.*)troupe app scale /shop/own 0", "trouble")
+	c.succeeds("", "app", "stop", "shop/own")
+	c.succeeds("given back to its app", "volume", "use", name+"@1")
+	c.await(" orphaned ", "volume", "list")
+	c.succeeds("deleted", "volume", "prune", "--yes")
 	c.succeeds("", "app", "scale", "shop/own", "1")
 	c.await("^xx", "exec", "shop/own", "--", "cat", "files/rows")
 	c.await("APPS\n$", "volume", "list")

@@ -369,7 +369,9 @@ type AppStatus struct {
 	// Instances that have exited with 0, and are not replaced.
 	Finished int32 `protobuf:"varint,12,opt,name=finished" json:"finished,omitempty"`
 	// Of one app that was asked for by its id; absent without --pin_images.
-	Images        *Images `protobuf:"bytes,13,opt,name=images" json:"images,omitempty"`
+	Images *Images `protobuf:"bytes,13,opt,name=images" json:"images,omitempty"`
+	// Of one app that was asked for by its id: the volumes with its data that it doesn't use, and what to do.
+	UnusedVolumes []string `protobuf:"bytes,14,rep,name=unused_volumes,json=unusedVolumes" json:"unused_volumes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -512,6 +514,13 @@ func (x *AppStatus) GetFinished() int32 {
 func (x *AppStatus) GetImages() *Images {
 	if x != nil {
 		return x.Images
+	}
+	return nil
+}
+
+func (x *AppStatus) GetUnusedVolumes() []string {
+	if x != nil {
+		return x.UnusedVolumes
 	}
 	return nil
 }
@@ -3027,7 +3036,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\rwithout_tasks\x18\x05 \x01(\bR\fwithoutTasks\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\";\n" +
 	"\tAppsFound\x12.\n" +
-	"\x04apps\x18\x01 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\"\xd8\x05\n" +
+	"\x04apps\x18\x01 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\"\xff\x05\n" +
 	"\tAppStatus\x12&\n" +
 	"\x03app\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x03app\x12+\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x15.troupe.marathon.TaskR\x05tasks\x12\x16\n" +
@@ -3045,7 +3054,8 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\adomains\x18: \x03(\v2\x1d.troupe.marathon.DomainStatusR\adomains\x123\n" +
 	"\x05names\x188 \x01(\v2\x1d.troupe.marathon.ServiceNamesR\x05names\x12\x1a\n" +
 	"\bfinished\x18\f \x01(\x05R\bfinished\x12/\n" +
-	"\x06images\x18\r \x01(\v2\x17.troupe.marathon.ImagesR\x06images\"\x1e\n" +
+	"\x06images\x18\r \x01(\v2\x17.troupe.marathon.ImagesR\x06images\x12%\n" +
+	"\x0eunused_volumes\x18\x0e \x03(\tR\runusedVolumes\"\x1e\n" +
 	"\x06Images\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\"V\n" +
 	"\fServiceNames\x12\x18\n" +

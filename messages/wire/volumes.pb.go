@@ -888,9 +888,13 @@ type VolumesSynced struct {
 	SilentFrameworks []string          `protobuf:"bytes,10,rep,name=silent_frameworks,json=silentFrameworks" json:"silent_frameworks,omitempty"`
 	Locations        []*VolumeLocation `protobuf:"bytes,11,rep,name=locations" json:"locations,omitempty"`
 	// Grows whenever the response may change. Each master counts by itself; 0 if it is too old to hold requests.
-	Revision      uint64 `protobuf:"varint,12,opt,name=revision" json:"revision,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Revision uint64 `protobuf:"varint,12,opt,name=revision" json:"revision,omitempty"`
+	// Hosts of some of the agents that were marked as unreachable. They can return at any time.
+	Unreachable []string `protobuf:"bytes,13,rep,name=unreachable" json:"unreachable,omitempty"`
+	// Those of ManagedVolumes.missing_agents that are connected.
+	ConnectedAgents []string `protobuf:"bytes,14,rep,name=connected_agents,json=connectedAgents" json:"connected_agents,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *VolumesSynced) Reset() {
@@ -1005,6 +1009,20 @@ func (x *VolumesSynced) GetRevision() uint64 {
 		return x.Revision
 	}
 	return 0
+}
+
+func (x *VolumesSynced) GetUnreachable() []string {
+	if x != nil {
+		return x.Unreachable
+	}
+	return nil
+}
+
+func (x *VolumesSynced) GetConnectedAgents() []string {
+	if x != nil {
+		return x.ConnectedAgents
+	}
+	return nil
 }
 
 // A volume on an agent.
@@ -1263,7 +1281,7 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\vVolumeClaim\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04jobs\x18\x02 \x03(\tR\x04jobs\x12!\n" +
-	"\fframework_id\x18\x03 \x01(\tR\vframeworkId\"\xe6\x03\n" +
+	"\fframework_id\x18\x03 \x01(\tR\vframeworkId\"\xb3\x04\n" +
 	"\rVolumesSynced\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1d\n" +
@@ -1279,7 +1297,9 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\x11silent_frameworks\x18\n" +
 	" \x03(\tR\x10silentFrameworks\x129\n" +
 	"\tlocations\x18\v \x03(\v2\x1b.troupe.wire.VolumeLocationR\tlocations\x12\x1a\n" +
-	"\brevision\x18\f \x01(\x04R\brevision\"\xd1\x01\n" +
+	"\brevision\x18\f \x01(\x04R\brevision\x12 \n" +
+	"\vunreachable\x18\r \x03(\tR\vunreachable\x12)\n" +
+	"\x10connected_agents\x18\x0e \x03(\tR\x0fconnectedAgents\"\xd1\x01\n" +
 	"\n" +
 	"VolumeCopy\x12\x19\n" +
 	"\bagent_id\x18\x01 \x01(\tR\aagentId\x12\x12\n" +

@@ -240,18 +240,6 @@ func (m *Marathon) volumeAgent(definition *pb.App) (agentID string, pinned bool)
 	return agentID, pinned
 }
 
-// laterVolume returns a volume that an app lacks, although it has written to it with a later configuration than all known ones; nil
-// if there is none. After a restore of an older backup, the app would otherwise return to the data that it had left.
-func (m *Marathon) laterVolume(id string) *pb.VolumeRecord {
-	return ordered.First(m.volumes.WrittenBy(id), func(g *pb.VolumeRecord) bool {
-		a := m.apps.Get(id)
-		return a.definition() != nil && !slices.Contains(volumeNames(a.definition()), g.Name) &&
-			!slices.ContainsFunc(a.record.Versions, func(known *pb.App) bool {
-				return known.GetVersionInfo().GetLastConfigChangeAt() >= g.Seen.WriterVersion
-			})
-	})
-}
-
 // strayWriter returns a task on a volume whose app is unknown; empty if there is none. After a restore of an older backup, it can
 // be the same database under a later name. It is killed soon.
 func (m *Marathon) strayWriter(g *pb.VolumeRecord) string {

@@ -76,6 +76,14 @@ func (w *world) reportVolumesOf(host string, isLost bool) {
 	}
 }
 
+func (w *world) showUnusedVolumes(id string) {
+	for _, effect := range w.rt.Receive(client, &pb.FindApps{Id: id}) {
+		if found, ok := effect.Msg.(*pb.AppsFound); ok {
+			fmt.Fprint(&w.out, strings.Join(append(found.Apps[0].UnusedVolumes, ""), "\n"))
+		}
+	}
+}
+
 func (w *world) showVolumes(volumes ...*pb.VolumeStatus) {
 	for _, v := range volumes {
 		fmt.Fprintf(&w.out, "%s: %s on '%s', generation %d, %d MB, apps %v", v.Id, v.State, v.Host, v.Generation, v.Size, v.Apps)

@@ -10,7 +10,6 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/internal/confine"
-	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -48,8 +47,8 @@ func (m *Marathon) lookUpVolume(id string) (*pb.VolumeRecord, *pb.Refused) {
 	name := withoutGeneration(id)
 	g := m.volumes.Find(appid.Absolute(id))
 	if g == nil {
-		if reclaimed := ordered.First(m.reclaimedVolumes(), func(v *pb.VolumeStatus) bool { return v.Name == name }); reclaimed != nil {
-			return nil, refuse(conflict, "Volume %s was given back to the app %s; it is used and deleted with that app", name, reclaimed.Apps[0])
+		if i, _ := m.reclaimedInstance(name); i != nil {
+			return nil, refuse(conflict, "Volume %s was given back to the app %s; it is used and deleted with that app", name, i.app.id())
 		}
 		return nil, refuse(notFound, "Volume '%s' does not exist; `troupe volume list` shows all", appid.Absolute(id))
 	}
@@ -101,6 +100,13 @@ func (m *Marathon) resumeVolumeCalls(s *framework.Session, failure string) {
 
 // applyVolumeChange returns the response to a request.
 func (m *Marathon) applyVolumeChange(s *framework.Session, msg *pb.ChangeVolume) actors.Message {
+	if i, _ := m.reclaimedInstance(withoutGeneration(msg.Id)); i != nil && msg.Kind == pb.ChangeVolume_USE {
+		if refused := m.reclaimAgain(i); refused != nil {
+			return refused
+		}
+		_, status := m.reclaimedInstance(withoutGeneration(msg.Id))
+		return status
+	}
 	var g *pb.VolumeRecord
 	var refused *pb.Refused
 	if msg.Kind == pb.ChangeVolume_CREATE || msg.Kind == pb.ChangeVolume_RESTORE {

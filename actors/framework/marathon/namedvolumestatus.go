@@ -9,7 +9,6 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ledger"
-	"github.com/troupe-project/troupe/actors/internal/volumes"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -26,7 +25,7 @@ func (m *Marathon) volumeStatus(s *framework.Session, g *pb.VolumeRecord, users 
 	if g.State == pb.VolumeRecord_CURRENT {
 		status.Apps = appIDs(users[g.Name])
 		if len(status.Apps) == 0 && status.Problem == "" {
-			status.Problem = m.suspensionNote(g.Name)
+			status.Problem = cmp.Or(m.laterVolumeNote(g), m.suspensionNote(g.Name))
 		}
 	}
 	// The last report may be outdated.
@@ -49,7 +48,7 @@ func (m *Marathon) problemOf(g *pb.VolumeRecord) string {
 	case g.State == pb.VolumeRecord_DELETING:
 		return fmt.Sprintf("volume %s is deleted when %s is offered%s", id, g.Host, ifText(!g.Present, ", or marked as gone with `troupe drain --mark_gone "+g.AgentId+"`"))
 	case g.State != pb.VolumeRecord_CURRENT && g.State != pb.VolumeRecord_RESTORING:
-		return m.volumes.Note(g)
+		return cmp.Or(m.volumes.Absence(g), m.volumes.Note(g))
 	case g.Id == "" && m.volumes.failure != "":
 		return fmt.Sprintf("volume %s is waiting for the master to report the existing volumes: %s", id, m.volumes.failure)
 	case m.volumes.Withheld(g) != "":
@@ -82,8 +81,7 @@ func ifText(condition bool, text string) string {
 // volumeProblem returns why volumes keep an app waiting, and the resource that their host lacks; empty if they don't.
 func (m *Marathon) volumeProblem(d *demand) (problem, lacks string) {
 	if g := m.laterVolume(d.appID()); g != nil {
-		return fmt.Sprintf("its definition is outdated, probably from a backup: a later one of %s wrote to the volume %s on %s. Apply the latest "+
-			"definition, or continue without that volume with `troupe app restart %s`", g.Seen.WriterVersion, g.Name, volumes.Describe(g.Host, g.Generation, g.Seen), d.appID()), ""
+		return m.outdatedText(m.apps.Get(d.appID()), g), ""
 	}
 	var first *pb.VolumeRecord
 	for _, name := range volumeNames(d.definition()) {
@@ -140,6 +138,9 @@ func (m *Marathon) volumeTroubles(ofApps []*trouble.Trouble) []*trouble.Trouble 
 	found := append(m.volumes.Troubles(), m.reclaimedTroubles()...)
 	var users map[string][]*app
 	for g := range m.volumes.All {
+		if one := m.unusedVolumeTrouble(g); one != nil { // It replaces the general note on an orphaned volume.
+			found = append(slices.DeleteFunc(found, func(other *trouble.Trouble) bool { return other.Text == m.volumes.Note(g) }), one)
+		}
 		if m.volumes.State(g) != "unavailable" {
 			continue
 		}

@@ -38,10 +38,19 @@ func (e volumeEffects) Orphan(c *wire.VolumeCopy) (name string, isOrphan bool) {
 	return orphanName(volumes.ID(c)), e.m.instances[instance] == nil && e.m.releases[instance] == nil
 }
 
+// ownerOfOrphan returns the ID of the app that had an orphaned volume; empty for other volumes, and for one that was just given back.
+func (m *Marathon) ownerOfOrphan(g *pb.VolumeRecord) string {
+	if g.State != pb.VolumeRecord_ORPHANED || m.instances[instanceOfCopy(m.volumes.Copy(g))] != nil {
+		return ""
+	}
+	appID, _, _ := ledger.SplitID(g.Id)
+	return appID
+}
+
 // orphansOf returns the orphaned volumes of an app's former instances.
 func (m *Marathon) orphansOf(id string) (orphans []*pb.VolumeRecord) {
 	for g := range m.volumes.All {
-		if appID, _, _ := ledger.SplitID(g.Id); g.State == pb.VolumeRecord_ORPHANED && appID == id {
+		if m.ownerOfOrphan(g) == id {
 			orphans = append(orphans, g)
 		}
 	}
@@ -60,7 +69,7 @@ func (m *Marathon) reclaimVolume(g *pb.VolumeRecord) *pb.Refused {
 	case !resident(a.definition()) || isPod(a.definition()):
 		return refuse(conflict, "Volume %s needs the app %s with a persistent volume; create it with 0 instances first. Pods are not supported", g.Name, appID)
 	case m.instances[id] != nil:
-		return nil // The request was repeated.
+		return m.reclaimAgain(m.instances[id])
 	}
 	replaced := ordered.First(a.instances, m.lacksVolumes)
 	if len(a.instances) == 1 && a.instances[0].record.GetSuspended() && !a.instances[0].isReclaimed() {
@@ -103,6 +112,28 @@ func (m *Marathon) reclaimVolume(g *pb.VolumeRecord) *pb.Refused {
 	return nil
 }
 
+// reclaimAgain handles a repeated request for the volumes of an instance. If the app's only other instance has been stopped since,
+// that one's volumes are orphaned, as they would have been at the first request.
+func (m *Marathon) reclaimAgain(i *instance) *pb.Refused {
+	if refused := m.require(rights.Deployer, i.app.id()); refused != nil {
+		return refused
+	}
+	if other := i.rival(); other != nil && other.record.GetSuspended() {
+		m.forgetInstance(i.app, other)
+		m.volumes.link.Refresh()
+		m.markDirty(i.app.id())
+	}
+	return nil
+}
+
+// rival returns the instance that is preferred to a reclaimed one, if the app has no others and needs at most one; nil otherwise.
+func (i *instance) rival() *instance {
+	if !i.isReclaimed() || len(i.app.instances) != 2 || i.app.definition().GetInstances() > 1 {
+		return nil
+	}
+	return ordered.First(i.app.instances, func(other *instance) bool { return !other.isReclaimed() })
+}
+
 // lacksVolumes reports whether an instance has no task, and no connected agent has any of its volumes.
 func (m *Marathon) lacksVolumes(i *instance) bool {
 	return i.record.GetSuspended() && !slices.ContainsFunc(i.volumes(), func(own *pb.LocalVolume) bool { return m.volumes.IsReported(own.GetPersistenceId()) })
@@ -128,6 +159,9 @@ func (m *Marathon) reclaimedVolumes() (found []*pb.VolumeStatus) {
 					PersistenceId: own.GetPersistenceId(), Apps: []string{a.id()},
 					Problem: fmt.Sprintf("volume %s belongs to the app %s again, and is used by the next instance that is added", name, a.id()),
 				}
+				if i.rival() != nil {
+					status.Problem = fmt.Sprintf("volume %s belongs to the app %s again, which still prefers its other volume; see `troupe why %[2]s`", name, a.id())
+				}
 				for _, volume := range persistentVolumes(a.definition()) {
 					if volume.GetContainerPath() == own.GetContainerPath() {
 						status.Size = volume.Persistent.GetSize()
@@ -150,15 +184,34 @@ func (m *Marathon) reclaimedTroubles() (found []*trouble.Trouble) {
 			if !i.isReclaimed() {
 				continue
 			}
-			text := fmt.Sprintf("app %s doesn't use the volume on %s that was given back to it; scale it up to start an instance there", a.id(), i.agent.host)
-			if len(a.instances) > 1 {
-				text += fmt.Sprintf(". To use it instead of a running instance's volume, delete that one and its data with `DELETE /v2/apps%s/tasks/TASK?wipe=true`", a.id())
-			}
+			text, next := reclaimedText(i)
 			found = append(found, &trouble.Trouble{
-				Kind: "volume_unused", Severity: trouble.Severity_WARNING, Text: text, Affected: []string{"app " + a.id()}, AffectedCount: 1,
-				Next: fmt.Sprintf("troupe app scale %s %d", a.id(), a.definition().GetInstances()+1),
+				Kind: "volume_unused", Severity: trouble.Severity_WARNING, Text: "app " + a.id() + " " + text, Affected: []string{"app " + a.id()}, AffectedCount: 1, Next: next,
 			})
 		}
 	}
 	return found
+}
+
+// reclaimedText returns the predicate of a sentence about the app of a reclaimed instance, and the next command.
+func reclaimedText(i *instance) (text, next string) {
+	a := i.app
+	text = fmt.Sprintf("doesn't use the volume on %s that was given back to it", i.agent.host)
+	if i.rival() == nil {
+		return text + "; scale it up to start an instance there", fmt.Sprintf("troupe app scale %s %d", a.id(), a.definition().GetInstances()+1)
+	}
+	use := fmt.Sprintf("`troupe volume use %s --host=%s`", orphanName(i.volumes()[0].GetPersistenceId()), i.agent.host)
+	return fmt.Sprintf("%s. To exchange its volume for that one, %s. With 2 instances, it uses both", text, exchangeAdvice(a.id(), use)), "troupe why " + a.id()
+}
+
+// reclaimedInstance returns the instance to which a volume was given back, and the volume's status. Both are nil for other volumes, and
+// while the ledger still lists it.
+func (m *Marathon) reclaimedInstance(name string) (*instance, *pb.VolumeStatus) {
+	status := ordered.First(m.reclaimedVolumes(), func(v *pb.VolumeStatus) bool { return v.Name == name })
+	if status == nil {
+		return nil, nil
+	}
+	return ordered.First(m.apps.Get(status.Apps[0]).instances, func(i *instance) bool {
+		return slices.ContainsFunc(i.volumes(), func(own *pb.LocalVolume) bool { return own.GetPersistenceId() == status.PersistenceId })
+	}), status
 }

@@ -24,7 +24,7 @@ func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 		if m.config.PinImages {
 			status.Images = &pb.Images{Names: m.imagesOf(a.definition())}
 		}
-		status.Scaling = m.scalingNotes(s, a)
+		status.Scaling, status.UnusedVolumes = m.scalingNotes(s, a), m.unusedVolumes(a)
 		status.Domains = m.ingress.Statuses(s.Now(), a.id(), m.describeOwner)
 		found.Apps = append(found.Apps, status)
 		s.Reply(found)

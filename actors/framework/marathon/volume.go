@@ -132,7 +132,8 @@ func checkVolumes(p *problems, c change) {
 	case isPod(c.after):
 		p.add("/", "cpus, mem, disk, gpus and persistent volumes are reserved and can't be changed; create a new app instead")
 	default:
-		p.add("/", "disk, gpus and persistent volumes without a name are reserved and can't be changed; create a new app instead")
+		p.add("/", "disk, gpus and persistent volumes without a name are reserved and can't be changed; create a new app instead, or delete this one "+
+			"first, which also deletes these volumes")
 	}
 }
 

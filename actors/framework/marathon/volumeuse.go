@@ -169,16 +169,7 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 			effect.Text = fmt.Sprintf(format, args...)
 			planned[n].Volumes = append(planned[n].Volumes, effect)
 		}
-		if c.before == nil && resident(c.after) && c.after.GetInstances() > 0 && !isPod(c.after) {
-			for _, g := range m.orphansOf(c.id) {
-				add(&pb.VolumeEffect{Name: g.Name, Warning: true},
-					"starts on empty volumes instead of the orphaned %s on %s; to use that one, create the app with 0 instances, and run `troupe volume use`", g.Name, g.Host)
-			}
-		}
-		planned[n].Volumes = append(planned[n].Volumes, m.hostEffects(c)...)
-		if g := m.laterVolume(c.id); g != nil && c.after != nil && !slices.Contains(volumeNames(c.after), g.Name) {
-			add(&pb.VolumeEffect{Name: g.Name, Warning: true}, "leaves the volume %s, to which a later definition than the stored one has written", g.Name)
-		}
+		planned[n].Volumes = slices.Concat(planned[n].Volumes, m.unusedVolumeEffects(c), m.hostEffects(c))
 		for _, g := range m.volumes.WrittenBy(c.id) {
 			if c.before == nil && c.after != nil && !slices.Contains(volumeNames(c.after), g.Name) && m.sees(g.Name) {
 				add(&pb.VolumeEffect{Name: g.Name, Warning: true}, "doesn't get the volume %s, which has the data of a deleted app with its ID", g.Name)

@@ -20,8 +20,8 @@
 //     while any disk knows a later decision than the current copy (ShowsLaterDecision).
 //  5. A record changes only if it is still the one that the sender of the change has seen.
 //  6. Only a request destroys a volume, and the master refuses that while a task uses it.
-//  7. A record names its last writer. That app doesn't start without the volume if Marathon only knows earlier
-//     configurations of it.
+//  7. A record names its last writer. That app doesn't start without the volume if Marathon doesn't know that
+//     configuration, until it is changed after the volume was found. If it already runs, this is a critical problem.
 //
 // Crashes and older backups can interrupt a decision at three points:
 //

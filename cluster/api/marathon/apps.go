@@ -232,7 +232,7 @@ func sendDefinitions(w http.ResponseWriter, found *pb.VersionsFound) {
 type embeds struct {
 	domains                                                            bool
 	tasks, counts, deployments, lastFailure, readiness, rollout, names bool
-	scaling, images                                                    bool
+	scaling, images, unusedVolumes                                     bool
 	statsAt                                                            time.Time // time for task statistics; zero: not requested
 }
 
@@ -258,6 +258,8 @@ func (g *Gateway) embedsOf(r *http.Request) embeds {
 			e.images = true
 		case "scaling":
 			e.scaling = true
+		case "unusedVolumes":
+			e.unusedVolumes = true
 		case "taskStats":
 			e.statsAt = g.config.Now()
 		}

@@ -184,7 +184,7 @@ func newAppShowCommand() *cobra.Command {
 	command.ValidArgsFunction = way.complete
 	command.RunE = func(command *cobra.Command, args []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
-			app, err := way.appWith(ctx, args[0], embedScaling+"&embed=app.images&embed=app.names&embed=app.rollout&"+embedDomains)
+			app, err := way.appWith(ctx, args[0], embedScaling+"&embed=app.images&embed=app.names&embed=app.rollout&"+embedDomains+"&"+embedUnusedVolumes)
 			if err != nil {
 				return cli.Listed{}, err
 			}
@@ -215,6 +215,9 @@ func (a shownApp) print(out io.Writer, waits map[string]string) error {
 	a.printRollout(out)
 	for _, volume := range a.volumes {
 		fmt.Fprintln(out, "volume", volume)
+	}
+	for _, problem := range a.UnusedVolumes {
+		fmt.Fprintln(out, "warning:", cli.Printable(problem))
 	}
 	if len(a.Tasks) == 0 {
 		return nil
@@ -332,6 +335,7 @@ type appFields struct {
 	Labels          map[string]string
 	LastTaskFailure struct{ Host, Message, State, TaskID, Timestamp, Version string }
 	Rollout         progress // on request
+	UnusedVolumes   []string // on request
 	Tasks           []struct {
 		ID, State, Host, SlaveID, Version string
 		Ports                             []int

@@ -148,19 +148,23 @@ func OwnVolumes(ctx context.Context, d Declared, id string, pod bool) ([]string,
 	return d.ownVolumes(ctx, id, pod)
 }
 
-// confirmEffects asks on a terminal before the fields of a change endanger the data in named volumes. Scripts get warnings.
-// It ignores errors, which the change itself reports.
+// embedUnusedVolumes requests the volumes with data of an app that it doesn't use.
+const embedUnusedVolumes = "embed=app.unusedVolumes"
+
+// confirmEffects asks on a terminal before the fields of a change endanger the data in volumes, or run an app without it. Scripts
+// get warnings. It ignores errors, which the change itself reports.
 func (f rollouts) confirmEffects(command *cobra.Command, fields map[string]any) error {
-	if fields["container"] == nil && fields["instances"] == nil && fields["constraints"] == nil {
-		return nil
-	}
 	ctx, id, definition := command.Context(), appid.Absolute(fmt.Sprint(fields["id"])), map[string]any{}
-	if existing, err := f.app(ctx, id); err == nil {
+	existing, err := f.appWith(ctx, id, "?"+embedUnusedVolumes)
+	if err == nil {
 		json.Unmarshal(existing.text, &definition) // It was decoded before.
+		delete(definition, "unusedVolumes")
 	}
 	containers, _ := json.Marshal([]any{definition["container"], fields["container"]})
 	changesVolumes := (fields["container"] != nil || fields["constraints"] != nil) && bytes.Contains(containers, []byte(`"containerPath"`))
-	if labels, _ := definition["labels"].(map[string]any); !changesVolumes && labels[AnonymousLabel] == nil {
+	_, hasAnonymous := existing.Labels[AnonymousLabel]
+	changesAnonymous := hasAnonymous && (fields["container"] != nil || fields["instances"] != nil || fields["constraints"] != nil)
+	if !changesVolumes && !changesAnonymous && len(existing.UnusedVolumes) == 0 {
 		return nil
 	}
 	maps.Copy(definition, fields)

@@ -37,7 +37,7 @@ func HasComputedInstances(definition map[string]any) bool {
 
 // appOrPod returns an app with its scaling notes, or else the corresponding facts about the pod with that ID.
 func (p marathonAddress) appOrPod(ctx context.Context, id string) (shownApp, error) {
-	app, err := p.appWith(ctx, id, embedScaling+"&embed=app.rollout&"+embedDomains)
+	app, err := p.appWith(ctx, id, embedScaling+"&embed=app.rollout&"+embedDomains+"&"+embedUnusedVolumes)
 	if !cli.IsNotFound(err) {
 		return app, err
 	}

@@ -81,6 +81,9 @@ func newStackCommand(name, short string, run func(command *cobra.Command, way ma
 func newAppRestartCommand() *cobra.Command {
 	var pull bool
 	command := newStackCommand("restart", "Replace all instances of an app", func(command *cobra.Command, way marathonAddress, id string, isGroup bool) error {
+		if err := way.confirmRestart(command, id, isGroup); err != nil {
+			return err
+		}
 		if pull {
 			return way.pullAndRestart(command, id, isGroup)
 		}
@@ -104,6 +107,20 @@ func newAppRestartCommand() *cobra.Command {
 	})
 	command.Flags().BoolVar(&pull, "pull", false, "ask the registry for the tag of the image, and restart only if the image has changed")
 	return command
+}
+
+// confirmRestart calls confirmEffects for an app, or for the apps of a group that have instances.
+func (p marathonAddress) confirmRestart(command *cobra.Command, id string, isGroup bool) error {
+	members, _ := p.members(command.Context(), id, isGroup) // The restart reports the error.
+	for _, app := range members {
+		if app.ID == "" || isGroup && app.Instances == 0 {
+			continue
+		}
+		if err := (rollouts{marathonAddress: p}).confirmEffects(command, map[string]any{"id": app.ID}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func newAppStopCommand() *cobra.Command {
@@ -211,6 +228,11 @@ func (p marathonAddress) start(command *cobra.Command, members []shownApp, requi
 			return fmt.Errorf("no stored version of %s has instances; use `troupe app scale %[1]s 1`", cli.Printable(app.ID))
 		} else if found.isReleaseStep() {
 			steps = append(steps, map[string]any{"id": app.ID, "instances": 0})
+		}
+	}
+	for _, change := range changes {
+		if err := (rollouts{marathonAddress: p}).confirmEffects(command, change); err != nil {
+			return err
 		}
 	}
 	if len(changes) > 0 {

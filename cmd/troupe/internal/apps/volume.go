@@ -307,7 +307,11 @@ func (p marathonAddress) destroyVolume(ctx context.Context, out io.Writer, volum
 func (p marathonAddress) printKept(ctx context.Context, out io.Writer, name string) error {
 	volumes, err := VolumesOf(ctx, p.Service)
 	for _, v := range volumes {
-		if v.Name == name && v.State == "replaced" {
+		switch {
+		case v.Name != name || v.State != "replaced":
+		case !v.Available && v.Problem != "":
+			fmt.Fprintln(out, cli.Printable(v.Problem))
+		default:
 			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("%s on %s is kept until `troupe volume delete %[1]s`", v.ID, v.Host)))
 		}
 	}

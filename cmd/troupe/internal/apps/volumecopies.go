@@ -38,9 +38,10 @@ is refused. An orphaned volume is given back to its app.`,
 			return cli.UsageError{Err: errors.New("flag --host is required; `troupe volume list` shows the copies")}
 		}
 		volume, err := way.volume(ctx, "POST", args[0], "::use", map[string]any{"host": *host, "generation": *generation})
-		if err == nil && volume.State == "orphaned" {
-			_, err = fmt.Fprintln(out, cli.Printable(volume.ID)+": given back to its app, but not in use yet. Scale the app up by one to start an instance on it; "+
-				"running instances keep their own volumes, also when they restart")
+		if err == nil && (volume.State == "orphaned" || volume.State == "reclaimed") {
+			_, err = fmt.Fprintln(out, cli.Printable(volume.ID)+": given back to its app, but not in use yet. The next instance that is added starts on it; "+
+				"running instances keep their own volumes, also when they restart. To exchange the volume of an app with one instance, "+
+				"repeat this command while the app is scaled to 0")
 			return err
 		}
 		if err == nil {

@@ -106,6 +106,10 @@ func (p marathonAddress) explain(ctx context.Context, leader cli.Endpoint, id st
 	defer explainVolumes(e, app.volumes)
 	defer app.Domains.explain(e)
 	app.explainUnreachable(e)
+	unreachable := len(e.Reasons)
+	for _, problem := range app.UnusedVolumes {
+		explainVolume(e, problem)
+	}
 	defer app.Scaling.explain(e)
 	defer app.explainRollout(e)
 	for _, item := range queue {
@@ -121,9 +125,11 @@ func (p marathonAddress) explain(ctx context.Context, leader cli.Endpoint, id st
 	}
 	switch {
 	case app.Instances == 0 && app.computed():
+	case app.Instances == 0 && len(app.UnusedVolumes) > 0:
+		e.Because("suspended", "it is scaled to 0 instances", "Decide which volume it should use before you start it.")
 	case app.Instances == 0:
 		e.Because("suspended", "it is scaled to 0 instances", "troupe app scale "+app.ID+" 1")
-	case app.TasksRunning+len(e.Reasons) < app.Instances: // Each unreachable instance has a reason.
+	case app.TasksRunning+unreachable < app.Instances:
 		e.Because("starting", "the other instances are starting", "List them: troupe app show "+app.ID+". Then explain one: troupe why TASK")
 	case app.failedCheck() != "":
 		e.Because("unhealthy", "its health check fails: "+app.failedCheck(), "Check that it listens on the port of the health check. Show its output: troupe app logs "+app.ID+

@@ -80,6 +80,12 @@ func (l *Ledger) Obstacle(g *Entry) string {
 		return ""
 	case !g.Created:
 		return fmt.Sprintf("volume %s is being created on %s%s; if that host is lost, %s", g.Name, g.Host, l.failure(g), restoreAdvice(g))
+	case l.isLacking(g):
+		advice := "Mount its disk"
+		if hosts := l.absent(); len(hosts) > 0 {
+			advice = "If it was moved after a backup of the masters, start these hosts: " + strings.Join(hosts[:min(len(hosts), mostListed)], ", ") + ". Otherwise, mount its disk"
+		}
+		return fmt.Sprintf("volume %s was on %s, which is connected but doesn't have it. %s, or %s%s", g.Name, g.Host, advice, restoreAdvice(g), l.alternatives(g))
 	case !g.Present:
 		return fmt.Sprintf("volume %s is on %s, which is not available or has lost it. If it won't return, %s%s", g.Name, g.Host, restoreAdvice(g), l.alternatives(g))
 	}
@@ -89,6 +95,19 @@ func (l *Ledger) Obstacle(g *Entry) string {
 		}
 	}
 	return ""
+}
+
+// isLacking reports whether the agent of an entry is connected, but no longer has its copy.
+func (l *Ledger) isLacking(g *Entry) bool {
+	return g.Created && !g.Present && slices.Contains(l.report.GetConnectedAgents(), g.AgentId)
+}
+
+// Absence returns a text if only the entry is left of a copy that tasks don't use; empty otherwise.
+func (l *Ledger) Absence(g *Entry) string {
+	if !l.isLacking(g) {
+		return ""
+	}
+	return fmt.Sprintf("volume %s was on %s, which is connected but doesn't have it; `troupe volume delete %[1]s` removes it from the list", l.ID(g), g.Host)
 }
 
 // Withheld returns why the current entry isn't created as an empty volume, and what to do; empty if it can be. After a restore of
@@ -153,7 +172,7 @@ func (l *Ledger) dispute(g *Entry) string {
 			"and mount its disk, or %s%s", g.Name, g.Host, l.witness(g).Host, restoreAdvice(g), l.alternatives(g))
 	case l.awaiting && !l.confirmed[g.Name]:
 		return fmt.Sprintf("volume %s is used when these hosts have registered, or %.0f seconds after Marathon's start, because one may have a later generation: %s",
-			g.Name, volumes.ReturnTimeout.Seconds(), strings.Join(l.Returning()[:min(len(l.Returning()), mostListed)], ", "))
+			g.Name, volumes.ReturnTimeout.Seconds(), strings.Join(l.absent()[:min(len(l.absent()), mostListed)], ", "))
 	}
 	return ""
 }

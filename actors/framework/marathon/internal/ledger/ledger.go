@@ -46,7 +46,7 @@ type Ledger struct {
 	report *wire.VolumesSynced
 	// copies contains the parts of that report by the UUIDs of the entries.
 	copies map[string]*wire.VolumeCopy
-	// began is the time of the first report. awaiting means that agents are returning, and that this was recently.
+	// began is the time of the first report. awaiting means that agents are absent, and that this was recently.
 	began    time.Time
 	awaiting bool
 	// confirmed contains the names whose current generation is known to be the latest, even while agents are missing.
@@ -155,6 +155,9 @@ func (l *Ledger) Place(g *Entry, agentID, host string) {
 	g.AgentId, g.Host = agentID, host
 	if g.State == Current {
 		g.Decision = l.nextDecision(g.Name)
+		if l.report != nil && len(l.Returning()) == 0 { // An unreachable host doesn't delay new volumes.
+			l.confirmed[g.Name] = true
+		}
 	}
 	l.sort(g.Name)
 }
@@ -226,6 +229,9 @@ func (l *Ledger) Tasks(g *Entry) []string { return l.copies[g.GetUuid()].GetTask
 
 // Returning returns the hosts whose agents haven't registered with the leading master yet.
 func (l *Ledger) Returning() []string { return l.report.GetReturning() }
+
+// absent returns the hosts that may have unknown volumes. The master can give up waiting for them long before ReturnTimeout.
+func (l *Ledger) absent() []string { return slices.Concat(l.Returning(), l.report.GetUnreachable()) }
 
 // IsAwaiting reports whether volumes may be waiting for returning agents, which they do only for a limited time.
 func (l *Ledger) IsAwaiting() bool { return l.awaiting && l.Len() > 0 }

@@ -23,12 +23,13 @@ const name = "/data"
 type world struct {
 	*testing.T
 	*Ledger
-	now       time.Time
-	ids       int
-	stored    map[string]*Entry
-	disks     map[string]*wire.VolumeCopy
-	returning []string
-	gone      []string
+	now                    time.Time
+	ids                    int
+	stored                 map[string]*Entry
+	disks                  map[string]*wire.VolumeCopy
+	returning              []string
+	gone                   []string
+	unreachable, connected []string
 }
 
 func (w *world) Now() time.Time                         { return w.now }
@@ -78,7 +79,7 @@ func (w *world) copies() (copies []*wire.VolumeCopy) {
 // sync exchanges reports and changes until nothing changes any more.
 func (w *world) sync() {
 	for range 5 {
-		w.Observe(w, &wire.VolumesSynced{ClusterId: "c", Copies: w.copies(), Returning: w.returning, GoneAgents: w.gone})
+		w.Observe(w, &wire.VolumesSynced{ClusterId: "c", Copies: w.copies(), Returning: w.returning, GoneAgents: w.gone, Unreachable: w.unreachable, ConnectedAgents: w.connected})
 		for _, change := range w.Request().Changes {
 			w.disks[change.AgentId].Found.Record = change.Record
 		}
@@ -318,6 +319,38 @@ func TestBackupFromBeforeRestoreOfLostHost(t *testing.T) {
 		}
 		w.disks["h2"], w.returning = late, nil
 		w.expect(want)
+	}
+}
+
+// The masters of the packages mark an agent as unreachable long before ReturnTimeout.
+func TestUnreachableHostIsAwaited(t *testing.T) {
+	w := newWorld(t)
+	w.backUp()()
+	w.returning = []string{"h2"}
+	w.expect("a later generation: h2")
+	w.now, w.returning, w.unreachable = w.now.Add(14*time.Second), nil, []string{"h2"}
+	w.expect("a later generation: h2")
+	w.now = w.now.Add(volumes.ReturnTimeout)
+	w.expect("h1")
+}
+
+func TestUnreachableHostDoesNotDelayNewVolume(t *testing.T) {
+	w := &world{T: t, Ledger: &Ledger{}, stored: map[string]*Entry{}, disks: map[string]*wire.VolumeCopy{}, unreachable: []string{"h2"}}
+	w.sync()
+	w.create(Current, "h1")
+	w.expect("h1")
+}
+
+func TestConnectedHostLacksVolume(t *testing.T) {
+	w := newWorld(t)
+	w.disconnect("h1")
+	w.expect("h1, which is not available")
+	w.connected, w.unreachable = []string{"h1"}, []string{"h3"}
+	w.expect("h1, which is connected but doesn't have it. If it was moved after a backup of the masters, start these hosts: h3")
+	w.Choose(w, w.create(Restoring, "h2"))
+	w.expect("h2")
+	if got := w.Absence(w.on("h1")); !strings.Contains(got, "/data@1 was on h1, which is connected but doesn't have it") {
+		t.Errorf("the replaced generation has the note %q", got)
 	}
 }
 

@@ -33,7 +33,7 @@ func (l *Ledger) Observe(s Scheduler, report *wire.VolumesSynced) {
 	}
 	before := l.copies
 	l.report, l.copies, l.written = report, map[string]*wire.VolumeCopy{}, map[string][]string{}
-	l.awaiting = len(report.Returning) > 0 && s.Now().Sub(l.began).Abs() < volumes.ReturnTimeout
+	l.awaiting = len(l.absent()) > 0 && s.Now().Sub(l.began).Abs() < volumes.ReturnTimeout
 	l.match(s, report.Copies)
 	counted := map[string]time.Time{}
 	for g := range l.All {
@@ -61,7 +61,7 @@ func (l *Ledger) Observe(s Scheduler, report *wire.VolumesSynced) {
 	for name := range l.byName.All() {
 		l.elect(s, name)
 		if g := l.Current(name); g != nil {
-			l.confirmed[name] = l.confirmed[name] || len(l.Tasks(g)) > 0 || len(report.Returning) == 0
+			l.confirmed[name] = l.confirmed[name] || len(l.Tasks(g)) > 0 || len(l.absent()) == 0
 			l.claim(s, g, claims[name])
 			if app := g.Seen.GetWriter(); app != "" {
 				l.written[app] = append(l.written[app], name)

@@ -1,0 +1,160 @@
+package marathon
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/troupe-project/troupe/actors/internal/volumes"
+	"github.com/troupe-project/troupe/actors/ordered"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+// An app can have data in a volume that it doesn't use: an orphaned one, or one that only a later definition names. Marathon
+// may find such a volume at any time, also while the app runs. This file describes them for plans, problems and the app's status.
+//
+// Plans warn of these volumes. A change therefore counts as a decision only about those that Marathon had found before it.
+
+// laterVolume returns a volume that an app lacks, although it has written to it with an unknown configuration; nil if there is
+// none. After a restore of an older backup, the app would otherwise return to the data that it had left.
+func (m *Marathon) laterVolume(id string) *pb.VolumeRecord {
+	return ordered.First(m.volumes.WrittenBy(id), func(g *pb.VolumeRecord) bool {
+		a := m.apps.Get(id)
+		return a.definition() != nil && !slices.Contains(volumeNames(a.definition()), g.Name) &&
+			!slices.ContainsFunc(a.record.Versions, func(known *pb.App) bool {
+				changed := known.GetVersionInfo().GetLastConfigChangeAt()
+				return changed == g.Seen.WriterVersion || changed >= max(g.Seen.WriterVersion, g.Since)
+			})
+	})
+}
+
+// outdatedText describes the later volume of an app, and what to do.
+func (m *Marathon) outdatedText(a *app, g *pb.VolumeRecord) string {
+	advice := "Apply the latest definition"
+	switch { // checkVolumes refuses to remove volumes without a name.
+	case !resident(a.definition()):
+	case slices.ContainsFunc(a.instances, func(i *instance) bool { return !m.lacksVolumes(i) }):
+		advice = "To keep its volumes without a name, stop it and apply the latest definition with another ID"
+	default:
+		advice = fmt.Sprintf("Run `troupe app delete %s`, which gives up its volumes without a name, and then apply the latest definition", a.id())
+	}
+	finding := "is outdated, probably from a backup: a later"
+	if a.definition().GetVersionInfo().GetLastConfigChangeAt() > g.Seen.WriterVersion { // It was changed while the volume's host was away.
+		finding = "may be outdated, probably from a backup: an unknown"
+	}
+	return fmt.Sprintf("its definition %s one of %s wrote to the volume %s on %s. %s, or continue without the volume %[3]s with `troupe app restart %[6]s`",
+		finding, g.Seen.WriterVersion, g.Name, volumes.Describe(g.Host, g.Generation, g.Seen), advice, a.id())
+}
+
+// orphanAdvice returns how an app with this definition gets the data of an orphaned volume. No step deletes anything.
+func orphanAdvice(definition *pb.App, g *pb.VolumeRecord) string {
+	use := fmt.Sprintf("`troupe volume use %s --host=%s`", g.Name, g.Host)
+	switch {
+	case !resident(definition) || isPod(definition):
+		return fmt.Sprintf("save its files with `troupe volume backup %s FILE`", g.Name)
+	case definition.GetInstances() == 0:
+		return "first run " + use
+	case definition.GetInstances() == 1:
+		return exchangeAdvice(definition.GetId(), use)
+	}
+	return "run " + use + ", and add an instance"
+}
+
+func exchangeAdvice(id, use string) string {
+	return fmt.Sprintf("run `troupe app scale %s 0`, %s and `troupe app scale %[1]s 1`, which keeps the present volume as orphaned", id, use)
+}
+
+// orphanText describes an orphaned volume of an app, and what to do.
+func orphanText(a *app, g *pb.VolumeRecord) string {
+	verb := "runs"
+	if len(active(a.instances)) == 0 {
+		verb = "would start"
+	}
+	return fmt.Sprintf("it %s without the data in its orphaned volume %s on %s. To use that data, %s. If it isn't needed, `troupe volume delete %[2]s` deletes it",
+		verb, g.Name, g.Host, orphanAdvice(a.definition(), g))
+}
+
+// unusedVolumes describes the volumes with data of an app that it doesn't use.
+func (m *Marathon) unusedVolumes(a *app) (texts []string) {
+	if g := m.laterVolume(a.id()); g != nil && m.sees(g.Name) {
+		texts = append(texts, m.outdatedText(a, g))
+	}
+	for _, g := range m.orphansOf(a.id()) {
+		texts = append(texts, orphanText(a, g))
+	}
+	for _, i := range a.instances {
+		if i.isReclaimed() && resident(a.definition()) && a.queue.missing == 0 && len(a.instances) > 1 {
+			text, _ := reclaimedText(i)
+			texts = append(texts, "it "+text)
+		}
+	}
+	return texts
+}
+
+// laterVolumeNote returns a text for the list of volumes if the last writer of a volume has an outdated definition.
+func (m *Marathon) laterVolumeNote(g *pb.VolumeRecord) string {
+	if id := g.Seen.GetWriter(); m.laterVolume(id) == g && m.sees(id) {
+		return fmt.Sprintf("volume %s has data of the app %s, whose outdated definition lacks it; see `troupe why %[2]s`", g.Name, id)
+	}
+	return ""
+}
+
+// unusedVolumeTrouble returns a problem if an app should run, and doesn't use its data in a volume; nil otherwise. It is critical
+// unless a plan has warned of it.
+func (m *Marathon) unusedVolumeTrouble(g *pb.VolumeRecord) *trouble.Trouble {
+	one := &trouble.Trouble{Kind: "volume_unused", Severity: trouble.Severity_CRITICAL, AffectedCount: 2}
+	a := m.apps.Get(g.Seen.GetWriter())
+	if id := m.ownerOfOrphan(g); id != "" {
+		a = m.apps.Get(id)
+	}
+	switch {
+	case a.definition().GetInstances() == 0:
+		return nil
+	case g.State == pb.VolumeRecord_ORPHANED:
+		if one.Text = orphanText(a, g); a.definition().GetVersion() > g.Since {
+			one.Severity = trouble.Severity_WARNING
+		}
+	case m.laterVolume(a.id()) == g && len(active(a.instances)) > 0: // Otherwise it is reported as waiting.
+		one.Text = "it runs, but " + m.outdatedText(a, g)
+	default:
+		return nil
+	}
+	one.Text, one.Next, one.Affected = "app "+a.id()+": "+one.Text, "troupe why "+a.id(), []string{"app " + a.id(), "volume " + g.Name}
+	return one
+}
+
+// unusedVolumeEffects warns if a change starts an app without its data in such a volume, or accepts an outdated definition.
+func (m *Marathon) unusedVolumeEffects(c change) (effects []*pb.VolumeEffect) {
+	warn := func(g *pb.VolumeRecord, format string, args ...any) {
+		effects = append(effects, &pb.VolumeEffect{Name: g.Name, Warning: true, Text: fmt.Sprintf(format, args...)})
+	}
+	if c.after == nil || c.after.GetInstances() == 0 && c.before.GetInstances() > 0 && sameConfiguration(c.before, c.after) {
+		return nil
+	}
+	if g := m.laterVolume(c.id); g != nil && !slices.Contains(volumeNames(c.after), g.Name) {
+		warn(g, "leaves the volume %s, to which a later definition than the stored one has written", g.Name)
+	}
+	added := int(c.after.GetInstances() - c.before.GetInstances())
+	if a := m.apps.Get(c.id); a != nil && added > 0 {
+		waiting := a.resumable()
+		if due := waiting[:min(len(waiting), added)]; len(due) == added && !slices.ContainsFunc(due, func(i *instance) bool { return !i.isReclaimed() }) {
+			return effects // A request has chosen their volumes.
+		}
+	}
+	if !stateful(c.after) || c.after.GetInstances() == 0 {
+		return effects
+	}
+	for _, g := range m.orphansOf(c.id) {
+		switch {
+		case c.before == nil && resident(c.after) && !isPod(c.after):
+			warn(g, "starts on empty volumes instead of the orphaned %s on %s; to use that one, create the app with 0 instances, and run `troupe volume use`", g.Name, g.Host)
+		case c.before == nil:
+			warn(g, "starts without the data in the orphaned volume %s on %s; to use that data, %s", g.Name, g.Host, orphanAdvice(c.after, g))
+		case added > 0:
+			warn(g, "starts without the data in the orphaned volume %s on %s; to use that data, %s", g.Name, g.Host, orphanAdvice(c.before, g))
+		case c.before.GetVersion() <= g.Since:
+			warn(g, "continues without the data in the orphaned volume %s on %s; to use that data, %s", g.Name, g.Host, orphanAdvice(c.before, g))
+		}
+	}
+	return effects
+}
