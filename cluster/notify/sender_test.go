@@ -213,10 +213,15 @@ func TestSenderSurvivesPanics(t *testing.T) {
 			t.Errorf("the result of the delivery is %v", sent)
 		}
 
-		s.Find = func(context.Context, *alerts.FindProblems) *alerts.ProblemsFound { panic("find") }
+		var calls atomic.Int32
+		s.Find = func(context.Context, *alerts.FindProblems) *alerts.ProblemsFound {
+			if calls.Add(1) == 1 {
+				panic("find")
+			}
+			return &alerts.ProblemsFound{}
+		}
 		s.Receive(messenger, actors.PID{}, &alerts.FindProblems{})
 		time.Sleep(maxFindPause)
-		s.Find = func(context.Context, *alerts.FindProblems) *alerts.ProblemsFound { return &alerts.ProblemsFound{} }
 		s.Receive(messenger, actors.PID{}, &alerts.FindProblems{})
 		if msg, ok := (<-messenger.sent).(*alerts.ProblemsFound); !ok {
 			t.Errorf("the response after a panic is %v", msg)
