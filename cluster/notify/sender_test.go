@@ -16,6 +16,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/egress"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -221,7 +222,7 @@ func TestSenderSurvivesPanics(t *testing.T) {
 			return &alerts.ProblemsFound{}
 		}
 		s.Receive(messenger, actors.PID{}, &alerts.FindProblems{})
-		time.Sleep(maxFindPause)
+		hosttest.Advance(maxFindPause)
 		s.Receive(messenger, actors.PID{}, &alerts.FindProblems{})
 		if msg, ok := (<-messenger.sent).(*alerts.ProblemsFound); !ok {
 			t.Errorf("the response after a panic is %v", msg)
