@@ -119,6 +119,10 @@ func (s *composeService) mountVolume(key string, volume types.ServiceVolumeConfi
 			s.note(s.place("volumes."+volume.Source+".name"), "volume %s is %s, whatever its name; only an external volume is the same in all projects",
 				volume.Source, appid.Under(s.group, name))
 		}
+		if s.mayBeOfRival(volume.Source) {
+			s.note(s.place("volumes."+volume.Source), "volume %s gets the existing %s, which no app writes to; its data may be from a volume or "+
+				"folder with a similar name. To start without that data, rename the volume", volume.Source, appid.Under(s.group, name))
+		}
 	case slices.ContainsFunc(sortedKeys(driver), func(option string) bool { return option != "type" && option != "device" && option != "o" }):
 		s.refuse(s.place("volumes."+volume.Source+".driver_opts"), "volume %s: of the driver_opts, only type, device and o have an equivalent", volume.Source)
 		return

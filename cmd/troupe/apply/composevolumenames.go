@@ -117,6 +117,13 @@ func (c *compose) refuseRivals(sources []volumeSource, taken map[string]bool) er
 	return nil
 }
 
+// mayBeOfRival reports whether a volume of the project gets an existing one that another spelling of its name may have left, such as
+// pg_data for pg-data. The cluster doesn't store the source.
+func (c *compose) mayBeOfRival(volume string) bool {
+	name := c.volumeNames[volumeSource{volume: volume}]
+	return name == appName(volume) && (name != volume || strings.Contains(name, "-")) && c.volumes[appid.Under(c.group, name)] && !c.isMounted(name)
+}
+
 // existingVolumes returns the full names of the volumes in a cluster.
 func existingVolumes(ctx context.Context, marathon apps.Declared) (map[string]bool, error) {
 	all, err := apps.VolumesOf(ctx, marathon.Service)
