@@ -224,6 +224,17 @@ func TestOrphanedVolumeIsKept(t *testing.T) {
 	name := strings.TrimSpace(troupe(t, []string{"MESOS_MASTER=" + c.master.address}, "volume", "list", "-o", "name").stdout)
 	c.await("rows", "volume", "backup", name, "-")
 	c.await("would start without the data in its orphaned volume "+name+"(?s:.*)troupe volume use "+name, "why", "shop/own")
+	t.Run("web UI", func(t *testing.T) {
+		b := openBrowser(t)
+		b.must("Page.navigate", map[string]any{"url": "http://" + c.marathon.address + "/"}, nil)
+		b.awaitText("All apps")
+		b.visit("#/apps/shop/own")
+		b.awaitText("would start without the data in its orphaned volume " + name)
+		b.press("Scale…")
+		if dialog := b.eval(`document.querySelector('dialog').textContent`); !strings.Contains(dialog, "troupe volume use "+name) {
+			t.Errorf("the dialog doesn't warn: %s", dialog)
+		}
+	})
 	if scaled := troupe(t, []string{"MESOS_MASTER=" + c.master.address}, "app", "scale", "shop/own", "1"); !strings.Contains(scaled.stderr, "without the data in the orphaned volume "+name) {
 		t.Errorf("scaling doesn't warn: %+v", scaled)
 	}

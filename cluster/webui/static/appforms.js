@@ -18,9 +18,9 @@ const force = (app) => app.deployments.length > 0 && field('force', 'Replace the
 /** Parameters of a change. New instances without checks have to run for a while before old ones stop. @param {FormData} values */
 const parameters = (values) => `minRunningTime=10s${values.has('force') ? '&force=true' : ''}`;
 
-/** @param {App} app */
-export const scale = (app) => ask({
-  title: `Scale ${app.id}`, button: 'Scale', fields: [field('instances', 'Instances', {type: 'number', min: app.autoscale ? app.autoscale.min ?? 1 : 0, max: app.autoscale?.max, value: app.instances, required: true}), force(app)],
+/** @param {App} app @param {string} warning */
+export const scale = (app, warning) => ask({
+  title: `Scale ${app.id}`, button: 'Scale', about: warning || undefined, fields: [field('instances', 'Instances', {type: 'number', min: app.autoscale ? app.autoscale.min ?? 1 : 0, max: app.autoscale?.max, value: app.instances, required: true}), force(app)],
   act: (values) => send('PUT', `${appPath(app.id)}?${parameters(values)}`, {instances: Number(typed(values, 'instances'))}),
 });
 
@@ -30,9 +30,9 @@ export const suspend = (app) => ask({
   act: (values) => send('PUT', `${appPath(app.id)}?${parameters(values)}`, {instances: 0}),
 });
 
-/** @param {App} app */
-export const restart = (app) => ask({
-  title: `Restart ${app.id}?`, button: 'Restart', about: 'Running instances are replaced, a few at a time.', fields: force(app),
+/** @param {App} app @param {string} warning */
+export const restart = (app, warning) => ask({
+  title: `Restart ${app.id}?`, button: 'Restart', about: `Running instances are replaced, a few at a time. ${warning}`.trim(), fields: force(app),
   act: (values) => send('POST', `${appPath(app.id)}/restart?${parameters(values)}`),
 });
 

@@ -118,6 +118,7 @@ export function oneApp(id) {
   let runs = [];
   /** @type {import('./volumes.js').Volume[]} */
   let volumes = [];
+  let unused = ''; // describes the volumes with data of the app that it doesn't use
   let [failed, errors] = ['', '']; // the last failed instance
   /** @type {{address: string, names: string[], groups: string[]}|undefined} */
   let names; // on the network troupe
@@ -126,13 +127,14 @@ export function oneApp(id) {
   return {
     title: id,
     async read() {
-      const [{app: {names: found, domains: published, ...app}}, queue, info, history] = await Promise.all([read(`${appPath(id)}?embed=scaling&embed=rollout&embed=domains&embed=names`), readQueue(), framework ? null : read('/v2/info'), read(`${appPath(id)}/versions?embed=definitions`)]);
+      const [{app: {names: found, domains: published, unusedVolumes = [], ...app}}, queue, info, history] = await Promise.all([read(`${appPath(id)}?embed=scaling&embed=rollout&embed=domains&embed=names&embed=unusedVolumes`), readQueue(), framework ? null : read('/v2/info'), read(`${appPath(id)}/versions?embed=definitions`)]);
       marathon.apps.set(id, app);
       notes = app.scaling ?? [];
       queued = queue.find((item) => idOf(item) === id);
       framework ||= info?.frameworkId;
       versions = history;
       volumes = await readVolumes(app);
+      unused = unusedVolumes.map((/** @type {string} */ text) => `Warning: ${text.replaceAll('`', '')}.`).join(' ');
       rollout = app.rollout ?? {};
       ({runs} = await read(`/v2/runs?${new URLSearchParams({appId: id})}`).catch(() => ({runs: []}))); // Earlier versions of Marathon have none.
       [names, domains] = [found, published];
@@ -149,9 +151,9 @@ export function oneApp(id) {
       return [
         heading(['App ', id], badge(...stateOf(app)),
           framework && h('a', {class: 'button', href: logsOf(framework, taskName(id), failingTask(app))}, 'Logs'),
-          mayChange(id) && [!app.everyAgent && button('Scale…', () => scale(app)), button('Restart…', () => restart(app)), button('Edit…', () => edit(app)),
+          mayChange(id) && [!app.everyAgent && button('Scale…', () => scale(app, unused)), button('Restart…', () => restart(app, unused)), button('Edit…', () => edit(app)),
             app.instances > 0 && !isComputed(app) && button('Suspend…', () => suspend(app)), button('Destroy…', () => destroy(app), true)]),
-        h('div', null, failures(app, framework, errors), gates(rollout), queued && waiting(queued), scalingNotes(notes)),
+        h('div', null, failures(app, framework, errors), gates(rollout), queued && waiting(queued), unused !== '' && !queued?.volumeProblem && h('p', {class: 'notice'}, unused), scalingNotes(notes)),
         h('div', null, app.deployments.length > 0 && deploymentTable(marathon.deployments.filter((deployment) => deployment.affectedApps.includes(id)), changed)),
         facts([
           ['Image', app.container?.docker?.image],
