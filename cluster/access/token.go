@@ -1,11 +1,13 @@
 package access
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/subtle"
 	"errors"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -95,15 +97,26 @@ func (g *Guard) RevokeToken(r *http.Request, store *Store, name string) error {
 	})
 }
 
-// RevokeClient deletes the token of a revoked client, which a restored backup can contain. A token that was created after
-// the client joined, in seconds since 1970, belongs to another user.
-func (g *Grants) RevokeClient(ctx context.Context, name string, joined int64) error {
-	return g.store.Load().update(ctx, false, func(grantees map[string]*local.Grantee) error {
-		if token := grantees[tokenPrefix+name].GetToken(); token != nil && token.Created <= joined {
-			delete(grantees, tokenPrefix+name)
+// DeleteTokens deletes the tokens with these digests, if they exist.
+func (g *Grants) DeleteTokens(ctx context.Context, digests [][]byte) error {
+	store := g.store.Load()
+	table, err := store.table(ctx)
+	if err != nil {
+		return err
+	}
+	for _, digest := range digests {
+		if len(digest) != sha256.Size || table.tokens[[sha256.Size]byte(digest)] == "" {
+			continue
 		}
-		return nil
-	})
+		err := store.update(ctx, false, func(grantees map[string]*local.Grantee) error {
+			maps.DeleteFunc(grantees, func(_ string, one *local.Grantee) bool { return bytes.Equal(one.GetToken().GetDigest(), digest) })
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Administers reports whether a user may see a token: as an admin of one of its groups, or as its creator.

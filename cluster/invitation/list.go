@@ -38,6 +38,19 @@ func isClient(host *local.JoinedHost) bool {
 	return slices.Contains([]local.JoinedHost_Kind{local.JoinedHost_CLIENT, local.JoinedHost_READ_ONLY_CLIENT, local.JoinedHost_LIMITED_CLIENT}, host.GetKind())
 }
 
+// EndedTokens returns the digests of the tokens that clients have lost, by a revocation or by a later invitation. A
+// registry that was restored from a backup can contain them.
+func EndedTokens(hosts []*local.JoinedHost) (digests [][]byte) {
+	for _, host := range hosts {
+		ended := host.Tokens
+		if host.Kind == local.JoinedHost_LIMITED_CLIENT && hasAccess(host) && len(ended) > 0 {
+			ended = ended[:len(ended)-1]
+		}
+		digests = append(digests, ended...)
+	}
+	return digests
+}
+
 // merge adds an entry of another copy. The later join and the later revocation apply.
 func (l list) merge(host *local.JoinedHost) {
 	known := l[host.Name]
@@ -142,7 +155,7 @@ func (l list) admitted(joining *local.JoinedHost, now time.Time) *local.JoinedHo
 	if lowered && hasAccess(former) {
 		former = revoked(former, now)
 	}
-	host.Revoked = former.GetRevoked()
+	host.Revoked, host.Tokens = former.GetRevoked(), slices.Concat(former.GetTokens(), host.Tokens)
 	host.Joined = max(now.Unix(), former.GetJoined()+1, host.Revoked+1)
 	return host
 }

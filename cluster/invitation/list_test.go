@@ -213,9 +213,9 @@ func TestInviteClientAgain(t *testing.T) {
 	for i, before := range kinds[:2] {
 		for j, after := range kinds {
 			name := before.String() + "-" + after.String()
-			_, first := s.InviteClient(t.Context(), name, before)
+			_, first := s.InviteClient(t.Context(), name, before, "")
 			_, reader := s.Hosts.Credentials(name)
-			outcome, second := s.InviteClient(t.Context(), name, after)
+			outcome, second := s.InviteClient(t.Context(), name, after, "")
 			if err := errors.Join(first, second); err != nil {
 				t.Fatal(err)
 			}
@@ -226,7 +226,7 @@ func TestInviteClientAgain(t *testing.T) {
 	}
 	s.join("host2", "")
 	for _, name := range []string{"host2", "host1", "host"} {
-		if _, err := s.InviteClient(t.Context(), name, local.JoinedHost_CLIENT); err == nil || !strings.Contains(err.Error(), "is a host") {
+		if _, err := s.InviteClient(t.Context(), name, local.JoinedHost_CLIENT, ""); err == nil || !strings.Contains(err.Error(), "is a host") {
 			t.Errorf("a client with the name %s: %v", name, err)
 		}
 	}

@@ -328,7 +328,7 @@ func (s *Server) addHost(ctx context.Context, request claim) (*local.JoinedHost,
 	if err != nil {
 		return nil, err
 	}
-	host := &local.JoinedHost{Hostname: request.Host.Hostname, Address: request.Host.Address, Kind: request.Host.Kind, Authority: s.authorityID()}
+	host := &local.JoinedHost{Hostname: request.Host.Hostname, Address: request.Host.Address, Kind: request.Host.Kind, Tokens: request.Host.Tokens, Authority: s.authorityID()}
 	if isClient(host) {
 		host.Name, err = all.nameClient(host.Hostname)
 	} else {

@@ -2,6 +2,7 @@ package invitation
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net"
@@ -91,9 +92,14 @@ func checkRevocable(host *local.JoinedHost, masters []string) error {
 }
 
 // InviteClient adds a client of the given kind. If it had more permissions, its former credential is revoked, which
-// Outcome.Warnings reports. A client that is limited to groups gets its credential elsewhere.
-func (m Master) InviteClient(ctx context.Context, name string, kind local.JoinedHost_Kind) (outcome Outcome, err error) {
-	err = m.post(ctx, clientPath, &local.JoinedHost{Hostname: name, Kind: kind}, &outcome)
+// Outcome.Warnings reports. token is the secret of the token of a client that is limited to groups, and empty for others.
+func (m Master) InviteClient(ctx context.Context, name string, kind local.JoinedHost_Kind, token string) (outcome Outcome, err error) {
+	client := &local.JoinedHost{Hostname: name, Kind: kind}
+	if kind == local.JoinedHost_LIMITED_CLIENT {
+		digest := sha256.Sum256([]byte(token))
+		client.Tokens = [][]byte{digest[:]}
+	}
+	err = m.post(ctx, clientPath, client, &outcome)
 	return outcome, err
 }
 

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -232,19 +233,34 @@ func TestRevocationInRegistry(t *testing.T) {
 	}
 }
 
-// An older backup doesn't revive the token of a revoked client.
+// An older backup doesn't revive the token of a revoked client, also if its name was invited again.
 func TestRevokedClientAfterRestore(t *testing.T) {
 	t.Parallel()
 	c := startInviting(t, `{}`)
 	master, backup := c.leader(), filepath.Join(c.dir, "backup")
-	c.must("token", "create", "other", "--viewer=/")
-	c.must("token", "create", "runner", "--deployer=/shop")
-	if _, err := c.root(master).InviteClient(t.Context(), "runner", local.JoinedHost_LIMITED_CLIENT); err != nil {
-		t.Fatal(err)
+	invite := func(name string, kind local.JoinedHost_Kind) {
+		secret := ""
+		if kind == local.JoinedHost_LIMITED_CLIENT {
+			secret = regexp.MustCompile(`troupe_\w+`).FindString(c.must("token", "create", name, "--deployer=/shop").stdout)
+		}
+		if _, err := c.root(master).InviteClient(t.Context(), name, kind, secret); err != nil {
+			t.Fatal(err)
+		}
+	}
+	revoked := []string{"runner-gone", "runner-again", "runner-reader"}
+	for _, name := range append(revoked, "other") {
+		invite(name, local.JoinedHost_LIMITED_CLIENT)
 	}
 	c.must("backup", backup)
-	if _, err := c.root(master).Revoke(t.Context(), "runner"); err != nil {
-		t.Fatal(err)
+	for _, name := range revoked {
+		if _, err := c.root(master).Revoke(t.Context(), name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	invite("runner-again", local.JoinedHost_LIMITED_CLIENT)
+	invite("runner-reader", local.JoinedHost_READ_ONLY_CLIENT)
+	if got := c.must("token", "list"); !strings.Contains(got.stdout, "runner-again") {
+		t.Fatalf("the new token is missing: %v", got)
 	}
 	master.kill(syscall.SIGKILL)
 	c.must("restore", backup, "--work_dir="+workDirOf(t, master), "--force")

@@ -223,15 +223,15 @@ func (h *joinedHosts) Exclude(ctx context.Context, hosts []*local.JoinedHost) er
 	}
 	term.mu.Lock()
 	defer term.mu.Unlock()
+	if grants, ended := h.front.grants(), invitation.EndedTokens(hosts); grants != nil && len(ended) > 0 {
+		if err := grants.DeleteTokens(ctx, ended); err != nil {
+			return fmt.Errorf("delete the tokens of revoked clients: %w", err)
+		}
+	}
 	runtime := h.front.node.runtime
 	for _, host := range hosts {
 		if host.Revoked <= term.closed[host.Name] {
 			continue
-		}
-		if grants := h.front.grants(); grants != nil && host.Kind == local.JoinedHost_LIMITED_CLIENT && host.Joined <= host.Revoked {
-			if err := grants.RevokeClient(ctx, host.Name, host.Joined); err != nil {
-				return fmt.Errorf("delete the token of %s: %w", host.Name, err)
-			}
 		}
 		request := &local.CloseTunnel{Certificate: &routing.Certificate{Name: host.Name, Issued: host.Revoked}}
 		if host.Joined <= host.Revoked && host.Address != "" {

@@ -101,7 +101,9 @@ type JoinedHost struct {
 	Joined  int64 `protobuf:"varint,5,opt,name=joined" json:"joined,omitempty"`
 	Revoked int64 `protobuf:"varint,6,opt,name=revoked" json:"revoked,omitempty"`
 	// Identifies the authority's key, from which the credentials are derived.
-	Authority     string `protobuf:"bytes,7,opt,name=authority" json:"authority,omitempty"`
+	Authority string `protobuf:"bytes,7,opt,name=authority" json:"authority,omitempty"`
+	// SHA-256 of each token that a client with this name has received, the oldest first.
+	Tokens        [][]byte `protobuf:"bytes,8,rep,name=tokens" json:"tokens,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -185,6 +187,13 @@ func (x *JoinedHost) GetAuthority() string {
 	return ""
 }
 
+func (x *JoinedHost) GetTokens() [][]byte {
+	if x != nil {
+		return x.Tokens
+	}
+	return nil
+}
+
 // Replaces the entries of these hosts.
 type SetJoinedHosts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -234,7 +243,7 @@ var File_local_joinedhosts_proto protoreflect.FileDescriptor
 
 const file_local_joinedhosts_proto_rawDesc = "" +
 	"\n" +
-	"\x17local/joinedhosts.proto\x12\ftroupe.local\"\xd5\x02\n" +
+	"\x17local/joinedhosts.proto\x12\ftroupe.local\"\xed\x02\n" +
 	"\n" +
 	"JoinedHost\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
@@ -243,7 +252,8 @@ const file_local_joinedhosts_proto_rawDesc = "" +
 	"\x04kind\x18\x04 \x01(\x0e2\x1d.troupe.local.JoinedHost.KindR\x04kind\x12\x16\n" +
 	"\x06joined\x18\x05 \x01(\x03R\x06joined\x12\x18\n" +
 	"\arevoked\x18\x06 \x01(\x03R\arevoked\x12\x1c\n" +
-	"\tauthority\x18\a \x01(\tR\tauthority\"z\n" +
+	"\tauthority\x18\a \x01(\tR\tauthority\x12\x16\n" +
+	"\x06tokens\x18\b \x03(\fR\x06tokens\"z\n" +
 	"\x04Kind\x12\t\n" +
 	"\x05AGENT\x10\x00\x12\n" +
 	"\n" +

@@ -100,15 +100,16 @@ func (f clientFlags) admit(ctx context.Context, warnings io.Writer) (credential 
 	if err != nil {
 		return nil, err
 	}
+	secret := ""
 	if f.levels.IsSet() { // The token comes first: if it is refused, the client keeps what it has.
 		levels, _ := f.levels.Grants(*f.name) // check has validated them.
 		token, err := grants.CreateToken(ctx, leader, *f.name, levels, 0)
 		if err != nil {
 			return nil, err
 		}
-		credential = []byte(token.Principal + " " + token.Secret + "\n")
+		credential, secret = []byte(token.Principal+" "+token.Secret+"\n"), token.Secret
 	}
-	outcome, err := master.InviteClient(ctx, *f.name, f.kind())
+	outcome, err := master.InviteClient(ctx, *f.name, f.kind(), secret)
 	if err != nil && credential != nil {
 		err = errors.Join(err, grants.RevokeToken(ctx, leader, *f.name))
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/registrar"
+	"github.com/troupe-project/troupe/cluster/invitation"
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/masterlog"
@@ -86,11 +87,9 @@ func (r restore) nameRevived(backup registry.Backup, present []*local.Entry, unr
 
 // dropRevokedClients removes the tokens of revoked clients, which the leading master deletes again by itself.
 func dropRevokedClients(restored *local.GranteesListed, hosts []*local.JoinedHost) {
+	ended := invitation.EndedTokens(hosts)
 	restored.Grantees = slices.DeleteFunc(restored.Grantees, func(grantee *local.Grantee) bool {
-		return grantee.Token != nil && slices.ContainsFunc(hosts, func(host *local.JoinedHost) bool {
-			return host.Kind == local.JoinedHost_LIMITED_CLIENT && host.Joined <= host.Revoked &&
-				grantee.Principal == "token:"+host.Name && grantee.Token.Created <= host.Joined
-		})
+		return slices.ContainsFunc(ended, func(digest []byte) bool { return bytes.Equal(digest, grantee.GetToken().GetDigest()) })
 	})
 }
 

@@ -55,12 +55,15 @@ func TestRevived(t *testing.T) {
 
 func TestRevokedClientsAreNotRevived(t *testing.T) {
 	restored := &local.GranteesListed{}
-	for name, created := range map[string]int64{"revoked": 10, "valid": 10, "reused": 30} {
-		restored.Grantees = append(restored.Grantees, &local.Grantee{Principal: "token:" + name, Token: &local.AccessToken{Digest: []byte(name), Created: created}})
+	for _, name := range []string{"revoked", "valid", "reused", "replaced"} {
+		restored.Grantees = append(restored.Grantees, &local.Grantee{Principal: "token:" + name, Token: &local.AccessToken{Digest: []byte(name)}})
 	}
 	const client = local.JoinedHost_LIMITED_CLIENT
 	dropRevokedClients(restored, []*local.JoinedHost{
-		{Name: "revoked", Kind: client, Joined: 10, Revoked: 20}, {Name: "valid", Kind: client, Joined: 10}, {Name: "reused", Kind: client, Joined: 10, Revoked: 20},
+		{Name: "revoked", Kind: client, Joined: 10, Revoked: 20, Tokens: [][]byte{[]byte("revoked")}},
+		{Name: "valid", Kind: client, Joined: 10, Tokens: [][]byte{[]byte("valid")}},
+		{Name: "reused", Kind: client, Joined: 10, Revoked: 20, Tokens: [][]byte{[]byte("another")}},
+		{Name: "replaced", Kind: client, Joined: 30, Revoked: 20, Tokens: [][]byte{[]byte("replaced"), []byte("later")}},
 	})
 	got := slices.Sorted(slices.Values(revived(restored, &local.GranteesListed{}, time.Now())))
 	if want := []string{"token reused: no grants", "token valid: no grants"}; !slices.Equal(got, want) {
