@@ -43,6 +43,9 @@ func (m *Marathon) problemOf(g *pb.VolumeRecord) string {
 	disk := "free disk space"
 	if size := g.Disk.GetSize(); size > 0 {
 		disk = fmt.Sprintf("%d MB of free disk space", size)
+		if top, _, _ := strings.Cut(strings.TrimPrefix(id, "/"), "/"); g.Role == top {
+			disk += " (within the quota of the role " + top + "; see `troupe roles`)"
+		}
 	}
 	switch {
 	case g.State == pb.VolumeRecord_DELETING:
