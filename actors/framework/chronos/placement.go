@@ -129,8 +129,7 @@ func (c *Chronos) launch(s *framework.Session, j *job, wish *pb.Wish, scheduled 
 	}
 	r := j.record
 	if scheduled {
-		// Pending retries of earlier runs are no longer needed.
-		r.Wishes = slices.DeleteFunc(r.Wishes, func(wish *pb.Wish) bool { return !wish.ByHand })
+		c.dropRetries(s, j)
 		run.Missed = j.advance(now)
 		c.counts["runs.missed.counter"] += run.Missed
 	} else {

@@ -141,19 +141,46 @@ func (c *Chronos) succeeded(s *framework.Session, j *job) {
 	c.fireChildren(s, j)
 }
 
-// failed schedules a retry, unless the job has no retries left since its last success.
+// failed schedules a retry, unless the job has no retries left since its last success, or its next run is due first.
 func (c *Chronos) failed(s *framework.Session, j *job, run *pb.Run) {
-	job := j.record.Job
+	r, job := j.record, j.record.Job
+	retry := &pb.Wish{
+		Due: run.Wish.Due, NotBefore: s.Now().Add(c.config.Retry).UnixMilli(), Attempt: run.Wish.Attempt + 1,
+		Arguments: run.Wish.Arguments, ByHand: run.Wish.ByHand,
+	}
 	// Both strings are in the format of timestamp, which sorts by time.
-	if hopeful := job.LastError == "" || job.LastSuccess >= job.LastError; hopeful && run.Wish.Attempt < job.GetRetries() && run.State != mesos.TaskState_TASK_ERROR.String() {
-		c.count("runs.retried.counter")
-		again := &pb.Wish{
-			Due: run.Wish.Due, NotBefore: s.Now().Add(c.config.Retry).UnixMilli(), Attempt: run.Wish.Attempt + 1,
-			Arguments: run.Wish.Arguments, ByHand: run.Wish.ByHand,
-		}
-		j.record.Wishes = append(j.record.Wishes, again)
+	hopeful := job.LastError == "" || job.LastSuccess >= job.LastError
+	isTooLate := !retry.ByHand && !job.Disabled && r.Left != 0 && r.Next != 0 && r.Next < retry.NotBefore
+	if !hopeful || isTooLate || retry.Attempt > job.GetRetries() || run.State == mesos.TaskState_TASK_ERROR.String() {
+		c.countFailure(s, j, run)
 		return
 	}
+	c.count("runs.retried.counter")
+	r.Wishes = append(r.Wishes, retry)
+}
+
+// dropRetries removes the pending attempts of earlier runs, which a scheduled run replaces. Runs that have failed then
+// count as failed. This is rare, because failed foresees it unless the schedule or the clock changes.
+func (c *Chronos) dropRetries(s *framework.Session, j *job) {
+	r, pending := j.record, j.record.Wishes
+	r.Wishes = slices.DeleteFunc(slices.Clone(pending), func(wish *pb.Wish) bool { return !wish.ByHand })
+	for _, wish := range pending {
+		if wish.ByHand || wish.Attempt == 0 {
+			continue
+		}
+		last := &pb.Run{Wish: wish} // if the history no longer has it
+		for _, run := range r.Past {
+			if run.Wish.GetDue() == wish.Due {
+				last = run
+			}
+		}
+		c.countFailure(s, j, last)
+	}
+}
+
+// countFailure records that a run has failed and isn't retried.
+func (c *Chronos) countFailure(s *framework.Session, j *job, run *pb.Run) {
+	job := j.record.Job
 	c.count("runs.failed.counter")
 	job.ErrorCount++
 	job.ErrorsSinceLastSuccess++
