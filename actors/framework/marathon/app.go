@@ -34,6 +34,7 @@ type app struct {
 	pulls       *pulls      // of its current update
 	rebalancer  rebalancer
 	loss        loss
+	hadAccident bool // An instance has failed or was lost since the app last had all of its instances ready.
 }
 
 func newApp(record *pb.AppRecord) *app {

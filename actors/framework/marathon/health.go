@@ -318,6 +318,9 @@ func (m *Marathon) processCheck(s *framework.Session, i *instance, n int32, fail
 		result.LastFailure, result.LastFailureCause = new(timestamp(s)), &failure
 	}
 	i.setHealth(n, result)
+	if before.GetAlive() && failure != "" {
+		i.noteUnhealthy()
+	}
 	if failure != "" {
 		m.sendEvent(s, "failed_health_check_event", &pb.Event{AppId: new(i.app.id()), TaskId: new(i.taskID), InstanceId: new(i.id()), HealthCheck: check})
 	}

@@ -31,6 +31,7 @@ func (m *Marathon) Restored(s *framework.Session, entries []*local.Entry) error 
 	m.restored, m.rolesChanged = true, true
 	for _, a := range m.apps {
 		a.ready = a.readyInstances()
+		m.resumeShortfall(s, a)
 		m.indexServicePorts(a)
 		for _, i := range a.instances {
 			if i.record.GetUnreachableSince() != "" { // The task may have returned. The master's answer is handled earlier.

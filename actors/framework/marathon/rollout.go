@@ -116,6 +116,7 @@ func (m *Marathon) waiveMinRunningTime(a *app) {
 func (m *Marathon) countFailure(s *framework.Session, i *instance) {
 	a := i.app
 	m.troubles.failed(s, i)
+	a.hadAccident = a.hadAccident || ready(a) < a.expected()
 	if current := a.current(); current == nil || i.stale(current) {
 		return
 	}

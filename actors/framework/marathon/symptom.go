@@ -52,7 +52,19 @@ func (i *instance) noteLoss(s *framework.Session, status *mesos.TaskStatus) {
 		return
 	}
 	i.app.loss = lost
+	if !lost.planned && i.started != 0 { // A lost launch is repeated at once; countFailure notes a failed one.
+		i.app.hadAccident = true
+	}
 }
+
+// noteUnhealthy records that the last usable instance of an app has failed its health check.
+func (i *instance) noteUnhealthy() {
+	if i.runs() && !i.record.GetKilling() && i.record.GetLeaving() == nil && !i.app.isUsable() {
+		i.app.hadAccident = true
+	}
+}
+
+func (a *app) isUsable() bool { return slices.ContainsFunc(a.instances, (*instance).serves) }
 
 // wanted returns the number of instances that should be ready now.
 func (a *app) wanted() int { return int(a.target().GetInstances()) }
@@ -78,10 +90,21 @@ func (t *troubles) followClock(now moment) {
 // noteShortfall records since when a changed app has fewer ready instances than it should.
 func (m *Marathon) noteShortfall(s *framework.Session, id string) {
 	switch a := m.apps.Get(id); {
-	case a == nil || ready(a) >= a.expected():
+	case a == nil:
 		m.troubles.short.Delete(id)
+	case ready(a) >= a.expected():
+		m.troubles.short.Delete(id)
+		a.hadAccident = false
 	case !m.troubles.short.Has(id):
 		m.troubles.short.Set(id, momentOf(s.Now()))
+	}
+}
+
+// resumeShortfall reports a restored app without a usable instance at once. Otherwise its problem would be missing for
+// symptomDelay after a failover, and receivers would be told that it is resolved.
+func (m *Marathon) resumeShortfall(s *framework.Session, a *app) {
+	if !a.isUsable() && a.expected() > 0 {
+		m.troubles.short.Set(a.id(), momentOf(s.Now().Add(-symptomDelay)))
 	}
 }
 
@@ -90,11 +113,13 @@ func (m *Marathon) shortSince(s *framework.Session, a *app) moment {
 	return cmp.Or(m.troubles.short.Get(a.id()), momentOf(s.Now()))
 }
 
-// severityOf returns the severity of missing instances. It is critical only if the app can't be used.
+// severityOf returns the severity of missing instances. It is critical only if the app can't be used. After an accident,
+// neither the grace period of a replacement nor planned work makes it a notice.
 func (m *Marathon) severityOf(s *framework.Session, a *app) trouble.Severity {
-	isUsable := slices.ContainsFunc(a.instances, (*instance).serves)
+	isUsable := a.isUsable()
+	isAccident := a.hadAccident || !isUsable && a.fails() // Only the count of failures survives a failover.
 	switch {
-	case m.isPlanned(s, a), m.isStarting(s, a), isUsable && m.isUpdating(s, a):
+	case !isAccident && (m.isPlanned(s, a) || m.isStarting(s, a) || isUsable && m.isUpdating(s, a)):
 		return trouble.Severity_NOTICE
 	case isUsable || a.wanted() == 0:
 		return trouble.Severity_WARNING
@@ -173,11 +198,10 @@ func (i *instance) isInTransition(s *framework.Session, grace time.Duration) boo
 	return true
 }
 
-// isUpdating reports whether a deployment that makes progress changes an app, which hasn't lost instances by accident.
+// isUpdating reports whether a deployment that makes progress changes an app.
 func (m *Marathon) isUpdating(s *framework.Session, a *app) bool {
 	d := m.locks[a.id()]
-	return d != nil && d.actions[a.id()] != nil && !d.isStuck(s) && s.Now().Sub(d.begun()) < plannedTime &&
-		(a.loss.at < m.shortSince(s, a) || a.loss.planned)
+	return d != nil && d.actions[a.id()] != nil && !d.isStuck(s) && s.Now().Sub(d.begun()) < plannedTime
 }
 
 func (d *deployment) begun() time.Time {

@@ -36,7 +36,7 @@ var cast = []role{
 		a.HealthChecks = []*pb.HealthCheck{{Protocol: new("MESOS_TCP"), IntervalSeconds: new(10.0)}}
 	}},
 	{id: routedID, most: 4, define: func(a *pb.App) {
-		a.HealthChecks = []*pb.HealthCheck{{Protocol: new("HTTP"), IntervalSeconds: new(10.0), GracePeriodSeconds: new(30.0)}}
+		a.HealthChecks = []*pb.HealthCheck{{Protocol: new("HTTP"), IntervalSeconds: new(10.0)}}
 		a.PortDefinitions = []*pb.PortDefinition{{Name: new("http-api")}}
 		a.ReadinessChecks = []*pb.ReadinessCheck{{IntervalSeconds: new(5.0), TimeoutSeconds: new(2.0)}}
 		a.Dependencies = []string{"/shop/db"}

@@ -181,8 +181,11 @@ func (p prober) Receive(ctx actors.Context, msg actors.Message) {
 		return
 	}
 	answer := &pb.Probed{TaskId: asked.TaskId, Check: asked.Check, Readiness: len(asked.ReadyStatuses) > 0}
-	if !p.runs(asked.TaskId) {
+	switch {
+	case !p.runs(asked.TaskId):
 		answer.Failure = "connection refused"
+	case p.hasOutage(appOf(asked.TaskId), 0):
+		answer.Failure = "503 Service Unavailable"
 	}
 	ctx.Reply(answer)
 }

@@ -10,6 +10,7 @@
 //	callers.go     a user sees no app, and changes none, without the level for its group
 //	balancer.go    a running instance leaves the routes before it is killed; at rest, the routes lead to exactly the instances
 //	problems.go    an app without a running task is reported within two minutes; at rest, only notices remain
+//	outage.go      an app whose running tasks fail their health checks is critical within two minutes, and stays so
 //	verdict.go     at rest, exactly the expected instances run, and each deployment has finished or reports a reason
 //
 // A Client survives the node of its Marathon instance, like users who remember previous responses.

@@ -26,9 +26,10 @@ const (
 type problems struct {
 	masters map[string]*masterTape // the latest term of each node, by address
 	// unreported contains the time since which an app has had neither a running task nor a report, by ID.
-	unreported map[string]time.Time
-	restedAt   time.Time
-	lasting    *trouble.Trouble // the first problem that was shown after quietTime
+	unreported  map[string]time.Time
+	restedAt    time.Time
+	outageBegan time.Time        // see outage.go
+	lasting     *trouble.Trouble // the first problem that was shown after quietTime
 }
 
 // masterTape follows the facts from which a master lists its problems.
@@ -113,6 +114,8 @@ func (c *Client) LookAtProblems(leader string) {
 		return
 	}
 	c.checkReported(master)
+	c.beginOutage()
+	c.checkOutage(master)
 	if c.resting && c.Clock().Sub(c.problems.restedAt) >= quietTime {
 		c.checkQuiet(master)
 	}

@@ -31,7 +31,7 @@ func (c *Client) Finish(now time.Time) error {
 // judge checks that an app has its last requested state.
 func (c *Client) judge(status *pb.AppStatus) {
 	a := status.App
-	if r := roleOf(a.GetId()); r.poor || r.greedy && c.waiting(a.GetId()) != nil || c.outOfReach(status) || c.awaitsStep(a.GetId()) {
+	if r := roleOf(a.GetId()); r.poor || r.greedy && c.waiting(a.GetId()) != nil || c.outOfReach(status) || c.awaitsStep(a.GetId()) || c.hasOutage(a.GetId(), outageRecovery) {
 		return
 	}
 	if a.GetEveryAgent() {

@@ -37,6 +37,19 @@ var appBugs = []*bug{
 		},
 	},
 	{
+		name: "takes the replacement of unhealthy instances for a start", checker: "reported", says: "shows no critical problem",
+		plant: func() mistake {
+			return mistake{sent: change(func(report *wire.ReportTroubles) []actors.Message {
+				for _, one := range report.Troubles {
+					if one.Kind == "app_unready" || one.Kind == "domain_unserved" {
+						one.Severity = trouble.Severity_NOTICE
+					}
+				}
+				return as(report)
+			})}
+		},
+	},
+	{
 		name: "never withdraws a problem", checker: "quiet", says: "still shows a problem",
 		plant: func() mistake {
 			var stale *trouble.Trouble
@@ -135,7 +148,7 @@ var appBugs = []*bug{
 		},
 	},
 	{
-		name: "reverses the order of priorities", checker: "priority", says: "which is not higher", skip: 3, faults: "master",
+		name: "reverses the order of priorities", checker: "priority", says: "which is not higher", skip: 7, faults: "master",
 		plant: func() mistake { return mistake{received: reversePriorities, sent: reversePriorities} },
 	},
 	{
