@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -134,4 +135,86 @@ func TestComposeStopDuringMigration(t *testing.T) {
 	p.succeeds("(?m)^migrated$", "execute", "--app=/shop/migrate", "--", "echo", "migrated")
 	p.registryDown.Store(true)
 	p.fails("app /shop/db: keeps its image, because the lookup of its tag failed", "apply", p.with(services, "true", "sleep 999"))
+}
+
+// A changed secret runs the release steps and finished services that use it. A rollback restores it, and what the steps made of it.
+func TestComposeSecretWithStep(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	with := func(value string) string {
+		write(t, filepath.Join(p.folder, "key"), value)
+		return p.with(`secrets: {key: {file: ./key}}, volumes: {out: {}}, services: {
+  render: {BASE, secrets: [key], volumes: ["out:/out"], command: "sh -c 'grep -qv broken /run/secrets/key && cat /run/secrets/key > /out/step'"},
+  once: {BASE, secrets: [key], volumes: ["out:/out"], command: "sh -c 'cat /run/secrets/key > /out/once'",
+    depends_on: {render: {condition: service_completed_successfully}}},
+  web: {BASE, secrets: [key], volumes: ["out:/out"], command: "sh -c 'cp /out/step /seen && grep -q good /seen && exec sleep 999'",
+    depends_on: {render: {condition: service_completed_successfully}}}}`)
+	}
+	has := func(value string) {
+		t.Helper()
+		p.await("^("+value+`\s*){4}$`, "exec", "shop/web", "--", "cat", "/run/secrets/key", "/seen", "/out/step", "/out/once")
+	}
+	p.succeeds("", "apply", with("good1"))
+	p.succeeds("gets the new value of the secret shop/key", "apply", with("good2"))
+	has("good2")
+	p.succeeds("^nothing to change", "plan", with("good2"))
+
+	p.fails("(?s)Restored the previous value of the secret shop/key.*/shop/render: Restored.*/shop/web: Restored", "apply", "--rollback", with("bad"))
+	has("good2")
+
+	for range 2 { // The second command finds the value stored, and must still run the step.
+		p.fails("(?s)the release of /shop/render failed.*troupe secret rollback shop/key", "apply", with("broken"))
+	}
+	p.succeeds("the release step /shop/render doesn't run now", "secret", "rollback", "shop/key")
+}
+
+// A service never silently gets other files than its folder has.
+func TestComposeFolderWithOlderVolume(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	folder := filepath.Join(p.folder, "conf")
+	file := p.with(`services: {web: {BASE, command: sleep 999, volumes: ["./conf:/cfg:ro"], healthcheck: {test: [CMD, "true"], interval: 1s}}}`)
+	p.succeeds("", "apply", file)
+	if err := os.MkdirAll(filepath.Join(folder, "sites", "empty"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	write(t, filepath.Join(folder, "site.conf"), "first")
+	p.succeeds("", "apply", file)
+	p.succeeds("(?m)^empty$", "exec", "shop/web", "--", "ls", "/cfg/sites")
+
+	write(t, filepath.Join(folder, "logo"), "\xff")
+	p.fails(`older files in the volume /shop/conf.*copy: tar -cf - -C \S+ \S+ \| troupe volume restore /shop/conf -`, "apply", file)
+	archive := filepath.Join(t.TempDir(), "conf.tar")
+	if output, err := exec.Command("tar", "-cf", archive, "-C", folder, ".").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, output)
+	}
+	p.succeeds("", "volume", "restore", "/shop/conf", archive)
+	p.succeeds("", "apply", file)
+	p.succeeds("^first$", "exec", "shop/web", "--", "cat", "/cfg/site.conf")
+
+	write(t, filepath.Join(folder, "site.conf"), "second")
+	p.succeeds("warning: ./conf has changed since.*troupe app stop --group /shop", "plan", file)
+}
+
+// Commands treat stopped services, those without replicas and those of inactive profiles as Compose does.
+func TestComposeStoppedServices(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	with := func(web, spare int, profiles string) string {
+		const check = `healthcheck: {test: [CMD, "true"], interval: 1s}, command: sleep 999`
+		return p.with(`services: {db: {BASE, %s}, web: {BASE, %[1]s, scale: %d, depends_on: [db]}, spare: {BASE, %[1]s, scale: %[3]d},
+  debug: {BASE, %[1]s, profiles: [%[4]s]}}`, check, web, spare, profiles)
+	}
+	p.succeeds("", "apply", with(1, 1, ""))
+	p.succeeds("", "apply", "--prune", with(1, 0, "debug"))
+	p.succeeds("", "app", "stop", "--group", "shop")
+	p.fails("depends on stopped services.*troupe app start /shop/db", "apply", with(2, 0, "debug"))
+	p.succeeds("", "app", "restart", "--group", "shop")
+	p.succeeds("(?s)/shop/db +1/1.*/shop/debug +1/1.*/shop/spare +0/0.*/shop/web +1/1", "app", "list")
 }

@@ -14,7 +14,7 @@ import (
 // and its value is validated, or if no definition can set it.
 var unreserved = strings.Fields(`
 	TROUPE_DOMAIN TROUPE_CERTIFICATE TROUPE_MIN_RUNNING_TIME TROUPE_COMPOSE TROUPE_ANONYMOUS_VOLUMES GPU_SCHEDULING_BEHAVIOR
-	TROUPE_PULL_POLICY TROUPE_RESTART TROUPE_START_AFTER
+	TROUPE_PULL_POLICY TROUPE_RESTART TROUPE_START_AFTER TROUPE_ROTATED_AT
 	aliases groups addresses dns internal network-scope
 	marathon_framework_id marathon_task_id MESOS_TASK_ID json.info info
 	files MesosContainerizer.NetworkSettings.IPAddress Docker.NetworkSettings.IPAddress`)

@@ -200,6 +200,10 @@ func (p planner) applyServices(out io.Writer, changes, stored []change, contextO
 			fmt.Fprintln(out, c.title()+": "+state)
 		}
 	}
+	for i, c := range changes { // A rollback of a secret must reach all its users.
+		names, _ := replacedSecrets([]change{c}, stored)
+		changes[i].secrets = slices.Concat(c.secrets, names)
+	}
 	groups := connect(changes)
 	var waiting errgroup.Group
 	waiting.SetLimit(awaited)
@@ -223,8 +227,15 @@ func (p planner) applyServices(out io.Writer, changes, stored []change, contextO
 			finish(connected, begun, err)
 			continue
 		}
+		if names, users := replacedSecrets(connected, stored); len(names) > 0 {
+			begun.IncludeSecrets(users, func(ctx context.Context) (string, error) { return p.restoreSecrets(ctx, names) })
+		}
 		waiting.Go(func() error {
-			finish(connected, begun, p.marathon.Await(ctx, begun, len(groups)-1))
+			err := p.marathon.Await(ctx, begun, len(groups)-1)
+			if err != nil && !begun.HasRestoredSecrets() {
+				err = p.withSecretAdvice(ctx, err, connected)
+			}
+			finish(connected, begun, err)
 			return nil
 		})
 	}
@@ -240,7 +251,8 @@ func toApply(changes []change) []apps.Definition {
 	return all
 }
 
-// connect groups changes of apps that depend on each other, or share a volume or the new image of a Compose project, directly or through others.
+// connect groups changes of apps that depend on each other, or share a volume, a new secret or the new image of a Compose project,
+// directly or through others.
 func connect(changes []change) [][]change {
 	leader := make([]int, len(changes)) // index of another change in the same group, or of itself
 	for i := range leader {
@@ -274,7 +286,7 @@ func connect(changes []change) [][]change {
 	// Marathon chooses the host of a new volume for all apps that it knows, and lets an app wait for one that leaves a volume.
 	users := map[string]int{}
 	for i, c := range changes {
-		names := slices.Clone(c.left)
+		names := slices.Concat(c.left, c.secrets)
 		if c.definition.fromCompose { // If a release step fails, none of them gets the image.
 			names = append(names, c.newImages...)
 		}

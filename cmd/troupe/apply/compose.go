@@ -25,7 +25,7 @@ import (
 //	composeservice.go      converts a service, with composenetwork.go, composeneighbors.go, composestorage.go,
 //	                       composeanonymous.go, composehostpaths.go and composegpus.go
 //	composecluster.go      adapts the apps to a cluster, with composeconfined.go
-//	composedata.go         plans the secrets and volumes that they need
+//	composedata.go         plans the secrets and volumes that they need, with composesecrets.go and composefolders.go
 type compose struct {
 	documents  []source
 	folder     string // of the first file
@@ -58,6 +58,10 @@ type compose struct {
 	// renamedHosts are the IDs of the existing apps that get another host name with an anchor.
 	renamedHosts []string
 
+	folderUses map[string]folderUse // by the full names of their volumes
+	// newSecrets are the secrets for whose values the apps are updated, by ID.
+	newSecrets map[string][]string
+
 	apps []definition
 	// values are the secrets to store, by name. folders fill new volumes, and external volumes must exist; both by the full
 	// names of the volumes.
@@ -84,7 +88,7 @@ func isCompose(document source) bool {
 // read converts the documents. Without a group, it is that of the project: the name in the file, or that of its folder.
 func (c *compose) read(ctx context.Context, environ []string) error {
 	c.values, c.folders, c.external = map[string][]byte{}, map[string]string{}, map[string]string{}
-	c.anchors = map[string]*anchor{}
+	c.anchors, c.folderUses = map[string]*anchor{}, map[string]folderUse{}
 	if !slices.ContainsFunc(c.documents, isCompose) {
 		return c.documents[0].errorf(c.documents[0].node, "no services; expected a Compose file")
 	}
@@ -152,6 +156,11 @@ func (c *compose) idOf(service string) string {
 		name += "-service"
 	}
 	return appid.Under(c.group, name)
+}
+
+// isInactive reports whether an app is a service of the project whose profiles are not active. c can be nil.
+func (c *compose) isInactive(id string) bool {
+	return c != nil && slices.ContainsFunc(sortedKeys(c.project.DisabledServices), func(name string) bool { return c.idOf(name) == id })
 }
 
 func sortedKeys[M ~map[string]V, V any](of M) []string { return slices.Sorted(maps.Keys(of)) }

@@ -178,3 +178,18 @@ func TestSocketInFolder(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 }
+
+func TestEnvFilesVariable(t *testing.T) {
+	c := &compose{folder: t.TempDir()}
+	for name, content := range map[string]string{".env": "TAG=usual", "prod.env": "TAG=prod"} {
+		if err := os.WriteFile(filepath.Join(c.folder, name), []byte(content), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if found, err := c.environment([]string{"COMPOSE_ENV_FILES=" + filepath.Join(c.folder, "prod.env")}); err != nil || found["TAG"] != "prod" {
+		t.Errorf("got %v, %v", found, err)
+	}
+	if _, err := c.environment([]string{"COMPOSE_ENV_FILES=" + filepath.Join(c.folder, "missing.env")}); err == nil {
+		t.Error("a missing file is accepted")
+	}
+}

@@ -15,7 +15,6 @@ import (
 	"slices"
 	"strconv"
 	"syscall"
-	"time"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
@@ -57,7 +56,7 @@ func (p planner) planSecrets(ctx context.Context) (changes []change, err error) 
 		if err != nil {
 			return nil, fmt.Errorf("secret %s: %w", name, err)
 		}
-		c := change{Kind: storedSecret, ID: name, Action: modify, Note: "changed"}
+		c := change{Kind: storedSecret, ID: name, Action: modify, Note: "changed", newValue: !info.Unchanged}
 		switch {
 		case info.Unchanged && len(outdatedApps(info)) == 0:
 			continue
@@ -82,7 +81,7 @@ func outdatedApps(info *local.SecretInfo) (ids []string) {
 }
 
 func (p planner) planVolumes(ctx context.Context) (changes []change, err error) {
-	if len(p.project.folders)+len(p.project.external)+len(p.project.anchors) == 0 {
+	if len(p.project.folderUses)+len(p.project.external)+len(p.project.anchors) == 0 {
 		return nil, nil
 	}
 	existing, err := apps.VolumesOf(ctx, p.marathon.Service)
@@ -102,9 +101,13 @@ func (p planner) planVolumes(ctx context.Context) (changes []change, err error) 
 			changes = append(changes, change{Kind: filledVolume, ID: name, Action: create, Note: "keeps the users of " + a.path + " on " + a.host})
 		}
 	}
+	for _, volume := range existing {
+		if _, isOfFolder := p.project.folderUses[volume.ID]; isOfFolder {
+			err = errors.Join(err, p.project.checkFolder(volume))
+		}
+	}
 	for _, name := range sortedKeys(p.project.folders) {
-		if at := slices.IndexFunc(existing, func(v apps.Volume) bool { return v.ID == name }); at >= 0 {
-			p.project.warnOfEdits(existing[at])
+		if exists(name) {
 			continue
 		}
 		folder := p.project.relative(p.project.folders[name])
@@ -136,30 +139,6 @@ func formerVolume(existing []apps.Volume, name string) string {
 	return last.ID
 }
 
-// warnOfEdits names the files that have changed since a volume was filled from them, if they could be configuration files.
-func (c *compose) warnOfEdits(volume apps.Volume) {
-	root := c.folders[volume.ID]
-	filled, err := time.Parse(time.RFC3339, volume.CreatedAt)
-	if err != nil || c.checkFiles(root) != nil {
-		return
-	}
-	filepath.WalkDir(root+trailingSlash(root), func(path string, _ fs.DirEntry, _ error) error {
-		if info, err := os.Stat(path); err == nil && !info.IsDir() && info.ModTime().After(filled) {
-			c.warnings = append(c.warnings, fmt.Sprintf("%s was edited after the volume %s was filled from it, so the change is not deployed; "+
-				"if the service only reads %s, add :ro to its mount", c.relative(path), volume.ID, c.relative(root)))
-		}
-		return nil
-	})
-}
-
-// trailingSlash returns the suffix with which WalkDir follows a link to a folder.
-func trailingSlash(path string) string {
-	if isFolder(path) {
-		return string(filepath.Separator)
-	}
-	return ""
-}
-
 // checkReadable returns an error unless a file, or everything in a folder, can be copied.
 func checkReadable(root string) error {
 	root, err := filepath.EvalSymlinks(root)
@@ -189,10 +168,8 @@ func (p planner) applyData(ctx context.Context, out io.Writer, changes []change)
 		var err error
 		if c.Kind == filledVolume {
 			err = p.fillVolume(ctx, c.ID)
-		} else if leader, unknown := p.leader(ctx); unknown != nil {
-			err = unknown
 		} else {
-			_, err = secret.Set(ctx, leader, c.ID, p.project.values[c.ID])
+			err = p.storeSecret(ctx, c.ID)
 		}
 		if err := p.report(out, c, err); err != nil {
 			return err
@@ -259,7 +236,8 @@ func copyFile(to io.Writer, path string) error {
 	return err
 }
 
-// restartOutdated restarts the apps that apply hasn't replaced since it stored their secrets.
+// restartOutdated restarts the apps that still have earlier values of the stored secrets, except for the services that apply
+// updates for them.
 func (p planner) restartOutdated(ctx context.Context, out io.Writer, stored []change) error {
 	for _, c := range stored {
 		leader, err := p.leader(ctx)
@@ -272,7 +250,9 @@ func (p planner) restartOutdated(ctx context.Context, out io.Writer, stored []ch
 		}
 		var outdated []apps.Definition
 		for _, id := range outdatedApps(info) {
-			outdated = append(outdated, apps.Definition{ID: id})
+			if p.project.newSecrets[id] == nil {
+				outdated = append(outdated, apps.Definition{ID: id})
+			}
 		}
 		err = apps.Restart(ctx, p.marathon, out, outdated, func(one apps.Definition) { fmt.Fprintln(out, "app "+cli.Printable(one.ID)+": restarted") })
 		if cli.StatusOf(cli.ForScripts(err)) == cli.StatusNotRunning {

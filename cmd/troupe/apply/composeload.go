@@ -156,16 +156,20 @@ func (c *compose) removeUnknown(from source, node *yaml.Node, path, prefix strin
 	}
 }
 
-// environment returns the variables for interpolation: those in .env or the files of --env-file and, with precedence, those of
-// the command.
+// environment returns the variables for interpolation: those in .env or the files of --env-file or COMPOSE_ENV_FILES and,
+// with precedence, those of the command.
 func (c *compose) environment(environ []string) (types.Mapping, error) {
 	own, inFiles, paths := types.NewMapping(environ), types.Mapping{}, c.envFiles
-	if usual := filepath.Join(c.folder, ".env"); len(paths) == 0 && !isFolder(usual) { // Python's virtual environments have this name, too.
+	if len(paths) == 0 {
+		paths = cli.SplitList(own["COMPOSE_ENV_FILES"])
+	}
+	isNamed := len(paths) > 0
+	if usual := filepath.Join(c.folder, ".env"); !isNamed && !isFolder(usual) { // Python's virtual environments have this name, too.
 		paths = []string{usual}
 	}
 	for _, path := range paths {
 		content, err := cli.ReadInput(path, os.Stdin)
-		if errors.Is(err, fs.ErrNotExist) && len(c.envFiles) == 0 {
+		if errors.Is(err, fs.ErrNotExist) && !isNamed {
 			break
 		}
 		if err == nil {

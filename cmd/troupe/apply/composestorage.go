@@ -16,7 +16,6 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/namedvolume"
-	"github.com/troupe-project/troupe/messages/text"
 )
 
 // This file converts the volumes, configuration files and secrets of a service. Paths of the project don't exist on the
@@ -141,7 +140,7 @@ func (s *composeService) mountVolume(key string, volume types.ServiceVolumeConfi
 			s.mountHostPath(key, volume)
 			return
 		}
-		s.fill(key, name, driver["device"])
+		s.fill(key, name, driver["device"], volume)
 	default:
 		s.mountFileSystem(key, volume, driver, options)
 		return
@@ -235,8 +234,9 @@ func (s *composeService) mountNamed(at types.ServiceVolumeConfig, name, subpath 
 }
 
 // fill notes the folder whose files a new volume gets, or its only file. A folder that can't be read may have files.
-func (s *composeService) fill(key, name, folder string) {
+func (s *composeService) fill(key, name, folder string, at types.ServiceVolumeConfig) {
 	name = appid.Under(s.group, name)
+	s.useFolder(name, folder, at.Target, at.ReadOnly)
 	entries, err := os.ReadDir(folder) // It fails for a file.
 	if len(entries) == 0 && (err == nil || errors.Is(err, fs.ErrNotExist)) {
 		s.remark(key, "%s becomes the volume %s", s.relative(folder), name)
@@ -247,12 +247,7 @@ func (s *composeService) fill(key, name, folder string) {
 		s.remark(key, "%s becomes the volume %s, which is filled from it once; later changes of it have no effect", s.relative(folder), name)
 		return
 	}
-	directory, member := folder, "."
-	if exists(folder) && !isFolder(folder) {
-		directory, member = filepath.Dir(folder), "./"+filepath.Base(folder)
-	}
-	s.remark(key, "%s becomes the volume %s; before the first apply, fill it with: tar -cf - -C %s %s | troupe volume restore %[2]s -",
-		s.relative(folder), name, text.Quote(directory), text.Quote(member))
+	s.remark(key, "%s becomes the volume %s; before the first apply, fill it with: %s | troupe volume restore %[2]s -", s.relative(folder), name, packCommand(folder))
 }
 
 // relative returns a path as the files of Troupe and Compose write it.
@@ -276,17 +271,32 @@ func (s *composeService) mountProjectPath(key string, volume types.ServiceVolume
 		if isFile {
 			subpath = info.Name()
 		}
-		s.fill(key, s.volumeNames[source], source.path)
+		s.fill(key, s.volumeNames[source], source.path, volume)
 		s.mountNamed(volume, s.volumeNames[source], subpath, false)
 		return
 	}
 	switch {
 	case !isFile:
 		s.parameter("tmpfs", volume.Target+":mode=755,size=64k") // It hides the files of the image, like a mounted folder.
+		for _, empty := range emptyFolders(volume.Source) {
+			if target := path.Join(volume.Target, empty); !s.isCovered(target, volume.Target) {
+				s.parameter("tmpfs", target+":mode=755,size=64k")
+			}
+		}
 	case !volume.ReadOnly:
 		s.remark(key, "%s is mounted read-only, as a configuration file", s.relative(volume.Source))
 	}
 	s.mountFile(key, volume.Source, volume.Target, nil)
+}
+
+// isCovered reports whether a path in a mounted folder belongs to another volume or tmpfs of the service.
+func (s *composeService) isCovered(target, folder string) bool {
+	covers := func(other string) bool {
+		other = path.Join("/", other)
+		return len(other) > len(folder) && strings.HasPrefix(target+"/", other+"/")
+	}
+	return slices.ContainsFunc(s.Volumes, func(volume types.ServiceVolumeConfig) bool { return covers(volume.Target) }) ||
+		slices.ContainsFunc(s.Tmpfs, func(tmpfs string) bool { return covers(strings.Split(tmpfs, ":")[0]) })
 }
 
 // mountFile adds a configuration file, or all files in a folder.
@@ -339,6 +349,11 @@ func (s *composeService) readSecret(key, source string) (name string) {
 		return path.Join(s.group, strings.ToLower(cmp.Or(secret.Name, source)))[1:]
 	}
 	name = path.Join(s.group, strings.ToLower(source))[1:]
+	for _, other := range sortedKeys(s.project.Secrets) {
+		if other < source && strings.EqualFold(other, source) {
+			s.invalid(key, "the secrets %s and %s would both become %s; rename one", other, source, name)
+		}
+	}
 	value, isSet := s.project.Environment[secret.Environment]
 	switch {
 	case secret.File != "":

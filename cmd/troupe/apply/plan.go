@@ -54,6 +54,11 @@ type change struct {
 	// empty are the volumes that this app gets without data.
 	empty []string
 
+	// secrets are those whose values this app may not have accepted yet.
+	secrets []string
+	// newValue means that a secret gets another value.
+	newValue bool
+
 	// unfinished means that an earlier change to this definition is incomplete. apply waits for it.
 	unfinished bool
 	// unchecked means that the registry couldn't be asked for a new image, and the change launches no task that would pull it.
@@ -106,11 +111,11 @@ func (p planner) plan(ctx context.Context, found definitions, prune bool) ([]cha
 		}
 	}
 	if prune {
-		p.predecessors = found.predecessors(existing)
+		p.predecessors = slices.DeleteFunc(found.predecessors(existing), p.project.isInactive)
 	}
 	groups := func(_ context.Context, all []definition) ([]change, error) { return planGroups(existing, all), nil }
 	all, err := p.planData(ctx)
-	wrong := []error{err}
+	wrong := []error{err, p.labelSecretUsers(ctx, existing, of(app), all)}
 	for _, part := range []struct {
 		plan  func(context.Context, []definition) ([]change, error)
 		kinds []string
@@ -240,7 +245,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 	if len(wrong) > 0 {
 		return nil, errors.Join(wrong...)
 	}
-	if err := checkReleases(services, planned); err != nil {
+	if err := checkStopped(services, planned); err != nil {
 		return nil, err
 	}
 	var changes []change
@@ -282,6 +287,13 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 				c.Restarts = service.Replaced
 			} else if !slices.ContainsFunc(c.Fields, func(d cli.Difference) bool { return !isScaling(d.Path) }) {
 				c.Action = scale
+			}
+		}
+		if p.project != nil {
+			if c.secrets = p.project.newSecrets[one.id]; c.secrets != nil {
+				c.Note = strings.TrimSuffix("gets the new value of the secret "+strings.Join(c.secrets, " and ")+"; "+c.Note, "; ")
+			} else if service.Unfinished {
+				c.secrets = one.secretNames()
 			}
 		}
 		notes := slices.Concat([]string{c.Note, describeImages(service.NewImages), imageNotes[i]}, apps.Gates(service, one.id),
@@ -416,7 +428,7 @@ func (p planner) unlisted(ctx context.Context, found definitions, existing apps.
 	}
 	var changes []change
 	add := func(kind, id string) {
-		if !listed[kind+id] {
+		if !listed[kind+id] && !(kind == app && p.project.isInactive(id)) {
 			listed[kind+id] = true
 			c := change{Kind: kind, ID: id, Action: action, Note: note, first: kind == app && slices.Contains(p.predecessors, id)}
 			if c.first {

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 	"github.com/troupe-project/troupe/messages/chronos"
+	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
@@ -25,15 +26,9 @@ func (p planner) checkSecrets(ctx context.Context, all []definition, provided ma
 	if p.withoutCluster || !slices.ContainsFunc(all, usesSecrets) {
 		return nil
 	}
-	leader, err := p.marathon.Cluster.Leader(ctx)
-	if leader == nil || err != nil {
-		return nil // The user has named only Marathon or Chronos.
-	}
-	list, err := secret.List(ctx, *leader)
-	if status := cli.StatusOf(cli.ForScripts(err)); status == cli.StatusNotFound || status == cli.StatusRefused {
-		return nil // The masters store no secrets, or the user has only credentials for Marathon or Chronos.
-	} else if err != nil {
-		return fmt.Errorf("list secrets: %w", err)
+	list, err := p.listSecrets(ctx)
+	if list == nil {
+		return err
 	}
 	stored := map[string]bool{}
 	for _, one := range list.Secrets {
@@ -60,12 +55,24 @@ func (p planner) checkSecrets(ctx context.Context, all []definition, provided ma
 	return errors.Join(wrong...)
 }
 
+// listSecrets returns nil if the secrets of the cluster are unknown.
+func (p planner) listSecrets(ctx context.Context) (*local.SecretList, error) {
+	leader, err := p.marathon.Cluster.Leader(ctx)
+	if leader == nil || err != nil {
+		return nil, nil // The user has named only Marathon or Chronos.
+	}
+	list, err := secret.List(ctx, *leader)
+	if status := cli.StatusOf(cli.ForScripts(err)); status == cli.StatusNotFound || status == cli.StatusRefused {
+		return nil, nil // The masters store no secrets, or the user has only credentials for Marathon or Chronos.
+	} else if err != nil {
+		return nil, fmt.Errorf("list secrets: %w", err)
+	}
+	return list, nil
+}
+
 // usesAny reports whether a definition refers to one of the changed secrets.
 func (d definition) usesAny(changed []change) bool {
-	_, uses := d.secretUses()
-	return slices.ContainsFunc(uses, func(use chronos.SecretUse) bool {
-		return slices.ContainsFunc(changed, func(c change) bool { return secrets.Name(c.ID) == secrets.Name(use.Source) })
-	})
+	return slices.ContainsFunc(changed, func(c change) bool { return slices.Contains(d.secretNames(), secrets.Name(c.ID)) })
 }
 
 // secretUses returns the group of a definition and its references to secrets. It skips invalid ones, which Marathon and

@@ -8,9 +8,9 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 )
 
-// checkReleases refuses to run a release step of a Compose project while a service that it depends on is stopped. Marathon
-// would run it at once, because an app with 0 instances is ready.
-func checkReleases(services []definition, planned []apps.PlannedService) error {
+// checkStopped refuses to run a release step or start a service of a Compose project while a service that it depends on is stopped.
+// Marathon would run it at once, because an app with 0 instances is ready.
+func checkStopped(services []definition, planned []apps.PlannedService) error {
 	position := map[string]int{}
 	for i, one := range services {
 		if one.fromCompose {
@@ -40,6 +40,11 @@ func checkReleases(services []definition, planned []apps.PlannedService) error {
 	for _, service := range planned {
 		for _, release := range service.Releases() {
 			visit(release, release)
+		}
+	}
+	for i, service := range planned {
+		if (service.Before == nil || apps.IsStopped(service.Before)) && instancesOf(service.After) > 0 {
+			visit(services[i].id, services[i].id)
 		}
 	}
 	if stopped == nil {

@@ -326,10 +326,13 @@ type appFields struct {
 	HealthChecks                          []struct{ Protocol string }
 	Deployments                           []struct{ ID string }
 	Version                               string
-	VersionInfo                           struct{ LastConfigChangeAt string }
-	Names                                 shownNames   // on request
-	Domains                               shownDomains // on request
-	Container                             struct {
+	VersionInfo                           struct {
+		LastConfigChangeAt string
+		AppliedInstances   *int
+	}
+	Names     shownNames   // on request
+	Domains   shownDomains // on request
+	Container struct {
 		Volumes []struct{ Persistent *struct{} }
 	}
 	Labels          map[string]string

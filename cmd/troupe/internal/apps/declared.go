@@ -153,6 +153,7 @@ func isShownOnly(name string, _ any) bool { return IsStatus(name) }
 type Change struct {
 	begun    begunDeployment
 	rollouts []*rollout
+	secrets  changedSecrets
 }
 
 // Begin changes apps and pods in one deployment. force and writers have the same meaning as for Plan.
@@ -215,7 +216,9 @@ func (d Declared) Await(ctx context.Context, change *Change, others int) error {
 		r.others = others
 	}
 	r, err := awaitRollouts(ctx, change.rollouts)
-	if failed, is := errors.AsType[*rolloutFailure](err); is && failed.abort != nil {
+	if failed, is := errors.AsType[*rolloutFailure](err); is && *d.rollback && change.secrets.restore != nil && (failed.abort != nil || !failed.over) {
+		return cli.NotRunning(change.undoWithSecrets(ctx, r, failed))
+	} else if is && failed.abort != nil {
 		return cli.NotRunning(change.concludeAbort(ctx, r, failed))
 	} else if is && failed.over {
 		return cli.NotRunning(r.conclude(ctx, failed))

@@ -109,12 +109,7 @@ func (r *rollout) awaitRestart(ctx context.Context) error {
 	if !isFailure {
 		return err
 	}
-	explanation := r.id + ": " + failed.reason
-	if failure := failed.app.LastTaskFailure; failure.TaskID != "" && failure.Version == failed.app.Version {
-		for _, line := range r.lastOutput(ctx, failure.TaskID) {
-			explanation += "\n  > " + cli.Printable(line)
-		}
-	}
+	explanation := r.explain(ctx, failed)
 	if serving := len(failed.app.running(r.begun.Version, false)); serving > 0 {
 		explanation += fmt.Sprintf("\nOld instances that still serve: %d of %d.", serving, r.before.TasksRunning)
 	}

@@ -335,15 +335,10 @@ func (r *rollout) conclude(ctx context.Context, failed *rolloutFailure) error {
 	if failed.abort != nil {
 		return r.explainAbort(ctx, failed)
 	}
-	explanation := r.id + ": " + failed.reason
 	if failed.over {
-		return errors.New(explanation)
+		return errors.New(r.id + ": " + failed.reason)
 	}
-	if failure := failed.app.LastTaskFailure; failure.TaskID != "" && failure.Version == failed.app.Version {
-		for _, line := range r.lastOutput(ctx, failure.TaskID) {
-			explanation += "\n  > " + cli.Printable(line)
-		}
-	}
+	explanation := r.explain(ctx, failed)
 	if r.pod { // Marathon can't roll back pods.
 		return errors.New(explanation + "\nFix the pod, or restore its previous file, and run the command again.")
 	}
@@ -375,6 +370,17 @@ func (r *rollout) conclude(ctx context.Context, failed *rolloutFailure) error {
 	return fmt.Errorf("%s Fix it and update again, or go back: troupe app rollback %s", explanation, r.id)
 }
 
+// explain returns the reason of a failure, with the last output of the task.
+func (r *rollout) explain(ctx context.Context, failed *rolloutFailure) string {
+	explanation := r.id + ": " + failed.reason
+	if failure := failed.app.LastTaskFailure; failure.TaskID != "" && failure.Version == failed.app.Version {
+		for _, line := range r.lastOutput(ctx, failure.TaskID) {
+			explanation += "\n  > " + cli.Printable(line)
+		}
+	}
+	return explanation
+}
+
 // canRollBack reports whether an earlier version of the app has run.
 func (r *rollout) canRollBack(ctx context.Context) bool {
 	found, err := r.versions(ctx, r.id)
@@ -393,12 +399,20 @@ func (r *rollout) restore(ctx context.Context) (string, error) {
 	} else if version == "" {
 		return "", errors.New("no earlier version worked")
 	}
+	return r.restoreVersion(ctx, version, false)
+}
+
+// restoreVersion returns to a version, and waits for its instances. With retry, the failures of existing tasks don't count.
+func (r *rollout) restoreVersion(ctx context.Context, version string, retry bool) (result string, err error) {
 	back := &rollout{rollouts: r.rollouts, out: r.out, id: r.id, seen: map[string]time.Time{}}
 	if back.before, err = r.rolloutOf(ctx, r.id); err != nil {
 		return "", err
 	}
 	if back.begun, err = r.withForce().begin(ctx, "PUT", builtin.AppPath(r.id, ""), map[string]any{"version": version}); err != nil {
 		return "", err
+	}
+	if retry {
+		back.retryNow(ctx)
 	}
 	if err := back.await(ctx); err != nil {
 		return "", fmt.Errorf("version %s was restored, but: %w", version, err)

@@ -20,6 +20,8 @@ type Definition struct {
 	Fields map[string]any
 	// VersionInfo is the version with which the definition was compared before it is applied.
 	VersionInfo map[string]any
+	// ConfiguredAt is the version of the last change of an existing one that replaces tasks.
+	ConfiguredAt string
 
 	// applied is the number of instances in the file that was applied last; nil if there was none.
 	applied any
@@ -48,6 +50,7 @@ func newService(definition map[string]any, pod bool) *Definition {
 	s.ID, _ = definition["id"].(string)
 	info, _ := definition["versionInfo"].(map[string]any)
 	s.applied = info["appliedInstances"]
+	s.ConfiguredAt, _ = info["lastConfigChangeAt"].(string)
 	for _, name := range shownOnly {
 		delete(definition, name)
 	}

@@ -94,19 +94,47 @@ func newAppRestartCommand() *cobra.Command {
 				if found, err := way.versions(command.Context(), app.ID); err == nil && found.isReleaseStep() {
 					return errReleaseStep(app.ID)
 				}
+				if app.isStoppedService() {
+					return way.startApp(command, app)
+				}
+				noteStopped(command, app)
 			}
 			return restart(id)
 		}
 		members, err := way.members(command.Context(), id, true)
+		stopped := slices.DeleteFunc(slices.Clone(members), func(app shownApp) bool { return !app.isStoppedService() })
+		if slices.ContainsFunc(stopped, func(app shownApp) bool { return !app.hasNoReplicas() }) {
+			err = way.start(command, stopped, "")
+		}
 		for _, app := range dependenciesFirst(members) {
 			if err == nil && app.Instances > 0 {
 				err = restart(app.ID)
+			} else if err == nil && !app.isStoppedService() {
+				noteStopped(command, app)
 			}
 		}
 		return err
 	})
 	command.Flags().BoolVar(&pull, "pull", false, "ask the registry for the tag of the image, and restart only if the image has changed")
 	return command
+}
+
+// isStoppedService reports whether an app is a service of Compose without instances, or a release step. A restart starts such
+// services, as in Compose.
+func (a shownApp) isStoppedService() bool {
+	return a.Labels[ComposeLabel] != "" && a.Instances == 0 && !a.computed()
+}
+
+// hasNoReplicas reports whether the Compose file of a service has asked for 0 instances.
+func (a shownApp) hasNoReplicas() bool {
+	return a.Labels[ComposeLabel] != "" && a.VersionInfo.AppliedInstances != nil && *a.VersionInfo.AppliedInstances == 0
+}
+
+// noteStopped prints a note if a restart has no effect on an app, because it is stopped.
+func noteStopped(command *cobra.Command, app shownApp) {
+	if app.Instances == 0 && !app.computed() {
+		fmt.Fprintf(command.ErrOrStderr(), "note: %s has no instances to restart; to start it: troupe app start %[1]s\n", cli.Printable(app.ID))
+	}
 }
 
 // confirmRestart calls confirmEffects for an app, or for the apps of a group that have instances.
@@ -199,16 +227,21 @@ func newAppStartCommand() *cobra.Command {
 		if isGroup {
 			return way.start(command, members, "")
 		}
-		needed, err := way.stoppedDependencies(command.Context(), members[0])
-		if err != nil {
-			return err
-		}
-		return way.start(command, append(needed, members[0]), members[0].ID)
+		return way.startApp(command, members[0])
 	})
 }
 
+// startApp starts an app and the stopped ones that it depends on.
+func (p marathonAddress) startApp(command *cobra.Command, app shownApp) error {
+	needed, err := p.stoppedDependencies(command.Context(), app)
+	if err != nil {
+		return err
+	}
+	return p.start(command, append(needed, app), app.ID)
+}
+
 // start scales the stopped apps in one deployment, which follows their dependencies, and then restarts the finished ones.
-// It skips apps that never had instances, except for the required one.
+// It skips apps that never had instances or have none in their Compose file, except for the required one.
 func (p marathonAddress) start(command *cobra.Command, members []shownApp, required string) error {
 	ctx := command.Context()
 	var changes, steps []map[string]any
@@ -220,7 +253,7 @@ func (p marathonAddress) start(command *cobra.Command, members []shownApp, requi
 		if err != nil {
 			return err
 		}
-		if instances := found.lastInstances(); instances > 0 {
+		if instances := found.lastInstances(); instances > 0 && (app.ID == required || !app.hasNoReplicas()) {
 			changes = append(changes, map[string]any{"id": app.ID, "instances": instances})
 		} else if app.ID == required && found.isReleaseStep() {
 			return errReleaseStep(app.ID)

@@ -41,6 +41,11 @@ func Compare(ctx context.Context, leader cli.Endpoint, name string, value []byte
 	return change(ctx, leader, http.MethodPut, name, "?dry_run=true", value)
 }
 
+// Rollback restores the previous value, without restarting anything. In the result, Unchanged means that it was already restored.
+func Rollback(ctx context.Context, leader cli.Endpoint, name string) (*local.SecretInfo, error) {
+	return change(ctx, leader, http.MethodPost, name, "?rollback=true", nil)
+}
+
 func change(ctx context.Context, leader cli.Endpoint, method, name, query string, value []byte) (*local.SecretInfo, error) {
 	if err := secrets.CheckName(name); err != nil {
 		return nil, err

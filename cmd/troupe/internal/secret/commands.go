@@ -95,7 +95,7 @@ doesn't change the value again.`,
 		Args: oneName,
 	}
 	defineRotation(command, flags.On(command.Flags()), func(command *cobra.Command, leader cli.Endpoint, name string) (*local.SecretInfo, string, error) {
-		info, err := change(command.Context(), leader, http.MethodPost, name, "?rollback=true", nil)
+		info, err := Rollback(command.Context(), leader, name)
 		if info.GetUnchanged() {
 			return info, "already rolled back", err
 		}

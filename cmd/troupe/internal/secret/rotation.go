@@ -122,6 +122,11 @@ func (s *services) restart(command *cobra.Command, secret *local.SecretInfo) err
 	if len(definitions) == 0 && len(outdated) > 0 {
 		return cli.Refused(fmt.Errorf("the value is stored, but Marathon wasn't found, so %s not restarted\n%s", describe(outdated), again))
 	}
+	for _, one := range definitions {
+		if labels, _ := one.Fields["labels"].(map[string]any); labels[apps.ComposeLabel] != nil && apps.IsReleaseStep(one.Fields) && refersTo(one, secret.Name) {
+			fmt.Fprintf(command.ErrOrStderr(), "note: the release step %s doesn't run now; `troupe apply` of its Compose file runs it\n", cli.Printable(one.ID))
+		}
+	}
 	definitions = slices.DeleteFunc(definitions, func(one apps.Definition) bool {
 		isOutdated := slices.ContainsFunc(outdated, func(user *local.SecretUser) bool { return user.Id == one.ID })
 		return !refersTo(one, secret.Name) || !apps.HasInstances(one) || secret.Unchanged && !isOutdated

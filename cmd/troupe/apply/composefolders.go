@@ -1,0 +1,111 @@
+package apply
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/messages/text"
+)
+
+// This file compares the folders of a project with their existing volumes, so that no service silently gets other files.
+
+// folderUse describes how the services mount a file or folder that has a volume.
+type folderUse struct {
+	root    string
+	written bool
+	// switching is an app that has the files as configuration files in the cluster; empty if there is none.
+	switching string
+}
+
+// useFolder records that the service mounts a file or folder, or a part of it, from a volume.
+func (s *composeService) useFolder(volume, root, target string, readOnly bool) {
+	use, id := s.folderUses[volume], s.idOf(s.Name)
+	use.root, use.written = root, use.written || !readOnly
+	if stored, _ := s.storedMount(s.Name, target); stored == "" && slices.ContainsFunc(listAt(s.stored[id], "container", "volumes"), func(mount any) bool {
+		return field(mount, "content") != nil && strings.HasPrefix(fmt.Sprint(field(mount, "containerPath"))+"/", target+"/")
+	}) {
+		use.switching = id
+	}
+	s.folderUses[volume] = use
+}
+
+// checkFolder warns if an existing volume lacks changes of its folder. It returns an error if a service would lose files
+// by moving to such a volume.
+func (c *compose) checkFolder(volume apps.Volume) error {
+	use := c.folderUses[volume.ID]
+	filled, err := time.Parse(time.RFC3339, volume.CreatedAt)
+	if err != nil {
+		return nil
+	}
+	folder, hasFiles := c.relative(use.root), c.folders[volume.ID] != ""
+	edited, isChanged := changedSince(use.root, filled)
+	isOutdated := isChanged || hasFiles && !volume.Restored
+	refill := fmt.Sprintf("%s | troupe volume restore %s -", packCommand(use.root), volume.ID)
+	if !hasFiles {
+		refill = "troupe volume restore " + volume.ID + " --empty"
+	}
+	if len(volume.Apps) > 0 && use.switching == "" || len(volume.Apps) > 1 || len(volume.Apps) == 1 && volume.Apps[0] != use.switching {
+		refill = fmt.Sprintf("troupe app stop --group %s && %s && troupe app start --group %[1]s", c.group, refill)
+	}
+	switch {
+	case use.switching != "" && (isOutdated || !hasFiles && volume.Restored):
+		return cli.Refused(fmt.Errorf("%s can't have %s as configuration files any more, and would get the older files in the volume %s instead; "+
+			"first replace them, which keeps a copy: %s", use.switching, folder, volume.ID, refill))
+	case hasFiles && c.checkFiles(use.root) == nil && use.written:
+		for _, path := range edited {
+			c.warnings = append(c.warnings, fmt.Sprintf("%s was edited after the volume %s was filled from it, so the change is not deployed; "+
+				"if the service only reads %s, add :ro to its mount", c.relative(path), volume.ID, folder))
+		}
+	case !use.written && isOutdated && (hasFiles || volume.Restored):
+		c.warnings = append(c.warnings, fmt.Sprintf("%s has changed since the volume %s was created, so the services have other files; "+
+			"to deploy it, which keeps a copy of the volume: %s", folder, volume.ID, refill))
+	}
+	return nil
+}
+
+// changedSince returns the files below a path that were modified after a time. isChanged is also true if files were added,
+// renamed or removed.
+func changedSince(root string, since time.Time) (files []string, isChanged bool) {
+	if isFolder(root) { // WalkDir then follows a link.
+		root += string(filepath.Separator)
+	}
+	filepath.WalkDir(root, func(path string, _ fs.DirEntry, _ error) error {
+		if info, err := os.Stat(path); err == nil && info.ModTime().After(since) && time.Until(info.ModTime()) <= 0 { // A wrong date would count permanently.
+			if isChanged = true; !info.IsDir() {
+				files = append(files, path)
+			}
+		}
+		return nil
+	})
+	return files, isChanged
+}
+
+// packCommand returns the command that writes a folder, or one file, as the archive for a volume.
+func packCommand(path string) string {
+	directory, member := path, "."
+	if exists(path) && !isFolder(path) {
+		directory, member = filepath.Dir(path), "./"+filepath.Base(path)
+	}
+	return "tar -cf - -C " + text.Quote(directory) + " " + text.Quote(member)
+}
+
+// emptyFolders returns the folders below a folder that have no entries, relative to it.
+func emptyFolders(root string) (empty []string) {
+	files := os.DirFS(root)
+	fs.WalkDir(files, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.IsDir() && name != "." {
+			if entries, _ := fs.ReadDir(files, name); len(entries) == 0 {
+				empty = append(empty, name)
+			}
+		}
+		return nil
+	})
+	return empty
+}

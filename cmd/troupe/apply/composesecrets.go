@@ -1,0 +1,160 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/secrets"
+)
+
+// This file makes a changed secret a change of the services that use it. They get the time of the change in a label, so Marathon
+// deploys them like any other update: in the order of their dependencies, with release steps and finished services.
+
+// pendingTime is the value of the label until applyData has stored the secret.
+const pendingTime = "now"
+
+// labelSecretUsers sets the label of each service that lacks the value of a secret. The other services keep theirs. data contains
+// the planned changes of secrets.
+func (p planner) labelSecretUsers(ctx context.Context, existing apps.Existing, services []definition, data []change) error {
+	services = slices.DeleteFunc(slices.Clone(services), func(one definition) bool { return !one.fromCompose })
+	if p.withoutCluster || p.project == nil {
+		return nil
+	}
+	stored, err := p.storedSecrets(ctx, services)
+	if err != nil {
+		return err
+	}
+	p.project.newSecrets = map[string][]string{}
+	for _, one := range services {
+		at := slices.IndexFunc(existing.Services, func(other apps.Definition) bool { return other.ID == one.id })
+		labels, hasLabels := one.fields["labels"].(object)
+		if at < 0 || !hasLabels {
+			continue
+		}
+		before := existing.Services[at]
+		last, _ := field(before.Fields, "labels", apps.SecretsLabel).(string)
+		next := last
+		for _, name := range one.secretNames() {
+			switch info := stored[name]; {
+			case slices.ContainsFunc(data, func(c change) bool { return c.ID == name && c.newValue }):
+				next = pendingTime // It sorts after all times.
+			case info != nil && changeTime(info) > last && lacksValue(before, info):
+				next = max(next, changeTime(info))
+			default:
+				continue
+			}
+			p.project.newSecrets[one.id] = append(p.project.newSecrets[one.id], name)
+		}
+		if next != "" {
+			labels[apps.SecretsLabel] = next
+		}
+	}
+	return nil
+}
+
+// storedSecrets returns the secrets of the cluster by name, if the services use any.
+func (p planner) storedSecrets(ctx context.Context, services []definition) (map[string]*local.SecretInfo, error) {
+	if !slices.ContainsFunc(services, func(one definition) bool { return one.secretNames() != nil }) {
+		return nil, nil
+	}
+	list, err := p.listSecrets(ctx)
+	byName := map[string]*local.SecretInfo{}
+	for _, info := range list.GetSecrets() {
+		byName[info.Name] = info
+	}
+	return byName, err
+}
+
+// changeTime returns the time of a secret's last change in the format of Marathon's versions.
+func changeTime(info *local.SecretInfo) string {
+	return time.UnixMilli(int64(info.Changed * 1000)).UTC().Format(apps.VersionFormat)
+}
+
+// lacksValue reports whether the tasks of an app have started before the last change of a secret. Without tasks, its
+// configuration counts.
+func lacksValue(one apps.Definition, info *local.SecretInfo) bool {
+	for _, user := range info.Users {
+		if user.Kind == app && user.Id == one.ID {
+			return user.Outdated > 0
+		}
+	}
+	return one.ConfiguredAt < changeTime(info)
+}
+
+// storeSecret sets the value of a secret, and completes the labels of its users.
+func (p planner) storeSecret(ctx context.Context, name string) error {
+	leader, err := p.leader(ctx)
+	if err != nil {
+		return err
+	}
+	info, err := secret.Set(ctx, leader, name, p.project.values[name])
+	if err != nil {
+		return err
+	}
+	for _, one := range p.project.apps {
+		if slices.Contains(p.project.newSecrets[one.id], name) {
+			one.fields["labels"].(object)[apps.SecretsLabel] = changeTime(info)
+		}
+	}
+	return nil
+}
+
+// secretNames returns the secrets that a definition refers to.
+func (d definition) secretNames() (names []string) {
+	_, uses := d.secretUses()
+	for _, use := range uses {
+		names = append(names, secrets.Name(use.Source))
+	}
+	return names
+}
+
+// replacedSecrets returns the secrets of some services whose previous values this command has replaced, and their users.
+func replacedSecrets(services, stored []change) (names, users []string) {
+	for _, c := range services {
+		for _, one := range stored {
+			if one.newValue && one.Action == modify && slices.Contains(c.definition.secretNames(), one.ID) {
+				names, users = append(names, one.ID), append(users, c.ID)
+			}
+		}
+	}
+	return distinct(names), users
+}
+
+// restoreSecrets returns secrets to their previous values, and describes the result.
+func (p planner) restoreSecrets(ctx context.Context, names []string) (string, error) {
+	leader, err := p.leader(ctx)
+	if err != nil {
+		return "", err
+	}
+	for _, name := range names {
+		if _, failure := secret.Rollback(ctx, leader, name); failure != nil {
+			err = errors.Join(err, fmt.Errorf("secret %s: %w; to try again: troupe secret rollback %[1]s", name, failure))
+		}
+	}
+	return "Restored the previous value of the secret " + strings.Join(names, " and ") + ".", err
+}
+
+// withSecretAdvice adds the way back to the failure of services whose secrets have changed, because a rollback of an app keeps them.
+func (p planner) withSecretAdvice(ctx context.Context, failure error, services []change) error {
+	if cli.StatusOf(cli.ForScripts(failure)) != cli.StatusNotRunning || !slices.ContainsFunc(services, func(c change) bool { return len(c.secrets) > 0 }) {
+		return failure
+	}
+	list, _ := p.listSecrets(ctx) // The failure matters more.
+	for _, info := range list.GetSecrets() {
+		if info.HasPrevious && slices.ContainsFunc(services, func(c change) bool {
+			return slices.Contains(c.secrets, info.Name) && field(c.definition.fields, "labels", apps.SecretsLabel) != nil
+		}) {
+			failure = fmt.Errorf("%w\nThe secret %s keeps its new value. If that is the cause, correct it and run the command again, "+
+				"or restore the previous one: troupe secret rollback %[2]s", failure, info.Name)
+		}
+	}
+	return failure
+}
