@@ -129,10 +129,6 @@ func (a listedAgent) condition() string {
 
 // listedAgents also includes agents that the master removed, so that operators find the names of failed hosts.
 func listedAgents(ctx context.Context, leader cli.Endpoint) ([]listedAgent, error) {
-	all, err := allAgents(ctx, leader)
-	if err != nil {
-		return nil, err
-	}
 	var more struct {
 		Slaves []struct{ ID, Impediment string }
 		Lost   []struct {
@@ -144,15 +140,25 @@ func listedAgents(ctx context.Context, leader cli.Endpoint) ([]listedAgent, erro
 	if err := leader.Get(ctx, "/slaves?impeded=true", &more); err != nil {
 		return nil, err
 	}
+	// The lost agents are read first, so that one that registers between the requests is in both lists instead of none.
+	all, err := allAgents(ctx, leader)
+	if err != nil {
+		return nil, err
+	}
 	impediments := map[string]string{}
 	for _, a := range more.Slaves {
 		impediments[a.ID] = a.Impediment
 	}
 	var listed []listedAgent
+	isKnown := map[string]bool{}
 	for _, a := range all {
+		isKnown[agentID(a)] = true
 		listed = append(listed, listedAgent{agent: a, impediment: impediments[agentID(a)]})
 	}
 	for _, a := range more.Lost {
+		if isKnown[a.ID] {
+			continue
+		}
 		info := &mesos.AgentInfo{Id: &mesos.AgentID{Value: &a.ID}, Hostname: &a.Hostname}
 		listed = append(listed, listedAgent{agent: &agent{AgentInfo: info}, lostSince: a.Since})
 	}

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -26,5 +27,31 @@ func TestReactivatedWhileDraining(t *testing.T) {
 	leader := cli.Endpoint{Access: cli.Access{Scheme: "http", Client: master.Client()}, Address: master.Listener.Addr().String()}
 	if err := awaitDrained(t.Context(), leader, all, false); err == nil || !strings.Contains(err.Error(), "node1 was reactivated") {
 		t.Errorf("got %v", err)
+	}
+}
+
+// An unreachable agent that registers between two requests is listed once.
+func TestAgentRegistersWhileListed(t *testing.T) {
+	info := &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("a")}, Hostname: new("node1")}
+	var requests atomic.Int32
+	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		isLost, agents := requests.Add(1) == 1, &masterv1.Response_GetAgents{}
+		switch {
+		case r.Method == http.MethodGet && isLost:
+			w.Write([]byte(`{"lost_slaves": [{"id": "a", "hostname": "node1", "unreachable_time": 1}]}`))
+			return
+		case r.Method == http.MethodGet:
+			w.Write([]byte(`{}`))
+			return
+		case !isLost:
+			agents.Agents = []*agent{{AgentInfo: info, Active: new(true), Version: new("1.11.0")}}
+		}
+		text, _ := proto.Marshal(&masterv1.Response{Type: masterv1.Response_GET_AGENTS.Enum(), GetAgents: agents})
+		w.Write(text)
+	}))
+	defer master.Close()
+	leader := cli.Endpoint{Access: cli.Access{Scheme: "http", Client: master.Client()}, Address: master.Listener.Addr().String()}
+	if listed, err := listedAgents(t.Context(), leader); err != nil || len(listed) != 1 || listed[0].state() != "active" {
+		t.Errorf("got %v, %v", listed, err)
 	}
 }
