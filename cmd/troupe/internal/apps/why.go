@@ -132,7 +132,8 @@ func (p marathonAddress) explain(ctx context.Context, leader cli.Endpoint, id st
 	case app.TasksRunning+unreachable < app.Instances:
 		e.Because("starting", "the other instances are starting", "List them: troupe app show "+app.ID+". Then explain one: troupe why TASK")
 	case app.failedCheck() != "":
-		e.Because("unhealthy", "its health check fails: "+app.failedCheck(), "Check that it listens on the port of the health check. Show its output: troupe app logs "+app.ID+
+		e.Because("unhealthy", "its health check fails: "+app.failedCheck(), "Check that it listens on the port of the health check, and that `troupe trouble` "+
+			"shows no problem of the network. Show its output: troupe app logs "+app.ID+
 			". If the check is a command, show the output of that: troupe tail --follow=false "+app.ID+" checks.log")
 	case len(app.Deployments) > 0 && !app.Rollout.isAtGate() && len(app.Rollout.Pulls) == 0:
 		e.Because("deploying", "a deployment is in progress", "It ends when all instances are healthy.")
@@ -173,8 +174,12 @@ func (a shownApp) explainFailure(e *explain.Explanation) {
 	if failure := a.LastTaskFailure; a.wasRefusedPort() {
 		e.Because("port_refused", "on "+failure.Host+": "+text.FirstLine(failure.Message), "It starts as soon as an agent has the port.").Task = failure.TaskID
 	} else if failure.State != "" {
+		logs := "troupe app logs " + a.ID // It includes the last failed instance only while one is missing.
+		if len(a.Tasks) > 0 && len(a.Tasks) >= a.Instances {
+			logs += " --previous"
+		}
 		e.Because("failed", fmt.Sprintf("the last finished instance, on %s, ended as %s: %s", failure.Host, failure.State, text.FirstLine(failure.Message)),
-			"Show its output: troupe app logs "+a.ID).Task = failure.TaskID
+			"Show its output: "+logs).Task = failure.TaskID
 	}
 }
 
