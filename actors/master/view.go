@@ -63,6 +63,7 @@ func (m *Master) lostAgent(id *mesos.AgentID) {
 	u := m.unreachable.Get(id.GetValue())
 	m.fact(&local.MasterFact_AgentForgotten{AgentForgotten: &local.AgentForgotten{
 		AgentId: id, Reason: local.AgentForgotten_UNREACHABLE, Hostname: u.host, UnreachableTime: seconds(timeOf(u.time)), Libprocess: u.libprocess,
+		Deactivated: u.deactivated,
 	}})
 }
 

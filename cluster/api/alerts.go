@@ -136,7 +136,7 @@ func (m *Master) alerts(w http.ResponseWriter, r *http.Request) (err error) {
 	case http.MethodGet, http.MethodHead:
 		return m.listAlerts(w, r)
 	case http.MethodPut:
-		err = m.addReceiver(w, r, name, groups)
+		return m.addReceiver(w, r, name, groups)
 	case http.MethodPost:
 		err = m.testReceiver(r, name, groups)
 	default:
@@ -185,6 +185,9 @@ func (m *Master) addReceiver(w http.ResponseWriter, r *http.Request, name string
 		m.deleteURL(r, receiver.Secret)
 	}
 	m.deleteURL(r, changed.GetUnusedSecret())
+	if err == nil {
+		sendMessage(w, r, &alerts.AlertsChanged{UnknownTarget: !m.troubles.Knows(who, receiver.Group)})
+	}
 	return err
 }
 
@@ -238,6 +241,8 @@ func (m *Master) silence(w http.ResponseWriter, r *http.Request) error {
 	}
 	changed, err := askAlerter[*alerts.AlertsChanged](m, request)
 	if err == nil {
+		changed = proto.CloneOf(changed)
+		changed.UnknownTarget = request.Target != "" && changed.Silenced == 0 && !m.troubles.Knows(access.Rights(r), request.Target)
 		sendMessage(w, r, changed)
 	}
 	return err

@@ -23,6 +23,7 @@ func (m *Master) ownTroubles() (all []*trouble.Trouble) {
 		all = append(all, *failing...)
 	}
 	all = append(append(all, m.networkTroubles()...), m.firewallTroubles()...)
+	all = append(all, m.missingSecrets()...)
 	if m.config.Members != nil && m.config.Services != nil {
 		all = append(all, withoutStandby(m.findServices(nil), m.config.Services.All(), m.config.Members(), time.Now())...)
 	}

@@ -69,6 +69,12 @@ func TestAlerts(t *testing.T) {
 	}
 	c.must(t, "ops", "app", "scale", "shop/web", "0")
 
+	for target, isUnknown := range map[string]bool{"/shop/wbe": true, "/blog": false} {
+		if got := c.troupe(t, "ops", "alert", "silence", "--for=1m", target); got.status != 0 || strings.Contains(got.stderr, "check the name") != isUnknown {
+			t.Errorf("a silence of %s: %v", target, got)
+		}
+		c.must(t, "ops", "alert", "silence", "--for=0", target)
+	}
 	c.must(t, "ann", "alert", "test", "shop")
 	c.fails(t, "ann", 3, "no receiver", "alert", "test", "pager")
 	c.fails(t, "ann", 3, "no receiver", "alert", "delete", "pager")

@@ -266,6 +266,12 @@ func TestStoredSecrets(t *testing.T) {
 
 	c.run(5, "", "secret delete shop/db", "is used by /shop/web, job report")
 	c.master.request("DELETE", "/secrets/shop/db", "", http.StatusConflict, nil)
+	c.run(0, "", "secret delete --force shop/db", "deleted")
+	c.run(0, "", "trouble", "warning: app /shop/web uses the secret shop/db, which no longer exists", "next: troupe secret set shop/db")
+	c.run(0, second, "secret set shop/db", "created")
+	if printed := c.run(0, "", "trouble"); strings.Contains(printed, "no longer exists") {
+		t.Errorf("after the secret was set again: %s", printed)
+	}
 	c.run(0, "", "app delete shop/web")
 	c.run(0, "", "job delete report")
 	c.run(0, "", "secret delete shop/db", "deleted")

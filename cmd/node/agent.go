@@ -269,6 +269,9 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 		wrongClock(toMaster, func() (string, error) { return options.pageOf(handler.Master()) })}
 	if !options.Attended {
 		finders = append(finders, frequentStarts(config.WorkDir, time.Now()))
+		if os.Getenv("INVOCATION_ID") != "" { // systemd has started the agent.
+			finders = append(finders, new(serviceWatch).find)
+		}
 	}
 	n.monitor(func(found []*trouble.Trouble) {
 		runtime.Messenger().Send(self, &local.ProblemsFound{Troubles: found})

@@ -95,3 +95,14 @@ func TestHangingZooKeeperIsReported(t *testing.T) {
 		return nil
 	})
 }
+
+func TestFailingServiceIsReported(t *testing.T) {
+	watch := &serviceWatch{checked: time.Now().Add(time.Hour)}
+	for _, step := range []struct {
+		restarts int
+		want     string
+	}{{26, ""}, {30, "the service troupe-marathon of its host keeps failing"}, {31, ""}, {0, ""}} {
+		watch.update(fmt.Sprintf("NRestarts=7\nId=troupe-master.service\n\nNRestarts=%d\nId=troupe-marathon.service\n", step.restarts))
+		finder(watch.find).expect(t, step.want)
+	}
+}

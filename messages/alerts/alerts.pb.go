@@ -1204,8 +1204,10 @@ type AlertsChanged struct {
 	// Secret of a deleted or replaced receiver.
 	UnusedSecret string `protobuf:"bytes,3,opt,name=unused_secret,json=unusedSecret" json:"unused_secret,omitempty"`
 	// End of a silence, and the number of current problems that it covers.
-	Until         int64  `protobuf:"varint,4,opt,name=until" json:"until,omitempty"`
-	Silenced      uint32 `protobuf:"varint,5,opt,name=silenced" json:"silenced,omitempty"`
+	Until    int64  `protobuf:"varint,4,opt,name=until" json:"until,omitempty"`
+	Silenced uint32 `protobuf:"varint,5,opt,name=silenced" json:"silenced,omitempty"`
+	// The master knows no host and no recent task for the target of the silence, or for the group of the receiver.
+	UnknownTarget bool `protobuf:"varint,6,opt,name=unknown_target,json=unknownTarget" json:"unknown_target,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1273,6 +1275,13 @@ func (x *AlertsChanged) GetSilenced() uint32 {
 		return x.Silenced
 	}
 	return 0
+}
+
+func (x *AlertsChanged) GetUnknownTarget() bool {
+	if x != nil {
+		return x.UnknownTarget
+	}
+	return false
 }
 
 type ListAlerts struct {
@@ -1481,13 +1490,14 @@ const file_alerts_alerts_proto_rawDesc = "" +
 	"\x06target\x18\x01 \x01(\tR\x06target\x12\x18\n" +
 	"\aseconds\x18\x02 \x01(\x03R\aseconds\x12\x16\n" +
 	"\x06groups\x18\x03 \x03(\tR\x06groups\x12\x18\n" +
-	"\acreator\x18\x04 \x01(\tR\acreator\"\x94\x01\n" +
+	"\acreator\x18\x04 \x01(\tR\acreator\"\xbb\x01\n" +
 	"\rAlertsChanged\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\rR\x06status\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12#\n" +
 	"\runused_secret\x18\x03 \x01(\tR\funusedSecret\x12\x14\n" +
 	"\x05until\x18\x04 \x01(\x03R\x05until\x12\x1a\n" +
-	"\bsilenced\x18\x05 \x01(\rR\bsilenced\"&\n" +
+	"\bsilenced\x18\x05 \x01(\rR\bsilenced\x12%\n" +
+	"\x0eunknown_target\x18\x06 \x01(\bR\runknownTarget\"&\n" +
 	"\n" +
 	"ListAlerts\x12\x18\n" +
 	"\ahistory\x18\x01 \x01(\bR\ahistory\"\xc3\x01\n" +

@@ -925,7 +925,9 @@ type AgentForgotten struct {
 	Hostname        string  `protobuf:"bytes,3,opt,name=hostname" json:"hostname,omitempty"`
 	UnreachableTime float64 `protobuf:"fixed64,4,opt,name=unreachable_time,json=unreachableTime" json:"unreachable_time,omitempty"`
 	// See UnreachableAgent.
-	Libprocess    bool `protobuf:"varint,5,opt,name=libprocess" json:"libprocess,omitempty"`
+	Libprocess bool `protobuf:"varint,5,opt,name=libprocess" json:"libprocess,omitempty"`
+	// An operator has deactivated or drained the unreachable agent.
+	Deactivated   bool `protobuf:"varint,6,opt,name=deactivated" json:"deactivated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -991,6 +993,13 @@ func (x *AgentForgotten) GetUnreachableTime() float64 {
 func (x *AgentForgotten) GetLibprocess() bool {
 	if x != nil {
 		return x.Libprocess
+	}
+	return false
+}
+
+func (x *AgentForgotten) GetDeactivated() bool {
+	if x != nil {
+		return x.Deactivated
 	}
 	return false
 }
@@ -2583,7 +2592,7 @@ const file_local_view_proto_rawDesc = "" +
 	"drain_info\x18\x03 \x01(\v2\x13.mesos.v1.DrainInfoR\tdrainInfo\x12\x1e\n" +
 	"\n" +
 	"libprocess\x18\x04 \x01(\bR\n" +
-	"libprocess\"\xac\x02\n" +
+	"libprocess\"\xce\x02\n" +
 	"\x0eAgentForgotten\x12,\n" +
 	"\bagent_id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x12;\n" +
 	"\x06reason\x18\x02 \x01(\x0e2#.troupe.local.AgentForgotten.ReasonR\x06reason\x12\x1a\n" +
@@ -2591,7 +2600,8 @@ const file_local_view_proto_rawDesc = "" +
 	"\x10unreachable_time\x18\x04 \x01(\x01R\x0funreachableTime\x12\x1e\n" +
 	"\n" +
 	"libprocess\x18\x05 \x01(\bR\n" +
-	"libprocess\"H\n" +
+	"libprocess\x12 \n" +
+	"\vdeactivated\x18\x06 \x01(\bR\vdeactivated\"H\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vUNREACHABLE\x10\x01\x12\v\n" +

@@ -205,9 +205,11 @@ type snapshot struct {
 	failedStart           func(host string, lost time.Time) string
 	isRevoked             func(hostname string) bool
 	joinedAt              func(ip string) string
-	quorum                bool               // the masters have a built-in one
-	agentsOnHost          map[string]int     // filled by the first call of argumentFor
-	newestOnHost          map[string]float64 // time of the last registration; filled by the first call of hasSuccessor
+	expectedAbsences      []*trouble.Trouble  // of deactivated agents; filled by explainAbsence
+	hostNames             map[string][]string // filled by the first call of namesOf
+	quorum                bool                // the masters have a built-in one
+	agentsOnHost          map[string]int      // filled by the first call of argumentFor
+	newestOnHost          map[string]float64  // time of the last registration; filled by the first call of hasSuccessor
 }
 
 func (h *Handler) snapshot(who rights.Set) *snapshot {

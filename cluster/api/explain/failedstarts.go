@@ -78,6 +78,10 @@ func (t *Troubles) AgentFailed(w http.ResponseWriter, r *http.Request) {
 // explainAbsence adds to the trouble of a lost agent why it can't return: its host was revoked, or it can't start.
 func (s *snapshot) explainAbsence(lost *trouble.Trouble, id, host string) *trouble.Trouble {
 	lost.Hosts = []string{cmp.Or(host, id)}
+	if s.view.IsDeactivated(id) {
+		lost.Text += "; it was drained or deactivated"
+		s.expectedAbsences = append(s.expectedAbsences, lost)
+	}
 	if s.isRevoked != nil && s.isRevoked(host) {
 		lost.Text += "; its host was revoked, so stop its tasks there and remove the agent, or let the host join again"
 		lost.Next = command("drain") + " --mark_gone " + text.ShellLine(id)

@@ -3,7 +3,6 @@ package explain
 import (
 	"cmp"
 	"fmt"
-	"net"
 	"path"
 	"slices"
 	"strings"
@@ -55,30 +54,15 @@ func subjectOf(one *trouble.Trouble) string {
 // sshHost matches the host of a next step.
 var sshHost = pattern.Of(`^ssh ([\w.:-]+) `)
 
-// nameHosts uses the names of agents for the hosts of a trouble, because masters and services are known by their addresses.
+// nameHosts uses the names of agents for the hosts of a trouble, because masters and services use other names.
 // A trouble without hosts is on the host of its next step.
 func (s *snapshot) nameHosts(one *trouble.Trouble) {
 	if found := sshHost().FindStringSubmatch(one.Next); found != nil && len(one.Hosts) == 0 && one.Kind != "no_standby" {
 		one.Hosts = []string{found[1]}
 	}
 	for n, host := range one.Hosts {
-		if net.ParseIP(host) != nil {
-			one.Hosts[n] = s.hostAt(host)
-		}
+		one.Hosts[n] = s.namesOf(host)[0]
 	}
-}
-
-// hostAt returns the name of the agent with an IP address, or the address if it is unknown.
-func (s *snapshot) hostAt(ip string) string {
-	for _, a := range s.agents {
-		if address, _, _ := net.SplitHostPort(addressOf(a)); address == ip {
-			return hostOf(a)
-		}
-	}
-	if s.joinedAt != nil {
-		return cmp.Or(s.joinedAt(ip), ip)
-	}
-	return ip
 }
 
 // addressOf returns the host and port at which an agent's node listens.

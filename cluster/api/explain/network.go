@@ -11,6 +11,8 @@ import (
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
+const kindTunnelBlocked = "tunnel_blocked"
+
 // NetworkTroubles returns the problems of the network "troupe". A cluster that doesn't use it has none.
 func NetworkTroubles(network *routing.Network) (found []*trouble.Trouble) {
 	whole, err := netip.ParsePrefix(network.GetRange())
@@ -59,10 +61,12 @@ func NetworkTroubles(network *routing.Network) (found []*trouble.Trouble) {
 	}
 	for _, a := range network.Agents {
 		if senders := blocked[a.AgentId]; len(senders) > 0 && a.Connected && a.Host != nil {
-			add("tunnel_blocked", trouble.Severity_CRITICAL, append([]string{a.Hostname}, senders...), "", "%s; %s", blockedText(listOf(senders), a), openPort(a))
+			add(kindTunnelBlocked, trouble.Severity_CRITICAL, append([]string{a.Hostname}, senders...), "sudo nft list ruleset"+trouble.OnThatHost,
+				"%s; %s", blockedText(listOf(senders), a), openPort(a))
 		}
 		if senders := narrow[a.AgentId]; len(senders) > 0 && a.Connected && a.Host != nil {
-			add("tunnel_mtu", trouble.Severity_CRITICAL, append([]string{a.Hostname}, senders...), "", "%s; %s", narrowText(listOf(senders), a), lowerMTU)
+			add("tunnel_mtu", trouble.Severity_CRITICAL, append([]string{a.Hostname}, senders...), "ip link"+trouble.OnThatHost,
+				"%s; %s", narrowText(listOf(senders), a), lowerMTU)
 		}
 	}
 	if hosts := slices.DeleteFunc(slices.Clone(network.Agents), func(a *routing.AgentState) bool { return a.Host == nil }); len(slow) > 0 && len(hosts) > 1 {

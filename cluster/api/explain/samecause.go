@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -12,7 +13,7 @@ import (
 // absences are the kinds that the loss of a host causes. The earliest kind in this list stands for the host.
 var absences = []string{
 	"agent_unreachable", "agent_disconnected", "agent_missing", "master_missing", "zookeeper_server",
-	"framework_gone", "instance_missing", "dns_gone", "balancer_gone", "api_unreachable",
+	"framework_gone", "instance_missing", "dns_gone", "balancer_gone", "api_unreachable", "service_failing",
 }
 
 // assignCauses sets the causes of troubles that have their keys.
@@ -36,6 +37,7 @@ func assignCauses(all []*trouble.Trouble) {
 	}
 	shareCauses(rest)
 	shareDisks(rest)
+	shareTunnels(rest)
 	causes := map[string]string{} // of the apps that can't run
 	for _, one := range all {
 		if slices.Contains(outages, one.Kind) && len(one.Affected) == 1 {
@@ -44,6 +46,41 @@ func assignCauses(all []*trouble.Trouble) {
 	}
 	for _, one := range rest {
 		if cause := causes[strings.Join(one.Affected, "")]; cause != "" && slices.Contains(followOutages, one.Kind) {
+			one.Cause = cause
+		}
+	}
+}
+
+// excusePlannedAbsences turns the warnings about a drained host without tasks, and about its services, into notices for the
+// time of a reboot. Apps and jobs keep their severity, and so does the last instance of a service.
+func (s *snapshot) excusePlannedAbsences(all []*trouble.Trouble, now time.Time) {
+	planned := map[string]bool{} // by key
+	for _, one := range s.expectedAbsences {
+		planned[one.Key] = one.AffectedCount == 0 && !isOverdue(one.Since, now)
+	}
+	for _, one := range all {
+		if planned[one.Cause] && one.Severity == trouble.Severity_WARNING && slices.Contains(absences, one.Kind) {
+			one.Severity = trouble.Severity_NOTICE
+		}
+	}
+}
+
+// unansweredCheck matches the text of an app whose health check gets no response.
+var unansweredCheck = pattern.Of(`health check fail.*(i/o timeout|deadline exceeded)`)
+
+// shareTunnels gives one cause to blocked tunnels, which both ends report, and to the apps whose health checks time out meanwhile.
+func shareTunnels(all []*trouble.Trouble) {
+	cause := ""
+	for _, one := range all {
+		if one.Kind == kindTunnelBlocked && (cause == "" || one.Key < cause) {
+			cause = one.Key
+		}
+	}
+	if cause == "" {
+		return
+	}
+	for _, one := range all {
+		if one.Kind == kindTunnelBlocked || slices.Contains(outages, one.Kind) && unansweredCheck().MatchString(one.Text) {
 			one.Cause = cause
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -130,5 +131,75 @@ func TestFullDiskIsOneEntry(t *testing.T) {
 	got := outline(trouble.Fold((&Troubles{Handler: &Handler{View: w.view}}).All(t.Context())))
 	if want := "CRITICAL agent_impeded host-of-S1\n  disk_filling host-of-S1\n"; got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}
+
+// The reboot of a drained host is a notice for an hour, in each state of its agent and under each name of the host.
+func TestRebootOfDrainedHost(t *testing.T) {
+	const ip = "10.0.0.1"
+	agent := agentFact("S1", func(a *local.AgentChanged) { a.Agent.Hostname, a.Connected, a.Deactivated = new(ip), false, true })
+	lost := func(deactivated bool, age time.Duration) *local.AgentForgotten {
+		return &local.AgentForgotten{
+			AgentId: agent.Agent.Id, Reason: local.AgentForgotten_UNREACHABLE, Hostname: ip, Deactivated: deactivated, UnreachableTime: inSeconds(time.Now().Add(-age)),
+		}
+	}
+	for name, c := range map[string]struct {
+		facts []any
+		want  string
+	}{
+		"disconnected":  {[]any{agent}, "NOTICE"},
+		"recovering":    {[]any{&local.AgentRecovering{Agent: agent.Agent, Deactivated: true}}, "NOTICE"},
+		"unreachable":   {[]any{lost(true, time.Minute)}, "NOTICE"},
+		"after an hour": {[]any{lost(true, time.Hour)}, "WARNING"},
+		"not drained":   {[]any{lost(false, time.Minute)}, "WARNING"},
+		"it has a task": {[]any{agent, taskFact("F", "t1", "web", mesos.TaskState_TASK_RUNNING, 0, "")}, "WARNING"},
+	} {
+		marathon := reporting("marathon")
+		marathon.Troubles = []*trouble.Trouble{{Kind: "balancer_gone", Severity: trouble.Severity_WARNING, Next: "ssh host1 journalctl"}}
+		w := newWorld(t, append([]any{marathon}, c.facts...)...)
+		w.troubles(led)
+		h := &Troubles{Handler: &Handler{View: w.view}, JoinedAt: func(at string) string { return map[string]string{ip: "host1"}[at] }}
+		all := h.All(t.Context())
+		if got := outline(trouble.Fold(all)); got != c.want+" agent 10.0.0.1\n  marathon: balancer_gone 10.0.0.1\n" {
+			t.Errorf("%s: got\n%s", name, got)
+		}
+		for _, one := range all {
+			if got := strings.Join(one.Hosts, " "); got != "10.0.0.1 host1" {
+				t.Errorf("%s: %s has the hosts %s", name, one.Key, got)
+			}
+		}
+		if !h.Knows(nil, "host1") || !h.Knows(nil, ip) || h.Knows(nil, "host2") {
+			t.Errorf("%s: wrong names are known", name)
+		}
+	}
+}
+
+func TestKnownTargets(t *testing.T) {
+	w := newWorld(t, agentFact("S1"), reporting("marathon"), taskFact("F", "prod_web.instance-1", "web.prod", mesos.TaskState_TASK_RUNNING, 0, ""),
+		taskFact("F", "ct:1:0:backup:", "ChronosTask:backup", mesos.TaskState_TASK_RUNNING, 0, ""))
+	for name, want := range map[string]bool{"/": true, "/prod": true, "prod": true, "/prod/web": true, "backup": true, "/prod/wbe": false, "/prdo": false} {
+		if got := (&Troubles{Handler: &Handler{View: w.view}}).Knows(nil, name); got != want {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}
+
+func TestBlockedPortIsOneEntry(t *testing.T) {
+	marathon := reporting("marathon")
+	marathon.Troubles = []*trouble.Trouble{
+		appTrouble("app_unready", "/web", "has 0 of 1 instances ready, because its health check fails: dial tcp 10.108.1.2:80: i/o timeout"),
+		appTrouble("app_unready", "/other", "has 0 of 1 instances ready, because its health check fails: 503"),
+	}
+	w := newWorld(t, marathon)
+	w.troubles(led)
+	network := shop()
+	for n, a := range network.Agents[:2] {
+		a.Report.FailedProbes = []*routing.FailedProbe{{AgentId: network.Agents[1-n].AgentId}}
+	}
+	h := &Troubles{Handler: &Handler{View: w.view}, Own: func() []*trouble.Trouble { return NetworkTroubles(network) }}
+	folded := trouble.Fold(h.All(t.Context()))
+	want := "CRITICAL tunnel_blocked agent one\n  tunnel_blocked agent two\n  marathon: app /web\nCRITICAL marathon: app /other\n"
+	if got := outline(folded); got != want || folded[0].Next != "ssh one sudo nft list ruleset" {
+		t.Errorf("got\n%s%v", got, folded[0])
 	}
 }

@@ -88,20 +88,25 @@ func (t *Troubles) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if t.View.Self().Leader != nil && !t.Ready(w, r) {
 		return
 	}
-	all := t.visible(r.Context(), access.Rights(r))
+	all := t.find(r.Context(), t.visibleSnapshot(access.Rights(r)))
 	if web.Query(r).Get("group") == "cause" {
 		all = trouble.Fold(all)
 	}
 	web.JSON(w, r, web.NewBody(codec.AppendJSON(nil, &trouble.Troubles{Troubles: shortened(all)})))
 }
 
-// All returns all problems of the cluster with their keys and causes, most severe first. The caller can change them.
-func (t *Troubles) All(ctx context.Context) []*trouble.Trouble { return t.visible(ctx, nil) }
+// All returns all problems of the cluster with their keys and causes, most severe first. Their hosts include
+// those of their causes, under all names, so that a silence can use any. The caller can change the result.
+func (t *Troubles) All(ctx context.Context) []*trouble.Trouble {
+	s := t.visibleSnapshot(nil)
+	all := t.find(ctx, s)
+	s.addHostNames(all)
+	return all
+}
 
-func (t *Troubles) visible(ctx context.Context, who rights.Set) []*trouble.Trouble {
+func (t *Troubles) find(ctx context.Context, s *snapshot) []*trouble.Trouble {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	s := t.visibleSnapshot(who)
 	all := s.everyTrouble(time.Now())
 	t.explainWaiting(ctx, s, all)
 	return all
@@ -123,6 +128,7 @@ func (s *snapshot) everyTrouble(now time.Time) []*trouble.Trouble {
 	s.identify(all)
 	all = s.withoutRemovedHosts(all)
 	assignCauses(all)
+	s.excusePlannedAbsences(all, now)
 	sortTroubles(all)
 	return all
 }

@@ -300,6 +300,14 @@ func (v *OfMaster) AwaitsMesosAgent(id string) bool {
 	return v.recovering.Get(id).GetLibprocess()
 }
 
+// IsDeactivated reports whether a registered, recovering or unreachable agent is deactivated, which includes a drain.
+func (v *OfMaster) IsDeactivated(id string) bool {
+	registered := v.agentFact(id)
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	return registered.GetDeactivated() || v.recovering.Get(id).GetDeactivated() || v.unreachable[id].GetDeactivated()
+}
+
 func (v *OfMaster) recoveringInfos() []*mesos.AgentInfo {
 	list := make([]*mesos.AgentInfo, 0, v.recovering.Len())
 	for fact := range v.recovering.Read {

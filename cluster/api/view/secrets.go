@@ -115,3 +115,25 @@ func definitionOf(task *mesos.Task) (kind, id string) {
 	}
 	return "app", id
 }
+
+// SecretDemand is an app, pod or job whose next task needs a secret from the masters.
+type SecretDemand struct{ Secret, Kind, ID, Group string }
+
+// SecretDemands returns the secrets of active tasks, except on agents that may have a resolver of their own. It looks at the
+// same frameworks as AddSecretUsers.
+func (v *OfMaster) SecretDemands(principals []string) (demands []SecretDemand) {
+	seen := map[SecretDemand]bool{}
+	for _, task := range v.tasksWithSecrets(principals) {
+		if access := v.agentFact(task.AgentId.GetValue()).GetSecretAccess(); access == nil || access.GetHasResolver() {
+			continue
+		}
+		kind, id := definitionOf(task.Task)
+		for _, name := range secrets.UsedBy(task.Labels) {
+			demand := SecretDemand{name, kind, id, secrets.GroupOf(task.Labels)}
+			if !seen[demand] && secrets.CheckScope(name, demand.Group, secrets.IsConfined(task.Labels)) == nil {
+				seen[demand], demands = true, append(demands, demand)
+			}
+		}
+	}
+	return demands
+}

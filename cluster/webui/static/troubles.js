@@ -9,7 +9,7 @@ import {at, read} from './request.js';
 import {servicesOf} from './services.js';
 import {compare} from './table.js';
 
-/** @typedef {{kind: string, severity: string, text: string, since?: number, affected?: string[], affected_count?: number, next?: string, consequences?: Trouble[]}} Trouble */
+/** @typedef {{kind: string, severity: string, text: string, since?: number, affected?: string[], affected_count?: number, next?: string, hosts?: string[], consequences?: Trouble[]}} Trouble */
 
 /** @type {Trouble[]|undefined} */
 let found;
@@ -51,8 +51,8 @@ const answers = [
   [/^troupe masters$/, () => 'Open masters', () => '#/masters'],
 ];
 
-/** Returns a link to the page that has the same answer as a command. For a shell command on a host, the link shows what the master knows about the host. @param {string} command @param {string} text */
-function nextStep(command, text) {
+/** Returns a link to the page that has the same answer as a command. For a shell command on a host, the link shows what the master knows about the host. @param {string} command @param {string} text @param {string[]} hosts of the problem, as their agents are named */
+function nextStep(command, text, hosts) {
   const plain = command.replace(/ -- /, ' ').replace(/'([^']*)'/g, '$1');
   for (const [form, title, page] of answers) {
     const found = form.exec(plain);
@@ -60,7 +60,7 @@ function nextStep(command, text) {
     if (href) return h('a', {href, title: command}, breakable(title(found[1])));
   }
   const [, host] = /^ssh (\S+) /.exec(plain) ?? [];
-  return [h('code', {class: 'command'}, command), host && [' ', link(`#/search?${new URLSearchParams({for: host})}`, 'Details')]];
+  return [h('code', {class: 'command'}, command), host && [' ', link(`#/search?${new URLSearchParams({for: hosts.length === 1 ? hosts[0] : host})}`, 'Details')]];
 }
 
 /** Links to an affected app or job. @param {string} name such as "app /shop/web" @param {string} text of the problem */
@@ -71,12 +71,12 @@ function affectedLink(name, text) {
 }
 
 /** @param {Trouble} trouble @param {boolean} isConsequence */
-function row({severity, text, since, affected = [], affected_count = 0, next}, isConsequence) {
+function row({severity, text, since, affected = [], affected_count = 0, next, hosts = []}, isConsequence) {
   return h('tr', isConsequence ? {class: 'consequence'} : null,
     h('td', null, severityBadge(severity)),
     h('td', null, isConsequence && h('small', null, 'as a result: '), h('bdi', null, text), affected.length > 0 && h('small', {class: 'hits'}, 'affects ', affected.toSorted(compare).map((name, i) => [i > 0 && ', ', affectedLink(name, text)]), affected_count > affected.length && ` and ${number(affected_count - affected.length)} more`)),
     h('td', {class: 'wide'}, ago(since)),
-    h('td', null, next && nextStep(next, text)));
+    h('td', null, next && nextStep(next, text, hosts)));
 }
 
 /** Returns the list, or a text if it is empty. With a filter, an empty list is hidden. @param {(trouble: Trouble) => boolean} [chosen] */

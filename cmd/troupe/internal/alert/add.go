@@ -57,8 +57,12 @@ password is read from standard input.`,
 		if err := readSecrets(command, request); err != nil {
 			return err
 		}
-		if err := callReceiver(command.Context(), leader, http.MethodPut, args[0], request); err != nil {
+		changed := &alerts.AlertsChanged{}
+		if err := callReceiver(command.Context(), leader, http.MethodPut, args[0], request, changed); err != nil {
 			return err
+		}
+		if changed.UnknownTarget {
+			fmt.Fprintf(command.ErrOrStderr(), "warning: the group %s has no recent tasks; check its name\n", receiver.Group)
 		}
 		_, err := fmt.Fprintf(command.OutOrStdout(), "added the receiver %s; check it with `troupe alert test %[1]s`\n", args[0])
 		return err

@@ -52,11 +52,11 @@ func call(ctx context.Context, leader cli.Endpoint, method, path string, body pr
 }
 
 // callReceiver checks the name, because one with dots or slashes would change the path.
-func callReceiver(ctx context.Context, leader cli.Endpoint, method, name string, body proto.Message) error {
+func callReceiver(ctx context.Context, leader cli.Endpoint, method, name string, body proto.Message, into any) error {
 	if name == "" || strings.ContainsAny(name, "./") {
 		return cli.UsageError{Err: fmt.Errorf("invalid name %q: expected lowercase letters, digits, '-' and '_'", name)}
 	}
-	return call(ctx, leader, method, "/alerts/"+url.PathEscape(name), body, nil)
+	return call(ctx, leader, method, "/alerts/"+url.PathEscape(name), body, into)
 }
 
 func receiverNames(ctx context.Context, leader cli.Endpoint) (names []string, err error) {
@@ -72,7 +72,7 @@ func receiverNames(ctx context.Context, leader cli.Endpoint) (names []string, er
 func newReceiverCommand(use, short, method, done string) *cobra.Command {
 	command := &cobra.Command{Use: use + " NAME", Short: short, Args: cli.Arguments(1, 1, "the name of a receiver")}
 	cli.AtLeader(command, flags.On(command.Flags()), receiverNames, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
-		if err := callReceiver(command.Context(), leader, method, args[0], nil); err != nil {
+		if err := callReceiver(command.Context(), leader, method, args[0], nil, nil); err != nil {
 			return err
 		}
 		_, err := fmt.Fprintf(command.OutOrStdout(), done+"\n", args[0])
@@ -123,6 +123,9 @@ announced then. Heartbeats and the resolutions of announced problems continue. -
 		if duration == 0 {
 			_, err = fmt.Fprintf(command.OutOrStdout(), "ended the silence of %s\n", target)
 			return err
+		}
+		if changed.UnknownTarget {
+			fmt.Fprintf(command.ErrOrStderr(), "warning: %s is neither the host of an agent, nor an app, group or job with recent tasks; check the name\n", target)
 		}
 		_, err = fmt.Fprintf(command.OutOrStdout(), "silenced %s until %s; matching current problems: %d\n", target, localTime(changed.Until), changed.Silenced)
 		return err

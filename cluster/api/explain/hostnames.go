@@ -1,0 +1,99 @@
+package explain
+
+import (
+	"net"
+	"slices"
+
+	"github.com/troupe-project/troupe/cluster/api/view"
+	"github.com/troupe-project/troupe/messages/alerts"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+// namesOf returns all names of a host, given one of them: the hostname of its agent, the name with which it has joined, and its
+// IP address. The first one stays the same when the agent is lost.
+func (s *snapshot) namesOf(host string) []string {
+	if s.hostNames == nil {
+		s.indexHosts()
+	}
+	if names := s.hostNames[host]; names != nil {
+		return names
+	}
+	if joined := s.joinedName(host); joined != "" {
+		return []string{joined, host}
+	}
+	return []string{host}
+}
+
+func (s *snapshot) joinedName(ip string) string {
+	if s.joinedAt == nil || net.ParseIP(ip) == nil {
+		return ""
+	}
+	return s.joinedAt(ip)
+}
+
+func (s *snapshot) indexHosts() {
+	s.hostNames = map[string][]string{}
+	add := func(hostname, ip string) {
+		names := slices.DeleteFunc([]string{hostname, s.joinedName(ip), ip}, func(name string) bool { return name == "" })
+		for _, name := range names {
+			// Agents with different hostnames can share an address.
+			if known := s.hostNames[name]; known == nil || name == hostname && known[0] != name {
+				s.hostNames[name] = names
+			}
+		}
+	}
+	for _, a := range s.agents {
+		ip, _, _ := net.SplitHostPort(addressOf(a))
+		add(hostOf(a), ip)
+	}
+	for _, info := range s.recovering {
+		add(info.GetHostname(), info.GetHostname())
+	}
+	for _, lost := range s.lost {
+		add(lost.Hostname, lost.Hostname)
+	}
+}
+
+// addHostNames extends the hosts of each trouble by those of its cause, and by their other names.
+func (s *snapshot) addHostNames(all []*trouble.Trouble) {
+	lost := map[string][]string{} // hosts by key
+	for _, one := range all {
+		if slices.Contains(absences, one.Kind) {
+			lost[one.Key] = one.Hosts
+		}
+	}
+	for _, one := range all {
+		var names []string
+		for _, host := range slices.Concat(one.Hosts, lost[one.Cause]) {
+			for _, name := range append([]string{host}, s.namesOf(host)...) {
+				if !slices.Contains(names, name) {
+					names = append(names, name)
+				}
+			}
+		}
+		one.Hosts = names
+	}
+}
+
+// Knows reports whether a name belongs to a host, or to an app, group or job with a current or recent task.
+func (t *Troubles) Knows(who rights.Set, name string) bool {
+	s := t.snapshot(who)
+	s.joinedAt = t.JoinedAt
+	if s.indexHosts(); s.hostNames[name] != nil && !who.SeesOnlyGroups() {
+		return true
+	}
+	id := name
+	if len(id) > 0 && id[0] != '/' {
+		id = "/" + id
+	}
+	isOwn := func(task *view.Task) bool {
+		owner := view.TaskRun{LocalTaskChanged: &local.LocalTaskChanged{Task: task.Task}}.App()
+		return owner == name || alerts.Within(owner, id) || alerts.Within(secrets.GroupOf(task.Labels), id)
+	}
+	return id == "/" || slices.ContainsFunc(s.registered, func(f *view.Framework) bool {
+		return slices.ContainsFunc(f.Tasks, isOwn) || slices.ContainsFunc(f.Unreachable, isOwn) || slices.ContainsFunc(f.Completed, isOwn)
+	})
+}

@@ -1,0 +1,61 @@
+package node
+
+import (
+	"context"
+	"os/exec"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/cluster/units"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+// servicesInterval is the time between two queries of systemd, which restarts a failing service every five seconds.
+const servicesInterval = 20 * time.Second
+
+// serviceWatch finds the other services of an agent's host that systemd keeps restarting. The masters don't miss a service
+// that has never started.
+type serviceWatch struct {
+	checked  time.Time
+	restarts map[string]int // by unit, at the last check
+	found    []*trouble.Trouble
+}
+
+func (w *serviceWatch) find(ctx context.Context) []*trouble.Trouble {
+	if time.Since(w.checked) >= servicesInterval {
+		w.checked = time.Now()
+		// Without an answer from systemd, there is nothing to report.
+		output, _ := exec.CommandContext(ctx, "systemctl", "show", "--property=Id,NRestarts",
+			units.Of("master"), units.Of("marathon"), units.Of("chronos"), units.Of("dns"), "troupe-lb").Output()
+		w.update(string(output))
+	}
+	var found []*trouble.Trouble
+	for _, one := range w.found { // The monitor modifies its results.
+		found = append(found, proto.CloneOf(one))
+	}
+	return found
+}
+
+// update compares the output of `systemctl show` with the previous one.
+func (w *serviceWatch) update(output string) {
+	before := w.restarts
+	w.restarts, w.found = map[string]int{}, nil
+	for block := range strings.SplitSeq(output, "\n\n") {
+		properties := map[string]string{}
+		for _, line := range strings.Fields(block) {
+			name, value, _ := strings.Cut(line, "=")
+			properties[name] = value
+		}
+		unit := strings.TrimSuffix(properties["Id"], ".service")
+		w.restarts[unit], _ = strconv.Atoi(properties["NRestarts"])
+		if last, isKnown := before[unit]; isKnown && w.restarts[unit]-last >= 2 {
+			w.found = append(w.found, &trouble.Trouble{
+				Kind: "service_failing", Severity: trouble.Severity_WARNING,
+				Text: "the service " + unit + " of its host keeps failing", Next: "journalctl --unit=" + unit + " --output=cat --lines=20" + trouble.OnThatHost,
+			})
+		}
+	}
+}
