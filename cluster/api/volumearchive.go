@@ -1,20 +1,25 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"net/http"
 	"path"
+	"time"
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/stream"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/units"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -57,7 +62,7 @@ func (a *Agent) volumeArchive(w http.ResponseWriter, r *http.Request) {
 	case r.Method == http.MethodPut:
 		err = a.config.Volumes.Restore(r.Context(), id, r.Body)
 	default:
-		err = a.config.Volumes.Backup(r.Context(), id, out)
+		err = a.backUpVolume(r, id, out)
 	}
 	switch {
 	case err == nil && !out.begun:
@@ -76,6 +81,26 @@ func (a *Agent) volumeArchive(w http.ResponseWriter, r *http.Request) {
 	default:
 		web.Refuse(http.StatusInternalServerError, err.Error()).Send(w)
 	}
+}
+
+// backUpVolume writes an archive. If tasks use the volume, this requires the parameter max_pause.
+func (a *Agent) backUpVolume(r *http.Request, id string, out *archiveWriter) error {
+	text := cmp.Or(web.Query(r).Get("max_pause"), "0secs")
+	maxPause, err := units.ParseDuration(text)
+	if err != nil || maxPause < 0 || maxPause > namedvolume.LongestPause {
+		return fmt.Errorf("%w: max_pause=%.40q; expected a duration of at most %s", fs.ErrInvalid, text, units.FormatDuration(namedvolume.LongestPause))
+	}
+	err = a.config.Volumes.Backup(r.Context(), id, out)
+	volumes, canPause := a.config.Volumes.(interface {
+		BackupInUse(ctx context.Context, id string, maxPause time.Duration, to io.Writer, paused func(time.Duration)) error
+	})
+	var coded interface{ GetCode() string }
+	if !canPause || maxPause == 0 || !errors.As(err, &coded) || coded.GetCode() != calls.CodeVolumeInUse {
+		return err
+	}
+	return volumes.BackupInUse(r.Context(), id, maxPause, out, func(pause time.Duration) {
+		out.Header().Set(namedvolume.PauseHeader, fmt.Sprintf("%.3f", pause.Seconds()))
+	})
 }
 
 // archiveWriter begins the response with the first bytes of an archive. Until then, an error can be sent instead.

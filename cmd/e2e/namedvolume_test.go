@@ -111,10 +111,12 @@ func TestNamedVolumeOutlivesAppsAndHosts(t *testing.T) {
 	c.succeeds("", "app", "delete", "shop/reader")
 
 	backup := filepath.Join(t.TempDir(), "db.tar")
-	c.fails("in use by a task.*troupe app scale /shop/db 0", "volume", "backup", "shop/data", backup)
+	c.fails("in use by a task.*troupe app scale /shop/db 0", "volume", "backup", "shop/data", backup, "--max_pause=0secs")
+	c.fails("within a pause of 1µs; allow a longer pause", "volume", "backup", "shop/data", backup, "--max_pause=1us")
+	c.succeeds(`saved to .*, \dKB\nnote: its tasks were paused for`, "volume", "backup", "shop/data", backup)
 	c.fails("in use by /shop/db on host1", "volume", "restore", "shop/data", "--empty")
 	c.succeeds("", "app", "scale", "shop/db", "0")
-	c.await("saved to", "volume", "backup", "shop/data", backup)
+	c.await("saved to", "volume", "backup", "shop/data", backup, "--max_pause=0secs")
 	archive, _ := os.ReadFile(backup)
 	var escape bytes.Buffer
 	writer := tar.NewWriter(&escape)
@@ -134,7 +136,7 @@ func TestNamedVolumeOutlivesAppsAndHosts(t *testing.T) {
 	c.await("TASK_RUNNING +host2", "app", "show", "shop/db")
 	rows("shop/db", "xxxx") // three from the backup
 	c.hosts["host1"].restart()
-	c.await("xxxx", "volume", "backup", "shop/data@1", "-") // after its task was killed
+	c.await("xxxx", "volume", "backup", "shop/data@1", "-", "--max_pause=0secs") // after its task was killed
 
 	c.succeeds("", "app", "delete", "shop/db")
 	c.marathon.kill(syscall.SIGKILL)
@@ -157,7 +159,7 @@ func TestAppStartsOnlyOnItsData(t *testing.T) {
 	}
 	stop := func() {
 		scale("0")
-		c.await("saved", "volume", "backup", "data", filepath.Join(t.TempDir(), "db.tar"))
+		c.await("saved", "volume", "backup", "data", filepath.Join(t.TempDir(), "db.tar"), "--max_pause=0secs")
 	}
 	c.succeeds("", "volume", "create", "data", "--host=host1")
 	c.succeeds("", "app", "run", "db", "--cpus=0.1", "--mem=32", "--volume=data:files", "--command=printf x >> files/rows; exec sleep 1000")
@@ -269,7 +271,7 @@ func TestJobWritesToNamedVolume(t *testing.T) {
 	c.succeeds("ready on host2", "volume", "create", "shop/dumps", "--host=host2")
 	c.succeeds("ready on host2", "volume", "create", "shop/dumps", "--host=host2")
 	c.fails("already exists on host2", "volume", "create", "shop/dumps", "--host=host1")
-	c.await("rows of host2", "volume", "backup", "shop/dumps", "-")
+	c.await("rows of host2", "volume", "backup", "shop/dumps", "-", "--max_pause=0secs")
 	c.succeeds("", "job", "run", "dump")
 	c.await("job dump has failed, last on host2", "trouble")
 	c.fails("in use by the jobs dump", "volume", "delete", "shop/dumps")
@@ -303,10 +305,12 @@ func TestVolumeIsFilledFromImage(t *testing.T) {
 		c.succeeds("^999:998\n$", "exec", "db", "--", "stat", "-c", "%u:%g", "/missing")
 		c.succeeds("", "app", "update", "db", "--mem=64")
 		files("db", "ixx")
+		c.succeeds("ixx", "volume", "backup", "db", "-") // while the app runs
+		files("db", "ixx")
 
 		c.succeeds("", "app", "scale", "db", "0")
 		backup := filepath.Join(t.TempDir(), "db.tar")
-		c.await("saved", "volume", "backup", "db", backup)
+		c.await("saved", "volume", "backup", "db", backup, "--max_pause=0secs")
 		c.succeeds("", "volume", "restore", "db", backup, "--host=host2")
 		c.succeeds("", "volume", "restore", "other", "--empty", "--host=host2")
 		c.succeeds("", "app", "scale", "db", "1")
@@ -337,11 +341,10 @@ func TestVolumeIsFilledFromImage(t *testing.T) {
 	})
 }
 
-// PostgreSQL, with an entrypoint like that of the official image, keeps its rows through an update, a crash and a move.
-func TestPostgreSQLKeepsRows(t *testing.T) {
-	t.Parallel()
-	hosttest.Long(t)
-	hosttest.NeedRoot(t, "to unpack and mount images")
+const postgresData = "/var/lib/postgresql/data"
+
+// postgresImage returns PostgreSQL with an entrypoint like that of the official image.
+func postgresImage(t *testing.T) v1.Image {
 	debian, err := tarball.LayerFromFile("/usr/local/lib/troupe-layers/postgres.tar.gz")
 	if err != nil {
 		hosttest.Need(t, "the layer of PostgreSQL (.ci/setup): "+err.Error())
@@ -350,12 +353,19 @@ func TestPostgreSQLKeepsRows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const data = "/var/lib/postgresql/data"
-	image := imagetest.Image(t, v1.Config{
-		Env: []string{"PATH=/usr/bin:/bin", "PGDATA=" + data}, Volumes: map[string]struct{}{data: {}},
+	return imagetest.Image(t, v1.Config{
+		Env: []string{"PATH=/usr/bin:/bin", "PGDATA=" + postgresData}, Volumes: map[string]struct{}{postgresData: {}},
 		Entrypoint: []string{"sh", "/entrypoint"}, Cmd: []string{"postgres", "-c", "listen_addresses="}, StopSignal: "SIGINT",
 	}, debian, imagetest.Layer(t, imagetest.File("entrypoint", string(entrypoint)), imagetest.File("etc/group", "root:x:0:\npostgres:x:999:\n"),
 		imagetest.File("etc/passwd", "root:x:0:0::/root:/bin/sh\npostgres:x:999:999::/var/lib/postgresql:/bin/sh\n")))
+}
+
+// PostgreSQL keeps its rows through an update, a crash and a move.
+func TestPostgreSQLKeepsRows(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	hosttest.NeedRoot(t, "to unpack and mount images")
+	image := postgresImage(t)
 	// The application test covers the built-in engine.
 	engine := dockertest.Start(t)
 	engine.Load("postgres:1", image)
@@ -364,7 +374,7 @@ func TestPostgreSQLKeepsRows(t *testing.T) {
 		c.await(want, "exec", "db", "--", "sh", "-c", `PGPASSWORD=secret $(echo /usr/lib/postgresql/*/bin/psql) -U postgres -tAc "$0"`, query)
 	}
 	c.succeeds("", "app", "run", "db", "--file="+writeTemporary(t, []byte(`{"portDefinitions": [], `+startedOnce+`}`)),
-		"--image=postgres:1", "--env=POSTGRES_PASSWORD=secret", "--mem=256", "--volume="+data+":200MB")
+		"--image=postgres:1", "--env=POSTGRES_PASSWORD=secret", "--mem=256", "--volume="+postgresData+":200MB")
 	sql("SELECT 3", "CREATE TABLE rows AS SELECT generate_series(1, 3)")
 	c.succeeds("", "app", "update", "db", "--mem=512")
 	sql("INSERT", "INSERT INTO rows VALUES (4)")
@@ -381,7 +391,7 @@ func TestPostgreSQLKeepsRows(t *testing.T) {
 
 	backup := filepath.Join(t.TempDir(), "db.tar")
 	c.succeeds("", "app", "scale", "db", "0")
-	c.await("saved", "volume", "backup", "db", backup)
+	c.await("saved", "volume", "backup", "db", backup, "--max_pause=0secs")
 	c.succeeds("", "volume", "restore", "db", backup, "--host=host2")
 	c.succeeds("", "app", "scale", "db", "1")
 	sql("^4\n", "SELECT count(*) FROM rows")

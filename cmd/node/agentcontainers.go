@@ -59,7 +59,14 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 	if err != nil {
 		return opened, nil, err
 	}
-	volumes := &volume.Mounts{UsersDir: filepath.Join(runtimeDir, "volume-users"), Volumes: store.Volumes, EnforceSizes: options.Disk.Enforce}
+	volumes := &volume.Mounts{
+		UsersDir: filepath.Join(runtimeDir, "volume-users"), Volumes: store.Volumes, EnforceSizes: options.Disk.Enforce,
+		CopiesDir: filepath.Join(config.WorkDir, "volumes", "copies"),
+	}
+	volumes.Freezer.Place = place
+	if err := volumes.Recover(); err != nil {
+		options.Log.Error().Err(err).Msg("failed to clean up after an interrupted copy of a volume")
+	}
 	options.Disk.Mounted = volumes.Limited
 	at := isolators.Options{
 		WorkDir: config.WorkDir, RuntimeDir: runtimeDir, GPU: gpus, Files: files, Resources: options.Resources, Cgroups: options.Cgroups,
@@ -128,7 +135,7 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 	containerizer := containerizers.New(mesosContainerizer, dockerContainerizer, options.Secrets, options.OnlyDocker)
 	containerizer.HostPorts, containerizer.Images = options.Network.HostPorts, files.Images
 	finders = append(finders, func(context.Context) []*trouble.Trouble { return containerizer.ImageTroubles() }, containerizer.VolumeTroubles)
-	volumes.Exists = containerizer.Exists
+	volumes.Exists, volumes.Processes = containerizer.Exists, containerizer.Processes
 	if config.CheckpointPid, err = n.open("checkpoint", checkpoint.NewAdapter(store)); err != nil {
 		return opened, nil, err
 	}
@@ -136,13 +143,23 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 	if config.ContainersPid, err = n.open("containers", recovery); err != nil {
 		return opened, nil, err
 	}
-	if config.ChecksPid, err = n.open("checks", check.NewAdapterIn(containerizer)); err != nil {
+	if config.ChecksPid, err = n.open("checks", check.NewAdapterIn(checkedContainers{containerizer, volumes})); err != nil {
 		return opened, nil, err
 	}
 	if dockerContainerizer != nil {
 		finders = append(finders, missingEngine(dockerContainerizer.Ping))
 	}
 	return containers{containerizer, volumes, finders, files.Images, config.GetSwitchUser(), store.Foreign, recovery, describe(isolation)}, metered, nil
+}
+
+// checkedContainers is the containerizer for health checks, which ignore the pauses for copies of volumes.
+type checkedContainers struct {
+	*containerizers.Composing
+	volumes *volume.Mounts
+}
+
+func (c checkedContainers) Paused(id *mesos.ContainerID, since time.Time) bool {
+	return c.volumes.Paused(id, since)
 }
 
 // nestedSandboxes returns a function that reports the sandboxes of nested containers to the agent; nil: the agent

@@ -145,7 +145,7 @@ func (o *operator) whileStopped(volume string, command func()) {
 }
 
 func (o *operator) backUpVolume(volume string) {
-	if _, status := o.troupe("volume backup %s volume.tar", volume); status == 0 {
+	if _, status := o.troupe("volume backup %s volume.tar --max_pause=0secs", volume); status == 0 {
 		rows, _, _ := o.terminal().Run("tar -xOf volume.tar ./rows")
 		o.archives[volume] = append(o.archives[volume], archive{o.download(o.terminal(), "cat volume.tar"), parseRows(rows)})
 	}

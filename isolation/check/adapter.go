@@ -49,13 +49,31 @@ func (a adapter) Receive(messenger actors.Messenger, from actors.PID, msg actors
 				return
 			}
 			ctx := context.WithValue(context.Background(), networkKey{}, network)
-			probe := func(order *local.RunCheck) *local.CheckCompleted { return run(ctx, order, a.containers) }
+			probe := func(order *local.RunCheck) *local.CheckCompleted { return a.runUnpaused(ctx, order) }
 			if images, ok := a.containers.(images); ok && isImageCheck(order) {
 				messenger.Send(from, a.images.run(ctx, order, images, probe))
 			} else {
 				messenger.Send(from, probe(order))
 			}
 		}()
+	}
+}
+
+// runUnpaused runs a probe while the container isn't paused for a copy of its volumes, and repeats it if a pause interrupts it.
+func (a adapter) runUnpaused(ctx context.Context, order *local.RunCheck) *local.CheckCompleted {
+	containers, pausable := a.containers.(interface {
+		Paused(id *mesos.ContainerID, since time.Time) bool
+	})
+	const attempts = 3 // Continuous backups must not hide an unhealthy task.
+	for attempt := 1; ; attempt++ {
+		for pausable && containers.Paused(order.GetContainerId(), time.Now()) {
+			time.Sleep(20 * time.Millisecond)
+		}
+		began := time.Now()
+		result := run(ctx, order, a.containers)
+		if !pausable || attempt == attempts || !containers.Paused(order.GetContainerId(), began) {
+			return result
+		}
 	}
 }
 

@@ -12,9 +12,11 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/container/shim"
 	"github.com/troupe-project/troupe/isolation/host"
+	"github.com/troupe-project/troupe/isolation/internal/freeze"
 	"github.com/troupe-project/troupe/isolation/internal/inroot"
 	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	"github.com/troupe-project/troupe/isolation/volume"
+	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
@@ -54,6 +56,32 @@ func (ct *container) attachVolumes() error {
 		}
 	}
 	return nil
+}
+
+// Processes returns a container and its nested ones, as far as they are running. It is not meant for use outside Troupe.
+func (c *Containerizer) Processes(id *mesos.ContainerID) (found []freeze.Container) {
+	c.mu.Lock()
+	all := append(c.nested(Key(id)), c.containers[Key(id)])
+	c.mu.Unlock()
+	add := func(r *running) {
+		if r != nil {
+			found = append(found, freeze.Container{ID: id.GetValue(), Cgroup: id.GetValue(), First: r.FirstPID, Shim: r.ShimPID, ShimStart: r.ShimStart})
+		}
+	}
+	for _, ct := range all {
+		if ct == nil {
+			continue
+		}
+		ct.pauseLock.Lock()
+		add(ct.pause) // It inherits the orphans of a pod.
+		ct.pauseLock.Unlock()
+		c.mu.Lock()
+		if ct.end == nil && ct.outcome == nil { // Afterwards, its shim can run another container.
+			add(ct.running)
+		}
+		c.mu.Unlock()
+	}
+	return found
 }
 
 // openInImage opens a directory in the root file system of a container that hasn't started. Only its shim mounts the

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/docker"
 	"github.com/troupe-project/troupe/isolation/image"
 	"github.com/troupe-project/troupe/isolation/internal/dockerrun"
+	"github.com/troupe-project/troupe/isolation/internal/freeze"
 	"github.com/troupe-project/troupe/isolation/network"
 	"github.com/troupe-project/troupe/isolation/secret"
 	"github.com/troupe-project/troupe/messages/local"
@@ -61,6 +62,7 @@ type containerizer interface {
 	Remove(id *mesos.ContainerID) error
 	SecretContext(ctx context.Context, id *mesos.ContainerID) context.Context
 	LaunchSteps(id *mesos.ContainerID) container.LaunchSteps
+	Processes(id *mesos.ContainerID) []freeze.Container
 	ImageCheck(ctx context.Context, id *mesos.ContainerID) (*dockerrun.Check, *mesos.CommandInfo, error)
 }
 
@@ -123,6 +125,11 @@ func (s *Composing) Status(id *mesos.ContainerID) (*mesos.ContainerStatus, bool)
 func (s *Composing) Exists(id *mesos.ContainerID) bool {
 	_, known := s.Containerizer.Status(id)
 	return known || s.docker.Exists(id)
+}
+
+// Processes returns a container and its nested ones, as far as they are running.
+func (s *Composing) Processes(id *mesos.ContainerID) []freeze.Container {
+	return s.of(id).Processes(id)
 }
 
 // LaunchSteps returns the steps of a container's launch.

@@ -13,6 +13,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"github.com/troupe-project/troupe/isolation/container"
+	"github.com/troupe-project/troupe/isolation/internal/freeze"
 	"github.com/troupe-project/troupe/isolation/volume"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
@@ -98,6 +99,15 @@ func (ct *dockerContainer) fill(root *os.Root, path string, options *client.Cont
 		}
 		return err
 	}))
+}
+
+// Processes returns a container if it is running. It is not meant for use outside Troupe.
+func (c *Containerizer) Processes(id *mesos.ContainerID) []freeze.Container {
+	ct := c.find(id)
+	if ct == nil || !ct.isRunning() || ct.state.PID == 0 {
+		return nil
+	}
+	return []freeze.Container{{ID: id.GetValue(), Cgroup: ct.state.ID, First: int(ct.state.PID)}}
 }
 
 // Exists reports whether a container is starting or hasn't terminated yet.

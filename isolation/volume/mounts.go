@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/troupe-project/troupe/isolation/internal/freeze"
 	"github.com/troupe-project/troupe/isolation/internal/inroot"
 	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	"github.com/troupe-project/troupe/messages/calls"
@@ -45,7 +46,10 @@ type problem struct {
 func (p problem) Error() string { return p.text }
 func (p problem) Unwrap() error { return p.kind }
 
-var errNoVolume = problem{fs.ErrNotExist, "the volume doesn't exist on this agent"}
+var (
+	errNoVolume     = problem{fs.ErrNotExist, "the volume doesn't exist on this agent"}
+	errMissingFiles = conflict("its files are missing; they were removed, or their disk is not mounted")
+)
 
 func conflict(text string) error { return problem{namedvolume.ErrConflict, text} }
 
@@ -65,6 +69,12 @@ type Mounts struct {
 	Exists func(*mesos.ContainerID) bool
 	// EnforceSizes limits the files of a restore to the size of their volume.
 	EnforceSizes bool
+
+	// CopiesDir contains the copies of Capture. Files can be cloned if it is on the file system of the volumes.
+	CopiesDir string
+	// Processes returns a container and its nested ones, as far as they are running. Capture requires it.
+	Processes func(*mesos.ContainerID) []freeze.Container
+	Freezer   freeze.Freezer
 
 	mu     sync.Mutex
 	locked map[string]bool // by persistence ID
@@ -315,7 +325,7 @@ func (m *Mounts) Backup(ctx context.Context, id string, to io.Writer) error {
 			}
 		}
 		if namedvolume.Reserved(r) && wasEmptied(directory, false) {
-			return conflict("its files are missing; they were removed, or their disk is not mounted")
+			return errMissingFiles
 		}
 		root, err := taskfiles.OpenRoot(directory, below, inroot.Refuse)
 		if err != nil {

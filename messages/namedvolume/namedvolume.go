@@ -23,6 +23,15 @@ import (
 // ErrConflict means that an agent refuses a backup or a restore because of the volume's state.
 var ErrConflict = errors.New("the volume is in use, or has or lacks files")
 
+// DefaultPause and LongestPause are the default and the maximum of the limit for pausing tasks while their volumes are copied.
+const (
+	DefaultPause = 5 * time.Second
+	LongestPause = 5 * time.Minute
+)
+
+// PauseHeader contains the length of that pause in seconds, in the response with an archive.
+const PauseHeader = "Troupe-Pause"
+
 // MaxName is the maximum length of an absolute name, which is a part of a directory's name.
 const MaxName = 200
 

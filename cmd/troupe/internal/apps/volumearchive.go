@@ -21,6 +21,8 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/units"
 )
 
 func newVolumeBackupCommand() *cobra.Command {
@@ -29,26 +31,33 @@ func newVolumeBackupCommand() *cobra.Command {
 		Short: "Save the files of a volume as a tar archive",
 		Long: `Save the files of a volume as a tar archive, with their owners and modes. FILE can be - for standard output.
 
-No task may use the volume, so scale its apps to 0 first. Tasks that start during the backup wait for it.`,
+If tasks use the volume, the agent makes a temporary copy, and pauses them briefly. The archive has the state that a power failure
+would have left at that moment. Otherwise no copy is needed, and tasks that start during the backup wait for it.`,
 		Example: `  troupe volume backup shop/data db.tar
   troupe volume backup shop/dumps - | tar -xO ./db.sql`,
 		Args: cli.Arguments(2, 2, "a volume name and a file"),
 	}
-	way := defineMarathonPlace(flags.On(command.Flags()))
+	set := flags.On(command.Flags())
+	way := defineMarathonPlace(set)
+	maxPause := set.Duration("max_pause", namedvolume.DefaultPause, "longest time for which tasks are paused; with 0secs, a volume in use is refused")
 	command.ValidArgsFunction = way.completeVolume
 	command.RunE = func(command *cobra.Command, args []string) error {
 		ctx, out, file := command.Context(), command.OutOrStdout(), args[1]
 		if file == "-" && cli.IsScreen(out) {
 			return cli.UsageError{Err: errors.New("standard output is a terminal; redirect it, or name a file")}
 		}
+		if *maxPause > namedvolume.LongestPause {
+			return cli.UsageError{Err: fmt.Errorf("--max_pause can be at most %s", units.FormatDuration(namedvolume.LongestPause))}
+		}
 		volume, err := way.volume(ctx, "GET", args[0], "", nil)
 		if err != nil {
 			return cli.ForScripts(err)
 		}
-		archive, err := way.transfer(ctx, volume, "GET", nil)
+		response, err := way.transfer(ctx, volume, "GET", url.Values{"max_pause": {units.FormatDuration(*maxPause)}}, nil)
 		if err != nil {
 			return cli.ForScripts(err)
 		}
+		archive := response.Body
 		defer archive.Close()
 		if volume.State == "unavailable" { // For example, its disk was rolled back, so an earlier archive can have later data.
 			if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() {
@@ -62,11 +71,21 @@ No task may use the volume, so scale its apps to 0 first. Tasks that start durin
 		}
 		size, err := save(file, archive)
 		if err == nil {
-			_, err = fmt.Fprintf(out, "%s: saved to %s, %s\n", cli.Printable(volume.ID), file, cli.Megabytes(float64(size+1<<20-1)/(1<<20)))
+			_, err = fmt.Fprintf(out, "%s: saved to %s, %s\n", cli.Printable(volume.ID), file, archiveSize(size))
+		}
+		if pause := response.Header.Get(namedvolume.PauseHeader); err == nil && pause != "" {
+			fmt.Fprintf(command.ErrOrStderr(), "note: its tasks were paused for %s seconds; the archive lacks what they write from then on\n", cli.Printable(pause))
 		}
 		return incomplete(err)
 	}
 	return command
+}
+
+func archiveSize(bytes int64) string {
+	if bytes < 1<<20 {
+		return fmt.Sprintf("%dKB", (bytes+512)>>10)
+	}
+	return cli.Megabytes(float64(bytes) / (1 << 20))
 }
 
 func incomplete(err error) error {
@@ -99,7 +118,7 @@ func save(name string, content io.Reader) (int64, error) {
 }
 
 // transfer reads or writes the archive of a volume on its agent. It takes as long as the size requires.
-func (p marathonAddress) transfer(ctx context.Context, volume Volume, method string, archive io.Reader) (io.ReadCloser, error) {
+func (p marathonAddress) transfer(ctx context.Context, volume Volume, method string, query url.Values, archive io.Reader) (*http.Response, error) {
 	if !volume.Available {
 		return nil, cli.NotRunning(errors.New(cli.Printable(cmp.Or(volume.Problem, "volume "+volume.ID+" is on "+volume.Host+", which is not available"))))
 	}
@@ -111,11 +130,12 @@ func (p marathonAddress) transfer(ctx context.Context, volume Volume, method str
 	if err != nil {
 		return nil, fmt.Errorf("find the agent on %s: %w", cli.Printable(volume.Host), err)
 	}
-	path := "/volume-archive?" + url.Values{"id": {volume.PersistenceID}}.Encode()
+	query.Set("id", volume.PersistenceID)
+	path := "/volume-archive?" + query.Encode()
 	response, err := builtin.Agent(agent, http.Header{"Accept-Encoding": {"identity"}}).Open(ctx, method, path, archive)
 	refused := rest.Refusal(err)
 	if err == nil {
-		return response.Body, nil
+		return response, nil
 	} else if refused == nil {
 		return nil, fmt.Errorf("transfer the archive to or from agent %s: %w", agent.Address, errors.Unwrap(err))
 	}
@@ -223,9 +243,9 @@ func (p marathonAddress) restoreVolume(ctx context.Context, name string, setting
 		err = errors.New("another restore of the volume has replaced this one")
 	}
 	if err == nil && archive != nil {
-		var answer io.ReadCloser
-		if answer, err = p.transfer(ctx, volume, "PUT", io.NopCloser(archive)); err == nil {
-			answer.Close()
+		var answer *http.Response
+		if answer, err = p.transfer(ctx, volume, "PUT", url.Values{}, io.NopCloser(archive)); err == nil {
+			answer.Body.Close()
 		}
 	}
 	if err != nil {

@@ -1,0 +1,117 @@
+package e2e
+
+import (
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/isolation/image/imagetest"
+)
+
+var backups = flag.Int("backups", 0, "number of backups that TestBackupsOfRunning… restore; 0: three of SQLite, and none of PostgreSQL")
+
+// onFileSystems runs a test with the volume "data" on host1, once with copies and once with clones.
+func onFileSystems(t *testing.T, agentFlags []string, test func(*testing.T, *volumeCluster)) {
+	for _, kind := range []string{"ext4", "xfs"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			image := filepath.Join(t.TempDir(), "disk.img")
+			c := startVolumeCluster(t, agentFlags...)
+			directory := filepath.Join(c.workDirs["host1"], "volumes")
+			script := `truncate --size=2G "$1" && mkfs.$0 -q "$1" && mkdir -p "$2" && mount -o loop "$1" "$2"`
+			if output, err := exec.Command("sh", "-c", script, kind, image, directory).CombinedOutput(); err != nil {
+				hosttest.Need(t, "to mount "+kind+": "+string(output))
+			}
+			t.Cleanup(func() { syscall.Unmount(directory, syscall.MNT_DETACH) })
+			c.succeeds("", "volume", "create", "data", "--host=host1")
+			test(t, c)
+		})
+	}
+}
+
+// Each transaction keeps the sum of all balances, and has a random row that spreads it over the file.
+const transfers = `sqlite3 files/db 'PRAGMA journal_mode=WAL; CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance, filler); CREATE TABLE log (id);
+INSERT INTO accounts SELECT value, 0, randomblob(2000) FROM generate_series(0, 9999)' && touch files/ready &&
+yes 'BEGIN; UPDATE accounts SET balance = balance + 1 WHERE id = (SELECT abs(random()) % 10000); INSERT INTO log VALUES (1); COMMIT;' |
+nice sqlite3 -cmd 'PRAGMA synchronous=OFF' -cmd 'PRAGMA wal_autocheckpoint=50' files/db`
+
+func TestBackupsOfRunningSQLite(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	hosttest.NeedRoot(t, "to mount disks")
+	onFileSystems(t, nil, func(t *testing.T, c *volumeCluster) {
+		c.succeeds("", "app", "run", "db", "--file="+writeTemporary(t, []byte(`{"mem": 64, "portDefinitions": [], `+startedOnce+`}`)),
+			"--volume=data:files", "--command="+transfers)
+		c.await("", "exec", "db", "--", "test", "-e", "files/ready")
+		var counts []int
+		for range max(3, *backups) {
+			directory := t.TempDir()
+			c.succeeds("were paused", "volume", "backup", "data", directory+"/db.tar", "--max_pause=1mins")
+			check := exec.Command("sh", "-c", `tar -xf db.tar && sqlite3 db 'PRAGMA integrity_check' \
+				'SELECT sum(balance) - (SELECT count(*) FROM log) FROM accounts' 'SELECT count(*) FROM log'`)
+			check.Dir = directory
+			output, err := check.CombinedOutput()
+			text, consistent := strings.CutPrefix(string(output), "ok\n0\n")
+			if err != nil || !consistent {
+				t.Fatalf("the restored database is inconsistent: %v: %s", err, output)
+			}
+			count, _ := strconv.Atoi(strings.TrimSpace(text))
+			counts = append(counts, count)
+			os.RemoveAll(directory)
+		}
+		if counts[0] >= counts[len(counts)-1] {
+			t.Errorf("the app hasn't continued; the backups have %v transactions", counts)
+		}
+		c.succeeds("", "app", "delete", "db")
+	})
+}
+
+func TestBackupsOfRunningPostgreSQL(t *testing.T) {
+	t.Parallel()
+	if *backups == 0 {
+		t.Skip("task release-check runs this test, with -backups")
+	}
+	hosttest.NeedRoot(t, "to mount disks and images")
+	image := imagetest.Serve(t, nil).Push("postgres:1", postgresImage(t))
+	onFileSystems(t, []string{"--isolation=filesystem/linux,docker/runtime,namespaces/pid", "--image_providers=docker"}, func(t *testing.T, c *volumeCluster) {
+		client := func(app, command string) []string {
+			return []string{"exec", app, "--", "sh", "-c", `PATH=$(echo /usr/lib/postgresql/*/bin):$PATH; export PGUSER=postgres PGPASSWORD=secret; ` + command}
+		}
+		run := func(app, volume string) {
+			c.succeeds("", "app", "run", app, "--file="+writeTemporary(t, []byte(`{"portDefinitions": [], `+startedOnce+`}`)),
+				"--image="+image, "--env=POSTGRES_PASSWORD=secret", "--mem=256", "--volume="+volume+":"+postgresData)
+		}
+		run("db", "data")
+		c.await("done", client("db", "pgbench --initialize --scale=2")...)
+		load := make(chan error)
+		go func() { // It ends with the app.
+			load <- c.try(false, "", client("db", "while psql -c CHECKPOINT; do pgbench --no-vacuum --client=2 --rate=300 --time=3; done; false")...)
+		}()
+		c.await("^t", client("db", "psql -tAc 'SELECT count(*) > 0 FROM pgbench_history'")...)
+		const balanced = `SELECT count(DISTINCT sum) FROM (SELECT sum(abalance) FROM pgbench_accounts UNION ALL SELECT sum(bbalance) FROM pgbench_branches
+			UNION ALL SELECT sum(tbalance) FROM pgbench_tellers UNION ALL SELECT coalesce(sum(delta), 0) FROM pgbench_history) sums`
+		archive := filepath.Join(t.TempDir(), "db.tar")
+		for range *backups {
+			c.succeeds("were paused", "volume", "backup", "data", archive)
+			c.succeeds("", "volume", "restore", "restored", archive, "--host=host2")
+			run("check", "restored")
+			c.await("^1\n", client("check", `psql -tAc "`+balanced+`"`)...)
+			c.succeeds("", client("check", "pg_amcheck --install-missing --heapallindexed --table='pgbench_*'")...)
+			c.succeeds("", "app", "delete", "check")
+			c.await("deleted", "volume", "delete", "restored")
+		}
+		select {
+		case err := <-load:
+			t.Fatalf("pgbench has ended early: %v", err)
+		default:
+		}
+		c.succeeds("", "app", "delete", "db")
+		<-load
+	})
+}

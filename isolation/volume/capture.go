@@ -1,0 +1,323 @@
+package volume
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/troupe-project/troupe/isolation/internal/freeze"
+	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/namedvolume"
+)
+
+// A capture is a temporary copy of volumes with the state that a power failure would have left. Their files are cloned or copied
+// while the tasks run, and those that have changed once more while the tasks are paused; see mirror.go.
+
+// Kinds of errors of Capture. All are also a namedvolume.ErrConflict.
+var (
+	// ErrPause means that the files can't be copied within the limit of the pause.
+	ErrPause = conflict("the pause is too short")
+	// ErrSpace means that the copy would leave less free space than the reserve.
+	ErrSpace = conflict("the free space is too small")
+	// ErrNoFiles means that there is nothing to save yet.
+	ErrNoFiles = conflict("the volume has no files, because no task has used it yet")
+)
+
+// CaptureOptions are the settings of Capture.
+type CaptureOptions struct {
+	// Live provides the volumes' own folders, without a copy or a pause.
+	Live bool
+	// MaxPause limits the pause; 0: namedvolume.DefaultPause.
+	MaxPause time.Duration
+}
+
+// Moment is the state of volumes at one time.
+type Moment struct {
+	Time time.Time
+	// Pause is 0 if no task was paused.
+	Pause   time.Duration
+	Volumes []Captured
+}
+
+// Captured is a volume in a Moment.
+type Captured struct {
+	// ID is the persistence ID.
+	ID    string
+	Label namedvolume.Label
+	// Files is the directory with its files.
+	Files string
+	// Hostnames is the content of its file "hostnames"; nil if it has none.
+	Hostnames []byte
+	// Size is the sum of the sizes of its files; 0 with CaptureOptions.Live.
+	Size int64
+}
+
+// Capture calls use with the files that named volumes had at one moment, in the order of their persistence IDs in ids. It pauses the
+// containers that use them, and removes the copy afterwards. The context of use ends if the free space falls below the reserve.
+func (m *Mounts) Capture(ctx context.Context, ids []string, options CaptureOptions, use func(context.Context, *Moment) error) error {
+	moment, err := m.findFiles(ctx, ids)
+	if err != nil {
+		return err
+	}
+	if options.Live {
+		if err := use(ctx, moment); err != nil {
+			return err
+		}
+		_, err := m.findFiles(ctx, ids) // A volume may have been deleted meanwhile.
+		return err
+	}
+	if err := os.MkdirAll(m.CopiesDir, 0o700); err != nil {
+		return err
+	}
+	directory, err := os.MkdirTemp(m.CopiesDir, "")
+	if err != nil {
+		return err
+	}
+	defer removeCopies(directory) // The next start of the agent tries again.
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go watchSpace(ctx, directory, cancel)
+	err = m.copyMoment(ctx, moment, directory, min(cmp.Or(options.MaxPause, namedvolume.DefaultPause), namedvolume.LongestPause))
+	if errors.Is(err, unix.ENOSPC) {
+		return problem{ErrSpace, "the disk has no space for a copy of the volume"}
+	}
+	if err == nil {
+		err = use(ctx, moment)
+	}
+	if cause := context.Cause(ctx); err != nil && errors.Is(cause, ErrSpace) {
+		return cause
+	}
+	return err
+}
+
+// findFiles returns the volumes with their own folders.
+func (m *Mounts) findFiles(ctx context.Context, ids []string) (*Moment, error) {
+	moment := &Moment{}
+	for _, id := range ids {
+		directory, r, err := m.Find(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		label, isNamed := namedvolume.LabelOf(r)
+		if !isNamed {
+			return nil, inUseError{conflict("the volume is in use by a task, and has no name")}
+		}
+		record, errRecord := readRecord(directory, id)
+		filled, errData := isFilled(directory)
+		_, hostnames, errHostnames := readHostnames(directory)
+		switch err := cmp.Or(errRecord, errData, errHostnames); {
+		case err != nil:
+			return nil, err
+		case !filled && record != nil && !record.Used && !label.Restored:
+			return nil, ErrNoFiles
+		case !filled || wasEmptied(directory, false):
+			return nil, errMissingFiles
+		}
+		moment.Volumes = append(moment.Volumes, Captured{ID: id, Label: label, Files: filepath.Join(directory, Data), Hostnames: hostnames})
+	}
+	moment.Time = time.Now()
+	return moment, nil
+}
+
+// copyMoment replaces the folders of the volumes by copies in a directory.
+func (m *Mounts) copyMoment(ctx context.Context, moment *Moment, directory string, limit time.Duration) (err error) {
+	room := func(size int64) error { return checkSpace(directory, size) }
+	if err := room(0); err != nil {
+		return err
+	}
+	var ids []string
+	mirrors := make([]*mirror, len(moment.Volumes))
+	for i, volume := range moment.Volumes {
+		if mirrors[i], err = newMirror(filepath.Join(directory, fmt.Sprint(i)), room); err != nil {
+			return err
+		}
+		ids = append(ids, volume.ID)
+	}
+	pass := func(ctx context.Context, pausedAt time.Time) error {
+		for i, volume := range moment.Volumes {
+			if err := mirrors[i].update(ctx, volume.Files, pausedAt); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	const attempts = 3 // A task that is just starting, or a command in it, can escape a pause.
+	for range attempts {
+		if err := catchUp(func() error { return pass(ctx, time.Time{}) }); err != nil {
+			return err
+		}
+		moment.Pause, err = m.whilePaused(ctx, ids, limit, func(ctx context.Context) error {
+			moment.Time = time.Now()
+			return pass(ctx, moment.Time)
+		})
+		if !errors.Is(err, errChanged) && !errors.Is(err, freeze.ErrResumed) {
+			break
+		}
+	}
+	switch {
+	case errors.Is(err, errChanged):
+		return conflict(err.Error() + "; a process that doesn't mount the volume by its name writes to it")
+	case errors.Is(err, freeze.ErrLimit):
+		return problem{ErrPause, fmt.Sprintf("the changed files couldn't be copied within a pause of %v", limit)}
+	case err != nil:
+		return err
+	}
+	if _, err := m.findFiles(ctx, ids); err != nil { // A volume may have been deleted meanwhile.
+		return err
+	}
+	for i := range moment.Volumes {
+		if moment.Volumes[i].Files, moment.Volumes[i].Size, err = mirrors[i].build(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// catchUp repeats a pass while that shortens the next one considerably.
+func catchUp(pass func() error) error {
+	for previous := time.Duration(0); ; {
+		began := time.Now()
+		err := pass()
+		took := time.Since(began)
+		if err != nil || took < settleTime || previous > 0 && took > previous/2 {
+			return err
+		}
+		previous = took
+	}
+}
+
+// whilePaused calls work while no container can write to the volumes. Without running containers, there is no limit.
+func (m *Mounts) whilePaused(ctx context.Context, ids []string, limit time.Duration, work func(context.Context) error) (time.Duration, error) {
+	unlock, err := m.lockAll(ctx, ids)
+	if err != nil {
+		return 0, err
+	}
+	defer unlock()
+	users := map[string]string{}
+	for _, id := range ids {
+		found, err := m.users(id)
+		if err != nil {
+			return 0, err
+		}
+		maps.Copy(users, found)
+	}
+	var containers []freeze.Container
+	for _, user := range slices.Sorted(maps.Keys(users)) {
+		containers = append(containers, m.Processes(&mesos.ContainerID{Value: &user})...)
+	}
+	if len(containers) == 0 {
+		return 0, work(ctx)
+	}
+	return m.Freezer.Do(ctx, m.pauseRecord(), containers, limit, work)
+}
+
+// lockAll waits until it can lock all volumes at once.
+func (m *Mounts) lockAll(ctx context.Context, ids []string) (unlock func(), err error) {
+	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
+	for {
+		locked := 0
+		for locked < len(ids) && m.tryLock(ids[locked]) {
+			locked++
+		}
+		unlock = func() {
+			for _, id := range ids[:locked] {
+				m.unlock(id)
+			}
+		}
+		if locked == len(ids) {
+			return unlock, nil
+		}
+		unlock()
+		if err := pause(ctx); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (m *Mounts) pauseRecord() string { return m.UsersDir + ".paused" }
+
+// Paused reports whether a container is paused for a capture, or was paused after a time.
+func (m *Mounts) Paused(container *mesos.ContainerID, since time.Time) bool {
+	for container.GetParent() != nil {
+		container = container.GetParent()
+	}
+	return m.Freezer.Paused(container.GetValue(), since)
+}
+
+// Recover resumes the tasks that a killed agent has left paused, and removes its copies. Call it before the first capture.
+func (m *Mounts) Recover() error {
+	return errors.Join(freeze.Recover(m.pauseRecord()), removeCopies(m.CopiesDir))
+}
+
+// Together returns the sorted IDs of a volume and of those that running containers connect with it.
+func (m *Mounts) Together(id string) ([]string, error) {
+	volumesOf, usersOf := map[string][]string{}, map[string][]string{}
+	all, err := m.Volumes()
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range all {
+		volume := r.PersistenceID()
+		if !namedvolume.Reserved(r) {
+			continue
+		}
+		users, err := m.users(volume)
+		if err != nil {
+			return nil, err
+		}
+		for user := range users {
+			volumesOf[user], usersOf[volume] = append(volumesOf[user], volume), append(usersOf[volume], user)
+		}
+	}
+	found := []string{id}
+	for i := 0; i < len(found); i++ {
+		for _, user := range usersOf[found[i]] {
+			for _, volume := range volumesOf[user] {
+				if !slices.Contains(found, volume) {
+					found = append(found, volume)
+				}
+			}
+		}
+	}
+	slices.Sort(found)
+	return found, nil
+}
+
+// BackupInUse is like Backup for a named volume that tasks use. paused receives the length of their pause, before the first write.
+func (m *Mounts) BackupInUse(ctx context.Context, id string, maxPause time.Duration, to io.Writer, paused func(time.Duration)) error {
+	err := m.Capture(ctx, []string{id}, CaptureOptions{MaxPause: maxPause}, func(ctx context.Context, moment *Moment) error {
+		root, err := os.OpenRoot(moment.Volumes[0].Files)
+		if err != nil {
+			return err
+		}
+		defer root.Close()
+		paused(moment.Pause)
+		// A client that stops reading must not keep the space of an abandoned copy. The pipe is closed first, so that an archive
+		// with missing files can't be completed.
+		reader, writer := io.Pipe()
+		defer context.AfterFunc(ctx, func() {
+			writer.CloseWithError(context.Cause(ctx))
+			removeCopies(root.Name())
+		})()
+		defer reader.Close()
+		go func() { writer.CloseWithError(pack(writer, root, moment.Volumes[0].Hostnames)) }()
+		_, err = io.Copy(to, reader)
+		return err
+	})
+	switch {
+	case errors.Is(err, ErrPause):
+		return fmt.Errorf("%w; allow a longer pause with --max_pause, stop the app, save a dump instead, or keep volumes on XFS or btrfs", err)
+	case errors.Is(err, ErrSpace):
+		return fmt.Errorf("%w; free some space, stop the app, save a dump instead, or keep volumes on XFS or btrfs", err)
+	}
+	return err
+}
