@@ -191,6 +191,7 @@ listen stats
 	}
 	if o.HTTPS != 0 {
 		o.writeFrontend(text, "HTTPS_FRONTEND_HEAD", o.HTTPS)
+		o.domains.writeChallenges(text)
 		writeRoutes(text, "HTTPS_FRONTEND_ACL", routes)
 	}
 	if o.AppID != 0 {

@@ -27,7 +27,7 @@ func ReadDomains(dir, thumbprint string) Domains {
 	return d
 }
 
-// writeChallenges answers ACME challenges in the HTTP frontend, as the built-in proxy does. Its comment reloads HAProxy
+// writeChallenges answers ACME challenges in a frontend, as the built-in proxy does. Its comment reloads HAProxy
 // when a certificate has changed.
 func (d Domains) writeChallenges(text *document) {
 	if d.dir != "" {

@@ -7,6 +7,7 @@ package certificates
 
 import (
 	"context"
+	"crypto/ecdsa"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -16,7 +17,6 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
-	"golang.org/x/crypto/acme"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/troupe-project/troupe/actors"
@@ -32,6 +32,11 @@ type Config struct {
 	// Directory is the URL of the ACME server, and Client sends requests to it.
 	Directory string
 	Client    *http.Client
+	// Email is the contact address of the account; optional.
+	Email string
+	// BindingID and BindingKey bind a new account to an existing one at the authority; optional. The key is in Base64
+	// for URLs, without padding.
+	BindingID, BindingKey string
 	// Resolver and ChallengePort locate a domain as the ACME server does.
 	Resolver      *net.Resolver
 	ChallengePort uint16
@@ -46,12 +51,14 @@ type Adapter struct {
 	term context.Context
 
 	mu         sync.Mutex
-	account    *acme.Client // nil until it is loaded
+	key        *ecdsa.PrivateKey // of the account; nil until it is loaded
 	thumbprint string
 	swept      time.Time
 
 	registering sync.Mutex
-	registered  bool
+	// keyIsNew means that the key has replaced another one, and has no account yet.
+	keyIsNew    bool
+	contactSent bool
 }
 
 // New returns an adapter that works until the term of its leader ends.
@@ -75,7 +82,8 @@ func (a *Adapter) respond(request *pb.TendCertificate) *pb.CertificateTended {
 		temporary := errors.Is(err, secretstore.ErrUnavailable) || errors.Is(err, secretstore.ErrConflict)
 		result = &pb.CertificateTended{Error: oneLine(err), Invalid: request.Name.GetSecret() != "" && !temporary}
 	}
-	result.Name = request.Name
+	result.Name, result.AccountReplaced = request.Name, errors.Is(err, errAccountReplaced)
+	_, result.Thumbprint = a.accountKey()
 	return result
 }
 
@@ -90,7 +98,7 @@ func (a *Adapter) tend(ctx context.Context, request *pb.TendCertificate) (*pb.Ce
 		content, err := a.Certificate(ctx, request.Name)
 		return describe(content), err
 	}
-	if err := a.loadAccount(ctx); err != nil {
+	if err := a.loadKey(ctx); err != nil {
 		return nil, fmt.Errorf("load the key of the ACME account: %w", err)
 	}
 	stored, err := a.load(ctx, domain)
@@ -98,26 +106,36 @@ func (a *Adapter) tend(ctx context.Context, request *pb.TendCertificate) (*pb.Ce
 		return nil, err
 	}
 	var checkFailure error
-	if request.Step != pb.TendCertificate_LOAD && describe([]byte(stored.PEM)).Certificate == request.Replaces {
+	switch {
+	case request.Step == pb.TendCertificate_LOAD || describe([]byte(stored.PEM)).Certificate != request.Replaces:
+	case request.Step == pb.TendCertificate_FETCH_RENEWAL_INFO:
+		return a.fetchRenewalInfo(ctx, domain, stored), nil
+	default:
+		var checked checkResult
 		if stored.Order == nil {
-			checkFailure = a.check(ctx, domain, request.Confined)
+			checked = a.check(ctx, domain, request.Confined)
 		}
-		if checkFailure == nil || request.Step == pb.TendCertificate_ORDER_UNCHECKED {
-			if err := a.order(ctx, domain, stored, checkFailure != nil); err != nil {
-				a.Log.Warn().Str("domain", domain).Err(err).Msg("order of a certificate interrupted")
-				return nil, err
-			}
+		if checkFailure = checked.failure; !shouldOrder(request.Step, checked, stored.Failure) {
+			break
+		}
+		if err := a.order(ctx, request, stored, checked); err != nil {
+			a.Log.Warn().Str("domain", domain).Err(err).Msg("order of a certificate interrupted")
+			return nil, err
 		}
 	}
 	result := describe([]byte(stored.PEM))
-	result.Thumbprint = a.thumbprint
+	result.FormerDirectory, result.Failure = stored.FormerDirectory, stored.Failure.describe()
 	if checkFailure != nil && result.Certificate == request.Replaces {
 		result.CheckFailure = oneLine(checkFailure)
 	}
-	if failure := stored.Failure; failure != nil {
-		result.Failure = &pb.OrderFailure{Time: timestamppb.New(failure.Time), Reason: failure.Reason, Unchecked: failure.Unchecked}
-	}
 	return result, nil
+}
+
+func shouldOrder(step pb.TendCertificate_Step, checked checkResult, last *failure) bool {
+	if step == pb.TendCertificate_ORDER_IF_CORRECTED {
+		return last.isCorrected(checked)
+	}
+	return checked.failure == nil || step == pb.TendCertificate_ORDER_UNCHECKED
 }
 
 // describe returns the public facts of a certificate with its key; none if it is missing or invalid.

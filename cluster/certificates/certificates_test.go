@@ -35,28 +35,54 @@ type world struct {
 	secrets    sync.Map
 	full       atomic.Bool  // The store refuses certificates.
 	thumbprint atomic.Value // with which the domain answers challenges
+	redirect   atomic.Value // the URL to which the domain redirects plain HTTP, without the path
+	// intercept, if set, sees each request to the ACME server first, and can respond instead of it.
+	intercept func(http.ResponseWriter, *http.Request) (handled bool)
+	acme      http.RoundTripper
 }
 
-func newWorld(t *testing.T) *world {
+func newWorld(t *testing.T) *world { return newWorldWith(t, pebbletest.Options{}) }
+
+func newWorldWith(t *testing.T, options pebbletest.Options) *world {
 	w := &world{t: t}
 	w.thumbprint.Store("of another cluster")
-	domain := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
-		fmt.Fprint(out, path.Base(r.URL.Path), ".", w.thumbprint.Load())
-	}))
+	domain := httptest.NewServer(http.HandlerFunc(w.serveChallenge))
 	t.Cleanup(domain.Close)
 	store := httptest.NewServer(http.HandlerFunc(w.serveSecrets))
 	t.Cleanup(store.Close)
 	port := domain.Listener.Addr().(*net.TCPAddr).Port
-	w.ca = pebbletest.Start(t, pebbletest.Options{HTTPPort: port})
+	options.HTTPPort = port
+	w.ca = pebbletest.Start(t, options)
 	w.ca.Point(shop, "127.0.0.1")
 	trust := &tls.Config{RootCAs: x509.NewCertPool()}
 	trust.RootCAs.AppendCertsFromPEM(w.ca.CA)
+	w.acme = &http.Transport{TLSClientConfig: trust}
 	w.config = Config{
 		Store:     secretstore.Client{HTTP: store.Client(), Leader: func(context.Context) (string, error) { return store.URL, nil }},
-		Directory: w.ca.Directory, Client: &http.Client{Transport: &http.Transport{TLSClientConfig: trust}}, ChallengePort: uint16(port),
+		Directory: w.ca.Directory, Client: &http.Client{Transport: w}, ChallengePort: uint16(port),
 		Resolver: &net.Resolver{PreferGo: true, Dial: func(_ context.Context, network, _ string) (net.Conn, error) { return net.Dial(network, w.ca.Resolver) }},
 	}
 	return w
+}
+
+func (w *world) serveChallenge(out http.ResponseWriter, r *http.Request) {
+	if to, _ := w.redirect.Load().(string); to != "" && r.TLS == nil {
+		http.Redirect(out, r, to+r.URL.Path, http.StatusMovedPermanently)
+		return
+	}
+	fmt.Fprint(out, path.Base(r.URL.Path), ".", w.thumbprint.Load())
+}
+
+func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
+	if out := httptest.NewRecorder(); w.intercept != nil && w.intercept(out, r) {
+		return out.Result(), nil
+	}
+	return w.acme.RoundTrip(r)
+}
+
+// pointHere makes the domain answer with the thumbprint of the current account.
+func (w *world) pointHere() {
+	w.thumbprint.Store(w.tend(pb.TendCertificate_LOAD, w.ca.Orders()).Thumbprint)
 }
 
 func (w *world) serveSecrets(out http.ResponseWriter, r *http.Request) {
@@ -88,7 +114,13 @@ func (w *world) serveSecrets(out http.ResponseWriter, r *http.Request) {
 // tend performs a step as a new leader, and checks the number of orders so far.
 func (w *world) tend(step pb.TendCertificate_Step, orders int) *pb.CertificateTended {
 	w.t.Helper()
-	result := New(w.t.Context(), w.config).respond(&pb.TendCertificate{Name: &pb.CertificateName{Domain: shop}, Step: step})
+	return w.replace("", step, orders)
+}
+
+// replace is like tend for a domain that has a certificate.
+func (w *world) replace(certificate string, step pb.TendCertificate_Step, orders int) *pb.CertificateTended {
+	w.t.Helper()
+	result := New(w.t.Context(), w.config).respond(&pb.TendCertificate{Name: &pb.CertificateName{Domain: shop}, Step: step, Replaces: certificate})
 	if w.ca.Orders() != orders {
 		w.t.Fatalf("got %d orders after %v, want %d: %v", w.ca.Orders(), step, orders, result)
 	}
@@ -120,18 +152,19 @@ func TestDomainElsewhere(t *testing.T) {
 func TestConfinedDomainIsNotRequestedOnLoopback(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the server got a request") }))
 	defer server.Close()
-	err := New(t.Context(), Config{}).requestChallenge(t.Context(), shop, server.Listener.Addr().(*net.TCPAddr).AddrPort(), true)
+	address := server.Listener.Addr().(*net.TCPAddr).AddrPort()
+	err := New(t.Context(), Config{ChallengePort: address.Port()}).requestChallenge(t.Context(), shop, address, true)
 	if err == nil || !strings.Contains(err.Error(), "loopback") {
 		t.Errorf("got %v", err)
 	}
 }
 
-// A certificate that can't be stored is fetched again, not ordered again. Another ACME server gets its own order.
+// A certificate that can't be stored is fetched again, not ordered again.
 func TestInterruptedOrder(t *testing.T) {
 	hosttest.Long(t)
 	t.Parallel()
 	w := newWorld(t)
-	w.thumbprint.Store(w.tend(pb.TendCertificate_LOAD, 0).Thumbprint)
+	w.pointHere()
 	w.full.Store(true)
 	if got := w.tend(pb.TendCertificate_ORDER, 1); !strings.Contains(got.Error, "disk full") {
 		t.Errorf("got %v", got)
@@ -141,15 +174,11 @@ func TestInterruptedOrder(t *testing.T) {
 	if again := w.tend(pb.TendCertificate_ORDER, 1); issued.Certificate == "" || again.Certificate != issued.Certificate || w.ca.Issued() != 1 {
 		t.Errorf("got %v, then %v, and %d certificates", issued, again, w.ca.Issued())
 	}
-	w.config.Directory += "?other"
-	if got := w.tend(pb.TendCertificate_LOAD, 1); got.Certificate != "" || got.Error != "" {
-		t.Errorf("got %v for another server", got)
-	}
 }
 
 func TestUnknownDomain(t *testing.T) {
 	const want = "other.example.com has no address in DNS"
-	if err := New(t.Context(), newWorld(t).config).check(t.Context(), "other.example.com", false); fmt.Sprint(err) != want {
+	if err := New(t.Context(), newWorld(t).config).check(t.Context(), "other.example.com", false).failure; fmt.Sprint(err) != want {
 		t.Errorf("got %v, want %s", err, want)
 	}
 }
@@ -179,13 +208,15 @@ func TestSweep(t *testing.T) {
 
 // The first format stays readable, and a newer one is not replaced by an order.
 func TestRecordFormat(t *testing.T) {
-	sample, err := os.ReadFile("testdata/record-1.json")
-	if err != nil {
-		t.Fatal(err)
-	}
-	stored, err := parseRecord(sample)
-	if again, _ := json.Marshal(stored); err != nil || string(again) != strings.TrimSpace(string(sample)) {
-		t.Errorf("got %s, %v", again, err)
+	for _, file := range []string{"testdata/record-1.json", "testdata/record-1-extended.json"} {
+		sample, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		stored, err := parseRecord(sample)
+		if again, _ := json.Marshal(stored); err != nil || string(again) != strings.TrimSpace(string(sample)) {
+			t.Errorf("got %s, %v", again, err)
+		}
 	}
 	w := newWorld(t)
 	w.secrets.Store(domainSecrets+shop, []byte(`{"format": 2}`))

@@ -1,6 +1,7 @@
 package certificates
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -13,8 +14,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/crypto/acme"
-
 	"github.com/troupe-project/troupe/cluster/secretstore"
 )
 
@@ -24,7 +23,7 @@ const (
 	domainSecrets = ".acme/domain/"
 )
 
-// recordFormat is the number of the format of record.
+// recordFormat is the number of the format of record. It stays the same for new fields that earlier versions can ignore.
 const recordFormat = 1
 
 // record is the secret of a domain.
@@ -34,35 +33,43 @@ type record struct {
 	Directory string `json:"directory"`
 	// PEM contains the certificate chain and its key; empty: there is none.
 	PEM string `json:"pem,omitempty"`
+	// FormerDirectory is the ACME server that has issued PEM, if that isn't Directory.
+	FormerDirectory string `json:"formerDirectory,omitempty"`
 	// Order is set while a certificate may have been issued that isn't in PEM.
 	Order   *pendingOrder `json:"order,omitempty"`
 	Failure *failure      `json:"failure,omitempty"`
 }
 
 type pendingOrder struct {
-	URL       string `json:"url"`
-	Key       string `json:"key"` // PEM
-	Unchecked bool   `json:"unchecked,omitempty"`
+	URL string `json:"url"`
+	Key string `json:"key"` // PEM
+	// Unchecked and Unanswered are the result of the check before the order; see failure.
+	Unchecked  bool     `json:"unchecked,omitempty"`
+	Unanswered []string `json:"unanswered,omitempty"`
 }
 
-type failure struct {
-	Time      time.Time `json:"time"`
-	Reason    string    `json:"reason"`
-	Unchecked bool      `json:"unchecked,omitempty"`
-}
-
-// load returns the record of a domain. It is empty if there is none, or if it is from another ACME server, such as one
-// for tests.
+// load returns the record of a domain, which is empty if there is none. After a change of the ACME server, it keeps only
+// the certificate, unless that is from a staging server, which no client trusts.
 func (a *Adapter) load(ctx context.Context, domain string) (*record, error) {
 	stored, err := a.read(ctx, domain)
-	if errors.Is(err, secretstore.ErrNotFound) || err == nil && stored.Directory != a.Directory {
-		return &record{Format: recordFormat, Directory: a.Directory}, nil
-	}
-	if err != nil {
+	switch {
+	case errors.Is(err, secretstore.ErrNotFound):
+		stored = &record{}
+	case err != nil:
 		return nil, fmt.Errorf("read the stored certificate: %w", err)
+	case stored.Directory == a.Directory:
+		return stored, nil
 	}
-	return stored, nil
+	next, issuer := &record{Format: recordFormat, Directory: a.Directory}, cmp.Or(stored.FormerDirectory, stored.Directory)
+	if issuer == a.Directory {
+		next.PEM = stored.PEM
+	} else if stored.PEM != "" && !isStaging(issuer) {
+		next.PEM, next.FormerDirectory = stored.PEM, issuer
+	}
+	return next, nil
 }
+
+func isStaging(directory string) bool { return strings.Contains(directory, "staging") }
 
 func (a *Adapter) read(ctx context.Context, domain string) (*record, error) {
 	content, err := a.Store.Get(ctx, domainSecrets+domain)
@@ -88,33 +95,6 @@ func (a *Adapter) save(ctx context.Context, domain string, stored *record) error
 	if err != nil {
 		return fmt.Errorf("store the state of the order: %w", err)
 	}
-	return nil
-}
-
-// loadAccount reads or creates the key of the account. It doesn't contact the ACME server.
-func (a *Adapter) loadAccount(ctx context.Context) error {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.account != nil {
-		return nil
-	}
-	content, err := a.Store.Get(ctx, accountSecret)
-	if errors.Is(err, secretstore.ErrNotFound) {
-		if content, err = newKey(); err == nil {
-			err = a.Store.Set(ctx, accountSecret, content)
-		}
-	}
-	if err != nil {
-		return err
-	}
-	key, err := parseKey(content)
-	if err != nil {
-		return err
-	}
-	if a.thumbprint, err = acme.JWKThumbprint(key.Public()); err != nil {
-		return err
-	}
-	a.account = &acme.Client{Key: key, DirectoryURL: a.Directory, HTTPClient: a.Client, UserAgent: "troupe", RetryBackoff: retryBackoff}
 	return nil
 }
 

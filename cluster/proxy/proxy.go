@@ -128,12 +128,13 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.respond(w, http.StatusNotFound, "no app has this domain")
 	case r.Method == http.MethodConnect:
 		p.respond(w, http.StatusMethodNotAllowed, "CONNECT is not supported")
+	case to.route.Source == pb.Domain_ACME && routes.thumbprint != "" && challengeToken(r.URL.Path) != "":
+		// Authorities follow the redirect of a CDN, so challenges also arrive by HTTPS.
+		p.respond(w, http.StatusOK, challengeToken(r.URL.Path)+"."+routes.thumbprint)
 	case served && to.route.Denied:
 		p.respond(w, http.StatusForbidden, "this domain has a protection that the load balancer can't enforce; see `troupe why "+domain+"`")
 	case served:
 		p.forward(w, r, domain, to)
-	case to.route.Source == pb.Domain_ACME && routes.thumbprint != "" && challengeToken(r.URL.Path) != "":
-		p.respond(w, http.StatusOK, challengeToken(r.URL.Path)+"."+routes.thumbprint)
 	case !p.certified(domain):
 		p.respond(w, http.StatusServiceUnavailable, "this domain has no certificate yet")
 	default:

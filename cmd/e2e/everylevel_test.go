@@ -225,6 +225,7 @@ func (c *shared) testObjects(t *testing.T) {
 			{"PATCH", "/v2/groups/shop", `{"enforceRole": false}`, forbidden},
 			{"DELETE", "/v2/apps/blog/web", "", forbidden}, {"POST", "/v2/apps/blog/web/restart", "", forbidden}, {"DELETE", "/v2/pods/blog/pair", "", forbidden},
 			{"DELETE", "/v2/apps/blog/web/tasks", "", forbidden}, {"POST", "/v2/tasks/delete", `{"ids": ["` + own.id + `", "` + other.id + `"]}`, forbidden},
+			{"POST", "/v2/apps/blog/web/renew", "", forbidden},
 			{"DELETE", "/v2/queue/blog/waiting/delay", "", forbidden}, {"DELETE", "/v2/deployments/" + blog.App.Deployments[0].ID, "", forbidden},
 		},
 		c.chronos: {

@@ -66,6 +66,7 @@ var marathonRequests = []marathonRequest{
 	{"PUT", "/v2/apps/other?force=true", `{"cmd":"sleep 4000"}`, ok},
 	{"PATCH", "/v2/apps/other?force=true", `{"cmd":"sleep 5000"}`, ok},
 	{"POST", "/v2/apps/other/restart?force=true", "", ok},
+	{"POST", "/v2/apps/web/renew", "", http.StatusConflict}, // it has no domain
 	{"GET", "/v2/apps/web/versions", "", ok},
 	{"GET", "/v2/apps/web/tasks", "", ok},
 	{"DELETE", "/v2/apps/web/tasks/none", "", http.StatusNotFound},

@@ -415,6 +415,27 @@ func TestCertificates(t *testing.T) {
 		if e.awaitCertificate(moved, nil, builtin, haproxy); e.ca.Orders() != 1 {
 			t.Errorf("got %d orders", e.ca.Orders())
 		}
+		for _, host := range []string{builtin, haproxy} { // A CDN redirects challenges to HTTPS.
+			plain, _ := bodyOrError(e.client(host).Get("http://" + moved + "/.well-known/acme-challenge/token"))
+			secure, err := bodyOrError(e.client(host).Get("https://" + moved + "/.well-known/acme-challenge/token"))
+			if !strings.HasPrefix(plain, "token.") || secure != plain {
+				t.Errorf("%s answers %q by HTTP, and %q, %v by HTTPS", host, plain, secure, err)
+			}
+		}
+	})
+	t.Run("renewal on request", func(t *testing.T) {
+		e.ca.Point(moved, builtin)
+		first := e.awaitCertificate(moved, nil, builtin)
+		if got := e.must("app", "renew", moved); !strings.Contains(got.stdout, "certificate valid until") {
+			t.Error(got)
+		}
+		if renewed := e.awaitCertificate(moved, nil, builtin); renewed[0].Equal(first[0]) {
+			t.Error("the command has ended before the balancer used the new certificate")
+		}
+		e.ca.Point(moved, "127.0.0.9")
+		if got := e.troupe("app", "renew", "/moved"); got.status != 1 || !strings.Contains(got.stderr, "not renewed") || !strings.Contains(got.stderr, "404") {
+			t.Error(got)
+		}
 	})
 
 	certificate := func(days int, name string) string {
@@ -432,6 +453,9 @@ func TestCertificates(t *testing.T) {
 	stop := e.load(own, builtin) // The command has waited until the domain works.
 	first := e.awaitCertificate(own, nil, builtin)
 	e.await("certificate of "+own+" expires at", "trouble")
+	if got := e.troupe("app", "renew", own); got.status != 5 || !strings.Contains(got.stderr, "set its secret again") {
+		t.Error(got)
+	}
 	e.must("secret", "set", "shop/tls", lasting)
 	e.awaitCertificate(own, first, builtin)
 	eventually(t, "the trouble ends", func() error {

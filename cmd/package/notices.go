@@ -15,7 +15,7 @@ import (
 )
 
 // legal matches the names of license and notice files in modules.
-var legal = pattern.Of(`(?i)^(un)?(licen[cs]e|copying|notice|copyright)([-._].*)?$`)
+var legal = pattern.Of(`(?i)^(un)?(licen[cs]e|copying|notice|copyright|third-party)([-._].*)?$`)
 
 // copyright returns the license of Troupe and the licenses and notices of all modules in a program, which must be
 // distributed with it.

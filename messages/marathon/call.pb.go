@@ -2472,6 +2472,113 @@ func (*DelayReset) Descriptor() ([]byte, []int) {
 	return file_marathon_call_proto_rawDescGZIP(), []int{32}
 }
 
+// Orders new certificates for the domains of an app at once. Response: RenewalsStarted. The request is not stored, so a
+// failover ends it. The status of the domains shows the result.
+type RenewCertificates struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	AppId string                 `protobuf:"bytes,1,opt,name=app_id,json=appId" json:"app_id,omitempty"`
+	// Empty: all domains whose certificates are ordered.
+	Domain        string        `protobuf:"bytes,2,opt,name=domain" json:"domain,omitempty"`
+	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewCertificates) Reset() {
+	*x = RenewCertificates{}
+	mi := &file_marathon_call_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewCertificates) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewCertificates) ProtoMessage() {}
+
+func (x *RenewCertificates) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_call_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewCertificates.ProtoReflect.Descriptor instead.
+func (*RenewCertificates) Descriptor() ([]byte, []int) {
+	return file_marathon_call_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *RenewCertificates) GetAppId() string {
+	if x != nil {
+		return x.AppId
+	}
+	return ""
+}
+
+func (x *RenewCertificates) GetDomain() string {
+	if x != nil {
+		return x.Domain
+	}
+	return ""
+}
+
+func (x *RenewCertificates) GetCaller() *local.Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
+type RenewalsStarted struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Domains       []*DomainStatus        `protobuf:"bytes,1,rep,name=domains" json:"domains,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewalsStarted) Reset() {
+	*x = RenewalsStarted{}
+	mi := &file_marathon_call_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewalsStarted) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewalsStarted) ProtoMessage() {}
+
+func (x *RenewalsStarted) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_call_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewalsStarted.ProtoReflect.Descriptor instead.
+func (*RenewalsStarted) Descriptor() ([]byte, []int) {
+	return file_marathon_call_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *RenewalsStarted) GetDomains() []*DomainStatus {
+	if x != nil {
+		return x.Domains
+	}
+	return nil
+}
+
 // An app's launch delay is over.
 type LaunchDue struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2483,7 +2590,7 @@ type LaunchDue struct {
 
 func (x *LaunchDue) Reset() {
 	*x = LaunchDue{}
-	mi := &file_marathon_call_proto_msgTypes[33]
+	mi := &file_marathon_call_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2495,7 +2602,7 @@ func (x *LaunchDue) String() string {
 func (*LaunchDue) ProtoMessage() {}
 
 func (x *LaunchDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[33]
+	mi := &file_marathon_call_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2508,7 +2615,7 @@ func (x *LaunchDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchDue.ProtoReflect.Descriptor instead.
 func (*LaunchDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{33}
+	return file_marathon_call_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *LaunchDue) GetAppId() string {
@@ -2534,7 +2641,7 @@ type AskDue struct {
 
 func (x *AskDue) Reset() {
 	*x = AskDue{}
-	mi := &file_marathon_call_proto_msgTypes[34]
+	mi := &file_marathon_call_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2546,7 +2653,7 @@ func (x *AskDue) String() string {
 func (*AskDue) ProtoMessage() {}
 
 func (x *AskDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[34]
+	mi := &file_marathon_call_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2559,7 +2666,7 @@ func (x *AskDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskDue.ProtoReflect.Descriptor instead.
 func (*AskDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{34}
+	return file_marathon_call_proto_rawDescGZIP(), []int{36}
 }
 
 // Check for problems.
@@ -2571,7 +2678,7 @@ type TroublesDue struct {
 
 func (x *TroublesDue) Reset() {
 	*x = TroublesDue{}
-	mi := &file_marathon_call_proto_msgTypes[35]
+	mi := &file_marathon_call_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2583,7 +2690,7 @@ func (x *TroublesDue) String() string {
 func (*TroublesDue) ProtoMessage() {}
 
 func (x *TroublesDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[35]
+	mi := &file_marathon_call_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2596,7 +2703,7 @@ func (x *TroublesDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TroublesDue.ProtoReflect.Descriptor instead.
 func (*TroublesDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{35}
+	return file_marathon_call_proto_rawDescGZIP(), []int{37}
 }
 
 // A task has run for its min_running_time.
@@ -2609,7 +2716,7 @@ type MinRunningDue struct {
 
 func (x *MinRunningDue) Reset() {
 	*x = MinRunningDue{}
-	mi := &file_marathon_call_proto_msgTypes[36]
+	mi := &file_marathon_call_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2621,7 +2728,7 @@ func (x *MinRunningDue) String() string {
 func (*MinRunningDue) ProtoMessage() {}
 
 func (x *MinRunningDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[36]
+	mi := &file_marathon_call_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2634,7 +2741,7 @@ func (x *MinRunningDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MinRunningDue.ProtoReflect.Descriptor instead.
 func (*MinRunningDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{36}
+	return file_marathon_call_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *MinRunningDue) GetTaskId() string {
@@ -2654,7 +2761,7 @@ type KillDue struct {
 
 func (x *KillDue) Reset() {
 	*x = KillDue{}
-	mi := &file_marathon_call_proto_msgTypes[37]
+	mi := &file_marathon_call_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2666,7 +2773,7 @@ func (x *KillDue) String() string {
 func (*KillDue) ProtoMessage() {}
 
 func (x *KillDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[37]
+	mi := &file_marathon_call_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2679,7 +2786,7 @@ func (x *KillDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KillDue.ProtoReflect.Descriptor instead.
 func (*KillDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{37}
+	return file_marathon_call_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *KillDue) GetTaskId() string {
@@ -2699,7 +2806,7 @@ type ReleaseDue struct {
 
 func (x *ReleaseDue) Reset() {
 	*x = ReleaseDue{}
-	mi := &file_marathon_call_proto_msgTypes[38]
+	mi := &file_marathon_call_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2711,7 +2818,7 @@ func (x *ReleaseDue) String() string {
 func (*ReleaseDue) ProtoMessage() {}
 
 func (x *ReleaseDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[38]
+	mi := &file_marathon_call_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2724,7 +2831,7 @@ func (x *ReleaseDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseDue.ProtoReflect.Descriptor instead.
 func (*ReleaseDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{38}
+	return file_marathon_call_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ReleaseDue) GetInstanceId() string {
@@ -2744,7 +2851,7 @@ type UnreachableDue struct {
 
 func (x *UnreachableDue) Reset() {
 	*x = UnreachableDue{}
-	mi := &file_marathon_call_proto_msgTypes[39]
+	mi := &file_marathon_call_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2756,7 +2863,7 @@ func (x *UnreachableDue) String() string {
 func (*UnreachableDue) ProtoMessage() {}
 
 func (x *UnreachableDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[39]
+	mi := &file_marathon_call_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2769,7 +2876,7 @@ func (x *UnreachableDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreachableDue.ProtoReflect.Descriptor instead.
 func (*UnreachableDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{39}
+	return file_marathon_call_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *UnreachableDue) GetTaskId() string {
@@ -2789,7 +2896,7 @@ type RemovalDue struct {
 
 func (x *RemovalDue) Reset() {
 	*x = RemovalDue{}
-	mi := &file_marathon_call_proto_msgTypes[40]
+	mi := &file_marathon_call_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2801,7 +2908,7 @@ func (x *RemovalDue) String() string {
 func (*RemovalDue) ProtoMessage() {}
 
 func (x *RemovalDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[40]
+	mi := &file_marathon_call_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2814,7 +2921,7 @@ func (x *RemovalDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovalDue.ProtoReflect.Descriptor instead.
 func (*RemovalDue) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{40}
+	return file_marathon_call_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RemovalDue) GetTaskId() string {
@@ -2834,7 +2941,7 @@ type FindInfo struct {
 
 func (x *FindInfo) Reset() {
 	*x = FindInfo{}
-	mi := &file_marathon_call_proto_msgTypes[41]
+	mi := &file_marathon_call_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2846,7 +2953,7 @@ func (x *FindInfo) String() string {
 func (*FindInfo) ProtoMessage() {}
 
 func (x *FindInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[41]
+	mi := &file_marathon_call_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2859,7 +2966,7 @@ func (x *FindInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindInfo.ProtoReflect.Descriptor instead.
 func (*FindInfo) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{41}
+	return file_marathon_call_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *FindInfo) GetCaller() *local.Caller {
@@ -2881,7 +2988,7 @@ type InfoFound struct {
 
 func (x *InfoFound) Reset() {
 	*x = InfoFound{}
-	mi := &file_marathon_call_proto_msgTypes[42]
+	mi := &file_marathon_call_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2893,7 +3000,7 @@ func (x *InfoFound) String() string {
 func (*InfoFound) ProtoMessage() {}
 
 func (x *InfoFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[42]
+	mi := &file_marathon_call_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2906,7 +3013,7 @@ func (x *InfoFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InfoFound.ProtoReflect.Descriptor instead.
 func (*InfoFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{42}
+	return file_marathon_call_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *InfoFound) GetFrameworkId() string {
@@ -2932,7 +3039,7 @@ type FindMetrics struct {
 
 func (x *FindMetrics) Reset() {
 	*x = FindMetrics{}
-	mi := &file_marathon_call_proto_msgTypes[43]
+	mi := &file_marathon_call_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2944,7 +3051,7 @@ func (x *FindMetrics) String() string {
 func (*FindMetrics) ProtoMessage() {}
 
 func (x *FindMetrics) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[43]
+	mi := &file_marathon_call_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2957,7 +3064,7 @@ func (x *FindMetrics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindMetrics.ProtoReflect.Descriptor instead.
 func (*FindMetrics) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{43}
+	return file_marathon_call_proto_rawDescGZIP(), []int{45}
 }
 
 // Values by Marathon's metric names without their prefix.
@@ -2972,7 +3079,7 @@ type MetricsFound struct {
 
 func (x *MetricsFound) Reset() {
 	*x = MetricsFound{}
-	mi := &file_marathon_call_proto_msgTypes[44]
+	mi := &file_marathon_call_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2984,7 +3091,7 @@ func (x *MetricsFound) String() string {
 func (*MetricsFound) ProtoMessage() {}
 
 func (x *MetricsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_call_proto_msgTypes[44]
+	mi := &file_marathon_call_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2997,7 +3104,7 @@ func (x *MetricsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricsFound.ProtoReflect.Descriptor instead.
 func (*MetricsFound) Descriptor() ([]byte, []int) {
-	return file_marathon_call_proto_rawDescGZIP(), []int{44}
+	return file_marathon_call_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *MetricsFound) GetGauges() map[string]int64 {
@@ -3219,7 +3326,13 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"\f\n" +
 	"\n" +
-	"DelayReset\"8\n" +
+	"DelayReset\"p\n" +
+	"\x11RenewCertificates\x12\x15\n" +
+	"\x06app_id\x18\x01 \x01(\tR\x05appId\x12\x16\n" +
+	"\x06domain\x18\x02 \x01(\tR\x06domain\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"J\n" +
+	"\x0fRenewalsStarted\x127\n" +
+	"\adomains\x18\x01 \x03(\v2\x1d.troupe.marathon.DomainStatusR\adomains\"8\n" +
 	"\tLaunchDue\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x12\x14\n" +
 	"\x05pause\x18\x02 \x01(\x04R\x05pause\"\b\n" +
@@ -3268,7 +3381,7 @@ func file_marathon_call_proto_rawDescGZIP() []byte {
 }
 
 var file_marathon_call_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_marathon_call_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
+var file_marathon_call_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_marathon_call_proto_goTypes = []any{
 	(AppChange_Kind)(0),          // 0: troupe.marathon.AppChange.Kind
 	(*Refused)(nil),              // 1: troupe.marathon.Refused
@@ -3304,93 +3417,97 @@ var file_marathon_call_proto_goTypes = []any{
 	(*Rejection)(nil),            // 31: troupe.marathon.Rejection
 	(*ResetDelay)(nil),           // 32: troupe.marathon.ResetDelay
 	(*DelayReset)(nil),           // 33: troupe.marathon.DelayReset
-	(*LaunchDue)(nil),            // 34: troupe.marathon.LaunchDue
-	(*AskDue)(nil),               // 35: troupe.marathon.AskDue
-	(*TroublesDue)(nil),          // 36: troupe.marathon.TroublesDue
-	(*MinRunningDue)(nil),        // 37: troupe.marathon.MinRunningDue
-	(*KillDue)(nil),              // 38: troupe.marathon.KillDue
-	(*ReleaseDue)(nil),           // 39: troupe.marathon.ReleaseDue
-	(*UnreachableDue)(nil),       // 40: troupe.marathon.UnreachableDue
-	(*RemovalDue)(nil),           // 41: troupe.marathon.RemovalDue
-	(*FindInfo)(nil),             // 42: troupe.marathon.FindInfo
-	(*InfoFound)(nil),            // 43: troupe.marathon.InfoFound
-	(*FindMetrics)(nil),          // 44: troupe.marathon.FindMetrics
-	(*MetricsFound)(nil),         // 45: troupe.marathon.MetricsFound
-	nil,                          // 46: troupe.marathon.VersionsFound.AuthorsEntry
-	nil,                          // 47: troupe.marathon.VersionsFound.ImagesEntry
-	nil,                          // 48: troupe.marathon.MetricsFound.GaugesEntry
-	nil,                          // 49: troupe.marathon.MetricsFound.CountersEntry
-	(*local.Caller)(nil),         // 50: troupe.local.Caller
-	(*App)(nil),                  // 51: troupe.marathon.App
-	(*Task)(nil),                 // 52: troupe.marathon.Task
-	(*TaskFailure)(nil),          // 53: troupe.marathon.TaskFailure
-	(*ScalingNote)(nil),          // 54: troupe.marathon.ScalingNote
-	(*ReadinessCheckResult)(nil), // 55: troupe.marathon.ReadinessCheckResult
-	(*InstanceRecord)(nil),       // 56: troupe.marathon.InstanceRecord
-	(*DomainStatus)(nil),         // 57: troupe.marathon.DomainStatus
-	(*Run)(nil),                  // 58: troupe.marathon.Run
-	(*Abort)(nil),                // 59: troupe.marathon.Abort
-	(*durationpb.Duration)(nil),  // 60: google.protobuf.Duration
-	(*Deployment)(nil),           // 61: troupe.marathon.Deployment
-	(*v1.Offer)(nil),             // 62: mesos.v1.Offer
+	(*RenewCertificates)(nil),    // 34: troupe.marathon.RenewCertificates
+	(*RenewalsStarted)(nil),      // 35: troupe.marathon.RenewalsStarted
+	(*LaunchDue)(nil),            // 36: troupe.marathon.LaunchDue
+	(*AskDue)(nil),               // 37: troupe.marathon.AskDue
+	(*TroublesDue)(nil),          // 38: troupe.marathon.TroublesDue
+	(*MinRunningDue)(nil),        // 39: troupe.marathon.MinRunningDue
+	(*KillDue)(nil),              // 40: troupe.marathon.KillDue
+	(*ReleaseDue)(nil),           // 41: troupe.marathon.ReleaseDue
+	(*UnreachableDue)(nil),       // 42: troupe.marathon.UnreachableDue
+	(*RemovalDue)(nil),           // 43: troupe.marathon.RemovalDue
+	(*FindInfo)(nil),             // 44: troupe.marathon.FindInfo
+	(*InfoFound)(nil),            // 45: troupe.marathon.InfoFound
+	(*FindMetrics)(nil),          // 46: troupe.marathon.FindMetrics
+	(*MetricsFound)(nil),         // 47: troupe.marathon.MetricsFound
+	nil,                          // 48: troupe.marathon.VersionsFound.AuthorsEntry
+	nil,                          // 49: troupe.marathon.VersionsFound.ImagesEntry
+	nil,                          // 50: troupe.marathon.MetricsFound.GaugesEntry
+	nil,                          // 51: troupe.marathon.MetricsFound.CountersEntry
+	(*local.Caller)(nil),         // 52: troupe.local.Caller
+	(*App)(nil),                  // 53: troupe.marathon.App
+	(*Task)(nil),                 // 54: troupe.marathon.Task
+	(*TaskFailure)(nil),          // 55: troupe.marathon.TaskFailure
+	(*ScalingNote)(nil),          // 56: troupe.marathon.ScalingNote
+	(*ReadinessCheckResult)(nil), // 57: troupe.marathon.ReadinessCheckResult
+	(*InstanceRecord)(nil),       // 58: troupe.marathon.InstanceRecord
+	(*DomainStatus)(nil),         // 59: troupe.marathon.DomainStatus
+	(*Run)(nil),                  // 60: troupe.marathon.Run
+	(*Abort)(nil),                // 61: troupe.marathon.Abort
+	(*durationpb.Duration)(nil),  // 62: google.protobuf.Duration
+	(*Deployment)(nil),           // 63: troupe.marathon.Deployment
+	(*v1.Offer)(nil),             // 64: mesos.v1.Offer
 }
 var file_marathon_call_proto_depIdxs = []int32{
 	2,  // 0: troupe.marathon.Refused.details:type_name -> troupe.marathon.Problem
-	50, // 1: troupe.marathon.FindApps.caller:type_name -> troupe.local.Caller
+	52, // 1: troupe.marathon.FindApps.caller:type_name -> troupe.local.Caller
 	5,  // 2: troupe.marathon.AppsFound.apps:type_name -> troupe.marathon.AppStatus
-	51, // 3: troupe.marathon.AppStatus.app:type_name -> troupe.marathon.App
-	52, // 4: troupe.marathon.AppStatus.tasks:type_name -> troupe.marathon.Task
-	53, // 5: troupe.marathon.AppStatus.last_failure:type_name -> troupe.marathon.TaskFailure
-	54, // 6: troupe.marathon.AppStatus.scaling:type_name -> troupe.marathon.ScalingNote
-	55, // 7: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
-	56, // 8: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
+	53, // 3: troupe.marathon.AppStatus.app:type_name -> troupe.marathon.App
+	54, // 4: troupe.marathon.AppStatus.tasks:type_name -> troupe.marathon.Task
+	55, // 5: troupe.marathon.AppStatus.last_failure:type_name -> troupe.marathon.TaskFailure
+	56, // 6: troupe.marathon.AppStatus.scaling:type_name -> troupe.marathon.ScalingNote
+	57, // 7: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
+	58, // 8: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
 	8,  // 9: troupe.marathon.AppStatus.rollout:type_name -> troupe.marathon.Rollout
-	57, // 10: troupe.marathon.AppStatus.domains:type_name -> troupe.marathon.DomainStatus
+	59, // 10: troupe.marathon.AppStatus.domains:type_name -> troupe.marathon.DomainStatus
 	7,  // 11: troupe.marathon.AppStatus.names:type_name -> troupe.marathon.ServiceNames
 	6,  // 12: troupe.marathon.AppStatus.images:type_name -> troupe.marathon.Images
-	58, // 13: troupe.marathon.Rollout.releases:type_name -> troupe.marathon.Run
+	60, // 13: troupe.marathon.Rollout.releases:type_name -> troupe.marathon.Run
 	11, // 14: troupe.marathon.Rollout.canaries:type_name -> troupe.marathon.CanaryStatus
-	59, // 15: troupe.marathon.Rollout.abort:type_name -> troupe.marathon.Abort
+	61, // 15: troupe.marathon.Rollout.abort:type_name -> troupe.marathon.Abort
 	9,  // 16: troupe.marathon.Rollout.pulls:type_name -> troupe.marathon.Pull
-	50, // 17: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
-	51, // 18: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
-	46, // 19: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
-	47, // 20: troupe.marathon.VersionsFound.images:type_name -> troupe.marathon.VersionsFound.ImagesEntry
+	52, // 17: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
+	53, // 18: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
+	48, // 19: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
+	49, // 20: troupe.marathon.VersionsFound.images:type_name -> troupe.marathon.VersionsFound.ImagesEntry
 	15, // 21: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
-	60, // 22: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
-	50, // 23: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
-	51, // 24: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
+	62, // 22: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
+	52, // 23: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
+	53, // 24: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
 	0,  // 25: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
 	17, // 26: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
-	51, // 27: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
-	51, // 28: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
+	53, // 27: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
+	53, // 28: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
 	18, // 29: troupe.marathon.PlannedChange.volumes:type_name -> troupe.marathon.VolumeEffect
 	5,  // 30: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
-	50, // 31: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
-	52, // 32: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
-	56, // 33: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
-	50, // 34: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
-	61, // 35: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
-	59, // 36: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
-	50, // 37: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
-	60, // 38: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
-	50, // 39: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
-	50, // 40: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
+	52, // 31: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
+	54, // 32: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
+	58, // 33: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
+	52, // 34: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
+	63, // 35: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
+	61, // 36: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
+	52, // 37: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
+	62, // 38: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
+	52, // 39: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
+	52, // 40: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
 	29, // 41: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
-	51, // 42: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
+	53, // 42: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
 	31, // 43: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
 	30, // 44: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
-	62, // 45: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
-	50, // 46: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
-	50, // 47: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
-	48, // 48: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
-	49, // 49: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
-	6,  // 50: troupe.marathon.VersionsFound.ImagesEntry.value:type_name -> troupe.marathon.Images
-	51, // [51:51] is the sub-list for method output_type
-	51, // [51:51] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	64, // 45: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
+	52, // 46: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
+	52, // 47: troupe.marathon.RenewCertificates.caller:type_name -> troupe.local.Caller
+	59, // 48: troupe.marathon.RenewalsStarted.domains:type_name -> troupe.marathon.DomainStatus
+	52, // 49: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
+	50, // 50: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
+	51, // 51: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
+	6,  // 52: troupe.marathon.VersionsFound.ImagesEntry.value:type_name -> troupe.marathon.Images
+	53, // [53:53] is the sub-list for method output_type
+	53, // [53:53] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_marathon_call_proto_init() }
@@ -3410,7 +3527,7 @@ func file_marathon_call_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_call_proto_rawDesc), len(file_marathon_call_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   49,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -75,9 +75,11 @@ func (Domain_Source) EnumDescriptor() ([]byte, []int) {
 type TendCertificate_Step int32
 
 const (
-	TendCertificate_LOAD            TendCertificate_Step = 0 // Only read the stored state.
-	TendCertificate_ORDER           TendCertificate_Step = 1 // Order a certificate if the domain answers a challenge, or complete an interrupted order.
-	TendCertificate_ORDER_UNCHECKED TendCertificate_Step = 2 // Order it even if the domain doesn't answer.
+	TendCertificate_LOAD               TendCertificate_Step = 0 // Only read the stored state.
+	TendCertificate_ORDER              TendCertificate_Step = 1 // Order a certificate if the domain answers a challenge, or complete an interrupted order.
+	TendCertificate_ORDER_UNCHECKED    TendCertificate_Step = 2 // Order it even if the domain doesn't answer.
+	TendCertificate_ORDER_IF_CORRECTED TendCertificate_Step = 3 // Like ORDER, but only if an address that didn't answer before the failed order was corrected.
+	TendCertificate_FETCH_RENEWAL_INFO TendCertificate_Step = 4 // Ask the authority when to renew the certificate (RFC 9773).
 )
 
 // Enum value maps for TendCertificate_Step.
@@ -86,11 +88,15 @@ var (
 		0: "LOAD",
 		1: "ORDER",
 		2: "ORDER_UNCHECKED",
+		3: "ORDER_IF_CORRECTED",
+		4: "FETCH_RENEWAL_INFO",
 	}
 	TendCertificate_Step_value = map[string]int32{
-		"LOAD":            0,
-		"ORDER":           1,
-		"ORDER_UNCHECKED": 2,
+		"LOAD":               0,
+		"ORDER":              1,
+		"ORDER_UNCHECKED":    2,
+		"ORDER_IF_CORRECTED": 3,
+		"FETCH_RENEWAL_INFO": 4,
 	}
 )
 
@@ -717,7 +723,9 @@ type TendCertificate struct {
 	// The certificate to replace. If another one is stored, nothing is ordered.
 	Replaces string `protobuf:"bytes,3,opt,name=replaces" json:"replaces,omitempty"`
 	// A limited user may have chosen the domain, so requests to it follow the policy of package egress.
-	Confined      bool `protobuf:"varint,4,opt,name=confined" json:"confined,omitempty"`
+	Confined bool `protobuf:"varint,4,opt,name=confined" json:"confined,omitempty"`
+	// The thumbprint with which the balancers answer challenges. Nothing is ordered with an account that has another one.
+	Thumbprint    string `protobuf:"bytes,5,opt,name=thumbprint" json:"thumbprint,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -780,11 +788,18 @@ func (x *TendCertificate) GetConfined() bool {
 	return false
 }
 
+func (x *TendCertificate) GetThumbprint() string {
+	if x != nil {
+		return x.Thumbprint
+	}
+	return ""
+}
+
 // The stored state of a certificate after a step. It contains no keys.
 type CertificateTended struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  *CertificateName       `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
-	// Why the step couldn't be completed, although the authority hasn't refused anything. Only `invalid` can also be set.
+	// Why the step couldn't be completed, although the authority hasn't refused anything. The state is then not set.
 	Error string `protobuf:"bytes,2,opt,name=error" json:"error,omitempty"`
 	// The error remains until the team's secret is corrected.
 	Invalid bool `protobuf:"varint,9,opt,name=invalid" json:"invalid,omitempty"`
@@ -796,9 +811,16 @@ type CertificateTended struct {
 	// Why the domain didn't answer a challenge in this step.
 	CheckFailure string `protobuf:"bytes,7,opt,name=check_failure,json=checkFailure" json:"check_failure,omitempty"`
 	// The last order, if it has failed.
-	Failure       *OrderFailure `protobuf:"bytes,8,opt,name=failure" json:"failure,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Failure *OrderFailure `protobuf:"bytes,8,opt,name=failure" json:"failure,omitempty"`
+	// The directory of the ACME server that has issued the certificate, if it isn't the current one.
+	FormerDirectory string `protobuf:"bytes,10,opt,name=former_directory,json=formerDirectory" json:"former_directory,omitempty"`
+	// The error is that the account has a new key. The step can be repeated when the balancers have its thumbprint.
+	AccountReplaced bool `protobuf:"varint,11,opt,name=account_replaced,json=accountReplaced" json:"account_replaced,omitempty"`
+	// Results of FETCH_RENEWAL_INFO, if the authority has sent them: the time to renew, and the delay until the next request.
+	SuggestedRenewal *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=suggested_renewal,json=suggestedRenewal" json:"suggested_renewal,omitempty"`
+	InfoInterval     *durationpb.Duration   `protobuf:"bytes,13,opt,name=info_interval,json=infoInterval" json:"info_interval,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *CertificateTended) Reset() {
@@ -894,12 +916,48 @@ func (x *CertificateTended) GetFailure() *OrderFailure {
 	return nil
 }
 
+func (x *CertificateTended) GetFormerDirectory() string {
+	if x != nil {
+		return x.FormerDirectory
+	}
+	return ""
+}
+
+func (x *CertificateTended) GetAccountReplaced() bool {
+	if x != nil {
+		return x.AccountReplaced
+	}
+	return false
+}
+
+func (x *CertificateTended) GetSuggestedRenewal() *timestamppb.Timestamp {
+	if x != nil {
+		return x.SuggestedRenewal
+	}
+	return nil
+}
+
+func (x *CertificateTended) GetInfoInterval() *durationpb.Duration {
+	if x != nil {
+		return x.InfoInterval
+	}
+	return nil
+}
+
 type OrderFailure struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Time   *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time" json:"time,omitempty"`
 	Reason string                 `protobuf:"bytes,2,opt,name=reason" json:"reason,omitempty"`
 	// The order was placed although the domain didn't answer a challenge.
-	Unchecked     bool `protobuf:"varint,3,opt,name=unchecked" json:"unchecked,omitempty"`
+	Unchecked bool `protobuf:"varint,3,opt,name=unchecked" json:"unchecked,omitempty"`
+	// Number of earlier failures in a row with the same value of `temporary`.
+	Repetitions uint32 `protobuf:"varint,4,opt,name=repetitions" json:"repetitions,omitempty"`
+	// The cause is the authority or the account, not the domain.
+	Temporary bool `protobuf:"varint,5,opt,name=temporary" json:"temporary,omitempty"`
+	// The authority's Retry-After, if it has sent one.
+	RetryAfter *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=retry_after,json=retryAfter" json:"retry_after,omitempty"`
+	// ORDER_IF_CORRECTED may place an order.
+	Correctable   bool `protobuf:"varint,7,opt,name=correctable" json:"correctable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -955,6 +1013,34 @@ func (x *OrderFailure) GetUnchecked() bool {
 	return false
 }
 
+func (x *OrderFailure) GetRepetitions() uint32 {
+	if x != nil {
+		return x.Repetitions
+	}
+	return 0
+}
+
+func (x *OrderFailure) GetTemporary() bool {
+	if x != nil {
+		return x.Temporary
+	}
+	return false
+}
+
+func (x *OrderFailure) GetRetryAfter() *timestamppb.Timestamp {
+	if x != nil {
+		return x.RetryAfter
+	}
+	return nil
+}
+
+func (x *OrderFailure) GetCorrectable() bool {
+	if x != nil {
+		return x.Correctable
+	}
+	return false
+}
+
 // A domain of an app as clients see it.
 type DomainStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -963,8 +1049,12 @@ type DomainStatus struct {
 	// Expiry of the certificate; empty: there is none.
 	Expires string `protobuf:"bytes,3,opt,name=expires" json:"expires,omitempty"`
 	// The directory of the ACME server that issues the certificate; empty: none does.
-	Directory     string           `protobuf:"bytes,4,opt,name=directory" json:"directory,omitempty"`
-	Problems      []*DomainProblem `protobuf:"bytes,5,rep,name=problems" json:"problems,omitempty"`
+	Directory string           `protobuf:"bytes,4,opt,name=directory" json:"directory,omitempty"`
+	Problems  []*DomainProblem `protobuf:"bytes,5,rep,name=problems" json:"problems,omitempty"`
+	// Digest of the certificate; empty: there is none.
+	Certificate string `protobuf:"bytes,20,opt,name=certificate" json:"certificate,omitempty"`
+	// Why the last renewal that a client has requested has failed.
+	RenewalError  string `protobuf:"bytes,21,opt,name=renewal_error,json=renewalError" json:"renewal_error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1032,6 +1122,20 @@ func (x *DomainStatus) GetProblems() []*DomainProblem {
 		return x.Problems
 	}
 	return nil
+}
+
+func (x *DomainStatus) GetCertificate() string {
+	if x != nil {
+		return x.Certificate
+	}
+	return ""
+}
+
+func (x *DomainStatus) GetRenewalError() string {
+	if x != nil {
+		return x.RenewalError
+	}
+	return ""
 }
 
 type DomainProblem struct {
@@ -1153,16 +1257,21 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\tR\x06secret\")\n" +
 	"\x0fFindCertificate\x12\x16\n" +
-	"\x06domain\x18\x01 \x01(\tR\x06domain\"\xec\x01\n" +
+	"\x06domain\x18\x01 \x01(\tR\x06domain\"\xbc\x02\n" +
 	"\x0fTendCertificate\x124\n" +
 	"\x04name\x18\x01 \x01(\v2 .troupe.marathon.CertificateNameR\x04name\x129\n" +
 	"\x04step\x18\x02 \x01(\x0e2%.troupe.marathon.TendCertificate.StepR\x04step\x12\x1a\n" +
 	"\breplaces\x18\x03 \x01(\tR\breplaces\x12\x1a\n" +
-	"\bconfined\x18\x04 \x01(\bR\bconfined\"0\n" +
+	"\bconfined\x18\x04 \x01(\bR\bconfined\x12\x1e\n" +
+	"\n" +
+	"thumbprint\x18\x05 \x01(\tR\n" +
+	"thumbprint\"`\n" +
 	"\x04Step\x12\b\n" +
 	"\x04LOAD\x10\x00\x12\t\n" +
 	"\x05ORDER\x10\x01\x12\x13\n" +
-	"\x0fORDER_UNCHECKED\x10\x02\"\x8d\x03\n" +
+	"\x0fORDER_UNCHECKED\x10\x02\x12\x16\n" +
+	"\x12ORDER_IF_CORRECTED\x10\x03\x12\x16\n" +
+	"\x12FETCH_RENEWAL_INFO\x10\x04\"\xec\x04\n" +
 	"\x11CertificateTended\x124\n" +
 	"\x04name\x18\x01 \x01(\v2 .troupe.marathon.CertificateNameR\x04name\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x18\n" +
@@ -1175,17 +1284,29 @@ const file_marathon_route_proto_rawDesc = "" +
 	"thumbprint\x18\x06 \x01(\tR\n" +
 	"thumbprint\x12#\n" +
 	"\rcheck_failure\x18\a \x01(\tR\fcheckFailure\x127\n" +
-	"\afailure\x18\b \x01(\v2\x1d.troupe.marathon.OrderFailureR\afailure\"t\n" +
+	"\afailure\x18\b \x01(\v2\x1d.troupe.marathon.OrderFailureR\afailure\x12)\n" +
+	"\x10former_directory\x18\n" +
+	" \x01(\tR\x0fformerDirectory\x12)\n" +
+	"\x10account_replaced\x18\v \x01(\bR\x0faccountReplaced\x12G\n" +
+	"\x11suggested_renewal\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\x10suggestedRenewal\x12>\n" +
+	"\rinfo_interval\x18\r \x01(\v2\x19.google.protobuf.DurationR\finfoInterval\"\x93\x02\n" +
 	"\fOrderFailure\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n" +
-	"\tunchecked\x18\x03 \x01(\bR\tunchecked\"\xa8\x01\n" +
+	"\tunchecked\x18\x03 \x01(\bR\tunchecked\x12 \n" +
+	"\vrepetitions\x18\x04 \x01(\rR\vrepetitions\x12\x1c\n" +
+	"\ttemporary\x18\x05 \x01(\bR\ttemporary\x12;\n" +
+	"\vretry_after\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"retryAfter\x12 \n" +
+	"\vcorrectable\x18\a \x01(\bR\vcorrectable\"\xef\x01\n" +
 	"\fDomainStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x18\n" +
 	"\aexpires\x18\x03 \x01(\tR\aexpires\x12\x1c\n" +
 	"\tdirectory\x18\x04 \x01(\tR\tdirectory\x12:\n" +
-	"\bproblems\x18\x05 \x03(\v2\x1e.troupe.marathon.DomainProblemR\bproblems\"k\n" +
+	"\bproblems\x18\x05 \x03(\v2\x1e.troupe.marathon.DomainProblemR\bproblems\x12 \n" +
+	"\vcertificate\x18\x14 \x01(\tR\vcertificate\x12#\n" +
+	"\rrenewal_error\x18\x15 \x01(\tR\frenewalError\"k\n" +
 	"\rDomainProblem\x12\x14\n" +
 	"\x05cause\x18\x01 \x01(\tR\x05cause\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x16\n" +
@@ -1238,13 +1359,16 @@ var file_marathon_route_proto_depIdxs = []int32{
 	17, // 8: troupe.marathon.CertificateTended.not_before:type_name -> google.protobuf.Timestamp
 	17, // 9: troupe.marathon.CertificateTended.not_after:type_name -> google.protobuf.Timestamp
 	13, // 10: troupe.marathon.CertificateTended.failure:type_name -> troupe.marathon.OrderFailure
-	17, // 11: troupe.marathon.OrderFailure.time:type_name -> google.protobuf.Timestamp
-	15, // 12: troupe.marathon.DomainStatus.problems:type_name -> troupe.marathon.DomainProblem
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	17, // 11: troupe.marathon.CertificateTended.suggested_renewal:type_name -> google.protobuf.Timestamp
+	16, // 12: troupe.marathon.CertificateTended.info_interval:type_name -> google.protobuf.Duration
+	17, // 13: troupe.marathon.OrderFailure.time:type_name -> google.protobuf.Timestamp
+	17, // 14: troupe.marathon.OrderFailure.retry_after:type_name -> google.protobuf.Timestamp
+	15, // 15: troupe.marathon.DomainStatus.problems:type_name -> troupe.marathon.DomainProblem
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_marathon_route_proto_init() }

@@ -71,6 +71,8 @@ func (m *Marathon) authorize(msg actors.Message) *pb.Refused {
 		return m.require(deployer, msg.Id)
 	case *pb.ResetDelay:
 		return m.requireFor(deployer, msg.AppId)
+	case *pb.RenewCertificates:
+		return m.requireFor(deployer, msg.AppId)
 	case *pb.StartRun:
 		return m.requireFor(deployer, msg.AppId)
 	case *pb.RenewRun:

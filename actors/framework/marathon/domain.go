@@ -2,6 +2,7 @@ package marathon
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -153,6 +154,21 @@ func (m *Marathon) checkDomains(p *problems, changes []change) {
 			claimed[spec.Name] = c.id
 		}
 	}
+}
+
+func (m *Marathon) renewCertificates(s *framework.Session, msg *pb.RenewCertificates) {
+	id := appid.Absolute(msg.AppId)
+	if m.apps.Get(id).definition() == nil {
+		s.Reply(refuse(notFound, "App '%s' does not exist", id))
+		return
+	}
+	names, err := m.ingress.Renew(s.Now(), id, strings.ToLower(msg.Domain))
+	if err != nil {
+		s.Reply(refuse(conflict, "%v", err))
+		return
+	}
+	isOther := func(status *pb.DomainStatus) bool { return !slices.Contains(names, status.Name) }
+	s.Reply(&pb.RenewalsStarted{Domains: slices.DeleteFunc(m.ingress.Statuses(s.Now(), id, m.describeOwner), isOther)})
 }
 
 // describeOwner names the app of a domain, if the client may see it.

@@ -1,6 +1,7 @@
 package marathon_test
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -22,15 +23,19 @@ import (
 //	balancer HOST [frozen|stop] [haproxy] [busy=HOST] [down=HOST]
 //	                      connects a balancer, which confirms all routes at once unless it is frozen. It reports the
 //	                      instance on a host as busy or down.
-//	authority [elsewhere] [refuses] [unavailable]
+//	authority [elsewhere] [refuses] [unavailable] [busy] [retry-after=D] [suggests=D] [former] [deactivated]
 //	                      sets the outcome of orders: the domain doesn't answer, or the ACME server doesn't issue
-//	                      certificates. They are valid for three hours.
+//	                      certificates. They are valid for three hours, or for the time of valid=D. The server suggests
+//	                      a renewal this long after the issue. With former, the stored certificates are from another server.
 //	elapse D              advances the clock in steps, between which the balancers respond
 //	domains ID            prints the domains of an app
 type entry struct {
 	balancers                       map[string]*pb.FetchRoutes // next requests, by host; nil: frozen
 	addresses                       map[string]string          // of the last instance on each host
 	elsewhere, refuses, unavailable bool
+	busy, deactivated               bool
+	retryAfter, suggests, valid     time.Duration
+	thumbprint                      string
 	stored                          map[string]*pb.CertificateTended // by domain
 	polled                          map[string]time.Time             // last request of each balancer
 	showing                         bool
@@ -58,6 +63,18 @@ func (w *world) runEntry(t *testing.T, d *datadriven.TestData) bool {
 		}
 	case "authority":
 		e.elsewhere, e.refuses, e.unavailable = d.HasArg("elsewhere"), d.HasArg("refuses"), d.HasArg("unavailable")
+		e.busy, e.deactivated = d.HasArg("busy"), d.HasArg("deactivated")
+		duration := func(name string) time.Duration {
+			value, _ := time.ParseDuration(argument(t, d, name))
+			return value
+		}
+		e.retryAfter, e.suggests, e.valid = duration("retry-after"), duration("suggests"), duration("valid")
+		for name, stored := range e.stored {
+			if d.HasArg("former") {
+				e.stored[name] = proto.CloneOf(stored)
+				e.stored[name].FormerDirectory = "https://former.test"
+			}
+		}
 	case "elapse":
 		duration, err := time.ParseDuration(d.CmdArgs[0].Key)
 		if err != nil {
@@ -91,7 +108,7 @@ func (w *world) seeEntry(to actors.PID, msg actors.Message) bool {
 			return false
 		}
 		for _, d := range msg.Apps[0].Domains {
-			fmt.Fprintln(&w.out, strings.TrimSpace(d.Url+" "+d.Expires))
+			fmt.Fprintln(&w.out, strings.TrimSpace(d.Url+" "+d.Expires+" "+d.RenewalError))
 			for _, problem := range d.Problems {
 				fmt.Fprintln(&w.out, hostPort.ReplaceAllString(strings.TrimSpace("- "+problem.Text+". "+problem.Advice), ""))
 			}
@@ -135,25 +152,41 @@ func (w *world) applyRoutes(to actors.PID, fetched *pb.RoutesFetched) {
 // tend does what the adapter would do.
 func (w *world) tend(msg *pb.TendCertificate) *pb.CertificateTended {
 	e, now := &w.entry, w.rt.Now()
-	stored := &pb.CertificateTended{Name: msg.Name, Thumbprint: "print"}
+	stored := &pb.CertificateTended{Name: msg.Name}
 	proto.Merge(stored, e.stored[msg.Name.Domain])
-	if stored.CheckFailure = ""; msg.Step == pb.TendCertificate_LOAD {
+	stored.CheckFailure, stored.Thumbprint = "", cmp.Or(e.thumbprint, "print")
+	switch {
+	case msg.Step == pb.TendCertificate_LOAD, msg.Step == pb.TendCertificate_FETCH_RENEWAL_INFO && e.suggests == 0:
 		return stored
-	}
-	if e.elsewhere {
+	case msg.Step == pb.TendCertificate_FETCH_RENEWAL_INFO:
+		return &pb.CertificateTended{Name: msg.Name, SuggestedRenewal: timestamppb.New(stored.NotBefore.AsTime().Add(e.suggests)), InfoInterval: durationpb.New(10 * time.Minute)}
+	case e.elsewhere:
 		stored.CheckFailure = msg.Name.Domain + " points to 192.0.2.1"
 	}
+	failure := &pb.OrderFailure{Time: timestamppb.New(now), Reason: "refused", Unchecked: e.elsewhere, Correctable: e.elsewhere, Temporary: e.busy}
+	if last := stored.Failure; last != nil && last.Temporary == failure.Temporary {
+		if failure.Repetitions = last.Repetitions; msg.Step != pb.TendCertificate_ORDER_IF_CORRECTED {
+			failure.Repetitions++
+		}
+	}
+	if e.retryAfter > 0 {
+		failure.RetryAfter = timestamppb.New(now.Add(e.retryAfter))
+	}
 	switch {
-	case e.elsewhere && msg.Step == pb.TendCertificate_ORDER:
+	case e.elsewhere && msg.Step != pb.TendCertificate_ORDER_UNCHECKED:
 		return stored
+	case e.deactivated || msg.Thumbprint != stored.Thumbprint:
+		fmt.Fprintln(&w.out, now.Format("15:04"), "account replaced")
+		e.deactivated, e.thumbprint = false, "other"
+		return &pb.CertificateTended{Name: msg.Name, Error: "replaced", AccountReplaced: true, Thumbprint: e.thumbprint}
 	case e.unavailable:
 		fmt.Fprintln(&w.out, now.Format(time.TimeOnly), "attempt")
 		return &pb.CertificateTended{Name: msg.Name, Error: "connection refused"}
-	case e.elsewhere, e.refuses:
-		stored.Failure = &pb.OrderFailure{Time: timestamppb.New(now), Reason: "refused", Unchecked: e.elsewhere}
+	case e.elsewhere, e.refuses, e.busy:
+		stored.Failure = failure
 	default:
-		stored.Certificate, stored.Failure = "#"+now.Format("15:04"), nil
-		stored.NotBefore, stored.NotAfter = timestamppb.New(now), timestamppb.New(now.Add(3*time.Hour))
+		stored.Certificate, stored.Failure, stored.FormerDirectory = "#"+now.Format("15:04"), nil, ""
+		stored.NotBefore, stored.NotAfter = timestamppb.New(now), timestamppb.New(now.Add(cmp.Or(e.valid, 3*time.Hour)))
 	}
 	fmt.Fprintln(&w.out, now.Format("15:04"), "order for", msg.Name.Domain)
 	e.stored[msg.Name.Domain] = stored

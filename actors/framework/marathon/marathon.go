@@ -288,6 +288,8 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		m.findMetrics(s)
 	case *pb.FetchRoutes, *pb.RoutesDue, *pb.WithdrawalsDue, *pb.FindCertificate, *pb.CertificateTended:
 		m.ingress.Receive(s, &m.journal, msg)
+	case *pb.RenewCertificates:
+		m.renewCertificates(s, msg)
 	case *pb.AskDue:
 		m.askDue(s)
 	case *pb.LaunchDue:

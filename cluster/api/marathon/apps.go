@@ -30,6 +30,8 @@ func (g *Gateway) apps(w http.ResponseWriter, r *http.Request, path []string) {
 		g.versions(w, r, &pb.FindVersions{Id: *join(id)}, "")
 	case last == "restart" && len(id) > 0 && r.Method == http.MethodPost:
 		g.change(w, r, http.StatusOK, &pb.AppChange{App: &pb.App{Id: join(id)}, Kind: pb.AppChange_RESTART})
+	case last == "renew" && len(id) > 0 && r.Method == http.MethodPost:
+		g.renew(w, r, *join(id))
 	case len(id) > 1 && id[len(id)-1] == "tasks":
 		g.appTask(w, r, id[:len(id)-1], last)
 	case len(id) > 1 && id[len(id)-1] == "versions":

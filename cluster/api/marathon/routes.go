@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/troupe-project/troupe/cluster/api/gateway"
+	"github.com/troupe-project/troupe/cluster/api/web"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -79,4 +80,12 @@ func (g *Gateway) certificate(w http.ResponseWriter, r *http.Request, domain str
 	}
 	w.Header().Set("Content-Type", "application/x-pem-file")
 	w.Write(content)
+}
+
+// renew handles /v2/apps/ID/renew, which Marathon doesn't have.
+func (g *Gateway) renew(w http.ResponseWriter, r *http.Request, id string) {
+	request := &pb.RenewCertificates{AppId: id, Domain: strings.ToValidUTF8(r.URL.Query().Get("domain"), "?")}
+	if started, ok := gateway.Ask[*pb.RenewalsStarted](g.API, w, r, request); ok {
+		web.Value(w, http.StatusAccepted, object{"domains": objectsOf(started.Domains)})
+	}
 }

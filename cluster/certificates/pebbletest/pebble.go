@@ -45,6 +45,8 @@ type Options struct {
 	IP string
 	// HTTPPort is the port at which challenges are requested; the default is 80.
 	HTTPPort int
+	// BindingID and BindingKey, if set, are required for new accounts. The key is in Base64 for URLs.
+	BindingID, BindingKey string
 }
 
 // Server is a running ACME server.
@@ -64,6 +66,7 @@ type Server struct {
 	addresses      sync.Map // of []string, by name with a final dot
 	orders, issued atomic.Int64
 	renewAfter     atomic.Int64
+	backdated      atomic.Bool
 }
 
 // Paths of Pebble's requests for a new order, and for the certificate of one.
@@ -83,7 +86,10 @@ func Start(t testing.TB, options Options) *Server {
 
 	quiet, store := log.New(io.Discard, "", 0), db.NewMemoryStore()
 	authority := ca.New(quiet, store, "", "ecdsa", 0, 1, map[string]ca.Profile{"default": {}})
-	front := wfe.New(quiet, store, va.New(quiet, s.httpPort, 443, false, s.Resolver, store), authority, []string{"pebble.test"}, false, false, 0, 0)
+	front := wfe.New(quiet, store, va.New(quiet, s.httpPort, 443, false, s.Resolver, store), authority, []string{"pebble.test"}, false, options.BindingID != "", 0, 0)
+	if options.BindingID != "" {
+		check(t, store.AddExternalAccountKeyByID(options.BindingID, options.BindingKey))
+	}
 	s.RootPEM = authority.GetRootCert(0).PEM()
 	s.Roots.AppendCertsFromPEM(s.RootPEM)
 
@@ -123,11 +129,12 @@ func (s *Server) Orders() int { return int(s.orders.Load()) }
 func (s *Server) Issued() int { return int(s.issued.Load()) }
 
 // RenewAfter makes the certificates of later orders due for renewal this long after the order, to the second. They remain
-// valid for another hour. With 0, they are valid for 90 days again.
+// valid for another hour. With 0, they are valid for 90 days again. The server then has no renewal information.
 func (s *Server) RenewAfter(delay time.Duration) { s.renewAfter.Store(int64(delay)) }
 
 func (s *Server) backdate(order *core.Order) {
 	if delay := time.Duration(s.renewAfter.Load()); delay > 0 {
+		s.backdated.Store(true)
 		order.Lock()
 		defer order.Unlock()
 		due := time.Now().Add(delay)
@@ -137,6 +144,10 @@ func (s *Server) backdate(order *core.Order) {
 
 func (s *Server) observe(pebble http.Handler, store *db.MemoryStore) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.URL.Path, "/renewalInfo/") && s.backdated.Load() {
+			http.NotFound(w, r) // For such a short lifetime, Pebble suggests any time in it.
+			return
+		}
 		noted := &statusWriter{ResponseWriter: w}
 		pebble.ServeHTTP(noted, r) // The short response stays in the buffer.
 		if noted.status >= http.StatusBadRequest {

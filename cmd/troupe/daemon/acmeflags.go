@@ -4,14 +4,15 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
+	"net/mail"
 	"net/url"
 	"os"
-
-	"golang.org/x/crypto/acme"
+	"strings"
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/certificates"
@@ -25,13 +26,19 @@ import (
 // acmeFlags configure how Marathon orders certificates for domains.
 type acmeFlags struct {
 	directory, authority, resolver string
+	email, bindingID, bindingFile  string
 	challengePort                  uint16
 }
 
+const letsEncrypt = "https://acme-v02.api.letsencrypt.org/directory"
+
 func (f *acmeFlags) define(set *flags.Set) {
 	defer set.Section("Certificates for domains")()
-	f.directory, f.challengePort = acme.LetsEncryptURL, 80
+	f.directory, f.challengePort = letsEncrypt, 80
 	set.TextVar(&f.directory, "acme_directory", "URL of the ACME server, whose terms you accept by giving an app a domain; empty: plain HTTP")
+	set.TextVar(&f.email, "acme_email", "contact address for the account at the ACME server")
+	set.TextVar(&f.bindingID, "acme_eab_key_id", "key ID for external account binding, which some ACME servers require")
+	set.PathVar(&f.bindingFile, "acme_eab_key_file", "file with the HMAC key for external account binding, in Base64")
 	set.PathVar(&f.authority, "acme_ca_file", "CA certificates (PEM) to verify the ACME server with (default: the system's)")
 	set.TextVar(&f.resolver, "acme_resolver", "name server, as host:port, for the check of a domain before its order (default: the system's)")
 	set.Uint16Var(&f.challengePort, "acme_http_port", "port at which the ACME server requests challenges")
@@ -41,9 +48,29 @@ func (f *acmeFlags) check() error {
 	directory, err := url.Parse(f.directory)
 	_, _, wrongResolver := net.SplitHostPort(f.resolver)
 	_, wrongAuthority := f.client()
-	return errors.Join(wrongAuthority,
+	_, wrongBinding := f.bindingKey()
+	contact, wrongContact := mail.ParseAddress(f.email)
+	return errors.Join(wrongAuthority, wrongBinding,
+		when(f.email != "" && (wrongContact != nil || contact.Address != f.email), "flag --acme_email=%s: expected one address, such as ops@example.com", f.email),
+		when((f.bindingID == "") != (f.bindingFile == ""), "flags --acme_eab_key_id and --acme_eab_key_file must be used together"),
 		when(f.directory != "" && (err != nil || directory.Scheme != "https" || directory.Host == ""), "flag --acme_directory=%s: expected https://host/path", f.directory),
 		when(f.resolver != "" && wrongResolver != nil, "flag --acme_resolver=%s: expected host:port", f.resolver))
+}
+
+// bindingKey returns the key for external account binding in Base64 for URLs; empty if there is none.
+func (f *acmeFlags) bindingKey() (string, error) {
+	if f.bindingFile == "" {
+		return "", nil
+	}
+	content, err := os.ReadFile(f.bindingFile)
+	if err != nil {
+		return "", inFlag("acme_eab_key_file", err)
+	}
+	key := strings.NewReplacer("+", "-", "/", "_").Replace(strings.TrimRight(strings.TrimSpace(string(content)), "="))
+	if decoded, err := base64.RawURLEncoding.DecodeString(key); err != nil || len(decoded) == 0 {
+		return "", fmt.Errorf("flag --acme_eab_key_file: expected only a key in Base64 in %s", f.bindingFile)
+	}
+	return key, nil
 }
 
 func (f *acmeFlags) client() (*http.Client, error) {
@@ -67,6 +94,10 @@ func (f *acmeFlags) certifier(s *service) (*certificates.Adapter, error) {
 	if err != nil {
 		return nil, err
 	}
+	bindingKey, err := f.bindingKey()
+	if err != nil {
+		return nil, err
+	}
 	resolver := net.DefaultResolver
 	if f.resolver != "" {
 		resolver = &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
@@ -74,8 +105,8 @@ func (f *acmeFlags) certifier(s *service) (*certificates.Adapter, error) {
 		}}
 	}
 	return certificates.New(s.term, certificates.Config{
-		Egress: egress.Policy{IsContainer: network.LeadsToContainer},
-		Store:  s.secrets(), Directory: f.directory, Client: client, Resolver: resolver, ChallengePort: f.challengePort, Log: s.log,
+		Egress: egress.Policy{IsContainer: network.LeadsToContainer}, Email: f.email, BindingID: f.bindingID, BindingKey: bindingKey,
+		Store: s.secrets(), Directory: f.directory, Client: client, Resolver: resolver, ChallengePort: f.challengePort, Log: s.log,
 	}), nil
 }
 

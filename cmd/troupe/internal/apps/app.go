@@ -38,7 +38,7 @@ Commands that change an app wait until the change is deployed, and show what it 
 	parent.AddCommand(
 		newAppRunCommand(), newAppListCommand(), newAppShowCommand(), newAppScaleCommand(),
 		newAppUpdateCommand(), newAppVersionsCommand(), newAppRollbackCommand(), newAppCancelCommand(), newAppLogsCommand(), newAppBlueGreenCommand(),
-		newAppPromoteCommand(), newAppRebalanceCommand(), newAppWipeCommand(),
+		newAppPromoteCommand(), newAppRebalanceCommand(), newAppRenewCommand(), newAppWipeCommand(),
 		newAppRestartCommand(), newAppStopCommand(), newAppStartCommand(), newAppDeleteCommand(),
 	)
 	for _, command := range parent.Commands() {

@@ -59,6 +59,7 @@ func (f domainFlags) apply(app map[string]any) {
 // shownDomain is a DomainStatus.
 type shownDomain struct {
 	Name, URL, Expires, Directory string
+	Certificate, RenewalError     string
 	Problems                      []domainProblem
 }
 

@@ -1,6 +1,9 @@
 package ingress
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
@@ -15,13 +18,17 @@ const Certifier = "certificates"
 const (
 	// maxPending is the number of certificates that the adapter works on at the same time.
 	maxPending = 8
-	// orderInterval is the minimum time after a failed order. Authorities block accounts with frequent failures.
-	orderInterval = time.Hour
+	// The pause after a refused order doubles from orderInterval to maxOrderInterval. Authorities block accounts with
+	// frequent failures. After a temporary failure, it doubles from temporaryInterval to orderInterval.
+	temporaryInterval, orderInterval, maxOrderInterval = 10 * time.Second, time.Hour, 24 * time.Hour
+	// Renewal information is requested at the interval that the authority names, within these limits (RFC 9773, 4.3.2).
+	minInfoInterval, maxInfoInterval = time.Minute, 24 * time.Hour
 	// checkTimeout is how long the challenge URL of a domain must fail before a certificate is ordered anyway. The
 	// authority may reach an address that Marathon can't, such as the public one of its own network.
 	checkTimeout = 5 * time.Minute
-	// A step without a result is repeated after minRetry, and then with exponential backoff up to maxRetry.
-	minRetry, maxRetry = 2 * time.Second, time.Minute
+	// A step without a result is repeated after minRetry, and then with exponential backoff up to maxRetry. That
+	// leaves time for a check, so a corrected domain is noticed within a minute.
+	minRetry, maxRetry = 2 * time.Second, 40 * time.Second
 	// ownReload is the interval at which the secret of a team's own certificate is read.
 	ownReload = 5 * time.Second
 )
@@ -35,12 +42,21 @@ type certificate struct {
 	// problem is the error of the last step; invalid means that the team's secret is its cause.
 	problem string
 	invalid bool
+	// pending means that the adapter works on step.
 	pending bool
+	step    pb.TendCertificate_Step
 	// next is the earliest time of the next step, and pause the last delay after a step without a result.
 	next  time.Time
 	pause time.Duration
 	// checkFailsSince is zero unless the last check of the challenge URL has failed.
 	checkFailsSince time.Time
+	// suggested is the time at which the authority wants the stored certificate renewed; zero if it is unknown. nextInfo is
+	// the time to ask again, and renewed that of the last renewal.
+	suggested, nextInfo, renewed time.Time
+	// requested means that a client waits for a renewal, and renewing that the pending step is its order. renewalError is
+	// the reason why the last such order has failed.
+	requested, renewing bool
+	renewalError        string
 }
 
 // sourceOf returns where the certificate of a domain comes from.
@@ -62,15 +78,45 @@ func (c *certificate) use(source pb.Domain_Source, secret string) (changed bool)
 	return changed
 }
 
-// renewal returns the time after two thirds of the certificate's lifetime.
+func (c *certificate) lifetime() time.Duration {
+	return c.stored.GetNotAfter().AsTime().Sub(c.stored.GetNotBefore().AsTime())
+}
+
+// renewal returns the time at which the stored certificate is due for renewal.
 func (c *certificate) renewal() time.Time {
-	begin, end := c.stored.GetNotBefore().AsTime(), c.stored.GetNotAfter().AsTime()
-	return begin.Add(end.Sub(begin) / 3 * 2)
+	end := c.stored.GetNotAfter().AsTime()
+	switch {
+	case c.stored.GetFormerDirectory() != "": // The current authority may be one for tests, which clients don't trust.
+		return end.Add(-c.lifetime() / 30)
+	case c.suggested.IsZero():
+		return end.Add(-c.lifetime() / 3)
+	}
+	// An authority that always suggests an immediate renewal must not cause a loop, nor a late one an expiry.
+	margin := min(end.Sub(c.suggested), end.Sub(c.renewed.Add(orderInterval)))
+	return end.Add(-max(margin, c.lifetime()/4))
+}
+
+// isCurrent reports whether there is a certificate that isn't due for renewal.
+func (c *certificate) isCurrent(now time.Time) bool {
+	return c.stored.GetCertificate() != "" && now.Before(c.renewal())
 }
 
 // nextOrder returns the earliest time of an order after the last failure.
 func (c *certificate) nextOrder() time.Time {
-	return c.stored.GetFailure().GetTime().AsTime().Add(orderInterval)
+	failure := c.stored.GetFailure()
+	if failure.GetRetryAfter() != nil {
+		return failure.RetryAfter.AsTime()
+	}
+	first, limit := orderInterval, maxOrderInterval
+	if failure.GetTemporary() {
+		first, limit = temporaryInterval, orderInterval
+	}
+	return failure.GetTime().AsTime().Add(min(first<<min(failure.GetRepetitions(), 10), limit))
+}
+
+// isThrottled reports whether the authority has asked for a pause that hasn't ended.
+func (c *certificate) isThrottled(now time.Time) bool {
+	return now.Before(c.stored.GetFailure().GetRetryAfter().AsTime())
 }
 
 // due returns the step to take now, if any.
@@ -80,19 +126,30 @@ func (c *certificate) due(now time.Time) (step pb.TendCertificate_Step, due bool
 		return 0, false
 	case c.stored == nil || c.source == pb.Domain_OWN:
 		return pb.TendCertificate_LOAD, true
-	case c.stored.Certificate != "" && now.Before(c.renewal()):
-		return 0, false
+	case c.requested:
+		return pb.TendCertificate_ORDER_UNCHECKED, true
+	case c.isCurrent(now):
+		return pb.TendCertificate_FETCH_RENEWAL_INFO, c.stored.FormerDirectory == "" && !now.Before(c.nextInfo)
 	case now.Before(c.nextOrder()):
-		// An unchecked order was expected to fail. It doesn't delay the order after the domain has been corrected.
-		return pb.TendCertificate_ORDER, c.stored.Failure.GetUnchecked()
+		return pb.TendCertificate_ORDER_IF_CORRECTED, c.stored.Failure.GetCorrectable()
 	case !c.checkFailsSince.IsZero() && now.Sub(c.checkFailsSince) >= checkTimeout:
 		return pb.TendCertificate_ORDER_UNCHECKED, true
 	}
 	return pb.TendCertificate_ORDER, true
 }
 
-// startSteps starts the steps that are due. Orders wait until the balancers can answer their challenges. The
-// longest wait comes first, so that failing domains can't occupy the adapter.
+// mayStart reports whether a step that is due can start. Orders wait until the balancers can answer their challenges.
+func (g *Ingress) mayStart(now time.Time, d *domain, step pb.TendCertificate_Step) bool {
+	switch step {
+	case pb.TendCertificate_LOAD:
+		return true
+	case pb.TendCertificate_FETCH_RENEWAL_INFO: // A slow authority must not delay the other steps.
+		return g.pending < maxPending/2
+	}
+	return g.serving(now) != nil && g.distributed(now, max(d.number, g.thumbprintNumber))
+}
+
+// startSteps starts the steps that are due. The longest wait comes first, so that failing domains can't occupy the adapter.
 func (g *Ingress) startSteps(s *framework.Session, apps Apps) {
 	now := s.Now()
 	for g.pending < maxPending {
@@ -101,17 +158,16 @@ func (g *Ingress) startSteps(s *framework.Session, apps Apps) {
 		for name, d := range g.domains.All() {
 			c := &d.certificate
 			step, due := c.due(now)
-			if !due || first != nil && !c.next.Before(first.next) ||
-				step != pb.TendCertificate_LOAD && (g.serving(now) == nil || !g.distributed(now, max(d.number, g.thumbprintNumber))) {
+			if !due || first != nil && !c.next.Before(first.next) || !g.mayStart(now, d, step) {
 				continue
 			}
 			first, request = c, &pb.TendCertificate{Name: &pb.CertificateName{Domain: name, Secret: c.secret}, Step: step, Replaces: c.stored.GetCertificate()}
-			request.Confined = apps.Definition(d.owner()).GetConfined()
+			request.Confined, request.Thumbprint = apps.Definition(d.owner()).GetConfined(), g.thumbprint
 		}
 		if first == nil {
 			return
 		}
-		first.pending = true
+		first.pending, first.step, first.renewing = true, request.Step, first.requested && request.Step != pb.TendCertificate_LOAD
 		g.pending++
 		s.Send(actors.PID{Name: Certifier, Address: s.Self().Address}, request)
 	}
@@ -128,6 +184,10 @@ func (g *Ingress) finishStep(s *framework.Session, msg *pb.CertificateTended) {
 	if d == nil || !d.certificate.pending || d.certificate.secret != msg.Name.GetSecret() {
 		return
 	}
+	if d.certificate.pending = false; d.certificate.step == pb.TendCertificate_FETCH_RENEWAL_INFO {
+		d.certificate.recordInfo(s.Now(), msg)
+		return
+	}
 	if msg.Error == "" && msg.Certificate != d.certificate.stored.GetCertificate() {
 		g.dirty.Set(d.owner(), true)
 	}
@@ -136,8 +196,20 @@ func (g *Ingress) finishStep(s *framework.Session, msg *pb.CertificateTended) {
 
 // record stores the result of a step, and sets the time of the next one.
 func (c *certificate) record(now time.Time, result *pb.CertificateTended) {
+	if result.AccountReplaced {
+		c.next = now.Add(minRetry)
+		return
+	}
 	first := c.stored == nil
-	c.pending, c.problem, c.invalid = false, result.Error, result.Invalid
+	c.problem, c.invalid = result.Error, result.Invalid
+	if result.Error == "" && !first && result.Certificate != c.stored.Certificate {
+		if c.stored.Certificate != "" {
+			c.renewed = now
+		}
+		c.suggested, c.nextInfo, c.requested, c.renewalError = time.Time{}, time.Time{}, false, ""
+	} else if c.renewing || c.requested && (result.Error != "" || now.Before(result.Failure.GetRetryAfter().AsTime())) {
+		c.requested, c.renewalError = false, cmp.Or(result.Error, result.Failure.GetReason(), result.CheckFailure)
+	}
 	if result.Error == "" {
 		c.stored = result
 		if result.CheckFailure == "" {
@@ -149,7 +221,7 @@ func (c *certificate) record(now time.Time, result *pb.CertificateTended) {
 	switch {
 	case c.source == pb.Domain_OWN:
 		c.next = now.Add(ownReload)
-	case result.Error == "" && (first || result.Certificate != "" && now.Before(c.renewal())):
+	case result.Error == "" && (first || c.isCurrent(now)):
 		c.pause = 0
 	case result.Error == "" && result.CheckFailure == "" && result.Failure == nil:
 		// The new certificate is already due for renewal, so this host's clock or that of the authority is wrong.
@@ -158,6 +230,44 @@ func (c *certificate) record(now time.Time, result *pb.CertificateTended) {
 		c.pause = min(max(2*c.pause, minRetry), maxRetry)
 		c.next = now.Add(c.pause)
 	}
+}
+
+// recordInfo stores the authority's renewal information. After a failure, the last one remains valid.
+func (c *certificate) recordInfo(now time.Time, result *pb.CertificateTended) {
+	if result.SuggestedRenewal != nil {
+		c.suggested = result.SuggestedRenewal.AsTime()
+	}
+	c.nextInfo = now.Add(orderInterval)
+	if result.InfoInterval != nil {
+		c.nextInfo = now.Add(min(max(result.InfoInterval.AsDuration(), minInfoInterval), maxInfoInterval))
+	}
+}
+
+// Renew orders new certificates for the domains of an app, or for the one with this name, regardless of their age and of
+// failed orders. It returns the names of the domains, or the reason why it can't.
+func (g *Ingress) Renew(now time.Time, id, name string) (names []string, refusal error) {
+	for _, spec := range g.Routed(id) {
+		d := g.domains.Get(spec.Name)
+		if d.owner() != id || d.certificate.source != pb.Domain_ACME || name != "" && spec.Name != name {
+			continue
+		}
+		if c := &d.certificate; c.isThrottled(now) {
+			return nil, fmt.Errorf("the authority accepts no order for %s before %s: %s", spec.Name, c.nextOrder().Format(minuteFormat), c.stored.Failure.Reason)
+		}
+		names = append(names, spec.Name)
+	}
+	switch {
+	case len(names) == 0:
+		return nil, fmt.Errorf("%s has no certificate that Marathon orders; to replace your own certificate, set its secret again", cmp.Or(name, id))
+	case g.serving(now) == nil:
+		return nil, errors.New("no load balancer is running to answer the challenges; start one with: " + startBalancer)
+	}
+	for _, name := range names {
+		c := &g.domains.Get(name).certificate
+		c.requested, c.renewalError, c.next = true, "", time.Time{}
+	}
+	g.changed = true
+	return names, nil
 }
 
 // findCertificate tells the API which certificate a balancer gets for a domain.

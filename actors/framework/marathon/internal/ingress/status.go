@@ -18,6 +18,8 @@ const (
 	// maxAffected is the number of apps that a problem lists by name.
 	maxAffected  = 5
 	minuteFormat = "2006-01-02 15:04 UTC"
+	// keptCause is the problem of a certificate that works, but isn't from the current ACME server.
+	keptCause = "certificate_kept"
 )
 
 // Statuses returns the domains of an app, with the reasons why they don't work. describe names another app.
@@ -39,7 +41,7 @@ func (g *Ingress) Statuses(now time.Time, id string, describe func(id string) st
 			status.Expires = c.stored.NotAfter.AsTime().Format(time.RFC3339)
 		}
 		if c.source == pb.Domain_ACME {
-			status.Directory = g.ACMEDirectory
+			status.Directory, status.Certificate, status.RenewalError = g.ACMEDirectory, c.stored.GetCertificate(), c.renewalError
 		}
 		served := r.sent.Domains[slices.IndexFunc(r.sent.Domains, func(one *pb.Domain) bool { return one.Name == spec.Name })]
 		status.Problems = g.routeProblems(now, r, served)
@@ -117,7 +119,14 @@ func (c *certificate) explain(now time.Time, domain string) *pb.DomainProblem {
 		if c.expiresSoon(now) {
 			return &pb.DomainProblem{Cause: "certificate_expires", Text: "its certificate " + c.expiry(now), Advice: replace}
 		}
-	case has && now.Before(c.renewal()):
+	case c.requested:
+		return &pb.DomainProblem{Cause: "certificate_pending", Text: "a new certificate is being obtained", Pending: true}
+	case c.isCurrent(now) && c.stored.FormerDirectory != "":
+		return &pb.DomainProblem{
+			Cause: keptCause, Text: "its certificate is from the former ACME server " + c.stored.FormerDirectory + ", and is kept until " + c.renewal().Format(minuteFormat),
+			Advice: "If clients trust the current server, replace it: " + renewCommand(domain),
+		}
+	case c.isCurrent(now):
 	case c.problem != "":
 		return &pb.DomainProblem{Cause: "certificate_unavailable", Text: lack + c.problem, Advice: "Marathon tries again within a minute."}
 	case c.stored.GetCheckFailure() != "":
@@ -125,13 +134,22 @@ func (c *certificate) explain(now time.Time, domain string) *pb.DomainProblem {
 			Cause: "domain_elsewhere", Text: lack + c.stored.CheckFailure,
 			Advice: "Point all A and AAAA records of " + domain + " to hosts that run troupe-lb, and open their port 80. Marathon checks again within a minute.",
 		}
-	case failure != nil && now.Before(c.nextOrder()):
-		return &pb.DomainProblem{Cause: "order_failed", Text: lack + "the order failed: " + failure.Reason, Advice: "Marathon orders again at " + c.nextOrder().Format(minuteFormat) + "."}
+	case failure != nil:
+		advice := "Marathon orders again at " + c.nextOrder().Format(minuteFormat)
+		if failure.Correctable {
+			advice += ", or within a minute after you correct the address"
+		}
+		if advice += "."; !c.isThrottled(now) {
+			advice += " To order at once: " + renewCommand(domain)
+		}
+		return &pb.DomainProblem{Cause: "order_failed", Text: lack + "the order failed: " + failure.Reason, Advice: advice}
 	case !has:
 		return &pb.DomainProblem{Cause: "certificate_pending", Text: "its certificate is being obtained", Pending: true}
 	}
 	return nil
 }
+
+func renewCommand(domain string) string { return text.ShellLine("troupe", "app", "renew", domain) }
 
 // expiresSoon reports whether the expiry needs attention. An ordered certificate with a short lifetime is always close
 // to it, so it counts only if its renewal is overdue.
@@ -140,7 +158,7 @@ func (c *certificate) expiresSoon(now time.Time) bool {
 		return false
 	}
 	left := c.stored.NotAfter.AsTime().Sub(now)
-	return left < expiryWarning && (c.source == pb.Domain_OWN || left < c.stored.NotAfter.AsTime().Sub(c.renewal())/2)
+	return left < expiryWarning && (c.source == pb.Domain_OWN || left < c.lifetime()/6)
 }
 
 func (c *certificate) expiry(now time.Time) string {
@@ -190,6 +208,8 @@ func (g *Ingress) Troubles(now time.Time) (found []*trouble.Trouble) {
 		one := &trouble.Trouble{Severity: trouble.Severity_WARNING, Next: "troupe why " + d.owner(), Affected: []string{"app " + d.owner()}, AffectedCount: 1}
 		if soon {
 			one.Kind, one.Text = "certificate_expires", fmt.Sprintf("certificate of %s %s", name, c.expiry(now))
+		} else if problem.Cause == keptCause {
+			one.Kind, one.Text, one.Severity = keptCause, fmt.Sprintf("domain %s: %s", name, problem.Text), trouble.Severity_NOTICE
 		} else {
 			one.Kind, one.Text = "certificate_failing", fmt.Sprintf("domain %s: %s", name, problem.Text)
 		}
