@@ -3,10 +3,12 @@ package proxy
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"log"
 	"net/http"
 	"net/http/httputil"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -44,23 +46,35 @@ type exchange struct {
 	// left is the number of bytes of the response that haven't been written; negative: unknown.
 	left     int64
 	upgraded bool
+	client   client
+	trailer  func() http.Header // of the request, complete after its body
+	// closes means that the connection ends after the response.
+	closes bool
+
+	// headerDue sends the header if the body is late; nil: there is no such timer. It holds headerSent.
+	headerDue  *time.Timer
+	headerSent sync.WaitGroup
 }
 
 // forward passes a request to an instance.
-func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, domain string, to *site) {
-	client := clientOf(r.RemoteAddr)
-	if !p.requests.acquire(client) {
+func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, domain string, to *site, from client) {
+	share := shareOf(from.address)
+	if !p.requests.acquire(share) {
 		p.metrics.refusedRequests.Inc()
 		w.Header().Set("Retry-After", "1")
 		p.respond(w, http.StatusServiceUnavailable, "too many requests in progress")
 		return
 	}
-	defer p.requests.release(client)
-	x := &exchange{ResponseWriter: w, proxy: p, control: http.NewResponseController(w), domain: domain, app: to.app, began: time.Now()}
+	defer p.requests.release(share)
+	x := &exchange{ResponseWriter: w, proxy: p, control: http.NewResponseController(w), domain: domain, app: to.app, began: time.Now(), client: from}
 	defer x.end()
-	w.Header()["Content-Type"] = nil // Otherwise, the server guesses one.
-	reverse := httputil.ReverseProxy{Rewrite: rewrite, Transport: x, ErrorHandler: sendFailure, BufferPool: buffers{}, ErrorLog: discard}
-	if to.route.Hsts && r.TLS != nil {
+	// The server hides a Content-Length next to Transfer-Encoding, and the latter in HTTP/1.0. A proxy in front may have
+	// seen another end of such a request, so no further one may follow (RFC 9112, section 6.1).
+	x.closes = len(r.TransferEncoding) > 0 || !r.ProtoAtLeast(1, 1)
+	w.Header().Del("Connection") // An upgrade and interim responses keep the connection.
+	x.control.EnableFullDuplex() // Otherwise, the header of the response discards the rest of an upload.
+	reverse := httputil.ReverseProxy{Rewrite: x.rewrite, Transport: x, ErrorHandler: sendFailure, BufferPool: buffers{}, ErrorLog: discard}
+	if to.route.Hsts && from.secure {
 		reverse.ModifyResponse = requireHTTPS
 	}
 	reverse.ServeHTTP(x, r)
@@ -75,6 +89,7 @@ func requireHTTPS(response *http.Response) error {
 var discard = log.New(io.Discard, "", 0)
 
 func (x *exchange) end() {
+	x.stopHeaderTimer()
 	x.release()
 	x.body.end()
 	if x.left != 0 && !x.upgraded { // The server still sends the end of the response.
@@ -90,15 +105,38 @@ func (x *exchange) release() {
 }
 
 // rewrite replaces what the client claims about its connection.
-func rewrite(r *httputil.ProxyRequest) {
+func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 	for name := range r.Out.Header {
 		if isForwarding(name) {
 			delete(r.Out.Header, name)
 		}
 	}
-	r.SetXForwarded()
+	r.Out.Header["X-Forwarded-For"] = []string{x.client.String()}
+	r.Out.Header["X-Forwarded-Host"] = []string{r.In.Host}
+	r.Out.Header["X-Forwarded-Proto"] = []string{x.client.scheme()}
 	r.Out.Header["X-Real-Ip"] = r.Out.Header["X-Forwarded-For"]
 	r.Out.URL.Scheme, r.Out.URL.Host, r.Out.URL.RawQuery = "http", "instance", r.In.URL.RawQuery
+	keepPath(r.Out.URL)
+	x.trailer = func() http.Header { return r.In.Trailer }
+}
+
+// keepPath makes a URL keep the spelling of its path. Package url would decode the whole path if it contains a
+// character such as |.
+func keepPath(u *url.URL) {
+	if !strings.HasPrefix(u.RawPath, "//") && !strings.Contains(u.RawPath, " ") {
+		u.Opaque = u.RawPath
+		return
+	}
+	// Opaque can't begin with two slashes, and a request line has no room for spaces. Only such characters are encoded.
+	var path strings.Builder
+	for _, c := range []byte(u.RawPath) {
+		if c <= ' ' || c > '~' || strings.IndexByte("\"#<>\\^`{|}", c) >= 0 {
+			fmt.Fprintf(&path, "%%%02X", c)
+		} else {
+			path.WriteByte(c)
+		}
+	}
+	u.RawPath = path.String()
 }
 
 // isForwarding reports whether apps trust a header to come from a proxy. Many of them treat _ as -.
@@ -224,11 +262,66 @@ func sendFailure(w http.ResponseWriter, r *http.Request, err error) {
 	}
 	x.app.errors.Inc()
 	x.proxy.log.Debug().Str("domain", x.domain).Err(err).Msg("request failed")
+	x.closeIfNeeded()
+	if !x.upgraded && strings.Contains(r.Header.Get("Accept"), "text/html") {
+		x.proxy.respondWith(x.ResponseWriter, status, "text/html; charset=utf-8", unavailablePage)
+		return
+	}
 	x.proxy.respond(x.ResponseWriter, status, text)
+}
+
+// unavailablePage is for the visitors of a site, so it names neither the app nor Troupe.
+const unavailablePage = `<!doctype html>
+<html lang="en">
+<meta name="viewport" content="width=device-width">
+<meta name="color-scheme" content="light dark">
+<title>Temporarily unavailable</title>
+<h1>Temporarily unavailable</h1>
+<p>This site can't be reached right now. Please try again in a moment.
+`
+
+// closeIfNeeded ends the connection after the response if the next request on it can't be read safely, or if the
+// balancer is stopping.
+func (x *exchange) closeIfNeeded() {
+	if x.closes || x.body.isUnread() || x.proxy.stopping.Load() {
+		x.Header().Set("Connection", "close")
+	}
+}
+
+// headerDelay is how long a header waits for the first bytes of its body, which saves a packet for most responses.
+const headerDelay = 10 * time.Millisecond
+
+// WriteHeader implements http.ResponseWriter.
+func (x *exchange) WriteHeader(status int) {
+	if status < http.StatusOK {
+		x.ResponseWriter.WriteHeader(status)
+		return
+	}
+	if header := x.Header(); header["Content-Type"] == nil {
+		header["Content-Type"] = nil // Otherwise, the server guesses one.
+	}
+	x.closeIfNeeded()
+	x.ResponseWriter.WriteHeader(status)
+	if x.left > 0 { // ReverseProxy flushes responses of unknown length.
+		x.headerSent.Add(1)
+		x.headerDue = time.AfterFunc(headerDelay, func() {
+			defer x.headerSent.Done()
+			x.flush()
+		})
+	}
+}
+
+// stopHeaderTimer must precede each use of the response writer after WriteHeader.
+func (x *exchange) stopHeaderTimer() {
+	if x.headerDue != nil && !x.headerDue.Stop() {
+		x.headerSent.Wait()
+	}
+	x.headerDue = nil
 }
 
 // Write implements http.ResponseWriter. It leaves nothing in the server's buffer while it waits for the rest.
 func (x *exchange) Write(data []byte) (n int, err error) {
+	x.stopHeaderTimer()
 	x.control.SetWriteDeadline(time.Now().Add(x.proxy.stall))
 	n, err = x.ResponseWriter.Write(data)
 	if x.left > 0 {
@@ -245,6 +338,11 @@ func (x *exchange) Write(data []byte) (n int, err error) {
 
 // FlushError is called by ReverseProxy for responses of unknown length.
 func (x *exchange) FlushError() error {
+	x.stopHeaderTimer()
+	return x.flush()
+}
+
+func (x *exchange) flush() error {
 	x.control.SetWriteDeadline(time.Now().Add(x.proxy.stall))
 	defer x.control.SetWriteDeadline(time.Time{})
 	return x.control.Flush()
@@ -263,7 +361,9 @@ func (x *exchange) prepareBody(r *http.Request) error {
 		body.stall = 0 // A client can keep a stream open without sending.
 	}
 	if r.ContentLength < 0 || r.ContentLength > smallBody || r.Header.Get("Expect") != "" {
-		x.body, r.Body = body, body
+		if x.body, r.Body = body, body; r.ContentLength < 0 {
+			body.passTrailer(x.trailer, r)
+		}
 		return nil
 	}
 	content, err := io.ReadAll(body)
@@ -278,21 +378,47 @@ type streamedBody struct {
 	control     *http.ResponseController
 	stall       time.Duration // 0: no limit
 	multiplexed bool          // The deadline of HTTP/2 also expires between two reads.
+	atEnd       func()        // optional
 
 	mu sync.Mutex
-	// The transport can still read after the exchange has ended, when control must not be used any more.
-	started, failed, ended bool
+	// The transport can still read after the exchange has ended, when neither from nor control may be used any more.
+	started, complete, failed, ended bool
+	reading                          sync.WaitGroup
+}
+
+// passTrailer copies the client's trailer to a request at the end of the body.
+func (b *streamedBody) passTrailer(received func() http.Header, to *http.Request) {
+	trailer := http.Header{}
+	b.atEnd = func() {
+		for name, values := range received() {
+			if name != "" && name != "Forwarded" && !isForwarding(name) {
+				trailer[name] = values
+			}
+		}
+	}
+	b.atEnd() // The header announces the names that the client has announced.
+	to.Trailer = trailer
 }
 
 // Read implements io.Reader.
 func (b *streamedBody) Read(into []byte) (int, error) {
+	open := false
 	b.update(func() {
+		open = true
+		b.reading.Add(1)
 		if b.started = true; b.stall > 0 {
 			b.control.SetReadDeadline(time.Now().Add(b.stall))
 		}
 	})
+	if !open {
+		return 0, b.result()
+	}
+	defer b.reading.Done()
 	n, err := b.from.Read(into)
 	b.update(func() {
+		if b.complete = err == io.EOF; b.complete && b.atEnd != nil {
+			b.atEnd()
+		}
 		if b.failed, b.ended = err != nil && err != io.EOF, err != nil; b.multiplexed || err == io.EOF {
 			b.control.SetReadDeadline(time.Time{})
 		}
@@ -319,7 +445,29 @@ func (b *streamedBody) update(change func()) {
 	}
 }
 
-func (b *streamedBody) end() { b.update(func() { b.ended = true }) }
+// end interrupts a read in progress, which the server of HTTP/1 doesn't allow after the handler has returned.
+func (b *streamedBody) end() {
+	interrupted := false
+	b.update(func() { b.ended, interrupted = true, !b.multiplexed })
+	if interrupted {
+		b.control.SetReadDeadline(time.Now())
+		b.reading.Wait()
+		b.control.SetReadDeadline(time.Now().Add(time.Second)) // Unread data would reset the connection before the response arrives.
+	}
+}
+
+// result returns the error for reads after the end.
+func (b *streamedBody) result() error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.complete {
+		return io.EOF
+	}
+	return errBody
+}
+
+// isUnread reports whether the next bytes of an HTTP/1 connection still belong to the body.
+func (b *streamedBody) isUnread() bool { return b != nil && !b.multiplexed && b.result() != io.EOF }
 
 func (b *streamedBody) isStarted() bool {
 	if b == nil {

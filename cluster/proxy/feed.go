@@ -61,6 +61,8 @@ const (
 	retryDelay            = 500 * time.Millisecond
 	// maxReported limits the lists in the URL of a request.
 	maxReported = 200
+	// anyAddress replaces a longer list of busy addresses. Marathon then waits before it kills any instance.
+	anyAddress  = "*"
 	maxResponse = 256 << 20
 )
 
@@ -151,6 +153,9 @@ func (f *Feed) query(to Consumer, last *pb.RoutesFetched) url.Values {
 	}
 	if len(report.Busy) > 0 || len(report.Lacking) > 0 && !f.fetchFails.Load() {
 		wait = shortWait
+	}
+	if len(report.Busy) > maxReported {
+		report.Busy = []string{anyAddress}
 	}
 	some := func(list []string) []string { return list[:min(len(list), maxReported)] }
 	query := url.Values{

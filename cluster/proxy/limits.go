@@ -2,9 +2,11 @@ package proxy
 
 import (
 	"crypto/tls"
+	"errors"
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,10 +38,8 @@ type limiter struct {
 	byClient map[netip.Addr]int
 }
 
-// clientOf identifies the client at an address. A client with IPv6 has a whole network.
-func clientOf(address string) netip.Addr {
-	parsed, _ := netip.ParseAddrPort(address)
-	client := parsed.Addr().Unmap()
+// shareOf identifies a client for the limits. A client with IPv6 has a whole network.
+func shareOf(client netip.Addr) netip.Addr {
 	if client.Is6() {
 		network, _ := client.Prefix(64)
 		return network.Addr()
@@ -47,10 +47,11 @@ func clientOf(address string) netip.Addr {
 	return client
 }
 
+// acquire counts a connection or request. The zero address stands for many clients, so it has no share.
 func (l *limiter) acquire(client netip.Addr) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.total >= l.limit || 2*l.total >= l.limit && 10*l.byClient[client] >= l.limit {
+	if l.total >= l.limit || client.IsValid() && 2*l.total >= l.limit && 10*l.byClient[client] >= l.limit {
 		return false
 	}
 	if l.byClient == nil {
@@ -81,6 +82,7 @@ func (l *limiter) count() int {
 type connections struct {
 	limiter
 	refused func()
+	trusted []netip.Prefix
 
 	openMu sync.Mutex
 	open   map[*clientConnection]bool
@@ -92,6 +94,8 @@ type clientConnection struct {
 	client netip.Addr
 	// idleSince is the time in nanoseconds since which it waits for a complete request; 0: it has one.
 	idleSince atomic.Int64
+	// activeSince is the time in nanoseconds since which it has requests in progress; 0: it has none, or is a WebSocket.
+	activeSince atomic.Int64
 	// isUsed means that a request has arrived.
 	isUsed atomic.Bool
 	once   sync.Once
@@ -119,29 +123,19 @@ func noteState(conn net.Conn, state http.ConnState) {
 	}
 	client := conn.(*clientConnection)
 	client.idleSince.Store(since)
+	if since = 0; state == http.StateActive {
+		since = time.Now().UnixNano()
+	}
+	client.activeSince.Store(since)
 	client.isUsed.Store(state != http.StateNew)
-}
-
-// awaitFirstRequests waits until a request has arrived on each open connection, at most for firstRequestTimeout.
-func (a *connections) awaitFirstRequests() {
-	isWaiting := func() bool {
-		a.openMu.Lock()
-		defer a.openMu.Unlock()
-		for c := range a.open {
-			if !c.isUsed.Load() {
-				return true
-			}
-		}
-		return false
-	}
-	for end := time.Now().Add(firstRequestTimeout); isWaiting() && time.Now().Before(end); {
-		time.Sleep(10 * time.Millisecond)
-	}
 }
 
 // admit returns nil if there is no room for the connection.
 func (a *connections) admit(conn *net.TCPConn) *clientConnection {
-	c := &clientConnection{TCPConn: conn, all: a, client: clientOf(conn.RemoteAddr().String())}
+	c := &clientConnection{TCPConn: conn, all: a}
+	if peer := parseAddress(conn.RemoteAddr().String()); !contains(a.trusted, peer) {
+		c.client = shareOf(peer)
+	}
 	if !a.acquire(c.client) {
 		if idle := a.findIdle(c.client); idle != nil {
 			idle.Close()
@@ -190,6 +184,10 @@ type limitedListener struct {
 func (l limitedListener) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.AcceptTCP()
+		if errors.Is(err, os.ErrDeadlineExceeded) { // See Server.drain.
+			time.Sleep(drainInterval)
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -20,7 +20,7 @@ func TestProtectedDomains(t *testing.T) {
 	}}}, "print")
 	for url, want := range map[string]int{
 		"http://plain.example/": 403, "https://denied.example/": 403, "http://denied.example/": 308, "http://denied.example" + pb.ChallengePath + "a": 200,
-		"https://denied.example" + pb.ChallengePath + "a": 403, "https://hsts.example/": 200,
+		"https://denied.example" + pb.ChallengePath + "a": 200, "https://denied.example" + pb.ChallengePath + "a/b": 403, "https://hsts.example/": 200,
 	} {
 		got := httptest.NewRecorder()
 		p.ServeHTTP(got, httptest.NewRequest(http.MethodGet, url, nil))

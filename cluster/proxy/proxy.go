@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -36,6 +37,9 @@ type Proxy struct {
 	// securePort is the HTTPS port for redirects, such as :8443; empty for the usual one.
 	securePort string
 	stall      time.Duration
+	trusted    []netip.Prefix
+	// stopping makes responses close their connections.
+	stopping atomic.Bool
 
 	mu sync.Mutex
 	// backends contains those of the table, and retired ones with requests in progress, by address.
@@ -119,26 +123,34 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.ContentLength != 0 && r.ProtoMajor == 1 { // The server reads the body even if the handler doesn't.
 		http.NewResponseController(w).SetReadDeadline(time.Now().Add(p.stall))
 	}
+	if len(r.TransferEncoding) > 0 || p.stopping.Load() {
+		w.Header().Set("Connection", "close") // For responses of the proxy itself; see exchange.closeIfNeeded.
+	}
 	domain, routes := domainOf(r.Host), p.table.Load()
 	to := routes.sites[domain]
-	served := to != nil && (r.TLS != nil || to.route.Source == pb.Domain_NONE) // Otherwise, it is redirected.
+	from := p.clientOf(r)
+	served := to != nil && (from.secure || to.route.Source == pb.Domain_NONE) // Otherwise, it is redirected.
 	switch {
 	case to == nil:
 		p.metrics.unrouted.Inc()
 		p.respond(w, http.StatusNotFound, "no app has this domain")
 	case r.Method == http.MethodConnect:
 		p.respond(w, http.StatusMethodNotAllowed, "CONNECT is not supported")
-	case to.route.Source == pb.Domain_ACME && routes.thumbprint != "" && challengeToken(r.URL.Path) != "":
-		// Authorities follow the redirect of a CDN, so challenges also arrive by HTTPS.
+	case to.route.Source == pb.Domain_ACME && routes.thumbprint != "" && challengeToken(r.URL.Path) != "": // A CDN may redirect it to HTTPS.
 		p.respond(w, http.StatusOK, challengeToken(r.URL.Path)+"."+routes.thumbprint)
 	case served && to.route.Denied:
 		p.respond(w, http.StatusForbidden, "this domain has a protection that the load balancer can't enforce; see `troupe why "+domain+"`")
 	case served:
-		p.forward(w, r, domain, to)
+		p.forward(w, r, domain, to, from)
 	case !p.certified(domain):
 		p.respond(w, http.StatusServiceUnavailable, "this domain has no certificate yet")
 	default:
-		w.Header().Set("Location", "https://"+domain+p.securePort+r.URL.RequestURI())
+		if !from.proxied { // The ports of a proxy in front are unknown.
+			domain += p.securePort
+		}
+		target := *r.URL
+		keepPath(&target)
+		w.Header().Set("Location", "https://"+domain+target.RequestURI())
 		p.respond(w, http.StatusPermanentRedirect, "use HTTPS")
 	}
 }
@@ -166,8 +178,12 @@ func isToken(text string) bool {
 
 // respond sends a response of the proxy itself.
 func (p *Proxy) respond(w http.ResponseWriter, status int, text string) {
+	p.respondWith(w, status, "text/plain; charset=utf-8", text)
+}
+
+func (p *Proxy) respondWith(w http.ResponseWriter, status int, contentType, text string) {
 	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(p.stall))
-	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.Header().Set("Content-Type", contentType)
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(status)
 	if status != http.StatusOK {

@@ -557,6 +557,7 @@ func TestManyRequests(t *testing.T) {
 }
 
 func TestClientsWithIPv6(t *testing.T) {
+	clientOf := func(address string) netip.Addr { return shareOf(parseAddress(address)) }
 	if a, b := clientOf("[2001:db8::1]:1"), clientOf("[2001:db8::2]:2"); a != b || clientOf("[::ffff:10.0.0.1]:1") != netip.MustParseAddr("10.0.0.1") {
 		t.Errorf("got the clients %v and %v", a, b)
 	}

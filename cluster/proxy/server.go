@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"net/netip"
 	"strconv"
 	"sync"
 	"time"
@@ -29,20 +30,22 @@ type Server struct {
 	// MaxConnections limits both the connections of clients and the requests in progress.
 	MaxConnections int
 	Log            zerolog.Logger
+	// TrustedProxies are the networks whose headers name the client.
+	TrustedProxies []netip.Prefix
+	// SharedPorts means that another process keeps the sockets of Listen open for the next balancer.
+	SharedPorts bool
 
 	stall time.Duration // replaces stallTimeout in tests
 }
 
-// shutdownTimeout is the time that requests in progress get at the end.
-const shutdownTimeout = 10 * time.Second
-
 // Run serves until ctx ends. It fails only if it can't listen.
 func (s *Server) Run(ctx context.Context) error {
 	p := newProxy(s.Log, s.MaxConnections, func(domain string) bool { return s.Feed.certificate(domain) != nil })
+	p.trusted = s.TrustedProxies
 	if s.stall > 0 {
 		p.stall = s.stall
 	}
-	clients := &connections{limiter: limiter{limit: s.MaxConnections}, refused: p.metrics.refusedConnections.Inc}
+	clients := &connections{limiter: limiter{limit: s.MaxConnections}, refused: p.metrics.refusedConnections.Inc, trusted: s.TrustedProxies}
 	p.metrics.gauge("connections", "Open connections of clients.", func() float64 { return float64(clients.count()) })
 	p.metrics.gauge("domains", "Domains with a route.", func() float64 { return float64(len(p.table.Load().sites)) })
 	p.metrics.gauge("marathon_contact_seconds", "Time of the last response of Marathon since 1970.", func() float64 { return float64(s.Feed.contact.Load()) })
@@ -88,13 +91,11 @@ func (s *Server) Run(ctx context.Context) error {
 	case <-ctx.Done():
 		err = ctx.Err()
 	}
-	last, cancel := context.WithTimeout(following, shutdownTimeout)
-	defer cancel()
-	// Shutdown drops each request that arrives after its start, and clients don't repeat the first one of a connection.
-	plain.Close()
-	secure.Close()
+	p.stopping.Store(true)
+	s.drain(clients, plain, secure)
 	accepting.Wait()
-	clients.awaitFirstRequests()
+	last, cancel := context.WithTimeout(following, lastTimeout)
+	defer cancel()
 	if server.Shutdown(last) != nil {
 		server.Close()
 	}
@@ -104,8 +105,12 @@ func (s *Server) Run(ctx context.Context) error {
 var errNoCertificate = errors.New("no certificate for this name")
 
 func (s *Server) httpServer(p *Proxy) *http.Server {
+	protocols := &http.Protocols{}
+	protocols.SetHTTP1(true)
+	protocols.SetHTTP2(true)
+	protocols.SetUnencryptedHTTP2(true) // for gRPC on domains without a certificate
 	return &http.Server{
-		Handler: p, ConnState: noteState, ErrorLog: discard, // Scanners cause failed handshakes all the time.
+		Protocols: protocols, Handler: p, ConnState: noteState, ErrorLog: discard, // Scanners cause failed handshakes all the time.
 		ReadHeaderTimeout: min(headerTimeout, p.stall), IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeader,
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams: maxStreams, MaxReadFrameSize: 16 << 10, WriteByteTimeout: p.stall,

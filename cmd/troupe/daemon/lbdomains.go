@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"strconv"
 	"strings"
 	"sync"
@@ -34,6 +35,7 @@ type domainFlags struct {
 	workDir        string
 	statsListener  string
 	maxConnections uint
+	trustedProxies []netip.Prefix
 	config         []*string
 	way            cli.AccessFlags
 	master         cli.MasterFlags
@@ -52,7 +54,22 @@ func defineDomainFlags(set *flags.Set) *domainFlags {
 	set.PathVar(&f.workDir, "work_dir", "directory for the copy of routes and certificates")
 	set.UintVar(&f.maxConnections, "max_connections", "maximum number of connections of clients, and of requests in progress, with --proxy=builtin")
 	set.TextVar(&f.statsListener, "stats_listener", "IP address for --stats_port, with --proxy=builtin")
+	set.TextFunc("trusted_proxies", "", "addresses or networks of proxies whose X-Forwarded-For names the client, comma-separated, with --proxy=builtin", f.addTrusted)
 	return f
+}
+
+func (f *domainFlags) addTrusted(text string) error {
+	for _, item := range cli.SplitList(text) {
+		network, err := netip.ParsePrefix(strings.TrimSpace(item))
+		if address, invalid := netip.ParseAddr(strings.TrimSpace(item)); invalid == nil {
+			network, err = address.Prefix(address.BitLen())
+		}
+		if err != nil {
+			return fmt.Errorf("%q: expected an address or a network such as 10.0.0.0/8", item)
+		}
+		f.trustedProxies = append(f.trustedProxies, network)
+	}
+	return nil
 }
 
 // checkBuiltin validates the flags for --proxy=builtin.
@@ -110,22 +127,24 @@ func (f *balancerFlags) feed(log zerolog.Logger) (*proxy.Feed, error) {
 }
 
 // runBuiltin runs the built-in proxy until ctx ends.
-func (f *balancerFlags) runBuiltin(ctx context.Context, log zerolog.Logger) error {
+func (f *balancerFlags) runBuiltin(ctx context.Context, sockets *socketStore, log zerolog.Logger) error {
 	feed, err := f.feed(log)
 	if err != nil {
 		return cli.UsageError{Err: err}
 	}
 	o := &f.options
 	server := &proxy.Server{Feed: feed, MaxConnections: int(f.domains.maxConnections), Log: log, Listen: func() (plain, secure *net.TCPListener, err error) {
-		if plain, err = listenTCP(o.Listener, o.HTTP); err != nil {
+		if plain, err = sockets.listen(o.Listener, o.HTTP); err != nil {
 			return nil, nil, &listenError{"the balancer", err, "--http_port or --listener"}
 		}
-		if secure, err = listenTCP(o.Listener, o.HTTPS); err != nil {
+		if secure, err = sockets.listen(o.Listener, o.HTTPS); err != nil {
 			plain.Close()
 			return nil, nil, &listenError{"the balancer", err, "--https_port or --listener"}
 		}
 		return plain, secure, nil
 	}}
+	server.TrustedProxies, server.SharedPorts = f.domains.trustedProxies, sockets.isAvailable()
+	sockets.keepOnly(o.Listener, o.HTTP, o.HTTPS)
 	if o.Stats != 0 {
 		// Clients must not depend on the metrics, and Prometheus uses the same port.
 		if stats, err := listenTCP(f.domains.statsListener, o.Stats); err != nil {

@@ -223,6 +223,7 @@ With --proxy=builtin, serve the domains of apps (troupe app run --domain) by HTT
 		return f.addMarathons(strings.Join(args, ","))
 	}
 	command.RunE = func(command *cobra.Command, _ []string) error {
+		sockets := takeSockets() // If the settings are invalid, the ports must close.
 		if _, err := f.set.Complete(nil, f.domains.config...); err != nil {
 			return cli.UsageError{Err: err}
 		}
@@ -232,8 +233,9 @@ With --proxy=builtin, serve the domains of apps (troupe app run --domain) by HTT
 		}
 		if f.domains.proxy == proxyBuiltin {
 			surviveHangup(log)
-			return f.runBuiltin(command.Context(), log)
+			return f.runBuiltin(command.Context(), sockets, log)
 		}
+		sockets.keepOnly("")
 		b, err := f.balancer(log)
 		if err != nil {
 			return cli.UsageError{Err: err}

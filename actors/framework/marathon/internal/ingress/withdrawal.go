@@ -70,10 +70,11 @@ func (g *Ingress) endWithdrawals(s *framework.Session, apps Apps) {
 	}
 }
 
-// uses reports whether a connected balancer has requests in progress at one of the addresses.
+// uses reports whether a connected balancer has requests in progress at one of the addresses. A balancer with too many
+// busy addresses to list reports *.
 func (g *Ingress) uses(now time.Time, addresses []string) bool {
 	for b := range g.balancers.Values() {
-		if b.connected(now) && slices.ContainsFunc(b.last.Busy, func(busy string) bool { return slices.Contains(addresses, busy) }) {
+		if b.connected(now) && slices.ContainsFunc(b.last.Busy, func(busy string) bool { return busy == "*" || slices.Contains(addresses, busy) }) {
 			return true
 		}
 	}
