@@ -19,6 +19,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/internal/htpasswd"
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/codec"
@@ -206,7 +207,7 @@ func (m *Master) secretsKey(w http.ResponseWriter, r *http.Request) error {
 	return err
 }
 
-// secretForService returns a service's own secret, or a certificate for the load balancers.
+// secretForService returns a service's own secret, or a certificate or hashes of passwords for the load balancers.
 func (m *Master) secretForService(w http.ResponseWriter, r *http.Request, name string) error {
 	refusal := forbid(errors.New("values of secrets are not shown"))
 	if !m.isService(r) {
@@ -216,7 +217,8 @@ func (m *Master) secretForService(w http.ResponseWriter, r *http.Request, name s
 	if err != nil {
 		return err
 	}
-	if _, err := tls.X509KeyPair(value, value); err != nil && !secrets.IsInternal(name) {
+	_, notPasswords := htpasswd.Parse(value)
+	if _, err := tls.X509KeyPair(value, value); err != nil && notPasswords != nil && !secrets.IsInternal(name) {
 		return forbid(fmt.Errorf("the secret %s is not a certificate with its key in PEM, and other values are not shown", name))
 	}
 	return sendValue(w, r, value)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/pattern"
 )
 
@@ -62,6 +63,10 @@ func (a *servedApp) services(options *Options, remark func(app, text string)) (f
 			continue
 		}
 		isInGroup = true
+		if a.Labels[pb.PasswordLabel] != "" || a.Labels[pb.AllowLabel] != "" {
+			remark(a.ID, "not served: only the built-in balancer enforces "+pb.PasswordLabel+" and "+pb.AllowLabel)
+			return nil
+		}
 		for _, text := range remarks {
 			remark(a.ID, text)
 		}

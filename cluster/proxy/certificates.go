@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	rules "github.com/troupe-project/troupe/messages/marathon/site"
 )
 
 // certificate is the certificate of a domain with its key.
@@ -33,11 +34,19 @@ func (f *Feed) certificate(domain string) *certificate {
 	return c
 }
 
+// certificateFor returns the certificate of a name or of its wildcard; nil if there is none.
+func (f *Feed) certificateFor(name string) *certificate {
+	if exact := f.certificate(name); exact != nil {
+		return exact
+	}
+	return f.certificate(rules.Wildcard(name))
+}
+
 // secured returns the domains that are served by HTTPS, by name.
 func (s *snapshot) secured() map[string]*pb.Domain {
 	domains := map[string]*pb.Domain{}
 	for _, route := range s.routes {
-		for _, domain := range route.Domains {
+		for _, domain := range domainsOf(route) {
 			if domain.Source != pb.Domain_NONE {
 				domains[domain.Name] = domain
 			}

@@ -12,6 +12,8 @@ type client struct {
 	address netip.Addr
 	secure  bool // It uses HTTPS.
 	proxied bool
+	// unknown means that a proxy has reported something other than an address. address is then that of the proxy.
+	unknown bool
 }
 
 func (c client) String() string { return c.address.String() }
@@ -31,7 +33,11 @@ func (p *Proxy) clientOf(r *http.Request) client {
 	}
 	for _, item := range slices.Backward(listOf(r.Header, "X-Forwarded-For")) {
 		address := parseAddress(strings.TrimSpace(item))
-		if !address.IsValid() || !contains(p.trusted, c.address) {
+		if !contains(p.trusted, c.address) {
+			break
+		}
+		if !address.IsValid() {
+			c.unknown = item != ""
 			break
 		}
 		c.address = address

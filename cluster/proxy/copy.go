@@ -69,6 +69,11 @@ func (f *Feed) load() *snapshot {
 			f.certificates.Store(domain, parsed)
 		}
 	}
+	for secret := range loaded.secrets() {
+		if content, err := os.ReadFile(f.passwordPath(secret)); err == nil {
+			f.passwords.Store(secret, parseUsers(content))
+		}
+	}
 	return loaded
 }
 

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/sleep"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 const (
@@ -38,6 +40,7 @@ type exchange struct {
 	proxy   *Proxy
 	control *http.ResponseController
 	domain  string
+	route   *pb.Domain
 	app     *appMetrics
 	began   time.Time
 	body    *streamedBody // nil for other bodies
@@ -66,7 +69,7 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, domain string, t
 		return
 	}
 	defer p.requests.release(share)
-	x := &exchange{ResponseWriter: w, proxy: p, control: http.NewResponseController(w), domain: domain, app: to.app, began: time.Now(), client: from}
+	x := &exchange{ResponseWriter: w, proxy: p, control: http.NewResponseController(w), domain: domain, route: to.route, app: to.app, began: time.Now(), client: from}
 	defer x.end()
 	// The server hides a Content-Length next to Transfer-Encoding, and the latter in HTTP/1.0. A proxy in front may have
 	// seen another end of such a request, so no further one may follow (RFC 9112, section 6.1).
@@ -116,6 +119,11 @@ func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 	r.Out.Header["X-Forwarded-Proto"] = []string{x.client.scheme()}
 	r.Out.Header["X-Real-Ip"] = r.Out.Header["X-Forwarded-For"]
 	r.Out.URL.Scheme, r.Out.URL.Host, r.Out.URL.RawQuery = "http", "instance", r.In.URL.RawQuery
+	if prefix := x.route.Path; x.route.StripPath && prefix != "" {
+		r.Out.URL.RawPath = cmp.Or(sentPath(r.In.URL)[len(prefix):], "/")
+		r.Out.URL.Path = cmp.Or(r.In.URL.Path[len(prefix):], "/")
+		r.Out.Header["X-Forwarded-Prefix"] = []string{prefix}
+	}
 	keepPath(r.Out.URL)
 	x.trailer = func() http.Header { return r.In.Trailer }
 }
@@ -213,8 +221,9 @@ func isIdempotent(r *http.Request) bool {
 // that accept connections. With again, it returns a tried one if there is no other.
 func (x *exchange) choose(tried []*backend, again bool) *backend {
 	for {
-		to := x.proxy.table.Load().sites[x.domain]
-		if to == nil || len(to.backends) == 0 {
+		to := x.proxy.table.Load().site(x.route)
+		// The path may have moved to another app, whose protection the request hasn't passed.
+		if to == nil || to.app != x.app || len(to.backends) == 0 {
 			return nil
 		}
 		var best *backend

@@ -38,13 +38,15 @@ type Feed struct {
 	Dir string
 	Log zerolog.Logger
 
-	marathon     atomic.Pointer[string]             // result of Find; nil after a failure
-	current      atomic.Pointer[snapshot]           // never nil after Start
-	ports        atomic.Pointer[[2]int]             // HTTP and HTTPS
-	certificates sync.Map                           // of *certificate, by domain
-	contact      atomic.Int64                       // time of the last response, in seconds
-	fetchFails   atomic.Bool                        // The last attempt to fetch certificates has failed.
-	interrupt    atomic.Pointer[context.CancelFunc] // of the current request
+	marathon      atomic.Pointer[string]   // result of Find; nil after a failure
+	current       atomic.Pointer[snapshot] // never nil after Start
+	ports         atomic.Pointer[[2]int]   // HTTP and HTTPS
+	certificates  sync.Map                 // of *certificate, by domain
+	passwords     sync.Map                 // of *users, by secret
+	routesChanged chan struct{}
+	contact       atomic.Int64                       // time of the last response, in seconds
+	fetchFails    atomic.Bool                        // The last attempt to fetch certificates has failed.
+	interrupt     atomic.Pointer[context.CancelFunc] // of the current request
 }
 
 // snapshot contains all routes. It doesn't change.
@@ -78,6 +80,7 @@ func (f *Feed) Start(ctx context.Context, background *sync.WaitGroup, to Consume
 		}
 	}
 	f.current.Store(&snapshot{})
+	f.routesChanged = make(chan struct{}, 1)
 	if saved := f.load(); saved != nil {
 		use(saved)
 	}
@@ -88,6 +91,7 @@ func (f *Feed) Start(ctx context.Context, background *sync.WaitGroup, to Consume
 			use(next)
 			notify(toSave)
 			notify(toFetch)
+			notify(f.routesChanged)
 		})
 	})
 	return known
@@ -160,7 +164,7 @@ func (f *Feed) query(to Consumer, last *pb.RoutesFetched) url.Values {
 	some := func(list []string) []string { return list[:min(len(list), maxReported)] }
 	query := url.Values{
 		"host": {f.Host}, "name": {f.Name}, "term": {last.Term}, "number": {strconv.FormatUint(last.Number, 10)}, "wait": {wait.String()},
-		"busy": some(report.Busy), "down": some(report.Down), "lacking": some(report.Lacking),
+		"busy": some(report.Busy), "down": some(report.Down), "lacking": some(report.Lacking), "extended": {"true"},
 	}
 	if report.Balancer.GetHaproxy() {
 		query.Set("haproxy", "true")

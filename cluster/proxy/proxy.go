@@ -24,6 +24,7 @@ import (
 	"github.com/rs/zerolog"
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	rules "github.com/troupe-project/troupe/messages/marathon/site"
 )
 
 // Proxy is the HTTP handler for all domains.
@@ -34,10 +35,13 @@ type Proxy struct {
 	metrics  *metrics
 	// certified reports whether a domain has a certificate.
 	certified func(domain string) bool
-	// securePort is the HTTPS port for redirects, such as :8443; empty for the usual one.
-	securePort string
-	stall      time.Duration
-	trusted    []netip.Prefix
+	// securePort and plainPort are the ports for redirects, such as :8443; empty for the usual ones.
+	securePort, plainPort string
+	// users returns the users in a secret; nil if it is unknown.
+	users    func(secret string) *users
+	verifier *verifier
+	stall    time.Duration
+	trusted  []netip.Prefix
 	// stopping makes responses close their connections.
 	stopping atomic.Bool
 
@@ -48,21 +52,22 @@ type Proxy struct {
 
 // table contains the routes. It doesn't change after it has been published.
 type table struct {
-	sites      map[string]*site // by domain
+	hosts      map[string]*host // by domain
 	thumbprint string
 }
 
-// site is a domain with its instances.
+// site is a domain or a path with its instances.
 type site struct {
 	route    *pb.Domain
 	app      *appMetrics
+	allowed  []netip.Prefix
 	backends []*backend
 	turn     atomic.Uint32
 }
 
 // newProxy returns a proxy without routes that processes at most maxRequests at the same time.
 func newProxy(log zerolog.Logger, maxRequests int, certified func(domain string) bool) *Proxy {
-	p := &Proxy{log: log, requests: limiter{limit: maxRequests}, metrics: newMetrics(), certified: certified, stall: stallTimeout, backends: map[string]*backend{}}
+	p := &Proxy{log: log, requests: limiter{limit: maxRequests}, metrics: newMetrics(), certified: certified, verifier: newVerifier(), stall: stallTimeout, backends: map[string]*backend{}}
 	p.table.Store(&table{})
 	return p
 }
@@ -72,12 +77,13 @@ func (p *Proxy) Use(routes map[string]*pb.Route, thumbprint string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	former := p.table.Load()
-	next, used := &table{sites: make(map[string]*site, len(former.sites)), thumbprint: thumbprint}, make(map[*backend]bool, len(p.backends))
+	next, used := &table{hosts: make(map[string]*host, len(former.hosts)), thumbprint: thumbprint}, make(map[*backend]bool, len(p.backends))
 	for id, route := range routes {
-		for _, domain := range route.Domains {
-			one := former.sites[domain.Name]
+		for _, domain := range domainsOf(route) {
+			one := former.site(domain)
 			if one == nil || one.route != domain {
 				one = &site{route: domain, app: p.metrics.of(id)}
+				one.allowed, _ = rules.Networks(domain.Allow) // An invalid list allows nobody.
 				for _, address := range domain.Backends {
 					if p.backends[address] == nil {
 						p.backends[address] = newBackend(address, p.log)
@@ -89,7 +95,12 @@ func (p *Proxy) Use(routes map[string]*pb.Route, thumbprint string) {
 				used[b] = true
 				b.retired.Store(false)
 			}
-			next.sites[domain.Name] = one
+			h := next.hosts[domain.Name]
+			if h == nil {
+				h = &host{source: domain.Source, paths: map[string]*site{}}
+				next.hosts[domain.Name] = h
+			}
+			h.paths[strings.ToLower(domain.Path)], h.longest = one, max(h.longest, len(domain.Path))
 		}
 	}
 	p.table.Store(next)
@@ -127,31 +138,36 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close") // For responses of the proxy itself; see exchange.closeIfNeeded.
 	}
 	domain, routes := domainOf(r.Host), p.table.Load()
-	to := routes.sites[domain]
-	from := p.clientOf(r)
-	served := to != nil && (from.secure || to.route.Source == pb.Domain_NONE) // Otherwise, it is redirected.
-	switch {
-	case to == nil:
+	h, from := routes.host(domain), p.clientOf(r)
+	if h == nil {
 		p.metrics.unrouted.Inc()
 		p.respond(w, http.StatusNotFound, "no app has this domain")
+		return
+	}
+	to, also, ambiguous := h.find(sentPath(r.URL))
+	switch served := from.secure || h.source == pb.Domain_NONE; {
 	case r.Method == http.MethodConnect:
 		p.respond(w, http.StatusMethodNotAllowed, "CONNECT is not supported")
-	case to.route.Source == pb.Domain_ACME && routes.thumbprint != "" && challengeToken(r.URL.Path) != "": // A CDN may redirect it to HTTPS.
+	case h.source == pb.Domain_ACME && routes.thumbprint != "" && challengeToken(r.URL.Path) != "": // A CDN may redirect it to HTTPS.
 		p.respond(w, http.StatusOK, challengeToken(r.URL.Path)+"."+routes.thumbprint)
-	case served && to.route.Denied:
-		p.respond(w, http.StatusForbidden, "this domain has a protection that the load balancer can't enforce; see `troupe why "+domain+"`")
-	case served:
-		p.forward(w, r, domain, to, from)
-	case !p.certified(domain):
+	case to != nil && to.route.Redirect != "":
+		target := routes.host(to.route.Redirect)
+		p.redirect(w, r, from, to.route.Redirect, target == nil || target.source != pb.Domain_NONE, "moved")
+	case !served && !p.certified(domain):
 		p.respond(w, http.StatusServiceUnavailable, "this domain has no certificate yet")
+	case !served:
+		p.redirect(w, r, from, domain, true, "use HTTPS")
+	case ambiguous:
+		p.respond(w, http.StatusBadRequest, "the path must not contain ..")
+	case to == nil:
+		p.respond(w, http.StatusNotFound, "no app has this path")
 	default:
-		if !from.proxied { // The ports of a proxy in front are unknown.
-			domain += p.securePort
+		for _, protected := range append(also, to) {
+			if !p.admit(w, r, protected, from) {
+				return
+			}
 		}
-		target := *r.URL
-		keepPath(&target)
-		w.Header().Set("Location", "https://"+domain+target.RequestURI())
-		p.respond(w, http.StatusPermanentRedirect, "use HTTPS")
+		p.forward(w, r, domain, to, from)
 	}
 }
 

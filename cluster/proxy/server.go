@@ -40,14 +40,14 @@ type Server struct {
 
 // Run serves until ctx ends. It fails only if it can't listen.
 func (s *Server) Run(ctx context.Context) error {
-	p := newProxy(s.Log, s.MaxConnections, func(domain string) bool { return s.Feed.certificate(domain) != nil })
-	p.trusted = s.TrustedProxies
+	p := newProxy(s.Log, s.MaxConnections, func(domain string) bool { return s.Feed.certificateFor(domain) != nil })
+	p.trusted, p.users = s.TrustedProxies, s.Feed.users
 	if s.stall > 0 {
 		p.stall = s.stall
 	}
 	clients := &connections{limiter: limiter{limit: s.MaxConnections}, refused: p.metrics.refusedConnections.Inc, trusted: s.TrustedProxies}
 	p.metrics.gauge("connections", "Open connections of clients.", func() float64 { return float64(clients.count()) })
-	p.metrics.gauge("domains", "Domains with a route.", func() float64 { return float64(len(p.table.Load().sites)) })
+	p.metrics.gauge("domains", "Domains with a route.", func() float64 { return float64(len(p.table.Load().hosts)) })
 	p.metrics.gauge("marathon_contact_seconds", "Time of the last response of Marathon since 1970.", func() float64 { return float64(s.Feed.contact.Load()) })
 
 	// Marathon must wait for requests in progress during the shutdown, so the feed ends last.
@@ -56,6 +56,7 @@ func (s *Server) Run(ctx context.Context) error {
 	defer background.Wait()
 	defer stop()
 	known := s.Feed.Start(following, &background, p, s.OnDemand)
+	background.Go(func() { s.Feed.keepPasswords(following, s.Feed.routesChanged) })
 	background.Go(func() { p.closeSilent(following) })
 	open := make(chan struct{})
 	if s.Stats != nil {
@@ -76,6 +77,9 @@ func (s *Server) Run(ctx context.Context) error {
 		return err
 	}
 	plainPort, securePort := plain.Addr().(*net.TCPAddr).Port, secure.Addr().(*net.TCPAddr).Port
+	if plainPort != 80 {
+		p.plainPort = ":" + strconv.Itoa(plainPort)
+	}
 	if securePort != 443 {
 		p.securePort = ":" + strconv.Itoa(securePort)
 	}
@@ -119,7 +123,7 @@ func (s *Server) httpServer(p *Proxy) *http.Server {
 		TLSConfig: &tls.Config{
 			MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"},
 			GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-				if found := s.Feed.certificate(domainOf(hello.ServerName)); found != nil {
+				if found := s.Feed.certificateFor(domainOf(hello.ServerName)); found != nil {
 					return &found.pair, nil
 				}
 				return nil, errNoCertificate

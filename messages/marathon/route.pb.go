@@ -124,7 +124,7 @@ func (x TendCertificate_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TendCertificate_Step.Descriptor instead.
 func (TendCertificate_Step) EnumDescriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{9, 0}
+	return file_marathon_route_proto_rawDescGZIP(), []int{10, 0}
 }
 
 // A balancer confirms the routes that it uses, and requests later changes. Response: RoutesFetched, as soon as there is
@@ -244,7 +244,9 @@ type Balancer struct {
 	HttpPort  int32 `protobuf:"varint,3,opt,name=http_port,json=httpPort" json:"http_port,omitempty"`
 	HttpsPort int32 `protobuf:"varint,4,opt,name=https_port,json=httpsPort" json:"https_port,omitempty"`
 	// The balancer is HAProxy, which takes only certificates from the routes.
-	Haproxy       bool `protobuf:"varint,5,opt,name=haproxy" json:"haproxy,omitempty"`
+	Haproxy bool `protobuf:"varint,5,opt,name=haproxy" json:"haproxy,omitempty"`
+	// The balancer knows Route.extended_domains.
+	Extended      bool `protobuf:"varint,6,opt,name=extended" json:"extended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -310,6 +312,13 @@ func (x *Balancer) GetHttpsPort() int32 {
 func (x *Balancer) GetHaproxy() bool {
 	if x != nil {
 		return x.Haproxy
+	}
+	return false
+}
+
+func (x *Balancer) GetExtended() bool {
+	if x != nil {
+		return x.Extended
 	}
 	return false
 }
@@ -395,11 +404,13 @@ func (x *RoutesFetched) GetThumbprint() string {
 }
 
 type Route struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	AppId         string                 `protobuf:"bytes,1,opt,name=app_id,json=appId" json:"app_id,omitempty"`
-	Domains       []*Domain              `protobuf:"bytes,2,rep,name=domains" json:"domains,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	AppId   string                 `protobuf:"bytes,1,opt,name=app_id,json=appId" json:"app_id,omitempty"`
+	Domains []*Domain              `protobuf:"bytes,2,rep,name=domains" json:"domains,omitempty"`
+	// Domains with a wildcard or a field after `hsts`. Earlier balancers ignore them, so they never serve one unprotected.
+	ExtendedDomains []*Domain `protobuf:"bytes,3,rep,name=extended_domains,json=extendedDomains" json:"extended_domains,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Route) Reset() {
@@ -446,6 +457,13 @@ func (x *Route) GetDomains() []*Domain {
 	return nil
 }
 
+func (x *Route) GetExtendedDomains() []*Domain {
+	if x != nil {
+		return x.ExtendedDomains
+	}
+	return nil
+}
+
 type Domain struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
@@ -457,7 +475,16 @@ type Domain struct {
 	// The app has a protective label that the built-in balancer doesn't implement. There are no backends.
 	Denied bool `protobuf:"varint,5,opt,name=denied" json:"denied,omitempty"`
 	// Responses tell browsers to use only HTTPS.
-	Hsts          bool `protobuf:"varint,6,opt,name=hsts" json:"hsts,omitempty"`
+	Hsts bool `protobuf:"varint,6,opt,name=hsts" json:"hsts,omitempty"`
+	// Prefix of the paths; empty: all.
+	Path      string `protobuf:"bytes,7,opt,name=path" json:"path,omitempty"`
+	StripPath bool   `protobuf:"varint,8,opt,name=strip_path,json=stripPath" json:"strip_path,omitempty"`
+	// The domain to which requests are redirected.
+	Redirect string `protobuf:"bytes,9,opt,name=redirect" json:"redirect,omitempty"`
+	// The secret with the users.
+	Password string `protobuf:"bytes,10,opt,name=password" json:"password,omitempty"`
+	// The networks of allowed clients, separated by commas; empty: all.
+	Allow         string `protobuf:"bytes,11,opt,name=allow" json:"allow,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -534,6 +561,86 @@ func (x *Domain) GetHsts() bool {
 	return false
 }
 
+func (x *Domain) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *Domain) GetStripPath() bool {
+	if x != nil {
+		return x.StripPath
+	}
+	return false
+}
+
+func (x *Domain) GetRedirect() string {
+	if x != nil {
+		return x.Redirect
+	}
+	return ""
+}
+
+func (x *Domain) GetPassword() string {
+	if x != nil {
+		return x.Password
+	}
+	return ""
+}
+
+func (x *Domain) GetAllow() string {
+	if x != nil {
+		return x.Allow
+	}
+	return ""
+}
+
+// Asks whether a route uses a secret for passwords. Response: the same message.
+type FindPasswords struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Secret        string                 `protobuf:"bytes,1,opt,name=secret" json:"secret,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindPasswords) Reset() {
+	*x = FindPasswords{}
+	mi := &file_marathon_route_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindPasswords) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindPasswords) ProtoMessage() {}
+
+func (x *FindPasswords) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_route_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindPasswords.ProtoReflect.Descriptor instead.
+func (*FindPasswords) Descriptor() ([]byte, []int) {
+	return file_marathon_route_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *FindPasswords) GetSecret() string {
+	if x != nil {
+		return x.Secret
+	}
+	return ""
+}
+
 // A FetchRoutes has waited for long enough.
 type RoutesDue struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -544,7 +651,7 @@ type RoutesDue struct {
 
 func (x *RoutesDue) Reset() {
 	*x = RoutesDue{}
-	mi := &file_marathon_route_proto_msgTypes[5]
+	mi := &file_marathon_route_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -556,7 +663,7 @@ func (x *RoutesDue) String() string {
 func (*RoutesDue) ProtoMessage() {}
 
 func (x *RoutesDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[5]
+	mi := &file_marathon_route_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -569,7 +676,7 @@ func (x *RoutesDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutesDue.ProtoReflect.Descriptor instead.
 func (*RoutesDue) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{5}
+	return file_marathon_route_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RoutesDue) GetBalancer() string {
@@ -588,7 +695,7 @@ type WithdrawalsDue struct {
 
 func (x *WithdrawalsDue) Reset() {
 	*x = WithdrawalsDue{}
-	mi := &file_marathon_route_proto_msgTypes[6]
+	mi := &file_marathon_route_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -600,7 +707,7 @@ func (x *WithdrawalsDue) String() string {
 func (*WithdrawalsDue) ProtoMessage() {}
 
 func (x *WithdrawalsDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[6]
+	mi := &file_marathon_route_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -613,7 +720,7 @@ func (x *WithdrawalsDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawalsDue.ProtoReflect.Descriptor instead.
 func (*WithdrawalsDue) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{6}
+	return file_marathon_route_proto_rawDescGZIP(), []int{7}
 }
 
 // Names the certificate of a domain.
@@ -628,7 +735,7 @@ type CertificateName struct {
 
 func (x *CertificateName) Reset() {
 	*x = CertificateName{}
-	mi := &file_marathon_route_proto_msgTypes[7]
+	mi := &file_marathon_route_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -640,7 +747,7 @@ func (x *CertificateName) String() string {
 func (*CertificateName) ProtoMessage() {}
 
 func (x *CertificateName) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[7]
+	mi := &file_marathon_route_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -653,7 +760,7 @@ func (x *CertificateName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateName.ProtoReflect.Descriptor instead.
 func (*CertificateName) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{7}
+	return file_marathon_route_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CertificateName) GetDomain() string {
@@ -680,7 +787,7 @@ type FindCertificate struct {
 
 func (x *FindCertificate) Reset() {
 	*x = FindCertificate{}
-	mi := &file_marathon_route_proto_msgTypes[8]
+	mi := &file_marathon_route_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -692,7 +799,7 @@ func (x *FindCertificate) String() string {
 func (*FindCertificate) ProtoMessage() {}
 
 func (x *FindCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[8]
+	mi := &file_marathon_route_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -705,7 +812,7 @@ func (x *FindCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindCertificate.ProtoReflect.Descriptor instead.
 func (*FindCertificate) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{8}
+	return file_marathon_route_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FindCertificate) GetDomain() string {
@@ -732,7 +839,7 @@ type TendCertificate struct {
 
 func (x *TendCertificate) Reset() {
 	*x = TendCertificate{}
-	mi := &file_marathon_route_proto_msgTypes[9]
+	mi := &file_marathon_route_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -744,7 +851,7 @@ func (x *TendCertificate) String() string {
 func (*TendCertificate) ProtoMessage() {}
 
 func (x *TendCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[9]
+	mi := &file_marathon_route_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -757,7 +864,7 @@ func (x *TendCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TendCertificate.ProtoReflect.Descriptor instead.
 func (*TendCertificate) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{9}
+	return file_marathon_route_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TendCertificate) GetName() *CertificateName {
@@ -825,7 +932,7 @@ type CertificateTended struct {
 
 func (x *CertificateTended) Reset() {
 	*x = CertificateTended{}
-	mi := &file_marathon_route_proto_msgTypes[10]
+	mi := &file_marathon_route_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -837,7 +944,7 @@ func (x *CertificateTended) String() string {
 func (*CertificateTended) ProtoMessage() {}
 
 func (x *CertificateTended) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[10]
+	mi := &file_marathon_route_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -850,7 +957,7 @@ func (x *CertificateTended) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateTended.ProtoReflect.Descriptor instead.
 func (*CertificateTended) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{10}
+	return file_marathon_route_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CertificateTended) GetName() *CertificateName {
@@ -964,7 +1071,7 @@ type OrderFailure struct {
 
 func (x *OrderFailure) Reset() {
 	*x = OrderFailure{}
-	mi := &file_marathon_route_proto_msgTypes[11]
+	mi := &file_marathon_route_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -976,7 +1083,7 @@ func (x *OrderFailure) String() string {
 func (*OrderFailure) ProtoMessage() {}
 
 func (x *OrderFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[11]
+	mi := &file_marathon_route_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -989,7 +1096,7 @@ func (x *OrderFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderFailure.ProtoReflect.Descriptor instead.
 func (*OrderFailure) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{11}
+	return file_marathon_route_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *OrderFailure) GetTime() *timestamppb.Timestamp {
@@ -1061,7 +1168,7 @@ type DomainStatus struct {
 
 func (x *DomainStatus) Reset() {
 	*x = DomainStatus{}
-	mi := &file_marathon_route_proto_msgTypes[12]
+	mi := &file_marathon_route_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1073,7 +1180,7 @@ func (x *DomainStatus) String() string {
 func (*DomainStatus) ProtoMessage() {}
 
 func (x *DomainStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[12]
+	mi := &file_marathon_route_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1086,7 +1193,7 @@ func (x *DomainStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DomainStatus.ProtoReflect.Descriptor instead.
 func (*DomainStatus) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{12}
+	return file_marathon_route_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DomainStatus) GetName() string {
@@ -1151,7 +1258,7 @@ type DomainProblem struct {
 
 func (x *DomainProblem) Reset() {
 	*x = DomainProblem{}
-	mi := &file_marathon_route_proto_msgTypes[13]
+	mi := &file_marathon_route_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1163,7 +1270,7 @@ func (x *DomainProblem) String() string {
 func (*DomainProblem) ProtoMessage() {}
 
 func (x *DomainProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[13]
+	mi := &file_marathon_route_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1176,7 +1283,7 @@ func (x *DomainProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DomainProblem.ProtoReflect.Descriptor instead.
 func (*DomainProblem) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{13}
+	return file_marathon_route_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DomainProblem) GetCause() string {
@@ -1220,14 +1327,15 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\x04busy\x18\x05 \x03(\tR\x04busy\x12\x12\n" +
 	"\x04down\x18\x06 \x03(\tR\x04down\x12\x18\n" +
 	"\alacking\x18\a \x03(\tR\alacking\x12\x1a\n" +
-	"\bstopping\x18\b \x01(\bR\bstopping\"\x88\x01\n" +
+	"\bstopping\x18\b \x01(\bR\bstopping\"\xa4\x01\n" +
 	"\bBalancer\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1b\n" +
 	"\thttp_port\x18\x03 \x01(\x05R\bhttpPort\x12\x1d\n" +
 	"\n" +
 	"https_port\x18\x04 \x01(\x05R\thttpsPort\x12\x18\n" +
-	"\ahaproxy\x18\x05 \x01(\bR\ahaproxy\"\xa7\x01\n" +
+	"\ahaproxy\x18\x05 \x01(\bR\ahaproxy\x12\x1a\n" +
+	"\bextended\x18\x06 \x01(\bR\bextended\"\xa7\x01\n" +
 	"\rRoutesFetched\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\tR\x04term\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1a\n" +
@@ -1235,21 +1343,31 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\x06routes\x18\x04 \x03(\v2\x16.troupe.marathon.RouteR\x06routes\x12\x1e\n" +
 	"\n" +
 	"thumbprint\x18\x05 \x01(\tR\n" +
-	"thumbprint\"Q\n" +
+	"thumbprint\"\x95\x01\n" +
 	"\x05Route\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x121\n" +
-	"\adomains\x18\x02 \x03(\v2\x17.troupe.marathon.DomainR\adomains\"\xe5\x01\n" +
+	"\adomains\x18\x02 \x03(\v2\x17.troupe.marathon.DomainR\adomains\x12B\n" +
+	"\x10extended_domains\x18\x03 \x03(\v2\x17.troupe.marathon.DomainR\x0fextendedDomains\"\xe6\x02\n" +
 	"\x06Domain\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bbackends\x18\x02 \x03(\tR\bbackends\x126\n" +
 	"\x06source\x18\x03 \x01(\x0e2\x1e.troupe.marathon.Domain.SourceR\x06source\x12 \n" +
 	"\vcertificate\x18\x04 \x01(\tR\vcertificate\x12\x16\n" +
 	"\x06denied\x18\x05 \x01(\bR\x06denied\x12\x12\n" +
-	"\x04hsts\x18\x06 \x01(\bR\x04hsts\"%\n" +
+	"\x04hsts\x18\x06 \x01(\bR\x04hsts\x12\x12\n" +
+	"\x04path\x18\a \x01(\tR\x04path\x12\x1d\n" +
+	"\n" +
+	"strip_path\x18\b \x01(\bR\tstripPath\x12\x1a\n" +
+	"\bredirect\x18\t \x01(\tR\bredirect\x12\x1a\n" +
+	"\bpassword\x18\n" +
+	" \x01(\tR\bpassword\x12\x14\n" +
+	"\x05allow\x18\v \x01(\tR\x05allow\"%\n" +
 	"\x06Source\x12\b\n" +
 	"\x04NONE\x10\x00\x12\b\n" +
 	"\x04ACME\x10\x01\x12\a\n" +
 	"\x03OWN\x10\x02\"'\n" +
+	"\rFindPasswords\x12\x16\n" +
+	"\x06secret\x18\x01 \x01(\tR\x06secret\"'\n" +
 	"\tRoutesDue\x12\x1a\n" +
 	"\bbalancer\x18\x01 \x01(\tR\bbalancer\"\x10\n" +
 	"\x0eWithdrawalsDue\"A\n" +
@@ -1326,7 +1444,7 @@ func file_marathon_route_proto_rawDescGZIP() []byte {
 }
 
 var file_marathon_route_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_marathon_route_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_marathon_route_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_marathon_route_proto_goTypes = []any{
 	(Domain_Source)(0),            // 0: troupe.marathon.Domain.Source
 	(TendCertificate_Step)(0),     // 1: troupe.marathon.TendCertificate.Step
@@ -1335,40 +1453,42 @@ var file_marathon_route_proto_goTypes = []any{
 	(*RoutesFetched)(nil),         // 4: troupe.marathon.RoutesFetched
 	(*Route)(nil),                 // 5: troupe.marathon.Route
 	(*Domain)(nil),                // 6: troupe.marathon.Domain
-	(*RoutesDue)(nil),             // 7: troupe.marathon.RoutesDue
-	(*WithdrawalsDue)(nil),        // 8: troupe.marathon.WithdrawalsDue
-	(*CertificateName)(nil),       // 9: troupe.marathon.CertificateName
-	(*FindCertificate)(nil),       // 10: troupe.marathon.FindCertificate
-	(*TendCertificate)(nil),       // 11: troupe.marathon.TendCertificate
-	(*CertificateTended)(nil),     // 12: troupe.marathon.CertificateTended
-	(*OrderFailure)(nil),          // 13: troupe.marathon.OrderFailure
-	(*DomainStatus)(nil),          // 14: troupe.marathon.DomainStatus
-	(*DomainProblem)(nil),         // 15: troupe.marathon.DomainProblem
-	(*durationpb.Duration)(nil),   // 16: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
+	(*FindPasswords)(nil),         // 7: troupe.marathon.FindPasswords
+	(*RoutesDue)(nil),             // 8: troupe.marathon.RoutesDue
+	(*WithdrawalsDue)(nil),        // 9: troupe.marathon.WithdrawalsDue
+	(*CertificateName)(nil),       // 10: troupe.marathon.CertificateName
+	(*FindCertificate)(nil),       // 11: troupe.marathon.FindCertificate
+	(*TendCertificate)(nil),       // 12: troupe.marathon.TendCertificate
+	(*CertificateTended)(nil),     // 13: troupe.marathon.CertificateTended
+	(*OrderFailure)(nil),          // 14: troupe.marathon.OrderFailure
+	(*DomainStatus)(nil),          // 15: troupe.marathon.DomainStatus
+	(*DomainProblem)(nil),         // 16: troupe.marathon.DomainProblem
+	(*durationpb.Duration)(nil),   // 17: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
 }
 var file_marathon_route_proto_depIdxs = []int32{
 	3,  // 0: troupe.marathon.FetchRoutes.balancer:type_name -> troupe.marathon.Balancer
-	16, // 1: troupe.marathon.FetchRoutes.wait:type_name -> google.protobuf.Duration
+	17, // 1: troupe.marathon.FetchRoutes.wait:type_name -> google.protobuf.Duration
 	5,  // 2: troupe.marathon.RoutesFetched.routes:type_name -> troupe.marathon.Route
 	6,  // 3: troupe.marathon.Route.domains:type_name -> troupe.marathon.Domain
-	0,  // 4: troupe.marathon.Domain.source:type_name -> troupe.marathon.Domain.Source
-	9,  // 5: troupe.marathon.TendCertificate.name:type_name -> troupe.marathon.CertificateName
-	1,  // 6: troupe.marathon.TendCertificate.step:type_name -> troupe.marathon.TendCertificate.Step
-	9,  // 7: troupe.marathon.CertificateTended.name:type_name -> troupe.marathon.CertificateName
-	17, // 8: troupe.marathon.CertificateTended.not_before:type_name -> google.protobuf.Timestamp
-	17, // 9: troupe.marathon.CertificateTended.not_after:type_name -> google.protobuf.Timestamp
-	13, // 10: troupe.marathon.CertificateTended.failure:type_name -> troupe.marathon.OrderFailure
-	17, // 11: troupe.marathon.CertificateTended.suggested_renewal:type_name -> google.protobuf.Timestamp
-	16, // 12: troupe.marathon.CertificateTended.info_interval:type_name -> google.protobuf.Duration
-	17, // 13: troupe.marathon.OrderFailure.time:type_name -> google.protobuf.Timestamp
-	17, // 14: troupe.marathon.OrderFailure.retry_after:type_name -> google.protobuf.Timestamp
-	15, // 15: troupe.marathon.DomainStatus.problems:type_name -> troupe.marathon.DomainProblem
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	6,  // 4: troupe.marathon.Route.extended_domains:type_name -> troupe.marathon.Domain
+	0,  // 5: troupe.marathon.Domain.source:type_name -> troupe.marathon.Domain.Source
+	10, // 6: troupe.marathon.TendCertificate.name:type_name -> troupe.marathon.CertificateName
+	1,  // 7: troupe.marathon.TendCertificate.step:type_name -> troupe.marathon.TendCertificate.Step
+	10, // 8: troupe.marathon.CertificateTended.name:type_name -> troupe.marathon.CertificateName
+	18, // 9: troupe.marathon.CertificateTended.not_before:type_name -> google.protobuf.Timestamp
+	18, // 10: troupe.marathon.CertificateTended.not_after:type_name -> google.protobuf.Timestamp
+	14, // 11: troupe.marathon.CertificateTended.failure:type_name -> troupe.marathon.OrderFailure
+	18, // 12: troupe.marathon.CertificateTended.suggested_renewal:type_name -> google.protobuf.Timestamp
+	17, // 13: troupe.marathon.CertificateTended.info_interval:type_name -> google.protobuf.Duration
+	18, // 14: troupe.marathon.OrderFailure.time:type_name -> google.protobuf.Timestamp
+	18, // 15: troupe.marathon.OrderFailure.retry_after:type_name -> google.protobuf.Timestamp
+	16, // 16: troupe.marathon.DomainStatus.problems:type_name -> troupe.marathon.DomainProblem
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_marathon_route_proto_init() }
@@ -1382,7 +1502,7 @@ func file_marathon_route_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_route_proto_rawDesc), len(file_marathon_route_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

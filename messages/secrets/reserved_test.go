@@ -15,6 +15,7 @@ import (
 var unreserved = strings.Fields(`
 	TROUPE_DOMAIN TROUPE_CERTIFICATE TROUPE_MIN_RUNNING_TIME TROUPE_COMPOSE TROUPE_ANONYMOUS_VOLUMES GPU_SCHEDULING_BEHAVIOR
 	TROUPE_PULL_POLICY TROUPE_RESTART TROUPE_START_AFTER TROUPE_ROTATED_AT
+	TROUPE_STRIP_PATH TROUPE_REDIRECT TROUPE_PASSWORD TROUPE_ALLOW
 	aliases groups addresses dns internal network-scope
 	marathon_framework_id marathon_task_id MESOS_TASK_ID json.info info
 	files MesosContainerizer.NetworkSettings.IPAddress Docker.NetworkSettings.IPAddress`)

@@ -40,6 +40,7 @@ var Features = []Feature{
 	{3, "private ports", "container.portMappings.private", Servers | PreferredAgents},
 	JoinedHosts,
 	Notifications,
+	Routing,
 	{3, "records of volumes", "", Agents},
 }
 
@@ -69,6 +70,9 @@ var JoinedHosts = Feature{3, "joined hosts in the registry", "", Servers}
 
 // Notifications are the entries of `troupe alert` in the registry.
 var Notifications = Feature{3, "notifications", "", Servers}
+
+// Routing are the labels for the built-in load balancer that earlier versions ignore or reject.
+var Routing = Feature{3, "paths, wildcards, redirects, passwords and allowed addresses of domains", "", Servers}
 
 // Grants is the feature of `troupe access` and `troupe token`.
 var Grants = Feature{2, "grants and tokens", "", Servers}

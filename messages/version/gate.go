@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/marathon"
 )
 
 // Kind is a kind of definition. Its methods are the upgrade gate for fields, which Marathon, Chronos and the commands share.
@@ -67,6 +68,11 @@ func (k Kind) NewestField(body any) (field string, level int) {
 		}
 		if _, found := find(body, path, isSet); found {
 			field, level = path, feature.Level
+		}
+	}
+	for _, label := range []string{marathon.PasswordLabel, marathon.AllowLabel, marathon.RedirectLabel, marathon.StripPathLabel} {
+		if _, found := find(body, "labels."+label, isSet); found && k == App && Routing.Level > level {
+			field, level = "labels."+label, Routing.Level
 		}
 	}
 	return field, level

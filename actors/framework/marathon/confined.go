@@ -103,7 +103,8 @@ func claimsOf(a *pb.App) (claims []claim) {
 		setting, isForPort := balancerSetting(name)
 		for _, value := range strings.FieldsFunc(strings.ToLower(a.Labels[name]), func(r rune) bool { return r == ',' || r <= ' ' }) {
 			switch port, _ := strconv.Atoi(value); {
-			case isForPort && setting == "VHOST", name == "TROUPE_DOMAIN":
+			case isForPort && setting == "VHOST", name == pb.DomainLabel, name == pb.RedirectLabel:
+				value, _, _ = strings.Cut(value, "/")
 				host, _, _ := strings.Cut(value, ":")
 				claims = append(claims, claim{"host name " + strings.TrimSuffix(host, "."), "/labels/" + name})
 			case isForPort && setting == "PORT":

@@ -10,8 +10,10 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/marathon/site"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/version"
 )
 
 // This file connects apps with their domains: it validates the labels, and finds the instances and ports for package
@@ -32,6 +34,9 @@ func (r routedApps) Serve(id string, targets []*ingress.Target) {
 	a := r.m.apps.Get(id)
 	instances := a.serving()
 	for _, target := range targets {
+		if target.Redirect {
+			continue
+		}
 		protection := protectionOf(a.definition(), target.Domain, target.Secure)
 		target.Unmet, target.HSTS = protection.unmet, protection.hsts
 		for _, i := range instances {
@@ -109,7 +114,7 @@ func (i *instance) backend(domain ingress.Domain) string {
 		return ""
 	}
 	for _, own := range ingress.DomainsOf(definition) {
-		if own.Name == domain.Name {
+		if own.Key() == domain.Key() {
 			domain = own
 		}
 	}
@@ -121,37 +126,79 @@ func (i *instance) backend(domain ingress.Domain) string {
 	return i.address(definition, number, index, "")
 }
 
+// domainClaims contains the apps that have domains.
+type domainClaims struct {
+	paths map[string]string // by Domain.Key
+	// names contains apps by their names, and covered by the wildcards that cover these; one app of each group.
+	names, covered map[string][]string
+}
+
+func (c domainClaims) add(id string, spec ingress.Domain) {
+	c.paths[spec.Key()] = id
+	note := func(apps map[string][]string, name string) {
+		if !slices.ContainsFunc(apps[name], func(other string) bool { return appid.Parent(other) == appid.Parent(id) }) {
+			apps[name] = append(apps[name], id)
+		}
+	}
+	note(c.names, spec.Name)
+	note(c.covered, site.Wildcard(spec.Name))
+}
+
+// rival returns an app of another group that has the name, a wildcard that covers it, or a name that it covers.
+func (c domainClaims) rival(id string, spec ingress.Domain) string {
+	for _, other := range slices.Concat(c.names[spec.Name], c.names[site.Wildcard(spec.Name)], c.covered[spec.Name]) {
+		if appid.Parent(other) != appid.Parent(id) {
+			return other
+		}
+	}
+	return ""
+}
+
 // checkDomains rejects invalid domains, and those of other apps.
 func (m *Marathon) checkDomains(p *problems, changes []change) {
-	const at = "/labels/" + pb.DomainLabel
-	changed, claimed := map[string]bool{}, map[string]string{}
+	changed, hasDomains := map[string]bool{}, false
 	for _, c := range changes {
-		changed[c.id] = true
+		changed[c.id], hasDomains = true, hasDomains || c.after.GetLabels()[pb.DomainLabel] != ""
+	}
+	claims := domainClaims{map[string]string{}, map[string][]string{}, map[string][]string{}}
+	if hasDomains {
+		m.ingress.Claims(func(id string, spec ingress.Domain) {
+			if !changed[id] {
+				claims.add(id, spec)
+			}
+		})
 	}
 	for _, c := range changes {
 		p.at = c.at
 		specs := ingress.DomainsOf(c.after)
-		checkCertificateLabel(p, c.after, len(specs) > 0)
+		checkRoutingLabels(p, c.after, specs)
+		m.checkRoutingVersions(p, c)
 		if len(specs) > maxDomainsPerApp {
-			p.add(at, "%d domains are over the limit of %d per app", len(specs), maxDomainsPerApp)
+			p.add("/labels/"+pb.DomainLabel, "%d domains are over the limit of %d per app", len(specs), maxDomainsPerApp)
 			continue
 		}
 		for _, spec := range specs {
-			owner := claimed[spec.Name]
-			if current := m.ingress.Owner(spec.Name); owner == "" && !changed[current] {
-				owner = current
+			at := "/labels/" + pb.DomainLabel
+			if spec.Redirect {
+				at = "/labels/" + pb.RedirectLabel
 			}
-			switch {
+			switch owner, rival := claims.paths[spec.Key()], claims.rival(c.id, spec); {
 			case spec.Invalid() != "":
 				p.add(at, "%s", spec.Invalid())
 			case owner == c.id:
-				p.add(at, "%s is listed more than once", spec.Name)
+				p.add(at, "%s is listed more than once", spec.Key())
 			case owner != "":
-				p.add(at, "%s already belongs to %s; remove it there first", spec.Name, m.describeOwner(owner))
-			default:
+				p.add(at, "%s already belongs to %s; remove it there first", spec.Key(), m.describeOwner(owner))
+			case rival != "":
+				p.add(at, "%s overlaps with a domain of %s; only apps of one group can share a domain", spec.Key(), m.describeOwner(rival))
+			case spec.IsWildcard() && c.after.Labels[pb.CertificateLabel] == "" && !strings.HasSuffix(spec.Name, ".localhost"):
+				p.add(at, "'%s': a wildcard needs your own certificate; set it with --certificate", spec.Name)
+			case !spec.Redirect:
 				checkDomainPort(p, c.after, spec)
+			case ingress.RedirectTarget(specs) == "" || ingress.RedirectTarget(specs) == spec.Name:
+				p.add(at, "%s needs another domain without a wildcard as its target", spec.Name)
 			}
-			claimed[spec.Name] = c.id
+			claims.add(c.id, spec)
 		}
 	}
 }
@@ -169,6 +216,19 @@ func (m *Marathon) renewCertificates(s *framework.Session, msg *pb.RenewCertific
 	}
 	isOther := func(status *pb.DomainStatus) bool { return !slices.Contains(names, status.Name) }
 	s.Reply(&pb.RenewalsStarted{Domains: slices.DeleteFunc(m.ingress.Statuses(s.Now(), id, m.describeOwner), isOther)})
+}
+
+// checkRoutingVersions refuses the first use of labels that a server or balancer would ignore.
+func (m *Marathon) checkRoutingVersions(p *problems, c change) {
+	label := ingress.ExtendedLabel(c.after)
+	if label == "" || ingress.ExtendedLabel(c.before) != "" {
+		return
+	}
+	if hosts := m.ingress.OutdatedBalancers(); len(hosts) > 0 {
+		p.add("/labels/"+label, "can't be used until all load balancers are upgraded; upgrade troupe-lb on %s", strings.Join(hosts, ", "))
+	} else if err := version.Routing.Check(m.versions); err != nil && m.versions != nil {
+		p.add("/labels/"+label, "%v", err)
+	}
 }
 
 // describeOwner names the app of a domain, if the client may see it.
@@ -193,15 +253,23 @@ func checkDomainPort(p *problems, definition *pb.App, spec ingress.Domain) {
 	}
 }
 
-func checkCertificateLabel(p *problems, definition *pb.App, hasDomains bool) {
-	const at = "/labels/" + pb.CertificateLabel
-	secret := definition.GetLabels()[pb.CertificateLabel]
-	if secret == "" {
-		return
-	}
-	if !hasDomains {
-		p.add(at, "requires the label %s", pb.DomainLabel)
-	} else if err := secrets.CheckScope(secret, appid.Parent(definition.GetId()), definition.GetConfined()); err != nil {
-		p.add(at, "%v", err)
+func checkRoutingLabels(p *problems, definition *pb.App, specs []ingress.Domain) {
+	for _, label := range []string{pb.CertificateLabel, pb.PasswordLabel, pb.AllowLabel, pb.StripPathLabel, pb.RedirectLabel} {
+		at, value := "/labels/"+label, definition.GetLabels()[label]
+		var err error
+		switch {
+		case value == "":
+		case len(specs) == 0:
+			p.add(at, "requires the label %s", pb.DomainLabel)
+		case label == pb.CertificateLabel, label == pb.PasswordLabel:
+			err = secrets.CheckScope(value, appid.Parent(definition.GetId()), definition.GetConfined())
+		case label == pb.AllowLabel:
+			_, err = site.Networks(value)
+		case label == pb.StripPathLabel && value != "true" && value != "false":
+			p.add(at, "expected true or false")
+		}
+		if err != nil {
+			p.add(at, "%v", err)
+		}
 	}
 }

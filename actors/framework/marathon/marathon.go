@@ -286,7 +286,7 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		s.Reply(&pb.InfoFound{FrameworkId: s.FrameworkID().GetValue(), MasterUrl: m.masterURL})
 	case *pb.FindMetrics:
 		m.findMetrics(s)
-	case *pb.FetchRoutes, *pb.RoutesDue, *pb.WithdrawalsDue, *pb.FindCertificate, *pb.CertificateTended:
+	case *pb.FetchRoutes, *pb.RoutesDue, *pb.WithdrawalsDue, *pb.FindCertificate, *pb.FindPasswords, *pb.CertificateTended:
 		m.ingress.Receive(s, &m.journal, msg)
 	case *pb.RenewCertificates:
 		m.renewCertificates(s, msg)

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/version"
@@ -59,6 +60,9 @@ func (m *Marathon) keepLevel(a *app) {
 	}
 	if a.record.GetServiceNumber() != 0 && a.serviceDefinition() != nil {
 		level = max(level, version.Network.Level)
+	}
+	if ingress.ExtendedLabel(a.definition()) != "" {
+		level = max(level, version.Routing.Level)
 	}
 	switch {
 	case level == a.level:

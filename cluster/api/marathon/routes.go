@@ -1,6 +1,8 @@
 package marathon
 
 import (
+	"errors"
+	"fmt"
 	"net/http"
 	"net/netip"
 	"strconv"
@@ -12,6 +14,8 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/api/gateway"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/internal/htpasswd"
+	"github.com/troupe-project/troupe/cluster/secretstore"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -23,6 +27,9 @@ func (g *Gateway) routes(w http.ResponseWriter, r *http.Request, path []string) 
 	switch {
 	case len(path) == 2 && path[0] == "certificates":
 		g.certificate(w, r, strings.ToValidUTF8(path[1], "?"))
+		return
+	case len(path) == 1 && path[0] == "passwords":
+		g.passwords(w, r, strings.ToValidUTF8(r.URL.Query().Get("secret"), "?"))
 		return
 	case len(path) > 0:
 		sendFailure(w, errUnknownPath)
@@ -46,7 +53,7 @@ func (g *Gateway) routes(w http.ResponseWriter, r *http.Request, path []string) 
 	fetched, ok := gateway.Ask[*pb.RoutesFetched](g.API, w, r, &pb.FetchRoutes{
 		Balancer: &pb.Balancer{
 			Host: query.Get("host"), Name: query.Get("name"), HttpPort: int32(number("http_port", 16)), HttpsPort: int32(number("https_port", 16)),
-			Haproxy: flag(r, "haproxy", false),
+			Haproxy: flag(r, "haproxy", false), Extended: flag(r, "extended", false),
 		},
 		Term: query.Get("term"), Number: number("number", 64), Wait: durationpb.New(wait), Stopping: flag(r, "stopping", false),
 		Busy: query["busy"], Down: query["down"], Lacking: query["lacking"],
@@ -60,6 +67,31 @@ func (g *Gateway) routes(w http.ResponseWriter, r *http.Request, path []string) 
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
+	w.Write(content)
+}
+
+// passwords sends a secret that an app names for its passwords, but only if it has their format.
+func (g *Gateway) passwords(w http.ResponseWriter, r *http.Request, secret string) {
+	if _, ok := gateway.Ask[*pb.FindPasswords](g.API, w, r, &pb.FindPasswords{Secret: secret}); !ok {
+		return
+	}
+	if client, _ := netip.ParseAddrPort(r.RemoteAddr); r.TLS == nil && !client.Addr().IsLoopback() {
+		sendError(w, http.StatusForbidden, "Passwords are only sent over TLS or to this host; start Marathon with --ssl_keystore_path")
+		return
+	}
+	content, err := g.config.Secret(r.Context(), secret)
+	if errors.Is(err, secretstore.ErrUnavailable) || errors.Is(err, secretstore.ErrConflict) || r.Context().Err() != nil {
+		sendError(w, http.StatusServiceUnavailable, fmt.Sprint(err))
+		return
+	}
+	if err == nil {
+		_, err = htpasswd.Parse(content)
+	}
+	if err != nil {
+		sendError(w, http.StatusUnprocessableEntity, "The secret "+secret+" is missing or not in the format of htpasswd: "+err.Error())
+		return
+	}
+	w.Header().Set("Content-Type", "text/plain")
 	w.Write(content)
 }
 

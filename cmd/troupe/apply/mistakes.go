@@ -17,7 +17,10 @@ import (
 // Marathon and Chronos accept some definitions that are rarely intended. This file finds them.
 
 // troupeLabels are the labels of apps that have an effect in Troupe.
-var troupeLabels = []string{marathon.DomainLabel, marathon.CertificateLabel, apps.AnonymousLabel, composeLabel, "TROUPE_MIN_RUNNING_TIME"}
+var troupeLabels = []string{
+	marathon.StripPathLabel, marathon.RedirectLabel, marathon.PasswordLabel, marathon.AllowLabel,
+	marathon.DomainLabel, marathon.CertificateLabel, apps.AnonymousLabel, composeLabel, "TROUPE_MIN_RUNNING_TIME",
+}
 
 // likelyMistakes returns warnings about mistyped labels and an empty schedule.
 func (d definition) likelyMistakes() (warnings []string) {

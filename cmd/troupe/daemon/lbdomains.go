@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/site"
 )
 
 const (
@@ -59,17 +60,12 @@ func defineDomainFlags(set *flags.Set) *domainFlags {
 }
 
 func (f *domainFlags) addTrusted(text string) error {
-	for _, item := range cli.SplitList(text) {
-		network, err := netip.ParsePrefix(strings.TrimSpace(item))
-		if address, invalid := netip.ParseAddr(strings.TrimSpace(item)); invalid == nil {
-			network, err = address.Prefix(address.BitLen())
-		}
-		if err != nil {
-			return fmt.Errorf("%q: expected an address or a network such as 10.0.0.0/8", item)
-		}
-		f.trustedProxies = append(f.trustedProxies, network)
+	if text == "" {
+		return nil
 	}
-	return nil
+	networks, err := site.Networks(text)
+	f.trustedProxies = append(f.trustedProxies, networks...)
+	return err
 }
 
 // checkBuiltin validates the flags for --proxy=builtin.

@@ -220,7 +220,7 @@ func (f *marathonFlags) start(ctx context.Context, log zerolog.Logger, tell func
 		if err != nil {
 			return err
 		}
-		api.Certificate = certifier.Certificate
+		api.Certificate, api.Secret = certifier.Certificate, s.secrets().Get
 		return nil
 	}
 	return s.lead(ctx, func() framework.Scheduler { return marathon.New(f.scheduler) },

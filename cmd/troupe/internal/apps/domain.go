@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -16,25 +17,35 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/site"
 )
 
 // domainFlags set the labels with which load balancers serve an app.
 type domainFlags struct {
-	set         *flags.Set
-	domains     *[]string
-	certificate *string
+	set                *flags.Set
+	domains            *[]string
+	certificate        *string
+	password           *string
+	redirects, allowed *[]string
+	strip              *bool
 }
 
 func defineDomains(set *flags.Set) domainFlags {
 	return domainFlags{
 		set: set,
 		domains: set.FlagSet.StringArray("domain", nil,
-			"domain to serve by HTTPS, NAME[:PORT]; can be repeated; empty: none. Accepts the terms of the certificate authority"),
+			"domain to serve by HTTPS, NAME[:PORT][/PATH]; can be repeated; empty: none. Accepts the terms of the certificate authority"),
 		certificate: set.Text("certificate", "", "secret with your own certificate and key for the domains; empty: order one"),
+		password:    set.Text("password", "", "secret in the format of htpasswd with the users that may reach the domains; empty: no password"),
+		redirects:   set.FlagSet.StringArray("redirect", nil, "domain that redirects to the app's first one; can be repeated; empty: none"),
+		allowed:     set.FlagSet.StringArray("allow", nil, "address or network that may reach the domains; can be repeated; empty: all"),
+		strip:       set.Bool("strip_path", false, "remove the path of --domain from requests"),
 	}
 }
 
-func (f domainFlags) changed() bool { return f.set.Changed("domain") || f.set.Changed("certificate") }
+func (f domainFlags) changed() bool {
+	return slices.ContainsFunc([]string{"domain", "certificate", "password", "redirect", "allow", "strip_path"}, f.set.Changed)
+}
 
 // apply replaces the labels of the flags that are set. The other labels stay.
 func (f domainFlags) apply(app map[string]any) {
@@ -48,8 +59,22 @@ func (f domainFlags) apply(app map[string]any) {
 	if f.set.Changed("domain") {
 		list := strings.Join(cli.SplitList(strings.Join(*f.domains, ",")), ",")
 		if put(pb.DomainLabel, list); list == "" {
-			put(pb.CertificateLabel, "")
+			for _, label := range []string{pb.CertificateLabel, pb.PasswordLabel, pb.RedirectLabel, pb.AllowLabel, pb.StripPathLabel} {
+				put(label, "")
+			}
 		}
+	}
+	if f.set.Changed("password") {
+		put(pb.PasswordLabel, *f.password)
+	}
+	if f.set.Changed("redirect") {
+		put(pb.RedirectLabel, strings.Join(*f.redirects, ","))
+	}
+	if f.set.Changed("allow") {
+		put(pb.AllowLabel, strings.Join(*f.allowed, ","))
+	}
+	if f.set.Changed("strip_path") {
+		put(pb.StripPathLabel, map[bool]string{true: "true"}[*f.strip])
 	}
 	if f.set.Changed("certificate") {
 		put(pb.CertificateLabel, *f.certificate)
@@ -152,21 +177,40 @@ func (f rollouts) awaitDomains(ctx context.Context, app shownApp) (_ shownApp, e
 	return app, err
 }
 
-// appOrDomain returns the app with this ID or, if there is none, with this domain.
-func (p marathonAddress) appOrDomain(ctx context.Context, name string) (shownApp, error) {
-	app, notFound := p.appOrPod(ctx, name)
-	if !cli.IsNotFound(notFound) || !strings.Contains(name, ".") || strings.Contains(name, "/") {
-		return app, notFound
+// appOrDomain returns the app with this ID or, if there is none, the one that serves this domain or URL.
+func (p marathonAddress) appOrDomain(ctx context.Context, name string) (app shownApp, err error) {
+	address := name
+	if !strings.Contains(name, "://") {
+		app, err = p.appOrPod(ctx, name)
+		if host, _, _ := strings.Cut(name, "/"); !cli.IsNotFound(err) || !strings.Contains(host, ".") {
+			return app, err
+		}
+		address = "//" + name
+	}
+	target, err := url.Parse(address)
+	if err != nil {
+		return app, cli.NotFound(err)
 	}
 	var found struct{ Apps []shownApp }
 	if err := p.Get(ctx, "/v2/apps?label="+pb.DomainLabel, &found); err != nil {
 		return app, err
 	}
-	for _, one := range found.Apps {
-		for _, item := range cli.SplitList(one.Labels[pb.DomainLabel]) {
-			if domain, _, _ := strings.Cut(strings.TrimSpace(item), ":"); strings.EqualFold(domain, name) {
-				return p.appOrPod(ctx, one.ID)
+	host := strings.ToLower(strings.TrimSuffix(target.Hostname(), "."))
+	for _, domain := range []string{host, site.Wildcard(host)} {
+		id, longest, exists := "", -1, false
+		for _, one := range found.Apps {
+			for _, entry := range site.Entries(one.Labels) {
+				exists = exists || entry.Name == domain
+				if entry.Name == domain && site.HasPrefix(target.EscapedPath(), entry.Path) && len(entry.Path) > longest {
+					id, longest = one.ID, len(entry.Path)
+				}
 			}
+		}
+		if id != "" {
+			return p.appOrPod(ctx, id)
+		}
+		if exists {
+			return app, cli.NotFound(errors.New("apps serve only other paths of " + domain))
 		}
 	}
 	return app, cli.NotFound(errors.New("no app has the ID or the domain " + name))

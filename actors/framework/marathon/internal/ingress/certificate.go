@@ -248,7 +248,7 @@ func (c *certificate) recordInfo(now time.Time, result *pb.CertificateTended) {
 func (g *Ingress) Renew(now time.Time, id, name string) (names []string, refusal error) {
 	for _, spec := range g.Routed(id) {
 		d := g.domains.Get(spec.Name)
-		if d.owner() != id || d.certificate.source != pb.Domain_ACME || name != "" && spec.Name != name {
+		if g.rival(id, spec) != "" || d.certificate.source != pb.Domain_ACME || name != "" && spec.Name != name {
 			continue
 		}
 		if c := &d.certificate; c.isThrottled(now) {

@@ -6,38 +6,64 @@ import (
 	"strings"
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/site"
 )
 
 // maxDomainLength is the limit of DNS.
 const maxDomainLength = 253
 
-// Domain is an item of the label TROUPE_DOMAIN.
-type Domain struct {
-	Name string
-	Port string // a number or a name; empty: the first port
-}
+// Domain is an item of the label TROUPE_DOMAIN or TROUPE_REDIRECT.
+type Domain site.Entry
 
-// DomainsOf returns the items of a definition's label, which may be invalid.
+// DomainsOf returns the items of a definition's labels, which may be invalid.
 func DomainsOf(definition *pb.App) (specs []Domain) {
-	label := definition.GetLabels()[pb.DomainLabel]
-	if label == "" {
-		return nil
-	}
-	for item := range strings.SplitSeq(label, ",") {
-		name, port, _ := strings.Cut(strings.TrimSpace(item), ":")
-		specs = append(specs, Domain{strings.ToLower(name), port})
+	for _, entry := range site.Entries(definition.GetLabels()) {
+		specs = append(specs, Domain(entry))
 	}
 	return specs
 }
 
+// Key identifies the requests that only one app can get. Paths that differ only in case count as the same.
+func (d Domain) Key() string { return d.Name + strings.ToLower(d.Path) }
+
+// IsWildcard reports whether the name stands for many.
+func (d Domain) IsWildcard() bool { return strings.HasPrefix(d.Name, "*.") }
+
+// ExtendedLabel returns the first label of a definition that requires version.Routing; empty if there is none.
+func ExtendedLabel(definition *pb.App) string {
+	for _, label := range []string{pb.PasswordLabel, pb.AllowLabel, pb.RedirectLabel, pb.StripPathLabel} {
+		if definition.GetLabels()[label] != "" {
+			return label
+		}
+	}
+	if slices.ContainsFunc(DomainsOf(definition), func(d Domain) bool { return d.Path != "" || d.IsWildcard() }) {
+		return pb.DomainLabel
+	}
+	return ""
+}
+
+// RedirectTarget returns the first domain that isn't a wildcard; empty if there is none.
+func RedirectTarget(specs []Domain) string {
+	if at := slices.IndexFunc(specs, func(d Domain) bool { return !d.Redirect && !d.IsWildcard() }); at >= 0 {
+		return specs[at].Name
+	}
+	return ""
+}
+
+func isInvalidSegment(segment string) bool {
+	return segment == "" || strings.HasSuffix(segment, ".") || strings.Trim(segment, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~@+=") != ""
+}
+
 // Invalid returns why the name is not a domain; empty if it is one.
 func (d Domain) Invalid() string {
-	parts := strings.Split(d.Name, ".")
+	parts := strings.Split(strings.TrimPrefix(d.Name, "*."), ".")
 	switch {
 	case strings.HasPrefix(d.Port, "//"):
 		return fmt.Sprintf("'%s:%s' is a URL; expected only its host name, such as shop.example.com", d.Name, d.Port)
-	case strings.HasPrefix(d.Name, "*"):
-		return fmt.Sprintf("'%s': wildcards are not supported; list each name", d.Name)
+	case d.Redirect && (d.Port != "" || d.Path != "" || d.IsWildcard()):
+		return fmt.Sprintf("'%s': expected a name without a wildcard, port or path", d.Name)
+	case len(d.Path) > maxDomainLength, slices.ContainsFunc(strings.Split(d.Path, "/")[1:], isInvalidSegment):
+		return fmt.Sprintf("'%s%.60s': expected a path such as /api/v1, of up to %d letters, digits and -._~@+=", d.Name, d.Path, maxDomainLength)
 	case len(d.Name) > maxDomainLength:
 		return fmt.Sprintf("a name has %d characters, over the limit of %d", len(d.Name), maxDomainLength)
 	case len(parts) < 2, strings.Trim(parts[len(parts)-1], "0123456789") == "", slices.ContainsFunc(parts, isInvalidPart):

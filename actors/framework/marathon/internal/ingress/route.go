@@ -76,14 +76,19 @@ type route struct {
 	specs  []Domain // valid ones only
 	sent   *pb.Route
 	number uint64 // of its last change
+	// password and certificate are the secrets that the labels name.
+	password, certificate string
 }
 
 // domain is a name in the label of an app.
 type domain struct {
-	// claims are the IDs of the apps with this domain; the first one has it. Requests can't create a second claim, but
-	// the rollback of a deployment can.
+	// claims are the IDs of the apps with this domain; it belongs to the group of the first one. Requests can't create
+	// conflicting claims, but the rollback of a deployment can.
 	claims      []string
-	number      uint64 // of the change that added it
+	takers      ordered.Map[string, string] // the app that gets the requests, by Domain.Key
+	certifying  string                      // the app whose labels choose the certificate
+	published   *pb.Domain                  // the source and certificate in the routes
+	number      uint64                      // of the change that added it
 	certificate certificate
 	unmet       string // the label because of which the built-in balancer denies all requests
 }
@@ -160,6 +165,8 @@ func (g *Ingress) Receive(s *framework.Session, out *journal.Journal, msg actors
 		g.withdrawals.ticking, g.changed = false, true
 	case *pb.FindCertificate:
 		g.findCertificate(s, msg)
+	case *pb.FindPasswords:
+		g.findPasswords(s, msg)
 	case *pb.CertificateTended:
 		g.finishStep(s, msg)
 	}
@@ -223,14 +230,6 @@ func (g *Ingress) Reroute(id string, definition *pb.App) {
 // HasDomains reports whether any app has a domain.
 func (g *Ingress) HasDomains() bool { return g.domains.Len() > 0 }
 
-// Owner returns the ID of the app that has a domain; empty if there is none.
-func (g *Ingress) Owner(name string) string {
-	if d := g.domains.Get(name); d != nil {
-		return d.owner()
-	}
-	return ""
-}
-
 // Routed returns the domains in the route of an app. The caller must not modify them.
 func (g *Ingress) Routed(id string) []Domain {
 	if r := g.routes.Get(id); r != nil {
@@ -245,9 +244,11 @@ func (g *Ingress) Settle(s *framework.Session, out *journal.Journal, apps Apps) 
 	for id := range g.dirty.All() { // A domain can move between two apps, so all claims come first.
 		g.claimDomains(id, apps.Definition(id))
 	}
-	for id := range g.dirty.All() {
-		g.dirty.Delete(id)
-		g.updateRoute(id, apps)
+	for g.dirty.Len() > 0 { // A new certificate also changes the routes of the other apps of its domain.
+		for id := range g.dirty.All() {
+			g.dirty.Delete(id)
+			g.updateRoute(id, apps)
+		}
 	}
 	if !g.changed {
 		return
@@ -270,9 +271,13 @@ func (g *Ingress) claimDomains(id string, definition *pb.App) {
 		r = &route{}
 		g.routes.Set(id, r)
 	}
-	if slices.Equal(specs, r.specs) {
+	r.password = definition.GetLabels()[pb.PasswordLabel]
+	certificate := definition.GetLabels()[pb.CertificateLabel]
+	if slices.Equal(specs, r.specs) && certificate == r.certificate {
 		return
 	}
+	defer g.assignPaths(slices.Concat(r.specs, specs))
+	r.certificate = certificate
 	for _, former := range r.specs {
 		d := g.domains.Get(former.Name)
 		if d == nil || slices.ContainsFunc(specs, func(spec Domain) bool { return spec.Name == former.Name }) {
@@ -309,13 +314,19 @@ func (g *Ingress) updateRoute(id string, apps Apps) {
 	var targets []*Target
 	for _, spec := range r.specs {
 		d := g.domains.Get(spec.Name)
-		if d.owner() != id {
+		if g.rival(id, spec) != "" {
 			continue
 		}
 		if d.number == 0 {
 			d.number = g.number + 1
 		}
-		g.changed = d.certificate.use(g.sourceOf(spec.Name, apps.Definition(id))) || g.changed
+		g.changed = d.certificate.use(g.sourceOf(spec.Name, apps.Definition(d.certifying))) || g.changed
+		if current := (&pb.Domain{Source: d.certificate.source, Certificate: d.certificate.stored.GetCertificate()}); !proto.Equal(current, d.published) {
+			d.published = current
+			for _, other := range d.claims {
+				g.dirty.Set(other, true)
+			}
+		}
 		targets = append(targets, &Target{Domain: spec, Secure: d.certificate.source != pb.Domain_NONE})
 	}
 	apps.Serve(id, targets)
@@ -326,7 +337,17 @@ func (g *Ingress) updateRoute(id string, apps Apps) {
 		if d.unmet, served.Denied = target.Unmet, target.Unmet != ""; !served.Denied {
 			served.Backends = target.Backends
 		}
-		next.Domains = append(next.Domains, served)
+		if served.Path = target.Path; target.Redirect {
+			served.Redirect = RedirectTarget(r.specs)
+		} else {
+			labels := apps.Definition(id).GetLabels()
+			served.StripPath, served.Password, served.Allow = labels[pb.StripPathLabel] == "true", secretName(r.password), labels[pb.AllowLabel]
+		}
+		if target.IsWildcard() || served.Path+served.Redirect+served.Password+served.Allow != "" {
+			next.ExtendedDomains = append(next.ExtendedDomains, served)
+		} else {
+			next.Domains = append(next.Domains, served)
+		}
 	}
 	if !proto.Equal(next, r.sent) {
 		g.number++

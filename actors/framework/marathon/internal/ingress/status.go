@@ -31,10 +31,10 @@ func (g *Ingress) Statuses(now time.Time, id string, describe func(id string) st
 	for _, spec := range r.specs {
 		d := g.domains.Get(spec.Name)
 		c := &d.certificate
-		status := &pb.DomainStatus{Name: spec.Name, Url: urlOf(spec.Name, c.source, g.serving(now))}
+		status := &pb.DomainStatus{Name: spec.Name, Url: urlOf(spec.Name, c.source, g.serving(now)) + spec.Path}
 		statuses = append(statuses, status)
-		if d.owner() != id {
-			status.Problems = []*pb.DomainProblem{{Cause: "domain_taken", Text: "it belongs to " + describe(d.owner()), Advice: "Remove it from one of the apps."}}
+		if rival := g.rival(id, spec); rival != "" {
+			status.Problems = []*pb.DomainProblem{{Cause: "domain_taken", Text: "it belongs to " + describe(rival), Advice: "Remove it from one of the apps."}}
 			continue
 		}
 		if c.stored.GetCertificate() != "" {
@@ -43,7 +43,7 @@ func (g *Ingress) Statuses(now time.Time, id string, describe func(id string) st
 		if c.source == pb.Domain_ACME {
 			status.Directory, status.Certificate, status.RenewalError = g.ACMEDirectory, c.stored.GetCertificate(), c.renewalError
 		}
-		served := r.sent.Domains[slices.IndexFunc(r.sent.Domains, func(one *pb.Domain) bool { return one.Name == spec.Name })]
+		served := r.served(spec)
 		status.Problems = g.routeProblems(now, r, served)
 		if served.Denied && (g.hasBuiltin(now) || g.serving(now) == nil) {
 			status.Problems = append(status.Problems, denial(d.unmet))
@@ -75,7 +75,7 @@ func (g *Ingress) routeProblems(now time.Time, r *route, served *pb.Domain) (fou
 	case g.serving(now) == nil:
 		found = append(found, &pb.DomainProblem{Cause: "no_balancer", Text: "no load balancer is running", Advice: "Start one on each host that the domain points to: " + startBalancer})
 	}
-	if len(served.Backends) == 0 && !served.Denied {
+	if len(served.Backends) == 0 && !served.Denied && served.Redirect == "" {
 		found = append(found, &pb.DomainProblem{Cause: "no_ready_instance", Text: "no ready instance has its port, so requests get status 503"})
 	}
 	for b := range g.balancers.Values() {
