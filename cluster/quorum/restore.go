@@ -126,6 +126,18 @@ func ReadOffline(workDir string, contents Contents) (Survivor, error) {
 	return readSurvivor(log, written, contents)
 }
 
+// ReadRunning is like ReadOffline for a master that may be writing to its log. The backup is empty if the log is. It is not meant
+// for use outside Troupe.
+func ReadRunning(workDir string, contents Contents) (registry.Backup, error) {
+	survivor, err := readSurvivor(&Log{path: filepath.Join(workDir, folderName)}, time.Time{}, contents)
+	if errors.Is(err, errEmpty) {
+		err = nil
+	}
+	return survivor.Backup, err
+}
+
+var errEmpty = errors.New("empty")
+
 func openStopped(workDir string) (*Log, time.Time, error) {
 	written, begun := lastWrite(workDir)
 	if !begun {
@@ -145,7 +157,7 @@ func readSurvivor(log *Log, written time.Time, contents Contents) (Survivor, err
 		return Survivor{}, fmt.Errorf("the log in %s can't be read: %w", log.path, err)
 	}
 	if last == 0 {
-		return Survivor{}, fmt.Errorf("the log in %s is empty", log.path)
+		return Survivor{}, fmt.Errorf("the log in %s is %w", log.path, errEmpty)
 	}
 	s := Survivor{
 		Backup: registry.Backup{Entries: state.Entries}, Last: last, Written: written, Members: state.Members,

@@ -33,7 +33,7 @@ func electThemselves(t *testing.T, masters, agents int) *electorate {
 }
 
 // electThemselvesIn starts a master in each of these directories.
-func electThemselvesIn(t *testing.T, workDirs []string) *electorate {
+func electThemselvesIn(t *testing.T, workDirs []string, args ...string) *electorate {
 	t.Helper()
 	first, _ := strconv.Atoi(freePorts(t, len(workDirs)))
 	var addresses []string
@@ -42,8 +42,8 @@ func electThemselvesIn(t *testing.T, workDirs []string) *electorate {
 	}
 	e := &electorate{t: t, zk: strings.Join(addresses, ",")}
 	for i, address := range addresses {
-		d := asDaemon(t, "master", []string{"master", "--masters=" + e.zk, "--ip=127.0.0.1", "--hostname=127.0.0.1", fmt.Sprintf("--port=%d", first+i),
-			"--work_dir=" + workDirs[i], "--allocation_interval=10ms", "--service_principals=ops"})
+		d := asDaemon(t, "master", append([]string{"master", "--masters=" + e.zk, "--ip=127.0.0.1", "--hostname=127.0.0.1", fmt.Sprintf("--port=%d", first+i),
+			"--work_dir=" + workDirs[i], "--allocation_interval=10ms", "--service_principals=ops"}, args...))
 		d.address = address
 		d.restart()
 		e.masters = append(e.masters, d)

@@ -34,6 +34,8 @@ type MasterOptions struct {
 	// WorkDir is the directory of the registry. With an Election, the registry is in ZooKeeper instead. Empty: the
 	// registry is kept in memory, even with an Election.
 	WorkDir string
+	// DailyBackups is the number of daily backups that are kept in WorkDir; 0: none are written.
+	DailyBackups uint32
 	// Election elects the leader of several masters in ZooKeeper. Without Election and Quorum, this is the only master.
 	Election *Election
 	// Quorum elects the leader with a built-in quorum, instead of an Election.
@@ -92,7 +94,11 @@ func (n *Node) startMaster(ctx context.Context, options MasterOptions) error {
 		return err
 	}
 	n.front.followGrants()
-	n.front.monitor = n.monitor(nil, n.front.finders()...)
+	backups := n.front.dailyBackups()
+	n.front.monitor = n.monitor(nil, append(n.front.finders(), backups.find)...)
+	if options.DailyBackups > 0 && options.WorkDir != "" {
+		n.background(func(ctx context.Context) { n.front.keepDailyBackups(ctx, backups) })
+	}
 	if len(options.Hooks) > 0 {
 		losses, err := n.runtime.Open("hooks", options.Hooks.Losses(options.Log))
 		if err != nil {

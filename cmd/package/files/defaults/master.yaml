@@ -1,6 +1,7 @@
 # Defaults of troupe-master. To change them, set the same flags in /etc/troupe/master.yaml.
 ip: 127.0.0.1
 work_dir: /var/lib/mesos
+daily_backups: 7
 log_dir: /var/log/mesos
 credentials: /etc/troupe/credential
 readonly_credentials: /etc/troupe/reader
