@@ -6,12 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
 // A single master and each member of a quorum write a file that `troupe restore` accepts.
 func TestDailyBackupsOfMasters(t *testing.T) {
 	t.Parallel()
+	hosttest.Long(t)
 	var workDirs []string
 	for range 4 {
 		workDirs = append(workDirs, processtest.TempDir(t))

@@ -75,7 +75,7 @@ func (m *Mounts) Capture(ctx context.Context, ids []string, options CaptureOptio
 		_, err := m.findFiles(ctx, ids) // A volume may have been deleted meanwhile.
 		return err
 	}
-	if err := os.MkdirAll(m.CopiesDir, 0o700); err != nil {
+	if err := cmp.Or(os.MkdirAll(filepath.Dir(m.CopiesDir), 0o755), os.MkdirAll(m.CopiesDir, 0o700)); err != nil {
 		return err
 	}
 	directory, err := os.MkdirTemp(m.CopiesDir, "")

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -76,6 +77,34 @@ func TestCaptureHasChangesBetweenPasses(t *testing.T) {
 	if err := a.Capture(t.Context(), []string{"a", "b"}, volume.CaptureOptions{}, nil); !errors.Is(err, volume.ErrNoFiles) {
 		t.Errorf("got %v for an unused volume", err)
 	}
+}
+
+// The first pass trusts the times of an old file. A later write to a mapped page must change them, although the page was dirty.
+func TestCaptureNoticesMappedWrite(t *testing.T) {
+	hosttest.Long(t)
+	var mapped []byte
+	a, data := newCapturingAgent(t, func() { mapped[0] = 'b' })
+	file, err := os.Create(filepath.Join(data, "mapped"))
+	must(t, err, file.Truncate(1))
+	defer file.Close()
+	mapped, err = unix.Mmap(int(file.Fd()), 0, 1, unix.PROT_WRITE, unix.MAP_SHARED)
+	must(t, err)
+	defer unix.Munmap(mapped)
+	mapped[0] = 'a'
+	written := time.Now()
+	hosttest.Eventually(t, "the file is old", func() error {
+		if time.Since(written) < 1100*time.Millisecond {
+			return errors.New("it is new")
+		}
+		return nil
+	})
+	must(t, a.Capture(t.Context(), []string{"a"}, volume.CaptureOptions{}, func(_ context.Context, moment *volume.Moment) error {
+		content, err := os.ReadFile(filepath.Join(moment.Volumes[0].Files, "mapped"))
+		if string(content) != "b" {
+			t.Errorf("the copy contains %q", content)
+		}
+		return err
+	}))
 }
 
 func TestCaptureKeepsReserve(t *testing.T) {
