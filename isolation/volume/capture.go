@@ -258,40 +258,6 @@ func (m *Mounts) Recover() error {
 	return errors.Join(freeze.Recover(m.pauseRecord()), removeCopies(m.CopiesDir))
 }
 
-// Together returns the sorted IDs of a volume and of those that running containers connect with it.
-func (m *Mounts) Together(id string) ([]string, error) {
-	volumesOf, usersOf := map[string][]string{}, map[string][]string{}
-	all, err := m.Volumes()
-	if err != nil {
-		return nil, err
-	}
-	for _, r := range all {
-		volume := r.PersistenceID()
-		if !namedvolume.Reserved(r) {
-			continue
-		}
-		users, err := m.users(volume)
-		if err != nil {
-			return nil, err
-		}
-		for user := range users {
-			volumesOf[user], usersOf[volume] = append(volumesOf[user], volume), append(usersOf[volume], user)
-		}
-	}
-	found := []string{id}
-	for i := 0; i < len(found); i++ {
-		for _, user := range usersOf[found[i]] {
-			for _, volume := range volumesOf[user] {
-				if !slices.Contains(found, volume) {
-					found = append(found, volume)
-				}
-			}
-		}
-	}
-	slices.Sort(found)
-	return found, nil
-}
-
 // BackupInUse is like Backup for a named volume that tasks use. paused receives the length of their pause, before the first write.
 func (m *Mounts) BackupInUse(ctx context.Context, id string, maxPause time.Duration, to io.Writer, paused func(time.Duration)) error {
 	err := m.Capture(ctx, []string{id}, CaptureOptions{MaxPause: maxPause}, func(ctx context.Context, moment *Moment) error {
