@@ -3,11 +3,13 @@ package main
 import (
 	"context"
 	"crypto/tls"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"sync/atomic"
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/certificates/pebbletest"
@@ -17,7 +19,8 @@ import (
 // for the hosts' orders, and one for Pebble's requests for challenges.
 type authority struct {
 	*pebbletest.Server
-	certificate []byte // of the proxy for orders
+	certificate []byte       // of the proxy for orders
+	entry       atomic.Value // the address of the domain
 }
 
 const authorityAddress = "10.0.0.254:14000"
@@ -25,15 +28,11 @@ const authorityAddress = "10.0.0.254:14000"
 // newAuthority starts an authority whose first certificate is due for renewal after two minutes.
 func newAuthority(s *site) *authority {
 	a := &authority{certificate: pebbletest.SelfSigned(s.t, time.Now().Add(time.Hour), "10.0.0.254")}
+	a.entry.Store("10.0.0.1")
 	started := make(chan struct{})
 	go func() {
 		defer close(started)
-		challenges := httptest.NewServer(&httputil.ReverseProxy{
-			Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(&url.URL{Scheme: "http", Host: domain}) },
-			Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, protocol, _ string) (net.Conn, error) {
-				return s.Dial(ctx, protocol, "10.0.0.1:80")
-			}},
-		})
+		challenges := httptest.NewServer(a.challengeProxy(s))
 		s.t.Cleanup(challenges.Close)
 		a.Server = pebbletest.Start(s.t, pebbletest.Options{HTTPPort: challenges.Listener.Addr().(*net.TCPAddr).Port})
 	}()
@@ -56,6 +55,27 @@ func newAuthority(s *site) *authority {
 	s.t.Cleanup(func() { server.Close() })
 	go server.Serve(listener)
 	return a
+}
+
+// challengeProxy requests challenges in the site's network. Like Pebble, it follows redirects without verifying certificates.
+func (a *authority) challengeProxy(s *site) http.HandlerFunc {
+	client := &http.Client{Transport: &http.Transport{
+		DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
+		DialContext: func(ctx context.Context, protocol, address string) (net.Conn, error) {
+			_, port, _ := net.SplitHostPort(address)
+			return s.Dial(ctx, protocol, net.JoinHostPort(a.entry.Load().(string), port))
+		},
+	}}
+	return func(w http.ResponseWriter, r *http.Request) {
+		response, err := client.Get("http://" + domain + r.URL.Path)
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusBadGateway)
+			return
+		}
+		defer response.Body.Close()
+		w.WriteHeader(response.StatusCode)
+		io.Copy(w, response.Body)
+	}
 }
 
 // configure makes a host use the authority, and resolve the domain to itself.
