@@ -71,7 +71,10 @@ func (p marathonAddress) startRenewals(ctx context.Context, id, target string) (
 	}
 	var started struct{ Domains shownDomains }
 	err := p.Call(ctx, http.MethodPost, builtin.AppPath(id, suffix), nil, &started)
-	if rest.StatusOf(err) == http.StatusMethodNotAllowed {
+	switch rest.StatusOf(err) {
+	case http.StatusConflict:
+		err = cli.Refused(err)
+	case http.StatusMethodNotAllowed:
 		err = cli.Refused(errors.New("this version of Marathon can't renew certificates on request; upgrade it"))
 	}
 	return started.Domains, err
