@@ -1,0 +1,210 @@
+package apply
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/pattern"
+)
+
+// Many Compose files publish their services with labels for Traefik, which reads them from a Docker engine. This file
+// tells their users which label has the same effect in Troupe.
+
+var (
+	// routerLabel matches the labels of version 2 and later, and frontendLabel those of version 1.
+	routerLabel   = pattern.Of(`^traefik\.http\.routers\.([^.]+)\.rule$`)
+	frontendLabel = pattern.Of(`^traefik\.([^.]+\.)?frontend\.rule$`)
+	// protectiveLabel matches the labels that add a middleware to a router, and their equivalents in version 1.
+	protectiveLabel = pattern.Of(`^traefik\.((http|tcp)\.routers\.[^.]+\.middlewares|([^.]+\.)?frontend\.(auth|whitelist).*)$`)
+	ruleToken       = pattern.Of("`[^`]*`|\"[^\"]*\"|\\w+|&&|\\|\\||\\S")
+	plainHost       = pattern.Of(`^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$`)
+	plainPrefix     = pattern.Of(`^(/[\w~@+=-][\w.~@+=-]*)*$`)
+)
+
+// checkTraefikLabels reports the labels of Traefik, unless they disable it.
+func (s *composeService) checkTraefikLabels() {
+	labels, place := map[string]string{}, "labels"
+	for name, value := range s.app["labels"].(object) {
+		if name = strings.ToLower(name); strings.HasPrefix(name, "traefik.") {
+			labels[name] = fmt.Sprint(value)
+		}
+	}
+	if len(labels) == 0 || strings.EqualFold(labels["traefik.enable"], "false") {
+		return
+	}
+	if len(s.Labels) == 0 {
+		place = "deploy.labels"
+	}
+	domains, others := traefikDomains(labels)
+	note := "Traefik's labels have no effect"
+	switch {
+	case field(s.app, "labels", marathon.DomainLabel) != nil:
+	case len(domains) > 0:
+		note += fmt.Sprintf("; for the same domains, add the label %s: %q", marathon.DomainLabel, strings.Join(domains, ","))
+	default:
+		note += "; to publish a web app, add the label " + marathon.DomainLabel + " with its domain"
+	}
+	s.remark(place, "%s", note)
+	for _, name := range others {
+		s.remark(place, "the rule in %s has no equivalent; Troupe routes by domain and path prefix", name)
+	}
+	for _, name := range sortedKeys(labels) {
+		if !protectiveLabel().MatchString(name) || labels[name] == "" {
+			continue
+		}
+		subject := "the label " + name // Its value can contain passwords.
+		if strings.HasSuffix(name, ".middlewares") {
+			subject = "the middleware " + labels[name] + " of the router " + strings.Split(name, ".")[3]
+		}
+		warning := fmt.Sprintf("%s: service %s: %s has no effect, and may be the service's only protection; replace it before you publish the service",
+			s.placeOf(place), s.Name, subject)
+		if !slices.Contains(s.warnings, warning) {
+			s.warnings = append(s.warnings, warning)
+		}
+	}
+}
+
+// traefikDomains returns the items of the domain label for the rules in labels with lowercase names, and the names of the
+// rules that it can't express. An item never matches more than its rule.
+func traefikDomains(labels map[string]string) (domains, others []string) {
+	for _, name := range sortedKeys(labels) {
+		var matches []hostAndPrefix
+		var port string
+		if router := routerLabel().FindStringSubmatch(name); router != nil {
+			parser := &ruleParser{tokens: ruleToken().FindAllString(labels[name], -1)}
+			if matches = parser.alternatives(); len(parser.tokens) > 0 {
+				matches = nil
+			}
+			port = traefikPort(labels, router[1])
+		} else if frontend := frontendLabel().FindStringSubmatch(name); frontend != nil {
+			matches, port = parseFrontendRule(labels[name]), cmp.Or(labels["traefik."+frontend[1]+"port"], labels["traefik.port"])
+		} else {
+			continue
+		}
+		if _, err := strconv.ParseUint(port, 10, 16); err == nil {
+			port = ":" + port
+		} else {
+			port = ""
+		}
+		plain := slices.DeleteFunc(slices.Clone(matches), func(m hostAndPrefix) bool {
+			return !plainHost().MatchString(m.host) || !plainPrefix().MatchString(m.prefix)
+		})
+		if len(plain) == 0 || len(plain) < len(matches) {
+			others = append(others, name)
+		}
+		for _, m := range plain {
+			if item := m.host + port + m.prefix; !slices.Contains(domains, item) {
+				domains = append(domains, item)
+			}
+		}
+	}
+	return domains, others
+}
+
+// traefikPort returns the port of a router's service. A router without a service uses the only one.
+func traefikPort(labels map[string]string, router string) string {
+	const prefix, suffix = "traefik.http.services.", ".loadbalancer.server.port"
+	if service := labels["traefik.http.routers."+router+".service"]; service != "" {
+		service, _, _ = strings.Cut(strings.ToLower(service), "@")
+		return labels[prefix+service+suffix]
+	}
+	names := slices.DeleteFunc(sortedKeys(labels), func(name string) bool { return !strings.HasPrefix(name, prefix) || !strings.HasSuffix(name, suffix) })
+	if len(names) != 1 {
+		return ""
+	}
+	return labels[names[0]]
+}
+
+// hostAndPrefix is one of the alternatives that a rule matches. Either field can be empty.
+type hostAndPrefix struct{ host, prefix string }
+
+// matcher returns the alternatives of a matcher; nil for one without an equivalent.
+func matcher(name string, arguments []string) (matches []hostAndPrefix) {
+	for _, argument := range arguments {
+		switch argument = strings.TrimSpace(argument); strings.ToLower(strings.TrimSpace(name)) {
+		case "host":
+			matches = append(matches, hostAndPrefix{host: strings.ToLower(argument)})
+		case "pathprefix":
+			matches = append(matches, hostAndPrefix{prefix: strings.TrimSuffix(argument, "/")})
+		}
+	}
+	return matches
+}
+
+// both returns the alternatives that match two rules; nil if both have a host or a prefix, or if they are too many.
+func both(left, right []hostAndPrefix) (matches []hostAndPrefix) {
+	for _, l := range left {
+		for _, r := range right {
+			if l.host != "" && r.host != "" || l.prefix != "" && r.prefix != "" || len(matches) > 100 {
+				return nil
+			}
+			matches = append(matches, hostAndPrefix{l.host + r.host, l.prefix + r.prefix})
+		}
+	}
+	return matches
+}
+
+// parseFrontendRule parses a rule of version 1, such as Host:a.example,b.example;PathPrefix:/api.
+func parseFrontendRule(rule string) []hostAndPrefix {
+	matches := []hostAndPrefix{{}}
+	for part := range strings.SplitSeq(strings.Trim(rule, "; "), ";") {
+		name, arguments, _ := strings.Cut(part, ":")
+		matches = both(matches, matcher(name, strings.Split(arguments, ",")))
+	}
+	return matches
+}
+
+// ruleParser parses a rule of version 2 or later, such as Host(`a.example`) && (PathPrefix(`/a`) || PathPrefix(`/b`)).
+// Its methods return nil for a part without an equivalent.
+type ruleParser struct{ tokens []string }
+
+func (p *ruleParser) next() (token string) {
+	if len(p.tokens) > 0 {
+		token, p.tokens = p.tokens[0], p.tokens[1:]
+	}
+	return token
+}
+
+func (p *ruleParser) accept(token string) bool {
+	return len(p.tokens) > 0 && p.tokens[0] == token && p.next() != ""
+}
+
+func (p *ruleParser) alternatives() []hostAndPrefix {
+	matches := p.conjunction()
+	for matches != nil && p.accept("||") {
+		more := p.conjunction()
+		if more == nil {
+			return nil
+		}
+		matches = append(matches, more...)
+	}
+	return matches
+}
+
+func (p *ruleParser) conjunction() []hostAndPrefix {
+	matches := p.operand()
+	for matches != nil && p.accept("&&") {
+		matches = both(matches, p.operand())
+	}
+	return matches
+}
+
+func (p *ruleParser) operand() (matches []hostAndPrefix) {
+	if p.accept("(") {
+		matches = p.alternatives()
+	} else if name := p.next(); p.accept("(") {
+		var arguments []string
+		for more := true; more; more = p.accept(",") {
+			arguments = append(arguments, strings.Trim(p.next(), "`\""))
+		}
+		matches = matcher(name, arguments)
+	}
+	if !p.accept(")") {
+		return nil
+	}
+	return matches
+}
