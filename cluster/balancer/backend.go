@@ -178,7 +178,7 @@ listen stats
   stats enable
   monitor-uri /_haproxy_health_check
   http-request use-service prometheus-exporter if { path /metrics }
-`, bracketed(o.Listener), o.Stats))
+`, bracketed(cmp.Or(o.StatsListener, o.Listener)), o.Stats))
 		if o.File != "" {
 			text.print("  use_backend balancer_pages if { path " + PIDsPath + " }\n\nbackend balancer_pages\n  mode http\n  server balancer abns@" + o.File.pages() + "\n")
 		}

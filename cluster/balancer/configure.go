@@ -20,6 +20,8 @@ type Options struct {
 	Strict bool
 	// Listener is the IP address to listen on.
 	Listener string
+	// StatsListener is the address for the port Stats; empty: Listener.
+	StatsListener string
 	// HTTP and HTTPS are the ports for virtual hosts, AppID the port on which a header selects the app, and Stats the
 	// port of HAProxy's own pages. 0: disabled.
 	HTTP, HTTPS, AppID, Stats uint16

@@ -10,6 +10,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -23,6 +24,11 @@ type Marathon struct {
 	Client  *http.Client
 	Address string
 	Header  map[string]string // added to every request
+	// Find, if set, returns the address for each request. Client then has the credential of a balancer, which reads apps
+	// and events only below /v2/routes.
+	Find func(context.Context) (string, error)
+	// Query is added to the request for events.
+	Query url.Values
 }
 
 // eventsPath selects the events after which apps or tasks may have changed, and appsPath the data that the balancer
@@ -46,6 +52,13 @@ func (m Marathon) get(ctx context.Context, path, media string) (io.ReadCloser, e
 	header := http.Header{"Accept": {media}}
 	for name, value := range m.Header {
 		header.Set(name, value)
+	}
+	if m.Find != nil {
+		var err error
+		if m.Address, err = m.Find(ctx); err != nil {
+			return nil, err
+		}
+		path = strings.Replace(path, "/v2/", "/v2/routes/", 1)
 	}
 	response, err := rest.Client{HTTP: m.Client, URL: m.Address, Header: header}.Open(ctx, http.MethodGet, path, nil)
 	if err != nil {
@@ -83,9 +96,10 @@ func readApps(from io.Reader) ([]App, error) {
 func (m Marathon) Follow(ctx context.Context, use func([]App) (again time.Duration, err error)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	silence := time.AfterFunc(answerTimeout, func() { cancel(fmt.Errorf("%s doesn't respond", m.Address)) })
+	name := cmp.Or(m.Address, "Marathon")
+	silence := time.AfterFunc(answerTimeout, func() { cancel(fmt.Errorf("%s doesn't respond", name)) })
 	defer silence.Stop()
-	events, err := m.get(ctx, eventsPath, "text/event-stream")
+	events, err := m.get(ctx, strings.TrimSuffix(eventsPath+"&"+m.Query.Encode(), "&"), "text/event-stream")
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
@@ -97,7 +111,7 @@ func (m Marathon) Follow(ctx context.Context, use func([]App) (again time.Durati
 		for {
 			line, err := lines.ReadSlice('\n')
 			if err != nil && err != bufio.ErrBufferFull { // A long event arrives in parts.
-				cancel(fmt.Errorf("event stream of %s ended: %w", m.Address, err))
+				cancel(fmt.Errorf("event stream of %s ended: %w", name, err))
 				return
 			}
 			silence.Reset(silenceTimeout)

@@ -2,16 +2,20 @@ package main
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/troupe-project/troupe/cluster/balancer/haproxytest"
 	"github.com/troupe-project/troupe/cluster/certificates/pebbletest"
 )
 
 // One command starts troupe-lb, on the first host and on one that has joined. It runs without root, can't read the
-// credentials of its host, and continues when `troupe invite` changes the access to the cluster.
+// credentials of its host, and continues when `troupe invite` changes the access to the cluster. One setting
+// changes it to HAProxy.
 func TestBalancerService(t *testing.T) {
 	s := newSite(t)
 	first, second := s.addHost(), s.addHost()
@@ -52,6 +56,40 @@ func TestBalancerService(t *testing.T) {
 		}
 		m.MustRun("! su eve -c 'cat /etc/troupe/lb-credential' && ! su eve -c 'ls /var/lib/troupe-lb'")
 	}
+	startHAProxy(t, first, second)
 	first.MustRun("troupe revoke host2")
 	second.Await("journalctl --unit=troupe-lb | grep '401 Unauthorized'")
+}
+
+// startHAProxy changes the balancer of a joined host to HAProxy, which serves the app's domain and service port.
+func startHAProxy(t *testing.T, first, joined *host) {
+	program := haproxytest.Program(t)
+	libraries, err := exec.Command("ldd", program).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	joined.Put(program, "/usr/sbin/haproxy")
+	for _, library := range regexp.MustCompile(`=> (/\S+)`).FindAllStringSubmatch(string(libraries), -1) {
+		if _, status, _ := joined.Run("test -e " + library[1]); status != 0 {
+			joined.Put(library[1], "/usr"+strings.TrimPrefix(library[1], "/usr"))
+		}
+	}
+	joined.MustRun("chmod 755 /usr/sbin/haproxy")
+	const servedPorts = "curl -sf --user \"$(tr ' ' : < /etc/troupe/credential)\" '127.0.0.1:8080/v2/apps/shop/web?embed=domains' | jq -e '.app.servedPorts == "
+	first.Await(`curl -sf --user "$(tr ' ' : < /etc/troupe/credential)" -X PATCH -H 'Content-Type: application/json' 127.0.0.1:8080/v2/apps/shop/web -d '{"env": {"KEY": "sesame"},
+		"labels": {"TROUPE_DOMAIN": "shop.example.com", "TROUPE_CERTIFICATE": "shop/tls", "HAPROXY_GROUP": "external", "HAPROXY_0_VHOST": "shop.example.com",
+		"HAPROXY_0_PORT": "10080", "note": "sesame"}}'`)
+	first.Await(servedPorts + "null'")
+	joined.enter("balancer", "echo 'proxy: haproxy' | sudo tee --append /etc/troupe/lb.yaml")
+	joined.enter("balancer", "sudo systemctl enable troupe-lb && sudo systemctl restart troupe-lb")
+	joined.Await("curl -sf 127.0.0.1:10080 | grep hello || ! journalctl --unit=troupe-lb --lines=10")
+	joined.Await("curl -sf --cacert /root/shop.pem --connect-to ::127.0.0.1: https://shop.example.com | grep hello")
+	joined.MustRun("curl -sf 127.0.0.1:9090/_haproxy_health_check && ! curl -s " + joined.address + ":9090")
+	first.Await(servedPorts + "[10080]'")
+	apps := first.MustRun(`curl -sf --user "$(tr ' ' : < /etc/troupe/lb-credential)" --cacert /etc/troupe/ssl/ca.crt https://10.0.0.1:5050/services/marathon/v2/routes/apps`)
+	if !strings.Contains(apps, "HAPROXY_GROUP") || strings.Contains(apps, "sesame") || strings.Contains(apps, "perl") {
+		t.Errorf("the credential of a balancer reads %s", apps)
+	}
+	first.Await("troupe app scale /shop/web 2")
+	joined.Await("[ $(grep -c '^ *server .*_31' /var/lib/troupe-lb/haproxy.cfg) = 2 ]")
 }

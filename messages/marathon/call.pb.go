@@ -364,6 +364,8 @@ type AppStatus struct {
 	Rollout *Rollout `protobuf:"bytes,11,opt,name=rollout" json:"rollout,omitempty"`
 	// Of one app that was asked for by its id.
 	Domains []*DomainStatus `protobuf:"bytes,58,rep,name=domains" json:"domains,omitempty"`
+	// Of one app that was asked for by its id: the service ports that a connected HAProxy serves.
+	ServedPorts []int32 `protobuf:"varint,59,rep,packed,name=served_ports,json=servedPorts" json:"served_ports,omitempty"`
 	// Of one app on the network "troupe" that was asked for by its id.
 	Names *ServiceNames `protobuf:"bytes,56,opt,name=names" json:"names,omitempty"`
 	// Instances that have exited with 0, and are not replaced.
@@ -493,6 +495,13 @@ func (x *AppStatus) GetRollout() *Rollout {
 func (x *AppStatus) GetDomains() []*DomainStatus {
 	if x != nil {
 		return x.Domains
+	}
+	return nil
+}
+
+func (x *AppStatus) GetServedPorts() []int32 {
+	if x != nil {
+		return x.ServedPorts
 	}
 	return nil
 }
@@ -3143,7 +3152,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\rwithout_tasks\x18\x05 \x01(\bR\fwithoutTasks\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\";\n" +
 	"\tAppsFound\x12.\n" +
-	"\x04apps\x18\x01 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\"\xff\x05\n" +
+	"\x04apps\x18\x01 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\"\xa2\x06\n" +
 	"\tAppStatus\x12&\n" +
 	"\x03app\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x03app\x12+\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x15.troupe.marathon.TaskR\x05tasks\x12\x16\n" +
@@ -3158,7 +3167,8 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\tinstances\x18\n" +
 	" \x03(\v2\x1f.troupe.marathon.InstanceRecordR\tinstances\x122\n" +
 	"\arollout\x18\v \x01(\v2\x18.troupe.marathon.RolloutR\arollout\x127\n" +
-	"\adomains\x18: \x03(\v2\x1d.troupe.marathon.DomainStatusR\adomains\x123\n" +
+	"\adomains\x18: \x03(\v2\x1d.troupe.marathon.DomainStatusR\adomains\x12!\n" +
+	"\fserved_ports\x18; \x03(\x05R\vservedPorts\x123\n" +
 	"\x05names\x188 \x01(\v2\x1d.troupe.marathon.ServiceNamesR\x05names\x12\x1a\n" +
 	"\bfinished\x18\f \x01(\x05R\bfinished\x12/\n" +
 	"\x06images\x18\r \x01(\v2\x17.troupe.marathon.ImagesR\x06images\x12%\n" +

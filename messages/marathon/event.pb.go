@@ -30,9 +30,11 @@ type Listen struct {
 	// Host of the balancer that subscribes; empty for other clients.
 	Balancer *string `protobuf:"bytes,3,opt,name=balancer" json:"balancer,omitempty"`
 	// The port at which that balancer serves virtual hosts; 0: unknown.
-	BalancerPort  *int32 `protobuf:"varint,4,opt,name=balancer_port,json=balancerPort" json:"balancer_port,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	BalancerPort *int32 `protobuf:"varint,4,opt,name=balancer_port,json=balancerPort" json:"balancer_port,omitempty"`
+	// The values of HAPROXY_GROUP whose service ports the client opens; "*": all.
+	BalancerGroups []string `protobuf:"bytes,5,rep,name=balancer_groups,json=balancerGroups" json:"balancer_groups,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Listen) Reset() {
@@ -91,6 +93,13 @@ func (x *Listen) GetBalancerPort() int32 {
 		return *x.BalancerPort
 	}
 	return 0
+}
+
+func (x *Listen) GetBalancerGroups() []string {
+	if x != nil {
+		return x.BalancerGroups
+	}
+	return nil
 }
 
 type Event struct {
@@ -465,13 +474,14 @@ var File_marathon_event_proto protoreflect.FileDescriptor
 
 const file_marathon_event_proto_rawDesc = "" +
 	"\n" +
-	"\x14marathon/event.proto\x12\x0ftroupe.marathon\x1a\x12marathon/app.proto\x1a\x19marathon/deployment.proto\x1a\x14marathon/parts.proto\x1a\x13marathon/task.proto\"\x91\x01\n" +
+	"\x14marathon/event.proto\x12\x0ftroupe.marathon\x1a\x12marathon/app.proto\x1a\x19marathon/deployment.proto\x1a\x14marathon/parts.proto\x1a\x13marathon/task.proto\"\xba\x01\n" +
 	"\x06Listen\x12%\n" +
 	"\x0eremote_address\x18\x01 \x01(\tR\rremoteAddress\x12\x1f\n" +
 	"\vevent_types\x18\x02 \x03(\tR\n" +
 	"eventTypes\x12\x1a\n" +
 	"\bbalancer\x18\x03 \x01(\tR\bbalancer\x12#\n" +
-	"\rbalancer_port\x18\x04 \x01(\x05R\fbalancerPort\"\xd6\b\n" +
+	"\rbalancer_port\x18\x04 \x01(\x05R\fbalancerPort\x12'\n" +
+	"\x0fbalancer_groups\x18\x05 \x03(\tR\x0ebalancerGroups\"\xd6\b\n" +
 	"\x05Event\x12\x1d\n" +
 	"\n" +
 	"event_type\x18\x01 \x01(\tR\teventType\x12\x1c\n" +

@@ -1,7 +1,10 @@
 package marathon
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/troupe-project/troupe/actors"
@@ -75,4 +78,25 @@ func (m *Marathon) balancedApps() (names []string, count uint32) {
 		}
 	}
 	return names, count
+}
+
+// servedPorts returns the service ports of an app that a connected HAProxy serves. The built-in balancer serves none.
+func (m *Marathon) servedPorts(definition *pb.App) (served []int32) {
+	var open []string
+	for _, l := range m.listeners.All() {
+		open = append(open, l.groups...)
+	}
+	labels := definition.GetLabels()
+	for n, p := range portsOf(definition) {
+		label := func(name string) string { return strings.TrimSpace(labels[fmt.Sprintf("HAPROXY_%d_%s", n, name)]) }
+		groups := strings.Split(cmp.Or(label("GROUP"), labels["HAPROXY_GROUP"]), ",")
+		isOpen := func(group string) bool { return slices.Contains(open, strings.TrimSpace(group)) }
+		if other, _ := strconv.ParseUint(label("PORT"), 10, 16); other > 0 {
+			p.service = int32(other)
+		}
+		if p.service > 0 && !strings.EqualFold(label("ENABLED"), "false") && (isOpen("*") || slices.ContainsFunc(groups, isOpen)) {
+			served = append(served, p.service)
+		}
+	}
+	return served
 }

@@ -18,11 +18,12 @@ type listener struct {
 	remoteAddress string
 	kinds         []string // types of events; empty means all
 	balancer      string   // its host if it is a load balancer, otherwise empty
+	groups        []string // whose service ports it serves
 }
 
 func (m *Marathon) addListener(s *framework.Session, msg *pb.Listen) {
 	s.Watch(s.Sender())
-	came := listener{s.Sender(), msg.GetRemoteAddress(), msg.GetEventTypes(), msg.GetBalancer()}
+	came := listener{s.Sender(), msg.GetRemoteAddress(), msg.GetEventTypes(), msg.GetBalancer(), msg.GetBalancerGroups()}
 	m.listeners.Set(came.pid.Text(), came)
 	if m.balancers.Came(came.balancer) {
 		m.recordBalancer(came.balancer, msg)

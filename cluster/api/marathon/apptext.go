@@ -87,6 +87,9 @@ func (g *Gateway) appendApp(text []byte, status *pb.AppStatus, e embeds) []byte 
 	if e.scaling && len(status.Scaling) > 0 {
 		rare("scaling", objectsOf(status.Scaling))
 	}
+	if e.domains && len(status.ServedPorts) > 0 {
+		rare("servedPorts", status.ServedPorts)
+	}
 	if !e.statsAt.IsZero() {
 		stats := taskStats(status, e.statsAt)
 		rare("taskStats", stats)  // used by Marathon's web UI

@@ -69,6 +69,12 @@ func clientIP(r *http.Request) string {
 
 // events handles /v2/events, which sends all events as server-sent events.
 func (g *Gateway) events(w http.ResponseWriter, r *http.Request, _ []string) {
+	who := access.Rights(r)
+	g.sendEvents(w, r, func(event *pb.Event) []byte { return g.frames.of(variables.HideFrom(who, event)) })
+}
+
+// sendEvents sends the events that the client may see, in the form that encode returns.
+func (g *Gateway) sendEvents(w http.ResponseWriter, r *http.Request, encode func(*pb.Event) []byte) {
 	if !strings.Contains(r.Header.Get("Accept"), "text/event-stream") {
 		sendError(w, http.StatusNotAcceptable, "Expected the header 'Accept: text/event-stream'")
 		return
@@ -89,6 +95,9 @@ func (g *Gateway) events(w http.ResponseWriter, r *http.Request, _ []string) {
 			listen.BalancerPort = new(int32(port))
 		}
 	}
+	if who.Level("/") >= rights.Viewer {
+		listen.BalancerGroups = strings.FieldsFunc(strings.ToValidUTF8(r.URL.Query().Get("haproxy_groups"), "?"), func(c rune) bool { return c == ',' })
+	}
 	messenger.Send(g.Scheduler, listen)
 
 	w.Header().Set("Content-Type", "text/event-stream")
@@ -108,7 +117,7 @@ func (g *Gateway) events(w http.ResponseWriter, r *http.Request, _ []string) {
 			}
 			waiting.size.Add(-queued.size)
 			if event := eventTo(who, queued.Event, r.RemoteAddr); event != nil {
-				alive = send(g.frames.of(variables.HideFrom(who, event)))
+				alive = send(encode(event))
 			}
 		case <-ticker.C:
 			alive = send([]byte("\r\n"))

@@ -31,6 +31,12 @@ func (g *Gateway) routes(w http.ResponseWriter, r *http.Request, path []string) 
 	case len(path) == 1 && path[0] == "passwords":
 		g.passwords(w, r, strings.ToValidUTF8(r.URL.Query().Get("secret"), "?"))
 		return
+	case len(path) == 1 && path[0] == "apps":
+		g.appsForHAProxy(w, r)
+		return
+	case len(path) == 1 && path[0] == "events":
+		g.eventsForHAProxy(w, r)
+		return
 	case len(path) > 0:
 		sendFailure(w, errUnknownPath)
 		return

@@ -95,7 +95,7 @@ const formOf = (app, made) => [
     field('health', 'HTTP health check path', {value: app.healthChecks?.find((/** @type {any} */ check) => check.path)?.path ?? '', placeholder: '/', hint: 'Empty: no health check.'})),
   h('div', {class: 'fields'},
     field('env', 'Environment', {rows: 3, value: lines(app.env), spellcheck: 'false', placeholder: 'NAME=value', hint: hidden(app.env)}),
-    field('labels', 'Labels', {rows: 3, value: lines(app.labels), spellcheck: 'false', placeholder: 'team=shop', hint: hidden(app.labels) ?? 'Host name on the load balancer: HAPROXY_0_VHOST=shop.example'})),
+    field('labels', 'Labels', {rows: 3, value: lines(app.labels), spellcheck: 'false', placeholder: 'team=shop', hint: hidden(app.labels) ?? 'Domain on the load balancer: TROUPE_DOMAIN=shop.example.com'})),
 ];
 
 /** Applies the form to a definition and keeps the other fields. @param {FormData} values @param {any} app */

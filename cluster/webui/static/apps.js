@@ -99,8 +99,12 @@ function variableTable({env = {}, secrets}, changed) {
   });
 }
 
-/** The ports of an app on the load balancer. @param {App} app */
+/** The ports that are reserved for an app. Only HAProxy serves them. @param {App} app */
 const servicePorts = ({container, portDefinitions}) => [...container?.portMappings ?? [], ...portDefinitions ?? []].map(({servicePort, port}) => servicePort ?? port).filter(Boolean).join(', ');
+
+/** Marathon doesn't know other programs that configure HAProxy, such as marathon-lb. @param {App} app @param {number[]} [served] */
+const servicePortText = (app, served) => served ? `${served.join(', ')} on HAProxy` :
+  Object.keys(app.labels ?? {}).some((key) => /^HAPROXY_(\d+_)?GROUP$/.test(key)) && servicePorts(app) ? `${servicePorts(app)}, if HAProxy serves this app` : '';
 
 /** @param {string} id @returns {Page} */
 export function oneApp(id) {
@@ -124,10 +128,12 @@ export function oneApp(id) {
   let names; // on the network troupe
   /** @type {import('./domains.js').Domain[]|undefined} */
   let domains;
+  /** @type {number[]|undefined} */
+  let served;
   return {
     title: id,
     async read() {
-      const [{app: {names: found, domains: published, unusedVolumes = [], ...app}}, queue, info, history] = await Promise.all([read(`${appPath(id)}?embed=scaling&embed=rollout&embed=domains&embed=names&embed=unusedVolumes`), readQueue(), framework ? null : read('/v2/info'), read(`${appPath(id)}/versions?embed=definitions`)]);
+      const [{app: {names: found, domains: published, servedPorts, unusedVolumes = [], ...app}}, queue, info, history] = await Promise.all([read(`${appPath(id)}?embed=scaling&embed=rollout&embed=domains&embed=names&embed=unusedVolumes`), readQueue(), framework ? null : read('/v2/info'), read(`${appPath(id)}/versions?embed=definitions`)]);
       marathon.apps.set(id, app);
       notes = app.scaling ?? [];
       queued = queue.find((item) => idOf(item) === id);
@@ -137,7 +143,7 @@ export function oneApp(id) {
       unused = unusedVolumes.map((/** @type {string} */ text) => `Warning: ${text.replaceAll('`', '')}.`).join(' ');
       rollout = app.rollout ?? {};
       ({runs} = await read(`/v2/runs?${new URLSearchParams({appId: id})}`).catch(() => ({runs: []}))); // Earlier versions of Marathon have none.
-      [names, domains] = [found, published];
+      [names, domains, served] = [found, published, servedPorts];
       const last = app.lastTaskFailure;
       if (hasFailed(app) && last.taskId !== failed && servicesOf('marathon').length > 0) { // Only the master's pages can read files.
         errors = await lastErrors(framework, last).catch(() => '');
@@ -160,7 +166,7 @@ export function oneApp(id) {
           ['Resources per instance', amountsText({...amounts(), ...Object.fromEntries(measured.map(({name}) => [name, app[name] ?? 0]))})],
           ['Health checks', app.healthChecks?.map((check) => `${check.protocol} ${check.path ?? check.command?.value ?? ''}`).join(', ')],
           ['Names', names && `${names.names.join(', ')}${names.address && ` (${names.address})`}`], ['Network groups', names?.groups.join(', ')],
-          ['Service port', servicePorts(app) && `${servicePorts(app)} on the load balancer`],
+          ['Service port', servicePortText(app, served)],
           ['Labels', labelsOf(app)],
           ['Release', app.release && h('code', null, app.release.cmd ?? app.release.args?.join(' ') ?? 'its own command')],
           ['Command', app.cmd && h('code', null, app.cmd)],

@@ -231,7 +231,8 @@ func (s *composeService) publish(key string, port types.ServicePortConfig) {
 		return
 	case several && mapping["hostIp"] == nil: // Instances on one host can't share its port.
 		mapping["hostPort"], mapping["servicePort"] = 0, int(published)
-		s.remark(key, "port %d is that of the load balancer, because there are several instances", published)
+		s.remark(key, "no host opens port %d, because there are several instances; publish a web app with the label TROUPE_DOMAIN, "+
+			"or let HAProxy serve the port with the label HAPROXY_GROUP", published)
 	default:
 		s.exclusive = true
 	}

@@ -60,7 +60,7 @@ func (s *composeService) checkTraefikLabels() {
 		if strings.HasSuffix(name, ".middlewares") {
 			subject = "the middleware " + labels[name] + " of the router " + strings.Split(name, ".")[3]
 		}
-		warning := fmt.Sprintf("%s: service %s: %s has no effect, and may be the service's only protection; replace it before you publish the service",
+		warning := fmt.Sprintf("%s: service %s: %s has no effect, and may be the service's only protection; before you publish it, see the labels TROUPE_PASSWORD and TROUPE_ALLOW",
 			s.placeOf(place), s.Name, subject)
 		if !slices.Contains(s.warnings, warning) {
 			s.warnings = append(s.warnings, warning)

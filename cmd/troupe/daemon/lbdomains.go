@@ -54,7 +54,7 @@ func defineDomainFlags(set *flags.Set) *domainFlags {
 	set.BoolVar(&f.certificates, "domain_certificates", "give HAProxy the certificates of the apps' domains, and let it answer their challenges")
 	set.PathVar(&f.workDir, "work_dir", "directory for the copy of routes and certificates")
 	set.UintVar(&f.maxConnections, "max_connections", "maximum number of connections of clients, and of requests in progress, with --proxy=builtin")
-	set.TextVar(&f.statsListener, "stats_listener", "IP address for --stats_port, with --proxy=builtin")
+	set.TextVar(&f.statsListener, "stats_listener", "IP address for --stats_port; HAProxy uses --listener unless this flag is set")
 	set.TextFunc("trusted_proxies", "", "addresses or networks of proxies whose X-Forwarded-For names the client, comma-separated, with --proxy=builtin", f.addTrusted)
 	return f
 }
@@ -78,7 +78,8 @@ func (f *balancerFlags) checkBuiltin() error {
 		"group", "haproxy_config", "haproxy", "command", "health_check", "strict_mode", "dont_bind_http_https", "templates", "template_labels",
 		"ssl_certs", "dry", "app_id_port", "domain_certificates",
 	} {
-		errs = append(errs, when(f.set.Changed(name), "flag --%s is for HAProxy, and can't be used with --proxy=builtin", name))
+		isDefault := *f.domains.config[1] != "" && strings.HasPrefix(f.set.Origin(name), *f.domains.config[1]+":") // --defaults is for both proxies.
+		errs = append(errs, when(f.set.Changed(name) && !isDefault, "flag --%s is for HAProxy, and can't be used with --proxy=builtin", name))
 	}
 	return errors.Join(errs...)
 }

@@ -107,6 +107,11 @@ func (f *balancerFlags) check() error {
 	if f.domains.proxy == proxyBuiltin {
 		return errors.Join(common, f.checkBuiltin())
 	}
+	if f.set.Changed("stats_listener") {
+		_, wrong := netip.ParseAddr(f.domains.statsListener)
+		common = errors.Join(common, when(wrong != nil, "flag --stats_listener=%s: expected an IP address", f.domains.statsListener))
+		o.StatsListener = f.domains.statsListener
+	}
 	if f.noVirtualHosts {
 		o.HTTP, o.HTTPS = 0, 0
 	}
@@ -160,25 +165,53 @@ func (f *balancerFlags) marathonCredential() (*access.Credential, error) {
 	return &user, err
 }
 
-// balancer creates the balancer according to the flags.
-func (f *balancerFlags) balancer(log zerolog.Logger) (*balancer.Balancer, error) {
+// sources returns the ways in which HAProxy's balancer reaches Marathon. With the credential of a balancer and no settings
+// for Marathon, as in the service troupe-lb, it goes through the leading master.
+func (f *balancerFlags) sources(log zerolog.Logger) (sources []balancer.Marathon, err error) {
+	host, query := hostname("localhost"), url.Values{}
+	if !f.options.Strict { // Marathon tells users which service ports are served.
+		query.Set("haproxy_groups", strings.Join(f.options.Groups, ","))
+	}
+	if f.marathons == nil && f.credentials+f.credentialsFile == "" && f.set.Changed("credential") {
+		own, err := f.domains.way.Credential()
+		if err != nil {
+			return nil, err
+		}
+		if own != nil && (access.Principal{Name: own.Principal}).IsBalancer() {
+			feed, err := f.feed(log)
+			if err != nil {
+				return nil, err
+			}
+			query.Set("host", host)
+			return []balancer.Marathon{{Client: feed.Client, Find: feed.Find, Query: query}}, nil
+		}
+	}
 	client, err := f.client()
 	if err != nil {
 		return nil, err
 	}
-	b := &balancer.Balancer{Options: f.options, Log: log}
-	if b.Templates, err = balancer.ReadTemplates(f.templates, os.Environ()); err != nil {
-		return nil, inFlag("templates", err)
-	}
 	if f.marathons == nil {
 		f.marathons = []string{defaultMarathon}
 	}
-	header := serviceHeader("lb", hostname("localhost"))
+	header := serviceHeader("lb", host)
 	if header != nil {
 		header[calls.ServicePortHeader] = strconv.Itoa(int(f.options.HTTP))
 	}
 	for _, address := range f.marathons {
-		b.Marathons = append(b.Marathons, balancer.Marathon{Client: client, Address: address, Header: header})
+		sources = append(sources, balancer.Marathon{Client: client, Address: address, Header: header, Query: query})
+	}
+	return sources, nil
+}
+
+// balancer creates the balancer according to the flags.
+func (f *balancerFlags) balancer(log zerolog.Logger) (*balancer.Balancer, error) {
+	var err error
+	b := &balancer.Balancer{Options: f.options, Log: log}
+	if b.Templates, err = balancer.ReadTemplates(f.templates, os.Environ()); err != nil {
+		return nil, inFlag("templates", err)
+	}
+	if b.Marathons, err = f.sources(log); err != nil {
+		return nil, err
 	}
 	b.File = balancer.File(f.file)
 	if *f.dry {

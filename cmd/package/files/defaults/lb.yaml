@@ -3,3 +3,10 @@ proxy: builtin
 refuse_other_sites: true
 credential: /etc/troupe/lb-credential
 work_dir: /var/lib/troupe-lb
+stats_listener: 127.0.0.1
+# Only for `proxy: haproxy`.
+group: external
+haproxy_config: /var/lib/troupe-lb/haproxy.cfg
+domain_certificates: true
+health_check: true
+app_id_port: 0
