@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	rules "github.com/troupe-project/troupe/messages/marathon/site"
+	siterules "github.com/troupe-project/troupe/messages/marathon/site"
 )
 
 // certificate is the certificate of a domain with its key.
@@ -39,7 +39,7 @@ func (f *Feed) certificateFor(name string) *certificate {
 	if exact := f.certificate(name); exact != nil {
 		return exact
 	}
-	return f.certificate(rules.Wildcard(name))
+	return f.certificate(siterules.Wildcard(name))
 }
 
 // secured returns the domains that are served by HTTPS, by name.

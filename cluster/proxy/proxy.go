@@ -24,7 +24,7 @@ import (
 	"github.com/rs/zerolog"
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	rules "github.com/troupe-project/troupe/messages/marathon/site"
+	siterules "github.com/troupe-project/troupe/messages/marathon/site"
 )
 
 // Proxy is the HTTP handler for all domains.
@@ -83,7 +83,7 @@ func (p *Proxy) Use(routes map[string]*pb.Route, thumbprint string) {
 			one := former.site(domain)
 			if one == nil || one.route != domain {
 				one = &site{route: domain, app: p.metrics.of(id)}
-				one.allowed, _ = rules.Networks(domain.Allow) // An invalid list allows nobody.
+				one.allowed, _ = siterules.Networks(domain.Allow) // An invalid list allows nobody.
 				for _, address := range domain.Backends {
 					if p.backends[address] == nil {
 						p.backends[address] = newBackend(address, p.log)

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	rules "github.com/troupe-project/troupe/messages/marathon/site"
+	siterules "github.com/troupe-project/troupe/messages/marathon/site"
 )
 
 // host contains the sites of a domain.
@@ -26,7 +26,7 @@ func (t *table) host(domain string) *host {
 	if exact := t.hosts[domain]; exact != nil {
 		return exact
 	}
-	return t.hosts[rules.Wildcard(domain)]
+	return t.hosts[siterules.Wildcard(domain)]
 }
 
 // site returns the current site with the name and path of a route; nil if there is none.
