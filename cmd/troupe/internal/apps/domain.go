@@ -31,6 +31,7 @@ type domainFlags struct {
 }
 
 func defineDomains(set *flags.Set) domainFlags {
+	defer set.Section("Domains")()
 	return domainFlags{
 		set: set,
 		domains: set.FlagSet.StringArray("domain", nil,
