@@ -207,7 +207,8 @@ func (m *Master) secretsKey(w http.ResponseWriter, r *http.Request) error {
 	return err
 }
 
-// secretForService returns a service's own secret, or a certificate or hashes of passwords for the load balancers.
+// secretForService returns a service's own secret, or a certificate for the load balancers. With passwords_of=GROUP, it
+// returns hashes of passwords for an app of that group, under the rule for the app's tasks.
 func (m *Master) secretForService(w http.ResponseWriter, r *http.Request, name string) error {
 	refusal := forbid(errors.New("values of secrets are not shown"))
 	if !m.isService(r) {
@@ -217,8 +218,14 @@ func (m *Master) secretForService(w http.ResponseWriter, r *http.Request, name s
 	if err != nil {
 		return err
 	}
-	_, notPasswords := htpasswd.Parse(value)
-	if _, err := tls.X509KeyPair(value, value); err != nil && notPasswords != nil && !secrets.IsInternal(name) {
+	if query := web.Query(r); query.Has("passwords_of") {
+		if err := secrets.CheckScope(name, query.Get("passwords_of"), query.Get("confined") != "false"); err != nil {
+			return forbid(err)
+		}
+		if _, err := htpasswd.Parse(value); err != nil {
+			return web.Refuse(http.StatusUnprocessableEntity, fmt.Sprintf("the secret %s is not in the format of htpasswd: %v", name, err))
+		}
+	} else if _, err := tls.X509KeyPair(value, value); err != nil && !secrets.IsInternal(name) {
 		return forbid(fmt.Errorf("the secret %s is not a certificate with its key in PEM, and other values are not shown", name))
 	}
 	return sendValue(w, r, value)

@@ -79,7 +79,7 @@ func (b *backend) roundTrip(r *http.Request) (*http.Response, error) {
 	if isGRPC(r) {
 		transport = b.multiplexed
 	}
-	response, err := transport.RoundTrip(r)
+	response, err := transport.RoundTrip(withSentPath(r))
 	if err != nil && errors.Is(err, syscall.ETIMEDOUT) {
 		b.markDown(err)
 	}
@@ -112,7 +112,7 @@ func (b *backend) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 		}
 		return nil, dialError{err}
 	}
-	tracked := &backendConnection{conn, b}
+	tracked := &backendConnection{TCPConn: conn, backend: b}
 	b.connections.Store(tracked, nil)
 	return tracked, nil
 }
@@ -146,6 +146,8 @@ func (b *backend) close() {
 type backendConnection struct {
 	*net.TCPConn
 	backend *backend
+	// marked means that the next request has a pathMarker.
+	marked atomic.Bool
 }
 
 // Close implements net.Conn.

@@ -9,7 +9,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	siterules "github.com/troupe-project/troupe/messages/marathon/site"
 )
 
 // certificate is the certificate of a domain with its key.
@@ -39,7 +38,7 @@ func (f *Feed) certificateFor(name string) *certificate {
 	if exact := f.certificate(name); exact != nil {
 		return exact
 	}
-	return f.certificate(siterules.Wildcard(name))
+	return f.certificate(pb.WildcardOf(name))
 }
 
 // secured returns the domains that are served by HTTPS, by name.

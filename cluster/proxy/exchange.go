@@ -4,12 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"fmt"
 	"io"
 	"log"
 	"net/http"
 	"net/http/httputil"
-	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -46,6 +44,7 @@ type exchange struct {
 	body    *streamedBody // nil for other bodies
 	// backend counts this request as active; nil: none does.
 	backend *backend
+	version *versionMetrics // of backend
 	// left is the number of bytes of the response that haven't been written; negative: unknown.
 	left     int64
 	upgraded bool
@@ -124,27 +123,7 @@ func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 		r.Out.URL.Path = cmp.Or(r.In.URL.Path[len(prefix):], "/")
 		r.Out.Header["X-Forwarded-Prefix"] = []string{prefix}
 	}
-	keepPath(r.Out.URL)
 	x.trailer = func() http.Header { return r.In.Trailer }
-}
-
-// keepPath makes a URL keep the spelling of its path. Package url would decode the whole path if it contains a
-// character such as |.
-func keepPath(u *url.URL) {
-	if !strings.HasPrefix(u.RawPath, "//") && !strings.Contains(u.RawPath, " ") {
-		u.Opaque = u.RawPath
-		return
-	}
-	// Opaque can't begin with two slashes, and a request line has no room for spaces. Only such characters are encoded.
-	var path strings.Builder
-	for _, c := range []byte(u.RawPath) {
-		if c <= ' ' || c > '~' || strings.IndexByte("\"#<>\\^`{|}", c) >= 0 {
-			fmt.Fprintf(&path, "%%%02X", c)
-		} else {
-			path.WriteByte(c)
-		}
-	}
-	u.RawPath = path.String()
 }
 
 // isForwarding reports whether apps trust a header to come from a proxy. Many of them treat _ as -.
@@ -179,7 +158,9 @@ func (x *exchange) RoundTrip(r *http.Request) (*http.Response, error) {
 			}
 		}
 		var response *http.Response
+		sent := time.Now()
 		if response, err = b.roundTrip(r); err == nil {
+			x.version.count(response.StatusCode, time.Since(sent))
 			x.received(response)
 			return response, nil
 		}
@@ -187,7 +168,9 @@ func (x *exchange) RoundTrip(r *http.Request) (*http.Response, error) {
 		if errors.Is(err, syscall.ENETUNREACH) && time.Since(x.began) < routeWait && sleep.For(r.Context(), routeWait/100) {
 			continue
 		}
-		tried = append(tried, b)
+		if tried = append(tried, b); r.Context().Err() == nil && !x.body.hasFailed() {
+			x.version.count(http.StatusBadGateway, time.Since(sent))
+		}
 		_, unsent = errors.AsType[dialError](err)
 		if r.Context().Err() != nil || x.body.isStarted() || !unsent && (x.body != nil || !isIdempotent(r)) {
 			break
@@ -230,7 +213,8 @@ func (x *exchange) choose(tried []*backend, again bool) *backend {
 		const unfit = 4
 		least, first := unfit, int(to.turn.Add(1)%uint32(len(to.backends)))
 		for n := 0; n < len(to.backends) && least > 0; n++ {
-			b, penalty := to.backends[(first+n)%len(to.backends)], 0
+			at := (first + n) % len(to.backends)
+			b, penalty := to.backends[at], 0
 			if b.down.Load() {
 				penalty++
 			}
@@ -240,7 +224,7 @@ func (x *exchange) choose(tried []*backend, again bool) *backend {
 				}
 			}
 			if penalty < least {
-				best, least = b, penalty
+				best, least, x.version = b, penalty, to.versions[at]
 			}
 		}
 		if best == nil {

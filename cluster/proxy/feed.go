@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"context"
+	"encoding/base64"
 	"maps"
 	"net/http"
 	"net/url"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
@@ -23,7 +25,7 @@ import (
 type Consumer interface {
 	// Use replaces the routes, which are by app ID, and the thumbprint for ACME challenges. It must not change them.
 	Use(routes map[string]*pb.Route, thumbprint string)
-	// Report sets the fields Busy, Down and Balancer.Haproxy of the next request.
+	// Report sets the fields Busy, Down, Traffic and Balancer.Haproxy of the next request.
 	Report(*pb.FetchRoutes)
 }
 
@@ -46,6 +48,7 @@ type Feed struct {
 	routesChanged chan struct{}
 	contact       atomic.Int64                       // time of the last response, in seconds
 	fetchFails    atomic.Bool                        // The last attempt to fetch certificates has failed.
+	passwordsFail atomic.Bool                        // The last attempt to fetch passwords has failed.
 	interrupt     atomic.Pointer[context.CancelFunc] // of the current request
 }
 
@@ -107,6 +110,11 @@ func notify(wakeup chan<- struct{}) {
 // SetPorts reports to Marathon that the balancer serves at these ports.
 func (f *Feed) SetPorts(http, https int) {
 	f.ports.Store(&[2]int{http, https})
+	f.reportNow()
+}
+
+// reportNow ends the current request for routes, so that the next one reports a change.
+func (f *Feed) reportNow() {
 	if interrupt := f.interrupt.Load(); interrupt != nil {
 		(*interrupt)()
 	}
@@ -155,7 +163,10 @@ func (f *Feed) query(to Consumer, last *pb.RoutesFetched) url.Values {
 	for _, domain := range f.lacking() {
 		report.Lacking = append(report.Lacking, domain.Name)
 	}
-	if len(report.Busy) > 0 || len(report.Lacking) > 0 && !f.fetchFails.Load() {
+	if !report.Balancer.GetHaproxy() { // It serves no app with a password.
+		f.reportPasswords(report)
+	}
+	if len(report.Busy) > 0 || len(report.Lacking) > 0 && !f.fetchFails.Load() || len(report.LackingPasswords) > 0 && !f.passwordsFail.Load() {
 		wait = shortWait
 	}
 	if len(report.Busy) > maxReported {
@@ -165,6 +176,11 @@ func (f *Feed) query(to Consumer, last *pb.RoutesFetched) url.Values {
 	query := url.Values{
 		"host": {f.Host}, "name": {f.Name}, "term": {last.Term}, "number": {strconv.FormatUint(last.Number, 10)}, "wait": {wait.String()},
 		"busy": some(report.Busy), "down": some(report.Down), "lacking": some(report.Lacking), "extended": {"true"},
+		"lacking_passwords": some(report.LackingPasswords), "unusable_passwords": some(report.UnusablePasswords),
+	}
+	for _, counts := range report.Traffic[:min(len(report.Traffic), maxReported)] {
+		content, _ := proto.Marshal(counts) // Its texts come from a valid message.
+		query.Add("traffic", base64.RawURLEncoding.EncodeToString(content))
 	}
 	if report.Balancer.GetHaproxy() {
 		query.Set("haproxy", "true")

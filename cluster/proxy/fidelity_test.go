@@ -30,13 +30,10 @@ func (f *fixture) send(line, rest string) (net.Conn, *bufio.Reader) {
 
 func TestPathsKeepTheirSpelling(t *testing.T) {
 	f := serve(t, nil, instance(t, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.RequestURI) }))
-	for sent, want := range map[string]string{"/x|/%2e%2e%2fadmin?a=|": "", "/{a}^/%3B": "", "/é%2F": "", "//a/%2F": "", "//x|/%2e%2f": "//x%7C/%2e%2f"} {
-		if want == "" {
-			want = sent
-		}
+	for _, sent := range []string{"/x|/%2e%2e%2fadmin?a=|", "/{a}^/%3B", "/é%2F", "//a/%2F", "//x|/%2e%2f@", "/@", "///{?@"} {
 		_, reader := f.send("GET "+sent, "\r\n")
-		if got := answer(http.ReadResponse(reader, nil)); got != "200 "+want {
-			t.Errorf("%s: got %q, want %s", sent, got, want)
+		if got := answer(http.ReadResponse(reader, nil)); got != "200 "+sent {
+			t.Errorf("%s: got %q", sent, got)
 		}
 	}
 }

@@ -14,6 +14,8 @@ type metrics struct {
 	registry                                      *prometheus.Registry
 	requests, errors, retries                     *prometheus.CounterVec
 	latency                                       *prometheus.HistogramVec
+	versionRequests, versionErrors                *prometheus.CounterVec
+	versionLatency                                *prometheus.HistogramVec
 	unrouted, refusedRequests, refusedConnections prometheus.Counter
 	apps                                          map[string]*appMetrics
 }
@@ -22,6 +24,8 @@ type appMetrics struct {
 	requests        [5]prometheus.Counter // by the first digit of the status
 	errors, retries prometheus.Counter
 	latency         prometheus.Observer
+	route           *pb.Route
+	versions        map[string]*versionMetrics
 }
 
 const metricsPrefix = "troupe_lb_"
@@ -39,7 +43,10 @@ func newMetrics() *metrics {
 	refused := counter("refused_total", "Requests and connections that were not passed to an app.", "reason")
 	m.unrouted, m.refusedRequests, m.refusedConnections = refused.WithLabelValues("unknown_domain"), refused.WithLabelValues("request_limit"), refused.WithLabelValues("connection_limit")
 	m.latency = prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: metricsPrefix + "request_duration_seconds", Help: "Time until the header of the response."}, []string{"app"})
-	m.registry.MustRegister(m.latency)
+	m.versionRequests = counter("version_requests_total", "Attempts at the instances of a version.", "app", "version")
+	m.versionErrors = counter("version_errors_total", "Attempts without a response, or with a status of 500 or more.", "app", "version")
+	m.versionLatency = prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: metricsPrefix + "version_duration_seconds", Help: "Time until the result of an attempt."}, []string{"app", "version"})
+	m.registry.MustRegister(m.latency, m.versionLatency)
 	return m
 }
 
@@ -48,13 +55,16 @@ func (m *metrics) gauge(name, help string, value func() float64) {
 }
 
 // of returns the metrics of an app, and creates them if necessary.
-func (m *metrics) of(id string) *appMetrics {
+func (m *metrics) of(id string, route *pb.Route) *appMetrics {
 	if m.apps[id] == nil {
 		app := &appMetrics{errors: m.errors.WithLabelValues(id), retries: m.retries.WithLabelValues(id), latency: m.latency.WithLabelValues(id)}
 		for n := range app.requests {
 			app.requests[n] = m.requests.WithLabelValues(id, statusClass(n))
 		}
-		m.apps[id] = app
+		app.versions, m.apps[id] = map[string]*versionMetrics{}, app
+	}
+	if m.apps[id].route != route {
+		m.useVersions(id, route)
 	}
 	return m.apps[id]
 }
@@ -73,6 +83,7 @@ func (m *metrics) keep(routes map[string]*pb.Route) {
 		m.errors.DeleteLabelValues(id)
 		m.retries.DeleteLabelValues(id)
 		m.latency.DeleteLabelValues(id)
+		m.useVersions(id, &pb.Route{})
 		delete(m.apps, id)
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/internal/htpasswd"
 	"github.com/troupe-project/troupe/cluster/rest"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -41,12 +42,23 @@ func (s *snapshot) secrets() map[string]bool {
 	names := map[string]bool{}
 	for _, route := range s.routes {
 		for _, domain := range route.ExtendedDomains {
-			if domain.Password != "" {
+			if domain.Password != "" && !domain.Denied {
 				names[domain.Password] = true
 			}
 		}
 	}
 	return names
+}
+
+// reportPasswords lists the secrets because of which requests are denied.
+func (f *Feed) reportPasswords(to *pb.FetchRoutes) {
+	for secret := range f.current.Load().secrets() {
+		if u := f.users(secret); u == nil {
+			to.LackingPasswords = append(to.LackingPasswords, secret)
+		} else if len(u.hashes) == 0 {
+			to.UnusablePasswords = append(to.UnusablePasswords, secret)
+		}
+	}
 }
 
 func (f *Feed) passwordPath(secret string) string {
@@ -85,7 +97,8 @@ func (f *Feed) keepPasswords(ctx context.Context, wakeup <-chan struct{}) {
 
 func (f *Feed) fetchPasswords(ctx context.Context, secret string) {
 	content, err := f.get(ctx, "/v2/routes/passwords?"+url.Values{"secret": {secret}}.Encode(), certificateTimeout)
-	if rest.StatusOf(err) == http.StatusUnprocessableEntity {
+	unusable := rest.StatusOf(err) == http.StatusUnprocessableEntity
+	if f.passwordsFail.Store(err != nil && !unusable); unusable {
 		content = nil
 	} else if err != nil {
 		if f.users(secret) == nil && ctx.Err() == nil {
@@ -99,6 +112,7 @@ func (f *Feed) fetchPasswords(ctx context.Context, secret string) {
 	if f.passwords.Store(secret, parseUsers(content)); err != nil {
 		f.Log.Warn().Str("secret", secret).Err(err).Msg("unusable passwords; denying requests")
 	}
+	f.reportNow()
 	if err = os.MkdirAll(filepath.Dir(f.passwordPath(secret)), 0o700); err == nil {
 		err = text.ReplaceFile(f.passwordPath(secret), content, 0o600)
 	}

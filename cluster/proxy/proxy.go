@@ -24,7 +24,6 @@ import (
 	"github.com/rs/zerolog"
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	siterules "github.com/troupe-project/troupe/messages/marathon/site"
 )
 
 // Proxy is the HTTP handler for all domains.
@@ -62,6 +61,7 @@ type site struct {
 	app      *appMetrics
 	allowed  []netip.Prefix
 	backends []*backend
+	versions []*versionMetrics // of the backends
 	turn     atomic.Uint32
 }
 
@@ -79,12 +79,16 @@ func (p *Proxy) Use(routes map[string]*pb.Route, thumbprint string) {
 	former := p.table.Load()
 	next, used := &table{hosts: make(map[string]*host, len(former.hosts)), thumbprint: thumbprint}, make(map[*backend]bool, len(p.backends))
 	for id, route := range routes {
+		app := p.metrics.of(id, route)
 		for _, domain := range domainsOf(route) {
 			one := former.site(domain)
 			if one == nil || one.route != domain {
-				one = &site{route: domain, app: p.metrics.of(id)}
-				one.allowed, _ = siterules.Networks(domain.Allow) // An invalid list allows nobody.
-				for _, address := range domain.Backends {
+				one = &site{route: domain, app: app, versions: make([]*versionMetrics, len(domain.Backends))}
+				one.allowed, _ = pb.ParseNetworks(domain.Allow) // An invalid list allows nobody.
+				for n, address := range domain.Backends {
+					if n < len(domain.Versions) {
+						one.versions[n] = app.versions[domain.Versions[n]]
+					}
 					if p.backends[address] == nil {
 						p.backends[address] = newBackend(address, p.log)
 					}
@@ -114,6 +118,7 @@ func (p *Proxy) Use(routes map[string]*pb.Route, thumbprint string) {
 func (p *Proxy) Report(to *pb.FetchRoutes) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	to.Traffic = p.metrics.traffic()
 	for address, b := range p.backends {
 		switch {
 		case !b.retired.Load():

@@ -1,13 +1,13 @@
 package proxy
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	siterules "github.com/troupe-project/troupe/messages/marathon/site"
 )
 
 // host contains the sites of a domain.
@@ -26,7 +26,7 @@ func (t *table) host(domain string) *host {
 	if exact := t.hosts[domain]; exact != nil {
 		return exact
 	}
-	return t.hosts[siterules.Wildcard(domain)]
+	return t.hosts[pb.WildcardOf(domain)]
 }
 
 // site returns the current site with the name and path of a route; nil if there is none.
@@ -89,14 +89,6 @@ func loosely(path string) (_ string, ascends bool) {
 	return clean.String(), ascends
 }
 
-// sentPath returns the path of a URL as the client has written it.
-func sentPath(u *url.URL) string {
-	if u.RawPath != "" {
-		return u.RawPath
-	}
-	return u.EscapedPath()
-}
-
 // admit reports whether a request passes the protection of a site. Otherwise, it responds.
 func (p *Proxy) admit(w http.ResponseWriter, r *http.Request, to *site, from client) bool {
 	if to.route.Denied {
@@ -132,8 +124,10 @@ func (p *Proxy) redirect(w http.ResponseWriter, r *http.Request, from client, do
 	if from.proxied { // The ports of a proxy in front are unknown.
 		port = ""
 	}
-	target := *r.URL
-	keepPath(&target)
-	w.Header().Set("Location", scheme+domain+port+target.RequestURI())
+	target := scheme + domain + port + cmp.Or(escapeSpaces(sentPath(r.URL)), "/")
+	if r.URL.ForceQuery || r.URL.RawQuery != "" {
+		target += "?" + r.URL.RawQuery
+	}
+	w.Header().Set("Location", target)
 	p.respond(w, http.StatusPermanentRedirect, text)
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/url"
+	"strconv"
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/rest"
@@ -49,6 +50,12 @@ func (c Client) ForTask(ctx context.Context, request TaskRequest) ([]byte, error
 // Get returns a value to a service: one of its own, whose name begins with a dot, or a certificate with its key.
 func (c Client) Get(ctx context.Context, name string) ([]byte, error) {
 	return c.send(ctx, http.MethodGet, pathOf(name), nil)
+}
+
+// Passwords returns a value in the format of htpasswd to a service, if an app of the group may use it.
+func (c Client) Passwords(ctx context.Context, name, group string, confined bool) ([]byte, error) {
+	query := url.Values{"passwords_of": {group}, "confined": {strconv.FormatBool(confined)}}
+	return c.send(ctx, http.MethodGet, pathOf(name)+"?"+query.Encode(), nil)
 }
 
 // Set stores a value.

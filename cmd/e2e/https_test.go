@@ -474,6 +474,64 @@ func TestCertificates(t *testing.T) {
 	}
 }
 
+// A missing secret denies access and is reported. A balancer gets no other secret than the one that an app names. A
+// waiting canary is shown with the requests of both versions.
+func TestPasswordsAndCanaryTraffic(t *testing.T) {
+	t.Parallel()
+	e := startEntrance(t, 1, 1)
+	lb := e.startBalancer(entryHosts[0], "--proxy=builtin")
+	const missing = "the secret shop/users is missing"
+	write(t, e.path("app.json"), `{"upgradeStrategy": {"canary": {}}}`)
+	run := []string{"app", "run", "/shop/admin", "--file=" + e.path("app.json"), "--domain=shop.localhost/admin", "--password=shop/users"}
+	if err := e.expect(missing, append(run, webApp(t, "one")...)...); err != nil {
+		t.Error(err)
+	}
+	e.await(missing+`.*\n.*htpasswd -nB USER \| troupe secret set shop/users`, "why", "http://shop.localhost/admin/users")
+	e.await("app /shop/admin: all requests are denied: "+missing, "trouble")
+	client := e.client(entryHosts[0])
+	visit := func() error {
+		_, err := bodyOrError(client.Get("http://ann:secret@shop.localhost/admin"))
+		return err
+	}
+	if err := visit(); !strings.HasPrefix(fmt.Sprint(err), "403") {
+		t.Errorf("got %v, want status 403", err)
+	}
+	write(t, e.path("users"), "ann:$apr1$salt$VEpBc9VHGUKwI9.yg13Iu0")
+	e.must("secret", "set", "shop/users", "--file="+e.path("users"))
+	e.must("secret", "set", "blog/users", "--file="+e.path("users"))
+	eventually(t, "the password is accepted", visit)
+	e.await("It is served at", "why", "/shop/admin")
+
+	service := access.Credential{Principal: "troupe", Secret: "secret-of-troupe"}
+	for _, c := range []struct {
+		who        access.Credential
+		path, want string
+	}{
+		{service.ForBalancer(), "/services/marathon/v2/routes/passwords?secret=blog/users", "404"},
+		{service.ForBalancer(), "/secrets/shop/users?passwords_of=/shop", "403"},
+		{access.Credential{Principal: "admin", Secret: "secret-of-admin"}, "/secrets/shop/users?passwords_of=/shop", "403"},
+		{service, "/secrets/blog/users?passwords_of=/shop", "403"},
+		{service, "/secrets/shop/users", "403"},
+	} {
+		_, err := bodyOrError((&http.Client{Transport: basicAuth(c.who), Timeout: patience}).Get("http://" + e.master.address + c.path))
+		if !strings.HasPrefix(fmt.Sprint(err), c.want) {
+			t.Errorf("%s by %s: got %v, want status %s", c.path, c.who.Principal, err, c.want)
+		}
+	}
+
+	e.must("app", "update", "/shop/admin", "--env="+asWebApp+"=two")
+	e.await("traffic of version .*: no requests\ntraffic of the canary: no requests", "app", "show", "/shop/admin")
+	for range 10 {
+		if err := visit(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	e.await(`traffic of version .*: 5 requests, 0 errors.*traffic of the canary: 5 requests, 0 errors \(0.0%\), median [1-9]`, "why", "/shop/admin")
+	if metrics, _ := bodyOrError(http.Get("http://" + lb.address + "/metrics")); strings.Count(metrics, `troupe_lb_version_requests_total{app="/shop/admin"`) != 2 {
+		t.Errorf("metrics: %s", metrics)
+	}
+}
+
 // A local cluster serves names below .localhost without certificates. The command prints the address, and the app's page
 // links to it.
 func TestLocalDomain(t *testing.T) {

@@ -858,10 +858,12 @@ func (x *PullDue) GetKey() string {
 }
 
 type CanaryStatus struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	AppId         string                 `protobuf:"bytes,1,opt,name=app_id,json=appId" json:"app_id,omitempty"`
-	Instances     int32                  `protobuf:"varint,2,opt,name=instances" json:"instances,omitempty"`
-	Ready         int32                  `protobuf:"varint,3,opt,name=ready" json:"ready,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	AppId     string                 `protobuf:"bytes,1,opt,name=app_id,json=appId" json:"app_id,omitempty"`
+	Instances int32                  `protobuf:"varint,2,opt,name=instances" json:"instances,omitempty"`
+	Ready     int32                  `protobuf:"varint,3,opt,name=ready" json:"ready,omitempty"`
+	// Only for apps with a domain, while a built-in load balancer is connected.
+	Traffic       []*VersionTraffic `protobuf:"bytes,4,rep,name=traffic" json:"traffic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -915,6 +917,13 @@ func (x *CanaryStatus) GetReady() int32 {
 		return x.Ready
 	}
 	return 0
+}
+
+func (x *CanaryStatus) GetTraffic() []*VersionTraffic {
+	if x != nil {
+		return x.Traffic
+	}
+	return nil
 }
 
 // Response: VersionsFound, newest first.
@@ -3193,11 +3202,12 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\atask_id\x18\x03 \x01(\tR\x06taskId\"2\n" +
 	"\aPullDue\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x12\x10\n" +
-	"\x03key\x18\x02 \x01(\tR\x03key\"Y\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\"\x94\x01\n" +
 	"\fCanaryStatus\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x12\x1c\n" +
 	"\tinstances\x18\x02 \x01(\x05R\tinstances\x12\x14\n" +
-	"\x05ready\x18\x03 \x01(\x05R\x05ready\"^\n" +
+	"\x05ready\x18\x03 \x01(\x05R\x05ready\x129\n" +
+	"\atraffic\x18\x04 \x03(\v2\x1f.troupe.marathon.VersionTrafficR\atraffic\"^\n" +
 	"\fFindVersions\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03pod\x18\x02 \x01(\bR\x03pod\x12,\n" +
@@ -3455,9 +3465,10 @@ var file_marathon_call_proto_goTypes = []any{
 	(*DomainStatus)(nil),         // 59: troupe.marathon.DomainStatus
 	(*Run)(nil),                  // 60: troupe.marathon.Run
 	(*Abort)(nil),                // 61: troupe.marathon.Abort
-	(*durationpb.Duration)(nil),  // 62: google.protobuf.Duration
-	(*Deployment)(nil),           // 63: troupe.marathon.Deployment
-	(*v1.Offer)(nil),             // 64: mesos.v1.Offer
+	(*VersionTraffic)(nil),       // 62: troupe.marathon.VersionTraffic
+	(*durationpb.Duration)(nil),  // 63: google.protobuf.Duration
+	(*Deployment)(nil),           // 64: troupe.marathon.Deployment
+	(*v1.Offer)(nil),             // 65: mesos.v1.Offer
 }
 var file_marathon_call_proto_depIdxs = []int32{
 	2,  // 0: troupe.marathon.Refused.details:type_name -> troupe.marathon.Problem
@@ -3477,47 +3488,48 @@ var file_marathon_call_proto_depIdxs = []int32{
 	11, // 14: troupe.marathon.Rollout.canaries:type_name -> troupe.marathon.CanaryStatus
 	61, // 15: troupe.marathon.Rollout.abort:type_name -> troupe.marathon.Abort
 	9,  // 16: troupe.marathon.Rollout.pulls:type_name -> troupe.marathon.Pull
-	52, // 17: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
-	53, // 18: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
-	48, // 19: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
-	49, // 20: troupe.marathon.VersionsFound.images:type_name -> troupe.marathon.VersionsFound.ImagesEntry
-	15, // 21: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
-	62, // 22: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
-	52, // 23: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
-	53, // 24: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
-	0,  // 25: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
-	17, // 26: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
-	53, // 27: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
-	53, // 28: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
-	18, // 29: troupe.marathon.PlannedChange.volumes:type_name -> troupe.marathon.VolumeEffect
-	5,  // 30: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
-	52, // 31: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
-	54, // 32: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
-	58, // 33: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
-	52, // 34: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
-	63, // 35: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
-	61, // 36: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
-	52, // 37: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
-	62, // 38: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
-	52, // 39: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
-	52, // 40: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
-	29, // 41: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
-	53, // 42: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
-	31, // 43: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
-	30, // 44: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
-	64, // 45: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
-	52, // 46: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
-	52, // 47: troupe.marathon.RenewCertificates.caller:type_name -> troupe.local.Caller
-	59, // 48: troupe.marathon.RenewalsStarted.domains:type_name -> troupe.marathon.DomainStatus
-	52, // 49: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
-	50, // 50: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
-	51, // 51: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
-	6,  // 52: troupe.marathon.VersionsFound.ImagesEntry.value:type_name -> troupe.marathon.Images
-	53, // [53:53] is the sub-list for method output_type
-	53, // [53:53] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	62, // 17: troupe.marathon.CanaryStatus.traffic:type_name -> troupe.marathon.VersionTraffic
+	52, // 18: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
+	53, // 19: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
+	48, // 20: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
+	49, // 21: troupe.marathon.VersionsFound.images:type_name -> troupe.marathon.VersionsFound.ImagesEntry
+	15, // 22: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
+	63, // 23: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
+	52, // 24: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
+	53, // 25: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
+	0,  // 26: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
+	17, // 27: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
+	53, // 28: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
+	53, // 29: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
+	18, // 30: troupe.marathon.PlannedChange.volumes:type_name -> troupe.marathon.VolumeEffect
+	5,  // 31: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
+	52, // 32: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
+	54, // 33: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
+	58, // 34: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
+	52, // 35: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
+	64, // 36: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
+	61, // 37: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
+	52, // 38: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
+	63, // 39: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
+	52, // 40: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
+	52, // 41: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
+	29, // 42: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
+	53, // 43: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
+	31, // 44: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
+	30, // 45: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
+	65, // 46: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
+	52, // 47: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
+	52, // 48: troupe.marathon.RenewCertificates.caller:type_name -> troupe.local.Caller
+	59, // 49: troupe.marathon.RenewalsStarted.domains:type_name -> troupe.marathon.DomainStatus
+	52, // 50: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
+	50, // 51: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
+	51, // 52: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
+	6,  // 53: troupe.marathon.VersionsFound.ImagesEntry.value:type_name -> troupe.marathon.Images
+	54, // [54:54] is the sub-list for method output_type
+	54, // [54:54] is the sub-list for method input_type
+	54, // [54:54] is the sub-list for extension type_name
+	54, // [54:54] is the sub-list for extension extendee
+	0,  // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_marathon_call_proto_init() }

@@ -3,6 +3,8 @@ package marathon
 import (
 	"crypto/sha256"
 	"fmt"
+	"net/netip"
+	"strings"
 )
 
 // Labels of apps that load balancers serve by name.
@@ -27,3 +29,25 @@ const ChallengePath = "/.well-known/acme-challenge/"
 
 // CertificateDigest identifies a certificate in routes. der is the first certificate of its chain.
 func CertificateDigest(der []byte) string { return fmt.Sprintf("%.16x", sha256.Sum256(der)) }
+
+// WildcardOf returns the wildcard that covers a domain. As in certificates, it stands for one label.
+func WildcardOf(domain string) string {
+	_, parent, _ := strings.Cut(domain, ".")
+	return "*." + parent
+}
+
+// ParseNetworks parses a list of networks and addresses with commas, such as the value of AllowLabel.
+func ParseNetworks(list string) (networks []netip.Prefix, err error) {
+	for item := range strings.SplitSeq(list, ",") {
+		item = strings.TrimSpace(item)
+		network, err := netip.ParsePrefix(item)
+		if address, invalid := netip.ParseAddr(item); invalid == nil {
+			network, err = address.Prefix(address.BitLen())
+		}
+		if err != nil {
+			return nil, fmt.Errorf("'%s': expected an address or a network such as 10.0.0.0/8", item)
+		}
+		networks = append(networks, network)
+	}
+	return networks, nil
+}

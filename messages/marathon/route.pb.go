@@ -69,7 +69,7 @@ func (x Domain_Source) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Domain_Source.Descriptor instead.
 func (Domain_Source) EnumDescriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{4, 0}
+	return file_marathon_route_proto_rawDescGZIP(), []int{6, 0}
 }
 
 type TendCertificate_Step int32
@@ -124,7 +124,7 @@ func (x TendCertificate_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TendCertificate_Step.Descriptor instead.
 func (TendCertificate_Step) EnumDescriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{10, 0}
+	return file_marathon_route_proto_rawDescGZIP(), []int{13, 0}
 }
 
 // A balancer confirms the routes that it uses, and requests later changes. Response: RoutesFetched, as soon as there is
@@ -143,7 +143,12 @@ type FetchRoutes struct {
 	// Domains whose current certificate the balancer hasn't received.
 	Lacking []string `protobuf:"bytes,7,rep,name=lacking" json:"lacking,omitempty"`
 	// The balancer exits.
-	Stopping      bool `protobuf:"varint,8,opt,name=stopping" json:"stopping,omitempty"`
+	Stopping bool `protobuf:"varint,8,opt,name=stopping" json:"stopping,omitempty"`
+	// Secrets with passwords that the balancer hasn't received, and those that are missing or invalid.
+	LackingPasswords  []string `protobuf:"bytes,9,rep,name=lacking_passwords,json=lackingPasswords" json:"lacking_passwords,omitempty"`
+	UnusablePasswords []string `protobuf:"bytes,10,rep,name=unusable_passwords,json=unusablePasswords" json:"unusable_passwords,omitempty"`
+	// The versions of the apps that have a canary.
+	Traffic       []*TrafficCounts `protobuf:"bytes,11,rep,name=traffic" json:"traffic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -234,6 +239,193 @@ func (x *FetchRoutes) GetStopping() bool {
 	return false
 }
 
+func (x *FetchRoutes) GetLackingPasswords() []string {
+	if x != nil {
+		return x.LackingPasswords
+	}
+	return nil
+}
+
+func (x *FetchRoutes) GetUnusablePasswords() []string {
+	if x != nil {
+		return x.UnusablePasswords
+	}
+	return nil
+}
+
+func (x *FetchRoutes) GetTraffic() []*TrafficCounts {
+	if x != nil {
+		return x.Traffic
+	}
+	return nil
+}
+
+// The requests that one balancer has sent to a version of an app since its route has had a canary.
+type TrafficCounts struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	AppId string                 `protobuf:"bytes,1,opt,name=app_id,json=appId" json:"app_id,omitempty"`
+	// Route.canary
+	Canary  string `protobuf:"bytes,2,opt,name=canary" json:"canary,omitempty"`
+	Version string `protobuf:"bytes,3,opt,name=version" json:"version,omitempty"`
+	// Requests without a response, or with a status of 500 or more.
+	Errors uint64 `protobuf:"varint,4,opt,name=errors" json:"errors,omitempty"`
+	// Number of requests by the time until the header of their response. The element n counts those up to 2^(n/4) ms.
+	Latencies     []uint64 `protobuf:"varint,5,rep,packed,name=latencies" json:"latencies,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrafficCounts) Reset() {
+	*x = TrafficCounts{}
+	mi := &file_marathon_route_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrafficCounts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrafficCounts) ProtoMessage() {}
+
+func (x *TrafficCounts) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_route_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrafficCounts.ProtoReflect.Descriptor instead.
+func (*TrafficCounts) Descriptor() ([]byte, []int) {
+	return file_marathon_route_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *TrafficCounts) GetAppId() string {
+	if x != nil {
+		return x.AppId
+	}
+	return ""
+}
+
+func (x *TrafficCounts) GetCanary() string {
+	if x != nil {
+		return x.Canary
+	}
+	return ""
+}
+
+func (x *TrafficCounts) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *TrafficCounts) GetErrors() uint64 {
+	if x != nil {
+		return x.Errors
+	}
+	return 0
+}
+
+func (x *TrafficCounts) GetLatencies() []uint64 {
+	if x != nil {
+		return x.Latencies
+	}
+	return nil
+}
+
+// The requests that all balancers have sent to a version of an app since its canaries have been ready.
+type VersionTraffic struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Version  string                 `protobuf:"bytes,1,opt,name=version" json:"version,omitempty"`
+	Canary   bool                   `protobuf:"varint,2,opt,name=canary" json:"canary,omitempty"`
+	Requests float64                `protobuf:"fixed64,3,opt,name=requests" json:"requests,omitempty"`
+	Errors   float64                `protobuf:"fixed64,4,opt,name=errors" json:"errors,omitempty"`
+	// Percentiles of the time until the header of the response, rounded up by at most a fifth.
+	MedianMillis  float64 `protobuf:"fixed64,5,opt,name=median_millis,json=medianMillis" json:"median_millis,omitempty"`
+	P95Millis     float64 `protobuf:"fixed64,6,opt,name=p95_millis,json=p95Millis" json:"p95_millis,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VersionTraffic) Reset() {
+	*x = VersionTraffic{}
+	mi := &file_marathon_route_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VersionTraffic) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VersionTraffic) ProtoMessage() {}
+
+func (x *VersionTraffic) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_route_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VersionTraffic.ProtoReflect.Descriptor instead.
+func (*VersionTraffic) Descriptor() ([]byte, []int) {
+	return file_marathon_route_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *VersionTraffic) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *VersionTraffic) GetCanary() bool {
+	if x != nil {
+		return x.Canary
+	}
+	return false
+}
+
+func (x *VersionTraffic) GetRequests() float64 {
+	if x != nil {
+		return x.Requests
+	}
+	return 0
+}
+
+func (x *VersionTraffic) GetErrors() float64 {
+	if x != nil {
+		return x.Errors
+	}
+	return 0
+}
+
+func (x *VersionTraffic) GetMedianMillis() float64 {
+	if x != nil {
+		return x.MedianMillis
+	}
+	return 0
+}
+
+func (x *VersionTraffic) GetP95Millis() float64 {
+	if x != nil {
+		return x.P95Millis
+	}
+	return 0
+}
+
 // Identifies a balancer.
 type Balancer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -253,7 +445,7 @@ type Balancer struct {
 
 func (x *Balancer) Reset() {
 	*x = Balancer{}
-	mi := &file_marathon_route_proto_msgTypes[1]
+	mi := &file_marathon_route_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -265,7 +457,7 @@ func (x *Balancer) String() string {
 func (*Balancer) ProtoMessage() {}
 
 func (x *Balancer) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[1]
+	mi := &file_marathon_route_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -278,7 +470,7 @@ func (x *Balancer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Balancer.ProtoReflect.Descriptor instead.
 func (*Balancer) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{1}
+	return file_marathon_route_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Balancer) GetHost() string {
@@ -340,7 +532,7 @@ type RoutesFetched struct {
 
 func (x *RoutesFetched) Reset() {
 	*x = RoutesFetched{}
-	mi := &file_marathon_route_proto_msgTypes[2]
+	mi := &file_marathon_route_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -352,7 +544,7 @@ func (x *RoutesFetched) String() string {
 func (*RoutesFetched) ProtoMessage() {}
 
 func (x *RoutesFetched) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[2]
+	mi := &file_marathon_route_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -365,7 +557,7 @@ func (x *RoutesFetched) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutesFetched.ProtoReflect.Descriptor instead.
 func (*RoutesFetched) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{2}
+	return file_marathon_route_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RoutesFetched) GetTerm() string {
@@ -407,15 +599,17 @@ type Route struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	AppId   string                 `protobuf:"bytes,1,opt,name=app_id,json=appId" json:"app_id,omitempty"`
 	Domains []*Domain              `protobuf:"bytes,2,rep,name=domains" json:"domains,omitempty"`
-	// Domains with a wildcard or a field after `hsts`. Earlier balancers ignore them, so they never serve one unprotected.
+	// Domains with a wildcard, path, redirect or protection. Earlier balancers ignore them, so they never serve one unprotected.
 	ExtendedDomains []*Domain `protobuf:"bytes,3,rep,name=extended_domains,json=extendedDomains" json:"extended_domains,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The version of the canaries that get requests; empty: there are none.
+	Canary        string `protobuf:"bytes,4,opt,name=canary" json:"canary,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_marathon_route_proto_msgTypes[3]
+	mi := &file_marathon_route_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -427,7 +621,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[3]
+	mi := &file_marathon_route_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -440,7 +634,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{3}
+	return file_marathon_route_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Route) GetAppId() string {
@@ -464,6 +658,13 @@ func (x *Route) GetExtendedDomains() []*Domain {
 	return nil
 }
 
+func (x *Route) GetCanary() string {
+	if x != nil {
+		return x.Canary
+	}
+	return ""
+}
+
 type Domain struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
@@ -484,14 +685,16 @@ type Domain struct {
 	// The secret with the users.
 	Password string `protobuf:"bytes,10,opt,name=password" json:"password,omitempty"`
 	// The networks of allowed clients, separated by commas; empty: all.
-	Allow         string `protobuf:"bytes,11,opt,name=allow" json:"allow,omitempty"`
+	Allow string `protobuf:"bytes,11,opt,name=allow" json:"allow,omitempty"`
+	// The version of each backend's configuration.
+	Versions      []string `protobuf:"bytes,12,rep,name=versions" json:"versions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Domain) Reset() {
 	*x = Domain{}
-	mi := &file_marathon_route_proto_msgTypes[4]
+	mi := &file_marathon_route_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -503,7 +706,7 @@ func (x *Domain) String() string {
 func (*Domain) ProtoMessage() {}
 
 func (x *Domain) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[4]
+	mi := &file_marathon_route_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -516,7 +719,7 @@ func (x *Domain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Domain.ProtoReflect.Descriptor instead.
 func (*Domain) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{4}
+	return file_marathon_route_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Domain) GetName() string {
@@ -596,7 +799,14 @@ func (x *Domain) GetAllow() string {
 	return ""
 }
 
-// Asks whether a route uses a secret for passwords. Response: the same message.
+func (x *Domain) GetVersions() []string {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
+// Asks for an app that may use a secret, and names it for its passwords. Response: PasswordsFound.
 type FindPasswords struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Secret        string                 `protobuf:"bytes,1,opt,name=secret" json:"secret,omitempty"`
@@ -606,7 +816,7 @@ type FindPasswords struct {
 
 func (x *FindPasswords) Reset() {
 	*x = FindPasswords{}
-	mi := &file_marathon_route_proto_msgTypes[5]
+	mi := &file_marathon_route_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -618,7 +828,7 @@ func (x *FindPasswords) String() string {
 func (*FindPasswords) ProtoMessage() {}
 
 func (x *FindPasswords) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[5]
+	mi := &file_marathon_route_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -631,7 +841,7 @@ func (x *FindPasswords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindPasswords.ProtoReflect.Descriptor instead.
 func (*FindPasswords) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{5}
+	return file_marathon_route_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FindPasswords) GetSecret() string {
@@ -639,6 +849,58 @@ func (x *FindPasswords) GetSecret() string {
 		return x.Secret
 	}
 	return ""
+}
+
+type PasswordsFound struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group" json:"group,omitempty"`
+	Confined      bool                   `protobuf:"varint,2,opt,name=confined" json:"confined,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PasswordsFound) Reset() {
+	*x = PasswordsFound{}
+	mi := &file_marathon_route_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PasswordsFound) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PasswordsFound) ProtoMessage() {}
+
+func (x *PasswordsFound) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_route_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PasswordsFound.ProtoReflect.Descriptor instead.
+func (*PasswordsFound) Descriptor() ([]byte, []int) {
+	return file_marathon_route_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *PasswordsFound) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *PasswordsFound) GetConfined() bool {
+	if x != nil {
+		return x.Confined
+	}
+	return false
 }
 
 // A FetchRoutes has waited for long enough.
@@ -651,7 +913,7 @@ type RoutesDue struct {
 
 func (x *RoutesDue) Reset() {
 	*x = RoutesDue{}
-	mi := &file_marathon_route_proto_msgTypes[6]
+	mi := &file_marathon_route_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -663,7 +925,7 @@ func (x *RoutesDue) String() string {
 func (*RoutesDue) ProtoMessage() {}
 
 func (x *RoutesDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[6]
+	mi := &file_marathon_route_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -676,7 +938,7 @@ func (x *RoutesDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutesDue.ProtoReflect.Descriptor instead.
 func (*RoutesDue) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{6}
+	return file_marathon_route_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RoutesDue) GetBalancer() string {
@@ -695,7 +957,7 @@ type WithdrawalsDue struct {
 
 func (x *WithdrawalsDue) Reset() {
 	*x = WithdrawalsDue{}
-	mi := &file_marathon_route_proto_msgTypes[7]
+	mi := &file_marathon_route_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -707,7 +969,7 @@ func (x *WithdrawalsDue) String() string {
 func (*WithdrawalsDue) ProtoMessage() {}
 
 func (x *WithdrawalsDue) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[7]
+	mi := &file_marathon_route_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -720,7 +982,7 @@ func (x *WithdrawalsDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawalsDue.ProtoReflect.Descriptor instead.
 func (*WithdrawalsDue) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{7}
+	return file_marathon_route_proto_rawDescGZIP(), []int{10}
 }
 
 // Names the certificate of a domain.
@@ -735,7 +997,7 @@ type CertificateName struct {
 
 func (x *CertificateName) Reset() {
 	*x = CertificateName{}
-	mi := &file_marathon_route_proto_msgTypes[8]
+	mi := &file_marathon_route_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -747,7 +1009,7 @@ func (x *CertificateName) String() string {
 func (*CertificateName) ProtoMessage() {}
 
 func (x *CertificateName) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[8]
+	mi := &file_marathon_route_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -760,7 +1022,7 @@ func (x *CertificateName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateName.ProtoReflect.Descriptor instead.
 func (*CertificateName) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{8}
+	return file_marathon_route_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CertificateName) GetDomain() string {
@@ -787,7 +1049,7 @@ type FindCertificate struct {
 
 func (x *FindCertificate) Reset() {
 	*x = FindCertificate{}
-	mi := &file_marathon_route_proto_msgTypes[9]
+	mi := &file_marathon_route_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -799,7 +1061,7 @@ func (x *FindCertificate) String() string {
 func (*FindCertificate) ProtoMessage() {}
 
 func (x *FindCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[9]
+	mi := &file_marathon_route_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -812,7 +1074,7 @@ func (x *FindCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindCertificate.ProtoReflect.Descriptor instead.
 func (*FindCertificate) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{9}
+	return file_marathon_route_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FindCertificate) GetDomain() string {
@@ -839,7 +1101,7 @@ type TendCertificate struct {
 
 func (x *TendCertificate) Reset() {
 	*x = TendCertificate{}
-	mi := &file_marathon_route_proto_msgTypes[10]
+	mi := &file_marathon_route_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -851,7 +1113,7 @@ func (x *TendCertificate) String() string {
 func (*TendCertificate) ProtoMessage() {}
 
 func (x *TendCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[10]
+	mi := &file_marathon_route_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -864,7 +1126,7 @@ func (x *TendCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TendCertificate.ProtoReflect.Descriptor instead.
 func (*TendCertificate) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{10}
+	return file_marathon_route_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TendCertificate) GetName() *CertificateName {
@@ -932,7 +1194,7 @@ type CertificateTended struct {
 
 func (x *CertificateTended) Reset() {
 	*x = CertificateTended{}
-	mi := &file_marathon_route_proto_msgTypes[11]
+	mi := &file_marathon_route_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -944,7 +1206,7 @@ func (x *CertificateTended) String() string {
 func (*CertificateTended) ProtoMessage() {}
 
 func (x *CertificateTended) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[11]
+	mi := &file_marathon_route_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -957,7 +1219,7 @@ func (x *CertificateTended) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateTended.ProtoReflect.Descriptor instead.
 func (*CertificateTended) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{11}
+	return file_marathon_route_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CertificateTended) GetName() *CertificateName {
@@ -1071,7 +1333,7 @@ type OrderFailure struct {
 
 func (x *OrderFailure) Reset() {
 	*x = OrderFailure{}
-	mi := &file_marathon_route_proto_msgTypes[12]
+	mi := &file_marathon_route_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1083,7 +1345,7 @@ func (x *OrderFailure) String() string {
 func (*OrderFailure) ProtoMessage() {}
 
 func (x *OrderFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[12]
+	mi := &file_marathon_route_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1096,7 +1358,7 @@ func (x *OrderFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderFailure.ProtoReflect.Descriptor instead.
 func (*OrderFailure) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{12}
+	return file_marathon_route_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *OrderFailure) GetTime() *timestamppb.Timestamp {
@@ -1168,7 +1430,7 @@ type DomainStatus struct {
 
 func (x *DomainStatus) Reset() {
 	*x = DomainStatus{}
-	mi := &file_marathon_route_proto_msgTypes[13]
+	mi := &file_marathon_route_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1180,7 +1442,7 @@ func (x *DomainStatus) String() string {
 func (*DomainStatus) ProtoMessage() {}
 
 func (x *DomainStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[13]
+	mi := &file_marathon_route_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1193,7 +1455,7 @@ func (x *DomainStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DomainStatus.ProtoReflect.Descriptor instead.
 func (*DomainStatus) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{13}
+	return file_marathon_route_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DomainStatus) GetName() string {
@@ -1258,7 +1520,7 @@ type DomainProblem struct {
 
 func (x *DomainProblem) Reset() {
 	*x = DomainProblem{}
-	mi := &file_marathon_route_proto_msgTypes[14]
+	mi := &file_marathon_route_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1270,7 +1532,7 @@ func (x *DomainProblem) String() string {
 func (*DomainProblem) ProtoMessage() {}
 
 func (x *DomainProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_route_proto_msgTypes[14]
+	mi := &file_marathon_route_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1283,7 +1545,7 @@ func (x *DomainProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DomainProblem.ProtoReflect.Descriptor instead.
 func (*DomainProblem) Descriptor() ([]byte, []int) {
-	return file_marathon_route_proto_rawDescGZIP(), []int{14}
+	return file_marathon_route_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DomainProblem) GetCause() string {
@@ -1318,7 +1580,7 @@ var File_marathon_route_proto protoreflect.FileDescriptor
 
 const file_marathon_route_proto_rawDesc = "" +
 	"\n" +
-	"\x14marathon/route.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xfd\x01\n" +
+	"\x14marathon/route.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x93\x03\n" +
 	"\vFetchRoutes\x125\n" +
 	"\bbalancer\x18\x01 \x01(\v2\x19.troupe.marathon.BalancerR\bbalancer\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\tR\x04term\x12\x16\n" +
@@ -1327,7 +1589,25 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\x04busy\x18\x05 \x03(\tR\x04busy\x12\x12\n" +
 	"\x04down\x18\x06 \x03(\tR\x04down\x12\x18\n" +
 	"\alacking\x18\a \x03(\tR\alacking\x12\x1a\n" +
-	"\bstopping\x18\b \x01(\bR\bstopping\"\xa4\x01\n" +
+	"\bstopping\x18\b \x01(\bR\bstopping\x12+\n" +
+	"\x11lacking_passwords\x18\t \x03(\tR\x10lackingPasswords\x12-\n" +
+	"\x12unusable_passwords\x18\n" +
+	" \x03(\tR\x11unusablePasswords\x128\n" +
+	"\atraffic\x18\v \x03(\v2\x1e.troupe.marathon.TrafficCountsR\atraffic\"\x8e\x01\n" +
+	"\rTrafficCounts\x12\x15\n" +
+	"\x06app_id\x18\x01 \x01(\tR\x05appId\x12\x16\n" +
+	"\x06canary\x18\x02 \x01(\tR\x06canary\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\tR\aversion\x12\x16\n" +
+	"\x06errors\x18\x04 \x01(\x04R\x06errors\x12\x1c\n" +
+	"\tlatencies\x18\x05 \x03(\x04R\tlatencies\"\xba\x01\n" +
+	"\x0eVersionTraffic\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
+	"\x06canary\x18\x02 \x01(\bR\x06canary\x12\x1a\n" +
+	"\brequests\x18\x03 \x01(\x01R\brequests\x12\x16\n" +
+	"\x06errors\x18\x04 \x01(\x01R\x06errors\x12#\n" +
+	"\rmedian_millis\x18\x05 \x01(\x01R\fmedianMillis\x12\x1d\n" +
+	"\n" +
+	"p95_millis\x18\x06 \x01(\x01R\tp95Millis\"\xa4\x01\n" +
 	"\bBalancer\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1b\n" +
@@ -1343,11 +1623,12 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\x06routes\x18\x04 \x03(\v2\x16.troupe.marathon.RouteR\x06routes\x12\x1e\n" +
 	"\n" +
 	"thumbprint\x18\x05 \x01(\tR\n" +
-	"thumbprint\"\x95\x01\n" +
+	"thumbprint\"\xad\x01\n" +
 	"\x05Route\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x121\n" +
 	"\adomains\x18\x02 \x03(\v2\x17.troupe.marathon.DomainR\adomains\x12B\n" +
-	"\x10extended_domains\x18\x03 \x03(\v2\x17.troupe.marathon.DomainR\x0fextendedDomains\"\xe6\x02\n" +
+	"\x10extended_domains\x18\x03 \x03(\v2\x17.troupe.marathon.DomainR\x0fextendedDomains\x12\x16\n" +
+	"\x06canary\x18\x04 \x01(\tR\x06canary\"\x82\x03\n" +
 	"\x06Domain\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bbackends\x18\x02 \x03(\tR\bbackends\x126\n" +
@@ -1361,13 +1642,17 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\bredirect\x18\t \x01(\tR\bredirect\x12\x1a\n" +
 	"\bpassword\x18\n" +
 	" \x01(\tR\bpassword\x12\x14\n" +
-	"\x05allow\x18\v \x01(\tR\x05allow\"%\n" +
+	"\x05allow\x18\v \x01(\tR\x05allow\x12\x1a\n" +
+	"\bversions\x18\f \x03(\tR\bversions\"%\n" +
 	"\x06Source\x12\b\n" +
 	"\x04NONE\x10\x00\x12\b\n" +
 	"\x04ACME\x10\x01\x12\a\n" +
 	"\x03OWN\x10\x02\"'\n" +
 	"\rFindPasswords\x12\x16\n" +
-	"\x06secret\x18\x01 \x01(\tR\x06secret\"'\n" +
+	"\x06secret\x18\x01 \x01(\tR\x06secret\"B\n" +
+	"\x0ePasswordsFound\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1a\n" +
+	"\bconfined\x18\x02 \x01(\bR\bconfined\"'\n" +
 	"\tRoutesDue\x12\x1a\n" +
 	"\bbalancer\x18\x01 \x01(\tR\bbalancer\"\x10\n" +
 	"\x0eWithdrawalsDue\"A\n" +
@@ -1444,51 +1729,55 @@ func file_marathon_route_proto_rawDescGZIP() []byte {
 }
 
 var file_marathon_route_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_marathon_route_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_marathon_route_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_marathon_route_proto_goTypes = []any{
 	(Domain_Source)(0),            // 0: troupe.marathon.Domain.Source
 	(TendCertificate_Step)(0),     // 1: troupe.marathon.TendCertificate.Step
 	(*FetchRoutes)(nil),           // 2: troupe.marathon.FetchRoutes
-	(*Balancer)(nil),              // 3: troupe.marathon.Balancer
-	(*RoutesFetched)(nil),         // 4: troupe.marathon.RoutesFetched
-	(*Route)(nil),                 // 5: troupe.marathon.Route
-	(*Domain)(nil),                // 6: troupe.marathon.Domain
-	(*FindPasswords)(nil),         // 7: troupe.marathon.FindPasswords
-	(*RoutesDue)(nil),             // 8: troupe.marathon.RoutesDue
-	(*WithdrawalsDue)(nil),        // 9: troupe.marathon.WithdrawalsDue
-	(*CertificateName)(nil),       // 10: troupe.marathon.CertificateName
-	(*FindCertificate)(nil),       // 11: troupe.marathon.FindCertificate
-	(*TendCertificate)(nil),       // 12: troupe.marathon.TendCertificate
-	(*CertificateTended)(nil),     // 13: troupe.marathon.CertificateTended
-	(*OrderFailure)(nil),          // 14: troupe.marathon.OrderFailure
-	(*DomainStatus)(nil),          // 15: troupe.marathon.DomainStatus
-	(*DomainProblem)(nil),         // 16: troupe.marathon.DomainProblem
-	(*durationpb.Duration)(nil),   // 17: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
+	(*TrafficCounts)(nil),         // 3: troupe.marathon.TrafficCounts
+	(*VersionTraffic)(nil),        // 4: troupe.marathon.VersionTraffic
+	(*Balancer)(nil),              // 5: troupe.marathon.Balancer
+	(*RoutesFetched)(nil),         // 6: troupe.marathon.RoutesFetched
+	(*Route)(nil),                 // 7: troupe.marathon.Route
+	(*Domain)(nil),                // 8: troupe.marathon.Domain
+	(*FindPasswords)(nil),         // 9: troupe.marathon.FindPasswords
+	(*PasswordsFound)(nil),        // 10: troupe.marathon.PasswordsFound
+	(*RoutesDue)(nil),             // 11: troupe.marathon.RoutesDue
+	(*WithdrawalsDue)(nil),        // 12: troupe.marathon.WithdrawalsDue
+	(*CertificateName)(nil),       // 13: troupe.marathon.CertificateName
+	(*FindCertificate)(nil),       // 14: troupe.marathon.FindCertificate
+	(*TendCertificate)(nil),       // 15: troupe.marathon.TendCertificate
+	(*CertificateTended)(nil),     // 16: troupe.marathon.CertificateTended
+	(*OrderFailure)(nil),          // 17: troupe.marathon.OrderFailure
+	(*DomainStatus)(nil),          // 18: troupe.marathon.DomainStatus
+	(*DomainProblem)(nil),         // 19: troupe.marathon.DomainProblem
+	(*durationpb.Duration)(nil),   // 20: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 21: google.protobuf.Timestamp
 }
 var file_marathon_route_proto_depIdxs = []int32{
-	3,  // 0: troupe.marathon.FetchRoutes.balancer:type_name -> troupe.marathon.Balancer
-	17, // 1: troupe.marathon.FetchRoutes.wait:type_name -> google.protobuf.Duration
-	5,  // 2: troupe.marathon.RoutesFetched.routes:type_name -> troupe.marathon.Route
-	6,  // 3: troupe.marathon.Route.domains:type_name -> troupe.marathon.Domain
-	6,  // 4: troupe.marathon.Route.extended_domains:type_name -> troupe.marathon.Domain
-	0,  // 5: troupe.marathon.Domain.source:type_name -> troupe.marathon.Domain.Source
-	10, // 6: troupe.marathon.TendCertificate.name:type_name -> troupe.marathon.CertificateName
-	1,  // 7: troupe.marathon.TendCertificate.step:type_name -> troupe.marathon.TendCertificate.Step
-	10, // 8: troupe.marathon.CertificateTended.name:type_name -> troupe.marathon.CertificateName
-	18, // 9: troupe.marathon.CertificateTended.not_before:type_name -> google.protobuf.Timestamp
-	18, // 10: troupe.marathon.CertificateTended.not_after:type_name -> google.protobuf.Timestamp
-	14, // 11: troupe.marathon.CertificateTended.failure:type_name -> troupe.marathon.OrderFailure
-	18, // 12: troupe.marathon.CertificateTended.suggested_renewal:type_name -> google.protobuf.Timestamp
-	17, // 13: troupe.marathon.CertificateTended.info_interval:type_name -> google.protobuf.Duration
-	18, // 14: troupe.marathon.OrderFailure.time:type_name -> google.protobuf.Timestamp
-	18, // 15: troupe.marathon.OrderFailure.retry_after:type_name -> google.protobuf.Timestamp
-	16, // 16: troupe.marathon.DomainStatus.problems:type_name -> troupe.marathon.DomainProblem
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	5,  // 0: troupe.marathon.FetchRoutes.balancer:type_name -> troupe.marathon.Balancer
+	20, // 1: troupe.marathon.FetchRoutes.wait:type_name -> google.protobuf.Duration
+	3,  // 2: troupe.marathon.FetchRoutes.traffic:type_name -> troupe.marathon.TrafficCounts
+	7,  // 3: troupe.marathon.RoutesFetched.routes:type_name -> troupe.marathon.Route
+	8,  // 4: troupe.marathon.Route.domains:type_name -> troupe.marathon.Domain
+	8,  // 5: troupe.marathon.Route.extended_domains:type_name -> troupe.marathon.Domain
+	0,  // 6: troupe.marathon.Domain.source:type_name -> troupe.marathon.Domain.Source
+	13, // 7: troupe.marathon.TendCertificate.name:type_name -> troupe.marathon.CertificateName
+	1,  // 8: troupe.marathon.TendCertificate.step:type_name -> troupe.marathon.TendCertificate.Step
+	13, // 9: troupe.marathon.CertificateTended.name:type_name -> troupe.marathon.CertificateName
+	21, // 10: troupe.marathon.CertificateTended.not_before:type_name -> google.protobuf.Timestamp
+	21, // 11: troupe.marathon.CertificateTended.not_after:type_name -> google.protobuf.Timestamp
+	17, // 12: troupe.marathon.CertificateTended.failure:type_name -> troupe.marathon.OrderFailure
+	21, // 13: troupe.marathon.CertificateTended.suggested_renewal:type_name -> google.protobuf.Timestamp
+	20, // 14: troupe.marathon.CertificateTended.info_interval:type_name -> google.protobuf.Duration
+	21, // 15: troupe.marathon.OrderFailure.time:type_name -> google.protobuf.Timestamp
+	21, // 16: troupe.marathon.OrderFailure.retry_after:type_name -> google.protobuf.Timestamp
+	19, // 17: troupe.marathon.DomainStatus.problems:type_name -> troupe.marathon.DomainProblem
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_marathon_route_proto_init() }
@@ -1502,7 +1791,7 @@ func file_marathon_route_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_route_proto_rawDesc), len(file_marathon_route_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   15,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

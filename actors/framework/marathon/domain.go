@@ -10,7 +10,6 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
-	"github.com/troupe-project/troupe/messages/marathon/site"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/version"
@@ -41,7 +40,10 @@ func (r routedApps) Serve(id string, targets []*ingress.Target) {
 		target.Unmet, target.HSTS = protection.unmet, protection.hsts
 		for _, i := range instances {
 			if address := i.backend(target.Domain); address != "" {
-				target.Backends = append(target.Backends, address)
+				target.Backends, target.Versions = append(target.Backends, address), append(target.Versions, i.configuration())
+				if i.isCanaryOf(a.definition()) {
+					target.Canary = i.configuration()
+				}
 			}
 		}
 	}
@@ -76,6 +78,11 @@ func (a *app) serving() []*instance {
 		return likely
 	}
 	return ready
+}
+
+// configuration returns the version of the instance, ignoring changes that only scale its app.
+func (i *instance) configuration() string {
+	return cmp.Or(i.app.at(i.made.version).GetVersionInfo().GetLastConfigChangeAt(), i.made.version)
 }
 
 // leaveRoutes delays the kill of an instance that balancers may use.
@@ -141,12 +148,12 @@ func (c domainClaims) add(id string, spec ingress.Domain) {
 		}
 	}
 	note(c.names, spec.Name)
-	note(c.covered, site.Wildcard(spec.Name))
+	note(c.covered, pb.WildcardOf(spec.Name))
 }
 
 // rival returns an app of another group that has the name, a wildcard that covers it, or a name that it covers.
 func (c domainClaims) rival(id string, spec ingress.Domain) string {
-	for _, other := range slices.Concat(c.names[spec.Name], c.names[site.Wildcard(spec.Name)], c.covered[spec.Name]) {
+	for _, other := range slices.Concat(c.names[spec.Name], c.names[pb.WildcardOf(spec.Name)], c.covered[spec.Name]) {
 		if appid.Parent(other) != appid.Parent(id) {
 			return other
 		}
@@ -264,7 +271,7 @@ func checkRoutingLabels(p *problems, definition *pb.App, specs []ingress.Domain)
 		case label == pb.CertificateLabel, label == pb.PasswordLabel:
 			err = secrets.CheckScope(value, appid.Parent(definition.GetId()), definition.GetConfined())
 		case label == pb.AllowLabel:
-			_, err = site.Networks(value)
+			_, err = pb.ParseNetworks(value)
 		case label == pb.StripPathLabel && value != "true" && value != "false":
 			p.add(at, "expected true or false")
 		}

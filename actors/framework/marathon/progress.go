@@ -13,7 +13,7 @@ import (
 // This file shows releases, canaries and moves to clients.
 
 // rollout returns the progress of an app and of its deployment.
-func (m *Marathon) rollout(a *app) *pb.Rollout {
+func (m *Marathon) rollout(s *framework.Session, a *app) *pb.Rollout {
 	rollout := &pb.Rollout{Ready: a.readyInstances() + a.record.GetFinished(), Failures: a.record.GetFailures(), Abort: a.record.Abort, Pulls: a.unfinishedPulls()}
 	d := m.locks[a.id()]
 	if d == nil {
@@ -28,6 +28,7 @@ func (m *Marathon) rollout(a *app) *pb.Rollout {
 		statuses, _ := m.canaryStatuses(d)
 		for _, status := range statuses {
 			if m.sees(status.AppId) {
+				status.Traffic = m.ingress.Traffic(s.Now(), status.AppId)
 				rollout.Canaries = append(rollout.Canaries, status)
 			}
 		}

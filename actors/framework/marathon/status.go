@@ -20,7 +20,7 @@ func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 			return
 		}
 		status := m.status(a, true)
-		status.Rollout, status.Names = m.rollout(a), m.namesOf(a)
+		status.Rollout, status.Names = m.rollout(s, a), m.namesOf(a)
 		if m.config.PinImages {
 			status.Images = &pb.Images{Names: m.imagesOf(a.definition())}
 		}

@@ -291,7 +291,7 @@ func (m *Marathon) hostsOf(s *framework.Session, a *app) (hosts []string) {
 }
 
 // unservedCauses are the problems of domains that have no trouble of their own.
-var unservedCauses = []string{"domain_taken", "no_ready_instance", "instance_down", "route_pending", "certificate_not_received"}
+var unservedCauses = []string{"domain_taken", "no_ready_instance", "instance_down", "route_pending", "certificate_not_received", "passwords_not_received"}
 
 // unservedDomains reports the first domain of each app whose requests have failed for some time.
 func (m *Marathon) unservedDomains(s *framework.Session) (found []*trouble.Trouble) {

@@ -36,8 +36,8 @@ type Config struct {
 	Now func() time.Time
 	// Certificate returns a certificate with its key as PEM. It is required if apps have domains with HTTPS.
 	Certificate func(context.Context, *pb.CertificateName) ([]byte, error)
-	// Secret returns the value of a secret. It is required if apps have passwords.
-	Secret func(ctx context.Context, name string) ([]byte, error)
+	// Passwords returns a secret in the format of htpasswd for an app of a group. It is required if apps have passwords.
+	Passwords func(ctx context.Context, name, group string, confined bool) ([]byte, error)
 }
 
 // Gateway is the handler of the API. Create it with New.

@@ -1,8 +1,8 @@
 package marathon
 
 import (
+	"encoding/base64"
 	"errors"
-	"fmt"
 	"net/http"
 	"net/netip"
 	"strconv"
@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/troupe-project/troupe/cluster/api/gateway"
 	"github.com/troupe-project/troupe/cluster/api/web"
-	"github.com/troupe-project/troupe/cluster/internal/htpasswd"
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
@@ -62,7 +62,8 @@ func (g *Gateway) routes(w http.ResponseWriter, r *http.Request, path []string) 
 			Haproxy: flag(r, "haproxy", false), Extended: flag(r, "extended", false),
 		},
 		Term: query.Get("term"), Number: number("number", 64), Wait: durationpb.New(wait), Stopping: flag(r, "stopping", false),
-		Busy: query["busy"], Down: query["down"], Lacking: query["lacking"],
+		Busy: query["busy"], Down: query["down"], Lacking: query["lacking"], Traffic: parseTraffic(query["traffic"]),
+		LackingPasswords: query["lacking_passwords"], UnusablePasswords: query["unusable_passwords"],
 	})
 	if !ok {
 		return
@@ -76,25 +77,34 @@ func (g *Gateway) routes(w http.ResponseWriter, r *http.Request, path []string) 
 	w.Write(content)
 }
 
-// passwords sends a secret that an app names for its passwords, but only if it has their format.
+// parseTraffic decodes messages in Base64 for URLs. It omits invalid ones, because routes must not depend on statistics.
+func parseTraffic(encoded []string) (traffic []*pb.TrafficCounts) {
+	for _, text := range encoded {
+		counts := &pb.TrafficCounts{}
+		if content, err := base64.RawURLEncoding.DecodeString(text); err == nil && proto.Unmarshal(content, counts) == nil {
+			traffic = append(traffic, counts)
+		}
+	}
+	return traffic
+}
+
+// passwords sends a secret that an app names for its passwords. The masters check its format.
 func (g *Gateway) passwords(w http.ResponseWriter, r *http.Request, secret string) {
-	if _, ok := gateway.Ask[*pb.FindPasswords](g.API, w, r, &pb.FindPasswords{Secret: secret}); !ok {
+	user, ok := gateway.Ask[*pb.PasswordsFound](g.API, w, r, &pb.FindPasswords{Secret: secret})
+	if !ok {
 		return
 	}
 	if client, _ := netip.ParseAddrPort(r.RemoteAddr); r.TLS == nil && !client.Addr().IsLoopback() {
 		sendError(w, http.StatusForbidden, "Passwords are only sent over TLS or to this host; start Marathon with --ssl_keystore_path")
 		return
 	}
-	content, err := g.config.Secret(r.Context(), secret)
-	if errors.Is(err, secretstore.ErrUnavailable) || errors.Is(err, secretstore.ErrConflict) || r.Context().Err() != nil {
-		sendError(w, http.StatusServiceUnavailable, fmt.Sprint(err))
-		return
-	}
-	if err == nil {
-		_, err = htpasswd.Parse(content)
-	}
+	content, err := g.config.Passwords(r.Context(), secret, user.Group, user.Confined)
 	if err != nil {
-		sendError(w, http.StatusUnprocessableEntity, "The secret "+secret+" is missing or not in the format of htpasswd: "+err.Error())
+		status := http.StatusServiceUnavailable // The balancer keeps the passwords that it has.
+		if refusal, is := errors.AsType[*secretstore.Error](err); is && (errors.Is(err, secretstore.ErrNotFound) || refusal.Status == http.StatusUnprocessableEntity) {
+			status = http.StatusUnprocessableEntity
+		}
+		sendError(w, status, err.Error())
 		return
 	}
 	w.Header().Set("Content-Type", "text/plain")

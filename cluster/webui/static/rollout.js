@@ -10,7 +10,8 @@ import {table} from './table.js';
 /**
  * @typedef {{id: string, appId: string, deploymentId: string, cmd: string, args?: string[], state: string, message: string, taskId: string, agentId: string,
  *   host: string, createdAt: string}} Run
- * @typedef {{releases?: Run[], canaries?: {appId: string, instances: number, ready: number}[], promotionAt?: string, abort?: {reason: string, timestamp: string}}} Rollout
+ * @typedef {{releases?: Run[], canaries?: {appId: string, instances: number, ready: number, traffic?: any[]}[],
+ *   promotionAt?: string, abort?: {reason: string, timestamp: string}}} Rollout
  */
 
 /** @param {string} id of a deployment */
@@ -33,9 +34,13 @@ export const canaryButtons = ({id, currentActions}) => currentActions[0]?.action
 export const gates = ({releases = [], canaries = [], promotionAt, abort: aborted}) => [
   aborted && notice(h('strong', null, 'The last deployment was aborted '), ago(seconds(aborted.timestamp)), `: ${aborted.reason}`),
   releases.map(({appId, state, message, host}) => h('p', {class: 'notice hint'}, badge('release', 'warn'), ` The release of ${appId} is ${state}${host ? ` on ${host}.` : `: ${message}.`}`)),
-  canaries.map(({appId, instances, ready}) => h('p', {class: 'notice hint'}, badge('canary', 'warn'), ` ${number(ready)} of ${number(instances)} canaries of ${appId} ready. `,
-    promotionAt ? `They are promoted at ${new Date(promotionAt).toLocaleTimeString()}.` : 'No old instance stops before they are promoted.')),
+  canaries.map(({appId, instances, ready, traffic = []}) => h('p', {class: 'notice hint'}, badge('canary', 'warn'), ` ${number(ready)} of ${number(instances)} canaries of ${appId} ready. `,
+    promotionAt ? `They are promoted at ${new Date(promotionAt).toLocaleTimeString()}.` : 'No old instance stops before they are promoted.', traffic.map(trafficLine))),
 ];
+
+/** The requests that a version has got since the canaries have been ready. @param {any} traffic */
+const trafficLine = ({version, canary, requests = 0, errors = 0, medianMillis, p95Millis}) => [h('br', null), h('strong', null, canary ? 'Canary: ' : `Version ${version}: `),
+  requests ? `${number(requests)} requests, ${number(errors)} errors (${(100 * errors / requests).toFixed(1)}%), median ${number(medianMillis)} ms, 95% within ${number(p95Millis)} ms` : 'no requests'];
 
 /** The marks of an instance. @param {{canary?: boolean, leaving?: boolean}} task */
 export const marks = ({canary, leaving}) => [canary && [' ', badge('canary', 'warn')], leaving && [' ', badge('leaving', 'warn')]];

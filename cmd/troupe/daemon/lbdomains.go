@@ -21,7 +21,6 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/marathon/site"
 )
 
 const (
@@ -63,7 +62,7 @@ func (f *domainFlags) addTrusted(text string) error {
 	if text == "" {
 		return nil
 	}
-	networks, err := site.Networks(text)
+	networks, err := pb.ParseNetworks(text)
 	f.trustedProxies = append(f.trustedProxies, networks...)
 	return err
 }

@@ -220,7 +220,7 @@ func (f *marathonFlags) start(ctx context.Context, log zerolog.Logger, tell func
 		if err != nil {
 			return err
 		}
-		api.Certificate, api.Secret = certifier.Certificate, s.secrets().Get
+		api.Certificate, api.Passwords = certifier.Certificate, s.secrets().Passwords
 		return nil
 	}
 	return s.lead(ctx, func() framework.Scheduler { return marathon.New(f.scheduler) },

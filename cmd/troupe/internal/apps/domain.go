@@ -17,7 +17,6 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/marathon/site"
 )
 
 // domainFlags set the labels with which load balancers serve an app.
@@ -197,13 +196,12 @@ func (p marathonAddress) appOrDomain(ctx context.Context, name string) (app show
 		return app, err
 	}
 	host := strings.ToLower(strings.TrimSuffix(target.Hostname(), "."))
-	for _, domain := range []string{host, site.Wildcard(host)} {
+	for _, domain := range []string{host, pb.WildcardOf(host)} {
 		id, longest, exists := "", -1, false
 		for _, one := range found.Apps {
-			for _, entry := range site.Entries(one.Labels) {
-				exists = exists || entry.Name == domain
-				if entry.Name == domain && site.HasPrefix(target.EscapedPath(), entry.Path) && len(entry.Path) > longest {
-					id, longest = one.ID, len(entry.Path)
+			for _, prefix := range one.pathsOn(domain) {
+				if exists = true; strings.HasPrefix(target.EscapedPath()+"/", prefix+"/") && len(prefix) > longest {
+					id, longest = one.ID, len(prefix)
 				}
 			}
 		}
@@ -215,4 +213,15 @@ func (p marathonAddress) appOrDomain(ctx context.Context, name string) (app show
 		}
 	}
 	return app, cli.NotFound(errors.New("no app has the ID or the domain " + name))
+}
+
+// pathsOn returns the prefixes that an app serves or redirects on a domain. An empty one stands for all paths.
+func (a shownApp) pathsOn(domain string) (prefixes []string) {
+	for _, item := range cli.SplitList(a.Labels[pb.DomainLabel] + "," + a.Labels[pb.RedirectLabel]) {
+		address, path, _ := strings.Cut(item, "/")
+		if name, _, _ := strings.Cut(address, ":"); strings.EqualFold(name, domain) {
+			prefixes = append(prefixes, strings.TrimSuffix("/"+path, "/"))
+		}
+	}
+	return prefixes
 }

@@ -37,6 +37,37 @@ type progress struct {
 type canaries struct {
 	AppID            string
 	Instances, Ready int
+	Traffic          []versionTraffic
+}
+
+// versionTraffic contains the requests that load balancers have sent to a version since the canaries have been ready.
+type versionTraffic struct {
+	Version                                   string
+	Canary                                    bool
+	Requests, Errors, MedianMillis, P95Millis float64
+}
+
+func (t versionTraffic) String() string {
+	name := "version " + t.Version
+	if t.Canary {
+		name = "the canary"
+	}
+	if t.Requests == 0 {
+		return name + ": no requests"
+	}
+	return fmt.Sprintf("%s: %.0f requests, %.0f errors (%.1f%%), median %.0f ms, 95%% within %.0f ms", name, t.Requests, t.Errors, 100*t.Errors/t.Requests, t.MedianMillis, t.P95Millis)
+}
+
+// traffic returns a line for each version of the app while it has canaries.
+func (a shownApp) traffic() (lines []string) {
+	for _, c := range a.Rollout.Canaries {
+		for _, t := range c.Traffic {
+			if c.AppID == a.ID {
+				lines = append(lines, "traffic of "+t.String())
+			}
+		}
+	}
+	return lines
 }
 
 // abort is the reason why a deployment was undone.
@@ -199,6 +230,9 @@ func (a shownApp) printRollout(out io.Writer) {
 			fmt.Fprintf(out, "leaving: %s on %s\n", cli.Printable(task.ID), cli.Printable(task.Host))
 		}
 	}
+	for _, line := range a.traffic() {
+		fmt.Fprintln(out, cli.Printable(line))
+	}
 }
 
 // explainRollout adds the reasons that concern releases, canaries and moves.
@@ -211,7 +245,7 @@ func (a shownApp) explainRollout(e *explain.Explanation) {
 		}
 		e.Because("release", a.gate(), advice)
 	case len(p.Canaries) > 0:
-		e.Because("canary", a.gate(), promotionAdvice(a.ID))
+		e.Because("canary", strings.Join(append([]string{a.gate()}, a.traffic()...), "; "), promotionAdvice(a.ID))
 	case len(p.Pulls) > 0:
 		e.Because("pulling", p.pulling(), "The old instances run until then. To keep them: troupe app rollback "+a.ID).Task = p.Pulls[0].TaskID
 	case p.Abort != nil:

@@ -6,19 +6,34 @@ import (
 	"strings"
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/marathon/site"
 )
 
 // maxDomainLength is the limit of DNS.
 const maxDomainLength = 253
 
 // Domain is an item of the label TROUPE_DOMAIN or TROUPE_REDIRECT.
-type Domain site.Entry
+type Domain struct {
+	Name     string
+	Port     string // a number or a name; empty: the first port
+	Path     string // without a slash at its end; empty: all paths
+	Redirect bool
+}
 
-// DomainsOf returns the items of a definition's labels, which may be invalid.
+// DomainsOf returns the domains in the labels of a definition, followed by its redirects. They may be invalid.
 func DomainsOf(definition *pb.App) (specs []Domain) {
-	for _, entry := range site.Entries(definition.GetLabels()) {
-		specs = append(specs, Domain(entry))
+	for _, label := range []string{pb.DomainLabel, pb.RedirectLabel} {
+		list := definition.GetLabels()[label]
+		if list == "" {
+			break
+		}
+		for item := range strings.SplitSeq(list, ",") {
+			item, path := strings.TrimSpace(item), ""
+			if at := strings.Index(item, "/"); at >= 0 && !strings.Contains(item, "://") {
+				item, path = item[:at], strings.TrimSuffix(item[at:], "/")
+			}
+			name, port, _ := strings.Cut(item, ":")
+			specs = append(specs, Domain{strings.ToLower(name), port, path, label == pb.RedirectLabel})
+		}
 	}
 	return specs
 }

@@ -12,6 +12,7 @@
 package ingress
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -42,6 +43,8 @@ type Target struct {
 	Domain
 	Secure   bool // It has a certificate.
 	Backends []string
+	Versions []string // of the backends
+	Canary   string   // the version of the backends that are canaries; empty if there are none
 	// Unmet is the first label of the app that the built-in balancer doesn't implement; empty if there is none.
 	Unmet string
 	HSTS  bool
@@ -78,6 +81,7 @@ type route struct {
 	number uint64 // of its last change
 	// password and certificate are the secrets that the labels name.
 	password, certificate string
+	confined              bool
 }
 
 // domain is a name in the label of an app.
@@ -271,7 +275,7 @@ func (g *Ingress) claimDomains(id string, definition *pb.App) {
 		r = &route{}
 		g.routes.Set(id, r)
 	}
-	r.password = definition.GetLabels()[pb.PasswordLabel]
+	r.password, r.confined = definition.GetLabels()[pb.PasswordLabel], definition.GetConfined()
 	certificate := definition.GetLabels()[pb.CertificateLabel]
 	if slices.Equal(specs, r.specs) && certificate == r.certificate {
 		return
@@ -335,13 +339,14 @@ func (g *Ingress) updateRoute(id string, apps Apps) {
 		d := g.domains.Get(target.Name)
 		served := &pb.Domain{Name: target.Name, Source: d.certificate.source, Certificate: d.certificate.stored.GetCertificate(), Hsts: target.HSTS}
 		if d.unmet, served.Denied = target.Unmet, target.Unmet != ""; !served.Denied {
-			served.Backends = target.Backends
+			served.Backends, served.Versions, next.Canary = target.Backends, target.Versions, cmp.Or(next.Canary, target.Canary)
 		}
 		if served.Path = target.Path; target.Redirect {
 			served.Redirect = RedirectTarget(r.specs)
 		} else {
 			labels := apps.Definition(id).GetLabels()
 			served.StripPath, served.Password, served.Allow = labels[pb.StripPathLabel] == "true", secretName(r.password), labels[pb.AllowLabel]
+			served.Denied = served.Denied || !r.mayUsePasswords(id) // A balancer may have the secret for an app of its group.
 		}
 		if target.IsWildcard() || served.Path+served.Redirect+served.Password+served.Allow != "" {
 			next.ExtendedDomains = append(next.ExtendedDomains, served)

@@ -3,11 +3,9 @@ package ingress
 import (
 	"slices"
 
-	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
-	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // The apps of one group can share a domain by paths.
@@ -82,22 +80,4 @@ func (g *Ingress) OutdatedBalancers() (hosts []string) {
 		}
 	}
 	return hosts
-}
-
-func secretName(label string) string {
-	if label == "" {
-		return ""
-	}
-	return secrets.Name(label)
-}
-
-// findPasswords tells the API whether balancers may read a secret.
-func (g *Ingress) findPasswords(s *framework.Session, msg *pb.FindPasswords) {
-	for r := range g.routes.Values() {
-		if r.password != "" && secretName(r.password) == msg.Secret {
-			s.Reply(msg)
-			return
-		}
-	}
-	s.Reply(&pb.Refused{Status: notFound, Message: "No app has its passwords in the secret '" + msg.Secret + "'"})
 }

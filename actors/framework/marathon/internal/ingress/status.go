@@ -45,8 +45,11 @@ func (g *Ingress) Statuses(now time.Time, id string, describe func(id string) st
 		}
 		served := r.served(spec)
 		status.Problems = g.routeProblems(now, r, served)
-		if served.Denied && (g.hasBuiltin(now) || g.serving(now) == nil) {
+		if served.Denied && d.unmet != "" && (g.hasBuiltin(now) || g.serving(now) == nil) {
 			status.Problems = append(status.Problems, denial(d.unmet))
+		}
+		if problem := g.passwordProblem(now, id); problem != nil && !spec.Redirect {
+			status.Problems = append(status.Problems, problem)
 		}
 		if problem := c.explain(now, spec.Name); problem != nil && (!problem.Pending || g.serving(now) != nil) {
 			status.Problems = append(status.Problems, problem)
@@ -169,7 +172,7 @@ func (c *certificate) expiry(now time.Time) string {
 	return "expires at " + end.Format(minuteFormat)
 }
 
-// Troubles reports missing balancers, denied domains, and certificates that are missing or expire soon.
+// Troubles reports missing balancers, denied domains, unusable passwords, and certificates that are missing or expire soon.
 func (g *Ingress) Troubles(now time.Time) (found []*trouble.Trouble) {
 	if g.domains.Len() == 0 {
 		return nil
@@ -218,7 +221,7 @@ func (g *Ingress) Troubles(now time.Time) (found []*trouble.Trouble) {
 		}
 		found = append(found, one)
 	}
-	return found
+	return append(found, g.passwordTroubles(now)...)
 }
 
 // hasBuiltin reports whether a connected balancer may be the built-in one.

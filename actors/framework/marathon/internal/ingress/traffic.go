@@ -1,0 +1,63 @@
+package ingress
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/troupe-project/troupe/actors/ordered"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// histogram contains the sum of TrafficCounts.latencies.
+type histogram [64]float64
+
+// percentile returns the time in milliseconds within which this number of requests have had a response.
+func (h *histogram) percentile(requests float64) float64 {
+	n := 0
+	for sum := h[0]; sum < requests && n < len(h)-1; sum += h[n] {
+		n++
+	}
+	return math.Ceil(math.Exp2(float64(n) / 4))
+}
+
+// Traffic returns what the connected balancers have counted for each version of an app with a canary, the oldest first.
+func (g *Ingress) Traffic(now time.Time, id string) (traffic []*pb.VersionTraffic) {
+	r := g.routes.Get(id)
+	if r == nil {
+		return nil
+	}
+	type total struct {
+		errors    float64
+		latencies histogram
+	}
+	var totals ordered.Map[string, *total]
+	for b := range g.balancers.Values() {
+		for _, counts := range b.last.Traffic {
+			if !b.connected(now) || counts.AppId != id || counts.Canary != r.sent.Canary {
+				continue
+			}
+			if !totals.Has(counts.Version) {
+				totals.Set(counts.Version, &total{})
+			}
+			sum := totals.Get(counts.Version)
+			sum.errors += float64(counts.Errors)
+			for n, count := range counts.Latencies {
+				sum.latencies[min(n, len(sum.latencies)-1)] += float64(count)
+			}
+		}
+	}
+	for version, sum := range totals.All() {
+		one := &pb.VersionTraffic{Version: version, Canary: version == r.sent.Canary, Errors: sum.errors}
+		for _, count := range sum.latencies {
+			one.Requests += count
+		}
+		if one.Requests > 0 {
+			one.MedianMillis, one.P95Millis = sum.latencies.percentile(0.5*one.Requests), sum.latencies.percentile(0.95*one.Requests)
+		}
+		traffic = append(traffic, one)
+	}
+	slices.SortFunc(traffic, func(a, b *pb.VersionTraffic) int { return cmp.Compare(a.Version, b.Version) })
+	return traffic
+}

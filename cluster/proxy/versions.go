@@ -1,0 +1,95 @@
+package proxy
+
+import (
+	"math"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/protobuf/proto"
+
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// versionMetrics count the attempts at the instances of one version. A failed attempt counts even if another instance
+// then responds, because it says something about the version.
+type versionMetrics struct {
+	requests, errors prometheus.Counter
+	latency          prometheus.Observer
+
+	mu sync.Mutex
+	// trial counts for Marathon since the app has had its canary; nil: it has none.
+	trial *pb.TrafficCounts
+}
+
+// latencyBuckets is the length of TrafficCounts.latencies, whose last element then begins at 46 seconds.
+const latencyBuckets = 64
+
+// count accepts nil, which stands for the instances of an earlier Marathon.
+func (v *versionMetrics) count(status int, latency time.Duration) {
+	if v == nil {
+		return
+	}
+	failed := status >= http.StatusInternalServerError
+	if v.requests.Inc(); failed {
+		v.errors.Inc()
+	}
+	v.latency.Observe(latency.Seconds())
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.trial == nil {
+		return
+	}
+	if failed {
+		v.trial.Errors++
+	}
+	v.trial.Latencies[min(int(math.Ceil(4*math.Log2(max(latency.Seconds()*1000, 1)))), latencyBuckets-1)]++
+}
+
+// useVersions makes the metrics of an app agree with the versions in its route.
+func (m *metrics) useVersions(id string, route *pb.Route) {
+	app := m.apps[id]
+	former := app.versions
+	app.route, app.versions = route, map[string]*versionMetrics{}
+	for _, domain := range domainsOf(route) {
+		for _, version := range domain.Versions {
+			if former[version] == nil {
+				former[version] = &versionMetrics{
+					requests: m.versionRequests.WithLabelValues(id, version), errors: m.versionErrors.WithLabelValues(id, version),
+					latency: m.versionLatency.WithLabelValues(id, version),
+				}
+			}
+			app.versions[version] = former[version]
+		}
+	}
+	for version, v := range former {
+		if app.versions[version] == nil {
+			m.versionRequests.DeleteLabelValues(id, version)
+			m.versionErrors.DeleteLabelValues(id, version)
+			m.versionLatency.DeleteLabelValues(id, version)
+		}
+		v.mu.Lock()
+		if route.Canary == "" {
+			v.trial = nil
+		} else if route.Canary != v.trial.GetCanary() {
+			v.trial = &pb.TrafficCounts{AppId: id, Canary: route.Canary, Version: version, Latencies: make([]uint64, latencyBuckets)}
+		}
+		v.mu.Unlock()
+	}
+}
+
+// traffic returns the counts of the apps with a canary. The versions of an app are next to each other.
+func (m *metrics) traffic() (traffic []*pb.TrafficCounts) {
+	for _, app := range m.apps {
+		if app.route.GetCanary() == "" {
+			continue
+		}
+		for _, v := range app.versions {
+			v.mu.Lock()
+			traffic = append(traffic, proto.CloneOf(v.trial))
+			v.mu.Unlock()
+		}
+	}
+	return traffic
+}
