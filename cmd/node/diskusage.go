@@ -53,7 +53,7 @@ func dataDirectories(options AgentOptions, config *local.AgentConfig) []string {
 	return directories
 }
 
-// fillingDisks reports the file systems of these directories that are almost full, or will be full soon.
+// fillingDisks reports the file systems of these directories that are almost full, will be full soon, or are read-only.
 func fillingDisks(directories ...string) finder {
 	histories := map[uint64]*diskHistory{} // by device
 	return func(context.Context) (found []*trouble.Trouble) {
@@ -67,6 +67,13 @@ func fillingDisks(directories ...string) finder {
 			device, block := uint64(file.Dev), uint64(disk.Bsize)
 			if seen = append(seen, device); histories[device] == nil {
 				histories[device] = &diskHistory{}
+			}
+			if unix.Access(directory, unix.W_OK) == unix.EROFS {
+				found = append(found, &trouble.Trouble{
+					Kind: "disk_read_only", Severity: trouble.Severity_CRITICAL, Next: text.ShellLine("findmnt", "--target", directory) + trouble.OnThatHost,
+					Text: "the disk of " + directory + " is read-only, possibly after errors",
+				})
+				continue
 			}
 			usage := diskUsage{(disk.Blocks - disk.Bfree) * block, disk.Bavail * block, disk.Files - disk.Ffree, disk.Ffree}
 			if one := histories[device].check(time.Now(), directory, usage); one != nil {

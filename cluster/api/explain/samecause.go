@@ -38,6 +38,7 @@ func assignCauses(all []*trouble.Trouble) {
 	shareCauses(rest)
 	shareDisks(rest)
 	shareTunnels(rest)
+	shareCertificates(rest)
 	causes := map[string]string{} // of the apps that can't run
 	for _, one := range all {
 		if slices.Contains(outages, one.Kind) && len(one.Affected) == 1 {
@@ -65,6 +66,17 @@ func (s *snapshot) excusePlannedAbsences(all []*trouble.Trouble, now time.Time) 
 	}
 }
 
+// shareCertificates gives one cause to the nodes whose certificate or authority is the same file with the same end.
+func shareCertificates(all []*trouble.Trouble) {
+	first := map[string]string{} // keys by the text without the node's name
+	for _, one := range all {
+		if _, problem, _ := strings.Cut(one.Text, ": "); one.Kind == "certificate" {
+			one.Cause = cmp.Or(first[problem], one.Key)
+			first[problem] = one.Cause
+		}
+	}
+}
+
 // unansweredCheck matches the text of an app whose health check gets no response.
 var unansweredCheck = pattern.Of(`health check fail.*(i/o timeout|deadline exceeded)`)
 
@@ -86,8 +98,8 @@ func shareTunnels(all []*trouble.Trouble) {
 	}
 }
 
-// fullDisks are the kinds that a full disk causes on a host. The earliest kind in this list stands for the disk.
-var fullDisks = []string{"agent_impeded", "registry_full", "disk_filling", "tmp_full"}
+// fullDisks are the kinds that a full or read-only disk causes on a host. The earliest kind in this list stands for the disk.
+var fullDisks = []string{"disk_read_only", "agent_impeded", "registry_full", "disk_filling", "tmp_full"}
 
 // shareDisks gives one cause to the full disks of a host, which its master and its agent both report.
 func shareDisks(all []*trouble.Trouble) {

@@ -203,3 +203,18 @@ func TestBlockedPortIsOneEntry(t *testing.T) {
 		t.Errorf("got\n%s%v", got, folded[0])
 	}
 }
+
+func TestExpiringAuthorityIsOneEntry(t *testing.T) {
+	var facts []any
+	for n, file := range []string{"ca.crt", "ca.crt", "host.crt"} {
+		facts = append(facts, agentFact(fmt.Sprint("S", n), func(a *local.AgentChanged) {
+			a.Troubles = []*trouble.Trouble{{Kind: "certificate", Severity: trouble.Severity_WARNING, Text: "its certificate " + file + " expires at 2030-01-01T00:00:00Z"}}
+		}))
+	}
+	w := newWorld(t, facts...)
+	w.troubles(led)
+	got := outline(trouble.Fold((&Troubles{Handler: &Handler{View: w.view}}).All(t.Context())))
+	if want := "WARNING certificate host-of-S0\n  certificate host-of-S1\nWARNING certificate host-of-S2\n"; got != want {
+		t.Errorf("got\n%s", got)
+	}
+}
