@@ -218,3 +218,34 @@ func TestComposeStoppedServices(t *testing.T) {
 	p.succeeds("", "app", "restart", "--group", "shop")
 	p.succeeds("(?s)/shop/db +1/1.*/shop/debug +1/1.*/shop/spare +0/0.*/shop/web +1/1", "app", "list")
 }
+
+// A published port of several replicas that nothing serves doesn't pass silently.
+func TestComposeUnservedPort(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	file := p.with(`services: {web: {BASE, command: sleep 999, scale: 2, ports: ["8102:80"]}}`)
+	p.succeeds("warning: app /shop/web: its published port 8102 is closed.*HAPROXY_GROUP=external", "apply", "--detach", file)
+	p.succeeds("its published port 8102 is closed", "why", "/shop/web")
+}
+
+// After a wrong secret, a repeated apply names it and doesn't wait for its other users. A rollback leaves versions that can start.
+func TestComposeWrongSecret(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	with := func(value, variable string) string {
+		write(t, filepath.Join(p.folder, "key"), value)
+		return p.with(`secrets: {key: {file: ./key}}, services: {worker: {BASE, secrets: [key], command: sleep 999},
+  web: {BASE, secrets: [key], environment: [X=%s], command: "sh -c 'grep -q good /run/secrets/key && exec sleep 999'"}}`, variable)
+	}
+	p.succeeds("", "apply", with("good", "1"))
+	p.fails("(?s)Restored the previous value.*/shop/web: Restored version", "apply", "--rollback", with("bad", "2"))
+	p.succeeds("running, 1 of 1", "app", "restart", "shop/web")
+	p.succeeds("^good$", "exec", "shop/worker", "--", "cat", "/run/secrets/key")
+	for range 2 {
+		p.fails("(?s)/shop/web: failed.*troupe secret rollback shop/key\n$", "apply", with("bad", "1"))
+	}
+}

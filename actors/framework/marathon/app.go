@@ -94,6 +94,7 @@ func (m *Marathon) keep(a *app) {
 	delete(m.sizes, a.id())
 	m.keepLevel(a)
 	m.indexServicePorts(a)
+	m.watchPublishedPorts(a)
 }
 
 // app returns an app and creates it if necessary. A deleted app keeps its stored history.

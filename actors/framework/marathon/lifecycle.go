@@ -27,7 +27,7 @@ const (
 )
 
 // policyLabels are read only by the scheduler. Changing them replaces no tasks.
-var policyLabels = []string{labelRestart, labelStartAfter, labelPullPolicy}
+var policyLabels = []string{labelRestart, labelStartAfter, labelPullPolicy, labelPublishedPorts}
 
 func validatePolicyLabels(p *problems, a *pb.App) {
 	for _, allowed := range [][]string{{labelRestart, "on-failure", "always"}, {labelPullPolicy, "always", "missing", "never"}} {

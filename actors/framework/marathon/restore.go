@@ -33,6 +33,7 @@ func (m *Marathon) Restored(s *framework.Session, entries []*local.Entry) error 
 		a.ready = a.readyInstances()
 		m.resumeShortfall(s, a)
 		m.indexServicePorts(a)
+		m.watchPublishedPorts(a)
 		for _, i := range a.instances {
 			if i.record.GetUnreachableSince() != "" { // The task may have returned. The master's answer is handled earlier.
 				i.reach = s.After(answerTimeout, &pb.UnreachableDue{TaskId: i.taskID})

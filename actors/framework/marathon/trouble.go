@@ -23,9 +23,11 @@ type troubles struct {
 	repeated bool                           // an app has failed again, or has a new problem, since the last check
 	short    ordered.Map[string, moment]    // since when apps have lacked ready instances, by ID
 	unserved map[string]moment              // since when a domain hasn't been served, by app ID
-	orphans  orphans.Tasks
-	checked  moment   // time of the last check
-	outdated []string // IDs of apps that break a current rule; see audit.go
+	// published contains the apps with published ports, and since when one of them is not served; 0 if all are.
+	published ordered.Map[string, moment]
+	orphans   orphans.Tasks
+	checked   moment   // time of the last check
+	outdated  []string // IDs of apps that break a current rule; see audit.go
 }
 
 // failures counts the failures of an app that were caused by its own instances.
@@ -78,7 +80,7 @@ func (t *troubles) failed(s *framework.Session, i *instance) {
 
 // watchTroubles schedules the next check if there may be problems.
 func (m *Marathon) watchTroubles(s *framework.Session) {
-	m.troubles.Await(s, len(m.troubles.finished) > 0 || m.troubles.short.Len() > 0 || m.troubles.orphans.Len() > 0 || m.hasWaitingApps() || m.ingress.HasDomains() || m.troubles.repeated || len(m.troubles.outdated) > 0 || m.deployments.Len() > 0 || m.balancers.Incomplete() || m.volumes.Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
+	m.troubles.Await(s, len(m.troubles.finished) > 0 || m.troubles.short.Len() > 0 || m.troubles.orphans.Len() > 0 || m.hasWaitingApps() || m.ingress.HasDomains() || m.troubles.published.Len() > 0 || m.troubles.repeated || len(m.troubles.outdated) > 0 || m.deployments.Len() > 0 || m.balancers.Incomplete() || m.volumes.Len() > 0 || m.troubles.Reported(), &pb.TroublesDue{})
 }
 
 func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
@@ -92,6 +94,7 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 	found = append(found, m.autoscaleTroubles()...)
 	found = append(found, m.ingress.Troubles(s.Now())...)
 	found = append(found, m.unservedDomains(s)...)
+	found = append(found, m.unservedPorts(s)...)
 	found = append(found, m.missingBalancers(s)...)
 	found = append(found, m.troubles.orphans.Troubles(s, func(id string) bool {
 		return m.instances[id] != nil && !m.instances[id].record.GetSuspended()

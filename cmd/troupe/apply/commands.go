@@ -227,6 +227,7 @@ A definition describes an app completely: fields that are missing in the file ge
 		if err := common.confirmVolumes(ctx, command.ErrOrStderr(), changes, *yes); err != nil {
 			return err
 		}
+		defer common.warnOfUnservedPorts(ctx, command.ErrOrStderr())
 		return common.apply(ctx, out, changes)
 	}
 	command.RunE = func(command *cobra.Command, args []string) error {

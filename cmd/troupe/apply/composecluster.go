@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/messages/routing"
 )
@@ -115,6 +116,7 @@ func keepFormer(app, before object) {
 	}
 	if labels, _ := app["labels"].(object); labels != nil {
 		delete(labels, composeLabel)
+		delete(labels, apps.PublishedPortsLabel)
 	}
 	container, _ := app["container"].(object)
 	if container == nil {

@@ -299,6 +299,18 @@ func (p planner) printAddresses(ctx context.Context, out io.Writer) {
 	}
 }
 
+// warnOfUnservedPorts names the ports of a project that no balancer serves.
+func (p planner) warnOfUnservedPorts(ctx context.Context, out io.Writer) {
+	if p.project == nil {
+		return
+	}
+	for _, one := range p.project.apps {
+		if field(one.fields, "labels", apps.PublishedPortsLabel) != nil {
+			p.marathon.WarnOfUnservedPorts(ctx, out, one.id)
+		}
+	}
+}
+
 // publishedOn returns the name or address at which a port of a host is published. If the host is this machine, and a
 // program such as Marathon has the port on 127.0.0.1, it is one of the other addresses.
 func publishedOn(ctx context.Context, host string, port int) string {

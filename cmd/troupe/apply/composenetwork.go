@@ -12,6 +12,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/routing"
 )
@@ -184,6 +185,15 @@ func (s *composeService) setPorts() {
 	s.container["portMappings"] = []any{}
 	for i, port := range s.Ports {
 		s.publish(fmt.Sprint("ports.", i), port)
+	}
+	var balanced []string
+	for _, mapping := range listAt(s.container, "portMappings") {
+		if port := field(mapping, "servicePort"); port != nil {
+			balanced = append(balanced, fmt.Sprint(port))
+		}
+	}
+	if balanced != nil {
+		s.setLabel(apps.PublishedPortsLabel, strings.Join(balanced, ","))
 	}
 	for _, exposed := range s.Expose { // They are only listed, for domains and DNS.
 		text, protocol, _ := strings.Cut(exposed, "/")

@@ -328,6 +328,8 @@ func (s *composeService) setFiles() {
 		config, target := s.project.Configs[reference.Source], path.Join("/", cmp.Or(reference.Target, reference.Source))
 		if mode := modeOf(types.FileReferenceConfig(reference)); config.File != "" {
 			s.mountFile(fmt.Sprint("configs.", i), config.File, target, mode)
+		} else if _, isSet := s.project.Environment[config.Environment]; config.Environment != "" && !isSet && config.Content == "" {
+			s.without(fmt.Sprint("configs.", i), "config %s: the variable %s is not set", reference.Source, config.Environment)
 		} else if !config.External {
 			s.mountReadOnly(target, mode, object{"content": config.Content})
 		}

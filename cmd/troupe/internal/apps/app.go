@@ -330,9 +330,10 @@ type appFields struct {
 		LastConfigChangeAt string
 		AppliedInstances   *int
 	}
-	Names     shownNames   // on request
-	Domains   shownDomains // on request
-	Container struct {
+	Names       shownNames   // on request
+	Domains     shownDomains // on request
+	ServedPorts []int        // with the domains
+	Container   struct {
 		Volumes []struct{ Persistent *struct{} }
 	}
 	Labels          map[string]string

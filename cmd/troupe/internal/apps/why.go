@@ -105,6 +105,9 @@ func (p marathonAddress) explain(ctx context.Context, leader cli.Endpoint, id st
 	}
 	defer explainVolumes(e, app.volumes)
 	defer app.Domains.explain(e)
+	if problem := app.unservedPorts(); problem != "" {
+		defer e.Because("port_unserved", problem, unservedAdvice)
+	}
 	app.explainUnreachable(e)
 	unreachable := len(e.Reasons)
 	for _, problem := range app.UnusedVolumes {

@@ -1,0 +1,54 @@
+package marathon
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+// A service of Compose with several instances publishes its ports as service ports. This file reports those that no balancer serves.
+
+// labelPublishedPorts lists the service ports at which clients expect an app, separated by commas.
+const labelPublishedPorts = "TROUPE_PUBLISHED_PORTS"
+
+// watchPublishedPorts starts or ends the checks of an app whose definition may have changed.
+func (m *Marathon) watchPublishedPorts(a *app) {
+	if a.definition().GetLabels()[labelPublishedPorts] == "" {
+		m.troubles.published.Delete(a.id())
+	} else if !m.troubles.published.Has(a.id()) {
+		m.troubles.published.Set(a.id(), 0)
+	}
+}
+
+// unservedPorts reports the running apps with a published port that hasn't been served for some time.
+func (m *Marathon) unservedPorts(s *framework.Session) (found []*trouble.Trouble) {
+	for id, since := range m.troubles.published.All() {
+		definition := m.apps.Get(id).definition()
+		if definition == nil {
+			m.troubles.published.Delete(id)
+			continue
+		}
+		served := m.servedPorts(definition)
+		ports := slices.DeleteFunc(strings.Split(definition.GetLabels()[labelPublishedPorts], ","), func(text string) bool {
+			port, err := strconv.ParseUint(text, 10, 16)
+			return err != nil || slices.Contains(served, int32(port))
+		})
+		switch {
+		case len(ports) == 0 || definition.GetInstances() == 0:
+			m.troubles.published.Set(id, 0)
+		case since == 0:
+			m.troubles.published.Set(id, momentOf(s.Now()))
+		case s.Now().Sub(since.time()) >= symptomDelay:
+			found = append(found, &trouble.Trouble{
+				Kind: "port_unserved", Severity: trouble.Severity_WARNING, Since: inSeconds(since.time()), Next: "troupe why " + id,
+				Text:     fmt.Sprintf("no load balancer serves the published port %s of app %s", strings.Join(ports, " and "), id),
+				Affected: []string{"app " + id}, AffectedCount: 1,
+			})
+		}
+	}
+	return found
+}
