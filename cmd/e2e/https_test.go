@@ -500,7 +500,7 @@ func TestPasswordsAndCanaryTraffic(t *testing.T) {
 	e.must("secret", "set", "shop/users", "--file="+e.path("users"))
 	e.must("secret", "set", "blog/users", "--file="+e.path("users"))
 	eventually(t, "the password is accepted", visit)
-	e.await("It is served at", "why", "/shop/admin")
+	e.await("It is served at .* takes the route shop.localhost/admin, and the app receives the path /admin/users. It requires a password", "why", "shop.localhost/admin/users")
 
 	service := access.Credential{Principal: "troupe", Secret: "secret-of-troupe"}
 	for _, c := range []struct {

@@ -300,6 +300,7 @@ type shownApp struct {
 	text    json.RawMessage
 	volumes []Volume   // its named volumes, if they were read
 	oneOffs []string   // only for `troupe app show`
+	route   string     // only for `troupe why URL`
 	ports   shownPorts // likewise
 }
 

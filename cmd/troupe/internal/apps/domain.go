@@ -1,6 +1,7 @@
 package apps
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -206,13 +207,34 @@ func (p marathonAddress) appOrDomain(ctx context.Context, name string) (app show
 			}
 		}
 		if id != "" {
-			return p.appOrPod(ctx, id)
+			app, err = p.appOrPod(ctx, id)
+			app.route = app.describeRoute(domain, cmp.Or(target.EscapedPath(), "/"), longest)
+			return app, err
 		}
 		if exists {
 			return app, cli.NotFound(errors.New("apps serve only other paths of " + domain))
 		}
 	}
 	return app, cli.NotFound(errors.New("no app has the ID or the domain " + name))
+}
+
+// describeRoute returns sentences on what a balancer does with a path. prefix is the length of its part that has matched.
+func (a shownApp) describeRoute(domain, path string, prefix int) string {
+	route := " The URL takes the route " + domain + path[:prefix]
+	if slices.Contains(cli.SplitList(strings.ToLower(a.Labels[pb.RedirectLabel])), domain) {
+		return route + ", which redirects to the app's first domain."
+	}
+	if a.Labels[pb.StripPathLabel] == "true" {
+		path = cmp.Or(path[prefix:], "/")
+	}
+	route += ", and the app receives the path " + path + "."
+	if secret := a.Labels[pb.PasswordLabel]; secret != "" {
+		route += " It requires a password from the secret " + secret + "."
+	}
+	if networks := a.Labels[pb.AllowLabel]; networks != "" {
+		route += " It allows only " + networks + "."
+	}
+	return route
 }
 
 // pathsOn returns the prefixes that an app serves or redirects on a domain. An empty one stands for all paths.

@@ -104,6 +104,7 @@ func (p marathonAddress) explain(ctx context.Context, leader cli.Endpoint, id st
 		defer e.Because("image_volume", problem, advice)
 	}
 	defer explainVolumes(e, app.volumes)
+	defer func() { e.Summary += app.route }()
 	defer app.Domains.explain(e)
 	if problem := app.unservedPorts(); problem != "" {
 		defer e.Because("port_unserved", problem, unservedAdvice)
