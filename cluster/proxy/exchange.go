@@ -34,13 +34,12 @@ var (
 // exchange is a request with its response. For httputil.ReverseProxy, it is both the transport, which selects
 // instances, and the response writer, which limits the time that the client can stall.
 type exchange struct {
-	http.ResponseWriter
+	*outcome
 	proxy   *Proxy
 	control *http.ResponseController
 	domain  string
 	route   *pb.Domain
 	app     *appMetrics
-	began   time.Time
 	body    *streamedBody // nil for other bodies
 	// backend counts this request as active; nil: none does.
 	backend *backend
@@ -48,7 +47,6 @@ type exchange struct {
 	// left is the number of bytes of the response that haven't been written; negative: unknown.
 	left     int64
 	upgraded bool
-	client   client
 	trailer  func() http.Header // of the request, complete after its body
 	// closes means that the connection ends after the response.
 	closes bool
@@ -59,8 +57,8 @@ type exchange struct {
 }
 
 // forward passes a request to an instance.
-func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, domain string, to *site, from client) {
-	share := shareOf(from.address)
+func (p *Proxy) forward(w *outcome, r *http.Request, domain string, to *site) {
+	share := shareOf(w.client.address)
 	if !p.requests.acquire(share) {
 		p.metrics.refusedRequests.Inc()
 		w.Header().Set("Retry-After", "1")
@@ -68,7 +66,7 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, domain string, t
 		return
 	}
 	defer p.requests.release(share)
-	x := &exchange{ResponseWriter: w, proxy: p, control: http.NewResponseController(w), domain: domain, route: to.route, app: to.app, began: time.Now(), client: from}
+	x := &exchange{outcome: w, proxy: p, control: http.NewResponseController(w.ResponseWriter), domain: domain, route: to.route, app: to.app}
 	defer x.end()
 	// The server hides a Content-Length next to Transfer-Encoding, and the latter in HTTP/1.0. A proxy in front may have
 	// seen another end of such a request, so no further one may follow (RFC 9112, section 6.1).
@@ -76,7 +74,7 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, domain string, t
 	w.Header().Del("Connection") // An upgrade and interim responses keep the connection.
 	x.control.EnableFullDuplex() // Otherwise, the header of the response discards the rest of an upload.
 	reverse := httputil.ReverseProxy{Rewrite: x.rewrite, Transport: x, ErrorHandler: sendFailure, BufferPool: buffers{}, ErrorLog: discard}
-	if to.route.Hsts && from.secure {
+	if to.route.Hsts && w.client.secure {
 		reverse.ModifyResponse = requireHTTPS
 	}
 	reverse.ServeHTTP(x, r)
@@ -159,6 +157,9 @@ func (x *exchange) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		var response *http.Response
 		sent := time.Now()
+		if x.instance = b.address; x.version != nil {
+			x.outcome.version = x.version.name
+		}
 		if response, err = b.roundTrip(r); err == nil {
 			x.version.count(response.StatusCode, time.Since(sent))
 			x.received(response)
@@ -183,6 +184,7 @@ func (x *exchange) received(response *http.Response) {
 	x.app.count(response.StatusCode, time.Since(x.began))
 	x.left = response.ContentLength
 	if x.upgraded = response.StatusCode == http.StatusSwitchingProtocols; x.upgraded {
+		x.status = response.StatusCode
 		x.release() // A WebSocket has no end for which an update could wait.
 		return
 	}
@@ -257,10 +259,10 @@ func sendFailure(w http.ResponseWriter, r *http.Request, err error) {
 	x.proxy.log.Debug().Str("domain", x.domain).Err(err).Msg("request failed")
 	x.closeIfNeeded()
 	if !x.upgraded && strings.Contains(r.Header.Get("Accept"), "text/html") {
-		x.proxy.respondWith(x.ResponseWriter, status, "text/html; charset=utf-8", unavailablePage)
+		x.proxy.respondWith(x.outcome, status, "text/html; charset=utf-8", unavailablePage)
 		return
 	}
-	x.proxy.respond(x.ResponseWriter, status, text)
+	x.proxy.respond(x.outcome, status, text)
 }
 
 // unavailablePage is for the visitors of a site, so it names neither the app nor Troupe.
@@ -287,14 +289,14 @@ const headerDelay = 10 * time.Millisecond
 // WriteHeader implements http.ResponseWriter.
 func (x *exchange) WriteHeader(status int) {
 	if status < http.StatusOK {
-		x.ResponseWriter.WriteHeader(status)
+		x.outcome.WriteHeader(status)
 		return
 	}
 	if header := x.Header(); header["Content-Type"] == nil {
 		header["Content-Type"] = nil // Otherwise, the server guesses one.
 	}
 	x.closeIfNeeded()
-	x.ResponseWriter.WriteHeader(status)
+	x.outcome.WriteHeader(status)
 	if x.left > 0 { // ReverseProxy flushes responses of unknown length.
 		x.headerSent.Add(1)
 		x.headerDue = time.AfterFunc(headerDelay, func() {
@@ -316,7 +318,7 @@ func (x *exchange) stopHeaderTimer() {
 func (x *exchange) Write(data []byte) (n int, err error) {
 	x.stopHeaderTimer()
 	x.control.SetWriteDeadline(time.Now().Add(x.proxy.stall))
-	n, err = x.ResponseWriter.Write(data)
+	n, err = x.outcome.Write(data)
 	if x.left > 0 {
 		x.left -= int64(n)
 	}
@@ -340,9 +342,6 @@ func (x *exchange) flush() error {
 	defer x.control.SetWriteDeadline(time.Time{})
 	return x.control.Flush()
 }
-
-// Unwrap lets ReverseProxy take over the connection of a WebSocket.
-func (x *exchange) Unwrap() http.ResponseWriter { return x.ResponseWriter }
 
 // prepareBody replaces the body of a request by one that another attempt can use.
 func (x *exchange) prepareBody(r *http.Request) error {

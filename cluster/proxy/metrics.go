@@ -17,10 +17,12 @@ type metrics struct {
 	versionRequests, versionErrors                *prometheus.CounterVec
 	versionLatency                                *prometheus.HistogramVec
 	unrouted, refusedRequests, refusedConnections prometheus.Counter
+	droppedLines                                  prometheus.Counter
 	apps                                          map[string]*appMetrics
 }
 
 type appMetrics struct {
+	id              string
 	requests        [5]prometheus.Counter // by the first digit of the status
 	errors, retries prometheus.Counter
 	latency         prometheus.Observer
@@ -42,6 +44,7 @@ func newMetrics() *metrics {
 	m.retries = counter("retries_total", "Further attempts after an instance has failed.", "app")
 	refused := counter("refused_total", "Requests and connections that were not passed to an app.", "reason")
 	m.unrouted, m.refusedRequests, m.refusedConnections = refused.WithLabelValues("unknown_domain"), refused.WithLabelValues("request_limit"), refused.WithLabelValues("connection_limit")
+	m.droppedLines = counter("access_log_dropped_total", "Lines that couldn't be written to the access log.").WithLabelValues()
 	m.latency = prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: metricsPrefix + "request_duration_seconds", Help: "Time until the header of the response."}, []string{"app"})
 	m.versionRequests = counter("version_requests_total", "Attempts at the instances of a version.", "app", "version")
 	m.versionErrors = counter("version_errors_total", "Attempts without a response, or with a status of 500 or more.", "app", "version")
@@ -57,7 +60,7 @@ func (m *metrics) gauge(name, help string, value func() float64) {
 // of returns the metrics of an app, and creates them if necessary.
 func (m *metrics) of(id string, route *pb.Route) *appMetrics {
 	if m.apps[id] == nil {
-		app := &appMetrics{errors: m.errors.WithLabelValues(id), retries: m.retries.WithLabelValues(id), latency: m.latency.WithLabelValues(id)}
+		app := &appMetrics{id: id, errors: m.errors.WithLabelValues(id), retries: m.retries.WithLabelValues(id), latency: m.latency.WithLabelValues(id)}
 		for n := range app.requests {
 			app.requests[n] = m.requests.WithLabelValues(id, statusClass(n))
 		}

@@ -37,10 +37,11 @@ type Proxy struct {
 	// securePort and plainPort are the ports for redirects, such as :8443; empty for the usual ones.
 	securePort, plainPort string
 	// users returns the users in a secret; nil if it is unknown.
-	users    func(secret string) *users
-	verifier *verifier
-	stall    time.Duration
-	trusted  []netip.Prefix
+	users     func(secret string) *users
+	verifier  *verifier
+	accessLog *accessLog // nil: there is none
+	stall     time.Duration
+	trusted   []netip.Prefix
 	// stopping makes responses close their connections.
 	stopping atomic.Bool
 
@@ -136,6 +137,16 @@ func (p *Proxy) Report(to *pb.FetchRoutes) {
 
 // ServeHTTP implements http.Handler.
 func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	o := &outcome{ResponseWriter: w, began: time.Now(), client: p.clientOf(r)}
+	if p.accessLog != nil {
+		defer p.accessLog.add(r, o)
+	}
+	p.route(o, r)
+	o.complete = true // An aborted response panics.
+}
+
+// route responds to a request, or forwards it to its app.
+func (p *Proxy) route(w *outcome, r *http.Request) {
 	if r.ContentLength != 0 && r.ProtoMajor == 1 { // The server reads the body even if the handler doesn't.
 		http.NewResponseController(w).SetReadDeadline(time.Now().Add(p.stall))
 	}
@@ -143,13 +154,16 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close") // For responses of the proxy itself; see exchange.closeIfNeeded.
 	}
 	domain, routes := domainOf(r.Host), p.table.Load()
-	h, from := routes.host(domain), p.clientOf(r)
+	h, from := routes.host(domain), w.client
 	if h == nil {
 		p.metrics.unrouted.Inc()
 		p.respond(w, http.StatusNotFound, "no app has this domain")
 		return
 	}
 	to, also, ambiguous := h.find(sentPath(r.URL))
+	if to != nil {
+		w.app = to.app.id
+	}
 	switch served := from.secure || h.source == pb.Domain_NONE; {
 	case r.Method == http.MethodConnect:
 		p.respond(w, http.StatusMethodNotAllowed, "CONNECT is not supported")
@@ -172,7 +186,7 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 				return
 			}
 		}
-		p.forward(w, r, domain, to, from)
+		p.forward(w, r, domain, to)
 	}
 }
 

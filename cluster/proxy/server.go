@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
@@ -34,11 +35,13 @@ type Server struct {
 	TrustedProxies []netip.Prefix
 	// SharedPorts means that another process keeps the sockets of Listen open for the next balancer.
 	SharedPorts bool
+	// AccessLog is the path of a file that gets a line for each request; "-": the standard output; empty: there is none.
+	AccessLog string
 
 	stall time.Duration // replaces stallTimeout in tests
 }
 
-// Run serves until ctx ends. It fails only if it can't listen.
+// Run serves until ctx ends. It fails only if it can't listen, or can't open the access log.
 func (s *Server) Run(ctx context.Context) error {
 	p := newProxy(s.Log, s.MaxConnections, func(domain string) bool { return s.Feed.certificateFor(domain) != nil })
 	p.trusted, p.users = s.TrustedProxies, s.Feed.users
@@ -55,6 +58,13 @@ func (s *Server) Run(ctx context.Context) error {
 	var background sync.WaitGroup
 	defer background.Wait()
 	defer stop()
+	if s.AccessLog != "" {
+		p.accessLog = newAccessLog(s.AccessLog, s.Log, p.metrics.droppedLines.Add)
+		if err := p.accessLog.open(); err != nil {
+			return fmt.Errorf("open the access log: %w", err)
+		}
+		background.Go(func() { p.accessLog.run(following) })
+	}
 	known := s.Feed.Start(following, &background, p, s.OnDemand)
 	background.Go(func() { s.Feed.keepPasswords(following, s.Feed.routesChanged) })
 	background.Go(func() { p.closeSilent(following) })

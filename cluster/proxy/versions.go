@@ -15,6 +15,7 @@ import (
 // versionMetrics count the attempts at the instances of one version. A failed attempt counts even if another instance
 // then responds, because it says something about the version.
 type versionMetrics struct {
+	name             string
 	requests, errors prometheus.Counter
 	latency          prometheus.Observer
 
@@ -56,7 +57,7 @@ func (m *metrics) useVersions(id string, route *pb.Route) {
 		for _, version := range domain.Versions {
 			if former[version] == nil {
 				former[version] = &versionMetrics{
-					requests: m.versionRequests.WithLabelValues(id, version), errors: m.versionErrors.WithLabelValues(id, version),
+					name: version, requests: m.versionRequests.WithLabelValues(id, version), errors: m.versionErrors.WithLabelValues(id, version),
 					latency: m.versionLatency.WithLabelValues(id, version),
 				}
 			}

@@ -28,6 +28,7 @@ func TestBalancerService(t *testing.T) {
 	}
 	first.MustRun(`echo 'acme_directory: ""' >> /etc/troupe/marathon.yaml`)
 	first.enter("getting-started", "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon")
+	first.MustRun("echo 'access_log: /var/log/troupe-lb/access.log' >> /etc/troupe/lb.yaml")
 	first.enter("https", "sudo systemctl enable --now troupe-lb")
 	first.Await(`troupe app run /shop/web --cpus=0.1 --mem=32 --health=/ ` +
 		`--command='exec perl -MIO::Socket::INET -e '\''$s = IO::Socket::INET->new(LocalPort => $ENV{PORT0}, Listen => 9);` +
@@ -37,6 +38,7 @@ func TestBalancerService(t *testing.T) {
 	first.enter("https", "troupe app update /shop/web --domain=shop.example.com --certificate=shop/tls")
 	const served = "curl -sfL --cacert /root/shop.pem --connect-to ::127.0.0.1: http://shop.example.com | grep hello"
 	first.Await(served)
+	first.Await(`jq -es 'any(.status == 200 and .app == "/shop/web" and .version)' /var/log/troupe-lb/access.log`)
 
 	second.MustRun(strings.TrimPrefix(strings.TrimSpace(first.MustRun("troupe invite")), "sudo "))
 	second.enter("https", "sudo systemctl enable --now troupe-lb")

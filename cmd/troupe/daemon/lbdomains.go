@@ -34,6 +34,7 @@ type domainFlags struct {
 	certificates   bool
 	workDir        string
 	statsListener  string
+	accessLog      string
 	maxConnections uint
 	trustedProxies []netip.Prefix
 	config         []*string
@@ -55,6 +56,7 @@ func defineDomainFlags(set *flags.Set) *domainFlags {
 	set.UintVar(&f.maxConnections, "max_connections", "maximum number of connections of clients, and of requests in progress, with --proxy=builtin")
 	set.TextVar(&f.statsListener, "stats_listener", "IP address for --stats_port; HAProxy uses --listener unless this flag is set")
 	set.TextFunc("trusted_proxies", "", "addresses or networks of proxies whose X-Forwarded-For names the client, comma-separated, with --proxy=builtin", f.addTrusted)
+	set.TextVar(&f.accessLog, "access_log", "file for a line of JSON per request, or - for the standard output, with --proxy=builtin")
 	return f
 }
 
@@ -140,6 +142,7 @@ func (f *balancerFlags) runBuiltin(ctx context.Context, sockets *socketStore, lo
 		return plain, secure, nil
 	}}
 	server.TrustedProxies, server.SharedPorts = f.domains.trustedProxies, sockets.isAvailable()
+	server.AccessLog = f.domains.accessLog
 	sockets.keepOnly(o.Listener, o.HTTP, o.HTTPS)
 	if o.Stats != 0 {
 		// Clients must not depend on the metrics, and Prometheus uses the same port.

@@ -119,6 +119,7 @@ func (f *balancerFlags) check() error {
 		o.HTTPS = 0
 	}
 	return errors.Join(common,
+		when(f.domains.accessLog != "" || f.domains.trustedProxies != nil, "flags --access_log and --trusted_proxies require --proxy=builtin; for HAProxy, use --templates"),
 		when(len(o.Groups) == 0, "flag --group is required; --group='*' serves all apps"),
 		inFlag("haproxy_config", balancer.File(f.file).Check()))
 }
