@@ -8,11 +8,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -24,20 +27,22 @@ import (
 )
 
 const (
-	shopDomain     = "shop.example.com"
-	otherDomains   = 1000
-	tlsConnections = 64
-	loadRounds     = 5
-	loadDuration   = 2 * time.Second
+	shopDomain            = "shop.example.com"
+	otherDomains          = 1000
+	pathApps, pathsPerApp = 10, 100
+	tlsConnections        = 64
+	loadRounds            = 5
+	loadDuration          = 2 * time.Second
 )
 
-// entryHost is a running `troupe lb`.
+// entryHost is a running proxy.
 type entryHost struct {
 	*daemon
 	plain, secure string
+	paths         []string // of the requests
 }
 
-// measureHTTPS compares the built-in proxy with HAProxy. Both serve the same instance with the same certificate.
+// measureHTTPS compares the built-in proxy with HAProxy. Both serve the same instances with the same certificate.
 func measureHTTPS(ctx context.Context, e *environment) []report.Measurement {
 	haproxy, err := exec.LookPath("haproxy")
 	if err != nil {
@@ -50,66 +55,147 @@ func measureHTTPS(ctx context.Context, e *environment) []report.Measurement {
 	defer stop()
 	m := marathon{e.start(ctx, "marathon", "--conf_dir=", "--master="+master.address, "--work_dir="+e.folder("marathon"), "--acme_directory=")}
 	defer m.stop()
-	defer e.serveShop(ctx, master, m).Close()
+	pem, backends := e.storeCertificate(ctx, master, m), map[string]string{} // addresses by path
+	defer serveApp(ctx, m, "web", []string{"/"}, backends).Close()
 	var apps []string
 	for i := range otherDomains {
 		apps = append(apps, domainApp(i, fmt.Sprintf("app-%d.example.com", i)))
 	}
 	must(m.request(ctx, http.MethodPut, "/v2/apps", "["+strings.Join(apps, ",")+"]"))
 
-	builtin := e.startBalancer(ctx, m, "--proxy=builtin")
-	defer builtin.stop()
-	other := e.startBalancer(ctx, m, "--domain_certificates", "--group=external", "--haproxy="+haproxy, "--app_id_port=0",
-		"--haproxy_config="+filepath.Join(e.folder("haproxy"), "cfg"))
-	var rates [2]report.Sample
+	var measured []report.Measurement
+	for _, site := range []struct {
+		name   string
+		paths  []string
+		logged bool
+	}{{"", []string{"/"}, false}, {fmt.Sprintf(", to %d paths, with an access log", pathApps*pathsPerApp), paths(), true}} {
+		var flags []string
+		if site.logged {
+			flags = []string{"--access_log=" + must(os.CreateTemp(e.dir, "access-")).Name()}
+			for n := range pathApps {
+				defer serveApp(ctx, m, fmt.Sprint("paths-", n), site.paths[n*pathsPerApp:][:pathsPerApp], backends).Close()
+			}
+		}
+		builtin, other := e.startBalancer(ctx, m, site.paths, flags...), e.startHAProxy(ctx, haproxy, pem, backends, site.paths, site.logged)
+		measured = append(measured, compareRates(ctx, builtin, other, site.name)...)
+		if other.stop(); site.logged {
+			measured = append(measured, builtin.measureRouteChanges(ctx, m), report.Measurement{Name: "the proxy after that, RSS", Unit: "MB", Value: rss(builtin.pid())})
+		}
+		builtin.stop()
+	}
+	return measured
+}
+
+// compareRates loads the two proxies in turn.
+func compareRates(ctx context.Context, builtin, haproxy entryHost, variant string) []report.Measurement {
+	var rates, costs [2]report.Sample
 	for range loadRounds {
-		for i, host := range []entryHost{builtin, other} {
-			stop := host.load(tlsConnections, 0)
+		for i, host := range []entryHost{builtin, haproxy} {
+			before, began, stop := cpuTime(host.pid()), time.Now(), host.load(tlsConnections, 0)
 			check(pause(ctx, loadDuration))
-			rates[i] = append(rates[i], stop())
+			rate := stop()
+			rates[i] = append(rates[i], rate)
+			costs[i] = append(costs[i], float64((cpuTime(host.pid())-before).Microseconds())/(rate*time.Since(began).Seconds()))
 		}
 	}
-	other.stop()
 	baseline := rates[1].Percentile(100)
 	return []report.Measurement{
-		report.Best(fmt.Sprintf("requests over TLS on %d connections", tlsConnections), "requests/s", rates[0]).Over("HAProxy", baseline).Within(baseline / 2),
-		builtin.measureRouteChanges(ctx, m),
-		{Name: "the proxy after that, RSS", Unit: "MB", Value: rss(builtin.pid())},
+		report.Best(fmt.Sprintf("requests over TLS on %d connections%s", tlsConnections, variant), "requests/s", rates[0]).Over("HAProxy", baseline).Within(baseline),
+		report.Median("CPU time of the proxy for one of them", "µs", costs[0]).Over("HAProxy", costs[1].Median()),
 	}
+}
+
+func paths() (all []string) {
+	for n := range pathApps * pathsPerApp {
+		all = append(all, fmt.Sprint("/section-", n, "/"))
+	}
+	return all
 }
 
 func domainApp(n int, domain string) string {
 	return fmt.Sprintf(`{"id": "/app-%d", "cmd": "true", "instances": 0, "labels": {"TROUPE_DOMAIN": %q}}`, n, domain)
 }
 
-// serveShop starts an app with its own certificate. This process responds at the port of its instance, with 1 KB.
-func (e *environment) serveShop(ctx context.Context, master *daemon, m marathon) io.Closer {
+// storeCertificate sets the secret tls, and returns a file with the same content.
+func (e *environment) storeCertificate(ctx context.Context, master *daemon, m marathon) (pem string) {
 	dir := e.folder("certificate")
 	check(os.MkdirAll(dir, 0o700))
 	must(must(invitation.OpenAuthority(dir)).Certify([]string{shopDomain}, time.Hour))
-	set := exec.CommandContext(ctx, e.troupe, "secret", "set", "tls", "--master="+master.address)
-	set.Stdin = io.MultiReader(must(os.Open(filepath.Join(dir, shopDomain+".crt"))), must(os.Open(filepath.Join(dir, shopDomain+".key"))))
+	name := filepath.Join(dir, shopDomain)
+	check(os.WriteFile(name+".pem", append(must(os.ReadFile(name+".crt")), must(os.ReadFile(name+".key"))...), 0o600))
 	m.deploy(ctx, `{"id": "/first", "cmd": "true", "instances": 0}`) // Marathon has subscribed.
-	run(set)
-	m.deploy(ctx, fmt.Sprintf(`{"id": "/shop", "cmd": "exec sleep 1000", "cpus": 0.1, "mem": 32,
-		"labels": {"TROUPE_DOMAIN": %q, "TROUPE_CERTIFICATE": "tls", "HAPROXY_GROUP": "external", "HAPROXY_0_VHOST": %[1]q}}`, shopDomain))
+	run(exec.CommandContext(ctx, e.troupe, "secret", "set", "tls", "--file="+name+".pem", "--master="+master.address))
+	return name + ".pem"
+}
+
+// serveApp starts an app for some paths, and adds its address to backends. This process responds at that address, with 1 KB.
+func serveApp(ctx context.Context, m marathon, id string, paths []string, backends map[string]string) io.Closer {
+	m.deploy(ctx, fmt.Sprintf(`{"id": %q, "cmd": "exec sleep 1000", "cpus": 0.1, "mem": 32, "labels": {"TROUPE_DOMAIN": %q, "TROUPE_CERTIFICATE": "tls"}}`,
+		"/"+id, shopDomain+strings.Join(paths, ","+shopDomain)))
 	var found struct{ Tasks []struct{ Ports []int } }
-	check(json.Unmarshal(must(m.request(ctx, http.MethodGet, "/v2/apps/shop/tasks", "")), &found))
-	page := []byte(strings.Repeat("x", 1<<10))
+	check(json.Unmarshal(must(m.request(ctx, http.MethodGet, "/v2/apps/"+id+"/tasks", "")), &found))
+	address, page := fmt.Sprint("127.0.0.1:", found.Tasks[0].Ports[0]), []byte(strings.Repeat("x", 1<<10))
+	for _, path := range paths {
+		backends[path] = address
+	}
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write(page) })}
-	go server.Serve(must(net.Listen("tcp", fmt.Sprint("127.0.0.1:", found.Tasks[0].Ports[0]))))
+	go server.Serve(must(net.Listen("tcp", address)))
 	return server
 }
 
-func (e *environment) startBalancer(ctx context.Context, m marathon, flags ...string) entryHost {
+func (e *environment) startBalancer(ctx context.Context, m marathon, paths []string, flags ...string) entryHost {
 	port := must(loopback.FreePorts(2))
-	d := &daemon{log: must(os.CreateTemp(e.dir, "log-"))}
-	d.command = exec.CommandContext(ctx, e.troupe, append([]string{"lb", "--config=", "--marathon=" + m.address, "--work_dir=" + e.folder("lb"),
-		"--listener=127.0.0.1", fmt.Sprint("--http_port=", port), fmt.Sprint("--https_port=", port+1), "--stats_port=0"}, flags...)...)
-	d.command.Stdout, d.command.Stderr = d.log, d.log
-	check(d.command.Start())
+	return e.startProxy(ctx, port, paths, exec.CommandContext(ctx, e.troupe, append([]string{"lb", "--proxy=builtin", "--config=", "--marathon=" + m.address,
+		"--work_dir=" + e.folder("lb"), "--listener=127.0.0.1", fmt.Sprint("--http_port=", port), fmt.Sprint("--https_port=", port+1), "--stats_port=0"}, flags...)...))
+}
+
+// haproxyConfig does the work of the built-in proxy in the fastest way that HAProxy's manual describes: a thread for each
+// processor (the default), connections that stay open and are shared, and a map instead of a rule for each path. The
+// configuration of `troupe lb` is slower, because it closes connections to instances, as that of marathon-lb does.
+const haproxyConfig = `global
+  maxconn 1000
+defaults
+  mode http
+  option http-keep-alive
+  http-reuse always
+  timeout connect 3s
+  timeout client 1m
+  timeout server 1m
+frontend https
+  bind 127.0.0.1:%d ssl crt %s
+  option forwardfor
+  http-request set-header X-Forwarded-Proto https
+  use_backend %%[base,map_beg(%s)]
+`
+
+// haproxyLog has most fields of the built-in proxy's access log.
+const haproxyLog = `  log stdout format raw local0
+  http-request capture req.hdr(host) len 64
+  log-format '{"time":"%tr","client":"%ci","method":"%HM","host":"%hr","path":"%HP","protocol":"%HV","status":%ST,"bytes":%B,"duration_ms":%Ta,"app":"%b","instance":"%si:%sp"}'
+`
+
+func (e *environment) startHAProxy(ctx context.Context, program, pem string, backends map[string]string, paths []string, logged bool) entryHost {
+	port, routes, config := must(loopback.FreePorts(2)), must(os.CreateTemp(e.dir, "map-")), must(os.CreateTemp(e.dir, "haproxy-"))
+	if fmt.Fprintf(config, haproxyConfig, port+1, pem, routes.Name()); logged {
+		io.WriteString(config, haproxyLog)
+	}
+	for _, address := range slices.Compact(slices.Sorted(maps.Values(backends))) {
+		fmt.Fprintf(config, "backend %s\n  server instance %[1]s\n", address)
+	}
+	for path, address := range backends {
+		fmt.Fprintln(routes, shopDomain+strings.TrimSuffix(path, "/")+"/", address)
+	}
+	check(errors.Join(routes.Close(), config.Close()))
+	return e.startProxy(ctx, port, paths, exec.CommandContext(ctx, program, "-db", "-f", config.Name()))
+}
+
+// startProxy runs a command that serves HTTPS at the port after this one.
+func (e *environment) startProxy(ctx context.Context, port int, paths []string, command *exec.Cmd) entryHost {
+	d := &daemon{command: command, log: must(os.CreateTemp(e.dir, "log-"))}
+	command.Stdout, command.Stderr = d.log, d.log
+	check(command.Start())
 	e.running = append(e.running, d.stop)
-	host := entryHost{d, fmt.Sprint("127.0.0.1:", port), fmt.Sprint("127.0.0.1:", port+1)}
+	host := entryHost{d, fmt.Sprint("127.0.0.1:", port), fmt.Sprint("127.0.0.1:", port+1), paths}
 	check(eventually(ctx, 100*time.Millisecond, "the balancer", func() error {
 		if err := host.request(func() bool { return false }); err != nil {
 			return fmt.Errorf("%w; log: %s", err, d.tail())
@@ -119,7 +205,7 @@ func (e *environment) startBalancer(ctx context.Context, m marathon, flags ...st
 	return host
 }
 
-// request opens one connection, and requests the shop's page on it as long as again returns true.
+// request opens one connection, and requests random pages on it as long as again returns true.
 func (h entryHost) request(again func() bool) error {
 	conn, err := tls.Dial("tcp", h.secure, &tls.Config{ServerName: shopDomain, InsecureSkipVerify: true})
 	if err != nil {
@@ -127,7 +213,7 @@ func (h entryHost) request(again func() bool) error {
 	}
 	defer conn.Close()
 	for reader, more := bufio.NewReader(conn), true; more; more = again() {
-		if _, err := io.WriteString(conn, "GET / HTTP/1.1\r\nHost: "+shopDomain+"\r\n\r\n"); err != nil {
+		if _, err := io.WriteString(conn, "GET "+h.paths[rand.IntN(len(h.paths))]+" HTTP/1.1\r\nHost: "+shopDomain+"\r\n\r\n"); err != nil {
 			return err
 		}
 		response, err := http.ReadResponse(reader, nil)
