@@ -50,7 +50,14 @@ func (g *Ingress) AwaitBalancers(s *framework.Session) {
 // endWithdrawals reports the tasks that don't have to wait any longer.
 func (g *Ingress) endWithdrawals(s *framework.Session, apps Apps) {
 	now := s.Now()
+	// A clock that was set back must not extend the waits.
+	if latest := now.Add(reconnectTimeout); g.withdrawals.notBefore.After(latest) {
+		g.withdrawals.notBefore = latest
+	}
 	for id, w := range g.withdrawals.waiting.All() {
+		if latest := now.Add(withdrawalTimeout); w.deadline.After(latest) {
+			w.deadline = latest
+		}
 		if w.number == 0 {
 			w.number = g.number
 		}
