@@ -53,6 +53,9 @@ func (s *Store) applyTarget() error {
 		return err
 	}
 	for directory, r := range wanted {
+		if _, err := os.Stat(directory); err != nil && former[directory] != nil {
+			continue // Its disk may not be mounted. In a new directory, tasks would start without their data.
+		}
 		err := makeVolume(directory)
 		if err == nil {
 			err = s.closeGates(gate.OfVolume(directory, r)...)

@@ -58,6 +58,20 @@ func TestPersistentVolumes(t *testing.T) {
 	exist(t, true, second, mount)
 }
 
+func TestMissingVolumeIsNotCreatedAgain(t *testing.T) {
+	work := ramFolder(t)
+	a := newAgent(t, work)
+	a.load()
+	first, second := filepath.Join(work, "volumes/roles/dev/first"), filepath.Join(work, "volumes/roles/dev/second")
+	a.stored(&local.StoreResources{Resources: []*mesos.Resource{persistent("first", nil)}})
+	if err := os.RemoveAll(filepath.Join(work, "volumes")); err != nil {
+		t.Fatal(err)
+	}
+	a.stored(&local.StoreResources{Resources: []*mesos.Resource{persistent("first", nil), persistent("second", nil)}})
+	exist(t, false, first)
+	exist(t, true, second)
+}
+
 // If the agent crashed during an operation, the next one completes it.
 func TestCompleteInterruptedOperation(t *testing.T) {
 	work := ramFolder(t)

@@ -1,6 +1,7 @@
 package container
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -48,7 +49,7 @@ func (ct *container) volumes() ([]shim.Mount, error) {
 	var mounts []shim.Mount
 	for _, volume := range persistent {
 		source, err := filepath.EvalSymlinks(volume.target)
-		if err := errors.Join(err, ct.ownPersistent(volume)); err != nil {
+		if err := cmp.Or(ct.ownPersistent(volume), err); err != nil {
 			return nil, fmt.Errorf("persistent volume at '%s': %w", volume.path, err)
 		}
 		mounts = append(mounts, Bind(source, volume.path, volume.readOnly))
@@ -457,7 +458,7 @@ func (ct *container) relinkPersistent(former, now []*mesos.Resource) error {
 		if slices.Contains(old, added) || added.isMounted(root) {
 			continue
 		}
-		if err := errors.Join(ct.ownPersistent(added), link(root, added.target, added.path)); err != nil {
+		if err := cmp.Or(ct.ownPersistent(added), link(root, added.target, added.path)); err != nil {
 			return fmt.Errorf("persistent volume at '%s': %w", added.path, err)
 		}
 	}
@@ -482,6 +483,9 @@ func (ct *container) ownPersistent(added persistentLink) error {
 		return err
 	}
 	directory, err := os.Open(added.target)
+	if errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("its folder %s is missing; mount the disk that has it", added.target)
+	}
 	if err != nil {
 		return err
 	}
