@@ -31,6 +31,8 @@ type agent struct {
 	impediment string
 	troubles   []*trouble.Trouble  // other problems that the agent reported; replaced, never modified
 	volumes    []*wire.FoundVolume // its last report; replaced, never modified
+	// lastWriters contains the ID of the last task that was launched with a writable mount, by persistence ID.
+	lastWriters ordered.Map[string, string]
 	policy
 	estimatedDrain float64 // start time of the drain in seconds since 1970
 	unavailability *mesos.Unavailability

@@ -96,6 +96,7 @@ func (acc *acceptance) launchTask(ctx actors.Context, info *mesos.TaskInfo) {
 	if acc.refusesSecondWriter(ctx, info) {
 		return
 	}
+	acc.noteWriters(info)
 	acc.limitByQuota(info)
 	consumed := acc.m.sums.Of(info.Resources).Value()
 	newExecutor := true
@@ -179,6 +180,7 @@ func (acc *acceptance) launchGroup(ctx actors.Context, op *mesos.Offer_Operation
 	if acc.refusesSecondWriter(ctx, tasks...) {
 		return
 	}
+	acc.noteWriters(tasks...)
 	newExecutor := acc.claimExecutor(executor)
 	var consumed []*mesos.Resource
 	if newExecutor {

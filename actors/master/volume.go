@@ -50,6 +50,7 @@ func (m *Master) storeVolumes(a *agent, report []*wire.FoundVolume) {
 	for _, former := range a.volumes {
 		if volumes.Find(report, former.Id) == nil && m.volumes.latest.Get(former.Id).GetAgentId() == a.id { // It was destroyed.
 			m.volumes.latest.Delete(former.Id)
+			a.lastWriters.Delete(former.Id)
 		}
 	}
 	if a.volumes = report; len(report) == 0 {
@@ -120,6 +121,18 @@ func (acc *acceptance) refusesSecondWriter(ctx actors.Context, tasks ...*mesos.T
 	return false
 }
 
+// noteWriters remembers the tasks that can write to named volumes, so that a restore also notices those that have ended.
+func (acc *acceptance) noteWriters(tasks ...*mesos.TaskInfo) {
+	for _, info := range tasks {
+		for _, volume := range info.GetContainer().GetVolumes() {
+			if mount, ok := namedvolume.MountOf(volume); ok && volume.GetMode() != mesos.Volume_RO {
+				acc.agent.lastWriters.Set(mount.ID, info.GetTaskId().GetValue())
+				acc.m.volumes.changes++
+			}
+		}
+	}
+}
+
 // volumeCopies returns the matching copies on connected agents, and later records of them that no such agent has.
 func (m *Master) volumeCopies(matches func(*wire.VolumeCopy) bool) (copies, lost []*wire.VolumeCopy) {
 	present := map[string]bool{}
@@ -137,6 +150,7 @@ func (m *Master) volumeCopies(matches func(*wire.VolumeCopy) bool) (copies, lost
 			}
 			id := volumes.ID(c)
 			c.Tasks, c.Unrecorded = users[id], version.Level(a.troupeVersion) < volumes.Level || volumes.Label(c).Name == ""
+			c.LastWriter = a.lastWriters.Get(id)
 			present[id] = present[id] || c.GetFound().GetRecord() != nil && volumes.Supersedes(c.Found.Record, m.volumes.latest.Get(id).GetFound().GetRecord())
 			copies = append(copies, c)
 		}

@@ -279,6 +279,34 @@ func TestJobWritesToNamedVolume(t *testing.T) {
 	c.succeeds("/shop/dumps: deleted", "volume", "delete", "shop/dumps")
 }
 
+// A task that writes during a restore has ended by the time of the commit, which must not hide its data.
+func TestWriterDuringRestore(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	c := startVolumeCluster(t)
+	c.succeeds("", "apply", "--yes", writeTemporary(t, fmt.Appendf(nil, `{"id": "db", "cpus": 0.1, "mem": 32, "cmd": "printf x >> data/rows; exec sleep 1000",
+		"container": {"type": "MESOS", "volumes": [{"containerPath": "data", "persistent": {"name": "data"}}]}, %s}`, strings.Replace(startedOnce, "true", "test -s data/rows", 1))))
+	c.succeeds("", "app", "stop", "db")
+	volumes := "http://" + c.marathon.address + "/v2/volumes/"
+	if status, text := post(t, volumes+"data::restore", "application/json", []byte(`{"empty": true}`)); status != http.StatusOK {
+		t.Fatal(status, text)
+	}
+	c.succeeds("", "app", "start", "db")
+	c.await("^xx$", "exec", "db", "--", "cat", "data/rows")
+	c.succeeds("", "app", "stop", "db")
+	eventually(t, "the commit is refused", func() error {
+		status, text := post(t, volumes+"data@2::commit", "application/json", nil)
+		if status == http.StatusOK {
+			t.Fatal(text)
+		}
+		return errorUnless(strings.Contains(text, "may have written to it during the restore"), text)
+	})
+	c.succeeds("", "app", "start", "db")
+	c.await("^xxx$", "exec", "db", "--", "cat", "data/rows")
+	c.succeeds("", "app", "stop", "db")
+	c.succeeds("ready", "volume", "restore", "data", "--empty")
+}
+
 // With each engine, a new volume gets the files of the image once, and keeps their owners through a move.
 func TestVolumeIsFilledFromImage(t *testing.T) {
 	t.Parallel()

@@ -837,7 +837,10 @@ type InstanceRecord struct {
 	Filled *bool `protobuf:"varint,71,opt,name=filled" json:"filled,omitempty"`
 	// Order in which the app's instances with volumes were told to stop, ended or became unreachable; the latest has the highest
 	// number. Absent while the task runs, and in records of earlier versions.
-	StopOrder     *int64 `protobuf:"varint,72,opt,name=stop_order,json=stopOrder" json:"stop_order,omitempty"`
+	StopOrder *int64 `protobuf:"varint,72,opt,name=stop_order,json=stopOrder" json:"stop_order,omitempty"`
+	// When the first task on its volumes was launched, in milliseconds since 1970; 0 for volumes that were given back to the app.
+	// Absent during the first task.
+	FirstStaged   *int64 `protobuf:"varint,73,opt,name=first_staged,json=firstStaged" json:"first_staged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1015,6 +1018,13 @@ func (x *InstanceRecord) GetFilled() bool {
 func (x *InstanceRecord) GetStopOrder() int64 {
 	if x != nil && x.StopOrder != nil {
 		return *x.StopOrder
+	}
+	return 0
+}
+
+func (x *InstanceRecord) GetFirstStaged() int64 {
+	if x != nil && x.FirstStaged != nil {
+		return *x.FirstStaged
 	}
 	return 0
 }
@@ -1340,7 +1350,7 @@ const file_marathon_task_proto_rawDesc = "" +
 	"\n" +
 	"started_at\x18\t \x01(\tR\tstartedAt\x12!\n" +
 	"\fcontainer_id\x18\n" +
-	" \x01(\tR\vcontainerId\"\xd3\a\n" +
+	" \x01(\tR\vcontainerId\"\xf6\a\n" +
 	"\x0eInstanceRecord\x12)\n" +
 	"\x04task\x18\x01 \x01(\v2\x15.troupe.marathon.TaskR\x04task\x123\n" +
 	"\n" +
@@ -1368,7 +1378,8 @@ const file_marathon_task_proto_rawDesc = "" +
 	"\vunconfirmed\x18F \x01(\bR\vunconfirmed\x12\x16\n" +
 	"\x06filled\x18G \x01(\bR\x06filled\x12\x1d\n" +
 	"\n" +
-	"stop_order\x18H \x01(\x03R\tstopOrder\x1a]\n" +
+	"stop_order\x18H \x01(\x03R\tstopOrder\x12!\n" +
+	"\ffirst_staged\x18I \x01(\x03R\vfirstStaged\x1a]\n" +
 	"\vHealthEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x05R\x03key\x128\n" +
 	"\x05value\x18\x02 \x01(\v2\".troupe.marathon.HealthCheckResultR\x05value:\x028\x01\"N\n" +

@@ -179,7 +179,9 @@ type VolumeRecord struct {
 	// The latest record that was reported for it. For the current generation, an older one never replaces it.
 	Seen *wire.DiskRecord `protobuf:"bytes,19,opt,name=seen" json:"seen,omitempty"`
 	// The jobs that name the current generation.
-	Claims        []*wire.VolumeClaim `protobuf:"bytes,20,rep,name=claims" json:"claims,omitempty"`
+	Claims []*wire.VolumeClaim `protobuf:"bytes,20,rep,name=claims" json:"claims,omitempty"`
+	// For a restore: VolumeCopy.last_writer of the current generation when it began.
+	FormerWriter  string `protobuf:"bytes,22,opt,name=former_writer,json=formerWriter" json:"former_writer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -354,6 +356,13 @@ func (x *VolumeRecord) GetClaims() []*wire.VolumeClaim {
 	return nil
 }
 
+func (x *VolumeRecord) GetFormerWriter() string {
+	if x != nil {
+		return x.FormerWriter
+	}
+	return ""
+}
+
 // One generation of a named volume, with the JSON form of the API.
 type VolumeStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -370,7 +379,7 @@ type VolumeStatus struct {
 	PersistenceId string `protobuf:"bytes,8,opt,name=persistence_id,json=persistenceId" json:"persistence_id,omitempty"`
 	// In MB; 0: no limit.
 	Size int64 `protobuf:"varint,9,opt,name=size" json:"size,omitempty"`
-	// The apps whose definitions name it.
+	// The apps whose definitions name it. For an orphaned volume: its former app, if that should run and doesn't.
 	Apps      []string `protobuf:"bytes,10,rep,name=apps" json:"apps,omitempty"`
 	CreatedAt string   `protobuf:"bytes,11,opt,name=created_at,json=createdAt" json:"created_at,omitempty"`
 	// Why it can't be used or doesn't have its size yet, and what to do.
@@ -709,7 +718,7 @@ var File_marathon_volume_proto protoreflect.FileDescriptor
 
 const file_marathon_volume_proto_rawDesc = "" +
 	"\n" +
-	"\x15marathon/volume.proto\x12\x0ftroupe.marathon\x1a\x12local/rights.proto\x1a\x14marathon/parts.proto\x1a\x12wire/volumes.proto\"\xfc\x05\n" +
+	"\x15marathon/volume.proto\x12\x0ftroupe.marathon\x1a\x12local/rights.proto\x1a\x14marathon/parts.proto\x1a\x12wire/volumes.proto\"\xa1\x06\n" +
 	"\fVolumeRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -734,7 +743,8 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\bdecision\x18\x11 \x01(\x04R\bdecision\x12<\n" +
 	"\fpredecessors\x18\x12 \x03(\v2\x18.troupe.wire.PredecessorR\fpredecessors\x12+\n" +
 	"\x04seen\x18\x13 \x01(\v2\x17.troupe.wire.DiskRecordR\x04seen\x120\n" +
-	"\x06claims\x18\x14 \x03(\v2\x18.troupe.wire.VolumeClaimR\x06claims\"q\n" +
+	"\x06claims\x18\x14 \x03(\v2\x18.troupe.wire.VolumeClaimR\x06claims\x12#\n" +
+	"\rformer_writer\x18\x16 \x01(\tR\fformerWriter\"q\n" +
 	"\x05State\x12\r\n" +
 	"\tRESTORING\x10\x00\x12\v\n" +
 	"\aCURRENT\x10\x01\x12\f\n" +

@@ -1036,7 +1036,9 @@ type VolumeCopy struct {
 	// No record is kept for it: the agent or the master is outdated, or it has no name.
 	Unrecorded bool `protobuf:"varint,5,opt,name=unrecorded" json:"unrecorded,omitempty"`
 	// IDs of the tasks that use it.
-	Tasks         []string `protobuf:"bytes,6,rep,name=tasks" json:"tasks,omitempty"`
+	Tasks []string `protobuf:"bytes,6,rep,name=tasks" json:"tasks,omitempty"`
+	// ID of the last task with a writable mount of it that this master has launched.
+	LastWriter    string `protobuf:"bytes,7,opt,name=last_writer,json=lastWriter" json:"last_writer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1111,6 +1113,13 @@ func (x *VolumeCopy) GetTasks() []string {
 		return x.Tasks
 	}
 	return nil
+}
+
+func (x *VolumeCopy) GetLastWriter() string {
+	if x != nil {
+		return x.LastWriter
+	}
+	return ""
 }
 
 // Where tasks find a named volume.
@@ -1299,7 +1308,7 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\tlocations\x18\v \x03(\v2\x1b.troupe.wire.VolumeLocationR\tlocations\x12\x1a\n" +
 	"\brevision\x18\f \x01(\x04R\brevision\x12 \n" +
 	"\vunreachable\x18\r \x03(\tR\vunreachable\x12)\n" +
-	"\x10connected_agents\x18\x0e \x03(\tR\x0fconnectedAgents\"\xd1\x01\n" +
+	"\x10connected_agents\x18\x0e \x03(\tR\x0fconnectedAgents\"\xf2\x01\n" +
 	"\n" +
 	"VolumeCopy\x12\x19\n" +
 	"\bagent_id\x18\x01 \x01(\tR\aagentId\x12\x12\n" +
@@ -1309,7 +1318,9 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\n" +
 	"unrecorded\x18\x05 \x01(\bR\n" +
 	"unrecorded\x12\x14\n" +
-	"\x05tasks\x18\x06 \x03(\tR\x05tasks\"\xaf\x01\n" +
+	"\x05tasks\x18\x06 \x03(\tR\x05tasks\x12\x1f\n" +
+	"\vlast_writer\x18\a \x01(\tR\n" +
+	"lastWriter\"\xaf\x01\n" +
 	"\x0eVolumeLocation\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aproblem\x18\x02 \x01(\tR\aproblem\x12\x19\n" +

@@ -98,19 +98,15 @@ func compare(current *pb.App, instances []*instance, replace bool) (launch int, 
 		}
 	}
 	sortByKillOrder(stale, current)
-	if len(fresh) > wanted {
-		sortByKillOrder(fresh, current)
-	}
+	surplus, fresh := splitSurplus(fresh, wanted, current)
 	expend := func(i *instance) {
 		kill = append(kill, i)
 		if i.ready() {
 			ready--
 		}
 	}
-	for len(fresh) > wanted {
-		n := nextToKill(fresh, current)
-		expend(fresh[n])
-		fresh = slices.Delete(fresh, n, n+1)
+	for _, i := range surplus {
+		expend(i)
 	}
 	for _, i := range stale {
 		if !i.ready() || ready > minimum {
@@ -122,6 +118,19 @@ func compare(current *pb.App, instances []*instance, replace bool) (launch int, 
 		launch = min(launch, max(0, maximum-len(active(instances))))
 	}
 	return launch, kill
+}
+
+// splitSurplus returns the instances that are killed to leave the wanted number, and the others. It modifies the list.
+func splitSurplus(instances []*instance, wanted int, of *pb.App) (surplus, kept []*instance) {
+	if len(instances) > wanted {
+		sortByKillOrder(instances, of)
+	}
+	for len(instances) > wanted {
+		n := nextToKill(instances, of)
+		surplus = append(surplus, instances[n])
+		instances = slices.Delete(instances, n, n+1)
+	}
+	return surplus, instances
 }
 
 // sortByKillOrder sorts instances by the order in which they can be killed: first those that are not running, then
@@ -139,7 +148,7 @@ func sortByKillOrder(instances []*instance, of *pb.App) {
 		return 3
 	}
 	slices.SortStableFunc(instances, func(a, b *instance) int {
-		age := cmp.Compare(a.staged, b.staged)
+		age := cmp.Compare(a.born(), b.born())
 		if of.GetKillSelection() != oldestFirst {
 			age = -age
 		}

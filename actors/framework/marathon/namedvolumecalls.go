@@ -167,7 +167,7 @@ func (m *Marathon) addGeneration(s *framework.Session, msg *pb.ChangeVolume) (*p
 			m.volumes.Abandon(volumeEffects{m, s}, interrupted)
 		}
 	}
-	g.Host, g.Restored = msg.Host, !msg.Empty
+	g.Host, g.Restored, g.FormerWriter = msg.Host, !msg.Empty, m.volumes.LastWriter(current)
 	if g.Host == "" && current.GetPresent() {
 		g.Host = current.Host
 	}
@@ -236,6 +236,11 @@ func (m *Marathon) commitVolume(s *framework.Session, g *pb.VolumeRecord) *pb.Re
 	}
 	if refused := m.refuseMounted(g.Name); refused != nil {
 		return refused
+	}
+	if writer := m.volumes.LastWriter(m.volumes.Current(g.Name)); writer != "" && writer != g.FormerWriter {
+		m.volumes.Abandon(volumeEffects{m, s}, g)
+		return refuse(conflict, "Volume %s was not replaced, because the task %s may have written to it during the restore. "+
+			"To keep that data, make a new archive; to give it up, repeat the restore", g.Name, writer)
 	}
 	g.Used = g.Restored
 	m.volumes.Choose(volumeEffects{m, s}, g)

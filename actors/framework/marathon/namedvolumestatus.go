@@ -28,6 +28,9 @@ func (m *Marathon) volumeStatus(s *framework.Session, g *pb.VolumeRecord, users 
 			status.Problem = cmp.Or(m.laterVolumeNote(g), m.suspensionNote(g.Name))
 		}
 	}
+	if id := m.ownerOfOrphan(g); resident(m.apps.Get(id).definition()) && m.apps.Get(id).definition().GetInstances() > 0 && len(active(m.apps.Get(id).instances)) == 0 {
+		status.Apps = []string{id}
+	}
 	// The last report may be outdated.
 	if !m.connected {
 		status.Available, status.Problem = false, "the state of volume "+status.Id+" is unknown, because Marathon is not connected to a leading master"

@@ -331,6 +331,7 @@ func (m *Marathon) resume(
 	m.journal.Forget(keyInstance + i.taskID)
 	again := m.instanceOf(s, a.queue, offer, ports, next)
 	again.changeTask().LocalVolumes, again.record.Reservation = i.volumes(), textOf(i.record.GetReservation())
+	again.record.FirstStaged = new(int64(i.born()))
 	if i.record.GetUnconfirmed() && i.started == 0 {
 		again.record.Unconfirmed = new(true)
 	}

@@ -4,10 +4,21 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
+
+	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 // An app that was scaled down has more instances with volumes than it runs, and each has other data. This file decides which
 // of them get the next tasks: those that ran last, so that a restart never changes an app's data.
+
+// born returns the time by which killSelection orders an instance. One with volumes is as old as they are.
+func (i *instance) born() moment {
+	if len(i.volumes()) > 0 && i.record.FirstStaged != nil {
+		return moment(i.record.GetFirstStaged())
+	}
+	return i.staged
+}
 
 // noteStop records that an instance with volumes no longer counts as running. Only the first call for a task has an effect:
 // an instance that is slow to stop must not overtake one that was needed longer.
@@ -26,7 +37,7 @@ func (i *instance) noteStop() {
 func (a *app) resumable() []*instance {
 	waiting := slices.DeleteFunc(slices.Clone(a.instances), func(i *instance) bool { return !i.awaitsVolumes() })
 	slices.SortFunc(waiting, func(x, y *instance) int {
-		age := cmp.Compare(x.staged, y.staged)
+		age := cmp.Compare(x.born(), y.born())
 		if a.current().GetKillSelection() == oldestFirst {
 			age = -age
 		}
@@ -45,6 +56,32 @@ func (a *app) resumable() []*instance {
 func (a *app) dueInstances() []*instance {
 	waiting := a.resumable()
 	return waiting[:min(len(waiting), a.queue.missing)]
+}
+
+// scalingEffects warns if an app is scaled down, and continues with the data of only some instances.
+func (m *Marathon) scalingEffects(c change) []*pb.VolumeEffect {
+	a, wanted := m.apps.Get(c.id), int(c.after.GetInstances())
+	if a == nil || !resident(c.after) || wanted == 0 || wanted >= int(c.before.GetInstances()) {
+		return nil
+	}
+	kept := slices.DeleteFunc(slices.Clone(a.instances), func(i *instance) bool {
+		return len(i.volumes()) == 0 || i.awaitsVolumes() || i.record.GetKilling() && !i.record.GetRestarts()
+	})
+	left, kept := splitSurplus(kept, wanted, c.after)
+	due := a.dueInstances()
+	resumed := min(len(due), wanted-len(kept))
+	if kept, left = append(kept, due[:resumed]...), append(left, due[resumed:]...); len(left) == 0 {
+		return nil
+	}
+	list := func(instances []*instance) string {
+		var names []string
+		for _, i := range instances {
+			names = append(names, orphanName(i.volumes()[0].GetPersistenceId())+" on "+i.agent.host)
+		}
+		return strings.Join(names, ", ")
+	}
+	return []*pb.VolumeEffect{{Name: orphanName(left[0].volumes()[0].GetPersistenceId()), Warning: true,
+		Text: fmt.Sprintf("continues with the data in %s, and leaves that in %s until it is scaled up again", list(kept), list(left))}}
 }
 
 // resumptionProblem explains why an app waits if the volumes of an instance are missing, or although it has further stopped

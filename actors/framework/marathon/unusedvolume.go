@@ -55,7 +55,7 @@ func orphanAdvice(definition *pb.App, g *pb.VolumeRecord) string {
 	case definition.GetInstances() == 0:
 		return "first run " + use
 	case definition.GetInstances() == 1:
-		return exchangeAdvice(definition.GetId(), use)
+		return fmt.Sprintf("%s. To use both, run that `volume use` and `troupe app scale %s 2` instead", exchangeAdvice(definition.GetId(), use), definition.GetId())
 	}
 	return "run " + use + ", and add an instance"
 }

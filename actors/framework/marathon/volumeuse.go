@@ -169,7 +169,7 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 			effect.Text = fmt.Sprintf(format, args...)
 			planned[n].Volumes = append(planned[n].Volumes, effect)
 		}
-		planned[n].Volumes = slices.Concat(planned[n].Volumes, m.unusedVolumeEffects(c), m.hostEffects(c))
+		planned[n].Volumes = slices.Concat(planned[n].Volumes, m.unusedVolumeEffects(c), m.scalingEffects(c), m.hostEffects(c))
 		for _, g := range m.volumes.WrittenBy(c.id) {
 			if c.before == nil && c.after != nil && !slices.Contains(volumeNames(c.after), g.Name) && m.sees(g.Name) {
 				add(&pb.VolumeEffect{Name: g.Name, Warning: true}, "doesn't get the volume %s, which has the data of a deleted app with its ID", g.Name)

@@ -71,7 +71,8 @@ func newVolumePruneCommand() *cobra.Command {
 		Short: "Delete replaced and orphaned volumes",
 		Long: `Delete the replaced and orphaned volumes and their data, after listing them and asking for confirmation. Scripts need --yes.
 
-The replaced generations of a volume that is not ready are kept, because they may be needed.`,
+The replaced generations of a volume that is not ready are kept, because they may be needed. So are the orphaned volumes of an app
+that is waiting.`,
 		Args: cli.NoArguments,
 	}
 	way, yes := defineMarathonPlace(flags.On(command.Flags())), defineYes(command)
@@ -92,6 +93,8 @@ func (p marathonAddress) pruneVolumes(ctx context.Context, out io.Writer, yes bo
 		case v.State != "replaced" && v.State != "orphaned":
 		case slices.ContainsFunc(volumes, func(other Volume) bool { return other.Name == v.Name && other.IsCurrent() && other.State != "ready" }):
 			fmt.Fprintln(out, cli.Printable(v.ID+" is kept, because "+v.Name+" is not ready"))
+		case len(v.Apps) > 0:
+			fmt.Fprintln(out, cli.Printable(v.ID+" is kept, because the app "+v.Apps[0]+" may be waiting for it"))
 		default:
 			unused = append(unused, v)
 		}
@@ -102,7 +105,11 @@ func (p marathonAddress) pruneVolumes(ctx context.Context, out io.Writer, yes bo
 	}
 	if !yes {
 		for _, v := range unused {
-			fmt.Fprintln(out, v)
+			if v.LastUsedAt != "" {
+				fmt.Fprintf(out, "%s, last used at %s\n", v, cli.Printable(v.LastUsedAt))
+			} else {
+				fmt.Fprintln(out, v)
+			}
 		}
 		if !terminal.IsAttended() {
 			return cli.UsageError{Err: errors.New("nothing was deleted; without a terminal, add --yes")}

@@ -227,6 +227,9 @@ func (l *Ledger) Copy(g *Entry) *wire.VolumeCopy { return l.copies[g.Uuid] }
 // Tasks returns the IDs of the tasks that use a copy on a connected agent.
 func (l *Ledger) Tasks(g *Entry) []string { return l.copies[g.GetUuid()].GetTasks() }
 
+// LastWriter returns the ID of the last task that could write to a copy on a connected agent; empty if the master knows none.
+func (l *Ledger) LastWriter(g *Entry) string { return l.copies[g.GetUuid()].GetLastWriter() }
+
 // Returning returns the hosts whose agents haven't registered with the leading master yet.
 func (l *Ledger) Returning() []string { return l.report.GetReturning() }
 
