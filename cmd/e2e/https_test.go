@@ -530,6 +530,12 @@ func TestPasswordsAndCanaryTraffic(t *testing.T) {
 	if metrics, _ := bodyOrError(http.Get("http://" + lb.address + "/metrics")); strings.Count(metrics, `troupe_lb_version_requests_total{app="/shop/admin"`) != 2 {
 		t.Errorf("metrics: %s", metrics)
 	}
+	t.Run("browser", func(t *testing.T) {
+		b := openBrowser(t)
+		b.must("Page.navigate", map[string]any{"url": "http://" + e.master.address + "/#/apps/shop/admin"}, nil)
+		b.logIn("admin", "secret-of-admin")
+		b.awaitText("Canary: 5 requests, 0 errors (0.0%)")
+	})
 }
 
 // A local cluster serves names below .localhost without certificates. The command prints the address, and the app's page
