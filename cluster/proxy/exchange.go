@@ -389,7 +389,9 @@ func (b *streamedBody) passTrailer(received func() http.Header, to *http.Request
 		}
 	}
 	b.atEnd() // The header announces the names that the client has announced.
-	to.Trailer = trailer
+	if to.Trailer = trailer; len(trailer) > 0 {
+		to.TransferEncoding = []string{"chunked"} // Otherwise, the transport may omit an empty body with its trailer.
+	}
 }
 
 // Read implements io.Reader.

@@ -73,7 +73,7 @@ func TestOracle(t *testing.T) {
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		all.Go(func() error {
 			s := generate(seed)
-			got, want := ours.play(s, time.Minute), theirs.play(s, 2*time.Second) // A damaged response may never end.
+			got, want := ours.play(s, time.Minute), theirs.play(s, 5*time.Second) // A damaged response may never end.
 			if sent := s.content(); got.content() != sent {
 				t.Errorf("seed %d: the client has received %s, but the app has sent %s", seed, got.content(), sent)
 			} else if want.content() != sent || want["request target"] == "" {

@@ -111,9 +111,8 @@ func (d dice) head(first string, headers []string) string {
 // content has a size near one of the buffers, and looks like HTML, so that a guessed type would show.
 func (d dice) content() string {
 	content := make([]byte, pick(d, 0, 1, 100, 2048, 4097, smallBody, smallBody+1, bufferSize, 300_000))
-	for n := copy(content, "<html>"); n < len(content); n++ {
-		content[n] = byte(d.Uint32())
-	}
+	rand.NewChaCha8([32]byte{byte(d.Uint32())}).Read(content)
+	copy(content, "<html>")
 	return string(content)
 }
 
