@@ -1,6 +1,7 @@
 package invitation
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
@@ -51,7 +52,7 @@ func EndedTokens(hosts []*local.JoinedHost) (digests [][]byte) {
 	return digests
 }
 
-// merge adds an entry of another copy. The later join and the later revocation apply.
+// merge adds an entry of another copy. The later join and the later revocation apply, and all tokens are remembered.
 func (l list) merge(host *local.JoinedHost) {
 	known := l[host.Name]
 	if known == nil {
@@ -61,9 +62,12 @@ func (l list) merge(host *local.JoinedHost) {
 	later := slices.MaxFunc([]*local.JoinedHost{known, host}, func(a, b *local.JoinedHost) int {
 		return cmp.Or(cmp.Compare(a.Joined, b.Joined), cmp.Compare(a.Address, b.Address), cmp.Compare(a.Hostname, b.Hostname), cmp.Compare(precedence(a.Kind), precedence(b.Kind)))
 	})
-	if revoked := max(known.Revoked, host.Revoked); later.Revoked != revoked {
+	earlierTokens := slices.DeleteFunc(slices.Concat(known.Tokens, host.Tokens), func(token []byte) bool {
+		return slices.ContainsFunc(later.Tokens, func(other []byte) bool { return bytes.Equal(token, other) })
+	})
+	if revoked := max(known.Revoked, host.Revoked); later.Revoked != revoked || len(earlierTokens) > 0 {
 		later = proto.CloneOf(later)
-		later.Revoked = revoked
+		later.Revoked, later.Tokens = revoked, append(earlierTokens, later.Tokens...)
 	}
 	l[host.Name] = later
 }
@@ -90,7 +94,7 @@ func (l list) where(matches func(*local.JoinedHost) bool) []*local.JoinedHost {
 func (l list) digest() string {
 	sum := sha256.New()
 	for _, host := range l.sorted() {
-		fmt.Fprintf(sum, "%q %q %q %d %d %d\n", host.Name, host.Hostname, host.Address, host.Kind, host.Joined, host.Revoked)
+		fmt.Fprintf(sum, "%q %q %q %d %d %d %d\n", host.Name, host.Hostname, host.Address, host.Kind, host.Joined, host.Revoked, len(host.Tokens))
 	}
 	return hex.EncodeToString(sum.Sum(nil))
 }

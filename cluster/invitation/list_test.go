@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"net/http"
@@ -287,6 +288,29 @@ func TestEntriesOfAnotherAuthority(t *testing.T) {
 	}
 	if all, err := server.current(); err != nil || all["host2"] != nil {
 		t.Errorf("the list is %v, %v", all, err)
+	}
+}
+
+// A token stays valid after a restore on new hosts, so a revocation or another invitation of its client must end it.
+func TestTokensOfAnotherAuthority(t *testing.T) {
+	s := newSite(t, t.TempDir())
+	if _, err := s.InviteClient(t.Context(), "invited", local.JoinedHost_READ_ONLY_CLIENT, ""); err != nil {
+		t.Fatal(err)
+	}
+	var stored []*local.JoinedHost
+	for _, name := range []string{"invited", "kept", "revoked"} {
+		stored = append(stored, &local.JoinedHost{Name: name, Hostname: name, Kind: local.JoinedHost_LIMITED_CLIENT, Joined: 2, Authority: "another", Tokens: [][]byte{[]byte(name)}})
+	}
+	server := &Server{Directory: s.directory, Hosts: s.Hosts}
+	if err := server.Recover(stored); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := server.revoke(t.Context(), "revoked"); err != nil {
+		t.Fatal(err)
+	}
+	all, err := server.current()
+	if got := fmt.Sprintf("%s", EndedTokens(all.sorted())); err != nil || got != "[invited revoked]" {
+		t.Errorf("the ended tokens are %s, %v", got, err)
 	}
 }
 

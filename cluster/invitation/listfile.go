@@ -11,6 +11,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -27,12 +29,16 @@ func (d Directory) listPath() string { return filepath.Join(string(d), "hosts") 
 
 // Recover adds the entries of the registry to this master's copy of the list. It fails only if their revocations can't
 // be applied, because a master can lead without the rest. It ignores the entries of other authorities, which a registry
-// has after a restore on new hosts.
+// has after a restore on new hosts, except those of clients whose tokens the restore has brought back.
 func (s *Server) Recover(stored []*local.JoinedHost) error {
 	s.files.Lock()
 	defer s.files.Unlock()
 	s.recovered = list{}
 	for _, host := range stored {
+		if host.Authority != s.authorityID() && host.Kind == local.JoinedHost_LIMITED_CLIENT && hasAccess(host) {
+			host = proto.CloneOf(host)
+			host.Authority, host.Revoked = s.authorityID(), 0
+		}
 		if host.Authority == s.authorityID() {
 			s.recovered.merge(host)
 		}
