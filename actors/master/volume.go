@@ -166,6 +166,16 @@ func (m *Master) volumeCopies(matches func(*wire.VolumeCopy) bool) (copies, lost
 // maxUnreachableHosts limits a response. The registry can contain many thousands, and messages name only a few.
 const maxUnreachableHosts = 10
 
+// succeeds reports whether a framework may be the one with another ID, which has lost its state. It then lists the volumes of that one.
+func (m *Master) succeeds(f *framework, formerID string) bool {
+	name := volumes.DefaultManager
+	former := cmp.Or(m.frameworks.Get(formerID), m.completedByID[formerID])
+	if former != nil {
+		name = former.info.GetName()
+	}
+	return f.info.GetName() == name && m.isService(f) && (former == nil || !former.connected())
+}
+
 // reportCopies responds to a framework that creates volumes, and passes its decisions to the agents.
 func (m *Master) reportCopies(ctx actors.Context, f *framework, request *wire.ManagedVolumes, synced *wire.VolumesSynced) {
 	isOwn := func(c *wire.VolumeCopy) bool {
@@ -174,7 +184,7 @@ func (m *Master) reportCopies(ctx actors.Context, f *framework, request *wire.Ma
 		}
 		return slices.ContainsFunc(c.Resource.GetReservations(), func(r *mesos.Resource_ReservationInfo) bool {
 			return slices.ContainsFunc(r.GetLabels().GetLabels(), func(l *mesos.Label) bool {
-				return l.GetKey() == volumes.LabelFramework && l.GetValue() == f.info.GetId().GetValue()
+				return l.GetKey() == volumes.LabelFramework && (l.GetValue() == f.id || m.succeeds(f, l.GetValue()))
 			})
 		})
 	}

@@ -279,6 +279,31 @@ func TestJobWritesToNamedVolume(t *testing.T) {
 	c.succeeds("/shop/dumps: deleted", "volume", "delete", "shop/dumps")
 }
 
+// A Marathon that has lost its state finds the volumes of its former instances.
+func TestVolumeOfFormerFramework(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	c := startVolumeCluster(t)
+	file := func(instances int) string {
+		return writeTemporary(t, fmt.Appendf(nil, `{"id": "/own", "cmd": "printf x >> files/rows; exec sleep 1000", "cpus": 0.1, "mem": 32, "instances": %d,
+			"container": {"type": "MESOS", "volumes": [{"containerPath": "files", "persistent": {"size": 8}}]}, %s}`, instances, startedOnce))
+	}
+	c.succeeds("", "apply", "--yes", file(1))
+	c.await("^x$", "exec", "own", "--", "cat", "files/rows")
+	former := frameworkOf(t, c.marathon)
+	c.marathon.kill(syscall.SIGKILL)
+	c.marathon = startMarathon(t, c.master, "--decline_offer_duration=100", "--work_dir="+processtest.TempDir(t))
+	c.await("foreign", "volume", "list")
+	c.await("troupe teardown "+former, "trouble")
+	c.await("starts on empty volumes instead of the orphaned /own", "plan", file(1))
+	c.succeeds("no volumes to delete", "volume", "prune", "--yes")
+	c.succeeds("", "teardown", former)
+	c.succeeds("", "apply", "--yes", file(0))
+	c.await("", "volume", "use", strings.TrimSpace(c.output("volume", "list", "-o", "name")), "--host=host1")
+	c.succeeds("", "app", "scale", "own", "1")
+	c.await("^xx$", "exec", "own", "--", "cat", "files/rows")
+}
+
 // A task that writes during a restore has ended by the time of the commit, which must not hide its data.
 func TestWriterDuringRestore(t *testing.T) {
 	t.Parallel()

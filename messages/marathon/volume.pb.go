@@ -181,7 +181,9 @@ type VolumeRecord struct {
 	// The jobs that name the current generation.
 	Claims []*wire.VolumeClaim `protobuf:"bytes,20,rep,name=claims" json:"claims,omitempty"`
 	// For a restore: VolumeCopy.last_writer of the current generation when it began.
-	FormerWriter  string `protobuf:"bytes,22,opt,name=former_writer,json=formerWriter" json:"former_writer,omitempty"`
+	FormerWriter string `protobuf:"bytes,22,opt,name=former_writer,json=formerWriter" json:"former_writer,omitempty"`
+	// For an orphaned volume: the framework that has created it, if that has another ID.
+	FrameworkId   string `protobuf:"bytes,23,opt,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -359,6 +361,13 @@ func (x *VolumeRecord) GetClaims() []*wire.VolumeClaim {
 func (x *VolumeRecord) GetFormerWriter() string {
 	if x != nil {
 		return x.FormerWriter
+	}
+	return ""
+}
+
+func (x *VolumeRecord) GetFrameworkId() string {
+	if x != nil {
+		return x.FrameworkId
 	}
 	return ""
 }
@@ -718,7 +727,7 @@ var File_marathon_volume_proto protoreflect.FileDescriptor
 
 const file_marathon_volume_proto_rawDesc = "" +
 	"\n" +
-	"\x15marathon/volume.proto\x12\x0ftroupe.marathon\x1a\x12local/rights.proto\x1a\x14marathon/parts.proto\x1a\x12wire/volumes.proto\"\xa1\x06\n" +
+	"\x15marathon/volume.proto\x12\x0ftroupe.marathon\x1a\x12local/rights.proto\x1a\x14marathon/parts.proto\x1a\x12wire/volumes.proto\"\xc4\x06\n" +
 	"\fVolumeRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -744,7 +753,8 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\fpredecessors\x18\x12 \x03(\v2\x18.troupe.wire.PredecessorR\fpredecessors\x12+\n" +
 	"\x04seen\x18\x13 \x01(\v2\x17.troupe.wire.DiskRecordR\x04seen\x120\n" +
 	"\x06claims\x18\x14 \x03(\v2\x18.troupe.wire.VolumeClaimR\x06claims\x12#\n" +
-	"\rformer_writer\x18\x16 \x01(\tR\fformerWriter\"q\n" +
+	"\rformer_writer\x18\x16 \x01(\tR\fformerWriter\x12!\n" +
+	"\fframework_id\x18\x17 \x01(\tR\vframeworkId\"q\n" +
 	"\x05State\x12\r\n" +
 	"\tRESTORING\x10\x00\x12\v\n" +
 	"\aCURRENT\x10\x01\x12\f\n" +

@@ -307,6 +307,10 @@ func (m *Marathon) deleteVolume(s *framework.Session, g *pb.VolumeRecord) *pb.Re
 	if refused := m.refuseUsed(g); refused != nil {
 		return refused
 	}
+	if m.volumes.IsHidden(g) {
+		return refuse(conflict, "Volume %s may have the latest data, but its files are missing on %s; mount its disk. If that disk is lost, first choose "+
+			"the data to continue with, by `troupe volume use` or `troupe volume restore`", m.volumes.ID(g), g.Host)
+	}
 	m.volumes.Delete(volumeEffects{m, s}, g)
 	return nil
 }

@@ -82,6 +82,9 @@ func (e volumeEffects) Wake(name string) { e.m.wakeUsers(name) }
 func (e volumeEffects) Complete(g *pb.VolumeRecord, c *wire.VolumeCopy) {
 	for r := range resources.New(c.Resource).All() {
 		g.Role, g.Reserved, g.Disk = r.ReservationRole(), int64(r.Scalar().Float()), &pb.PersistentVolume{Type: new(kindOfDisk(r.Disk().GetSource()))}
+		if owner, _ := ownerOf(r); owner != e.FrameworkID().GetValue() {
+			g.FrameworkId = owner
+		}
 	}
 	if size := e.m.requestedSize(g.Name); size > 0 {
 		g.Disk.Size = &size

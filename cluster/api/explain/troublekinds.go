@@ -357,6 +357,9 @@ func missingFrameworks(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 		}
 		if info := f.Fact.Framework; cause != "" {
 			gone.Text += " (" + cause + ")"
+		} else if s.hasNamesake(f) {
+			gone.Text += ", and another one has its name, probably after the loss of its state (restore a backup of it, or remove the former framework with its tasks)"
+			gone.Next = command("teardown", f.ID())
 		} else if slices.Contains(packagedFrameworks, info.GetName()) && info.GetHostname() != "" {
 			gone.Next = lastMessages(info.GetHostname(), units.Of(info.GetName()))
 		}
@@ -367,6 +370,14 @@ func missingFrameworks(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 		found = append(found, gone)
 	}
 	return found
+}
+
+// hasNamesake reports whether a framework is Marathon or Chronos, and a connected one has the same name.
+func (s *snapshot) hasNamesake(f *view.Framework) bool {
+	name := f.Fact.Framework.GetName()
+	return slices.Contains(packagedFrameworks, name) && slices.ContainsFunc(s.registered, func(other *view.Framework) bool {
+		return other.Fact.Connected && other.Fact.Framework.GetName() == name && other.Fact.Framework.GetPrincipal() == f.Fact.Framework.GetPrincipal()
+	})
 }
 
 const (

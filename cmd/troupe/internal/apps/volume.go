@@ -294,7 +294,11 @@ func (p marathonAddress) destroyVolume(ctx context.Context, out io.Writer, volum
 	deleting, err = p.awaitVolume(ctx, deleting, func(v Volume) bool { return v.State != "deleting" || !deleting.Available })
 	switch {
 	case cli.IsNotFound(err) || err == nil && deleting.State != "deleting":
-		fmt.Fprintln(out, cli.Printable(volume.ID)+": deleted")
+		result := ": deleted"
+		if !volume.Available && volume.State != "creating" && volume.State != "restoring" && volume.Host != "" {
+			result += " from the list; its files were not found, and remain if a disk of " + volume.Host + " still has them"
+		}
+		fmt.Fprintln(out, cli.Printable(volume.ID+result))
 	case err != nil:
 		return err
 	default:

@@ -19,6 +19,8 @@ func (l *Ledger) State(g *Entry) string {
 	switch current := l.Current(g.Name); {
 	case g.State == Copy && g.Id != current.GetId() && covers(current, g):
 		return "replaced"
+	case g.State == Orphaned && g.FrameworkId != "":
+		return "foreign"
 	case g.State != Current:
 		return strings.ToLower(g.State.String())
 	case !g.Created, g.Present && !g.Used && l.recording(g) != "":
@@ -56,6 +58,11 @@ func (l *Ledger) Silence(g *Entry, now time.Time) string {
 		return ""
 	}
 	return fmt.Sprintf("volume %s is in use, but %s hasn't reported this for more than %.0f seconds%s", l.ID(g), g.Host, silenceTimeout.Seconds(), l.failure(g))
+}
+
+// IsHidden reports whether nobody can know what a copy contains: no request has replaced it, and its agent doesn't find its files.
+func (l *Ledger) IsHidden(g *Entry) bool {
+	return g.State == Copy && l.State(g) == "copy" && l.copies[g.Uuid] != nil && !l.Available(g)
 }
 
 // Unfit returns why a request can't choose an entry; empty if it can.
@@ -155,7 +162,7 @@ func (l *Ledger) damage(g *Entry) string {
 		return fmt.Sprintf("volume %s lacks data that it had on %s; the disk may be an older copy. Bring back the disk with that data, or %s%s",
 			g.Name, volumes.Describe(g.Host, g.Generation, g.Seen), restoreAdvice(g), l.alternatives(g))
 	case isRetired(g):
-		return fmt.Sprintf("volume %s on %s was replaced by a later copy, whose host is not connected. Start that host, or %s%s", g.Name, g.Host, restoreAdvice(g), l.alternatives(g))
+		return fmt.Sprintf("volume %s on %s was replaced by a later copy, which is not available. Start its host and mount its disk, or %s%s", g.Name, g.Host, restoreAdvice(g), l.alternatives(g))
 	}
 	return ""
 }
@@ -196,6 +203,8 @@ func (l *Ledger) alternatives(current *Entry) string {
 		case g.State == Deleting || g.State == Deleted:
 		case l.Unfit(g) == "":
 			copies = append(copies, volumes.Describe(g.Host, g.Generation, r))
+		case l.IsHidden(g):
+			copies = append(copies, fmt.Sprintf("%s (generation %d, its disk may not be mounted), which is not available", g.Host, g.Generation))
 		case g.State == Copy:
 			copies = append(copies, volumes.Describe(g.Host, g.Generation, g.Seen)+", which is not available")
 		}
@@ -212,6 +221,11 @@ func (l *Ledger) Note(g *Entry) string {
 	id := l.ID(g)
 	use := fmt.Sprintf("`troupe volume use %s --host=%s --generation=%d`", g.Name, g.Host, g.Generation)
 	switch state, current := l.State(g), l.Current(g.Name); {
+	case l.IsHidden(g):
+		return fmt.Sprintf("volume %s may have the latest data, but its files are missing on %s; mount its disk", id, g.Host)
+	case g.State == Orphaned && g.FrameworkId != "":
+		return fmt.Sprintf("volume %s on %s belongs to the framework %s, which is not connected. If Marathon has lost its state, "+
+			"`troupe volume use %[1]s --host=%[2]s` gives it back to its app; `troupe volume delete %[1]s` deletes it", id, g.Host, g.FrameworkId)
 	case state == "foreign":
 		return fmt.Sprintf("volume %s on %s belongs to another cluster; %s adopts it, and `troupe volume delete %[1]s` deletes it", id, g.Host, use)
 	case state == "orphaned":

@@ -293,10 +293,28 @@ func TestBackupFromBeforeRestore(t *testing.T) {
 	for _, restore := range []func(){before, during} {
 		late := w.disconnect("h2")
 		restore()
-		w.expect("was replaced by a later copy, whose host is not connected")
+		w.expect("was replaced by a later copy, which is not available")
 		w.disks["h2"] = late
 		w.expect("h2")
 	}
+}
+
+// A later generation on a disk that isn't mounted is no unused copy.
+func TestBackupFromBeforeRestoreWithMissingDisk(t *testing.T) {
+	w := newWorld(t)
+	restore := w.backUp()
+	w.Choose(w, w.create(Restoring, "h2"))
+	w.expect("h2")
+	w.write("h2")
+	mounted := w.snapshot("h2")
+	w.disks["h2"].Found = &wire.FoundVolume{Id: mounted.Found.Id}
+	restore()
+	w.expect("h2 (generation 2, its disk may not be mounted)")
+	if g := w.on("h2"); !w.IsHidden(g) || strings.Contains(w.Note(g), "delete") {
+		t.Errorf("hidden: %t, note: %q", w.IsHidden(g), w.Note(g))
+	}
+	w.disks["h2"] = mounted
+	w.expect("h2")
 }
 
 func TestBackupFromBeforeRestoreOfLostHost(t *testing.T) {
