@@ -57,7 +57,8 @@ func (k *keeper) Receive(ctx actors.Context, msg actors.Message) {
 		switch {
 		case k.asked.Kind == pb.ChangeVolume_COMMIT:
 			k.generations.lowest, k.generations.kept[msg.PersistenceId] = msg.Generation, true
-		case k.asked.Kind == pb.ChangeVolume_DELETE && k.asked.Id == volumeName && msg.PersistenceId != "":
+		// If the agent is absent, its unreported writes cancel the deletion.
+		case k.asked.Kind == pb.ChangeVolume_DELETE && k.asked.Id == volumeName && msg.PersistenceId != "" && msg.Available:
 			k.generations.lowest = msg.Generation + 1
 		}
 	case *local.Started, *pb.Refused:

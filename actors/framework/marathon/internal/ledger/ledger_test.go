@@ -279,6 +279,18 @@ func TestForeignVolumeWithholdsAnEmptyOne(t *testing.T) {
 	w.expect("h1")
 }
 
+// Only writes that an absent agent hasn't reported cancel a deletion, and not the last count after the end of a task.
+func TestDeletionAndUnknownWrites(t *testing.T) {
+	w := newWorld(t)
+	w.Delete(w, w.on("h1"))
+	w.write("h1")
+	w.sync()
+	w.expectState("h1", "deleting")
+	w.write("h1")
+	w.disks["h1"] = w.disconnect("h1")
+	w.expect("h1")
+}
+
 func TestBackupFromBeforeRestore(t *testing.T) {
 	w := newWorld(t)
 	before := w.backUp()

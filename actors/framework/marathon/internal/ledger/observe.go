@@ -16,6 +16,8 @@ import (
 const (
 	// storedCounts is how far the counter of a volume in use grows before its entry is stored again.
 	storedCounts = 15
+	// lateCounts is how far the reported counter can still grow after the end of the last task.
+	lateCounts = 2
 	// silenceTimeout is how long the counter of a volume in use may stand still before this is reported.
 	silenceTimeout = 30 * time.Second
 	// deletedTimeout is how long a deleted volume is remembered, so that it is deleted again if it reappears.
@@ -179,7 +181,8 @@ func stateAfter(g *Entry, r *wire.DiskRecord, clusterID string) (state pb.Volume
 	isChosen := r.GetState() == wire.DiskRecord_CURRENT && r.Decision >= g.Decision
 	switch state = g.State; {
 	case state == Deleting || state == Deleted:
-		if isChosen && g.Seen != nil && !volumes.Contains(g.Seen, r) { // The request didn't know these writes.
+		isLastCount := g.Present && r != nil && continues(r, g) && r.Counter <= g.Seen.GetCounter()+lateCounts
+		if isChosen && g.Seen != nil && !volumes.Contains(g.Seen, r) && !isLastCount { // The request didn't know these writes.
 			return Copy
 		}
 		return Deleting
