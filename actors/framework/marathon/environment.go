@@ -36,9 +36,12 @@ func decimal(n float64) string { return strconv.FormatFloat(n, 'f', -1, 64) }
 func (c Config) environment(own common, offer *mesos.Offer, taskID string, ports []int32, more map[string]string) *mesos.Environment {
 	variables := make([]*mesos.Environment_Variable, 0, len(own.told)+len(own.defined)+len(more)+2+5*len(ports))
 	variables = append(variables, own.told...)
-	variables = append(variables, newVariable("MESOS_TASK_ID", taskID), newVariable(c.VariablePrefix+"HOST", offer.GetHostname()))
-	if !isPod(own.definition) {
-		variables = c.appendPorts(variables, own.definition, ports)
+	variables = append(variables, newVariable("MESOS_TASK_ID", taskID))
+	if getsAddressVariables(own.definition) {
+		variables = append(variables, newVariable(c.VariablePrefix+"HOST", offer.GetHostname()))
+		if !isPod(own.definition) {
+			variables = c.appendPorts(variables, own.definition, ports)
+		}
 	}
 	for _, name := range sortedKeys(more) {
 		variables = append(variables, newVariable(name, more[name]))
@@ -52,6 +55,13 @@ func (c Config) environment(own common, offer *mesos.Offer, taskID string, ports
 		}
 	}
 	return &mesos.Environment{Variables: last}
+}
+
+// getsAddressVariables reports whether tasks get HOST and the variables for ports. Services of Compose don't, because images
+// use these names for the address on which they listen. Those that 0.1.0 has created, by its rules 2, may rely on them.
+func getsAddressVariables(definition *pb.App) bool {
+	rules, _ := strconv.Atoi(definition.GetLabels()[labelCompose])
+	return rules < 3
 }
 
 // common contains the variables that are the same for all instances of a definition. Instances share them, since

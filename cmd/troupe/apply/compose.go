@@ -77,8 +77,9 @@ type compose struct {
 	warnings   []string
 }
 
-// composeLabel marks apps that were converted by these rules. Apps of earlier releases lack it.
-const composeLabel, composeRules = apps.ComposeLabel, "2"
+// composeLabel marks apps that were converted by these rules. With formerRules, those of 0.1.0, Marathon sets HOST and PORT.
+// Apps of earlier releases lack the label.
+const composeLabel, composeRules, formerRules = apps.ComposeLabel, "3", "2"
 
 // isCompose reports whether a document is a Compose file.
 func isCompose(document source) bool {

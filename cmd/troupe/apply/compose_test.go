@@ -88,6 +88,7 @@ func convertScript(t *testing.T, d *datadriven.TestData, path string) (string, e
 	for i := 0; d.HasArg("confined") && i < len(c.apps); i++ {
 		err = errors.Join(err, c.confine(c.apps[i], resources.Ranges{{Begin: 31000, End: 32000}}))
 	}
+	c.noteFormerRules()
 	if c.printNotes(&out); err != nil {
 		return out.String(), err
 	}

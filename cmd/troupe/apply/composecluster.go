@@ -37,6 +37,7 @@ func (c *compose) adapt(ctx context.Context, p planner) error {
 			staysOnBridge = staysOnBridge || !joinsNetwork(before)
 		}
 	}
+	c.noteFormerRules()
 	if err := c.keepImageVolumes(ctx, p.marathon, agents); err != nil {
 		return err
 	}
@@ -63,6 +64,18 @@ func (c *compose) adapt(ctx context.Context, p planner) error {
 		c.note(one.place(), "%s uses the bridge, where other apps can't reach it by name: %v", one.id, reason)
 	}
 	return nil
+}
+
+// noteFormerRules names the services that get another image, whose own HOST and PORT Marathon would replace.
+func (c *compose) noteFormerRules() {
+	for _, one := range c.apps {
+		before := c.stored[one.id]
+		if before != nil && field(one.fields, "labels", composeLabel) == formerRules &&
+			field(one.fields, "container", "docker", "image") != field(before, "container", "docker", "image") {
+			c.note(one.place(), "%s gets HOST and PORT from Marathon, not from its image, because 0.1.0 has created it; to change that, give it the label %s=%s",
+				one.id, composeLabel, composeRules)
+		}
+	}
 }
 
 // field returns a value in nested objects, or nil.

@@ -152,6 +152,9 @@ func wholeSeconds(d *types.Duration) float64 { return math.Ceil(time.Duration(*d
 
 func (s *composeService) setEnvironment() {
 	env, labels := object{}, object{composeLabel: composeRules}
+	if field(s.stored[s.idOf(s.Name)], "labels", composeLabel) == formerRules { // Only the file changes this, since it restarts the service.
+		labels[composeLabel] = formerRules
+	}
 	for name, value := range s.Environment {
 		if value != nil {
 			env[name] = *value
