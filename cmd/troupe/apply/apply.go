@@ -251,8 +251,8 @@ func toApply(changes []change) []apps.Definition {
 	return all
 }
 
-// connect groups changes of apps that depend on each other, or share a volume, a new secret or the new image of a Compose project,
-// directly or through others.
+// connect groups changes of apps that depend on each other, or share a release step, a volume, a new secret or the new image of a
+// Compose project, directly or through others.
 func connect(changes []change) [][]change {
 	leader := make([]int, len(changes)) // index of another change in the same group, or of itself
 	for i := range leader {
@@ -274,8 +274,7 @@ func connect(changes []change) [][]change {
 		}
 	}
 	for i, c := range changes {
-		dependencies, _ := c.after["dependencies"].([]any)
-		for _, dependency := range dependencies {
+		for _, dependency := range slices.Concat(listAt(c.after, "dependencies"), c.stepDependencies) {
 			needed, _ := dependency.(string)
 			for _, j := range within[needed] {
 				leader[max(find(i), find(j))] = min(find(i), find(j))
@@ -286,7 +285,7 @@ func connect(changes []change) [][]change {
 	// Marathon chooses the host of a new volume for all apps that it knows, and lets an app wait for one that leaves a volume.
 	users := map[string]int{}
 	for i, c := range changes {
-		names := slices.Concat(c.left, c.secrets)
+		names := slices.Concat(c.left, c.secrets, c.steps)
 		if c.definition.fromCompose { // If a release step fails, none of them gets the image.
 			names = append(names, c.newImages...)
 		}

@@ -49,6 +49,9 @@ type change struct {
 	writers []string
 	// images are those that the registry has for the tags of this app, as NAME@DIGEST. newImages are those that it doesn't run yet.
 	images, newImages []string
+	// steps are the release steps that run before this app, and stepDependencies are their dependencies.
+	steps            []string
+	stepDependencies []any
 	// left are the volumes to which this app no longer writes.
 	left []string
 	// empty are the volumes that this app gets without data.
@@ -249,6 +252,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 		return nil, err
 	}
 	var changes []change
+	releases := plannedReleases(services, planned)
 	writers, agents := writersByVolume(services), sync.OnceValue(func() preflight.Agents { return preflight.ListAgents(ctx, p.marathon.Service) })
 	for i, service := range planned {
 		one := services[i]
@@ -300,6 +304,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 			p.marathon.Obstacles(ctx, one.id, service, agents), p.describeVolumes(&c, service.Volumes))
 		c.Note, c.writers = strings.Join(slices.DeleteFunc(notes, func(note string) bool { return note == "" }), "; "), writers.joinedBy(one, service.Before)
 		c.left = leftVolumes(one, service.Before)
+		c.findSteps(service.After, releases)
 		changes = append(changes, c)
 	}
 	return changes, nil
