@@ -210,7 +210,8 @@ func (m *Marathon) versionInfo(c change) *pb.VersionInfo {
 	a := m.apps.Get(c.id)
 	for _, earlier := range slices.Backward(a.record.GetVersions()) {
 		runs := func(i *instance) bool { return !i.stale(earlier) }
-		if slices.ContainsFunc(a.instances, runs) && sameConfiguration(earlier, c.after) {
+		finished := a.record.GetFinished() > 0 && earlier.GetVersion() == a.record.GetRunning()
+		if (finished || slices.ContainsFunc(a.instances, runs)) && sameConfiguration(earlier, c.after) {
 			return earlier.GetVersionInfo()
 		}
 	}
@@ -271,7 +272,7 @@ func (m *Marathon) makeCurrent(s *framework.Session, a *app) {
 	if before == nil || !sameConfiguration(before, next) {
 		m.sendHealthCheckEvents(s, before, next)
 	}
-	if a.record.GetRunning() != next.GetVersion() {
+	if a.record.GetRunning() != next.GetVersion() && !staysFinished(before, next) {
 		a.record.Finished = nil
 	}
 	a.record.Running = next.Version

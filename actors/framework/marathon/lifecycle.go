@@ -22,7 +22,7 @@ const (
 	labelRestart = "TROUPE_RESTART"
 	// labelStartAfter lists the dependencies that only have to be started, not ready, separated by commas.
 	labelStartAfter = "TROUPE_START_AFTER"
-	// labelCompose marks the services of Compose files.
+	// labelCompose marks the services of Compose files. Its value is the version of the rules for them.
 	labelCompose = "TROUPE_COMPOSE"
 )
 
@@ -45,14 +45,52 @@ var nameList = pattern.Of(`^[a-z0-9.-]+(,[a-z0-9.-]+)*$`)
 // completes records that an instance has done its work, if its app doesn't replace such instances.
 func (m *Marathon) completes(s *framework.Session, i *instance, status *mesos.TaskStatus) bool {
 	a := i.app
-	if status.GetState() != mesos.TaskState_TASK_FINISHED || !i.continues() || a.current().GetLabels()[labelRestart] != "on-failure" ||
-		a.coverage != nil || a.scaler != nil || i.record.GetLeaving() != nil {
+	if status.GetState() != mesos.TaskState_TASK_FINISHED || !i.continues() || !canFinish(a.current()) ||
+		i.record.GetLeaving() != nil || m.exitedBeforeHealthy(i) {
 		return false
 	}
 	a.record.Finished, a.record.Failures = new(a.record.GetFinished()+1), nil
 	m.noteFailure(s, i, status.GetState(), status.GetMessage()) // Clients find the output of the task there.
 	m.keep(a)
 	return true
+}
+
+// canFinish reports whether the instances of an app are not replaced after they have exited with 0.
+func canFinish(definition *pb.App) bool {
+	return definition.GetLabels()[labelRestart] == "on-failure" && !definition.GetEveryAgent() && definition.GetAutoscale() == nil
+}
+
+// staysFinished reports whether the finished instances of one version also count for the next one. It may only restore that
+// version after an aborted deployment, or change a policy.
+func staysFinished(before, next *pb.App) bool {
+	return canFinish(next) && configurationOf(before) == configurationOf(next) && before.GetInstances() == next.GetInstances()
+}
+
+// exitedBeforeHealthy reports whether an instance of a service has never been healthy, although another service waits for
+// that. Its exit is then a failure, whatever the status.
+func (m *Marathon) exitedBeforeHealthy(i *instance) bool {
+	id, current := i.app.id(), i.app.current()
+	if i.made.healthChecks == 0 || !isComposeService(current) && !canFinish(current) {
+		return false
+	}
+	for _, result := range i.record.GetHealth() { // any order: this checks whether one exists
+		if result.GetFirstSuccess() != "" {
+			return false
+		}
+	}
+	for other := range m.apps.Below(appid.Parent(id)) {
+		if dependent := other.definition(); slices.Contains(dependent.GetDependencies(), id) && !awaitsOnlyStart(dependent, id) {
+			return true
+		}
+	}
+	return false
+}
+
+// awaitsOnlyStart reports whether a dependency of an app only has to be started, not ready.
+func awaitsOnlyStart(dependent *pb.App, dependency string) bool {
+	return slices.ContainsFunc(strings.Split(dependent.GetLabels()[labelStartAfter], ","), func(name string) bool {
+		return name != "" && appid.Under(appid.Parent(dependent.GetId()), name) == dependency
+	})
 }
 
 // target returns the current definition with the number of instances that should run now.
@@ -79,9 +117,8 @@ func carryOver(layers []layer, g *graph) {
 		needed := map[string]bool{}
 		for _, update := range next.updates {
 			id := update.GetApp()
-			started := strings.Split(g.apps[id].GetLabels()[labelStartAfter], ",")
 			for _, dependency := range g.needs(id) {
-				if !slices.ContainsFunc(started, func(name string) bool { return name != "" && appid.Under(appid.Parent(id), name) == dependency }) {
+				if !awaitsOnlyStart(g.apps[id], dependency) {
 					for _, member := range append(slices.Clone(g.members(dependency)), dependency) {
 						needed[member] = true
 					}
@@ -116,11 +153,12 @@ func (a *app) hasStarted() bool {
 // homeTimeout is how long a service waits for an offer of its home.
 const homeTimeout = time.Second
 
-// noteHome remembers the agent of an instance that has ended, if clients know the service by the address of that host.
+// noteHome remembers the agent of an instance that has ended, if clients know the service by the address of that host. It is
+// kept while the service is stopped.
 func (a *app) noteHome(ended *instance) {
 	current := a.current()
 	a.queue.home = ""
-	if current.GetLabels()[labelCompose] != "" && current.GetInstances() == 1 && ended.started != 0 && ended.record.GetLeaving() == nil &&
+	if current.GetLabels()[labelCompose] != "" && current.GetInstances() <= 1 && ended.started != 0 && ended.record.GetLeaving() == nil &&
 		slices.ContainsFunc(current.GetContainer().GetPortMappings(), func(port *pb.PortMapping) bool { return port.GetHostPort() != 0 }) {
 		a.queue.home = ended.agent.id.GetValue()
 	}

@@ -49,7 +49,11 @@ func (m *Marathon) noteFailure(s *framework.Session, i *instance, state mesos.Ta
 
 // failed delays the next launch after a task has ended by itself. The delay increases with each failure.
 func (m *Marathon) failed(s *framework.Session, a *app, i *instance, status *mesos.TaskStatus) {
-	m.noteFailure(s, i, status.GetState(), status.GetMessage())
+	succeeded, message := status.GetState() == mesos.TaskState_TASK_FINISHED, status.GetMessage()
+	if succeeded && m.exitedBeforeHealthy(i) {
+		succeeded, message = false, "it exited with status 0 before it was healthy, and another service waits until it is healthy"
+	}
+	m.noteFailure(s, i, status.GetState(), message)
 	definition := a.current()
 	if status.GetState() == mesos.TaskState_TASK_KILLED && status.Healthy != nil && !status.GetHealthy() {
 		m.countFailure(s, i) // The executor killed the task because it was unhealthy.
@@ -68,7 +72,7 @@ func (m *Marathon) failed(s *framework.Session, a *app, i *instance, status *mes
 	if !immediate || a.queue.delay == 0 {
 		a.queue.delay = nextDelay(definition, a.queue.delay)
 	}
-	if status.GetState() == mesos.TaskState_TASK_FINISHED {
+	if succeeded {
 		m.troubles.failed(s, i)
 		m.waiveMinRunningTime(a)
 	} else {
