@@ -35,6 +35,8 @@ type app struct {
 	rebalancer  rebalancer
 	loss        loss
 	hadAccident bool // An instance has failed or was lost since the app last had all of its instances ready.
+	// becameUnhealthy means that a healthy instance has failed its check since then.
+	becameUnhealthy bool
 }
 
 func newApp(record *pb.AppRecord) *app {

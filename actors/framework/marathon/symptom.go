@@ -57,10 +57,11 @@ func (i *instance) noteLoss(s *framework.Session, status *mesos.TaskStatus) {
 	}
 }
 
-// noteUnhealthy records that the last usable instance of an app has failed its health check.
+// noteUnhealthy records that a healthy instance has failed its check. This is an accident if it was the last usable one.
 func (i *instance) noteUnhealthy() {
-	if i.runs() && !i.record.GetKilling() && i.record.GetLeaving() == nil && !i.app.isUsable() {
-		i.app.hadAccident = true
+	if i.runs() && !i.record.GetKilling() && i.record.GetLeaving() == nil {
+		i.app.becameUnhealthy = true
+		i.app.hadAccident = i.app.hadAccident || !i.app.isUsable()
 	}
 }
 
@@ -89,12 +90,18 @@ func (t *troubles) followClock(now moment) {
 
 // noteShortfall records since when a changed app has fewer ready instances than it should.
 func (m *Marathon) noteShortfall(s *framework.Session, id string) {
-	switch a := m.apps.Get(id); {
-	case a == nil:
+	a := m.apps.Get(id)
+	if a == nil {
 		m.troubles.short.Delete(id)
-	case ready(a) >= a.expected():
+		m.troubles.outages.Delete(id)
+		return
+	}
+	isShort := ready(a) < a.expected()
+	m.troubles.noteOutage(s, a, isShort)
+	switch {
+	case !isShort:
 		m.troubles.short.Delete(id)
-		a.hadAccident = false
+		a.hadAccident, a.becameUnhealthy = false, false
 	case !m.troubles.short.Has(id):
 		m.troubles.short.Set(id, momentOf(s.Now()))
 	}

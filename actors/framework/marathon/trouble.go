@@ -22,6 +22,7 @@ type troubles struct {
 	failing  ordered.Map[string, *failures] // by app ID
 	repeated bool                           // an app has failed again, or has a new problem, since the last check
 	short    ordered.Map[string, moment]    // since when apps have lacked ready instances, by ID
+	outages  ordered.Map[string, *outages]  // by app ID; see flapping.go
 	unserved map[string]moment              // since when a domain hasn't been served, by app ID
 	// published contains the apps with published ports, and since when one of them is not served; 0 if all are.
 	published ordered.Map[string, moment]
@@ -152,6 +153,14 @@ func (m *Marathon) appTroubles(s *framework.Session) (found []*trouble.Trouble) 
 	for id := range m.troubles.short.All() {
 		a := m.apps.Get(id)
 		add(a, m.unreadyTrouble(s, a))
+	}
+	for id, o := range m.troubles.outages.All() {
+		if o.prune(momentOf(s.Now())); len(o.recent) == 0 {
+			m.troubles.outages.Delete(id)
+		} else {
+			a := m.apps.Get(id)
+			add(a, o.trouble(s.Now(), a))
+		}
 	}
 	return found
 }

@@ -16,7 +16,7 @@ import (
 // outages are the kinds that explain why an app or job doesn't run as it should. It has one of them at a time, and they
 // replace each other, so they share a key.
 var outages = []string{
-	"app_failing", kindWaits, kindNoOffers, "agents_uncovered", "deployment_waits", "deployment_stuck", "app_unready",
+	"app_failing", kindWaits, kindNoOffers, "agents_uncovered", "deployment_waits", "deployment_stuck", "app_unready", "app_flapping",
 	"job_failing", "job_waits", "job_quota", "job_overdue",
 }
 
