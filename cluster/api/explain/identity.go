@@ -89,7 +89,16 @@ func groupOf(f *view.Framework, one *trouble.Trouble) string {
 // quotation matches the end of a text that quotes a status update, a check or a deployer's framework. These can contain
 // output of tasks. The second group is an exit status at the start of the quotation.
 var quotation = pattern.Of(`(?s)(, last on \S*|health check fails|scaled automatically|has failed \d+ times|the last one|isn't running yet| reports): ` +
-	`((?:Command|Container) (?:exited with status \d+|terminated with signal \w+))?.*`)
+	`((?:Command|Container) (?:exited with status \d+|terminated with signal [\w /-]*\w(?: \([a-z ]+\))*))?.*`)
+
+// knownCauses are Troupe's own phrases in quotations, with the words that a summary has for them. The first match counts.
+var knownCauses = []struct{ phrase, summary string }{
+	{", since its health checks failed", "its health checks failed"},
+	{"Task was killed since health check failed", "its health checks failed"},
+	{"Memory limit exceeded", "it exceeded its memory limit"},
+	{"failed to pull image", "its image can't be pulled"},
+	{"Failed to launch container", "its container can't be started"},
+}
 
 // withoutOutput returns the text of a trouble without output of tasks.
 func withoutOutput(one *trouble.Trouble) string {
@@ -101,5 +110,11 @@ func withoutOutput(one *trouble.Trouble) string {
 	if strings.HasSuffix(short, " reports") {
 		return short + " a problem"
 	}
-	return strings.TrimSuffix(short, "; the last one")
+	short = strings.TrimSuffix(short, "; the last one")
+	for _, cause := range knownCauses {
+		if strings.Contains(one.Text[at[3]:], cause.phrase) {
+			return short + ", because " + cause.summary
+		}
+	}
+	return short
 }

@@ -100,6 +100,22 @@ func TestSummariesHaveNoOutput(t *testing.T) {
 	}
 }
 
+func TestSummariesKeepTheCause(t *testing.T) {
+	const start = "app /a fails repeatedly, last on h1"
+	for quoted, want := range map[string]string{
+		"Command terminated with signal Segmentation fault (core dumped): password":           ": Command terminated with signal Segmentation fault (core dumped)",
+		"Command terminated with signal Terminated, since its health checks failed: password": ": Command terminated with signal Terminated, because its health checks failed",
+		"Task was killed since health check failed. Reason: password":                         ", because its health checks failed",
+		"Failed to launch container: failed to pull image 'a': password":                      ", because its image can't be pulled",
+		"Failed to launch container: password":                                                ", because its container can't be started",
+		"Memory limit exceeded: Requested: 64MB":                                              ", because it exceeded its memory limit",
+	} {
+		if got := withoutOutput(&trouble.Trouble{Text: start + ": " + quoted}); got != start+want {
+			t.Errorf("got %q, want %q", got, start+want)
+		}
+	}
+}
+
 // A host whose apps report their own state is critical only through them. After its removal, nothing of it remains.
 func TestRemovedHost(t *testing.T) {
 	marathon := reporting("marathon")
