@@ -347,8 +347,8 @@ type appFields struct {
 		Canary, Leaving                   bool
 		LocalVolumes                      []any
 		HealthCheckResults                []struct {
-			Alive            bool
-			LastFailureCause string
+			Alive                                       bool
+			FirstSuccess, LastFailure, LastFailureCause string
 		}
 	}
 }

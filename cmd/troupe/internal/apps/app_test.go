@@ -1,9 +1,13 @@
 package apps
 
 import (
+	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -15,6 +19,35 @@ func TestShowPrintsFirstLineOfFailure(t *testing.T) {
 	var out strings.Builder
 	if err := app.print(&out, nil); err != nil || !strings.HasSuffix(out.String(), "Maximum Used: 64MB\n") {
 		t.Errorf("got %q, %v", &out, err)
+	}
+}
+
+// The advice names the task whose check has failed, since the app may have another one when the user follows it.
+func TestWhyNamesTheOutputOfAFailedCheck(t *testing.T) {
+	ago := func(d time.Duration) string { return time.Now().Add(-d).UTC().Format(time.RFC3339) }
+	withCheck := func(alive bool, firstSuccess time.Duration) string {
+		return fmt.Sprintf(`{"tasks": [{"id": "t1", "healthCheckResults": [{"alive": %v, "firstSuccess": %q, "lastFailure": %q, "lastFailureCause": "no"}]}]}`,
+			alive, ago(firstSuccess), ago(time.Minute))
+	}
+	for _, test := range []struct {
+		app     string
+		explain func(shownApp, *explain.Explanation)
+		want    bool
+	}{
+		{withCheck(false, time.Hour), shownApp.explainCheck, true},
+		{withCheck(true, time.Hour), shownApp.explainEarlierCheck, true},
+		{withCheck(true, time.Second), shownApp.explainEarlierCheck, false},
+		{`{"lastTaskFailure": {"taskId": "t1", "state": "TASK_KILLED", "message": "Killed, since its health checks failed"}}`, shownApp.explainFailure, true},
+	} {
+		var app shownApp
+		if err := json.Unmarshal([]byte(test.app), &app); err != nil {
+			t.Fatal(err)
+		}
+		e := &explain.Explanation{}
+		test.explain(app, e)
+		if got, _ := json.Marshal(e); strings.Contains(string(got), "troupe tail --follow=false t1 checks.log") != test.want {
+			t.Errorf("%s: got %s", test.app, got)
+		}
 	}
 }
 

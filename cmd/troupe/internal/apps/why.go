@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	"github.com/troupe-project/troupe/messages/outputfiles"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -136,11 +137,11 @@ func (p marathonAddress) explain(ctx context.Context, leader cli.Endpoint, id st
 	case app.TasksRunning+unreachable < app.Instances:
 		e.Because("starting", "the other instances are starting", "List them: troupe app show "+app.ID+". Then explain one: troupe why TASK")
 	case app.failedCheck() != "":
-		e.Because("unhealthy", "its health check fails: "+app.failedCheck(), "Check that it listens on the port of the health check, and that `troupe trouble` "+
-			"shows no problem of the network. Show its output: troupe app logs "+app.ID+
-			". If the check is a command, show the output of that: troupe tail --follow=false "+app.ID+" checks.log")
+		app.explainCheck(e)
 	case len(app.Deployments) > 0 && !app.Rollout.isAtGate() && len(app.Rollout.Pulls) == 0:
 		e.Because("deploying", "a deployment is in progress", "It ends when all instances are healthy.")
+	default:
+		app.explainEarlierCheck(e)
 	}
 	if failed, err := time.Parse(time.RFC3339, app.LastTaskFailure.Timestamp); err == nil && time.Since(failed) < recently {
 		app.explainFailure(e)
@@ -174,6 +175,38 @@ func (a shownApp) explainUnreachable(e *explain.Explanation) {
 // recently is the maximum age of a failure that is shown for a running app.
 const recently = 10 * time.Minute
 
+// checkAdvice names the task, because the app's ID would mean its replacement, whose checks haven't run yet.
+func checkAdvice(task string) string {
+	return "If the check is a command, show the output of that: " + text.ShellLine("troupe", "tail", "--follow=false", task, outputfiles.Checks)
+}
+
+// explainCheck adds the reason for the first unhealthy instance.
+func (a shownApp) explainCheck(e *explain.Explanation) {
+	for _, task := range a.Tasks {
+		for _, result := range task.HealthCheckResults {
+			if !result.Alive && result.LastFailureCause != "" {
+				e.Because("unhealthy", "its health check fails: "+text.FirstLine(result.LastFailureCause), "Check that it listens on the port of the health check, "+
+					"and that `troupe trouble` shows no problem of the network. Show its output: troupe app logs "+a.ID+". "+checkAdvice(task.ID))
+				return
+			}
+		}
+	}
+}
+
+// explainEarlierCheck adds a reason for the first instance that has recently recovered, as between the outages of an app that flaps.
+func (a shownApp) explainEarlierCheck(e *explain.Explanation) {
+	for _, task := range a.Tasks {
+		for _, result := range task.HealthCheckResults {
+			// The timestamps have a fixed width. A failure before the first success is part of the start.
+			if failed, err := time.Parse(time.RFC3339, result.LastFailure); err == nil && time.Since(failed) < recently && result.LastFailure > result.FirstSuccess {
+				reason := fmt.Sprintf("its health check passes now, but failed %v ago: %s", time.Since(failed).Round(time.Second), text.FirstLine(result.LastFailureCause))
+				e.Because("was_unhealthy", reason, "Show its output: troupe app logs "+a.ID+". "+checkAdvice(task.ID))
+				return
+			}
+		}
+	}
+}
+
 func (a shownApp) explainFailure(e *explain.Explanation) {
 	if failure := a.LastTaskFailure; a.wasRefusedPort() {
 		e.Because("port_refused", "on "+failure.Host+": "+text.FirstLine(failure.Message), "It starts as soon as an agent has the port.").Task = failure.TaskID
@@ -181,6 +214,9 @@ func (a shownApp) explainFailure(e *explain.Explanation) {
 		logs := "troupe app logs " + a.ID // It includes the last failed instance only while one is missing.
 		if len(a.Tasks) > 0 && len(a.Tasks) >= a.Instances {
 			logs += " --previous"
+		}
+		if strings.Contains(failure.Message, ", since its health checks failed") {
+			logs += ". " + checkAdvice(failure.TaskID)
 		}
 		e.Because("failed", fmt.Sprintf("the last finished instance, on %s, ended as %s: %s", failure.Host, failure.State, text.FirstLine(failure.Message)),
 			"Show its output: "+logs).Task = failure.TaskID
