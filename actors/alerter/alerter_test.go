@@ -37,6 +37,8 @@ type world struct {
 	// down contains the receivers that fail, and got the messages that the others have accepted, such as "+a -b".
 	down map[string]bool
 	got  map[string][]string
+	// rejected is what the mail server reports about some addresses.
+	rejected string
 	// crashes decides whether the master fails before it gets a response.
 	crashes  func() bool
 	response actors.Message
@@ -119,7 +121,7 @@ func (w *world) receive(message *alerts.SendMessage) *alerts.MessageSent {
 		parts = append(parts, "("+t.Key+")")
 	}
 	w.got[name] = append(w.got[name], strings.Join(parts, " "))
-	return &alerts.MessageSent{Id: message.Id, Receiver: name}
+	return &alerts.MessageSent{Id: message.Id, Receiver: name, Rejected: w.rejected}
 }
 
 func (w *world) wait(duration time.Duration) {
@@ -247,6 +249,20 @@ func TestFailingReceiver(t *testing.T) {
 	w.expect("chat", "+a", "+receiver mail: ", "-a", "+b", "-b", "-receiver mail: ")
 	w.down["shop"] = true
 	heartbeats(5, problemOf("c", "/shop", critical))
+}
+
+// The remaining addresses get each message once, and a warning that lasts until a test succeeds.
+func TestRejectedAddress(t *testing.T) {
+	w := newWorld(t, webhook("mail", "/"))
+	w.rejected = "left@example.com: 550"
+	w.during(5*time.Minute, problemOf("a", "", critical))
+	w.failOver()
+	w.wait(10 * time.Minute)
+	w.expect("mail", "+a", "+addresses of receiver mail: ")
+	w.rejected = ""
+	w.handle(w.runtime.Receive(client, &alerts.MessageSent{Receiver: "mail", Test: true}))
+	w.wait(5 * time.Minute)
+	w.expect("mail", "-addresses of receiver mail: ")
 }
 
 func TestResolutionWaitsForTheSource(t *testing.T) {

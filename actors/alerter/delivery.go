@@ -130,6 +130,11 @@ func (p *problem) copyWith(n *alerts.Notification) *alerts.Problem {
 func (a *Alerter) messageSent(ctx actors.Context, sent *alerts.MessageSent) {
 	key := receiverKey(sent.Receiver)
 	r := a.receivers.Get(key)
+	if r != nil && sent.Test && r.record.Rejected != "" {
+		r.record.Rejected = ""
+		a.changed(key)
+		a.store(ctx)
+	}
 	if r == nil || r.sending == nil || r.sending.id != sent.Id {
 		return
 	}
@@ -147,7 +152,7 @@ func (a *Alerter) messageSent(ctx actors.Context, sent *alerts.MessageSent) {
 		return
 	}
 	r.failures, r.gathering, r.budgetUsed = 0, false, max(r.budgetUsed, a.uptime)+messageInterval
-	r.record.Delivered, r.record.FailingSince, r.record.Error = now, 0, ""
+	r.record.Delivered, r.record.FailingSince, r.record.Error, r.record.Rejected = now, 0, "", sent.Rejected
 	if failed || len(items) > 0 { // Heartbeats cause no writes.
 		a.changed(key)
 	}

@@ -92,17 +92,25 @@ func (a *Alerter) forget(r *receiver, selected func(*problem) bool) {
 
 func (a *Alerter) failingReceivers() (found []*trouble.Trouble) {
 	for _, r := range a.receivers.All() {
-		if !r.isFailing() {
-			continue
+		add := func(t *trouble.Trouble) {
+			t.Severity, t.Next = trouble.Severity_WARNING, "troupe alert test "+r.record.Name
+			if r.record.Group != "/" {
+				t.Group = r.record.Group
+			}
+			found = append(found, t)
 		}
-		t := &trouble.Trouble{
-			Kind: "receiver_failing", Severity: trouble.Severity_WARNING, Key: r.troubleKey(), Since: float64(r.record.FailingSince),
-			Text: "notifications to " + r.record.Name + " fail: " + r.record.Error, Next: "troupe alert test " + r.record.Name,
+		if r.isFailing() {
+			add(&trouble.Trouble{
+				Kind: "receiver_failing", Key: r.troubleKey(), Since: float64(r.record.FailingSince),
+				Text: "notifications to " + r.record.Name + " fail: " + r.record.Error,
+			})
 		}
-		if r.record.Group != "/" {
-			t.Group = r.record.Group
+		if r.record.Rejected != "" { // The key differs from troubleKey, because the remaining addresses must be notified.
+			add(&trouble.Trouble{
+				Kind: "address_rejected", Key: "addresses of receiver " + r.record.Name + ": ",
+				Text: "notifications to " + r.record.Name + " don't reach all addresses: " + r.record.Rejected,
+			})
 		}
-		found = append(found, t)
 	}
 	return found
 }

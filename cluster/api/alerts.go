@@ -215,6 +215,7 @@ func (m *Master) testReceiver(r *http.Request, name string, groups []string) err
 	if err := m.sender.Send(r.Context(), &alerts.SendMessage{Receiver: all.Receivers[at], Test: true}); err != nil {
 		return web.Refuse(http.StatusBadGateway, "the test of "+name+" failed: "+err.Error())
 	}
+	m.config.Messenger.Send(m.config.Alerter, &alerts.MessageSent{Receiver: name, Test: true})
 	return nil
 }
 

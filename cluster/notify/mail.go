@@ -3,13 +3,16 @@ package notify
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
+	"net/textproto"
 	"os"
 	"strings"
 
 	"github.com/wneessen/go-mail"
+	"github.com/wneessen/go-mail/smtp"
 )
 
 // Mail contains the settings for email.
@@ -24,6 +27,9 @@ type Mail struct {
 	TLS bool
 }
 
+// firstPermanentCode is the lowest SMTP reply code of a permanent failure.
+const firstPermanentCode = 500
+
 // mailer sends emails through one server.
 type mailer struct {
 	Mail
@@ -31,9 +37,16 @@ type mailer struct {
 	tls    *tls.Config
 	// requireSTARTTLS requires encryption and a valid certificate from a server without Mail.TLS.
 	requireSTARTTLS bool
+	// awaitsAll sends nothing if the server rejects a recipient temporarily, so that a retry can reach all of them.
+	awaitsAll bool
 }
 
-// send sends one email to all recipients. The library encodes the subject, so it can't add headers.
+// partialError means that a message was delivered to some of its recipients. It names the others.
+type partialError string
+
+func (e partialError) Error() string { return string(e) }
+
+// send sends one email to all recipients that the server accepts. The library encodes the subject, so it can't add headers.
 func (m mailer) send(ctx context.Context, to []string, subject, body string) error {
 	host, _, err := net.SplitHostPort(m.Server)
 	if err != nil {
@@ -69,8 +82,54 @@ func (m mailer) send(ctx context.Context, to []string, subject, body string) err
 	if err != nil {
 		return err
 	}
-	if err := client.DialAndSendWithContext(ctx, message); !message.IsDelivered() { // A failed QUIT must not cause a second email.
+	session, err := client.DialToSMTPClientWithContext(ctx)
+	if err != nil {
 		return err
+	}
+	defer client.CloseWithSMTPClient(session) // A failed QUIT must not cause a second email.
+	return m.transmit(session, message)
+}
+
+// transmit replaces the library's method Send, which sends nothing if the server rejects one recipient.
+func (m mailer) transmit(session *smtp.Client, message *mail.Msg) error {
+	from, err := message.GetSender(false)
+	if err != nil {
+		return err
+	}
+	recipients, err := message.GetRecipients()
+	if err != nil {
+		return err
+	}
+	if err := session.Mail(from); err != nil {
+		return fmt.Errorf("the mail server rejects the sender %s: %w", from, err)
+	}
+	var rejected []string
+	retry := false
+	for _, to := range recipients {
+		err := session.Rcpt(to)
+		if reply, is := errors.AsType[*textproto.Error](err); is {
+			rejected = append(rejected, fmt.Sprintf("%s (%d %s)", to, reply.Code, reply.Msg))
+			retry = retry || m.awaitsAll && reply.Code < firstPermanentCode
+		} else if err != nil {
+			return err
+		}
+	}
+	rejection := "the mail server rejects " + strings.Join(rejected, ", ")
+	if retry || len(rejected) == len(recipients) {
+		return errors.New(rejection)
+	}
+	data, err := session.Data()
+	if err == nil {
+		_, err = message.WriteTo(data)
+	}
+	if err == nil {
+		err = data.Close()
+	}
+	switch {
+	case err != nil:
+		return fmt.Errorf("send the message: %w", err)
+	case len(rejected) > 0:
+		return partialError(rejection)
 	}
 	return nil
 }

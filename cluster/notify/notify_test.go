@@ -73,6 +73,10 @@ func mails(t *testing.T, listener net.Listener, mechanism string) <-chan string 
 					fmt.Fprint(connection, "235 welcome\r\n")
 				case strings.HasPrefix(line, "AUTH"):
 					fmt.Fprint(connection, "235 welcome\r\n")
+				case strings.HasPrefix(line, "RCPT TO:<left@"):
+					fmt.Fprint(connection, "550 unknown\r\n")
+				case strings.HasPrefix(line, "RCPT TO:<full@"):
+					fmt.Fprint(connection, "452 full\r\n")
 				case line == "DATA":
 					inMail = true
 					fmt.Fprint(connection, "354 go on\r\n")

@@ -48,6 +48,8 @@ const (
 	// findPause, multiplied by the time that a list took, is the pause before the next one.
 	findPause    = 10
 	maxFindPause = 15 * time.Second
+	// recipientWait is how long an address that is rejected temporarily delays the message for the others.
+	recipientWait = 25 * time.Second
 	// maxErrorLength limits the errors that the registry stores.
 	maxErrorLength = 300
 )
@@ -62,7 +64,10 @@ func (s *Sender) Receive(messenger actors.Messenger, from actors.PID, msg actors
 	case *alerts.SendMessage: // The alerter sends one message at a time to each receiver.
 		go func() {
 			sent := &alerts.MessageSent{Id: msg.Id, Receiver: msg.Receiver.GetName()}
-			if err := s.guard(func() error { return s.Send(context.Background(), msg) }); err != nil {
+			err := s.guard(func() error { return s.Send(context.Background(), msg) })
+			if partial, is := errors.AsType[partialError](err); is {
+				sent.Rejected = partial.Error()
+			} else if err != nil {
 				sent.Error = err.Error()
 			}
 			messenger.Send(from, sent)
@@ -98,7 +103,10 @@ func (s *Sender) guard(work func() error) (err error) {
 func (s *Sender) Send(ctx context.Context, message *alerts.SendMessage) error {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	if err := s.send(ctx, message); err != nil {
+	err := s.send(ctx, message)
+	if _, is := errors.AsType[partialError](err); is {
+		return partialError(describeError(err))
+	} else if err != nil {
 		return errors.New(describeError(err))
 	}
 	return nil
@@ -117,7 +125,9 @@ func (s *Sender) send(ctx context.Context, message *alerts.SendMessage) error {
 	switch receiver.Type {
 	case alerts.Email:
 		subject, body := s.text(message, maxMailLength)
-		return s.mailer(receiver, address).send(ctx, receiver.Email, subject, body)
+		m := s.mailer(receiver, address)
+		m.awaitsAll = !message.Test && (receiver.FailingSince == 0 || time.Since(time.Unix(receiver.FailingSince, 0)) < recipientWait)
+		return m.send(ctx, receiver.Email, subject, body)
 	case alerts.Slack:
 		return s.request(ctx, receiver, http.MethodPost, address, s.chatBody(message))
 	case alerts.Webhook:
@@ -187,5 +197,5 @@ func describeError(err error) string {
 		return "no response within " + sendTimeout.String()
 	}
 	text := strings.ReplaceAll(err.Error(), egress.ErrForbidden.Error(), "only allowed for admins of /")
-	return shorten(plain(strings.TrimPrefix(text, "dial failed: ")), maxErrorLength)
+	return shorten(plain(text), maxErrorLength)
 }

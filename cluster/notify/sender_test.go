@@ -138,6 +138,34 @@ func TestMailTextStaysText(t *testing.T) {
 	}
 }
 
+func TestRejectedAddresses(t *testing.T) {
+	listener := listen(t, "127.0.0.1:0")
+	received := mails(t, listener, "PLAIN")
+	const left, full = "the mail server rejects <left@example.com> (550 unknown)", "the mail server rejects <full@example.com> (452 full)"
+	for _, test := range []struct {
+		to                string
+		failingSince      int64
+		rejected, failure string
+	}{
+		{to: "left@example.com,b@example.com", rejected: left},
+		{to: "left@example.com", failure: left},
+		{to: "b@example.com,full@example.com", failure: full},
+		{to: "b@example.com,full@example.com", failingSince: time.Now().Add(-time.Minute).Unix(), rejected: full},
+	} {
+		messenger, message := responses{sent: make(chan actors.Message, 1)}, lostHost()
+		message.Receiver = &alerts.Receiver{
+			Type: alerts.Email, Secret: "smtp://" + listener.Addr().String(), From: "a@example.com", Email: strings.Split(test.to, ","), FailingSince: test.failingSince,
+		}
+		newSender().Receive(messenger, actors.PID{}, message)
+		if sent := (<-messenger.sent).(*alerts.MessageSent); sent.Rejected != test.rejected || sent.Error != test.failure {
+			t.Errorf("%+v: got %v", test, sent)
+		}
+		if mail := <-received; strings.Contains(mail, "agent h2 is unreachable") != (test.failure == "") {
+			t.Errorf("%+v: the server received\n%s", test, mail)
+		}
+	}
+}
+
 func TestPasswordRequiresEncryption(t *testing.T) {
 	listener := listen(t, "127.0.0.1:0")
 	received := mails(t, listener, "PLAIN")

@@ -165,7 +165,9 @@ type Receiver struct {
 	// Number of problems and events that wait for delivery; only in AlertsListed.
 	Waiting uint32 `protobuf:"varint,16,opt,name=waiting" json:"waiting,omitempty"`
 	// The heartbeat isn't sent, because this receiver can't be notified of a critical problem; only in AlertsListed.
-	PausedBy      string `protobuf:"bytes,17,opt,name=paused_by,json=pausedBy" json:"paused_by,omitempty"`
+	PausedBy string `protobuf:"bytes,17,opt,name=paused_by,json=pausedBy" json:"paused_by,omitempty"`
+	// MessageSent.rejected of the last delivery.
+	Rejected      string `protobuf:"bytes,18,opt,name=rejected" json:"rejected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -315,6 +317,13 @@ func (x *Receiver) GetWaiting() uint32 {
 func (x *Receiver) GetPausedBy() string {
 	if x != nil {
 		return x.PausedBy
+	}
+	return ""
+}
+
+func (x *Receiver) GetRejected() string {
+	if x != nil {
+		return x.Rejected
 	}
 	return ""
 }
@@ -893,7 +902,11 @@ type MessageSent struct {
 	Id       string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
 	Receiver string                 `protobuf:"bytes,2,opt,name=receiver" json:"receiver,omitempty"`
 	// Empty if the receiver has accepted the message.
-	Error         string `protobuf:"bytes,3,opt,name=error" json:"error,omitempty"`
+	Error string `protobuf:"bytes,3,opt,name=error" json:"error,omitempty"`
+	// The addresses that the mail server has rejected, with its reasons, although it has accepted others.
+	Rejected string `protobuf:"bytes,4,opt,name=rejected" json:"rejected,omitempty"`
+	// The HTTP API reports that a test has reached all addresses. There is no ID.
+	Test          bool `protobuf:"varint,5,opt,name=test" json:"test,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -947,6 +960,20 @@ func (x *MessageSent) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *MessageSent) GetRejected() string {
+	if x != nil {
+		return x.Rejected
+	}
+	return ""
+}
+
+func (x *MessageSent) GetTest() bool {
+	if x != nil {
+		return x.Test
+	}
+	return false
 }
 
 type AddReceiver struct {
@@ -1412,7 +1439,7 @@ const file_alerts_alerts_proto_rawDesc = "" +
 	"\x06Record\x123\n" +
 	"\breceiver\x18\x01 \x01(\v2\x17.troupe.alerts.ReceiverR\breceiver\x120\n" +
 	"\asilence\x18\x02 \x01(\v2\x16.troupe.alerts.SilenceR\asilence\x120\n" +
-	"\aproblem\x18\x03 \x01(\v2\x16.troupe.alerts.ProblemR\aproblem\"\xcc\x03\n" +
+	"\aproblem\x18\x03 \x01(\v2\x16.troupe.alerts.ProblemR\aproblem\"\xe8\x03\n" +
 	"\bReceiver\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x14\n" +
@@ -1431,7 +1458,8 @@ const file_alerts_alerts_proto_rawDesc = "" +
 	"\rfailing_since\x18\x0e \x01(\x03R\ffailingSince\x12\x14\n" +
 	"\x05error\x18\x0f \x01(\tR\x05error\x12\x18\n" +
 	"\awaiting\x18\x10 \x01(\rR\awaiting\x12\x1b\n" +
-	"\tpaused_by\x18\x11 \x01(\tR\bpausedBy\"n\n" +
+	"\tpaused_by\x18\x11 \x01(\tR\bpausedBy\x12\x1a\n" +
+	"\brejected\x18\x12 \x01(\tR\brejected\"n\n" +
 	"\vNewReceiver\x123\n" +
 	"\breceiver\x18\x01 \x01(\v2\x17.troupe.alerts.ReceiverR\breceiver\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x18\n" +
@@ -1469,11 +1497,13 @@ const file_alerts_alerts_proto_rawDesc = "" +
 	"\bproblems\x18\x03 \x03(\v2\x16.troupe.alerts.ProblemR\bproblems\x120\n" +
 	"\aongoing\x18\x04 \x03(\v2\x16.troupe.alerts.ProblemR\aongoing\x12;\n" +
 	"\fconsequences\x18\x05 \x03(\v2\x17.troupe.trouble.TroubleR\fconsequences\x12\x12\n" +
-	"\x04test\x18\x06 \x01(\bR\x04test\"O\n" +
+	"\x04test\x18\x06 \x01(\bR\x04test\"\x7f\n" +
 	"\vMessageSent\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\breceiver\x18\x02 \x01(\tR\breceiver\x12\x14\n" +
-	"\x05error\x18\x03 \x01(\tR\x05error\"\xaa\x01\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\x12\x1a\n" +
+	"\brejected\x18\x04 \x01(\tR\brejected\x12\x12\n" +
+	"\x04test\x18\x05 \x01(\bR\x04test\"\xaa\x01\n" +
 	"\vAddReceiver\x123\n" +
 	"\breceiver\x18\x01 \x01(\v2\x17.troupe.alerts.ReceiverR\breceiver\x12\x18\n" +
 	"\areplace\x18\x02 \x01(\bR\areplace\x12\x16\n" +

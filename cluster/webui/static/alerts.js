@@ -7,7 +7,7 @@ import {read} from './request.js';
 import {table} from './table.js';
 import {severityBadge} from './troubles.js';
 
-/** @typedef {{name: string, type: string, group: string, severity?: string, events?: string[], email?: string[], host: string, delivered?: number, failing_since?: number, error?: string, waiting?: number, paused_by?: string}} Receiver */
+/** @typedef {{name: string, type: string, group: string, severity?: string, events?: string[], email?: string[], host: string, delivered?: number, failing_since?: number, error?: string, waiting?: number, paused_by?: string, rejected?: string}} Receiver */
 /** @typedef {{group: string, target?: string, until: number, creator?: string}} Silence */
 /** @typedef {{trouble: {severity: string, summary: string}, started: number, ended?: number}} Problem */
 
@@ -15,9 +15,10 @@ import {severityBadge} from './troubles.js';
 let listed = {};
 
 /** @param {Receiver} receiver */
-function status({paused_by, error, waiting = 0, delivered}) {
+function status({paused_by, error, rejected, waiting = 0, delivered}) {
   if (paused_by) return [badge('paused', 'bad'), h('small', {class: 'hits'}, `A critical problem can’t be sent to ${paused_by}.`)];
   if (error) return [badge('failing', 'bad'), h('small', {class: 'hits'}, h('bdi', null, error), waiting > 0 && `; ${number(waiting)} waiting`)];
+  if (rejected) return [badge('incomplete', 'bad'), h('small', {class: 'hits'}, h('bdi', null, rejected))];
   return delivered ? [badge('delivered', 'good'), ' ', ago(delivered)] : 'no notification yet';
 }
 

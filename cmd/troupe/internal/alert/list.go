@@ -60,6 +60,8 @@ func status(r *alerts.Receiver) string {
 		return "paused, because a critical problem can't be sent to " + r.PausedBy
 	case r.Error != "":
 		return fmt.Sprintf("failing for %s, %d waiting: %s", cli.Age(float64(r.FailingSince)), r.Waiting, r.Error)
+	case r.Rejected != "":
+		return "delivered in part " + cli.Age(float64(r.Delivered)) + " ago: " + r.Rejected
 	case r.Delivered != 0:
 		return "delivered " + cli.Age(float64(r.Delivered)) + " ago"
 	}
