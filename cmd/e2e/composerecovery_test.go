@@ -249,3 +249,22 @@ func TestComposeWrongSecret(t *testing.T) {
 		p.fails("(?s)/shop/web: failed.*troupe secret rollback shop/key\n$", "apply", with("bad", "1"))
 	}
 }
+
+// A rollback after a migration includes the services that have waited, and the migration's definition.
+func TestComposeRollbackAfterMigration(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	const services = `services: {migrate: {BASE, command: %q},
+  web: {BASE, command: %q, healthcheck: {test: [CMD, %q], interval: 1s}, depends_on: {migrate: {condition: service_completed_successfully}}},
+  worker: {BASE, command: %q, depends_on: {web: {condition: service_healthy}}}}`
+	p.succeeds("", "apply", p.with(services, "true", "sleep 999", "true", "sleep 999"))
+	p.fails("(?s)Restored version.*/shop/migrate: Restored version.*/shop/worker: not changed", "apply", "--rollback",
+		p.with(services, "echo", "false", "false", "sleep 998"))
+	p.succeeds("(?i)nothing to change", "plan", p.with(services, "true", "sleep 999", "true", "sleep 999"))
+
+	p.fails("/shop/worker: not complete", "apply", p.with(services, "true", "false", "false", "sleep 998"))
+	p.succeeds("/shop/worker: keeps its previous version", "app", "rollback", "shop/web")
+	p.succeeds("(?i)nothing to change", "plan", p.with(services, "true", "sleep 999", "true", "sleep 999"))
+}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // Release and canary steps are gates: the versions that a deployment would start after one are untried until their own
@@ -45,10 +46,35 @@ func (m *Marathon) hasUntried(d *deployment) bool {
 	return slices.ContainsFunc(affected(d.record), func(id string) bool { return m.isUntried(m.apps.Get(id).definition()) })
 }
 
-// abandons reports whether a change drops an untried version without a new one. The apps that are deployed together with
+// abandons reports whether a change drops a version of a deployment without a new one. The apps that are deployed together with
 // it may need that version.
 func (m *Marathon) abandons(c change) bool {
-	return m.isUntried(c.before) && !c.unchanged() && (c.after == nil || !m.isNewVersion(c))
+	return m.rollsBack(c) || m.isUntried(c.before) && !c.unchanged() && (c.after == nil || !m.isNewVersion(c))
+}
+
+// rollsBack reports whether a request deletes an app that is being deployed, or restores an earlier configuration of it.
+func (m *Marathon) rollsBack(c change) bool {
+	return m.locks[c.id] != nil && c.before != nil &&
+		(c.after == nil || c.asked.GetApp().GetVersion() != "" && !c.unchanged() && configurationOf(c.after) != configurationOf(c.before))
+}
+
+// undoneBy returns the apps that get their running version back if these changes replace their deployment. Besides untried
+// versions, these are the services of Compose whose update still waits when another service of their project is rolled back.
+func (m *Marathon) undoneBy(d *deployment, next []change) (undone []string) {
+	changed, rolledBack := map[string]bool{}, map[string]bool{}
+	for _, c := range next {
+		if changed[c.id] = !c.unchanged(); m.locks[c.id] == d && m.rollsBack(c) {
+			rolledBack[appid.Parent(c.id)] = true
+		}
+	}
+	for _, id := range affected(d.record) {
+		latest, running := m.apps.Get(id).definition(), m.running(id)
+		waits := isComposeService(latest) && running != nil && configurationOf(running) != configurationOf(latest)
+		if !changed[id] && (m.isUntried(latest) || waits && rolledBack[appid.Parent(id)]) {
+			undone = append(undone, id)
+		}
+	}
+	return undone
 }
 
 // running returns the definition of an app's new tasks; nil if there is none.

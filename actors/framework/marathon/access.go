@@ -179,16 +179,12 @@ func (m *Marathon) admitRestored(back []change) *pb.Refused {
 	return m.authorizePrerequisites(back, m.groups)
 }
 
-// authorizeDismissal checks a request that ends deployments by force. That restores the running version of each app whose
-// latest version is untried, unless next changes the app; see dismiss.
+// authorizeDismissal checks a request that ends deployments by force. That can restore the running versions of other apps.
 func (m *Marathon) authorizeDismissal(ended []*deployment, next []change) *pb.Refused {
 	var back []change
 	for _, d := range ended {
-		for _, id := range affected(d.record) {
+		for _, id := range m.undoneBy(d, next) {
 			a := m.apps.Get(id)
-			if !m.isUntried(a.definition()) || slices.ContainsFunc(next, func(c change) bool { return c.id == id && !c.unchanged() }) {
-				continue
-			}
 			if m.levelFor(id) < rights.Deployer {
 				return refuse(forbidden, "Not authorized: ending the deployment %s would roll back apps of other groups", d.id())
 			}

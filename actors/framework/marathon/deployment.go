@@ -406,22 +406,22 @@ func (m *Marathon) stopGates(s *framework.Session, d *deployment) {
 // giveUp cancels deployments. Apps that the next deployment changes keep their current definition until their step
 // there, because the canceled one is obsolete.
 func (m *Marathon) giveUp(s *framework.Session, canceled []*deployment, next []change) {
-	if len(canceled) == 0 {
-		return
-	}
-	changed := map[string]bool{}
-	for _, c := range next {
-		changed[c.id] = !c.unchanged()
-	}
 	for _, of := range canceled {
 		m.count("deployments.dismissed.counter")
-		m.dismiss(s, of, &pb.Abort{Reason: new("it was replaced by another deployment, or canceled with force")}, changed)
+		m.dismiss(s, of, &pb.Abort{Reason: new("it was replaced by another deployment, or canceled with force")}, next)
 	}
 }
 
 // dismiss ends a deployment early; running tasks stay. New tasks of its apps use the latest requested definition, unless
-// that is untried or the app is about to be changed.
-func (m *Marathon) dismiss(s *framework.Session, of *deployment, why *pb.Abort, changed map[string]bool) {
+// that is undone or the next changes include the app.
+func (m *Marathon) dismiss(s *framework.Session, of *deployment, why *pb.Abort, next []change) {
+	changed, undone := map[string]bool{}, map[string]bool{}
+	for _, c := range next {
+		changed[c.id] = !c.unchanged()
+	}
+	for _, id := range m.undoneBy(of, next) {
+		undone[id] = true
+	}
 	m.noteFailedVersions(of)
 	m.end(s, of)
 	d := of.record.GetDeployment()
@@ -437,7 +437,7 @@ func (m *Marathon) dismiss(s *framework.Session, of *deployment, why *pb.Abort, 
 			continue
 		}
 		a := m.apps.Get(id)
-		if m.isUntried(a.definition()) {
+		if undone[id] {
 			m.undo(s, a, why)
 		}
 		m.makeCurrent(s, a)

@@ -239,11 +239,19 @@ func (c *Change) concludeOthers(ctx context.Context, failed *rollout, created bo
 			continue
 		}
 		app, err := r.read(ctx)
-		if err == nil && app.Rollout.Ready >= app.Instances {
+		d, _ := r.deployment(ctx, r.begun.DeploymentID)
+		switch abort := app.Rollout.Abort; {
+		case created && cli.IsNotFound(err), abort != nil && abort.DeploymentID == r.begun.DeploymentID: // The rollback of another app has undone it.
+			all = append(all, fmt.Errorf("%s: not changed, because it is deployed together with %s", r.id, failed.id))
+			continue
+		case err == nil && *r.rollback && !created && app.Instances == 0 && app.Version != r.before.Version && r.isReleaseStep(ctx):
+			all = append(all, r.restoreStep(ctx))
+			continue
+		case err == nil && app.Rollout.Ready >= app.Instances && d.StepOf(r.id) <= d.CurrentStep:
 			continue
 		}
 		explanation := fmt.Sprintf("%s: not complete, because it is deployed together with %s.", r.id, failed.id)
-		if d, _ := r.deployment(ctx, r.begun.DeploymentID); !*r.rollback && d.IsUpdating(r.id) {
+		if !*r.rollback && d.IsUpdating(r.id) {
 			explanation = fmt.Sprintf("%s: its update continues, because it doesn't wait until %s is ready.", r.id, failed.id)
 		}
 		if err == nil && *r.rollback && !r.pod {
@@ -255,6 +263,21 @@ func (c *Change) concludeOthers(ctx context.Context, failed *rollout, created bo
 		all = append(all, errors.New(explanation), err)
 	}
 	return errors.Join(all...)
+}
+
+func (r *rollout) isReleaseStep(ctx context.Context) bool {
+	found, err := r.versions(ctx, r.id)
+	return err == nil && found.isReleaseStep()
+}
+
+// restoreStep restores the definition of a release step without running it, and returns the message for that. Later changes
+// would otherwise run it with the image that has failed.
+func (r *rollout) restoreStep(ctx context.Context) error {
+	restored, err := r.restoreVersion(ctx, r.before.Version, false)
+	if err != nil {
+		return fmt.Errorf("%s: rollback failed: %w", r.id, err)
+	}
+	return errors.New(r.id + ": " + restored + " What its new version has done is not undone.")
 }
 
 // IsForced reports whether the user has set --force.

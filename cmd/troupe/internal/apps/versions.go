@@ -285,7 +285,14 @@ func (f rollouts) rollBack(command *cobra.Command, id, version string, last bool
 	}
 	all := []error{own.rollOut(command, "PUT", id, map[string]any{"version": version})}
 	for _, other := range others {
-		if app, err := f.rolloutOf(ctx, other); err == nil && len(app.Deployments) == 0 && app.hasOutdatedInstances() {
+		switch app, err := f.rolloutOf(ctx, other); {
+		case cli.IsNotFound(err):
+			fmt.Fprintf(command.ErrOrStderr(), "%s: not created, because it has waited for %s\n", cli.Printable(other), cli.Printable(id))
+		case err != nil || len(app.Deployments) > 0:
+		case app.Rollout.Abort != nil:
+			fmt.Fprintf(command.ErrOrStderr(), "%s: keeps its previous version, because it has waited for %s\n", cli.Printable(other), cli.Printable(id))
+			all = append(all, f.report(command, other))
+		case app.hasOutdatedInstances():
 			all = append(all, f.rollBack(command, other, "", true))
 		}
 	}
