@@ -268,3 +268,17 @@ func TestComposeRollbackAfterMigration(t *testing.T) {
 	p.succeeds("/shop/worker: keeps its previous version", "app", "rollback", "shop/web")
 	p.succeeds("(?i)nothing to change", "plan", p.with(services, "true", "sleep 999", "true", "sleep 999"))
 }
+
+// A restart fails if the service does. The stack is then stopped completely or not at all.
+func TestComposeFailingRestart(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	p.succeeds("", "apply", "--group=my-shop", p.with(`volumes: {data: }, services: {other: {BASE, command: sleep 999},
+  api: {BASE, volumes: ["data:/data"], command: "sh -c 'mkdir /data/once && exec sleep 999'"}}`))
+	p.fails("did you mean /my-shop", "app", "restart", "--group", "my_shop")
+	p.fails("(?s)/my-shop/api: failed.*File exists", "app", "restart", "--group", "my-shop")
+	p.fails("no app was stopped", "app", "stop", "--group", "my-shop")
+	p.succeeds("/my-shop/other +1/1", "app", "list")
+}

@@ -117,7 +117,7 @@ func (c *common) convertCompose(command *cobra.Command, paths []string, sources 
 		case !isCompose(one):
 			others = append(others, one)
 		case *c.composeFile != "" || !slices.ContainsFunc(paths, func(path string) bool { return nameOf(path) == one.path }):
-			return nil, nil, one.errorf(one.node, "this is a Compose file; name the files of one project themselves, as in `troupe apply %s`", one.path)
+			return nil, nil, one.errorf(one.node, "this is a Compose file; name the files of one project themselves, as in `troupe apply %s`", mainFileOf(one.path))
 		default:
 			documents = append(documents, one)
 		}

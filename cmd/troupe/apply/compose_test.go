@@ -194,3 +194,15 @@ func TestEnvFilesVariable(t *testing.T) {
 		t.Error("a missing file is accepted")
 	}
 }
+
+func TestMainFileOf(t *testing.T) {
+	folder := t.TempDir()
+	if err := os.WriteFile(filepath.Join(folder, "docker-compose.yml"), nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]string{"docker-compose.override.yaml": "docker-compose.yml", "compose.override.yaml": "compose.override.yaml"} {
+		if got := mainFileOf(filepath.Join(folder, name)); got != filepath.Join(folder, want) {
+			t.Errorf("%s: got %s, want %s", name, got, want)
+		}
+	}
+}

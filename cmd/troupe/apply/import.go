@@ -89,6 +89,18 @@ func withOverride(command *cobra.Command, documents []source) ([]source, error) 
 	return documents, nil
 }
 
+// mainFileOf returns the Compose file to which withOverride adds this one; otherwise the path itself.
+func mainFileOf(path string) string {
+	if name, overrides := strings.CutSuffix(strings.TrimSuffix(path, filepath.Ext(path)), "compose.override"); overrides {
+		for _, extension := range []string{".yaml", ".yml"} {
+			if main := name + "compose" + extension; exists(main) {
+				return main
+			}
+		}
+	}
+	return path
+}
+
 func isFolder(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.IsDir()

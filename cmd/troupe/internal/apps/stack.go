@@ -34,9 +34,13 @@ func (p marathonAddress) members(ctx context.Context, id string, isGroup bool) (
 
 func inGroup(all []shownApp, group string) ([]shownApp, error) {
 	group = appid.Absolute(group)
+	advice, converted := "`troupe app list` lists all apps", strings.ReplaceAll(strings.ToLower(group), "_", "-") // as for a Compose project
+	if slices.ContainsFunc(all, func(app shownApp) bool { return appid.Inside(app.ID, converted) }) {
+		advice = "did you mean " + cli.Printable(converted) + "?"
+	}
 	all = slices.DeleteFunc(all, func(app shownApp) bool { return !appid.Inside(app.ID, group) })
 	if len(all) == 0 {
-		return nil, cli.NotFound(fmt.Errorf("no apps in the group %s; `troupe app list` lists all apps", cli.Printable(group)))
+		return nil, cli.NotFound(fmt.Errorf("no apps in the group %s; %s", cli.Printable(group), advice))
 	}
 	return all, nil
 }
@@ -87,10 +91,16 @@ func newAppRestartCommand() *cobra.Command {
 		if pull {
 			return way.pullAndRestart(command, id, isGroup)
 		}
-		restart := func(id string) error { return way.changeApp(command, id, "POST", builtin.AppPath(id, "/restart"), nil) }
+		restart := func(id string, app shownApp) error {
+			if app.Labels[ComposeLabel] != "" && app.Instances > 0 { // It fails like apply if the new instances do.
+				return way.awaiting().rollOutAt(command, "POST", app.ID, "/restart", nil)
+			}
+			return way.changeApp(command, id, "POST", builtin.AppPath(id, "/restart"), nil)
+		}
 		if !isGroup {
 			// If the lookup fails, the restart reports the error.
-			if app, err := way.app(command.Context(), id); err == nil && app.Instances == 0 {
+			app, err := way.app(command.Context(), id)
+			if err == nil && app.Instances == 0 {
 				if found, err := way.versions(command.Context(), app.ID); err == nil && found.isReleaseStep() {
 					return errReleaseStep(app.ID)
 				}
@@ -99,7 +109,7 @@ func newAppRestartCommand() *cobra.Command {
 				}
 				noteStopped(command, app)
 			}
-			return restart(id)
+			return restart(id, app)
 		}
 		members, err := way.members(command.Context(), id, true)
 		stopped := slices.DeleteFunc(slices.Clone(members), func(app shownApp) bool { return !app.isStoppedService() })
@@ -108,7 +118,7 @@ func newAppRestartCommand() *cobra.Command {
 		}
 		for _, app := range dependenciesFirst(members) {
 			if err == nil && app.Instances > 0 {
-				err = restart(app.ID)
+				err = restart(app.ID, app)
 			} else if err == nil && !app.isStoppedService() {
 				noteStopped(command, app)
 			}
@@ -161,6 +171,10 @@ func newAppStopCommand() *cobra.Command {
 			if members, err = way.abortReleases(command, members); err != nil {
 				return err
 			}
+		} else if isGroup {
+			if err := way.checkUnlocked(command.Context(), members); err != nil {
+				return err
+			}
 		}
 		var refused error
 		for _, app := range slices.Backward(dependenciesFirst(members)) {
@@ -175,6 +189,17 @@ func newAppStopCommand() *cobra.Command {
 		}
 		return refused
 	})
+}
+
+// checkUnlocked refuses to stop a group if Marathon would refuse that for one of its apps, and leave it partly stopped.
+func (p marathonAddress) checkUnlocked(ctx context.Context, members []shownApp) error {
+	deployments, _ := p.Deployments(ctx) // Without them, Marathon decides for each app.
+	for _, app := range members {
+		if app.Instances > 0 && !app.computed() && slices.ContainsFunc(deployments, func(d builtin.Deployment) bool { return d.Affects(app.ID) }) {
+			return cli.ForScripts(cli.Refused(fmt.Errorf("no app was stopped, because another deployment is in progress for %s; wait for it, or use --force", cli.Printable(app.ID))))
+		}
+	}
+	return nil
 }
 
 // abortReleases aborts the deployments that still have to run a release for these apps, because scaling would wait for it. It
