@@ -84,6 +84,7 @@ func (a *Agent) checkpointLoaded(ctx actors.Context, msg *local.CheckpointLoaded
 		}
 	}
 	a.sortGarbage(ctx)
+	a.adoptVolumes(ctx, msg.GetUnknownVolumes())
 	a.indexVolumes(ctx, false)
 	a.volumes.unread = a.volumes.syncing
 	ctx.Send(a.containers, &local.RecoverContainers{Known: a.knownContainers()})

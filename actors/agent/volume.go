@@ -54,6 +54,21 @@ type namedVolume struct {
 	held, active, due bool
 }
 
+// adoptVolumes adds volumes that are on the disk, although the checkpoint lacks them.
+func (a *Agent) adoptVolumes(ctx actors.Context, unknown []*mesos.Resource) {
+	for _, r := range unknown {
+		id := r.GetDisk().GetPersistence().GetId()
+		total, err := a.total.ApplyCheckpointed(resources.New(r))
+		if err != nil {
+			ctx.Log().Error().Err(err).Str("volume", id).Msg("can't use a volume that is on the disk; give the agent more disk space in --resources")
+			continue
+		}
+		ctx.Log().Info().Str("volume", id).Msg("found a volume that the checkpoint lacks")
+		a.total = total
+		a.storeResources(ctx, logOnly{})
+	}
+}
+
 // indexVolumes updates the list of named volumes after a change of the resources. created means that added ones are new.
 func (a *Agent) indexVolumes(ctx actors.Context, created bool) {
 	var next ordered.Map[string, *namedVolume]

@@ -279,6 +279,32 @@ func TestJobWritesToNamedVolume(t *testing.T) {
 	c.succeeds("/shop/dumps: deleted", "volume", "delete", "shop/dumps")
 }
 
+// The volumes of a host outlive its checkpoint. A copy that takes their place while a task runs is not used.
+func TestVolumesOnAnotherDisk(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	c := startVolumeCluster(t)
+	c.succeeds("", "volume", "create", "data", "--host=host1")
+	c.succeeds("", "app", "run", "db", "--cpus=0.1", "--mem=32", "--volume=data:files", "--command=printf x >> files/rows; exec sleep 1000")
+	c.succeeds("", "app", "stop", "db")
+	c.await("saved", "volume", "backup", "data", filepath.Join(t.TempDir(), "db.tar"), "--max_pause=0secs")
+	c.hosts["host1"].kill(syscall.SIGKILL)
+	if err := os.RemoveAll(filepath.Join(c.workDirs["host1"], "meta")); err != nil {
+		t.Fatal(err)
+	}
+	c.hosts["host1"].restart()
+	c.succeeds("", "app", "start", "db")
+	c.await("^xx$", "exec", "db", "--", "cat", "files/rows")
+
+	found, _ := filepath.Glob(filepath.Join(c.workDirs["host1"], "volumes/roles/*/data#1#*/data"))
+	former := filepath.Join(c.workDirs["host1"], "former")
+	if err := errors.Join(os.Rename(found[0], former), os.CopyFS(found[0], os.DirFS(former))); err != nil {
+		t.Fatal(err)
+	}
+	c.await("critical.*a task has continued to write to the folder from which this one was copied", "trouble")
+	c.fails("continued to write", "volume", "backup", "data", filepath.Join(t.TempDir(), "db.tar"))
+}
+
 // A Marathon that has lost its state finds the volumes of its former instances.
 func TestVolumeOfFormerFramework(t *testing.T) {
 	t.Parallel()

@@ -63,7 +63,7 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 		UsersDir: filepath.Join(runtimeDir, "volume-users"), Volumes: store.Volumes, EnforceSizes: options.Disk.Enforce,
 		CopiesDir: filepath.Join(config.WorkDir, "volumes", "copies"),
 	}
-	volumes.Freezer.Place = place
+	volumes.Freezer.Place, store.CheckFolder = place, volumes.CheckFolder
 	if err := volumes.Recover(); err != nil {
 		options.Log.Error().Err(err).Msg("failed to clean up after an interrupted copy of a volume")
 	}

@@ -12,8 +12,10 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/troupe-project/troupe/isolation/volume"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/wire"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
@@ -38,6 +40,10 @@ func (s *Store) load(ended *local.LoadCheckpoint_Ended) *local.CheckpointLoaded 
 	loaded := &local.CheckpointLoaded{}
 	loaded.Rebooted = l.compareBootID()
 	loaded.Resources, loaded.Operations = l.resources()
+	if known, err := volume.OfResources(s.workDir, resources.New(loaded.Resources...)); err == nil {
+		s.copyResources(known)
+		loaded.UnknownVolumes = s.unknownVolumes(known)
+	}
 	loaded.AgentIds = l.list(s.sandbox(slavesFolder))
 	loaded.SinceNanos = modified(s.meta(slavesFolder, latestLink))
 	agentID, err := os.Readlink(s.meta(slavesFolder, latestLink))

@@ -71,7 +71,11 @@ func (s *Store) applyTarget() error {
 		if err := s.removeVolume(directory, r); err != nil {
 			return fmt.Errorf("remove persistent volume '%s': %w", directory, err)
 		}
+		if r.Disk().GetSource() == nil {
+			os.Remove(s.resourceCopy(directory)) // Without the directory, it has no effect.
+		}
 	}
+	s.copyResources(wanted)
 	if err := s.storeLegacyResources(target.GetResources()); err != nil {
 		return err
 	}
@@ -86,6 +90,14 @@ func (s *Store) syncDiskRecords(messenger actors.Messenger, to actors.PID, msg *
 	volumes, err := s.currentVolumes()
 	if err != nil { // Without records, the agent starts no task on the volumes.
 		s.log.Error().Err(err).Msg("failed to list the persistent volumes")
+	}
+	for _, change := range msg.Changes {
+		if s.CheckFolder == nil || change.Record.GetCounter() <= change.Expected.GetCounter() {
+			continue
+		}
+		if err := s.CheckFolder(change.Record.Id); err != nil {
+			s.log.Error().Err(err).Str("volume", change.Record.Id).Msg("failed to invalidate an outdated copy of a volume")
+		}
 	}
 	messenger.Send(to, &local.DiskRecordsSynced{Volumes: volume.SyncRecords(volumes, msg.Changes), Hostnames: volume.KeptHostnames(volumes)})
 }

@@ -58,6 +58,22 @@ func TestPersistentVolumes(t *testing.T) {
 	exist(t, true, second, mount)
 }
 
+func TestVolumesWithoutCheckpoint(t *testing.T) {
+	work := ramFolder(t)
+	if err := os.CopyFS(work, os.DirFS("testdata/volumes-1")); err != nil {
+		t.Fatal(err)
+	}
+	a := newAgent(t, work)
+	if got := a.load().GetUnknownVolumes(); len(got) != 1 || !proto.Equal(got[0], persistent("first", nil)) {
+		t.Errorf("the unknown volumes are %v", got)
+	}
+	a.stored(&local.StoreResources{Resources: []*mesos.Resource{persistent("first", nil)}})
+	if got := newAgent(t, work).load().GetUnknownVolumes(); len(got) > 0 {
+		t.Errorf("after the adoption, the unknown volumes are %v", got)
+	}
+	exist(t, true, filepath.Join(work, "volumes/roles/dev/first/data"))
+}
+
 func TestMissingVolumeIsNotCreatedAgain(t *testing.T) {
 	work := ramFolder(t)
 	a := newAgent(t, work)

@@ -225,7 +225,7 @@ func (m *Mounts) Attach(ctx context.Context, container *mesos.ContainerID, mount
 		}
 	}
 	folder := filepath.Join(m.UsersDir, mount.ID)
-	if err := os.MkdirAll(folder, 0o700); err != nil {
+	if err := cmp.Or(os.MkdirAll(folder, 0o700), m.noteFolder(mount.ID, directory)); err != nil {
 		return err
 	}
 	file := filepath.Join(folder, url.PathEscape(container.GetValue()))

@@ -43,6 +43,9 @@ func encodeRecord(r *wire.DiskRecord) ([]byte, error) {
 }
 
 func decodeRecord(content []byte) (*wire.DiskRecord, error) {
+	if string(content) == displacedRecord {
+		return nil, errDisplaced
+	}
 	for line := range slices.Chunk(content, recordLine) {
 		var format int
 		var sum uint32

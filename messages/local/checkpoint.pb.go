@@ -85,9 +85,11 @@ type CheckpointLoaded struct {
 	// Finished operations whose status is not acknowledged yet.
 	Operations []*v1.Operation `protobuf:"bytes,8,rep,name=operations" json:"operations,omitempty"`
 	// Time when the agent got its current id, in nanoseconds since 1970; 0 if unknown.
-	SinceNanos    int64 `protobuf:"varint,9,opt,name=since_nanos,json=sinceNanos" json:"since_nanos,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SinceNanos int64 `protobuf:"varint,9,opt,name=since_nanos,json=sinceNanos" json:"since_nanos,omitempty"`
+	// Persistent volumes that are on the disk, but not in the resources, as after a new installation of the host.
+	UnknownVolumes []*v1.Resource `protobuf:"bytes,10,rep,name=unknown_volumes,json=unknownVolumes" json:"unknown_volumes,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *CheckpointLoaded) Reset() {
@@ -181,6 +183,13 @@ func (x *CheckpointLoaded) GetSinceNanos() int64 {
 		return x.SinceNanos
 	}
 	return 0
+}
+
+func (x *CheckpointLoaded) GetUnknownVolumes() []*v1.Resource {
+	if x != nil {
+		return x.UnknownVolumes
+	}
+	return nil
 }
 
 type FrameworkCheckpoint struct {
@@ -1487,7 +1496,7 @@ const file_local_checkpoint_proto_rawDesc = "" +
 	"\n" +
 	"frameworks\x18\x01 \x01(\rR\n" +
 	"frameworks\x12\x12\n" +
-	"\x04runs\x18\x02 \x01(\rR\x04runs\"\x93\x03\n" +
+	"\x04runs\x18\x02 \x01(\rR\x04runs\"\xd0\x03\n" +
 	"\x10CheckpointLoaded\x12)\n" +
 	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12A\n" +
 	"\n" +
@@ -1502,7 +1511,9 @@ const file_local_checkpoint_proto_rawDesc = "" +
 	"operations\x18\b \x03(\v2\x13.mesos.v1.OperationR\n" +
 	"operations\x12\x1f\n" +
 	"\vsince_nanos\x18\t \x01(\x03R\n" +
-	"sinceNanos\"\x82\x01\n" +
+	"sinceNanos\x12;\n" +
+	"\x0funknown_volumes\x18\n" +
+	" \x03(\v2\x12.mesos.v1.ResourceR\x0eunknownVolumes\"\x82\x01\n" +
 	"\x13FrameworkCheckpoint\x12+\n" +
 	"\x04info\x18\x01 \x01(\v2\x17.mesos.v1.FrameworkInfoR\x04info\x12>\n" +
 	"\texecutors\x18\x02 \x03(\v2 .troupe.local.ExecutorCheckpointR\texecutors\"\xd8\x02\n" +
@@ -1657,49 +1668,50 @@ var file_local_checkpoint_proto_depIdxs = []int32{
 	23, // 3: troupe.local.CheckpointLoaded.resources:type_name -> mesos.v1.Resource
 	24, // 4: troupe.local.CheckpointLoaded.drain_config:type_name -> mesos.v1.DrainConfig
 	25, // 5: troupe.local.CheckpointLoaded.operations:type_name -> mesos.v1.Operation
-	26, // 6: troupe.local.FrameworkCheckpoint.info:type_name -> mesos.v1.FrameworkInfo
-	3,  // 7: troupe.local.FrameworkCheckpoint.executors:type_name -> troupe.local.ExecutorCheckpoint
-	27, // 8: troupe.local.ExecutorCheckpoint.info:type_name -> mesos.v1.ExecutorInfo
-	28, // 9: troupe.local.ExecutorCheckpoint.container_id:type_name -> mesos.v1.ContainerID
-	4,  // 10: troupe.local.ExecutorCheckpoint.tasks:type_name -> troupe.local.TaskCheckpoint
-	29, // 11: troupe.local.TaskCheckpoint.task:type_name -> mesos.v1.Task
-	30, // 12: troupe.local.TaskCheckpoint.updates:type_name -> troupe.wire.StatusUpdateRecord
-	5,  // 13: troupe.local.TaskCheckpoint.launch:type_name -> troupe.local.TaskLaunch
-	31, // 14: troupe.local.TaskLaunch.info:type_name -> mesos.v1.TaskInfo
-	32, // 15: troupe.local.TaskLaunch.group:type_name -> mesos.v1.TaskID
-	22, // 16: troupe.local.StoreAgent.agent:type_name -> mesos.v1.AgentInfo
-	33, // 17: troupe.local.StoreFramework.agent_id:type_name -> mesos.v1.AgentID
-	26, // 18: troupe.local.StoreFramework.framework:type_name -> mesos.v1.FrameworkInfo
-	33, // 19: troupe.local.StoreExecutor.agent_id:type_name -> mesos.v1.AgentID
-	27, // 20: troupe.local.StoreExecutor.executor:type_name -> mesos.v1.ExecutorInfo
-	28, // 21: troupe.local.StoreExecutor.container_id:type_name -> mesos.v1.ContainerID
-	34, // 22: troupe.local.StoreExecutor.framework_id:type_name -> mesos.v1.FrameworkID
-	33, // 23: troupe.local.StoreTask.agent_id:type_name -> mesos.v1.AgentID
-	35, // 24: troupe.local.StoreTask.executor_id:type_name -> mesos.v1.ExecutorID
-	28, // 25: troupe.local.StoreTask.container_id:type_name -> mesos.v1.ContainerID
-	29, // 26: troupe.local.StoreTask.task:type_name -> mesos.v1.Task
-	5,  // 27: troupe.local.StoreTask.launch:type_name -> troupe.local.TaskLaunch
-	33, // 28: troupe.local.StoreUpdate.agent_id:type_name -> mesos.v1.AgentID
-	34, // 29: troupe.local.StoreUpdate.framework_id:type_name -> mesos.v1.FrameworkID
-	35, // 30: troupe.local.StoreUpdate.executor_id:type_name -> mesos.v1.ExecutorID
-	28, // 31: troupe.local.StoreUpdate.container_id:type_name -> mesos.v1.ContainerID
-	32, // 32: troupe.local.StoreUpdate.task_id:type_name -> mesos.v1.TaskID
-	30, // 33: troupe.local.StoreUpdate.record:type_name -> troupe.wire.StatusUpdateRecord
-	33, // 34: troupe.local.StoreSentinel.agent_id:type_name -> mesos.v1.AgentID
-	34, // 35: troupe.local.StoreSentinel.framework_id:type_name -> mesos.v1.FrameworkID
-	35, // 36: troupe.local.StoreSentinel.executor_id:type_name -> mesos.v1.ExecutorID
-	28, // 37: troupe.local.StoreSentinel.container_id:type_name -> mesos.v1.ContainerID
-	23, // 38: troupe.local.StoreResources.resources:type_name -> mesos.v1.Resource
-	25, // 39: troupe.local.StoreResources.operations:type_name -> mesos.v1.Operation
-	25, // 40: troupe.local.ResourceState.operations:type_name -> mesos.v1.Operation
-	23, // 41: troupe.local.ResourceState.resources:type_name -> mesos.v1.Resource
-	33, // 42: troupe.local.StoreDrainConfig.agent_id:type_name -> mesos.v1.AgentID
-	24, // 43: troupe.local.StoreDrainConfig.drain_config:type_name -> mesos.v1.DrainConfig
-	44, // [44:44] is the sub-list for method output_type
-	44, // [44:44] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	23, // 6: troupe.local.CheckpointLoaded.unknown_volumes:type_name -> mesos.v1.Resource
+	26, // 7: troupe.local.FrameworkCheckpoint.info:type_name -> mesos.v1.FrameworkInfo
+	3,  // 8: troupe.local.FrameworkCheckpoint.executors:type_name -> troupe.local.ExecutorCheckpoint
+	27, // 9: troupe.local.ExecutorCheckpoint.info:type_name -> mesos.v1.ExecutorInfo
+	28, // 10: troupe.local.ExecutorCheckpoint.container_id:type_name -> mesos.v1.ContainerID
+	4,  // 11: troupe.local.ExecutorCheckpoint.tasks:type_name -> troupe.local.TaskCheckpoint
+	29, // 12: troupe.local.TaskCheckpoint.task:type_name -> mesos.v1.Task
+	30, // 13: troupe.local.TaskCheckpoint.updates:type_name -> troupe.wire.StatusUpdateRecord
+	5,  // 14: troupe.local.TaskCheckpoint.launch:type_name -> troupe.local.TaskLaunch
+	31, // 15: troupe.local.TaskLaunch.info:type_name -> mesos.v1.TaskInfo
+	32, // 16: troupe.local.TaskLaunch.group:type_name -> mesos.v1.TaskID
+	22, // 17: troupe.local.StoreAgent.agent:type_name -> mesos.v1.AgentInfo
+	33, // 18: troupe.local.StoreFramework.agent_id:type_name -> mesos.v1.AgentID
+	26, // 19: troupe.local.StoreFramework.framework:type_name -> mesos.v1.FrameworkInfo
+	33, // 20: troupe.local.StoreExecutor.agent_id:type_name -> mesos.v1.AgentID
+	27, // 21: troupe.local.StoreExecutor.executor:type_name -> mesos.v1.ExecutorInfo
+	28, // 22: troupe.local.StoreExecutor.container_id:type_name -> mesos.v1.ContainerID
+	34, // 23: troupe.local.StoreExecutor.framework_id:type_name -> mesos.v1.FrameworkID
+	33, // 24: troupe.local.StoreTask.agent_id:type_name -> mesos.v1.AgentID
+	35, // 25: troupe.local.StoreTask.executor_id:type_name -> mesos.v1.ExecutorID
+	28, // 26: troupe.local.StoreTask.container_id:type_name -> mesos.v1.ContainerID
+	29, // 27: troupe.local.StoreTask.task:type_name -> mesos.v1.Task
+	5,  // 28: troupe.local.StoreTask.launch:type_name -> troupe.local.TaskLaunch
+	33, // 29: troupe.local.StoreUpdate.agent_id:type_name -> mesos.v1.AgentID
+	34, // 30: troupe.local.StoreUpdate.framework_id:type_name -> mesos.v1.FrameworkID
+	35, // 31: troupe.local.StoreUpdate.executor_id:type_name -> mesos.v1.ExecutorID
+	28, // 32: troupe.local.StoreUpdate.container_id:type_name -> mesos.v1.ContainerID
+	32, // 33: troupe.local.StoreUpdate.task_id:type_name -> mesos.v1.TaskID
+	30, // 34: troupe.local.StoreUpdate.record:type_name -> troupe.wire.StatusUpdateRecord
+	33, // 35: troupe.local.StoreSentinel.agent_id:type_name -> mesos.v1.AgentID
+	34, // 36: troupe.local.StoreSentinel.framework_id:type_name -> mesos.v1.FrameworkID
+	35, // 37: troupe.local.StoreSentinel.executor_id:type_name -> mesos.v1.ExecutorID
+	28, // 38: troupe.local.StoreSentinel.container_id:type_name -> mesos.v1.ContainerID
+	23, // 39: troupe.local.StoreResources.resources:type_name -> mesos.v1.Resource
+	25, // 40: troupe.local.StoreResources.operations:type_name -> mesos.v1.Operation
+	25, // 41: troupe.local.ResourceState.operations:type_name -> mesos.v1.Operation
+	23, // 42: troupe.local.ResourceState.resources:type_name -> mesos.v1.Resource
+	33, // 43: troupe.local.StoreDrainConfig.agent_id:type_name -> mesos.v1.AgentID
+	24, // 44: troupe.local.StoreDrainConfig.drain_config:type_name -> mesos.v1.DrainConfig
+	45, // [45:45] is the sub-list for method output_type
+	45, // [45:45] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_local_checkpoint_proto_init() }

@@ -231,6 +231,8 @@ func (l *Ledger) Note(g *Entry) string {
 	case state == "orphaned":
 		return fmt.Sprintf("volume %s on %s belongs to an instance that Marathon doesn't know; `troupe volume use %[1]s --host=%[2]s` gives it back to "+
 			"its app, and `troupe volume delete %[1]s` deletes it", id, g.Host)
+	case state == "copy" && current != nil && l.State(current) != "ready":
+		return fmt.Sprintf("volume %s on %s may have the latest data; %s continues on it", id, volumes.Describe(g.Host, g.Generation, g.Seen), use)
 	case state == "copy", state == "replaced" && g.Id == current.GetId() && g.Present:
 		return fmt.Sprintf("volume %s on %s is an unused copy; %s continues on it, and `troupe volume delete %[1]s` deletes it",
 			id, volumes.Describe(g.Host, g.Generation, g.Seen), use)
