@@ -85,7 +85,9 @@ func (m *Marathon) adjustVolume(g *pb.VolumeRecord, r *resources.Resource, one *
 	volume := resources.Of(*r)
 	switch growth := g.Disk.GetSize() - g.Reserved; {
 	case g.State == pb.VolumeRecord_DELETING:
-		one.operations = append(one.operations, release(volume)...)
+		if m.volumes.IsRead(g) { // The offer of a returning agent can precede its report, which may cancel the deletion.
+			one.operations = append(one.operations, release(volume)...)
+		}
 	case !resizes(g):
 	case growth < 0:
 		one.operations = append(one.operations, &mesos.Offer_Operation{

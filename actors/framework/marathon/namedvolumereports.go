@@ -36,7 +36,18 @@ func (m *Marathon) volumesSynced(s *framework.Session, msg actors.Message) {
 		m.resumeVolumeCalls(s, v.failure)
 		return
 	}
+	var unread []*pb.VolumeRecord // deletions that may have declined their offers
+	for open := range v.open.Values() {
+		if open.record.State == pb.VolumeRecord_DELETING && !v.IsRead(open.record) {
+			unread = append(unread, open.record)
+		}
+	}
 	v.Observe(volumeEffects{m, s}, report)
+	for _, g := range unread {
+		if g.State == pb.VolumeRecord_DELETING && v.IsRead(g) {
+			m.role(g.Role).more = true
+		}
+	}
 	m.resumeVolumeCalls(s, "")
 	if blocked && len(v.Returning()) == 0 { // New volumes have declined their offers.
 		for open := range v.open.Values() {

@@ -230,6 +230,9 @@ func (l *Ledger) Tasks(g *Entry) []string { return l.copies[g.GetUuid()].GetTask
 // LastWriter returns the ID of the last task that could write to a copy on a connected agent; empty if the master knows none.
 func (l *Ledger) LastWriter(g *Entry) string { return l.copies[g.GetUuid()].GetLastWriter() }
 
+// IsRead reports whether the last report has an entry's copy, with its record if it has one.
+func (l *Ledger) IsRead(g *Entry) bool { return l.found(g) != nil || l.copies[g.Uuid].GetUnrecorded() }
+
 // Returning returns the hosts whose agents haven't registered with the leading master yet.
 func (l *Ledger) Returning() []string { return l.report.GetReturning() }
 

@@ -291,6 +291,20 @@ func TestDeletionAndUnknownWrites(t *testing.T) {
 	w.expect("h1")
 }
 
+func TestDeletionOfReplacedCopyWithUnknownWrites(t *testing.T) {
+	w := newWorld(t)
+	lost := w.disconnect("h1")
+	w.Choose(w, w.create(Restoring, "h2"))
+	w.Delete(w, w.on("h1"))
+	if w.IsRead(w.on("h1")) {
+		t.Error("the copy could be destroyed before its report")
+	}
+	w.disks["h1"] = lost
+	w.write("h1")
+	w.expect("h2")
+	w.expectState("h1", "replaced")
+}
+
 func TestBackupFromBeforeRestore(t *testing.T) {
 	w := newWorld(t)
 	before := w.backUp()

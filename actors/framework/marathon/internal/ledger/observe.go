@@ -182,10 +182,13 @@ func stateAfter(g *Entry, r *wire.DiskRecord, clusterID string) (state pb.Volume
 	switch state = g.State; {
 	case state == Deleting || state == Deleted:
 		isLastCount := g.Present && r != nil && continues(r, g) && r.Counter <= g.Seen.GetCounter()+lateCounts
-		if isChosen && g.Seen != nil && !volumes.Contains(g.Seen, r) && !isLastCount { // The request didn't know these writes.
+		switch isKnown := g.Seen == nil || r == nil || volumes.Contains(g.Seen, r) || isLastCount; {
+		case isKnown: // Otherwise, the request didn't know all writes.
+			return Deleting
+		case isChosen:
 			return Copy
 		}
-		return Deleting
+		return Replaced
 	case state == Foreign && r != nil && !volumes.IsForeign(r, clusterID), (state == Replaced || state == Restoring) && isChosen:
 		state = Copy
 	}
