@@ -484,7 +484,7 @@ func (ct *container) ownPersistent(added persistentLink) error {
 	}
 	directory, err := os.Open(added.target)
 	if errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("its folder %s is missing; mount the disk that has it", added.target)
+		return fmt.Errorf("its folder is missing; mount the disk that has it: %w", err)
 	}
 	if err != nil {
 		return err

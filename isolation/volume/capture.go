@@ -15,6 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-project/troupe/isolation/internal/freeze"
+	"github.com/troupe-project/troupe/isolation/internal/inroot"
+	"github.com/troupe-project/troupe/isolation/internal/taskfiles"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 )
@@ -261,7 +263,8 @@ func (m *Mounts) Recover() error {
 // BackupInUse is like Backup for a named volume that tasks use. paused receives the length of their pause, before the first write.
 func (m *Mounts) BackupInUse(ctx context.Context, id string, maxPause time.Duration, to io.Writer, paused func(time.Duration)) error {
 	err := m.Capture(ctx, []string{id}, CaptureOptions{MaxPause: maxPause}, func(ctx context.Context, moment *Moment) error {
-		root, err := os.OpenRoot(moment.Volumes[0].Files)
+		files := moment.Volumes[0].Files
+		root, err := taskfiles.OpenRoot(filepath.Dir(files), filepath.Base(files), inroot.Refuse)
 		if err != nil {
 			return err
 		}
@@ -272,7 +275,7 @@ func (m *Mounts) BackupInUse(ctx context.Context, id string, maxPause time.Durat
 		reader, writer := io.Pipe()
 		defer context.AfterFunc(ctx, func() {
 			writer.CloseWithError(context.Cause(ctx))
-			removeCopies(root.Name())
+			removeCopies(files)
 		})()
 		defer reader.Close()
 		go func() { writer.CloseWithError(pack(writer, root, moment.Volumes[0].Hostnames)) }()
