@@ -70,7 +70,7 @@ HOST is the name or the address of a host, or the name of a client from ` + "`tr
 				return err
 			}
 		}
-		for _, warning := range outcome.Warnings {
+		for _, warning := range append(outcome.Warnings, remainingTokens(ctx, outcome.Hosts)...) {
 			fmt.Fprintln(command.ErrOrStderr(), "warning: "+cli.Printable(warning))
 		}
 		return nil
@@ -112,4 +112,25 @@ func revokeTokens(ctx context.Context, hosts []*local.JoinedHost) (revoked bool,
 		}
 	}
 	return revoked, nil
+}
+
+// remainingTokens returns a warning for each token with the name of a revoked client that its invitation didn't create.
+func remainingTokens(ctx context.Context, hosts []*local.JoinedHost) (warnings []string) {
+	if !slices.ContainsFunc(hosts, func(host *local.JoinedHost) bool { return host.Kind == local.JoinedHost_LIMITED_CLIENT }) {
+		return nil
+	}
+	leader, err := hostClusterLeader(ctx)
+	var tokens []access.TokenInfo
+	if err == nil {
+		tokens, err = grants.ListTokens(ctx, leader)
+	}
+	if err != nil {
+		return []string{"can't check for another token with this name; see `troupe token list`: " + err.Error()}
+	}
+	for _, token := range tokens {
+		if slices.ContainsFunc(hosts, func(host *local.JoinedHost) bool { return host.Name == token.Name }) {
+			warnings = append(warnings, fmt.Sprintf("the token %s was not created by the invitation, and stays valid; `troupe token revoke %[1]s` ends it", token.Name))
+		}
+	}
+	return warnings
 }
