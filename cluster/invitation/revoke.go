@@ -164,7 +164,7 @@ func (s *Server) spread(ctx context.Context, masters []string, hosts []*local.Jo
 		}
 	}
 	if !closed {
-		errs = append(errs, errors.New("no leading master has applied the revocation, so tunnels may still be open; run this command again when one leads"))
+		errs = append(errs, errors.New("no leading master has applied the revocation, so tunnels may still be open, and agents may still accept the token of a client; run this command again when one leads"))
 	}
 	return warnings, errors.Join(errs...)
 }
