@@ -206,6 +206,14 @@ func TestCausesAndGroups(t *testing.T) {
 	w.expect("shop", "+web", "-web")
 }
 
+func TestAgentsWithOneCauseAreOneProblem(t *testing.T) {
+	w := newWorld(t, webhook("chat", "/"))
+	cause, other := problemOf("a", "", critical), problemOf("b", "", critical)
+	other.Kind, other.Cause, other.Affected = cause.Kind, cause.Key, []string{"agent b"}
+	w.during(5*time.Minute, cause, other)
+	w.expect("chat", "+a (b)")
+}
+
 func TestManyProblemsGiveFewMessages(t *testing.T) {
 	w := newWorld(t, webhook("team", "/"))
 	for range 60 {

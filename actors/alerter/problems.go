@@ -112,9 +112,12 @@ func withSeverityOfConsequences(troubles []*trouble.Trouble) []*trouble.Trouble 
 }
 
 // isConsequence reports whether a problem follows from the one with the key in its Cause, which can be nil. A cause of the
-// same kind is only the first of several apps with one problem, so each of them is announced.
+// same kind is only the first of several apps with one problem, so each of them is announced. This doesn't apply to agents.
 func isConsequence(t, cause *trouble.Trouble) bool {
-	return cause != nil && cause.Cause == cause.Key && cause.Kind != t.Kind
+	if cause == nil || cause.Cause != cause.Key || cause.Key == t.Key {
+		return false
+	}
+	return cause.Kind != t.Kind || len(t.Affected) > 0 && strings.HasPrefix(t.Affected[0], "agent ")
 }
 
 func (a *Alerter) begin(ctx actors.Context, t *trouble.Trouble) (key string) {

@@ -81,19 +81,20 @@ func shareCertificates(all []*trouble.Trouble) {
 var unansweredCheck = pattern.Of(`health check fail.*(i/o timeout|deadline exceeded)`)
 
 // shareTunnels gives one cause to blocked tunnels, which both ends report, and to the apps whose health checks time out meanwhile.
+// The cause is the host that the most others can't reach.
 func shareTunnels(all []*trouble.Trouble) {
-	cause := ""
+	var cause *trouble.Trouble
 	for _, one := range all {
-		if one.Kind == kindTunnelBlocked && (cause == "" || one.Key < cause) {
-			cause = one.Key
+		if one.Kind == kindTunnelBlocked && (cause == nil || cmp.Or(cmp.Compare(cause.AffectedCount, one.AffectedCount), cmp.Compare(one.Key, cause.Key)) < 0) {
+			cause = one
 		}
 	}
-	if cause == "" {
+	if cause == nil {
 		return
 	}
 	for _, one := range all {
 		if one.Kind == kindTunnelBlocked || slices.Contains(outages, one.Kind) && unansweredCheck().MatchString(one.Text) {
-			one.Cause = cause
+			one.Cause = cause.Key
 		}
 	}
 }

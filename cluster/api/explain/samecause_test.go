@@ -220,6 +220,19 @@ func TestBlockedPortIsOneEntry(t *testing.T) {
 	}
 }
 
+func TestFirewallOfOneHostIsTheCause(t *testing.T) {
+	w, network := newWorld(t), shop()
+	w.troubles(led)
+	network.Agents = append(network.Agents, &routing.AgentState{AgentId: "3", Hostname: "three", Host: &routing.Host{}, Connected: true, Report: &routing.RouterReport{}})
+	for n, silent := range [][]*routing.FailedProbe{{{AgentId: "2"}}, {{AgentId: "1"}, {AgentId: "3"}}, {{AgentId: "2"}}} {
+		network.Agents[n].Report.FailedProbes = silent
+	}
+	h := &Troubles{Handler: &Handler{View: w.view}, Own: func() []*trouble.Trouble { return NetworkTroubles(network) }}
+	if folded := trouble.Fold(h.All(t.Context())); len(folded) != 1 || folded[0].Next != "ssh two sudo nft list ruleset" {
+		t.Errorf("got %v", folded)
+	}
+}
+
 func TestExpiringAuthorityIsOneEntry(t *testing.T) {
 	var facts []any
 	for n, file := range []string{"ca.crt", "ca.crt", "host.crt"} {
