@@ -2,6 +2,8 @@ package explain
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -44,6 +46,14 @@ func TestAppsWithSameCauseShareEntry(t *testing.T) {
 	shared := folded[1]
 	if shared.AffectedCount != 300 || shared.Group != "/shop" || !strings.HasSuffix(shared.Text, "no such image; 299 more apps have the same problem") {
 		t.Errorf("got %v", shared)
+	}
+	h := &Troubles{Handler: &Handler{View: w.view, Ready: func(http.ResponseWriter, *http.Request) bool { return true }}}
+	for path, want := range map[string]int{"/trouble": mostOfKind, "/trouble?all=true": 301} {
+		response := httptest.NewRecorder()
+		h.ServeHTTP(response, httptest.NewRequest(http.MethodGet, path, nil))
+		if got := strings.Count(response.Body.String(), `"kind":"app_failing"`); got != want {
+			t.Errorf("%s has %d entries, want %d", path, got, want)
+		}
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -23,7 +24,7 @@ import (
 
 // Troubles serves GET /trouble, which Mesos doesn't have. It returns the problems in the cluster, most severe first.
 // The kinds of problems are defined in troublekinds.go. Without a leading master, each master responds with what it
-// knows. With group=cause, the problems with one cause share an entry.
+// knows. With group=cause, the problems with one cause share an entry. With all=true, the number of entries is not limited.
 type Troubles struct {
 	*Handler
 	// Own returns problems detected by this master's node, such as a missing ZooKeeper server. Nil: there is no
@@ -92,7 +93,11 @@ func (t *Troubles) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if web.Query(r).Get("group") == "cause" {
 		all = trouble.Fold(all)
 	}
-	web.JSON(w, r, web.NewBody(codec.AppendJSON(nil, &trouble.Troubles{Troubles: shortened(all)})))
+	limit := mostOfKind
+	if web.Query(r).Get("all") == "true" {
+		limit = math.MaxInt
+	}
+	web.JSON(w, r, web.NewBody(codec.AppendJSON(nil, &trouble.Troubles{Troubles: shortenedTo(limit, all)})))
 }
 
 // All returns all problems of the cluster with their keys and causes, most severe first. Their hosts include
@@ -137,8 +142,10 @@ func (s *snapshot) everyTrouble(now time.Time) []*trouble.Trouble {
 // need that fact, not the names of 500 hosts.
 const mostOfKind = 10
 
-// shortened replaces the last troubles of a kind with a single one that contains their number.
-func shortened(sorted []*trouble.Trouble) (short []*trouble.Trouble) {
+func shortened(sorted []*trouble.Trouble) []*trouble.Trouble { return shortenedTo(mostOfKind, sorted) }
+
+// shortenedTo replaces the last troubles of a kind with a single one that contains their number.
+func shortenedTo(limit int, sorted []*trouble.Trouble) (short []*trouble.Trouble) {
 	type summary struct {
 		*trouble.Trouble
 		others int
@@ -150,7 +157,7 @@ func shortened(sorted []*trouble.Trouble) (short []*trouble.Trouble) {
 	for _, one := range sorted {
 		others := int(one.Others)
 		one.Others = 0
-		if total[one.Kind] <= mostOfKind || listed[one.Kind] < mostOfKind-1 {
+		if total[one.Kind] <= limit || listed[one.Kind] < limit-1 {
 			listed[one.Kind]++
 			short = append(short, one)
 		} else {

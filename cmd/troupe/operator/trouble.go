@@ -27,6 +27,7 @@ func newTroubleCommand() *cobra.Command {
 	master, way := cli.DefineMasterFlags(set), cli.DefineAccessFlags(set)
 	format := defineFormat(set)
 	watch := set.Bool("watch", false, "refresh the list as it changes, until Ctrl-C")
+	listAll := set.Bool("all", false, "list each problem by itself, however many are alike")
 	failOn := set.String("fail_on", "", "exit with status 2 if a problem has at least this severity: notice, warning or critical")
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		asJSON, err := format()
@@ -43,7 +44,9 @@ func newTroubleCommand() *cobra.Command {
 		}
 		show := func(ctx context.Context, out io.Writer, colours bool) error {
 			path := "/trouble?group=cause"
-			if asJSON { // Programs get an entry for each app.
+			if *listAll {
+				path = "/trouble?all=true"
+			} else if asJSON { // Programs get an entry for each app.
 				path = "/trouble"
 			}
 			found, err := troubles(ctx, master, way, path)
