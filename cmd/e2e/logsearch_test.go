@@ -29,6 +29,14 @@ func TestLogsOfForgottenTasks(t *testing.T) {
 	c.must(t, "ops", "app", "update", "shop/web", "--command=echo second-output; exec sleep 1000", "--detach")
 	await(viewer, `^\S+ \| shop-output\n\S+ \| second-output\n$`, "app", "logs", "shop/web", "--grep=output")
 	c.must(t, "ops", "app", "delete", "--force", "shop/web")
+	eventually(t, "the advice for a deleted app", func() error {
+		for _, args := range [][]string{{"app", "logs", "/shop/web"}, {"why", "/shop/web"}} {
+			if got := c.troupe(t, "ops", args...); got.status != 3 || !strings.Contains(got.stderr, "--since=1d") {
+				return fmt.Errorf("%v", got)
+			}
+		}
+		return nil
+	})
 	c.must(t, "ops", "job", "add", "greet", "--command=echo job-output", "--schedule=0 0 1 1 *", "--cpus=0.1", "--mem=32", "--disk=1")
 	c.must(t, "ops", "job", "run", "greet")
 	await("ops", "^job-output\n$", "job", "logs", "greet", "--grep=(?i)JOB-")

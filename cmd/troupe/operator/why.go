@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/tasks"
+	"github.com/troupe-project/troupe/messages/text"
 )
 
 func newWhyCommand() *cobra.Command {
@@ -100,6 +102,10 @@ func explainName(ctx context.Context, leader cli.Endpoint, marathons apps.Marath
 	}
 	if len(found) > 0 && found[0].BeginsWith(name) && leader.Get(ctx, "/explain?"+url.Values{"task": {found[0].ID}}.Encode(), &answer) == nil {
 		return answer.Explanations, nil
+	}
+	if strings.HasPrefix(name, "/") { // Only the IDs of apps look like this, and notifications name them.
+		return nil, cli.NotFound(fmt.Errorf("no app %s was found: %w. If it was deleted, show its output: %s", cli.Printable(name), without,
+			text.ShellLine("troupe", "app", "logs", name, "--since=1d")))
 	}
 	return nil, cli.NotFound(fmt.Errorf("%s has no framework, task or agent %s, or its version does not support this command; "+
 		"tasks are known from their launch, so check the framework for earlier ones. For apps: %w. For jobs: %w", leader.Name(), name, without, withoutJob))

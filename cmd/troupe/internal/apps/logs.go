@@ -129,7 +129,9 @@ func (l instanceLogs) labelOf(app shownApp, task string) string {
 
 func (l instanceLogs) print(ctx context.Context) error {
 	apps, sources, err := l.find(ctx)
-	if err != nil {
+	if cli.IsNotFound(err) {
+		return fmt.Errorf("%w; for the output of deleted apps, add --since=1d", err)
+	} else if err != nil {
 		return err
 	}
 	var unread error // An instance that can't be read must not prevent the output of the others.
