@@ -241,6 +241,15 @@ func (m *Master) silence(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	changed, err := askAlerter[*alerts.AlertsChanged](m, request)
+	for _, name := range m.troubles.HostNames(access.Rights(r), request.Target) {
+		if changed.GetStatus() == http.StatusNotFound { // The silence can have begun under another name of the host.
+			other := proto.CloneOf(request)
+			other.Target = name
+			if ended, otherErr := askAlerter[*alerts.AlertsChanged](m, other); ended.GetStatus() != http.StatusNotFound {
+				changed, err = ended, otherErr
+			}
+		}
+	}
 	if err == nil {
 		changed = proto.CloneOf(changed)
 		changed.UnknownTarget = request.Target != "" && changed.Silenced == 0 && !m.troubles.Knows(access.Rights(r), request.Target)

@@ -204,8 +204,8 @@ func (m *Master) prepare() {
 			Services: m.config.Services,
 		},
 	}
-	why := &explain.Handler{View: m.view, Messenger: m.config.Messenger, Allocator: m.config.Allocator, MaxExecutors: m.config.MaxExecutors, Ready: m.ready}
-	m.troubles = &explain.Troubles{Handler: why, Own: m.ownTroubles, Silent: m.config.Silent, IsRevoked: m.config.IsRevoked, JoinedAt: m.config.JoinedAt, Quorum: m.config.Quorum != nil}
+	why := &explain.Handler{View: m.view, Messenger: m.config.Messenger, Allocator: m.config.Allocator, MaxExecutors: m.config.MaxExecutors, Ready: m.ready, JoinedAt: m.config.JoinedAt}
+	m.troubles = &explain.Troubles{Handler: why, Own: m.ownTroubles, Silent: m.config.Silent, IsRevoked: m.config.IsRevoked, Quorum: m.config.Quorum != nil}
 }
 
 // logFile returns the attachment for the log, if it is a file.

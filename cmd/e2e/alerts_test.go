@@ -99,6 +99,20 @@ func TestAlerts(t *testing.T) {
 	}
 }
 
+// A silence that has begun with the name of a host can be ended with its address.
+func TestSilenceOfHostWithTwoNames(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	master, _ := cluster(t, 0)
+	start(t, "agent", "--master="+master.address, "--work_dir="+processtest.TempDir(t), "--hostname=localhost", "--registration_backoff_factor=10ms")
+	for _, args := range [][]string{{"--for=1h", "localhost"}, {"--for=0", "127.0.0.1"}} {
+		eventually(t, fmt.Sprint(args), func() error {
+			got := troupe(t, []string{"MESOS_MASTER=" + master.address}, append([]string{"alert", "silence"}, args...)...)
+			return errorUnless(got.status == 0, "result", got)
+		})
+	}
+}
+
 // The next leading master has the receivers with their URLs, and the silences.
 func TestAlertsAfterFailover(t *testing.T) {
 	t.Parallel()

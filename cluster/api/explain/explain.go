@@ -38,6 +38,8 @@ type Handler struct {
 	MaxExecutors int
 	// Ready reports whether this master serves calls. If not, it sends the response itself (redirect, 503).
 	Ready func(w http.ResponseWriter, r *http.Request) bool
+	// JoinedAt returns the name of the host that has joined with an IP address, or an empty string. Nil: none has.
+	JoinedAt func(ip string) string
 }
 
 // Answer is the endpoint's response. It contains several explanations if several objects have the requested name.
@@ -171,6 +173,9 @@ func (h *Handler) explain(ctx context.Context, s *snapshot, query url.Values) (e
 	}
 	if key := query.Get("agent"); key != "" && seesAllocator {
 		agents, err := h.agents(ctx, s, key)
+		if hostname := s.namesOf(key)[0]; err == nil && len(agents) == 0 && hostname != key {
+			agents, err = h.agents(ctx, s, hostname)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -214,7 +219,7 @@ type snapshot struct {
 
 func (h *Handler) snapshot(who rights.Set) *snapshot {
 	s := &snapshot{who: who, view: h.View, agents: h.View.Agents(who), recovering: h.View.RecoveringAgents(who), machines: h.View.Machines(who),
-		self: h.View.Self(), lost: h.View.LostAgents()}
+		self: h.View.Self(), lost: h.View.LostAgents(), joinedAt: h.JoinedAt}
 	s.registered, s.completed = h.View.Frameworks(who)
 	return s
 }

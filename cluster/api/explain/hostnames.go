@@ -78,10 +78,14 @@ func (s *snapshot) addHostNames(all []*trouble.Trouble) {
 	}
 }
 
+// HostNames returns all names of a host, given one of them. For any other name, it returns only that name.
+func (h *Handler) HostNames(who rights.Set, name string) []string {
+	return h.snapshot(who).namesOf(name)
+}
+
 // Knows reports whether a name belongs to a host, or to an app, group or job with a current or recent task.
 func (t *Troubles) Knows(who rights.Set, name string) bool {
 	s := t.snapshot(who)
-	s.joinedAt = t.JoinedAt
 	if s.indexHosts(); s.hostNames[name] != nil && !who.SeesOnlyGroups() {
 		return true
 	}

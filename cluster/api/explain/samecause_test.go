@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -65,7 +66,7 @@ func TestLostHostIsOneEntry(t *testing.T) {
 	}
 	w := newWorld(t, marathon, &local.AgentForgotten{AgentId: &mesos.AgentID{Value: new("S2")}, Reason: local.AgentForgotten_UNREACHABLE, Hostname: "h2", UnreachableTime: since(time.Hour)})
 	w.troubles(led)
-	h := &Troubles{Handler: &Handler{View: w.view}, JoinedAt: func(ip string) string { return map[string]string{"10.0.0.2": "h2"}[ip] }, Own: func() []*trouble.Trouble {
+	h := &Troubles{Handler: &Handler{View: w.view, JoinedAt: func(ip string) string { return map[string]string{"10.0.0.2": "h2"}[ip] }}, Own: func() []*trouble.Trouble {
 		return []*trouble.Trouble{
 			{Kind: "master_missing", Severity: trouble.Severity_WARNING, Next: "ssh 10.0.0.2 systemctl status troupe-master"},
 			{Kind: "dns_gone", Severity: trouble.Severity_WARNING, Next: "ssh 10.0.0.3 systemctl status troupe-dns"},
@@ -184,7 +185,7 @@ func TestRebootOfDrainedHost(t *testing.T) {
 		marathon.Troubles = []*trouble.Trouble{{Kind: "balancer_gone", Severity: trouble.Severity_WARNING, Next: "ssh host1 journalctl"}}
 		w := newWorld(t, append([]any{marathon}, c.facts...)...)
 		w.troubles(led)
-		h := &Troubles{Handler: &Handler{View: w.view}, JoinedAt: func(at string) string { return map[string]string{ip: "host1"}[at] }}
+		h := &Troubles{Handler: &Handler{View: w.view, JoinedAt: func(at string) string { return map[string]string{ip: "host1"}[at] }}}
 		all := h.All(t.Context())
 		if got := outline(trouble.Fold(all)); got != c.want+" agent 10.0.0.1\n  marathon: balancer_gone 10.0.0.1\n" {
 			t.Errorf("%s: got\n%s", name, got)
@@ -197,6 +198,15 @@ func TestRebootOfDrainedHost(t *testing.T) {
 		if !h.Knows(nil, "host1") || !h.Knows(nil, ip) || h.Knows(nil, "host2") {
 			t.Errorf("%s: wrong names are known", name)
 		}
+	}
+}
+
+func TestAgentIsExplainedByTheNameOfItsHost(t *testing.T) {
+	w := newWorld(t, &local.AgentForgotten{AgentId: &mesos.AgentID{Value: new("S2")}, Reason: local.AgentForgotten_UNREACHABLE, Hostname: "10.0.0.2", UnreachableTime: since(time.Hour)})
+	w.troubles(led)
+	h := &Handler{View: w.view, JoinedAt: func(ip string) string { return map[string]string{"10.0.0.2": "host2"}[ip] }}
+	if got, err := h.explain(t.Context(), h.snapshot(nil), url.Values{"agent": {"host2"}}); err != nil || len(got) != 1 || got[0].Name != "10.0.0.2" {
+		t.Errorf("got %v, %v", got, err)
 	}
 }
 

@@ -35,8 +35,6 @@ type Troubles struct {
 	Silent func() map[string]time.Time
 	// IsRevoked reports whether the host of an agent was revoked. Nil: none was.
 	IsRevoked func(hostname string) bool
-	// JoinedAt returns the name of the host that has joined with an IP address, or an empty string. Nil: none has.
-	JoinedAt func(ip string) string
 	// Quorum is set if the masters have a built-in quorum.
 	Quorum bool
 	// Services is ignored.
@@ -78,7 +76,7 @@ func (t *Troubles) visibleSnapshot(who rights.Set) *snapshot {
 	if t.Silent != nil {
 		s.silent = t.Silent()
 	}
-	s.failedStart, s.isRevoked, s.joinedAt, s.quorum = t.starts.since, t.IsRevoked, t.JoinedAt, t.Quorum
+	s.failedStart, s.isRevoked, s.quorum = t.starts.since, t.IsRevoked, t.Quorum
 	return s
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/troupe-project/troupe/cluster/api/explain"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
@@ -114,12 +116,13 @@ func chooseListed(ctx context.Context, leader cli.Endpoint, words []string) ([]l
 			registered[a.GetAgentInfo().GetHostname()] = true
 		}
 	}
-	return cli.Choose("agent", listed, func(a listedAgent) []string {
+	chosen, err := cli.Choose("agent", listed, func(a listedAgent) []string {
 		if a.state() == unreachable && registered[a.GetAgentInfo().GetHostname()] {
 			return []string{agentID(a.agent)} // The hostname means the host's current agent.
 		}
 		return namesOfAgent(a.agent)
 	}, words)
+	return chosen, withHostnames(ctx, leader, words, err)
 }
 
 func markGone(a *agent) *masterv1.Call {
@@ -222,7 +225,26 @@ func chooseAgents(ctx context.Context, leader cli.Endpoint, words []string) ([]*
 	if err != nil {
 		return nil, err
 	}
-	return cli.Choose("agent", all, namesOfAgent, words)
+	chosen, err := cli.Choose("agent", all, namesOfAgent, words)
+	return chosen, withHostnames(ctx, leader, words, err)
+}
+
+// withHostnames extends the error for an unknown agent if a word is another name of a host. It doesn't choose that agent,
+// because several agents can share a host.
+func withHostnames(ctx context.Context, leader cli.Endpoint, words []string, err error) error {
+	if err == nil {
+		return nil
+	}
+	for _, word := range words {
+		var answer explain.Answer
+		if leader.Get(ctx, "/explain?"+url.Values{"agent": {word}}.Encode(), &answer) != nil || len(answer.Explanations) == 0 {
+			continue
+		}
+		if found := answer.Explanations[0]; found.ID != word && found.Name != word {
+			return fmt.Errorf("%w; the agent on %s is named %s", err, cli.Printable(word), cli.Printable(found.Name))
+		}
+	}
+	return err
 }
 
 // returnTimeout is how long a command waits for an agent whose host is booting.

@@ -30,6 +30,22 @@ func TestReactivatedWhileDraining(t *testing.T) {
 	}
 }
 
+func TestUnknownAgentIsAHost(t *testing.T) {
+	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Get("agent") == "host3" {
+			w.Write([]byte(`{"explanations": [{"about": "agent", "id": "a", "name": "10.0.0.3"}]}`))
+			return
+		}
+		text, _ := proto.Marshal(&masterv1.Response{Type: masterv1.Response_GET_AGENTS.Enum(), GetAgents: &masterv1.Response_GetAgents{}})
+		w.Write(text)
+	}))
+	defer master.Close()
+	leader := cli.Endpoint{Access: cli.Access{Scheme: "http", Client: master.Client()}, Address: master.Listener.Addr().String()}
+	if _, err := chooseAgents(t.Context(), leader, []string{"host3"}); !cli.IsNotFound(err) || !strings.HasSuffix(err.Error(), "the agent on host3 is named 10.0.0.3") {
+		t.Errorf("got %v", err)
+	}
+}
+
 // An unreachable agent that registers between two requests is listed once.
 func TestAgentRegistersWhileListed(t *testing.T) {
 	info := &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("a")}, Hostname: new("node1")}
