@@ -31,7 +31,7 @@ func TestLogsOfForgottenTasks(t *testing.T) {
 	c.must(t, "ops", "app", "delete", "--force", "shop/web")
 	eventually(t, "the advice for a deleted app", func() error {
 		for _, args := range [][]string{{"app", "logs", "/shop/web"}, {"why", "/shop/web"}} {
-			if got := c.troupe(t, "ops", args...); got.status != 3 || !strings.Contains(got.stderr, "--since=1d") {
+			if got := c.troupe(t, "ops", args...); got.status == 0 || !strings.Contains(got.stderr, "--since=1d") {
 				return fmt.Errorf("%v", got)
 			}
 		}

@@ -103,8 +103,8 @@ func explainName(ctx context.Context, leader cli.Endpoint, marathons apps.Marath
 	if len(found) > 0 && found[0].BeginsWith(name) && leader.Get(ctx, "/explain?"+url.Values{"task": {found[0].ID}}.Encode(), &answer) == nil {
 		return answer.Explanations, nil
 	}
-	if strings.HasPrefix(name, "/") { // Only the IDs of apps look like this, and notifications name them.
-		return nil, cli.NotFound(fmt.Errorf("no app %s was found: %w. If it was deleted, show its output: %s", cli.Printable(name), without,
+	if strings.Contains(name, "/") { // The IDs of apps look like this, and notifications name them.
+		return nil, cli.NotFound(fmt.Errorf("can't explain the app %s: %w. Show its output, even if it was deleted: %s", cli.Printable(name), without,
 			text.ShellLine("troupe", "app", "logs", name, "--since=1d")))
 	}
 	return nil, cli.NotFound(fmt.Errorf("%s has no framework, task or agent %s, or its version does not support this command; "+

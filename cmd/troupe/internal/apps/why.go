@@ -49,7 +49,7 @@ func (m Marathons) places(ctx context.Context, leader cli.Endpoint) ([]marathonA
 		places = append(places, place)
 	}
 	if len(places) == 0 {
-		return nil, errors.New("no Marathon among the frameworks; set --marathon to its address")
+		return nil, errors.New("no Marathon among the frameworks; `troupe trouble` shows whether it is disconnected, or set --marathon to its address")
 	}
 	return places, nil
 }
