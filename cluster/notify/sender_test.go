@@ -65,6 +65,24 @@ https://master/#/alerts
 	}
 }
 
+func TestMessageAboutHostWithoutPower(t *testing.T) {
+	message := lostHost()
+	host := message.Problems[1].Trouble
+	host.Kind, host.Next, host.Affected, host.AffectedCount = "agent_unreachable", "ssh h2 journalctl", nil, 0
+	message.Consequences = append(message.Consequences, &trouble.Trouble{
+		Key: "db", Cause: "h2", Affected: []string{"app /db"}, AffectedCount: 1, Summary: "app /db is waiting; run troupe" + strings.Repeat(" x", 100),
+	})
+	_, body := newSender().text(message, maxMailLength)
+	for _, want := range []string{"Affects: app /db\n", "Consequence: app /db is waiting\n", "check its power"} {
+		if !strings.Contains(body, want) {
+			t.Errorf("%q is missing in\n%s", want, body)
+		}
+	}
+	if got := string(newSender().webhookBody(message, time.Now())); !strings.Contains(got, `"affected":"app /db"`) {
+		t.Errorf("got %s", got)
+	}
+}
+
 func TestWebhook(t *testing.T) {
 	decode := func(message *alerts.SendMessage) (body webhookMessage) {
 		if err := json.Unmarshal(newSender().webhookBody(message, time.Now()), &body); err != nil {

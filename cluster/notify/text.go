@@ -58,6 +58,15 @@ func shorten(text string, limit int) string {
 	return text
 }
 
+// wholeClauses is like shorten, but omits entire clauses if possible, so that no command is cut.
+func wholeClauses(text string, limit int) string {
+	short := shorten(text, limit)
+	if end := max(strings.LastIndex(short, "; "), strings.LastIndex(short, ". ")); short != text && end > 0 {
+		return short[:end]
+	}
+	return short
+}
+
 func line(parts ...string) string { return shorten(plain(strings.Join(parts, "")), maxLineLength) }
 
 func timestamp(seconds int64) string {
@@ -65,6 +74,15 @@ func timestamp(seconds int64) string {
 }
 
 func affected(t *trouble.Trouble) string {
+	if len(t.Affected) == 0 && len(t.Consequences) > 0 { // A lost host, for example, affects the apps that wait for it.
+		var names []string
+		for _, consequence := range t.Consequences {
+			if one := affected(consequence); one != "" && !slices.Contains(names, one) {
+				names = append(names, one)
+			}
+		}
+		return strings.Join(names, ", ")
+	}
 	names := strings.Join(t.Affected, ", ")
 	if more := int(t.AffectedCount) - len(t.Affected); more > 0 && names != "" {
 		names += fmt.Sprintf(" and %d more", more)
@@ -120,7 +138,7 @@ func problemEntry(t *trouble.Trouble, p *alerts.Problem) entry {
 		e.details = append(e.details, line("Affects: ", names))
 	}
 	for _, consequence := range t.Consequences[:min(len(t.Consequences), maxConsequences)] {
-		e.details = append(e.details, shorten(line("Consequence: ", consequence.Summary), maxSubjectLength))
+		e.details = append(e.details, wholeClauses(line("Consequence: ", consequence.Summary), maxSubjectLength))
 	}
 	if more := len(t.Consequences) - maxConsequences; more > 0 {
 		e.details = append(e.details, fmt.Sprintf("Further consequences: %d", more))
@@ -128,6 +146,9 @@ func problemEntry(t *trouble.Trouble, p *alerts.Problem) entry {
 	e.details = append(e.details, period)
 	if p.GetEnded() == 0 || known == nil {
 		e.details = append(e.details, line("Next step: ", cmp.Or(t.Next, "troupe trouble")))
+	}
+	if p.GetEnded() == 0 && t.Kind == "agent_unreachable" && strings.HasPrefix(t.Next, "ssh ") {
+		e.details = append(e.details, "If the host doesn't respond, check its power and its network.")
 	}
 	return e
 }

@@ -86,19 +86,20 @@ func (s *Sender) webhookAlert(p *alerts.Problem, consequences []*trouble.Trouble
 	if len(p.Notifications) > 0 { // A pager must get the end of a problem that it has got as critical.
 		t.Severity = max(t.Severity, p.Notifications[0].Severity)
 	}
+	folded := trouble.Fold(members)[0]
 	digest := sha256.Sum256([]byte(s.Cluster + "\x00" + t.Key))
 	alert := webhookAlert{
 		Status: firing, StartsAt: time.Unix(p.Started, 0).UTC(), GeneratorURL: s.Page(), Fingerprint: hex.EncodeToString(digest[:8]),
 		Labels: map[string]string{
 			"alertname": p.Name, "cluster": s.clusterName(), "severity": strings.ToLower(t.Severity.String()), "problem": line(t.Key), "group": line(t.Group),
 		},
-		Annotations: map[string]string{"summary": line(t.Summary), "affected": line(affected(t)), "next_step": line(cmp.Or(t.Next, "troupe trouble"))},
+		Annotations: map[string]string{"summary": line(t.Summary), "affected": line(affected(folded)), "next_step": line(cmp.Or(t.Next, "troupe trouble"))},
 	}
 	if p.Ended != 0 {
 		alert.Status, alert.EndsAt = resolved, time.Unix(p.Ended, 0).UTC()
 	}
 	if !p.Event {
-		alert.Annotations["description"] = strings.Join(problemEntry(trouble.Fold(members)[0], p).details, "\n")
+		alert.Annotations["description"] = strings.Join(problemEntry(folded, p).details, "\n")
 	}
 	for _, values := range []map[string]string{alert.Labels, alert.Annotations} {
 		maps.DeleteFunc(values, func(_, value string) bool { return value == "" })
