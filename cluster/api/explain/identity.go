@@ -54,11 +54,19 @@ func subjectOf(one *trouble.Trouble) string {
 // sshHost matches the host of a next step.
 var sshHost = pattern.Of(`^ssh ([\w.:-]+) `)
 
+// lostRun matches the host in the text of a job whose last run was lost with its agent.
+var lostRun = pattern.Of(`, last on (\S+): the agent has been unreachable since `)
+
 // nameHosts uses the names of agents for the hosts of a trouble, because masters and services use other names.
 // A trouble without hosts is on the host of its next step.
 func (s *snapshot) nameHosts(one *trouble.Trouble) {
 	if found := sshHost().FindStringSubmatch(one.Next); found != nil && len(one.Hosts) == 0 && one.Kind != "no_standby" {
 		one.Hosts = []string{found[1]}
+	}
+	if one.Kind == "job_failing" {
+		if found := lostRun().FindStringSubmatch(one.Text); found != nil {
+			one.Hosts = []string{found[1]}
+		}
 	}
 	for n, host := range one.Hosts {
 		one.Hosts[n] = s.namesOf(host)[0]

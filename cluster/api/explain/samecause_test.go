@@ -210,6 +210,21 @@ func TestAgentIsExplainedByTheNameOfItsHost(t *testing.T) {
 	}
 }
 
+func TestLostRunFollowsFromItsHost(t *testing.T) {
+	chronos := reporting("chronos")
+	for _, job := range [][2]string{{"lost", "the agent has been unreachable since 2026-01-01T00:00:00Z"}, {"broken", "TASK_FAILED"}} {
+		chronos.Troubles = append(chronos.Troubles, &trouble.Trouble{
+			Kind: "job_failing", Severity: trouble.Severity_WARNING, Text: "job " + job[0] + " has failed, last on h2: " + job[1], Affected: []string{"job " + job[0]}, AffectedCount: 1,
+		})
+	}
+	w := newWorld(t, chronos, &local.AgentForgotten{AgentId: &mesos.AgentID{Value: new("S2")}, Reason: local.AgentForgotten_UNREACHABLE, Hostname: "h2", UnreachableTime: since(time.Hour)})
+	w.troubles(led)
+	got := outline(trouble.Fold((&Handler{View: w.view}).snapshot(nil).everyTrouble(night)))
+	if !strings.HasPrefix(got, "WARNING agent h2\n  chronos: job lost\nWARNING chronos: job broken\n") {
+		t.Errorf("got\n%s", got)
+	}
+}
+
 func TestKnownTargets(t *testing.T) {
 	w := newWorld(t, agentFact("S1"), reporting("marathon"), taskFact("F", "prod_web.instance-1", "web.prod", mesos.TaskState_TASK_RUNNING, 0, ""),
 		taskFact("F", "ct:1:0:backup:", "ChronosTask:backup", mesos.TaskState_TASK_RUNNING, 0, ""))
