@@ -246,7 +246,7 @@ func TestStandbyAsksTheLeader(t *testing.T) {
 		}
 		check("with a leader", "200/200 200/403 200/403 403/403 ")
 		isLeaderLost.Store(true)
-		hosttest.Advance(2 * time.Hour)
+		hosttest.Advance(5 * time.Second) // Earlier decisions may have been revoked since, even by this master.
 		check("without a leader", "200/503 503/503 503/503 503/503 ")
 
 		// This standby has never seen the users, but knows that there are grants.

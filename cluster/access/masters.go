@@ -73,9 +73,18 @@ var errUnverified = errors.New("no leading master can verify the credential; try
 
 // Authenticate implements Authenticator.
 func (m *Masters) Authenticate(r *http.Request) (Principal, error) {
-	return m.authenticate(r, askTimeout)
+	who, err := m.authenticate(r, askTimeout)
+	// A revoked client could disconnect early to avoid the check.
+	if err != nil && err != errUnproved && r.Context().Err() == nil {
+		if known := m.use(r.Header.Get("Authorization")); known.isValid(leaderlessValidity) {
+			return known.who, nil
+		}
+	}
+	return who, err
 }
 
+// authenticate returns only current decisions. A standby master must use no others: it may have led since, and other daemons
+// would take its response for that of a leader.
 func (m *Masters) authenticate(r *http.Request, timeout time.Duration) (Principal, error) {
 	proof := r.Header.Get("Authorization")
 	if proof == "" || m.Leader == nil {
@@ -84,14 +93,7 @@ func (m *Masters) authenticate(r *http.Request, timeout time.Duration) (Principa
 	if known := m.use(proof); known.isValid(recheckInterval) {
 		return known.who, nil
 	}
-	who, err := m.check(r.Context(), proof, timeout, true)
-	// A revoked client could disconnect early to avoid the check.
-	if err != nil && err != errUnproved && r.Context().Err() == nil {
-		if known := m.use(proof); known.isValid(leaderlessValidity) {
-			return known.who, nil
-		}
-	}
-	return who, err
+	return m.check(r.Context(), proof, timeout, true)
 }
 
 // use returns the last response about a proof; the zero value if there is none.
