@@ -312,6 +312,7 @@ func TestVolumeOfFormerFramework(t *testing.T) {
 	c := startVolumeCluster(t)
 	file := func(instances int) string {
 		return writeTemporary(t, fmt.Appendf(nil, `{"id": "/own", "cmd": "printf x >> files/rows; exec sleep 1000", "cpus": 0.1, "mem": 32, "instances": %d,
+			"constraints": [["hostname", "IS", "host1"]],
 			"container": {"type": "MESOS", "volumes": [{"containerPath": "files", "persistent": {"size": 8}}]}, %s}`, instances, startedOnce))
 	}
 	c.succeeds("", "apply", "--yes", file(1))
