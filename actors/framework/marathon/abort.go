@@ -52,9 +52,9 @@ func (m *Marathon) abandons(c change) bool {
 	return m.rollsBack(c) || m.isUntried(c.before) && !c.unchanged() && (c.after == nil || !m.isNewVersion(c))
 }
 
-// rollsBack reports whether a request deletes an app that is being deployed, or restores an earlier configuration of it.
+// rollsBack reports whether a request deletes an app that is being deployed, or restores a configuration that it has run.
 func (m *Marathon) rollsBack(c change) bool {
-	return m.locks[c.id] != nil && c.before != nil &&
+	return m.locks[c.id] != nil && c.before != nil && !m.isUntried(c.after) &&
 		(c.after == nil || c.asked.GetApp().GetVersion() != "" && !c.unchanged() && configurationOf(c.after) != configurationOf(c.before))
 }
 
