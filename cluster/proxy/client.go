@@ -43,8 +43,11 @@ func (p *Proxy) clientOf(r *http.Request) client {
 		c.address = address
 	}
 	schemes := listOf(r.Header, "X-Forwarded-Proto")
-	if last := strings.ToLower(strings.TrimSpace(schemes[len(schemes)-1])); last == "http" || last == "https" {
-		c.secure = last == "https"
+	switch strings.ToLower(strings.TrimSpace(schemes[len(schemes)-1])) { // Traefik names the scheme of a WebSocket.
+	case "http", "ws":
+		c.secure = false
+	case "https", "wss":
+		c.secure = true
 	}
 	return c
 }

@@ -107,6 +107,7 @@ func TestTrustedProxies(t *testing.T) {
 		{"192.0.2.9, 192.0.2.1:80, 10.0.0.1", "https"}: "200 [192.0.2.1] [https]",
 		{"192.0.2.9, unknown", "https"}:                "200 [127.0.0.1] [https]",
 		{"192.0.2.1", "http"}:                          "308 https://shop.example.com/ use HTTPS",
+		{"192.0.2.1", "wss"}:                           "200 [192.0.2.1] [https]",
 	} {
 		request := must(http.NewRequest("GET", "http://"+shop, nil))
 		request.Header = http.Header{"X-Forwarded-For": {header[0]}, "X-Forwarded-Proto": {header[1]}}
