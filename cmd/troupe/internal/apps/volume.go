@@ -293,8 +293,8 @@ func (p marathonAddress) destroyVolume(ctx context.Context, out io.Writer, volum
 	}
 	deleting, err = p.awaitVolume(ctx, deleting, func(v Volume) bool { return v.State != "deleting" || !deleting.Available })
 	switch {
-	case err == nil && deleting.State != "deleting" && deleting.PersistenceID != "" && deleting.PersistenceID == volume.PersistenceID && deleting.Host == volume.Host:
-		return errors.New(cli.Printable(volume.ID + " was not deleted, because its host has reported further writes; check `troupe volume list`, and repeat the command"))
+	case err == nil && deleting.State != "deleting" && deleting.PersistenceID != "" && deleting.PersistenceID == volume.PersistenceID && deleting.AgentID == volume.AgentID:
+		return errors.New(cli.Printable(volume.ID + " is still listed, probably because its host has reported further writes; check `troupe volume list`, and repeat the command"))
 	case cli.IsNotFound(err) || err == nil && deleting.State != "deleting":
 		result := ": deleted"
 		if !volume.Available && volume.State != "creating" && volume.State != "restoring" && volume.Host != "" {
