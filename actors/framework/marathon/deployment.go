@@ -355,8 +355,8 @@ func isScaling(instances []*instance, current *pb.App, had int32) bool {
 		left++
 		switch {
 		// The deployment doesn't wait for older instances: one that is unhealthy or fails repeatedly would prevent
-		// changes of the app.
-		case i.made.version != current.GetVersion() && !killing:
+		// changes of the app. One that is leaving doesn't count next to its replacement.
+		case i.made.version != current.GetVersion() && !killing && i.record.GetLeaving() == nil:
 			older++
 		case i.made.version == current.GetVersion() && i.ready():
 			added++
