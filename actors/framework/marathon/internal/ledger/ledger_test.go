@@ -305,6 +305,19 @@ func TestDeletionOfReplacedCopyWithUnknownWrites(t *testing.T) {
 	w.expectState("h1", "replaced")
 }
 
+// A restore that was never seen on its agent is abandoned, but its generation may have been used since a backup.
+func TestAbandonedRestoreWithData(t *testing.T) {
+	w := newWorld(t)
+	g := w.create(Restoring, "h2")
+	w.write("h2")
+	late := w.disconnect("h2")
+	g.Created, g.Seen = false, nil
+	w.Abandon(w, g)
+	w.disks["h2"] = late
+	w.expect("h1")
+	w.expectState("h2", "replaced")
+}
+
 func TestBackupFromBeforeRestore(t *testing.T) {
 	w := newWorld(t)
 	before := w.backUp()

@@ -181,9 +181,8 @@ func stateAfter(g *Entry, r *wire.DiskRecord, clusterID string) (state pb.Volume
 	isChosen := r.GetState() == wire.DiskRecord_CURRENT && r.Decision >= g.Decision
 	switch state = g.State; {
 	case state == Deleting || state == Deleted:
-		isLastCount := g.Present && r != nil && continues(r, g) && r.Counter <= g.Seen.GetCounter()+lateCounts
-		switch isKnown := g.Seen == nil || r == nil || volumes.Contains(g.Seen, r) || isLastCount; {
-		case isKnown: // Otherwise, the request didn't know all writes.
+		switch {
+		case !hasUnknownData(g, r):
 			return Deleting
 		case isChosen:
 			return Copy
@@ -199,6 +198,18 @@ func stateAfter(g *Entry, r *wire.DiskRecord, clusterID string) (state pb.Volume
 		return Restoring
 	}
 	return state
+}
+
+// hasUnknownData reports whether a record shows writes that were unknown when the deletion of an entry was decided.
+func hasUnknownData(g *Entry, r *wire.DiskRecord) bool {
+	switch {
+	case r == nil:
+		return false
+	case g.Seen == nil: // In a backup, a restore can appear unfinished although its generation was used later.
+		return !g.Created && r.Used
+	}
+	isLastCount := g.Present && continues(r, g) && r.Counter <= g.Seen.Counter+lateCounts
+	return !volumes.Contains(g.Seen, r) && !isLastCount
 }
 
 // see remembers a record, unless it lacks data that the current generation has had.
