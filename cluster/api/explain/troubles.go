@@ -23,7 +23,7 @@ import (
 )
 
 // Troubles serves GET /trouble, which Mesos doesn't have. It returns the problems in the cluster, most severe first.
-// The kinds of problems are defined in troublekinds.go. Without a leading master, each master responds with what it
+// The kinds of problems are defined in troublekinds.go and frameworktroubles.go. Without a leading master, each master responds with what it
 // knows. With group=cause, the problems with one cause share an entry. With all=true, the number of entries is not limited.
 type Troubles struct {
 	*Handler

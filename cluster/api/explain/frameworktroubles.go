@@ -1,0 +1,279 @@
+package explain
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/cluster/api/view"
+	"github.com/troupe-project/troupe/cluster/units"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/text"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+// This file finds the troubles of frameworks and their tasks.
+
+// commandLabel marks frameworks of the web UI that run a single command. They disconnect when it has started.
+const commandLabel = "troupe.command"
+
+func isCommand(framework *mesos.FrameworkInfo) bool {
+	return slices.ContainsFunc(framework.GetLabels().GetLabels(), func(label *mesos.Label) bool { return label.GetKey() == commandLabel })
+}
+
+func missingFrameworks(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
+	for _, f := range s.registered {
+		cause := causeOfEnd(f)
+		if f.Fact.Connected || isCommand(f.Fact.Framework) {
+			continue
+		}
+		if s.quorum && f.Fact.Libprocess {
+			found = append(found, s.cutOffFramework(f))
+			continue
+		}
+		// Finished tasks whose last status the framework hasn't acknowledged don't need it.
+		active := slices.DeleteFunc(slices.Clone(f.Tasks), func(task *view.Task) bool { return task.GetState().IsTerminal() })
+		if len(active) == 0 && cause == "" {
+			continue
+		}
+		name := nameOfFramework(f)
+		gone := &trouble.Trouble{
+			Kind: "framework_gone", Key: name + ": ", Severity: trouble.Severity_CRITICAL, Since: inSeconds(s.view.Away(f.ID())), Next: command("why", name),
+			Text: "framework " + name + " is disconnected",
+		}
+		if secrets.IsConfined(f.Fact.Framework.Labels) { // Like the problems that it reports, so that no deployer can raise an alarm.
+			gone.Severity = trouble.Severity_WARNING
+		}
+		if info := f.Fact.Framework; cause != "" {
+			gone.Text += " (" + cause + ")"
+		} else if s.hasNamesake(f) {
+			gone.Text += ", and another one has its name, probably after the loss of its state (restore a backup of it, or remove the former framework with its tasks)"
+			gone.Next = command("teardown", f.ID())
+		} else if slices.Contains(packagedFrameworks, info.GetName()) && info.GetHostname() != "" {
+			gone.Next = lastMessages(info.GetHostname(), units.Of(info.GetName()))
+		}
+		if len(active) > 0 {
+			gone.Text += "; its tasks continue, but failed ones aren't replaced"
+			gone = newAffected(active, f).addAffectedTasks(gone)
+		}
+		found = append(found, gone)
+	}
+	return found
+}
+
+// hasNamesake reports whether a framework is Marathon or Chronos, and a connected one has the same name.
+func (s *snapshot) hasNamesake(f *view.Framework) bool {
+	name := f.Fact.Framework.GetName()
+	return slices.Contains(packagedFrameworks, name) && slices.ContainsFunc(s.registered, func(other *view.Framework) bool {
+		return other.Fact.Connected && other.Fact.Framework.GetName() == name && other.Fact.Framework.GetPrincipal() == f.Fact.Framework.GetPrincipal()
+	})
+}
+
+const (
+	// crashWindow is the time in which manyCrashes disconnections of a framework are reported.
+	crashWindow = 10 * time.Minute
+	manyCrashes = 5
+)
+
+// crashingFrameworks returns Marathon and Chronos if they keep losing their connection. systemd restarts them within seconds,
+// so they are connected most of the time. The trouble ends when a connection has lasted twice as long as the former ones.
+func crashingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
+	for _, f := range s.registered {
+		info := f.Fact.Framework
+		recent := slices.DeleteFunc(slices.Clone(f.Disconnections), func(at time.Time) bool { return now.Sub(at) > crashWindow })
+		if len(recent) < manyCrashes || !slices.Contains(packagedFrameworks, info.GetName()) {
+			continue
+		}
+		first, last := recent[0], recent[len(recent)-1]
+		if now.Sub(last) > max(wellAgain, 2*last.Sub(first)/time.Duration(len(recent)-1)) {
+			continue
+		}
+		crashing := &trouble.Trouble{
+			Kind: "framework_restarts", Key: nameOfFramework(f) + ": ", Severity: trouble.Severity_WARNING, Since: inSeconds(first), Next: command("why", nameOfFramework(f)),
+			Text: fmt.Sprintf("framework %s keeps losing its connection, at least %d times so far; it may be crashing", nameOfFramework(f), len(recent)),
+		}
+		if info.GetHostname() != "" {
+			crashing.Next = text.ShellLine("ssh", info.GetHostname()) + " journalctl --unit=" + units.Of(info.GetName()) + " --lines=50"
+		}
+		found = append(found, crashing)
+	}
+	return found
+}
+
+// causeOfEnd returns the reason that a framework reported before it exited. It returns an empty string if there is
+// none, or if the framework is connected again.
+func causeOfEnd(f *view.Framework) string {
+	if n := len(f.Fact.Troubles); !f.Fact.Connected && n > 0 && f.Fact.Troubles[n-1].GetKind() == trouble.FrameworkEnded {
+		return text.FirstLine(f.Fact.Troubles[n-1].GetText())
+	}
+	return ""
+}
+
+func reportedByFrameworks(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
+	for _, f := range s.registered {
+		if !f.Fact.Connected {
+			continue
+		}
+		for _, reported := range f.Fact.Troubles {
+			if reported.IsEvent() {
+				continue
+			}
+			words := reportedText(f, reported)
+			reported = proto.CloneOf(reported)
+			reported.Text, reported.Key, reported.Group = words, nameOfFramework(f)+": ", groupOf(f, reported)
+			found = append(found, reported)
+		}
+	}
+	return found
+}
+
+const (
+	// failuresCount is the time for which failures count.
+	failuresCount = 10 * time.Minute
+	// manyFailures is the number of failures after which a task is reported. Its framework handles a single failure,
+	// but repeated ones require an operator.
+	manyFailures = 2
+)
+
+// failingTasks returns failing tasks of frameworks that don't report troubles themselves.
+func failingTasks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
+	for _, f := range s.registered {
+		if f.Fact.Reports {
+			continue
+		}
+		if all := s.allTasksFail(f, now); all != nil {
+			found = append(found, all)
+			continue
+		}
+		byName := map[string]*failures{}
+		var names []string
+		finished := map[string]bool{} // names of which a task has finished after the last failure
+		for _, task := range slices.Backward(f.Completed) {
+			failure := task.Failure()
+			if failure == nil && byName[task.GetName()] == nil && task.GetState() == mesos.TaskState_TASK_FINISHED {
+				finished[task.GetName()] = true
+			}
+			if failure == nil || finished[task.GetName()] {
+				continue
+			}
+			for _, at := range slices.Backward(append(slices.Clip(task.FailedBefore), failure.GetTimestamp())) {
+				if now.Sub(atSeconds(at)) >= failuresCount {
+					break
+				}
+				if byName[task.GetName()] == nil {
+					names, byName[task.GetName()] = append(names, task.GetName()), &failures{last: task}
+				}
+				byName[task.GetName()].times = append(byName[task.GetName()].times, at)
+			}
+		}
+		for _, name := range names {
+			if failed := byName[name]; len(failed.times) >= manyFailures && !failed.recovered(f, now) {
+				found = append(found, newAffected([]*view.Task{failed.last}, f).addAffectedTasks(&trouble.Trouble{
+					Kind: "task_failing", Key: nameOfFramework(f) + ": " + name + ": ", Group: secrets.FrameworkGroup(f.Fact.Framework),
+					Since: slices.Min(failed.times), Next: command("cat", failed.last.GetTaskId().GetValue(), "stderr"),
+					Text: fmt.Sprintf("task %s of %s has failed %d times: %s", name, nameOfFramework(f), len(failed.times), s.obstacle(failed.last).Text),
+				}))
+			}
+		}
+	}
+	return found
+}
+
+// failures contains the failures of tasks with the same name.
+type failures struct {
+	last  *view.Task
+	times []float64 // in seconds since 1970
+}
+
+// allFail is the number of failed tasks with different names that are reported if no task has succeeded.
+const allFail = 3
+
+// allTasksFail detects failures of frameworks that give each task another name, like batch systems. It returns nil if
+// a task has succeeded since the first recent failure, or has been running for longer than wellAgain.
+func (s *snapshot) allTasksFail(f *view.Framework, now time.Time) *trouble.Trouble {
+	var failed []*view.Task // the latest first
+	names := map[string]bool{}
+	for _, task := range slices.Backward(f.Completed) {
+		failure := task.Failure()
+		if failure != nil && now.Sub(atSeconds(failure.GetTimestamp())) < failuresCount {
+			failed = append(failed, task)
+			names[task.GetName()] = true
+		} else if failure == nil && task.GetState() == mesos.TaskState_TASK_FINISHED {
+			break // Earlier failures no longer matter.
+		}
+	}
+	if len(names) < allFail {
+		return nil
+	}
+	last := failed[0]
+	for _, task := range f.Tasks {
+		if since := runningSince(task); !since.IsZero() && now.Sub(since) > wellAgain {
+			return nil
+		}
+	}
+	return newAffected(failed, f).addAffectedTasks(&trouble.Trouble{
+		Kind: "tasks_failing", Key: nameOfFramework(f) + ": ", Group: secrets.FrameworkGroup(f.Fact.Framework),
+		Since: failed[len(failed)-1].Failure().GetTimestamp(), Next: command("cat", last.GetTaskId().GetValue(), "stderr"),
+		Text: fmt.Sprintf("all tasks of %s fail, %d so far; the last one: %s", nameOfFramework(f), len(failed), s.obstacle(last).Text),
+	})
+}
+
+// runningSince returns when a task started to run, or the zero time if it isn't running.
+func runningSince(task *view.Task) time.Time {
+	if task.GetState() == mesos.TaskState_TASK_RUNNING {
+		for _, status := range task.Statuses {
+			if status.GetState() == mesos.TaskState_TASK_RUNNING {
+				return atSeconds(status.GetTimestamp())
+			}
+		}
+	}
+	return time.Time{}
+}
+
+// wellAgain is the minimum time for which a task has to run after others with its name have failed.
+const wellAgain = 20 * time.Second
+
+// recovered reports whether a task with this name has run for longer than the failed ones.
+func (failed *failures) recovered(f *view.Framework, now time.Time) bool {
+	last, first := atSeconds(slices.Max(failed.times)), atSeconds(slices.Min(failed.times))
+	enough := max(wellAgain, 2*last.Sub(first)/time.Duration(len(failed.times)-1))
+	return slices.ContainsFunc(f.Tasks, func(task *view.Task) bool {
+		since := runningSince(task)
+		return task.GetName() == failed.last.GetName() && since.After(last) && now.Sub(since) > enough
+	})
+}
+
+// usualStart is the time within which most tasks start to run.
+const usualStart = 8 * time.Second
+
+// slowTasks returns slowly starting tasks of frameworks that don't report troubles themselves. Their executors may
+// never register, or their downloads may never finish.
+func slowTasks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
+	for _, f := range s.registered {
+		if f.Fact.Reports {
+			continue
+		}
+		var slow []*view.Task
+		var since time.Time
+		for _, task := range f.Tasks {
+			if begun := s.view.Begun(task); !begun.IsZero() && now.Sub(begun) >= usualStart {
+				slow = append(slow, task)
+				if len(slow) == 1 {
+					since = begun
+				}
+			}
+		}
+		if len(slow) == 0 {
+			continue
+		}
+		first := slow[0]
+		found = append(found, newAffected(slow, f).addAffectedTasks(&trouble.Trouble{
+			Kind: "task_slow", Key: nameOfFramework(f) + ": ", Severity: trouble.Severity_NOTICE, Since: inSeconds(since), Next: command("why", first.GetTaskId().GetValue()),
+			Text: fmt.Sprintf("task %s of %s isn't running yet: %s", first.GetName(), nameOfFramework(f), s.obstacle(first).Text),
+		}))
+	}
+	return found
+}
