@@ -28,8 +28,8 @@ func (m *Marathon) volumeStatus(s *framework.Session, g *pb.VolumeRecord, users 
 			status.Problem = cmp.Or(m.laterVolumeNote(g), m.suspensionNote(g.Name))
 		}
 	}
-	if id := m.ownerOfOrphan(g); resident(m.apps.Get(id).definition()) && m.apps.Get(id).definition().GetInstances() > 0 && len(active(m.apps.Get(id).instances)) == 0 {
-		status.Apps = []string{id}
+	if a := m.apps.Get(m.ownerOfOrphan(g)); resident(a.definition()) && a.definition().GetInstances() > 0 && len(active(a.instances)) == 0 {
+		status.Apps = []string{a.id()}
 	}
 	// The last report may be outdated.
 	if !m.connected {
@@ -46,8 +46,8 @@ func (m *Marathon) problemOf(g *pb.VolumeRecord) string {
 	disk := "free disk space"
 	if size := g.Disk.GetSize(); size > 0 {
 		disk = fmt.Sprintf("%d MB of free disk space", size)
-		if top, _, _ := strings.Cut(strings.TrimPrefix(id, "/"), "/"); g.Role == top {
-			disk += " (within the quota of the role " + top + "; see `troupe roles`)"
+		if g.Role == groupRole(g.Name) {
+			disk += " (within the quota of the role " + g.Role + "; see `troupe roles`)"
 		}
 	}
 	switch {

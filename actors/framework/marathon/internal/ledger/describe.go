@@ -19,7 +19,7 @@ func (l *Ledger) State(g *Entry) string {
 	switch current := l.Current(g.Name); {
 	case g.State == Copy && g.Id != current.GetId() && covers(current, g):
 		return "replaced"
-	case g.State == Orphaned && g.FrameworkId != "":
+	case isOfOtherFramework(g):
 		return "foreign"
 	case g.State != Current:
 		return strings.ToLower(g.State.String())
@@ -30,6 +30,9 @@ func (l *Ledger) State(g *Entry) string {
 	}
 	return "ready"
 }
+
+// isOfOtherFramework reports whether an entry is an orphaned volume that was created under another framework ID.
+func isOfOtherFramework(g *Entry) bool { return g.State == Orphaned && g.FrameworkId != "" }
 
 // Usable reports whether tasks can start on an entry, which can be nil.
 func (l *Ledger) Usable(g *Entry) bool {
@@ -60,7 +63,7 @@ func (l *Ledger) Silence(g *Entry, now time.Time) string {
 	return fmt.Sprintf("volume %s is in use, but %s hasn't reported this for more than %.0f seconds%s", l.ID(g), g.Host, silenceTimeout.Seconds(), l.failure(g))
 }
 
-// IsHidden reports whether nobody can know what a copy contains: no request has replaced it, and its agent doesn't find its files.
+// IsHidden reports whether a copy may have the latest data, but its connected agent doesn't find its files.
 func (l *Ledger) IsHidden(g *Entry) bool {
 	return g.State == Copy && l.State(g) == "copy" && l.copies[g.Uuid] != nil && !l.Available(g)
 }
@@ -68,7 +71,7 @@ func (l *Ledger) IsHidden(g *Entry) bool {
 // Unfit returns why a request can't choose an entry; empty if it can.
 func (l *Ledger) Unfit(g *Entry) string {
 	switch c, found := l.copies[g.Uuid], l.found(g); {
-	case c == nil, !c.Unrecorded && found == nil:
+	case !l.IsRead(g):
 		return "its agent is not connected, or no longer has it"
 	case c.Unrecorded:
 		return ""
@@ -223,7 +226,7 @@ func (l *Ledger) Note(g *Entry) string {
 	switch state, current := l.State(g), l.Current(g.Name); {
 	case l.IsHidden(g):
 		return fmt.Sprintf("volume %s may have the latest data, but its files are missing on %s; mount its disk", id, g.Host)
-	case g.State == Orphaned && g.FrameworkId != "":
+	case isOfOtherFramework(g):
 		return fmt.Sprintf("volume %s on %s belongs to the framework %s, which is not connected. If Marathon has lost its state, "+
 			"`troupe volume use %[1]s --host=%[2]s` gives it back to its app; `troupe volume delete %[1]s` deletes it", id, g.Host, g.FrameworkId)
 	case state == "foreign":

@@ -338,7 +338,7 @@ func TestBackupFromBeforeRestore(t *testing.T) {
 	}
 }
 
-// A later generation on a disk that isn't mounted is no unused copy.
+// A later generation on an unmounted disk is not reported as unused.
 func TestBackupFromBeforeRestoreWithMissingDisk(t *testing.T) {
 	w := newWorld(t)
 	restore := w.backUp()

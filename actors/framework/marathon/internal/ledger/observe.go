@@ -241,7 +241,7 @@ func (l *Ledger) miss(s Scheduler, g *Entry) {
 	switch deleted, _ := time.Parse(time.RFC3339, g.DeletedAt); {
 	case g.State == Deleted && s.Now().Sub(deleted) > deletedTimeout:
 		l.forget(s, g)
-	case g.State == Orphaned && g.FrameworkId != "" && l.isLacking(g): // Its framework has returned.
+	case isOfOtherFramework(g) && l.isLacking(g): // Its framework has returned.
 		l.forget(s, g)
 	case g.State == Deleting && isGone:
 		l.Destroyed(s, g)
