@@ -91,12 +91,17 @@ func (s *Store) syncDiskRecords(messenger actors.Messenger, to actors.PID, msg *
 	if err != nil { // Without records, the agent starts no task on the volumes.
 		s.log.Error().Err(err).Msg("failed to list the persistent volumes")
 	}
+	inUse := map[string]bool{}
 	for _, change := range msg.Changes {
-		if s.CheckFolder == nil || change.Record.GetCounter() <= change.Expected.GetCounter() {
-			continue
+		if change.Record.GetCounter() > change.Expected.GetCounter() {
+			inUse[change.Record.Id] = true
 		}
-		if err := s.CheckFolder(change.Record.Id); err != nil {
-			s.log.Error().Err(err).Str("volume", change.Record.Id).Msg("failed to invalidate an outdated copy of a volume")
+	}
+	for directory, r := range volumes {
+		if id := r.PersistenceID(); inUse[id] && s.CheckFolder != nil {
+			if err := s.CheckFolder(id, directory); err != nil {
+				s.log.Error().Err(err).Str("volume", id).Msg("failed to invalidate an outdated copy of a volume")
+			}
 		}
 	}
 	messenger.Send(to, &local.DiskRecordsSynced{Volumes: volume.SyncRecords(volumes, msg.Changes), Hostnames: volume.KeptHostnames(volumes)})

@@ -25,8 +25,8 @@ type Store struct {
 	ExitedInDocker []MesosExecutor
 	// Exited contains the other executors of mesos-agent that have exited, and whose tasks may still be running.
 	Exited []MesosExecutor
-	// CheckFolder is called with the persistence ID of a named volume before its use is recorded; it can be nil.
-	CheckFolder func(id string) error
+	// CheckFolder is called with the persistence ID and the directory of a named volume before its use is recorded; it can be nil.
+	CheckFolder func(id, directory string) error
 
 	stranded  []stranded // immutable
 	restoring sync.Mutex // held while data moves into a volume

@@ -1,7 +1,6 @@
 package volume
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/url"
@@ -44,7 +43,7 @@ func (m *Mounts) noteFolder(id, directory string) error {
 
 // CheckFolder invalidates the record of a named volume if a running container has another folder than the agent finds. It is not meant
 // for use outside Troupe.
-func (m *Mounts) CheckFolder(id string) error {
+func (m *Mounts) CheckFolder(id, directory string) error {
 	if !m.tryLock(id) { // The next call checks it.
 		return nil
 	}
@@ -57,8 +56,7 @@ func (m *Mounts) CheckFolder(id string) error {
 	}) {
 		return nil
 	}
-	directory, _, err := m.Find(context.Background(), id)
-	if found := folderID(directory); err != nil || found == "" || found == string(mounted) { // Missing files are reported anyway.
+	if found := folderID(directory); found == "" || found == string(mounted) { // Missing files are reported anyway.
 		return nil
 	}
 	file, err := openRecord(filepath.Join(directory, recordFile), os.O_WRONLY|os.O_TRUNC)
