@@ -91,7 +91,7 @@ func (f clientFlags) admit(ctx context.Context, warnings io.Writer) (credential 
 	if err != nil {
 		return nil, err
 	}
-	if revoked, err := revokeTokens(ctx, slices.DeleteFunc(known, func(host *local.JoinedHost) bool { return host.Name != *f.name })); err != nil {
+	if revoked, _, err := revokeTokens(ctx, slices.DeleteFunc(known, func(host *local.JoinedHost) bool { return host.Name != *f.name })); err != nil {
 		return nil, err
 	} else if revoked {
 		fmt.Fprintf(warnings, "# The earlier token of %s is revoked.\n", *f.name)

@@ -54,7 +54,8 @@ HOST is the name or the address of a host, or the name of a client from ` + "`tr
 		if err != nil {
 			return err
 		}
-		if _, err := revokeTokens(ctx, outcome.Hosts); err != nil {
+		_, kept, err := revokeTokens(ctx, outcome.Hosts)
+		if err != nil {
 			return fmt.Errorf("the client's token is still valid; run this command again: %w", err)
 		}
 		for _, host := range outcome.Hosts {
@@ -70,7 +71,10 @@ HOST is the name or the address of a host, or the name of a client from ` + "`tr
 				return err
 			}
 		}
-		for _, warning := range append(outcome.Warnings, remainingTokens(ctx, outcome.Hosts)...) {
+		for _, name := range kept {
+			outcome.Warnings = append(outcome.Warnings, fmt.Sprintf("the token %s was not created by the invitation, and stays valid; `troupe token revoke %[1]s` ends it", name))
+		}
+		for _, warning := range outcome.Warnings {
 			fmt.Fprintln(command.ErrOrStderr(), "warning: "+cli.Printable(warning))
 		}
 		return nil
@@ -90,47 +94,30 @@ func ownMaster() (invitation.Master, error) {
 }
 
 // revokeTokens deletes the tokens of the limited clients among the hosts, and reports whether there were any. A token that
-// was created after its client's invitation belongs to somebody else.
-func revokeTokens(ctx context.Context, hosts []*local.JoinedHost) (revoked bool, err error) {
+// was created after its client's invitation belongs to somebody else; kept has the names of these.
+func revokeTokens(ctx context.Context, hosts []*local.JoinedHost) (revoked bool, kept []string, err error) {
 	for _, host := range hosts {
 		if host.Kind != local.JoinedHost_LIMITED_CLIENT {
 			continue
 		}
 		leader, err := hostClusterLeader(ctx)
 		if err != nil {
-			return revoked, err
+			return revoked, kept, err
 		}
 		tokens, err := grants.ListTokens(ctx, leader)
 		if err != nil {
-			return revoked, err
+			return revoked, kept, err
 		}
-		if slices.ContainsFunc(tokens, func(token access.TokenInfo) bool { return token.Name == host.Name && token.Created <= host.Joined }) {
+		switch at := slices.IndexFunc(tokens, func(token access.TokenInfo) bool { return token.Name == host.Name }); {
+		case at < 0:
+		case tokens[at].Created > host.Joined:
+			kept = append(kept, host.Name)
+		default:
 			if err := grants.RevokeToken(ctx, leader, host.Name); err != nil {
-				return revoked, err
+				return revoked, kept, err
 			}
 			revoked = true
 		}
 	}
-	return revoked, nil
-}
-
-// remainingTokens returns a warning for each token with the name of a revoked client that its invitation didn't create.
-func remainingTokens(ctx context.Context, hosts []*local.JoinedHost) (warnings []string) {
-	if !slices.ContainsFunc(hosts, func(host *local.JoinedHost) bool { return host.Kind == local.JoinedHost_LIMITED_CLIENT }) {
-		return nil
-	}
-	leader, err := hostClusterLeader(ctx)
-	var tokens []access.TokenInfo
-	if err == nil {
-		tokens, err = grants.ListTokens(ctx, leader)
-	}
-	if err != nil {
-		return []string{"can't check for another token with this name; see `troupe token list`: " + err.Error()}
-	}
-	for _, token := range tokens {
-		if slices.ContainsFunc(hosts, func(host *local.JoinedHost) bool { return host.Name == token.Name }) {
-			warnings = append(warnings, fmt.Sprintf("the token %s was not created by the invitation, and stays valid; `troupe token revoke %[1]s` ends it", token.Name))
-		}
-	}
-	return warnings
+	return revoked, kept, nil
 }
