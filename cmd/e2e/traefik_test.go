@@ -17,7 +17,7 @@ func TestTraefik(t *testing.T) {
 	t.Parallel()
 	const program = "/usr/local/lib/troupe-traefik/bin/traefik"
 	if _, err := os.Stat(program); err != nil {
-		t.Skip("needs Traefik 2, which `task setup` installs if the host has micromamba")
+		hosttest.Need(t, "Traefik 2, which `task setup` installs if the host has micromamba")
 	}
 	hosttest.Long(t)
 	master, _ := cluster(t, 1)
