@@ -128,23 +128,26 @@ func TestRotateWithoutAgent(t *testing.T) {
 	h := newTestHost(t)
 	h.options.Logger = Rotating{Stdout: rotate.Limits{Size: 20000, Files: 100}}
 	h.makeFIFO("c1")
-	order := h.shell("c1", "seq 1 20000; cat fifo; seq 20001 40000; cat fifo; seq 40001 60000")
+	order := h.shell("c1", "seq 1 20000; cat fifo; seq 20001 40000; cat second; seq 40001 60000")
 	order.Checkpoint = true
+	// With one FIFO, the first reader could take both signals.
+	if err := syscall.Mkfifo(filepath.Join(order.GetSandbox(), "second"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	l := h.run(order)
-	fifo := filepath.Join(order.GetSandbox(), "fifo")
-	proceed := func() {
-		if err := os.WriteFile(fifo, nil, 0); err != nil {
+	proceed := func(fifo string) {
+		if err := os.WriteFile(filepath.Join(order.GetSandbox(), fifo), nil, 0); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if err := h.Close(); err != nil {
 		t.Fatal(err)
 	}
-	proceed()
+	proceed("fifo")
 	h.open()
 	h.recover("c1")
 	ended := h.wait("c1")
-	proceed()
+	proceed("second")
 	if end := receive(t, ended, "the end"); end.GetWaitStatus() != 0 {
 		t.Errorf("result %v", end)
 	}
