@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
 func (r *Registrar) applyRegistryOperation(ctx actors.Context, msg *local.ApplyRegistryOperation) {
@@ -79,6 +80,9 @@ func perform(o *overlay, msg *local.ApplyRegistryOperation) (changed bool, err e
 		return setJoinedHosts(o, op.SetJoinedHosts), nil
 	case *local.ApplyRegistryOperation_SetAlertEntries:
 		return setAlertEntries(o, op.SetAlertEntries), nil
+	case *local.ApplyRegistryOperation_SetSnapshotRecord:
+		o.put(snapshots.RegistryKey, op.SetSnapshotRecord.Value)
+		return true, nil
 	case *local.ApplyRegistryOperation_AdmitAgent:
 		return admitAgent(o, op.AdmitAgent)
 	case *local.ApplyRegistryOperation_UpdateAgent:

@@ -17,6 +17,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	quotav1 "github.com/troupe-project/troupe/messages/mesos/v1/quota"
 	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
 // recoverRegistry reads all entries from the store. The request comes from a restarted master, so earlier requests are
@@ -114,6 +115,9 @@ func decodeRegistry(entries map[string][]byte) (*local.Registry, error) {
 }
 
 func decodeEntry(registry *local.Registry, key string, value []byte) error {
+	if key == snapshots.RegistryKey {
+		return decode(value, &snapshots.Record{})
+	}
 	prefix, _, _ := strings.Cut(key, "/")
 	switch prefix + "/" {
 	case prefixGrantee:

@@ -98,6 +98,8 @@ func (r *Registrar) Receive(ctx actors.Context, msg actors.Message) {
 		r.listGrantees(ctx)
 	case *local.ListAlertEntries:
 		r.listAlertEntries(ctx)
+	case *local.GetSnapshotRecord:
+		r.getSnapshotRecord(ctx)
 	case *local.RegistryTimeoutDue:
 		r.registryTimeoutDue(ctx, msg)
 	}

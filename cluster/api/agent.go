@@ -25,6 +25,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
 // AgentConfig contains the settings of an Agent. Messenger, Actor, Build and Containers are required.
@@ -45,6 +46,8 @@ type AgentConfig struct {
 	WorkDir string
 	// Volumes provides the archives of named volumes; optional.
 	Volumes Volumes
+	// StartSnapshotJob claims a job from the leading master, and starts it; optional.
+	StartSnapshotJob func(ctx context.Context, id string) error
 	// MemoryGroup returns the memory cgroup of a process, and the bytes of its inactive file cache; optional.
 	MemoryGroup func(pid uint32) (group string, inactiveFile uint64, err error)
 	// Sampler returns a function that measures only the CPU time and the working set of a container, or nil; optional.
@@ -242,6 +245,7 @@ func (a *Agent) endpoints() endpoints {
 		{"/container-file", inside, "Reads or writes a file in a running container, with container_id=ID&path=PATH.", a.reads.File},
 		{"/volume-archive", access.Rule{Realm: access.ReadWrite, Identify: true}.ByGroup(),
 			"Reads the files of a named volume as a tar archive, or fills a new one with PUT: id=PERSISTENCE_ID.", a.volumeArchive},
+		{snapshots.JobsPath, access.Rule{}, "POST makes the agent ask the leading master for a job of snapshots: id=ID.", a.startSnapshotJob},
 		{"/image-volumes", access.Rule{Realm: access.ReadWrite, Identify: true}.ByGroup(),
 			"Paths that an image declares with VOLUME: image=NAME&group=GROUP. With lookup=true, the image need not be stored.", a.imageVolumes},
 		{"/image-digest", access.Rule{Realm: access.ReadWrite, Identify: true}.ByGroup(),

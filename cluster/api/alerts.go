@@ -32,7 +32,7 @@ const (
 	maxReceivers        = 200
 	maxSilence          = 30 * 24 * time.Hour
 	maxTargetLength     = 250
-	maxAlertBody        = 32 << 10
+	maxSmallBody        = 32 << 10
 	// alerterTimeout is longer than a write of the registry or a delivery.
 	alerterTimeout = 25 * time.Second
 )
@@ -73,8 +73,8 @@ func askAlerter[Response interface{ GetError() string }](m *Master, request prot
 	return response, nil
 }
 
-func readAlertBody(w http.ResponseWriter, r *http.Request, into proto.Message) error {
-	refusal := web.ReadBody(w, r, maxAlertBody, func(body []byte) *web.Refusal {
+func readSmallBody(w http.ResponseWriter, r *http.Request, into proto.Message) error {
+	refusal := web.ReadBody(w, r, maxSmallBody, func(body []byte) *web.Refusal {
 		if err := codec.UnmarshalJSON(body, into); err != nil {
 			return web.BadRequest("invalid JSON: %v", err)
 		}
@@ -142,7 +142,7 @@ func (m *Master) alerts(w http.ResponseWriter, r *http.Request) (err error) {
 	default:
 		var changed *alerts.AlertsChanged
 		changed, err = askAlerter[*alerts.AlertsChanged](m, &alerts.DeleteReceiver{Name: name, Groups: groups})
-		m.deleteURL(r, changed.GetUnusedSecret())
+		m.deleteUnused(r, changed.GetUnusedSecret())
 	}
 	if err == nil {
 		web.Empty(w, http.StatusOK)
@@ -152,7 +152,7 @@ func (m *Master) alerts(w http.ResponseWriter, r *http.Request) (err error) {
 
 func (m *Master) addReceiver(w http.ResponseWriter, r *http.Request, name string, groups []string) error {
 	request := &alerts.NewReceiver{}
-	if err := readAlertBody(w, r, request); err != nil {
+	if err := readSmallBody(w, r, request); err != nil {
 		return err
 	}
 	who, given := access.Rights(r), request.GetReceiver()
@@ -182,22 +182,22 @@ func (m *Master) addReceiver(w http.ResponseWriter, r *http.Request, name string
 	}
 	changed, err := askAlerter[*alerts.AlertsChanged](m, add)
 	if changed.GetStatus() == http.StatusConflict {
-		m.deleteURL(r, receiver.Secret)
+		m.deleteUnused(r, receiver.Secret)
 	}
-	m.deleteURL(r, changed.GetUnusedSecret())
+	m.deleteUnused(r, changed.GetUnusedSecret())
 	if err == nil {
 		sendMessage(w, r, &alerts.AlertsChanged{UnknownTarget: !m.troubles.Knows(who, receiver.Group)})
 	}
 	return err
 }
 
-// deleteURL removes a secret that no receiver uses. A failure leaves only an encrypted value that no client can read.
-func (m *Master) deleteURL(r *http.Request, secret string) {
+// deleteUnused removes a secret that nothing uses. A failure leaves only an encrypted value that no client can read.
+func (m *Master) deleteUnused(r *http.Request, secret string) {
 	if secret == "" {
 		return
 	}
 	if err := m.config.Secrets.Delete(context.WithoutCancel(r.Context()), secret); err != nil {
-		m.config.Log.Warn().Err(err).Msg("failed to delete the URL of a former receiver")
+		m.config.Log.Warn().Err(err).Msg("failed to delete an unused secret")
 	}
 }
 
@@ -221,7 +221,7 @@ func (m *Master) testReceiver(r *http.Request, name string, groups []string) err
 
 func (m *Master) silence(w http.ResponseWriter, r *http.Request) error {
 	request := &alerts.SetSilence{}
-	if err := readAlertBody(w, r, request); err != nil {
+	if err := readSmallBody(w, r, request); err != nil {
 		return err
 	}
 	if request.Seconds < 0 || request.Seconds > int64(maxSilence.Seconds()) {

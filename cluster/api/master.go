@@ -106,6 +106,8 @@ type MasterConfig struct {
 	Secrets *secretstore.Store
 	// Alerter decides about notifications; zero: there are none.
 	Alerter actors.PID
+	// Snapshotter decides about snapshots; zero: there are none.
+	Snapshotter actors.PID
 	// Egress returns the policy for URLs of limited users, given the host:port of other daemons and the ports of tasks; optional.
 	Egress func(daemons []string, taskPorts [][2]uint16) egress.Policy
 	// Hooks are called for launched tasks. LossesPID is the adapter that calls them for lost agents.
@@ -137,6 +139,7 @@ type Master struct {
 	reachable  reachability
 	ports      portTables
 	sender     *notify.Sender
+	snapshots  *snapshotRunner
 	// failingReceivers are the problems that the alerter has last reported.
 	failingReceivers atomic.Pointer[[]*trouble.Trouble]
 }
@@ -157,6 +160,7 @@ func NewMaster(config MasterConfig) *Master {
 		m.view.Lost = func(agent *mesos.AgentInfo) { config.Messenger.Send(config.LossesPID, agent) }
 	}
 	m.sender = m.newSender()
+	m.snapshots = &snapshotRunner{m: m, began: time.Now(), leases: map[string]*lease{}}
 	m.prepare()
 	m.endpoints().addTo(m.routes, config.Access, m.view.Fresh)
 	return m

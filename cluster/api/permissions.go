@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
 // The guard checks the actions in the rule of an endpoint. An endpoint that is open to groups and has no actions depends on
@@ -41,6 +42,8 @@ func (m *Master) permissions() []permission {
 		{"GET", alertsPath, filtered},
 		{"PUT POST DELETE", alertsPath + "/", m.authenticated(administersReceivers)},
 		{"POST", silencesPath, m.authenticated(administersReceivers)},
+		{"GET", snapshots.Path, filtered},
+		{"POST", snapshots.Path + "/", m.authenticated(deployerOfAnyGroup)},
 		{"GET", "/network/state", filtered},
 		{"GET", "/network/explain", levelIn(rights.Viewer, sourceOfConnection)},
 		{"GET", routing.AppPortsPath, filtered},

@@ -27,6 +27,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/version"
 )
 
@@ -100,6 +101,8 @@ func (m *Master) mayUseSecret(r *http.Request) error {
 	switch owner := secrets.Owner(name); {
 	case strings.HasPrefix(name, alerts.SecretPrefix):
 		return errors.New("this secret belongs to a receiver of notifications; see `troupe alert`")
+	case strings.HasPrefix(name, snapshots.SecretPrefix):
+		return errors.New("this secret belongs to the repository of snapshots; see `troupe snapshot setup`")
 	case secrets.IsInternal(name) && !m.isService(r):
 		return errors.New("names that begin with a dot are for the services in --service_principals")
 	case secrets.IsInternal(name), owner == "/":

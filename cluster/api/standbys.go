@@ -22,6 +22,7 @@ func (m *Master) ownTroubles() (all []*trouble.Trouble) {
 	if failing := m.failingReceivers.Load(); failing != nil {
 		all = append(all, *failing...)
 	}
+	all = append(all, m.snapshotTroubles()...)
 	all = append(append(all, m.networkTroubles()...), m.firewallTroubles()...)
 	all = append(all, m.missingSecrets()...)
 	if m.config.Members != nil && m.config.Services != nil {

@@ -91,6 +91,8 @@ var masterRequests = []endpointRequest{
 	{"GET", "/master/state-rows", "", ok, ""},
 	{"GET", "/master/registry/backup", "", ok, ""},
 	{"GET", "/master/alerts", "", ok, ""},
+	{"GET", "/master/snapshots", "", ok, ""},
+	{"POST", "/master/snapshot-jobs", "", http.StatusServiceUnavailable, ""},
 	{"POST", "/master/silences", `{"seconds":-1}`, http.StatusBadRequest, ""},
 	{"GET", "/master/secrets", "", ok, ""},
 	{"PUT", "/master/secrets-key", "no key", http.StatusBadRequest, ""},
@@ -122,6 +124,7 @@ var agentRequests = []endpointRequest{
 	{"POST", "/slave(1)/forward?port=80", "", http.StatusBadRequest, ""},
 	{"GET", "/slave(1)/container-file?container_id=none&path=/a", "", http.StatusNotFound, ""},
 	{"GET", "/slave(1)/volume-archive", "", http.StatusBadRequest, ""},
+	{"POST", "/slave(1)/snapshot-jobs", "", http.StatusBadRequest, ""},
 	{"GET", "/slave(1)/image-digest", "", http.StatusBadRequest, ""},
 	{"GET", "/slave(1)/image-volumes", "", http.StatusBadRequest, ""},
 }

@@ -45,7 +45,7 @@ var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 		{groupViewers, groupViewers}:     "/api/v1 /kill-task /teardown /state /state-summary /state-rows /frameworks /slaves /tasks /roles /explain /trouble /agent-files /task-logs /task-usage /usage-history /services /terminal /network/state /network/explain /network/ports /quota /weights",
 		{groupDeployers, groupDeployers}: "/api/v1/scheduler /framework-troubles /instances",
 		{groupViewers, groupAdmins}:      "/access /tokens /alerts /silences",
-		{groupViewers, groupDeployers}:   "/secrets",
+		{groupViewers, groupDeployers}:   "/secrets /snapshots",
 		{groupViewers, rootAdmins}:       "/secrets-key",
 		{rootViewers, rootViewers}:       "/metrics /metrics/snapshot",
 	},
@@ -126,7 +126,7 @@ func (c *shared) testRoutes(t *testing.T) {
 			switch route {
 			case "/secrets":
 				c.try(t, levels.changes, "PUT", node.address+route+"/shop/db", "value")
-			case "/alerts":
+			case "/alerts", "/snapshots":
 				c.try(t, levels.changes, "POST", node.address+route+"/none", "")
 			case "/session", "/terminal": // They refuse the empty request, and testObjects has one for a task.
 			default:

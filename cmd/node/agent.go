@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -18,8 +19,10 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/metrics"
 	"github.com/troupe-project/troupe/cluster/detector"
 	"github.com/troupe-project/troupe/cluster/election"
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/webui"
 	"github.com/troupe-project/troupe/cmd/internal/specs"
+	"github.com/troupe-project/troupe/cmd/node/internal/snapshotjobs"
 	"github.com/troupe-project/troupe/isolation/cgroups"
 	"github.com/troupe-project/troupe/isolation/checkpoint"
 	"github.com/troupe-project/troupe/isolation/container"
@@ -205,14 +208,18 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 		return err
 	}
 	var handler *api.Agent
+	jobs := &snapshotjobs.Worker{
+		Identity: func() (string, string) { return handler.ID(), storedSecrets.token },
+		Volumes:  containerizer.volumes, Cache: filepath.Join(config.WorkDir, "snapshot-cache"),
+	}
 	handler = api.NewAgent(api.AgentConfig{
 		Messenger: runtime.Messenger(), Actor: runtime.PID(agentName), Flags: containerizer.flagsWith(options.Flags), Unused: options.Unused, Build: options.Build,
 		Containers: containerizer, Volumes: containerizer.volumes, Heartbeat: options.Heartbeat, LogFile: options.LogFile, Pending: containerizer.Pending,
 		Counters: runtime.Counters, Gauges: n.agentGauges(metered), Timers: timers, Log: options.Log, Access: options.guard(),
 		Disk: checkpoint.Sandboxes{WorkDir: config.WorkDir}, WorkDir: config.WorkDir,
-		VerifyExecutor: executors.verify,
-		LaunchSteps:    func(id *mesos.ContainerID) any { return containerizer.LaunchSteps(id) },
-		MemoryGroup:    func(pid uint32) (string, uint64, error) { return cgroups.MemoryGroup(options.Cgroups.Hierarchy, pid) },
+		VerifyExecutor: executors.verify, StartSnapshotJob: jobs.Start,
+		LaunchSteps: func(id *mesos.ContainerID) any { return containerizer.LaunchSteps(id) },
+		MemoryGroup: func(pid uint32) (string, uint64, error) { return cgroups.MemoryGroup(options.Cgroups.Hierarchy, pid) },
 		Sampler: func(id *mesos.ContainerID, pid uint32) func() (*mesos.ResourceStatistics, uint64, error) {
 			return cgroups.Sampler(options.Cgroups.Hierarchy, id, pid)
 		},
@@ -229,6 +236,8 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 		return err
 	}
 	storedSecrets.connect(options, toMaster, handler)
+	jobs.Masters = rest.Client{HTTP: toMaster, Leader: storedSecrets.masters.Leader, Limit: snapshotjobs.MaxOrder}
+	n.atStop(jobs.Stop)
 	cluster.fetch = daemonsAt(toMaster, func() (string, error) { return options.pageOf(handler.Master()) }, options.authorize)
 	if options.Masters != nil {
 		options.Masters.Client = toMaster

@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/alerter"
 	"github.com/troupe-project/troupe/actors/registrar"
+	"github.com/troupe-project/troupe/actors/snapshotter"
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api"
 	"github.com/troupe-project/troupe/cluster/api/metrics"
@@ -83,7 +84,7 @@ func (f *front) renew(t *term, services *operator.Services, panicked alarm) (*op
 		Grants:   grants,
 		Services: services, Versions: f.versions, Masters: f.masters, CheckRegistry: registrar.Check,
 		Secrets: secrets,
-		Alerter: runtime.PID(alerter.Kind), Egress: f.egressPolicy,
+		Alerter: runtime.PID(alerter.Kind), Snapshotter: runtime.PID(snapshotter.Kind), Egress: f.egressPolicy,
 		IsRevoked: func(hostname string) bool { return f.hosts.isRevoked(hostname) && !f.runsMaster(hostname) },
 		JoinedAt:  f.hosts.nameAt,
 		Silent:    func() map[string]time.Time { return f.node.transport.Silent(unusualSilence) },

@@ -11,10 +11,12 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/alerter"
 	"github.com/troupe-project/troupe/actors/master"
+	"github.com/troupe-project/troupe/actors/snapshotter"
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/messages/alerts"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
 // term is the time in which a master's node leads: from the takeover of the registry to the end of its actors. A single
@@ -76,6 +78,13 @@ func (t *term) begin(ctx context.Context, options MasterOptions, info *mesos.Mas
 		return err
 	}
 	if _, err := t.spawn(alerter.Kind, alerter.Kind, &alerts.AlerterConfig{RegistrarPid: registrarPID.Text(), SenderPid: senderPID}); err != nil {
+		return err
+	}
+	runnerPID, err := t.open("snapshot-runner", t.node.front.current.Load().SnapshotRunner())
+	if err != nil {
+		return err
+	}
+	if _, err := t.spawn(snapshotter.Kind, snapshotter.Kind, &snapshots.SnapshotterConfig{RegistrarPid: registrarPID.Text(), RunnerPid: runnerPID}); err != nil {
 		return err
 	}
 	if options.Whitelist != "" {

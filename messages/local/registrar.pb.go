@@ -611,6 +611,7 @@ type ApplyRegistryOperation struct {
 	//	*ApplyRegistryOperation_SetServices
 	//	*ApplyRegistryOperation_SetJoinedHosts
 	//	*ApplyRegistryOperation_SetAlertEntries
+	//	*ApplyRegistryOperation_SetSnapshotRecord
 	//	*ApplyRegistryOperation_AllocateNetwork
 	Operation     isApplyRegistryOperation_Operation `protobuf_oneof:"operation"`
 	unknownFields protoimpl.UnknownFields
@@ -823,6 +824,15 @@ func (x *ApplyRegistryOperation) GetSetAlertEntries() *SetAlertEntries {
 	return nil
 }
 
+func (x *ApplyRegistryOperation) GetSetSnapshotRecord() *SetSnapshotRecord {
+	if x != nil {
+		if x, ok := x.Operation.(*ApplyRegistryOperation_SetSnapshotRecord); ok {
+			return x.SetSnapshotRecord
+		}
+	}
+	return nil
+}
+
 func (x *ApplyRegistryOperation) GetAllocateNetwork() *routing.Allocation {
 	if x != nil {
 		if x, ok := x.Operation.(*ApplyRegistryOperation_AllocateNetwork); ok {
@@ -908,6 +918,10 @@ type ApplyRegistryOperation_SetAlertEntries struct {
 	SetAlertEntries *SetAlertEntries `protobuf:"bytes,32,opt,name=set_alert_entries,json=setAlertEntries,oneof"`
 }
 
+type ApplyRegistryOperation_SetSnapshotRecord struct {
+	SetSnapshotRecord *SetSnapshotRecord `protobuf:"bytes,33,opt,name=set_snapshot_record,json=setSnapshotRecord,oneof"`
+}
+
 type ApplyRegistryOperation_AllocateNetwork struct {
 	AllocateNetwork *routing.Allocation `protobuf:"bytes,56,opt,name=allocate_network,json=allocateNetwork,oneof"`
 }
@@ -947,6 +961,8 @@ func (*ApplyRegistryOperation_SetServices) isApplyRegistryOperation_Operation() 
 func (*ApplyRegistryOperation_SetJoinedHosts) isApplyRegistryOperation_Operation() {}
 
 func (*ApplyRegistryOperation_SetAlertEntries) isApplyRegistryOperation_Operation() {}
+
+func (*ApplyRegistryOperation_SetSnapshotRecord) isApplyRegistryOperation_Operation() {}
 
 func (*ApplyRegistryOperation_AllocateNetwork) isApplyRegistryOperation_Operation() {}
 
@@ -1868,6 +1884,89 @@ func (*ListAlertEntries) Descriptor() ([]byte, []int) {
 	return file_local_registrar_proto_rawDescGZIP(), []int{26}
 }
 
+// Replaces the state of the snapshotter.
+type SetSnapshotRecord struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A troupe.snapshots.Record.
+	Value         []byte `protobuf:"bytes,1,opt,name=value" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetSnapshotRecord) Reset() {
+	*x = SetSnapshotRecord{}
+	mi := &file_local_registrar_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetSnapshotRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetSnapshotRecord) ProtoMessage() {}
+
+func (x *SetSnapshotRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_local_registrar_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetSnapshotRecord.ProtoReflect.Descriptor instead.
+func (*SetSnapshotRecord) Descriptor() ([]byte, []int) {
+	return file_local_registrar_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *SetSnapshotRecord) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+// Returns EntriesFetched with the entry of SetSnapshotRecord, if there is one.
+type GetSnapshotRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetSnapshotRecord) Reset() {
+	*x = GetSnapshotRecord{}
+	mi := &file_local_registrar_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetSnapshotRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetSnapshotRecord) ProtoMessage() {}
+
+func (x *GetSnapshotRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_local_registrar_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetSnapshotRecord.ProtoReflect.Descriptor instead.
+func (*GetSnapshotRecord) Descriptor() ([]byte, []int) {
+	return file_local_registrar_proto_rawDescGZIP(), []int{28}
+}
+
 // Sent after the change is durable. `changed` is false if the operation had no effect, such as admitting an admitted
 // agent. If `error` is set, nothing was stored.
 type RegistryOperationApplied struct {
@@ -1881,7 +1980,7 @@ type RegistryOperationApplied struct {
 
 func (x *RegistryOperationApplied) Reset() {
 	*x = RegistryOperationApplied{}
-	mi := &file_local_registrar_proto_msgTypes[27]
+	mi := &file_local_registrar_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1893,7 +1992,7 @@ func (x *RegistryOperationApplied) String() string {
 func (*RegistryOperationApplied) ProtoMessage() {}
 
 func (x *RegistryOperationApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[27]
+	mi := &file_local_registrar_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1906,7 +2005,7 @@ func (x *RegistryOperationApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryOperationApplied.ProtoReflect.Descriptor instead.
 func (*RegistryOperationApplied) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{27}
+	return file_local_registrar_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RegistryOperationApplied) GetCorrelation() uint64 {
@@ -1940,7 +2039,7 @@ type FetchEntries struct {
 
 func (x *FetchEntries) Reset() {
 	*x = FetchEntries{}
-	mi := &file_local_registrar_proto_msgTypes[28]
+	mi := &file_local_registrar_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1952,7 +2051,7 @@ func (x *FetchEntries) String() string {
 func (*FetchEntries) ProtoMessage() {}
 
 func (x *FetchEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[28]
+	mi := &file_local_registrar_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1965,7 +2064,7 @@ func (x *FetchEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchEntries.ProtoReflect.Descriptor instead.
 func (*FetchEntries) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{28}
+	return file_local_registrar_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *FetchEntries) GetCorrelation() uint64 {
@@ -1986,7 +2085,7 @@ type EntriesFetched struct {
 
 func (x *EntriesFetched) Reset() {
 	*x = EntriesFetched{}
-	mi := &file_local_registrar_proto_msgTypes[29]
+	mi := &file_local_registrar_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1998,7 +2097,7 @@ func (x *EntriesFetched) String() string {
 func (*EntriesFetched) ProtoMessage() {}
 
 func (x *EntriesFetched) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[29]
+	mi := &file_local_registrar_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2011,7 +2110,7 @@ func (x *EntriesFetched) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesFetched.ProtoReflect.Descriptor instead.
 func (*EntriesFetched) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{29}
+	return file_local_registrar_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *EntriesFetched) GetCorrelation() uint64 {
@@ -2045,7 +2144,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_local_registrar_proto_msgTypes[30]
+	mi := &file_local_registrar_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2057,7 +2156,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[30]
+	mi := &file_local_registrar_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2070,7 +2169,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{30}
+	return file_local_registrar_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Entry) GetKey() string {
@@ -2099,7 +2198,7 @@ type StoreEntries struct {
 
 func (x *StoreEntries) Reset() {
 	*x = StoreEntries{}
-	mi := &file_local_registrar_proto_msgTypes[31]
+	mi := &file_local_registrar_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2111,7 +2210,7 @@ func (x *StoreEntries) String() string {
 func (*StoreEntries) ProtoMessage() {}
 
 func (x *StoreEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[31]
+	mi := &file_local_registrar_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2124,7 +2223,7 @@ func (x *StoreEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreEntries.ProtoReflect.Descriptor instead.
 func (*StoreEntries) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{31}
+	return file_local_registrar_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *StoreEntries) GetCorrelation() uint64 {
@@ -2158,7 +2257,7 @@ type EntriesStored struct {
 
 func (x *EntriesStored) Reset() {
 	*x = EntriesStored{}
-	mi := &file_local_registrar_proto_msgTypes[32]
+	mi := &file_local_registrar_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2170,7 +2269,7 @@ func (x *EntriesStored) String() string {
 func (*EntriesStored) ProtoMessage() {}
 
 func (x *EntriesStored) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[32]
+	mi := &file_local_registrar_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2183,7 +2282,7 @@ func (x *EntriesStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesStored.ProtoReflect.Descriptor instead.
 func (*EntriesStored) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{32}
+	return file_local_registrar_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *EntriesStored) GetCorrelation() uint64 {
@@ -2209,7 +2308,7 @@ type CopyRegistry struct {
 
 func (x *CopyRegistry) Reset() {
 	*x = CopyRegistry{}
-	mi := &file_local_registrar_proto_msgTypes[33]
+	mi := &file_local_registrar_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2221,7 +2320,7 @@ func (x *CopyRegistry) String() string {
 func (*CopyRegistry) ProtoMessage() {}
 
 func (x *CopyRegistry) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[33]
+	mi := &file_local_registrar_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2234,7 +2333,7 @@ func (x *CopyRegistry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyRegistry.ProtoReflect.Descriptor instead.
 func (*CopyRegistry) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{33}
+	return file_local_registrar_proto_rawDescGZIP(), []int{35}
 }
 
 type RegistryCopied struct {
@@ -2248,7 +2347,7 @@ type RegistryCopied struct {
 
 func (x *RegistryCopied) Reset() {
 	*x = RegistryCopied{}
-	mi := &file_local_registrar_proto_msgTypes[34]
+	mi := &file_local_registrar_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2260,7 +2359,7 @@ func (x *RegistryCopied) String() string {
 func (*RegistryCopied) ProtoMessage() {}
 
 func (x *RegistryCopied) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[34]
+	mi := &file_local_registrar_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2273,7 +2372,7 @@ func (x *RegistryCopied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryCopied.ProtoReflect.Descriptor instead.
 func (*RegistryCopied) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{34}
+	return file_local_registrar_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RegistryCopied) GetEntries() []*Entry {
@@ -2299,7 +2398,7 @@ type ShowRegistry struct {
 
 func (x *ShowRegistry) Reset() {
 	*x = ShowRegistry{}
-	mi := &file_local_registrar_proto_msgTypes[35]
+	mi := &file_local_registrar_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2311,7 +2410,7 @@ func (x *ShowRegistry) String() string {
 func (*ShowRegistry) ProtoMessage() {}
 
 func (x *ShowRegistry) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[35]
+	mi := &file_local_registrar_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2324,7 +2423,7 @@ func (x *ShowRegistry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRegistry.ProtoReflect.Descriptor instead.
 func (*ShowRegistry) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{35}
+	return file_local_registrar_proto_rawDescGZIP(), []int{37}
 }
 
 type RegistryShown struct {
@@ -2338,7 +2437,7 @@ type RegistryShown struct {
 
 func (x *RegistryShown) Reset() {
 	*x = RegistryShown{}
-	mi := &file_local_registrar_proto_msgTypes[36]
+	mi := &file_local_registrar_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2350,7 +2449,7 @@ func (x *RegistryShown) String() string {
 func (*RegistryShown) ProtoMessage() {}
 
 func (x *RegistryShown) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[36]
+	mi := &file_local_registrar_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2363,7 +2462,7 @@ func (x *RegistryShown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryShown.ProtoReflect.Descriptor instead.
 func (*RegistryShown) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{36}
+	return file_local_registrar_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RegistryShown) GetRegistry() *Registry {
@@ -2389,7 +2488,7 @@ type RegistryTimeoutDue struct {
 
 func (x *RegistryTimeoutDue) Reset() {
 	*x = RegistryTimeoutDue{}
-	mi := &file_local_registrar_proto_msgTypes[37]
+	mi := &file_local_registrar_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2401,7 +2500,7 @@ func (x *RegistryTimeoutDue) String() string {
 func (*RegistryTimeoutDue) ProtoMessage() {}
 
 func (x *RegistryTimeoutDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_registrar_proto_msgTypes[37]
+	mi := &file_local_registrar_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2414,7 +2513,7 @@ func (x *RegistryTimeoutDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryTimeoutDue.ProtoReflect.Descriptor instead.
 func (*RegistryTimeoutDue) Descriptor() ([]byte, []int) {
-	return file_local_registrar_proto_rawDescGZIP(), []int{37}
+	return file_local_registrar_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RegistryTimeoutDue) GetCorrelation() uint64 {
@@ -2482,8 +2581,7 @@ const file_local_registrar_proto_rawDesc = "" +
 	"libprocess\"`\n" +
 	"\tGoneAgent\x12!\n" +
 	"\x02id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\x02id\x120\n" +
-	"\ttimestamp\x18\x02 \x01(\v2\x12.mesos.v1.TimeInfoR\ttimestamp\"\xdb\n" +
-	"\n" +
+	"\ttimestamp\x18\x02 \x01(\v2\x12.mesos.v1.TimeInfoR\ttimestamp\"\xae\v\n" +
 	"\x16ApplyRegistryOperation\x12 \n" +
 	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\x12>\n" +
 	"\fset_grantees\x18\x1e \x01(\v2\x19.troupe.local.SetGranteesH\x00R\vsetGrantees\x12;\n" +
@@ -2507,7 +2605,8 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\x0echange_secrets\x18( \x01(\v2\x1b.troupe.local.ChangeSecretsH\x00R\rchangeSecrets\x12@\n" +
 	"\fset_services\x18\x0f \x01(\v2\x1b.troupe.local.KnownServicesH\x00R\vsetServices\x12H\n" +
 	"\x10set_joined_hosts\x18\x1f \x01(\v2\x1c.troupe.local.SetJoinedHostsH\x00R\x0esetJoinedHosts\x12K\n" +
-	"\x11set_alert_entries\x18  \x01(\v2\x1d.troupe.local.SetAlertEntriesH\x00R\x0fsetAlertEntries\x12G\n" +
+	"\x11set_alert_entries\x18  \x01(\v2\x1d.troupe.local.SetAlertEntriesH\x00R\x0fsetAlertEntries\x12Q\n" +
+	"\x13set_snapshot_record\x18! \x01(\v2\x1f.troupe.local.SetSnapshotRecordH\x00R\x11setSnapshotRecord\x12G\n" +
 	"\x10allocate_network\x188 \x01(\v2\x1a.troupe.routing.AllocationH\x00R\x0fallocateNetworkB\v\n" +
 	"\toperation\"W\n" +
 	"\n" +
@@ -2572,7 +2671,10 @@ const file_local_registrar_proto_rawDesc = "" +
 	"\x0fSetAlertEntries\x12%\n" +
 	"\x03put\x18\x01 \x03(\v2\x13.troupe.local.EntryR\x03put\x12\x16\n" +
 	"\x06delete\x18\x02 \x03(\tR\x06delete\"\x12\n" +
-	"\x10ListAlertEntries\"l\n" +
+	"\x10ListAlertEntries\")\n" +
+	"\x11SetSnapshotRecord\x12\x14\n" +
+	"\x05value\x18\x01 \x01(\fR\x05value\"\x13\n" +
+	"\x11GetSnapshotRecord\"l\n" +
 	"\x18RegistryOperationApplied\x12 \n" +
 	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\x12\x18\n" +
 	"\achanged\x18\x02 \x01(\bR\achanged\x12\x14\n" +
@@ -2616,7 +2718,7 @@ func file_local_registrar_proto_rawDescGZIP() []byte {
 	return file_local_registrar_proto_rawDescData
 }
 
-var file_local_registrar_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_local_registrar_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_local_registrar_proto_goTypes = []any{
 	(*RegistrarConfig)(nil),          // 0: troupe.local.RegistrarConfig
 	(*RecoverRegistry)(nil),          // 1: troupe.local.RecoverRegistry
@@ -2645,57 +2747,59 @@ var file_local_registrar_proto_goTypes = []any{
 	(*ListServices)(nil),             // 24: troupe.local.ListServices
 	(*SetAlertEntries)(nil),          // 25: troupe.local.SetAlertEntries
 	(*ListAlertEntries)(nil),         // 26: troupe.local.ListAlertEntries
-	(*RegistryOperationApplied)(nil), // 27: troupe.local.RegistryOperationApplied
-	(*FetchEntries)(nil),             // 28: troupe.local.FetchEntries
-	(*EntriesFetched)(nil),           // 29: troupe.local.EntriesFetched
-	(*Entry)(nil),                    // 30: troupe.local.Entry
-	(*StoreEntries)(nil),             // 31: troupe.local.StoreEntries
-	(*EntriesStored)(nil),            // 32: troupe.local.EntriesStored
-	(*CopyRegistry)(nil),             // 33: troupe.local.CopyRegistry
-	(*RegistryCopied)(nil),           // 34: troupe.local.RegistryCopied
-	(*ShowRegistry)(nil),             // 35: troupe.local.ShowRegistry
-	(*RegistryShown)(nil),            // 36: troupe.local.RegistryShown
-	(*RegistryTimeoutDue)(nil),       // 37: troupe.local.RegistryTimeoutDue
-	(*v1.MasterInfo)(nil),            // 38: mesos.v1.MasterInfo
-	(*maintenance.Schedule)(nil),     // 39: mesos.v1.maintenance.Schedule
-	(*v1.MachineInfo)(nil),           // 40: mesos.v1.MachineInfo
-	(*quota.QuotaConfig)(nil),        // 41: mesos.v1.quota.QuotaConfig
-	(*v1.WeightInfo)(nil),            // 42: mesos.v1.WeightInfo
-	(*routing.Allocation)(nil),       // 43: troupe.routing.Allocation
-	(*v1.AgentInfo)(nil),             // 44: mesos.v1.AgentInfo
-	(*v1.DrainInfo)(nil),             // 45: mesos.v1.DrainInfo
-	(*v1.AgentID)(nil),               // 46: mesos.v1.AgentID
-	(*v1.TimeInfo)(nil),              // 47: mesos.v1.TimeInfo
-	(*v1.FrameworkInfo)(nil),         // 48: mesos.v1.FrameworkInfo
-	(*SetGrantees)(nil),              // 49: troupe.local.SetGrantees
-	(*ChangeSecrets)(nil),            // 50: troupe.local.ChangeSecrets
-	(*SetJoinedHosts)(nil),           // 51: troupe.local.SetJoinedHosts
-	(*v1.FrameworkID)(nil),           // 52: mesos.v1.FrameworkID
+	(*SetSnapshotRecord)(nil),        // 27: troupe.local.SetSnapshotRecord
+	(*GetSnapshotRecord)(nil),        // 28: troupe.local.GetSnapshotRecord
+	(*RegistryOperationApplied)(nil), // 29: troupe.local.RegistryOperationApplied
+	(*FetchEntries)(nil),             // 30: troupe.local.FetchEntries
+	(*EntriesFetched)(nil),           // 31: troupe.local.EntriesFetched
+	(*Entry)(nil),                    // 32: troupe.local.Entry
+	(*StoreEntries)(nil),             // 33: troupe.local.StoreEntries
+	(*EntriesStored)(nil),            // 34: troupe.local.EntriesStored
+	(*CopyRegistry)(nil),             // 35: troupe.local.CopyRegistry
+	(*RegistryCopied)(nil),           // 36: troupe.local.RegistryCopied
+	(*ShowRegistry)(nil),             // 37: troupe.local.ShowRegistry
+	(*RegistryShown)(nil),            // 38: troupe.local.RegistryShown
+	(*RegistryTimeoutDue)(nil),       // 39: troupe.local.RegistryTimeoutDue
+	(*v1.MasterInfo)(nil),            // 40: mesos.v1.MasterInfo
+	(*maintenance.Schedule)(nil),     // 41: mesos.v1.maintenance.Schedule
+	(*v1.MachineInfo)(nil),           // 42: mesos.v1.MachineInfo
+	(*quota.QuotaConfig)(nil),        // 43: mesos.v1.quota.QuotaConfig
+	(*v1.WeightInfo)(nil),            // 44: mesos.v1.WeightInfo
+	(*routing.Allocation)(nil),       // 45: troupe.routing.Allocation
+	(*v1.AgentInfo)(nil),             // 46: mesos.v1.AgentInfo
+	(*v1.DrainInfo)(nil),             // 47: mesos.v1.DrainInfo
+	(*v1.AgentID)(nil),               // 48: mesos.v1.AgentID
+	(*v1.TimeInfo)(nil),              // 49: mesos.v1.TimeInfo
+	(*v1.FrameworkInfo)(nil),         // 50: mesos.v1.FrameworkInfo
+	(*SetGrantees)(nil),              // 51: troupe.local.SetGrantees
+	(*ChangeSecrets)(nil),            // 52: troupe.local.ChangeSecrets
+	(*SetJoinedHosts)(nil),           // 53: troupe.local.SetJoinedHosts
+	(*v1.FrameworkID)(nil),           // 54: mesos.v1.FrameworkID
 }
 var file_local_registrar_proto_depIdxs = []int32{
-	38, // 0: troupe.local.RecoverRegistry.master_info:type_name -> mesos.v1.MasterInfo
+	40, // 0: troupe.local.RecoverRegistry.master_info:type_name -> mesos.v1.MasterInfo
 	3,  // 1: troupe.local.RegistryRecovered.registry:type_name -> troupe.local.Registry
-	38, // 2: troupe.local.Registry.last_master:type_name -> mesos.v1.MasterInfo
+	40, // 2: troupe.local.Registry.last_master:type_name -> mesos.v1.MasterInfo
 	4,  // 3: troupe.local.Registry.agents:type_name -> troupe.local.RegisteredAgent
 	5,  // 4: troupe.local.Registry.unreachable:type_name -> troupe.local.UnreachableAgent
 	7,  // 5: troupe.local.Registry.gone:type_name -> troupe.local.GoneAgent
-	39, // 6: troupe.local.Registry.schedules:type_name -> mesos.v1.maintenance.Schedule
-	40, // 7: troupe.local.Registry.machines:type_name -> mesos.v1.MachineInfo
-	41, // 8: troupe.local.Registry.quotas:type_name -> mesos.v1.quota.QuotaConfig
-	42, // 9: troupe.local.Registry.weights:type_name -> mesos.v1.WeightInfo
+	41, // 6: troupe.local.Registry.schedules:type_name -> mesos.v1.maintenance.Schedule
+	42, // 7: troupe.local.Registry.machines:type_name -> mesos.v1.MachineInfo
+	43, // 8: troupe.local.Registry.quotas:type_name -> mesos.v1.quota.QuotaConfig
+	44, // 9: troupe.local.Registry.weights:type_name -> mesos.v1.WeightInfo
 	6,  // 10: troupe.local.Registry.frameworks:type_name -> troupe.local.RegisteredFramework
-	43, // 11: troupe.local.Registry.network:type_name -> troupe.routing.Allocation
-	44, // 12: troupe.local.RegisteredAgent.info:type_name -> mesos.v1.AgentInfo
-	45, // 13: troupe.local.RegisteredAgent.drain_info:type_name -> mesos.v1.DrainInfo
-	46, // 14: troupe.local.UnreachableAgent.id:type_name -> mesos.v1.AgentID
-	47, // 15: troupe.local.UnreachableAgent.timestamp:type_name -> mesos.v1.TimeInfo
-	45, // 16: troupe.local.UnreachableAgent.drain_info:type_name -> mesos.v1.DrainInfo
-	48, // 17: troupe.local.RegisteredFramework.info:type_name -> mesos.v1.FrameworkInfo
-	47, // 18: troupe.local.RegisteredFramework.registered_time:type_name -> mesos.v1.TimeInfo
-	47, // 19: troupe.local.RegisteredFramework.unregistered_time:type_name -> mesos.v1.TimeInfo
-	46, // 20: troupe.local.GoneAgent.id:type_name -> mesos.v1.AgentID
-	47, // 21: troupe.local.GoneAgent.timestamp:type_name -> mesos.v1.TimeInfo
-	49, // 22: troupe.local.ApplyRegistryOperation.set_grantees:type_name -> troupe.local.SetGrantees
+	45, // 11: troupe.local.Registry.network:type_name -> troupe.routing.Allocation
+	46, // 12: troupe.local.RegisteredAgent.info:type_name -> mesos.v1.AgentInfo
+	47, // 13: troupe.local.RegisteredAgent.drain_info:type_name -> mesos.v1.DrainInfo
+	48, // 14: troupe.local.UnreachableAgent.id:type_name -> mesos.v1.AgentID
+	49, // 15: troupe.local.UnreachableAgent.timestamp:type_name -> mesos.v1.TimeInfo
+	47, // 16: troupe.local.UnreachableAgent.drain_info:type_name -> mesos.v1.DrainInfo
+	50, // 17: troupe.local.RegisteredFramework.info:type_name -> mesos.v1.FrameworkInfo
+	49, // 18: troupe.local.RegisteredFramework.registered_time:type_name -> mesos.v1.TimeInfo
+	49, // 19: troupe.local.RegisteredFramework.unregistered_time:type_name -> mesos.v1.TimeInfo
+	48, // 20: troupe.local.GoneAgent.id:type_name -> mesos.v1.AgentID
+	49, // 21: troupe.local.GoneAgent.timestamp:type_name -> mesos.v1.TimeInfo
+	51, // 22: troupe.local.ApplyRegistryOperation.set_grantees:type_name -> troupe.local.SetGrantees
 	9,  // 23: troupe.local.ApplyRegistryOperation.admit_agent:type_name -> troupe.local.AdmitAgent
 	10, // 24: troupe.local.ApplyRegistryOperation.update_agent:type_name -> troupe.local.UpdateAgentInfo
 	11, // 25: troupe.local.ApplyRegistryOperation.mark_unreachable:type_name -> troupe.local.MarkAgentUnreachable
@@ -2709,41 +2813,42 @@ var file_local_registrar_proto_depIdxs = []int32{
 	19, // 33: troupe.local.ApplyRegistryOperation.set_maintenance:type_name -> troupe.local.SetMaintenance
 	20, // 34: troupe.local.ApplyRegistryOperation.remember_framework:type_name -> troupe.local.RememberFramework
 	21, // 35: troupe.local.ApplyRegistryOperation.complete_framework:type_name -> troupe.local.CompleteFramework
-	50, // 36: troupe.local.ApplyRegistryOperation.change_secrets:type_name -> troupe.local.ChangeSecrets
+	52, // 36: troupe.local.ApplyRegistryOperation.change_secrets:type_name -> troupe.local.ChangeSecrets
 	22, // 37: troupe.local.ApplyRegistryOperation.set_services:type_name -> troupe.local.KnownServices
-	51, // 38: troupe.local.ApplyRegistryOperation.set_joined_hosts:type_name -> troupe.local.SetJoinedHosts
+	53, // 38: troupe.local.ApplyRegistryOperation.set_joined_hosts:type_name -> troupe.local.SetJoinedHosts
 	25, // 39: troupe.local.ApplyRegistryOperation.set_alert_entries:type_name -> troupe.local.SetAlertEntries
-	43, // 40: troupe.local.ApplyRegistryOperation.allocate_network:type_name -> troupe.routing.Allocation
-	44, // 41: troupe.local.AdmitAgent.agent:type_name -> mesos.v1.AgentInfo
-	44, // 42: troupe.local.UpdateAgentInfo.agent:type_name -> mesos.v1.AgentInfo
-	46, // 43: troupe.local.MarkAgentUnreachable.agent_id:type_name -> mesos.v1.AgentID
-	47, // 44: troupe.local.MarkAgentUnreachable.timestamp:type_name -> mesos.v1.TimeInfo
-	44, // 45: troupe.local.MarkAgentReachable.agent:type_name -> mesos.v1.AgentInfo
-	46, // 46: troupe.local.MarkAgentGone.agent_id:type_name -> mesos.v1.AgentID
-	47, // 47: troupe.local.MarkAgentGone.timestamp:type_name -> mesos.v1.TimeInfo
-	46, // 48: troupe.local.ForgetAgent.agent_id:type_name -> mesos.v1.AgentID
-	46, // 49: troupe.local.PruneAgents.unreachable:type_name -> mesos.v1.AgentID
-	46, // 50: troupe.local.PruneAgents.gone:type_name -> mesos.v1.AgentID
-	46, // 51: troupe.local.SetAgentDrain.agent_id:type_name -> mesos.v1.AgentID
-	45, // 52: troupe.local.SetAgentDrain.drain_info:type_name -> mesos.v1.DrainInfo
-	42, // 53: troupe.local.SetWeights.weights:type_name -> mesos.v1.WeightInfo
-	41, // 54: troupe.local.SetQuotas.quotas:type_name -> mesos.v1.quota.QuotaConfig
-	39, // 55: troupe.local.SetMaintenance.schedules:type_name -> mesos.v1.maintenance.Schedule
-	40, // 56: troupe.local.SetMaintenance.machines:type_name -> mesos.v1.MachineInfo
-	6,  // 57: troupe.local.RememberFramework.framework:type_name -> troupe.local.RegisteredFramework
-	6,  // 58: troupe.local.CompleteFramework.framework:type_name -> troupe.local.RegisteredFramework
-	52, // 59: troupe.local.CompleteFramework.forgotten:type_name -> mesos.v1.FrameworkID
-	23, // 60: troupe.local.KnownServices.services:type_name -> troupe.local.KnownService
-	30, // 61: troupe.local.SetAlertEntries.put:type_name -> troupe.local.Entry
-	30, // 62: troupe.local.EntriesFetched.entries:type_name -> troupe.local.Entry
-	30, // 63: troupe.local.StoreEntries.put:type_name -> troupe.local.Entry
-	30, // 64: troupe.local.RegistryCopied.entries:type_name -> troupe.local.Entry
-	3,  // 65: troupe.local.RegistryShown.registry:type_name -> troupe.local.Registry
-	66, // [66:66] is the sub-list for method output_type
-	66, // [66:66] is the sub-list for method input_type
-	66, // [66:66] is the sub-list for extension type_name
-	66, // [66:66] is the sub-list for extension extendee
-	0,  // [0:66] is the sub-list for field type_name
+	27, // 40: troupe.local.ApplyRegistryOperation.set_snapshot_record:type_name -> troupe.local.SetSnapshotRecord
+	45, // 41: troupe.local.ApplyRegistryOperation.allocate_network:type_name -> troupe.routing.Allocation
+	46, // 42: troupe.local.AdmitAgent.agent:type_name -> mesos.v1.AgentInfo
+	46, // 43: troupe.local.UpdateAgentInfo.agent:type_name -> mesos.v1.AgentInfo
+	48, // 44: troupe.local.MarkAgentUnreachable.agent_id:type_name -> mesos.v1.AgentID
+	49, // 45: troupe.local.MarkAgentUnreachable.timestamp:type_name -> mesos.v1.TimeInfo
+	46, // 46: troupe.local.MarkAgentReachable.agent:type_name -> mesos.v1.AgentInfo
+	48, // 47: troupe.local.MarkAgentGone.agent_id:type_name -> mesos.v1.AgentID
+	49, // 48: troupe.local.MarkAgentGone.timestamp:type_name -> mesos.v1.TimeInfo
+	48, // 49: troupe.local.ForgetAgent.agent_id:type_name -> mesos.v1.AgentID
+	48, // 50: troupe.local.PruneAgents.unreachable:type_name -> mesos.v1.AgentID
+	48, // 51: troupe.local.PruneAgents.gone:type_name -> mesos.v1.AgentID
+	48, // 52: troupe.local.SetAgentDrain.agent_id:type_name -> mesos.v1.AgentID
+	47, // 53: troupe.local.SetAgentDrain.drain_info:type_name -> mesos.v1.DrainInfo
+	44, // 54: troupe.local.SetWeights.weights:type_name -> mesos.v1.WeightInfo
+	43, // 55: troupe.local.SetQuotas.quotas:type_name -> mesos.v1.quota.QuotaConfig
+	41, // 56: troupe.local.SetMaintenance.schedules:type_name -> mesos.v1.maintenance.Schedule
+	42, // 57: troupe.local.SetMaintenance.machines:type_name -> mesos.v1.MachineInfo
+	6,  // 58: troupe.local.RememberFramework.framework:type_name -> troupe.local.RegisteredFramework
+	6,  // 59: troupe.local.CompleteFramework.framework:type_name -> troupe.local.RegisteredFramework
+	54, // 60: troupe.local.CompleteFramework.forgotten:type_name -> mesos.v1.FrameworkID
+	23, // 61: troupe.local.KnownServices.services:type_name -> troupe.local.KnownService
+	32, // 62: troupe.local.SetAlertEntries.put:type_name -> troupe.local.Entry
+	32, // 63: troupe.local.EntriesFetched.entries:type_name -> troupe.local.Entry
+	32, // 64: troupe.local.StoreEntries.put:type_name -> troupe.local.Entry
+	32, // 65: troupe.local.RegistryCopied.entries:type_name -> troupe.local.Entry
+	3,  // 66: troupe.local.RegistryShown.registry:type_name -> troupe.local.Registry
+	67, // [67:67] is the sub-list for method output_type
+	67, // [67:67] is the sub-list for method input_type
+	67, // [67:67] is the sub-list for extension type_name
+	67, // [67:67] is the sub-list for extension extendee
+	0,  // [0:67] is the sub-list for field type_name
 }
 
 func init() { file_local_registrar_proto_init() }
@@ -2773,6 +2878,7 @@ func file_local_registrar_proto_init() {
 		(*ApplyRegistryOperation_SetServices)(nil),
 		(*ApplyRegistryOperation_SetJoinedHosts)(nil),
 		(*ApplyRegistryOperation_SetAlertEntries)(nil),
+		(*ApplyRegistryOperation_SetSnapshotRecord)(nil),
 		(*ApplyRegistryOperation_AllocateNetwork)(nil),
 	}
 	type x struct{}
@@ -2781,7 +2887,7 @@ func file_local_registrar_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_registrar_proto_rawDesc), len(file_local_registrar_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   38,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1845,7 +1845,9 @@ type PersistentVolume struct {
 	// Allow several instances of the app to use the named volume at the same time.
 	Shared *bool `protobuf:"varint,7,opt,name=shared" json:"shared,omitempty"`
 	// Leave a new volume empty, instead of filling it with the files that the image has at its path. Default: false.
-	NoCopy        *bool `protobuf:"varint,8,opt,name=no_copy,json=noCopy" json:"no_copy,omitempty"`
+	NoCopy *bool `protobuf:"varint,8,opt,name=no_copy,json=noCopy" json:"no_copy,omitempty"`
+	// How the snapshots of a named volume differ from those of `troupe snapshot setup`. A change restarts nothing.
+	Backup        *VolumeBackup `protobuf:"bytes,9,opt,name=backup" json:"backup,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1936,6 +1938,166 @@ func (x *PersistentVolume) GetNoCopy() bool {
 	return false
 }
 
+func (x *PersistentVolume) GetBackup() *VolumeBackup {
+	if x != nil {
+		return x.Backup
+	}
+	return nil
+}
+
+type VolumeBackup struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Cron expression for the snapshots. Example: "0 * * * *"
+	Schedule *string `protobuf:"bytes,1,opt,name=schedule" json:"schedule,omitempty"`
+	// Which snapshots are kept.
+	Keep *BackupRetention `protobuf:"bytes,2,opt,name=keep" json:"keep,omitempty"`
+	// Read the files in place, without a pause and a copy. Such a snapshot of a running database can't be restored. Default: false.
+	Live *bool `protobuf:"varint,3,opt,name=live" json:"live,omitempty"`
+	// Take no snapshots, except on request. Default: false.
+	Off *bool `protobuf:"varint,4,opt,name=off" json:"off,omitempty"`
+	// Limit for the pause of the volume's tasks, up to 300. Default: 5.
+	MaxPauseSeconds *int32 `protobuf:"varint,5,opt,name=max_pause_seconds,json=maxPauseSeconds" json:"max_pause_seconds,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *VolumeBackup) Reset() {
+	*x = VolumeBackup{}
+	mi := &file_marathon_parts_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeBackup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeBackup) ProtoMessage() {}
+
+func (x *VolumeBackup) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_parts_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeBackup.ProtoReflect.Descriptor instead.
+func (*VolumeBackup) Descriptor() ([]byte, []int) {
+	return file_marathon_parts_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *VolumeBackup) GetSchedule() string {
+	if x != nil && x.Schedule != nil {
+		return *x.Schedule
+	}
+	return ""
+}
+
+func (x *VolumeBackup) GetKeep() *BackupRetention {
+	if x != nil {
+		return x.Keep
+	}
+	return nil
+}
+
+func (x *VolumeBackup) GetLive() bool {
+	if x != nil && x.Live != nil {
+		return *x.Live
+	}
+	return false
+}
+
+func (x *VolumeBackup) GetOff() bool {
+	if x != nil && x.Off != nil {
+		return *x.Off
+	}
+	return false
+}
+
+func (x *VolumeBackup) GetMaxPauseSeconds() int32 {
+	if x != nil && x.MaxPauseSeconds != nil {
+		return *x.MaxPauseSeconds
+	}
+	return 0
+}
+
+type BackupRetention struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// All snapshots of so many hours are kept. Example: 48
+	Hours *int32 `protobuf:"varint,1,opt,name=hours" json:"hours,omitempty"`
+	// Number of earlier days whose last snapshot is kept. Example: 7
+	Daily *int32 `protobuf:"varint,2,opt,name=daily" json:"daily,omitempty"`
+	// Number of earlier weeks whose last snapshot is kept. Example: 4
+	Weekly *int32 `protobuf:"varint,3,opt,name=weekly" json:"weekly,omitempty"`
+	// Number of earlier months whose last snapshot is kept. Example: 6
+	Monthly       *int32 `protobuf:"varint,4,opt,name=monthly" json:"monthly,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupRetention) Reset() {
+	*x = BackupRetention{}
+	mi := &file_marathon_parts_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupRetention) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupRetention) ProtoMessage() {}
+
+func (x *BackupRetention) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_parts_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupRetention.ProtoReflect.Descriptor instead.
+func (*BackupRetention) Descriptor() ([]byte, []int) {
+	return file_marathon_parts_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *BackupRetention) GetHours() int32 {
+	if x != nil && x.Hours != nil {
+		return *x.Hours
+	}
+	return 0
+}
+
+func (x *BackupRetention) GetDaily() int32 {
+	if x != nil && x.Daily != nil {
+		return *x.Daily
+	}
+	return 0
+}
+
+func (x *BackupRetention) GetWeekly() int32 {
+	if x != nil && x.Weekly != nil {
+		return *x.Weekly
+	}
+	return 0
+}
+
+func (x *BackupRetention) GetMonthly() int32 {
+	if x != nil && x.Monthly != nil {
+		return *x.Monthly
+	}
+	return 0
+}
+
 type ExternalVolume struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the volume.
@@ -1954,7 +2116,7 @@ type ExternalVolume struct {
 
 func (x *ExternalVolume) Reset() {
 	*x = ExternalVolume{}
-	mi := &file_marathon_parts_proto_msgTypes[27]
+	mi := &file_marathon_parts_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1966,7 +2128,7 @@ func (x *ExternalVolume) String() string {
 func (*ExternalVolume) ProtoMessage() {}
 
 func (x *ExternalVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[27]
+	mi := &file_marathon_parts_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1979,7 +2141,7 @@ func (x *ExternalVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExternalVolume.ProtoReflect.Descriptor instead.
 func (*ExternalVolume) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{27}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ExternalVolume) GetName() string {
@@ -2052,7 +2214,7 @@ type HealthCheck struct {
 
 func (x *HealthCheck) Reset() {
 	*x = HealthCheck{}
-	mi := &file_marathon_parts_proto_msgTypes[28]
+	mi := &file_marathon_parts_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2064,7 +2226,7 @@ func (x *HealthCheck) String() string {
 func (*HealthCheck) ProtoMessage() {}
 
 func (x *HealthCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[28]
+	mi := &file_marathon_parts_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2077,7 +2239,7 @@ func (x *HealthCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheck.ProtoReflect.Descriptor instead.
 func (*HealthCheck) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{28}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *HealthCheck) GetProtocol() string {
@@ -2183,7 +2345,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_marathon_parts_proto_msgTypes[29]
+	mi := &file_marathon_parts_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2195,7 +2357,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_marathon_parts_proto_msgTypes[29]
+	mi := &file_marathon_parts_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2208,7 +2370,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_marathon_parts_proto_rawDescGZIP(), []int{29}
+	return file_marathon_parts_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Command) GetValue() string {
@@ -2377,7 +2539,7 @@ const file_marathon_parts_proto_rawDesc = "" +
 	"\x06secret\x18\t \x01(\tR\x06secret\x12\x18\n" +
 	"\acontent\x18\x1e \x01(\tR\acontent\x12\x12\n" +
 	"\x04file\x18\x1f \x01(\tR\x04file\x12 \n" +
-	"\vpermissions\x18  \x01(\tR\vpermissionsJ\x04\b\x04\x10\a\"\xfb\x01\n" +
+	"\vpermissions\x18  \x01(\tR\vpermissionsJ\x04\b\x04\x10\a\"\xb2\x02\n" +
 	"\x10PersistentVolume\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x19\n" +
@@ -2386,7 +2548,19 @@ const file_marathon_parts_proto_rawDesc = "" +
 	"\vconstraints\x18\x05 \x03(\v2\x1a.google.protobuf.ListValueR\vconstraints\x12\x12\n" +
 	"\x04name\x18\x06 \x01(\tR\x04name\x12\x16\n" +
 	"\x06shared\x18\a \x01(\bR\x06shared\x12\x17\n" +
-	"\ano_copy\x18\b \x01(\bR\x06noCopy\"\x9f\x01\n" +
+	"\ano_copy\x18\b \x01(\bR\x06noCopy\x125\n" +
+	"\x06backup\x18\t \x01(\v2\x1d.troupe.marathon.VolumeBackupR\x06backup\"\xb2\x01\n" +
+	"\fVolumeBackup\x12\x1a\n" +
+	"\bschedule\x18\x01 \x01(\tR\bschedule\x124\n" +
+	"\x04keep\x18\x02 \x01(\v2 .troupe.marathon.BackupRetentionR\x04keep\x12\x12\n" +
+	"\x04live\x18\x03 \x01(\bR\x04live\x12\x10\n" +
+	"\x03off\x18\x04 \x01(\bR\x03off\x12*\n" +
+	"\x11max_pause_seconds\x18\x05 \x01(\x05R\x0fmaxPauseSeconds\"o\n" +
+	"\x0fBackupRetention\x12\x14\n" +
+	"\x05hours\x18\x01 \x01(\x05R\x05hours\x12\x14\n" +
+	"\x05daily\x18\x02 \x01(\x05R\x05daily\x12\x16\n" +
+	"\x06weekly\x18\x03 \x01(\x05R\x06weekly\x12\x18\n" +
+	"\amonthly\x18\x04 \x01(\x05R\amonthly\"\x9f\x01\n" +
 	"\x0eExternalVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bprovider\x18\x02 \x01(\tR\bprovider\x121\n" +
@@ -2426,7 +2600,7 @@ func file_marathon_parts_proto_rawDescGZIP() []byte {
 	return file_marathon_parts_proto_rawDescData
 }
 
-var file_marathon_parts_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_marathon_parts_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_marathon_parts_proto_goTypes = []any{
 	(*ReadinessCheck)(nil),     // 0: troupe.marathon.ReadinessCheck
 	(*Check)(nil),              // 1: troupe.marathon.Check
@@ -2455,25 +2629,27 @@ var file_marathon_parts_proto_goTypes = []any{
 	(*PortMapping)(nil),        // 24: troupe.marathon.PortMapping
 	(*Volume)(nil),             // 25: troupe.marathon.Volume
 	(*PersistentVolume)(nil),   // 26: troupe.marathon.PersistentVolume
-	(*ExternalVolume)(nil),     // 27: troupe.marathon.ExternalVolume
-	(*HealthCheck)(nil),        // 28: troupe.marathon.HealthCheck
-	(*Command)(nil),            // 29: troupe.marathon.Command
-	nil,                        // 30: troupe.marathon.PortDefinition.LabelsEntry
-	nil,                        // 31: troupe.marathon.Network.LabelsEntry
-	nil,                        // 32: troupe.marathon.PortMapping.LabelsEntry
-	(*structpb.Value)(nil),     // 33: google.protobuf.Value
-	(*structpb.ListValue)(nil), // 34: google.protobuf.ListValue
-	(*structpb.Struct)(nil),    // 35: google.protobuf.Struct
+	(*VolumeBackup)(nil),       // 27: troupe.marathon.VolumeBackup
+	(*BackupRetention)(nil),    // 28: troupe.marathon.BackupRetention
+	(*ExternalVolume)(nil),     // 29: troupe.marathon.ExternalVolume
+	(*HealthCheck)(nil),        // 30: troupe.marathon.HealthCheck
+	(*Command)(nil),            // 31: troupe.marathon.Command
+	nil,                        // 32: troupe.marathon.PortDefinition.LabelsEntry
+	nil,                        // 33: troupe.marathon.Network.LabelsEntry
+	nil,                        // 34: troupe.marathon.PortMapping.LabelsEntry
+	(*structpb.Value)(nil),     // 35: google.protobuf.Value
+	(*structpb.ListValue)(nil), // 36: google.protobuf.ListValue
+	(*structpb.Struct)(nil),    // 37: google.protobuf.Struct
 }
 var file_marathon_parts_proto_depIdxs = []int32{
 	2,  // 0: troupe.marathon.Check.exec:type_name -> troupe.marathon.ExecCheck
 	4,  // 1: troupe.marathon.Check.http:type_name -> troupe.marathon.HttpCheck
 	5,  // 2: troupe.marathon.Check.tcp:type_name -> troupe.marathon.TcpCheck
 	3,  // 3: troupe.marathon.ExecCheck.command:type_name -> troupe.marathon.ShellOrArguments
-	33, // 4: troupe.marathon.ResourceLimits.cpus:type_name -> google.protobuf.Value
-	33, // 5: troupe.marathon.ResourceLimits.mem:type_name -> google.protobuf.Value
-	30, // 6: troupe.marathon.PortDefinition.labels:type_name -> troupe.marathon.PortDefinition.LabelsEntry
-	31, // 7: troupe.marathon.Network.labels:type_name -> troupe.marathon.Network.LabelsEntry
+	35, // 4: troupe.marathon.ResourceLimits.cpus:type_name -> google.protobuf.Value
+	35, // 5: troupe.marathon.ResourceLimits.mem:type_name -> google.protobuf.Value
+	32, // 6: troupe.marathon.PortDefinition.labels:type_name -> troupe.marathon.PortDefinition.LabelsEntry
+	33, // 7: troupe.marathon.Network.labels:type_name -> troupe.marathon.Network.LabelsEntry
 	14, // 8: troupe.marathon.UpgradeStrategy.canary:type_name -> troupe.marathon.Canary
 	21, // 9: troupe.marathon.Container.docker:type_name -> troupe.marathon.Docker
 	25, // 10: troupe.marathon.Container.volumes:type_name -> troupe.marathon.Volume
@@ -2483,19 +2659,21 @@ var file_marathon_parts_proto_depIdxs = []int32{
 	20, // 14: troupe.marathon.LinuxInfo.ipc_info:type_name -> troupe.marathon.IpcInfo
 	23, // 15: troupe.marathon.Docker.parameters:type_name -> troupe.marathon.Parameter
 	22, // 16: troupe.marathon.Docker.pull_config:type_name -> troupe.marathon.PullConfig
-	33, // 17: troupe.marathon.Docker.credential:type_name -> google.protobuf.Value
+	35, // 17: troupe.marathon.Docker.credential:type_name -> google.protobuf.Value
 	24, // 18: troupe.marathon.Docker.port_mappings:type_name -> troupe.marathon.PortMapping
-	32, // 19: troupe.marathon.PortMapping.labels:type_name -> troupe.marathon.PortMapping.LabelsEntry
+	34, // 19: troupe.marathon.PortMapping.labels:type_name -> troupe.marathon.PortMapping.LabelsEntry
 	26, // 20: troupe.marathon.Volume.persistent:type_name -> troupe.marathon.PersistentVolume
-	27, // 21: troupe.marathon.Volume.external:type_name -> troupe.marathon.ExternalVolume
-	34, // 22: troupe.marathon.PersistentVolume.constraints:type_name -> google.protobuf.ListValue
-	35, // 23: troupe.marathon.ExternalVolume.options:type_name -> google.protobuf.Struct
-	29, // 24: troupe.marathon.HealthCheck.command:type_name -> troupe.marathon.Command
-	25, // [25:25] is the sub-list for method output_type
-	25, // [25:25] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	29, // 21: troupe.marathon.Volume.external:type_name -> troupe.marathon.ExternalVolume
+	36, // 22: troupe.marathon.PersistentVolume.constraints:type_name -> google.protobuf.ListValue
+	27, // 23: troupe.marathon.PersistentVolume.backup:type_name -> troupe.marathon.VolumeBackup
+	28, // 24: troupe.marathon.VolumeBackup.keep:type_name -> troupe.marathon.BackupRetention
+	37, // 25: troupe.marathon.ExternalVolume.options:type_name -> google.protobuf.Struct
+	31, // 26: troupe.marathon.HealthCheck.command:type_name -> troupe.marathon.Command
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_marathon_parts_proto_init() }
@@ -2509,7 +2687,7 @@ func file_marathon_parts_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_parts_proto_rawDesc), len(file_marathon_parts_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   33,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -396,7 +396,9 @@ type VolumeStatus struct {
 	// Its files come from an archive.
 	Restored bool `protobuf:"varint,13,opt,name=restored" json:"restored,omitempty"`
 	// Time at which a task last used it; empty if that is unknown.
-	LastUsedAt    string `protobuf:"bytes,14,opt,name=last_used_at,json=lastUsedAt" json:"last_used_at,omitempty"`
+	LastUsedAt string `protobuf:"bytes,14,opt,name=last_used_at,json=lastUsedAt" json:"last_used_at,omitempty"`
+	// From the definitions of its apps; only for the current generation.
+	Backup        *VolumeBackup `protobuf:"bytes,15,opt,name=backup" json:"backup,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -529,6 +531,13 @@ func (x *VolumeStatus) GetLastUsedAt() string {
 	return ""
 }
 
+func (x *VolumeStatus) GetBackup() *VolumeBackup {
+	if x != nil {
+		return x.Backup
+	}
+	return nil
+}
+
 // Response: VolumesFound, ordered by name and generation.
 type FindVolumes struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -638,7 +647,9 @@ type ChangeVolume struct {
 	// For RESTORE: the generation is filled from the image of its first task.
 	Empty bool `protobuf:"varint,5,opt,name=empty" json:"empty,omitempty"`
 	// For USE, if the host has several; otherwise 0.
-	Generation    int32         `protobuf:"varint,6,opt,name=generation" json:"generation,omitempty"`
+	Generation int32 `protobuf:"varint,6,opt,name=generation" json:"generation,omitempty"`
+	// RESTORE is allowed while tasks use the volume. COMMIT then stops the instances, and has no other effect until they have ended.
+	Online        bool          `protobuf:"varint,7,opt,name=online" json:"online,omitempty"`
 	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -716,11 +727,63 @@ func (x *ChangeVolume) GetGeneration() int32 {
 	return 0
 }
 
+func (x *ChangeVolume) GetOnline() bool {
+	if x != nil {
+		return x.Online
+	}
+	return false
+}
+
 func (x *ChangeVolume) GetCaller() *local.Caller {
 	if x != nil {
 		return x.Caller
 	}
 	return nil
+}
+
+// The instances of a volume may start again, because its COMMIT wasn't repeated.
+type SwitchDue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SwitchDue) Reset() {
+	*x = SwitchDue{}
+	mi := &file_marathon_volume_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SwitchDue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SwitchDue) ProtoMessage() {}
+
+func (x *SwitchDue) ProtoReflect() protoreflect.Message {
+	mi := &file_marathon_volume_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SwitchDue.ProtoReflect.Descriptor instead.
+func (*SwitchDue) Descriptor() ([]byte, []int) {
+	return file_marathon_volume_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *SwitchDue) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
 }
 
 var File_marathon_volume_proto protoreflect.FileDescriptor
@@ -763,7 +826,7 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\aDELETED\x10\x04\x12\b\n" +
 	"\x04COPY\x10\x05\x12\v\n" +
 	"\aFOREIGN\x10\x06\x12\f\n" +
-	"\bORPHANED\x10\a\"\xfb\x02\n" +
+	"\bORPHANED\x10\a\"\xb2\x03\n" +
 	"\fVolumeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -783,12 +846,13 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\aproblem\x18\f \x01(\tR\aproblem\x12\x1a\n" +
 	"\brestored\x18\r \x01(\bR\brestored\x12 \n" +
 	"\flast_used_at\x18\x0e \x01(\tR\n" +
-	"lastUsedAt\"K\n" +
+	"lastUsedAt\x125\n" +
+	"\x06backup\x18\x0f \x01(\v2\x1d.troupe.marathon.VolumeBackupR\x06backup\"K\n" +
 	"\vFindVolumes\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"G\n" +
 	"\fVolumesFound\x127\n" +
-	"\avolumes\x18\x01 \x03(\v2\x1d.troupe.marathon.VolumeStatusR\avolumes\"\xa4\x02\n" +
+	"\avolumes\x18\x01 \x03(\v2\x1d.troupe.marathon.VolumeStatusR\avolumes\"\xbc\x02\n" +
 	"\fChangeVolume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x126\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\".troupe.marathon.ChangeVolume.KindR\x04kind\x12\x12\n" +
@@ -797,7 +861,8 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\x05empty\x18\x05 \x01(\bR\x05empty\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x06 \x01(\x05R\n" +
-	"generation\x12,\n" +
+	"generation\x12\x16\n" +
+	"\x06online\x18\a \x01(\bR\x06online\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"@\n" +
 	"\x04Kind\x12\n" +
 	"\n" +
@@ -807,7 +872,9 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\x06COMMIT\x10\x02\x12\n" +
 	"\n" +
 	"\x06DELETE\x10\x03\x12\a\n" +
-	"\x03USE\x10\x04BBZ;github.com/troupe-project/troupe/messages/marathon;marathon\x92\x03\x02\b\x02b\beditionsp\xe8\a"
+	"\x03USE\x10\x04\"\x1f\n" +
+	"\tSwitchDue\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04nameBBZ;github.com/troupe-project/troupe/messages/marathon;marathon\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
 var (
 	file_marathon_volume_proto_rawDescOnce sync.Once
@@ -822,7 +889,7 @@ func file_marathon_volume_proto_rawDescGZIP() []byte {
 }
 
 var file_marathon_volume_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_marathon_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_marathon_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_marathon_volume_proto_goTypes = []any{
 	(VolumeRecord_State)(0),  // 0: troupe.marathon.VolumeRecord.State
 	(ChangeVolume_Kind)(0),   // 1: troupe.marathon.ChangeVolume.Kind
@@ -831,27 +898,30 @@ var file_marathon_volume_proto_goTypes = []any{
 	(*FindVolumes)(nil),      // 4: troupe.marathon.FindVolumes
 	(*VolumesFound)(nil),     // 5: troupe.marathon.VolumesFound
 	(*ChangeVolume)(nil),     // 6: troupe.marathon.ChangeVolume
-	(*PersistentVolume)(nil), // 7: troupe.marathon.PersistentVolume
-	(*wire.Predecessor)(nil), // 8: troupe.wire.Predecessor
-	(*wire.DiskRecord)(nil),  // 9: troupe.wire.DiskRecord
-	(*wire.VolumeClaim)(nil), // 10: troupe.wire.VolumeClaim
-	(*local.Caller)(nil),     // 11: troupe.local.Caller
+	(*SwitchDue)(nil),        // 7: troupe.marathon.SwitchDue
+	(*PersistentVolume)(nil), // 8: troupe.marathon.PersistentVolume
+	(*wire.Predecessor)(nil), // 9: troupe.wire.Predecessor
+	(*wire.DiskRecord)(nil),  // 10: troupe.wire.DiskRecord
+	(*wire.VolumeClaim)(nil), // 11: troupe.wire.VolumeClaim
+	(*VolumeBackup)(nil),     // 12: troupe.marathon.VolumeBackup
+	(*local.Caller)(nil),     // 13: troupe.local.Caller
 }
 var file_marathon_volume_proto_depIdxs = []int32{
 	0,  // 0: troupe.marathon.VolumeRecord.state:type_name -> troupe.marathon.VolumeRecord.State
-	7,  // 1: troupe.marathon.VolumeRecord.disk:type_name -> troupe.marathon.PersistentVolume
-	8,  // 2: troupe.marathon.VolumeRecord.predecessors:type_name -> troupe.wire.Predecessor
-	9,  // 3: troupe.marathon.VolumeRecord.seen:type_name -> troupe.wire.DiskRecord
-	10, // 4: troupe.marathon.VolumeRecord.claims:type_name -> troupe.wire.VolumeClaim
-	11, // 5: troupe.marathon.FindVolumes.caller:type_name -> troupe.local.Caller
-	3,  // 6: troupe.marathon.VolumesFound.volumes:type_name -> troupe.marathon.VolumeStatus
-	1,  // 7: troupe.marathon.ChangeVolume.kind:type_name -> troupe.marathon.ChangeVolume.Kind
-	11, // 8: troupe.marathon.ChangeVolume.caller:type_name -> troupe.local.Caller
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	8,  // 1: troupe.marathon.VolumeRecord.disk:type_name -> troupe.marathon.PersistentVolume
+	9,  // 2: troupe.marathon.VolumeRecord.predecessors:type_name -> troupe.wire.Predecessor
+	10, // 3: troupe.marathon.VolumeRecord.seen:type_name -> troupe.wire.DiskRecord
+	11, // 4: troupe.marathon.VolumeRecord.claims:type_name -> troupe.wire.VolumeClaim
+	12, // 5: troupe.marathon.VolumeStatus.backup:type_name -> troupe.marathon.VolumeBackup
+	13, // 6: troupe.marathon.FindVolumes.caller:type_name -> troupe.local.Caller
+	3,  // 7: troupe.marathon.VolumesFound.volumes:type_name -> troupe.marathon.VolumeStatus
+	1,  // 8: troupe.marathon.ChangeVolume.kind:type_name -> troupe.marathon.ChangeVolume.Kind
+	13, // 9: troupe.marathon.ChangeVolume.caller:type_name -> troupe.local.Caller
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_marathon_volume_proto_init() }
@@ -866,7 +936,7 @@ func file_marathon_volume_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_marathon_volume_proto_rawDesc), len(file_marathon_volume_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

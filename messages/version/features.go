@@ -41,6 +41,8 @@ var Features = []Feature{
 	JoinedHosts,
 	Notifications,
 	Routing,
+	Snapshots,
+	{3, "backups of volumes", "container.volumes.persistent.backup", Servers},
 	{3, "records of volumes", "", Agents},
 }
 
@@ -73,6 +75,9 @@ var Notifications = Feature{3, "notifications", "", Servers}
 
 // Routing are the labels for the built-in load balancer that earlier versions ignore or reject.
 var Routing = Feature{3, "paths, wildcards, redirects, passwords and allowed addresses of domains", "", Servers}
+
+// Snapshots are the entry of `troupe snapshot setup` in the registry, and its jobs on agents.
+var Snapshots = Feature{3, "snapshots", "", Servers | Agents}
 
 // Grants is the feature of `troupe access` and `troupe token`.
 var Grants = Feature{2, "grants and tokens", "", Servers}

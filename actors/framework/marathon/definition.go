@@ -171,6 +171,11 @@ func comparableForm(a *pb.App) *pb.App {
 // clearPolicies removes the fields that only the scheduler reads. Changing them replaces no tasks.
 func clearPolicies(a *pb.App) *pb.App {
 	a.Autoscale, a.Priority, a.Release = nil, nil, nil
+	for _, volume := range a.GetContainer().GetVolumes() {
+		if volume.Persistent != nil {
+			volume.Persistent.Backup = nil
+		}
+	}
 	for _, label := range policyLabels {
 		delete(a.Labels, label)
 	}

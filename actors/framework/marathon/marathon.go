@@ -278,6 +278,8 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		m.changeVolume(s, msg)
 	case *wire.VolumesSynced, *local.SyncVolumesDue:
 		m.volumesSynced(s, msg)
+	case *pb.SwitchDue:
+		m.endSwitch(s, msg.Name)
 	case *pb.ResetDelay:
 		m.resetDelay(s, msg)
 	case *local.ActorTerminated:

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/internal/volumelink"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ledger"
@@ -36,6 +37,8 @@ type namedVolumes struct {
 	haste int
 	// deferred contains the calls that wait for a response, oldest first.
 	deferred []deferredCall
+	// switching contains the names on which no task starts, because a restore is being committed.
+	switching ordered.Map[string, actors.Timer]
 	// failure is the error of the last request.
 	failure string
 }
@@ -69,7 +72,7 @@ func volumeNames(a *pb.App) (names []string) {
 // newVolume adds the next generation of a name. It is created when a suitable agent is offered.
 func (m *Marathon) newVolume(s *framework.Session, name, role string, state pb.VolumeRecord_State, disk *pb.PersistentVolume) *pb.VolumeRecord {
 	g := &pb.VolumeRecord{Name: name, State: state, Role: volumeRole(role), Disk: proto.CloneOf(disk), Since: timestamp(s)}
-	g.Disk.Name, g.Disk.Shared, g.Disk.NoCopy = nil, nil, nil
+	g.Disk.Name, g.Disk.Shared, g.Disk.NoCopy, g.Disk.Backup = nil, nil, nil, nil
 	m.volumes.New(volumeEffects{m, s}, g)
 	return g
 }
@@ -232,7 +235,7 @@ func (m *Marathon) volumeAgent(definition *pb.App) (agentID string, pinned bool)
 	}
 	for _, name := range volumeNames(definition) {
 		g := m.volumes.Current(name)
-		if !m.volumes.Usable(g) || m.strayWriter(g) != "" || pinned && g.AgentId != agentID {
+		if !m.volumes.Usable(g) || m.volumes.switching.Has(name) || m.strayWriter(g) != "" || pinned && g.AgentId != agentID {
 			return "", true
 		}
 		agentID, pinned = g.AgentId, true

@@ -114,7 +114,11 @@ func (m *Marathon) applyVolumeChange(s *framework.Session, msg *pb.ChangeVolume)
 	} else if msg.Kind == pb.ChangeVolume_USE {
 		g, refused = m.useVolume(s, msg)
 	} else if g, refused = m.lookUpVolume(msg.Id); refused == nil && msg.Kind == pb.ChangeVolume_COMMIT {
-		refused = m.commitVolume(s, g)
+		if refused = m.commitVolume(s, g, msg.Online); msg.Online && refused != nil && g.State == pb.VolumeRecord_RESTORING && m.mayCommit(g) == nil {
+			status := m.volumeStatus(s, g, m.usersByVolume())
+			status.Problem = "waiting for the tasks on volume " + g.Name + " to end: " + strings.Join(m.volumes.Tasks(m.volumes.Current(g.Name)), ", ")
+			return status
+		}
 	} else if refused == nil {
 		refused = m.deleteVolume(s, g)
 	}
@@ -157,7 +161,7 @@ func (m *Marathon) addGeneration(s *framework.Session, msg *pb.ChangeVolume) (*p
 	if msg.Kind == pb.ChangeVolume_CREATE {
 		return m.createOnRequest(s, name, role, disk, msg.Host)
 	}
-	if refused := m.refuseMounted(name); refused != nil {
+	if refused := m.refuseMounted(name); refused != nil && !msg.Online {
 		return nil, refused
 	}
 	earlier := m.volumes.Of(name)
@@ -224,20 +228,34 @@ func (m *Marathon) refuseUsed(g *pb.VolumeRecord) *pb.Refused {
 	return nil
 }
 
-// commitVolume completes a restore.
-func (m *Marathon) commitVolume(s *framework.Session, g *pb.VolumeRecord) *pb.Refused {
+// mayCommit returns an error unless a generation can become the current one after the volume's tasks have ended.
+func (m *Marathon) mayCommit(g *pb.VolumeRecord) *pb.Refused {
 	switch {
-	case g.State == pb.VolumeRecord_CURRENT:
-		return nil // The request was repeated.
 	case g.State != pb.VolumeRecord_RESTORING || m.volumes.Current(g.Name).GetId() != "" && g.Generation < m.volumes.Current(g.Name).Generation:
 		return refuse(conflict, "Volume %s was replaced by a later generation", m.volumes.ID(g))
 	case !m.volumes.Available(g):
 		return refuse(conflict, "Volume %s is not available on an agent", m.volumes.ID(g))
 	}
-	if refused := m.refuseMounted(g.Name); refused != nil {
+	return nil
+}
+
+// commitVolume completes a restore. With online, it stops the instances that prevent this.
+func (m *Marathon) commitVolume(s *framework.Session, g *pb.VolumeRecord, online bool) *pb.Refused {
+	if g.State == pb.VolumeRecord_CURRENT {
+		return nil // The request was repeated.
+	}
+	if refused := m.mayCommit(g); refused != nil {
 		return refused
 	}
-	if writer := m.volumes.LastWriter(m.volumes.Current(g.Name)); writer != "" && writer != g.FormerWriter {
+	if refused := m.refuseMounted(g.Name); refused != nil {
+		if online {
+			m.stopForSwitch(s, g.Name)
+		}
+		return refused
+	}
+	defer m.endSwitch(s, g.Name)
+	// An online restore expects writes until the switch; they stay in the former generation.
+	if writer := m.volumes.LastWriter(m.volumes.Current(g.Name)); !online && writer != "" && writer != g.FormerWriter {
 		m.volumes.Abandon(volumeEffects{m, s}, g)
 		return refuse(conflict, "Volume %s was not replaced, because the task %s may have written to it during the restore. "+
 			"To keep that data, make a new archive; to give it up, repeat the restore", g.Name, writer)

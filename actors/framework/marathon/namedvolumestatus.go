@@ -23,7 +23,7 @@ func (m *Marathon) volumeStatus(s *framework.Session, g *pb.VolumeRecord, users 
 		status.LastUsedAt = time.Unix(used, 0).UTC().Format(timeFormat)
 	}
 	if g.State == pb.VolumeRecord_CURRENT {
-		status.Apps = appIDs(users[g.Name])
+		status.Apps, status.Backup = appIDs(users[g.Name]), backupOf(g.Name, users[g.Name])
 		if len(status.Apps) == 0 && status.Problem == "" {
 			status.Problem = cmp.Or(m.laterVolumeNote(g), m.suspensionNote(g.Name))
 		}
@@ -96,6 +96,8 @@ func (m *Marathon) volumeProblem(d *demand) (problem, lacks string) {
 			return fmt.Sprintf("volume %s doesn't exist; create it with `troupe volume create %[1]s`", name), ""
 		case !m.volumes.Usable(g):
 			return cmp.Or(m.problemOf(g), "the master hasn't reported volume "+name+" yet"+ifText(m.volumes.failure != "", ": "+m.volumes.failure)), ""
+		case m.volumes.switching.Has(name):
+			return fmt.Sprintf("volume %s is being replaced by a restore", name), ""
 		case m.strayWriter(g) != "":
 			return fmt.Sprintf("volume %s is in use by the task %s, which belongs to no app and is being stopped", name, m.strayWriter(g)), ""
 		case first == nil:

@@ -22,7 +22,13 @@ func validatePersistent(p *problems, at string, a *pb.App, volume *pb.Volume) {
 		p.add(at+"/containerPath", "expected an absolute path, or a name without '/' in the sandbox, not '%s'", to)
 	}
 	validateDisk(p, at+"/persistent", disk)
+	if disk.GetBackup() != nil {
+		validateBackup(p, at+"/persistent/backup", disk.Backup)
+	}
 	if !isNamed(volume) {
+		if disk.GetBackup() != nil {
+			p.add(at+"/persistent/backup", "requires a name: only named volumes have snapshots")
+		}
 		if volume.GetMode() == "RO" {
 			p.add(at+"/mode", "expected RW: persistent volumes are always writable")
 		}
@@ -51,6 +57,9 @@ func validatePersistent(p *problems, at string, a *pb.App, volume *pb.Volume) {
 func validatePodDisk(p *problems, at string, disk *pb.PersistentVolume) {
 	if disk.Name != nil || disk.Shared != nil || disk.NoCopy != nil {
 		p.add(at, "pods don't support name, shared and noCopy; use an app")
+	}
+	if disk.Backup != nil {
+		p.add(at+"/backup", "pods have no snapshots; use an app with a named volume")
 	}
 }
 

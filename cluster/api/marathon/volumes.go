@@ -28,7 +28,7 @@ func (g *Gateway) volumes(w http.ResponseWriter, r *http.Request, path []string)
 		return
 	}
 	id, action, _ := strings.Cut("/"+strings.Join(path, "/"), "::")
-	change, methods := &pb.ChangeVolume{Id: id}, []string{http.MethodPost}
+	change, methods := &pb.ChangeVolume{Id: id, Online: web.Query(r).Get("online") == "true"}, []string{http.MethodPost}
 	switch action {
 	case "":
 		methods = []string{http.MethodGet, http.MethodPut, http.MethodDelete}

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/actors/quorum"
 	"github.com/troupe-project/troupe/actors/registrar"
 	"github.com/troupe-project/troupe/actors/router"
+	"github.com/troupe-project/troupe/actors/snapshotter"
 )
 
 // All returns the actors of masters and agents.
@@ -32,6 +33,8 @@ func Master() map[actors.Kind]actors.Spec {
 		master.Kind: actors.SpecOf(actors.EndProcess, master.New),
 		// The alerter restarts with the state in the registry.
 		alerter.Kind: actors.SpecOf(actors.Restart, alerter.New),
+		// A restarted snapshotter would not know the running jobs. Its end also ends the term, and with it these jobs.
+		snapshotter.Kind: actors.SpecOf(actors.StopActor, snapshotter.New),
 		// A quorum member that panics restarts with the state on disk.
 		quorum.Kind: actors.SpecOf(actors.Restart, quorum.New),
 	}

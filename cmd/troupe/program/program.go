@@ -25,6 +25,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/grants"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
 	"github.com/troupe-project/troupe/cmd/troupe/operator"
 	"github.com/troupe-project/troupe/cmd/troupe/simulate"
 	"github.com/troupe-project/troupe/cmd/troupe/tasks"
@@ -108,7 +109,8 @@ func newRootCommand(line []string) *cobra.Command {
 	}{
 		{"Run and inspect tasks:", tasks.Commands},
 		{"Manage a cluster:", func() []*cobra.Command {
-			return slices.Concat(operator.Commands(), grants.Commands(), []*cobra.Command{alert.NewCommand(), newMigrateCommand()})
+			snapshots := snapshot.NewCommand(snapshot.DataKeys{Read: secret.DataKey, MarkExported: secret.MarkExported})
+			return slices.Concat(operator.Commands(), grants.Commands(), []*cobra.Command{alert.NewCommand(), snapshots, newMigrateCommand()})
 		}},
 		{"Run apps and scheduled jobs:", func() []*cobra.Command {
 			return slices.Concat(apply.Commands(), apps.Commands(), jobs.Commands(), secret.Commands())

@@ -18,7 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/codec"
@@ -48,7 +48,7 @@ func call(ctx context.Context, leader cli.Endpoint, method, path string, body pr
 	if rest.CodeOf(err) == calls.CodeUnknownPath {
 		return cli.NotFound(errors.New("this cluster doesn't support notifications; upgrade its masters"))
 	}
-	return secret.WithReasonOnly(err, path)
+	return builtin.WithReasonOnly(err, path)
 }
 
 // callReceiver checks the name, because one with dots or slashes would change the path.

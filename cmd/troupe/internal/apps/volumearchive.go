@@ -154,26 +154,32 @@ func (p marathonAddress) transfer(ctx context.Context, volume Volume, method str
 
 func newVolumeRestoreCommand() *cobra.Command {
 	command := &cobra.Command{
-		Use:   "restore NAME FILE | restore NAME --empty",
-		Short: "Replace a volume by a new one with the files of an archive",
+		Use:   "restore NAME FILE | restore NAME --snapshot=latest | restore NAME --empty",
+		Short: "Replace a volume by a new one with the files of an archive or a snapshot",
 		Long: `Fill a new generation of a volume from a tar archive, which can be compressed with gzip. FILE can be - for standard input. With
 --host, this moves the volume and its apps, even if its former host is lost.
 
 The apps use the new generation once it is complete. The former one is kept as NAME@GENERATION, and "troupe volume use" returns
-to it. While a task runs on the volume, the restore is refused.`,
+to it. While a task runs on the volume, the restore of an archive is refused. With --snapshot, the apps run until the
+new generation is complete, and are then restarted.`,
 		Example: `  troupe volume restore shop/data db.tar --host=host2
+  troupe volume restore shop/data --snapshot=latest
   troupe volume restore shop/data --empty --host=host2`,
 		Args: cli.Arguments(1, 2, "a volume name"),
 	}
 	set := flags.On(command.Flags())
 	way := defineMarathonPlace(set)
 	read := defineVolumeSettings(set, way, "its present host, if that is available", "its present size")
+	choice := command.Flags().String("snapshot", "", "snapshot to restore: latest, its ID, or a time up to which the last one is taken")
 	empty := command.Flags().Bool("empty", false, "use no archive; the first task fills the volume from its image")
 	command.ValidArgsFunction = way.completeVolume
 	command.RunE = func(command *cobra.Command, args []string) error {
 		ctx, out := command.Context(), command.OutOrStdout()
 		var archive io.Reader
 		switch {
+		case set.Changed("snapshot") && (*choice == "" || *empty || len(args) == 2):
+			return cli.UsageError{Err: errors.New("flag --snapshot: expected latest, an ID or a time, and neither a file nor --empty")}
+		case *choice != "":
 		case *empty == (len(args) == 2):
 			return cli.UsageError{Err: errors.New("expected either a file or --empty")}
 		case *empty:
@@ -192,7 +198,12 @@ to it. While a task runs on the volume, the restore is refused.`,
 			return cli.ForScripts(err)
 		}
 		way.noteNewVolume(ctx, command.ErrOrStderr(), appid.Absolute(args[0]))
-		volume, err := way.restoreVolume(ctx, args[0], settings, archive)
+		var volume Volume
+		if *choice != "" {
+			volume, err = way.restoreChosen(ctx, out, args[0], settings, *choice)
+		} else {
+			volume, err = way.restoreVolume(ctx, args[0], settings, archive)
+		}
 		if err != nil {
 			return cli.ForScripts(err)
 		}

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
 
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
@@ -65,28 +65,8 @@ func send(ctx context.Context, leader cli.Endpoint, method, path string, body []
 		return nil, unsupported(leader)
 	}
 	if err != nil {
-		return nil, WithReasonOnly(err, path)
+		return nil, builtin.WithReasonOnly(err, path)
 	}
 	defer answer.Close()
 	return io.ReadAll(answer)
 }
-
-// WithReasonOnly removes the address, the status and the path from the text of a master's refusal.
-func WithReasonOnly(err error, path string) error {
-	if rest.Refusal(err) != nil {
-		plain, _, _ := strings.Cut(path, "?")
-		if _, reason, _ := strings.Cut(err.Error(), plain+": "); reason != "" {
-			return refusal{err, cli.Printable(reason)}
-		}
-	}
-	return err
-}
-
-// refusal shortens an error, which still determines the exit status.
-type refusal struct {
-	cause  error
-	reason string
-}
-
-func (r refusal) Error() string { return r.reason }
-func (r refusal) Unwrap() error { return r.cause }

@@ -32,31 +32,46 @@ so one export is enough. It can't issue certificates, and gives no access to the
 	set := flags.On(command.Flags())
 	own := set.Path("secrets_key", "", "the masters' key on this host, if its path differs from that on the leading master")
 	cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
-		ctx, wrapped := command.Context(), &local.WrappedDataKey{}
-		answer, err := send(ctx, leader, http.MethodPost, secretstore.KeyPath, nil)
-		if err == nil {
-			err = codec.UnmarshalJSON(answer, wrapped)
-		}
+		key, err := DataKey(command.Context(), leader, *own)
 		if err != nil {
 			return err
-		}
-		if *own != "" {
-			wrapped.Files = []string{*own}
-		}
-		key, _, err := secretstore.Unwrap(wrapped.Key, wrapped.Files)
-		if err != nil {
-			return cli.Refused(fmt.Errorf("%w\nRun this command as root on the host of a master", err))
 		}
 		if err := writeKey(args[0], key); err != nil {
 			return err
 		}
-		if _, err := send(ctx, leader, http.MethodPost, secretstore.KeyPath+"?exported="+key.ID(), nil); err != nil {
+		if err := MarkExported(command.Context(), leader, key); err != nil {
 			return fmt.Errorf("%s was written, but the masters didn't record it; repeat the command: %w", args[0], err)
 		}
 		_, err = fmt.Fprintf(command.OutOrStdout(), "%s: data key %s; copy it from this host, and keep it for as long as your backups\n", args[0], key.ID())
 		return err
 	})
 	return command
+}
+
+// DataKey decrypts the masters' data key with a file on this host; if own is empty, with the one that the leader names.
+func DataKey(ctx context.Context, leader cli.Endpoint, own string) (*secretstore.Key, error) {
+	wrapped := &local.WrappedDataKey{}
+	answer, err := send(ctx, leader, http.MethodPost, secretstore.KeyPath, nil)
+	if err == nil {
+		err = codec.UnmarshalJSON(answer, wrapped)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if own != "" {
+		wrapped.Files = []string{own}
+	}
+	key, _, err := secretstore.Unwrap(wrapped.Key, wrapped.Files)
+	if err != nil {
+		return nil, cli.Refused(fmt.Errorf("%w\nRun this command as root on the host of a master", err))
+	}
+	return key, nil
+}
+
+// MarkExported records in the masters that a file contains their data key.
+func MarkExported(ctx context.Context, leader cli.Endpoint, key *secretstore.Key) error {
+	_, err := send(ctx, leader, http.MethodPost, secretstore.KeyPath+"?exported="+key.ID(), nil)
+	return err
 }
 
 // writeKey creates a file that only its owner can read. It never replaces one, which may be the key of other backups.

@@ -1,0 +1,73 @@
+package marathon
+
+import (
+	"slices"
+	"time"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/snapshots"
+)
+
+// The leading master takes the snapshots. Marathon reports the field `backup` of each volume, and stops a volume's instances
+// when a restore is complete.
+
+const maxPauseSeconds = 300
+
+func validateBackup(p *problems, at string, backup *pb.VolumeBackup) {
+	if backup.Schedule != nil {
+		if _, err := snapshots.ParseSchedule(backup.GetSchedule(), "", time.Unix(0, 0)); err != nil {
+			p.add(at+"/schedule", "%v", err)
+		}
+	}
+	if pause := backup.MaxPauseSeconds; pause != nil && (*pause < 1 || *pause > maxPauseSeconds) {
+		p.add(at+"/maxPauseSeconds", "expected 1 to %d, not %d", maxPauseSeconds, *pause)
+	}
+	if keep := backup.Keep; min(keep.GetHours(), keep.GetDaily(), keep.GetWeekly(), keep.GetMonthly()) < 0 {
+		p.add(at+"/keep", "expected no negative numbers")
+	}
+}
+
+// backupOf returns the field of the app with the lowest ID among those that set it for a volume.
+func backupOf(name string, users []*app) (backup *pb.VolumeBackup) {
+	first := ""
+	for _, a := range users {
+		for _, volume := range a.definition().GetContainer().GetVolumes() {
+			if volume.GetPersistent().GetBackup() != nil && appid.Volume(a.id(), volume.Persistent.GetName()) == name && (backup == nil || a.id() < first) {
+				backup, first = volume.Persistent.Backup, a.id()
+			}
+		}
+	}
+	return backup
+}
+
+// switchTime is how long a volume's instances stay stopped after the last COMMIT. If the client disappears, they then start on the
+// former generation again.
+const switchTime = 15 * time.Second
+
+// stopForSwitch stops the instances on a volume, and keeps new ones from starting. It does nothing while other tasks use the
+// volume, because the apps would be down until those have ended.
+func (m *Marathon) stopForSwitch(s *framework.Session, name string) {
+	instances := m.instancesOn(name)
+	for _, task := range m.volumes.Tasks(m.volumes.Current(name)) {
+		isInstance := slices.ContainsFunc(instances, func(i *instance) bool { return slices.Contains(i.taskIDs(), task) })
+		if !isInstance && !m.volumes.switching.Has(name) {
+			return
+		}
+	}
+	s.Cancel(m.volumes.switching.Get(name))
+	m.volumes.switching.Set(name, s.After(switchTime, &pb.SwitchDue{Name: name}))
+	for _, i := range instances {
+		m.decommission(s, i)
+	}
+}
+
+// endSwitch lets the instances of a volume start again.
+func (m *Marathon) endSwitch(s *framework.Session, name string) {
+	if m.volumes.switching.Has(name) {
+		s.Cancel(m.volumes.switching.Get(name))
+		m.volumes.switching.Delete(name)
+		m.wakeUsers(name)
+	}
+}

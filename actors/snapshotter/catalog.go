@@ -1,0 +1,70 @@
+package snapshotter
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/snapshots"
+)
+
+// catalog is what the snapshotter knows of the repository.
+type catalog struct {
+	// snapshots are ordered by time. Responses share the list, so a change replaces it.
+	snapshots []*snapshots.Snapshot
+	// listed is the time since 1970 of the last list, and listedAt the uptime; 0: there was none.
+	listed   int64
+	listedAt time.Duration
+	// incomplete is the reason why that list may lack snapshots.
+	incomplete string
+	// recent contains the snapshots that were saved since the last list began, which it may lack.
+	recent []*snapshots.Snapshot
+}
+
+func (c *catalog) find(id string) *snapshots.Snapshot {
+	return ordered.First(c.snapshots, func(one *snapshots.Snapshot) bool { return one.Id == id })
+}
+
+func (c *catalog) add(saved ...*snapshots.Snapshot) {
+	all := slices.Clone(c.snapshots)
+	for _, one := range saved {
+		if c.find(one.Id) == nil {
+			all = append(all, one)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *snapshots.Snapshot) int { return cmp.Compare(a.Time, b.Time) })
+	c.snapshots = all
+}
+
+func (c *catalog) remove(removed []*snapshots.Snapshot) {
+	keys := map[string]bool{}
+	for _, one := range removed {
+		keys[one.Key] = true
+	}
+	c.snapshots = slices.DeleteFunc(slices.Clone(c.snapshots), func(one *snapshots.Snapshot) bool { return keys[one.Key] })
+}
+
+// maxSkew is how far a snapshot's time may be in the future. A later one was taken with a wrong clock.
+const maxSkew = 10 * time.Minute
+
+// latest returns the last snapshot of each volume, and that of the state under the empty name.
+func (c *catalog) latest(now time.Time) map[string]*snapshots.Snapshot {
+	latest := map[string]*snapshots.Snapshot{}
+	for _, one := range c.snapshots {
+		if one.Time <= now.Add(maxSkew).Unix() {
+			latest[one.Volume] = one
+		}
+	}
+	return latest
+}
+
+// usurper returns the last snapshot that another cluster has taken since this one was set up; nil if there is none.
+func (s *Snapshotter) usurper() *snapshots.Snapshot {
+	for _, one := range slices.Backward(s.catalog.snapshots) {
+		if one.Owner != s.settings().Owner && one.Time > s.settings().Since {
+			return one
+		}
+	}
+	return nil
+}

@@ -1,0 +1,105 @@
+package snapshotter
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"time"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/messages/snapshots"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+const (
+	// A snapshot is overdue so long after its time, or after longJob if its job is waiting or running.
+	overdueTime = 2 * time.Hour
+	longJob     = 12 * time.Hour
+	// unknownTime is how long the volumes may be unknown before this is a problem.
+	unknownTime = 15 * time.Minute
+	timeFormat  = "2006-01-02 15:04 UTC"
+)
+
+func format(seconds int64) string { return time.Unix(seconds, 0).UTC().Format(timeFormat) }
+
+// report sends the problems and the latest snapshots to the runner.
+func (s *Snapshotter) report(ctx actors.Context) {
+	report := &snapshots.Report{Settings: s.settings()}
+	if report.Settings != nil {
+		latest := s.catalog.latest(ctx.Now())
+		report.Troubles = s.repositoryTroubles(ctx.Now())
+		if latest[""] != nil {
+			report.Latest = append(report.Latest, latest[""])
+		}
+		for _, v := range s.survey.GetVolumes() {
+			if latest[v.Name] != nil {
+				report.Latest = append(report.Latest, latest[v.Name])
+			}
+			if t := s.volumeTrouble(v, latest[v.Name], ctx.Now()); t != nil {
+				report.Troubles = append(report.Troubles, t)
+			}
+		}
+	}
+	ctx.Send(s.runner, report)
+}
+
+func (s *Snapshotter) volumeTrouble(v *snapshots.Volume, latest *snapshots.Snapshot, now time.Time) *trouble.Trouble {
+	due, isScheduled := s.due(v, latest, now)
+	if !isScheduled || s.catalog.listed == 0 || s.settings().ReadOnly {
+		return nil
+	}
+	t := &trouble.Trouble{Severity: trouble.Severity_WARNING, Affected: []string{"volume " + v.Name}, AffectedCount: 1, Next: "troupe snapshot create " + v.Name}
+	if group := path.Dir(v.Name); group != "/" {
+		t.Group = group
+	}
+	last, limit := "it has none", overdueTime
+	if latest != nil {
+		last = "its last one is from " + format(latest.Time)
+	}
+	if s.hasJob(v.Name) {
+		limit = longJob
+	}
+	switch f := s.failures.Get(v.Name); {
+	case f != nil:
+		t.Kind, t.Since, t.Text = "snapshot_failed", float64(f.since), fmt.Sprintf("the snapshot of volume %s has failed, and %s: %s", v.Name, last, f.text)
+	case now.Sub(due) >= limit && s.uptime >= 2*settleTime:
+		t.Kind, t.Since = "snapshot_overdue", float64(due.Unix())
+		t.Text = fmt.Sprintf("the snapshot of volume %s is overdue, and %s: %s", v.Name, last, cmp.Or(v.Problem, "its job hasn't finished"))
+	default:
+		return nil
+	}
+	return t
+}
+
+func (s *Snapshotter) repositoryTroubles(now time.Time) (found []*trouble.Trouble) {
+	add := func(kind string, severity trouble.Severity, since int64, next, text string) {
+		found = append(found, &trouble.Trouble{Kind: kind, Severity: severity, Since: float64(since), Next: next, Text: text})
+	}
+	repository, record := s.settings().Repository, s.storage.record
+	for _, one := range []struct{ subject, kind, text, next string }{
+		{subjectList, "repository_unreadable", "the snapshots in " + repository + " can't be read", "troupe snapshot list"},
+		{subjectState, "state_snapshot_failed", "the state of the masters can't be saved", "troupe snapshot create"},
+		{subjectPrune, "repository_prune_failed", "old snapshots can't be removed from " + repository, "troupe snapshot check"},
+		{subjectCheck, "repository_check_failed", "the repository " + repository + " can't be checked", "troupe snapshot check"},
+	} {
+		if f := s.failures.Get(one.subject); f != nil {
+			add(one.kind, trouble.Severity_WARNING, f.since, one.next, one.text+": "+f.text)
+		}
+	}
+	if record.Damage != "" {
+		add("repository_damaged", trouble.Severity_CRITICAL, record.Checked, "troupe snapshot check",
+			fmt.Sprintf("some snapshots in %s may not be restorable, and none are removed: %s", repository, record.Damage))
+	} else if s.catalog.incomplete != "" {
+		add("repository_incomplete", trouble.Severity_WARNING, s.catalog.listed, "troupe snapshot check",
+			fmt.Sprintf("some snapshots in %s can't be read, and none are removed: %s", repository, s.catalog.incomplete))
+	}
+	if other := s.usurper(); other != nil && !s.settings().ReadOnly {
+		add("repository_taken_over", trouble.Severity_WARNING, other.Time, "troupe snapshot list", fmt.Sprintf(
+			"another cluster writes to %s, last from %s at %s, so this one removes no snapshots; stop one of them, and repeat `troupe snapshot setup` in the other",
+			repository, other.Host, format(other.Time)))
+	}
+	if s.surveyFailed != 0 && now.Sub(time.Unix(s.surveyFailed, 0)) >= unknownTime && !s.settings().ReadOnly {
+		add("snapshots_suspended", trouble.Severity_WARNING, s.surveyFailed, "troupe volume list", "no snapshots of volumes are taken: "+s.survey.Error)
+	}
+	return found
+}

@@ -1,0 +1,192 @@
+package snapshotter
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/snapshots"
+)
+
+// request waits for its jobs.
+type request struct {
+	client  actors.PID
+	outcome *snapshots.Outcome
+}
+
+// HTTP statuses of refusals.
+const (
+	statusNotFound    = 404
+	statusConflict    = 409
+	statusFailed      = 502
+	statusUnavailable = 503
+)
+
+const (
+	// maxManual limits the snapshots of one volume that never expire.
+	maxManual = 100
+	// maxRequests limits the waiting requests.
+	maxRequests = 1000
+	readOnly    = "this cluster only reads its repository"
+)
+
+func refuse(status uint32, format string, args ...any) *snapshots.Outcome {
+	return &snapshots.Outcome{Status: status, Error: fmt.Sprintf(format, args...)}
+}
+
+// handle calls a function that adds the jobs of a request, and returns its outcome so far. The response follows the last job.
+func (s *Snapshotter) handle(ctx actors.Context, accept func(id uint64) *snapshots.Outcome) {
+	var outcome *snapshots.Outcome
+	s.serial++
+	id := s.serial
+	switch {
+	case !s.storage.loaded:
+		outcome = refuse(statusUnavailable, notLoaded)
+	case s.settings() == nil:
+		outcome = refuse(statusNotFound, snapshots.NotSetUp)
+	case s.catalog.listed == 0:
+		outcome = refuse(statusUnavailable, "the repository hasn't been read yet: %s", cmp.Or(s.status().Problem, "try again in a few seconds"))
+	case s.requests.Len() >= maxRequests:
+		outcome = refuse(statusUnavailable, "%d requests for snapshots are waiting; try again later", maxRequests)
+	default:
+		outcome = accept(id)
+	}
+	if !s.hasJobsOf(id) {
+		ctx.Reply(outcome)
+		return
+	}
+	s.requests.Set(id, &request{ctx.Sender(), outcome})
+	if s.jobs[len(s.jobs)-1].kind == snapshots.Job_RESTORE {
+		s.abort(ctx, func(j *job) bool { return j.sent != nil && j.isExclusive() && j.kind != snapshots.Job_DELETE }, "a restore comes first")
+	}
+	s.dispatch(ctx)
+}
+
+func (s *Snapshotter) hasJobsOf(request uint64) bool {
+	return slices.ContainsFunc(s.jobs, func(j *job) bool { return j.request == request })
+}
+
+// respond adds the result of a job to its request, if it has one.
+func (s *Snapshotter) respond(ctx actors.Context, j *job, result *snapshots.JobFinished) {
+	r := s.requests.Get(j.request)
+	if r == nil {
+		return
+	}
+	names := j.volumes
+	if j.kind == snapshots.Job_SAVE_STATE {
+		names = []string{""}
+	}
+	for _, name := range names {
+		if problem := problemOf(result, name); problem != "" {
+			r.outcome.Failures = append(r.outcome.Failures, &snapshots.Failure{Volume: name, Error: problem})
+		}
+	}
+	if len(names) == 0 && result.Error != "" {
+		r.outcome.Status, r.outcome.Error = statusFailed, result.Error
+	}
+	r.outcome.Snapshots, r.outcome.Part, r.outcome.Parts = append(r.outcome.Snapshots, result.Snapshots...), j.sent.GetPart(), j.sent.GetParts()
+	if !s.hasJobsOf(j.request) {
+		s.requests.Delete(j.request)
+		ctx.Send(r.client, r.outcome)
+	}
+}
+
+func (s *Snapshotter) create(ctx actors.Context, id uint64, msg *snapshots.CreateSnapshots) *snapshots.Outcome {
+	s.takeSurvey(ctx, msg.Survey)
+	switch v := s.volume(msg.Volume); {
+	case s.settings().ReadOnly:
+		return refuse(statusConflict, readOnly)
+	case msg.Volume == "":
+		return s.createAll(id, !msg.Expire)
+	case s.survey.Error != "":
+		return refuse(statusUnavailable, "%s", s.survey.Error)
+	case v == nil:
+		return refuse(statusNotFound, "the volume %s doesn't exist; `troupe volume list` shows all", msg.Volume)
+	case v.Unused:
+		return refuse(statusConflict, "the volume %s has no files, because no task has used it yet", v.Name)
+	case v.Problem != "":
+		return refuse(statusConflict, "%s", v.Problem)
+	case slices.ContainsFunc(s.jobs, func(j *job) bool { return j.request != 0 && slices.Contains(j.volumes, v.Name) }):
+		return refuse(statusConflict, "a requested snapshot of %s is under way; wait until `troupe snapshot list` shows it", v.Name)
+	case !msg.Expire && s.countManual(v.Name) >= maxManual:
+		return refuse(statusConflict, "the volume %s has %d requested snapshots, which never expire; remove one with `troupe snapshot delete`", v.Name, maxManual)
+	default:
+		s.enqueue(&job{kind: snapshots.Job_SAVE_VOLUMES, request: id, manual: !msg.Expire, volumes: s.together(v)})
+		return &snapshots.Outcome{}
+	}
+}
+
+func (s *Snapshotter) createAll(id uint64, manual bool) *snapshots.Outcome {
+	outcome := &snapshots.Outcome{}
+	if s.survey.Error != "" {
+		outcome.Status, outcome.Error = statusUnavailable, s.survey.Error
+	}
+	s.enqueue(&job{kind: snapshots.Job_SAVE_STATE, request: id, manual: manual})
+	var planned []string
+	for _, v := range s.survey.Volumes {
+		if !v.Unused && !v.Policy.GetOff() && !slices.Contains(planned, v.Name) {
+			names := s.together(v)
+			planned = append(planned, names...)
+			s.enqueue(&job{kind: snapshots.Job_SAVE_VOLUMES, request: id, manual: manual, volumes: names})
+		}
+	}
+	return outcome
+}
+
+func (s *Snapshotter) countManual(volume string) (count int) {
+	for _, one := range s.catalog.snapshots {
+		if one.Manual && one.Volume == volume {
+			count++
+		}
+	}
+	return count
+}
+
+func (s *Snapshotter) restore(id uint64, msg *snapshots.RestoreSnapshot) *snapshots.Outcome {
+	one := s.catalog.find(msg.Id)
+	if one.GetVolume() == "" {
+		return refuse(statusNotFound, "no volume has the snapshot %s; see `troupe snapshot list`", msg.Id)
+	}
+	s.enqueue(&job{kind: snapshots.Job_RESTORE, request: id, snapshots: []*snapshots.Snapshot{one}, agent: msg.Agent, persistenceID: msg.PersistenceId})
+	return &snapshots.Outcome{}
+}
+
+func (s *Snapshotter) cancelRestore(ctx actors.Context, msg *snapshots.CancelRestore) {
+	s.abort(ctx, func(j *job) bool { return j.kind == snapshots.Job_RESTORE && j.persistenceID == msg.PersistenceId }, "the client has disconnected")
+}
+
+func (s *Snapshotter) delete(id uint64, msg *snapshots.DeleteSnapshot) *snapshots.Outcome {
+	one := s.catalog.find(msg.Id)
+	if one == nil {
+		return refuse(statusNotFound, "there is no snapshot %s; see `troupe snapshot list`", msg.Id)
+	}
+	if refusal := s.refuseDeletion(one); refusal != nil {
+		return refusal
+	}
+	s.enqueue(&job{kind: snapshots.Job_DELETE, request: id, snapshots: []*snapshots.Snapshot{one}})
+	return &snapshots.Outcome{}
+}
+
+func (s *Snapshotter) refuseDeletion(one *snapshots.Snapshot) *snapshots.Outcome {
+	switch dependent := ordered.First(s.catalog.snapshots, func(other *snapshots.Snapshot) bool { return other.State == one.Id }); {
+	case s.settings().ReadOnly:
+		return refuse(statusConflict, readOnly)
+	case s.settings().AppendOnly:
+		return refuse(statusConflict, "Troupe removes nothing from this repository, because it was set up with --append_only")
+	case s.usurper() != nil:
+		return refuse(statusConflict, "another cluster has taken over the repository; see `troupe trouble`")
+	case dependent != nil:
+		return refuse(statusConflict, "%s is the state that belongs to the snapshot %s of %s; delete that one first", one.Id, dependent.Id, dependent.Volume)
+	}
+	return nil
+}
+
+func (s *Snapshotter) check(id uint64, msg *snapshots.CheckRepository) *snapshots.Outcome {
+	if s.settings().ReadOnly { // A check writes a lock.
+		return refuse(statusConflict, readOnly)
+	}
+	s.enqueue(&job{kind: snapshots.Job_CHECK, request: id, manual: msg.All})
+	return &snapshots.Outcome{}
+}

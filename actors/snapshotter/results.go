@@ -1,0 +1,103 @@
+package snapshotter
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/snapshots"
+)
+
+// failure is a series of failed attempts.
+type failure struct {
+	text  string
+	since int64
+	count int
+	// retry is the uptime for the next attempt.
+	retry time.Duration
+}
+
+// Attempts are repeated with exponential backoff. Each one for a volume pauses its app, so they begin with a longer delay.
+const (
+	firstRetry       = 30 * time.Second
+	firstVolumeRetry = 5 * time.Minute
+	maxRetry         = time.Hour
+)
+
+// record notes the result of an attempt. The problem is empty after a success.
+func (s *Snapshotter) record(ctx actors.Context, subject, problem string, delay time.Duration) {
+	if problem == "" {
+		s.failures.Delete(subject)
+		return
+	}
+	f := cmp.Or(s.failures.Get(subject), &failure{since: ctx.Now().Unix()})
+	f.text, f.retry, f.count = problem, s.uptime+min(delay<<min(f.count, 10), maxRetry), f.count+1
+	s.failures.Set(subject, f)
+	ctx.Log().Warn().Str("subject", subject).Str("reason", problem).Msg("snapshot job failed")
+}
+
+// finish removes a job from the queue, and applies its result.
+func (s *Snapshotter) finish(ctx actors.Context, j *job, result *snapshots.JobFinished) {
+	s.jobs = slices.DeleteFunc(s.jobs, func(other *job) bool { return other == j })
+	if j.canceled != "" {
+		result = &snapshots.JobFinished{Error: "canceled: " + j.canceled}
+	} else {
+		s.apply(ctx, j, result)
+	}
+	if j.kind == snapshots.Job_DELETE || j.kind == snapshots.Job_PRUNE {
+		if result.Error == "" {
+			s.catalog.remove(j.snapshots)
+		} else if s.catalog.listed != 0 { // Some may have been removed.
+			s.catalog.listedAt = s.uptime - listInterval
+		}
+	}
+	s.respond(ctx, j, result)
+}
+
+func (s *Snapshotter) apply(ctx actors.Context, j *job, result *snapshots.JobFinished) {
+	record, now := s.storage.record, ctx.Now().Unix()
+	if subject := subjects[j.kind]; result.Damaged {
+		s.failures.Delete(subject)
+	} else if subject != "" {
+		s.record(ctx, subject, result.Error, firstRetry)
+	}
+	if result.Error != "" && len(j.volumes) == 0 && j.agent == nil {
+		s.helper++
+	}
+	switch j.kind {
+	case snapshots.Job_LIST:
+		if result.Error == "" {
+			recent := s.catalog.recent
+			s.catalog = catalog{snapshots: result.Snapshots, listed: now, listedAt: s.uptime, incomplete: result.Incomplete}
+			s.catalog.add(recent...)
+		}
+	case snapshots.Job_SAVE_STATE, snapshots.Job_SAVE_VOLUMES:
+		if j.kind == snapshots.Job_SAVE_STATE {
+			s.stateAttempted, s.stateSerial = s.uptime, cmp.Or(j.startSerial, s.serial)
+		}
+		for _, name := range j.volumes {
+			s.record(ctx, name, problemOf(result, name), firstVolumeRetry)
+		}
+		s.catalog.add(result.Snapshots...)
+		s.catalog.recent = append(s.catalog.recent, result.Snapshots...)
+	case snapshots.Job_PRUNE:
+		if result.Error == "" {
+			record.Pruned = now
+			s.store(ctx)
+		}
+	case snapshots.Job_CHECK:
+		if result.Error == "" || result.Damaged {
+			if record.Checked, record.Damage = now, result.Error; !result.Damaged {
+				record.Checks++
+			}
+			s.store(ctx)
+		}
+	}
+}
+
+// problemOf returns why a job hasn't saved a volume; empty if it has.
+func problemOf(result *snapshots.JobFinished, volume string) string {
+	return cmp.Or(result.Error, ordered.First(result.Failures, func(f *snapshots.Failure) bool { return f.Volume == volume }).GetError())
+}

@@ -1,0 +1,136 @@
+// Package snapshotter contains the actor of a leading master that decides when volumes and the masters' state are saved, and
+// which snapshots are removed. It is not meant for use outside Troupe.
+//
+// The repository is the truth. The snapshotter reads its snapshots at the start of a term, and compares them with the schedules
+// (plan.go). The registry contains only the settings, and the times of the last prune and check (storage.go). Work waits in one
+// queue (queue.go). An adapter passes each job to an agent, which stops it when the term ends.
+//
+// Guarantees:
+//   - A job that removes or checks data runs alone. A restore cancels it, and waits for no other job.
+//   - An agent runs one backup at a time, and so does a group.
+//   - Nothing is removed if the list of snapshots is old or incomplete, the repository is damaged, or another cluster has
+//     taken it over. retention.go lists what is never removed automatically.
+package snapshotter
+
+import (
+	"time"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/snapshots"
+)
+
+// Kind is the kind of the actor, and its name in a node.
+const Kind = "snapshotter"
+
+const (
+	tickInterval   = time.Second
+	surveyInterval = 30 * time.Second
+)
+
+// Snapshotter is the actor's state. Its durations are values of uptime, so a change of the clock doesn't affect them.
+type Snapshotter struct {
+	registrar, runner actors.PID
+	storage           storage
+
+	// uptime is the sum of all intervals between ticks. It grows only after a setup.
+	uptime time.Duration
+	// survey is the last response of the runner; nil before the first one.
+	survey *snapshots.Surveyed
+	// surveyFailed is the time since 1970 from which the volumes are unknown; 0 if they are known.
+	surveyFailed int64
+
+	catalog catalog
+	// stateAttempted is the end of the last attempt to save the state, and stateSerial the serial number at its start.
+	stateAttempted time.Duration
+	stateSerial    uint64
+
+	// jobs are ordered by their serial numbers.
+	jobs     []*job
+	serial   uint64
+	requests ordered.Map[uint64, *request]
+	// failures contains the last failure of each volume, and of the other subjects.
+	failures ordered.Map[string, *failure]
+	// helper selects the agent for jobs without a volume. It advances when one of them fails.
+	helper int
+}
+
+// New returns a snapshotter.
+func New(config *snapshots.SnapshotterConfig) *Snapshotter {
+	return &Snapshotter{registrar: actors.MustParsePID(Kind, config.RegistrarPid), runner: actors.MustParsePID(Kind, config.RunnerPid)}
+}
+
+// Receive implements actors.Actor.
+func (s *Snapshotter) Receive(ctx actors.Context, msg actors.Message) {
+	switch msg := msg.(type) {
+	case *local.Started, *snapshots.LoadDue:
+		ctx.Send(s.registrar, &local.GetSnapshotRecord{})
+	case *local.EntriesFetched:
+		s.recordFetched(ctx, msg)
+	case *local.RegistryOperationApplied:
+		s.recordStored(ctx, msg)
+	case *snapshots.TickDue:
+		s.tick(ctx)
+	case *snapshots.Surveyed:
+		s.surveyed(ctx, msg)
+	case *snapshots.JobFinished:
+		s.jobFinished(ctx, msg)
+	case *snapshots.Configure:
+		s.configure(ctx, msg)
+	case *snapshots.CreateSnapshots:
+		s.handle(ctx, func(id uint64) *snapshots.Outcome { return s.create(ctx, id, msg) })
+	case *snapshots.RestoreSnapshot:
+		s.handle(ctx, func(id uint64) *snapshots.Outcome { return s.restore(id, msg) })
+	case *snapshots.DeleteSnapshot:
+		s.handle(ctx, func(id uint64) *snapshots.Outcome { return s.delete(id, msg) })
+	case *snapshots.CheckRepository:
+		s.handle(ctx, func(id uint64) *snapshots.Outcome { return s.check(id, msg) })
+	case *snapshots.CancelRestore:
+		s.cancelRestore(ctx, msg)
+	case *snapshots.GetStatus:
+		ctx.Reply(s.status())
+	}
+}
+
+// tick asks for the agents and volumes. Until the repository was read, commands may be waiting, so it asks often.
+func (s *Snapshotter) tick(ctx actors.Context) {
+	interval := surveyInterval
+	if s.catalog.listed == 0 && s.uptime < settleTime {
+		interval = tickInterval
+	}
+	s.uptime += interval
+	ctx.After(interval, &snapshots.TickDue{})
+	ctx.Send(s.runner, &snapshots.Survey{})
+}
+
+func (s *Snapshotter) surveyed(ctx actors.Context, survey *snapshots.Surveyed) {
+	if s.settings() == nil {
+		return
+	}
+	s.takeSurvey(ctx, survey)
+	s.plan(ctx)
+	s.dispatch(ctx)
+	s.report(ctx)
+}
+
+func (s *Snapshotter) takeSurvey(ctx actors.Context, survey *snapshots.Surveyed) {
+	if s.survey = survey; survey.Error == "" {
+		s.surveyFailed = 0
+	} else if s.surveyFailed == 0 {
+		s.surveyFailed = ctx.Now().Unix()
+	}
+}
+
+func (s *Snapshotter) status() *snapshots.Status {
+	if !s.storage.loaded {
+		return &snapshots.Status{Error: notLoaded}
+	}
+	status := &snapshots.Status{Settings: s.settings(), Snapshots: s.catalog.snapshots, Listed: s.catalog.listed, Checked: s.storage.record.Checked}
+	if f := s.failures.Get(subjectList); f != nil {
+		status.Problem = f.text
+	} else if s.survey != nil && len(s.survey.Agents) == 0 && s.uptime >= settleTime {
+		status.Problem = noAgent
+	}
+	return status
+}

@@ -1,0 +1,134 @@
+package snapshotter
+
+import (
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/actortest"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/snapshots"
+)
+
+// world plays the registrar, and a runner whose jobs take until the next step.
+type world struct {
+	t          *testing.T
+	runtime    *actortest.Runtime
+	record     []*local.Entry
+	repository []*snapshots.Snapshot
+	running    []*snapshots.Job
+	counts     map[snapshots.Job_Kind]int
+	saved      int
+	report     *snapshots.Report
+	// failure is the error of all backups of volumes.
+	failure string
+}
+
+var peer = actors.PID{Name: "peer", Address: "10.0.0.1:5050"}
+
+func (w *world) failOver() {
+	former := w.runtime
+	w.runtime = actortest.New(actors.PID{Name: Kind, Address: peer.Address}, New(&snapshots.SnapshotterConfig{RegistrarPid: peer.Text(), RunnerPid: peer.Text()}))
+	if w.running = nil; former != nil {
+		w.runtime.SetClock(former.Now().Sub(w.runtime.Now()))
+	}
+	w.handle(w.runtime.Start())
+}
+
+func (w *world) send(msg actors.Message) { w.handle(w.runtime.Receive(peer, msg)) }
+
+func (w *world) handle(effects actortest.Effects) {
+	for _, effect := range effects.Only(actortest.Sent) {
+		switch msg := effect.Msg.(type) {
+		case *local.GetSnapshotRecord:
+			w.send(&local.EntriesFetched{Entries: w.record})
+		case *local.ApplyRegistryOperation:
+			w.record = []*local.Entry{{Value: msg.GetSetSnapshotRecord().Value}}
+			w.send(&local.RegistryOperationApplied{})
+		case *snapshots.Survey:
+			agent := &snapshots.Agent{Id: "a", Host: "host1"}
+			w.send(&snapshots.Surveyed{Agents: []*snapshots.Agent{agent}, Volumes: []*snapshots.Volume{
+				{Name: "/shop/data", Agent: agent, Apps: []string{"/shop/db"}}, {Name: "/shop/wal", Agent: agent, Apps: []string{"/shop/db"}},
+				{Name: "/shop/cache", Agent: agent, Policy: &snapshots.Policy{Off: true}},
+			}})
+		case *snapshots.Report:
+			w.report = msg
+		case *snapshots.Job:
+			w.running, w.counts[msg.Kind] = append(w.running, msg), w.counts[msg.Kind]+1
+			if len(w.running) > 1 && slices.ContainsFunc(w.running, func(j *snapshots.Job) bool { return j.Kind == snapshots.Job_PRUNE || j.Kind == snapshots.Job_CHECK }) {
+				w.t.Fatalf("these jobs run together: %v", w.running)
+			}
+		}
+	}
+}
+
+func (w *world) wait(duration time.Duration) {
+	for ; duration > 0; duration -= surveyInterval {
+		w.handle(w.runtime.Advance(surveyInterval))
+		if len(w.running) == 0 {
+			continue
+		}
+		job := w.running[0]
+		result := &snapshots.JobFinished{Id: job.Id}
+		switch {
+		case job.Kind == snapshots.Job_LIST:
+			result.Snapshots = slices.Clone(w.repository)
+		case job.Kind == snapshots.Job_PRUNE:
+			w.repository = slices.DeleteFunc(w.repository, func(one *snapshots.Snapshot) bool { return slices.Contains(job.Snapshots, one) })
+		case job.Kind == snapshots.Job_SAVE_VOLUMES && w.failure != "":
+			result.Error = w.failure
+		default:
+			for _, one := range job.Snapshots {
+				w.saved++ // The IDs of the actor repeat in each of its lives.
+				one.Id = strconv.Itoa(w.saved)
+				one.Key = one.Id
+			}
+			result.Snapshots, w.repository = job.Snapshots, append(w.repository, job.Snapshots...)
+		}
+		w.running = w.running[1:]
+		w.send(result)
+	}
+}
+
+func (w *world) expectTroubles(want ...string) {
+	w.t.Helper()
+	var got []string
+	for _, one := range w.report.Troubles {
+		got = append(got, one.Kind)
+	}
+	if !slices.Equal(got, want) {
+		w.t.Fatalf("problems: %v, want %v", got, want)
+	}
+}
+
+func TestScheduleSurvivesFailovers(t *testing.T) {
+	const day = 24 * time.Hour
+	w := &world{t: t, counts: map[snapshots.Job_Kind]int{}}
+	w.failOver()
+	w.send(&snapshots.Configure{Settings: &snapshots.Settings{Repository: "/backups", Defaults: snapshots.Defaults()}})
+	for range 16 {
+		w.wait(day / 2)
+		w.failOver()
+	}
+	w.wait(time.Hour)
+	w.expectTroubles()
+	if c := w.counts; c[snapshots.Job_SAVE_VOLUMES] != 8 || c[snapshots.Job_CHECK] != 1 || c[snapshots.Job_PRUNE] != 8 || len(w.report.Latest) != 3 {
+		t.Fatalf("jobs in eight days: %v; latest: %v", c, w.report.Latest)
+	}
+
+	w.failure = "the target is full"
+	w.wait(day)
+	w.expectTroubles("snapshot_failed", "snapshot_failed")
+	w.failure = ""
+	w.wait(2 * time.Hour)
+	w.expectTroubles()
+
+	w.repository = append(w.repository, &snapshots.Snapshot{Id: "other", Owner: "other", Time: w.runtime.Now().Unix()})
+	prunes := w.counts[snapshots.Job_PRUNE]
+	w.wait(2 * day)
+	if w.expectTroubles("repository_taken_over"); w.counts[snapshots.Job_PRUNE] != prunes {
+		t.Error("the repository of another cluster was pruned")
+	}
+}

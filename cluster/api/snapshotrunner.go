@@ -1,0 +1,263 @@
+package api
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/secretstore"
+	"github.com/troupe-project/troupe/messages/snapshots"
+)
+
+// snapshotRunner is the adapter of the snapshotter. It passes jobs to agents, and keeps their leases. A new term knows none of
+// the earlier jobs, so their agents stop them.
+type snapshotRunner struct {
+	m         *Master
+	began     time.Time
+	report    atomic.Pointer[snapshots.Report]
+	surveying atomic.Bool
+
+	mu     sync.Mutex
+	leases map[string]*lease // by job
+}
+
+// lease is a job that an agent may run.
+type lease struct {
+	agent    string
+	finished chan *snapshots.JobFinished
+	// The runner's lock protects the following fields. order is nil until it is complete, and after it was claimed.
+	order    *snapshots.Order
+	renewed  time.Time
+	canceled bool
+}
+
+const maxJobReport = 64 << 20
+
+// SnapshotRunner returns the adapter of the snapshotter.
+func (m *Master) SnapshotRunner() actors.Adapter { return m.snapshots }
+
+// Receive implements actors.Adapter.
+func (s *snapshotRunner) Receive(messenger actors.Messenger, from actors.PID, msg actors.Message) {
+	switch msg := msg.(type) {
+	case *snapshots.Report:
+		s.report.Store(msg)
+	case *snapshots.Survey:
+		if s.m.view.Self().GetRecovered() && s.surveying.CompareAndSwap(false, true) {
+			go func() {
+				defer s.surveying.Store(false)
+				messenger.Send(from, s.m.surveyVolumes(context.Background()))
+			}()
+		}
+	case *snapshots.Job:
+		l := s.grant(msg)
+		go func() { messenger.Send(from, s.run(l, msg, nil)) }()
+	case *snapshots.CancelJob:
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if l := s.leases[msg.Id]; l != nil {
+			l.canceled = true
+		}
+	}
+}
+
+func (s *snapshotRunner) grant(job *snapshots.Job) *lease {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.leases[job.Id] = &lease{agent: job.Agent.GetId(), finished: make(chan *snapshots.JobFinished, 1)}
+	return s.leases[job.Id]
+}
+
+// run returns when the job has ended on its agent, or its lease has expired. A nil target is the stored one.
+func (s *snapshotRunner) run(l *lease, job *snapshots.Job, target *snapshots.Target) *snapshots.JobFinished {
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.leases, job.Id)
+	}()
+	order, err := s.prepare(job, target)
+	if err != nil || order == nil {
+		result := &snapshots.JobFinished{Id: job.Id}
+		if err != nil {
+			result.Error = strings.ToValidUTF8(err.Error(), "?")
+		}
+		return result
+	}
+	result, err := s.await(l, order)
+	if err != nil {
+		result = &snapshots.JobFinished{Error: strings.ToValidUTF8(err.Error(), "?")}
+	}
+	if result.Id = job.Id; result.Error != "" {
+		result.Error = "on " + job.Agent.GetHost() + ": " + result.Error
+	}
+	return result
+}
+
+// prepare adds what the actor must not see. It returns nil if the job has nothing to do.
+func (s *snapshotRunner) prepare(job *snapshots.Job, target *snapshots.Target) (*snapshots.Order, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), snapshots.MasterLease)
+	defer cancel()
+	order := &snapshots.Order{Job: proto.CloneOf(job), Target: target}
+	if target == nil {
+		value, err := s.m.config.Secrets.Get(ctx, job.Secret)
+		if errors.Is(err, secretstore.ErrNotFound) {
+			return nil, errors.New("the repository's credentials were deleted with the data key; repeat `sudo troupe snapshot setup` with a new target and kit")
+		}
+		order.Target = &snapshots.Target{}
+		if err := cmp.Or(err, proto.Unmarshal(value, order.Target)); err != nil {
+			return nil, err
+		}
+	}
+	if job.Kind != snapshots.Job_SAVE_STATE {
+		return order, nil
+	}
+	state, digest, err := s.m.wholeState(ctx)
+	if err != nil || len(job.Previous) > 0 && job.Previous[0].Digest == digest {
+		return nil, err
+	}
+	order.State, order.Job.Snapshots[0].Digest = state, digest
+	return order, nil
+}
+
+func (s *snapshotRunner) await(l *lease, order *snapshots.Order) (*snapshots.JobFinished, error) {
+	s.mu.Lock()
+	l.order, l.renewed = order, time.Now()
+	s.mu.Unlock()
+	token := s.m.view.SecretToken(l.agent)
+	if err := s.notify(order.Job); err != nil {
+		s.mu.Lock()
+		isClaimed := l.order == nil
+		l.order = nil
+		s.mu.Unlock()
+		if !isClaimed { // Otherwise it may be running.
+			return nil, err
+		}
+	}
+	ticker := time.NewTicker(snapshots.RenewalInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case result := <-l.finished:
+			return result, nil
+		case <-ticker.C:
+		}
+		s.mu.Lock()
+		silence := time.Since(l.renewed)
+		s.mu.Unlock()
+		if now := s.m.view.SecretToken(l.agent); len(now) > 0 && !bytes.Equal(now, token) {
+			return nil, errors.New("the agent has restarted")
+		}
+		if silence > snapshots.MasterLease {
+			return nil, errors.New("the agent has stopped responding")
+		}
+	}
+}
+
+// notify makes an agent claim a job.
+func (s *snapshotRunner) notify(job *snapshots.Job) error {
+	address := s.m.agentAddress(job.Agent.GetId())
+	if address == "" {
+		return errors.New("the agent is not connected")
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), snapshots.AgentLease)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+snapshots.JobsPath+"?id="+url.QueryEscape(job.Id), nil)
+	if err != nil {
+		return err
+	}
+	request.Close = true
+	response, err := s.m.config.ToAgents.send(request, request)
+	if err != nil {
+		return fmt.Errorf("the master can't reach the agent at %s: %s", address, reason(ctx, err))
+	}
+	defer response.Body.Close()
+	text, _ := io.ReadAll(io.LimitReader(response.Body, 1024)) // An incomplete message is still useful.
+	switch response.StatusCode {
+	case http.StatusOK:
+		return nil
+	case http.StatusNotFound:
+		return errors.New("the agent doesn't support snapshots; upgrade it")
+	}
+	return errors.New(cmp.Or(strings.TrimSpace(string(text)), response.Status))
+}
+
+// snapshotJobs handles the reports of agents.
+func (m *Master) snapshotJobs(w http.ResponseWriter, r *http.Request) error {
+	if !web.Allow(w, r, http.MethodPost) {
+		return nil
+	}
+	report := &snapshots.JobReport{}
+	if refusal := web.ReadBody(w, r, maxJobReport, func(body []byte) *web.Refusal {
+		if proto.Unmarshal(body, report) != nil {
+			return web.BadRequest("expected the report of an agent")
+		}
+		return m.checkAgentToken(report.AgentId, report.Token)
+	}); refusal != nil {
+		return refusal
+	}
+	if report.Claim && r.TLS == nil && !isFromThisHost(r) {
+		return forbid(errors.New("the masters send the repository's credentials to other hosts only over TLS; see docs/security.md"))
+	}
+	order, isLeased := m.snapshots.renew(report)
+	if !isLeased {
+		return web.Refuse(http.StatusGone, "the master has no such job for this agent")
+	}
+	body, err := proto.Marshal(order)
+	if err == nil {
+		w.Header().Set("Content-Type", "application/octet-stream")
+		_, _ = w.Write(body) // The agent may have disconnected.
+	}
+	return err
+}
+
+// renew applies a report. It returns the order for the first claim.
+func (s *snapshotRunner) renew(report *snapshots.JobReport) (order *snapshots.Order, isLeased bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	l := s.leases[report.Id]
+	switch {
+	case l == nil || l.agent != report.AgentId:
+		return nil, false
+	case report.Finished != nil:
+		select {
+		case l.finished <- report.Finished:
+		default: // The report was repeated.
+		}
+		return nil, true
+	case l.canceled || report.Claim && l.order == nil:
+		return nil, false
+	case report.Claim:
+		order, l.order = l.order, nil
+	}
+	l.renewed = time.Now()
+	return order, true
+}
+
+// startSnapshotJob handles the master's notification at an agent.
+func (a *Agent) startSnapshotJob(w http.ResponseWriter, r *http.Request) {
+	switch id := web.Query(r).Get("id"); {
+	case !web.Allow(w, r, http.MethodPost):
+	case id == "":
+		web.BadRequest("Expecting 'id=value' in query, with the ID of a job.\n").Send(w)
+	case a.config.StartSnapshotJob == nil || !a.recovered():
+		web.Recovering("Agent").Send(w)
+	default:
+		if err := a.config.StartSnapshotJob(r.Context(), id); err != nil {
+			web.Refuse(http.StatusBadGateway, err.Error()).Send(w)
+			return
+		}
+		web.Empty(w, http.StatusOK)
+	}
+}

@@ -1,0 +1,165 @@
+package api
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/rest"
+	"github.com/troupe-project/troupe/cluster/webui"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/snapshots"
+	"github.com/troupe-project/troupe/messages/version"
+)
+
+// The master asks Marathon which volumes are current, and Marathon and Chronos for their state unless it stores that itself.
+
+// maxStateSize limits the response of a service.
+const maxStateSize = 1 << 30
+
+// isScheduler reports whether a framework is a Marathon or Chronos instance of the cluster's operators.
+func (m *Master) isScheduler(name, principal string) bool {
+	isOpen := len(m.config.ServicePrincipals) == 0 && !m.config.Access.IsClosed()
+	return webui.ServiceKind(name) != "" && (isOpen || slices.Contains(m.config.ServicePrincipals, principal))
+}
+
+// askScheduler reads a resource of a connected scheduler, with the scheduler's own principal.
+func (m *Master) askScheduler(ctx context.Context, name, path string, into proto.Message) error {
+	for _, fact := range m.view.ConnectedFrameworks() {
+		info := fact.GetFramework()
+		if info.GetName() != name || info.GetWebuiUrl() == "" || !m.isScheduler(name, info.GetPrincipal()) {
+			continue
+		}
+		client := rest.Client{URL: info.GetWebuiUrl(), Header: http.Header{}, Limit: maxStateSize, HTTP: &http.Client{
+			Transport: m.toServices, Timeout: serviceTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		}}
+		if m.config.Access != nil {
+			if token, ok := m.config.Access.Logins.ForService(info.GetPrincipal(), info.GetPrincipal()); ok {
+				client.Header.Set("Authorization", "Bearer "+token)
+			}
+		}
+		var body []byte
+		if _, err := client.Call(ctx, http.MethodGet, path, nil, &body); err != nil {
+			return fmt.Errorf("ask %s: %w", name, err)
+		}
+		return protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(body, into)
+	}
+	return fmt.Errorf("%s is not connected, or its principal is not in --service_principals of the masters", name)
+}
+
+// volumeLabels returns the labels of the named volumes on each agent, by persistence ID.
+func volumeLabels(total resources.Resources) map[string]namedvolume.Label {
+	labels := map[string]namedvolume.Label{}
+	for r := range total.Filter(resources.PersistentVolumes).All() {
+		if label, ok := namedvolume.LabelOf(r); ok {
+			labels[r.PersistenceID()] = label
+		}
+	}
+	return labels
+}
+
+// snapshotAgents returns the connected agents that can run jobs, and whether any agent has a named volume.
+func (m *Master) snapshotAgents() (agents []*snapshots.Agent, haveVolumes bool) {
+	_, outdated := m.view.AgentVersions(version.Reported())
+	for _, a := range m.view.Agents(nil) {
+		haveVolumes = haveVolumes || len(volumeLabels(a.Total)) > 0
+		if reported, differs := outdated[a.ID()]; a.Fact.Connected && (!differs || version.Level(reported) >= version.Snapshots.Level) {
+			agents = append(agents, &snapshots.Agent{Id: a.ID(), Host: a.Fact.Agent.GetHostname()})
+		}
+	}
+	slices.SortFunc(agents, func(a, b *snapshots.Agent) int {
+		return cmp.Or(strings.Compare(a.Host, b.Host), strings.Compare(a.Id, b.Id))
+	})
+	return agents, haveVolumes
+}
+
+func (m *Master) surveyVolumes(ctx context.Context) *snapshots.Surveyed {
+	agents, haveVolumes := m.snapshotAgents()
+	survey, found := &snapshots.Surveyed{Agents: agents}, &marathon.VolumesFound{}
+	if err := m.askScheduler(ctx, "marathon", "/v2/volumes", found); err != nil && haveVolumes {
+		survey.Error = "the volumes are unknown: " + strings.ToValidUTF8(err.Error(), "?")
+		return survey
+	}
+	for _, v := range found.Volumes {
+		if v.State != "ready" && v.State != "unavailable" {
+			continue
+		}
+		created, _ := time.Parse(time.RFC3339, v.CreatedAt) // Without it, the time of the setup counts.
+		volume := &snapshots.Volume{
+			Name: v.Name, Generation: v.Generation, PersistenceId: v.PersistenceId, Agent: &snapshots.Agent{Id: v.AgentId, Host: v.Host}, Size: v.Size,
+			Apps: v.Apps, Created: created.Unix(), Policy: policyOf(v.Backup), Unused: v.LastUsedAt == "" && !v.Restored,
+		}
+		if v.State != "ready" || !v.Available {
+			volume.Problem = cmp.Or(v.Problem, "volume "+v.Name+" is not available on "+v.Host)
+		}
+		survey.Volumes = append(survey.Volumes, volume)
+	}
+	return survey
+}
+
+func policyOf(backup *marathon.VolumeBackup) *snapshots.Policy {
+	policy := &snapshots.Policy{Schedule: backup.GetSchedule(), Live: backup.GetLive(), Off: backup.GetOff(), MaxPauseSeconds: uint32(backup.GetMaxPauseSeconds())}
+	count := func(n *int32) *uint32 {
+		if n == nil {
+			return nil
+		}
+		return new(uint32(*n))
+	}
+	if keep := backup.GetKeep(); keep != nil {
+		policy.Keep = &snapshots.Keep{Hours: count(keep.Hours), Daily: count(keep.Daily), Weekly: count(keep.Weekly), Monthly: count(keep.Monthly)}
+	}
+	return policy
+}
+
+var statePaths = map[string]string{"marathon": "/v2/backup", "chronos": "/v1/scheduler/backup"}
+
+// wholeState returns the file of `troupe backup`, and a digest of its entries. Unlike that command, it fails if a scheduler's
+// state is missing, because a restore takes the latest snapshot.
+func (m *Master) wholeState(ctx context.Context) (file []byte, digest string, err error) {
+	answer, err := m.config.Messenger.Ask(ctx, m.config.Registrar, &local.CopyRegistry{})
+	copied, _ := answer.(*local.RegistryCopied)
+	if err != nil || copied.GetError() != "" {
+		return nil, "", fmt.Errorf("read the registry: %w", cmp.Or(err, errors.New(copied.GetError())))
+	}
+	whole := registry.Backup{Entries: copied.GetEntries(), Header: &local.BackupHeader{}}
+	if whole.Frameworks, err = m.memories(ctx); err != nil {
+		return nil, "", fmt.Errorf("read the stored data of frameworks: %w", err)
+	}
+	for _, entry := range whole.Entries {
+		registered := &local.RegisteredFramework{}
+		if !strings.HasPrefix(entry.Key, "framework/") || proto.Unmarshal(entry.Value, registered) != nil || registered.UnregisteredTime != nil {
+			continue
+		}
+		name := registered.Info.GetName()
+		if m.isScheduler(name, registered.Info.GetPrincipal()) && !slices.ContainsFunc(whole.Frameworks, func(f *local.FrameworkData) bool { return f.Framework == name }) {
+			state := &local.FrameworkData{}
+			if err := m.askScheduler(ctx, name, statePaths[webui.ServiceKind(name)], state); err != nil {
+				return nil, "", err
+			}
+			whole.Frameworks = append(whole.Frameworks, state)
+		}
+	}
+	sum := sha256.New()
+	if err := whole.Write(sum); err != nil {
+		return nil, "", err
+	}
+	whole.Header = &local.BackupHeader{Build: m.config.Build.Version + " " + m.config.Build.GitSHA, Node: m.config.Actor.Address, MadeNanos: m.config.Now().UnixNano()}
+	var buffer bytes.Buffer
+	err = whole.Write(&buffer)
+	return buffer.Bytes(), hex.EncodeToString(sum.Sum(nil)[:16]), err
+}

@@ -1,0 +1,126 @@
+package restic
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/messages/snapshots"
+)
+
+// stateFile is the only file in a snapshot of the state.
+const stateFile = "cluster.backup"
+
+// summary is the last line of `restic backup --json`.
+type summary struct {
+	Type  string `json:"message_type"`
+	ID    string `json:"snapshot_id"`
+	Bytes int64  `json:"total_bytes_processed"`
+	Added int64  `json:"data_added"`
+}
+
+// lostLock are the warnings with which restic continues after its lock was removed.
+var lostLock = []string{"unable to refresh lock", "failed to refresh", "error while unlocking"}
+
+func (r Repository) backUp(ctx context.Context, c call, tags []string) (result summary, err error) {
+	c.args = append([]string{"backup", "--json", "--quiet", "--tag=" + strings.Join(tags, ",")}, c.args...)
+	out, err := r.run(ctx, c)
+	if err != nil {
+		return result, err
+	}
+	if slices.ContainsFunc(lostLock, func(warning string) bool { return strings.Contains(out.warnings, warning) }) {
+		return result, fmt.Errorf("restic may have lost its lock during the backup: %s", summarize(out.warnings))
+	}
+	for line := range bytes.Lines(out.result) {
+		if json.Unmarshal(line, &result) == nil && result.Type == "summary" && result.ID != "" {
+			return result, nil
+		}
+	}
+	return result, errors.New("restic backup has reported no snapshot")
+}
+
+// SaveFolder stores the files of a volume, and adds the results to its snapshot, which still needs a Mark. With the ID of a
+// parent, restic skips the files whose inode, size and times haven't changed since. Otherwise it reads all.
+func (r Repository) SaveFolder(ctx context.Context, snapshot *snapshots.Snapshot, folder, parent string) error {
+	// The argument "." would omit the owner and the mode of the folder, and fail for an empty one.
+	snapshot.Folder = filepath.Base(folder)
+	tags := []string{tagData, tagKey + snapshot.Key, tagVolume + snapshot.Volume}
+	save := func(flag string) error {
+		result, err := r.backUp(ctx, call{args: []string{flag, "--", snapshot.Folder}, dir: filepath.Dir(folder)}, tags)
+		snapshot.Id, snapshot.Bytes, snapshot.AddedBytes = shortID(result.ID), result.Bytes, result.Added
+		return err
+	}
+	if parent != "" {
+		if err := save("--parent=" + parent); err == nil || !strings.Contains(err.Error(), parent) { // It may have been deleted.
+			return err
+		}
+	}
+	return save("--force")
+}
+
+// SaveState is like SaveFolder for the state of the masters.
+func (r Repository) SaveState(ctx context.Context, snapshot *snapshots.Snapshot, state []byte) error {
+	result, err := r.backUp(ctx, call{args: []string{"--stdin", "--stdin-filename=" + stateFile}, input: state}, []string{tagData, tagKey + snapshot.Key, tagState})
+	if err == nil && result.Bytes != int64(len(state)) {
+		err = fmt.Errorf("restic has read %d of %d bytes", result.Bytes, len(state))
+	}
+	snapshot.Id, snapshot.Bytes, snapshot.AddedBytes = shortID(result.ID), result.Bytes, result.Added
+	return err
+}
+
+// Restore writes the files of a snapshot into a directory, in which Snapshot.Folder is the volume's root. It takes no lock, so
+// it also works with a read-only target, or next to the lock of a killed restic. It fails if data is removed meanwhile.
+func (r Repository) Restore(ctx context.Context, snapshot *snapshots.Snapshot, directory string) error {
+	out, err := r.run(ctx, call{args: []string{"restore", "--no-lock", "--quiet", "--target=" + directory, "--", snapshot.Id}})
+	if err == nil && strings.Contains(out.warnings, "ignoring error") {
+		err = fmt.Errorf("restic restore: %s", summarize(out.warnings))
+	}
+	return err
+}
+
+// ReadState returns the content of a snapshot of the state: a file of `troupe backup`. It takes no lock.
+func (r Repository) ReadState(ctx context.Context, snapshot *snapshots.Snapshot) ([]byte, error) {
+	out, err := r.run(ctx, call{args: []string{"dump", "--no-lock", "--quiet", "--", snapshot.Id, "/" + stateFile}})
+	return out.result, err
+}
+
+// ErrDamaged means that a check has found errors.
+var ErrDamaged = errors.New("the repository is damaged")
+
+// Check verifies the structure of the repository, and one of several parts of its data, counted from 1.
+func (r Repository) Check(ctx context.Context, part, parts uint32) error {
+	out, err := r.run(ctx, call{args: []string{"check", "--quiet", fmt.Sprintf("--read-data-subset=%d/%d", part, parts)}})
+	if err != nil && ctx.Err() == nil && (strings.Contains(out.warnings, "contains errors") || strings.Contains(out.warnings, "returned errors")) {
+		return fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	return err
+}
+
+// WriteProbe creates the repository if it doesn't exist, and stores a snapshot without a mark.
+func (r Repository) WriteProbe(ctx context.Context, key string) error {
+	out, err := r.run(ctx, call{args: []string{"cat", "--no-lock", "config"}})
+	if strings.Contains(out.warnings, "wrong password") {
+		return errors.New("the repository belongs to another cluster or program; choose an empty folder or prefix")
+	}
+	if err != nil {
+		if _, err := r.run(ctx, call{args: []string{"init"}}); err != nil { // It never overwrites a repository.
+			return err
+		}
+	}
+	_, err = r.backUp(ctx, call{args: []string{"--stdin", "--stdin-filename=probe"}, input: []byte("probe\n")}, []string{tagData, tagKey + key})
+	return err
+}
+
+// ReadProbe returns an error unless the repository has the probe. With an empty key, it only has to be readable.
+func (r Repository) ReadProbe(ctx context.Context, key string) error {
+	all, _, err := r.stored(ctx)
+	if err == nil && key != "" && !slices.ContainsFunc(all, func(one stored) bool { return one.value(tagKey) == key }) {
+		return errors.New("its repository lacks the snapshot that was just written")
+	}
+	return err
+}

@@ -1,0 +1,163 @@
+package restic
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/troupe-project/troupe/messages/snapshots"
+)
+
+// Tags of restic's snapshots. Troupe ignores those that have neither tagData nor tagMark.
+const (
+	tagData = "troupe"
+	tagMark = "troupe-mark"
+	// tagKey relates a snapshot to its mark.
+	tagKey = "key="
+	// tagVolume and tagState are for people who use restic directly.
+	tagVolume = "volume="
+	tagState  = "state"
+	// tagDescription contains the number of the format, and a snapshots.Snapshot as JSON in base64.
+	tagDescription = "mark1="
+)
+
+// stored is an entry of `restic snapshots --json`.
+type stored struct {
+	ID   string
+	Time time.Time
+	Tags []string
+}
+
+func (s stored) has(tag string) bool { return slices.Contains(s.Tags, tag) }
+
+func (s stored) value(prefix string) string {
+	for _, tag := range s.Tags {
+		if value, found := strings.CutPrefix(tag, prefix); found {
+			return value
+		}
+	}
+	return ""
+}
+
+// shortID returns the ID that restic prints.
+func shortID(id string) string { return id[:min(len(id), 8)] }
+
+// stored returns Troupe's snapshots and marks. restic skips those that it can't read, and incomplete then has its warning.
+func (r Repository) stored(ctx context.Context) (all []stored, incomplete string, err error) {
+	out, err := r.run(ctx, call{args: []string{"snapshots", "--json", "--no-lock", "--tag=" + tagData, "--tag=" + tagMark}})
+	if err != nil {
+		return nil, "", err
+	}
+	// Notes about the cache can precede the list.
+	lines := strings.Split(strings.TrimSpace(string(out.result)), "\n")
+	if err := json.Unmarshal([]byte(lines[len(lines)-1]), &all); err != nil {
+		return nil, "", fmt.Errorf("read restic's list of snapshots: %w", err)
+	}
+	for line := range strings.Lines(out.warnings) {
+		if strings.Contains(strings.ToLower(line), "snapshot") {
+			incomplete = shorten(line)
+		}
+	}
+	return all, incomplete, nil
+}
+
+// List returns the complete snapshots, oldest first. If some may be missing, incomplete has the reason. It takes no lock.
+func (r Repository) List(ctx context.Context) (list []*snapshots.Snapshot, incomplete string, err error) {
+	all, incomplete, err := r.stored(ctx)
+	if err != nil {
+		return nil, "", err
+	}
+	ids := map[string]string{} // by key
+	for _, one := range all {
+		if one.has(tagData) {
+			ids[one.value(tagKey)] = one.ID
+		}
+	}
+	slices.SortStableFunc(all, func(a, b stored) int { return a.Time.Compare(b.Time) })
+	for _, one := range all {
+		id := ids[one.value(tagKey)]
+		if !one.has(tagMark) || id == "" {
+			continue
+		}
+		snapshot := &snapshots.Snapshot{}
+		text, err := base64.RawURLEncoding.DecodeString(one.value(tagDescription))
+		if err = cmp.Or(err, protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(text, snapshot)); err != nil {
+			incomplete = "the mark " + shortID(one.ID) + " has an unknown format; a later version of Troupe may have written it"
+			continue
+		}
+		snapshot.Id = shortID(id) // `restic copy` and `restic tag` change it.
+		list = append(list, snapshot)
+	}
+	slices.SortStableFunc(list, func(a, b *snapshots.Snapshot) int { return cmp.Compare(a.Time, b.Time) })
+	return list, incomplete, nil
+}
+
+// Mark confirms a saved snapshot. The caller must know that nothing was removed from the repository since its backup began.
+func (r Repository) Mark(ctx context.Context, snapshot *snapshots.Snapshot) error {
+	text, err := protojson.Marshal(snapshot)
+	if err != nil {
+		return err
+	}
+	tags := []string{tagMark, tagKey + snapshot.Key, tagDescription + base64.RawURLEncoding.EncodeToString(text)}
+	_, err = r.backUp(ctx, call{args: []string{"--stdin", "--stdin-filename=mark"}, input: []byte("complete\n")}, tags)
+	return err
+}
+
+// Delete removes snapshots with their marks. Their data remains until Prune.
+func (r Repository) Delete(ctx context.Context, list []*snapshots.Snapshot) error {
+	return r.forget(ctx, list, false)
+}
+
+// unmarkedAge is the age from which a snapshot without a mark is removed. Until then, another cluster may be about to mark it.
+const unmarkedAge = 7 * 24 * time.Hour
+
+// Prune is like Delete. It also removes old snapshots without a mark, and then the data that no snapshot uses.
+func (r Repository) Prune(ctx context.Context, list []*snapshots.Snapshot) error {
+	if err := r.forget(ctx, list, true); err != nil {
+		return err
+	}
+	_, err := r.run(ctx, call{args: []string{"prune", "--quiet"}})
+	return err
+}
+
+func (r Repository) forget(ctx context.Context, list []*snapshots.Snapshot, unmarked bool) error {
+	all, incomplete, err := r.stored(ctx)
+	if err != nil {
+		return err
+	}
+	if unmarked && incomplete != "" { // A missing mark may only be unreadable.
+		return fmt.Errorf("the list of snapshots is incomplete: %s", incomplete)
+	}
+	selected, parts := map[string]bool{}, map[string]int{}
+	for _, snapshot := range list {
+		selected[snapshot.Key] = true
+	}
+	for _, one := range all {
+		parts[one.value(tagKey)]++
+	}
+	var ids []string
+	for _, one := range all {
+		key := one.value(tagKey)
+		if key != "" && (selected[key] || unmarked && parts[key] == 1 && time.Since(one.Time) > unmarkedAge) {
+			ids = append(ids, one.ID)
+		}
+	}
+	const idsPerCall = 1000
+	for some := range slices.Chunk(ids, idsPerCall) {
+		out, err := r.run(ctx, call{args: append([]string{"forget", "--quiet"}, some...)})
+		if err == nil && strings.Contains(out.warnings, "unable to remove") { // Some versions exit with 0.
+			err = fmt.Errorf("restic forget: %s", summarize(out.warnings))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

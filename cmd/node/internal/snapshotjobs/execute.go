@@ -1,0 +1,120 @@
+package snapshotjobs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/troupe-project/troupe/cmd/internal/restic"
+	"github.com/troupe-project/troupe/isolation/volume"
+	"github.com/troupe-project/troupe/messages/snapshots"
+)
+
+// restic waits without a limit for a server that doesn't respond. An interrupted backup keeps most of what it has uploaded.
+const (
+	shortTimeout = 10 * time.Minute
+	longTimeout  = 24 * time.Hour
+)
+
+// execute does the work of a job. renew confirms that the job still has its lease, so no prune can have run since its start.
+func (w *Worker) execute(ctx context.Context, order *snapshots.Order, began time.Time, renew func() error) *snapshots.JobFinished {
+	job, result, timeout := order.Job, &snapshots.JobFinished{}, shortTimeout
+	switch job.Kind {
+	case snapshots.Job_SAVE_VOLUMES, snapshots.Job_PRUNE, snapshots.Job_CHECK:
+		timeout = longTimeout
+	}
+	if job.Kind != snapshots.Job_RESTORE { // Its client decides how long it waits.
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, timeout, fmt.Errorf("restic hasn't finished within %v", timeout))
+		defer cancel()
+	}
+	repository := restic.Repository{Target: order.Target, Cache: w.Cache, Background: timeout == longTimeout}
+	mark := func(one *snapshots.Snapshot) error {
+		one.DurationSeconds = time.Since(began).Seconds()
+		err := renew()
+		if err == nil {
+			err = repository.Mark(ctx, one)
+		}
+		if err == nil {
+			result.Snapshots = append(result.Snapshots, one)
+		}
+		return err
+	}
+	var err error
+	switch job.Kind {
+	case snapshots.Job_LIST:
+		result.Snapshots, result.Incomplete, err = repository.List(ctx)
+	case snapshots.Job_SAVE_VOLUMES:
+		err = w.saveVolumes(ctx, repository, job, began, func(one *snapshots.Snapshot, err error) {
+			if err == nil {
+				err = mark(one)
+			}
+			if err != nil {
+				result.Failures = append(result.Failures, &snapshots.Failure{Volume: one.Volume, Error: strings.ToValidUTF8(err.Error(), "?")})
+			}
+		})
+	case snapshots.Job_SAVE_STATE:
+		if err = repository.SaveState(ctx, job.Snapshots[0], order.State); err == nil {
+			err = mark(job.Snapshots[0])
+		}
+	case snapshots.Job_RESTORE:
+		one := job.Snapshots[0]
+		err = w.Volumes.Fill(ctx, job.PersistenceId, one.Folder, one.Bytes, one.Hostnames, func(directory string) error { return repository.Restore(ctx, one, directory) })
+	case snapshots.Job_DELETE:
+		err = repository.Delete(ctx, job.Snapshots)
+	case snapshots.Job_PRUNE:
+		err = repository.Prune(ctx, job.Snapshots)
+	case snapshots.Job_CHECK:
+		err = repository.Check(ctx, job.Part, job.Parts)
+		result.Damaged = errors.Is(err, restic.ErrDamaged)
+	case snapshots.Job_WRITE_PROBE:
+		err = repository.WriteProbe(ctx, job.Snapshots[0].Key)
+	case snapshots.Job_READ_PROBE:
+		err = repository.ReadProbe(ctx, job.Snapshots[0].Key)
+	default:
+		err = fmt.Errorf("unknown kind of job %d; upgrade the agent", job.Kind)
+	}
+	if err != nil {
+		result.Error = err.Error()
+	}
+	return result
+}
+
+// saveVolumes stores the volumes of a job as they were at one moment, and then calls saved for each of them.
+func (w *Worker) saveVolumes(ctx context.Context, repository restic.Repository, job *snapshots.Job, began time.Time, saved func(*snapshots.Snapshot, error)) error {
+	var ids []string
+	for _, one := range job.Snapshots {
+		ids = append(ids, one.PersistenceId)
+	}
+	options := volume.CaptureOptions{Live: job.Snapshots[0].Live, MaxPause: time.Duration(job.MaxPauseSeconds) * time.Second}
+	failures := make([]error, len(ids))
+	err := w.Volumes.Capture(ctx, ids, options, func(ctx context.Context, moment *volume.Moment) error {
+		for i, one := range job.Snapshots {
+			parent, at := "", moment.Time
+			if one.Live && len(job.Previous) > 0 { // The files of a copy are always new.
+				parent = job.Previous[0].Id
+			}
+			if failures[i] = repository.SaveFolder(ctx, one, moment.Volumes[i].Files, parent); one.Live {
+				at = time.Now()
+			}
+			// All times are those of the master's clock.
+			one.Time += int64(max(0, at.Sub(began)).Round(time.Second).Seconds())
+			one.PauseSeconds, one.Hostnames = moment.Pause.Seconds(), moment.Volumes[i].Hostnames
+		}
+		return context.Cause(ctx)
+	})
+	switch {
+	case errors.Is(err, volume.ErrPause):
+		return fmt.Errorf("%w; raise backup.maxPauseSeconds, use XFS or btrfs, or save a dump in a volume with backup.live", err)
+	case errors.Is(err, volume.ErrSpace):
+		return fmt.Errorf("%w; free some space, use XFS or btrfs, or save a dump in a volume with backup.live", err)
+	case err != nil:
+		return err
+	}
+	for i, one := range job.Snapshots {
+		saved(one, failures[i])
+	}
+	return nil
+}

@@ -1,0 +1,115 @@
+// Package snapshot contains the command `troupe snapshot`, and the requests that other commands send about snapshots.
+package snapshot
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/cluster/rest"
+	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/messages/calls"
+	"github.com/troupe-project/troupe/messages/codec"
+	"github.com/troupe-project/troupe/messages/snapshots"
+	"github.com/troupe-project/troupe/messages/units"
+)
+
+const pollInterval = 200 * time.Millisecond
+
+// Status returns the snapshots that the caller may view. It waits until the leading master has read the repository.
+func Status(ctx context.Context, leader cli.Endpoint) (*snapshots.Status, error) {
+	defer cli.ShowActivity(func() string { return "waiting until the leading master has read the repository" })()
+	for {
+		status := &snapshots.Status{}
+		switch err := leader.Get(ctx, snapshots.Path, status); {
+		case rest.CodeOf(err) == calls.CodeUnknownPath:
+			return nil, cli.NotFound(errors.New("this cluster doesn't support snapshots; upgrade its masters"))
+		case err != nil:
+			return nil, builtin.WithReasonOnly(err, snapshots.Path)
+		case status.Settings == nil:
+			return nil, cli.NotFound(errors.New(snapshots.NotSetUp))
+		case status.Listed != 0:
+			return status, nil
+		case status.Problem != "":
+			return nil, errors.New("the repository can't be read: " + cli.Printable(status.Problem))
+		case !sleep.For(ctx, pollInterval):
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+// request waits for the outcome of an action. With an error, the outcome can still contain snapshots.
+func request(ctx context.Context, leader cli.Endpoint, action string, body proto.Message) (*snapshots.Outcome, error) {
+	outcome, path := &snapshots.Outcome{}, snapshots.Path+"/"+action
+	if err := leader.Exchange(ctx, http.MethodPost, path, bytes.NewReader(codec.AppendJSON(nil, body)), outcome); err != nil {
+		if refused := rest.Refusal(err); refused != nil && refused.StatusCode == http.StatusBadGateway { // The job has failed.
+			return outcome, errors.New(cli.Printable(refused.Text()))
+		}
+		return outcome, builtin.WithReasonOnly(err, path)
+	}
+	switch err := errors.New(cli.Printable(outcome.Error)); outcome.Status {
+	case 0:
+		return outcome, nil
+	case http.StatusConflict:
+		return outcome, cli.Refused(err)
+	default:
+		return outcome, err
+	}
+}
+
+// Configure checks a target from all agents, and stores it with the settings. It takes no snapshots.
+func Configure(ctx context.Context, leader cli.Endpoint, setup *snapshots.Setup) (*snapshots.Outcome, error) {
+	defer cli.ShowActivity(func() string { return "checking the target from all hosts" })()
+	return request(ctx, leader, "setup", setup)
+}
+
+// Fill writes the files of a snapshot into a new generation of a volume.
+func Fill(ctx context.Context, leader cli.Endpoint, one *snapshots.Snapshot, agentID, persistenceID string) error {
+	_, err := request(ctx, leader, "restore", &snapshots.RestoreSnapshot{Id: one.Id, Agent: &snapshots.Agent{Id: agentID}, PersistenceId: persistenceID})
+	return err
+}
+
+// Choose returns the snapshot with an ID, the "latest" one of a volume, or its last one up to a time. The volume of the state is empty.
+func Choose(list []*snapshots.Snapshot, volume, choice string) (*snapshots.Snapshot, error) {
+	if at := slices.IndexFunc(list, func(one *snapshots.Snapshot) bool { return one.Id == choice && (one.Volume == "") == (volume == "") }); at >= 0 {
+		return list[at], nil
+	}
+	limit, err := units.ParseTime(choice, time.Now())
+	if err != nil && choice != "latest" {
+		return nil, cli.NotFound(fmt.Errorf("there is no snapshot %q; expected latest, an ID of `troupe snapshot list`, or a time such as '2030-01-31 22:00'", choice))
+	}
+	for _, one := range slices.Backward(list) {
+		if one.Volume == volume && (choice == "latest" || one.Time <= limit.Unix()) {
+			return one, nil
+		}
+	}
+	if choice == "latest" {
+		return nil, cli.NotFound(fmt.Errorf("%s has no snapshot; see `troupe snapshot list`", cmp.Or(volume, "the state")))
+	}
+	return nil, cli.NotFound(fmt.Errorf("%s has no snapshot up to %s; see `troupe snapshot list`", cmp.Or(volume, "the state"), limit.Format(time.DateTime)))
+}
+
+func nameOf(volume string) string { return cmp.Or(volume, "state") }
+
+func timeOf(one *snapshots.Snapshot) string { return time.Unix(one.Time, 0).Format(time.DateTime) }
+
+func sizeOf(bytes int64) string {
+	if bytes < 1<<20 {
+		return fmt.Sprintf("%dKB", (bytes+1023)>>10)
+	}
+	return cli.Megabytes(float64(bytes) / (1 << 20))
+}
+
+// Describe returns a line about a snapshot.
+func Describe(one *snapshots.Snapshot) string {
+	return cli.Printable(fmt.Sprintf("snapshot %s of %s at %s, %s", one.Id, nameOf(one.Volume), timeOf(one), sizeOf(one.Bytes)))
+}

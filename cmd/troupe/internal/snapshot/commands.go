@@ -1,0 +1,183 @@
+package snapshot
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
+	"github.com/troupe-project/troupe/messages/codec"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/snapshots"
+)
+
+// NewCommand returns `troupe snapshot`.
+func NewCommand(keys DataKeys) *cobra.Command {
+	command := &cobra.Command{
+		Use:   "snapshot",
+		Short: "Save volumes and the masters' state outside the cluster",
+		Long: `After "troupe snapshot setup", the agents save all named volumes every night with the program restic, and the state of the
+masters within an hour after a change. "troupe volume restore --snapshot" restores a volume.`,
+	}
+	command.AddCommand(newSetupCommand(keys), newListCommand(), newCreateCommand(), newDeleteCommand(), newCheckCommand())
+	return command
+}
+
+// volumeIn returns the absolute name in the optional argument.
+func volumeIn(args []string) (string, error) {
+	if len(args) == 0 {
+		return "", nil
+	}
+	if name := appid.Absolute(args[0]); name != "/" {
+		return name, nil
+	}
+	return "", cli.UsageError{Err: fmt.Errorf("invalid volume name %q", args[0])}
+}
+
+func pauseOf(one *snapshots.Snapshot) string {
+	switch {
+	case one.Live:
+		return "live"
+	case one.PauseSeconds == 0:
+		return "none"
+	}
+	return fmt.Sprintf("%.3fs", one.PauseSeconds)
+}
+
+var columns = []cli.Column[*snapshots.Snapshot]{
+	{Name: "ID", Text: (*snapshots.Snapshot).GetId},
+	{Name: "VOLUME", Text: func(one *snapshots.Snapshot) string { return nameOf(one.Volume) }},
+	{Name: "TIME", Text: timeOf},
+	{Name: "SIZE", Text: func(one *snapshots.Snapshot) string { return sizeOf(one.Bytes) }, Right: true},
+	{Name: "PAUSE", Text: pauseOf, Right: true},
+	{Name: "HOST", Text: (*snapshots.Snapshot).GetHost},
+	{Name: "KIND", Text: func(one *snapshots.Snapshot) string {
+		if one.Manual {
+			return "requested"
+		}
+		return "automatic"
+	}},
+}
+
+func newListCommand() *cobra.Command {
+	command := &cobra.Command{Use: "list [VOLUME]", Short: "List the snapshots, oldest first", Args: cli.Arguments(0, 1, "")}
+	set := flags.On(command.Flags())
+	listing := cli.DefineListing(set)
+	cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
+		volume, err := volumeIn(args)
+		if err != nil {
+			return err
+		}
+		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
+			status, err := Status(ctx, leader)
+			if err != nil {
+				return cli.Listed{}, err
+			}
+			if status.Problem != "" {
+				fmt.Fprintln(command.ErrOrStderr(), "warning: the list may be outdated, because the repository can't be read:", cli.Printable(status.Problem))
+			}
+			list := slices.DeleteFunc(status.Snapshots, func(one *snapshots.Snapshot) bool { return volume != "" && one.Volume != volume })
+			objects, names := []json.RawMessage{}, []string{}
+			for _, one := range list {
+				objects, names = append(objects, codec.AppendJSON(nil, one)), append(names, one.Id)
+			}
+			return cli.Listed{Objects: objects, Names: names, Table: func(out io.Writer) error { return cli.WriteTable(out, columns, list, false) }}, nil
+		})
+	})
+	return command
+}
+
+func newCreateCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "create [VOLUME]",
+		Short: "Take snapshots now",
+		Long: `Take a snapshot of a volume and of the other volumes of its apps. Without an argument, save all volumes and the state of the
+masters. These snapshots are kept until "troupe snapshot delete".`,
+		Args: cli.Arguments(0, 1, ""),
+	}
+	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
+		volume, err := volumeIn(args)
+		if err != nil {
+			return err
+		}
+		return create(command, leader, &snapshots.CreateSnapshots{Volume: volume})
+	})
+	return command
+}
+
+// create takes snapshots, and prints each of them with its pause or failure.
+func create(command *cobra.Command, leader cli.Endpoint, body *snapshots.CreateSnapshots) error {
+	if _, err := Status(command.Context(), leader); err != nil {
+		return err
+	}
+	end := cli.ShowActivity(func() string { return "taking snapshots" })
+	outcome, err := request(command.Context(), leader, "create", body)
+	end()
+	for _, one := range outcome.Snapshots {
+		fmt.Fprintf(command.OutOrStdout(), "saved %s, %s new, pause: %s\n", Describe(one), sizeOf(one.AddedBytes), pauseOf(one))
+	}
+	for _, failure := range outcome.Failures {
+		err = errors.Join(err, errors.New(cli.Printable(nameOf(failure.Volume)+" was not saved: "+failure.Error)))
+	}
+	return err
+}
+
+func newDeleteCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "delete ID",
+		Short: "Delete a snapshot",
+		Long:  "Delete a snapshot. Its space is freed within a day. On a terminal, the command asks for confirmation.",
+		Args:  cli.Arguments(1, 1, "the ID of a snapshot"),
+	}
+	yes := command.Flags().BoolP("yes", "y", false, "don't ask for confirmation")
+	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
+		status, err := Status(command.Context(), leader)
+		if err != nil {
+			return err
+		}
+		at := slices.IndexFunc(status.Snapshots, func(one *snapshots.Snapshot) bool { return one.Id == args[0] })
+		if at < 0 {
+			return cli.NotFound(fmt.Errorf("there is no snapshot %q; see `troupe snapshot list`", args[0]))
+		}
+		if !*yes {
+			if err := terminal.Confirm("Delete the " + Describe(status.Snapshots[at]) + "?"); err != nil {
+				return err
+			}
+		}
+		defer cli.ShowActivity(func() string { return "waiting for the repository" })()
+		if _, err = request(command.Context(), leader, "delete", &snapshots.DeleteSnapshot{Id: args[0]}); err == nil {
+			_, err = fmt.Fprintln(command.OutOrStdout(), "deleted the", Describe(status.Snapshots[at]))
+		}
+		return err
+	})
+	return command
+}
+
+func newCheckCommand() *cobra.Command {
+	command := &cobra.Command{
+		Use:   "check",
+		Short: "Check the repository for damage",
+		Long:  "Check the structure of the repository, and read the next twelfth of its data. The leading master does this every week.",
+		Args:  cli.NoArguments,
+	}
+	all := command.Flags().Bool("all", false, "read all data")
+	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, _ []string) error {
+		if _, err := Status(command.Context(), leader); err != nil {
+			return err
+		}
+		end := cli.ShowActivity(func() string { return "checking the repository" })
+		outcome, err := request(command.Context(), leader, "check", &snapshots.CheckRepository{All: *all})
+		if end(); err == nil {
+			_, err = fmt.Fprintf(command.OutOrStdout(), "no damage found; read part %d of %d of the data\n", outcome.Part, outcome.Parts)
+		}
+		return err
+	})
+	return command
+}

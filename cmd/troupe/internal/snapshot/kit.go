@@ -1,0 +1,78 @@
+package snapshot
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"os"
+
+	"github.com/troupe-project/troupe/cluster/secretstore"
+	"github.com/troupe-project/troupe/messages/snapshots"
+	"github.com/troupe-project/troupe/messages/text"
+)
+
+// Kit contains everything that is needed to read the snapshots of a cluster, and the secrets in them.
+type Kit struct {
+	Target  *snapshots.Target
+	DataKey *secretstore.Key
+}
+
+const kitFormat = 1
+
+// kitFile is JSON, so that people can take the password for restic from it.
+type kitFile struct {
+	Format        int      `json:"format"`
+	About         string   `json:"about"`
+	Repository    string   `json:"repository"`
+	Password      string   `json:"password"`
+	Environment   []string `json:"environment,omitempty"`
+	SSHKey        string   `json:"ssh_key,omitempty"`
+	SSHKnownHosts string   `json:"ssh_known_hosts,omitempty"`
+	DataKey       string   `json:"data_key"`
+}
+
+// passwordOf derives the repository's password, so that a running cluster can replace a lost kit. It doesn't reveal the key.
+func passwordOf(key *secretstore.Key) string {
+	code := hmac.New(sha256.New, key[:])
+	code.Write([]byte("troupe snapshots 1"))
+	return hex.EncodeToString(code.Sum(nil))
+}
+
+// ReadKit reads a file of `troupe snapshot setup`.
+func ReadKit(path string) (*Kit, error) {
+	content, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	var file kitFile
+	if json.Unmarshal(content, &file) != nil || file.Format < 1 || file.Repository == "" || file.Password == "" {
+		return nil, fmt.Errorf("%s is not a kit of `troupe snapshot setup`", path)
+	}
+	if file.Format > kitFormat {
+		return nil, fmt.Errorf("%s has format %d, but this version supports format %d; upgrade Troupe", path, file.Format, kitFormat)
+	}
+	key, err := secretstore.ParseKey([]byte(file.DataKey))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return &Kit{DataKey: key, Target: &snapshots.Target{
+		Repository: file.Repository, Password: file.Password, Environment: file.Environment, SshKey: file.SSHKey, SshKnownHosts: file.SSHKnownHosts,
+	}}, nil
+}
+
+func (k *Kit) write(path string) error {
+	content, err := json.MarshalIndent(kitFile{
+		Format: kitFormat, About: "Recovery kit of a Troupe cluster. It gives access to all its data and secrets; keep it outside the cluster.",
+		Repository: k.Target.Repository, Password: k.Target.Password, Environment: k.Target.Environment, SSHKey: k.Target.SshKey,
+		SSHKnownHosts: k.Target.SshKnownHosts, DataKey: string(k.DataKey.Marshal()),
+	}, "", "  ")
+	if err == nil {
+		err = text.ReplaceFile(path, append(content, '\n'), 0o600)
+	}
+	if err != nil {
+		return fmt.Errorf("write the kit: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,130 @@
+package snapshot
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cluster/secretstore"
+	"github.com/troupe-project/troupe/cmd/internal/restic"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/messages/snapshots"
+	"github.com/troupe-project/troupe/messages/text"
+)
+
+// DataKeys gives the setup access to the masters' data key.
+type DataKeys struct {
+	Read         func(ctx context.Context, leader cli.Endpoint, file string) (*secretstore.Key, error)
+	MarkExported func(context.Context, cli.Endpoint, *secretstore.Key) error
+}
+
+func newSetupCommand(keys DataKeys) *cobra.Command {
+	command := &cobra.Command{
+		Use:   "setup --to=REPOSITORY --kit=FILE",
+		Short: "Choose where snapshots are stored, and take the first ones",
+		Long: `Create a repository of restic, check that all hosts reach it, and take the first snapshots. Run the command as root on the host
+of a master. Repeat it with all its flags to change one of them.
+
+The kit contains the repository, its credentials and the keys. Keep it outside the cluster: without it, nobody can read the
+snapshots after the masters are lost.`,
+		Example: "  sudo troupe snapshot setup --to=s3:https://s3.example.com/shop --env_file=s3.env --kit=recovery.kit",
+		Args:    cli.NoArguments,
+	}
+	set := flags.On(command.Flags())
+	target, settings := &snapshots.Target{}, &snapshots.Settings{Defaults: snapshots.Defaults()}
+	set.StringVar(&target.Repository, "to", "", "repository in the syntax of restic, or a folder that all hosts share")
+	kit := set.Path("kit", "", "file to write the kit to")
+	environment := set.Path("env_file", "", "file with the repository's credentials, such as AWS_ACCESS_KEY_ID=…")
+	key := set.Path("ssh_key", "", "private key for an SFTP server, without a passphrase")
+	hosts := set.Path("ssh_known_hosts", "", "file with the public key of an SFTP server")
+	own := set.Path("secrets_key", "", "the masters' key on this host, if its path differs from that on the leading master")
+	set.StringVar(&settings.Defaults.Schedule, "schedule", settings.Defaults.Schedule, "cron expression for the snapshots of volumes")
+	set.StringVar(&settings.TimeZone, "time_zone", "UTC", "time zone of all schedules, such as Europe/Berlin")
+	set.Uint32Var(settings.Defaults.Keep.Hours, "keep_hours", "hours for which all snapshots are kept")
+	set.Uint32Var(settings.Defaults.Keep.Daily, "keep_daily", "number of earlier days whose last snapshot is kept")
+	set.Uint32Var(settings.Defaults.Keep.Weekly, "keep_weekly", "number of earlier weeks whose last snapshot is kept")
+	set.Uint32Var(settings.Defaults.Keep.Monthly, "keep_monthly", "number of earlier months whose last snapshot is kept")
+	set.BoolVar(&settings.AppendOnly, "append_only", "never remove anything from the repository")
+	cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, _ []string) (err error) {
+		if target.Repository == "" || *kit == "" {
+			return cli.UsageError{Err: errors.New("expected --to with the repository, and --kit with a file to write")}
+		}
+		if err := cmp.Or(readCredentials(target, *environment, *key, *hosts), restic.CheckTarget(target)); err != nil {
+			return cli.UsageError{Err: err}
+		}
+		next := &Kit{Target: target}
+		if next.DataKey, err = keys.Read(command.Context(), leader, *own); err != nil {
+			return err
+		}
+		target.Password = passwordOf(next.DataKey)
+		return setUp(command, leader, keys, settings, next, *kit)
+	})
+	return command
+}
+
+// setUp writes a new kit before anything is encrypted for it. It replaces one only after the new credentials have worked.
+func setUp(command *cobra.Command, leader cli.Endpoint, keys DataKeys, settings *snapshots.Settings, kit *Kit, path string) error {
+	former, err := ReadKit(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		if err := kit.write(path); err != nil {
+			return err
+		}
+	case err != nil:
+		return cli.Refused(fmt.Errorf("%w; use a new file name", err))
+	case *former.DataKey != *kit.DataKey || snapshots.Redact(former.Target.Repository) != snapshots.Redact(kit.Target.Repository):
+		return cli.Refused(fmt.Errorf("%s is the kit of another cluster or repository, whose snapshots need it; use a new file name", path))
+	}
+	outcome, err := Configure(command.Context(), leader, &snapshots.Setup{Settings: settings, Target: kit.Target})
+	if err != nil {
+		if former == nil && cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused { // After other errors, the setup may have succeeded.
+			os.Remove(path)
+		}
+		return err
+	}
+	if err := cmp.Or(kit.write(path), keys.MarkExported(command.Context(), leader, kit.DataKey)); err != nil {
+		return fmt.Errorf("%w; repeat the command", err)
+	}
+	fmt.Fprintf(command.OutOrStdout(), "%s: reached from %s\n%s: copy this kit to a safe place outside the cluster\n",
+		snapshots.Redact(kit.Target.Repository), cli.Printable(strings.Join(outcome.Hosts, ", ")), path)
+	if err := create(command, leader, &snapshots.CreateSnapshots{Expire: true}); err != nil {
+		return fmt.Errorf("%w\nThe setup is stored; `troupe snapshot create` tries again", err)
+	}
+	return nil
+}
+
+// readCredentials adds the content of the files whose paths aren't empty.
+func readCredentials(target *snapshots.Target, environment, key, hosts string) error {
+	var variables string
+	for into, path := range map[*string]string{&variables: environment, &target.SshKey: key, &target.SshKnownHosts: hosts} {
+		if path == "" {
+			continue
+		}
+		content, err := text.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		*into = strings.TrimRight(content, "\n") + "\n"
+	}
+	for number, line := range strings.Split(variables, "\n") {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		name, value, found := strings.Cut(strings.TrimPrefix(line, "export "), "=")
+		if !found {
+			return fmt.Errorf("%s, line %d: expected NAME=VALUE", environment, number+1)
+		}
+		if value = strings.TrimSpace(value); len(value) > 1 && strings.ContainsRune(`"'`, rune(value[0])) && value[len(value)-1] == value[0] {
+			value = value[1 : len(value)-1]
+		}
+		target.Environment = append(target.Environment, strings.TrimSpace(name)+"="+value)
+	}
+	return nil
+}

@@ -1,0 +1,54 @@
+package volume
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/resources"
+)
+
+// Fill is like Restore for files that another program writes. write gets an empty directory, and creates the volume's root in
+// it under the name folder. size is that of the files in bytes. It is not meant for use outside Troupe.
+func (m *Mounts) Fill(ctx context.Context, id, folder string, size int64, hostnames []byte, write func(directory string) error) error {
+	return m.alone(ctx, id, func(directory string, r *resources.Resource, filled bool) error {
+		switch limit := namedvolume.SizeOf(r); {
+		case !namedvolume.Reserved(r) || !filepath.IsLocal(folder):
+			return conflict("only a named volume can be restored")
+		case filled:
+			return conflict("the volume already has files, which a restore never overwrites")
+		case m.EnforceSizes && limit > 0 && size > limit<<20:
+			return conflict(fmt.Sprintf("the files need %d MB, but the volume has %d MB; restore them with a larger --size", size>>20+1, limit))
+		}
+		staging := filepath.Join(directory, partial)
+		if err := cmp.Or(os.RemoveAll(staging), os.Mkdir(staging, 0o700)); err != nil {
+			return err
+		}
+		defer os.RemoveAll(staging)
+		parent, err := os.Open(directory)
+		if err != nil {
+			return err
+		}
+		defer parent.Close()
+		var disk unix.Statfs_t
+		if err := unix.Fstatfs(int(parent.Fd()), &disk); err != nil {
+			return err
+		}
+		// The running app must not find its disk full.
+		if free, needed := int64(disk.Bavail)*int64(disk.Bsize), size+size/10; free < needed {
+			return conflict(fmt.Sprintf("the files need %d MB, but the disk has %d MB free; free some space, or choose another --host", needed>>20+1, free>>20))
+		}
+		if err := write(staging); err != nil {
+			return err
+		}
+		if err := cmp.Or(restoreHostnames(directory, hostnames), unix.Syncfs(int(parent.Fd()))); err != nil {
+			return err
+		}
+		return cmp.Or(os.Rename(filepath.Join(staging, folder), filepath.Join(directory, Data)), parent.Sync())
+	})
+}
