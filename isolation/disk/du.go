@@ -9,6 +9,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/troupe-project/troupe/isolation/container"
+	"github.com/troupe-project/troupe/isolation/internal/diskusage"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -183,7 +184,7 @@ func (d *du) measure(ctx context.Context, u *usage) {
 			}
 		}
 		d.measuring.Lock()
-		used, err := size(ctx, paths)
+		used, err := diskusage.Of(ctx, paths)
 		d.measuring.Unlock()
 		if ctx.Err() != nil {
 			return

@@ -1,4 +1,4 @@
-package disk
+package diskusage
 
 import (
 	"os"
@@ -12,7 +12,7 @@ func TestMissingDirectory(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(sandbox, "file"), make([]byte, 1<<20), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	got, err := size(t.Context(), []string{filepath.Join(sandbox, "gone"), sandbox})
+	got, err := Of(t.Context(), []string{filepath.Join(sandbox, "gone"), sandbox})
 	if err != nil || got < 1<<20 {
 		t.Errorf("%d bytes, %v", got, err)
 	}
