@@ -29,7 +29,7 @@ const (
 	maxManual = 100
 	// maxRequests limits the waiting requests.
 	maxRequests = 1000
-	readOnly    = "this cluster only reads its repository"
+	readOnly    = "this cluster is a drill, which only reads its repository"
 )
 
 func refuse(status uint32, format string, args ...any) *snapshots.Outcome {
@@ -126,7 +126,12 @@ func (s *Snapshotter) createAll(id uint64, manual bool) *snapshots.Outcome {
 	s.enqueue(&job{kind: snapshots.Job_SAVE_STATE, request: id, manual: manual})
 	var planned []string
 	for _, v := range s.survey.Volumes {
-		if !v.Unused && !v.Policy.GetOff() && !slices.Contains(planned, v.Name) {
+		switch {
+		case v.Unused:
+			outcome.Skipped = append(outcome.Skipped, &snapshots.Failure{Volume: v.Name, Error: "no task has used it yet"})
+		case v.Policy.GetOff():
+			outcome.Skipped = append(outcome.Skipped, &snapshots.Failure{Volume: v.Name, Error: "its backup is off"})
+		case !slices.Contains(planned, v.Name):
 			names := s.together(v)
 			planned = append(planned, names...)
 			s.enqueue(&job{kind: snapshots.Job_SAVE_VOLUMES, request: id, manual: manual, volumes: names})

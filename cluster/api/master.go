@@ -160,7 +160,7 @@ func NewMaster(config MasterConfig) *Master {
 		m.view.Lost = func(agent *mesos.AgentInfo) { config.Messenger.Send(config.LossesPID, agent) }
 	}
 	m.sender = m.newSender()
-	m.snapshots = &snapshotRunner{m: m, began: time.Now(), leases: map[string]*lease{}}
+	m.snapshots = &snapshotRunner{m: m, began: time.Now(), leases: map[string]*lease{}, measurements: map[string]*measurement{}}
 	m.prepare()
 	m.endpoints().addTo(m.routes, config.Access, m.view.Fresh)
 	return m

@@ -30,8 +30,9 @@ type snapshotRunner struct {
 	report    atomic.Pointer[snapshots.Report]
 	surveying atomic.Bool
 
-	mu     sync.Mutex
-	leases map[string]*lease // by job
+	mu           sync.Mutex
+	leases       map[string]*lease       // by job
+	measurements map[string]*measurement // by agent
 }
 
 // lease is a job that an agent may run.
@@ -110,7 +111,11 @@ func (s *snapshotRunner) prepare(job *snapshots.Job, target *snapshots.Target) (
 	ctx, cancel := context.WithTimeout(context.Background(), snapshots.MasterLease)
 	defer cancel()
 	order := &snapshots.Order{Job: proto.CloneOf(job), Target: target}
-	if target == nil {
+	switch {
+	case target != nil || job.Kind == snapshots.Job_MEASURE:
+	case job.Secret == "":
+		return nil, errors.New("`troupe restore --kit` hasn't stored the target yet; if it was interrupted, repeat it")
+	default:
 		value, err := s.m.config.Secrets.Get(ctx, job.Secret)
 		if errors.Is(err, secretstore.ErrNotFound) {
 			return nil, errors.New("the repository's credentials were deleted with the data key; repeat `sudo troupe snapshot setup` with a new target and kit")
@@ -207,12 +212,9 @@ func (m *Master) snapshotJobs(w http.ResponseWriter, r *http.Request) error {
 	}); refusal != nil {
 		return refusal
 	}
-	if report.Claim && r.TLS == nil && !isFromThisHost(r) {
-		return forbid(errors.New("the masters send the repository's credentials to other hosts only over TLS; see docs/security.md"))
-	}
-	order, isLeased := m.snapshots.renew(report)
-	if !isLeased {
-		return web.Refuse(http.StatusGone, "the master has no such job for this agent")
+	order, err := m.snapshots.renew(report, r.TLS != nil || isFromThisHost(r))
+	if err != nil {
+		return err
 	}
 	body, err := proto.Marshal(order)
 	if err == nil {
@@ -223,26 +225,28 @@ func (m *Master) snapshotJobs(w http.ResponseWriter, r *http.Request) error {
 }
 
 // renew applies a report. It returns the order for the first claim.
-func (s *snapshotRunner) renew(report *snapshots.JobReport) (order *snapshots.Order, isLeased bool) {
+func (s *snapshotRunner) renew(report *snapshots.JobReport, isSecure bool) (order *snapshots.Order, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	l := s.leases[report.Id]
+	l, gone := s.leases[report.Id], web.Refuse(http.StatusGone, "the master has no such job for this agent")
 	switch {
 	case l == nil || l.agent != report.AgentId:
-		return nil, false
+		return nil, gone
 	case report.Finished != nil:
 		select {
 		case l.finished <- report.Finished:
 		default: // The report was repeated.
 		}
-		return nil, true
+		return nil, nil
 	case l.canceled || report.Claim && l.order == nil:
-		return nil, false
+		return nil, gone
+	case report.Claim && l.order.Target != nil && !isSecure:
+		return nil, forbid(errors.New("the masters send the repository's credentials to other hosts only over TLS; see docs/security.md"))
 	case report.Claim:
 		order, l.order = l.order, nil
 	}
 	l.renewed = time.Now()
-	return order, true
+	return order, nil
 }
 
 // startSnapshotJob handles the master's notification at an agent.

@@ -98,10 +98,14 @@ func (m *Master) findSnapshot(r *http.Request, id string, level rights.Level) er
 func (m *Master) serveSnapshots(w http.ResponseWriter, r *http.Request) error {
 	if r.Method != http.MethodPost {
 		status, err := m.snapshotStatus(r)
-		if err == nil {
-			sendMessage(w, r, status)
+		if err != nil {
+			return err
 		}
-		return err
+		if web.Query(r).Get("sizes") == "true" {
+			status.Sizes = m.volumeSizes(r.Context(), access.Rights(r))
+		}
+		sendMessage(w, r, status)
+		return nil
 	}
 	action, who := nameBelow(r, snapshots.Path), access.Rights(r)
 	request := map[string]proto.Message{
@@ -129,10 +133,13 @@ func (m *Master) serveSnapshots(w http.ResponseWriter, r *http.Request) error {
 			request.Survey, request.Expire = m.surveyVolumes(r.Context()), request.Expire && request.Volume == ""
 		}
 	case *snapshots.RestoreSnapshot:
-		if err = cmp.Or(m.findSnapshot(r, request.Id, rights.Deployer), m.findDestination(who, request)); err == nil {
-			defer context.AfterFunc(r.Context(), func() {
+		err = cmp.Or(m.findSnapshot(r, request.Id, rights.Deployer), m.findDestination(who, request))
+		work = func() *snapshots.Outcome {
+			outcome := m.askSnapshotter(r.Context(), request)
+			if r.Context().Err() != nil {
 				m.config.Messenger.Send(m.config.Snapshotter, &snapshots.CancelRestore{PersistenceId: request.PersistenceId})
-			})
+			}
+			return outcome
 		}
 	case *snapshots.DeleteSnapshot:
 		err = m.findSnapshot(r, request.Id, rights.Admin)

@@ -102,7 +102,7 @@ func (m *Master) surveyVolumes(ctx context.Context) *snapshots.Surveyed {
 		created, _ := time.Parse(time.RFC3339, v.CreatedAt) // Without it, the time of the setup counts.
 		volume := &snapshots.Volume{
 			Name: v.Name, Generation: v.Generation, PersistenceId: v.PersistenceId, Agent: &snapshots.Agent{Id: v.AgentId, Host: v.Host}, Size: v.Size,
-			Apps: v.Apps, Created: created.Unix(), Policy: policyOf(v.Backup), Unused: v.LastUsedAt == "" && !v.Restored,
+			Apps: v.Apps, Created: created.Unix(), Policy: policyOf(v.Backup), Unused: !v.Used,
 		}
 		if v.State != "ready" || !v.Available {
 			volume.Problem = cmp.Or(v.Problem, "volume "+v.Name+" is not available on "+v.Host)

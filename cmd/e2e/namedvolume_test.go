@@ -101,7 +101,7 @@ func TestNamedVolumeOutlivesAppsAndHosts(t *testing.T) {
 	c.succeeds(`volume /shop/data: ready on host1, generation 1, 64 ?M`, "app", "show", "shop/db")
 	c.succeeds("", "app", "update", "shop/db", "--mem=64", "--volume=files:100MB")
 	rows("shop/db", "xx")
-	c.await(`/shop/data +ready +host1 +100 ?M\S* +/shop/db\n$`, "volume", "list")
+	c.await(`/shop/data +ready +host1 +100 ?M\S* +/shop/db +\d+KB +-\n$`, "volume", "list")
 	c.succeeds("deleted", "app", "delete", "shop/db")
 	runDB()
 	rows("shop/db", "xxx")
@@ -125,7 +125,7 @@ func TestNamedVolumeOutlivesAppsAndHosts(t *testing.T) {
 	c.fails("complete tar file(?s:.*)not replaced", "volume", "restore", "shop/data", writeTemporary(t, archive[:len(archive)-1024]), "--host=host2")
 	c.fails("leaves the volume", "volume", "restore", "shop/data", writeTemporary(t, escape.Bytes()), "--host=host2")
 	c.fails(`no agent on "host3"`, "volume", "restore", "shop/data", backup, "--host=host3")
-	c.await(`APPS\n/shop/data +ready +host1 .*\n$`, "volume", "list")
+	c.await(`SNAPSHOT\n/shop/data +ready +host1 .*\n$`, "volume", "list")
 	c.succeeds("", "app", "scale", "shop/db", "1")
 	rows("shop/db", "xxxx")
 
@@ -249,7 +249,7 @@ func TestOrphanedVolumeIsKept(t *testing.T) {
 	c.succeeds("deleted", "volume", "prune", "--yes")
 	c.succeeds("", "app", "scale", "shop/own", "1")
 	c.await("^xx", "exec", "shop/own", "--", "cat", "files/rows")
-	c.await("APPS\n$", "volume", "list")
+	c.await("SNAPSHOT\n$", "volume", "list")
 
 	var own struct{ Tasks []struct{ ID string } }
 	c.marathon.request("GET", "/v2/apps/shop/own/tasks", "", http.StatusOK, &own)

@@ -6,19 +6,44 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
+func needProgram(t *testing.T, name string) {
+	if _, err := exec.LookPath(name); err != nil {
+		hosttest.Need(t, name+" (.ci/setup)")
+	}
+}
+
+// resticWith returns a command of restic for the repository in a kit, as the manual describes it.
+func resticWith(t *testing.T, kit string, args ...string) *exec.Cmd {
+	var keys struct {
+		Repository, Password string
+		Environment          []string
+	}
+	content, err := os.ReadFile(kit)
+	if err != nil || json.Unmarshal(content, &keys) != nil {
+		t.Fatal(err, string(content))
+	}
+	command := exec.Command("restic", append([]string{"--no-cache", "--no-lock"}, args...)...)
+	command.Env = slices.Concat(os.Environ(), keys.Environment, []string{"RESTIC_REPOSITORY=" + keys.Repository, "RESTIC_PASSWORD=" + keys.Password})
+	return command
+}
+
+// snapshotsOf returns the IDs of a volume's snapshots, oldest first.
+func (c *volumeCluster) snapshotsOf(volume string) []string {
+	return strings.Fields(troupe(c.t, []string{"MESOS_MASTER=" + c.master.address}, "snapshot", "list", volume, "-o", "name").stdout)
+}
+
 // A volume is saved and restored with the real restic while its app runs, and restic alone can read the result with the kit.
 func TestSnapshotsRestoreVolume(t *testing.T) {
 	t.Parallel()
 	hosttest.Long(t)
-	if _, err := exec.LookPath("restic"); err != nil {
-		hosttest.Need(t, "restic")
-	}
+	needProgram(t, "restic")
 	c := startVolumeCluster(t)
 	folder := t.TempDir()
 	repository, kit := filepath.Join(folder, "repository"), filepath.Join(folder, "recovery.kit")
@@ -36,7 +61,8 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 	c.fails("invalid repository", "snapshot", "setup", "--to=https://example.com", "--kit="+kit)
 	c.succeeds(`(?s)reached from host1, host2.* of state .* of /shop/data `, "snapshot", "setup", "--to="+repository, "--kit="+kit)
 	c.fails("kit of another cluster or repository", "snapshot", "setup", "--to="+repository+"2", "--kit="+kit)
-	first := strings.TrimSpace(troupe(t, []string{"MESOS_MASTER=" + c.master.address}, "snapshot", "list", "shop/data", "-o", "name").stdout)
+	first := c.snapshotsOf("shop/data")[0]
+	c.await(`/shop/db +\d+KB +\d+[sm]\n`, "volume", "list")
 
 	c.succeeds("", "exec", "shop/db", "--", "sh", "-c", "printf y >> files/rows")
 	c.succeeds("", "apply", "--yes", definition(`{"live": true}`))
@@ -46,17 +72,14 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 	c.succeeds("ready on host2, generation 2", "volume", "restore", "shop/data", "--snapshot="+first, "--host=host2")
 	rows("xx")
 	c.await(`/shop/data@1 +replaced +host1`, "volume", "list")
+	c.fails("frees space only on host2", "volume", "restore", "shop/data", "--snapshot=latest", "--discard_current", "--host=host1")
+	c.succeeds("ready on host2, generation 3", "volume", "restore", "shop/data", "--snapshot=latest", "--discard_current")
+	rows("xyx")
+	c.await(`SNAPSHOT\n/shop/data@1 .*\n/shop/data .*\n$`, "volume", "list")
 	c.succeeds("deleted the snapshot "+first, "snapshot", "delete", first)
 	c.fails("no snapshot", "volume", "restore", "shop/data", "--snapshot="+first)
 
-	var keys struct{ Repository, Password string }
-	content, err := os.ReadFile(kit)
-	if err != nil || json.Unmarshal(content, &keys) != nil {
-		t.Fatal(err, string(content))
-	}
-	dump := exec.Command("restic", "--no-cache", "dump", "--tag=volume=/shop/data", "latest", "/data/rows")
-	dump.Env = append(os.Environ(), "RESTIC_REPOSITORY="+keys.Repository, "RESTIC_PASSWORD="+keys.Password)
-	if got, err := dump.Output(); string(got) != "xy" {
+	if got, err := resticWith(t, kit, "dump", "--tag=volume=/shop/data", "latest", "/data/rows").Output(); string(got) != "xy" {
 		t.Errorf("restic alone reads %q, %v", got, err)
 	}
 
@@ -67,4 +90,44 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 	}
 	c.fails("damaged", "snapshot", "check")
 	c.await("may not be restorable", "trouble")
+}
+
+// Users see the snapshots of their groups. A restore needs the level deployer for both volumes.
+func TestSnapshotPermissions(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	needProgram(t, "restic")
+	c := startShared(t)
+	viewer, deployer := c.token(t, "ops", "viewer", "--viewer=/shop"), c.token(t, "ops", "mixed", "--deployer=/shop", "--viewer=/blog")
+	archive := filepath.Join(t.TempDir(), "files.tar")
+	if output, err := exec.Command("tar", "-cf", archive, "-C", filepath.Dir(writeTemporary(t, []byte("rows"))), ".").CombinedOutput(); err != nil {
+		t.Fatal(err, string(output))
+	}
+	for _, volume := range []string{"shop/data", "blog/data"} {
+		c.must(t, "ops", "volume", "restore", volume, archive, "--size=4MB")
+	}
+	setup := []string{"snapshot", "setup", "--to=" + t.TempDir(), "--kit=" + filepath.Join(t.TempDir(), "recovery.kit")}
+	c.fails(t, deployer, 5, "", setup...)
+	c.must(t, "ops", setup...)
+	latest := func(volume string) string { return strings.TrimSpace(c.must(t, "ops", "snapshot", "list", volume, "-o", "name")) }
+	own, other := latest("shop/data"), latest("blog/data")
+
+	if list := strings.TrimSpace(c.must(t, viewer, "snapshot", "list", "-o", "name")); list != own {
+		t.Errorf("a viewer of /shop lists %q, want only %s", list, own)
+	}
+	eventually(t, "a viewer gets the sizes of its group", func() error {
+		_, text := c.ask(t, viewer, "GET", c.master.address+"/snapshots?sizes=true", "")
+		_, sizes, _ := strings.Cut(text, `"sizes"`)
+		return errorUnless(strings.Contains(sizes, "shop_data") && !strings.Contains(text, "blog") && !strings.Contains(text, os.TempDir()), text)
+	})
+	c.fails(t, viewer, 5, "deployer", "snapshot", "create", "shop/data")
+	c.fails(t, deployer, 5, "deployer for /blog", "snapshot", "create", "blog/data")
+	c.fails(t, deployer, 5, "admin", "snapshot", "create")
+	c.fails(t, deployer, 5, "admin", "snapshot", "check")
+	c.fails(t, deployer, 5, "admin", "snapshot", "delete", own)
+	c.fails(t, deployer, 5, "deployer for /blog", "volume", "restore", "shop/copy", "--snapshot="+other)
+	c.fails(t, deployer, 5, "deployer for /blog", "volume", "restore", "blog/data", "--snapshot="+own)
+	c.must(t, deployer, "volume", "restore", "shop/copy", "--snapshot="+own)
+	c.fails(t, deployer, 1, "live", "app", "run", "shop/uploads", "--command=true",
+		"--file="+writeTemporary(t, []byte(`{"container": {"volumes": [{"containerPath": "files", "persistent": {"name": "uploads", "backup": {"live": true}}}]}}`)))
 }

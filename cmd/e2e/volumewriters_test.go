@@ -119,7 +119,7 @@ func TestWebUIConfirmsEffectsOnData(t *testing.T) {
 	b.fill("json", b.eval(`document.querySelector('dialog [name=json]').value.replace('"name": "data"', '"name": "dada"')`))
 	b.press("Deploy")
 	b.awaitText("I understand that the app leaves the volume /data, which has data", "I understand that the app gets the new, empty volume /dada")
-	c.succeeds("APPS\n/data .*/db\n$", "volume", "list")
+	c.succeeds("SNAPSHOT\n/data .*/db .*\n$", "volume", "list")
 	b.eval(`document.querySelectorAll('dialog .plan input').forEach((box) => box.click())`)
 	b.press("Deploy")
 	c.await("/dada +ready", "volume", "list")

@@ -157,6 +157,13 @@ func (c *client) since(start time.Time) (acknowledged, failed []request) {
 	return acknowledged, failed
 }
 
+// forget removes the requests that began between two times.
+func (c *client) forget(from, until time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.requests = slices.DeleteFunc(c.requests, func(r request) bool { return r.began.After(from) && r.began.Before(until) })
+}
+
 // lostRows returns the rows of these requests that the database doesn't have.
 func (c *client) lostRows(ctx context.Context, acknowledged []request) (lost []int, err error) {
 	var stored []int

@@ -47,6 +47,8 @@ type site struct {
 	t     *testing.T
 	deb   string
 	hosts []*host
+	// added counts the hosts, including those that were removed from the list.
+	added int
 }
 
 // parallelWithPackage lets the test continue in parallel with others. It returns the path of the package, in a new folder.
@@ -115,7 +117,8 @@ type host struct {
 // addHost boots hostN with the address 10.0.0.N, and installs the package.
 func (s *site) addHost() *host {
 	s.t.Helper()
-	number := len(s.hosts) + 1
+	s.added++
+	number := s.added
 	h := &host{t: s.t, name: fmt.Sprint("host", number), address: fmt.Sprint("10.0.0.", number)}
 	h.Machine = s.Boot(h.name, h.address)
 	s.hosts = append(s.hosts, h)

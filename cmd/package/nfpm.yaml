@@ -18,6 +18,7 @@ description: |
 provides: ["mesos (= ${MESOS_VERSION})", mesosphere, marathon, chronos, mesos-dns]
 conflicts: [mesosphere, marathon, chronos, mesos-dns]
 replaces: [mesos, mesosphere, marathon, chronos, mesos-dns]
+recommends: [restic] # for snapshots
 overrides:
   rpm:
     provides: ["mesos = ${MESOS_VERSION}", marathon, chronos, mesos-dns]

@@ -81,6 +81,9 @@ type operator struct {
 	backups   []string
 	snapshots []*snapshot
 	foreign   *snapshot
+	// stored contains the snapshots of each volume in the repository, with their IDs as files. password is that of the repository.
+	stored   map[string][]archive
+	password string
 
 	// off is the host without power, or nil.
 	off *host
@@ -116,11 +119,13 @@ func (e entry) place() place { return place{e.Host, e.PersistenceID} }
 func newOperator(s *site, seed uint64) *operator {
 	o := &operator{
 		site: s, dice: rand.New(rand.NewPCG(seed, 0)), model: newRowModel(s.t.Errorf), began: time.Now(), counts: map[string]int{},
-		database: "db", archives: map[string][]archive{}, sizes: map[place]int{}, named: map[place]bool{}, listed: map[place]entry{},
+		database: "db", archives: map[string][]archive{}, stored: map[string][]archive{},
+		sizes: map[place]int{}, named: map[place]bool{}, listed: map[place]entry{},
 	}
 	s.serveWriters(o.model)
+	s.serveRepository()
 	for range 4 {
-		s.addHost()
+		s.addHost().installRestic()
 	}
 	first, other := s.hosts[0], s.hosts[3]
 	s.hosts = s.hosts[:3]
@@ -146,6 +151,11 @@ func newOperator(s *site, seed uint64) *operator {
 		for o.archives[volume] == nil && time.Since(o.began) < recoveryTimeout {
 			o.whileStopped(volume, func() { o.backUpVolume(volume) })
 		}
+	}
+	first.MustRun("troupe snapshot setup --to=" + repository + " --kit=recovery.kit")
+	o.password = strings.TrimSpace(first.MustRun("jq -r .password recovery.kit"))
+	for _, volume := range operatedVolumes {
+		o.noteSnapshots(first.MustRun("troupe snapshot create " + volume))
 	}
 	o.backUpMasters()
 	o.awaitRecovery()

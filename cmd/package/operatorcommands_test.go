@@ -39,6 +39,14 @@ var operatorActions = []operatorAction{
 	{"restore a volume in use", func(o *operator, volume string) {
 		o.restoreVolume(volume, choose(o, o.archives[volume]), choose(o, o.hosts))
 	}},
+	{"create a snapshot", func(o *operator, volume string) {
+		output, _ := o.troupe("snapshot create %s", volume)
+		o.noteSnapshots(output)
+	}},
+	{"restore a snapshot", func(o *operator, volume string) {
+		from := choose(o, o.stored[volume])
+		o.restoreRows(volume, from.rows, "--snapshot="+from.file, choose(o, o.hosts))
+	}},
 	{"use a copy", func(o *operator, volume string) {
 		o.whileStopped(volume, func() { o.withAnyEntry(volume, func(e entry) { o.use(e, e.ID+" --host="+e.Host) }) })
 	}},
@@ -169,7 +177,23 @@ func (o *operator) replaceRows(volume string, rows []int, since time.Time, comma
 
 func (o *operator) restoreVolume(volume string, from archive, to *host) {
 	o.terminal().Put(from.file, "/root/volume.tar")
-	if o.replaceRows(volume, from.rows, time.Now(), fmt.Sprintf("volume restore %s volume.tar --host=%s", volume, to.address)) || to == o.off {
+	o.restoreRows(volume, from.rows, "volume.tar", to)
+}
+
+var savedSnapshot = regexp.MustCompile(`saved snapshot (\w+) of (/\S+)`)
+
+// noteSnapshots reads the rows of the snapshots that a command has confirmed.
+func (o *operator) noteSnapshots(output string) {
+	for _, saved := range savedSnapshot.FindAllStringSubmatch(output, -1) {
+		rows := o.terminal().MustRun(fmt.Sprintf("export RESTIC_REPOSITORY=%s RESTIC_PASSWORD=%s; restic --no-cache --no-lock --quiet restore %s --target=$PWD/%[3]s && "+
+			"{ cat %[3]s/data/rows 2> /dev/null; rm -r %[3]s; }", repository, o.password, saved[1]))
+		o.stored[saved[2]] = append(o.stored[saved[2]], archive{saved[1], parseRows(rows)})
+	}
+}
+
+// restoreRows restores an archive or a snapshot with these rows.
+func (o *operator) restoreRows(volume string, rows []int, source string, to *host) {
+	if o.replaceRows(volume, rows, time.Now(), fmt.Sprintf("volume restore %s %s --host=%s", volume, source, to.address)) || to == o.off {
 		return
 	}
 	for at := range copiesOn(to) { // A failed restore deletes its own generation.

@@ -41,7 +41,8 @@ func (m *Mounts) Fill(ctx context.Context, id, folder string, size int64, hostna
 		}
 		// The running app must not find its disk full.
 		if free, needed := int64(disk.Bavail)*int64(disk.Bsize), size+size/10; free < needed {
-			return conflict(fmt.Sprintf("the files need %d MB, but the disk has %d MB free; free some space, or choose another --host", needed>>20+1, free>>20))
+			return conflict(fmt.Sprintf("the files need %d MB, but the disk has %d MB free; free some space, choose another --host, "+
+				"or delete the present files first with --discard_current", needed>>20+1, free>>20))
 		}
 		if err := write(staging); err != nil {
 			return err

@@ -180,6 +180,8 @@ type VolumeRecord struct {
 	Seen *wire.DiskRecord `protobuf:"bytes,19,opt,name=seen" json:"seen,omitempty"`
 	// The jobs that name the current generation.
 	Claims []*wire.VolumeClaim `protobuf:"bytes,20,rep,name=claims" json:"claims,omitempty"`
+	// The state was restored on other hosts, and its copy hasn't been seen since. It is forgotten when another one is chosen.
+	Lost bool `protobuf:"varint,21,opt,name=lost" json:"lost,omitempty"`
 	// For a restore: VolumeCopy.last_writer of the current generation when it began.
 	FormerWriter string `protobuf:"bytes,22,opt,name=former_writer,json=formerWriter" json:"former_writer,omitempty"`
 	// For an orphaned volume: the framework that has created it, if that has another ID.
@@ -358,6 +360,13 @@ func (x *VolumeRecord) GetClaims() []*wire.VolumeClaim {
 	return nil
 }
 
+func (x *VolumeRecord) GetLost() bool {
+	if x != nil {
+		return x.Lost
+	}
+	return false
+}
+
 func (x *VolumeRecord) GetFormerWriter() string {
 	if x != nil {
 		return x.FormerWriter
@@ -398,7 +407,11 @@ type VolumeStatus struct {
 	// Time at which a task last used it; empty if that is unknown.
 	LastUsedAt string `protobuf:"bytes,14,opt,name=last_used_at,json=lastUsedAt" json:"last_used_at,omitempty"`
 	// From the definitions of its apps; only for the current generation.
-	Backup        *VolumeBackup `protobuf:"bytes,15,opt,name=backup" json:"backup,omitempty"`
+	Backup *VolumeBackup `protobuf:"bytes,15,opt,name=backup" json:"backup,omitempty"`
+	// It may contain data.
+	Used bool `protobuf:"varint,16,opt,name=used" json:"used,omitempty"`
+	// It was lost with the former hosts of the cluster, and hasn't been restored yet.
+	Lost          bool `protobuf:"varint,17,opt,name=lost" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -538,6 +551,20 @@ func (x *VolumeStatus) GetBackup() *VolumeBackup {
 	return nil
 }
 
+func (x *VolumeStatus) GetUsed() bool {
+	if x != nil {
+		return x.Used
+	}
+	return false
+}
+
+func (x *VolumeStatus) GetLost() bool {
+	if x != nil {
+		return x.Lost
+	}
+	return false
+}
+
 // Response: VolumesFound, ordered by name and generation.
 type FindVolumes struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -649,6 +676,7 @@ type ChangeVolume struct {
 	// For USE, if the host has several; otherwise 0.
 	Generation int32 `protobuf:"varint,6,opt,name=generation" json:"generation,omitempty"`
 	// RESTORE is allowed while tasks use the volume. COMMIT then stops the instances, and has no other effect until they have ended.
+	// So does DELETE for the current generation, to make room for a restore that has begun.
 	Online        bool          `protobuf:"varint,7,opt,name=online" json:"online,omitempty"`
 	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -790,7 +818,7 @@ var File_marathon_volume_proto protoreflect.FileDescriptor
 
 const file_marathon_volume_proto_rawDesc = "" +
 	"\n" +
-	"\x15marathon/volume.proto\x12\x0ftroupe.marathon\x1a\x12local/rights.proto\x1a\x14marathon/parts.proto\x1a\x12wire/volumes.proto\"\xc4\x06\n" +
+	"\x15marathon/volume.proto\x12\x0ftroupe.marathon\x1a\x12local/rights.proto\x1a\x14marathon/parts.proto\x1a\x12wire/volumes.proto\"\xd8\x06\n" +
 	"\fVolumeRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -815,7 +843,8 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\bdecision\x18\x11 \x01(\x04R\bdecision\x12<\n" +
 	"\fpredecessors\x18\x12 \x03(\v2\x18.troupe.wire.PredecessorR\fpredecessors\x12+\n" +
 	"\x04seen\x18\x13 \x01(\v2\x17.troupe.wire.DiskRecordR\x04seen\x120\n" +
-	"\x06claims\x18\x14 \x03(\v2\x18.troupe.wire.VolumeClaimR\x06claims\x12#\n" +
+	"\x06claims\x18\x14 \x03(\v2\x18.troupe.wire.VolumeClaimR\x06claims\x12\x12\n" +
+	"\x04lost\x18\x15 \x01(\bR\x04lost\x12#\n" +
 	"\rformer_writer\x18\x16 \x01(\tR\fformerWriter\x12!\n" +
 	"\fframework_id\x18\x17 \x01(\tR\vframeworkId\"q\n" +
 	"\x05State\x12\r\n" +
@@ -826,7 +855,7 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\aDELETED\x10\x04\x12\b\n" +
 	"\x04COPY\x10\x05\x12\v\n" +
 	"\aFOREIGN\x10\x06\x12\f\n" +
-	"\bORPHANED\x10\a\"\xb2\x03\n" +
+	"\bORPHANED\x10\a\"\xda\x03\n" +
 	"\fVolumeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -847,7 +876,9 @@ const file_marathon_volume_proto_rawDesc = "" +
 	"\brestored\x18\r \x01(\bR\brestored\x12 \n" +
 	"\flast_used_at\x18\x0e \x01(\tR\n" +
 	"lastUsedAt\x125\n" +
-	"\x06backup\x18\x0f \x01(\v2\x1d.troupe.marathon.VolumeBackupR\x06backup\"K\n" +
+	"\x06backup\x18\x0f \x01(\v2\x1d.troupe.marathon.VolumeBackupR\x06backup\x12\x12\n" +
+	"\x04used\x18\x10 \x01(\bR\x04used\x12\x12\n" +
+	"\x04lost\x18\x11 \x01(\bR\x04lost\"K\n" +
 	"\vFindVolumes\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"G\n" +

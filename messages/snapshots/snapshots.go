@@ -21,6 +21,8 @@ const (
 	SecretPrefix = ".snapshots/"
 	// RegistryKey is the key of the Record. It contains the number of the format, and earlier versions reject it.
 	RegistryKey = "snapshots-1/record"
+	// DrillKey is the key of an entry in the state of Marathon during a drill. Its value is the latest restored version of any app.
+	DrillKey = "marathon/drill"
 
 	// NotSetUp is the response to requests before the first setup.
 	NotSetUp = "snapshots are not set up; an admin runs `sudo troupe snapshot setup`"

@@ -34,6 +34,7 @@ const (
 	Job_CHECK        Job_Kind = 6
 	Job_WRITE_PROBE  Job_Kind = 7 // Create the repository if it is missing, and write a probe.
 	Job_READ_PROBE   Job_Kind = 8
+	Job_MEASURE      Job_Kind = 9 // Report the sizes of the named volumes. The order has no target.
 )
 
 // Enum value maps for Job_Kind.
@@ -48,6 +49,7 @@ var (
 		6: "CHECK",
 		7: "WRITE_PROBE",
 		8: "READ_PROBE",
+		9: "MEASURE",
 	}
 	Job_Kind_value = map[string]int32{
 		"LIST":         0,
@@ -59,6 +61,7 @@ var (
 		"CHECK":        6,
 		"WRITE_PROBE":  7,
 		"READ_PROBE":   8,
+		"MEASURE":      9,
 	}
 )
 
@@ -86,7 +89,7 @@ func (x Job_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Job_Kind.Descriptor instead.
 func (Job_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{13, 0}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{14, 0}
 }
 
 type SnapshotterConfig struct {
@@ -232,7 +235,9 @@ type Record struct {
 	// Number of successful checks, which selects the part of the data for the next one.
 	Checks uint32 `protobuf:"varint,4,opt,name=checks" json:"checks,omitempty"`
 	// What the last check has found; empty if the repository is intact.
-	Damage        string `protobuf:"bytes,5,opt,name=damage" json:"damage,omitempty"`
+	Damage string `protobuf:"bytes,5,opt,name=damage" json:"damage,omitempty"`
+	// Set if `troupe restore --kit` has created this cluster's state. A repeated command continues with it.
+	Recovery      *Recovery `protobuf:"bytes,6,opt,name=recovery" json:"recovery,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -302,6 +307,66 @@ func (x *Record) GetDamage() string {
 	return ""
 }
 
+func (x *Record) GetRecovery() *Recovery {
+	if x != nil {
+		return x.Recovery
+	}
+	return nil
+}
+
+type Recovery struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// No later snapshots are restored.
+	Until         int64 `protobuf:"varint,1,opt,name=until" json:"until,omitempty"`
+	Drill         bool  `protobuf:"varint,2,opt,name=drill" json:"drill,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Recovery) Reset() {
+	*x = Recovery{}
+	mi := &file_snapshots_snapshots_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Recovery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Recovery) ProtoMessage() {}
+
+func (x *Recovery) ProtoReflect() protoreflect.Message {
+	mi := &file_snapshots_snapshots_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Recovery.ProtoReflect.Descriptor instead.
+func (*Recovery) Descriptor() ([]byte, []int) {
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Recovery) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
+func (x *Recovery) GetDrill() bool {
+	if x != nil {
+		return x.Drill
+	}
+	return false
+}
+
 type Settings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The repository without a password, for display.
@@ -314,7 +379,7 @@ type Settings struct {
 	AppendOnly bool `protobuf:"varint,4,opt,name=append_only,json=appendOnly" json:"append_only,omitempty"`
 	// Nothing is written to the repository.
 	ReadOnly bool `protobuf:"varint,5,opt,name=read_only,json=readOnly" json:"read_only,omitempty"`
-	// Name of the secret that contains the Target.
+	// Name of the secret that contains the Target. It is empty until `troupe restore --kit` has stored the target of its kit.
 	Secret string `protobuf:"bytes,6,opt,name=secret" json:"secret,omitempty"`
 	// Identifies this cluster in its snapshots. A later snapshot than `since` with another owner shows that another cluster
 	// has taken over the repository.
@@ -326,7 +391,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[3]
+	mi := &file_snapshots_snapshots_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -338,7 +403,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[3]
+	mi := &file_snapshots_snapshots_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -351,7 +416,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{3}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Settings) GetRepository() string {
@@ -426,7 +491,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[4]
+	mi := &file_snapshots_snapshots_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -438,7 +503,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[4]
+	mi := &file_snapshots_snapshots_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -451,7 +516,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{4}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Policy) GetSchedule() string {
@@ -502,7 +567,7 @@ type Keep struct {
 
 func (x *Keep) Reset() {
 	*x = Keep{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[5]
+	mi := &file_snapshots_snapshots_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -514,7 +579,7 @@ func (x *Keep) String() string {
 func (*Keep) ProtoMessage() {}
 
 func (x *Keep) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[5]
+	mi := &file_snapshots_snapshots_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -527,7 +592,7 @@ func (x *Keep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Keep.ProtoReflect.Descriptor instead.
 func (*Keep) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{5}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Keep) GetHours() uint32 {
@@ -601,7 +666,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[6]
+	mi := &file_snapshots_snapshots_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -613,7 +678,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[6]
+	mi := &file_snapshots_snapshots_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -626,7 +691,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{6}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Snapshot) GetId() string {
@@ -784,7 +849,7 @@ type LoadDue struct {
 
 func (x *LoadDue) Reset() {
 	*x = LoadDue{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[7]
+	mi := &file_snapshots_snapshots_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -796,7 +861,7 @@ func (x *LoadDue) String() string {
 func (*LoadDue) ProtoMessage() {}
 
 func (x *LoadDue) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[7]
+	mi := &file_snapshots_snapshots_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -809,7 +874,7 @@ func (x *LoadDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadDue.ProtoReflect.Descriptor instead.
 func (*LoadDue) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{7}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{8}
 }
 
 type TickDue struct {
@@ -820,7 +885,7 @@ type TickDue struct {
 
 func (x *TickDue) Reset() {
 	*x = TickDue{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[8]
+	mi := &file_snapshots_snapshots_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -832,7 +897,7 @@ func (x *TickDue) String() string {
 func (*TickDue) ProtoMessage() {}
 
 func (x *TickDue) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[8]
+	mi := &file_snapshots_snapshots_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -845,7 +910,7 @@ func (x *TickDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TickDue.ProtoReflect.Descriptor instead.
 func (*TickDue) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{8}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{9}
 }
 
 // Response: Surveyed.
@@ -857,7 +922,7 @@ type Survey struct {
 
 func (x *Survey) Reset() {
 	*x = Survey{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[9]
+	mi := &file_snapshots_snapshots_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -869,7 +934,7 @@ func (x *Survey) String() string {
 func (*Survey) ProtoMessage() {}
 
 func (x *Survey) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[9]
+	mi := &file_snapshots_snapshots_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -882,7 +947,7 @@ func (x *Survey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survey.ProtoReflect.Descriptor instead.
 func (*Survey) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{9}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{10}
 }
 
 type Surveyed struct {
@@ -899,7 +964,7 @@ type Surveyed struct {
 
 func (x *Surveyed) Reset() {
 	*x = Surveyed{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[10]
+	mi := &file_snapshots_snapshots_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -911,7 +976,7 @@ func (x *Surveyed) String() string {
 func (*Surveyed) ProtoMessage() {}
 
 func (x *Surveyed) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[10]
+	mi := &file_snapshots_snapshots_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -924,7 +989,7 @@ func (x *Surveyed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Surveyed.ProtoReflect.Descriptor instead.
 func (*Surveyed) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{10}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Surveyed) GetAgents() []*Agent {
@@ -958,7 +1023,7 @@ type Agent struct {
 
 func (x *Agent) Reset() {
 	*x = Agent{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[11]
+	mi := &file_snapshots_snapshots_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -970,7 +1035,7 @@ func (x *Agent) String() string {
 func (*Agent) ProtoMessage() {}
 
 func (x *Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[11]
+	mi := &file_snapshots_snapshots_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -983,7 +1048,7 @@ func (x *Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Agent.ProtoReflect.Descriptor instead.
 func (*Agent) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{11}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Agent) GetId() string {
@@ -1022,7 +1087,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[12]
+	mi := &file_snapshots_snapshots_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1034,7 +1099,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[12]
+	mi := &file_snapshots_snapshots_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1047,7 +1112,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{12}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Volume) GetName() string {
@@ -1145,7 +1210,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[13]
+	mi := &file_snapshots_snapshots_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1157,7 +1222,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[13]
+	mi := &file_snapshots_snapshots_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1170,7 +1235,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{13}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Job) GetId() string {
@@ -1253,7 +1318,7 @@ type CancelJob struct {
 
 func (x *CancelJob) Reset() {
 	*x = CancelJob{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[14]
+	mi := &file_snapshots_snapshots_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1265,7 +1330,7 @@ func (x *CancelJob) String() string {
 func (*CancelJob) ProtoMessage() {}
 
 func (x *CancelJob) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[14]
+	mi := &file_snapshots_snapshots_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1278,7 +1343,7 @@ func (x *CancelJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJob.ProtoReflect.Descriptor instead.
 func (*CancelJob) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{14}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CancelJob) GetId() string {
@@ -1299,14 +1364,15 @@ type JobFinished struct {
 	// The error of a check is damage of the repository.
 	Damaged bool `protobuf:"varint,5,opt,name=damaged" json:"damaged,omitempty"`
 	// Why a list may lack snapshots.
-	Incomplete    string `protobuf:"bytes,6,opt,name=incomplete" json:"incomplete,omitempty"`
+	Incomplete    string        `protobuf:"bytes,6,opt,name=incomplete" json:"incomplete,omitempty"`
+	Sizes         []*VolumeSize `protobuf:"bytes,7,rep,name=sizes" json:"sizes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *JobFinished) Reset() {
 	*x = JobFinished{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[15]
+	mi := &file_snapshots_snapshots_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1318,7 +1384,7 @@ func (x *JobFinished) String() string {
 func (*JobFinished) ProtoMessage() {}
 
 func (x *JobFinished) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[15]
+	mi := &file_snapshots_snapshots_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1331,7 +1397,7 @@ func (x *JobFinished) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobFinished.ProtoReflect.Descriptor instead.
 func (*JobFinished) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{15}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *JobFinished) GetId() string {
@@ -1376,6 +1442,74 @@ func (x *JobFinished) GetIncomplete() string {
 	return ""
 }
 
+func (x *JobFinished) GetSizes() []*VolumeSize {
+	if x != nil {
+		return x.Sizes
+	}
+	return nil
+}
+
+// The disk space that the files of a named volume use.
+type VolumeSize struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	AgentId       string                 `protobuf:"bytes,1,opt,name=agent_id,json=agentId" json:"agent_id,omitempty"`
+	PersistenceId string                 `protobuf:"bytes,2,opt,name=persistence_id,json=persistenceId" json:"persistence_id,omitempty"`
+	Bytes         int64                  `protobuf:"varint,3,opt,name=bytes" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeSize) Reset() {
+	*x = VolumeSize{}
+	mi := &file_snapshots_snapshots_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeSize) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeSize) ProtoMessage() {}
+
+func (x *VolumeSize) ProtoReflect() protoreflect.Message {
+	mi := &file_snapshots_snapshots_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeSize.ProtoReflect.Descriptor instead.
+func (*VolumeSize) Descriptor() ([]byte, []int) {
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *VolumeSize) GetAgentId() string {
+	if x != nil {
+		return x.AgentId
+	}
+	return ""
+}
+
+func (x *VolumeSize) GetPersistenceId() string {
+	if x != nil {
+		return x.PersistenceId
+	}
+	return ""
+}
+
+func (x *VolumeSize) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
 type Failure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty for the state.
@@ -1387,7 +1521,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[16]
+	mi := &file_snapshots_snapshots_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1399,7 +1533,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[16]
+	mi := &file_snapshots_snapshots_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1412,7 +1546,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{16}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Failure) GetVolume() string {
@@ -1445,7 +1579,7 @@ type JobReport struct {
 
 func (x *JobReport) Reset() {
 	*x = JobReport{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[17]
+	mi := &file_snapshots_snapshots_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1457,7 +1591,7 @@ func (x *JobReport) String() string {
 func (*JobReport) ProtoMessage() {}
 
 func (x *JobReport) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[17]
+	mi := &file_snapshots_snapshots_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1470,7 +1604,7 @@ func (x *JobReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobReport.ProtoReflect.Descriptor instead.
 func (*JobReport) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{17}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *JobReport) GetId() string {
@@ -1520,7 +1654,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[18]
+	mi := &file_snapshots_snapshots_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1532,7 +1666,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[18]
+	mi := &file_snapshots_snapshots_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1545,7 +1679,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{18}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Order) GetJob() *Job {
@@ -1580,7 +1714,7 @@ type Setup struct {
 
 func (x *Setup) Reset() {
 	*x = Setup{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[19]
+	mi := &file_snapshots_snapshots_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1592,7 +1726,7 @@ func (x *Setup) String() string {
 func (*Setup) ProtoMessage() {}
 
 func (x *Setup) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[19]
+	mi := &file_snapshots_snapshots_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1605,7 +1739,7 @@ func (x *Setup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setup.ProtoReflect.Descriptor instead.
 func (*Setup) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{19}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Setup) GetSettings() *Settings {
@@ -1632,7 +1766,7 @@ type Configure struct {
 
 func (x *Configure) Reset() {
 	*x = Configure{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[20]
+	mi := &file_snapshots_snapshots_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1644,7 +1778,7 @@ func (x *Configure) String() string {
 func (*Configure) ProtoMessage() {}
 
 func (x *Configure) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[20]
+	mi := &file_snapshots_snapshots_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1657,7 +1791,7 @@ func (x *Configure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Configure.ProtoReflect.Descriptor instead.
 func (*Configure) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{20}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Configure) GetSettings() *Settings {
@@ -1682,7 +1816,7 @@ type CreateSnapshots struct {
 
 func (x *CreateSnapshots) Reset() {
 	*x = CreateSnapshots{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[21]
+	mi := &file_snapshots_snapshots_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1694,7 +1828,7 @@ func (x *CreateSnapshots) String() string {
 func (*CreateSnapshots) ProtoMessage() {}
 
 func (x *CreateSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[21]
+	mi := &file_snapshots_snapshots_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1707,7 +1841,7 @@ func (x *CreateSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshots.ProtoReflect.Descriptor instead.
 func (*CreateSnapshots) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{21}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CreateSnapshots) GetVolume() string {
@@ -1743,7 +1877,7 @@ type RestoreSnapshot struct {
 
 func (x *RestoreSnapshot) Reset() {
 	*x = RestoreSnapshot{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[22]
+	mi := &file_snapshots_snapshots_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1755,7 +1889,7 @@ func (x *RestoreSnapshot) String() string {
 func (*RestoreSnapshot) ProtoMessage() {}
 
 func (x *RestoreSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[22]
+	mi := &file_snapshots_snapshots_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1768,7 +1902,7 @@ func (x *RestoreSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSnapshot.ProtoReflect.Descriptor instead.
 func (*RestoreSnapshot) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{22}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RestoreSnapshot) GetId() string {
@@ -1802,7 +1936,7 @@ type CancelRestore struct {
 
 func (x *CancelRestore) Reset() {
 	*x = CancelRestore{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[23]
+	mi := &file_snapshots_snapshots_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1814,7 +1948,7 @@ func (x *CancelRestore) String() string {
 func (*CancelRestore) ProtoMessage() {}
 
 func (x *CancelRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[23]
+	mi := &file_snapshots_snapshots_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1827,7 +1961,7 @@ func (x *CancelRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelRestore.ProtoReflect.Descriptor instead.
 func (*CancelRestore) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{23}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CancelRestore) GetPersistenceId() string {
@@ -1847,7 +1981,7 @@ type DeleteSnapshot struct {
 
 func (x *DeleteSnapshot) Reset() {
 	*x = DeleteSnapshot{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[24]
+	mi := &file_snapshots_snapshots_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1859,7 +1993,7 @@ func (x *DeleteSnapshot) String() string {
 func (*DeleteSnapshot) ProtoMessage() {}
 
 func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[24]
+	mi := &file_snapshots_snapshots_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1872,7 +2006,7 @@ func (x *DeleteSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSnapshot.ProtoReflect.Descriptor instead.
 func (*DeleteSnapshot) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{24}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DeleteSnapshot) GetId() string {
@@ -1893,7 +2027,7 @@ type CheckRepository struct {
 
 func (x *CheckRepository) Reset() {
 	*x = CheckRepository{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[25]
+	mi := &file_snapshots_snapshots_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1905,7 +2039,7 @@ func (x *CheckRepository) String() string {
 func (*CheckRepository) ProtoMessage() {}
 
 func (x *CheckRepository) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[25]
+	mi := &file_snapshots_snapshots_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1918,7 +2052,7 @@ func (x *CheckRepository) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRepository.ProtoReflect.Descriptor instead.
 func (*CheckRepository) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{25}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CheckRepository) GetAll() bool {
@@ -1943,14 +2077,16 @@ type Outcome struct {
 	Part  uint32 `protobuf:"varint,6,opt,name=part" json:"part,omitempty"`
 	Parts uint32 `protobuf:"varint,7,opt,name=parts" json:"parts,omitempty"`
 	// The secret of the replaced settings; not sent to clients.
-	UnusedSecret  string `protobuf:"bytes,8,opt,name=unused_secret,json=unusedSecret" json:"unused_secret,omitempty"`
+	UnusedSecret string `protobuf:"bytes,8,opt,name=unused_secret,json=unusedSecret" json:"unused_secret,omitempty"`
+	// The volumes that a request for all has left out, with the reasons.
+	Skipped       []*Failure `protobuf:"bytes,9,rep,name=skipped" json:"skipped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[26]
+	mi := &file_snapshots_snapshots_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1962,7 +2098,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[26]
+	mi := &file_snapshots_snapshots_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1975,7 +2111,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{26}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Outcome) GetStatus() uint32 {
@@ -2034,6 +2170,13 @@ func (x *Outcome) GetUnusedSecret() string {
 	return ""
 }
 
+func (x *Outcome) GetSkipped() []*Failure {
+	if x != nil {
+		return x.Skipped
+	}
+	return nil
+}
+
 // Response: Status.
 type GetStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2043,7 +2186,7 @@ type GetStatus struct {
 
 func (x *GetStatus) Reset() {
 	*x = GetStatus{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[27]
+	mi := &file_snapshots_snapshots_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2055,7 +2198,7 @@ func (x *GetStatus) String() string {
 func (*GetStatus) ProtoMessage() {}
 
 func (x *GetStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[27]
+	mi := &file_snapshots_snapshots_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2068,7 +2211,7 @@ func (x *GetStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatus.ProtoReflect.Descriptor instead.
 func (*GetStatus) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{27}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{29}
 }
 
 // Also the response to GET /snapshots.
@@ -2085,14 +2228,16 @@ type Status struct {
 	// Time of the last check.
 	Checked int64 `protobuf:"varint,5,opt,name=checked" json:"checked,omitempty"`
 	// If not empty, the status is unavailable for this reason.
-	Error         string `protobuf:"bytes,6,opt,name=error" json:"error,omitempty"`
+	Error string `protobuf:"bytes,6,opt,name=error" json:"error,omitempty"`
+	// With the parameter sizes=true: the volumes that their agents have measured. This needs no setup.
+	Sizes         []*VolumeSize `protobuf:"bytes,7,rep,name=sizes" json:"sizes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Status) Reset() {
 	*x = Status{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[28]
+	mi := &file_snapshots_snapshots_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2104,7 +2249,7 @@ func (x *Status) String() string {
 func (*Status) ProtoMessage() {}
 
 func (x *Status) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[28]
+	mi := &file_snapshots_snapshots_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2117,7 +2262,7 @@ func (x *Status) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Status.ProtoReflect.Descriptor instead.
 func (*Status) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{28}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Status) GetSettings() *Settings {
@@ -2162,6 +2307,13 @@ func (x *Status) GetError() string {
 	return ""
 }
 
+func (x *Status) GetSizes() []*VolumeSize {
+	if x != nil {
+		return x.Sizes
+	}
+	return nil
+}
+
 // The snapshotter sends this to the runner, for `troupe trouble` and the metrics.
 type Report struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -2175,7 +2327,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_snapshots_snapshots_proto_msgTypes[29]
+	mi := &file_snapshots_snapshots_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2187,7 +2339,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_snapshots_snapshots_proto_msgTypes[29]
+	mi := &file_snapshots_snapshots_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2200,7 +2352,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{29}
+	return file_snapshots_snapshots_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Report) GetSettings() *Settings {
@@ -2240,13 +2392,17 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\bpassword\x18\x02 \x01(\tR\bpassword\x12 \n" +
 	"\venvironment\x18\x03 \x03(\tR\venvironment\x12\x17\n" +
 	"\assh_key\x18\x04 \x01(\tR\x06sshKey\x12&\n" +
-	"\x0fssh_known_hosts\x18\x05 \x01(\tR\rsshKnownHosts\"\xa2\x01\n" +
+	"\x0fssh_known_hosts\x18\x05 \x01(\tR\rsshKnownHosts\"\xda\x01\n" +
 	"\x06Record\x126\n" +
 	"\bsettings\x18\x01 \x01(\v2\x1a.troupe.snapshots.SettingsR\bsettings\x12\x16\n" +
 	"\x06pruned\x18\x02 \x01(\x03R\x06pruned\x12\x18\n" +
 	"\achecked\x18\x03 \x01(\x03R\achecked\x12\x16\n" +
 	"\x06checks\x18\x04 \x01(\rR\x06checks\x12\x16\n" +
-	"\x06damage\x18\x05 \x01(\tR\x06damage\"\xff\x01\n" +
+	"\x06damage\x18\x05 \x01(\tR\x06damage\x126\n" +
+	"\brecovery\x18\x06 \x01(\v2\x1a.troupe.snapshots.RecoveryR\brecovery\"6\n" +
+	"\bRecovery\x12\x14\n" +
+	"\x05until\x18\x01 \x01(\x03R\x05until\x12\x14\n" +
+	"\x05drill\x18\x02 \x01(\bR\x05drill\"\xff\x01\n" +
 	"\bSettings\x12\x1e\n" +
 	"\n" +
 	"repository\x18\x01 \x01(\tR\n" +
@@ -2319,7 +2475,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x06policy\x18\b \x01(\v2\x18.troupe.snapshots.PolicyR\x06policy\x12\x16\n" +
 	"\x06unused\x18\t \x01(\bR\x06unused\x12\x18\n" +
 	"\aproblem\x18\n" +
-	" \x01(\tR\aproblem\"\x80\x04\n" +
+	" \x01(\tR\aproblem\"\x8d\x04\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1a.troupe.snapshots.Job.KindR\x04kind\x12-\n" +
@@ -2331,7 +2487,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x0epersistence_id\x18\b \x01(\tR\rpersistenceId\x12\x12\n" +
 	"\x04part\x18\t \x01(\rR\x04part\x12\x14\n" +
 	"\x05parts\x18\n" +
-	" \x01(\rR\x05parts\"\x82\x01\n" +
+	" \x01(\rR\x05parts\"\x8f\x01\n" +
 	"\x04Kind\x12\b\n" +
 	"\x04LIST\x10\x00\x12\x10\n" +
 	"\fSAVE_VOLUMES\x10\x01\x12\x0e\n" +
@@ -2344,9 +2500,10 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x05CHECK\x10\x06\x12\x0f\n" +
 	"\vWRITE_PROBE\x10\a\x12\x0e\n" +
 	"\n" +
-	"READ_PROBE\x10\b\"\x1b\n" +
+	"READ_PROBE\x10\b\x12\v\n" +
+	"\aMEASURE\x10\t\"\x1b\n" +
 	"\tCancelJob\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"\xde\x01\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"\x92\x02\n" +
 	"\vJobFinished\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x128\n" +
 	"\tsnapshots\x18\x02 \x03(\v2\x1a.troupe.snapshots.SnapshotR\tsnapshots\x125\n" +
@@ -2355,7 +2512,13 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\adamaged\x18\x05 \x01(\bR\adamaged\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x06 \x01(\tR\n" +
-	"incomplete\"7\n" +
+	"incomplete\x122\n" +
+	"\x05sizes\x18\a \x03(\v2\x1c.troupe.snapshots.VolumeSizeR\x05sizes\"d\n" +
+	"\n" +
+	"VolumeSize\x12\x19\n" +
+	"\bagent_id\x18\x01 \x01(\tR\aagentId\x12%\n" +
+	"\x0epersistence_id\x18\x02 \x01(\tR\rpersistenceId\x12\x14\n" +
+	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\"7\n" +
 	"\aFailure\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\"\x9d\x01\n" +
@@ -2387,7 +2550,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x0eDeleteSnapshot\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"#\n" +
 	"\x0fCheckRepository\x12\x10\n" +
-	"\x03all\x18\x01 \x01(\bR\x03all\"\x8d\x02\n" +
+	"\x03all\x18\x01 \x01(\bR\x03all\"\xc2\x02\n" +
 	"\aOutcome\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\rR\x06status\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x128\n" +
@@ -2396,15 +2559,17 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x05hosts\x18\x05 \x03(\tR\x05hosts\x12\x12\n" +
 	"\x04part\x18\x06 \x01(\rR\x04part\x12\x14\n" +
 	"\x05parts\x18\a \x01(\rR\x05parts\x12#\n" +
-	"\runused_secret\x18\b \x01(\tR\funusedSecret\"\v\n" +
-	"\tGetStatus\"\xdc\x01\n" +
+	"\runused_secret\x18\b \x01(\tR\funusedSecret\x123\n" +
+	"\askipped\x18\t \x03(\v2\x19.troupe.snapshots.FailureR\askipped\"\v\n" +
+	"\tGetStatus\"\x90\x02\n" +
 	"\x06Status\x126\n" +
 	"\bsettings\x18\x01 \x01(\v2\x1a.troupe.snapshots.SettingsR\bsettings\x128\n" +
 	"\tsnapshots\x18\x02 \x03(\v2\x1a.troupe.snapshots.SnapshotR\tsnapshots\x12\x16\n" +
 	"\x06listed\x18\x03 \x01(\x03R\x06listed\x12\x18\n" +
 	"\aproblem\x18\x04 \x01(\tR\aproblem\x12\x18\n" +
 	"\achecked\x18\x05 \x01(\x03R\achecked\x12\x14\n" +
-	"\x05error\x18\x06 \x01(\tR\x05error\"\xa9\x01\n" +
+	"\x05error\x18\x06 \x01(\tR\x05error\x122\n" +
+	"\x05sizes\x18\a \x03(\v2\x1c.troupe.snapshots.VolumeSizeR\x05sizes\"\xa9\x01\n" +
 	"\x06Report\x126\n" +
 	"\bsettings\x18\x01 \x01(\v2\x1a.troupe.snapshots.SettingsR\bsettings\x123\n" +
 	"\btroubles\x18\x02 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\x122\n" +
@@ -2423,76 +2588,82 @@ func file_snapshots_snapshots_proto_rawDescGZIP() []byte {
 }
 
 var file_snapshots_snapshots_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_snapshots_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_snapshots_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_snapshots_snapshots_proto_goTypes = []any{
 	(Job_Kind)(0),             // 0: troupe.snapshots.Job.Kind
 	(*SnapshotterConfig)(nil), // 1: troupe.snapshots.SnapshotterConfig
 	(*Target)(nil),            // 2: troupe.snapshots.Target
 	(*Record)(nil),            // 3: troupe.snapshots.Record
-	(*Settings)(nil),          // 4: troupe.snapshots.Settings
-	(*Policy)(nil),            // 5: troupe.snapshots.Policy
-	(*Keep)(nil),              // 6: troupe.snapshots.Keep
-	(*Snapshot)(nil),          // 7: troupe.snapshots.Snapshot
-	(*LoadDue)(nil),           // 8: troupe.snapshots.LoadDue
-	(*TickDue)(nil),           // 9: troupe.snapshots.TickDue
-	(*Survey)(nil),            // 10: troupe.snapshots.Survey
-	(*Surveyed)(nil),          // 11: troupe.snapshots.Surveyed
-	(*Agent)(nil),             // 12: troupe.snapshots.Agent
-	(*Volume)(nil),            // 13: troupe.snapshots.Volume
-	(*Job)(nil),               // 14: troupe.snapshots.Job
-	(*CancelJob)(nil),         // 15: troupe.snapshots.CancelJob
-	(*JobFinished)(nil),       // 16: troupe.snapshots.JobFinished
-	(*Failure)(nil),           // 17: troupe.snapshots.Failure
-	(*JobReport)(nil),         // 18: troupe.snapshots.JobReport
-	(*Order)(nil),             // 19: troupe.snapshots.Order
-	(*Setup)(nil),             // 20: troupe.snapshots.Setup
-	(*Configure)(nil),         // 21: troupe.snapshots.Configure
-	(*CreateSnapshots)(nil),   // 22: troupe.snapshots.CreateSnapshots
-	(*RestoreSnapshot)(nil),   // 23: troupe.snapshots.RestoreSnapshot
-	(*CancelRestore)(nil),     // 24: troupe.snapshots.CancelRestore
-	(*DeleteSnapshot)(nil),    // 25: troupe.snapshots.DeleteSnapshot
-	(*CheckRepository)(nil),   // 26: troupe.snapshots.CheckRepository
-	(*Outcome)(nil),           // 27: troupe.snapshots.Outcome
-	(*GetStatus)(nil),         // 28: troupe.snapshots.GetStatus
-	(*Status)(nil),            // 29: troupe.snapshots.Status
-	(*Report)(nil),            // 30: troupe.snapshots.Report
-	(*trouble.Trouble)(nil),   // 31: troupe.trouble.Trouble
+	(*Recovery)(nil),          // 4: troupe.snapshots.Recovery
+	(*Settings)(nil),          // 5: troupe.snapshots.Settings
+	(*Policy)(nil),            // 6: troupe.snapshots.Policy
+	(*Keep)(nil),              // 7: troupe.snapshots.Keep
+	(*Snapshot)(nil),          // 8: troupe.snapshots.Snapshot
+	(*LoadDue)(nil),           // 9: troupe.snapshots.LoadDue
+	(*TickDue)(nil),           // 10: troupe.snapshots.TickDue
+	(*Survey)(nil),            // 11: troupe.snapshots.Survey
+	(*Surveyed)(nil),          // 12: troupe.snapshots.Surveyed
+	(*Agent)(nil),             // 13: troupe.snapshots.Agent
+	(*Volume)(nil),            // 14: troupe.snapshots.Volume
+	(*Job)(nil),               // 15: troupe.snapshots.Job
+	(*CancelJob)(nil),         // 16: troupe.snapshots.CancelJob
+	(*JobFinished)(nil),       // 17: troupe.snapshots.JobFinished
+	(*VolumeSize)(nil),        // 18: troupe.snapshots.VolumeSize
+	(*Failure)(nil),           // 19: troupe.snapshots.Failure
+	(*JobReport)(nil),         // 20: troupe.snapshots.JobReport
+	(*Order)(nil),             // 21: troupe.snapshots.Order
+	(*Setup)(nil),             // 22: troupe.snapshots.Setup
+	(*Configure)(nil),         // 23: troupe.snapshots.Configure
+	(*CreateSnapshots)(nil),   // 24: troupe.snapshots.CreateSnapshots
+	(*RestoreSnapshot)(nil),   // 25: troupe.snapshots.RestoreSnapshot
+	(*CancelRestore)(nil),     // 26: troupe.snapshots.CancelRestore
+	(*DeleteSnapshot)(nil),    // 27: troupe.snapshots.DeleteSnapshot
+	(*CheckRepository)(nil),   // 28: troupe.snapshots.CheckRepository
+	(*Outcome)(nil),           // 29: troupe.snapshots.Outcome
+	(*GetStatus)(nil),         // 30: troupe.snapshots.GetStatus
+	(*Status)(nil),            // 31: troupe.snapshots.Status
+	(*Report)(nil),            // 32: troupe.snapshots.Report
+	(*trouble.Trouble)(nil),   // 33: troupe.trouble.Trouble
 }
 var file_snapshots_snapshots_proto_depIdxs = []int32{
-	4,  // 0: troupe.snapshots.Record.settings:type_name -> troupe.snapshots.Settings
-	5,  // 1: troupe.snapshots.Settings.defaults:type_name -> troupe.snapshots.Policy
-	6,  // 2: troupe.snapshots.Policy.keep:type_name -> troupe.snapshots.Keep
-	6,  // 3: troupe.snapshots.Snapshot.keep:type_name -> troupe.snapshots.Keep
-	12, // 4: troupe.snapshots.Surveyed.agents:type_name -> troupe.snapshots.Agent
-	13, // 5: troupe.snapshots.Surveyed.volumes:type_name -> troupe.snapshots.Volume
-	12, // 6: troupe.snapshots.Volume.agent:type_name -> troupe.snapshots.Agent
-	5,  // 7: troupe.snapshots.Volume.policy:type_name -> troupe.snapshots.Policy
-	0,  // 8: troupe.snapshots.Job.kind:type_name -> troupe.snapshots.Job.Kind
-	12, // 9: troupe.snapshots.Job.agent:type_name -> troupe.snapshots.Agent
-	7,  // 10: troupe.snapshots.Job.snapshots:type_name -> troupe.snapshots.Snapshot
-	7,  // 11: troupe.snapshots.Job.previous:type_name -> troupe.snapshots.Snapshot
-	7,  // 12: troupe.snapshots.JobFinished.snapshots:type_name -> troupe.snapshots.Snapshot
-	17, // 13: troupe.snapshots.JobFinished.failures:type_name -> troupe.snapshots.Failure
-	16, // 14: troupe.snapshots.JobReport.finished:type_name -> troupe.snapshots.JobFinished
-	14, // 15: troupe.snapshots.Order.job:type_name -> troupe.snapshots.Job
-	2,  // 16: troupe.snapshots.Order.target:type_name -> troupe.snapshots.Target
-	4,  // 17: troupe.snapshots.Setup.settings:type_name -> troupe.snapshots.Settings
-	2,  // 18: troupe.snapshots.Setup.target:type_name -> troupe.snapshots.Target
-	4,  // 19: troupe.snapshots.Configure.settings:type_name -> troupe.snapshots.Settings
-	11, // 20: troupe.snapshots.CreateSnapshots.survey:type_name -> troupe.snapshots.Surveyed
-	12, // 21: troupe.snapshots.RestoreSnapshot.agent:type_name -> troupe.snapshots.Agent
-	7,  // 22: troupe.snapshots.Outcome.snapshots:type_name -> troupe.snapshots.Snapshot
-	17, // 23: troupe.snapshots.Outcome.failures:type_name -> troupe.snapshots.Failure
-	4,  // 24: troupe.snapshots.Status.settings:type_name -> troupe.snapshots.Settings
-	7,  // 25: troupe.snapshots.Status.snapshots:type_name -> troupe.snapshots.Snapshot
-	4,  // 26: troupe.snapshots.Report.settings:type_name -> troupe.snapshots.Settings
-	31, // 27: troupe.snapshots.Report.troubles:type_name -> troupe.trouble.Trouble
-	7,  // 28: troupe.snapshots.Report.latest:type_name -> troupe.snapshots.Snapshot
-	29, // [29:29] is the sub-list for method output_type
-	29, // [29:29] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	5,  // 0: troupe.snapshots.Record.settings:type_name -> troupe.snapshots.Settings
+	4,  // 1: troupe.snapshots.Record.recovery:type_name -> troupe.snapshots.Recovery
+	6,  // 2: troupe.snapshots.Settings.defaults:type_name -> troupe.snapshots.Policy
+	7,  // 3: troupe.snapshots.Policy.keep:type_name -> troupe.snapshots.Keep
+	7,  // 4: troupe.snapshots.Snapshot.keep:type_name -> troupe.snapshots.Keep
+	13, // 5: troupe.snapshots.Surveyed.agents:type_name -> troupe.snapshots.Agent
+	14, // 6: troupe.snapshots.Surveyed.volumes:type_name -> troupe.snapshots.Volume
+	13, // 7: troupe.snapshots.Volume.agent:type_name -> troupe.snapshots.Agent
+	6,  // 8: troupe.snapshots.Volume.policy:type_name -> troupe.snapshots.Policy
+	0,  // 9: troupe.snapshots.Job.kind:type_name -> troupe.snapshots.Job.Kind
+	13, // 10: troupe.snapshots.Job.agent:type_name -> troupe.snapshots.Agent
+	8,  // 11: troupe.snapshots.Job.snapshots:type_name -> troupe.snapshots.Snapshot
+	8,  // 12: troupe.snapshots.Job.previous:type_name -> troupe.snapshots.Snapshot
+	8,  // 13: troupe.snapshots.JobFinished.snapshots:type_name -> troupe.snapshots.Snapshot
+	19, // 14: troupe.snapshots.JobFinished.failures:type_name -> troupe.snapshots.Failure
+	18, // 15: troupe.snapshots.JobFinished.sizes:type_name -> troupe.snapshots.VolumeSize
+	17, // 16: troupe.snapshots.JobReport.finished:type_name -> troupe.snapshots.JobFinished
+	15, // 17: troupe.snapshots.Order.job:type_name -> troupe.snapshots.Job
+	2,  // 18: troupe.snapshots.Order.target:type_name -> troupe.snapshots.Target
+	5,  // 19: troupe.snapshots.Setup.settings:type_name -> troupe.snapshots.Settings
+	2,  // 20: troupe.snapshots.Setup.target:type_name -> troupe.snapshots.Target
+	5,  // 21: troupe.snapshots.Configure.settings:type_name -> troupe.snapshots.Settings
+	12, // 22: troupe.snapshots.CreateSnapshots.survey:type_name -> troupe.snapshots.Surveyed
+	13, // 23: troupe.snapshots.RestoreSnapshot.agent:type_name -> troupe.snapshots.Agent
+	8,  // 24: troupe.snapshots.Outcome.snapshots:type_name -> troupe.snapshots.Snapshot
+	19, // 25: troupe.snapshots.Outcome.failures:type_name -> troupe.snapshots.Failure
+	19, // 26: troupe.snapshots.Outcome.skipped:type_name -> troupe.snapshots.Failure
+	5,  // 27: troupe.snapshots.Status.settings:type_name -> troupe.snapshots.Settings
+	8,  // 28: troupe.snapshots.Status.snapshots:type_name -> troupe.snapshots.Snapshot
+	18, // 29: troupe.snapshots.Status.sizes:type_name -> troupe.snapshots.VolumeSize
+	5,  // 30: troupe.snapshots.Report.settings:type_name -> troupe.snapshots.Settings
+	33, // 31: troupe.snapshots.Report.troubles:type_name -> troupe.trouble.Trouble
+	8,  // 32: troupe.snapshots.Report.latest:type_name -> troupe.snapshots.Snapshot
+	33, // [33:33] is the sub-list for method output_type
+	33, // [33:33] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_snapshots_snapshots_proto_init() }
@@ -2506,7 +2677,7 @@ func file_snapshots_snapshots_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_snapshots_snapshots_proto_rawDesc), len(file_snapshots_snapshots_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   30,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

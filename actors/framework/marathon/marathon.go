@@ -81,7 +81,9 @@ type Marathon struct {
 	partaking    []string
 	journal      journal.Journal
 	// Invariant: no app has a version later than latest, so new versions sort last even if the clock was set back.
-	latest    time.Time
+	latest time.Time
+	// drill is the latest version that a drill has restored; empty in other clusters.
+	drill     string
 	region    string // of the master; empty if it has none
 	masterURL string // URL of the leading master; empty before the first subscription
 	dice      *actors.Dice

@@ -34,6 +34,7 @@ import (
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -174,6 +175,9 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 		w.settings.PinImages = w.settings.PinImages || d.HasArg("pin_images")
 		if d.HasArg("acme") {
 			w.settings.ACMEDirectory = "https://acme.test"
+		}
+		if d.HasArg("drill") { // All stored versions are from the first minute.
+			w.kept[snapshots.DrillKey] = []byte("2026-01-01T00:01:00.000Z")
 		}
 		if !d.HasArg("restart") {
 			w.report = nil

@@ -230,7 +230,7 @@ func (m *Marathon) noteUsedVolumes(definition *pb.App, agentID string) {
 // volumeAgent returns the agent on which the tasks of a definition must run, if it has named volumes. The ID is empty
 // while they can't run anywhere: a volume is not created yet or unavailable, or the volumes are on different agents.
 func (m *Marathon) volumeAgent(definition *pb.App) (agentID string, pinned bool) {
-	if m.laterVolume(definition.GetId()) != nil {
+	if m.isHeld(definition) || m.laterVolume(definition.GetId()) != nil {
 		return "", true
 	}
 	for _, name := range volumeNames(definition) {

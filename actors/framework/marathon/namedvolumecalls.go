@@ -115,10 +115,10 @@ func (m *Marathon) applyVolumeChange(s *framework.Session, msg *pb.ChangeVolume)
 		g, refused = m.useVolume(s, msg)
 	} else if g, refused = m.lookUpVolume(msg.Id); refused == nil && msg.Kind == pb.ChangeVolume_COMMIT {
 		if refused = m.commitVolume(s, g, msg.Online); msg.Online && refused != nil && g.State == pb.VolumeRecord_RESTORING && m.mayCommit(g) == nil {
-			status := m.volumeStatus(s, g, m.usersByVolume())
-			status.Problem = "waiting for the tasks on volume " + g.Name + " to end: " + strings.Join(m.volumes.Tasks(m.volumes.Current(g.Name)), ", ")
-			return status
+			return m.switchStatus(s, g)
 		}
+	} else if refused == nil && msg.Online {
+		return m.discardVolume(s, g)
 	} else if refused == nil {
 		refused = m.deleteVolume(s, g)
 	}

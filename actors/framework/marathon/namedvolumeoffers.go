@@ -16,6 +16,7 @@ import (
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
+	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // No task holds a named volume, so every offer of its agent to its role contains it. Operations can be lost, so they are
@@ -132,6 +133,9 @@ func (m *Marathon) placeVolume(s *framework.Session, g *pb.VolumeRecord, users m
 		return
 	}
 	apps, peers := companions(g.Name, users), m.peerVolumes(g.Name, users)
+	if m.volumes.Current(g.Name).GetLost() {
+		peers = m.allVolumes()
+	}
 	crowding := func(one *openOffer) int { return peers[one.offer.GetAgentId().GetValue()] }
 	var best *openOffer
 	for _, one := range list {
@@ -166,6 +170,44 @@ func (m *Marathon) peerVolumes(name string, users map[string][]*app) map[string]
 	return peers
 }
 
+// allVolumes counts the volumes by agent. Lost volumes are restored at the same time and before their apps use any resources, so they
+// would all choose the same host otherwise.
+func (m *Marathon) allVolumes() map[string]int {
+	counts := map[string]int{}
+	for g := range m.volumes.All {
+		if g == m.successor(g.Name) && g.AgentId != "" && !g.Lost {
+			counts[g.AgentId]++
+		}
+	}
+	return counts
+}
+
+// successor returns the current generation of a name, or the one that is being restored because the current one is lost.
+func (m *Marathon) successor(name string) *pb.VolumeRecord {
+	current := m.volumes.Current(name)
+	if current.GetLost() {
+		return cmp.Or(m.volumes.Restoring(name), current)
+	}
+	return current
+}
+
+// separatesJob reports whether a lost volume on an agent would be apart from another volume of one of its jobs.
+func (m *Marathon) separatesJob(lost *pb.VolumeRecord, agentID string) bool {
+	shares := func(claim *wire.VolumeClaim) bool {
+		return slices.ContainsFunc(lost.Claims, func(own *wire.VolumeClaim) bool {
+			return own.FrameworkId == claim.FrameworkId && slices.ContainsFunc(own.Jobs, func(job string) bool { return slices.Contains(claim.Jobs, job) })
+		})
+	}
+	for g := range m.volumes.All {
+		if g != lost && g.State == pb.VolumeRecord_CURRENT && slices.ContainsFunc(g.Claims, shares) {
+			if other := m.successor(g.Name); !other.Lost && other.AgentId != "" && other.AgentId != agentID {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // companions returns the apps that must run on the host of a volume: those that name it, and those that share another
 // volume with them.
 func companions(name string, users map[string][]*app) (apps []*app) {
@@ -193,7 +235,7 @@ func (m *Marathon) suitsHost(s *framework.Session, g *pb.VolumeRecord, users []*
 		return false
 	case g.Host != "":
 		return g.Host == place.host || g.Host == agentID
-	case inMaintenance(one.offer, s.Now(), m.config.Draining):
+	case inMaintenance(one.offer, s.Now(), m.config.Draining), m.volumes.Current(g.Name).GetLost() && m.separatesJob(m.volumes.Current(g.Name), agentID):
 		return false
 	}
 	var need resources.Resources
@@ -206,8 +248,8 @@ func (m *Marathon) suitsHost(s *framework.Session, g *pb.VolumeRecord, users []*
 		}
 		for _, name := range volumeNames(definition) {
 			// A volume on a lost host is about to be restored, too.
-			other := m.volumes.Current(name)
-			if name != g.Name && other.GetAgentId() != "" && (other.Present || !other.Used) && other.AgentId != agentID {
+			other := m.successor(name)
+			if name != g.Name && other.GetAgentId() != "" && !other.Lost && (other.Present || !other.Used) && other.AgentId != agentID {
 				return false
 			}
 		}

@@ -18,6 +18,7 @@ func (m *Marathon) volumeStatus(s *framework.Session, g *pb.VolumeRecord, users 
 	status := &pb.VolumeStatus{
 		Id: m.volumes.ID(g), Name: g.Name, Generation: g.Generation, State: m.volumes.State(g), Available: m.volumes.Available(g),
 		Host: g.Host, AgentId: g.AgentId, PersistenceId: g.Id, Size: g.Disk.GetSize(), CreatedAt: g.Since, Problem: m.problemOf(g), Restored: g.Restored,
+		Used: g.Used, Lost: g.Lost,
 	}
 	if used := g.Seen.GetLastUse(); used != 0 {
 		status.LastUsedAt = time.Unix(used, 0).UTC().Format(timeFormat)
@@ -86,18 +87,23 @@ func ifText(condition bool, text string) string {
 
 // volumeProblem returns why volumes keep an app waiting, and the resource that their host lacks; empty if they don't.
 func (m *Marathon) volumeProblem(d *demand) (problem, lacks string) {
+	if m.isHeld(d.definition()) {
+		return heldText(d.appID()), ""
+	}
 	if g := m.laterVolume(d.appID()); g != nil {
 		return m.outdatedText(m.apps.Get(d.appID()), g), ""
 	}
 	var first *pb.VolumeRecord
 	for _, name := range volumeNames(d.definition()) {
 		switch g := m.volumes.Current(name); {
+		case m.volumes.switching.Has(name), g == nil && m.volumes.Restoring(name) != nil:
+			return fmt.Sprintf("volume %s is being replaced by a restore; if that was interrupted, repeat `troupe volume restore`", name), ""
+		case g == nil && len(m.volumes.Of(name)) > 0:
+			return fmt.Sprintf("volume %s was deleted; fill it again with `troupe volume restore`, or start without data with `troupe volume create %[1]s`", name), ""
 		case g == nil:
 			return fmt.Sprintf("volume %s doesn't exist; create it with `troupe volume create %[1]s`", name), ""
 		case !m.volumes.Usable(g):
 			return cmp.Or(m.problemOf(g), "the master hasn't reported volume "+name+" yet"+ifText(m.volumes.failure != "", ": "+m.volumes.failure)), ""
-		case m.volumes.switching.Has(name):
-			return fmt.Sprintf("volume %s is being replaced by a restore", name), ""
 		case m.strayWriter(g) != "":
 			return fmt.Sprintf("volume %s is in use by the task %s, which belongs to no app and is being stopped", name, m.strayWriter(g)), ""
 		case first == nil:

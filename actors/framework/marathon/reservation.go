@@ -206,7 +206,7 @@ func (m *Marathon) relaunch(s *framework.Session, i *instance, offer *mesos.Offe
 	switch {
 	case m.isOutdated(s, a.queue, offer):
 		return nil, room, outdatedAgent
-	case m.laterVolume(a.id()) != nil, !recreate && !m.complete(a, i, reserved):
+	case m.isHeld(a.current()), m.laterVolume(a.id()) != nil, !recreate && !m.complete(a, i, reserved):
 		return nil, room, noReservation
 	}
 	need, unreserved := resources.New(m.config.needs(a.current())...), room.Filter(resources.Unreserved)

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
 // Restored loads the stored state. The entries are sorted by key, so apps precede their instances.
@@ -115,6 +116,8 @@ func (m *Marathon) restore(s *framework.Session, entry *local.Entry) (err error)
 			m.volumes.Add(volume)
 			m.indexVolume(volume)
 		}
+	case entry.Key == snapshots.DrillKey:
+		m.drill, m.ingress.ReadOnly = string(entry.Value), true
 	case strings.HasPrefix(entry.Key, keyLost):
 		m.journal.Forget(entry.Key)
 	case strings.HasPrefix(entry.Key, keyRelease):

@@ -110,7 +110,9 @@ func (m *Marathon) appTroubles(s *framework.Session) (found []*trouble.Trouble) 
 		if one == nil {
 			return
 		}
-		if d := m.locks[a.id()]; d != nil && d.open[a.id()] && one.Kind != "deployment_stuck" {
+		if m.isHeld(a.current()) {
+			one = heldTrouble(a)
+		} else if d := m.locks[a.id()]; d != nil && d.open[a.id()] && one.Kind != "deployment_stuck" {
 			one.Text += "; its deployment is waiting"
 		}
 		one.Affected, one.AffectedCount = []string{"app " + a.id()}, 1

@@ -2,8 +2,10 @@ package marathon
 
 import (
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -61,6 +63,35 @@ func (m *Marathon) stopForSwitch(s *framework.Session, name string) {
 	for _, i := range instances {
 		m.decommission(s, i)
 	}
+}
+
+// switchStatus is the response to a request that has to be repeated until the tasks on a volume have ended.
+func (m *Marathon) switchStatus(s *framework.Session, g *pb.VolumeRecord) *pb.VolumeStatus {
+	status := m.volumeStatus(s, g, m.usersByVolume())
+	status.Problem = "waiting for the tasks on volume " + g.Name + " to end"
+	if tasks := m.volumes.Tasks(m.volumes.Current(g.Name)); len(tasks) > 0 {
+		status.Problem += ": " + strings.Join(tasks, ", ")
+	}
+	return status
+}
+
+// discardVolume stops the instances on the current generation, and deletes it to make room for a restore. Without a current
+// generation, they wait for its commit.
+func (m *Marathon) discardVolume(s *framework.Session, g *pb.VolumeRecord) actors.Message {
+	isNext := func(other *pb.VolumeRecord) bool {
+		return other.State == pb.VolumeRecord_RESTORING && other.Generation > g.Generation
+	}
+	switch {
+	case g.State == pb.VolumeRecord_DELETING: // The request was repeated.
+	case g.State != pb.VolumeRecord_CURRENT || !slices.ContainsFunc(m.volumes.Of(g.Name), isNext):
+		return refuse(conflict, "Volume %s is not being replaced by a restore", m.volumes.ID(g))
+	case m.refuseMounted(g.Name) != nil:
+		m.stopForSwitch(s, g.Name)
+		return m.switchStatus(s, g)
+	default:
+		m.volumes.Delete(volumeEffects{m, s}, g)
+	}
+	return m.volumeStatus(s, g, m.usersByVolume())
 }
 
 // endSwitch lets the instances of a volume start again.

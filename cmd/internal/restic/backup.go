@@ -105,7 +105,7 @@ func (r Repository) Check(ctx context.Context, part, parts uint32) error {
 func (r Repository) WriteProbe(ctx context.Context, key string) error {
 	out, err := r.run(ctx, call{args: []string{"cat", "--no-lock", "config"}})
 	if strings.Contains(out.warnings, "wrong password") {
-		return errors.New("the repository belongs to another cluster or program; choose an empty folder or prefix")
+		return errors.New("the repository belongs to another cluster or program; choose an empty folder or prefix, or restore that cluster with `troupe restore --kit`")
 	}
 	if err != nil {
 		if _, err := r.run(ctx, call{args: []string{"init"}}); err != nil { // It never overwrites a repository.

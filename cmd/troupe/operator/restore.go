@@ -34,14 +34,16 @@ import (
 
 func newRestoreCommand() *cobra.Command {
 	command := &cobra.Command{
-		Use:   "restore (--masters=HOST:PORT,… | --work_dir=DIR | --zk=URL) FILE",
-		Short: "Restore a backup of the registry",
+		Use:   "restore (--masters=HOST:PORT,… | --work_dir=DIR | --zk=URL) FILE | restore --kit=FILE",
+		Short: "Restore a backup of the registry, or a whole cluster from its snapshots",
 		Long: "Write a backup from `troupe backup` to the registry of a cluster. The next master that leads waits for the agents and frameworks in the backup " +
 			"to re-register. With --masters, the masters must be running; they create a new cluster from the backup. Otherwise all masters must be stopped. " +
 			"A file that --force replaces is kept next to the new one, with the suffix .replaced. A registry in ZooKeeper is saved as a backup " +
-			"next to FILE. The command first names the tokens and grants that were revoked since the backup, and that it brings back.",
-		Example: "  troupe restore registry.backup --masters=a:5050,b:5050,c:5050\n  troupe restore registry.backup --work_dir=/var/lib/troupe/master",
-		Args:    cli.Arguments(1, 1, "a file from troupe backup"),
+			"next to FILE. The command first names the tokens and grants that were revoked since the backup, and that it brings back.\n\n" +
+			"With --kit, restore apps, jobs, secrets, certificates, grants and volumes on a new, empty cluster. The command shows its plan first, " +
+			"and continues if it is repeated after an interruption.",
+		Example: "  troupe restore registry.backup --masters=a:5050,b:5050,c:5050\n  troupe restore registry.backup --work_dir=/var/lib/troupe/master\n" +
+			"  sudo troupe restore --kit=recovery.kit",
 	}
 	set := flags.On(command.Flags())
 	r := restore{
@@ -51,10 +53,15 @@ func newRestoreCommand() *cobra.Command {
 		zk:      set.Text("zk", "", "ZooKeeper URL of the registry: zk://[user:password@]host:port,…/path, or file:///path"),
 		dataKey: set.Path("data_key", "", "file from `troupe secret export-key`, with which new --masters decrypt the secrets"),
 		force:   set.Bool("force", false, "replace all existing data in the registry"),
-		dryRun:  set.Bool("dry_run", false, "only name the tokens and grants that the backup would bring back"),
+		dryRun:  set.Bool("dry_run", false, "only name the tokens and grants that the backup would bring back; with --kit, only show the plan"),
 	}
 	way := cli.DefineAccessFlags(set)
+	fromKit := defineKitRestore(set, way)
+	command.Args = fromKit.checkUsage
 	command.RunE = func(command *cobra.Command, args []string) error {
+		if *fromKit.kit != "" {
+			return cli.ForScripts(fromKit.run(command, r))
+		}
 		places := 0
 		for _, place := range []string{*r.masters, *r.workDir, *r.zk} {
 			if place != "" {
@@ -188,24 +195,35 @@ func (r restore) atMasters(ctx context.Context, out io.Writer, way cli.AccessFla
 		masters = append(masters, master)
 	}
 	before := survey(ctx, masters)
-	present, err := presentAtMasters(ctx, access, before)
-	if r.nameRevived(backup, present, err); *r.dryRun {
+	present, err := backupAtMasters(ctx, access, before)
+	if r.nameRevived(backup, present.Entries, err); *r.dryRun {
 		return nil
 	}
 	if err := r.checkMasters(before, len(masters)); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
-	var content bytes.Buffer
-	if err := backup.Write(&content); err != nil {
+	leader, err := r.beginCluster(ctx, out, masters, before, backup)
+	if err != nil {
 		return err
 	}
-	path = "/quorum/restore"
+	ctx, cancel := context.WithTimeout(ctx, mastersTimeout)
+	defer cancel()
+	return unlockSecrets(ctx, out, leader, backup, key)
+}
+
+// beginCluster sends a backup to all masters, and returns the leader of their new cluster. before is their present state.
+func (r restore) beginCluster(ctx context.Context, out io.Writer, masters []cli.Endpoint, before []surveyed, backup registry.Backup) (leader cli.Endpoint, err error) {
+	var content bytes.Buffer
+	if err := backup.Write(&content); err != nil {
+		return leader, err
+	}
+	path := "/quorum/restore"
 	if *r.force {
 		path += "?" + url.Values{"force": {"true"}, "id": {uuid.NewString()}, "member": membersOf(before)}.Encode()
 	}
 	for _, master := range masters {
 		if err := sendBackup(ctx, master, path, content.Bytes()); err != nil {
-			return cli.ForScripts(fmt.Errorf("restore the backup on %s: %w", master.Address, err))
+			return leader, cli.ForScripts(fmt.Errorf("restore the backup on %s: %w", master.Address, err))
 		}
 		fmt.Fprintf(out, "%s has the backup\n", master.Address)
 	}
@@ -217,10 +235,10 @@ func (r restore) atMasters(ctx context.Context, out io.Writer, way cli.AccessFla
 			return one.leads() && !slices.ContainsFunc(before, func(former surveyed) bool { return former.shown.Id == one.shown.Id })
 		}); i >= 0 {
 			fmt.Fprintf(out, "restored %s; %s leads the new cluster\n", describeBackup(backup.Header, backup.Entries), found[i].address)
-			return unlockSecrets(ctx, out, cli.Endpoint{Access: access, Address: found[i].address}, backup, key)
+			return cli.Endpoint{Access: masters[0].Access, Address: found[i].address}, nil
 		}
 		if !sleep.For(ctx, changeInterval) {
-			return cli.ForScripts(errors.New("the masters have the backup, but none is leading yet; see `troupe trouble --master=" + *r.masters + "`"))
+			return leader, cli.ForScripts(errors.New("the masters have the backup, but none is leading yet; see `troupe trouble --master=" + *r.masters + "`"))
 		}
 	}
 }

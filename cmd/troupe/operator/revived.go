@@ -42,21 +42,20 @@ func (r restore) presentOnDisk(ctx context.Context) (entries []*local.Entry, err
 	return entries, err
 }
 
-// presentAtMasters returns the entries of the leading master.
-func presentAtMasters(ctx context.Context, access cli.Access, masters []surveyed) ([]*local.Entry, error) {
+// backupAtMasters returns the state of the leading master.
+func backupAtMasters(ctx context.Context, access cli.Access, masters []surveyed) (registry.Backup, error) {
 	i := slices.IndexFunc(masters, surveyed.leads)
 	if i < 0 {
-		return nil, errors.New("no master leads")
+		return registry.Backup{}, errors.New("no master leads")
 	}
 	ctx, cancel := context.WithTimeout(ctx, mastersTimeout)
 	defer cancel()
 	content, err := cli.Endpoint{Access: access, Address: masters[i].address}.Open(ctx, http.MethodGet, "/registry/backup", nil)
 	if err != nil {
-		return nil, err
+		return registry.Backup{}, err
 	}
 	defer content.Close()
-	present, err := registry.ReadWholeBackup(content)
-	return present.Entries, err
+	return registry.ReadWholeBackup(content)
 }
 
 // nameRevived prints the permissions that a backup brings back. unreadable is the error from reading the present entries.

@@ -73,6 +73,12 @@ func (w *Worker) execute(ctx context.Context, order *snapshots.Order, began time
 		err = repository.WriteProbe(ctx, job.Snapshots[0].Key)
 	case snapshots.Job_READ_PROBE:
 		err = repository.ReadProbe(ctx, job.Snapshots[0].Key)
+	case snapshots.Job_MEASURE:
+		var sizes map[string]int64
+		sizes, err = w.Volumes.Sizes(ctx)
+		for id, bytes := range sizes {
+			result.Sizes = append(result.Sizes, &snapshots.VolumeSize{PersistenceId: id, Bytes: bytes})
+		}
 	default:
 		err = fmt.Errorf("unknown kind of job %d; upgrade the agent", job.Kind)
 	}

@@ -27,6 +27,8 @@ type marathonAddress struct {
 	builtin.MarathonClient
 	force *bool // nil for commands that change nothing
 	quiet *bool // as force
+	// concurrent means that the caller shows the activity of several requests itself.
+	concurrent bool
 }
 
 var marathon = builtin.Marathon
@@ -37,6 +39,14 @@ func clientOf(service cli.Service) marathonAddress {
 
 func defineMarathonPlace(set *flags.Set) marathonAddress {
 	return clientOf(marathon.Define(set))
+}
+
+// showActivity is cli.ShowActivity for requests that may run concurrently.
+func (p marathonAddress) showActivity(at func() string) (end func()) {
+	if p.concurrent {
+		return func() {}
+	}
+	return cli.ShowActivity(at)
 }
 
 // marathonAt returns the Marathon at an address, which gets no credentials.

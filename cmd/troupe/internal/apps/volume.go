@@ -41,6 +41,10 @@ type Volume struct {
 	Problem       string   `json:"problem"`
 	Restored      bool     `json:"restored"`
 	LastUsedAt    string   `json:"lastUsedAt"`
+	Lost          bool     `json:"lost,omitempty"`
+	// `troupe volume list` adds the following fields from the leading master, as far as they are known.
+	UsedBytes      *int64 `json:"usedBytes,omitempty"`
+	LastSnapshotAt string `json:"lastSnapshotAt,omitempty"`
 }
 
 // IsCurrent reports whether tasks use this generation.
@@ -95,7 +99,7 @@ const volumeTimeout = time.Minute
 func (p marathonAddress) awaitVolume(ctx context.Context, volume Volume, done func(Volume) bool) (Volume, error) {
 	var problem atomic.Pointer[string]
 	problem.Store(new(volume.Problem))
-	defer cli.ShowActivity(func() string { return cli.Printable(*problem.Load()) })()
+	defer p.showActivity(func() string { return cli.Printable(*problem.Load()) })()
 	for began := time.Now(); !done(volume); {
 		if time.Since(began) > volumeTimeout {
 			return volume, cli.NotRunning(errors.New(cli.Printable(volume.Problem)))
@@ -141,12 +145,15 @@ A restore adds a generation. The one that it replaces is kept as NAME@GENERATION
 }
 
 func newVolumeListCommand() *cobra.Command {
-	command := &cobra.Command{Use: "list", Short: "List named volumes with their hosts and apps", Args: cli.NoArguments}
+	command := &cobra.Command{Use: "list", Short: "List named volumes with their hosts, apps, used sizes and last snapshots", Args: cli.NoArguments}
 	set := flags.On(command.Flags())
 	way, listing := defineMarathonPlace(set), cli.DefineListing(set)
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
 			volumes, err := VolumesOf(ctx, way.Service)
+			if err == nil {
+				way.addUsage(ctx, volumes)
+			}
 			listed := cli.Listed{Objects: volumes, Table: func(out io.Writer) error { return printVolumes(out, volumes) }}
 			for _, volume := range volumes {
 				listed.Names = append(listed.Names, volume.ID)
@@ -159,10 +166,10 @@ func newVolumeListCommand() *cobra.Command {
 
 func printVolumes(out io.Writer, volumes []Volume) error {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "VOLUME\tSTATE\tHOST\tSIZE\tAPPS")
+	fmt.Fprintln(table, "VOLUME\tSTATE\tHOST\tSIZE\tAPPS\tUSED\tSNAPSHOT")
 	for _, v := range volumes {
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", cli.Printable(v.ID), cli.Printable(v.State), cli.Printable(cmp.Or(v.Host, "-")), v.size(),
-			cli.Printable(cmp.Or(strings.Join(v.Apps, ","), "-")))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", cli.Printable(v.ID), cli.Printable(v.State), cli.Printable(cmp.Or(v.Host, "-")), v.size(),
+			cli.Printable(cmp.Or(strings.Join(v.Apps, ","), "-")), v.usedSize(), v.snapshotAge())
 	}
 	err := table.Flush()
 	for _, v := range volumes {

@@ -171,6 +171,8 @@ new generation is complete, and are then restarted.`,
 	way := defineMarathonPlace(set)
 	read := defineVolumeSettings(set, way, "its present host, if that is available", "its present size")
 	choice := command.Flags().String("snapshot", "", "snapshot to restore: latest, its ID, or a time up to which the last one is taken")
+	discard := command.Flags().Bool("discard_current", false, "with --snapshot, stop the apps and delete the present files first, if the disk has no room for both")
+	yes := defineYes(command)
 	empty := command.Flags().Bool("empty", false, "use no archive; the first task fills the volume from its image")
 	command.ValidArgsFunction = way.completeVolume
 	command.RunE = func(command *cobra.Command, args []string) error {
@@ -180,6 +182,8 @@ new generation is complete, and are then restarted.`,
 		case set.Changed("snapshot") && (*choice == "" || *empty || len(args) == 2):
 			return cli.UsageError{Err: errors.New("flag --snapshot: expected latest, an ID or a time, and neither a file nor --empty")}
 		case *choice != "":
+		case *discard:
+			return cli.UsageError{Err: errors.New("flag --discard_current requires --snapshot")}
 		case *empty == (len(args) == 2):
 			return cli.UsageError{Err: errors.New("expected either a file or --empty")}
 		case *empty:
@@ -200,7 +204,7 @@ new generation is complete, and are then restarted.`,
 		way.noteNewVolume(ctx, command.ErrOrStderr(), appid.Absolute(args[0]))
 		var volume Volume
 		if *choice != "" {
-			volume, err = way.restoreChosen(ctx, out, args[0], settings, *choice)
+			volume, err = way.restoreChosen(ctx, out, args[0], settings, *choice, *discard, *yes)
 		} else {
 			volume, err = way.restoreVolume(ctx, args[0], settings, archive)
 		}

@@ -7,16 +7,61 @@ import (
 	"io"
 	"slices"
 	"sync/atomic"
+	"time"
 
+	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
+// addUsage adds the used sizes and the times of the last snapshots. Without a leading master that has them, they stay unknown.
+func (p marathonAddress) addUsage(ctx context.Context, volumes []Volume) {
+	if len(volumes) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
+	defer cancel()
+	status := &snapshots.Status{}
+	if leader, err := p.leader(ctx); err != nil || leader.Get(ctx, snapshots.Path+"?sizes=true", status) != nil {
+		return
+	}
+	latest := map[string]string{} // by persistence ID
+	for _, one := range status.Snapshots {
+		latest[one.PersistenceId] = time.Unix(one.Time, 0).UTC().Format(time.RFC3339)
+	}
+	for i, v := range volumes {
+		if size := ordered.First(status.Sizes, func(s *snapshots.VolumeSize) bool {
+			return s.AgentId == v.AgentID && s.PersistenceId == v.PersistenceID
+		}); size != nil {
+			volumes[i].UsedBytes = &size.Bytes
+		}
+		if v.PersistenceID != "" {
+			volumes[i].LastSnapshotAt = latest[v.PersistenceID]
+		}
+	}
+}
+
+func (v Volume) usedSize() string {
+	if v.UsedBytes == nil {
+		return "-"
+	}
+	return snapshot.Size(*v.UsedBytes)
+}
+
+func (v Volume) snapshotAge() string {
+	at, err := time.Parse(time.RFC3339, v.LastSnapshotAt)
+	if err != nil {
+		return "-"
+	}
+	return cli.Age(float64(at.Unix()))
+}
+
 // restoreChosen implements `troupe volume restore --snapshot`.
-func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name string, settings VolumeSettings, choice string) (Volume, error) {
+func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name string, settings VolumeSettings, choice string, discard, yes bool) (Volume, error) {
 	leader, err := p.leader(ctx)
 	if err != nil {
 		return Volume{}, err
@@ -30,16 +75,26 @@ func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name 
 		return Volume{}, err
 	}
 	fmt.Fprintln(out, "restoring the", snapshot.Describe(one))
-	return p.restoreSnapshot(ctx, name, settings, one)
+	if discard && !yes {
+		if err := terminal.Confirm("Delete the present files of " + cli.Printable(appid.Absolute(name)) + " first? They are lost even if the restore fails."); err != nil {
+			return Volume{}, err
+		}
+	}
+	return p.restoreSnapshot(ctx, name, settings, one, discard)
 }
 
-// RestoreSnapshot creates a named volume with the files of a snapshot. If the volume exists, it is replaced.
-func RestoreSnapshot(ctx context.Context, d Declared, name string, settings VolumeSettings, one *snapshots.Snapshot) (Volume, error) {
-	return d.restoreSnapshot(ctx, name, settings, one)
+// RestoreLost replaces a lost volume by one with the files of a snapshot, or by an empty one if that is nil. It prints nothing, and can
+// be called concurrently.
+func RestoreLost(ctx context.Context, d Declared, name string, one *snapshots.Snapshot) (Volume, error) {
+	if d.concurrent = true; one == nil {
+		return d.restoreVolume(ctx, name, VolumeSettings{}, nil)
+	}
+	return d.restoreSnapshot(ctx, name, VolumeSettings{}, one, false)
 }
 
-// restoreSnapshot fills a new generation while the volume's apps run, and lets Marathon switch to it.
-func (p marathonAddress) restoreSnapshot(ctx context.Context, name string, settings VolumeSettings, one *snapshots.Snapshot) (Volume, error) {
+// restoreSnapshot fills a new generation while the volume's apps run, and lets Marathon switch to it. With discard, it first deletes
+// the current one.
+func (p marathonAddress) restoreSnapshot(ctx context.Context, name string, settings VolumeSettings, one *snapshots.Snapshot, discard bool) (Volume, error) {
 	leader, err := p.leader(ctx)
 	if err != nil {
 		return Volume{}, err
@@ -48,44 +103,72 @@ func (p marathonAddress) restoreSnapshot(ctx context.Context, name string, setti
 	if err != nil {
 		return Volume{}, err
 	}
-	if settings.Size == 0 && !slices.ContainsFunc(existing, func(v Volume) bool { return v.ID == appid.Absolute(name) }) {
+	var current Volume
+	if at := slices.IndexFunc(existing, func(v Volume) bool { return v.ID == appid.Absolute(name) }); at >= 0 {
+		current = existing[at]
+	} else if settings.Size == 0 {
 		settings.Size = one.Size
+	}
+	discard = discard && current.PersistenceID != ""
+	if discard && (!current.Available || !slices.Contains([]string{"", current.Host, current.AgentID}, settings.Host)) {
+		return Volume{}, cli.Refused(errors.New(cli.Printable("--discard_current frees space only on " + current.Host + ", if that host is connected; leave the flag out")))
 	}
 	volume, err := p.volume(ctx, "POST", name, "::restore?online=true", settings)
 	if err != nil {
 		return volume, err
 	}
-	volume, err = p.awaitVolume(ctx, volume, func(v Volume) bool { return v.Available || v.State != "restoring" })
+	consequence := volume.Name + " was not replaced"
+	if discard {
+		consequence = "The former files of " + volume.Name + " may have been deleted; see `troupe volume list`. Its apps then wait until you repeat the restore"
+		err = p.discard(ctx, current)
+	}
+	if err == nil {
+		volume, err = p.awaitVolume(ctx, volume, func(v Volume) bool { return v.Available || v.State != "restoring" })
+	}
 	if err == nil && volume.State != "restoring" {
 		err = errors.New("another restore of the volume has replaced this one")
 	}
 	if err == nil {
-		end := cli.ShowActivity(func() string { return "filling " + cli.Printable(volume.ID+" on "+volume.Host) })
+		end := p.showActivity(func() string { return "filling " + cli.Printable(volume.ID+" on "+volume.Host) })
 		err = snapshot.Fill(ctx, leader, one, volume.AgentID, volume.PersistenceID)
 		end()
 	}
 	if err != nil {
 		p.abandon(ctx, volume.ID)
-		return volume, fmt.Errorf("%w\n%s was not replaced", err, cli.Printable(volume.Name))
+		return volume, fmt.Errorf("%w\n%s", err, cli.Printable(consequence))
 	}
-	return p.switchTo(ctx, volume)
+	now, err := p.whenUnused(ctx, "POST", volume.ID, "::commit", func(v Volume) bool { return v.State != "restoring" })
+	if err != nil {
+		return volume, fmt.Errorf("%w\nThe restored files are in %s; see `troupe volume list`", err, cli.Printable(volume.ID))
+	}
+	return p.awaitRecord(ctx, now)
 }
 
-// switchTo repeats the commit until the tasks on the former generation have ended.
-func (p marathonAddress) switchTo(ctx context.Context, volume Volume) (Volume, error) {
+// discard deletes the current generation, and waits until its space is free.
+func (p marathonAddress) discard(ctx context.Context, current Volume) error {
+	id := fmt.Sprintf("%s@%d", current.Name, current.Generation)
+	deleting, err := p.whenUnused(ctx, "DELETE", id, "", func(v Volume) bool { return !v.IsCurrent() })
+	if err != nil {
+		return err
+	}
+	if _, err = p.awaitVolume(ctx, deleting, func(v Volume) bool { return v.State != "deleting" }); cli.IsNotFound(err) {
+		return nil
+	}
+	return err
+}
+
+// whenUnused repeats a request that stops the instances on a volume, until it has had its effect.
+func (p marathonAddress) whenUnused(ctx context.Context, method, id, action string, done func(Volume) bool) (Volume, error) {
 	var problem atomic.Pointer[string]
-	problem.Store(new("switching to " + volume.ID))
-	end := cli.ShowActivity(func() string { return cli.Printable(*problem.Load()) })
+	problem.Store(new("waiting for Marathon"))
+	defer p.showActivity(func() string { return cli.Printable(*problem.Load()) })()
 	for {
-		now, err := p.volume(ctx, "POST", volume.ID, "::commit?online=true", nil)
-		if err == nil && now.State != "restoring" {
-			end()
-			return p.awaitRecord(ctx, now)
+		now, err := p.volume(ctx, method, id, action+"?online=true", nil)
+		if err != nil || done(now) {
+			return now, err
 		}
-		if err != nil || !sleep.For(ctx, lookAgain) {
-			end()
-			return volume, fmt.Errorf("%w\nThe restored files are in %s; see `troupe volume list`", errors.Join(err, context.Cause(ctx)), cli.Printable(volume.ID))
+		if problem.Store(new(now.Problem)); !sleep.For(ctx, lookAgain) {
+			return now, context.Cause(ctx)
 		}
-		problem.Store(new(now.Problem))
 	}
 }

@@ -102,7 +102,8 @@ func nameOf(volume string) string { return cmp.Or(volume, "state") }
 
 func timeOf(one *snapshots.Snapshot) string { return time.Unix(one.Time, 0).Format(time.DateTime) }
 
-func sizeOf(bytes int64) string {
+// Size formats a number of bytes.
+func Size(bytes int64) string {
 	if bytes < 1<<20 {
 		return fmt.Sprintf("%dKB", (bytes+1023)>>10)
 	}
@@ -111,5 +112,5 @@ func sizeOf(bytes int64) string {
 
 // Describe returns a line about a snapshot.
 func Describe(one *snapshots.Snapshot) string {
-	return cli.Printable(fmt.Sprintf("snapshot %s of %s at %s, %s", one.Id, nameOf(one.Volume), timeOf(one), sizeOf(one.Bytes)))
+	return cli.Printable(fmt.Sprintf("snapshot %s of %s at %s, %s", one.Id, nameOf(one.Volume), timeOf(one), Size(one.Bytes)))
 }

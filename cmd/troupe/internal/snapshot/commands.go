@@ -55,7 +55,7 @@ var columns = []cli.Column[*snapshots.Snapshot]{
 	{Name: "ID", Text: (*snapshots.Snapshot).GetId},
 	{Name: "VOLUME", Text: func(one *snapshots.Snapshot) string { return nameOf(one.Volume) }},
 	{Name: "TIME", Text: timeOf},
-	{Name: "SIZE", Text: func(one *snapshots.Snapshot) string { return sizeOf(one.Bytes) }, Right: true},
+	{Name: "SIZE", Text: func(one *snapshots.Snapshot) string { return Size(one.Bytes) }, Right: true},
 	{Name: "PAUSE", Text: pauseOf, Right: true},
 	{Name: "HOST", Text: (*snapshots.Snapshot).GetHost},
 	{Name: "KIND", Text: func(one *snapshots.Snapshot) string {
@@ -121,7 +121,10 @@ func create(command *cobra.Command, leader cli.Endpoint, body *snapshots.CreateS
 	outcome, err := request(command.Context(), leader, "create", body)
 	end()
 	for _, one := range outcome.Snapshots {
-		fmt.Fprintf(command.OutOrStdout(), "saved %s, %s new, pause: %s\n", Describe(one), sizeOf(one.AddedBytes), pauseOf(one))
+		fmt.Fprintf(command.OutOrStdout(), "saved %s, %s new, pause: %s\n", Describe(one), Size(one.AddedBytes), pauseOf(one))
+	}
+	for _, skipped := range outcome.Skipped {
+		fmt.Fprintln(command.OutOrStdout(), cli.Printable("skipped "+skipped.Volume+": "+skipped.Error))
 	}
 	for _, failure := range outcome.Failures {
 		err = errors.Join(err, errors.New(cli.Printable(nameOf(failure.Volume)+" was not saved: "+failure.Error)))

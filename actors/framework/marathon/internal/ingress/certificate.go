@@ -140,10 +140,12 @@ func (c *certificate) due(now time.Time) (step pb.TendCertificate_Step, due bool
 
 // mayStart reports whether a step that is due can start. Orders wait until the balancers can answer their challenges.
 func (g *Ingress) mayStart(now time.Time, d *domain, step pb.TendCertificate_Step) bool {
-	switch step {
-	case pb.TendCertificate_LOAD:
+	switch {
+	case step == pb.TendCertificate_LOAD:
 		return true
-	case pb.TendCertificate_FETCH_RENEWAL_INFO: // A slow authority must not delay the other steps.
+	case g.ReadOnly:
+		return false
+	case step == pb.TendCertificate_FETCH_RENEWAL_INFO: // A slow authority must not delay the other steps.
 		return g.pending < maxPending/2
 	}
 	return g.serving(now) != nil && g.distributed(now, max(d.number, g.thumbprintNumber))
@@ -259,6 +261,8 @@ func (g *Ingress) Renew(now time.Time, id, name string) (names []string, refusal
 	switch {
 	case len(names) == 0:
 		return nil, fmt.Errorf("%s has no certificate that Marathon orders; to replace your own certificate, set its secret again", cmp.Or(name, id))
+	case g.ReadOnly:
+		return nil, errors.New("this cluster is a drill, which orders no certificates")
 	case g.serving(now) == nil:
 		return nil, errors.New("no load balancer is running to answer the challenges; start one with: " + startBalancer)
 	}

@@ -54,6 +54,8 @@ type Target struct {
 type Ingress struct {
 	// ACMEDirectory is the URL at which the Certifier orders certificates; empty means that it doesn't.
 	ACMEDirectory string
+	// ReadOnly means that stored certificates are served, but the authority gets no requests.
+	ReadOnly bool
 
 	term string // empty until the first balancer connects
 	// number counts the changes of routes. Balancers that haven't confirmed complete get all routes, because one was removed.

@@ -92,7 +92,7 @@ func (l *Ledger) promote(s Scheduler, g *Entry, formerState pb.VolumeRecord_Stat
 		s.Keep(g)
 		return
 	case former == nil:
-	case former.Id == "":
+	case former.Id == "", former.Lost:
 		l.forget(s, former)
 	default:
 		if former.State = formerState; isRetired(former) {
@@ -130,12 +130,12 @@ func (l *Ledger) nextDecision(name string) (next uint64) {
 }
 
 // Choose makes an entry the current one on a request, with the data that its disk has now. It replaces all other copies, whatever
-// they contain.
+// they contain. Only a lost one is forgotten instead: nobody has given up its data, so it is compared if its disk returns.
 func (l *Ledger) Choose(s Scheduler, g *Entry) {
 	decision := l.nextDecision(g.Name)
 	var predecessors []*wire.Predecessor
 	for _, other := range l.Of(g.Name) {
-		if other.Id == "" || other.State == Foreign || other.State == Deleted || other == g && (g.State != Current || l.isIntact(g)) {
+		if other.Id == "" || other.Lost || other.State == Foreign || other.State == Deleted || other == g && (g.State != Current || l.isIntact(g)) {
 			continue
 		}
 		p := ordered.First(predecessors, func(p *wire.Predecessor) bool { return p.Id == other.Id })
@@ -177,7 +177,7 @@ func (l *Ledger) Delete(s Scheduler, g *Entry) {
 		return
 	}
 	g.State = Deleting
-	if s.Keep(g); l.copies[g.Uuid] == nil && slices.Contains(l.report.GetGoneAgents(), g.AgentId) {
+	if s.Keep(g); g.Lost || l.copies[g.Uuid] == nil && slices.Contains(l.report.GetGoneAgents(), g.AgentId) {
 		l.Destroyed(s, g)
 	}
 }

@@ -88,6 +88,9 @@ func (l *Ledger) Obstacle(g *Entry) string {
 	switch {
 	case g.Id == "":
 		return ""
+	case g.Lost:
+		return fmt.Sprintf("volume %s was on %s, and hasn't been restored yet. Wait for `troupe restore --kit`, or repeat it. Otherwise, let that host join "+
+			"the cluster, or run `troupe volume restore %[1]s` with --snapshot, a file or --empty%[3]s", g.Name, g.Host, l.alternatives(g))
 	case !g.Created:
 		return fmt.Sprintf("volume %s is being created on %s%s; if that host is lost, %s", g.Name, g.Host, l.failure(g), restoreAdvice(g))
 	case l.isLacking(g):

@@ -98,6 +98,11 @@ func (l *Ledger) Current(name string) *Entry {
 	return ordered.First(l.Of(name), func(g *Entry) bool { return g.State == Current })
 }
 
+// Restoring returns the entry that a restore is filling; nil if there is none.
+func (l *Ledger) Restoring(name string) *Entry {
+	return ordered.First(l.Of(name), func(g *Entry) bool { return g.State == Restoring })
+}
+
 // Kept returns the last entry of a name that has data which tasks don't use; nil if there is none.
 func (l *Ledger) Kept(name string) *Entry {
 	for _, g := range slices.Backward(l.Of(name)) {

@@ -521,3 +521,30 @@ func TestSilenceOfVolumeInUse(t *testing.T) {
 		t.Error("the volume is silent although its counter has grown")
 	}
 }
+
+// A cluster was restored on other hosts. Nobody has given up the data of a host that returns afterwards.
+func TestLostCopyIsComparedWhenItReturns(t *testing.T) {
+	w := newWorld(t)
+	disk := w.disconnect("h1")
+	w.on("h1").Lost = true
+	w.expect("hasn't been restored yet")
+	w.Choose(w, w.create(Restoring, "h2"))
+	w.expect("h2")
+	w.write("h2")
+	if w.sync(); len(w.stored) != 1 {
+		t.Errorf("the lost copy is still stored: %v", w.stored)
+	}
+	w.disks["h1"] = disk
+	w.expect("copies that were written separately")
+	w.Choose(w, w.on("h1"))
+	w.expect("h1")
+}
+
+func TestLostCopyReturnsBeforeItsRestore(t *testing.T) {
+	w := newWorld(t)
+	disk := w.disconnect("h1")
+	w.on("h1").Lost, w.disks["h1"] = true, disk
+	if w.expect("h1"); w.on("h1").Lost {
+		t.Error("the copy is still lost")
+	}
+}

@@ -162,7 +162,7 @@ func (l *Ledger) observe(s Scheduler, g *Entry, c *wire.VolumeCopy) {
 	state, moved := stateAfter(g, r, l.report.ClusterId), g.AgentId != c.AgentId
 	created := !g.Created && (c.Unrecorded || r != nil)
 	if state != g.State || moved || created || !g.Present || g.Host != c.Host {
-		g.State, g.AgentId, g.Host, g.Present, g.Created = state, c.AgentId, c.Host, true, g.Created || created
+		g.State, g.AgentId, g.Host, g.Present, g.Created, g.Lost = state, c.AgentId, c.Host, true, g.Created || created, false
 		s.Keep(g)
 	}
 	if r != nil {

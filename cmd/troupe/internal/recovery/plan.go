@@ -1,0 +1,286 @@
+package recovery
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/actors/registrar"
+	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cmd/internal/restic"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
+	"github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/snapshots"
+)
+
+// Options are the flags of the command.
+type Options struct {
+	// At is the time up to which snapshots are used; zero: the latest ones.
+	At    time.Time
+	Drill bool
+	// WaitFor contains the hosts whose volumes are not restored.
+	WaitFor []string
+	// Force replaces a cluster that isn't empty, and begins an interrupted restore again.
+	Force bool
+}
+
+// Plan is what a restore will do.
+type Plan struct {
+	// State is what the masters should have. With Resumed, they already have it.
+	State   registry.Backup
+	Resumed bool
+
+	kit      *snapshot.Kit
+	contents *contents
+	// source is the snapshot of the state; nil with Resumed.
+	source   *snapshots.Snapshot
+	volumes  []volume
+	warnings []string
+}
+
+// volume is the plan for one volume.
+type volume struct {
+	*marathon.VolumeRecord
+	// source is nil if it has no snapshot.
+	source *snapshots.Snapshot
+	// awaited means that its host is in Options.WaitFor.
+	awaited bool
+}
+
+// isRestored reports whether the volume gets a new generation. Without a snapshot, that is right only if it never had data.
+func (v volume) isRestored() bool { return v.Lost && !v.awaited && (v.source != nil || !v.Used) }
+
+// NewPlan reads the repository, and compares it with the present state of the masters. It changes neither.
+func NewPlan(ctx context.Context, kit *snapshot.Kit, present registry.Backup, options Options) (*Plan, error) {
+	p, repository := &Plan{kit: kit}, restic.Repository{Target: kit.Target}
+	current, err := read(present)
+	if err != nil {
+		return nil, fmt.Errorf("read the state of the masters: %w", err)
+	}
+	if len(current.agents) == 0 {
+		return nil, cli.Refused(errors.New("the cluster has no agent to restore volumes on; start troupe-agent, and let the other hosts join first"))
+	}
+	recovery := current.record.Recovery
+	p.Resumed = recovery != nil && !options.Force && p.checkKey(present) == nil
+	switch {
+	case p.Resumed && (recovery.Drill != options.Drill || !options.At.IsZero() && options.At.Unix() != recovery.Until):
+		return nil, cli.Refused(fmt.Errorf("this cluster was restored with other flags: --at=%s --drill=%t; use those to continue, or add --force to begin again",
+			formatTime(recovery.Until), recovery.Drill))
+	case !p.Resumed && !options.Force && !current.isEmpty():
+		return nil, cli.Refused(fmt.Errorf("this cluster is not empty (%s); restore on new hosts, or add --force to replace its state", current))
+	}
+	list, incomplete, err := repository.List(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", snapshots.Redact(kit.Target.Repository), err)
+	}
+	if incomplete != "" {
+		p.warn("some snapshots can't be read, so later ones may exist: %s", incomplete)
+	}
+	if p.Resumed {
+		p.State, p.contents = present, current
+	} else {
+		if recovery = (&snapshots.Recovery{Until: options.At.Unix(), Drill: options.Drill}); options.At.IsZero() && len(list) > 0 {
+			recovery.Until = list[len(list)-1].Time
+		}
+		if err := p.chooseState(ctx, repository, list, present, current.agents, recovery); err != nil {
+			return nil, err
+		}
+	}
+	list = slices.DeleteFunc(list, func(one *snapshots.Snapshot) bool { return one.Time > recovery.Until })
+	if err := p.chooseVolumes(list, options.WaitFor); err != nil {
+		return nil, err
+	}
+	if !p.Resumed {
+		p.findChanges(ctx, repository, list)
+	}
+	return p, nil
+}
+
+func (p *Plan) warn(format string, args ...any) {
+	p.warnings = append(p.warnings, fmt.Sprintf(format, args...))
+}
+
+func formatTime(seconds int64) string { return time.Unix(seconds, 0).Format(time.RFC3339) }
+
+// checkKey returns an error unless the kit has the data key of a state.
+func (p *Plan) checkKey(state registry.Backup) error {
+	stored, err := registrar.Secrets(state.Entries)
+	if err == nil && stored.Key.GetId() != p.kit.DataKey.ID() {
+		err = fmt.Errorf("the kit contains the data key %s, but the state needs %s", p.kit.DataKey.ID(), stored.Key.GetId())
+	}
+	return err
+}
+
+func readState(ctx context.Context, repository restic.Repository, one *snapshots.Snapshot) (registry.Backup, error) {
+	file, err := repository.ReadState(ctx, one)
+	if err != nil {
+		return registry.Backup{}, err
+	}
+	state, err := registry.ReadWholeBackup(bytes.NewReader(file))
+	if err == nil {
+		err = registrar.Check(state.Entries)
+	}
+	return state, err
+}
+
+func (p *Plan) chooseState(ctx context.Context, repository restic.Repository, list []*snapshots.Snapshot, present registry.Backup, agents map[string]string,
+	recovery *snapshots.Recovery) (err error) {
+	if p.source = last(list, "", recovery.Until); p.source == nil {
+		if first := ordered.First(list, func(one *snapshots.Snapshot) bool { return one.Volume == "" }); first != nil {
+			return cli.NotFound(fmt.Errorf("flag --at: the first snapshot of the state is from %s", formatTime(first.Time)))
+		}
+		return cli.NotFound(errors.New("the repository has no snapshot of the masters' state"))
+	}
+	if p.State, err = readState(ctx, repository, p.source); err == nil {
+		err = cmp.Or(p.checkKey(p.State), adapt(&p.State, present, agents, recovery))
+	}
+	if err == nil {
+		p.contents, err = read(p.State)
+	}
+	if err != nil {
+		return fmt.Errorf("read the %s: %w\nIf it is damaged, choose an earlier time with --at", snapshot.Describe(p.source), err)
+	}
+	return nil
+}
+
+// last returns the last snapshot of a volume, or of the state, up to a time; nil if there is none.
+func last(list []*snapshots.Snapshot, volume string, until int64) *snapshots.Snapshot {
+	for _, one := range slices.Backward(list) {
+		if one.Volume == volume && one.Time <= until {
+			return one
+		}
+	}
+	return nil
+}
+
+func (p *Plan) chooseVolumes(list []*snapshots.Snapshot, awaited []string) error {
+	latest := map[string]*snapshots.Snapshot{}
+	for _, one := range list {
+		latest[one.Volume] = one
+	}
+	var hosts []string
+	for _, record := range p.contents.volumes {
+		v := volume{record, latest[record.Name], slices.Contains(awaited, record.Host)}
+		p.volumes, hosts = append(p.volumes, v), append(hosts, v.Host)
+		delete(latest, v.Name)
+		if v.isRestored() && v.source != nil && v.source.PersistenceId != v.Id {
+			p.warn("the last snapshot of %s is of its generation %d, but generation %d was in use", v.Name, v.source.Generation, v.Generation)
+		}
+	}
+	for _, host := range awaited {
+		if !slices.Contains(hosts, host) {
+			return cli.NotFound(fmt.Errorf("flag --wait_for: no volume was on %q%s; --dry_run shows the hosts", host, cli.DidYouMean(host, hosts)))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(latest)) {
+		if !p.Resumed && name != "" && latest[name].Time > p.source.Time {
+			p.warn("%s is newer than the state; restore it afterwards with `troupe volume restore %[1]s --snapshot=%s`", name, latest[name].Id)
+		}
+	}
+	for _, app := range p.contents.unnamed {
+		p.warn("%s has volumes without a name, which have no snapshots; it waits for their host until `troupe app wipe`", app)
+	}
+	return nil
+}
+
+// findChanges warns of the secrets and definitions that are newer than the data of volumes.
+func (p *Plan) findChanges(ctx context.Context, repository restic.Repository, list []*snapshots.Snapshot) {
+	byState := map[string][]*snapshots.Snapshot{}
+	for _, v := range p.volumes {
+		if v.isRestored() && v.source != nil && v.source.State != p.source.Id {
+			byState[v.source.State] = append(byState[v.source.State], v.source)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(byState)) {
+		var names, apps []string
+		var until int64
+		for _, one := range byState[id] {
+			names, apps, until = append(names, one.Volume), append(apps, one.Apps...), max(until, one.Time)
+		}
+		changes, err := p.changesSince(ctx, repository, ordered.First(list, func(one *snapshots.Snapshot) bool { return one.Id == id }), apps)
+		if err != nil {
+			p.warn("it is unknown what has changed since the snapshots of %s: %v", strings.Join(names, ", "), err)
+		} else if len(changes) > 0 {
+			p.warn("changed since the snapshots of %s: %s. If the data depends on that, as on the password of a database, restore everything as it was "+
+				"then with --at=%s", strings.Join(names, ", "), strings.Join(changes, ", "), formatTime(until))
+		}
+	}
+}
+
+// changesSince returns the secrets, and those of the apps, that differ in an earlier state.
+func (p *Plan) changesSince(ctx context.Context, repository restic.Repository, earlier *snapshots.Snapshot, apps []string) (changes []string, err error) {
+	if earlier == nil {
+		return nil, errors.New("the state of their time is missing")
+	}
+	state, err := readState(ctx, repository, earlier)
+	if err != nil {
+		return nil, err
+	}
+	before, err := read(state)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(before.secrets)) {
+		if !proto.Equal(before.secrets[name].Current, p.contents.secrets[name].GetCurrent()) {
+			changes = append(changes, "secret "+name)
+		}
+	}
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(apps))) {
+		if before.apps[id].GetVersionInfo().GetLastConfigChangeAt() != p.contents.apps[id].GetVersionInfo().GetLastConfigChangeAt() {
+			changes = append(changes, "app "+id)
+		}
+	}
+	return changes, nil
+}
+
+var columns = []cli.Column[volume]{
+	{Name: "VOLUME", Text: func(v volume) string { return v.Name }},
+	{Name: "FROM", Text: func(v volume) string { return cmp.Or(v.Host, "-") }},
+	{Name: "SNAPSHOT", Text: func(v volume) string { return cmp.Or(v.source.GetId(), "-") }},
+	{Name: "AGE", Text: func(v volume) string { return cmp.Or(cli.Age(float64(v.source.GetTime())), "-") }, Right: true},
+	{Name: "ACTION", Text: volume.action},
+}
+
+func (v volume) action() string {
+	switch {
+	case !v.Lost:
+		return "keep"
+	case v.awaited:
+		return "wait for its host"
+	case v.source != nil:
+		return "restore " + snapshot.Size(v.source.Bytes)
+	case v.isRestored():
+		return "create empty"
+	}
+	return "none: it has no snapshot"
+}
+
+// Print shows the plan.
+func (p *Plan) Print(out io.Writer) error {
+	if p.Resumed {
+		fmt.Fprintln(out, "the state is already restored; continuing with the volumes")
+	} else {
+		fmt.Fprintf(out, "state: snapshot %s from %s, %s old (%s)\n", p.source.Id, formatTime(p.source.Time), cli.Age(float64(p.source.Time)), p.contents)
+	}
+	fmt.Fprintln(out, "hosts:", cli.Printable(strings.Join(slices.Sorted(maps.Values(p.contents.agents)), ", ")))
+	if len(p.volumes) > 0 {
+		if err := cli.WriteTable(out, columns, p.volumes, false); err != nil {
+			return err
+		}
+	}
+	for _, warning := range p.warnings {
+		fmt.Fprintln(out, "warning:", cli.Printable(warning))
+	}
+	return nil
+}

@@ -1,0 +1,57 @@
+package recovery
+
+import (
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/messages/local"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+)
+
+// testdata/format-1 has the kit and the repository of the first cluster in TestRestoreFromKit. All later versions must restore it.
+func TestFormat1(t *testing.T) {
+	hosttest.Long(t)
+	if _, err := exec.LookPath("restic"); err != nil {
+		hosttest.Need(t, "restic (.ci/setup)")
+	}
+	kit, err := snapshot.ReadKit("testdata/format-1/recovery.kit")
+	if err != nil {
+		t.Fatal(err)
+	}
+	kit.Target.Repository = filepath.Join("testdata", "format-1", "repository")
+	agent, _ := proto.Marshal(&local.RegisteredAgent{Info: &mesos.AgentInfo{Hostname: new("new1"), Id: &mesos.AgentID{Value: new("S1")}}})
+	present := registry.Backup{Entries: []*local.Entry{{Key: keyAgent + "S1", Value: agent}}}
+	plan, err := NewPlan(t.Context(), kit, present, Options{WaitFor: []string{"old2"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	if err := plan.Print(&out); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{
+		`apps: 4, jobs: 1, secrets: 1, volumes: 5\)\nhosts: new1\n`,
+		`/shop/cache +old1 +- +- +none: it has no snapshot`,
+		`/shop/data +old1 +\w{8} +\w+ +restore 1KB`,
+		`/shop/mail +old2 +\w{8} +\w+ +wait for its host`,
+		`/shop/unused +old1 +- +- +create empty`,
+		`changed since the snapshots of /shop/data, /shop/wal: secret shop/db`,
+	} {
+		if !regexp.MustCompile(want).MatchString(out.String()) {
+			t.Errorf("the plan lacks %q:\n%s", want, &out)
+		}
+	}
+
+	if _, err := NewPlan(t.Context(), kit, registry.Backup{Entries: present.Entries, Frameworks: plan.State.Frameworks}, Options{}); err == nil ||
+		!strings.Contains(err.Error(), "this cluster is not empty") {
+		t.Errorf("a cluster with apps: %v", err)
+	}
+}

@@ -1,0 +1,235 @@
+// Package recovery restores a whole cluster from its snapshots, for `troupe restore --kit`.
+//
+//	plan, err := recovery.NewPlan(ctx, kit, present, options)
+//	plan.Print(out)
+//	// unless plan.Resumed: restore plan.State on the masters
+//	err = plan.Finish(ctx, out, leader, marathon)
+//
+// The saved state describes hosts that no longer exist, so it is adapted to the present ones before the masters get it (state.go).
+// Its volumes are marked as lost, which makes their apps wait. The cluster itself thus knows what is left to do, and a repeated
+// command continues there.
+package recovery
+
+import (
+	"cmp"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/messages/chronos"
+	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/routing"
+	"github.com/troupe-project/troupe/messages/secrets"
+	"github.com/troupe-project/troupe/messages/snapshots"
+)
+
+// Keys in the stored formats of the masters, Marathon and Chronos.
+const (
+	keyAgent       = "agent/"
+	keyUnreachable = "unreachable/"
+	keyNetworkHost = "network-host/"
+	keyMaintenance = "maintenance"
+	keyMaster      = "master"
+	keySecret      = "secret/"
+	keyAlert       = "alert-1/"
+	keyApp         = "marathon/app"
+	keyInstance    = "marathon/instance/"
+	keyVolume      = "marathon/volume/"
+	keyJob         = "chronos/job/"
+)
+
+// contents is what a restore has to know about a state.
+type contents struct {
+	record *snapshots.Record
+	// agents contains the host names by ID.
+	agents  map[string]string
+	secrets map[string]*local.StoredSecret // without those of Troupe itself
+	apps    map[string]*marathon.App
+	jobs    int
+	// volumes are the current generations, ordered by name.
+	volumes []*marathon.VolumeRecord
+	// unnamed are the apps whose instances have volumes without a name.
+	unnamed []string
+}
+
+// each calls visit with the entries that have a prefix. Entries for which it returns false are removed, and changes are stored.
+func each[T any, M interface {
+	*T
+	proto.Message
+}](entries *[]*local.Entry, prefix string, visit func(M) (keep bool)) error {
+	var kept []*local.Entry
+	for _, entry := range *entries {
+		if strings.HasPrefix(entry.Key, prefix) {
+			message := M(new(T))
+			if err := proto.Unmarshal(entry.Value, message); err != nil {
+				return fmt.Errorf("entry %q: %w", entry.Key, err)
+			}
+			if !visit(message) {
+				continue
+			}
+			value, err := proto.MarshalOptions{Deterministic: true}.Marshal(message)
+			if err != nil {
+				return fmt.Errorf("entry %q: %w", entry.Key, err)
+			}
+			entry = &local.Entry{Key: entry.Key, Value: value}
+		}
+		kept = append(kept, entry)
+	}
+	*entries = kept
+	return nil
+}
+
+func hasPrefix(prefixes ...string) func(*local.Entry) bool {
+	return func(entry *local.Entry) bool {
+		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(entry.Key, prefix) })
+	}
+}
+
+func sortEntries(entries []*local.Entry) {
+	slices.SortFunc(entries, func(a, b *local.Entry) int { return strings.Compare(a.Key, b.Key) })
+}
+
+func read(state registry.Backup) (*contents, error) {
+	c := &contents{record: &snapshots.Record{}, agents: map[string]string{}, secrets: map[string]*local.StoredSecret{}, apps: map[string]*marathon.App{}}
+	own, ofFrameworks := state.Entries, []*local.Entry{}
+	for _, framework := range state.Frameworks {
+		ofFrameworks = append(ofFrameworks, framework.Entries...)
+	}
+	err := cmp.Or(
+		each(&own, snapshots.RegistryKey, func(record *snapshots.Record) bool { c.record = record; return false }),
+		each(&own, keyAgent, func(agent *local.RegisteredAgent) bool {
+			c.agents[agent.Info.GetId().GetValue()] = agent.Info.GetHostname()
+			return false
+		}),
+		each(&own, keySecret, func(secret *local.StoredSecret) bool {
+			if !secrets.IsInternal(secret.Name) {
+				c.secrets[secret.Name] = secret
+			}
+			return false
+		}),
+		each(&ofFrameworks, keyApp, func(app *marathon.AppRecord) bool {
+			if n := len(app.Versions); n > 0 && !app.GetDeleted() {
+				c.apps[app.GetId()] = app.Versions[n-1]
+			}
+			return false
+		}),
+		each(&ofFrameworks, keyInstance, func(instance *marathon.InstanceRecord) bool {
+			if task := instance.GetTask(); len(task.GetLocalVolumes()) > 0 && !slices.Contains(c.unnamed, task.GetAppId()) {
+				c.unnamed = append(c.unnamed, task.GetAppId())
+			}
+			return false
+		}),
+		each(&ofFrameworks, keyVolume, func(volume *marathon.VolumeRecord) bool {
+			if volume.State == marathon.VolumeRecord_CURRENT {
+				c.volumes = append(c.volumes, volume)
+			}
+			return false
+		}),
+		each(&ofFrameworks, keyJob, func(*chronos.JobRecord) bool { c.jobs++; return false }),
+	)
+	slices.SortFunc(c.volumes, func(a, b *marathon.VolumeRecord) int { return strings.Compare(a.Name, b.Name) })
+	return c, err
+}
+
+func (c *contents) String() string {
+	return fmt.Sprintf("apps: %d, jobs: %d, secrets: %d, volumes: %d", len(c.apps), c.jobs, len(c.secrets), len(c.volumes))
+}
+
+func (c *contents) isEmpty() bool { return len(c.apps)+c.jobs+len(c.secrets)+len(c.volumes) == 0 }
+
+// adapt makes a saved state that of the present hosts.
+func adapt(state *registry.Backup, present registry.Backup, agents map[string]string, recovery *snapshots.Recovery) error {
+	if err := adaptRegistry(state, present, agents, recovery); err != nil {
+		return err
+	}
+	for _, framework := range state.Frameworks {
+		if err := cmp.Or(adaptMarathon(&framework.Entries, agents, recovery.Drill), adaptChronos(&framework.Entries, recovery.Drill)); err != nil {
+			return fmt.Errorf("state of %s: %w", framework.Framework, err)
+		}
+	}
+	return nil
+}
+
+// adaptRegistry replaces the agents and the instances of services, so that the masters don't miss the lost ones. A surviving agent is
+// still admitted under its ID.
+func adaptRegistry(state *registry.Backup, present registry.Backup, agents map[string]string, recovery *snapshots.Recovery) error {
+	record, services := &snapshots.Record{}, []*local.KnownService{}
+	if err := cmp.Or(
+		each(&state.Entries, snapshots.RegistryKey, func(saved *snapshots.Record) bool { record = saved; return false }),
+		each(&state.Entries, keyNetworkHost, func(host *routing.Host) bool { return agents[host.AgentId] != "" }),
+		each(&present.Entries, keyMaster, func(known *local.KnownServices) bool { services = known.Services; return true }),
+		each(&state.Entries, keyMaster, func(known *local.KnownServices) bool { known.Services = services; return true }),
+	); err != nil {
+		return err
+	}
+	settings := cmp.Or(record.Settings, &snapshots.Settings{Defaults: snapshots.Defaults()})
+	state.Entries = slices.DeleteFunc(state.Entries, func(entry *local.Entry) bool {
+		return hasPrefix(keyAgent, keyUnreachable, keyMaintenance)(entry) || entry.Key == keySecret+settings.Secret || recovery.Drill && hasPrefix(keyAlert)(entry)
+	})
+	for _, entry := range present.Entries {
+		if hasPrefix(keyAgent, keyMaintenance)(entry) {
+			state.Entries = append(state.Entries, entry)
+		}
+	}
+	// With another owner, the former cluster notices this one, if it still runs. The kit may have later credentials than the state.
+	settings.Owner, settings.Since, settings.Secret, settings.ReadOnly = rand.Text(), time.Now().Unix(), "", recovery.Drill
+	record.Settings, record.Recovery = settings, recovery
+	value, err := proto.Marshal(record)
+	state.Entries = append(state.Entries, &local.Entry{Key: snapshots.RegistryKey, Value: value})
+	sortEntries(state.Entries)
+	return err
+}
+
+// adaptMarathon removes what was on other agents. Only the current volumes remain, and the instances that wait for their own.
+func adaptMarathon(entries *[]*local.Entry, agents map[string]string, drill bool) error {
+	latest := "0" // precedes all versions
+	isMarathon := slices.ContainsFunc(*entries, hasPrefix(keyApp))
+	*entries = slices.DeleteFunc(*entries, hasPrefix(snapshots.DrillKey))
+	err := cmp.Or(
+		each(entries, keyInstance, func(instance *marathon.InstanceRecord) bool {
+			return agents[instance.GetTask().GetSlaveId()] != "" || len(instance.GetTask().GetLocalVolumes()) > 0
+		}),
+		each(entries, keyVolume, func(volume *marathon.VolumeRecord) bool {
+			switch {
+			case agents[volume.AgentId] != "":
+			case volume.State != marathon.VolumeRecord_CURRENT:
+				return false
+			case volume.Id != "":
+				volume.Lost, volume.Present = true, false
+			default: // It wasn't created yet, and may have been requested for a lost host.
+				volume.Host = ""
+			}
+			return true
+		}),
+		each(entries, keyApp, func(app *marathon.AppRecord) bool {
+			for _, version := range app.Versions {
+				latest = max(latest, version.GetVersion())
+			}
+			return true
+		}),
+	)
+	if drill && isMarathon {
+		*entries = append(*entries, &local.Entry{Key: snapshots.DrillKey, Value: []byte(latest)})
+		sortEntries(*entries)
+	}
+	return err
+}
+
+// adaptChronos disables the jobs of a drill.
+func adaptChronos(entries *[]*local.Entry, drill bool) error {
+	if !drill {
+		return nil
+	}
+	return each(entries, keyJob, func(job *chronos.JobRecord) bool {
+		if job.Wishes, job.Runs = nil, nil; job.Job != nil {
+			job.Job.Disabled = true
+		}
+		return true
+	})
+}

@@ -1,0 +1,118 @@
+package operator
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/recovery"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
+	"github.com/troupe-project/troupe/messages/units"
+)
+
+// kitRestore contains the flags of `troupe restore --kit`.
+type kitRestore struct {
+	set              *flags.Set
+	kit, at, waitFor *string
+	drill, yes       *bool
+	master           cli.MasterFlags
+	way              cli.AccessFlags
+	marathon         apps.Declared
+}
+
+func defineKitRestore(set *flags.Set, way cli.AccessFlags) kitRestore {
+	k := kitRestore{
+		set: set, way: way,
+		kit:     set.Path("kit", "", "kit from `troupe snapshot setup`: restore the state and all volumes from their snapshots"),
+		at:      set.Text("at", "", "with --kit, use the last snapshots up to this time, such as '2030-01-31 22:00' (default: the latest)"),
+		waitFor: set.Text("wait_for", "", "with --kit, comma-separated hosts that have survived, whose volumes are not restored"),
+		drill:   set.Bool("drill", false, "with --kit, restore a copy that starts no apps or jobs, sends nothing, and only reads the snapshots"),
+		yes:     set.FlagSet.BoolP("yes", "y", false, "with --kit, don't ask for confirmation"),
+		master:  cli.DefineMasterFlags(set),
+	}
+	k.marathon = apps.DefineDeclared(set, cli.ClusterOf(set, k.master, way))
+	return k
+}
+
+// checkUsage returns an error if the arguments mix the two forms of the command.
+func (k kitRestore) checkUsage(command *cobra.Command, args []string) error {
+	ofFile, ofKit := []string{"masters", "quorum", "work_dir", "zk", "data_key"}, []string{"at", "wait_for", "drill", "master", "context", "marathon"}
+	if !command.Flags().Changed("kit") {
+		if i := slices.IndexFunc(ofKit, command.Flags().Changed); i >= 0 {
+			return cli.UsageError{Err: fmt.Errorf("flag --%s requires --kit", ofKit[i])}
+		}
+		return cli.Arguments(1, 1, "a file from troupe backup")(command, args)
+	}
+	if i := slices.IndexFunc(ofFile, command.Flags().Changed); i >= 0 {
+		return cli.UsageError{Err: fmt.Errorf("--kit and --%s can't be used together", ofFile[i])}
+	}
+	if len(args) > 0 || *k.kit == "" {
+		return cli.UsageError{Err: errors.New("flag --kit: expected the file of `troupe snapshot setup`, and no other file")}
+	}
+	return nil
+}
+
+func (k kitRestore) run(command *cobra.Command, r restore) error {
+	ctx, out := command.Context(), command.OutOrStdout()
+	options := recovery.Options{Drill: *k.drill, WaitFor: cli.SplitList(*k.waitFor), Force: *r.force}
+	kit, err := snapshot.ReadKit(*k.kit)
+	if err == nil && k.set.Changed("at") {
+		options.At, err = units.ParseTime(*k.at, time.Now())
+	}
+	if err != nil {
+		return cli.UsageError{Err: err}
+	}
+	leader, err := k.master.Leader(ctx, k.way)
+	if err != nil {
+		return err
+	}
+	masters := survey(ctx, []cli.Endpoint{leader})
+	if masters[0].shown == nil && !masters[0].missing {
+		return cli.Refused(errors.New("--kit requires masters with a built-in quorum, and the level admin in /; on a single master's host, run `sudo troupe invite --master` first"))
+	}
+	present, err := backupAtMasters(ctx, leader.Access, masters)
+	if err != nil {
+		return fmt.Errorf("read the state of the masters: %w", err)
+	}
+	end := cli.ShowActivity(func() string { return "reading the repository" })
+	plan, err := recovery.NewPlan(ctx, kit, present, options)
+	if end(); err != nil {
+		return err
+	}
+	if err = plan.Print(out); options.Force {
+		r.warnings = out
+		r.nameRevived(plan.State, present.Entries, nil)
+	}
+	if err != nil || *r.dryRun {
+		return err
+	}
+	if !plan.Resumed {
+		r.force = new(true) // The plan has checked that the cluster may be replaced.
+		if err := r.checkMasters(masters, len(masters)); err != nil {
+			return fmt.Errorf("nothing was changed: %w", err)
+		}
+		if !*k.yes {
+			if err := terminal.Confirm("Restore this on the cluster at " + leader.Address + "?"); err != nil {
+				return err
+			}
+		}
+		var all []cli.Endpoint
+		for _, address := range membersOf(masters) {
+			all = append(all, cli.Endpoint{Access: leader.Access, Address: address})
+		}
+		if leader, err = r.beginCluster(ctx, out, all, masters, plan.State); err != nil {
+			return fmt.Errorf("%w\nRepeat the command with --force", err)
+		}
+	}
+	if err := plan.Finish(ctx, out, leader, k.marathon); err != nil {
+		return fmt.Errorf("%w\nThe state is restored; repeat the command without --force to continue", err)
+	}
+	return nil
+}
