@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -14,7 +15,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/image/imagetest"
 )
 
-var backups = flag.Int("backups", 0, "number of backups that TestBackupsOfRunning… restore; 0: three of SQLite, and none of PostgreSQL")
+var backups = flag.Int("backups", 0, "number of archives and of snapshots that tests restore; 0: only three archives of SQLite")
 
 // onFileSystems runs a test with the volume "data" on host1, once with copies and once with clones.
 func onFileSystems(t *testing.T, agentFlags []string, test func(*testing.T, *volumeCluster)) {
@@ -41,35 +42,77 @@ INSERT INTO accounts SELECT value, 0, randomblob(2000) FROM generate_series(0, 9
 yes 'BEGIN; UPDATE accounts SET balance = balance + 1 WHERE id = (SELECT abs(random()) % 10000); INSERT INTO log VALUES (1); COMMIT;' |
 nice sqlite3 -cmd 'PRAGMA synchronous=OFF' -cmd 'PRAGMA wal_autocheckpoint=50' files/db`
 
+func (c *volumeCluster) runSQLite() {
+	c.succeeds("", "app", "run", "db", "--file="+writeTemporary(c.t, []byte(`{"mem": 64, "portDefinitions": [], `+startedOnce+`}`)),
+		"--volume=data:files", "--command="+transfers)
+	c.await("", "exec", "db", "--", "test", "-e", "files/ready")
+}
+
+// checkSQLite returns the number of transactions in a consistent database, and removes its directory.
+func checkSQLite(t *testing.T, directory string) int {
+	defer os.RemoveAll(directory)
+	output, err := exec.Command("sqlite3", directory+"/db", "PRAGMA integrity_check",
+		"SELECT sum(balance) - (SELECT count(*) FROM log) FROM accounts", "SELECT count(*) FROM log").CombinedOutput()
+	text, consistent := strings.CutPrefix(string(output), "ok\n0\n")
+	if err != nil || !consistent {
+		t.Fatalf("the restored database is inconsistent: %v: %s", err, output)
+	}
+	count, _ := strconv.Atoi(strings.TrimSpace(text))
+	return count
+}
+
+// setUpSnapshots returns the path of the kit.
+func (c *volumeCluster) setUpSnapshots() string {
+	needProgram(c.t, "restic")
+	folder := c.t.TempDir()
+	c.succeeds("", "snapshot", "setup", "--to="+folder+"/repository", "--kit="+folder+"/recovery.kit")
+	return folder + "/recovery.kit"
+}
+
+// unpackSnapshot returns a directory with the files of a snapshot.
+func unpackSnapshot(t *testing.T, kit, id string) string {
+	directory := t.TempDir()
+	if output, err := resticWith(t, kit, "restore", id, "--target="+directory).CombinedOutput(); err != nil {
+		t.Fatalf("restore %s: %v: %s", id, err, output)
+	}
+	return directory + "/data"
+}
+
 func TestBackupsOfRunningSQLite(t *testing.T) {
 	t.Parallel()
 	hosttest.Long(t)
 	hosttest.NeedRoot(t, "to mount disks")
 	onFileSystems(t, nil, func(t *testing.T, c *volumeCluster) {
-		c.succeeds("", "app", "run", "db", "--file="+writeTemporary(t, []byte(`{"mem": 64, "portDefinitions": [], `+startedOnce+`}`)),
-			"--volume=data:files", "--command="+transfers)
-		c.await("", "exec", "db", "--", "test", "-e", "files/ready")
+		c.runSQLite()
 		var counts []int
 		for range max(3, *backups) {
 			directory := t.TempDir()
 			c.succeeds("were paused", "volume", "backup", "data", directory+"/db.tar", "--max_pause=1mins")
-			check := exec.Command("sh", "-c", `tar -xf db.tar && sqlite3 db 'PRAGMA integrity_check' \
-				'SELECT sum(balance) - (SELECT count(*) FROM log) FROM accounts' 'SELECT count(*) FROM log'`)
-			check.Dir = directory
-			output, err := check.CombinedOutput()
-			text, consistent := strings.CutPrefix(string(output), "ok\n0\n")
-			if err != nil || !consistent {
-				t.Fatalf("the restored database is inconsistent: %v: %s", err, output)
+			if output, err := exec.Command("tar", "-xf", directory+"/db.tar", "-C", directory).CombinedOutput(); err != nil {
+				t.Fatal(err, string(output))
 			}
-			count, _ := strconv.Atoi(strings.TrimSpace(text))
-			counts = append(counts, count)
-			os.RemoveAll(directory)
+			counts = append(counts, checkSQLite(t, directory))
 		}
-		if counts[0] >= counts[len(counts)-1] {
+		if *backups > 0 {
+			kit := c.setUpSnapshots()
+			for range *backups {
+				c.succeeds(`of /data .* pause: \d`, "snapshot", "create", "data")
+				counts = append(counts, checkSQLite(t, unpackSnapshot(t, kit, c.lastSnapshotOf("data"))))
+			}
+		}
+		if !slices.IsSorted(counts) || counts[0] == counts[len(counts)-1] {
 			t.Errorf("the app hasn't continued; the backups have %v transactions", counts)
 		}
 		c.succeeds("", "app", "delete", "db")
 	})
+}
+
+func (c *volumeCluster) lastSnapshotOf(volume string) string {
+	ids := c.snapshotsOf(volume)
+	if len(ids) == 0 {
+		c.t.Fatal(volume, "has no snapshot")
+	}
+	return ids[len(ids)-1]
 }
 
 func TestBackupsOfRunningPostgreSQL(t *testing.T) {
@@ -97,9 +140,15 @@ func TestBackupsOfRunningPostgreSQL(t *testing.T) {
 		const balanced = `SELECT count(DISTINCT sum) FROM (SELECT sum(abalance) FROM pgbench_accounts UNION ALL SELECT sum(bbalance) FROM pgbench_branches
 			UNION ALL SELECT sum(tbalance) FROM pgbench_tellers UNION ALL SELECT coalesce(sum(delta), 0) FROM pgbench_history) sums`
 		archive := filepath.Join(t.TempDir(), "db.tar")
-		for range *backups {
-			c.succeeds("were paused", "volume", "backup", "data", archive)
-			c.succeeds("", "volume", "restore", "restored", archive, "--host=host2")
+		c.setUpSnapshots()
+		for i := range 2 * *backups {
+			if i%2 == 0 {
+				c.succeeds("were paused", "volume", "backup", "data", archive)
+				c.succeeds("", "volume", "restore", "restored", archive, "--host=host2")
+			} else {
+				c.succeeds(`of /data .* pause: \d`, "snapshot", "create", "data")
+				c.succeeds("", "volume", "restore", "restored", "--snapshot="+c.lastSnapshotOf("data"), "--host=host2")
+			}
 			run("check", "restored")
 			c.await("^1\n", client("check", `psql -tAc "`+balanced+`"`)...)
 			c.succeeds("", client("check", "pg_amcheck --install-missing --heapallindexed --table='pgbench_*'")...)
