@@ -10,7 +10,7 @@ import {at} from './request.js';
 export const to = (...parts) => '#/' + parts.map(encodeURIComponent).join('/');
 
 /** Whether another daemon serves this page, with its own menu. It redirects to the master's pages. */
-const apart = !!globalThis.document?.getElementById('cluster');
+export const apart = !!globalThis.document?.getElementById('cluster');
 
 /** Returns the address of one of the master's pages. @param {string} hash */
 export const ofCluster = (hash) => apart ? at(`/ui/cluster${hash}`) : hash;

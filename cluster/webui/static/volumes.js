@@ -2,19 +2,26 @@
 
 import {field} from './dialog.js';
 import {h} from './dom.js';
-import {ago, capital, megabytes, seconds} from './format.js';
+import {ago, bytes, capital, megabytes, seconds} from './format.js';
 import {badge, breakable, heading, link, notice} from './parts.js';
 import {read} from './request.js';
+import {readUsage, snapshotButtons} from './snapshots.js';
 import {table} from './table.js';
 
 /** @typedef {import('./marathonstate.js').App} App */
-/** @typedef {{id: string, state: string, host: string, size: number, apps: string[], createdAt: string, problem: string}} Volume */
+/**
+ * @typedef {{id: string, name: string, state: string, available: boolean, host: string, agentId: string, persistenceId: string, size: number, apps: string[],
+ *   createdAt: string, problem: string} & import('./snapshots.js').Usage} Volume
+ */
 
 /** @type {Record<string, string>} */
 const kinds = {ready: 'good', unavailable: 'bad', replaced: 'over'};
 
 /** @returns {Promise<Volume[]>} */
-const readAll = async () => (await read('/v2/volumes')).volumes;
+async function readAll() {
+  const [{volumes}, usageOf] = await Promise.all([read('/v2/volumes'), readUsage()]);
+  return volumes.map((/** @type {Volume} */ volume) => ({...volume, ...usageOf(volume)}));
+}
 
 /** The persistent volumes in a definition. @param {App} app @returns {any[]} */
 const persistent = (app) => app.container?.volumes?.filter((/** @type {any} */ volume) => volume.persistent) ?? [];
@@ -32,9 +39,12 @@ export const volumeTable = (title, rows, changed) => [
       {title: 'Volume', cell: ({id}) => breakable(id), by: ({id}) => id},
       {title: 'State', cell: ({state}) => badge(state, kinds[state] ?? 'warn'), by: ({state}) => state},
       {title: 'Host', cell: ({host}) => host || '–', by: ({host}) => host},
-      {title: 'Size', number: true, cell: ({size}) => size ? megabytes(size) : 'no limit', by: ({size}) => size},
+      {title: 'Used', number: true, wide: true, cell: ({used}) => used !== undefined && bytes(used), by: ({used}) => used ?? -1},
+      {title: 'Size', number: true, wide: true, cell: ({size}) => size ? megabytes(size) : 'no limit', by: ({size}) => size},
       {title: 'Apps', wide: true, cell: ({apps}) => apps.length ? apps.map((id, i) => [i > 0 && ', ', link(`#/apps${id}`, breakable(id))]) : '–'},
       {title: 'Created', wide: true, cell: ({createdAt}) => ago(seconds(createdAt)), by: ({createdAt}) => createdAt},
+      {title: 'Last snapshot', wide: true, cell: ({setUp, last}) => setUp && ago(last), by: ({last}) => last ?? 0},
+      {title: 'Change', cell: snapshotButtons},
     ],
   }),
 ];
