@@ -37,7 +37,7 @@ var benchmarks = []benchmark{
 	{"pull", "the first start of a large image, beside tools that download and unpack it (root)", measurePull},
 	{"network", "connections between apps, changes of their routes, and the router's memory (root)", measureNetwork},
 	{"peers", "everyday operations on containers, compared with Docker Swarm and a former version (root)", measurePeers},
-	{"snapshot", "the pause of an app while its volume is copied, on XFS and on ext4 (root)", measureSnapshot},
+	{"snapshot", "the pause of an app while its volume is copied, and the time of a snapshot next to restic alone (root)", measureSnapshot},
 	{"offers", "offers per second that frameworks receive and decode", measureOffers},
 	{"allocation", "one cycle of the allocator over all agents", measureAllocation},
 	{"tasks", "tasks per second from offer to acknowledged final status", measureTasks},

@@ -23,31 +23,36 @@ PATH=%s:$PATH; export PGDATA=$(pwd -P)/db PGHOST=@troupe-benchmark-$$ PGDATABASE
 initdb --no-sync; pg_ctl start --options="-c listen_addresses= -k $PGHOST"
 pgbench --initialize --init-steps=dtGp --scale=68; touch ready; exec pgbench --no-vacuum --client=2 --time=3600'`
 
-// measureSnapshot measures how long an app is paused for a copy of its volume.
-func measureSnapshot(ctx context.Context, e *environment) []report.Measurement {
+const appendsToLog = "touch files/ready; while date >> files/log; do sleep 0.01; done"
+
+// measureSnapshot measures how long an app is paused for a copy of its volume, and how long a snapshot takes.
+func measureSnapshot(ctx context.Context, e *environment) (all []report.Measurement) {
 	servers := must(filepath.Glob("/usr/lib/postgresql/*/bin/pgbench"))
-	if os.Geteuid() != 0 || len(servers) == 0 {
-		check(errors.New("this benchmark needs root, and Debian's packages postgresql and xfsprogs"))
+	if _, err := exec.LookPath("restic"); err != nil || os.Geteuid() != 0 || len(servers) == 0 {
+		check(errors.New("this benchmark needs root, and Debian's packages postgresql, restic and xfsprogs"))
 	}
-	files := e.measurePauses(ctx, "xfs", "touch files/ready; while date >> files/log; do sleep 0.01; done", func(data string) {
-		content := make([]byte, 16<<10)
-		for i := range copiedFiles {
-			rand.Read(content)
-			folder := filepath.Join(data, fmt.Sprint(i/100))
-			check(errors.Join(os.MkdirAll(folder, 0o755), os.WriteFile(filepath.Join(folder, fmt.Sprint(i)), content, 0o644)))
-		}
+	e.withVolume(ctx, "xfs", appendsToLog, false, func(v usedVolume) {
+		v.fill(16 << 10)
+		all = append(all, report.Median(fmt.Sprintf("pause for %d files on XFS", copiedFiles), "ms", v.pauses()).Within(1000))
+		all = append(all, v.compareWithRestic(ctx, "snapshot of 1 GB of new files on XFS", e.folder("repositories")))
 	})
-	database := e.measurePauses(ctx, "ext4", fmt.Sprintf(postgresUnderLoad, filepath.Dir(servers[0])), func(string) {})
-	return []report.Measurement{
-		report.Median(fmt.Sprintf("pause for %d files on XFS", copiedFiles), "ms", files).Within(1000),
-		report.Median("pause of PostgreSQL with 1 GB under `pgbench` on ext4", "ms", database).Within(5000),
-	}
+	e.withVolume(ctx, "ext4", appendsToLog, true, func(v usedVolume) {
+		all = append(all, v.compareWithRestic(ctx, "snapshot of 1 GB of new files with `live`", e.folder("repositories")))
+	})
+	e.withVolume(ctx, "ext4", fmt.Sprintf(postgresUnderLoad, filepath.Dir(servers[0])), false, func(v usedVolume) {
+		all = append(all, report.Median("pause of PostgreSQL with 1 GB under `pgbench` on ext4", "ms", v.pauses()).Within(5000))
+	})
+	return all
 }
 
-var reportedPause = regexp.MustCompile(`paused for ([0-9.]+) seconds`)
+// usedVolume is the volume "data" of a running app.
+type usedVolume struct {
+	folder string
+	troupe func(args ...string) *exec.Cmd
+}
 
-// measurePauses backs up the volume of an app several times, after its command has created the file "ready".
-func (e *environment) measurePauses(ctx context.Context, fileSystem, command string, fill func(data string)) report.Sample {
+// withVolume starts a cluster with an app, and calls measure after its command has created the file "ready".
+func (e *environment) withVolume(ctx context.Context, fileSystem, command string, live bool, measure func(usedVolume)) {
 	dir := e.folder("snapshot")
 	volumes, disk := filepath.Join(dir, "agent/volumes"), filepath.Join(dir, "disk.img")
 	check(errors.Join(os.Chmod(e.dir, 0o755), os.Chmod(dir, 0o755), os.MkdirAll(volumes, 0o755)))
@@ -61,17 +66,34 @@ func (e *environment) measurePauses(ctx context.Context, fileSystem, command str
 		return exec.CommandContext(ctx, e.troupe, append(args, "--master="+master.address)...)
 	}
 	check(eventually(ctx, time.Second, "Marathon is ready", func() error { return troupe("volume", "list").Run() }))
-	run(troupe("app", "run", "db", "--mem=4096", "--volume=data:files", "--command="+command))
+	definition := filepath.Join(dir, "app.json")
+	check(os.WriteFile(definition, fmt.Appendf(nil, `{"container": {"volumes": [{"containerPath": "files", "persistent": {"name": "data", "backup": {"live": %t}}}]}}`, live), 0o644))
+	run(troupe("app", "run", "db", "--file="+definition, "--mem=4096", "--command="+command))
 	var ready []string
 	for began := time.Now(); len(ready) == 0; check(pause(ctx, time.Second)) {
 		if ready = must(filepath.Glob(volumes + "/roles/*/*/data/ready")); time.Since(began) > 10*time.Minute {
 			check(errors.New("the app hasn't filled its volume within ten minutes"))
 		}
 	}
-	fill(filepath.Dir(ready[0]))
+	measure(usedVolume{filepath.Dir(ready[0]), troupe})
+}
+
+// fill writes or replaces files with random bytes.
+func (v usedVolume) fill(size int) {
+	content := make([]byte, size)
+	for i := range copiedFiles {
+		rand.Read(content)
+		folder := filepath.Join(v.folder, fmt.Sprint(i/100))
+		check(errors.Join(os.MkdirAll(folder, 0o755), os.WriteFile(filepath.Join(folder, fmt.Sprint(i)), content, 0o644)))
+	}
+}
+
+var reportedPause = regexp.MustCompile(`paused for ([0-9.]+) seconds`)
+
+func (v usedVolume) pauses() report.Sample {
 	var pauses []time.Duration
 	for range 3 {
-		output, err := troupe("volume", "backup", "data", os.DevNull, "--max_pause=1mins").CombinedOutput()
+		output, err := v.troupe("volume", "backup", "data", os.DevNull, "--max_pause=1mins").CombinedOutput()
 		found := reportedPause.FindSubmatch(output)
 		if err != nil || found == nil {
 			check(fmt.Errorf("the backup reports no pause: %v\n%s", err, output))
@@ -79,4 +101,28 @@ func (e *environment) measurePauses(ctx context.Context, fileSystem, command str
 		pauses = append(pauses, must(time.ParseDuration(string(found[1])+"s")))
 	}
 	return report.Milliseconds(pauses)
+}
+
+// compareWithRestic saves new files several times, with `troupe snapshot create` and with restic alone. They take turns to go first.
+func (v usedVolume) compareWithRestic(ctx context.Context, name, repositories string) report.Measurement {
+	defer os.RemoveAll(repositories)
+	restic := func(args ...string) *exec.Cmd {
+		command := exec.CommandContext(ctx, "restic", append(args, "--quiet", "--repo="+repositories+"/alone", "--cache-dir="+repositories+"/cache")...)
+		command.Env = append(os.Environ(), "RESTIC_PASSWORD=benchmark")
+		return command
+	}
+	run(restic("init"))
+	run(v.troupe("snapshot", "setup", "--to="+repositories+"/troupe", "--kit="+repositories+"/kit"))
+	var times [2][]time.Duration
+	for round := range 3 {
+		v.fill(100 << 10)
+		syscall.Sync()
+		commands := []*exec.Cmd{v.troupe("snapshot", "create", "data"), restic("backup", v.folder)}
+		for _, i := range []int{round % 2, 1 - round%2} {
+			times[i] = append(times[i], timed(func() { run(commands[i]) }))
+		}
+	}
+	result := report.Median(name, "ms", report.Milliseconds(times[0])).Over("restic alone", report.Milliseconds(times[1]).Median())
+	result.GoalRatio = 1.2
+	return result
 }
