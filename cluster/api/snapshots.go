@@ -185,11 +185,14 @@ func sendOutcome(w http.ResponseWriter, r *http.Request, work func() *snapshots.
 	ticker := time.NewTicker(keepAliveInterval)
 	defer ticker.Stop()
 	w.Header().Set("Content-Type", "application/json")
+	control := http.NewResponseController(w)
 	for begun := false; ; begun = true {
+		// If the client has disconnected, the request's context ends.
+		_ = control.SetWriteDeadline(time.Now().Add(keepAliveInterval + web.WriteTimeout))
 		select {
 		case <-ticker.C:
-			_, _ = w.Write([]byte(" ")) // If the client has disconnected, the request's context ends.
-			_ = http.NewResponseController(w).Flush()
+			_, _ = w.Write([]byte(" "))
+			_ = control.Flush()
 		case outcome := <-done:
 			if outcome.Status != 0 && !begun && len(outcome.Snapshots) == 0 {
 				return web.Refuse(int(outcome.Status), outcome.Error)

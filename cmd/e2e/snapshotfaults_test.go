@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
 // killRestic kills the processes of restic that a daemon has started, and returns their number.
@@ -38,10 +39,10 @@ func TestSnapshotsWithFaults(t *testing.T) {
 	hosttest.Long(t)
 	needProgram(t, "restic")
 	port, folder, kit := freePort(t), t.TempDir(), filepath.Join(t.TempDir(), "recovery.kit")
-	serve := func() func() {
+	serve := func() *os.Process {
 		return serveTarget(t, port, "rclone", "serve", "restic", folder, "--addr=127.0.0.1:"+port)
 	}
-	killTarget := serve()
+	target := serve()
 	c := startVolumeCluster(t)
 	c.succeeds("", "volume", "create", "data", "--host=host1")
 	c.runSQLite()
@@ -52,7 +53,7 @@ func TestSnapshotsWithFaults(t *testing.T) {
 	faults := []func(){
 		func() { killRestic(agent) },
 		func() { agent.kill(syscall.SIGKILL); agent.restart() },
-		func() { killTarget(); killTarget = serve() },
+		func() { target.Kill(); target.Wait(); target = serve() },
 	}
 	for i := range *backups {
 		c.await(`"available": true`, "volume", "list", "-o", "json")
@@ -70,12 +71,18 @@ func TestSnapshotsWithFaults(t *testing.T) {
 		c.await("", "exec", "db", "--", "sh", "-c", `count() { sqlite3 -cmd '.timeout 5000' files/db 'SELECT count(*) FROM log'; }; a=$(count) && test "$(count)" -gt "$a"`)
 	}
 	c.await("of /data ", "snapshot", "create", "data")
+
+	// A job can take longer than its lease and the timeouts of requests.
+	target.Signal(syscall.SIGSTOP)
+	time.AfterFunc(snapshots.MasterLease+5*time.Second, func() { target.Signal(syscall.SIGCONT) })
+	c.succeeds("of /data ", "snapshot", "create", "data")
+
 	c.succeeds("no damage found", "snapshot", "check", "--all")
 	c.master.kill(syscall.SIGKILL) // The next term reads the list from the repository.
 	c.master.restart()
 	c.await("/data", "snapshot", "list")
 	listed := c.snapshotsOf("data")
-	if t.Logf("%d of %d requests have failed, and %d snapshots are listed", failed, *backups, len(listed)); len(listed) < 3+*backups-failed {
+	if t.Logf("%d of %d requests have failed, and %d snapshots are listed", failed, *backups, len(listed)); len(listed) < 4+*backups-failed {
 		t.Errorf("confirmed snapshots are missing")
 	}
 	for _, id := range listed {

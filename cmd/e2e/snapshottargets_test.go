@@ -15,8 +15,8 @@ import (
 
 const seaweedFS, sshd = "/usr/local/lib/troupe-seaweedfs/bin/weed", "/usr/local/lib/troupe-sshd/usr/sbin/sshd"
 
-// serveTarget starts a server, and waits until it listens on a port. The returned function kills it.
-func serveTarget(t *testing.T, port, program string, args ...string) (kill func()) {
+// serveTarget starts a server, and waits until it listens on a port.
+func serveTarget(t *testing.T, port, program string, args ...string) *os.Process {
 	needProgram(t, program)
 	output, err := os.Create(filepath.Join(t.TempDir(), "output"))
 	if err != nil {
@@ -29,8 +29,7 @@ func serveTarget(t *testing.T, port, program string, args ...string) (kill func(
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
 	}
-	kill = func() { server.Process.Kill(); server.Wait() }
-	t.Cleanup(kill)
+	t.Cleanup(func() { server.Process.Kill(); server.Wait() })
 	eventually(t, program+" listens", func() error {
 		connection, err := net.Dial("tcp", "127.0.0.1:"+port)
 		if err != nil {
@@ -39,7 +38,7 @@ func serveTarget(t *testing.T, port, program string, args ...string) (kill func(
 		}
 		return connection.Close()
 	})
-	return kill
+	return server.Process
 }
 
 // A target starts a server. It returns the flags of `troupe snapshot setup` for it, and the same with wrong credentials.
@@ -113,7 +112,9 @@ func TestSnapshotTargets(t *testing.T) {
 			if t.Log(refused.stderr); refused.status == 0 || !strings.Contains(refused.stderr, "can't be written") || strings.Contains(refused.stderr, ":wrong@") {
 				t.Errorf("the setup with wrong credentials: %v", refused)
 			}
-			c.succeeds("(?s)reached from host1, host2.* of /data ", append(setup, right...)...)
+			for range 2 { // It can be repeated.
+				c.succeeds("(?s)reached from host1, host2.* of /data ", append(setup, right...)...)
+			}
 			c.succeeds("", "exec", "db", "--", "sh", "-c", "printf y >> files/rows")
 			c.succeeds("ready on host2", "volume", "restore", "data", "--snapshot=latest", "--host=host2")
 			c.await("^xx(using .*\n)?$", "exec", "db", "--", "cat", "files/rows")

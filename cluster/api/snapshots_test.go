@@ -1,0 +1,50 @@
+package api
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/messages/snapshots"
+)
+
+// responseWithDeadline refuses writes after its deadline, like a connection.
+type responseWithDeadline struct {
+	*httptest.ResponseRecorder
+	deadline time.Time
+}
+
+func (w *responseWithDeadline) SetWriteDeadline(deadline time.Time) error {
+	w.deadline = deadline
+	return nil
+}
+
+func (w *responseWithDeadline) Write(p []byte) (int, error) {
+	if time.Now().After(w.deadline) {
+		return 0, os.ErrDeadlineExceeded
+	}
+	return w.ResponseRecorder.Write(p)
+}
+
+func TestOutcomeOfLongJobArrives(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		response := &responseWithDeadline{ResponseRecorder: httptest.NewRecorder()}
+		web.NewWatch(func(string, int64) {}, zerolog.Nop()).Serve(response, httptest.NewRequest(http.MethodPost, snapshots.Path+"/check", nil),
+			http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				sendOutcome(w, r, func() *snapshots.Outcome {
+					<-time.After(time.Hour)
+					return &snapshots.Outcome{Parts: 12}
+				})
+			}))
+		if got := strings.TrimSpace(response.Body.String()); got != `{"parts":12}` {
+			t.Errorf("the response is %q", got)
+		}
+	})
+}
