@@ -109,7 +109,9 @@ func TestSnapshotPermissions(t *testing.T) {
 	setup := []string{"snapshot", "setup", "--to=" + t.TempDir(), "--kit=" + filepath.Join(t.TempDir(), "recovery.kit")}
 	c.fails(t, deployer, 5, "", setup...)
 	c.must(t, "ops", setup...)
-	latest := func(volume string) string { return strings.TrimSpace(c.must(t, "ops", "snapshot", "list", volume, "-o", "name")) }
+	latest := func(volume string) string {
+		return strings.TrimSpace(c.must(t, "ops", "snapshot", "list", volume, "-o", "name"))
+	}
 	own, other := latest("shop/data"), latest("blog/data")
 
 	if list := strings.TrimSpace(c.must(t, viewer, "snapshot", "list", "-o", "name")); list != own {

@@ -103,16 +103,14 @@ func (r Repository) Check(ctx context.Context, part, parts uint32) error {
 
 // WriteProbe creates the repository if it doesn't exist, and stores a snapshot without a mark.
 func (r Repository) WriteProbe(ctx context.Context, key string) error {
-	out, err := r.run(ctx, call{args: []string{"cat", "--no-lock", "config"}})
-	if strings.Contains(out.warnings, "wrong password") {
+	// init never overwrites a repository. It fails at once with wrong credentials, which other commands retry for minutes.
+	if out, err := r.run(ctx, call{args: []string{"init"}}); err != nil && !strings.Contains(out.warnings, " already ") {
+		return err
+	}
+	_, err := r.backUp(ctx, call{args: []string{"--stdin", "--stdin-filename=probe"}, input: []byte("probe\n")}, []string{tagData, tagKey + key})
+	if err != nil && strings.Contains(err.Error(), "wrong password") {
 		return errors.New("the repository belongs to another cluster or program; choose an empty folder or prefix, or restore that cluster with `troupe restore --kit`")
 	}
-	if err != nil {
-		if _, err := r.run(ctx, call{args: []string{"init"}}); err != nil { // It never overwrites a repository.
-			return err
-		}
-	}
-	_, err = r.backUp(ctx, call{args: []string{"--stdin", "--stdin-filename=probe"}, input: []byte("probe\n")}, []string{tagData, tagKey + key})
 	return err
 }
 

@@ -28,6 +28,10 @@ func TestPruneAfterKilledBackup(t *testing.T) {
 	ctx, folder := t.Context(), t.TempDir()
 	r := Repository{Target: &snapshots.Target{Repository: t.TempDir(), Password: "secret"}}
 	must(r.WriteProbe(ctx, "probe")) // It has no mark.
+	other := Repository{Target: &snapshots.Target{Repository: r.Target.Repository, Password: "other"}}
+	if err := other.WriteProbe(ctx, "other"); err == nil || !strings.Contains(err.Error(), "belongs to another cluster") {
+		t.Errorf("a probe with another password: %v", err)
+	}
 	save := func(key string, content []byte) *snapshots.Snapshot {
 		one := &snapshots.Snapshot{Key: key, Volume: "/data"}
 		must(os.WriteFile(filepath.Join(folder, "file"), content, 0o600))
