@@ -132,9 +132,13 @@ func TestBackupsOfRunningPostgreSQL(t *testing.T) {
 		}
 		run("db", "data")
 		c.await("done", client("db", "pgbench --initialize --scale=2")...)
-		load := make(chan error)
-		go func() { // It ends with the app.
-			load <- c.try(false, "", client("db", "while psql -c CHECKPOINT; do pgbench --no-vacuum --client=2 --rate=300 --time=3; done; false")...)
+		load := make(chan error, 1)
+		go func() { // It ends with the app. Each command has a time limit.
+			var err error
+			for err == nil && t.Context().Err() == nil {
+				err = c.try(true, "", client("db", "psql -c CHECKPOINT && pgbench --no-vacuum --client=2 --rate=300 --time=10")...)
+			}
+			load <- err
 		}()
 		c.await("^t", client("db", "psql -tAc 'SELECT count(*) > 0 FROM pgbench_history'")...)
 		const balanced = `SELECT count(DISTINCT sum) FROM (SELECT sum(abalance) FROM pgbench_accounts UNION ALL SELECT sum(bbalance) FROM pgbench_branches
