@@ -1,7 +1,6 @@
 package main
 
 import (
-	"maps"
 	"slices"
 	"time"
 )
@@ -145,7 +144,11 @@ func (o *operator) bootWith(h *host, script string) {
 	o.powerOn(h)
 	logf("%s boots after: %s", h.name, script)
 	h.MustRun("cd " + workDir + " && " + script)
-	maps.DeleteFunc(o.sizes, func(at place, _ int) bool { return at.host == h.address })
+	for at := range o.sizes { // The places stay known, because a command can name a volume that a later disk brings back.
+		if at.host == h.address {
+			o.sizes[at] = 0
+		}
+	}
 	o.checkFiles()
 	h.MustRun("systemctl enable --now troupe-agent")
 }
