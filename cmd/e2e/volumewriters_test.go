@@ -19,18 +19,24 @@ func TestChangesKeepOneWriter(t *testing.T) {
 	hosttest.Long(t)
 	c := startVolumeCluster(t)
 	start(t, "chronos", "--master="+c.master.address, "--work_dir="+processtest.TempDir(t))
+	definition := func(id, volume string) string {
+		return fmt.Sprintf(`{"id": %q, "cpus": 0.1, "mem": 32, "portDefinitions": [], "taskKillGracePeriodSeconds": 60, %s,
+			"cmd": "trap 'echo stop >> files/log; exit' TERM; echo start $MARATHON_APP_ID >> files/log; sleep 1000 & wait",
+			"container": {"volumes": [{"containerPath": "files", "persistent": {"name": %q}}]}}`, id, startedOnce, volume)
+	}
+	app := func(id, volume string) string { return writeTemporary(t, []byte(definition("/shop/"+id, volume))) }
 	group := func(volume string, ids ...string) string {
 		var apps []string
 		for _, id := range ids {
-			apps = append(apps, fmt.Sprintf(`{"id": %q, "cpus": 0.1, "mem": 32, "portDefinitions": [], "taskKillGracePeriodSeconds": 60, %s,
-				"cmd": "trap 'echo stop >> files/log; exit' TERM; echo start $MARATHON_APP_ID >> files/log; sleep 1000 & wait",
-				"container": {"volumes": [{"containerPath": "files", "persistent": {"name": %q}}]}}`, id, startedOnce, volume))
+			apps = append(apps, definition(id, volume))
 		}
 		return writeTemporary(t, []byte(`{"id": "/shop", "apps": [`+strings.Join(apps, ",")+`]}`))
 	}
 	c.succeeds(`\+ app /shop/db +1 instance; gets the new, empty volume /shop/data\n`, "apply", group("data", "db"))
 	c.await("^start /shop/db\n$", "exec", "shop/db", "--", "cat", "files/log")
 	c.fails("/shop/db already writes to the volume /shop/data", "apply", group("data", "pg"))
+	c.fails("/shop/db in another file writes to the volume /shop/data", "apply", app("db", "data"), app("pg", "data"))
+	c.fails("/shop/a in another file writes to the volume /shop/new", "apply", app("a", "new"), app("b", "new"))
 	c.fails("expected a command", "execute", "--app=shop/db")
 
 	plan := filepath.Join(t.TempDir(), "rename.plan")

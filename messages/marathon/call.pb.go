@@ -1201,7 +1201,9 @@ type AppChange struct {
 	// Apps that don't count as other writers of this app's volumes: the same file declares them, or they are removed first.
 	AcceptedWriters []string `protobuf:"bytes,7,rep,name=accepted_writers,json=acceptedWriters" json:"accepted_writers,omitempty"`
 	// The update gets a step of its own, so that the following apps stay as they are if it fails.
-	OwnStep       bool `protobuf:"varint,8,opt,name=own_step,json=ownStep" json:"own_step,omitempty"`
+	OwnStep bool `protobuf:"varint,8,opt,name=own_step,json=ownStep" json:"own_step,omitempty"`
+	// Tells apart the files from which the definitions of one request come.
+	File          string `protobuf:"bytes,9,opt,name=file" json:"file,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1290,6 +1292,13 @@ func (x *AppChange) GetOwnStep() bool {
 		return x.OwnStep
 	}
 	return false
+}
+
+func (x *AppChange) GetFile() string {
+	if x != nil {
+		return x.File
+	}
+	return ""
 }
 
 // The definitions before and after each change.
@@ -3236,7 +3245,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\x12\x16\n" +
 	"\x06images\x18\a \x03(\tR\x06images\x12\x1f\n" +
 	"\vkeep_images\x18\b \x01(\bR\n" +
-	"keepImages\"\xe3\x02\n" +
+	"keepImages\"\xf7\x02\n" +
 	"\tAppChange\x12&\n" +
 	"\x03app\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x03app\x12\x16\n" +
 	"\x06fields\x18\x02 \x03(\tR\x06fields\x12\x14\n" +
@@ -3245,7 +3254,8 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\bdeclared\x18\x05 \x01(\bR\bdeclared\x12'\n" +
 	"\x0fforce_instances\x18\x06 \x01(\bR\x0eforceInstances\x12)\n" +
 	"\x10accepted_writers\x18\a \x03(\tR\x0facceptedWriters\x12\x19\n" +
-	"\bown_step\x18\b \x01(\bR\aownStep\"@\n" +
+	"\bown_step\x18\b \x01(\bR\aownStep\x12\x12\n" +
+	"\x04file\x18\t \x01(\tR\x04file\"@\n" +
 	"\x04Kind\x12\a\n" +
 	"\x03PUT\x10\x00\x12\n" +
 	"\n" +

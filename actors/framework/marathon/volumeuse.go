@@ -55,17 +55,22 @@ func addedMounts(c change) []writableMount {
 	})
 }
 
-// outsideWriters returns a function that finds the apps outside a request that write to a volume, unless both sides
-// share it. A deleted app counts until its instances have ended.
+// outsideWriters returns a function that finds the apps outside the file of a change that write to a volume, unless both sides
+// share it. A deleted app counts until its instances have ended. Of two apps that join in one request, only the later finds the other.
 func (m *Marathon) outsideWriters(changes []change) func(change, writableMount) []*pb.App {
 	var users map[string][]*app // read on first use, because most requests add no volume
-	requested := map[string]bool{}
+	position, declared := map[string]int{}, map[string][]change{}
 	return func(c change, mount writableMount) (writers []*pb.App) {
 		if users == nil {
 			users = m.usersByVolume()
-			for _, other := range changes {
-				// The deployment of a request that replaces one app by another doesn't order their steps.
-				requested[other.id] = other.after != nil
+			for n, other := range changes {
+				if other.after == nil { // The deployment of a request that replaces one app by another doesn't order their steps.
+					continue
+				}
+				position[other.id] = n
+				for _, name := range slices.Compact(slices.Sorted(slices.Values(volumeNames(other.after)))) {
+					declared[name] = append(declared[name], other)
+				}
 			}
 		}
 		for _, a := range users[mount.name] {
@@ -73,12 +78,19 @@ func (m *Marathon) outsideWriters(changes []change) func(change, writableMount) 
 			if definition == nil && len(a.instances) > 0 {
 				definition = a.at(a.instances[0].made.version)
 			}
-			other, writes := writableMountOf(definition, mount.name)
-			if writes && !(other.shared && mount.shared) && !requested[a.id()] && !slices.Contains(c.asked.GetAcceptedWriters(), a.id()) {
+			if _, isRequested := position[a.id()]; !isRequested && !slices.Contains(c.asked.GetAcceptedWriters(), a.id()) {
 				writers = append(writers, definition)
 			}
 		}
-		return writers
+		for _, other := range declared[mount.name] {
+			if _, wrote := writableMountOf(other.before, mount.name); other.asked.GetFile() != c.asked.GetFile() && (wrote || position[other.id] < position[c.id]) {
+				writers = append(writers, other.after)
+			}
+		}
+		return slices.DeleteFunc(writers, func(definition *pb.App) bool {
+			other, writes := writableMountOf(definition, mount.name)
+			return !writes || other.shared && mount.shared
+		})
 	}
 }
 
@@ -94,13 +106,15 @@ func (m *Marathon) checkWriters(p *problems, changes []change) {
 				if !sameProgram(c.after, other) {
 					continue
 				}
-				advice := "delete " + other.GetId() + " first, or apply the file of its group with --prune; the volume keeps its data. To run both, declare them in one file"
-				if m.apps.Get(other.GetId()).definition() == nil {
+				who, advice := other.GetId()+" already", "delete "+other.GetId()+" first, or apply the file of its group with --prune; the volume keeps its data. To run both, declare them in one file"
+				if slices.ContainsFunc(changes, func(declared change) bool { return declared.after == other }) {
+					who, advice = other.GetId()+" in another file", "apply only one of them. To run both, declare them in one file"
+				} else if m.apps.Get(other.GetId()).definition() == nil {
 					advice = "it was deleted, so wait until its instances have ended"
 				}
 				p.at = c.at
 				p.add(fmt.Sprintf("/container/volumes(%d)/persistent/name", mount.index),
-					"%s already writes to the volume %s with the same program, and a second copy can destroy the data; %s", other.GetId(), mount.name, advice)
+					"%s writes to the volume %s with the same program, and a second copy can destroy the data; %s", who, mount.name, advice)
 			}
 		}
 	}

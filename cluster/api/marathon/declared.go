@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -119,6 +120,7 @@ func (g *Gateway) readDeclared(w http.ResponseWriter, r *http.Request) (changes 
 	}
 	var all typeErrors
 	query := r.URL.Query()
+	files := strings.Split(query.Get("files"), ".")
 	for i, text := range list {
 		change, err := decodeDeclared(text)
 		if wrong := typeErrors(nil); errors.As(placed(fmt.Sprintf("(%d)", i), err), &wrong) {
@@ -129,6 +131,9 @@ func (g *Gateway) readDeclared(w http.ResponseWriter, r *http.Request) (changes 
 			return nil, false
 		}
 		change.ForceInstances, change.AcceptedWriters = query.Get("instances") == "force", query["writer"]
+		if i < len(files) {
+			change.File = files[i]
+		}
 		changes = append(changes, change)
 	}
 	if len(all) > 0 {

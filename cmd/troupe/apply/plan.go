@@ -229,7 +229,11 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 	if err != nil {
 		return nil, err
 	}
-	planned, invalid, err := p.marathon.WithImages(images).Plan(ctx, fieldsOf(services), p.force, p.predecessors...)
+	var files []string
+	for _, one := range services {
+		files = append(files, one.source.path)
+	}
+	planned, invalid, err := p.marathon.WithImages(images).FromFiles(files).Plan(ctx, fieldsOf(services), p.force, p.predecessors...)
 	if err != nil {
 		return nil, err
 	}

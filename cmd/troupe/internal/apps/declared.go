@@ -24,6 +24,7 @@ import (
 type Declared struct {
 	rollouts
 	images []string // see WithImages
+	files  []string // see FromFiles
 }
 
 // DefineDeclared defines the flags for the connection to Marathon. Its credentials are in a variable, because
@@ -39,6 +40,17 @@ func DefineDeclared(set *flags.Set, cluster *cli.Cluster) Declared {
 // Inside returns a Declared that only uses this client.
 func (d Declared) Inside(client *http.Client) Declared {
 	d.Address, d.Credential, d.Client = "offline", cli.CredentialFlag{}, client
+	return d
+}
+
+// FromFiles returns a Declared that tells Marathon which definitions come from the same file. paths has one entry for each definition.
+func (d Declared) FromFiles(paths []string) Declared {
+	numbers := map[string]string{}
+	d.files = nil
+	for _, path := range paths {
+		numbers[path] = cmp.Or(numbers[path], strconv.Itoa(len(numbers)))
+		d.files = append(d.files, numbers[path])
+	}
 	return d
 }
 
@@ -131,6 +143,9 @@ func (d Declared) Plan(ctx context.Context, definitions []map[string]any, force 
 
 func (d Declared) path(path string, force bool, writers []string) string {
 	query := url.Values{"writer": writers, "image": d.images}
+	if d.files != nil {
+		query.Set("files", strings.Join(d.files, "."))
+	}
 	if force {
 		query.Set("instances", "force")
 	}
