@@ -27,6 +27,8 @@ func (c *shared) testRefusals(t *testing.T) {
 	c.fails(t, "token:ci", 5, "--group", add...)
 	c.must(t, "token:ci", append(add, "--group=shop")...)
 	c.must(t, "token:ci", "job", "delete", "cleanup")
+	c.must(t, "token:ci", "job", "add", "cleanup", "--schedule=@yearly", "--command=true", "--image=a", "--group=shop")
+	c.must(t, "token:ci", "job", "delete", "cleanup")
 }
 
 // The deployer of a subgroup applies definitions that use objects of the group above, without seeing these objects.

@@ -7,6 +7,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/routing"
 )
 
@@ -20,17 +21,24 @@ func defineNetwork(set *flags.Set) networkFlags {
 	}
 }
 
-func (f networkFlags) apply(ctx context.Context, job map[string]any, chronos cli.Service) error {
+// apply also chooses a network for the image of a user who can't use that of the host in the group.
+func (f networkFlags) apply(ctx context.Context, job map[string]any, group string, chronos cli.Service) error {
+	container, _ := job["container"].(map[string]any)
 	switch {
 	case *f.name == "" && *f.groups == "":
-		return nil
+		if container["image"] == nil || container["network"] != nil || group == "" || !preflight.Confines(ctx, chronos, appid.Absolute(group)) {
+			return nil
+		}
+		if preflight.CheckNetwork(ctx, chronos) != nil {
+			container["network"] = "BRIDGE"
+			return nil
+		}
 	case *f.name != "" && *f.name != routing.Name:
 		return cli.UsageError{Err: fmt.Errorf("flag --network: expected %s, got %q; set other networks in the job's file", routing.Name, *f.name)}
 	}
 	if err := preflight.RequireNetwork(ctx, chronos); err != nil {
 		return err
 	}
-	container, _ := job["container"].(map[string]any)
 	if container == nil {
 		container = map[string]any{"type": "MESOS"}
 	}
