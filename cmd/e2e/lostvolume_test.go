@@ -35,3 +35,15 @@ func TestVolumeOnLostHost(t *testing.T) {
 	agent.restart()
 	settled(t, marathon, "/db", 1)
 }
+
+// The volume of a host that is gone can be removed from the list, and the command reports this as a success.
+func TestVolumeOnGoneHostIsRemoved(t *testing.T) {
+	t.Parallel()
+	c := startVolumeCluster(t)
+	c.succeeds("ready on host1", "volume", "create", "data", "--host=host1")
+	c.hosts["host1"].kill(syscall.SIGKILL)
+	c.succeeds("gone", "drain", "--mark_gone", "host1")
+	c.await("/data +unavailable", "volume", "list")
+	c.succeeds("/data: deleted from the list", "volume", "delete", "data")
+	c.succeeds("APPS\n$", "volume", "list")
+}

@@ -494,7 +494,16 @@ func TestDeletionOfVolumesIsConfirmed(t *testing.T) {
 	if err := os.WriteFile(group, []byte("id: /shop\napps: [{id: web, cmd: sleep 1}]\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	archive := filepath.Join(t.TempDir(), "data.tar")
+	c.succeeds("", "volume", "backup", "shop/data", archive)
+	c.succeeds("", "volume", "create", "other")
+	c.succeeds("warning: this is an archive of /shop/data, not of /other", "volume", "restore", "other", archive)
+	c.succeeds(`creates the volume /shop/db, .* \(the app /shop/db has the volume /shop/data\)`, "volume", "restore", "shop/db", "--empty")
+	c.succeeds("", "volume", "delete", "shop/db")
 	for question, args := range map[string][]string{
+		"although this is an archive of /shop/data, not of /other?":                {"volume", "restore", "other", archive},
+		"which is an archive of /shop/data?":                                       {"volume", "backup", "spare", archive},
+		"which is no archive of a volume?":                                         {"volume", "backup", "spare", group},
 		"deletes the volumes of /shop/own and their data: files on host":           {"app", "delete", "shop/own"},
 		"Removing app /shop/own deletes its volumes and their data: files on host": {"apply", "--prune", group},
 		"app /shop/db leaves the volume /shop/data, which has data":                {"app", "update", "shop/db", "--volume=dada:files"},

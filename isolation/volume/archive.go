@@ -20,6 +20,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
 // Archives of volumes have the tar format. They keep numeric owners, modes, times, links, pipes and extended attributes,
@@ -36,14 +38,17 @@ func isPortable(name string) bool {
 }
 
 // Pack writes the files of a directory as an archive, in which the directory itself has the name "./".
-func Pack(to io.Writer, root *os.Root) error { return pack(to, root, nil) }
+func Pack(to io.Writer, root *os.Root) error { return pack(to, root, "", nil) }
 
-// pack is Pack with the content of a volume's hostnamesFile; nil if it has none.
-func pack(to io.Writer, root *os.Root, hostnames []byte) error {
+// pack is Pack with the name of a volume and the content of its hostnamesFile, which are empty if it has none.
+func pack(to io.Writer, root *os.Root, name string, hostnames []byte) error {
 	buffered := bufio.NewWriterSize(to, 256<<10)
 	sum := sha256.New()
 	p := packer{out: tar.NewWriter(io.MultiWriter(buffered, sum)), root: root, linked: map[[2]uint64]string{}}
 	err := p.out.WriteHeader(commentHeader(archiveFormat))
+	if err == nil && name != "" {
+		err = p.out.WriteHeader(commentHeader(namedvolume.ArchiveComment + name))
+	}
 	if err == nil && hostnames != nil {
 		err = p.out.WriteHeader(commentHeader(hostnamesComment + string(hostnames)))
 	}

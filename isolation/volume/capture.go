@@ -278,7 +278,9 @@ func (m *Mounts) BackupInUse(ctx context.Context, id string, maxPause time.Durat
 			removeCopies(files)
 		})()
 		defer reader.Close()
-		go func() { writer.CloseWithError(pack(writer, root, moment.Volumes[0].Hostnames)) }()
+		go func() {
+			writer.CloseWithError(pack(writer, root, moment.Volumes[0].Label.Name, moment.Volumes[0].Hostnames))
+		}()
 		_, err = io.Copy(to, reader)
 		return err
 	})

@@ -60,12 +60,7 @@ func TestCaptureHasChangesBetweenPasses(t *testing.T) {
 	mapped[0] = 1
 
 	var copied, original bytes.Buffer
-	must(t, a.Capture(t.Context(), []string{"a"}, volume.CaptureOptions{}, func(_ context.Context, moment *volume.Moment) error {
-		root, err := os.OpenRoot(moment.Volumes[0].Files)
-		must(t, err)
-		defer root.Close()
-		return volume.Pack(&copied, root)
-	}))
+	must(t, a.BackupInUse(t.Context(), "a", 0, &copied, func(time.Duration) {}))
 	a.running.Clear()
 	must(t, a.Backup(t.Context(), "a", &original))
 	if !bytes.Equal(copied.Bytes(), original.Bytes()) {

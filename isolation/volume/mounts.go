@@ -338,7 +338,8 @@ func (m *Mounts) Backup(ctx context.Context, id string, to io.Writer) error {
 				return err
 			}
 		}
-		return pack(to, root, hostnames)
+		label, _ := namedvolume.LabelOf(r)
+		return pack(to, root, label.Name, hostnames)
 	})
 }
 

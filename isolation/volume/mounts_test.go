@@ -128,8 +128,9 @@ func TestRestoreReproducesBackup(t *testing.T) {
 	writer := gzip.NewWriter(&compressed)
 	writer.Write(first.Bytes())
 	must(t, writer.Close(), a.Restore(t.Context(), "b", &compressed), a.Backup(t.Context(), "b", &second))
-	if !bytes.Equal(first.Bytes(), second.Bytes()) {
-		t.Error("the archive of the restored volume differs")
+	renamed := bytes.Replace(first.Bytes(), []byte(namedvolume.ArchiveComment+"/a"), []byte(namedvolume.ArchiveComment+"/b"), 1)
+	if checksum := len(renamed) - 512; second.Len() != len(renamed) || !bytes.HasPrefix(second.Bytes(), renamed[:checksum]) {
+		t.Error("the archive of the restored volume differs in more than its name and its checksum")
 	}
 	if info, err := os.Stat(filepath.Join(a.directory, "b/data/hard")); err != nil || info.Mode() != 0o640 || info.Size() != 200<<10+1 || info.Sys().(*syscall.Stat_t).Nlink != 2 {
 		t.Errorf("got %+v, %v", info, err)

@@ -32,6 +32,9 @@ const (
 // PauseHeader contains the length of that pause in seconds, in the response with an archive.
 const PauseHeader = "Troupe-Pause"
 
+// ArchiveComment, followed by the name of a volume, is the comment of a global header at the beginning of its archive.
+const ArchiveComment = "troupe volume name "
+
 // MaxName is the maximum length of an absolute name, which is a part of a directory's name.
 const MaxName = 200
 

@@ -299,8 +299,9 @@ func (p marathonAddress) destroyVolume(ctx context.Context, out io.Writer, volum
 		return err
 	}
 	deleting, err = p.awaitVolume(ctx, deleting, func(v Volume) bool { return v.State != "deleting" || !deleting.Available })
+	isSame := deleting.PersistenceID != "" && deleting.PersistenceID == volume.PersistenceID && deleting.AgentID == volume.AgentID
 	switch {
-	case err == nil && deleting.State != "deleting" && deleting.PersistenceID != "" && deleting.PersistenceID == volume.PersistenceID && deleting.AgentID == volume.AgentID:
+	case err == nil && isSame && deleting.State != "deleting" && deleting.State != "deleted":
 		return errors.New(cli.Printable(volume.ID + " is still listed, probably because its host has reported further writes; check `troupe volume list`, and repeat the command"))
 	case cli.IsNotFound(err) || err == nil && deleting.State != "deleting":
 		result := ": deleted"

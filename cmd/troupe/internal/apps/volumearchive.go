@@ -9,9 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"path"
 	"path/filepath"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -52,6 +50,9 @@ would have left at that moment. Otherwise no copy is needed, and tasks that star
 		volume, err := way.volume(ctx, "GET", args[0], "", nil)
 		if err != nil {
 			return cli.ForScripts(err)
+		}
+		if err := confirmOverwrite(file, volume.Name); err != nil {
+			return err
 		}
 		response, err := way.transfer(ctx, volume, "GET", url.Values{"max_pause": {units.FormatDuration(*maxPause)}}, nil)
 		if err != nil {
@@ -201,7 +202,9 @@ new generation is complete, and are then restarted.`,
 		if err != nil {
 			return cli.ForScripts(err)
 		}
-		way.noteNewVolume(ctx, command.ErrOrStderr(), appid.Absolute(args[0]))
+		if archive, err = way.checkTarget(ctx, command.ErrOrStderr(), appid.Absolute(args[0]), archive); err != nil {
+			return err
+		}
 		var volume Volume
 		if *choice != "" {
 			volume, err = way.restoreChosen(ctx, out, args[0], settings, *choice, *discard, *yes)
@@ -215,30 +218,6 @@ new generation is complete, and are then restarted.`,
 		return way.printKept(ctx, out, volume.Name)
 	}
 	return command
-}
-
-// noteNewVolume prints a note if a restore creates a volume, because its name may be mistyped.
-func (p marathonAddress) noteNewVolume(ctx context.Context, out io.Writer, name string) {
-	volumes, err := VolumesOf(ctx, p.Service)
-	if err != nil {
-		return // The restore reports the error.
-	}
-	var names, namesakes []string
-	for _, volume := range volumes { // A similar name in another group belongs to another project.
-		if path.Dir(volume.Name) == path.Dir(name) {
-			names = append(names, volume.Name)
-		} else if "/"+path.Base(volume.Name) == name && !slices.Contains(namesakes, volume.Name) {
-			namesakes = append(namesakes, volume.Name)
-		}
-	}
-	if slices.Contains(names, name) {
-		return
-	}
-	similar := cli.DidYouMean(name, names)
-	if similar == "" && len(namesakes) == 1 { // The group is missing.
-		similar = " (did you mean " + namesakes[0] + "?)"
-	}
-	fmt.Fprintln(out, cli.Printable("note: this creates the volume "+name+", which doesn't exist yet"+similar))
 }
 
 // RestoreVolume creates a named volume with the files of a tar archive. If the volume exists, it is replaced.

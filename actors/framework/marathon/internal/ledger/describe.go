@@ -111,8 +111,11 @@ func (l *Ledger) Obstacle(g *Entry) string {
 }
 
 // isLacking reports whether the agent of an entry is connected, but no longer has its copy.
-func (l *Ledger) isLacking(g *Entry) bool {
-	return g.Created && !g.Present && slices.Contains(l.report.GetConnectedAgents(), g.AgentId)
+func (l *Ledger) isLacking(g *Entry) bool { return g.Created && !g.Present && l.IsConnected(g) }
+
+// IsConnected reports whether the agent of an entry whose copy is missing is connected.
+func (l *Ledger) IsConnected(g *Entry) bool {
+	return slices.Contains(l.report.GetConnectedAgents(), g.AgentId)
 }
 
 // Absence returns a text if only the entry is left of a copy that tasks don't use; empty otherwise.
@@ -177,7 +180,8 @@ func (l *Ledger) damage(g *Entry) string {
 func (l *Ledger) dispute(g *Entry) string {
 	switch {
 	case len(l.rivals(g)) > 0 && g.Id != "":
-		return fmt.Sprintf("volume %s has copies that were written separately. Compare them with `troupe volume backup`, then %s%s", g.Name, restoreAdvice(g), l.alternatives(g))
+		return fmt.Sprintf("volume %s has copies that were written separately. Compare them with `troupe volume backup`. Then continue on "+
+			"merged files with `troupe volume restore %[1]s FILE --host=HOST`%[2]s", g.Name, l.alternatives(g))
 	case l.report == nil:
 		return fmt.Sprintf("volume %s is used when Marathon has received the master's report about it", g.Name)
 	case l.witness(g) != nil:

@@ -1,0 +1,100 @@
+package apps
+
+import (
+	"archive/tar"
+	"bufio"
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
+	"github.com/troupe-project/troupe/messages/namedvolume"
+)
+
+// This file notices when a backup or a restore has probably got the wrong name or the wrong file.
+
+// archiveHead is enough for the global headers at the beginning of an archive.
+const archiveHead = 4096
+
+// originOf returns the volume that an uncompressed archive names, if any, and whether it is an archive. It consumes nothing.
+func originOf(archive *bufio.Reader) (volume string, isArchive bool) {
+	head, _ := archive.Peek(archiveHead)
+	for entries := tar.NewReader(bytes.NewReader(head)); ; isArchive = true {
+		header, err := entries.Next()
+		if err != nil || header.Typeflag != tar.TypeXGlobalHeader {
+			return "", isArchive || err == nil
+		}
+		if name, found := strings.CutPrefix(header.PAXRecords["comment"], namedvolume.ArchiveComment); found {
+			return name, true
+		}
+	}
+}
+
+// confirmOverwrite asks on a terminal before a backup replaces a file that is no earlier archive of its volume.
+func confirmOverwrite(name, volume string) error {
+	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() || info.Size() == 0 || name == "-" {
+		return nil
+	}
+	file, err := os.Open(name)
+	if err != nil {
+		return terminal.Confirm("Replace " + name + ", which you can't read?")
+	}
+	defer file.Close()
+	switch origin, isArchive := originOf(bufio.NewReaderSize(file, archiveHead)); {
+	case !isArchive:
+		return terminal.Confirm("Replace " + name + ", which is no archive of a volume?")
+	case origin != "" && origin != volume:
+		return terminal.Confirm("Replace " + name + ", which is an archive of " + cli.Printable(origin) + "?")
+	}
+	return nil
+}
+
+// checkTarget prints a note if a restore creates a volume. If it gives an existing one the files of another, it asks on a terminal,
+// and otherwise prints a warning. It returns the reader to use instead of archive, which can be nil.
+func (p marathonAddress) checkTarget(ctx context.Context, out io.Writer, name string, archive io.Reader) (io.Reader, error) {
+	volumes, err := VolumesOf(ctx, p.Service)
+	if err != nil {
+		return archive, nil // The restore reports the error.
+	}
+	if !slices.ContainsFunc(volumes, func(v Volume) bool { return v.Name == name }) {
+		fmt.Fprintln(out, cli.Printable("note: this creates the volume "+name+", which doesn't exist yet"+similarVolume(name, volumes)))
+		return archive, nil
+	}
+	if archive == nil {
+		return nil, nil
+	}
+	buffered := bufio.NewReaderSize(archive, archiveHead)
+	if origin, _ := originOf(buffered); origin != "" && origin != name {
+		text := cli.Printable("this is an archive of " + origin + ", not of " + name)
+		if terminal.IsAttended() {
+			return buffered, terminal.Confirm("Continue, although " + text + "?")
+		}
+		fmt.Fprintln(out, "warning:", text)
+	}
+	return buffered, nil
+}
+
+// similarVolume returns the suggestion for an unknown name, as a suffix; empty if there is none.
+func similarVolume(name string, volumes []Volume) string {
+	var names, namesakes []string
+	for _, volume := range volumes { // A similar name in another group belongs to another project.
+		if slices.Contains(volume.Apps, name) {
+			return " (the app " + name + " has the volume " + volume.Name + ")"
+		} else if path.Dir(volume.Name) == path.Dir(name) {
+			names = append(names, volume.Name)
+		} else if "/"+path.Base(volume.Name) == name && !slices.Contains(namesakes, volume.Name) {
+			namesakes = append(namesakes, volume.Name)
+		}
+	}
+	similar := cli.DidYouMean(name, names)
+	if similar == "" && len(namesakes) == 1 { // The group is missing.
+		return " (did you mean " + namesakes[0] + "?)"
+	}
+	return similar
+}
