@@ -313,7 +313,7 @@ func TestCompose(t *testing.T) {
 	t.Parallel()
 	a := &applied{t: t, folder: t.TempDir()}
 	a.write("docker-compose.yml", composeFile)
-	a.run(0, []string{"id: /shop\n", "image: nginx:1.27", "servicePort: 8080", "instances: 2", "EMPTY: $HOME", "dependencies:\n      - db", "mem: 128", "mem: 256",
+	a.run(0, []string{"id: /shop\n", "image: nginx:1.27", "hostPort: 8080", "instances: 2", "EMPTY: $HOME", "dependencies:\n      - db", "mem: 128", "mem: 256",
 		"intervalSeconds: 90", "value: docker-entrypoint.sh", "- max_connections=100", "size: 512", "name: troupe"},
 		"import", "compose", "--group=/shop", "--volume-size=512", "docker-compose.yml")
 	a.write("own.yaml", "id: /own\ncmd: exec sleep 1\n")

@@ -42,7 +42,7 @@ func startComposeProject(t *testing.T) *composeProject {
 			}
 			next.ServeHTTP(w, r)
 		})
-	}).Push("tools:1", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}}, imagetest.Busybox(t)))
+	}).Push("tools:1", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin", "MODE=image"}}, imagetest.Busybox(t)))
 	dir := processtest.TempDir(t)
 	master := start(t, "master", "--work_dir="+filepath.Join(dir, "master"), "--allocation_interval=10ms", "--service_principals=marathon")
 	start(t, "agent", "--master="+master.address, "--work_dir="+filepath.Join(dir, "agent"), "--resources=cpus:4;mem:1024;disk:1024",
@@ -226,6 +226,7 @@ func TestComposeUnservedPort(t *testing.T) {
 		return
 	}
 	file := p.with(`services: {web: {BASE, command: sleep 999, scale: 2, ports: ["8102:80"]}}`)
+	p.fails("needs port 8102 of its host, but the cluster has 1 active host", "apply", strings.TrimPrefix(file, "--compose="))
 	p.succeeds("warning: app /shop/web: its published port 8102 is closed.*HAPROXY_GROUP=external", "apply", "--detach", file)
 	p.succeeds("its published port 8102 is closed", "why", "/shop/web")
 }
@@ -281,4 +282,35 @@ func TestComposeFailingRestart(t *testing.T) {
 	p.fails("(?s)/my-shop/api: failed.*File exists", "app", "restart", "--group", "my-shop")
 	p.fails("no app was stopped", "app", "stop", "--group", "my-shop")
 	p.succeeds("/my-shop/other +1/1", "app", "list")
+}
+
+// A new service also waits for the health of a dependency that doesn't change.
+func TestComposeUnchangedDependency(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	const services = `services: {once: {BASE, command: "true", healthcheck: {test: [CMD, "false"]}},
+  db: {BASE, command: sleep 999, healthcheck: {test: [CMD, test, "!", -e, /broken], interval: 1s}}, %s}`
+	const web = "web: {BASE, command: sleep 999, depends_on: {%s: {condition: service_healthy}}}"
+	p.succeeds("/shop/once: finished", "apply", p.with(services, ""))
+	p.fails("/shop/web: not created\n.*/shop/once has exited with status 0 and was never healthy", "apply", p.with(services, fmt.Sprintf(web, "once")))
+	p.succeeds("", "exec", "shop/db", "--", "touch", "/broken")
+	p.await("its health check fails", "why", "/shop/db")
+	p.fails("/shop/db isn't healthy after 1s", "apply", "--timeout=1s", p.with(services, fmt.Sprintf(web, "db")))
+	p.succeeds("", "exec", "shop/db", "--", "rm", "/broken")
+	p.succeeds("/shop/web: running", "apply", p.with(services, fmt.Sprintf(web, "db")))
+}
+
+// The failure of an optional step is only reported. That of a required one also stops the services behind an unchanged one.
+func TestComposeFailingSteps(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	const services = `services: {step: {BASE, command: %q}, web: {BASE, command: %q, environment: [MODE], depends_on: [api]},
+  api: {BASE, command: sleep 999, depends_on: {step: {condition: service_completed_successfully, required: %v}}}}`
+	p.succeeds("(?s)/shop/step: failed, but no service requires it.*/shop/web: running", "apply", p.with(services, "false", "sleep 999", false))
+	p.succeeds("^unset$", "exec", "shop/web", "--", "sh", "-c", "printf ${MODE-unset}")
+	p.fails("/shop/web: not changed", "apply", p.with(services, "false again", "sleep 998", true))
 }

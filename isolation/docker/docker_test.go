@@ -183,8 +183,10 @@ func runCommandInImage(a *agent) {
 	given := a.order("given", "")
 	given.Command = &mesos.CommandInfo{Shell: new(false), Value: new("echo"), Arguments: []string{"given", "$FROM"}}
 	a.expect(given, "given $FROM\n")
-	with := a.order("with", "echo $A $B; id -u; cat /etc/hostname")
-	with.Command.Environment = &mesos.Environment{Variables: []*mesos.Environment_Variable{{Name: new("A"), Value: new("task")}}}
+	with := a.order("with", "echo $A $B ${FROM+set}; id -u; cat /etc/hostname")
+	with.Command.Environment = &mesos.Environment{Variables: []*mesos.Environment_Variable{
+		{Name: new("A"), Value: new("task")}, {Name: new("TROUPE_UNSET_VARIABLES"), Value: new("A,FROM")},
+	}}
 	with.Container.Hostname = new("somewhere")
 	with.Container.Docker.Parameters = []*mesos.Parameter{{Key: new("env"), Value: new("B=parameter")}, {Key: new("user"), Value: new("1234")},
 		{Key: new("memory-swap"), Value: new("16m")}}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/command"
 	"github.com/troupe-project/troupe/isolation/container"
+	"github.com/troupe-project/troupe/isolation/internal/dockerrun"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -100,6 +101,7 @@ func (ct *dockerContainer) addEnvironment(r *request) (err error) {
 		return err
 	}
 	r.config.Env, err = command.Variables(environment)
+	r.config.Env = append(r.config.Env, dockerrun.Unset(r.config.Env)...) // The engine removes a name without a value.
 	return err
 }
 

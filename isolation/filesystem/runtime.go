@@ -86,10 +86,11 @@ func chooseProgram(spec *shim.Spec, command *mesos.CommandInfo, config *v1.Confi
 func addEnvironment(launch *container.Launch, variables []string) {
 	ownPath := slices.ContainsFunc(launch.Order.GetEnvironment().GetVariables(),
 		func(v *mesos.Environment_Variable) bool { return v.GetName() == "PATH" })
+	unset := dockerrun.Unset(launch.Spec.Environment)
 	for _, variable := range variables {
 		name, value, ok := strings.Cut(variable, "=")
 		known := slices.ContainsFunc(launch.Spec.Environment, func(v string) bool { return strings.HasPrefix(v, name+"=") })
-		if ok && name != "" && (!known || name == "PATH" && !ownPath) {
+		if ok && name != "" && !slices.Contains(unset, name) && (!known || name == "PATH" && !ownPath) {
 			launch.SetVariable(name, value)
 		}
 	}

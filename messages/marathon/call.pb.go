@@ -366,6 +366,8 @@ type AppStatus struct {
 	Domains []*DomainStatus `protobuf:"bytes,58,rep,name=domains" json:"domains,omitempty"`
 	// Of one app that was asked for by its id: the service ports that a connected HAProxy serves.
 	ServedPorts []int32 `protobuf:"varint,59,rep,packed,name=served_ports,json=servedPorts" json:"served_ports,omitempty"`
+	// Likewise: the ports in the label TROUPE_PUBLISHED_PORTS that none serves.
+	UnservedPorts []int32 `protobuf:"varint,15,rep,packed,name=unserved_ports,json=unservedPorts" json:"unserved_ports,omitempty"`
 	// Of one app on the network "troupe" that was asked for by its id.
 	Names *ServiceNames `protobuf:"bytes,56,opt,name=names" json:"names,omitempty"`
 	// Instances that have exited with 0, and are not replaced.
@@ -502,6 +504,13 @@ func (x *AppStatus) GetDomains() []*DomainStatus {
 func (x *AppStatus) GetServedPorts() []int32 {
 	if x != nil {
 		return x.ServedPorts
+	}
+	return nil
+}
+
+func (x *AppStatus) GetUnservedPorts() []int32 {
+	if x != nil {
+		return x.UnservedPorts
 	}
 	return nil
 }
@@ -658,7 +667,9 @@ type Rollout struct {
 	// Why the last change of the app was undone.
 	Abort *Abort `protobuf:"bytes,23,opt,name=abort" json:"abort,omitempty"`
 	// Unfinished pulls of new images, for which the deployment waits before it stops old instances.
-	Pulls         []*Pull `protobuf:"bytes,24,rep,name=pulls" json:"pulls,omitempty"`
+	Pulls []*Pull `protobuf:"bytes,24,rep,name=pulls" json:"pulls,omitempty"`
+	// An instance has finished without passing its health check.
+	NeverHealthy  bool `protobuf:"varint,3,opt,name=never_healthy,json=neverHealthy" json:"never_healthy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -740,6 +751,13 @@ func (x *Rollout) GetPulls() []*Pull {
 		return x.Pulls
 	}
 	return nil
+}
+
+func (x *Rollout) GetNeverHealthy() bool {
+	if x != nil {
+		return x.NeverHealthy
+	}
+	return false
 }
 
 type Pull struct {
@@ -3170,7 +3188,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\rwithout_tasks\x18\x05 \x01(\bR\fwithoutTasks\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\";\n" +
 	"\tAppsFound\x12.\n" +
-	"\x04apps\x18\x01 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\"\xa2\x06\n" +
+	"\x04apps\x18\x01 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\"\xc9\x06\n" +
 	"\tAppStatus\x12&\n" +
 	"\x03app\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x03app\x12+\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x15.troupe.marathon.TaskR\x05tasks\x12\x16\n" +
@@ -3186,7 +3204,8 @@ const file_marathon_call_proto_rawDesc = "" +
 	" \x03(\v2\x1f.troupe.marathon.InstanceRecordR\tinstances\x122\n" +
 	"\arollout\x18\v \x01(\v2\x18.troupe.marathon.RolloutR\arollout\x127\n" +
 	"\adomains\x18: \x03(\v2\x1d.troupe.marathon.DomainStatusR\adomains\x12!\n" +
-	"\fserved_ports\x18; \x03(\x05R\vservedPorts\x123\n" +
+	"\fserved_ports\x18; \x03(\x05R\vservedPorts\x12%\n" +
+	"\x0eunserved_ports\x18\x0f \x03(\x05R\runservedPorts\x123\n" +
 	"\x05names\x188 \x01(\v2\x1d.troupe.marathon.ServiceNamesR\x05names\x12\x1a\n" +
 	"\bfinished\x18\f \x01(\x05R\bfinished\x12/\n" +
 	"\x06images\x18\r \x01(\v2\x17.troupe.marathon.ImagesR\x06images\x12%\n" +
@@ -3196,7 +3215,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\fServiceNames\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05names\x18\x02 \x03(\tR\x05names\x12\x16\n" +
-	"\x06groups\x18\x03 \x03(\tR\x06groups\"\xa6\x02\n" +
+	"\x06groups\x18\x03 \x03(\tR\x06groups\"\xcb\x02\n" +
 	"\aRollout\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\x05R\x05ready\x12\x1a\n" +
 	"\bfailures\x18\x02 \x01(\x05R\bfailures\x120\n" +
@@ -3204,7 +3223,8 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\bcanaries\x18\x15 \x03(\v2\x1d.troupe.marathon.CanaryStatusR\bcanaries\x12!\n" +
 	"\fpromotion_at\x18\x16 \x01(\tR\vpromotionAt\x12,\n" +
 	"\x05abort\x18\x17 \x01(\v2\x16.troupe.marathon.AbortR\x05abort\x12+\n" +
-	"\x05pulls\x18\x18 \x03(\v2\x15.troupe.marathon.PullR\x05pulls\"I\n" +
+	"\x05pulls\x18\x18 \x03(\v2\x15.troupe.marathon.PullR\x05pulls\x12#\n" +
+	"\rnever_healthy\x18\x03 \x01(\bR\fneverHealthy\"I\n" +
 	"\x04Pull\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x17\n" +

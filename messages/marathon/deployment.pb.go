@@ -475,7 +475,9 @@ type AppRecord struct {
 	// The images of the configurations in versions, as far as they are known.
 	Images []*ImageRecord `protobuf:"bytes,23,rep,name=images" json:"images,omitempty"`
 	// Instances of the running version that have exited with 0, and are not replaced.
-	Finished      *int32 `protobuf:"varint,24,opt,name=finished" json:"finished,omitempty"`
+	Finished *int32 `protobuf:"varint,24,opt,name=finished" json:"finished,omitempty"`
+	// One of these instances has never passed its health check.
+	NeverHealthy  *bool `protobuf:"varint,25,opt,name=never_healthy,json=neverHealthy" json:"never_healthy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -622,6 +624,13 @@ func (x *AppRecord) GetFinished() int32 {
 	return 0
 }
 
+func (x *AppRecord) GetNeverHealthy() bool {
+	if x != nil && x.NeverHealthy != nil {
+		return *x.NeverHealthy
+	}
+	return false
+}
+
 // The image to which a name refers in one configuration of an app.
 type ImageRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -734,7 +743,7 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\ttimestamp\x18\x05 \x01(\tR\ttimestamp\"Q\n" +
 	"\vRebalancing\x12\x14\n" +
 	"\x05moves\x18\x01 \x01(\x05R\x05moves\x12,\n" +
-	"\x04mark\x18\x02 \x01(\v2\x18.troupe.marathon.LeavingR\x04mark\"\xe3\x05\n" +
+	"\x04mark\x18\x02 \x01(\v2\x18.troupe.marathon.LeavingR\x04mark\"\x88\x06\n" +
 	"\tAppRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x120\n" +
 	"\bversions\x18\x02 \x03(\v2\x14.troupe.marathon.AppR\bversions\x12A\n" +
@@ -751,7 +760,8 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\x05abort\x18\x15 \x01(\v2\x16.troupe.marathon.AbortR\x05abort\x12>\n" +
 	"\vrebalancing\x18\x16 \x01(\v2\x1c.troupe.marathon.RebalancingR\vrebalancing\x124\n" +
 	"\x06images\x18\x17 \x03(\v2\x1c.troupe.marathon.ImageRecordR\x06images\x12\x1a\n" +
-	"\bfinished\x18\x18 \x01(\x05R\bfinished\x1a:\n" +
+	"\bfinished\x18\x18 \x01(\x05R\bfinished\x12#\n" +
+	"\rnever_healthy\x18\x19 \x01(\bR\fneverHealthy\x1a:\n" +
 	"\fAuthorsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"{\n" +

@@ -30,6 +30,7 @@ const (
 	RunDue_KILL    RunDue_Kind = 2 // Repeat the request.
 	RunDue_REMOVAL RunDue_Kind = 3 // The agent has had time to stop a task that the master doesn't know.
 	RunDue_EXPIRY  RunDue_Kind = 4 // Forget the finished run.
+	RunDue_RETRY   RunDue_Kind = 5 // Launch a failed release again.
 )
 
 // Enum value maps for RunDue_Kind.
@@ -40,6 +41,7 @@ var (
 		2: "KILL",
 		3: "REMOVAL",
 		4: "EXPIRY",
+		5: "RETRY",
 	}
 	RunDue_Kind_value = map[string]int32{
 		"TIMEOUT": 0,
@@ -47,6 +49,7 @@ var (
 		"KILL":    2,
 		"REMOVAL": 3,
 		"EXPIRY":  4,
+		"RETRY":   5,
 	}
 )
 
@@ -256,7 +259,7 @@ type RunRecord struct {
 	Run   *Run                   `protobuf:"bytes,1,opt,name=run" json:"run,omitempty"`
 	// The definition of the task; only until it has ended.
 	Definition *App `protobuf:"bytes,2,opt,name=definition" json:"definition,omitempty"`
-	// Number of launches. Only a launch that the master has rejected is repeated.
+	// Number of launches. A launch is repeated if the master has rejected it, or if a release with retries has failed.
 	Launches      int32 `protobuf:"varint,3,opt,name=launches" json:"launches,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -747,17 +750,18 @@ const file_marathon_run_proto_rawDesc = "" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"5\n" +
 	"\tRunsFound\x12(\n" +
-	"\x04runs\x18\x01 \x03(\v2\x14.troupe.marathon.RunR\x04runs\"\x8d\x01\n" +
+	"\x04runs\x18\x01 \x03(\v2\x14.troupe.marathon.RunR\x04runs\"\x98\x01\n" +
 	"\x06RunDue\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x120\n" +
-	"\x04kind\x18\x02 \x01(\x0e2\x1c.troupe.marathon.RunDue.KindR\x04kind\"A\n" +
+	"\x04kind\x18\x02 \x01(\x0e2\x1c.troupe.marathon.RunDue.KindR\x04kind\"L\n" +
 	"\x04Kind\x12\v\n" +
 	"\aTIMEOUT\x10\x00\x12\t\n" +
 	"\x05LEASE\x10\x01\x12\b\n" +
 	"\x04KILL\x10\x02\x12\v\n" +
 	"\aREMOVAL\x10\x03\x12\n" +
 	"\n" +
-	"\x06EXPIRY\x10\x04BBZ;github.com/troupe-project/troupe/messages/marathon;marathon\x92\x03\x02\b\x02b\beditionsp\xe8\a"
+	"\x06EXPIRY\x10\x04\x12\t\n" +
+	"\x05RETRY\x10\x05BBZ;github.com/troupe-project/troupe/messages/marathon;marathon\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
 var (
 	file_marathon_run_proto_rawDescOnce sync.Once

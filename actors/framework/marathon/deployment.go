@@ -273,7 +273,7 @@ func (m *Marathon) makeCurrent(s *framework.Session, a *app) {
 		m.sendHealthCheckEvents(s, before, next)
 	}
 	if a.record.GetRunning() != next.GetVersion() && !staysFinished(before, next) {
-		a.record.Finished = nil
+		a.record.Finished, a.record.NeverHealthy = nil, nil
 	}
 	a.record.Running = next.Version
 	a.record.Untried = slices.DeleteFunc(a.record.Untried, func(version string) bool { return version == next.GetVersion() })
@@ -292,7 +292,7 @@ func (m *Marathon) advance(s *framework.Session) {
 		if d == nil || d.halted {
 			continue
 		}
-		switch failure := cmp.Or(d.failure, d.failedRelease()); {
+		switch failure := cmp.Or(d.failure, m.failedRelease(d)); {
 		case failure != nil:
 			m.abort(s, d, failure)
 		case d.isInCanaryStep():
@@ -317,7 +317,7 @@ func (m *Marathon) isIncomplete(d *deployment, action *pb.Action) bool {
 	switch {
 	case action.GetAction() == releaseApplication:
 		r := d.releases[action.GetApp()]
-		return r != nil && r.record.Run.State != runSucceeded
+		return r != nil && r.record.Run.State != runSucceeded && !m.isTolerated(r)
 	case action.GetAction() == canaryApplication: // Only a promotion completes it.
 		return true
 	case a == nil || action.GetAction() == startApplication:

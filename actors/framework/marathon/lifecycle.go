@@ -2,6 +2,7 @@ package marathon
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -22,21 +23,30 @@ const (
 	labelRestart = "TROUPE_RESTART"
 	// labelStartAfter lists the dependencies that only have to be started, not ready, separated by commas.
 	labelStartAfter = "TROUPE_START_AFTER"
+	// labelRetries is how often the release of an app is launched again after its command has failed.
+	labelRetries = "TROUPE_RETRIES"
+	// labelOptional with the value true means that a deployment continues if the app's release fails.
+	labelOptional = "TROUPE_OPTIONAL"
 	// labelCompose marks the services of Compose files. Its value is the version of the rules for them.
 	labelCompose = "TROUPE_COMPOSE"
 )
 
 // policyLabels are read only by the scheduler. Changing them replaces no tasks.
-var policyLabels = []string{labelRestart, labelStartAfter, labelPullPolicy, labelPublishedPorts}
+var policyLabels = []string{labelRestart, labelStartAfter, labelRetries, labelOptional, labelPullPolicy, labelPublishedPorts}
 
 func validatePolicyLabels(p *problems, a *pb.App) {
-	for _, allowed := range [][]string{{labelRestart, "on-failure", "always"}, {labelPullPolicy, "always", "missing", "never"}} {
+	for _, allowed := range [][]string{{labelRestart, "on-failure", "always"}, {labelPullPolicy, "always", "missing", "never"}, {labelOptional, "true", "false"}} {
 		if value, given := a.GetLabels()[allowed[0]]; given && !slices.Contains(allowed[1:], value) {
 			p.add("/labels/"+allowed[0], "expected one of %s, not '%s'", strings.Join(allowed[1:], ", "), value)
 		}
 	}
 	if value, given := a.GetLabels()[labelStartAfter]; given && !nameList().MatchString(value) {
 		p.add("/labels/"+labelStartAfter, "expected names of apps in the same group, separated by commas, not '%s'", value)
+	}
+	if value, given := a.GetLabels()[labelRetries]; given {
+		if _, err := strconv.ParseUint(value, 10, 8); err != nil {
+			p.add("/labels/"+labelRetries, "expected a number from 0 to 255, not '%s'", value)
+		}
 	}
 }
 
@@ -50,6 +60,9 @@ func (m *Marathon) completes(s *framework.Session, i *instance, status *mesos.Ta
 		return false
 	}
 	a.record.Finished, a.record.Failures = new(a.record.GetFinished()+1), nil
+	if i.wasNeverHealthy() {
+		a.record.NeverHealthy = new(true)
+	}
 	m.noteFailure(s, i, status.GetState(), status.GetMessage()) // Clients find the output of the task there.
 	m.keep(a)
 	return true
@@ -70,13 +83,8 @@ func staysFinished(before, next *pb.App) bool {
 // that. Its exit is then a failure, whatever the status.
 func (m *Marathon) exitedBeforeHealthy(i *instance) bool {
 	id, current := i.app.id(), i.app.current()
-	if i.made.healthChecks == 0 || !isComposeService(current) && !canFinish(current) {
+	if !i.wasNeverHealthy() || !isComposeService(current) && !canFinish(current) {
 		return false
-	}
-	for _, result := range i.record.GetHealth() { // any order: this checks whether one exists
-		if result.GetFirstSuccess() != "" {
-			return false
-		}
 	}
 	for other := range m.apps.Below(appid.Parent(id)) {
 		if dependent := other.definition(); slices.Contains(dependent.GetDependencies(), id) && !awaitsOnlyStart(dependent, id) {
@@ -84,6 +92,16 @@ func (m *Marathon) exitedBeforeHealthy(i *instance) bool {
 		}
 	}
 	return false
+}
+
+// wasNeverHealthy reports whether an instance has health checks, and none of them has ever passed.
+func (i *instance) wasNeverHealthy() bool {
+	for _, result := range i.record.GetHealth() { // any order: this checks whether one exists
+		if result.GetFirstSuccess() != "" {
+			return false
+		}
+	}
+	return i.made.healthChecks > 0
 }
 
 // awaitsOnlyStart reports whether a dependency of an app only has to be started, not ready.
@@ -106,7 +124,9 @@ func (a *app) target() *pb.App {
 // carryOver repeats the update of an app in the next layer if no app there needs it to be ready. A step waits only for
 // the start of an app that the next step continues. Gates still wait for all earlier updates.
 func carryOver(layers []layer, g *graph) {
-	if !slices.ContainsFunc(g.ids, func(id string) bool { return g.apps[id].GetLabels()[labelStartAfter] != "" }) {
+	if !slices.ContainsFunc(g.ids, func(id string) bool {
+		return isComposeService(g.apps[id]) || g.apps[id].GetLabels()[labelStartAfter] != ""
+	}) {
 		return
 	}
 	for n := 1; n < len(layers); n++ {

@@ -36,7 +36,9 @@ func (m *Marathon) plan(changes []change, groups map[string]*pb.GroupRecord) *pb
 	d := &pb.Deployment{}
 	g := graphOf(changes, groups)
 	prerequisites := m.prerequisites(changes, g)
-	if len(prerequisites) > 0 {
+	if slices.ContainsFunc(changes, func(c change) bool { return isComposeService(c.after) }) {
+		g = newGraph(m.reachableApps(changes, groups), groups) // Services also wait for the dependencies of unchanged ones.
+	} else if len(prerequisites) > 0 {
 		g = newGraph(g.apps, groups)
 	}
 	depths, _ := g.walk() // Changes with cycles are rejected earlier.

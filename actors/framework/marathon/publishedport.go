@@ -7,10 +7,11 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
-// A service of Compose with several instances publishes its ports as service ports. This file reports those that no balancer serves.
+// A service of Compose with several instances can publish its ports as service ports. This file reports those that no balancer serves.
 
 // labelPublishedPorts lists the service ports at which clients expect an app, separated by commas.
 const labelPublishedPorts = "TROUPE_PUBLISHED_PORTS"
@@ -24,21 +25,35 @@ func (m *Marathon) watchPublishedPorts(a *app) {
 	}
 }
 
-// unservedPorts reports the running apps with a published port that hasn't been served for some time.
-func (m *Marathon) unservedPorts(s *framework.Session) (found []*trouble.Trouble) {
+// unservedPorts returns the published ports of an app with instances that no balancer serves.
+func (m *Marathon) unservedPorts(definition *pb.App) (ports []int32) {
+	published := definition.GetLabels()[labelPublishedPorts]
+	if published == "" || definition.GetInstances() == 0 {
+		return nil
+	}
+	served := m.servedPorts(definition)
+	for text := range strings.SplitSeq(published, ",") {
+		if port, err := strconv.ParseUint(text, 10, 16); err == nil && !slices.Contains(served, int32(port)) {
+			ports = append(ports, int32(port))
+		}
+	}
+	return ports
+}
+
+// portTroubles reports the apps with a published port that hasn't been served for some time.
+func (m *Marathon) portTroubles(s *framework.Session) (found []*trouble.Trouble) {
 	for id, since := range m.troubles.published.All() {
 		definition := m.apps.Get(id).definition()
 		if definition == nil {
 			m.troubles.published.Delete(id)
 			continue
 		}
-		served := m.servedPorts(definition)
-		ports := slices.DeleteFunc(strings.Split(definition.GetLabels()[labelPublishedPorts], ","), func(text string) bool {
-			port, err := strconv.ParseUint(text, 10, 16)
-			return err != nil || slices.Contains(served, int32(port))
-		})
+		var ports []string
+		for _, port := range m.unservedPorts(definition) {
+			ports = append(ports, fmt.Sprint(port))
+		}
 		switch {
-		case len(ports) == 0 || definition.GetInstances() == 0:
+		case len(ports) == 0:
 			m.troubles.published.Set(id, 0)
 		case since == 0:
 			m.troubles.published.Set(id, momentOf(s.Now()))

@@ -3,7 +3,9 @@ package marathon
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
@@ -12,8 +14,12 @@ import (
 
 // The release step of a deployment runs a command with the new version of an app before any instance has that version.
 
-// defaultReleaseTimeout is in seconds.
-const defaultReleaseTimeout = 1800
+const (
+	// defaultReleaseTimeout is in seconds.
+	defaultReleaseTimeout = 1800
+	// maxRetryDelay limits the exponential backoff of a release with retries.
+	maxRetryDelay = 10 * time.Second
+)
 
 func validateRelease(p *problems, a *pb.App) {
 	release := a.GetRelease()
@@ -115,18 +121,38 @@ func (m *Marathon) startRelease(s *framework.Session, d *deployment, id string) 
 	if release == nil || d.releases[id] != nil {
 		return
 	}
-	d.releases[id] = m.addRun(s, runDefinition(definition, release.GetCmd(), release.Args), &pb.Run{
-		DeploymentId: d.id(), TimeoutSeconds: cmp.Or(release.GetTimeoutSeconds(), defaultReleaseTimeout),
-	})
+	timeout := release.GetTimeoutSeconds()
+	if timeout == 0 && !isComposeService(definition) { // Compose never interrupts a migration.
+		timeout = defaultReleaseTimeout
+	}
+	d.releases[id] = m.addRun(s, runDefinition(definition, release.GetCmd(), release.Args), &pb.Run{DeploymentId: d.id(), TimeoutSeconds: timeout})
+}
+
+// hasRetries reports whether a run whose task has failed is launched again.
+func (r *run) hasRetries() bool {
+	retries, _ := strconv.Atoi(r.record.Definition.GetLabels()[labelRetries])
+	return r.isRelease() && r.record.Run.State == runRunning && int(r.record.Launches) <= retries
+}
+
+// retryRelease launches a release again after a delay. Another leader launches it at once.
+func (m *Marathon) retryRelease(s *framework.Session, r *run, failure string) {
+	r.record.Run.Active, r.adopted = false, false
+	m.setRunState(s, r, runWaiting, "it is retried after a failure: "+failure)
+	s.After(min(time.Second<<min(r.record.Launches-1, 4), maxRetryDelay), r.due(pb.RunDue_RETRY))
+}
+
+// isTolerated reports whether a release has failed without effect on its deployment.
+func (m *Marathon) isTolerated(r *run) bool {
+	return r.record.Run.State == runFailed && m.apps.Get(r.record.Run.AppId).definition().GetLabels()[labelOptional] == "true"
 }
 
 // failedRelease returns the reason to abort a deployment if a release of its current step has failed.
-func (d *deployment) failedRelease() *pb.Abort {
+func (m *Marathon) failedRelease(d *deployment) *pb.Abort {
 	if len(d.releases) == 0 {
 		return nil
 	}
 	for _, action := range d.record.GetDeployment().GetCurrentActions() {
-		if r := d.releases[action.GetApp()]; r != nil && action.GetAction() == releaseApplication && r.record.Run.State == runFailed {
+		if r := d.releases[action.GetApp()]; r != nil && action.GetAction() == releaseApplication && r.record.Run.State == runFailed && !m.isTolerated(r) {
 			of := r.record.Run
 			return &pb.Abort{AppId: new(of.AppId), TaskId: textOf(of.TaskId), Reason: new("the release of " + of.AppId + " failed: " + of.Message)}
 		}

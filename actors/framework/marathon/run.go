@@ -208,6 +208,8 @@ func (m *Marathon) followRun(s *framework.Session, status *mesos.TaskStatus) (ha
 		if r.removal == 0 {
 			r.removal = s.After(removalTimeout, r.due(pb.RunDue_REMOVAL))
 		}
+	case state == mesos.TaskState_TASK_FAILED && r.hasRetries():
+		m.retryRelease(s, r, message)
 	case state.IsTerminal():
 		m.setResult(s, r, state == mesos.TaskState_TASK_FINISHED, message)
 		m.closeRun(s, r)
@@ -322,6 +324,8 @@ func (m *Marathon) runDue(s *framework.Session, msg *pb.RunDue) {
 			s.Kill(of.TaskId)
 			s.After(killRetryDelay, msg)
 		}
+	case pb.RunDue_RETRY:
+		m.queueRun(s, r)
 	case pb.RunDue_REMOVAL:
 		m.giveUpRun(s, r)
 	case pb.RunDue_EXPIRY:
@@ -338,7 +342,11 @@ func (m *Marathon) waitReason(r *run) string {
 	if r.request != nil {
 		return r.request.waitReason()
 	}
-	other := m.releaseInTheWay(r).record.Run
+	earlier := m.releaseInTheWay(r)
+	if earlier == nil { // It waits for a retry.
+		return r.record.Run.Message
+	}
+	other := earlier.record.Run
 	if other.State != runFailed {
 		return "another release of the app is in progress"
 	}

@@ -26,7 +26,7 @@ func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 		}
 		status.Scaling, status.UnusedVolumes = m.scalingNotes(s, a), m.unusedVolumes(a)
 		status.Domains = m.ingress.Statuses(s.Now(), a.id(), m.describeOwner)
-		status.ServedPorts = m.servedPorts(a.definition())
+		status.ServedPorts, status.UnservedPorts = m.servedPorts(a.definition()), m.unservedPorts(a.definition())
 		found.Apps = append(found.Apps, status)
 		s.Reply(found)
 		return

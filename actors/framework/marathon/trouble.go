@@ -95,7 +95,7 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 	found = append(found, m.autoscaleTroubles()...)
 	found = append(found, m.ingress.Troubles(s.Now())...)
 	found = append(found, m.unservedDomains(s)...)
-	found = append(found, m.unservedPorts(s)...)
+	found = append(found, m.portTroubles(s)...)
 	found = append(found, m.missingBalancers(s)...)
 	found = append(found, m.troubles.orphans.Troubles(s, func(id string) bool {
 		return m.instances[id] != nil && !m.instances[id].record.GetSuspended()

@@ -107,6 +107,9 @@ func (g *Gateway) appendApp(text []byte, status *pb.AppStatus, e embeds) []byte 
 		text = strconv.AppendInt(append(text, `,"tasksStaged":`...), int64(status.Staged), 10)
 		text = strconv.AppendInt(append(text, `,"tasksUnhealthy":`...), int64(status.Unhealthy), 10)
 	}
+	if e.domains && len(status.UnservedPorts) > 0 {
+		rare("unservedPorts", status.UnservedPorts)
+	}
 	if e.unusedVolumes && len(status.UnusedVolumes) > 0 {
 		rare("unusedVolumes", status.UnusedVolumes)
 	}

@@ -179,14 +179,25 @@ func (p planner) applyGroups(ctx context.Context, out io.Writer, changes []chang
 func (p planner) applyServices(out io.Writer, changes, stored []change, contextOf func([]change) context.Context) (paused bool, err error) {
 	var all []error
 	var printing sync.Mutex
+	out = &lockedWriter{to: out}
 	finish := func(connected []change, begun *apps.Change, err error) {
+		var failed map[string]string
+		if err == nil && !p.marathon.IsDetached() {
+			failed, err = p.failedSteps(contextOf(connected), begun)
+		}
 		printing.Lock()
 		defer printing.Unlock()
 		if err != nil {
 			all = append(all, err)
 			return
 		}
+		for _, id := range sortedKeys(failed) {
+			fmt.Fprintf(out, "app %s: failed, but no service requires it: %s. Show its output: troupe app logs %[1]s\n", id, failed[id])
+		}
 		for _, c := range connected {
+			if _, hasFailed := failed[c.ID]; hasFailed {
+				continue
+			}
 			state := "running"
 			if p.marathon.IsDetached() {
 				state = "deploying"
@@ -205,12 +216,22 @@ func (p planner) applyServices(out io.Writer, changes, stored []change, contextO
 		changes[i].secrets = slices.Concat(c.secrets, names)
 	}
 	groups := connect(changes)
+	// The health of an unchanged dependency may depend on any other change, so the groups that wait for one begin last.
+	waits := func(connected []change) bool {
+		return slices.ContainsFunc(connected, func(c change) bool { return c.awaited != nil })
+	}
+	groups = slices.Concat(slices.DeleteFunc(slices.Clone(groups), waits), slices.DeleteFunc(groups, func(connected []change) bool { return !waits(connected) }))
+	health := map[string]error{}
 	var waiting errgroup.Group
 	waiting.SetLimit(awaited)
 	for _, connected := range groups {
 		ctx := contextOf(connected)
 		if ctx.Err() != nil {
 			finish(connected, nil, notDone(connected...))
+			continue
+		}
+		if err := p.awaitDependencies(ctx, out, connected, health); err != nil {
+			finish(connected, nil, err)
 			continue
 		}
 		var writers, images []string
@@ -274,7 +295,7 @@ func connect(changes []change) [][]change {
 		}
 	}
 	for i, c := range changes {
-		for _, dependency := range slices.Concat(listAt(c.after, "dependencies"), c.stepDependencies) {
+		for _, dependency := range slices.Concat(listAt(c.after, "dependencies"), c.indirect) {
 			needed, _ := dependency.(string)
 			for _, j := range within[needed] {
 				leader[max(find(i), find(j))] = min(find(i), find(j))

@@ -24,7 +24,7 @@ import (
 //	composevolumenames.go  chooses the named volumes for volumes and paths
 //	composeservice.go      converts a service, with composenetwork.go, composeneighbors.go, composestorage.go,
 //	                       composeanonymous.go, composehostpaths.go and composegpus.go
-//	composecluster.go      adapts the apps to a cluster, with composeconfined.go
+//	composecluster.go      adapts the apps to a cluster, with composeconfined.go and composereplicas.go
 //	composedata.go         plans the secrets and volumes that they need, with composesecrets.go and composefolders.go
 type compose struct {
 	documents  []source

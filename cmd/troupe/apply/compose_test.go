@@ -21,11 +21,12 @@ import (
 // TestComposeScripts runs testdata/compose/*.txt in the folder shop:
 //
 //	file NAME [size=N]     writes the input to a file, and extends it with zeros
-//	convert [skip] [env=(NAME=VALUE,…)] [only=(FIELD,…)] [former] [stored] [import] [confined]
+//	convert [skip] [env=(NAME=VALUE,…)] [only=(FIELD,…)] [former] [stored] [import] [confined] [hosts=N]
 //	                       converts the input as compose.yaml, checks the result by Marathon's rules, and prints the notes
 //	                       and the apps. With former, the apps exist as in the file former.json. With confined, they are
 //	                       adapted to agents with the ports from 31000 to 32000. With stored, the cluster has the apps in
-//	                       stored.json, by ID. With import, the notes are those of `troupe import compose`.
+//	                       stored.json, by ID. With import, the notes are those of `troupe import compose`. With hosts, the
+//	                       replicas must fit on so many hosts.
 func TestComposeScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/compose", func(t *testing.T, path string) {
 		folder := filepath.Join(t.TempDir(), "shop")
@@ -87,6 +88,9 @@ func convertScript(t *testing.T, d *datadriven.TestData, path string) (string, e
 	err = c.read(t.Context(), values("env"))
 	for i := 0; d.HasArg("confined") && i < len(c.apps); i++ {
 		err = errors.Join(err, c.confine(c.apps[i], resources.Ranges{{Begin: 31000, End: 32000}}))
+	}
+	if hosts := 0; d.MaybeScanArgs(t, "hosts", &hosts) {
+		err = errors.Join(err, c.checkReplicas(hosts))
 	}
 	c.noteFormerRules()
 	if c.printNotes(&out); err != nil {

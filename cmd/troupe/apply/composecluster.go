@@ -28,6 +28,9 @@ func (c *compose) adapt(ctx context.Context, p planner) error {
 	if err := c.adaptConfined(c.confines(), agents.Ports(), c.stored); err != nil {
 		return cli.Refused(err)
 	}
+	if err := c.checkReplicas(agents.Hosts()); err != nil {
+		return cli.Refused(err)
+	}
 	// A stack that doesn't use the network stays as it is, because its services could otherwise not reach each other.
 	staysOnBridge := false
 	for _, one := range c.apps {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/routing"
 )
@@ -186,15 +185,12 @@ func (s *composeService) setPorts() {
 	for i, port := range s.Ports {
 		s.publish(fmt.Sprint("ports.", i), port)
 	}
-	var balanced []string
-	for _, mapping := range listAt(s.container, "portMappings") {
-		if port := field(mapping, "servicePort"); port != nil {
-			balanced = append(balanced, fmt.Sprint(port))
-		}
+	if s.GetScale() > 1 && s.isBalanced() {
+		useServicePorts(s.app)
+	} else if s.GetScale() > 1 && s.importing && fixedPorts(s.app) != nil {
+		s.remark("ports", "each instance needs another host, because of its published ports")
 	}
-	if balanced != nil {
-		s.setLabel(apps.PublishedPortsLabel, strings.Join(balanced, ","))
-	}
+	s.exclusive = s.exclusive || fixedPorts(s.app) != nil
 	for _, exposed := range s.Expose { // They are only listed, for domains and DNS.
 		text, protocol, _ := strings.Cut(exposed, "/")
 		number, err := strconv.ParseUint(text, 10, 16)
@@ -231,25 +227,14 @@ func (s *composeService) publish(key string, port types.ServicePortConfig) {
 		s.without(key, "a port can only be limited to an IPv4 address, not to %s", port.HostIP)
 		return
 	}
-	switch several := s.GetScale() > 1; {
-	case published == 0:
-	case several && isRange:
+	if s.GetScale() > 1 && isRange {
 		mapping["hostPort"] = 0
 		s.remark(key, "each instance gets any free port of its host, instead of one in %s", port.Published)
-	case several && mapping["hostIp"] == nil && mapping["protocol"] != nil:
-		s.without(key, "several instances can't share the %s port %d, because the load balancer supports only TCP; use deploy.mode: global", port.Protocol, published)
-		return
-	case several && mapping["hostIp"] == nil: // Instances on one host can't share its port.
-		mapping["hostPort"], mapping["servicePort"] = 0, int(published)
-		s.remark(key, "no host opens port %d, because there are several instances; publish a web app with the label TROUPE_DOMAIN, "+
-			"or let HAProxy serve the port with the label HAPROXY_GROUP", published)
-	default:
-		s.exclusive = true
 	}
 	mappings := s.container["portMappings"].([]any)
 	// Files list a port twice to publish it for both IPv4 and IPv6.
 	switch at := slices.IndexFunc(mappings, func(other any) bool {
-		return published != 0 && !slices.ContainsFunc([]string{"hostPort", "servicePort", "protocol", "containerPort"}, func(name string) bool { return field(other, name) != mapping[name] })
+		return published != 0 && !slices.ContainsFunc([]string{"hostPort", "protocol", "containerPort"}, func(name string) bool { return field(other, name) != mapping[name] })
 	}); {
 	case at < 0:
 		add(s.container, "portMappings", mapping)

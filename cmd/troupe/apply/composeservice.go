@@ -18,7 +18,15 @@ import (
 )
 
 // Labels with which Marathon starts and ends an app like a service.
-const restartLabel, startAfterLabel = "TROUPE_RESTART", "TROUPE_START_AFTER"
+const (
+	restartLabel    = "TROUPE_RESTART"
+	startAfterLabel = "TROUPE_START_AFTER"
+	retriesLabel    = "TROUPE_RETRIES"
+	optionalLabel   = "TROUPE_OPTIONAL"
+)
+
+// unsetVariable lists the variables of the image that the agent omits.
+const unsetVariable = "TROUPE_UNSET_VARIABLES"
 
 // object is an object in the JSON form of a definition.
 type object = map[string]any
@@ -36,7 +44,7 @@ type composeService struct {
 
 // convert converts a service with all of its settings.
 func (c *compose) convert(config types.ServiceConfig) {
-	s := &composeService{compose: c, ServiceConfig: config, docker: object{"image": config.Image}}
+	s := &composeService{compose: c, ServiceConfig: config, docker: object{"image": c.imageOf(config)}}
 	id := c.idOf(s.Name)
 	switch {
 	case appName(s.Name) == "":
@@ -66,6 +74,32 @@ func (c *compose) convert(config types.ServiceConfig) {
 	from, node := c.locate("services." + s.Name)
 	from.folder = c.folder
 	c.apps = append(c.apps, definition{kind: app, id: id, fields: s.app, source: from, node: node, fromCompose: true})
+}
+
+// imageOf returns the image of a service. Marathon compares images by name, so all services get the same one of app and app:latest.
+// A name that the cluster already has is preferred, because the other one would replace instances.
+func (c *compose) imageOf(service types.ServiceConfig) string {
+	image := service.Image
+	if c.hasFormerRules(service.Name) {
+		return image
+	}
+	for _, name := range slices.Backward(sortedKeys(c.project.Services)) {
+		other := c.project.Services[name].Image
+		if strings.TrimSuffix(other, ":latest") != strings.TrimSuffix(service.Image, ":latest") {
+			continue
+		}
+		if image = other; field(c.stored[c.idOf(name)], "container", "docker", "image") == other {
+			break
+		}
+	}
+	return image
+}
+
+// hasFormerRules reports whether a service keeps the rules of 0.1.0. Only the file changes this, since it restarts the service.
+func (c *compose) hasFormerRules(name string) bool {
+	service := c.project.Services[name]
+	given := cmp.Or(cmp.Or(service.Deploy, &types.DeployConfig{}).Labels[composeLabel], service.Labels[composeLabel])
+	return given == formerRules || given == "" && field(c.stored[c.idOf(name)], "labels", composeLabel) == formerRules
 }
 
 // placeOf returns the file and line of one of the service's keys.
@@ -152,13 +186,19 @@ func wholeSeconds(d *types.Duration) float64 { return math.Ceil(time.Duration(*d
 
 func (s *composeService) setEnvironment() {
 	env, labels := object{}, object{composeLabel: composeRules}
-	if field(s.stored[s.idOf(s.Name)], "labels", composeLabel) == formerRules { // Only the file changes this, since it restarts the service.
+	if s.hasFormerRules(s.Name) {
 		labels[composeLabel] = formerRules
 	}
-	for name, value := range s.Environment {
-		if value != nil {
+	var unset []string
+	for _, name := range sortedKeys(s.Environment) {
+		if value := s.Environment[name]; value != nil {
 			env[name] = *value
+		} else {
+			unset = append(unset, name)
 		}
+	}
+	if unset != nil && !s.hasFormerRules(s.Name) {
+		env[unsetVariable] = strings.Join(unset, ",")
 	}
 	for _, some := range []types.Labels{s.Labels, s.deploy.Labels} {
 		for name, value := range some {
@@ -320,11 +360,37 @@ func (s *composeService) dependOn(service string) {
 	}
 }
 
-// isAwaited reports whether another service waits until this one has finished.
+// isAwaited reports whether a service runs, and another one waits until it has finished.
 func (c *compose) isAwaited(name string) bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(c.project.Services)), func(other types.ServiceConfig) bool {
-		return other.DependsOn[name].Condition == types.ServiceConditionCompletedSuccessfully
-	})
+	service := c.project.Services[name]
+	return service.GetScale() > 0 && c.hasDependent(name, isCompletion)
+}
+
+func isCompletion(d types.ServiceDependency) bool {
+	return d.Condition == types.ServiceConditionCompletedSuccessfully
+}
+
+func (c *compose) hasDependent(name string, matches func(types.ServiceDependency) bool) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(c.project.Services)), func(other types.ServiceConfig) bool { return matches(other.DependsOn[name]) })
+}
+
+// defaultRetries limits the attempts of a release step with the policy on-failure. They take more than a minute.
+const defaultRetries = 10
+
+// setRelease makes the service a release step.
+func (s *composeService) setRelease(policy *types.RestartPolicy) {
+	s.app["instances"], s.app["release"] = 0, object{}
+	delete(s.app, "healthChecks")
+	if restart, limit, _ := strings.Cut(cmp.Or(policy.Condition, s.Restart), ":"); restart == "on-failure" {
+		retries, _ := strconv.ParseUint(limit, 10, 64)
+		if policy.MaxAttempts != nil {
+			retries = *policy.MaxAttempts
+		}
+		s.setLabel(retriesLabel, fmt.Sprint(min(cmp.Or(retries, defaultRetries), math.MaxUint8)))
+	}
+	if s.isAwaited(s.Name) && !s.hasDependent(s.Name, func(d types.ServiceDependency) bool { return isCompletion(d) && d.Required }) {
+		s.setLabel(optionalLabel, "true")
+	}
 }
 
 func (s *composeService) setInstances() {
@@ -333,13 +399,12 @@ func (s *composeService) setInstances() {
 		s.app["backoffSeconds"] = wholeSeconds(policy.Delay)
 	}
 	switch mode := s.deploy.Mode; {
-	case s.isAwaited(s.Name), mode == "replicated-job":
-		s.app["instances"], s.app["release"] = 0, object{}
-		delete(s.app, "healthChecks")
+	case s.isAwaited(s.Name), mode == "replicated-job" && s.GetScale() > 0:
+		s.setRelease(policy)
 		return
 	case mode == "global":
 		s.app["everyAgent"] = true
-	case mode == "" || mode == "replicated":
+	case mode == "", mode == "replicated", mode == "replicated-job":
 		s.app["instances"] = s.GetScale()
 	default:
 		s.without("deploy.mode", "mode %s has no equivalent", mode)
@@ -417,7 +482,8 @@ func (s *composeService) setStrategy() {
 	}
 }
 
-// setExtension sets the fields of the app that x-troupe contains, such as autoscale. null removes a field.
+// setExtension sets the fields of the app that x-troupe contains, such as autoscale. null removes a field. Labels and
+// variables are added to those of the service.
 func (s *composeService) setExtension() {
 	given, isSet := s.Extensions["x-troupe"]
 	fields, isObject := given.(object)
@@ -425,6 +491,15 @@ func (s *composeService) setExtension() {
 		s.invalid("x-troupe", "expected fields of an app other than id, such as {priority: 10}")
 		return
 	}
-	maps.Copy(s.app, fields)
-	maps.DeleteFunc(s.app, func(_ string, value any) bool { return value == nil })
+	isNull := func(_ string, value any) bool { return value == nil }
+	for name, value := range fields {
+		own, _ := s.app[name].(object)
+		if added, isMap := value.(object); isMap && own != nil && (name == "labels" || name == "env") {
+			maps.Copy(own, added)
+			maps.DeleteFunc(own, isNull)
+		} else {
+			s.app[name] = value
+		}
+	}
+	maps.DeleteFunc(s.app, isNull)
 }

@@ -49,9 +49,12 @@ type change struct {
 	writers []string
 	// images are those that the registry has for the tags of this app, as NAME@DIGEST. newImages are those that it doesn't run yet.
 	images, newImages []string
-	// steps are the release steps that run before this app, and stepDependencies are their dependencies.
-	steps            []string
-	stepDependencies []any
+	// steps are the release steps that run before this app. indirect are the apps on which it depends through them, or through
+	// services of Compose.
+	steps    []string
+	indirect []any
+	// awaited are the unchanged services that must be healthy first.
+	awaited []string
 	// left are the volumes to which this app no longer writes.
 	left []string
 	// empty are the volumes that this app gets without data.
@@ -256,7 +259,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 		return nil, err
 	}
 	var changes []change
-	releases := plannedReleases(services, planned)
+	releases, graph := plannedReleases(services, planned), newDependencyGraph(services, planned)
 	writers, agents := writersByVolume(services), sync.OnceValue(func() preflight.Agents { return preflight.ListAgents(ctx, p.marathon.Service) })
 	for i, service := range planned {
 		one := services[i]
@@ -309,6 +312,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 		c.Note, c.writers = strings.Join(slices.DeleteFunc(notes, func(note string) bool { return note == "" }), "; "), writers.joinedBy(one, service.Before)
 		c.left = leftVolumes(one, service.Before)
 		c.findSteps(service.After, releases)
+		c.indirect, c.awaited = append(c.indirect, graph.all(one.id)...), graph.awaited(one.id, c.steps)
 		changes = append(changes, c)
 	}
 	return changes, nil

@@ -40,7 +40,7 @@ func (c *change) findSteps(definition object, releases []releaseStep) {
 		needed := fmt.Sprint(dependency)
 		for _, step := range releases {
 			if (step.id == needed || appid.Inside(step.id, needed)) && !slices.Contains(c.steps, step.id) {
-				c.steps, c.stepDependencies = append(c.steps, step.id), append(c.stepDependencies, listAt(step.definition, "dependencies")...)
+				c.steps, c.indirect = append(c.steps, step.id), append(c.indirect, listAt(step.definition, "dependencies")...)
 				c.findSteps(step.definition, releases)
 			}
 		}

@@ -331,10 +331,10 @@ type appFields struct {
 		LastConfigChangeAt string
 		AppliedInstances   *int
 	}
-	Names       shownNames   // on request
-	Domains     shownDomains // on request
-	ServedPorts []int        // with the domains
-	Container   struct {
+	Names         shownNames   // on request
+	Domains       shownDomains // on request
+	UnservedPorts []int        // with the domains
+	Container     struct {
 		Volumes []struct{ Persistent *struct{} }
 	}
 	Labels          map[string]string

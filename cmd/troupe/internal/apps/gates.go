@@ -27,6 +27,7 @@ import (
 // progress is the state of an app's new instances, and of the releases and canaries for which its deployment waits.
 type progress struct {
 	Ready, Failures int
+	NeverHealthy    bool
 	Releases        []struct{ AppID, State, Message, TaskID, Host string }
 	Canaries        []canaries
 	Pulls           []struct{ Image, Host, TaskID string }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -15,19 +14,19 @@ import (
 const PublishedPortsLabel = "TROUPE_PUBLISHED_PORTS"
 
 // unservedAdvice contains the ways to make a published port of several instances reachable.
-const unservedAdvice = "To keep the port, use one replica or `deploy.mode: global`, or add the label HAPROXY_GROUP=external and set `proxy: haproxy` " +
-	"in /etc/troupe/lb.yaml (docs/balancer.md). For a web app, you can instead replace `ports` by `expose` and the label TROUPE_DOMAIN."
+const unservedAdvice = "To serve it, give the service the label HAPROXY_GROUP=external, and set `proxy: haproxy` in /etc/troupe/lb.yaml. " +
+	"For other ways, see docs/compose.md."
 
 // unservedPorts describes the published ports of a running app that no balancer serves; empty if there are none. It needs embedDomains.
 func (a shownApp) unservedPorts() string {
-	ports := slices.DeleteFunc(strings.Split(a.Labels[PublishedPortsLabel], ","), func(text string) bool {
-		port, err := strconv.ParseUint(text, 10, 16)
-		return err != nil || slices.Contains(a.ServedPorts, int(port))
-	})
-	if len(ports) == 0 || a.Instances == 0 {
+	if len(a.UnservedPorts) == 0 {
 		return ""
 	}
-	return "its published port " + strings.Join(ports, " and ") + " is closed, because only HAProxy serves a port of several instances, and none serves this app"
+	var ports []string
+	for _, port := range a.UnservedPorts {
+		ports = append(ports, strconv.Itoa(port))
+	}
+	return "its published port " + strings.Join(ports, " and ") + " is closed, because it is a port of HAProxy, and none serves this app"
 }
 
 // WarnOfUnservedPorts prints a warning if no balancer serves a published port of an app.

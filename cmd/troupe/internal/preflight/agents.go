@@ -58,6 +58,17 @@ func (a Agents) Free() iter.Seq2[string, Demand] {
 	}
 }
 
+// Hosts returns the number of hosts with an active agent; 0 if it is unknown.
+func (a Agents) Hosts() int {
+	hosts := map[string]bool{}
+	for _, one := range a.list {
+		if one.Active {
+			hosts[one.Hostname] = true
+		}
+	}
+	return len(hosts)
+}
+
 // EnableGPUs is the advice for agents that don't offer the GPUs of their hosts.
 const EnableGPUs = "On each host with GPUs and the Nvidia driver, add `isolation: auto,gpu/nvidia` and `reconfiguration_policy: additive` to " +
 	"/etc/troupe/agent.yaml, and restart troupe-agent. Other apps can then use that host only if Marathon has --gpu_scheduling_behavior=unrestricted"

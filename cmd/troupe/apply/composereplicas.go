@@ -1,0 +1,85 @@
+package apply
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+)
+
+// Replicas on one host can't share a published port. Each of them therefore runs on another host, unless a load balancer
+// serves the port.
+
+// isBalanced reports whether a load balancer is meant to serve the ports of a service's replicas.
+func (s *composeService) isBalanced() bool {
+	return s.hasFormerRules(s.Name) || slices.ContainsFunc(sortedKeys(s.app["labels"].(object)), func(name string) bool {
+		return name == apps.PublishedPortsLabel || strings.HasPrefix(name, "HAPROXY_")
+	})
+}
+
+// fixedPorts returns the ports that each instance of an app needs on its host.
+func fixedPorts(app object) (ports []string) {
+	for _, mapping := range listAt(app, "container", "portMappings") {
+		if port, _ := field(mapping, "hostPort").(int); port != 0 {
+			ports = append(ports, fmt.Sprint(port))
+		}
+	}
+	return distinct(ports)
+}
+
+// useServicePorts moves the fixed ports of an app to the load balancer, which supports only TCP on all addresses.
+func useServicePorts(app object) {
+	var moved []string
+	for _, entry := range listAt(app, "container", "portMappings") {
+		mapping, _ := entry.(object)
+		if port, _ := mapping["hostPort"].(int); port != 0 && mapping["hostIp"] == nil && mapping["protocol"] == nil {
+			mapping["hostPort"], mapping["servicePort"] = 0, port
+			moved = append(moved, fmt.Sprint(port))
+		}
+	}
+	if labels, _ := app["labels"].(object); moved != nil && labels != nil && labels[apps.PublishedPortsLabel] == nil {
+		labels[apps.PublishedPortsLabel] = strings.Join(moved, ",")
+	}
+}
+
+// checkReplicas refuses the services whose replicas can't all have their ports. hosts is 0 if their number is unknown.
+func (c *compose) checkReplicas(hosts int) (err error) {
+	for _, one := range c.apps {
+		ports, replicas, before := fixedPorts(one.fields), instancesOf(one.fields), c.stored[one.id]
+		if ports == nil || replicas < 2 || before != nil && field(before, "labels", composeLabel) == nil {
+			continue
+		}
+		// A stack can be updated while one of its hosts is down.
+		hadRoom := instancesOf(before) >= replicas && slices.ContainsFunc(listAt(before, "container", "portMappings"), func(mapping any) bool {
+			return slices.Contains(ports, fmt.Sprint(field(mapping, "hostPort")))
+		})
+		obstacle := ""
+		switch {
+		case slices.ContainsFunc(listAt(one.fields, "container", "volumes"), func(volume any) bool { return field(volume, "persistent", "shared") == true }):
+			obstacle = "its volumes keep them on one host"
+		case slices.ContainsFunc(listAt(one.fields, "constraints"), isOneHost):
+			obstacle = "its constraints keep them on one host"
+		case hosts > 0 && hosts < replicas && !hadRoom:
+			obstacle = "the cluster has " + count(hosts, "active host")
+		}
+		switch {
+		case obstacle == "":
+			c.note(one.place(), "%s runs each replica on another host, which opens port %s", one.id, strings.Join(ports, " and "))
+		case c.byFlag: // Earlier releases have applied such files.
+			useServicePorts(one.fields)
+		default:
+			err = errors.Join(err, fmt.Errorf("%s: each of the %d replicas of %s needs port %s of its host, but %s; use fewer replicas, publish a web app "+
+				"with `expose` and the label TROUPE_DOMAIN, or let HAProxy serve the port with the label HAPROXY_GROUP=external (docs/compose.md)",
+				one.place(), replicas, one.id, strings.Join(ports, " and "), obstacle))
+		}
+	}
+	return err
+}
+
+// isOneHost reports whether a constraint is the conversion of node.hostname == NAME.
+func isOneHost(constraint any) bool {
+	fields, _ := constraint.([]any)
+	return len(fields) == 3 && fields[0] == "@hostname" && fields[1] == "LIKE" && !strings.ContainsAny(fmt.Sprint(fields[2]), "|*+?[")
+}
