@@ -46,13 +46,7 @@ func TestAccessLog(t *testing.T) {
 }
 
 func TestUnwritableAccessLog(t *testing.T) {
-	if err := (&Server{AccessLog: t.TempDir()}).Run(t.Context()); !strings.Contains(fmt.Sprint(err), "open the access log") {
-		t.Errorf("got %v for a directory", err)
-	}
-	dir := t.TempDir()
-	f := serve(t, func(s *Server) { s.AccessLog = filepath.Join(dir, "access.log") }, instance(t, echo))
-	hosttest.Eventually(t, "the balancer has opened its log", func() error { return os.Remove(filepath.Join(dir, "access.log")) })
-	os.Remove(dir)
+	f := serve(t, func(s *Server) { s.AccessLog = filepath.Join(t.TempDir(), "missing", "access.log") }, instance(t, echo))
 	if got := answer(f.client(1).Get("http://shop.localhost")); got != "200 0" {
 		t.Errorf("got %q", got)
 	}

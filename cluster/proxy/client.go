@@ -32,12 +32,15 @@ func (p *Proxy) clientOf(r *http.Request) client {
 		return c
 	}
 	for _, item := range slices.Backward(listOf(r.Header, "X-Forwarded-For")) {
-		address := parseAddress(strings.TrimSpace(item))
+		if item = strings.TrimSpace(item); item == "" {
+			continue
+		}
+		address := parseAddress(item)
 		if !contains(p.trusted, c.address) {
 			break
 		}
 		if !address.IsValid() {
-			c.unknown = item != ""
+			c.unknown = true
 			break
 		}
 		c.address = address

@@ -2,7 +2,6 @@ package proxy
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"io"
 	"log"
@@ -15,7 +14,6 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/sleep"
-	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
 const (
@@ -38,7 +36,9 @@ type exchange struct {
 	proxy   *Proxy
 	control *http.ResponseController
 	domain  string
-	route   *pb.Domain
+	site    siteKey
+	passed  []*rules
+	rules   *rules // of backend
 	app     *appMetrics
 	body    *streamedBody // nil for other bodies
 	// backend counts this request as active; nil: none does.
@@ -57,7 +57,7 @@ type exchange struct {
 }
 
 // forward passes a request to an instance.
-func (p *Proxy) forward(w *outcome, r *http.Request, domain string, to *site) {
+func (p *Proxy) forward(w *outcome, r *http.Request, domain string, to *site, passed []*rules) {
 	share := shareOf(w.client.address)
 	if !p.requests.acquire(share) {
 		p.metrics.refusedRequests.Inc()
@@ -66,7 +66,7 @@ func (p *Proxy) forward(w *outcome, r *http.Request, domain string, to *site) {
 		return
 	}
 	defer p.requests.release(share)
-	x := &exchange{outcome: w, proxy: p, control: http.NewResponseController(w.ResponseWriter), domain: domain, route: to.route, app: to.app}
+	x := &exchange{outcome: w, proxy: p, control: http.NewResponseController(w.ResponseWriter), domain: domain, site: to.siteKey, passed: passed, app: to.app}
 	defer x.end()
 	// The server hides a Content-Length next to Transfer-Encoding, and the latter in HTTP/1.0. A proxy in front may have
 	// seen another end of such a request, so no further one may follow (RFC 9112, section 6.1).
@@ -74,7 +74,7 @@ func (p *Proxy) forward(w *outcome, r *http.Request, domain string, to *site) {
 	w.Header().Del("Connection") // An upgrade and interim responses keep the connection.
 	x.control.EnableFullDuplex() // Otherwise, the header of the response discards the rest of an upload.
 	reverse := httputil.ReverseProxy{Rewrite: x.rewrite, Transport: x, ErrorHandler: sendFailure, BufferPool: buffers{}, ErrorLog: discard}
-	if to.route.Hsts && w.client.secure {
+	if to.rules[0].Hsts && w.client.secure {
 		reverse.ModifyResponse = requireHTTPS
 	}
 	reverse.ServeHTTP(x, r)
@@ -116,12 +116,19 @@ func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 	r.Out.Header["X-Forwarded-Proto"] = []string{x.client.scheme()}
 	r.Out.Header["X-Real-Ip"] = r.Out.Header["X-Forwarded-For"]
 	r.Out.URL.Scheme, r.Out.URL.Host, r.Out.URL.RawQuery = "http", "instance", r.In.URL.RawQuery
-	if prefix := x.route.Path; x.route.StripPath && prefix != "" {
-		r.Out.URL.RawPath = cmp.Or(sentPath(r.In.URL)[len(prefix):], "/")
-		r.Out.URL.Path = cmp.Or(r.In.URL.Path[len(prefix):], "/")
-		r.Out.Header["X-Forwarded-Prefix"] = []string{prefix}
-	}
 	x.trailer = func() http.Header { return r.In.Trailer }
+}
+
+// stripPath returns a request as the chosen instance expects it.
+func (x *exchange) stripPath(r *http.Request) *http.Request {
+	if !x.rules.StripPath {
+		return r
+	}
+	stripped, target := r.WithContext(r.Context()), *r.URL
+	target.RawPath, target.Path = x.rules.ForwardedPath(sentPath(r.URL)), x.rules.ForwardedPath(r.URL.Path)
+	stripped.URL, stripped.Header = &target, r.Header.Clone()
+	stripped.Header["X-Forwarded-Prefix"] = []string{x.rules.Path}
+	return stripped
 }
 
 // isForwarding reports whether apps trust a header to come from a proxy. Many of them treat _ as -.
@@ -160,7 +167,7 @@ func (x *exchange) RoundTrip(r *http.Request) (*http.Response, error) {
 		if x.instance = b.address; x.version != nil {
 			x.outcome.version = x.version.name
 		}
-		if response, err = b.roundTrip(r); err == nil {
+		if response, err = b.roundTrip(x.stripPath(r)); err == nil {
 			x.version.count(response.StatusCode, time.Since(sent))
 			x.received(response)
 			return response, nil
@@ -169,7 +176,7 @@ func (x *exchange) RoundTrip(r *http.Request) (*http.Response, error) {
 		if errors.Is(err, syscall.ENETUNREACH) && time.Since(x.began) < routeWait && sleep.For(r.Context(), routeWait/100) {
 			continue
 		}
-		if tried = append(tried, b); r.Context().Err() == nil && !x.body.hasFailed() {
+		if tried = append(tried, b); !x.body.hasFailed() { // A client that has left may have waited too long.
 			x.version.count(http.StatusBadGateway, time.Since(sent))
 		}
 		_, unsent = errors.AsType[dialError](err)
@@ -206,17 +213,20 @@ func isIdempotent(r *http.Request) bool {
 // that accept connections. With again, it returns a tried one if there is no other.
 func (x *exchange) choose(tried []*backend, again bool) *backend {
 	for {
-		to := x.proxy.table.Load().site(x.route)
+		to := x.proxy.table.Load().sites[x.site]
 		// The path may have moved to another app, whose protection the request hasn't passed.
-		if to == nil || to.app != x.app || len(to.backends) == 0 {
+		if to == nil || to.app != x.app || len(to.members) == 0 {
 			return nil
 		}
 		var best *backend
 		const unfit = 4
-		least, first := unfit, int(to.turn.Add(1)%uint32(len(to.backends)))
-		for n := 0; n < len(to.backends) && least > 0; n++ {
-			at := (first + n) % len(to.backends)
-			b, penalty := to.backends[at], 0
+		least, first := unfit, int(to.turn.Add(1)%uint32(len(to.members)))
+		for n := 0; n < len(to.members) && least > 0; n++ {
+			at := (first + n) % len(to.members)
+			b, penalty := to.members[at].backend, 0
+			if !to.members[at].rules.admits(x.passed) {
+				continue
+			}
 			if b.down.Load() {
 				penalty++
 			}
@@ -226,7 +236,7 @@ func (x *exchange) choose(tried []*backend, again bool) *backend {
 				}
 			}
 			if penalty < least {
-				best, least, x.version = b, penalty, to.versions[at]
+				best, least, x.version, x.rules = b, penalty, to.members[at].version, to.members[at].rules
 			}
 		}
 		if best == nil {

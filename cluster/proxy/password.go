@@ -140,8 +140,9 @@ func newVerifier() *verifier {
 	return v
 }
 
-// verify returns the status with which to refuse a request; 0: its password is correct.
-func (v *verifier) verify(r *http.Request, share netip.Addr, u *users) (status int) {
+// verify returns the status with which to refuse a request; 0: its password is correct. Without mayWait, it
+// refuses passwords that haven't been verified before.
+func (v *verifier) verify(r *http.Request, share netip.Addr, u *users, mayWait bool) (status int) {
 	user, password, _ := r.BasicAuth()
 	hash, known := u.hashes[user]
 	if !known {
@@ -151,6 +152,8 @@ func (v *verifier) verify(r *http.Request, share netip.Addr, u *users) (status i
 	isVerified := func() bool { last, _ := u.verified.Load(user); return last == digest }
 	if isVerified() {
 		return 0
+	} else if !mayWait {
+		return http.StatusUnauthorized
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), verifyTimeout)
 	defer cancel()

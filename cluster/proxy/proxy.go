@@ -52,18 +52,36 @@ type Proxy struct {
 
 // table contains the routes. It doesn't change after it has been published.
 type table struct {
-	hosts      map[string]*host // by domain
+	router     pb.Router[*site]
+	sites      map[siteKey]*site
+	sources    map[string]pb.Domain_Source // by domain
 	thumbprint string
 }
 
+type siteKey struct{ name, path string }
+
 // site is a domain or a path with its instances.
 type site struct {
-	route    *pb.Domain
-	app      *appMetrics
-	allowed  []netip.Prefix
-	backends []*backend
-	versions []*versionMetrics // of the backends
-	turn     atomic.Uint32
+	siteKey
+	route *pb.Route
+	app   *appMetrics
+	// rules has several elements while the versions of the app differ in them.
+	rules   []*rules
+	members []member
+	turn    atomic.Uint32
+}
+
+// rules is an entry of a route.
+type rules struct {
+	*pb.Domain
+	allowed []netip.Prefix
+}
+
+// member is an instance of a site.
+type member struct {
+	*backend
+	rules   *rules
+	version *versionMetrics
 }
 
 // newProxy returns a proxy without routes that processes at most maxRequests at the same time.
@@ -78,34 +96,25 @@ func (p *Proxy) Use(routes map[string]*pb.Route, thumbprint string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	former := p.table.Load()
-	next, used := &table{hosts: make(map[string]*host, len(former.hosts)), thumbprint: thumbprint}, make(map[*backend]bool, len(p.backends))
+	next := &table{sites: make(map[siteKey]*site, len(former.sites)), sources: make(map[string]pb.Domain_Source, len(former.sources)), thumbprint: thumbprint}
+	used := make(map[*backend]bool, len(p.backends))
 	for id, route := range routes {
 		app := p.metrics.of(id, route)
 		for _, domain := range domainsOf(route) {
-			one := former.site(domain)
-			if one == nil || one.route != domain {
-				one = &site{route: domain, app: app, versions: make([]*versionMetrics, len(domain.Backends))}
-				one.allowed, _ = pb.ParseNetworks(domain.Allow) // An invalid list allows nobody.
-				for n, address := range domain.Backends {
-					if n < len(domain.Versions) {
-						one.versions[n] = app.versions[domain.Versions[n]]
-					}
-					if p.backends[address] == nil {
-						p.backends[address] = newBackend(address, p.log)
-					}
-					one.backends = append(one.backends, p.backends[address])
+			key := siteKey{domain.Name, domain.Path}
+			one := former.sites[key]
+			if one == nil || one.route != route {
+				if one = next.sites[key]; one == nil || one.route != route {
+					one = &site{siteKey: key, route: route, app: app}
 				}
+				p.addEntry(one, domain)
 			}
-			for _, b := range one.backends {
-				used[b] = true
-				b.retired.Store(false)
+			for _, m := range one.members {
+				used[m.backend] = true
+				m.retired.Store(false)
 			}
-			h := next.hosts[domain.Name]
-			if h == nil {
-				h = &host{source: domain.Source, paths: map[string]*site{}}
-				next.hosts[domain.Name] = h
-			}
-			h.paths[strings.ToLower(domain.Path)], h.longest = one, max(h.longest, len(domain.Path))
+			next.sites[key], next.sources[domain.Name] = one, domain.Source
+			next.router.Add(domain.Name, domain.Path, one)
 		}
 	}
 	p.table.Store(next)
@@ -113,6 +122,23 @@ func (p *Proxy) Use(routes map[string]*pb.Route, thumbprint string) {
 		b.retired.Store(!used[b])
 	}
 	p.metrics.keep(routes)
+}
+
+// addEntry adds the instances in an entry of a route to its site.
+func (p *Proxy) addEntry(to *site, entry *pb.Domain) {
+	own := &rules{Domain: entry}
+	own.allowed, _ = pb.ParseNetworks(entry.Allow) // An invalid list allows nobody.
+	to.rules = append(to.rules, own)
+	for n, address := range entry.Backends {
+		if p.backends[address] == nil {
+			p.backends[address] = newBackend(address, p.log)
+		}
+		m := member{backend: p.backends[address], rules: own}
+		if n < len(entry.Versions) {
+			m.version = to.app.versions[entry.Versions[n]]
+		}
+		to.members = append(to.members, m)
+	}
 }
 
 // Report implements Consumer. It also releases retired backends without requests.
@@ -154,39 +180,44 @@ func (p *Proxy) route(w *outcome, r *http.Request) {
 		w.Header().Set("Connection", "close") // For responses of the proxy itself; see exchange.closeIfNeeded.
 	}
 	domain, routes := domainOf(r.Host), p.table.Load()
-	h, from := routes.host(domain), w.client
-	if h == nil {
+	match, from := routes.router.Find(domain, sentPath(r.URL)), w.client
+	if match.Name == "" {
 		p.metrics.unrouted.Inc()
 		p.respond(w, http.StatusNotFound, "no app has this domain")
 		return
 	}
-	to, also, ambiguous := h.find(sentPath(r.URL))
+	to, source := match.Site, routes.sources[match.Name]
 	if to != nil {
 		w.app = to.app.id
 	}
-	switch served := from.secure || h.source == pb.Domain_NONE; {
+	switch served := from.secure || source == pb.Domain_NONE; {
 	case r.Method == http.MethodConnect:
 		p.respond(w, http.StatusMethodNotAllowed, "CONNECT is not supported")
-	case h.source == pb.Domain_ACME && routes.thumbprint != "" && challengeToken(r.URL.Path) != "": // A CDN may redirect it to HTTPS.
+	case source == pb.Domain_ACME && routes.thumbprint != "" && challengeToken(r.URL.Path) != "": // A CDN may redirect it to HTTPS.
 		p.respond(w, http.StatusOK, challengeToken(r.URL.Path)+"."+routes.thumbprint)
-	case to != nil && to.route.Redirect != "":
-		target := routes.host(to.route.Redirect)
-		p.redirect(w, r, from, to.route.Redirect, target == nil || target.source != pb.Domain_NONE, "moved")
+	case to != nil && to.rules[0].Redirect != "":
+		target, path := to.rules[0].RedirectOf(sentPath(r.URL))
+		source, known := routes.sources[target]
+		p.redirect(w, r, from, target, path, !known || source != pb.Domain_NONE, "moved")
 	case !served && !p.certified(domain):
 		p.respond(w, http.StatusServiceUnavailable, "this domain has no certificate yet")
 	case !served:
-		p.redirect(w, r, from, domain, true, "use HTTPS")
-	case ambiguous:
+		p.redirect(w, r, from, domain, sentPath(r.URL), true, "use HTTPS")
+	case match.Ambiguous:
 		p.respond(w, http.StatusBadRequest, "the path must not contain ..")
 	case to == nil:
 		p.respond(w, http.StatusNotFound, "no app has this path")
 	default:
-		for _, protected := range append(also, to) {
-			if !p.admit(w, r, protected, from) {
-				return
+		for _, guard := range match.Guards {
+			for _, one := range guard.rules { // Any version of the app may have the page.
+				if p.admit(w, r, []*rules{one}, from) == nil {
+					return
+				}
 			}
 		}
-		p.forward(w, r, domain, to)
+		if passed := p.admit(w, r, to.rules, from); passed != nil {
+			p.forward(w, r, domain, to, passed)
+		}
 	}
 }
 

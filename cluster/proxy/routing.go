@@ -3,120 +3,70 @@ package proxy
 import (
 	"cmp"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
-// host contains the sites of a domain.
-type host struct {
-	source  pb.Domain_Source
-	paths   map[string]*site // by path in lower case
-	longest int              // length of the longest path
-}
-
 func domainsOf(route *pb.Route) []*pb.Domain {
 	return slices.Concat(route.Domains, route.ExtendedDomains)
 }
 
-// host returns nil if no app has the domain.
-func (t *table) host(domain string) *host {
-	if exact := t.hosts[domain]; exact != nil {
-		return exact
+// admit returns the rules that a request passes. If it passes none, admit responds.
+func (p *Proxy) admit(w http.ResponseWriter, r *http.Request, all []*rules, from client) (passed []*rules) {
+	if len(all) == 1 && all[0].isOpen() {
+		return all
 	}
-	return t.hosts[pb.WildcardOf(domain)]
-}
-
-// site returns the current site with the name and path of a route; nil if there is none.
-func (t *table) site(route *pb.Domain) *site {
-	if h := t.hosts[route.Name]; h != nil {
-		return h.paths[strings.ToLower(route.Path)]
+	status, text := 0, ""
+	// A password that is correct for one version can be wrong for another, and must not be verified at each request.
+	for _, verify := range []bool{false, true} {
+		for _, one := range all {
+			if refusal, reason := p.check(r, one, from, verify); refusal == 0 {
+				passed = append(passed, one)
+			} else if verify && status != http.StatusUnauthorized {
+				status, text = refusal, reason
+			}
+		}
+		if passed != nil {
+			return passed
+		}
 	}
+	if status != http.StatusForbidden {
+		w.Header().Set("WWW-Authenticate", `Basic realm="Restricted", charset="UTF-8"`)
+	}
+	p.respond(w, status, cmp.Or(text, strings.ToLower(http.StatusText(status))))
 	return nil
 }
 
-// along returns the sites whose paths begin a path if case is ignored, the longest first.
-func (h *host) along(path string) (sites []*site) {
-	for end := min(len(path), h.longest); end >= 0; end-- {
-		if end == 0 || end == len(path) || path[end] == '/' {
-			if found := h.paths[strings.ToLower(path[:end])]; found != nil {
-				sites = append(sites, found)
-			}
-		}
+// check returns the status with which rules refuse a request; 0: they don't. Without verify, it accepts only known passwords.
+func (p *Proxy) check(r *http.Request, by *rules, from client, verify bool) (status int, text string) {
+	switch {
+	case by.Denied:
+		return http.StatusForbidden, "this domain has a protection that the load balancer can't enforce; see `troupe why " + domainOf(r.Host) + "`"
+	case by.Allow != "" && (from.unknown || !contains(by.allowed, from.address)):
+		return http.StatusForbidden, "your address is not allowed"
+	case by.Password == "":
+		return 0, ""
 	}
-	return sites
-}
-
-// find returns the site of a path as it was sent; nil if there is none. Apps may read a path more loosely, so a request
-// must also pass the protection of the sites in also. ambiguous means that the path may leave its prefix.
-func (h *host) find(path string) (to *site, also []*site, ambiguous bool) {
-	if h.longest == 0 {
-		return h.paths[""], nil, false
-	}
-	for _, one := range h.along(path) {
-		if to == nil && strings.HasPrefix(path, one.route.Path) {
-			to = one
-		}
-	}
-	loose, ambiguous := loosely(path)
-	for _, one := range h.along(loose) {
-		if to != nil && len(one.route.Path) > len(to.route.Path) {
-			also = append(also, one)
-		}
-	}
-	return to, also, ambiguous
-}
-
-// loosely returns a path as the most tolerant app reads it, and whether it then has a segment "..".
-func loosely(path string) (_ string, ascends bool) {
-	for range 3 {
-		if decoded, err := url.PathUnescape(path); err == nil {
-			path = decoded
-		}
-	}
-	var clean strings.Builder
-	for segment := range strings.FieldsFuncSeq(strings.ToLower(strings.ToUpper(path)), func(c rune) bool { return c == '/' || c == '\\' }) {
-		if end := strings.IndexAny(segment, ";?#\x00"); end >= 0 {
-			segment = segment[:end]
-		}
-		ascends = ascends || strings.TrimSpace(segment) == ".."
-		if segment = strings.TrimRight(segment, ". \t"); segment != "" {
-			clean.WriteString("/" + segment)
-		}
-	}
-	return clean.String(), ascends
-}
-
-// admit reports whether a request passes the protection of a site. Otherwise, it responds.
-func (p *Proxy) admit(w http.ResponseWriter, r *http.Request, to *site, from client) bool {
-	if to.route.Denied {
-		p.respond(w, http.StatusForbidden, "this domain has a protection that the load balancer can't enforce; see `troupe why "+domainOf(r.Host)+"`")
-		return false
-	}
-	if to.route.Allow != "" && (from.unknown || !contains(to.allowed, from.address)) {
-		p.respond(w, http.StatusForbidden, "your address is not allowed")
-		return false
-	}
-	if to.route.Password == "" {
-		return true
-	}
-	u := p.users(to.route.Password)
+	u := p.users(by.Password)
 	if u == nil || len(u.hashes) == 0 {
-		p.respond(w, http.StatusForbidden, "the passwords of this site are missing or invalid")
-		return false
+		return http.StatusForbidden, "the passwords of this site are missing or invalid"
 	}
-	status := p.verifier.verify(r, shareOf(from.address), u)
-	if status != 0 {
-		w.Header().Set("WWW-Authenticate", `Basic realm="Restricted", charset="UTF-8"`)
-		p.respond(w, status, strings.ToLower(http.StatusText(status)))
-	}
-	return status == 0
+	return p.verifier.verify(r, shareOf(from.address), u, verify), ""
 }
 
-// redirect sends a client to the same path at a domain.
-func (p *Proxy) redirect(w http.ResponseWriter, r *http.Request, from client, domain string, secure bool, text string) {
+func (r *rules) isOpen() bool { return !r.Denied && r.Allow == "" && r.Password == "" }
+
+// admits reports whether a request that has passed some rules also passes these. The routes may have changed since.
+func (r *rules) admits(passed []*rules) bool {
+	return !r.Denied && slices.ContainsFunc(passed, func(other *rules) bool {
+		return (r.Allow == "" || r.Allow == other.Allow) && (r.Password == "" || r.Password == other.Password)
+	})
+}
+
+// redirect sends a client to a path at a domain, with the same query.
+func (p *Proxy) redirect(w http.ResponseWriter, r *http.Request, from client, domain, path string, secure bool, text string) {
 	scheme, port := "http://", p.plainPort
 	if secure {
 		scheme, port = "https://", p.securePort
@@ -124,7 +74,7 @@ func (p *Proxy) redirect(w http.ResponseWriter, r *http.Request, from client, do
 	if from.proxied { // The ports of a proxy in front are unknown.
 		port = ""
 	}
-	target := scheme + domain + port + cmp.Or(escapeSpaces(sentPath(r.URL)), "/")
+	target := scheme + domain + port + cmp.Or(escapeSpaces(path), "/")
 	if r.URL.ForceQuery || r.URL.RawQuery != "" {
 		target += "?" + r.URL.RawQuery
 	}

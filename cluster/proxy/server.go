@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
@@ -41,7 +40,7 @@ type Server struct {
 	stall time.Duration // replaces stallTimeout in tests
 }
 
-// Run serves until ctx ends. It fails only if it can't listen, or can't open the access log.
+// Run serves until ctx ends. It fails only if it can't listen.
 func (s *Server) Run(ctx context.Context) error {
 	p := newProxy(s.Log, s.MaxConnections, func(domain string) bool { return s.Feed.certificateFor(domain) != nil })
 	p.trusted, p.users = s.TrustedProxies, s.Feed.users
@@ -50,7 +49,7 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 	clients := &connections{limiter: limiter{limit: s.MaxConnections}, refused: p.metrics.refusedConnections.Inc, trusted: s.TrustedProxies}
 	p.metrics.gauge("connections", "Open connections of clients.", func() float64 { return float64(clients.count()) })
-	p.metrics.gauge("domains", "Domains with a route.", func() float64 { return float64(len(p.table.Load().hosts)) })
+	p.metrics.gauge("domains", "Domains with a route.", func() float64 { return float64(len(p.table.Load().sources)) })
 	p.metrics.gauge("marathon_contact_seconds", "Time of the last response of Marathon since 1970.", func() float64 { return float64(s.Feed.contact.Load()) })
 
 	// Marathon must wait for requests in progress during the shutdown, so the feed ends last.
@@ -61,7 +60,7 @@ func (s *Server) Run(ctx context.Context) error {
 	if s.AccessLog != "" {
 		p.accessLog = newAccessLog(s.AccessLog, s.Log, p.metrics.droppedLines.Add)
 		if err := p.accessLog.open(); err != nil {
-			return fmt.Errorf("open the access log: %w", err)
+			s.Log.Error().Err(err).Msg("failed to open the access log; serving without it and retrying")
 		}
 		background.Go(func() { p.accessLog.run(following) })
 	}

@@ -502,6 +502,10 @@ func TestPasswordsAndCanaryTraffic(t *testing.T) {
 	eventually(t, "the password is accepted", visit)
 	e.await("It is served at .* takes the route shop.localhost/admin, and the app receives the path /admin/users. It requires a password", "why", "shop.localhost/admin/users")
 
+	if got := e.troupe("why", "http://shop.localhost/"); !strings.HasSuffix(got.stderr, ": the URL gets status 404, because the domain has only the routes shop.localhost/admin\n") {
+		t.Error(got)
+	}
+
 	service := access.Credential{Principal: "troupe", Secret: "secret-of-troupe"}
 	for _, c := range []struct {
 		who        access.Credential
@@ -536,6 +540,15 @@ func TestPasswordsAndCanaryTraffic(t *testing.T) {
 		b.logIn("admin", "secret-of-admin")
 		b.awaitText("Canary: 5 requests, 0 errors (0.0%)")
 	})
+
+	// An update that never starts doesn't open the running instances.
+	if err := e.expect("serves shop.localhost/admin without a password", "app", "update", "/shop/admin", "--password=", "--cpus=1000", "--force", "--detach"); err != nil {
+		t.Error(err)
+	}
+	e.await("It is served at .* It requires a password", "why", "shop.localhost/admin")
+	if _, err := bodyOrError(client.Get("http://shop.localhost/admin")); !strings.HasPrefix(fmt.Sprint(err), "401") || visit() != nil {
+		t.Errorf("got %v without the password, and %v with it", err, visit())
+	}
 }
 
 // A local cluster serves names below .localhost without certificates. The command prints the address, and the app's page

@@ -223,7 +223,9 @@ type FindApps struct {
 	// since.
 	AsOf string `protobuf:"bytes,4,opt,name=as_of,json=asOf" json:"as_of,omitempty"`
 	// Return the number of tasks without the list.
-	WithoutTasks  bool          `protobuf:"varint,5,opt,name=without_tasks,json=withoutTasks" json:"without_tasks,omitempty"`
+	WithoutTasks bool `protobuf:"varint,5,opt,name=without_tasks,json=withoutTasks" json:"without_tasks,omitempty"`
+	// Only the apps with a route for this name or for its wildcard, with their domains.
+	Domain        string        `protobuf:"bytes,6,opt,name=domain" json:"domain,omitempty"`
 	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -292,6 +294,13 @@ func (x *FindApps) GetWithoutTasks() bool {
 		return x.WithoutTasks
 	}
 	return false
+}
+
+func (x *FindApps) GetDomain() string {
+	if x != nil {
+		return x.Domain
+	}
+	return ""
 }
 
 func (x *FindApps) GetCaller() *local.Caller {
@@ -3179,13 +3188,14 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x04code\x18\x05 \x01(\tR\x04code\"5\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
-	"\x06errors\x18\x02 \x03(\tR\x06errors\"\xac\x01\n" +
+	"\x06errors\x18\x02 \x03(\tR\x06errors\"\xc4\x01\n" +
 	"\bFindApps\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x12\n" +
 	"\x04pods\x18\x03 \x01(\bR\x04pods\x12\x13\n" +
 	"\x05as_of\x18\x04 \x01(\tR\x04asOf\x12#\n" +
-	"\rwithout_tasks\x18\x05 \x01(\bR\fwithoutTasks\x12,\n" +
+	"\rwithout_tasks\x18\x05 \x01(\bR\fwithoutTasks\x12\x16\n" +
+	"\x06domain\x18\x06 \x01(\tR\x06domain\x12,\n" +
 	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\";\n" +
 	"\tAppsFound\x12.\n" +
 	"\x04apps\x18\x01 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\"\xc9\x06\n" +

@@ -595,6 +595,7 @@ func (x *RoutesFetched) GetThumbprint() string {
 	return ""
 }
 
+// While the versions of an app differ in their protection or in strip_path, a name and path has an entry for each.
 type Route struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	AppId   string                 `protobuf:"bytes,1,opt,name=app_id,json=appId" json:"app_id,omitempty"`
@@ -680,7 +681,7 @@ type Domain struct {
 	// Prefix of the paths; empty: all.
 	Path      string `protobuf:"bytes,7,opt,name=path" json:"path,omitempty"`
 	StripPath bool   `protobuf:"varint,8,opt,name=strip_path,json=stripPath" json:"strip_path,omitempty"`
-	// The domain to which requests are redirected.
+	// The domain to which requests are redirected, with its path.
 	Redirect string `protobuf:"bytes,9,opt,name=redirect" json:"redirect,omitempty"`
 	// The secret with the users.
 	Password string `protobuf:"bytes,10,opt,name=password" json:"password,omitempty"`
@@ -1420,6 +1421,8 @@ type DomainStatus struct {
 	// The directory of the ACME server that issues the certificate; empty: none does.
 	Directory string           `protobuf:"bytes,4,opt,name=directory" json:"directory,omitempty"`
 	Problems  []*DomainProblem `protobuf:"bytes,5,rep,name=problems" json:"problems,omitempty"`
+	// Its entries in the route, with only the path, the redirect and the protection.
+	Routes []*Domain `protobuf:"bytes,6,rep,name=routes" json:"routes,omitempty"`
 	// Digest of the certificate; empty: there is none.
 	Certificate string `protobuf:"bytes,20,opt,name=certificate" json:"certificate,omitempty"`
 	// Why the last renewal that a client has requested has failed.
@@ -1489,6 +1492,13 @@ func (x *DomainStatus) GetDirectory() string {
 func (x *DomainStatus) GetProblems() []*DomainProblem {
 	if x != nil {
 		return x.Problems
+	}
+	return nil
+}
+
+func (x *DomainStatus) GetRoutes() []*Domain {
+	if x != nil {
+		return x.Routes
 	}
 	return nil
 }
@@ -1701,13 +1711,14 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\ttemporary\x18\x05 \x01(\bR\ttemporary\x12;\n" +
 	"\vretry_after\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"retryAfter\x12 \n" +
-	"\vcorrectable\x18\a \x01(\bR\vcorrectable\"\xef\x01\n" +
+	"\vcorrectable\x18\a \x01(\bR\vcorrectable\"\xa0\x02\n" +
 	"\fDomainStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x18\n" +
 	"\aexpires\x18\x03 \x01(\tR\aexpires\x12\x1c\n" +
 	"\tdirectory\x18\x04 \x01(\tR\tdirectory\x12:\n" +
-	"\bproblems\x18\x05 \x03(\v2\x1e.troupe.marathon.DomainProblemR\bproblems\x12 \n" +
+	"\bproblems\x18\x05 \x03(\v2\x1e.troupe.marathon.DomainProblemR\bproblems\x12/\n" +
+	"\x06routes\x18\x06 \x03(\v2\x17.troupe.marathon.DomainR\x06routes\x12 \n" +
 	"\vcertificate\x18\x14 \x01(\tR\vcertificate\x12#\n" +
 	"\rrenewal_error\x18\x15 \x01(\tR\frenewalError\"k\n" +
 	"\rDomainProblem\x12\x14\n" +
@@ -1773,11 +1784,12 @@ var file_marathon_route_proto_depIdxs = []int32{
 	21, // 15: troupe.marathon.OrderFailure.time:type_name -> google.protobuf.Timestamp
 	21, // 16: troupe.marathon.OrderFailure.retry_after:type_name -> google.protobuf.Timestamp
 	19, // 17: troupe.marathon.DomainStatus.problems:type_name -> troupe.marathon.DomainProblem
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	8,  // 18: troupe.marathon.DomainStatus.routes:type_name -> troupe.marathon.Domain
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_marathon_route_proto_init() }

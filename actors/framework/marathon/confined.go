@@ -32,6 +32,7 @@ func (m *Marathon) confine(p *problems, c change) {
 		}
 		c.after.Confined = new(true)
 		validateConfined(c.after, p.report)
+		m.checkServicePorts(p, c)
 	}
 	confine.Labels(asWritten(c.after), asWritten(c.before), p.report)
 }
@@ -93,11 +94,14 @@ func balancerSetting(label string) (setting string, isForPort bool) {
 }
 
 // claim is a name or number by which load balancers select an app, and the place in the definition that contains it.
-type claim struct{ what, path string }
+type claim struct {
+	what, path string
+	port       int // of a service port
+}
 
 func claimsOf(a *pb.App) (claims []claim) {
 	for i, port := range servicePortsOf(a) {
-		claims = append(claims, claim{fmt.Sprint("service port ", *port), fmt.Sprintf("/container/portMappings(%d)/servicePort", i)})
+		claims = append(claims, claim{fmt.Sprint("service port ", *port), fmt.Sprintf("/container/portMappings(%d)/servicePort", i), int(*port)})
 	}
 	for _, name := range sortedKeys(a.GetLabels()) {
 		setting, isForPort := balancerSetting(name)
@@ -106,15 +110,27 @@ func claimsOf(a *pb.App) (claims []claim) {
 			case isForPort && setting == "VHOST", name == pb.DomainLabel, name == pb.RedirectLabel:
 				value, _, _ = strings.Cut(value, "/")
 				host, _, _ := strings.Cut(value, ":")
-				claims = append(claims, claim{"host name " + strings.TrimSuffix(host, "."), "/labels/" + name})
+				claims = append(claims, claim{"host name " + strings.TrimSuffix(host, "."), "/labels/" + name, 0})
 			case isForPort && setting == "PORT":
-				claims = append(claims, claim{fmt.Sprint("service port ", port), "/labels/" + name})
+				claims = append(claims, claim{fmt.Sprint("service port ", port), "/labels/" + name, port})
 			case name == "HAPROXY_DEPLOYMENT_GROUP":
-				claims = append(claims, claim{"deployment group " + value, "/labels/" + name})
+				claims = append(claims, claim{"deployment group " + value, "/labels/" + name, 0})
 			}
 		}
 	}
 	return claims
+}
+
+// checkServicePorts limits a confined app to the ports that Marathon assigns. HAProxy listens on a service port, and any other
+// one, such as 22, can belong to a service of its host. An app keeps the ports that an earlier version has accepted.
+func (m *Marathon) checkServicePorts(p *problems, c change) {
+	had := claimsOf(c.before)
+	for _, one := range claimsOf(c.after) {
+		isForeign := one.port != 0 && (one.port < int(m.config.FirstPort) || one.port > int(m.config.LastPort))
+		if isForeign && !(c.before.GetConfined() && slices.Contains(had, one)) {
+			p.add(one.path, "a confined app can't have the %s; expected one from %d to %d", one.what, m.config.FirstPort, m.config.LastPort)
+		}
+	}
 }
 
 // checkClaims rejects confined apps that would receive the requests of an app in another group. The message doesn't name

@@ -29,21 +29,45 @@ type routedApps struct{ m *Marathon }
 
 func (r routedApps) Definition(id string) *pb.App { return r.m.apps.Get(id).definition() }
 
-func (r routedApps) Serve(id string, targets []*ingress.Target) {
+func (r routedApps) Versions(id string) []*pb.App {
 	a := r.m.apps.Get(id)
-	instances := a.serving()
+	if a.definition() == nil {
+		return nil
+	}
+	versions := []*pb.App{a.definition()}
+	for _, i := range a.instances {
+		if own := i.routedAs(); own != nil && !i.record.GetKilling() && !slices.Contains(versions, own) {
+			versions = append(versions, own)
+		}
+	}
+	return versions
+}
+
+// routedAs returns the definition with the routes of an instance; nil if it isn't stored any more.
+func (i *instance) routedAs() *pb.App { return i.app.at(i.made.version) }
+
+func (r routedApps) Serve(id string, targets []*ingress.Target) {
+	a, versions := r.m.apps.Get(id), r.Versions(id)
 	for _, target := range targets {
 		if target.Redirect {
 			continue
 		}
-		protection := protectionOf(a.definition(), target.Domain, target.Secure)
-		target.Unmet, target.HSTS = protection.unmet, protection.hsts
-		for _, i := range instances {
-			if address := i.backend(target.Domain); address != "" {
-				target.Backends, target.Versions = append(target.Backends, address), append(target.Versions, i.configuration())
-				if i.isCanaryOf(a.definition()) {
-					target.Canary = i.configuration()
-				}
+		latest := protectionOf(a.definition(), target.Domain, target.Secure)
+		variantOf := func(definition *pb.App) ingress.Variant {
+			own, _ := ingress.Serves(definition, target.Domain)
+			return ingress.Variant{Definition: definition, Unmet: cmp.Or(latest.unmet, protectionOf(definition, own, target.Secure).unmet)}
+		}
+		target.HSTS = latest.hsts
+		for _, i := range a.serving(target.Domain) {
+			if last := len(target.Variants) - 1; last < 0 || target.Variants[last].Definition != i.routedAs() {
+				target.Variants = append(target.Variants, variantOf(i.routedAs()))
+			}
+			v := &target.Variants[len(target.Variants)-1]
+			v.Backends, v.Version, v.Canary = append(v.Backends, i.backend(target.Domain)), i.configuration(), v.Canary || i.isCanaryOf(a.definition())
+		}
+		for _, definition := range versions { // Without instances, the latest version with the domain decides who gets status 503.
+			if _, has := ingress.Serves(definition, target.Domain); has && len(target.Variants) == 0 {
+				target.Variants = append(target.Variants, variantOf(definition))
 			}
 		}
 	}
@@ -61,13 +85,14 @@ func (r routedApps) Withdrawn(s *framework.Session, task string) {
 	}
 }
 
-// serving returns the instances that get requests: the ready ones. If there are none, it returns those that have passed
-// all checks, but haven't run for the minimum time or have an agent that only the master may have lost.
-func (a *app) serving() []*instance {
+// serving returns the instances that get the requests for a domain: the ready ones. If there are none, it returns those that have
+// passed all checks, but haven't run for the minimum time or have an agent that only the master may have lost.
+func (a *app) serving(domain ingress.Domain) []*instance {
 	var ready, likely []*instance
 	for _, i := range a.instances {
 		checked := (i.made.healthChecks == 0 || i.healthy()) && (i.record.GetReadiness() == nil || i.record.Readiness.GetReady())
 		switch {
+		case i.backend(domain) == "":
 		case i.ready():
 			ready = append(ready, i)
 		case checked && !i.record.GetKilling() && (i.runs() || i.isUnreachable()):
@@ -89,7 +114,7 @@ func (i *instance) configuration() string {
 func (m *Marathon) leaveRoutes(s *framework.Session, i *instance) {
 	var addresses []string
 	if i.runs() {
-		for _, domain := range append(ingress.DomainsOf(i.app.at(i.made.version)), m.ingress.Routed(i.app.id())...) {
+		for _, domain := range ingress.DomainsOf(i.routedAs()) {
 			addresses = append(addresses, i.backend(domain))
 		}
 	}
@@ -113,17 +138,12 @@ func portOfDomain(d ingress.Domain, definition *pb.App) (index, number *int32, f
 	return nil, new(int32(wanted)), isNumber && own
 }
 
-// backend returns the address at which the instance serves a domain; empty if it has none. An instance of an earlier
-// version keeps the port of that version.
+// backend returns the address at which the instance serves a domain; empty if its version doesn't.
 func (i *instance) backend(domain ingress.Domain) string {
-	definition := i.app.at(i.made.version)
-	if definition == nil {
+	definition := i.routedAs()
+	domain, found := ingress.Serves(definition, domain)
+	if !found {
 		return ""
-	}
-	for _, own := range ingress.DomainsOf(definition) {
-		if own.Key() == domain.Key() {
-			domain = own
-		}
 	}
 	definition = withPorts(definition, i.taskID)
 	index, number, found := portOfDomain(domain, definition)
@@ -202,7 +222,7 @@ func (m *Marathon) checkDomains(p *problems, changes []change) {
 				p.add(at, "'%s': a wildcard needs your own certificate; set it with --certificate", spec.Name)
 			case !spec.Redirect:
 				checkDomainPort(p, c.after, spec)
-			case ingress.RedirectTarget(specs) == "" || ingress.RedirectTarget(specs) == spec.Name:
+			case ingress.RedirectTarget(specs) == "" || strings.HasPrefix(ingress.RedirectTarget(specs)+"/", spec.Name+"/"):
 				p.add(at, "%s needs another domain without a wildcard as its target", spec.Name)
 			}
 			claims.add(c.id, spec)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,7 +21,7 @@ import (
 
 // entry is the part of the world that serves domains. Its commands in scripts are:
 //
-//	balancer HOST [frozen|stop] [haproxy] [busy=HOST] [down=HOST]
+//	balancer HOST [frozen|stop] [haproxy|extended] [busy=HOST] [down=HOST]
 //	                      connects a balancer, which confirms all routes at once unless it is frozen. It reports the
 //	                      instance on a host as busy or down.
 //	authority [elsewhere] [refuses] [unavailable] [busy] [retry-after=D] [suggests=D] [former] [deactivated]
@@ -52,7 +53,7 @@ func (w *world) runEntry(t *testing.T, d *datadriven.TestData) bool {
 	case "balancer":
 		host := d.CmdArgs[0].Key
 		next := &pb.FetchRoutes{Term: e.balancers[host].GetTerm(), Number: e.balancers[host].GetNumber(), Stopping: d.HasArg("stop")}
-		next.Balancer, next.Wait = &pb.Balancer{Host: host, HttpPort: 80, HttpsPort: 443, Haproxy: d.HasArg("haproxy")}, durationpb.New(time.Minute)
+		next.Balancer, next.Wait = &pb.Balancer{Host: host, HttpPort: 80, HttpsPort: 443, Haproxy: d.HasArg("haproxy"), Extended: d.HasArg("extended")}, durationpb.New(time.Minute)
 		next.Busy, next.Down = []string{e.addresses[argument(t, d, "busy")]}, []string{e.addresses[argument(t, d, "down")]}
 		if e.balancers[host] = next; d.HasArg("frozen") || next.Stopping {
 			delete(e.balancers, host)
@@ -131,8 +132,14 @@ func (w *world) applyRoutes(to actors.PID, fetched *pb.RoutesFetched) {
 			line += " only"
 		}
 		for _, route := range fetched.Routes {
-			for _, d := range route.Domains {
-				line += fmt.Sprint(" ", d.Name, d.Backends, d.Certificate)
+			for _, d := range slices.Concat(route.Domains, route.ExtendedDomains) {
+				if !last.Balancer.Extended && !slices.Contains(route.Domains, d) {
+					continue
+				}
+				line += fmt.Sprint(" ", d.Name+d.Path, d.Backends, d.Certificate)
+				if rules := strings.Fields(d.Password + " " + d.Allow + " " + d.Redirect + map[bool]string{true: " strip"}[d.StripPath]); len(rules) > 0 {
+					line += "(" + strings.Join(rules, " ") + ")"
+				}
 				line += map[bool]string{true: "(denied)"}[d.Denied] + map[bool]string{true: "(hsts)"}[d.Hsts]
 				for _, address := range d.Backends {
 					w.entry.addresses[strings.Split(address, ":")[0]] = address

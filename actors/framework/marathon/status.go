@@ -35,9 +35,14 @@ func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 		s.Reply(&pb.AppsFound{Apps: m.statusesAt(msg)})
 		return
 	}
+	routed := m.ingress.AppsOf(msg.Domain)
 	for a := range m.visibleApps(appid.Absolute(msg.Group)) {
-		if a.definition() != nil && isPod(a.definition()) == msg.Pods {
-			found.Apps = append(found.Apps, m.status(a, !msg.WithoutTasks))
+		if a.definition() != nil && isPod(a.definition()) == msg.Pods && (msg.Domain == "" || slices.Contains(routed, a.id())) {
+			status := m.status(a, !msg.WithoutTasks)
+			if msg.Domain != "" {
+				status.Domains = m.ingress.Statuses(s.Now(), a.id(), m.describeOwner)
+			}
+			found.Apps = append(found.Apps, status)
 		}
 	}
 	s.Reply(found)

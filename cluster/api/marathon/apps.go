@@ -68,7 +68,7 @@ func (g *Gateway) listApps(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	e := g.embedsOf(r)
-	found, ok := gateway.Ask[*pb.AppsFound](g.API, w, r, &pb.FindApps{WithoutTasks: !e.wantsTasks()})
+	found, ok := gateway.Ask[*pb.AppsFound](g.API, w, r, &pb.FindApps{WithoutTasks: !e.wantsTasks(), Domain: strings.ToLower(strings.ToValidUTF8(query.Get("domain"), "?"))})
 	if !ok {
 		return
 	}

@@ -13,6 +13,9 @@ import (
 // This file adapts the apps of a Compose project that are confined, like those of a deployer. Marathon refuses most
 // settings that they can't have. These functions handle those that would wait permanently, or that the file doesn't name.
 
+// firstServicePort and lastServicePort are the default range that Marathon allows.
+const firstServicePort, lastServicePort = 10_000, 20_000
+
 func (c *compose) adaptConfined(isDeployer bool, offered resources.Ranges, stored map[string]object) (err error) {
 	for _, one := range c.apps {
 		confined, isSet := one.fields["confined"].(bool)
@@ -31,6 +34,11 @@ func (c *compose) confine(one definition, offered resources.Ranges) (err error) 
 			mapping.(object)["hostPort"] = 0
 			c.note(one.place(), "%s gets any free port instead of %d, because it is confined; for a fixed address, use a port from %d to %d, or the label TROUPE_DOMAIN",
 				one.id, port, offered[0].Begin, offered[0].End)
+		}
+		if port, _ := field(mapping, "servicePort").(int); port != 0 && (port < firstServicePort || port > lastServicePort) {
+			delete(mapping.(object), "servicePort")
+			c.note(one.place(), "%s gets any free service port instead of %d, because it is confined; for a fixed one, use a port from %d to %d",
+				one.id, port, firstServicePort, lastServicePort)
 		}
 	}
 	refuse := func(format string, args ...any) {

@@ -18,11 +18,13 @@ var (
 	// routerLabel matches the labels of version 2 and later, and frontendLabel those of version 1.
 	routerLabel   = pattern.Of(`^traefik\.http\.routers\.([^.]+)\.rule$`)
 	frontendLabel = pattern.Of(`^traefik\.([^.]+\.)?frontend\.rule$`)
-	// protectiveLabel matches the labels that add a middleware to a router, and their equivalents in version 1.
-	protectiveLabel = pattern.Of(`^traefik\.((http|tcp)\.routers\.[^.]+\.middlewares|([^.]+\.)?frontend\.(auth|whitelist).*)$`)
-	ruleToken       = pattern.Of("`[^`]*`|\"[^\"]*\"|\\w+|&&|\\|\\||\\S")
-	plainHost       = pattern.Of(`^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$`)
-	plainPrefix     = pattern.Of(`^(/[\w~@+=-][\w.~@+=-]*)*$`)
+	routerSetting = pattern.Of(`^traefik\.(?:http|tcp)\.routers\.([^.]+)\.(.+)$`)
+	// frontendProtection matches the equivalents of middlewares in version 1.
+	frontendProtection = pattern.Of(`^traefik\.([^.]+\.)?frontend\.(auth|whitelist)`)
+	restrictiveMatcher = pattern.Of(`(?i)\b(ClientIP|Headers?(Regexp)?)\s*\(`)
+	ruleToken          = pattern.Of("`[^`]*`|\"[^\"]*\"|\\w+|&&|\\|\\||\\S")
+	plainHost          = pattern.Of(`^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$`)
+	plainPrefix        = pattern.Of(`^(/[\w~@+=-][\w.~@+=-]*)*$`)
 )
 
 // checkTraefikLabels reports the labels of Traefik, unless they disable it.
@@ -53,12 +55,16 @@ func (s *composeService) checkTraefikLabels() {
 		s.remark(place, "the rule in %s has no equivalent; Troupe routes by domain and path prefix", name)
 	}
 	for _, name := range sortedKeys(labels) {
-		if !protectiveLabel().MatchString(name) || labels[name] == "" {
-			continue
+		value := strings.ToLower(labels[name])
+		switch {
+		case strings.HasSuffix(name, ".server.scheme") && value == "https":
+			s.remark(place, "%s has no equivalent; the built-in balancer connects without TLS, so the domain needs a port with plain HTTP", name)
+		case strings.HasSuffix(name, ".sticky.cookie") && value != "false", strings.HasSuffix(name, ".sticky.cookie.name"):
+			s.remark(place, "%s has no equivalent; requests of one client go to any instance, unless HAProxy serves them with HAPROXY_0_STICKY", name)
 		}
-		subject := "the label " + name // Its value can contain passwords.
-		if strings.HasSuffix(name, ".middlewares") {
-			subject = "the middleware " + labels[name] + " of the router " + strings.Split(name, ".")[3]
+		subject := traefikProtection(name, labels[name])
+		if subject == "" {
+			continue
 		}
 		warning := fmt.Sprintf("%s: service %s: %s has no effect, and may be the service's only protection; before you publish it, see the labels TROUPE_PASSWORD and TROUPE_ALLOW",
 			s.placeOf(place), s.Name, subject)
@@ -68,6 +74,32 @@ func (s *composeService) checkTraefikLabels() {
 	}
 }
 
+// publicEntryPoints are the usual names for the ports 80 and 443.
+var publicEntryPoints = strings.Fields("web websecure web-secure http https")
+
+// traefikProtection describes a label that may restrict access; empty for other labels.
+func traefikProtection(name, value string) string {
+	isPublic := func(entry string) bool {
+		return slices.Contains(publicEntryPoints, strings.ToLower(strings.TrimSpace(entry)))
+	}
+	router := routerSetting().FindStringSubmatch(name)
+	switch {
+	case value == "":
+	case frontendProtection().MatchString(name):
+		return "the label " + name // Its value can contain passwords.
+	case router == nil:
+	case router[2] == "middlewares":
+		return "the middleware " + value + " of the router " + router[1]
+	case router[2] == "tls.options":
+		return "the TLS option " + value + " of the router " + router[1]
+	case router[2] == "entrypoints" && !slices.ContainsFunc(strings.Split(value, ","), isPublic):
+		return "the entry point " + value + " of the router " + router[1]
+	case router[2] == "rule" && restrictiveMatcher().MatchString(value):
+		return "the rule of the router " + router[1]
+	}
+	return ""
+}
+
 // traefikDomains returns the items of the domain label for the rules in labels with lowercase names, and the names of the
 // rules that it can't express. An item never matches more than its rule.
 func traefikDomains(labels map[string]string) (domains, others []string) {
@@ -75,6 +107,9 @@ func traefikDomains(labels map[string]string) (domains, others []string) {
 		var matches []hostAndPrefix
 		var port string
 		if router := routerLabel().FindStringSubmatch(name); router != nil {
+			if strings.HasSuffix(labels["traefik.http.routers."+router[1]+".service"], "@internal") { // It leads to Traefik itself.
+				continue
+			}
 			parser := &ruleParser{tokens: ruleToken().FindAllString(labels[name], -1)}
 			if matches = parser.alternatives(); len(parser.tokens) > 0 {
 				matches = nil

@@ -37,15 +37,15 @@ func newConfigCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "config",
 		Short: "Show or check the configuration of a daemon",
-		Long: `Show or check the configuration that a master, agent, Marathon or Chronos would use if started on this host without flags. It comes from
-environment variables, the configuration file and defaults.`,
+		Long: `Show or check the configuration that a master, agent, Marathon, Chronos or load balancer would use if started on this host without flags.
+It comes from environment variables, the configuration file and defaults.`,
 	}
 	command.AddCommand(newConfigShowCommand(), newConfigCheckCommand())
 	return command
 }
 
 func newConfigShowCommand() *cobra.Command {
-	command := &cobra.Command{Use: "show master|agent|marathon|chronos", Short: "Print each flag with its value", Args: oneDaemon}
+	command := &cobra.Command{Use: "show master|agent|marathon|chronos|lb", Short: "Print each flag with its value", Args: oneDaemon}
 	files := defineFileFlags(command)
 	origin := command.Flags().Bool("origin", false, "print the source of each value")
 	command.RunE = func(command *cobra.Command, args []string) error {
@@ -67,7 +67,7 @@ func newConfigShowCommand() *cobra.Command {
 }
 
 func newConfigCheckCommand() *cobra.Command {
-	command := &cobra.Command{Use: "check master|agent|marathon|chronos", Short: "Report all configuration errors with their line numbers", Args: oneDaemon}
+	command := &cobra.Command{Use: "check master|agent|marathon|chronos|lb", Short: "Report all configuration errors with their line numbers", Args: oneDaemon}
 	files := defineFileFlags(command)
 	command.RunE = func(command *cobra.Command, args []string) error {
 		set, readFiles, err := configuredWith(args[0], files()...)
@@ -96,10 +96,10 @@ func defineFileFlags(command *cobra.Command) func() []string {
 }
 
 func oneDaemon(_ *cobra.Command, args []string) error {
-	if len(args) == 1 && slices.Contains([]string{"master", "agent", "marathon", "chronos"}, args[0]) {
+	if len(args) == 1 && slices.Contains([]string{"master", "agent", "marathon", "chronos", "lb"}, args[0]) {
 		return nil
 	}
-	return cli.UsageError{Err: fmt.Errorf("expected one argument: master, agent, marathon or chronos")}
+	return cli.UsageError{Err: fmt.Errorf("expected one argument: master, agent, marathon, chronos or lb")}
 }
 
 // configuredWith returns the flags of a daemon with their configured values, and a function that reads the files in these
@@ -121,6 +121,8 @@ func completion(set *flags.Set, daemon string) (complete, files func() error) {
 		return newMarathonFlags(set).completion()
 	case "chronos":
 		return newChronosFlags(set).completion()
+	case "lb":
+		return newBalancerFlags(set).completion()
 	case "master":
 		f := newMasterFlags(set)
 		files = func() error { _, err := f.find(zerolog.Nop(), ""); return err }
@@ -149,3 +151,16 @@ func (f *serviceFlags) completion() (complete, files func() error) {
 		return err
 	}
 }
+
+func (f *balancerFlags) completion() (complete, files func() error) {
+	return func() error { _, err := f.set.Complete(nil, f.domains.config...); return err }, func() error {
+		if log := f.domains.accessLog; log != "" && log != "-" && filepath.Dir(log) != balancerLogDir {
+			_, err := os.Stat(filepath.Dir(log))
+			return inFlag("access_log", err)
+		}
+		return nil
+	}
+}
+
+// balancerLogDir is created by systemd when troupe-lb starts.
+const balancerLogDir = "/var/log/troupe-lb"

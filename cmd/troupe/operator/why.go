@@ -92,6 +92,9 @@ func explainName(ctx context.Context, leader cli.Endpoint, marathons apps.Marath
 	if app != nil {
 		return []*explain.Explanation{app}, nil
 	}
+	if apps.IsUnrouted(without) {
+		return nil, without
+	}
 	job, withoutJob := chronos.Explain(ctx, name)
 	if job != nil {
 		return []*explain.Explanation{job}, nil

@@ -271,6 +271,7 @@ func newAppCancelCommand() *cobra.Command {
 				return err
 			}
 		}
+		defer way.reportOpened(command.Context(), command.ErrOrStderr(), app)
 		return way.changeApp(command, args[0], "DELETE", "/v2/deployments/"+url.PathEscape(app.Deployments[0].ID), nil)
 	}
 	return command
@@ -335,7 +336,8 @@ type appFields struct {
 	Domains       shownDomains // on request
 	UnservedPorts []int        // with the domains
 	Container     struct {
-		Volumes []struct{ Persistent *struct{} }
+		Volumes      []struct{ Persistent *struct{} }
+		PortMappings []struct{ ContainerPort int }
 	}
 	Labels          map[string]string
 	LastTaskFailure struct{ Host, Message, State, TaskID, Timestamp, Version string }

@@ -1,13 +1,11 @@
 package apps
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -87,6 +85,15 @@ type shownDomain struct {
 	Name, URL, Expires, Directory string
 	Certificate, RenewalError     string
 	Problems                      []domainProblem
+	Routes                        []shownRoute
+}
+
+// title returns the name with the path.
+func (d shownDomain) title() string {
+	if len(d.Routes) == 0 {
+		return d.Name
+	}
+	return d.Name + d.Routes[0].Path
 }
 
 type domainProblem struct {
@@ -124,7 +131,7 @@ func (all shownDomains) explain(e *explain.Explanation) {
 			working = append(working, d.URL)
 		}
 		for _, problem := range d.Problems {
-			e.Because(problem.Cause, "domain "+d.Name+": "+problem.Text, problem.Advice)
+			e.Because(problem.Cause, "domain "+d.title()+": "+problem.Text, problem.Advice)
 		}
 	}
 	if len(working) > 0 {
@@ -149,6 +156,9 @@ func (f rollouts) reportDomains(command *cobra.Command, id string) error {
 	if at := slices.IndexFunc(app.Domains, func(d shownDomain) bool { return d.Directory != "" }); at >= 0 && command.Flags().Changed("domain") {
 		fmt.Fprintf(warnings, "Certificates are ordered from %s, whose terms of service you accept with --domain.\n", cli.Printable(app.Domains[at].Directory))
 	}
+	if ports := app.undeclaredPorts(); len(ports) > 0 && command.Flags().Changed("domain") {
+		fmt.Fprintf(warnings, "warning: %d is not one of the app's ports; requests get status 502 unless it listens there\n", ports[0])
+	}
 	if !*f.detach {
 		if app, err = f.awaitDomains(ctx, app); err != nil {
 			return err
@@ -160,7 +170,7 @@ func (f rollouts) reportDomains(command *cobra.Command, id string) error {
 		}
 		for _, problem := range d.Problems {
 			if !*f.detach || problem.Cause == "no_balancer" { // Otherwise, the instances haven't started yet.
-				fmt.Fprintln(warnings, cli.Printable(strings.TrimSpace("warning: "+d.Name+": "+problem.Text+". "+problem.Advice)))
+				fmt.Fprintln(warnings, cli.Printable(strings.TrimSpace("warning: "+d.title()+": "+problem.Text+". "+problem.Advice)))
 			}
 		}
 	}
@@ -178,72 +188,32 @@ func (f rollouts) awaitDomains(ctx context.Context, app shownApp) (_ shownApp, e
 	return app, err
 }
 
-// appOrDomain returns the app with this ID or, if there is none, the one that serves this domain or URL.
-func (p marathonAddress) appOrDomain(ctx context.Context, name string) (app shownApp, err error) {
-	address := name
-	if !strings.Contains(name, "://") {
-		app, err = p.appOrPod(ctx, name)
-		if host, _, _ := strings.Cut(name, "/"); !cli.IsNotFound(err) || !strings.Contains(host, ".") {
-			return app, err
-		}
-		address = "//" + name
+// reportOpened warns if a change has removed a protection from the domains of an app.
+func (p marathonAddress) reportOpened(ctx context.Context, warnings io.Writer, before shownApp) {
+	if before.Labels[pb.PasswordLabel]+before.Labels[pb.AllowLabel] == "" {
+		return
 	}
-	target, err := url.Parse(address)
-	if err != nil {
-		return app, cli.NotFound(err)
+	after, err := p.appWith(ctx, before.ID, "")
+	if err != nil || after.Labels[pb.DomainLabel] == "" {
+		return
 	}
-	var found struct{ Apps []shownApp }
-	if err := p.Get(ctx, "/v2/apps?label="+pb.DomainLabel, &found); err != nil {
-		return app, err
-	}
-	host := strings.ToLower(strings.TrimSuffix(target.Hostname(), "."))
-	for _, domain := range []string{host, pb.WildcardOf(host)} {
-		id, longest, exists := "", -1, false
-		for _, one := range found.Apps {
-			for _, prefix := range one.pathsOn(domain) {
-				if exists = true; strings.HasPrefix(target.EscapedPath()+"/", prefix+"/") && len(prefix) > longest {
-					id, longest = one.ID, len(prefix)
-				}
-			}
-		}
-		if id != "" {
-			app, err = p.appOrPod(ctx, id)
-			app.route = app.describeRoute(domain, cmp.Or(target.EscapedPath(), "/"), longest)
-			return app, err
-		}
-		if exists {
-			return app, cli.NotFound(errors.New("apps serve only other paths of " + domain))
+	for _, lost := range [][2]string{{pb.PasswordLabel, "without a password"}, {pb.AllowLabel, "to all addresses"}} {
+		if before.Labels[lost[0]] != "" && after.Labels[lost[0]] == "" {
+			fmt.Fprintln(warnings, cli.Printable("warning: this version of "+after.ID+" serves "+after.Labels[pb.DomainLabel]+" "+lost[1]))
 		}
 	}
-	return app, cli.NotFound(errors.New("no app has the ID or the domain " + name))
 }
 
-// describeRoute returns sentences on what a balancer does with a path. prefix is the length of its part that has matched.
-func (a shownApp) describeRoute(domain, path string, prefix int) string {
-	route := " The URL takes the route " + domain + path[:prefix]
-	if slices.Contains(cli.SplitList(strings.ToLower(a.Labels[pb.RedirectLabel])), domain) {
-		return route + ", which redirects to the app's first domain."
-	}
-	if a.Labels[pb.StripPathLabel] == "true" {
-		path = cmp.Or(path[prefix:], "/")
-	}
-	route += ", and the app receives the path " + path + "."
-	if secret := a.Labels[pb.PasswordLabel]; secret != "" {
-		route += " It requires a password from the secret " + secret + "."
-	}
-	if networks := a.Labels[pb.AllowLabel]; networks != "" {
-		route += " It allows only " + networks + "."
-	}
-	return route
-}
-
-// pathsOn returns the prefixes that an app serves or redirects on a domain. An empty one stands for all paths.
-func (a shownApp) pathsOn(domain string) (prefixes []string) {
-	for _, item := range cli.SplitList(a.Labels[pb.DomainLabel] + "," + a.Labels[pb.RedirectLabel]) {
-		address, path, _ := strings.Cut(item, "/")
-		if name, _, _ := strings.Cut(address, ":"); strings.EqualFold(name, domain) {
-			prefixes = append(prefixes, strings.TrimSuffix("/"+path, "/"))
+// undeclaredPorts returns the numbers in the app's domains that are not among its ports. They can still be right, because an
+// instance with its own address can listen on any port.
+func (a shownApp) undeclaredPorts() (numbers []int) {
+	for _, item := range cli.SplitList(a.Labels[pb.DomainLabel]) {
+		address, _, _ := strings.Cut(item, "/")
+		_, port, _ := strings.Cut(address, ":")
+		number, err := strconv.Atoi(port)
+		if mappings := a.Container.PortMappings; err == nil && len(mappings) > 0 && !slices.Contains(mappings, struct{ ContainerPort int }{number}) {
+			numbers = append(numbers, number)
 		}
 	}
-	return prefixes
+	return numbers
 }

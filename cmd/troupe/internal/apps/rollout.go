@@ -95,6 +95,7 @@ func (f rollouts) rollOutAt(command *cobra.Command, method, id, below string, bo
 // finish waits for a change that has begun, and prints its result.
 func (r *rollout) finish(command *cobra.Command) (err error) {
 	ctx := command.Context()
+	r.reportOpened(ctx, r.out, r.before)
 	if !*r.detach {
 		err = r.await(ctx)
 	}
@@ -411,6 +412,7 @@ func (r *rollout) restoreVersion(ctx context.Context, version string, retry bool
 	if back.begun, err = r.withForce().begin(ctx, "PUT", builtin.AppPath(r.id, ""), map[string]any{"version": version}); err != nil {
 		return "", err
 	}
+	r.reportOpened(ctx, r.out, back.before)
 	if retry {
 		back.retryNow(ctx)
 	}

@@ -83,6 +83,9 @@ func (m Marathons) Explain(ctx context.Context, leader cli.Endpoint, id string) 
 		if err == nil {
 			return explanation, nil
 		}
+		if IsUnrouted(err) {
+			return nil, err
+		}
 		without = append(without, place.Name()+" reports: "+err.Error())
 	}
 	return nil, errors.New(strings.Join(without, "; "))
@@ -90,7 +93,9 @@ func (m Marathons) Explain(ctx context.Context, leader cli.Endpoint, id string) 
 
 func (p marathonAddress) explain(ctx context.Context, leader cli.Endpoint, id string) (*explain.Explanation, error) {
 	app, err := p.appOrDomain(ctx, id)
-	if err != nil {
+	if IsUnrouted(err) {
+		return nil, err
+	} else if err != nil {
 		return p.explainNotCreated(ctx, id, err)
 	}
 	queue, err := p.queue(ctx)

@@ -59,9 +59,9 @@ type certificate struct {
 	renewalError        string
 }
 
-// sourceOf returns where the certificate of a domain comes from.
-func (g *Ingress) sourceOf(domain string, definition *pb.App) (source pb.Domain_Source, secret string) {
-	switch secret = definition.GetLabels()[pb.CertificateLabel]; {
+// sourceOf returns where the certificate of a domain comes from. secret is the label of its app.
+func (g *Ingress) sourceOf(domain, secret string) (pb.Domain_Source, string) {
+	switch {
 	case secret != "":
 		return pb.Domain_OWN, secrets.Name(secret)
 	case g.ACMEDirectory == "" || isLocal(domain):
@@ -248,9 +248,9 @@ func (c *certificate) recordInfo(now time.Time, result *pb.CertificateTended) {
 // Renew orders new certificates for the domains of an app, or for the one with this name, regardless of their age and of
 // failed orders. It returns the names of the domains, or the reason why it can't.
 func (g *Ingress) Renew(now time.Time, id, name string) (names []string, refusal error) {
-	for _, spec := range g.Routed(id) {
+	for _, spec := range g.routed(id) {
 		d := g.domains.Get(spec.Name)
-		if g.rival(id, spec) != "" || d.certificate.source != pb.Domain_ACME || name != "" && spec.Name != name {
+		if g.rival(id, spec.Domain) != "" || d.certificate.source != pb.Domain_ACME || name != "" && spec.Name != name {
 			continue
 		}
 		if c := &d.certificate; c.isThrottled(now) {

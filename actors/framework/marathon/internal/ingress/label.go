@@ -41,6 +41,11 @@ func DomainsOf(definition *pb.App) (specs []Domain) {
 // Key identifies the requests that only one app can get. Paths that differ only in case count as the same.
 func (d Domain) Key() string { return d.Name + strings.ToLower(d.Path) }
 
+// covers reports whether the path of another domain with the same name is below that of d.
+func (d Domain) covers(other Domain) bool {
+	return d.Name == other.Name && strings.HasPrefix(other.Path, d.Path+"/")
+}
+
 // IsWildcard reports whether the name stands for many.
 func (d Domain) IsWildcard() bool { return strings.HasPrefix(d.Name, "*.") }
 
@@ -57,10 +62,10 @@ func ExtendedLabel(definition *pb.App) string {
 	return ""
 }
 
-// RedirectTarget returns the first domain that isn't a wildcard; empty if there is none.
+// RedirectTarget returns the name and path of the first domain that isn't a wildcard; empty if there is none.
 func RedirectTarget(specs []Domain) string {
 	if at := slices.IndexFunc(specs, func(d Domain) bool { return !d.Redirect && !d.IsWildcard() }); at >= 0 {
-		return specs[at].Name
+		return specs[at].Name + specs[at].Path
 	}
 	return ""
 }

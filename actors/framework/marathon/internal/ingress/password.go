@@ -14,43 +14,40 @@ import (
 
 const unusablePasswords = "passwords_unusable"
 
-func secretName(label string) string {
-	if label == "" {
-		return ""
-	}
-	return secrets.Name(label)
-}
-
 // findPasswords tells the API whether balancers may read a secret: only if an app names it that could also give it to its
-// tasks. Earlier versions have stored the label without a check.
+// tasks.
 func (g *Ingress) findPasswords(s *framework.Session, msg *pb.FindPasswords) {
 	for id, r := range g.routes.All() {
-		if r.password != "" && secretName(r.password) == msg.Secret && r.mayUsePasswords(id) {
-			s.Reply(&pb.PasswordsFound{Group: appid.Parent(id), Confined: r.confined})
-			return
+		for _, p := range r.passwords {
+			if secrets.Name(p.label) == msg.Secret && p.check(id) == nil {
+				s.Reply(&pb.PasswordsFound{Group: appid.Parent(id), Confined: p.confined})
+				return
+			}
 		}
 	}
 	s.Reply(&pb.Refused{Status: notFound, Message: "No app that may use the secret '" + msg.Secret + "' names it for its passwords"})
 }
 
-// mayUsePasswords reports whether an app has no passwords, or has them in a secret that its group may use.
-func (r *route) mayUsePasswords(id string) bool {
-	return r.password == "" || secrets.CheckScope(r.password, appid.Parent(id), r.confined) == nil
-}
-
 // passwordProblem returns why a balancer can't verify the passwords of an app; nil if all can.
 func (g *Ingress) passwordProblem(now time.Time, id string) (problem *pb.DomainProblem) {
-	r := g.routes.Get(id)
-	secret := secretName(r.password)
-	if !r.mayUsePasswords(id) {
-		return &pb.DomainProblem{
-			Cause: unusablePasswords, Text: "all requests are denied: " + secrets.CheckScope(r.password, appid.Parent(id), r.confined).Error(),
-			Advice: "Name another secret: " + text.ShellLine("troupe", "app", "update", id) + " --password=SECRET",
+	for _, p := range g.routes.Get(id).passwords {
+		if found := g.problemOf(now, id, p); problem == nil || problem.Pending && found != nil {
+			problem = found
 		}
+	}
+	return problem
+}
+
+func (g *Ingress) problemOf(now time.Time, id string, p password) (problem *pb.DomainProblem) {
+	secret, rename := secrets.Name(p.label), "Name another secret: "+text.ShellLine("troupe", "app", "update", id)+" --password=SECRET"
+	if err := p.check(id); err != nil {
+		return &pb.DomainProblem{Cause: unusablePasswords, Text: "all requests are denied: " + err.Error(), Advice: rename}
 	}
 	for b := range g.balancers.Values() {
 		switch host := b.last.Balancer.GetHost(); {
-		case secret == "" || !b.connected(now):
+		case !b.connected(now):
+		case slices.Contains(b.last.UnusablePasswords, secret) && g.isCertificate(secret):
+			return &pb.DomainProblem{Cause: unusablePasswords, Text: "all requests are denied: the secret " + secret + " is in use as a certificate", Advice: rename}
 		case slices.Contains(b.last.UnusablePasswords, secret):
 			return &pb.DomainProblem{
 				Cause: unusablePasswords, Text: "all requests are denied: the secret " + secret + " is missing, or isn't in the format of htpasswd with bcrypt or MD5",
@@ -64,6 +61,15 @@ func (g *Ingress) passwordProblem(now time.Time, id string) (problem *pb.DomainP
 		}
 	}
 	return problem
+}
+
+func (g *Ingress) isCertificate(secret string) bool {
+	for d := range g.domains.Values() {
+		if d.certificate.secret == secret {
+			return true
+		}
+	}
+	return false
 }
 
 // passwordTroubles reports the apps whose requests are denied because of their secret.

@@ -30,7 +30,9 @@ import (
 type Apps interface {
 	// Definition returns the latest definition of an app; nil if it has none.
 	Definition(id string) *pb.App
-	// Serve completes the domains of an app with the instances and the protection that its definition requires.
+	// Versions returns the latest definition, followed by the others that still have instances; nil if it has none.
+	Versions(id string) []*pb.App
+	// Serve completes the domains of an app with its instances, and with the protection that labels for HAProxy require.
 	Serve(id string, targets []*Target)
 	// Runs reports whether a task is running.
 	Runs(task string) bool
@@ -41,13 +43,10 @@ type Apps interface {
 // Target describes where the requests for a domain go. Apps.Serve sets the fields after Secure.
 type Target struct {
 	Domain
-	Secure   bool // It has a certificate.
-	Backends []string
-	Versions []string // of the backends
-	Canary   string   // the version of the backends that are canaries; empty if there are none
-	// Unmet is the first label of the app that the built-in balancer doesn't implement; empty if there is none.
-	Unmet string
-	HSTS  bool
+	Secure bool // It has a certificate.
+	// Variants is empty only for a redirect.
+	Variants []Variant
+	HSTS     bool
 }
 
 // Ingress is a part of the scheduler's state. The zero value is ready to use.
@@ -78,12 +77,10 @@ type Ingress struct {
 
 // route contains the domains of an app.
 type route struct {
-	specs  []Domain // valid ones only
-	sent   *pb.Route
-	number uint64 // of its last change
-	// password and certificate are the secrets that the labels name.
-	password, certificate string
-	confined              bool
+	specs     []claim
+	sent      *pb.Route
+	number    uint64     // of its last change
+	passwords []password // of sent
 }
 
 // domain is a name in the label of an app.
@@ -92,7 +89,7 @@ type domain struct {
 	// conflicting claims, but the rollback of a deployment can.
 	claims      []string
 	takers      ordered.Map[string, string] // the app that gets the requests, by Domain.Key
-	certifying  string                      // the app whose labels choose the certificate
+	secret      string                      // the label that chooses the certificate
 	published   *pb.Domain                  // the source and certificate in the routes
 	number      uint64                      // of the change that added it
 	certificate certificate
@@ -236,8 +233,8 @@ func (g *Ingress) Reroute(id string, definition *pb.App) {
 // HasDomains reports whether any app has a domain.
 func (g *Ingress) HasDomains() bool { return g.domains.Len() > 0 }
 
-// Routed returns the domains in the route of an app. The caller must not modify them.
-func (g *Ingress) Routed(id string) []Domain {
+// routed returns the domains in the route of an app.
+func (g *Ingress) routed(id string) []claim {
 	if r := g.routes.Get(id); r != nil {
 		return r.specs
 	}
@@ -248,7 +245,7 @@ func (g *Ingress) Routed(id string) []Domain {
 // the balancers.
 func (g *Ingress) Settle(s *framework.Session, out *journal.Journal, apps Apps) {
 	for id := range g.dirty.All() { // A domain can move between two apps, so all claims come first.
-		g.claimDomains(id, apps.Definition(id))
+		g.claimDomains(id, claimsOf(apps.Versions(id)))
 	}
 	for g.dirty.Len() > 0 { // A new certificate also changes the routes of the other apps of its domain.
 		for id := range g.dirty.All() {
@@ -269,24 +266,20 @@ func (g *Ingress) Settle(s *framework.Session, out *journal.Journal, apps Apps) 
 	g.startSteps(s, apps)
 }
 
-// claimDomains makes the domains agree with the label of an app.
-func (g *Ingress) claimDomains(id string, definition *pb.App) {
-	specs := slices.DeleteFunc(DomainsOf(definition), func(spec Domain) bool { return spec.Invalid() != "" })
+// claimDomains makes the domains agree with the labels of an app.
+func (g *Ingress) claimDomains(id string, specs []claim) {
 	r := g.routes.Get(id)
 	if r == nil {
 		r = &route{}
 		g.routes.Set(id, r)
 	}
-	r.password, r.confined = definition.GetLabels()[pb.PasswordLabel], definition.GetConfined()
-	certificate := definition.GetLabels()[pb.CertificateLabel]
-	if slices.Equal(specs, r.specs) && certificate == r.certificate {
+	if slices.Equal(specs, r.specs) {
 		return
 	}
 	defer g.assignPaths(slices.Concat(r.specs, specs))
-	r.certificate = certificate
 	for _, former := range r.specs {
 		d := g.domains.Get(former.Name)
-		if d == nil || slices.ContainsFunc(specs, func(spec Domain) bool { return spec.Name == former.Name }) {
+		if d == nil || slices.ContainsFunc(specs, func(spec claim) bool { return spec.Name == former.Name }) {
 			continue
 		}
 		if d.claims = slices.DeleteFunc(d.claims, func(other string) bool { return other == id }); len(d.claims) == 0 {
@@ -318,43 +311,35 @@ func (g *Ingress) updateRoute(id string, apps Apps) {
 		return
 	}
 	var targets []*Target
+	var bases []*pb.Domain // of the targets
 	for _, spec := range r.specs {
 		d := g.domains.Get(spec.Name)
-		if g.rival(id, spec) != "" {
+		if g.rival(id, spec.Domain) != "" {
 			continue
 		}
 		if d.number == 0 {
 			d.number = g.number + 1
 		}
-		g.changed = d.certificate.use(g.sourceOf(spec.Name, apps.Definition(d.certifying))) || g.changed
+		g.changed = d.certificate.use(g.sourceOf(spec.Name, d.secret)) || g.changed
 		if current := (&pb.Domain{Source: d.certificate.source, Certificate: d.certificate.stored.GetCertificate()}); !proto.Equal(current, d.published) {
 			d.published = current
 			for _, other := range d.claims {
 				g.dirty.Set(other, true)
 			}
 		}
-		targets = append(targets, &Target{Domain: spec, Secure: d.certificate.source != pb.Domain_NONE})
+		targets = append(targets, &Target{Domain: spec.Domain, Secure: d.certificate.source != pb.Domain_NONE})
+		bases = append(bases, &pb.Domain{Name: spec.Name, Path: spec.Path, Redirect: spec.target, Source: d.published.Source, Certificate: d.published.Certificate})
 	}
 	apps.Serve(id, targets)
 	next := &pb.Route{AppId: id}
-	for _, target := range targets {
+	r.passwords = nil
+	for n, target := range targets {
 		d := g.domains.Get(target.Name)
-		served := &pb.Domain{Name: target.Name, Source: d.certificate.source, Certificate: d.certificate.stored.GetCertificate(), Hsts: target.HSTS}
-		if d.unmet, served.Denied = target.Unmet, target.Unmet != ""; !served.Denied {
-			served.Backends, served.Versions, next.Canary = target.Backends, target.Versions, cmp.Or(next.Canary, target.Canary)
+		d.unmet, bases[n].Hsts = "", target.HSTS
+		for _, v := range target.Variants {
+			d.unmet = cmp.Or(d.unmet, v.Unmet)
 		}
-		if served.Path = target.Path; target.Redirect {
-			served.Redirect = RedirectTarget(r.specs)
-		} else {
-			labels := apps.Definition(id).GetLabels()
-			served.StripPath, served.Password, served.Allow = labels[pb.StripPathLabel] == "true", secretName(r.password), labels[pb.AllowLabel]
-			served.Denied = served.Denied || !r.mayUsePasswords(id) // A balancer may have the secret for an app of its group.
-		}
-		if target.IsWildcard() || served.Path+served.Redirect+served.Password+served.Allow != "" {
-			next.ExtendedDomains = append(next.ExtendedDomains, served)
-		} else {
-			next.Domains = append(next.Domains, served)
-		}
+		r.addEntries(next, bases[n], target, apps.Definition(id))
 	}
 	if !proto.Equal(next, r.sent) {
 		g.number++

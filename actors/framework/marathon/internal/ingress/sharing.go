@@ -1,6 +1,7 @@
 package ingress
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/troupe-project/troupe/actors/ordered"
@@ -11,28 +12,17 @@ import (
 // The apps of one group can share a domain by paths.
 
 // assignPaths decides which apps get the requests and choose the certificates of domains whose claims have changed.
-func (g *Ingress) assignPaths(specs []Domain) {
+func (g *Ingress) assignPaths(specs []claim) {
 	for _, spec := range specs {
 		d := g.domains.Get(spec.Name)
 		if d == nil {
 			continue
 		}
 		formerTakers := d.takers
-		d.takers, d.certifying = ordered.Map[string, string]{}, d.owner()
-		for _, id := range d.claims {
-			if appid.Parent(id) != appid.Parent(d.owner()) {
-				continue
-			}
-			r := g.routes.Get(id)
-			if r.certificate != "" && g.routes.Get(d.certifying).certificate == "" {
-				d.certifying = id
-			}
-			for _, own := range r.specs {
-				if own.Name == spec.Name && !d.takers.Has(own.Key()) {
-					if d.takers.Set(own.Key(), id); formerTakers.Get(own.Key()) != id {
-						g.dirty.Set(id, true)
-					}
-				}
+		g.assignName(spec.Name, d)
+		for key, id := range d.takers.All() {
+			if formerTakers.Get(key) != id {
+				g.dirty.Set(id, true)
 			}
 		}
 		for key, id := range formerTakers.All() {
@@ -41,6 +31,27 @@ func (g *Ingress) assignPaths(specs []Domain) {
 			}
 		}
 		g.dirty.Set(d.owner(), true)
+	}
+}
+
+// assignName sets the owner, the takers and the certificate of a domain. The latest versions of apps have precedence.
+func (g *Ingress) assignName(name string, d *domain) {
+	wants := func(id string) bool {
+		return slices.ContainsFunc(g.routes.Get(id).specs, func(spec claim) bool { return spec.Name == name && !spec.former })
+	}
+	if at := slices.IndexFunc(d.claims, wants); at > 0 {
+		d.claims[0], d.claims[at] = d.claims[at], d.claims[0]
+	}
+	d.takers, d.secret = ordered.Map[string, string]{}, ""
+	for _, former := range []bool{false, true} {
+		for _, id := range d.claims {
+			for _, spec := range g.routes.Get(id).specs {
+				if spec.Name == name && spec.former == former && appid.Parent(id) == appid.Parent(d.owner()) && !d.takers.Has(spec.Key()) {
+					d.takers.Set(spec.Key(), id)
+					d.secret = cmp.Or(d.secret, spec.certificate)
+				}
+			}
+		}
 	}
 }
 
@@ -57,19 +68,25 @@ func (g *Ingress) rival(id string, spec Domain) string {
 	}
 }
 
-// Claims calls each for the domains of all apps.
+// Claims calls each for the domains in the latest definitions of all apps.
 func (g *Ingress) Claims(each func(id string, spec Domain)) {
 	for id, r := range g.routes.All() {
 		for _, spec := range r.specs {
-			each(id, spec)
+			if !spec.former {
+				each(id, spec.Domain)
+			}
 		}
 	}
 }
 
-// served returns the entry for a domain in the route of an app that has no rival for it.
-func (r *route) served(spec Domain) *pb.Domain {
-	all := slices.Concat(r.sent.Domains, r.sent.ExtendedDomains)
-	return all[slices.IndexFunc(all, func(one *pb.Domain) bool { return one.Name == spec.Name && one.Path == spec.Path })]
+// AppsOf returns the apps with a domain, and those with the wildcard that covers it.
+func (g *Ingress) AppsOf(name string) (ids []string) {
+	for _, name := range []string{name, pb.WildcardOf(name)} {
+		if d := g.domains.Get(name); d != nil {
+			ids = append(ids, d.claims...)
+		}
+	}
+	return ids
 }
 
 // OutdatedBalancers returns the hosts of the built-in balancers that don't support version.Routing.

@@ -32,18 +32,27 @@ func (g *Ingress) Statuses(now time.Time, id string, describe func(id string) st
 		d := g.domains.Get(spec.Name)
 		c := &d.certificate
 		status := &pb.DomainStatus{Name: spec.Name, Url: urlOf(spec.Name, c.source, g.serving(now)) + spec.Path}
-		statuses = append(statuses, status)
-		if rival := g.rival(id, spec); rival != "" {
-			status.Problems = []*pb.DomainProblem{{Cause: "domain_taken", Text: "it belongs to " + describe(rival), Advice: "Remove it from one of the apps."}}
+		if rival := g.rival(id, spec.Domain); rival != "" {
+			if !spec.former {
+				status.Problems = []*pb.DomainProblem{{Cause: "domain_taken", Text: "it belongs to " + describe(rival), Advice: "Remove it from one of the apps."}}
+				statuses = append(statuses, status)
+			}
 			continue
 		}
+		statuses = append(statuses, status)
 		if c.stored.GetCertificate() != "" {
 			status.Expires = c.stored.NotAfter.AsTime().Format(time.RFC3339)
 		}
 		if c.source == pb.Domain_ACME {
 			status.Directory, status.Certificate, status.RenewalError = g.ACMEDirectory, c.stored.GetCertificate(), c.renewalError
 		}
-		served := r.served(spec)
+		served := &pb.Domain{Name: spec.Name, Redirect: spec.target} // the sum of its entries
+		for _, entry := range r.entries(spec.Domain) {
+			served.Backends, served.Denied = append(served.Backends, entry.Backends...), entry.Denied
+			status.Routes = append(status.Routes, &pb.Domain{
+				Path: entry.Path, StripPath: entry.StripPath, Redirect: entry.Redirect, Password: entry.Password, Allow: entry.Allow, Denied: entry.Denied,
+			})
+		}
 		status.Problems = g.routeProblems(now, r, served)
 		if served.Denied && d.unmet != "" && (g.hasBuiltin(now) || g.serving(now) == nil) {
 			status.Problems = append(status.Problems, denial(d.unmet))

@@ -1,0 +1,134 @@
+package ingress
+
+import (
+	"cmp"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/secrets"
+)
+
+// Routes and protection belong to a version of an app. An instance gets only the requests that its own definition asks for,
+// so an update that removes a password or moves a path has no effect on the former instances. The exception is protection
+// that an update adds, which applies to all instances at once.
+
+// Variant contains the instances of one version that serve a domain.
+type Variant struct {
+	Definition *pb.App
+	Backends   []string
+	Version    string
+	Canary     bool
+	// Unmet is the first label of the definition that the built-in balancer doesn't implement; empty if there is none.
+	Unmet string
+}
+
+// claim is a domain in a version of an app.
+type claim struct {
+	Domain
+	// former means that the latest version doesn't have the domain, so it yields to other apps.
+	former      bool
+	certificate string // the label
+	target      string // of a redirect
+}
+
+// claimsOf returns the valid domains of an app's versions, the latest one first. A domain that instances still serve doesn't
+// become a redirect yet.
+func claimsOf(versions []*pb.App) (claims []claim) {
+	for n, definition := range versions {
+		specs := slices.DeleteFunc(DomainsOf(definition), func(spec Domain) bool { return spec.Invalid() != "" })
+		for _, spec := range specs {
+			next := claim{Domain: spec, former: n > 0, certificate: definition.Labels[pb.CertificateLabel]}
+			if spec.Redirect {
+				next.target = RedirectTarget(specs)
+			}
+			switch at := slices.IndexFunc(claims, func(c claim) bool { return c.Name == spec.Name && c.Key() == spec.Key() }); {
+			case at < 0:
+				claims = append(claims, next)
+			case claims[at].Redirect && !spec.Redirect:
+				next.former = claims[at].former
+				claims[at] = next
+			}
+		}
+	}
+	return claims
+}
+
+// Serves returns the domain of a definition by which its instances get the requests for a domain of any version: the same
+// one, or one with a shorter path that the instances receive.
+func Serves(definition *pb.App, wanted Domain) (own Domain, found bool) {
+	for _, spec := range DomainsOf(definition) {
+		covers := spec.Key() == wanted.Key() || spec.covers(wanted) && (spec.Path == "" || definition.Labels[pb.StripPathLabel] != "true")
+		if covers && !spec.Redirect && (!found || len(spec.Path) > len(own.Path)) {
+			own, found = spec, true
+		}
+	}
+	return own, found
+}
+
+// password is a secret with users, as a definition names it.
+type password struct {
+	label    string
+	confined bool
+}
+
+// check reports whether the app may use the secret. Earlier versions have stored the label without a check.
+func (p password) check(id string) error {
+	return secrets.CheckScope(p.label, appid.Parent(id), p.confined)
+}
+
+// addEntries adds the entries for a target to a route: one for each set of rules that its instances have. base contains what
+// they have in common.
+func (r *route) addEntries(to *pb.Route, base *pb.Domain, target *Target, latest *pb.App) {
+	var entries []*pb.Domain
+	for _, v := range target.Variants {
+		entry := proto.CloneOf(base)
+		entry.StripPath = target.Path != "" && v.Definition.Labels[pb.StripPathLabel] == "true"
+		entry.Allow = cmp.Or(v.Definition.Labels[pb.AllowLabel], latest.Labels[pb.AllowLabel])
+		entry.Denied = v.Unmet != ""
+		for _, definition := range []*pb.App{v.Definition, latest} {
+			if p := (password{definition.Labels[pb.PasswordLabel], definition.GetConfined()}); p.label != "" && entry.Password == "" {
+				entry.Password = secrets.Name(p.label)
+				entry.Denied = entry.Denied || p.check(to.AppId) != nil // A balancer may have the secret for an app of its group.
+				if !slices.Contains(r.passwords, p) {
+					r.passwords = append(r.passwords, p)
+				}
+			}
+		}
+		if at := slices.IndexFunc(entries, func(other *pb.Domain) bool { return sameRules(entry, other) }); at >= 0 {
+			entry = entries[at]
+		} else {
+			entries = append(entries, entry)
+		}
+		if v.Unmet == "" {
+			entry.Backends, entry.Versions = append(entry.Backends, v.Backends...), append(entry.Versions, slices.Repeat([]string{v.Version}, len(v.Backends))...)
+			if v.Canary {
+				to.Canary = v.Version
+			}
+		}
+	}
+	if slices.ContainsFunc(entries, func(entry *pb.Domain) bool { return !entry.Denied }) { // Earlier balancers use only one.
+		entries = slices.DeleteFunc(entries, (*pb.Domain).GetDenied)
+	}
+	if target.Redirect {
+		entries = append(entries, base)
+	}
+	for _, entry := range entries {
+		if target.IsWildcard() || entry.Path+entry.Redirect+entry.Password+entry.Allow != "" {
+			to.ExtendedDomains = append(to.ExtendedDomains, entry)
+		} else {
+			to.Domains = append(to.Domains, entry)
+		}
+	}
+}
+
+func sameRules(a, b *pb.Domain) bool {
+	return a.StripPath == b.StripPath && a.Allow == b.Allow && a.Password == b.Password && a.Denied == b.Denied
+}
+
+// entries returns those for a domain in the route of an app that has no rival for it.
+func (r *route) entries(spec Domain) []*pb.Domain {
+	return slices.DeleteFunc(slices.Concat(r.sent.Domains, r.sent.ExtendedDomains), func(one *pb.Domain) bool { return one.Name != spec.Name || one.Path != spec.Path })
+}

@@ -1,0 +1,146 @@
+package apps
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// This file finds the app of a URL. It uses the routes that the balancers have, and their router.
+
+// shownRoute is an element of DomainStatus.routes.
+type shownRoute struct {
+	Path, Redirect, Password, Allow string
+	StripPath, Denied               bool
+}
+
+// site is a domain with its app.
+type site struct {
+	shownDomain
+	app string
+}
+
+// unroutedError means that no app gets the requests for a URL.
+type unroutedError struct{ error }
+
+// IsUnrouted reports whether an error is the complete explanation of a URL.
+func IsUnrouted(err error) bool {
+	_, is := errors.AsType[unroutedError](err)
+	return is
+}
+
+// appOrDomain returns the app with this ID or, if there is none, the one that serves this domain or URL.
+func (p marathonAddress) appOrDomain(ctx context.Context, name string) (app shownApp, err error) {
+	address := name
+	if !strings.Contains(name, "://") {
+		app, err = p.appOrPod(ctx, name)
+		if host, _, _ := strings.Cut(name, "/"); !cli.IsNotFound(err) || !strings.Contains(host, ".") {
+			return app, err
+		}
+		address = "//" + name
+	}
+	target, err := url.Parse(address)
+	if err != nil {
+		return app, cli.NotFound(err)
+	}
+	host := strings.ToLower(strings.TrimSuffix(target.Hostname(), "."))
+	var found struct{ Apps []shownApp }
+	if err := p.Get(ctx, "/v2/apps?"+embedDomains+"&domain="+url.QueryEscape(host), &found); err != nil {
+		return app, err
+	}
+	id, route := routeOf(found.Apps, host, cmp.Or(target.RawPath, target.EscapedPath()))
+	switch {
+	case route == "" && address != name:
+		return app, cli.NotFound(errors.New("no app has the ID or the domain " + name))
+	case id == "":
+		return app, cli.NotFound(unroutedError{errors.New(cli.Printable(cmp.Or(route, "no app has the domain "+host)))})
+	}
+	app, err = p.appOrPod(ctx, id)
+	app.route = " " + route
+	return app, err
+}
+
+// routeOf returns the app of a URL, and what a balancer does with it. Without an app, route is the reason; it is empty for an
+// unknown host. An empty path stands for any app of the host.
+func routeOf(apps []shownApp, host, path string) (id, route string) {
+	var router pb.Router[*site]
+	sites := map[string][]*site{}
+	for _, a := range apps {
+		for _, d := range a.routedDomains() {
+			one := &site{d, a.ID}
+			router.Add(d.Name, d.Routes[0].Path, one)
+			sites[d.Name] = append(sites[d.Name], one)
+		}
+	}
+	match := router.Find(host, path)
+	switch to := match.Site; {
+	case match.Name == "":
+		return "", ""
+	case to != nil && to.Routes[0].Redirect != "":
+		domain, path := (&pb.Domain{Redirect: to.Routes[0].Redirect}).RedirectOf(cmp.Or(path, "/"))
+		return to.app, "The URL takes the route " + to.title() + ", which redirects to " + domain + path + "."
+	case match.Ambiguous:
+		return "", "the URL gets status 400, because its path contains .. and " + match.Name + " has routes by path"
+	case to != nil:
+		return to.app, describeMatch(match, path)
+	}
+	var titles []string
+	for _, one := range sites[match.Name] {
+		titles = append(titles, one.title())
+	}
+	if path == "" {
+		return sites[match.Name][0].app, "The domain has only the routes " + strings.Join(titles, ", ") + "."
+	}
+	return "", "the URL gets status 404, because the domain has only the routes " + strings.Join(titles, ", ")
+}
+
+// routedDomains returns the domains whose requests the app gets. Earlier versions of Marathon report no routes, and have no paths.
+func (a shownApp) routedDomains() (domains []shownDomain) {
+	if len(a.Domains) > 0 {
+		return slices.DeleteFunc(slices.Clone(a.Domains), func(d shownDomain) bool { return len(d.Routes) == 0 })
+	}
+	for _, item := range cli.SplitList(strings.ToLower(a.Labels[pb.DomainLabel])) {
+		name, _, _ := strings.Cut(item, ":")
+		domains = append(domains, shownDomain{Name: name, Routes: []shownRoute{{}}})
+	}
+	return domains
+}
+
+func describeMatch(match pb.Match[*site], path string) string {
+	text := "The URL takes the route " + match.Site.title()
+	for n, r := range match.Site.Routes {
+		received := (&pb.Domain{Path: r.Path, StripPath: r.StripPath}).ForwardedPath(path)
+		if n == 0 {
+			text += ", and the app receives the path " + received + "." + r.describeProtection()
+		} else {
+			text += " Instances of another version receive the path " + received + "." + cmp.Or(r.describeProtection(), " It is not protected there.")
+		}
+	}
+	for _, guard := range match.Guards {
+		for _, r := range guard.Routes {
+			if protection := r.describeProtection(); protection != "" {
+				text += " The path is also a spelling of " + guard.title() + "." + protection
+			}
+		}
+	}
+	return text
+}
+
+func (r shownRoute) describeProtection() (text string) {
+	if r.Denied {
+		return " It gets status 403."
+	}
+	if r.Password != "" {
+		text += " It requires a password from the secret " + r.Password + "."
+	}
+	if r.Allow != "" {
+		text += " It allows only " + r.Allow + "."
+	}
+	return text
+}

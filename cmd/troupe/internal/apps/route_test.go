@@ -1,0 +1,32 @@
+package apps
+
+import (
+	"encoding/json"
+	"testing"
+)
+
+func TestRouteOf(t *testing.T) {
+	var apps []shownApp
+	if err := json.Unmarshal([]byte(`[
+		{"id": "/web", "domains": [{"name": "a.test", "routes": [{}]}, {"name": "old.test", "routes": [{"redirect": "a.test"}]}]},
+		{"id": "/api", "domains": [{"name": "a.test", "routes": [{"path": "/api", "stripPath": true}]}, {"name": "*.b.test", "routes": [{"path": "/api"}]}]},
+		{"id": "/admin", "domains": [{"name": "a.test", "routes": [{"path": "/admin", "password": "users"}]}]},
+		{"id": "/earlier", "labels": {"TROUPE_DOMAIN": "c.test:80"}}]`), &apps); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range [][4]string{
+		{"a.test", "/api/x", "/api", "The URL takes the route a.test/api, and the app receives the path /x."},
+		{"a.test", "/ADMIN", "/web", "The URL takes the route a.test, and the app receives the path /ADMIN. " +
+			"The path is also a spelling of a.test/admin. It requires a password from the secret users."},
+		{"a.test", "/api/../admin", "", "the URL gets status 400, because its path contains .. and a.test has routes by path"},
+		{"old.test", "/x", "/web", "The URL takes the route old.test, which redirects to a.test/x."},
+		{"x.b.test", "/", "", "the URL gets status 404, because the domain has only the routes *.b.test/api"},
+		{"x.b.test", "", "/api", "The domain has only the routes *.b.test/api."},
+		{"c.test", "", "/earlier", "The URL takes the route c.test, and the app receives the path /."},
+		{"d.test", "/", "", ""},
+	} {
+		if id, route := routeOf(apps, c[0], c[1]); id != c[2] || route != c[3] {
+			t.Errorf("%s%s: got %q, %q", c[0], c[1], id, route)
+		}
+	}
+}
