@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/actors"
 	quorumactor "github.com/troupe-project/troupe/actors/quorum"
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/quorum"
@@ -35,6 +36,8 @@ type Quorum struct {
 	// Principal is the principal as which all masters authenticate; empty: a certificate suffices, or nothing is
 	// required.
 	Principal string
+	// Remember, if it is set, receives the sorted members after they have changed. It is not meant for use outside Troupe.
+	Remember func(members []string) error
 }
 
 // ownQuorum is this master's part in a built-in quorum.
@@ -43,6 +46,38 @@ type ownQuorum struct {
 	options *Quorum
 	// known contains the addresses that were verified to be those of members.
 	known sync.Map
+	// changed wakes rememberMembers.
+	changed chan struct{}
+}
+
+// Receive implements actors.Adapter.
+func (q *ownQuorum) Receive(messenger actors.Messenger, from actors.PID, msg actors.Message) {
+	q.Masters.Receive(messenger, from, msg)
+	select {
+	case q.changed <- struct{}{}:
+	default:
+	}
+}
+
+// rememberMembers passes the members to Quorum.Remember, while this master is one of them and knows their leader.
+func (q *ownQuorum) rememberMembers(ctx context.Context, log zerolog.Logger) {
+	last := slices.Sorted(slices.Values(q.options.Members))
+	for {
+		select {
+		case <-q.changed:
+		case <-ctx.Done():
+			return
+		}
+		now := q.Now()
+		members := slices.Sorted(slices.Values(now.Members))
+		if now.Leader == nil || now.Problem != "" || !slices.Contains(members, q.options.Self) || slices.Equal(members, last) {
+			continue
+		}
+		if err := q.options.Remember(members); err != nil {
+			log.Warn().Err(err).Strs("masters", members).Msg("failed to store the list of masters; set --masters to it")
+		}
+		last = members
+	}
 }
 
 // admit rejects messages of masters that are not members.
@@ -96,7 +131,11 @@ func (q *ownQuorum) begin(n *Node, options MasterOptions) error {
 	if config.LogPid, err = n.open("quorum-log", log); err != nil {
 		return err
 	}
-	observer, _, err := open(n.runtime, n.inject, "quorum-observer", q.Masters, n.end)
+	if q.options.Remember != nil {
+		q.changed = make(chan struct{}, 1)
+		n.background(func(ctx context.Context) { q.rememberMembers(ctx, options.Log) })
+	}
+	observer, _, err := open(n.runtime, n.inject, "quorum-observer", q, n.end)
 	if err != nil {
 		return err
 	}

@@ -140,7 +140,8 @@ func TestSecondHost(t *testing.T) {
 	first.enter("security", "echo 'ann HER-SECRET' | sudo tee --append /etc/troupe/credentials")
 	first.enter("security", "echo 'credentials: /etc/troupe/credentials' | sudo tee --append /etc/troupe/master.yaml")
 	first.MustRun("troupe invite --advertise_ip=10.0.0.3")
-	joined := second.MustRun(first.MustRun("troupe invite --master"))
+	second.MustRun("systemctl start troupe-agent")
+	joined := second.MustRun(strings.TrimSpace(first.MustRun("troupe invite --master")) + " --again")
 	if !strings.Contains(joined, "warning: the host of 10.0.0.3:5050 sets credentials in /etc/troupe/master.yaml") {
 		t.Errorf("the host joins without a warning: %s", joined)
 	}
@@ -152,6 +153,14 @@ func TestSecondHost(t *testing.T) {
 	}
 	// It runs the schedulers of the first host, whose state has moved to the masters.
 	second.MustRun("systemctl is-active troupe-marathon && ! systemctl is-active troupe-chronos")
+
+	// The first master has learned of the second. Without its log, it doesn't create a cluster of its own, even while it is alone.
+	first.Await("grep -x 'masters: 10.0.0.2:5050,10.0.0.3:5050' /etc/troupe/master.yaml")
+	second.MustRun("systemctl stop troupe-master")
+	first.MustRun("systemctl stop troupe-master && mv " + workDir + "/quorum /root/ && systemctl start troupe-master")
+	first.Await("troupe masters 2>&1 | grep 'waiting for 10.0.0.2:5050'")
+	second.MustRun("systemctl start troupe-master")
+	first.Await("troupe masters | grep leads && troupe masters | grep follows && troupe app list | grep clock")
 
 	// The new master knows the revoked hosts, and keeps its settings when it invites others. The first agent follows it.
 	const settings = "cat /etc/troupe/ssl/revoked /etc/troupe/*.yaml /etc/troupe/reader"

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/messages/text"
 )
 
 // schedulers are the daemons that run on the hosts of all masters, if the first one runs them.
@@ -52,9 +54,9 @@ func selectsStorage(flag string) bool {
 
 // operatorFlags returns the names of the flags in a daemon's configuration, except those of invite and join.
 func operatorFlags(daemon string) []string {
-	text, _ := operatorConfiguration(daemon)
+	own, _ := operatorConfiguration(daemon)
 	var values map[string]any
-	_ = yaml.Unmarshal([]byte(text), &values) // The daemon reports errors.
+	_ = yaml.Unmarshal([]byte(own), &values) // The daemon reports errors.
 	return slices.Sorted(maps.Keys(values))
 }
 
@@ -80,6 +82,34 @@ func beginQuorum(ctx context.Context, ip string) error {
 		return err
 	}
 	return awaitLeader(ctx)
+}
+
+// rememberMasters returns a function that updates the list which invite or join has written into the configuration of the master.
+// If the master loses its log, it then waits for the others, instead of creating a second cluster. A list that the operator has changed
+// meanwhile stays as it is.
+func rememberMasters(list string) func(members []string) error {
+	return func(members []string) error {
+		path, err := filepath.EvalSymlinks(filepath.Join(configDir, "master.yaml"))
+		if err != nil {
+			return err
+		}
+		info, errInfo := os.Stat(path)
+		content, errContent := os.ReadFile(path)
+		if err := cmp.Or(errInfo, errContent); err != nil {
+			return err
+		}
+		own, access, _ := strings.Cut(string(content), accessBegin)
+		before, after, found := strings.Cut(access, "\nmasters: "+list+"\n")
+		if !found {
+			return nil
+		}
+		next := strings.Join(members, ",")
+		if err := text.ReplaceFile(path, []byte(own+accessBegin+before+"\nmasters: "+next+"\n"+after), info.Mode().Perm()); err != nil {
+			return err
+		}
+		list = next
+		return nil
+	}
 }
 
 // moveToMasters moves the state of a scheduler from this host to the masters. With run, the scheduler runs afterwards.

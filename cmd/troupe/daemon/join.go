@@ -35,8 +35,8 @@ func newJoinCommand() *cobra.Command {
 The command stores a certificate and credentials for this host in ` + configDir + `, starts the service troupe-agent, and returns when the master lists
 the agent. If another host has the same name, this one gets its own principal, with a number.
 
-With --again, a host whose masters were lost and restored on new hosts gets a new certificate and new credentials. Its agent keeps its ID,
-tasks and volumes.`,
+With --again, a host that was revoked, or whose masters were lost and restored on new hosts, gets a new certificate and new credentials.
+Its agent keeps its ID, tasks and volumes.`,
 		Example: "  sudo troupe join host1:5050 --token=…",
 		Args:    cli.Arguments(1, 1, "the address of a master"),
 	}
@@ -100,7 +100,7 @@ func checkNoCluster(again bool) error {
 	}
 	if configuredHere && !again && isService("is-active", "troupe-agent") {
 		return errors.New("this host already belongs to a cluster; to leave it, run `sudo systemctl disable --now troupe-agent`. " +
-			"If its masters were restored on new hosts, add --again")
+			"If this host was revoked, or its masters were restored on new hosts, add --again")
 	}
 	path := filepath.Join(configDir, "agent.yaml")
 	if content, _ := os.ReadFile(path); configuredHere && !strings.Contains(string(content), accessBegin) { // else from an earlier join
