@@ -55,6 +55,10 @@ func (j *job) isExclusive() bool {
 	return j.kind == snapshots.Job_DELETE || j.kind == snapshots.Job_PRUNE || j.kind == snapshots.Job_CHECK
 }
 
+func (j *job) isRestore() bool {
+	return j.kind == snapshots.Job_RESTORE || j.kind == snapshots.Job_VERIFY
+}
+
 func (s *Snapshotter) enqueue(j *job) {
 	s.serial++
 	j.serial = s.serial
@@ -90,14 +94,14 @@ func (s *Snapshotter) dispatch(ctx actors.Context) {
 	}
 
 	for _, j := range slices.Clone(s.jobs) {
-		if j.kind == snapshots.Job_RESTORE && j.sent == nil &&
+		if j.isRestore() && j.sent == nil &&
 			s.countRunning(func(other *job) bool { return other.agent.GetId() == j.agent.Id }) < maxRestores {
 			s.start(ctx, j, &snapshots.Job{Agent: j.agent, PersistenceId: j.persistenceID, Snapshots: j.snapshots})
 		}
 	}
 	for i := 0; i < len(s.jobs); i++ {
 		j := s.jobs[i]
-		if j.sent != nil || j.kind == snapshots.Job_RESTORE {
+		if j.sent != nil || j.isRestore() {
 			continue
 		}
 		order, refusal := s.prepare(ctx, j)

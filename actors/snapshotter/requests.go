@@ -58,7 +58,7 @@ func (s *Snapshotter) handle(ctx actors.Context, accept func(id uint64) *snapsho
 		return
 	}
 	s.requests.Set(id, &request{ctx.Sender(), outcome})
-	if s.jobs[len(s.jobs)-1].kind == snapshots.Job_RESTORE {
+	if s.jobs[len(s.jobs)-1].isRestore() {
 		s.abort(ctx, func(j *job) bool { return j.sent != nil && j.isExclusive() && j.kind != snapshots.Job_DELETE }, "a restore comes first")
 	}
 	s.dispatch(ctx)
@@ -154,12 +154,16 @@ func (s *Snapshotter) restore(id uint64, msg *snapshots.RestoreSnapshot) *snapsh
 	if one.GetVolume() == "" {
 		return refuse(statusNotFound, "no volume has the snapshot %s; see `troupe snapshot list`", msg.Id)
 	}
-	s.enqueue(&job{kind: snapshots.Job_RESTORE, request: id, snapshots: []*snapshots.Snapshot{one}, agent: msg.Agent, persistenceID: msg.PersistenceId})
+	kind := snapshots.Job_RESTORE
+	if msg.Verify {
+		kind = snapshots.Job_VERIFY
+	}
+	s.enqueue(&job{kind: kind, request: id, snapshots: []*snapshots.Snapshot{one}, agent: msg.Agent, persistenceID: msg.PersistenceId})
 	return &snapshots.Outcome{}
 }
 
 func (s *Snapshotter) cancelRestore(ctx actors.Context, msg *snapshots.CancelRestore) {
-	s.abort(ctx, func(j *job) bool { return j.kind == snapshots.Job_RESTORE && j.persistenceID == msg.PersistenceId }, "the client has disconnected")
+	s.abort(ctx, func(j *job) bool { return j.isRestore() && j.persistenceID == msg.PersistenceId }, "the client has disconnected")
 }
 
 func (s *Snapshotter) delete(id uint64, msg *snapshots.DeleteSnapshot) *snapshots.Outcome {

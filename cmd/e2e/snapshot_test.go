@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -85,6 +86,21 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 
 	c.succeeds("no damage found", "snapshot", "check", "--all")
 	packs, _ := filepath.Glob(filepath.Join(repository, "data", "*", "*"))
+	invertPacks := func() {
+		for _, pack := range packs {
+			content, err := os.ReadFile(pack)
+			for i := range content {
+				content[i] = ^content[i]
+			}
+			if err := errors.Join(err, os.Remove(pack), os.WriteFile(pack, content, 0o400)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	invertPacks()
+	c.fails("/shop/data was not changed", "volume", "restore", "shop/data", "--snapshot=latest", "--discard_current")
+	rows("xyx")
+	invertPacks()
 	if err := os.Remove(packs[0]); err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/troupe-project/troupe/isolation/internal/diskusage"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
 )
@@ -35,14 +36,8 @@ func (m *Mounts) Fill(ctx context.Context, id, folder string, size int64, hostna
 			return err
 		}
 		defer parent.Close()
-		var disk unix.Statfs_t
-		if err := unix.Fstatfs(int(parent.Fd()), &disk); err != nil {
+		if err := checkRoom(directory, size, 0, "free some space, choose another --host, or delete the present files first with --discard_current"); err != nil {
 			return err
-		}
-		// The running app must not find its disk full.
-		if free, needed := int64(disk.Bavail)*int64(disk.Bsize), size+size/10; free < needed {
-			return conflict(fmt.Sprintf("the files need %d MB, but the disk has %d MB free; free some space, choose another --host, "+
-				"or delete the present files first with --discard_current", needed>>20+1, free>>20))
 		}
 		if err := write(staging); err != nil {
 			return err
@@ -52,4 +47,30 @@ func (m *Mounts) Fill(ctx context.Context, id, folder string, size int64, hostna
 		}
 		return cmp.Or(os.Rename(filepath.Join(staging, folder), filepath.Join(directory, Data)), parent.Sync())
 	})
+}
+
+// CheckReplacement returns an error unless Fill would have room for files of a size after the deletion of a volume. It is not meant
+// for use outside Troupe.
+func (m *Mounts) CheckReplacement(ctx context.Context, id string, size int64) error {
+	directory, _, err := m.Find(ctx, id)
+	if err != nil {
+		return err
+	}
+	freed, err := diskusage.Of(ctx, []string{directory})
+	if err != nil {
+		return err
+	}
+	return checkRoom(filepath.Dir(directory), size, int64(freed), "this includes the space of the present files. Free more, or choose another --host")
+}
+
+// checkRoom requires a tenth more than the size, because a running app must not find its disk full.
+func checkRoom(directory string, size, freed int64, advice string) error {
+	var disk unix.Statfs_t
+	if err := unix.Statfs(directory, &disk); err != nil {
+		return err
+	}
+	if free, needed := int64(disk.Bavail)*int64(disk.Bsize)+freed, size+size/10; free < needed {
+		return conflict(fmt.Sprintf("the files need %d MB, but the disk has %d MB free; %s", needed>>20+1, free>>20, advice))
+	}
+	return nil
 }

@@ -34,22 +34,24 @@ const (
 	Job_CHECK        Job_Kind = 6
 	Job_WRITE_PROBE  Job_Kind = 7 // Create the repository if it is missing, and write a probe.
 	Job_READ_PROBE   Job_Kind = 8
-	Job_MEASURE      Job_Kind = 9 // Report the sizes of the named volumes. The order has no target.
+	Job_MEASURE      Job_Kind = 9  // Report the sizes of the named volumes. The order has no target.
+	Job_VERIFY       Job_Kind = 10 // Read all data of a snapshot, and check that it would fit in place of a volume's files.
 )
 
 // Enum value maps for Job_Kind.
 var (
 	Job_Kind_name = map[int32]string{
-		0: "LIST",
-		1: "SAVE_VOLUMES",
-		2: "SAVE_STATE",
-		3: "RESTORE",
-		4: "DELETE",
-		5: "PRUNE",
-		6: "CHECK",
-		7: "WRITE_PROBE",
-		8: "READ_PROBE",
-		9: "MEASURE",
+		0:  "LIST",
+		1:  "SAVE_VOLUMES",
+		2:  "SAVE_STATE",
+		3:  "RESTORE",
+		4:  "DELETE",
+		5:  "PRUNE",
+		6:  "CHECK",
+		7:  "WRITE_PROBE",
+		8:  "READ_PROBE",
+		9:  "MEASURE",
+		10: "VERIFY",
 	}
 	Job_Kind_value = map[string]int32{
 		"LIST":         0,
@@ -62,6 +64,7 @@ var (
 		"WRITE_PROBE":  7,
 		"READ_PROBE":   8,
 		"MEASURE":      9,
+		"VERIFY":       10,
 	}
 )
 
@@ -1199,7 +1202,7 @@ type Job struct {
 	// The latest snapshots of the same volumes or of the state. A state with the same digest isn't saved again.
 	Previous        []*Snapshot `protobuf:"bytes,6,rep,name=previous" json:"previous,omitempty"`
 	MaxPauseSeconds uint32      `protobuf:"varint,7,opt,name=max_pause_seconds,json=maxPauseSeconds" json:"max_pause_seconds,omitempty"`
-	// For RESTORE: the generation to fill.
+	// For RESTORE: the generation to fill. For VERIFY: the one to be deleted.
 	PersistenceId string `protobuf:"bytes,8,opt,name=persistence_id,json=persistenceId" json:"persistence_id,omitempty"`
 	// For CHECK: read the data of one of `parts`, counted from 1.
 	Part          uint32 `protobuf:"varint,9,opt,name=part" json:"part,omitempty"`
@@ -1871,6 +1874,8 @@ type RestoreSnapshot struct {
 	Id            string                 `protobuf:"bytes,1,opt,name=id" json:"id,omitempty"`
 	Agent         *Agent                 `protobuf:"bytes,2,opt,name=agent" json:"agent,omitempty"`
 	PersistenceId string                 `protobuf:"bytes,3,opt,name=persistence_id,json=persistenceId" json:"persistence_id,omitempty"`
+	// Nothing is written: the request only checks that the snapshot could replace this generation.
+	Verify        bool `protobuf:"varint,4,opt,name=verify" json:"verify,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1924,6 +1929,13 @@ func (x *RestoreSnapshot) GetPersistenceId() string {
 		return x.PersistenceId
 	}
 	return ""
+}
+
+func (x *RestoreSnapshot) GetVerify() bool {
+	if x != nil {
+		return x.Verify
+	}
+	return false
 }
 
 // Ends the restore of a generation.
@@ -2475,7 +2487,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x06policy\x18\b \x01(\v2\x18.troupe.snapshots.PolicyR\x06policy\x12\x16\n" +
 	"\x06unused\x18\t \x01(\bR\x06unused\x12\x18\n" +
 	"\aproblem\x18\n" +
-	" \x01(\tR\aproblem\"\x8d\x04\n" +
+	" \x01(\tR\aproblem\"\x99\x04\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1a.troupe.snapshots.Job.KindR\x04kind\x12-\n" +
@@ -2487,7 +2499,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x0epersistence_id\x18\b \x01(\tR\rpersistenceId\x12\x12\n" +
 	"\x04part\x18\t \x01(\rR\x04part\x12\x14\n" +
 	"\x05parts\x18\n" +
-	" \x01(\rR\x05parts\"\x8f\x01\n" +
+	" \x01(\rR\x05parts\"\x9b\x01\n" +
 	"\x04Kind\x12\b\n" +
 	"\x04LIST\x10\x00\x12\x10\n" +
 	"\fSAVE_VOLUMES\x10\x01\x12\x0e\n" +
@@ -2501,7 +2513,10 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\vWRITE_PROBE\x10\a\x12\x0e\n" +
 	"\n" +
 	"READ_PROBE\x10\b\x12\v\n" +
-	"\aMEASURE\x10\t\"\x1b\n" +
+	"\aMEASURE\x10\t\x12\n" +
+	"\n" +
+	"\x06VERIFY\x10\n" +
+	"\"\x1b\n" +
 	"\tCancelJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x92\x02\n" +
 	"\vJobFinished\x12\x0e\n" +
@@ -2540,11 +2555,12 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x0fCreateSnapshots\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x16\n" +
 	"\x06expire\x18\x02 \x01(\bR\x06expire\x122\n" +
-	"\x06survey\x18\x03 \x01(\v2\x1a.troupe.snapshots.SurveyedR\x06survey\"w\n" +
+	"\x06survey\x18\x03 \x01(\v2\x1a.troupe.snapshots.SurveyedR\x06survey\"\x8f\x01\n" +
 	"\x0fRestoreSnapshot\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12-\n" +
 	"\x05agent\x18\x02 \x01(\v2\x17.troupe.snapshots.AgentR\x05agent\x12%\n" +
-	"\x0epersistence_id\x18\x03 \x01(\tR\rpersistenceId\"6\n" +
+	"\x0epersistence_id\x18\x03 \x01(\tR\rpersistenceId\x12\x16\n" +
+	"\x06verify\x18\x04 \x01(\bR\x06verify\"6\n" +
 	"\rCancelRestore\x12%\n" +
 	"\x0epersistence_id\x18\x01 \x01(\tR\rpersistenceId\" \n" +
 	"\x0eDeleteSnapshot\x12\x0e\n" +

@@ -112,13 +112,17 @@ func (m *Marathon) indexVolume(g *pb.VolumeRecord) {
 // isUncreated reports whether a generation can't have data, and isn't on its agent. Without a record, only its tasks show this.
 func isUncreated(g *pb.VolumeRecord) bool { return !g.Present && !g.Used && g.Seen == nil }
 
-// requireVolumes adds the named volumes of a new definition that don't exist yet, and gives the others its sizes.
+// requireVolumes adds the named volumes of a new definition that don't exist yet, and gives the others its sizes. It doesn't
+// add an empty volume in place of one that a restore is filling.
 func (m *Marathon) requireVolumes(s *framework.Session, definition *pb.App) {
 	for _, volume := range definition.GetContainer().GetVolumes() {
 		if !isNamed(volume) {
 			continue
 		}
 		name := appid.Volume(definition.GetId(), volume.Persistent.GetName())
+		if m.awaitsRestore(name) {
+			continue
+		}
 		g := m.volumes.Current(name)
 		if g == nil {
 			g = m.newVolume(s, name, definition.GetRole(), pb.VolumeRecord_CURRENT, volume.Persistent)

@@ -85,6 +85,8 @@ func (m *Marathon) discardVolume(s *framework.Session, g *pb.VolumeRecord) actor
 	case g.State == pb.VolumeRecord_DELETING: // The request was repeated.
 	case g.State != pb.VolumeRecord_CURRENT || !slices.ContainsFunc(m.volumes.Of(g.Name), isNext):
 		return refuse(conflict, "Volume %s is not being replaced by a restore", m.volumes.ID(g))
+	case !m.volumes.Available(g): // Its files may only be hidden, and their deletion would free no space now.
+		return refuse(conflict, "Volume %s is not available on %s, so it is not deleted; restore it without --discard_current", g.Name, g.Host)
 	case m.refuseMounted(g.Name) != nil:
 		m.stopForSwitch(s, g.Name)
 		return m.switchStatus(s, g)
@@ -92,6 +94,11 @@ func (m *Marathon) discardVolume(s *framework.Session, g *pb.VolumeRecord) actor
 		m.volumes.Delete(volumeEffects{m, s}, g)
 	}
 	return m.volumeStatus(s, g, m.usersByVolume())
+}
+
+// awaitsRestore reports whether a name has no current generation, but one that is being filled with files.
+func (m *Marathon) awaitsRestore(name string) bool {
+	return m.volumes.Current(name) == nil && m.volumes.Restoring(name).GetRestored()
 }
 
 // endSwitch lets the instances of a volume start again.

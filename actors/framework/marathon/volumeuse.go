@@ -213,6 +213,9 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 			if g := m.volumes.Current(mount.name); !g.GetUsed() && !slices.Contains(volumeNames(c.before), mount.name) {
 				effect := &pb.VolumeEffect{Name: mount.name, Empty: true, Warning: c.before != nil}
 				switch kept := m.volumes.Kept(mount.name); {
+				case m.awaitsRestore(mount.name) && m.sees(mount.name):
+					effect.Empty = false
+					add(effect, "waits until the restore of the volume %s is complete", mount.name)
 				case kept != nil && m.sees(mount.name):
 					effect.Warning = true
 					add(effect, "doesn't get the data of the %s volume %s on %s, unless `troupe volume use` chooses it", m.volumes.State(kept), m.volumes.ID(kept), kept.Host)

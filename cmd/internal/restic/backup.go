@@ -83,6 +83,13 @@ func (r Repository) Restore(ctx context.Context, snapshot *snapshots.Snapshot, d
 	return err
 }
 
+// Verify reads all files of a snapshot, without storing them. It takes no lock.
+func (r Repository) Verify(ctx context.Context, snapshot *snapshots.Snapshot) error {
+	r.Cache = "" // It could hide the loss of a directory's entries.
+	_, err := r.run(ctx, call{args: []string{"dump", "--no-lock", "--quiet", "--", snapshot.Id, "/"}, discard: true})
+	return err
+}
+
 // ReadState returns the content of a snapshot of the state: a file of `troupe backup`. It takes no lock.
 func (r Repository) ReadState(ctx context.Context, snapshot *snapshots.Snapshot) ([]byte, error) {
 	out, err := r.run(ctx, call{args: []string{"dump", "--no-lock", "--quiet", "--", snapshot.Id, "/" + stateFile}})

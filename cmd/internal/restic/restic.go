@@ -12,6 +12,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -50,6 +51,8 @@ type call struct {
 	args  []string
 	dir   string
 	input []byte
+	// discard drops the standard output.
+	discard bool
 }
 
 // output is what restic has printed.
@@ -92,6 +95,9 @@ func (r Repository) runOnce(ctx context.Context, c call) (out output, err error)
 	command := exec.CommandContext(ctx, program, append(options, c.args...)...)
 	command.Dir, command.Env = c.dir, r.environment()
 	command.Stdin, command.Stdout, command.Stderr = bytes.NewReader(c.input), &result, &warnings
+	if c.discard {
+		command.Stdout = io.Discard
+	}
 	command.Cancel, command.WaitDelay = func() error { return command.Process.Signal(os.Interrupt) }, stopTimeout
 	endWithParent(command)
 	runtime.LockOSThread() // The kernel sends the signal of endWithParent when this thread ends.

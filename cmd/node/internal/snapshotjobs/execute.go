@@ -25,7 +25,7 @@ func (w *Worker) execute(ctx context.Context, order *snapshots.Order, began time
 	case snapshots.Job_SAVE_VOLUMES, snapshots.Job_PRUNE, snapshots.Job_CHECK:
 		timeout = longTimeout
 	}
-	if job.Kind != snapshots.Job_RESTORE { // Its client decides how long it waits.
+	if job.Kind != snapshots.Job_RESTORE && job.Kind != snapshots.Job_VERIFY { // Its client decides how long it waits.
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, timeout, fmt.Errorf("restic hasn't finished within %v", timeout))
 		defer cancel()
@@ -47,14 +47,12 @@ func (w *Worker) execute(ctx context.Context, order *snapshots.Order, began time
 	case snapshots.Job_LIST:
 		result.Snapshots, result.Incomplete, err = repository.List(ctx)
 	case snapshots.Job_SAVE_VOLUMES:
-		err = w.saveVolumes(ctx, repository, job, began, func(one *snapshots.Snapshot, err error) {
-			if err == nil {
-				err = mark(one)
+		err = w.saveVolumes(ctx, repository, job, began)
+		for i := 0; err == nil && i < len(job.Snapshots); i++ {
+			if err := mark(job.Snapshots[i]); err != nil {
+				result.Failures = append(result.Failures, &snapshots.Failure{Volume: job.Snapshots[i].Volume, Error: strings.ToValidUTF8(err.Error(), "?")})
 			}
-			if err != nil {
-				result.Failures = append(result.Failures, &snapshots.Failure{Volume: one.Volume, Error: strings.ToValidUTF8(err.Error(), "?")})
-			}
-		})
+		}
 	case snapshots.Job_SAVE_STATE:
 		if err = repository.SaveState(ctx, job.Snapshots[0], order.State); err == nil {
 			err = mark(job.Snapshots[0])
@@ -62,6 +60,10 @@ func (w *Worker) execute(ctx context.Context, order *snapshots.Order, began time
 	case snapshots.Job_RESTORE:
 		one := job.Snapshots[0]
 		err = w.Volumes.Fill(ctx, job.PersistenceId, one.Folder, one.Bytes, one.Hostnames, func(directory string) error { return repository.Restore(ctx, one, directory) })
+	case snapshots.Job_VERIFY:
+		if err = w.Volumes.CheckReplacement(ctx, job.PersistenceId, job.Snapshots[0].Bytes); err == nil {
+			err = repository.Verify(ctx, job.Snapshots[0])
+		}
 	case snapshots.Job_DELETE:
 		err = repository.Delete(ctx, job.Snapshots)
 	case snapshots.Job_PRUNE:
@@ -88,21 +90,23 @@ func (w *Worker) execute(ctx context.Context, order *snapshots.Order, began time
 	return result
 }
 
-// saveVolumes stores the volumes of a job as they were at one moment, and then calls saved for each of them.
-func (w *Worker) saveVolumes(ctx context.Context, repository restic.Repository, job *snapshots.Job, began time.Time, saved func(*snapshots.Snapshot, error)) error {
+// saveVolumes stores the volumes of a job as they were at one moment. They belong together, so it fails if one of them does.
+func (w *Worker) saveVolumes(ctx context.Context, repository restic.Repository, job *snapshots.Job, began time.Time) error {
 	var ids []string
 	for _, one := range job.Snapshots {
 		ids = append(ids, one.PersistenceId)
 	}
 	options := volume.CaptureOptions{Live: job.Snapshots[0].Live, MaxPause: time.Duration(job.MaxPauseSeconds) * time.Second}
-	failures := make([]error, len(ids))
 	err := w.Volumes.Capture(ctx, ids, options, func(ctx context.Context, moment *volume.Moment) error {
 		for i, one := range job.Snapshots {
 			parent, at := "", moment.Time
 			if one.Live && len(job.Previous) > 0 { // The files of a copy are always new.
 				parent = job.Previous[0].Id
 			}
-			if failures[i] = repository.SaveFolder(ctx, one, moment.Volumes[i].Files, parent); one.Live {
+			if err := repository.SaveFolder(ctx, one, moment.Volumes[i].Files, parent); err != nil {
+				return err
+			}
+			if one.Live {
 				at = time.Now()
 			}
 			// All times are those of the master's clock.
@@ -116,11 +120,6 @@ func (w *Worker) saveVolumes(ctx context.Context, repository restic.Repository, 
 		return fmt.Errorf("%w; raise backup.maxPauseSeconds, use XFS or btrfs, or save a dump in a volume with backup.live", err)
 	case errors.Is(err, volume.ErrSpace):
 		return fmt.Errorf("%w; free some space, use XFS or btrfs, or save a dump in a volume with backup.live", err)
-	case err != nil:
-		return err
 	}
-	for i, one := range job.Snapshots {
-		saved(one, failures[i])
-	}
-	return nil
+	return err
 }

@@ -1,6 +1,7 @@
 package apps
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,6 +76,11 @@ func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name 
 		return Volume{}, err
 	}
 	fmt.Fprintln(out, "restoring the", snapshot.Describe(one))
+	for _, other := range status.Snapshots {
+		if one.Volume == appid.Absolute(name) && other.Time == one.Time && snapshot.BelongTogether(one, other) {
+			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("note: its app also uses %s; `troupe volume restore %[1]s --snapshot=%s` restores the same moment", other.Volume, other.Id)))
+		}
+	}
 	if discard && !yes {
 		if err := terminal.Confirm("Delete the present files of " + cli.Printable(appid.Absolute(name)) + " first? They are lost even if the restore fails."); err != nil {
 			return Volume{}, err
@@ -109,9 +115,12 @@ func (p marathonAddress) restoreSnapshot(ctx context.Context, name string, setti
 	} else if settings.Size == 0 {
 		settings.Size = one.Size
 	}
+	isRepeated := slices.ContainsFunc(existing, func(v Volume) bool { return v.Name == appid.Absolute(name) && v.State == "restoring" })
 	discard = discard && current.PersistenceID != ""
-	if discard && (!current.Available || !slices.Contains([]string{"", current.Host, current.AgentID}, settings.Host)) {
-		return Volume{}, cli.Refused(errors.New(cli.Printable("--discard_current frees space only on " + current.Host + ", if that host is connected; leave the flag out")))
+	if discard {
+		if err := checkDiscard(ctx, leader, current, settings, one); err != nil {
+			return Volume{}, fmt.Errorf("%w\n%s was not changed", err, cli.Printable(current.Name))
+		}
 	}
 	volume, err := p.volume(ctx, "POST", name, "::restore?online=true", settings)
 	if err != nil {
@@ -134,7 +143,9 @@ func (p marathonAddress) restoreSnapshot(ctx context.Context, name string, setti
 		end()
 	}
 	if err != nil {
-		p.abandon(ctx, volume.ID)
+		if !discard && (current.ID != "" || !isRepeated) { // Otherwise it keeps an update from starting the apps with an empty volume.
+			p.abandon(ctx, volume.ID)
+		}
 		return volume, fmt.Errorf("%w\n%s", err, cli.Printable(consequence))
 	}
 	now, err := p.whenUnused(ctx, "POST", volume.ID, "::commit", func(v Volume) bool { return v.State != "restoring" })
@@ -142,6 +153,17 @@ func (p marathonAddress) restoreSnapshot(ctx context.Context, name string, setti
 		return volume, fmt.Errorf("%w\nThe restored files are in %s; see `troupe volume list`", err, cli.Printable(volume.ID))
 	}
 	return p.awaitRecord(ctx, now)
+}
+
+// checkDiscard returns an error if a restore is known to fail after the current generation was deleted.
+func checkDiscard(ctx context.Context, leader cli.Endpoint, current Volume, settings VolumeSettings, one *snapshots.Snapshot) error {
+	switch limit := cmp.Or(settings.Size, current.Size); {
+	case !current.Available || !slices.Contains([]string{"", current.Host, current.AgentID}, settings.Host):
+		return cli.Refused(errors.New(cli.Printable("--discard_current frees space only on " + current.Host + ", if that host is connected; leave the flag out")))
+	case limit > 0 && one.Bytes > limit<<20:
+		return cli.Refused(fmt.Errorf("the files need %d MB, but the volume has %d MB; restore them with a larger --size", one.Bytes>>20+1, limit))
+	}
+	return snapshot.Verify(ctx, leader, one, current.AgentID, current.PersistenceID)
 }
 
 // discard deletes the current generation, and waits until its space is free.

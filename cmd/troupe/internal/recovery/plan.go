@@ -178,6 +178,7 @@ func (p *Plan) chooseVolumes(list []*snapshots.Snapshot, awaited []string) error
 			p.warn("the last snapshot of %s is of its generation %d, but generation %d was in use", v.Name, v.source.Generation, v.Generation)
 		}
 	}
+	p.findSeparated()
 	for _, host := range awaited {
 		if !slices.Contains(hosts, host) {
 			return cli.NotFound(fmt.Errorf("flag --wait_for: no volume was on %q%s; --dry_run shows the hosts", host, cli.DidYouMean(host, hosts)))
@@ -192,6 +193,17 @@ func (p *Plan) chooseVolumes(list []*snapshots.Snapshot, awaited []string) error
 		p.warn("%s has volumes without a name, which have no snapshots; it waits for their host until `troupe app wipe`", app)
 	}
 	return nil
+}
+
+// findSeparated warns of volumes of one app whose last snapshots are from different moments, for example because one was deleted.
+func (p *Plan) findSeparated() {
+	for _, v := range p.volumes {
+		for _, later := range p.volumes {
+			if a, b := v.source, later.source; v.isRestored() && later.isRestored() && a != nil && b != nil && a.Time < b.Time && snapshot.BelongTogether(a, b) {
+				p.warn("an app uses both %s and %s, but their snapshots are from different moments; if they must fit together, use --at=%s", v.Name, later.Name, formatTime(a.Time))
+			}
+		}
+	}
 }
 
 // findChanges warns of the secrets and definitions that are newer than the data of volumes.

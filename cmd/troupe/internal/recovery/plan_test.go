@@ -13,7 +13,9 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
 // testdata/format-1 has the kit and the repository of the first cluster in TestRestoreFromKit. All later versions must restore it.
@@ -53,5 +55,18 @@ func TestFormat1(t *testing.T) {
 	if _, err := NewPlan(t.Context(), kit, registry.Backup{Entries: present.Entries, Frameworks: plan.State.Frameworks}, Options{}); err == nil ||
 		!strings.Contains(err.Error(), "this cluster is not empty") {
 		t.Errorf("a cluster with apps: %v", err)
+	}
+}
+
+func TestVolumesFromDifferentMoments(t *testing.T) {
+	p, list := &Plan{Resumed: true, contents: &contents{}}, []*snapshots.Snapshot{
+		{Volume: "/wal", Time: 10, Apps: []string{"/db"}}, {Volume: "/data", Time: 20, Apps: []string{"/db"}},
+		{Volume: "/dumps", Time: 30, Apps: []string{"/db"}, Live: true}, {Volume: "/mail", Time: 40, Apps: []string{"/mail"}},
+	}
+	for _, one := range list {
+		p.contents.volumes = append(p.contents.volumes, &marathon.VolumeRecord{Name: one.Volume, Lost: true})
+	}
+	if err := p.chooseVolumes(list, nil); err != nil || len(p.warnings) != 1 || !strings.Contains(p.warnings[0], "both /wal and /data") {
+		t.Errorf("the warnings are %q, %v", p.warnings, err)
 	}
 }

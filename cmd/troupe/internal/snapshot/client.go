@@ -78,6 +78,18 @@ func Fill(ctx context.Context, leader cli.Endpoint, one *snapshots.Snapshot, age
 	return err
 }
 
+// Verify reads a snapshot on the host of a generation, and checks that it would fit there after the deletion of that generation.
+func Verify(ctx context.Context, leader cli.Endpoint, one *snapshots.Snapshot, agentID, persistenceID string) error {
+	defer cli.ShowActivity(func() string { return "reading the snapshot before anything is deleted" })()
+	_, err := request(ctx, leader, "restore", &snapshots.RestoreSnapshot{Id: one.Id, Agent: &snapshots.Agent{Id: agentID}, PersistenceId: persistenceID, Verify: true})
+	return err
+}
+
+// BelongTogether reports whether two snapshots are of different volumes of one app, which are saved at the same moment.
+func BelongTogether(a, b *snapshots.Snapshot) bool {
+	return a.Volume != b.Volume && !a.Live && !b.Live && slices.ContainsFunc(a.Apps, func(app string) bool { return slices.Contains(b.Apps, app) })
+}
+
 // Choose returns the snapshot with an ID, the "latest" one of a volume, or its last one up to a time. The volume of the state is empty.
 func Choose(list []*snapshots.Snapshot, volume, choice string) (*snapshots.Snapshot, error) {
 	if at := slices.IndexFunc(list, func(one *snapshots.Snapshot) bool { return one.Id == choice && (one.Volume == "") == (volume == "") }); at >= 0 {
