@@ -111,6 +111,7 @@ tasks:
       - task: chaos-volumes
       - task: simulate
         vars: {SEEDS: 250} # for each of five kinds of cluster, so 1,250 new seeds in all
+      - go run ./cmd/troupe simulate --seeds=250 --agents=5 --frameworks=0 --volumes --snapshots --pause=1mins --calm=20mins
 
   promise:
     desc: Record the Go API, commands, flags, routes, columns and exit statuses of the working tree as released

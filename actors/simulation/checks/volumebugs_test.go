@@ -1,6 +1,7 @@
 package checks_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -67,6 +68,23 @@ var volumeBugs = []*bug{
 	},
 }
 
+// snapshotBugs are only found by an operator that restores snapshots.
+var snapshotBugs = []*bug{
+	{
+		name: "forgets that a restore brings files", kind: marathon.Kind, checker: "restore", says: "instead of waiting",
+		plant: func() mistake {
+			return mistake{received: change(func(call *pb.ChangeVolume) []actors.Message {
+				call.Empty = call.Kind == pb.ChangeVolume_RESTORE
+				return as(call)
+			})}
+		},
+	},
+	{
+		name: "keeps apps stopped after an interrupted restore", kind: marathon.Kind, checker: "recovery", says: "doesn't run",
+		plant: func() mistake { return mistake{received: change(func(*pb.SwitchDue) []actors.Message { return nil })} },
+	},
+}
+
 // ignoreCounters hides the use of volumes from Marathon, so that all states of a disk look the same. The bug must have no other
 // effect: rows are only acknowledged while a volume is available, and only a running app can start on an older disk.
 func ignoreCounters() mistake {
@@ -96,10 +114,11 @@ func ignoreCounters() mistake {
 	}
 }
 
-func operateVolumes(t *testing.T, seed uint64, planted *bug) error {
+func operateVolumes(t *testing.T, seed uint64, snapshots bool, planted *bug) error {
 	t.Helper()
 	c, err := cluster.New(cluster.Options{
 		Seed: seed, Masters: 3, Agents: 5, Volumes: true, Storm: 30 * time.Minute, Calm: 12 * time.Minute, Faults: cluster.AllFaults, Pause: time.Minute,
+		Snapshots: snapshots,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -113,8 +132,10 @@ func operateVolumes(t *testing.T, seed uint64, planted *bug) error {
 func TestRandomOperatorLosesNoData(t *testing.T) {
 	hosttest.Long(t)
 	for seed := uint64(1); seed <= 3; seed++ {
-		if err := operateVolumes(t, seed, nil); err != nil {
-			t.Errorf("seed %d: %v", seed, err)
+		for _, snapshots := range []bool{false, true} {
+			if err := operateVolumes(t, seed, snapshots, nil); err != nil {
+				t.Errorf("seed %d, snapshots %t: %v", seed, snapshots, err)
+			}
 		}
 	}
 }
@@ -122,12 +143,13 @@ func TestRandomOperatorLosesNoData(t *testing.T) {
 // A bug can also violate other checks, so seeds in which those fail first are skipped.
 func TestRandomOperatorFindsBugs(t *testing.T) {
 	hosttest.Long(t)
-	for _, b := range volumeBugs {
+	for _, b := range slices.Concat(volumeBugs, snapshotBugs) {
+		snapshots := slices.Contains(snapshotBugs, b)
 		t.Run(strings.ReplaceAll(b.name, " ", "_"), func(t *testing.T) {
 			for seed := uint64(1); seed <= 4*seeds; seed++ {
-				if err := operateVolumes(t, seed, b); err != nil && strings.HasPrefix(err.Error(), b.checker+": ") && strings.Contains(err.Error(), b.says) {
+				if err := operateVolumes(t, seed, snapshots, b); err != nil && strings.HasPrefix(err.Error(), b.checker+": ") && strings.Contains(err.Error(), b.says) {
 					t.Logf("seed %d: %v", seed, err)
-					if err := operateVolumes(t, seed, &bug{kind: b.kind, plant: func() mistake { return mistake{} }}); err != nil {
+					if err := operateVolumes(t, seed, snapshots, &bug{kind: b.kind, plant: func() mistake { return mistake{} }}); err != nil {
 						t.Fatalf("seed %d also fails without the bug: %v", seed, err)
 					}
 					return

@@ -29,6 +29,8 @@ type Options struct {
 	// Volumes adds Marathon and Chronos with writers on named volumes, a random operator, and faults of disks. Copies of disks
 	// and restored backups violate the assumptions of package checks, so it has its own checks, and no other frameworks.
 	Volumes bool
+	// Snapshots makes the operator of Volumes also take snapshots, and restore them while the apps run.
+	Snapshots bool
 	// Secrets contains the names of the secrets that exist, such as lab/token. A task fails if it uses another one.
 	Secrets []string
 	// Storm is the duration of the phase with faults. Calm is the time to converge afterwards.
@@ -89,6 +91,8 @@ func (o Options) validateSizes() error {
 		return errors.New("jobs on Chronos require at least one agent")
 	case o.Volumes && (o.Agents == 0 || o.Marathon || o.Chronos || o.Network || o.Frameworks > 0):
 		return errors.New("the operator of volumes requires at least one agent, and no other frameworks")
+	case o.Snapshots && !o.Volumes:
+		return errors.New("snapshots require the operator of volumes")
 	case o.Frameworks > 0 && o.Agents == 0:
 		return fmt.Errorf("%d frameworks require at least one agent for their tasks", o.Frameworks)
 	case o.Storm <= 0 || o.Storm > maxStorm:

@@ -17,6 +17,7 @@ import (
 //	rows      a writer starts with every acknowledged row, unless a request has given them up
 //	writers   two apps never write to one copy, and two copies aren't written for long while both agents are connected
 //	files     a volume with files disappears only after a request that names it, or its app if it has no name
+//	restore   after a restore has deleted the current generation, no writer starts on an empty one
 //	recovery  after the faults, each app runs, if necessary because the operator has followed the advice in a problem
 
 // settleTime is the time for which a volume must be listed as ready after a row was written, until the row counts as acknowledged.
@@ -48,6 +49,10 @@ type expectedData struct {
 	since     time.Time
 	// forgotten means that Marathon has started from a backup since the last acknowledgment.
 	forgotten bool
+	// discarded means that a restore may have deleted the current generation, and that no request has chosen another one since.
+	discarded bool
+	// awaited means that Marathon has confirmed that deletion, and that only the restore has sent requests for the name since.
+	awaited bool
 	// split is the time since which two connected copies have had writers.
 	split time.Time
 }
@@ -78,21 +83,28 @@ func (w *volumeWorkload) permit(request actors.Message) (undo func()) {
 	change, _ := request.(*pb.ChangeVolume)
 	name, _, _ := strings.Cut(change.GetId(), "@")
 	d, target := w.data[name], w.find(change.GetId())
+	if d != nil && (!change.Online || change.Kind == pb.ChangeVolume_COMMIT) {
+		d.awaited = false
+	}
+	discards := change.GetKind() == pb.ChangeVolume_DELETE && change.Online
+	if discards {
+		target = w.find(name)
+	}
 	if change.GetKind() == pb.ChangeVolume_DELETE {
 		w.deletable[target.GetPersistenceId()] = true
 	}
-	if kind := change.GetKind(); d == nil || kind != pb.ChangeVolume_COMMIT && kind != pb.ChangeVolume_USE && (kind != pb.ChangeVolume_DELETE || change.Id != name) {
+	if kind := change.GetKind(); d == nil || kind != pb.ChangeVolume_COMMIT && kind != pb.ChangeVolume_USE && (kind != pb.ChangeVolume_DELETE || change.Id != name) && !discards {
 		return nil
 	}
-	before := d.acknowledged
-	d.acknowledged, d.at = nil, place{}
-	return func() { d.acknowledged = before }
+	before, discarded := d.acknowledged, d.discarded
+	d.acknowledged, d.at, d.discarded = nil, place{}, discards
+	return func() { d.acknowledged, d.discarded = before, discarded }
 }
 
 // forget records that Marathon starts from a backup.
 func (w *volumeWorkload) forget() {
 	for _, d := range w.data { // any order: each is independent
-		d.forgotten, d.at = true, place{}
+		d.forgotten, d.awaited, d.at = true, false, place{}
 	}
 	w.available = nil
 }
@@ -186,6 +198,9 @@ func (w *volumeWorkload) watch() {
 // they count only if such a disk is connected.
 func (w *volumeWorkload) checkRows(h *agentHost, user volumedisk.User, rows []int) {
 	d := w.data[nameOf(user.Volume)]
+	if d != nil && d.awaited && len(rows) == 0 {
+		w.fail("restore", "%s starts on the empty volume %s at %s instead of waiting for the restore", user.Task, user.Volume, h.hostname)
+	}
 	if d == nil || hasPrefix(rows, d.acknowledged) { // A volume without a name has no record that shows an older disk.
 		return
 	}

@@ -46,6 +46,7 @@ type volumeWorkload struct {
 	unnamedApps int
 	volumeFaults
 	volumeChecks
+	volumeSnapshots
 }
 
 const (
@@ -64,6 +65,7 @@ func (c *Cluster) addVolumeWorkload() *volumeWorkload {
 	}
 	add(w.marathon, marathonRole, marathon.New(marathon.Config{Role: marathonRole}), dataOperatorKind, func() actors.Actor { return &dataOperator{volumeWorkload: w} })
 	add(&frameworkHost{}, "*", chronos.New(chronos.Config{}), jobOperatorKind, func() actors.Actor { return jobOperator{w} })
+	w.saved = map[string][][]int{}
 	w.watch()
 	w.nextFault()
 	return w
@@ -105,13 +107,15 @@ type dataOperator struct {
 	*volumeWorkload
 	// undo tells the checks that the last request was refused.
 	undo func()
+	// online is the last request if it belongs to the restore of a snapshot.
+	online *pb.ChangeVolume
 }
 
 // Receive implements actors.Actor.
 func (o *dataOperator) Receive(ctx actors.Context, msg actors.Message) {
 	switch msg := msg.(type) {
 	case *simulationpb.WorkloadDue:
-		o.undo = nil
+		o.undo, o.online = nil, nil
 		ctx.Send(schedulerOf(ctx), &pb.FindApps{})
 		return
 	case *pb.AppsFound:
@@ -122,12 +126,22 @@ func (o *dataOperator) Receive(ctx actors.Context, msg actors.Message) {
 		o.look(msg.Volumes)
 		if request := o.draw(); request != nil {
 			o.undo = o.permit(request)
+			if change, _ := request.(*pb.ChangeVolume); change.GetOnline() {
+				o.online = change
+			}
 			ctx.Send(schedulerOf(ctx), request)
 			return
+		}
+	case *pb.VolumeStatus:
+		if o.online != nil && !o.restoreAnswered(o.online, msg) {
+			o.undo()
 		}
 	case *pb.Refused:
 		if o.undo != nil {
 			o.undo()
+		}
+		if o.online != nil {
+			o.restoration = nil
 		}
 	}
 	ctx.After(2*time.Second, &simulationpb.WorkloadDue{})
@@ -179,9 +193,16 @@ const adviceAfter = 3 * time.Minute
 
 // draw returns the next request; nil if there is none.
 func (w *volumeWorkload) draw() actors.Message {
+	if w.cluster.Options.Snapshots {
+		if request := w.drawSnapshot(); request != nil {
+			return request
+		}
+	}
 	group := dataGroups[w.dice.Intn(len(dataGroups))]
 	name, app := group+"/data", w.appOf(group)
-	filled := w.anyVolume(func(v *pb.VolumeStatus) bool { return v.Name == name && v.State == "restoring" && v.Available })
+	filled := w.anyVolume(func(v *pb.VolumeStatus) bool {
+		return v.Name == name && v.State == "restoring" && v.Available && !v.Restored
+	})
 	since, isTroubled := w.troubled[name]
 	switch n := w.dice.Intn(120); {
 	case len(w.pruning) > 0:

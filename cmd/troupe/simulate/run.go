@@ -173,6 +173,9 @@ func (f *simulateFlags) command(o cluster.Options) string {
 	if o.Volumes {
 		line += " --volumes"
 	}
+	if o.Snapshots {
+		line += " --snapshots"
+	}
 	if *f.twice {
 		line += " --twice"
 	}

@@ -31,7 +31,7 @@ type simulateFlags struct {
 	faults, trace               *string
 	twice, encode               *bool
 	quorum, marathon, chronos   *bool
-	network, volumes            *bool
+	network, volumes, snapshots *bool
 }
 
 func NewCommand() *cobra.Command {
@@ -56,6 +56,7 @@ status 1, the reason, and a recording of the run (see "troupe trace").`,
 		chronos:    set.Bool("chronos", false, "include Chronos, and clients that change jobs"),
 		network:    set.Bool("network", false, "put the apps of --marathon on the network troupe, and check the routers"),
 		volumes:    set.Bool("volumes", false, "check named volumes with a random operator and faults of disks; requires --frameworks=0"),
+		snapshots:  set.Bool("snapshots", false, "let the operator of --volumes also restore snapshots while the apps run"),
 		hours:      set.Float64("hours", 0.5, "duration of fault injection, in hours of virtual time"),
 		calm:       set.Duration("calm", cluster.DefaultCalm, "time after the last fault within which the cluster must recover"),
 		pause:      set.Duration("pause", cluster.DefaultPause, "average time between faults"),
@@ -82,7 +83,7 @@ func (f *simulateFlags) options() (cluster.Options, error) {
 	options := cluster.Options{
 		Masters: int(*f.masters), Agents: int(*f.agents), Frameworks: int(*f.frameworks),
 		Storm: time.Duration(*f.hours * float64(time.Hour)), Calm: *f.calm, Pause: *f.pause, Encode: *f.encode,
-		Quorum: *f.quorum, Marathon: *f.marathon, Chronos: *f.chronos, Network: *f.network, Volumes: *f.volumes,
+		Quorum: *f.quorum, Marathon: *f.marathon, Chronos: *f.chronos, Network: *f.network, Volumes: *f.volumes, Snapshots: *f.snapshots,
 	}
 	if hours := *f.hours; math.IsNaN(hours) || math.Abs(hours) > math.MaxInt64/float64(time.Hour) {
 		return options, fmt.Errorf("flag --hours=%g: value is too large", hours)
