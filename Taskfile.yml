@@ -107,7 +107,7 @@ tasks:
     cmds:
       - go test -vet=off -count=1 -timeout 90m ./cmd/package -run 'TestRelease|TestUpgradeFromRelease|TestStack|TestApplicationAlerts|TestApplicationIngress|TestApplicationSnapshots' -release
       - go test -vet=off -count=1 -timeout 90m ./cmd/e2e -run TestLargestRequests -repetitions 1000
-      - go test -vet=off -count=1 -timeout 90m ./cmd/e2e -run 'TestBackupsOfRunning|TestSnapshotTargets|TestSnapshotsWithFaults' -backups 20
+      - go test -vet=off -count=1 -timeout 90m ./cmd/e2e -run 'TestBackupsOfRunning|TestSnapshotTargets|TestSnapshotsWithFaults|TestSnapshotsSkip' -backups 20
       - task: chaos-volumes
       - task: simulate
         vars: {SEEDS: 250} # for each of five kinds of cluster, so 1,250 new seeds in all

@@ -87,8 +87,9 @@ func (s *Snapshotter) repositoryTroubles(now time.Time) (found []*trouble.Troubl
 		}
 	}
 	if record.Damage != "" {
-		add("repository_damaged", trouble.Severity_CRITICAL, record.Checked, "troupe snapshot check",
-			fmt.Sprintf("some snapshots in %s may not be restorable, and none are removed: %s", repository, record.Damage))
+		add("repository_damaged", trouble.Severity_CRITICAL, record.Checked, "troupe snapshot check", fmt.Sprintf(
+			"some snapshots in %s may not be restorable, even new ones, and none are removed; repair it, or repeat `troupe snapshot setup` with a new target: %s",
+			repository, record.Damage))
 	} else if s.catalog.incomplete != "" {
 		add("repository_incomplete", trouble.Severity_WARNING, s.catalog.listed, "troupe snapshot check",
 			fmt.Sprintf("some snapshots in %s can't be read, and none are removed: %s", repository, s.catalog.incomplete))

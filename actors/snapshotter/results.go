@@ -46,12 +46,11 @@ func (s *Snapshotter) finish(ctx actors.Context, j *job, result *snapshots.JobFi
 	} else {
 		s.apply(ctx, j, result)
 	}
-	if j.kind == snapshots.Job_DELETE || j.kind == snapshots.Job_PRUNE {
-		if result.Error == "" {
-			s.catalog.remove(j.snapshots)
-		} else if s.catalog.listed != 0 { // Some may have been removed.
-			s.catalog.listedAt = s.uptime - listInterval
-		}
+	switch {
+	case result.Error != "" && s.catalog.listed != 0: // Some snapshots may have been removed, or the repository may be lost.
+		s.catalog.listedAt = s.uptime - listInterval
+	case result.Error == "" && (j.kind == snapshots.Job_DELETE || j.kind == snapshots.Job_PRUNE):
+		s.catalog.remove(j.snapshots)
 	}
 	s.respond(ctx, j, result)
 }

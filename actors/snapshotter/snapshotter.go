@@ -127,6 +127,7 @@ func (s *Snapshotter) status() *snapshots.Status {
 		return &snapshots.Status{Error: notLoaded}
 	}
 	status := &snapshots.Status{Settings: s.settings(), Snapshots: s.catalog.snapshots, Listed: s.catalog.listed, Checked: s.storage.record.Checked}
+	status.Damaged = s.storage.record.Damage != ""
 	if f := s.failures.Get(subjectList); f != nil {
 		status.Problem = f.text
 	} else if s.survey != nil && len(s.survey.Agents) == 0 && s.uptime >= settleTime {

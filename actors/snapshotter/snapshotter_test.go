@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/actortest"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
@@ -104,6 +105,7 @@ func (w *world) expectTroubles(want ...string) {
 }
 
 func TestScheduleSurvivesFailovers(t *testing.T) {
+	hosttest.Long(t)
 	const day = 24 * time.Hour
 	w := &world{t: t, counts: map[snapshots.Job_Kind]int{}}
 	w.failOver()

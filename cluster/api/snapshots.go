@@ -66,7 +66,7 @@ func (m *Master) snapshotStatus(r *http.Request) (*snapshots.Status, error) {
 	if err != nil || all == nil || all.Error != "" {
 		return nil, web.Unavailable(cmp.Or(all.GetError(), "the master's snapshotter doesn't respond"))
 	}
-	who, visible := access.Rights(r), &snapshots.Status{Listed: all.Listed, Checked: all.Checked, Problem: all.Problem}
+	who, visible := access.Rights(r), &snapshots.Status{Listed: all.Listed, Checked: all.Checked, Problem: all.Problem, Damaged: all.Damaged}
 	if all.Settings != nil {
 		visible.Settings = proto.CloneOf(all.Settings)
 		if visible.Settings.Secret = ""; requireFor(who, rights.Admin, "") != nil {

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"encoding/json"
 	"flag"
 	"os"
 	"os/exec"
@@ -166,5 +167,50 @@ func TestBackupsOfRunningPostgreSQL(t *testing.T) {
 		}
 		c.succeeds("", "app", "delete", "db")
 		<-load
+	})
+}
+
+// restic skips the unchanged files of a copy, but not one that only looks unchanged.
+func TestSnapshotsSkipUnchangedFiles(t *testing.T) {
+	t.Parallel()
+	if *backups == 0 {
+		t.Skip("task release-check runs this test, with -backups")
+	}
+	hosttest.NeedRoot(t, "to mount disks")
+	onFileSystems(t, nil, func(t *testing.T, c *volumeCluster) {
+		c.succeeds("", "app", "run", "db", "--file="+writeTemporary(t, []byte(`{"mem": 32, "portDefinitions": [], `+startedOnce+`}`)),
+			"--volume=data:files", "--command=exec sleep 1000")
+		change := func(script string) { // The times of a file are trusted after a second.
+			c.succeeds("", "exec", "db", "--", "sh", "-ec", "cd files; "+script+"; sleep 2")
+		}
+		change("printf old > a; printf old > b; touch --date=@1 a b")
+		kit := c.setUpSnapshots()
+		for _, step := range []struct {
+			script, content string
+			skipped         int
+		}{
+			{"printf one > a", "oneold", 1},
+			{"printf new > b; touch --date=@1 b", "onenew", 0},
+			{"true", "onenew", 2},
+		} {
+			change(step.script)
+			c.succeeds("of /data ", "snapshot", "create", "data")
+			var listed []struct {
+				ID      string
+				Bytes   int
+				Skipped int `json:"skipped_files"`
+			}
+			got := troupe(t, []string{"MESOS_MASTER=" + c.master.address}, "snapshot", "list", "data", "-o", "json")
+			if err := json.Unmarshal([]byte(got.stdout), &listed); err != nil {
+				t.Fatal(err, got)
+			}
+			last := listed[len(listed)-1]
+			directory := unpackSnapshot(t, kit, last.ID)
+			content, err := exec.Command("cat", directory+"/a", directory+"/b").Output()
+			if string(content) != step.content || last.Skipped != step.skipped || last.Bytes != len(step.content) {
+				t.Errorf("after %q, the snapshot %+v has %q, %v; want %+v", step.script, last, content, err, step)
+			}
+		}
+		c.succeeds("", "app", "delete", "db")
 	})
 }

@@ -86,26 +86,17 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 
 	c.succeeds("no damage found", "snapshot", "check", "--all")
 	packs, _ := filepath.Glob(filepath.Join(repository, "data", "*", "*"))
-	invertPacks := func() {
-		for _, pack := range packs {
-			content, err := os.ReadFile(pack)
-			for i := range content {
-				content[i] = ^content[i]
-			}
-			if err := errors.Join(err, os.Remove(pack), os.WriteFile(pack, content, 0o400)); err != nil {
-				t.Fatal(err)
-			}
+	for _, pack := range packs { // restic would wait almost a minute for a missing one.
+		content, err := os.ReadFile(pack)
+		if err := errors.Join(err, os.Remove(pack), os.WriteFile(pack, make([]byte, len(content)), 0o400)); err != nil {
+			t.Fatal(err)
 		}
 	}
-	invertPacks()
 	c.fails("/shop/data was not changed", "volume", "restore", "shop/data", "--snapshot=latest", "--discard_current")
 	rows("xyx")
-	invertPacks()
-	if err := os.Remove(packs[0]); err != nil {
-		t.Fatal(err)
-	}
 	c.fails("damaged", "snapshot", "check")
-	c.await("may not be restorable", "trouble")
+	c.await(`may\s+not\s+be\s+restorable`, "trouble")
+	c.succeeds("warning: the repository is damaged", "snapshot", "list")
 }
 
 // Users see the snapshots of their groups. A restore needs the level deployer for both volumes.

@@ -61,6 +61,8 @@ type Captured struct {
 	Hostnames []byte
 	// Size is the sum of the sizes of its files; 0 with CaptureOptions.Live.
 	Size int64
+	// Versions is empty with CaptureOptions.Live.
+	Versions Versions
 }
 
 // Capture calls use with the files that named volumes had at one moment, in the order of their persistence IDs in ids. It pauses the
@@ -177,6 +179,7 @@ func (m *Mounts) copyMoment(ctx context.Context, moment *Moment, directory strin
 		return err
 	}
 	for i := range moment.Volumes {
+		moment.Volumes[i].Versions = mirrors[i].versions(ids[i])
 		if moment.Volumes[i].Files, moment.Volumes[i].Size, err = mirrors[i].build(ctx); err != nil {
 			return err
 		}

@@ -662,7 +662,9 @@ type Snapshot struct {
 	// Host names that the volume has stored for its apps.
 	Hostnames []byte `protobuf:"bytes,20,opt,name=hostnames" json:"hostnames,omitempty"`
 	// For the state: equal states have the same digest.
-	Digest        string `protobuf:"bytes,21,opt,name=digest" json:"digest,omitempty"`
+	Digest string `protobuf:"bytes,21,opt,name=digest" json:"digest,omitempty"`
+	// Number of files that weren't read, because they are unchanged.
+	SkippedFiles  int64 `protobuf:"varint,22,opt,name=skipped_files,json=skippedFiles" json:"skipped_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -842,6 +844,13 @@ func (x *Snapshot) GetDigest() string {
 		return x.Digest
 	}
 	return ""
+}
+
+func (x *Snapshot) GetSkippedFiles() int64 {
+	if x != nil {
+		return x.SkippedFiles
+	}
+	return 0
 }
 
 type LoadDue struct {
@@ -2242,7 +2251,9 @@ type Status struct {
 	// If not empty, the status is unavailable for this reason.
 	Error string `protobuf:"bytes,6,opt,name=error" json:"error,omitempty"`
 	// With the parameter sizes=true: the volumes that their agents have measured. This needs no setup.
-	Sizes         []*VolumeSize `protobuf:"bytes,7,rep,name=sizes" json:"sizes,omitempty"`
+	Sizes []*VolumeSize `protobuf:"bytes,7,rep,name=sizes" json:"sizes,omitempty"`
+	// The last check has found damage.
+	Damaged       bool `protobuf:"varint,8,opt,name=damaged" json:"damaged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2324,6 +2335,13 @@ func (x *Status) GetSizes() []*VolumeSize {
 		return x.Sizes
 	}
 	return nil
+}
+
+func (x *Status) GetDamaged() bool {
+	if x != nil {
+		return x.Damaged
+	}
+	return false
 }
 
 // The snapshotter sends this to the runner, for `troupe trouble` and the metrics.
@@ -2437,7 +2455,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x05hours\x18\x01 \x01(\rB\x05\xaa\x01\x02\b\x01R\x05hours\x12\x1b\n" +
 	"\x05daily\x18\x02 \x01(\rB\x05\xaa\x01\x02\b\x01R\x05daily\x12\x1d\n" +
 	"\x06weekly\x18\x03 \x01(\rB\x05\xaa\x01\x02\b\x01R\x06weekly\x12\x1f\n" +
-	"\amonthly\x18\x04 \x01(\rB\x05\xaa\x01\x02\b\x01R\amonthly\"\xb4\x04\n" +
+	"\amonthly\x18\x04 \x01(\rB\x05\xaa\x01\x02\b\x01R\amonthly\"\xd9\x04\n" +
 	"\bSnapshot\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x16\n" +
@@ -2463,7 +2481,8 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x04keep\x18\x12 \x01(\v2\x16.troupe.snapshots.KeepR\x04keep\x12\x16\n" +
 	"\x06folder\x18\x13 \x01(\tR\x06folder\x12\x1c\n" +
 	"\thostnames\x18\x14 \x01(\fR\thostnames\x12\x16\n" +
-	"\x06digest\x18\x15 \x01(\tR\x06digest\"\t\n" +
+	"\x06digest\x18\x15 \x01(\tR\x06digest\x12#\n" +
+	"\rskipped_files\x18\x16 \x01(\x03R\fskippedFiles\"\t\n" +
 	"\aLoadDue\"\t\n" +
 	"\aTickDue\"\b\n" +
 	"\x06Survey\"\x85\x01\n" +
@@ -2577,7 +2596,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x05parts\x18\a \x01(\rR\x05parts\x12#\n" +
 	"\runused_secret\x18\b \x01(\tR\funusedSecret\x123\n" +
 	"\askipped\x18\t \x03(\v2\x19.troupe.snapshots.FailureR\askipped\"\v\n" +
-	"\tGetStatus\"\x90\x02\n" +
+	"\tGetStatus\"\xaa\x02\n" +
 	"\x06Status\x126\n" +
 	"\bsettings\x18\x01 \x01(\v2\x1a.troupe.snapshots.SettingsR\bsettings\x128\n" +
 	"\tsnapshots\x18\x02 \x03(\v2\x1a.troupe.snapshots.SnapshotR\tsnapshots\x12\x16\n" +
@@ -2585,7 +2604,8 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\aproblem\x18\x04 \x01(\tR\aproblem\x12\x18\n" +
 	"\achecked\x18\x05 \x01(\x03R\achecked\x12\x14\n" +
 	"\x05error\x18\x06 \x01(\tR\x05error\x122\n" +
-	"\x05sizes\x18\a \x03(\v2\x1c.troupe.snapshots.VolumeSizeR\x05sizes\"\xa9\x01\n" +
+	"\x05sizes\x18\a \x03(\v2\x1c.troupe.snapshots.VolumeSizeR\x05sizes\x12\x18\n" +
+	"\adamaged\x18\b \x01(\bR\adamaged\"\xa9\x01\n" +
 	"\x06Report\x126\n" +
 	"\bsettings\x18\x01 \x01(\v2\x1a.troupe.snapshots.SettingsR\bsettings\x123\n" +
 	"\btroubles\x18\x02 \x03(\v2\x17.troupe.trouble.TroubleR\btroubles\x122\n" +

@@ -18,10 +18,11 @@ const stateFile = "cluster.backup"
 
 // summary is the last line of `restic backup --json`.
 type summary struct {
-	Type  string `json:"message_type"`
-	ID    string `json:"snapshot_id"`
-	Bytes int64  `json:"total_bytes_processed"`
-	Added int64  `json:"data_added"`
+	Type    string `json:"message_type"`
+	ID      string `json:"snapshot_id"`
+	Bytes   int64  `json:"total_bytes_processed"`
+	Added   int64  `json:"data_added"`
+	Skipped int64  `json:"files_unmodified"`
 }
 
 // lostLock are the warnings with which restic continues after its lock was removed.
@@ -44,19 +45,26 @@ func (r Repository) backUp(ctx context.Context, c call, tags []string) (result s
 	return result, errors.New("restic backup has reported no snapshot")
 }
 
-// SaveFolder stores the files of a volume, and adds the results to its snapshot, which still needs a Mark. With the ID of a
-// parent, restic skips the files whose inode, size and times haven't changed since. Otherwise it reads all.
-func (r Repository) SaveFolder(ctx context.Context, snapshot *snapshots.Snapshot, folder, parent string) error {
+// Parent is an earlier snapshot. restic skips the files whose inode, size and times haven't changed since. Without an ID, it reads all.
+type Parent struct {
+	ID string
+	// OtherInodes makes it compare only sizes and times of modification. The caller must know that this finds all changes.
+	OtherInodes bool
+}
+
+// SaveFolder stores the files of a volume, and adds the results to its snapshot, which still needs a Mark.
+func (r Repository) SaveFolder(ctx context.Context, snapshot *snapshots.Snapshot, folder string, parent Parent) error {
 	// The argument "." would omit the owner and the mode of the folder, and fail for an empty one.
 	snapshot.Folder = filepath.Base(folder)
 	tags := []string{tagData, tagKey + snapshot.Key, tagVolume + snapshot.Volume}
-	save := func(flag string) error {
-		result, err := r.backUp(ctx, call{args: []string{flag, "--", snapshot.Folder}, dir: filepath.Dir(folder)}, tags)
-		snapshot.Id, snapshot.Bytes, snapshot.AddedBytes = shortID(result.ID), result.Bytes, result.Added
+	save := func(flags ...string) error {
+		result, err := r.backUp(ctx, call{args: append(flags, "--", snapshot.Folder), dir: filepath.Dir(folder)}, tags)
+		snapshot.Id, snapshot.Bytes, snapshot.AddedBytes, snapshot.SkippedFiles = shortID(result.ID), result.Bytes, result.Added, result.Skipped
 		return err
 	}
-	if parent != "" {
-		if err := save("--parent=" + parent); err == nil || !strings.Contains(err.Error(), parent) { // It may have been deleted.
+	if parent.ID != "" {
+		err := save("--parent="+parent.ID, fmt.Sprint("--ignore-inode=", parent.OtherInodes))
+		if err == nil || !strings.Contains(err.Error(), parent.ID) { // It may have been deleted.
 			return err
 		}
 	}

@@ -35,7 +35,7 @@ func TestPruneAfterKilledBackup(t *testing.T) {
 	save := func(key string, content []byte) *snapshots.Snapshot {
 		one := &snapshots.Snapshot{Key: key, Volume: "/data"}
 		must(os.WriteFile(filepath.Join(folder, "file"), content, 0o600))
-		must(r.SaveFolder(ctx, one, folder, ""))
+		must(r.SaveFolder(ctx, one, folder, Parent{}))
 		must(r.Mark(ctx, one))
 		return one
 	}

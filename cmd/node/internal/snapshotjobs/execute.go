@@ -99,13 +99,17 @@ func (w *Worker) saveVolumes(ctx context.Context, repository restic.Repository, 
 	options := volume.CaptureOptions{Live: job.Snapshots[0].Live, MaxPause: time.Duration(job.MaxPauseSeconds) * time.Second}
 	err := w.Volumes.Capture(ctx, ids, options, func(ctx context.Context, moment *volume.Moment) error {
 		for i, one := range job.Snapshots {
-			parent, at := "", moment.Time
-			if one.Live && len(job.Previous) > 0 { // The files of a copy are always new.
-				parent = job.Previous[0].Id
+			parent, at := w.parents.of(one.Volume, moment.Volumes[i].Versions), moment.Time
+			if one.Live && len(job.Previous) > 0 {
+				parent.ID = job.Previous[0].Id
 			}
 			if err := repository.SaveFolder(ctx, one, moment.Volumes[i].Files, parent); err != nil {
 				return err
 			}
+			if err := context.Cause(ctx); err != nil { // The copy is being abandoned.
+				return err
+			}
+			w.parents.set(one.Volume, savedCopy{one.Id, moment.Volumes[i].Versions})
 			if one.Live {
 				at = time.Now()
 			}
@@ -113,7 +117,7 @@ func (w *Worker) saveVolumes(ctx context.Context, repository restic.Repository, 
 			one.Time += int64(max(0, at.Sub(began)).Round(time.Second).Seconds())
 			one.PauseSeconds, one.Hostnames = moment.Pause.Seconds(), moment.Volumes[i].Hostnames
 		}
-		return context.Cause(ctx)
+		return nil
 	})
 	switch {
 	case errors.Is(err, volume.ErrPause):

@@ -30,6 +30,8 @@ type Worker struct {
 	// Cache is the directory for restic's cache.
 	Cache string
 
+	parents parents
+
 	mu      sync.Mutex
 	stopped bool
 	cancels map[string]context.CancelCauseFunc // by job

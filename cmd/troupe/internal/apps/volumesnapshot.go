@@ -126,9 +126,7 @@ func (p marathonAddress) restoreSnapshot(ctx context.Context, name string, setti
 	if err != nil {
 		return volume, err
 	}
-	consequence := volume.Name + " was not replaced"
 	if discard {
-		consequence = "The former files of " + volume.Name + " may have been deleted; see `troupe volume list`. Its apps then wait until you repeat the restore"
 		err = p.discard(ctx, current)
 	}
 	if err == nil {
@@ -143,16 +141,30 @@ func (p marathonAddress) restoreSnapshot(ctx context.Context, name string, setti
 		end()
 	}
 	if err != nil {
-		if !discard && (current.ID != "" || !isRepeated) { // Otherwise it keeps an update from starting the apps with an empty volume.
-			p.abandon(ctx, volume.ID)
-		}
-		return volume, fmt.Errorf("%w\n%s", err, cli.Printable(consequence))
+		return volume, fmt.Errorf("%w\n%s", err, cli.Printable(p.giveUp(ctx, volume, discard || isRepeated)))
 	}
 	now, err := p.whenUnused(ctx, "POST", volume.ID, "::commit", func(v Volume) bool { return v.State != "restoring" })
 	if err != nil {
 		return volume, fmt.Errorf("%w\nThe restored files are in %s; see `troupe volume list`", err, cli.Printable(volume.ID))
 	}
 	return p.awaitRecord(ctx, now)
+}
+
+// giveUp ends a failed restore, and returns its consequence. If the current generation was deleted for it, the new one remains, so that
+// an update doesn't start the apps with an empty volume.
+func (p marathonAddress) giveUp(ctx context.Context, restoring Volume, mayBeDeleted bool) string {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.ToolTimeout)
+	defer cancel()
+	if mayBeDeleted {
+		switch _, err := p.volume(ctx, "GET", restoring.Name, "", nil); {
+		case cli.IsNotFound(err):
+			return restoring.Name + " has no files now; its apps wait until you repeat the restore, or use an earlier snapshot"
+		case err != nil:
+			return "The former files of " + restoring.Name + " may have been deleted; see `troupe volume list`. Its apps then wait until you repeat the restore"
+		}
+	}
+	p.abandon(ctx, restoring.ID)
+	return restoring.Name + " was not replaced"
 }
 
 // checkDiscard returns an error if a restore is known to fail after the current generation was deleted.
