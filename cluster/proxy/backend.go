@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -40,15 +39,18 @@ var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 2 * time.Second, Interva
 type backend struct {
 	address string
 	log     zerolog.Logger
-	// plain speaks HTTP/1.1, and multiplexed HTTP/2 without TLS, for gRPC.
-	plain, multiplexed *http.Transport
-	active             atomic.Int64 // number of requests in progress
+	// multiplexed speaks HTTP/2 without TLS, for gRPC.
+	multiplexed *http.Transport
+	active      atomic.Int64 // number of requests in progress
 	// retired: it is in no route. down: it gets requests only if there is no other one, until probe succeeds.
 	retired, down, closed atomic.Bool
 	// resolved is the address of the first connection. An instance never moves, so it doesn't depend on DNS afterwards.
 	resolved atomic.Pointer[string]
 
 	connections sync.Map // of *backendConnection
+
+	mu   sync.Mutex
+	idle []*connection // the oldest first
 }
 
 func newBackend(address string, log zerolog.Logger) *backend {
@@ -56,34 +58,19 @@ func newBackend(address string, log zerolog.Logger) *backend {
 	if _, err := netip.ParseAddrPort(address); err == nil {
 		b.resolved.Store(&address)
 	}
-	transport := func() *http.Transport {
-		return &http.Transport{
-			DialContext: b.dial, DisableCompression: true, MaxIdleConnsPerHost: maxIdleConnections, IdleConnTimeout: backendIdleTimeout,
-			MaxResponseHeaderBytes: maxResponseHeader, ExpectContinueTimeout: time.Second, Protocols: &http.Protocols{},
-		}
+	b.multiplexed = &http.Transport{
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			conn, err := b.dial(ctx)
+			if err != nil {
+				return nil, err
+			}
+			return conn, nil
+		},
+		DisableCompression: true, IdleConnTimeout: backendIdleTimeout, MaxResponseHeaderBytes: maxResponseHeader,
+		Protocols: &http.Protocols{}, HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: receiveWindow},
 	}
-	b.plain, b.multiplexed = transport(), transport()
-	b.plain.Protocols.SetHTTP1(true)
 	b.multiplexed.Protocols.SetUnencryptedHTTP2(true)
-	b.multiplexed.HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: receiveWindow}
 	return b
-}
-
-func isGRPC(r *http.Request) bool {
-	rest, found := strings.CutPrefix(r.Header.Get("Content-Type"), "application/grpc")
-	return found && r.ProtoMajor > 1 && !strings.HasPrefix(rest, "-web")
-}
-
-func (b *backend) roundTrip(r *http.Request) (*http.Response, error) {
-	transport := b.plain
-	if isGRPC(r) {
-		transport = b.multiplexed
-	}
-	response, err := transport.RoundTrip(withSentPath(r))
-	if err != nil && errors.Is(err, syscall.ETIMEDOUT) {
-		b.markDown(err)
-	}
-	return response, err
 }
 
 // dialError means that the instance has received nothing.
@@ -104,7 +91,7 @@ func (b *backend) connect(ctx context.Context) (*net.TCPConn, error) {
 	return conn.(*net.TCPConn), nil
 }
 
-func (b *backend) dial(ctx context.Context, _, _ string) (net.Conn, error) {
+func (b *backend) dial(ctx context.Context) (*backendConnection, error) {
 	conn, err := b.connect(ctx)
 	if err != nil {
 		if ctx.Err() == nil {
@@ -113,6 +100,7 @@ func (b *backend) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 		return nil, dialError{err}
 	}
 	tracked := &backendConnection{TCPConn: conn, backend: b}
+	tracked.raw, _ = conn.SyscallConn() // It fails only for nil.
 	b.connections.Store(tracked, nil)
 	return tracked, nil
 }
@@ -138,7 +126,7 @@ func (b *backend) probe() {
 
 func (b *backend) close() {
 	b.closed.Store(true)
-	b.plain.CloseIdleConnections()
+	b.closeIdle(0)
 	b.multiplexed.CloseIdleConnections()
 }
 
@@ -146,8 +134,7 @@ func (b *backend) close() {
 type backendConnection struct {
 	*net.TCPConn
 	backend *backend
-	// marked means that the next request has a pathMarker.
-	marked atomic.Bool
+	raw     syscall.RawConn
 }
 
 // Close implements net.Conn.
@@ -159,18 +146,16 @@ func (c *backendConnection) Close() error {
 // isSilent reports whether the host doesn't acknowledge sent data. The kernel would retry for 15 minutes. Its own limit,
 // TCP_USER_TIMEOUT, would also end an upload to an instance that only pauses reading.
 func (c *backendConnection) isSilent() (silent bool) {
-	if raw, err := c.SyscallConn(); err == nil {
-		raw.Control(func(socket uintptr) {
-			info, err := unix.GetsockoptTCPInfo(int(socket), unix.IPPROTO_TCP, unix.TCP_INFO)
-			silent = err == nil && info.Retransmits >= 3 && time.Duration(info.Last_ack_recv)*time.Millisecond >= silenceTimeout
-		})
-	}
+	c.raw.Control(func(socket uintptr) {
+		info, err := unix.GetsockoptTCPInfo(int(socket), unix.IPPROTO_TCP, unix.TCP_INFO)
+		silent = err == nil && info.Retransmits >= 3 && time.Duration(info.Last_ack_recv)*time.Millisecond >= silenceTimeout
+	})
 	return silent
 }
 
 var errSilent = errors.New("its host doesn't acknowledge data")
 
-// closeSilent closes connections to lost hosts until ctx ends. Their requests go to other instances.
+// closeSilent closes idle connections, and those to lost hosts, until ctx ends. Their requests go to other instances.
 func (p *Proxy) closeSilent(ctx context.Context) {
 	for sleep.For(ctx, silenceTimeout/4) {
 		var all []*backend
@@ -180,6 +165,7 @@ func (p *Proxy) closeSilent(ctx context.Context) {
 		}
 		p.mu.Unlock()
 		for _, b := range all {
+			b.closeIdle(backendIdleTimeout)
 			for key := range b.connections.Range {
 				if conn := key.(*backendConnection); conn.isSilent() {
 					b.markDown(errSilent)

@@ -48,12 +48,10 @@ var differences = []struct{ pattern, reason string }{
 	{`response header Transfer-Encoding: \["chunked"\] / none`, "a response that ends with its connection gets chunks, so the client's connection stays open"},
 	{`response header Date: \[.*\] / none`, "a proxy adds a missing date (RFC 9110, 6.6.1)"},
 	{`request header Content-Length: (\["0"\] / none|none / \["0"\])`, "an empty body has a length only with POST, PUT and PATCH (RFC 9110, 8.6)"},
-	{`^HTTP/2 .* request header Transfer-Encoding: none / \["chunked"\]`, "the balancer sends no chunks for an empty body"},
-	{`response header (Content-Length: \["0"\] / none|Transfer-Encoding: none / \["chunked"\])`, "the same for a response that ends at once"},
+	{`response header (Content-Length: \["0"\] / none|Transfer-Encoding: none / \["chunked"\])`, "the balancer sends no chunks for a response that ends at once"},
 	{`interim 100: \[\]\[\] /`, "package http can send its own 100 before that of the app; clients accept several (RFC 9110, 15.2)"},
 	{` 304 response header Content-(Length|Type): none /`, "package http removes them from a response without content (RFC 9110, 15.4.5)"},
 	{`header Cache-Control: \["no-cache"\] / none`, "package http adds it to Pragma: no-cache (RFC 7234, 5.4)"},
-	{`request header User-Agent: \["test"\] / \["test"`, "package http sends only the first one; more are invalid (RFC 9110, 5.3)"},
 	{`^HTTP/2 .* request trailer X-Unannounced: none /`, "the HTTP/2 server of package http keeps only announced trailers"},
 }
 

@@ -134,13 +134,13 @@ func (d dice) body(chunked bool) (headers []string, body string) {
 	return headers, chunks.String() + "0\r\n" + trailer + "\r\n"
 }
 
-// transmit writes data in a few parts, with pauses around headerDelay.
+// transmit writes data in a few parts, with pauses.
 func (d dice) transmit(conn net.Conn, data string) {
 	for range d.IntN(3) {
 		size := d.IntN(len(data) + 1)
 		conn.Write([]byte(data[:size]))
 		data = data[size:]
-		<-time.After(pick(d, 0, time.Millisecond, 2*headerDelay))
+		<-time.After(pick(d, 0, time.Millisecond, 20*time.Millisecond))
 	}
 	conn.Write([]byte(data))
 }

@@ -191,6 +191,8 @@ func (p *Proxy) route(w *outcome, r *http.Request) {
 		w.app = to.app.id
 	}
 	switch served := from.secure || source == pb.Domain_NONE; {
+	case !isWellFormed(r):
+		p.respond(w, http.StatusBadRequest, "invalid method or host")
 	case r.Method == http.MethodConnect:
 		p.respond(w, http.StatusMethodNotAllowed, "CONNECT is not supported")
 	case source == pb.Domain_ACME && routes.thumbprint != "" && challengeToken(r.URL.Path) != "": // A CDN may redirect it to HTTPS.
@@ -216,7 +218,7 @@ func (p *Proxy) route(w *outcome, r *http.Request) {
 			}
 		}
 		if passed := p.admit(w, r, to.rules, from); passed != nil {
-			p.forward(w, r, domain, to, passed)
+			p.forward(w, r, to, passed)
 		}
 	}
 }

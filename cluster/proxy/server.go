@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"io"
+	"log"
 	"net"
 	"net/http"
 	"net/netip"
@@ -114,6 +116,8 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 	return err
 }
+
+var discard = log.New(io.Discard, "", 0)
 
 var errNoCertificate = errors.New("no certificate for this name")
 
