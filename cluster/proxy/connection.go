@@ -17,8 +17,8 @@ import (
 )
 
 // This file speaks HTTP/1.1 to instances, in the goroutine of the request. http.Transport passes each request through two
-// other goroutines, and with httputil.ReverseProxy it makes the benchmark https a third slower. Package http still parses the
-// responses.
+// other goroutines, and with httputil.ReverseProxy a request in the benchmark https takes 44 µs instead of 26. Package http
+// still parses the responses.
 
 // continueTimeout is how long a body waits for the status 100 that its client expects.
 const continueTimeout = time.Second

@@ -73,6 +73,9 @@ func newConfigCheckCommand() *cobra.Command {
 		set, readFiles, err := configuredWith(args[0], files()...)
 		if err = errors.Join(err, set.Located(readFiles())); err != nil {
 			fmt.Fprintln(command.ErrOrStderr(), err)
+			if args[0] == "lb" && !command.Flags().Changed("defaults") { // They choose another proxy.
+				fmt.Fprintln(command.ErrOrStderr(), "To check the service troupe-lb, add --defaults=/usr/share/troupe/lb.yaml")
+			}
 			return cli.ExitStatus(1)
 		}
 		return nil

@@ -69,6 +69,7 @@ func TestConfigCheckReadsFiles(t *testing.T) {
 			":3: flag --docker_config: |:4: flag --http_credentials: |:5: flag --credential: |:6: flag --attributes: ",
 		},
 		"marathon": {"master: a:1\ncredential: " + missing + "\nssl_keystore_path: " + bad + "\n", ":2: flag --credential: |:3: flag --ssl_keystore_path: "},
+		"lb":       {"proxy: builtin\ntrusted_proxies: 10.0.0.300\naccess_log: " + missing + "/log\n", ":2: flag --trusted_proxies: |:3: flag --access_log: "},
 	} {
 		path := write(daemon+".yaml", test.config)
 		output, err := configCommand(t, "check", daemon, "--config="+path)
