@@ -36,6 +36,7 @@ func (m *Master) secretEndpoints() []endpoint {
 	users := access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup()
 	return []endpoint{
 		{secretstore.Path, users, "The names and users of secrets; prefix=TEXT selects some. PUT /secrets/NAME sets a value, or with dry_run=true compares it. " +
+			"With keep_previous=true, it doesn't replace the previous value. " +
 			"POST with rollback=true restores the previous one, and DELETE removes the secret, with force=true also while tasks use it.", m.withSecrets(m.secrets)},
 		{secretstore.KeyPath, users, "POST returns the wrapped data key of the secrets, or with exported=ID records its export. PUT imports the key, " +
 			"and DELETE replaces a lost one.",
@@ -153,6 +154,9 @@ func (m *Master) changeSecret(r *http.Request, name string) (*local.SecretInfo, 
 	}
 	if web.Query(r).Get("dry_run") == "true" {
 		return m.config.Secrets.Compare(r.Context(), name, value)
+	}
+	if web.Query(r).Get("keep_previous") == "true" {
+		return m.config.Secrets.Correct(r.Context(), access.Rights(r), name, value, m.config.Principal(r))
 	}
 	return m.config.Secrets.SetAs(r.Context(), access.Rights(r), name, value, m.config.Principal(r))
 }

@@ -138,6 +138,15 @@ func (s *Store) Set(ctx context.Context, name string, value []byte, author strin
 
 // SetAs is like Set, but also applies the limits of groups to a user with these permissions.
 func (s *Store) SetAs(ctx context.Context, who rights.Set, name string, value []byte, author string) (*local.SecretInfo, error) {
+	return s.set(ctx, who, name, value, author, false)
+}
+
+// Correct is like SetAs for a current value that has never worked. Rollback then restores the value before that one.
+func (s *Store) Correct(ctx context.Context, who rights.Set, name string, value []byte, author string) (*local.SecretInfo, error) {
+	return s.set(ctx, who, name, value, author, true)
+}
+
+func (s *Store) set(ctx context.Context, who rights.Set, name string, value []byte, author string, keepPrevious bool) (*local.SecretInfo, error) {
 	if err := secrets.CheckName(name); err != nil {
 		return nil, refuse(http.StatusUnprocessableEntity, "%v", err)
 	}
@@ -156,7 +165,11 @@ func (s *Store) SetAs(ctx context.Context, who rights.Set, name string, value []
 			Name: name, Current: &local.SealedValue{KeyId: s.stored.Id, Sealed: s.key.seal(name, value)}, Previous: before.GetCurrent(),
 			ChangedNanos: time.Now().UnixNano(), Author: author,
 		}
-		if err := cmp.Or(s.checkShares(who, next), s.checkRoom(next)); err != nil {
+		err := s.checkShares(who, next)
+		if keepPrevious && before.GetPrevious() != nil && !before.RolledBack { // A rollback has withdrawn the previous value.
+			next.Previous = before.Previous
+		}
+		if err := cmp.Or(err, s.checkRoom(next)); err != nil {
 			return nil, err
 		}
 		return infoOf(next), s.write(ctx, &local.ChangeSecrets{Put: []*local.StoredSecret{next}})

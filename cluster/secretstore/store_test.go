@@ -103,6 +103,23 @@ func TestRepeatedChanges(t *testing.T) {
 	}
 }
 
+// A rollback skips corrected values, and never returns to one that an earlier rollback has withdrawn.
+func TestCorrectedValues(t *testing.T) {
+	s := lead(t, registry.NewMemory(), Protection{File: keyFile(t, "a")})
+	set(t, s, "shop/db", "good")
+	set(t, s, "shop/db", "bad")
+	for range 2 {
+		if _, err := s.Correct(t.Context(), nil, "shop/db", []byte("worse"), ""); err != nil {
+			t.Fatal(err)
+		}
+		expect(t, s, "shop/db", "worse")
+		if _, err := s.Rollback(t.Context(), "shop/db", ""); err != nil {
+			t.Fatal(err)
+		}
+		expect(t, s, "shop/db", "good")
+	}
+}
+
 // Someone who can write to ZooKeeper can't give a value to another group.
 func TestValuesAreBoundToNames(t *testing.T) {
 	entries, protection := registry.NewMemory(), Protection{File: keyFile(t, "a")}

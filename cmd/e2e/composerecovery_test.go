@@ -112,6 +112,7 @@ func TestComposeStopDuringMigration(t *testing.T) {
 	p.succeeds("", "apply", p.with(services, "true", "sleep 999"))
 	p.succeeds("", "apply", "--detach", p.with(services, "sleep 999", "sleep 998"))
 	p.await("the release of /shop/migrate is running", "app", "show", "shop/web")
+	p.fails("no app was restarted: another deployment", "app", "restart", "--group", "shop")
 	p.succeeds("(?s)/shop/web: suspended.*/shop/db: suspended.*aborted the deployment", "app", "stop", "--force", "--group", "shop")
 
 	p.succeeds("(?s)/shop/db: running.*/shop/web: running", "app", "start", "shop/web")
@@ -167,7 +168,7 @@ func TestComposeSecretWithStep(t *testing.T) {
 	for range 2 { // The second command finds the value stored, and must still run the step.
 		p.fails("(?s)the release of /shop/render failed.*troupe secret rollback shop/key", "apply", with("broken"))
 	}
-	p.succeeds("the release step /shop/render doesn't run now", "secret", "rollback", "shop/key")
+	p.succeeds("^secret shop/key: rolled back\napp /shop/web: restarted\n.*the release step /shop/render doesn't run now", "secret", "rollback", "shop/key")
 }
 
 // A service never silently gets other files than its folder has.
@@ -313,4 +314,49 @@ func TestComposeFailingSteps(t *testing.T) {
 	p.succeeds("(?s)/shop/step: failed, but no service requires it.*/shop/web: running", "apply", p.with(services, "false", "sleep 999", false))
 	p.succeeds("^unset$", "exec", "shop/web", "--", "sh", "-c", "printf ${MODE-unset}")
 	p.fails("/shop/web: not changed", "apply", p.with(services, "false again", "sleep 998", true))
+}
+
+// A refused apply stores no secret. Repeated attempts with wrong values keep the value and the versions that worked last.
+func TestComposeSeveralWrongSecrets(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	with := func(value, command string) string {
+		write(t, filepath.Join(p.folder, "key"), value)
+		return p.with(`secrets: {key: {file: ./key}}, services: {
+  db: {BASE, secrets: [key], command: "sh -c 'grep -q good /run/secrets/key && exec sleep 999'"},
+  migrate: {BASE, secrets: [key], command: %q, depends_on: [db]},
+  web: {BASE, secrets: [key], command: %[1]q, depends_on: {migrate: {condition: service_completed_successfully}}}}`, command)
+	}
+	p.succeeds("", "apply", with("good", "true"))
+	p.succeeds("", "apply", "--detach", with("good", "sleep 999"))
+	p.fails("nothing was changed: another deployment", "apply", with("other", "sleep 999"))
+	p.succeeds("", "apply", "--force", with("good", "echo second"))
+
+	for _, second := range []string{"wrong", "bad"} {
+		p.fails("troupe secret rollback shop/key", "apply", with("bad", "echo second"))
+		p.fails("Restored the previous value of the secret shop/key", "apply", "--rollback", with(second, "echo second"))
+		p.succeeds("unchanged", "secret", "set", "--no_restart", "shop/key", "--file="+writeTemporary(t, []byte("good")))
+		p.succeeds(`(?s)"echo",\s*"second"`, "app", "show", "shop/web", "--output=json")
+		p.succeeds("", "apply", with("good", "echo second"))
+	}
+}
+
+// After two failed attempts, a rollback returns all services with the same image to the versions that have worked together.
+func TestComposeRollbackOfLastService(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	with := func(value string) string {
+		const check = `healthcheck: {test: [CMD, "true"], interval: 1s}`
+		return p.with(`services: {migrate: {BASE, command: "true", environment: [X=%s]},
+  web: {BASE, command: sleep 999, environment: [X=%[1]s], %s, depends_on: {migrate: {condition: service_completed_successfully}}},
+  worker: {BASE, command: "sh -c 'test $$X = good && exec sleep 999'", environment: [X=%[1]s], depends_on: {web: {condition: service_healthy}}}}`, value, check)
+	}
+	p.succeeds("", "apply", with("good"))
+	p.fails("/shop/worker: failed", "apply", with("bad"))
+	p.fails("(?s)/shop/worker: Restored.*/shop/migrate: Restored.*/shop/web: Restored", "apply", "--rollback", with("worse"))
+	p.succeeds("(?i)^nothing to change", "plan", with("good"))
 }

@@ -179,14 +179,15 @@ func (m *Marathon) haltOf(d *deployment) *pb.Abort {
 }
 
 // undo makes the running version of an app its latest definition again. A new app is deleted.
-func (m *Marathon) undo(s *framework.Session, a *app, why *pb.Abort) {
+func (m *Marathon) undo(s *framework.Session, a *app, why *pb.Abort) change {
 	previous := a.current()
-	c := change{id: a.id(), before: a.definition(), after: proto.CloneOf(previous)}
-	m.apply(m.restoringImages(c), m.version(s))
+	c := m.restoringImages(change{id: a.id(), before: a.definition(), after: proto.CloneOf(previous)})
+	m.apply(c, m.version(s))
 	if previous != nil {
 		c.after.VersionInfo = previous.VersionInfo // The file that has failed doesn't count as applied.
 	}
 	a.record.Abort = why
+	return c
 }
 
 // aborts returns the reasons why apps were not updated, as far as the sender of the request may see them.

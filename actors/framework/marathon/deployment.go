@@ -143,6 +143,9 @@ func (m *Marathon) deploy(s *framework.Session, changes []change, group string, 
 			m.requireVolumes(s, c.after)
 		}
 	}
+	for _, c := range changes {
+		m.withdrawImage(s, c, all)
+	}
 	m.sendEvent(s, "group_change_success", &pb.Event{GroupId: &group, Version: d.Version})
 	m.markUntried(d)
 	begun := m.addDeployment(record)
@@ -432,15 +435,19 @@ func (m *Marathon) dismiss(s *framework.Session, of *deployment, why *pb.Abort, 
 		m.noteFinished(s, of.record, "was canceled or replaced")
 	}
 	m.sendEvent(s, "deployment_failed", &pb.Event{Id: d.Id, Plan: m.planOf(d), Reason: why.Reason})
+	var restored []change
 	for _, id := range affected(of.record) {
 		if changed[id] {
 			continue
 		}
 		a := m.apps.Get(id)
 		if undone[id] {
-			m.undo(s, a, why)
+			restored = append(restored, m.undo(s, a, why))
 		}
 		m.makeCurrent(s, a)
+	}
+	for _, c := range restored {
+		m.withdrawImage(s, c, next)
 	}
 }
 

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors/framework"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -57,4 +60,24 @@ func rankOf(record *pb.AppRecord, definition *pb.App) int {
 		return rankNone
 	}
 	return rankFormer
+}
+
+// withdrawImage gives the release steps of a project the image to which a change has returned one of its services. They would
+// otherwise run the withdrawn one before later changes. It skips the steps that are being deployed, or are about to be.
+func (m *Marathon) withdrawImage(s *framework.Session, c change, next []change) {
+	if !c.otherImage || c.pullsNewImage() || !isComposeService(c.after) || runsItself(c.after) {
+		return
+	}
+	withdrawn, restored := m.imagesOf(c.before), m.imagesOf(c.after)
+	if restored == nil || c.before.GetContainer().GetDocker().GetImage() != c.after.GetContainer().GetDocker().GetImage() {
+		return // Another name is part of the definition, which `troupe plan` compares.
+	}
+	for a := range m.apps.Below(appid.Parent(c.id)) {
+		step := a.definition()
+		if appid.Parent(a.id()) == appid.Parent(c.id) && isComposeService(step) && runsItself(step) && slices.Equal(m.imagesOf(step), withdrawn) &&
+			m.locks[a.id()] == nil && !slices.ContainsFunc(next, func(other change) bool { return other.id == a.id() && !other.unchanged() }) {
+			m.apply(change{id: a.id(), before: step, after: proto.CloneOf(step), images: restored, otherImage: true}, m.version(s))
+			m.makeCurrent(s, a)
+		}
+	}
 }

@@ -164,6 +164,10 @@ func (m *Marathon) failedRelease(d *deployment) *pb.Abort {
 // app, or fixing another one, then doesn't interrupt a migration.
 func (m *Marathon) handOverReleases(replaced []*deployment, next *pb.Deployment, changes []change) map[string]*run {
 	taken := map[string]*run{}
+	hasNewer := len(replaced) > 0 && slices.ContainsFunc(changes, func(c change) bool {
+		latest := m.apps.Get(c.id).definition()
+		return c.after != nil && (latest == nil || c.otherImage || !sameConfiguration(latest, c.after))
+	})
 	for _, d := range replaced {
 		for _, id := range sortedKeys(d.releases) {
 			r, a := d.releases[id], m.apps.Get(id)
@@ -174,8 +178,10 @@ func (m *Marathon) handOverReleases(replaced []*deployment, next *pb.Deployment,
 			if at := slices.IndexFunc(changes, func(c change) bool { return c.id == id }); at >= 0 {
 				after = changes[at].after
 			}
-			// A finished prerequisite runs again for the next version of the apps that depend on it.
-			if ran := a.at(r.record.Run.Version); ran != nil && sameDefinition(ran, after) && !(runsItself(after) && r.hasResult()) {
+			// A finished prerequisite runs again for the next version of the apps that depend on it. In Compose, scaling or restarting
+			// the version for which it has run doesn't count.
+			repeats := runsItself(after) && r.hasResult() && (hasNewer || !isComposeService(after))
+			if ran := a.at(r.record.Run.Version); ran != nil && sameDefinition(ran, after) && !repeats {
 				delete(d.releases, id)
 				taken[id], r.record.Run.DeploymentId = r, next.GetId()
 				m.journal.Keep(keyRun+r.id(), r.record)

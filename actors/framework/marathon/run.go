@@ -52,6 +52,8 @@ type run struct {
 	// adopted: the framework has subscribed again since the launch. A new master may reject a repeated call whose task it
 	// doesn't know yet.
 	adopted bool
+	// absent: the last status of its task came from the master, which can't reach it.
+	absent bool
 
 	usage confine.Usage `image:"-"` // zero until the limits need it
 }
@@ -193,6 +195,7 @@ func (m *Marathon) followRun(s *framework.Session, status *mesos.TaskStatus) (ha
 	if state := status.GetState(); state == mesos.TaskState_TASK_RUNNING || state == mesos.TaskState_TASK_FINISHED {
 		m.noteUsedVolumes(r.record.Definition, r.record.Run.AgentId)
 	}
+	r.absent = status.GetState() == mesos.TaskState_TASK_UNREACHABLE || mayContinue(status)
 	switch state := status.GetState(); {
 	case status.GetReason() == mesos.TaskStatus_REASON_INVALID_OFFERS && of.State == runStarting && !r.adopted: // No agent has received it.
 		of.TaskId, of.AgentId, of.Host, of.Active = "", "", "", false
@@ -349,6 +352,9 @@ func (m *Marathon) waitReason(r *run) string {
 	other := earlier.record.Run
 	if other.State != runFailed {
 		return "another release of the app is in progress"
+	}
+	if !earlier.absent {
+		return "the previous release is being stopped on " + other.Host
 	}
 	return fmt.Sprintf("the previous release may still be running on %s; if that host is permanently lost, run `troupe drain --mark_gone %s`", other.Host, other.AgentId)
 }

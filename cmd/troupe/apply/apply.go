@@ -32,6 +32,9 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 		}
 		return some
 	}
+	if err := p.checkUnlocked(ctx, of(app, pod), of(storedSecret)); err != nil {
+		return err
+	}
 	if err := p.applyAccess(ctx, out, of(groupAccess)); err != nil {
 		return err
 	}
@@ -211,8 +214,9 @@ func (p planner) applyServices(out io.Writer, changes, stored []change, contextO
 			fmt.Fprintln(out, c.title()+": "+state)
 		}
 	}
+	revocable := p.revocableSecrets(stored)
 	for i, c := range changes { // A rollback of a secret must reach all its users.
-		names, _ := replacedSecrets([]change{c}, stored)
+		names, _ := usedSecrets([]change{c}, revocable)
 		changes[i].secrets = slices.Concat(c.secrets, names)
 	}
 	groups := connect(changes)
@@ -231,7 +235,7 @@ func (p planner) applyServices(out io.Writer, changes, stored []change, contextO
 			continue
 		}
 		if err := p.awaitDependencies(ctx, out, connected, health); err != nil {
-			finish(connected, nil, err)
+			finish(connected, nil, withStoredSecrets(err, connected, stored))
 			continue
 		}
 		var writers, images []string
@@ -245,10 +249,10 @@ func (p planner) applyServices(out io.Writer, changes, stored []change, contextO
 			}
 		}
 		if err != nil || p.marathon.IsDetached() {
-			finish(connected, begun, err)
+			finish(connected, begun, withStoredSecrets(err, connected, stored))
 			continue
 		}
-		if names, users := replacedSecrets(connected, stored); len(names) > 0 {
+		if names, users := usedSecrets(connected, revocable); len(names) > 0 {
 			begun.IncludeSecrets(users, func(ctx context.Context) (string, error) { return p.restoreSecrets(ctx, names) })
 		}
 		waiting.Go(func() error {

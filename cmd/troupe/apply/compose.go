@@ -61,6 +61,8 @@ type compose struct {
 	folderUses map[string]folderUse // by the full names of their volumes
 	// newSecrets are the secrets for whose values the apps are updated, by ID.
 	newSecrets map[string][]string
+	// rejected are the secrets whose stored values have never worked.
+	rejected []string
 
 	apps []definition
 	// values are the secrets to store, by name. folders fill new volumes, and external volumes must exist; both by the full
@@ -117,6 +119,7 @@ func (c *compose) read(ctx context.Context, environ []string) error {
 	}
 	c.checkAddresses()
 	c.checkSharedNames()
+	c.checkOtherProjects()
 	c.allowGPUAgents()
 	if len(c.wrong) > 0 {
 		return errors.Join(append(c.wrong, errors.New("change the file, or use --skip to leave out these settings"))...)

@@ -210,3 +210,16 @@ func TestMainFileOf(t *testing.T) {
 		}
 	}
 }
+
+// A renamed service shares its other names with its former app.
+func TestNamesOfOrphan(t *testing.T) {
+	named := func(id, aliases string) object {
+		return object{"id": id, "networks": []any{object{"labels": object{"aliases": aliases}}}}
+	}
+	c := &compose{group: "/shop", apps: []definition{{id: "/shop/pg", fields: named("/shop/pg", "Store,db")}}, stored: map[string]object{
+		"/shop/db": named("/shop/db", "store"), "/shop/other": named("/shop/other", "cache"),
+	}}
+	if got := c.describeSharedNames("/shop/db") + c.describeSharedNames("/shop/other"); got != "; until then, clients of db and store may reach it instead of /shop/pg" {
+		t.Errorf("got %q", got)
+	}
+}

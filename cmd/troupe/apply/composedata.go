@@ -56,6 +56,9 @@ func (p planner) planSecrets(ctx context.Context) (changes []change, err error) 
 		if err != nil {
 			return nil, fmt.Errorf("secret %s: %w", name, err)
 		}
+		if secret.IsRejected(ctx, p.marathon, info) {
+			p.project.rejected = append(p.project.rejected, name)
+		}
 		c := change{Kind: storedSecret, ID: name, Action: modify, Note: "changed", newValue: !info.Unchanged}
 		switch {
 		case info.Unchanged && len(outdatedApps(info)) == 0:

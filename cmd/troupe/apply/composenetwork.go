@@ -12,6 +12,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/routing"
 )
@@ -135,6 +136,51 @@ func (c *compose) checkSharedNames() {
 			}
 		}
 	}
+}
+
+// describeSharedNames continues the note for an app that isn't in the project, if it has names of a service. c can be nil.
+func (c *compose) describeSharedNames(id string) string {
+	if c == nil {
+		return ""
+	}
+	for _, one := range c.apps {
+		if shared := sharedNames(one.fields, c.stored[id]); shared != "" && appid.Parent(id) == c.group {
+			return fmt.Sprintf("; until then, clients of %s may reach it instead of %s", shared, one.id)
+		}
+	}
+	return ""
+}
+
+// checkOtherProjects warns of names that a service shares with an app of another project in one of its networks.
+func (c *compose) checkOtherProjects() {
+	for _, one := range c.apps {
+		groups := networkLabel(one.fields, "groups")
+		for _, id := range sortedKeys(c.stored) {
+			at := slices.IndexFunc(networkLabel(c.stored[id], "groups"), func(group string) bool { return slices.Contains(groups, group) })
+			if at >= 0 && appid.Parent(id) != c.group && sharedNames(one.fields, c.stored[id]) != "" {
+				c.warnings = append(c.warnings, fmt.Sprintf("%s and %s share the name %s in the network %s, where it reaches only one of them; let clients use an alias",
+					one.id, cli.Printable(id), sharedNames(one.fields, c.stored[id]), networkLabel(c.stored[id], "groups")[at]))
+			}
+		}
+	}
+}
+
+// networkLabel returns the values in a label of an app's network.
+func networkLabel(app object, name string) (values []string) {
+	for _, network := range listAt(app, "networks") {
+		list, _ := field(network, "labels", name).(string)
+		values = append(values, cli.SplitList(strings.ToLower(list))...)
+	}
+	return values
+}
+
+// sharedNames lists the names that two apps have in common; empty if there are none.
+func sharedNames(one, other object) string {
+	names := func(app object) []string {
+		return append(networkLabel(app, "aliases"), path.Base(fmt.Sprint(app["id"])))
+	}
+	shared := slices.DeleteFunc(names(one), func(name string) bool { return !slices.Contains(names(other), name) })
+	return cli.Printable(strings.Join(distinct(shared), " and "))
 }
 
 // groupOf returns the group for a network. Other projects can join an external one, and one that has its own name.

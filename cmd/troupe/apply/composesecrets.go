@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
@@ -46,8 +45,8 @@ func (p planner) labelSecretUsers(ctx context.Context, existing apps.Existing, s
 			switch info := stored[name]; {
 			case slices.ContainsFunc(data, func(c change) bool { return c.ID == name && c.newValue }):
 				next = pendingTime // It sorts after all times.
-			case info != nil && changeTime(info) > last && lacksValue(before, info):
-				next = max(next, changeTime(info))
+			case info != nil && secret.ChangeTime(info) > last && lacksValue(before, info):
+				next = max(next, secret.ChangeTime(info))
 			default:
 				continue
 			}
@@ -73,11 +72,6 @@ func (p planner) storedSecrets(ctx context.Context, services []definition) (map[
 	return byName, err
 }
 
-// changeTime returns the time of a secret's last change in the format of Marathon's versions.
-func changeTime(info *local.SecretInfo) string {
-	return time.UnixMilli(int64(info.Changed * 1000)).UTC().Format(apps.VersionFormat)
-}
-
 // lacksValue reports whether the tasks of an app have started before the last change of a secret. Without tasks, its
 // configuration counts.
 func lacksValue(one apps.Definition, info *local.SecretInfo) bool {
@@ -86,7 +80,26 @@ func lacksValue(one apps.Definition, info *local.SecretInfo) bool {
 			return user.Outdated > 0
 		}
 	}
-	return one.ConfiguredAt < changeTime(info)
+	return one.ConfiguredAt < secret.ChangeTime(info)
+}
+
+// checkUnlocked refuses to store secrets while a deployment keeps their users from being updated. Only some of their
+// instances would get the new values.
+func (p planner) checkUnlocked(ctx context.Context, services, stored []change) error {
+	for _, connected := range connect(services) {
+		var changed []string
+		for _, c := range connected {
+			if c.isOne() {
+				changed = append(changed, c.ID)
+			}
+		}
+		if slices.ContainsFunc(connected, func(c change) bool { return c.definition.usesAny(stored) }) {
+			if err := p.marathon.CheckBegin(ctx, toApply(connected), changed); err != nil {
+				return fmt.Errorf("nothing was changed: %w", err)
+			}
+		}
+	}
+	return nil
 }
 
 // storeSecret sets the value of a secret, and completes the labels of its users.
@@ -95,13 +108,13 @@ func (p planner) storeSecret(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	info, err := secret.Set(ctx, leader, name, p.project.values[name])
+	info, err := secret.Set(ctx, leader, name, p.project.values[name], slices.Contains(p.project.rejected, name))
 	if err != nil {
 		return err
 	}
 	for _, one := range p.project.apps {
 		if slices.Contains(p.project.newSecrets[one.id], name) {
-			one.fields["labels"].(object)[apps.SecretsLabel] = changeTime(info)
+			one.fields["labels"].(object)[apps.SecretsLabel] = secret.ChangeTime(info)
 		}
 	}
 	return nil
@@ -116,16 +129,47 @@ func (d definition) secretNames() (names []string) {
 	return names
 }
 
-// replacedSecrets returns the secrets of some services whose previous values this command has replaced, and their users.
-func replacedSecrets(services, stored []change) (names, users []string) {
+// replacedSecrets returns the secrets whose previous values this command has replaced.
+func replacedSecrets(stored []change) (names []string) {
+	for _, one := range stored {
+		if one.newValue && one.Action == modify {
+			names = append(names, one.ID)
+		}
+	}
+	return names
+}
+
+// revocableSecrets returns the secrets that a rollback restores. They include those of an earlier command that has failed.
+func (p planner) revocableSecrets(stored []change) []string {
+	if p.project == nil {
+		return nil
+	}
+	return distinct(append(replacedSecrets(stored), p.project.rejected...))
+}
+
+// usedSecrets returns those of the secrets that some services use, and their users.
+func usedSecrets(services []change, all []string) (names, users []string) {
 	for _, c := range services {
-		for _, one := range stored {
-			if one.newValue && one.Action == modify && slices.Contains(c.definition.secretNames(), one.ID) {
-				names, users = append(names, one.ID), append(users, c.ID)
+		for _, name := range all {
+			if slices.Contains(c.definition.secretNames(), name) {
+				names, users = append(names, name), append(users, c.ID)
 			}
 		}
 	}
 	return distinct(names), users
+}
+
+// withStoredSecrets adds to the failure of a deployment that hasn't begun which of its secrets are already stored.
+func withStoredSecrets(failure error, services, stored []change) error {
+	if failure == nil {
+		return nil
+	}
+	names, _ := usedSecrets(services, replacedSecrets(stored))
+	for _, name := range names {
+		failure = fmt.Errorf("%w\nThe secret %s is stored, and only new instances get its value. Run the command again, or restore the previous one: "+
+			"troupe secret rollback %[2]s", failure, name)
+	}
+	return failure
 }
 
 // restoreSecrets returns secrets to their previous values, and describes the result.

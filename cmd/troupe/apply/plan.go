@@ -446,6 +446,8 @@ func (p planner) unlisted(ctx context.Context, found definitions, existing apps.
 			c := change{Kind: kind, ID: id, Action: action, Note: note, first: kind == app && slices.Contains(p.predecessors, id)}
 			if c.first {
 				c.Note = "is removed first, because another app takes over its volume"
+			} else if kind == app && !prune {
+				c.Note += p.project.describeSharedNames(id)
 			}
 			changes = append(changes, c)
 		}

@@ -336,9 +336,11 @@ type appFields struct {
 	Domains       shownDomains // on request
 	UnservedPorts []int        // with the domains
 	Container     struct {
+		Docker       struct{ Image string }
 		Volumes      []struct{ Persistent *struct{} }
 		PortMappings []struct{ ContainerPort int }
 	}
+	Secrets         map[string]struct{ Source string }
 	Labels          map[string]string
 	LastTaskFailure struct{ Host, Message, State, TaskID, Timestamp, Version string }
 	Rollout         progress // on request
@@ -362,6 +364,16 @@ func (a shownApp) failedCheck() string {
 			if !result.Alive && result.LastFailureCause != "" {
 				return text.FirstLine(result.LastFailureCause)
 			}
+		}
+	}
+	return ""
+}
+
+// unreachableHost describes the first instance on an unreachable host; empty if there is none.
+func (a shownApp) unreachableHost() string {
+	for _, task := range a.Tasks {
+		if task.State == "TASK_UNREACHABLE" {
+			return "an instance is on the unreachable host " + task.Host
 		}
 	}
 	return ""

@@ -239,6 +239,35 @@ func (p marathonAddress) explainConflict(ctx context.Context, refused error) err
 	for _, d := range conflict.Deployments {
 		locked.ids = append(locked.ids, d.ID)
 	}
+	return p.explainLock(ctx, locked)
+}
+
+// checkReplaceable refuses changes of several apps and pods before the first one, if Marathon would refuse a later one. A
+// deployment is not in the way if it waits for failing instances of one of the fixed apps.
+func (p marathonAddress) checkReplaceable(ctx context.Context, changed []string, fixed []Definition) error {
+	if *p.force {
+		return nil
+	}
+	deployments, _ := p.Deployments(ctx) // Without them, Marathon decides for each change.
+	locked := &lockedError{error: errors.New("another deployment is in progress")}
+	for _, d := range deployments {
+		if slices.ContainsFunc(changed, d.Affects) && !slices.ContainsFunc(fixed, func(one Definition) bool {
+			if !d.Affects(one.ID) {
+				return false
+			}
+			app, _ := (&rollout{rollouts: p.awaiting(), id: one.ID, pod: one.Pod}).read(ctx)
+			return app.failsIn(d.ID)
+		}) {
+			locked.ids = append(locked.ids, d.ID)
+		}
+	}
+	if locked.ids == nil {
+		return nil
+	}
+	return p.explainLock(ctx, locked)
+}
+
+func (p marathonAddress) explainLock(ctx context.Context, locked *lockedError) error {
 	waits, err := p.waits(ctx)
 	if err != nil {
 		return locked

@@ -216,13 +216,22 @@ func (c *Change) Retry(ctx context.Context, id string) {
 // Marathon continues their other changes in the deployment that replaces them.
 func (c *Change) fixes(locked *lockedError) bool {
 	for _, id := range locked.ids {
-		if !slices.ContainsFunc(c.rollouts, func(r *rollout) bool {
-			return r.before.Rollout.Failures > 0 && !r.before.Rollout.isAtGate() && r.before.has(id)
-		}) {
+		if !slices.ContainsFunc(c.rollouts, func(r *rollout) bool { return r.before.failsIn(id) }) {
 			return false
 		}
 	}
 	return true
+}
+
+// failsIn reports whether a deployment waits for failing instances of the app.
+func (a shownApp) failsIn(deployment string) bool {
+	return a.Rollout.Failures > 0 && !a.Rollout.isAtGate() && a.has(deployment)
+}
+
+// CheckBegin returns the error of Begin for deployments in progress, without changing anything. changed are the IDs of the
+// definitions that differ from the existing ones.
+func (d Declared) CheckBegin(ctx context.Context, definitions []Definition, changed []string) error {
+	return d.checkReplaceable(ctx, changed, definitions)
 }
 
 // Await waits until a change is complete, while so many others are awaited. It returns an error if new instances fail.
@@ -238,6 +247,9 @@ func (d Declared) Await(ctx context.Context, change *Change, others int) error {
 	} else if is && failed.over {
 		return cli.NotRunning(r.conclude(ctx, failed))
 	} else if is {
+		if *d.rollback {
+			change.planRollback(ctx, r)
+		}
 		// New apps are deleted first, because they may have taken over volumes to which the others return.
 		created := change.concludeOthers(ctx, r, true)
 		return cli.NotRunning(errors.Join(r.conclude(ctx, failed), created, change.concludeOthers(ctx, r, false)))
@@ -259,10 +271,13 @@ func (c *Change) concludeOthers(ctx context.Context, failed *rollout, created bo
 		case created && cli.IsNotFound(err), abort != nil && abort.DeploymentID == r.begun.DeploymentID: // The rollback of another app has undone it.
 			all = append(all, fmt.Errorf("%s: not changed, because it is deployed together with %s", r.id, failed.id))
 			continue
-		case err == nil && *r.rollback && !created && app.Instances == 0 && app.Version != r.before.Version && r.isReleaseStep(ctx):
-			all = append(all, r.restoreStep(ctx))
+		case err == nil && r.follows:
+			all = append(all, r.restoreComplete(ctx))
 			continue
-		case err == nil && app.Rollout.Ready >= app.Instances && d.StepOf(r.id) <= d.CurrentStep:
+		case err == nil && app.isComplete(d):
+			if *r.rollback && !created && app.Labels[ComposeLabel] != "" && app.Version != r.before.Version {
+				all = append(all, fmt.Errorf("%s: keeps its new version, because its update is complete", r.id))
+			}
 			continue
 		}
 		explanation := fmt.Sprintf("%s: not complete, because it is deployed together with %s.", r.id, failed.id)
@@ -285,14 +300,16 @@ func (r *rollout) isReleaseStep(ctx context.Context) bool {
 	return err == nil && found.isReleaseStep()
 }
 
-// restoreStep restores the definition of a release step without running it, and returns the message for that. Later changes
-// would otherwise run it with the image that has failed.
-func (r *rollout) restoreStep(ctx context.Context) error {
-	restored, err := r.restoreVersion(ctx, r.before.Version, false)
-	if err != nil {
+// restoreComplete restores an app whose change is complete, and returns the message for that. A release step doesn't run.
+func (r *rollout) restoreComplete(ctx context.Context) error {
+	restored, err := r.restore(ctx)
+	switch {
+	case err != nil:
 		return fmt.Errorf("%s: rollback failed: %w", r.id, err)
+	case r.isReleaseStep(ctx):
+		return errors.New(r.id + ": " + restored + " What its new version has done is not undone.")
 	}
-	return errors.New(r.id + ": " + restored + " What its new version has done is not undone.")
+	return errors.New(r.id + ": " + restored + " It shares its image with a service that was restored.")
 }
 
 // IsForced reports whether the user has set --force.

@@ -42,15 +42,24 @@ func (d Declared) AwaitHealthy(ctx context.Context, out io.Writer, id string) er
 
 // FailedSteps returns the optional release steps that have failed in a complete change, with the reasons, by ID.
 func (d Declared) FailedSteps(ctx context.Context, change *Change) (map[string]string, error) {
-	var listed struct {
-		Runs []struct{ AppID, DeploymentID, State, Message string }
-	}
-	err := d.Get(ctx, "/v2/runs", &listed)
+	runs, err := d.runs(ctx)
 	failed := map[string]string{}
-	for _, run := range listed.Runs {
+	for _, run := range runs {
 		if run.DeploymentID == change.begun.DeploymentID && run.State == "failed" {
 			failed[run.AppID] = cli.Printable(text.FirstLine(run.Message))
 		}
 	}
 	return failed, err
+}
+
+// listedRun is a release or a one-off command.
+type listedRun struct {
+	AppID, DeploymentID, State, Message string
+	Active                              bool
+}
+
+func (p marathonAddress) runs(ctx context.Context) ([]listedRun, error) {
+	var listed struct{ Runs []listedRun }
+	err := p.Get(ctx, "/v2/runs", &listed)
+	return listed.Runs, err
 }

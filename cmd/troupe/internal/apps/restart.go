@@ -24,11 +24,25 @@ func DefineRestarts(set *flags.Set, d *Declared) {
 // HasInstances reports whether the app or pod should run.
 func HasInstances(s Definition) bool { return s.instances() > 0 }
 
+// IsFinished reports whether all instances of an app have exited with 0, and are not replaced.
+func (d Declared) IsFinished(ctx context.Context, s Definition) bool {
+	if s.Pod || !s.isComposeService() {
+		return false
+	}
+	app, err := d.app(ctx, s.ID)
+	return err == nil && app.TasksFinished >= app.Instances && len(app.Deployments) == 0
+}
+
 // Restart replaces all instances of apps and pods whose definitions and images stay the same, one after the other, and calls
 // restarted for each. It stops at the first whose new instances fail, with the status cli.StatusNotRunning. Marathon continues
 // if the command is interrupted, unless it is an earlier version or other deployments are in the way.
 func Restart(ctx context.Context, d Declared, out io.Writer, all []Definition, restarted func(Definition)) error {
 	change := &Change{}
+	if len(all) > 1 {
+		if err := d.checkReplaceable(ctx, idsOf(all), all); err != nil {
+			return fmt.Errorf("restart: %w", err)
+		}
+	}
 	for _, one := range all {
 		change.rollouts = append(change.rollouts, &rollout{rollouts: d.rollouts, out: out, id: one.ID, pod: one.Pod, seen: map[string]time.Time{}})
 	}
@@ -48,6 +62,13 @@ func Restart(ctx context.Context, d Declared, out io.Writer, all []Definition, r
 		restarted(Definition{ID: r.id, Pod: r.pod})
 	}
 	return nil
+}
+
+func idsOf(all []Definition) (ids []string) {
+	for _, one := range all {
+		ids = append(ids, one.ID)
+	}
+	return ids
 }
 
 // beginRestarts starts one deployment for several rollouts, and sorts them by their steps. It reports whether that was

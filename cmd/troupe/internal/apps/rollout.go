@@ -62,6 +62,12 @@ type rollout struct {
 	again  bool                 // The definition is that of an earlier change, which may be incomplete.
 	retry  bool                 // The cause of earlier failures may be gone, so only those of new tasks count.
 	seen   map[string]time.Time // when running tasks of the new version were first seen
+	// hasOtherSecrets means that a rollback has restored secrets, so earlier failures don't count for the restored version.
+	hasOtherSecrets bool
+	// withdrawn are the versions that a rollback skips, because another app has failed with them. follows means that it restores
+	// the app although its change is complete. See planRollback.
+	withdrawn []string
+	follows   bool
 	// outdated are the tasks that existed before retryNow.
 	outdated []string
 	// others is the number of rollouts that are awaited at the same time. They share the status line and the requests.
@@ -183,7 +189,11 @@ func follow(ctx context.Context, open []*rollout) (*rollout, error) {
 			return open[0], err
 		}
 		reason := func(r *rollout) string {
-			return cmp.Or(r.pull, r.app.Rollout.pulling(), waits[r.app.ID], r.app.failedCheck())
+			check := r.app.failedCheck()
+			if check != "" {
+				check = "its health check fails: " + check
+			}
+			return cmp.Or(r.app.lostHost(), r.pull, r.app.Rollout.pulling(), waits[r.app.ID], check, r.app.unreachableHost())
 		}
 		r := open[max(0, slices.IndexFunc(open, func(r *rollout) bool { return reason(r) != "" }))] // The others wait for it.
 		status := cmp.Or(reason(r), fmt.Sprintf("%d old instances still running", r.old()))
@@ -340,6 +350,9 @@ func (r *rollout) conclude(ctx context.Context, failed *rolloutFailure) error {
 		return errors.New(r.id + ": " + failed.reason)
 	}
 	explanation := r.explain(ctx, failed)
+	if r.before.ID == "" && failed.app.Labels[ComposeLabel] != "" {
+		explanation += "\nIf you push a corrected image with the same tag, add --pull to the next apply."
+	}
 	if r.pod { // Marathon can't roll back pods.
 		return errors.New(explanation + "\nFix the pod, or restore its previous file, and run the command again.")
 	}
@@ -348,14 +361,16 @@ func (r *rollout) conclude(ctx context.Context, failed *rolloutFailure) error {
 		if err != nil {
 			return fmt.Errorf("%s\nRollback failed: %w", explanation, err)
 		}
-		return errors.New(explanation + "\n" + restored)
+		return errors.New(explanation + "\n" + r.id + ": " + restored)
 	}
 	if failed.app.Rollout.isAtGate() {
 		return fmt.Errorf("%s\nThe deployment continues, and no old instance has stopped. To abort it: troupe app cancel %s", explanation, r.id)
 	}
 	serving, before := len(failed.app.running(r.begun.Version, false)), r.before.TasksRunning
 	switch {
-	case before == 0 && r.before.Instances == 0 && r.canRollBack(ctx): // It was stopped.
+	case failed.app.lostHost() != "":
+		return fmt.Errorf("%s\nThe deployment continues when the host returns. To see what else you can do: troupe why %s", explanation, r.id)
+	case before == 0 && r.before.ID != "" && r.canRollBack(ctx): // It was stopped, or has failed before.
 		explanation += "\nNo old instance is running."
 	case before == 0:
 		return fmt.Errorf("%s\nFix it and run the command again, or delete the app: troupe app delete --force %s", explanation, r.id)
@@ -388,19 +403,20 @@ func (r *rollout) canRollBack(ctx context.Context) bool {
 	return err == nil && found.lastWorkingVersion(false) != ""
 }
 
-// restore returns to the last version that worked. If the change created the app, restore deletes it.
+// restore returns to the last version that worked before the change. If the change created the app, restore deletes it.
 func (r *rollout) restore(ctx context.Context) (string, error) {
 	versions, err := r.versions(ctx, r.id)
 	if err != nil {
 		return "", err
 	}
-	version := versions.lastWorkingVersion(r.before.Instances == 0)
+	versions.Failed = append(versions.Failed, r.withdrawn...)
+	version := versions.until(r.begun.Version).lastWorkingVersion(r.before.Instances == 0)
 	if r.before.ID == "" {
 		return "Deleted the app, because it has no version that worked.", r.withForce().change(ctx, "DELETE", builtin.AppPath(r.id, ""), nil)
 	} else if version == "" {
 		return "", errors.New("no earlier version worked")
 	}
-	return r.restoreVersion(ctx, version, false)
+	return r.restoreVersion(ctx, version, r.hasOtherSecrets)
 }
 
 // restoreVersion returns to a version, and waits for its instances. With retry, the failures of existing tasks don't count.

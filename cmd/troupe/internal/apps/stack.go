@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
@@ -112,6 +113,13 @@ func newAppRestartCommand() *cobra.Command {
 			return restart(id, app)
 		}
 		members, err := way.members(command.Context(), id, true)
+		var all []Definition // A release step has no instances, but needs those of the others.
+		for _, app := range members {
+			all = append(all, Definition{ID: app.ID})
+		}
+		if err := way.checkReplaceable(command.Context(), idsOf(all), all); err != nil {
+			return fmt.Errorf("no app was restarted: %w", err)
+		}
 		stopped := slices.DeleteFunc(slices.Clone(members), func(app shownApp) bool { return !app.isStoppedService() })
 		if slices.ContainsFunc(stopped, func(app shownApp) bool { return !app.hasNoReplicas() }) {
 			err = way.start(command, stopped, "")
@@ -191,11 +199,14 @@ func newAppStopCommand() *cobra.Command {
 	})
 }
 
-// checkUnlocked refuses to stop a group if Marathon would refuse that for one of its apps, and leave it partly stopped.
+// checkUnlocked refuses to stop a group if Marathon would refuse that for one of its apps, and leave it partly stopped. A release
+// may need the others.
 func (p marathonAddress) checkUnlocked(ctx context.Context, members []shownApp) error {
 	deployments, _ := p.Deployments(ctx) // Without them, Marathon decides for each app.
 	for _, app := range members {
-		if app.Instances > 0 && !app.computed() && slices.ContainsFunc(deployments, func(d builtin.Deployment) bool { return d.Affects(app.ID) }) {
+		if slices.ContainsFunc(deployments, func(d builtin.Deployment) bool {
+			return d.Affects(app.ID) && (app.Instances > 0 && !app.computed() || d.AwaitsRelease())
+		}) {
 			return cli.ForScripts(cli.Refused(fmt.Errorf("no app was stopped, because another deployment is in progress for %s; wait for it, or use --force", cli.Printable(app.ID))))
 		}
 	}
@@ -222,6 +233,7 @@ func (p marathonAddress) abortReleases(command *cobra.Command, members []shownAp
 		}
 		fmt.Fprintf(command.ErrOrStderr(), "aborted the deployment of %s and its release, which may have done part of its work\n", cli.Printable(strings.Join(d.AffectedApps, ", ")))
 	}
+	p.awaitReleases(ctx, deployments)
 	for _, member := range members {
 		if app, err := p.app(ctx, member.ID); err == nil {
 			left = append(left, app)
@@ -230,6 +242,23 @@ func (p marathonAddress) abortReleases(command *cobra.Command, members []shownAp
 		}
 	}
 	return left, nil
+}
+
+// releaseStopTime limits the wait for the end of an aborted release, whose host may be lost.
+const releaseStopTime = time.Minute
+
+// awaitReleases waits until the releases of aborted deployments have exited, because they may still use other apps.
+func (p marathonAddress) awaitReleases(ctx context.Context, aborted []builtin.Deployment) {
+	ctx, cancel := context.WithTimeout(ctx, releaseStopTime)
+	defer cancel()
+	for {
+		runs, _ := p.runs(ctx) // The next request reports errors.
+		if !slices.ContainsFunc(runs, func(r listedRun) bool {
+			return r.Active && slices.ContainsFunc(aborted, func(d builtin.Deployment) bool { return d.ID == r.DeploymentID })
+		}) || !sleep.For(ctx, lookAgain) {
+			return
+		}
+	}
 }
 
 // stoppedDependencies returns the stopped apps in an app's group on which it depends, directly or through others.

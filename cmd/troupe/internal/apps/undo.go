@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 )
 
-// This file rolls back a change that includes secrets. The versions of apps don't contain their values.
+// This file rolls back a change of several apps, which can include secrets. The versions of apps don't contain their values.
 
 // SecretsLabel contains the time of the last change of a secret for which `troupe apply` has updated a service of Compose.
 const SecretsLabel = "TROUPE_ROTATED_AT"
@@ -33,6 +33,74 @@ func (c *Change) IncludeSecrets(users []string, restore func(context.Context) (d
 // HasRestoredSecrets reports whether a rollback has included the secrets.
 func (c *Change) HasRestoredSecrets() bool { return c.secrets.restored }
 
+// HasRejected reports whether the first deployment of an app since a secret has changed is incomplete, and the app hasn't
+// worked with that value later. hasNewTasks means that some of its tasks have the value.
+func (d Declared) HasRejected(ctx context.Context, id, changed string, hasNewTasks bool) bool {
+	app, err := d.rolloutOf(ctx, id)
+	found, other := d.versions(ctx, id)
+	deploying := len(app.Deployments) > 0
+	if err != nil || other != nil || hasNewTasks && !deploying && app.Rollout.Failures == 0 {
+		return false
+	}
+	isComplete := true
+	for i, version := range found.Versions {
+		if version < max(changed, found.DeletedAt) { // Versions are times.
+			break
+		}
+		labels, _ := found.Definitions[i]["labels"].(map[string]any)
+		rotated, _ := labels[SecretsLabel].(string)
+		if isComplete = found.isComplete(i) && !(i == 0 && deploying); isComplete && rotated >= changed {
+			return false
+		}
+	}
+	return !isComplete
+}
+
+// planRollback decides what happens to the apps whose change is complete when another one has failed. Services of Compose with the
+// same image stay together: they are restored with a failed one, and a release step stays with one that keeps its new version. The
+// apps of a deployment share its version, so those of earlier failed attempts are skipped for all of them.
+func (c *Change) planRollback(ctx context.Context, failed *rollout) {
+	withdrawn := []string{c.begun.Version}
+	if found, err := failed.versions(ctx, failed.id); err == nil {
+		found = found.until(failed.begun.Version)
+		working := found.lastWorkingVersion(failed.before.Instances == 0)
+		for i, version := range found.Versions {
+			if working != "" && version > working && (i == 0 || !found.isComplete(i)) {
+				withdrawn = append(withdrawn, version)
+			}
+		}
+	}
+	d, _ := failed.deployment(ctx, failed.begun.DeploymentID)
+	var services, steps []*rollout
+	restored, kept := map[string]bool{}, map[string]bool{} // by image
+	for _, r := range c.rollouts {
+		app, err := r.read(ctx)
+		r.withdrawn = withdrawn
+		switch {
+		case err != nil || r.before.ID == "" || !slices.Contains(withdrawn, app.Version):
+		case app.Instances == 0 && r.isReleaseStep(ctx):
+			r.app, steps = app, append(steps, r)
+		case app.Labels[ComposeLabel] == "":
+		case r == failed || !app.isComplete(d) || slices.Contains(c.secrets.users, r.id):
+			restored[app.Container.Docker.Image] = true
+		default:
+			r.app, services = app, append(services, r)
+		}
+	}
+	for _, r := range services {
+		r.follows = restored[r.app.Container.Docker.Image]
+		kept[r.app.Container.Docker.Image] = !r.follows
+	}
+	for _, r := range steps {
+		r.follows = !kept[r.app.Container.Docker.Image]
+	}
+}
+
+// isComplete reports whether a deployment has completed the change of an app.
+func (a shownApp) isComplete(d builtin.Deployment) bool {
+	return a.Rollout.Ready >= a.Instances && d.StepOf(a.ID) <= d.CurrentStep
+}
+
 // undoWithSecrets explains a failure, and restores the secrets, their users and the incomplete apps.
 func (c *Change) undoWithSecrets(ctx context.Context, first *rollout, failed *rolloutFailure) error {
 	var all []error
@@ -40,6 +108,7 @@ func (c *Change) undoWithSecrets(ctx context.Context, first *rollout, failed *ro
 		all = append(all, c.concludeAbort(ctx, first, failed))
 	} else {
 		all = append(all, errors.New(first.explain(ctx, failed)))
+		c.planRollback(ctx, first)
 	}
 	var created []*rollout
 	var existing []shownApp
@@ -47,7 +116,7 @@ func (c *Change) undoWithSecrets(ctx context.Context, first *rollout, failed *ro
 		app, err := r.read(ctx)
 		isIncomplete := failed.abort == nil && (r == first || app.Rollout.Ready < app.Instances)
 		switch {
-		case err != nil && r.before.ID == "", r.pod, !isIncomplete && !slices.Contains(c.secrets.users, r.id):
+		case err != nil && r.before.ID == "", r.pod, !isIncomplete && !r.follows && !slices.Contains(c.secrets.users, r.id):
 		case r.before.ID == "":
 			created = append(created, r)
 		default:
@@ -79,11 +148,12 @@ func (c *Change) undoWithSecrets(ctx context.Context, first *rollout, failed *ro
 
 // restoreWithSecrets returns to the version before the change, or to the last one that worked if that was failing. A release step
 // that uses the secrets runs again, because it may have passed on their new values.
-func (r *rollout) restoreWithSecrets(ctx context.Context, usesSecrets bool) (string, error) {
-	if len(r.before.Deployments) > 0 {
-		return r.restore(ctx)
+func (r *rollout) restoreWithSecrets(ctx context.Context, usesSecrets bool) (result string, err error) {
+	if r.hasOtherSecrets = true; len(r.before.Deployments) > 0 || slices.Contains(r.withdrawn, r.before.Version) {
+		result, err = r.restore(ctx)
+	} else {
+		result, err = r.restoreVersion(ctx, r.before.Version, true)
 	}
-	result, err := r.restoreVersion(ctx, r.before.Version, true)
 	if err != nil || !usesSecrets {
 		return result, err
 	}

@@ -73,11 +73,22 @@ func (v versions) lastWorkingVersion(stopped bool) string {
 	return untried
 }
 
+// until omits the versions after one. The rollback of another app can add one to the app that has waited for it.
+func (v versions) until(version string) versions {
+	for len(v.Versions) > 1 && v.Versions[0] > version { // Versions are times.
+		v.Versions, v.Definitions = v.Versions[1:], v.Definitions[1:]
+	}
+	return v
+}
+
 // changesTo names the fields in which a version differs from the current one, as the end of a sentence.
 func (v versions) changesTo(version string) string {
 	var paths []string
 	for _, difference := range cli.Differences(v.Definitions[0], v.Definitions[slices.Index(v.Versions, version)]) {
 		paths = append(paths, difference.Path)
+	}
+	if v.hasOtherImages(slices.Index(v.Versions, version), 0) && !slices.Contains(paths, "container.docker.image") {
+		paths = append(paths, "the digest of its image")
 	}
 	if paths == nil {
 		return ""
@@ -222,6 +233,8 @@ func printVersions(out io.Writer, all []shownVersion) error {
 		switch {
 		case i == len(all)-1:
 			changes = []string{"created"}
+		case changes == nil && version.Images != nil && all[i+1].Images != nil && !slices.Equal(version.Images, all[i+1].Images):
+			changes = []string{"other image"}
 		case changes == nil:
 			changes = []string{"restarted"}
 		}
@@ -284,6 +297,12 @@ func (f rollouts) rollBack(command *cobra.Command, id, version string, last bool
 		own.marathonAddress = f.withForce()
 	}
 	all := []error{own.rollOut(command, "PUT", id, map[string]any{"version": version})}
+	if cli.StatusOf(all[0]) == cli.StatusNotRunning {
+		app, _ := f.app(ctx, id) // The failure matters more.
+		for _, name := range slices.Sorted(maps.Keys(app.Secrets)) {
+			all = append(all, fmt.Errorf("this rollback keeps the value of the secret %s; if that is the cause: troupe secret rollback %[1]s", cli.Printable(app.Secrets[name].Source)))
+		}
+	}
 	for _, other := range others {
 		switch app, err := f.rolloutOf(ctx, other); {
 		case cli.IsNotFound(err):

@@ -31,8 +31,12 @@ func unsupported(leader cli.Endpoint) error {
 	return cli.NotFound(fmt.Errorf("%s stores no secrets: it isn't a master of Troupe, or is an older version", leader.Name()))
 }
 
-// Set stores a value, without restarting anything. In the result, Unchanged means that the secret already had it.
-func Set(ctx context.Context, leader cli.Endpoint, name string, value []byte) (*local.SecretInfo, error) {
+// Set stores a value, without restarting anything. In the result, Unchanged means that the secret already had it. With
+// keepPrevious, a rollback skips the value that it replaces.
+func Set(ctx context.Context, leader cli.Endpoint, name string, value []byte, keepPrevious bool) (*local.SecretInfo, error) {
+	if keepPrevious {
+		return change(ctx, leader, http.MethodPut, name, "?keep_previous=true", value)
+	}
 	return change(ctx, leader, http.MethodPut, name, "", value)
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
@@ -69,12 +70,13 @@ If the secret already has this value, only apps with older tasks are restarted, 
 	}
 	set := flags.On(command.Flags())
 	source := defineSource(set)
-	defineRotation(command, set, func(command *cobra.Command, leader cli.Endpoint, name string) (*local.SecretInfo, string, error) {
+	defineRotation(command, set, func(command *cobra.Command, leader cli.Endpoint, marathon apps.Declared, name string) (*local.SecretInfo, string, error) {
 		value, err := source.read(command, name)
 		if err != nil {
 			return nil, "", err
 		}
-		info, err := Set(command.Context(), leader, name, value)
+		before, _ := Compare(command.Context(), leader, name, value) // Set reports errors.
+		info, err := Set(command.Context(), leader, name, value, !before.GetUnchanged() && IsRejected(command.Context(), marathon, before))
 		switch {
 		case info.GetUnchanged():
 			return info, "unchanged", err
@@ -94,7 +96,7 @@ func newRollbackCommand() *cobra.Command {
 doesn't change the value again.`,
 		Args: oneName,
 	}
-	defineRotation(command, flags.On(command.Flags()), func(command *cobra.Command, leader cli.Endpoint, name string) (*local.SecretInfo, string, error) {
+	defineRotation(command, flags.On(command.Flags()), func(command *cobra.Command, leader cli.Endpoint, _ apps.Declared, name string) (*local.SecretInfo, string, error) {
 		info, err := Rollback(command.Context(), leader, name)
 		if info.GetUnchanged() {
 			return info, "already rolled back", err

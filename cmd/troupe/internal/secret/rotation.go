@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
@@ -89,13 +91,36 @@ func (s *services) allUsers(ctx context.Context, name string) (users []*local.Se
 	return users, err
 }
 
+// ChangeTime returns the time of a secret's last change in the format of Marathon's versions.
+func ChangeTime(secret *local.SecretInfo) string {
+	return time.UnixMilli(int64(secret.Changed * 1000)).UTC().Format(apps.VersionFormat)
+}
+
+// lookupTimeout keeps an unavailable Marathon from delaying the change of a secret.
+const lookupTimeout = 5 * time.Second
+
+// IsRejected reports whether an app has never accepted the current value of a secret, which has an earlier one. It returns
+// false if that is unknown.
+func IsRejected(ctx context.Context, marathon apps.Declared, secret *local.SecretInfo) bool {
+	if !secret.GetHasPrevious() {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	definitions, _ := (&services{marathon: marathon}).apps(ctx, secret.Name)
+	return slices.ContainsFunc(definitions, func(one apps.Definition) bool {
+		hasNewTasks := slices.ContainsFunc(secret.Users, func(user *local.SecretUser) bool { return user.Id == one.ID && user.Tasks > user.Outdated })
+		return !one.Pod && refersTo(one, secret.Name) && marathon.HasRejected(ctx, one.ID, ChangeTime(secret), hasNewTasks)
+	})
+}
+
 // defineRotation makes a command change the value of a secret, and then restart its users. The function returns the
 // secret and what it has done.
-func defineRotation(command *cobra.Command, set *flags.Set, change func(*cobra.Command, cli.Endpoint, string) (*local.SecretInfo, string, error)) {
+func defineRotation(command *cobra.Command, set *flags.Set, change func(*cobra.Command, cli.Endpoint, apps.Declared, string) (*local.SecretInfo, string, error)) {
 	noRestart := set.Bool("no_restart", false, "let running tasks keep the value with which they started")
 	var at services
 	cluster := cli.AtLeader(command, set, completions, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
-		secret, done, err := change(command, leader, secrets.Name(args[0]))
+		secret, done, err := change(command, leader, at.marathon, secrets.Name(args[0]))
 		if err != nil {
 			return err
 		}
@@ -123,13 +148,19 @@ func (s *services) restart(command *cobra.Command, secret *local.SecretInfo) err
 		return cli.Refused(fmt.Errorf("the value is stored, but Marathon wasn't found, so %s not restarted\n%s", describe(outdated), again))
 	}
 	for _, one := range definitions {
-		if labels, _ := one.Fields["labels"].(map[string]any); labels[apps.ComposeLabel] != nil && apps.IsReleaseStep(one.Fields) && refersTo(one, secret.Name) {
+		labels, _ := one.Fields["labels"].(map[string]any)
+		if labels[apps.ComposeLabel] == nil || !apps.IsReleaseStep(one.Fields) || !refersTo(one, secret.Name) {
+			continue
+		}
+		if deployments, _ := s.marathon.Deployments(ctx); slices.ContainsFunc(deployments, func(d builtin.Deployment) bool { return d.StepOf(one.ID) > d.CurrentStep }) {
+			fmt.Fprintf(command.ErrOrStderr(), "note: the release step %s runs when the deployment in progress continues\n", cli.Printable(one.ID))
+		} else {
 			fmt.Fprintf(command.ErrOrStderr(), "note: the release step %s doesn't run now; `troupe apply` of its Compose file runs it\n", cli.Printable(one.ID))
 		}
 	}
 	definitions = slices.DeleteFunc(definitions, func(one apps.Definition) bool {
 		isOutdated := slices.ContainsFunc(outdated, func(user *local.SecretUser) bool { return user.Id == one.ID })
-		return !refersTo(one, secret.Name) || !apps.HasInstances(one) || secret.Unchanged && !isOutdated
+		return !refersTo(one, secret.Name) || !apps.HasInstances(one) || secret.Unchanged && !isOutdated || s.marathon.IsFinished(ctx, one)
 	})
 	var pending []*local.SecretUser
 	for _, one := range definitions {
