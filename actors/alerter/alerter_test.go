@@ -191,6 +191,19 @@ func TestLifeOfProblem(t *testing.T) {
 	}
 }
 
+// The history has the highest severity that has lasted, not the last one.
+func TestSeverityInHistory(t *testing.T) {
+	for want, last := range map[trouble.Severity]trouble.Severity{warning: critical, critical: warning} {
+		w := newWorld(t, webhook("team", "/"))
+		w.during(2*time.Minute, problemOf("a", "", want))
+		w.during(2*checkInterval, problemOf("a", "", last))
+		w.during(time.Minute)
+		if history := w.history(); len(history) != 1 || history[0].Ended == 0 || history[0].Trouble.Severity != want {
+			t.Errorf("the history is %v, want an ended problem with the severity %v", history, want)
+		}
+	}
+}
+
 func TestCausesAndGroups(t *testing.T) {
 	pager := webhook("pager", "/")
 	pager.Severity = critical

@@ -1,6 +1,7 @@
 package alerter
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +23,8 @@ type problem struct {
 	// lasted counts toward its announcement, and absent toward its end.
 	lasted, absent time.Duration
 	lastSeen       int64
+	// worst is its last state with the highest severity that has lasted. The history and the resolution show it.
+	worst *trouble.Trouble
 }
 
 const (
@@ -137,6 +140,9 @@ func (a *Alerter) update(ctx actors.Context, key string, t *trouble.Trouble, ste
 		return
 	}
 	before := p.record.Trouble
+	if p.confirmed && p.worst == nil { // A former leader has stored it.
+		p.worst = before
+	}
 	p.record.Trouble, p.present, p.absent, p.lastSeen = t, true, 0, ctx.Now().Unix()
 	p.lasted += step
 	switch {
@@ -145,6 +151,9 @@ func (a *Alerter) update(ctx actors.Context, key string, t *trouble.Trouble, ste
 	case t.Severity > before.Severity:
 		p.lasted = min(p.lasted, announceAfter-escalateAfter)
 	}
+	if p.lasted >= announceAfter && t.Severity >= p.worst.GetSeverity() {
+		p.worst = t
+	}
 	if !p.confirmed && p.lasted >= announceAfter {
 		p.confirmed, p.record.Name = true, t.Kind
 		a.changed(key)
@@ -152,7 +161,7 @@ func (a *Alerter) update(ctx actors.Context, key string, t *trouble.Trouble, ste
 }
 
 func (a *Alerter) end(key string, p *problem) {
-	p.record.Ended = max(p.lastSeen, p.record.Started, 1)
+	p.record.Ended, p.record.Trouble, p.worst = max(p.lastSeen, p.record.Started, 1), cmp.Or(p.worst, p.record.Trouble), nil
 	for _, n := range p.record.Notifications {
 		n.Due = true
 	}

@@ -97,6 +97,9 @@ func TestAppFromImage(t *testing.T) {
 	if got := troupe(t, []string{"MESOS_MASTER=" + d.address}, "logs", "bad"); got.status != 3 || !strings.Contains(got.stderr, "has no output; `troupe why bad.") {
 		t.Errorf("output of a task that never started: %v", got)
 	}
+	if got := troupe(t, []string{"MESOS_MASTER=" + d.address}, "why", "/bad"); !strings.Contains(got.stdout, "Check the name of the image") {
+		t.Errorf("advice for a missing image: %v", got)
+	}
 	for _, id := range []string{"web", "bad", "page", "checked"} {
 		if got := app("delete", id, "--force"); got.status != 0 {
 			t.Error(got)

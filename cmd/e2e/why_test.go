@@ -230,3 +230,22 @@ func TestWhyApp(t *testing.T) {
 	why("401", proof, "/none")
 	why("App '/none' does not exist", proof, "--marathon="+locked.address, "/none")
 }
+
+// A drained host is named for the apps that could run on it. Their last output is still found.
+func TestWhyNamesDrainedHost(t *testing.T) {
+	t.Parallel()
+	master := start(t, "master", "--registry=in_memory")
+	for _, host := range []string{"host1", "host2"} {
+		start(t, "agent", "--master="+master.address, "--work_dir="+processtest.TempDir(t), "--hostname="+host, "--registration_backoff_factor=10ms")
+	}
+	c := &volumeCluster{t: t, master: master, marathon: startMarathon(t, master)}
+	for id, host := range map[string]string{"pinned": "host2", "typo": "host9"} {
+		c.marathon.request("POST", "/v2/apps", fmt.Sprintf(`{"id": %q, "cmd": "echo hello; exec sleep 1000", "cpus": 0.1, "mem": 32,
+			"constraints": [["hostname", "IS", %q]]}`, id, host), http.StatusCreated, nil)
+	}
+	c.await("hello", "app", "logs", "pinned")
+	c.succeeds("", "drain", "host2")
+	c.await("agent host2 is drained and gets no tasks\n  To use it again: troupe reactivate host2", "why", "/pinned")
+	c.await("^app /typo: .*\n- .*its constraints exclude\n.*\n$", "why", "/typo")
+	c.succeeds("hello", "app", "logs", "pinned")
+}

@@ -24,6 +24,7 @@ type troubles struct {
 	short    ordered.Map[string, moment]    // since when apps have lacked ready instances, by ID
 	outages  ordered.Map[string, *outages]  // by app ID; see flapping.go
 	unserved map[string]moment              // since when a domain hasn't been served, by app ID
+	starts   map[string]moment              // see addStarts
 	// published contains the apps with published ports, and since when one of them is not served; 0 if all are.
 	published ordered.Map[string, moment]
 	orphans   orphans.Tasks
@@ -33,8 +34,9 @@ type troubles struct {
 
 // failures counts the failures of an app that were caused by its own instances.
 type failures struct {
-	count       int
-	first, last time.Time
+	count         int
+	first, last   time.Time
+	configuration string // of the last failed instance
 }
 
 const (
@@ -52,6 +54,8 @@ const (
 func (f *failures) over(s *framework.Session, a *app) bool {
 	quiet := max(wellAgain, 2*a.queue.delay)
 	switch {
+	case a.isReplaced(f.configuration):
+		return true
 	case f.count == 1:
 		quiet = max(failsAgain, quiet)
 	case ready(a) >= int(a.definition().GetInstances()):
@@ -61,6 +65,11 @@ func (f *failures) over(s *framework.Session, a *app) bool {
 		quiet = max(quiet, 2*f.last.Sub(f.first)/time.Duration(f.count-1))
 	}
 	return s.Now().Sub(f.last) > quiet
+}
+
+// isReplaced reports whether an app has another configuration, whose instances are all ready, as after a canceled update.
+func (a *app) isReplaced(configuration string) bool {
+	return configurationOf(a.current()) != configuration && int(a.readyInstances()) >= max(a.wanted(), 1)
 }
 
 // failed records that an instance has ended by itself. Viable instances that were already running at the first failure
@@ -75,7 +84,7 @@ func (t *troubles) failed(s *framework.Session, i *instance) {
 		f = &failures{first: s.Now()}
 		t.failing.Set(a.id(), f)
 	}
-	f.count, f.last = f.count+1, s.Now()
+	f.count, f.last, f.configuration = f.count+1, s.Now(), i.made.configuration
 	t.repeated = t.repeated || f.count > 1
 }
 
@@ -100,7 +109,22 @@ func (m *Marathon) findTroubles(s *framework.Session) []*trouble.Trouble {
 	found = append(found, m.troubles.orphans.Troubles(s, func(id string) bool {
 		return m.instances[id] != nil && !m.instances[id].record.GetSuspended()
 	})...)
-	return append(found, m.outdatedTroubles()...)
+	found = append(found, m.outdatedTroubles()...)
+	m.troubles.addStarts(s, found)
+	return found
+}
+
+// addStarts gives the problems whose start is unknown the time at which they were first found.
+func (t *troubles) addStarts(s *framework.Session, found []*trouble.Trouble) {
+	before := t.starts
+	t.starts = map[string]moment{}
+	for _, one := range found {
+		if one.Since == 0 && one.Severity > trouble.Severity_NOTICE {
+			key := fmt.Sprint(one.Kind, one.Next, one.Affected[:min(len(one.Affected), 1)])
+			t.starts[key] = cmp.Or(before[key], momentOf(s.Now()))
+			one.Since = inSeconds(t.starts[key].time())
+		}
+	}
 }
 
 // appTroubles returns at most one problem for each app: a known cause, or a symptom if that is more severe.

@@ -25,10 +25,18 @@ func (h *Handler) agents(ctx context.Context, s *snapshot, key string) ([]*Expla
 	}
 	if len(explanations) == 0 {
 		if missing := s.missingAgent(key); missing != nil {
+			s.explainDeactivation(missing)
 			explanations = append(explanations, missing)
 		}
 	}
 	return explanations, nil
+}
+
+// explainDeactivation adds to the explanation of an absent agent that its return alone doesn't make it usable.
+func (s *snapshot) explainDeactivation(e *Explanation) {
+	if s.view.IsDeactivated(e.ID) {
+		e.Because("deactivated", "it was drained or deactivated, so it gets no tasks after its return", "When it has returned, run: "+command("reactivate", cmp.Or(e.Name, e.ID)))
+	}
 }
 
 func hostOf(a *view.Agent) string { return a.Fact.Agent.GetHostname() }
@@ -50,6 +58,9 @@ func (h *Handler) agent(ctx context.Context, s *snapshot, a *view.Agent) (*Expla
 			reason.Text, reason.Tasks = reason.Text+": waiting for "+count(left, "task"), left
 		}
 		e.Reasons = append(e.Reasons, reason)
+	}
+	if !a.Fact.Connected {
+		s.explainDeactivation(e)
 	}
 	if h.MaxExecutors > 0 {
 		if n := s.executorsOn(a); n >= h.MaxExecutors {

@@ -44,7 +44,47 @@ func (s *snapshot) explainDemand(d demand) *Explanation {
 			e.Reasons = append(e.Reasons, s.shortage(d, q, large)...)
 		}
 	}
+	e.Reasons = append(e.Reasons, s.withheldAgents(d)...)
 	return e
+}
+
+// maxInactive limits the inactive agents in an explanation.
+const maxInactive = 100
+
+// withheldAgents returns a reason for each drained or deactivated agent, unless it is known to be too small. Its first
+// value is the host name.
+func (s *snapshot) withheldAgents(d demand) (reasons []*Reason) {
+	add := func(id, host, state, advice string) {
+		if len(reasons) < maxInactive && s.view.IsDeactivated(id) {
+			reason := because("deactivated", "agent %s %s", Value{Text: host, Name: host}, state)
+			reason.Agent, reason.Agents, reason.Advice = id, 1, advice
+			reasons = append(reasons, reason)
+		}
+	}
+	absent := func(id, host string) {
+		add(id, host, "was drained or deactivated, and isn't connected", "To use it again, start its host, and run: "+command("reactivate", host))
+	}
+	if s.who.SeesOnlyGroups() { // The states of hosts are not theirs to see.
+		return nil
+	}
+	for _, a := range s.agents {
+		switch {
+		case !a.Fact.Deactivated || !a.Total.ContainsQuantities(d.need):
+		case !a.Fact.Connected:
+			absent(a.ID(), hostOf(a))
+		case a.Fact.DrainInfo != nil:
+			add(a.ID(), hostOf(a), "is drained and gets no tasks", "To use it again: "+command("reactivate", s.argumentFor(a)))
+		default:
+			add(a.ID(), hostOf(a), "is deactivated and gets no new tasks", "To use it again: "+command("reactivate", s.argumentFor(a)))
+		}
+	}
+	for _, info := range s.recovering {
+		absent(info.GetId().GetValue(), info.GetHostname())
+	}
+	for _, lost := range s.lost {
+		absent(lost.AgentId.GetValue(), cmp.Or(lost.Hostname, lost.AgentId.GetValue()))
+	}
+	return reasons
 }
 
 // freeOn returns the unused resources of an agent that the role may use, including offered ones.

@@ -21,10 +21,14 @@ func (s *snapshot) namesOf(host string) []string {
 	if names := s.hostNames[host]; names != nil {
 		return names
 	}
-	if joined := s.joinedName(host); joined != "" {
+	switch joined := s.joinedName(host); {
+	case joined == "":
+		return []string{host}
+	case s.view.WasMarkedGone(host): // Its agent had this hostname.
+		return []string{host, joined}
+	default:
 		return []string{joined, host}
 	}
-	return []string{host}
 }
 
 func (s *snapshot) joinedName(ip string) string {

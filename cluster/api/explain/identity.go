@@ -57,6 +57,9 @@ var sshHost = pattern.Of(`^ssh ([\w.:-]+) `)
 // lostRun matches the host in the text of a job whose last run was lost with its agent.
 var lostRun = pattern.Of(`, last on (\S+): the agent has been unreachable since `)
 
+// awaitedHosts matches the hosts in the text of an app, job or volume that waits for their copies of volumes.
+var awaitedHosts = pattern.Of(`because one may have a later generation: ([^;]+)`)
+
 // nameHosts uses the names of agents for the hosts of a trouble, because masters and services use other names.
 // A trouble without hosts is on the host of its next step.
 func (s *snapshot) nameHosts(one *trouble.Trouble) {
@@ -66,6 +69,11 @@ func (s *snapshot) nameHosts(one *trouble.Trouble) {
 	if one.Kind == "job_failing" {
 		if found := lostRun().FindStringSubmatch(one.Text); found != nil {
 			one.Hosts = []string{found[1]}
+		}
+	}
+	if one.Kind == kindWaits || one.Kind == "job_waits" || one.Kind == kindVolumeUnavailable {
+		if found := awaitedHosts().FindStringSubmatch(one.Text); found != nil {
+			one.Hosts = append(one.Hosts, strings.Split(found[1], ", ")...)
 		}
 	}
 	for n, host := range one.Hosts {

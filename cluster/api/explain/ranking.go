@@ -21,7 +21,7 @@ var layers = map[string]int{
 	"agent_unreachable": agentsLayer, "agent_disconnected": agentsLayer, "agent_missing": agentsLayer, "agent_cut_off": agentsLayer, "agent_impeded": agentsLayer, "agent_down": agentsLayer,
 	"docker_away": agentsLayer, "disk_read_only": agentsLayer, trouble.KindDiskHangs: agentsLayer, "plugin_missing": agentsLayer, "agent_restarts": agentsLayer, "tmp_full": agentsLayer, "proxy_dead": agentsLayer, "firewall_blocks": agentsLayer, "network_unreadable": agentsLayer,
 	"app_failing": workLayer, kindWaits: workLayer, kindNoOffers: workLayer, "deployment_waits": workLayer, "job_failing": workLayer, "job_waits": workLayer,
-	"app_unready": workLayer, "deployment_stuck": workLayer, "domain_unserved": workLayer, "job_overdue": workLayer, "volume_unavailable": workLayer, "task_unknown": workLayer,
+	"app_unready": workLayer, "deployment_stuck": workLayer, "domain_unserved": workLayer, "job_overdue": workLayer, kindVolumeUnavailable: workLayer, "task_unknown": workLayer,
 	"app_flapping": workLayer, "port_unserved": workLayer, "agents_uncovered": workLayer, "autoscale_no_data": workLayer, "autoscale_at_maximum": workLayer,
 	"task_failing": workLayer, "tasks_failing": workLayer, "task_slow": workLayer,
 }

@@ -35,6 +35,8 @@ func assignCauses(all []*trouble.Trouble) {
 			rest = append(rest, one)
 		}
 	}
+	shareVolumes(all)
+	rest = slices.DeleteFunc(rest, func(one *trouble.Trouble) bool { return one.Cause != one.Key })
 	shareCauses(rest)
 	shareDisks(rest)
 	shareTunnels(rest)
@@ -52,16 +54,42 @@ func assignCauses(all []*trouble.Trouble) {
 	}
 }
 
-// excusePlannedAbsences turns the warnings about a drained host without tasks, and about its services, into notices for the
-// time of a reboot. Apps and jobs keep their severity, and so does the last instance of a service.
+// excusePlannedAbsences turns the warnings about a drained host without tasks, and about its services and volumes, into notices
+// for the time of a reboot. Apps and jobs keep their severity, and so does the last instance of a service.
 func (s *snapshot) excusePlannedAbsences(all []*trouble.Trouble, now time.Time) {
 	planned := map[string]bool{} // by key
 	for _, one := range s.expectedAbsences {
 		planned[one.Key] = one.AffectedCount == 0 && !isOverdue(one.Since, now)
 	}
 	for _, one := range all {
-		if planned[one.Cause] && one.Severity == trouble.Severity_WARNING && slices.Contains(absences, one.Kind) {
+		if planned[one.Cause] && one.Severity == trouble.Severity_WARNING && (slices.Contains(absences, one.Kind) || one.Kind == kindVolumeUnavailable) {
 			one.Severity = trouble.Severity_NOTICE
+		}
+	}
+}
+
+const kindVolumeUnavailable = "volume_unavailable"
+
+// awaitedVolume matches the volume in the text of an app or job that waits for it.
+var awaitedVolume = pattern.Of(`waiting: (volume \S+) `)
+
+// shareVolumes gives a job that waits for a volume the cause of that volume's problem. Chronos doesn't know its host.
+func shareVolumes(all []*trouble.Trouble) {
+	causes := map[string]string{} // by volume
+	for _, one := range all {
+		if one.Kind == kindVolumeUnavailable && len(one.Affected) > 0 {
+			causes[one.Affected[0]] = one.Cause
+		} else if one.Kind == kindWaits && one.Cause != one.Key { // It replaces the problem of its volume.
+			if found := awaitedVolume().FindStringSubmatch(one.Text); found != nil {
+				causes[found[1]] = one.Cause
+			}
+		}
+	}
+	for _, one := range all {
+		if one.Kind == "job_waits" && one.Cause == one.Key {
+			if found := awaitedVolume().FindStringSubmatch(one.Text); found != nil {
+				one.Cause = cmp.Or(causes[found[1]], one.Cause)
+			}
 		}
 	}
 }

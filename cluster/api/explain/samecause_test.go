@@ -95,6 +95,46 @@ WARNING dns_gone 10.0.0.3
 	}
 }
 
+// Jobs that wait for the volumes of a lost host follow from its loss. The volume of a drained host is no warning, and the services
+// of a removed host aren't reported, although it has joined under another name.
+func TestConsequencesOfAbsentHosts(t *testing.T) {
+	job := func(name, problem string) *trouble.Trouble {
+		return &trouble.Trouble{Kind: "job_waits", Severity: trouble.Severity_WARNING, Affected: []string{"job " + name}, AffectedCount: 1,
+			Text: "job " + name + " is due but waiting: " + problem}
+	}
+	volume := func(name, host string) *trouble.Trouble {
+		return &trouble.Trouble{Kind: kindVolumeUnavailable, Severity: trouble.Severity_WARNING, Affected: []string{"volume " + name}, AffectedCount: 1, Hosts: []string{host}}
+	}
+	lost := func(id, host string, drained bool) *local.AgentForgotten {
+		return &local.AgentForgotten{AgentId: &mesos.AgentID{Value: &id}, Reason: local.AgentForgotten_UNREACHABLE, Hostname: host, UnreachableTime: since(time.Minute), Deactivated: drained}
+	}
+	marathon := reporting("marathon")
+	marathon.Troubles = []*trouble.Trouble{
+		volume("/dumps", "h1"), volume("/spare", "h2"), job("dump", "volume /dumps is not on a connected host"),
+		job("report", "volume /reports is used when these hosts have registered, because one may have a later generation: h1"),
+		{Kind: "balancer_gone", Severity: trouble.Severity_WARNING, Next: "ssh 10.0.0.3 journalctl"},
+	}
+	w := newWorld(t, marathon, lost("S1", "h1", false), lost("S2", "h2", true), lost("S3", "10.0.0.3", false),
+		&local.AgentForgotten{AgentId: &mesos.AgentID{Value: new("S3")}, Reason: local.AgentForgotten_GONE})
+	w.troubles(led)
+	h := &Handler{View: w.view, JoinedAt: func(ip string) string { return map[string]string{"10.0.0.3": "h3"}[ip] }}
+	want := `WARNING agent h1
+  marathon: volume_unavailable volume /dumps
+  marathon: job dump
+  marathon: job report
+NOTICE agent h2
+  marathon: volume_unavailable volume /spare
+`
+	if got := outline(trouble.Fold(h.snapshot(nil).everyTrouble(night))); got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+	for _, query := range [][2]string{{"agent", "h2"}, {"resources", "cpus:1"}} {
+		if reasons := w.explain(query[0], query[1])[0].Reasons; len(reasons) == 0 || !strings.HasSuffix(reasons[0].Advice, "troupe reactivate h2") {
+			t.Errorf("%v: the reasons %+v don't begin with the drain", query, reasons)
+		}
+	}
+}
+
 func TestSummariesHaveNoOutput(t *testing.T) {
 	for text, want := range map[string]string{
 		"app /a fails repeatedly, last on h1: Command exited with status 3: password\nsecret":  "app /a fails repeatedly, last on h1: Command exited with status 3",

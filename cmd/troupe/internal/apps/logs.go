@@ -28,7 +28,7 @@ func newAppLogsCommand() *cobra.Command {
 		Use:   "logs ID [TASK]",
 		Short: "Print the output of the instances of an app",
 		Long: `Print the output of all instances of an app, or of one. If an instance is missing, also print the output of the last one that failed.
-For a stopped app or a release step, print the output of its last instances. With --follow, continue, and include instances that start later.
+For an app without instances or a release step, print the output of its last instances. With --follow, continue, and include instances that start later.
 
 With --since, --until or --grep, search all instances whose output is still on a host, also finished ones and those of deleted apps. A group
 includes its jobs. Lines are printed in the order of time. If a host doesn't respond, the command names it and exits with status 1.
@@ -135,11 +135,16 @@ func (l instanceLogs) print(ctx context.Context) error {
 		return err
 	}
 	var unread error // An instance that can't be read must not prevent the output of the others.
+	var absent error // the hosts that may have the output of an app that waits
 	printed := len(sources) > 0
 	for _, app := range apps {
-		if app.Instances == 0 && len(app.Tasks) == 0 {
+		if len(app.Tasks) == 0 && (app.Instances == 0 || app.LastTaskFailure.TaskID == "") {
 			exist, err := l.options.PrintLast(ctx, l.leader, app.ID, l.isGroup, l.logs.Print)
-			printed, unread = printed || exist, errors.Join(unread, err)
+			if printed = printed || exist; exist || app.Instances == 0 {
+				unread = errors.Join(unread, err)
+			} else {
+				absent = err
+			}
 		}
 		for _, source := range sources {
 			if source.app != app.ID {
@@ -164,9 +169,9 @@ func (l instanceLogs) print(ctx context.Context) error {
 			err = errors.Join(err, fmt.Errorf("%s has no instances, and no host has output of earlier ones", app.ID))
 			continue
 		}
-		err = errors.Join(err, fmt.Errorf("no output from instances of %s yet: it is %s", app.ID, app.status(waits)))
+		err = errors.Join(err, fmt.Errorf("no connected host has output of %s, which is %s; see `troupe why %[1]s`", app.ID, app.status(waits)))
 	}
-	return cli.NotFound(err)
+	return cli.NotFound(errors.Join(err, absent))
 }
 
 // lookForInstances is the interval at which a followed app is checked for new instances.

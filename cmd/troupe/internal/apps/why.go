@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -126,7 +128,7 @@ func (p marathonAddress) explain(ctx context.Context, leader cli.Endpoint, id st
 		if item.App.ID == app.ID || item.Pod.ID == app.ID {
 			e.Summary = fmt.Sprintf("%d of %d instances are running, and %d %s to be launched.", app.TasksRunning, app.Instances, item.Count, map[bool]string{true: "waits", false: "wait"}[item.Count == 1])
 			item.explain(app, e)
-			preflight.ExplainShortage(ctx, leader, e, app.Demand)
+			preflight.ExplainShortage(ctx, leader, e, app.Demand, app.mayRunOn)
 			if item.Delay.Overdue && item.VolumeProblem == "" {
 				p.explainBlockedUpdate(ctx, leader, app, e)
 			}
@@ -152,6 +154,21 @@ func (p marathonAddress) explain(ctx context.Context, leader cli.Endpoint, id st
 		app.explainFailure(e)
 	}
 	return e, nil
+}
+
+// mayRunOn reports whether an app's named volumes and its constraints on host names allow a host.
+func (a shownApp) mayRunOn(host string) bool {
+	for _, c := range placementOf(a).Constraints {
+		if len(c) != 3 || strings.TrimPrefix(c[0], "@") != "hostname" {
+			continue
+		}
+		matches, _ := regexp.MatchString("^(?:"+c[2]+")$", host) // Marathon has validated those of LIKE and UNLIKE.
+		switch operator := strings.ToUpper(c[1]); {
+		case operator == "LIKE" && !matches, operator == "UNLIKE" && matches, (operator == "IS" || operator == "CLUSTER") && c[2] != "" && c[2] != host:
+			return false
+		}
+	}
+	return !slices.ContainsFunc(a.volumes, func(v Volume) bool { return v.IsCurrent() && v.Host != "" && v.Host != host })
 }
 
 // explainUnreachable adds a reason for each instance on an unreachable host.
@@ -223,8 +240,15 @@ func (a shownApp) explainFailure(e *explain.Explanation) {
 		if strings.Contains(failure.Message, ", since its health checks failed") {
 			logs += ". " + checkAdvice(failure.TaskID)
 		}
+		advice := "Show its output: " + logs
+		switch back := "restore an earlier version: troupe app rollback " + a.ID; { // A container that hasn't started has no output.
+		case strings.Contains(failure.Message, "failed to pull image"):
+			advice = "Check the name of the image, and that the host can reach the registry and has its credentials. Or " + back
+		case strings.HasPrefix(failure.Message, "Failed to launch container"):
+			advice = "Correct the setting that the message names, or " + back
+		}
 		e.Because("failed", fmt.Sprintf("the last finished instance, on %s, ended as %s: %s", failure.Host, failure.State, text.FirstLine(failure.Message)),
-			"Show its output: "+logs).Task = failure.TaskID
+			advice).Task = failure.TaskID
 	}
 }
 

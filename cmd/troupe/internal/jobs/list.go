@@ -158,7 +158,7 @@ func (c Chronos) Explain(ctx context.Context, name string) (*explain.Explanation
 	}
 	e := explainJob(job)
 	if leader, _ := c.configured.Cluster.Leader(ctx); leader != nil {
-		preflight.ExplainShortage(ctx, *leader, e, preflight.Demand{Role: job.Role, CPUs: job.Job.Cpus, Mem: job.Job.Mem, Disk: job.Job.Disk})
+		preflight.ExplainShortage(ctx, *leader, e, preflight.Demand{Role: job.Role, CPUs: job.Job.Cpus, Mem: job.Job.Mem, Disk: job.Job.Disk}, func(string) bool { return true })
 	}
 	return e, nil
 }

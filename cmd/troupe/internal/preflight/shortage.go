@@ -22,22 +22,39 @@ func (d Demand) Within(free Demand) bool {
 	return d.CPUs <= free.CPUs+rounding && d.Mem <= free.Mem+rounding && d.Disk <= free.Disk+rounding
 }
 
-// ExplainShortage adds to the explanation of a waiting app or job which quota or other users keep its resources from it. Its
-// framework sees only offers, and can't know that. Earlier masters add nothing.
-func ExplainShortage(ctx context.Context, leader cli.Endpoint, e *explain.Explanation, d Demand) {
+// maxInactive is the number of inactive agents that an explanation names.
+const maxInactive = 3
+
+// ExplainShortage adds to the explanation of a waiting app or job which quota, other users or drained hosts keep its resources
+// from it. Its framework sees only offers, and can't know that. allows reports whether it may run on a host. Earlier masters
+// add nothing.
+func ExplainShortage(ctx context.Context, leader cli.Endpoint, e *explain.Explanation, d Demand, allows func(host string) bool) {
 	isShortage := func(r *explain.Reason) bool { return r.Advice == explain.AddRoom || r.Cause == "no_offers" }
-	if !slices.ContainsFunc(e.Reasons, isShortage) {
+	lacksHost := func(r *explain.Reason) bool {
+		return slices.Contains([]string{"UnfulfilledConstraint", "NoCorrespondingReservationFound", "InsufficientPorts", "volume", "no_room"}, r.Cause)
+	}
+	isShort := slices.ContainsFunc(e.Reasons, isShortage)
+	if !isShort && !slices.ContainsFunc(e.Reasons, lacksHost) {
 		return
 	}
 	var answer explain.Answer
 	query := url.Values{"role": {d.Role}, "resources": {fmt.Sprintf("cpus:%f;mem:%f;disk:%f", d.CPUs, d.Mem, d.Disk)}}
-	if leader.Get(ctx, "/explain?"+query.Encode(), &answer) != nil || len(answer.Explanations) == 0 || len(answer.Explanations[0].Reasons) == 0 {
+	if leader.Get(ctx, "/explain?"+query.Encode(), &answer) != nil || len(answer.Explanations) == 0 {
 		return
 	}
+	var inactive, others []*explain.Reason
+	for _, reason := range answer.Explanations[0].Reasons {
+		switch {
+		case reason.Cause != "deactivated" && isShort:
+			others = append(others, reason)
+		case reason.Cause == "deactivated" && len(reason.Values) > 0 && allows(reason.Values[0].Text) && len(inactive) < maxInactive:
+			inactive = append(inactive, reason)
+		}
+	}
 	for _, reason := range e.Reasons {
-		if isShortage(reason) {
+		if isShortage(reason) && others != nil {
 			reason.Advice = ""
 		}
 	}
-	e.Reasons = append(e.Reasons, answer.Explanations[0].Reasons...)
+	e.Reasons = slices.Concat(inactive, e.Reasons, others)
 }

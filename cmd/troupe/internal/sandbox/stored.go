@@ -89,7 +89,7 @@ func findStored(ctx context.Context, master cli.Endpoint, framework, id string, 
 	}
 	found.Failures = slices.DeleteFunc(found.Failures, func(err error) bool { return errors.Is(err, tasklogs.ErrUnsupported) })
 	if missing := Incomplete(found); missing != nil {
-		notFound = fmt.Errorf("%w\n%v", notFound, missing)
+		notFound = cli.NotFound(fmt.Errorf("no connected host has the task %s; %w", cli.Printable(id), missing))
 	}
 	return Sandbox{}, notFound
 }
