@@ -183,6 +183,11 @@ func TestComposeSharesImages(t *testing.T) {
 	push("4")
 	c.succeeds("/shop/worker .*new image", "apply", with("pull_policy: always"))
 	runs("4", "11234")
+
+	// The release step follows the rollback of its service. The other service doesn't, and plan says so.
+	c.succeeds("the digest of its image", "app", "rollback", "shop/web")
+	c.succeeds("has another digest in /shop/migrate and /shop/web than in /shop/worker", "apply", with("environment: {X: c}"))
+	c.succeeds("^3 112343$", "exec", "shop/web", "--", "sh", "-c", `printf "$BUILD "; cat /shared/log`)
 }
 
 // A stopped Compose project is upgraded, started and rolled back.

@@ -24,7 +24,7 @@ func isCommand(framework *mesos.FrameworkInfo) bool {
 	return slices.ContainsFunc(framework.GetLabels().GetLabels(), func(label *mesos.Label) bool { return label.GetKey() == commandLabel })
 }
 
-func missingFrameworks(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
+func missingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 	for _, f := range s.registered {
 		cause := causeOfEnd(f)
 		if f.Fact.Connected || isCommand(f.Fact.Framework) {
@@ -36,7 +36,8 @@ func missingFrameworks(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 		}
 		// Finished tasks whose last status the framework hasn't acknowledged don't need it.
 		active := slices.DeleteFunc(slices.Clone(f.Tasks), func(task *view.Task) bool { return task.GetState().IsTerminal() })
-		if len(active) == 0 && cause == "" {
+		isIdle := len(active) == 0 && cause == ""
+		if isIdle && !s.isExpected(f, now) {
 			continue
 		}
 		name := nameOfFramework(f)
@@ -58,10 +59,21 @@ func missingFrameworks(s *snapshot, _ time.Time) (found []*trouble.Trouble) {
 		if len(active) > 0 {
 			gone.Text += "; its tasks continue, but failed ones aren't replaced"
 			gone = newAffected(active, f).addAffectedTasks(gone)
+		} else if isIdle {
+			work := map[string]string{"marathon": "no apps are started", "chronos": "no jobs run"}[f.Fact.Framework.GetName()]
+			gone.Severity, gone.Text = trouble.Severity_WARNING, gone.Text+", so "+work+" (if it is no longer needed: "+command("teardown", f.ID())+")"
 		}
 		found = append(found, gone)
 	}
 	return found
+}
+
+// isExpected reports whether a disconnected framework is missed although it has no tasks. Chronos has none between the runs of its
+// jobs. A restart or a failover takes less than returnTime.
+func (s *snapshot) isExpected(f *view.Framework, now time.Time) bool {
+	info := f.Fact.Framework
+	return slices.Contains(packagedFrameworks, info.GetName()) && !secrets.IsConfined(info.Labels) && !s.hasNamesake(f) &&
+		now.Sub(s.view.Away(f.ID())) >= returnTime && now.Sub(atSeconds(s.self.ElectedTime)) >= returnTime
 }
 
 // hasNamesake reports whether a framework is Marathon or Chronos, and a connected one has the same name.

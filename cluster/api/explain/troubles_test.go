@@ -309,3 +309,20 @@ func TestAppsOutsideQuota(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+// Chronos has no tasks most of the time. It is missed unless it has only just left, or another one has replaced it.
+func TestMissingChronos(t *testing.T) {
+	w := newWorld(t, frameworkFact("F", "chronos"))
+	w.troubles(led)
+	w.tell(gone("chronos"))
+	after := func(d time.Duration) string {
+		return lines((&Handler{View: w.view}).snapshot(nil).troubles(time.Now().Add(d)))
+	}
+	const want = "WARNING framework_gone: framework chronos is disconnected, so no jobs run (if it is no longer needed: troupe teardown F) [] troupe why chronos\n"
+	if early, late := after(0), after(returnTime); early != "" || late != want {
+		t.Errorf("got %q at once, and %q later", early, late)
+	}
+	if w.tell(frameworkFact("G", "chronos")); after(returnTime) != "" {
+		t.Errorf("got %q next to another Chronos", after(returnTime))
+	}
+}

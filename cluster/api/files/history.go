@@ -23,8 +23,8 @@ func (t *Tree) History(virtual string) (*tasklogs.Output, error) {
 		size += g.size
 		output.Files = append(output.Files, io.NewSectionReader(g, 0, g.size))
 	}
-	marks, _ := t.marksOf(virtual) // Without them, the output has no times.
-	output.Times = timesIn(marks, inodes, starts, size)
+	marks, err := t.marksOf(virtual) // Without them, the output has no times.
+	output.Times, output.HasLogger = timesIn(marks, inodes, starts, size), err == nil
 	return output, nil
 }
 

@@ -16,9 +16,11 @@ import (
 type Output struct {
 	// Files are its parts, oldest first.
 	Files []*io.SectionReader
-	// Times is sorted. It is empty if the container logger doesn't record times.
+	// Times is sorted. It is empty if the container logger doesn't record times, or if the task has written nothing.
 	Times []Mark
-	Close func()
+	// HasLogger means that the container logger records times. The agent has written the lines before the first one.
+	HasLogger bool
+	Close     func()
 }
 
 // Mark is the time, in seconds since 1970, at which the output from an offset on was written.
@@ -71,6 +73,9 @@ var errNoTimes = errors.New("its times are not recorded, so lines from other per
 // scan yields the matching lines of the period. A line has the time of its last byte, or else that of base.
 func (o *Output) scan(ctx context.Context, q Query, filter *Filter, base Lines, yield func(Lines) bool) error {
 	times := o.Times
+	if start := (Mark{Time: base.Task.Started / 1e9}); o.HasLogger && (len(times) == 0 || times[0].Offset > 0 && times[0].Time > start.Time) {
+		times = slices.Concat([]Mark{start}, times)
+	}
 	var size int64
 	for _, file := range o.Files {
 		size += file.Size()

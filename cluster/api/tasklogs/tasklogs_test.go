@@ -140,3 +140,21 @@ func TestPanicOnlyEndsTheResponse(t *testing.T) {
 		t.Errorf("got the error %v, want the cause of the panic", err)
 	}
 }
+
+// The agent's messages, such as those of a pull, have the time of the task's start, also if the task has written nothing.
+func TestLinesOfAgent(t *testing.T) {
+	const text = "Pulling image\n"
+	for _, times := range [][]Mark{nil, {{Time: 30, Offset: int64(len(text))}}} {
+		open := func(_ *Task, stream string) (*Output, error) {
+			if stream == "stdout" {
+				return nil, nil
+			}
+			return &Output{Files: []*io.SectionReader{io.NewSectionReader(strings.NewReader(text), 0, int64(len(text)))}, Times: times, HasLogger: true, Close: func() {}}, nil
+		}
+		tasks := []Task{{Started: 10e9, Written: 40e9}}
+		all, recent := slices.Collect(Scan(t.Context(), Query{Since: 5}, tasks, open)), slices.Collect(Scan(t.Context(), Query{Since: 20}, tasks, open))
+		if len(all) != 1 || all[0].Time != 10 || len(recent) != 0 {
+			t.Errorf("with the marks %v: got %+v, and %+v after the start", times, all, recent)
+		}
+	}
+}

@@ -41,6 +41,9 @@ func (c *compose) adapt(ctx context.Context, p planner) error {
 		}
 	}
 	c.noteFormerRules()
+	if !p.pull {
+		c.checkDigests(ctx, p.marathon)
+	}
 	if err := c.keepImageVolumes(ctx, p.marathon, agents); err != nil {
 		return err
 	}
@@ -77,6 +80,38 @@ func (c *compose) noteFormerRules() {
 			field(one.fields, "container", "docker", "image") != field(before, "container", "docker", "image") {
 			c.note(one.place(), "%s gets HOST and PORT from Marathon, not from its image, because 0.1.0 has created it; to change that, give it the label %s=%s",
 				one.id, composeLabel, composeRules)
+		}
+	}
+}
+
+// checkDigests warns of services that name the same image and run different ones. This happens after the rollback of one of them,
+// or if its profile was inactive during a pull.
+func (c *compose) checkDigests(ctx context.Context, marathon apps.Declared) {
+	users, pulled := map[string][]string{}, map[string]bool{} // by image
+	for _, one := range c.apps {
+		image, _ := field(one.fields, "container", "docker", "image").(string)
+		pulled[image] = pulled[image] || field(one.fields, "labels", apps.PullPolicyLabel) == "always"
+		if field(c.stored[one.id], "container", "docker", "image") == image {
+			users[image] = append(users[image], one.id)
+		}
+	}
+	for _, image := range sortedKeys(users) {
+		if len(users[image]) < 2 || pulled[image] {
+			continue
+		}
+		byDigest := map[string][]string{}
+		for _, id := range users[image] {
+			if digests, _ := marathon.ImagesOf(ctx, id); len(digests) > 0 { // The plan reports errors.
+				byDigest[digests[0]] = append(byDigest[digests[0]], id)
+			}
+		}
+		var sets []string
+		for _, ids := range byDigest {
+			sets = append(sets, strings.Join(ids, " and "))
+		}
+		if len(sets) > 1 {
+			c.warnings = append(c.warnings, fmt.Sprintf("the image %s has another digest in %s; `troupe apply --pull` gives all of them the current one",
+				cli.Printable(image), strings.Join(distinct(sets), " than in ")))
 		}
 	}
 }

@@ -286,7 +286,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 		case service.Same:
 			c.Action, c.unfinished = keep, service.Unfinished && one.kind == app
 			if c.unfinished {
-				c.Note = strings.TrimSuffix("an earlier change is incomplete; "+c.Note, "; ")
+				c.Note = strings.TrimSuffix("an earlier change is incomplete, or an instance has failed recently; "+c.Note, "; ")
 			}
 			if c.Note == "" && imageNotes[i] == "" {
 				continue

@@ -101,6 +101,12 @@ func (d Declared) WithImages(images []string) Declared {
 	return d
 }
 
+// ImagesOf returns the known images of an app's latest definition, as NAME@DIGEST.
+func (d Declared) ImagesOf(ctx context.Context, id string) ([]string, error) {
+	app, err := d.appWith(ctx, id, "?embed=app.images")
+	return app.Images, err
+}
+
 // pulledApp is an app with its known images.
 type pulledApp struct {
 	Definition
