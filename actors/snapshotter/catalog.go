@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
@@ -57,6 +58,34 @@ func (c *catalog) latest(now time.Time) map[string]*snapshots.Snapshot {
 		}
 	}
 	return latest
+}
+
+// noteMissing compares a new list with the former one. It ignores snapshots whose removal is expected: expired ones, all but the latest
+// ones in a repository that the operator prunes, and those that another cluster may have removed.
+func (s *Snapshotter) noteMissing(ctx actors.Context, former catalog) {
+	record, accounted := s.storage.record, map[string]bool{}
+	for _, one := range s.catalog.snapshots {
+		accounted[one.Key] = true
+	}
+	missing := slices.DeleteFunc(slices.Clone(record.Missing), func(key string) bool { return accounted[key] })
+	if !s.settings().ReadOnly && s.catalog.incomplete == "" && s.usurper() == nil {
+		for _, one := range s.expired(former.snapshots, ctx.Now()) {
+			accounted[one.Key] = true
+		}
+		latest := former.latest(ctx.Now())
+		for _, one := range former.snapshots {
+			if !accounted[one.Key] && (!s.settings().AppendOnly || one == latest[one.Volume]) {
+				missing = append(missing, one.Key)
+			}
+		}
+	}
+	if !slices.Equal(missing, record.Missing) {
+		if len(record.Missing) == 0 {
+			record.Missed = ctx.Now().Unix()
+		}
+		record.Missing = missing
+		s.store(ctx)
+	}
 }
 
 // usurper returns the last snapshot that another cluster has taken since this one was set up; nil if there is none.

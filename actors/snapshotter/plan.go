@@ -90,11 +90,18 @@ func (s *Snapshotter) planMaintenance(now time.Time) {
 		if s.mayStart(subjectList) {
 			s.enqueue(&job{kind: snapshots.Job_LIST})
 		}
-	case s.usurper() == nil && s.catalog.incomplete == "":
-		if zone, err := schedule.Zone(cmp.Or(s.settings().TimeZone, "UTC")); err == nil {
-			s.enqueue(&job{kind: snapshots.Job_PRUNE, snapshots: expired(s.catalog.snapshots, s.retention, now.In(zone))})
-		}
+	case s.usurper() == nil && s.catalog.incomplete == "" && len(record.Missing) == 0:
+		s.enqueue(&job{kind: snapshots.Job_PRUNE, snapshots: s.expired(s.catalog.snapshots, now)})
 	}
+}
+
+// expired returns the snapshots of a list that retention removes.
+func (s *Snapshotter) expired(list []*snapshots.Snapshot, now time.Time) []*snapshots.Snapshot {
+	zone, err := schedule.Zone(cmp.Or(s.settings().TimeZone, "UTC"))
+	if err != nil { // The setup has checked it, but possibly on another host.
+		return nil
+	}
+	return expired(list, s.retention, now.In(zone))
 }
 
 func (s *Snapshotter) volume(name string) *snapshots.Volume {

@@ -121,6 +121,7 @@ func (s *Snapshotter) dispatch(ctx actors.Context) {
 
 func (s *Snapshotter) start(ctx actors.Context, j *job, order *snapshots.Job) {
 	order.Id, order.Kind, order.Secret = ctx.NewID(), j.kind, s.settings().Secret
+	order.Verify = s.storage.record.Damage != ""
 	j.sent, j.startSerial = order, s.serial
 	if j.kind == snapshots.Job_LIST {
 		s.catalog.recent = nil
@@ -225,7 +226,7 @@ func (s *Snapshotter) jobFinished(ctx actors.Context, result *snapshots.JobFinis
 		return
 	}
 	s.finish(ctx, j, result)
-	if j.canceled != "" && s.survey != nil { // After a setup, the new list may have waited for it.
+	if (j.canceled != "" || result.Error != "") && s.survey != nil { // A new list is due.
 		s.plan(ctx)
 	}
 	s.dispatch(ctx)

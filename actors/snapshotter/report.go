@@ -87,12 +87,15 @@ func (s *Snapshotter) repositoryTroubles(now time.Time) (found []*trouble.Troubl
 		}
 	}
 	if record.Damage != "" {
-		add("repository_damaged", trouble.Severity_CRITICAL, record.Checked, "troupe snapshot check", fmt.Sprintf(
-			"some snapshots in %s may not be restorable, even new ones, and none are removed; repair it, or repeat `troupe snapshot setup` with a new target: %s",
+		add("repository_damaged", trouble.Severity_CRITICAL, record.Checked, "troupe snapshot setup --help", fmt.Sprintf(
+			"some snapshots in %s may not be restorable, none are removed, and new ones can fail; repeat `sudo troupe snapshot setup` with a new --to and --kit: %s",
 			repository, record.Damage))
 	} else if s.catalog.incomplete != "" {
 		add("repository_incomplete", trouble.Severity_WARNING, s.catalog.listed, "troupe snapshot check",
 			fmt.Sprintf("some snapshots in %s can't be read, and none are removed: %s", repository, s.catalog.incomplete))
+	}
+	if len(record.Missing) > 0 {
+		add("snapshots_disappeared", trouble.Severity_CRITICAL, record.Missed, "troupe snapshot list", s.missingText())
 	}
 	if other := s.usurper(); other != nil && !s.settings().ReadOnly {
 		add("repository_taken_over", trouble.Severity_WARNING, other.Time, "troupe snapshot list", fmt.Sprintf(
@@ -103,4 +106,10 @@ func (s *Snapshotter) repositoryTroubles(now time.Time) (found []*trouble.Troubl
 		add("snapshots_suspended", trouble.Severity_WARNING, s.surveyFailed, "troupe volume list", "no snapshots of volumes are taken: "+s.survey.Error)
 	}
 	return found
+}
+
+func (s *Snapshotter) missingText() string {
+	return fmt.Sprintf("%d of the snapshots in %s have disappeared, and Troupe hasn't removed them; look for a lifecycle rule or another user of the target. "+
+		"Bring their files back, or accept the loss by repeating `sudo troupe snapshot setup`; until then, no data is removed",
+		len(s.storage.record.Missing), s.settings().Repository)
 }

@@ -86,7 +86,14 @@ func (s *Snapshotter) respond(ctx actors.Context, j *job, result *snapshots.JobF
 	if len(names) == 0 && result.Error != "" {
 		r.outcome.Status, r.outcome.Error = statusFailed, result.Error
 	}
-	r.outcome.Snapshots, r.outcome.Part, r.outcome.Parts = append(r.outcome.Snapshots, result.Snapshots...), j.sent.GetPart(), j.sent.GetParts()
+	switch j.kind {
+	case snapshots.Job_SAVE_STATE, snapshots.Job_SAVE_VOLUMES:
+		r.outcome.Snapshots = append(r.outcome.Snapshots, result.Snapshots...)
+	case snapshots.Job_CHECK:
+		if r.outcome.Part, r.outcome.Parts = j.sent.GetPart(), j.sent.GetParts(); r.outcome.Status == 0 && len(s.storage.record.Missing) > 0 {
+			r.outcome.Status, r.outcome.Error = statusFailed, s.missingText()
+		}
+	}
 	if !s.hasJobsOf(j.request) {
 		s.requests.Delete(j.request)
 		ctx.Send(r.client, r.outcome)
@@ -196,6 +203,7 @@ func (s *Snapshotter) check(id uint64, msg *snapshots.CheckRepository) *snapshot
 	if s.settings().ReadOnly { // A check writes a lock.
 		return refuse(statusConflict, readOnly)
 	}
+	s.enqueue(&job{kind: snapshots.Job_LIST, request: id}) // restic doesn't miss whole snapshots.
 	s.enqueue(&job{kind: snapshots.Job_CHECK, request: id, manual: msg.All})
 	return &snapshots.Outcome{}
 }

@@ -46,11 +46,11 @@ func (s *Snapshotter) finish(ctx actors.Context, j *job, result *snapshots.JobFi
 	} else {
 		s.apply(ctx, j, result)
 	}
-	switch {
-	case result.Error != "" && s.catalog.listed != 0: // Some snapshots may have been removed, or the repository may be lost.
+	if j.sent != nil && (j.kind == snapshots.Job_DELETE || j.kind == snapshots.Job_PRUNE) {
+		s.catalog.remove(j.snapshots) // After a failure, the next list shows which of them remain.
+	}
+	if result.Error != "" && s.catalog.listed != 0 {
 		s.catalog.listedAt = s.uptime - listInterval
-	case result.Error == "" && (j.kind == snapshots.Job_DELETE || j.kind == snapshots.Job_PRUNE):
-		s.catalog.remove(j.snapshots)
 	}
 	s.respond(ctx, j, result)
 }
@@ -68,9 +68,10 @@ func (s *Snapshotter) apply(ctx actors.Context, j *job, result *snapshots.JobFin
 	switch j.kind {
 	case snapshots.Job_LIST:
 		if result.Error == "" {
-			recent := s.catalog.recent
+			former := s.catalog
 			s.catalog = catalog{snapshots: result.Snapshots, listed: now, listedAt: s.uptime, incomplete: result.Incomplete}
-			s.catalog.add(recent...)
+			s.catalog.add(former.recent...)
+			s.noteMissing(ctx, former)
 		}
 	case snapshots.Job_SAVE_STATE, snapshots.Job_SAVE_VOLUMES:
 		if j.kind == snapshots.Job_SAVE_STATE {
@@ -84,6 +85,11 @@ func (s *Snapshotter) apply(ctx actors.Context, j *job, result *snapshots.JobFin
 	case snapshots.Job_PRUNE:
 		if result.Error == "" {
 			record.Pruned = now
+			s.store(ctx)
+		}
+	case snapshots.Job_RESTORE, snapshots.Job_VERIFY:
+		if result.Damaged && record.Damage == "" {
+			record.Checked, record.Damage = now, result.Error
 			s.store(ctx)
 		}
 	case snapshots.Job_CHECK:

@@ -127,6 +127,19 @@ func TestScheduleSurvivesFailovers(t *testing.T) {
 	w.wait(2 * time.Hour)
 	w.expectTroubles()
 
+	all := w.repository
+	w.repository = nil
+	w.wait(2 * time.Hour)
+	w.failOver()
+	before := w.counts[snapshots.Job_PRUNE]
+	w.wait(day)
+	if w.expectTroubles("snapshots_disappeared"); w.counts[snapshots.Job_PRUNE] != before {
+		t.Error("the data of the missing snapshots was pruned")
+	}
+	w.repository = append(all, w.repository...)
+	w.wait(2 * time.Hour)
+	w.expectTroubles()
+
 	w.repository = append(w.repository, &snapshots.Snapshot{Id: "other", Owner: "other", Time: w.runtime.Now().Unix()})
 	prunes := w.counts[snapshots.Job_PRUNE]
 	w.wait(2 * day)

@@ -88,7 +88,7 @@ func (s *Snapshotter) configure(ctx actors.Context, msg *snapshots.Configure) {
 	if settings.Repository != former.GetRepository() {
 		s.storage.record = &snapshots.Record{Pruned: now, Checked: now}
 	}
-	s.storage.record.Settings = settings
+	s.storage.record.Settings, s.storage.record.Missing = settings, nil
 	s.abort(ctx, func(*job) bool { return true }, "`troupe snapshot setup` has changed the settings")
 	s.catalog, s.failures, s.stateSerial = catalog{}, ordered.Map[string, *failure]{}, 0
 	s.storage.responses = append(s.storage.responses, response{ctx.Sender(), &snapshots.Outcome{UnusedSecret: former.GetSecret()}})

@@ -94,9 +94,16 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 	}
 	c.fails("/shop/data was not changed", "volume", "restore", "shop/data", "--snapshot=latest", "--discard_current")
 	rows("xyx")
-	c.fails("damaged", "snapshot", "check")
 	c.await(`may\s+not\s+be\s+restorable`, "trouble")
 	c.succeeds("warning: the repository is damaged", "snapshot", "list")
+	c.fails("damaged", "snapshot", "check")
+	c.succeeds("", "exec", "shop/db", "--", "sh", "-c", "printf xy > files/rows") // restic believes that it has this content.
+	c.fails("/shop/data was not saved: .*can't be read back", "snapshot", "create", "shop/data")
+	c.succeeds(" of /shop/data ", "snapshot", "setup", "--to="+repository+"2", "--kit="+kit+"2")
+	if err := errors.Join(os.RemoveAll(repository+"2/snapshots"), os.Mkdir(repository+"2/snapshots", 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	c.fails("2 of the snapshots in .* have disappeared", "snapshot", "check")
 }
 
 // Users see the snapshots of their groups. A restore needs the level deployer for both volumes.

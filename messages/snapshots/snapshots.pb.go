@@ -237,10 +237,13 @@ type Record struct {
 	Checked int64 `protobuf:"varint,3,opt,name=checked" json:"checked,omitempty"`
 	// Number of successful checks, which selects the part of the data for the next one.
 	Checks uint32 `protobuf:"varint,4,opt,name=checks" json:"checks,omitempty"`
-	// What the last check has found; empty if the repository is intact.
+	// What the last check or a later restore has found; empty if the repository is intact.
 	Damage string `protobuf:"bytes,5,opt,name=damage" json:"damage,omitempty"`
 	// Set if `troupe restore --kit` has created this cluster's state. A repeated command continues with it.
-	Recovery      *Recovery `protobuf:"bytes,6,opt,name=recovery" json:"recovery,omitempty"`
+	Recovery *Recovery `protobuf:"bytes,6,opt,name=recovery" json:"recovery,omitempty"`
+	// Keys of the snapshots that have disappeared from the repository since the setup, and when the first one was missed.
+	Missing       []string `protobuf:"bytes,7,rep,name=missing" json:"missing,omitempty"`
+	Missed        int64    `protobuf:"varint,8,opt,name=missed" json:"missed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -315,6 +318,20 @@ func (x *Record) GetRecovery() *Recovery {
 		return x.Recovery
 	}
 	return nil
+}
+
+func (x *Record) GetMissing() []string {
+	if x != nil {
+		return x.Missing
+	}
+	return nil
+}
+
+func (x *Record) GetMissed() int64 {
+	if x != nil {
+		return x.Missed
+	}
+	return 0
 }
 
 type Recovery struct {
@@ -1214,8 +1231,10 @@ type Job struct {
 	// For RESTORE: the generation to fill. For VERIFY: the one to be deleted.
 	PersistenceId string `protobuf:"bytes,8,opt,name=persistence_id,json=persistenceId" json:"persistence_id,omitempty"`
 	// For CHECK: read the data of one of `parts`, counted from 1.
-	Part          uint32 `protobuf:"varint,9,opt,name=part" json:"part,omitempty"`
-	Parts         uint32 `protobuf:"varint,10,opt,name=parts" json:"parts,omitempty"`
+	Part  uint32 `protobuf:"varint,9,opt,name=part" json:"part,omitempty"`
+	Parts uint32 `protobuf:"varint,10,opt,name=parts" json:"parts,omitempty"`
+	// The repository is damaged, so a new snapshot is read completely before it gets its mark.
+	Verify        bool `protobuf:"varint,11,opt,name=verify" json:"verify,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1320,6 +1339,13 @@ func (x *Job) GetParts() uint32 {
 	return 0
 }
 
+func (x *Job) GetVerify() bool {
+	if x != nil {
+		return x.Verify
+	}
+	return false
+}
+
 // The runner still responds to the job.
 type CancelJob struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1373,7 +1399,7 @@ type JobFinished struct {
 	Failures  []*Failure  `protobuf:"bytes,3,rep,name=failures" json:"failures,omitempty"`
 	// If set, the whole job has failed.
 	Error string `protobuf:"bytes,4,opt,name=error" json:"error,omitempty"`
-	// The error of a check is damage of the repository.
+	// The error of a check or restore is damage of the repository.
 	Damaged bool `protobuf:"varint,5,opt,name=damaged" json:"damaged,omitempty"`
 	// Why a list may lack snapshots.
 	Incomplete    string        `protobuf:"bytes,6,opt,name=incomplete" json:"incomplete,omitempty"`
@@ -2252,7 +2278,7 @@ type Status struct {
 	Error string `protobuf:"bytes,6,opt,name=error" json:"error,omitempty"`
 	// With the parameter sizes=true: the volumes that their agents have measured. This needs no setup.
 	Sizes []*VolumeSize `protobuf:"bytes,7,rep,name=sizes" json:"sizes,omitempty"`
-	// The last check has found damage.
+	// A check or restore has found damage.
 	Damaged       bool `protobuf:"varint,8,opt,name=damaged" json:"damaged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2422,14 +2448,16 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\bpassword\x18\x02 \x01(\tR\bpassword\x12 \n" +
 	"\venvironment\x18\x03 \x03(\tR\venvironment\x12\x17\n" +
 	"\assh_key\x18\x04 \x01(\tR\x06sshKey\x12&\n" +
-	"\x0fssh_known_hosts\x18\x05 \x01(\tR\rsshKnownHosts\"\xda\x01\n" +
+	"\x0fssh_known_hosts\x18\x05 \x01(\tR\rsshKnownHosts\"\x8c\x02\n" +
 	"\x06Record\x126\n" +
 	"\bsettings\x18\x01 \x01(\v2\x1a.troupe.snapshots.SettingsR\bsettings\x12\x16\n" +
 	"\x06pruned\x18\x02 \x01(\x03R\x06pruned\x12\x18\n" +
 	"\achecked\x18\x03 \x01(\x03R\achecked\x12\x16\n" +
 	"\x06checks\x18\x04 \x01(\rR\x06checks\x12\x16\n" +
 	"\x06damage\x18\x05 \x01(\tR\x06damage\x126\n" +
-	"\brecovery\x18\x06 \x01(\v2\x1a.troupe.snapshots.RecoveryR\brecovery\"6\n" +
+	"\brecovery\x18\x06 \x01(\v2\x1a.troupe.snapshots.RecoveryR\brecovery\x12\x18\n" +
+	"\amissing\x18\a \x03(\tR\amissing\x12\x16\n" +
+	"\x06missed\x18\b \x01(\x03R\x06missed\"6\n" +
 	"\bRecovery\x12\x14\n" +
 	"\x05until\x18\x01 \x01(\x03R\x05until\x12\x14\n" +
 	"\x05drill\x18\x02 \x01(\bR\x05drill\"\xff\x01\n" +
@@ -2506,7 +2534,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x06policy\x18\b \x01(\v2\x18.troupe.snapshots.PolicyR\x06policy\x12\x16\n" +
 	"\x06unused\x18\t \x01(\bR\x06unused\x12\x18\n" +
 	"\aproblem\x18\n" +
-	" \x01(\tR\aproblem\"\x99\x04\n" +
+	" \x01(\tR\aproblem\"\xb1\x04\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1a.troupe.snapshots.Job.KindR\x04kind\x12-\n" +
@@ -2518,7 +2546,8 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x0epersistence_id\x18\b \x01(\tR\rpersistenceId\x12\x12\n" +
 	"\x04part\x18\t \x01(\rR\x04part\x12\x14\n" +
 	"\x05parts\x18\n" +
-	" \x01(\rR\x05parts\"\x9b\x01\n" +
+	" \x01(\rR\x05parts\x12\x16\n" +
+	"\x06verify\x18\v \x01(\bR\x06verify\"\x9b\x01\n" +
 	"\x04Kind\x12\b\n" +
 	"\x04LIST\x10\x00\x12\x10\n" +
 	"\fSAVE_VOLUMES\x10\x01\x12\x0e\n" +

@@ -100,7 +100,7 @@ func (m *Marathon) volumeProblem(d *demand) (problem, lacks string) {
 		case m.volumes.switching.Has(name), g == nil && m.volumes.Restoring(name) != nil:
 			return fmt.Sprintf("volume %s is being replaced by a restore; if that was interrupted, repeat `troupe volume restore`", name), ""
 		case g == nil && len(m.volumes.Of(name)) > 0:
-			return fmt.Sprintf("volume %s was deleted; fill it again with `troupe volume restore`, or start without data with `troupe volume create %[1]s`", name), ""
+			return fmt.Sprintf("volume %s was deleted; fill it again with `troupe volume restore %[1]s` and --snapshot=latest or a file, or start without data with `troupe volume create %[1]s`", name), ""
 		case g == nil:
 			return fmt.Sprintf("volume %s doesn't exist; create it with `troupe volume create %[1]s`", name), ""
 		case !m.volumes.Usable(g):

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
@@ -88,14 +89,25 @@ func (r Repository) Restore(ctx context.Context, snapshot *snapshots.Snapshot, d
 	if err == nil && strings.Contains(out.warnings, "ignoring error") {
 		err = fmt.Errorf("restic restore: %s", summarize(out.warnings))
 	}
+	return noteDamage(err, out)
+}
+
+// damagedData matches restic's warnings about stored data that is changed or missing, as opposed to an unreachable target.
+var damagedData = pattern.Of(`ciphertext verification failed|nonce is invalid|not found in (repository|index)|Load\(<data/.*(not exist|no such file)`)
+
+// noteDamage adds ErrDamaged to the error of a command that has read a snapshot, if that is its cause.
+func noteDamage(err error, out output) error {
+	if err != nil && damagedData().MatchString(out.warnings) {
+		return fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
 	return err
 }
 
 // Verify reads all files of a snapshot, without storing them. It takes no lock.
 func (r Repository) Verify(ctx context.Context, snapshot *snapshots.Snapshot) error {
 	r.Cache = "" // It could hide the loss of a directory's entries.
-	_, err := r.run(ctx, call{args: []string{"dump", "--no-lock", "--quiet", "--", snapshot.Id, "/"}, discard: true})
-	return err
+	out, err := r.run(ctx, call{args: []string{"dump", "--no-lock", "--quiet", "--", snapshot.Id, "/"}, discard: true})
+	return noteDamage(err, out)
 }
 
 // ReadState returns the content of a snapshot of the state: a file of `troupe backup`. It takes no lock.
@@ -104,7 +116,7 @@ func (r Repository) ReadState(ctx context.Context, snapshot *snapshots.Snapshot)
 	return out.result, err
 }
 
-// ErrDamaged means that a check has found errors.
+// ErrDamaged means that a check or restore has found errors.
 var ErrDamaged = errors.New("the repository is damaged")
 
 // Check verifies the structure of the repository, and one of several parts of its data, counted from 1.

@@ -48,6 +48,9 @@ func (w *Worker) execute(ctx context.Context, order *snapshots.Order, began time
 		result.Snapshots, result.Incomplete, err = repository.List(ctx)
 	case snapshots.Job_SAVE_VOLUMES:
 		err = w.saveVolumes(ctx, repository, job, began)
+		if err == nil {
+			err = verifyNew(ctx, repository, job)
+		}
 		for i := 0; err == nil && i < len(job.Snapshots); i++ {
 			if err := mark(job.Snapshots[i]); err != nil {
 				result.Failures = append(result.Failures, &snapshots.Failure{Volume: job.Snapshots[i].Volume, Error: strings.ToValidUTF8(err.Error(), "?")})
@@ -55,6 +58,9 @@ func (w *Worker) execute(ctx context.Context, order *snapshots.Order, began time
 		}
 	case snapshots.Job_SAVE_STATE:
 		if err = repository.SaveState(ctx, job.Snapshots[0], order.State); err == nil {
+			err = verifyNew(ctx, repository, job)
+		}
+		if err == nil {
 			err = mark(job.Snapshots[0])
 		}
 	case snapshots.Job_RESTORE:
@@ -70,7 +76,6 @@ func (w *Worker) execute(ctx context.Context, order *snapshots.Order, began time
 		err = repository.Prune(ctx, job.Snapshots)
 	case snapshots.Job_CHECK:
 		err = repository.Check(ctx, job.Part, job.Parts)
-		result.Damaged = errors.Is(err, restic.ErrDamaged)
 	case snapshots.Job_WRITE_PROBE:
 		err = repository.WriteProbe(ctx, job.Snapshots[0].Key)
 	case snapshots.Job_READ_PROBE:
@@ -85,9 +90,19 @@ func (w *Worker) execute(ctx context.Context, order *snapshots.Order, began time
 		err = fmt.Errorf("unknown kind of job %d; upgrade the agent", job.Kind)
 	}
 	if err != nil {
-		result.Error = err.Error()
+		result.Error, result.Damaged = err.Error(), errors.Is(err, restic.ErrDamaged)
 	}
 	return result
+}
+
+// verifyNew reads the saved snapshots if the repository is damaged, because restic doesn't store data again that it believes to have.
+func verifyNew(ctx context.Context, repository restic.Repository, job *snapshots.Job) error {
+	for i := 0; job.Verify && i < len(job.Snapshots); i++ {
+		if err := repository.Verify(ctx, job.Snapshots[i]); err != nil { // The damage is known, so the error isn't wrapped.
+			return fmt.Errorf("the new snapshot can't be read back, and `troupe trouble` says what to do: %v", err)
+		}
+	}
+	return nil
 }
 
 // saveVolumes stores the volumes of a job as they were at one moment. They belong together, so it fails if one of them does.

@@ -144,6 +144,9 @@ func (p marathonAddress) restoreSnapshot(ctx context.Context, name string, setti
 		return volume, fmt.Errorf("%w\n%s", err, cli.Printable(p.giveUp(ctx, volume, discard || isRepeated)))
 	}
 	now, err := p.whenUnused(ctx, "POST", volume.ID, "::commit", func(v Volume) bool { return v.State != "restoring" })
+	if cli.IsNotFound(err) || cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused {
+		return volume, fmt.Errorf("%w\nThis command hasn't replaced %s, but another restore may have; see `troupe volume list`", err, cli.Printable(volume.Name))
+	}
 	if err != nil {
 		return volume, fmt.Errorf("%w\nThe restored files are in %s; see `troupe volume list`", err, cli.Printable(volume.ID))
 	}

@@ -83,7 +83,9 @@ func newListCommand() *cobra.Command {
 			if status.Problem != "" {
 				fmt.Fprintln(command.ErrOrStderr(), "warning: the list may be outdated, because the repository can't be read:", cli.Printable(status.Problem))
 			}
-			warnOfDamage(command, status)
+			if status.Damaged {
+				fmt.Fprintln(command.ErrOrStderr(), "warning: the repository is damaged, so some snapshots may not be restorable; see `troupe trouble`")
+			}
 			list := slices.DeleteFunc(status.Snapshots, func(one *snapshots.Snapshot) bool { return volume != "" && one.Volume != volume })
 			objects, names := []json.RawMessage{}, []string{}
 			for _, one := range list {
@@ -115,11 +117,9 @@ masters. These snapshots are kept until "troupe snapshot delete".`,
 
 // create takes snapshots, and prints each of them with its pause or failure.
 func create(command *cobra.Command, leader cli.Endpoint, body *snapshots.CreateSnapshots) error {
-	status, err := Status(command.Context(), leader)
-	if err != nil {
+	if _, err := Status(command.Context(), leader); err != nil {
 		return err
 	}
-	warnOfDamage(command, status)
 	end := cli.ShowActivity(func() string { return "taking snapshots" })
 	outcome, err := request(command.Context(), leader, "create", body)
 	end()
@@ -133,13 +133,6 @@ func create(command *cobra.Command, leader cli.Endpoint, body *snapshots.CreateS
 		err = errors.Join(err, errors.New(cli.Printable(nameOf(failure.Volume)+" was not saved: "+failure.Error)))
 	}
 	return err
-}
-
-// warnOfDamage also applies to new snapshots, because restic doesn't store data again that it believes to have.
-func warnOfDamage(command *cobra.Command, status *snapshots.Status) {
-	if status.Damaged {
-		fmt.Fprintln(command.ErrOrStderr(), "warning: the repository is damaged, so even new snapshots may not be restorable; see `troupe trouble`")
-	}
 }
 
 func newDeleteCommand() *cobra.Command {

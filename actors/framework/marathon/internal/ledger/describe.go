@@ -143,7 +143,7 @@ func (l *Ledger) Withheld(g *Entry) string {
 }
 
 func restoreAdvice(g *Entry) string {
-	return fmt.Sprintf("continue on another host with `troupe volume restore %s FILE --host=HOST`, or with --empty instead of FILE", g.Name)
+	return fmt.Sprintf("continue on another host with `troupe volume restore %s FILE --host=HOST`, or with --snapshot=latest or --empty instead of FILE", g.Name)
 }
 
 // failure returns the error that the agent of an entry has reported, as a suffix.
