@@ -186,7 +186,7 @@ func (p planner) applyServices(out io.Writer, changes, stored []change, contextO
 	finish := func(connected []change, begun *apps.Change, err error) {
 		var failed map[string]string
 		if err == nil && !p.marathon.IsDetached() {
-			failed, err = p.failedSteps(contextOf(connected), begun)
+			failed, err = p.failedSteps(contextOf(connected), connected, begun)
 		}
 		printing.Lock()
 		defer printing.Unlock()

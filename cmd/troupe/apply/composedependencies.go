@@ -80,8 +80,8 @@ func (p planner) awaitDependencies(ctx context.Context, out io.Writer, changes [
 }
 
 // failedSteps returns the optional release steps of a complete change that have failed, with the reasons, by ID.
-func (p planner) failedSteps(ctx context.Context, begun *apps.Change) (map[string]string, error) {
-	if p.project == nil || !slices.ContainsFunc(p.project.apps, func(one definition) bool { return field(one.fields, "labels", optionalLabel) != nil }) {
+func (p planner) failedSteps(ctx context.Context, changes []change, begun *apps.Change) (map[string]string, error) {
+	if !slices.ContainsFunc(changes, func(c change) bool { return c.steps != nil || c.after["release"] != nil }) {
 		return nil, nil
 	}
 	return p.marathon.FailedSteps(ctx, begun)

@@ -43,6 +43,13 @@ type savedChange struct {
 	Left        []string       `json:"leftVolumes,omitempty"`
 	// WithData contains the named volumes of the app that were not empty.
 	WithData []string `json:"volumesWithData,omitempty"`
+	// The other fields determine which changes are deployed together, and when.
+	Compose   bool     `json:"compose,omitempty"`
+	NewImages []string `json:"newImages,omitempty"`
+	Secrets   []string `json:"secrets,omitempty"`
+	Steps     []string `json:"releaseSteps,omitempty"`
+	Indirect  []any    `json:"indirectDependencies,omitempty"`
+	Awaited   []string `json:"awaited,omitempty"`
 }
 
 // save writes the changes to a file that only its owner can read, because definitions can contain secrets.
@@ -59,6 +66,7 @@ func save(path string, changes []change, force bool) error {
 			withData := slices.DeleteFunc(sortedKeys(writtenVolumes(c.ID, c.after)), func(name string) bool { return slices.Contains(c.empty, name) })
 			plan.Changes = append(plan.Changes, savedChange{
 				c.Kind, c.ID, c.Action, c.definition.fields, c.after, c.versionInfo, c.before, c.Warnings, c.first, c.writers, c.images, c.left, withData,
+				c.definition.fromCompose, c.newImages, c.secrets, c.steps, c.indirect, c.awaited,
 			})
 		}
 		if c.isOne() && len(c.images) > 0 {
@@ -114,7 +122,8 @@ func (p savedPlan) changes() []change {
 	for i, c := range p.Changes {
 		all[i] = change{
 			Kind: c.Kind, ID: c.ID, Action: c.Action, Warnings: c.Warnings, first: c.First, writers: c.Writers, images: c.Images, left: c.Left,
-			definition: definition{kind: c.Kind, id: c.ID, fields: c.Definition}, after: c.After, versionInfo: c.VersionInfo, before: c.Before,
+			definition: definition{kind: c.Kind, id: c.ID, fields: c.Definition, fromCompose: c.Compose}, after: c.After, versionInfo: c.VersionInfo, before: c.Before,
+			newImages: c.NewImages, secrets: c.Secrets, steps: c.Steps, indirect: c.Indirect, awaited: c.Awaited,
 		}
 	}
 	return all
