@@ -109,7 +109,7 @@ func (t *team) define(id string) *pb.AppChange {
 		Container: &pb.Container{Type: new("DOCKER"), Docker: &pb.Docker{Image: new("slow:0s")}}, Networks: []*pb.Network{{Mode: new("container/bridge")}},
 	}
 	// A deployer can't roll back to an assigned service port that an app of another group has got since.
-	a.Container.PortMappings = []*pb.PortMapping{{ContainerPort: new(int32(80)), ServicePort: new(int32(9000 + slices.Index([]string{teamWeb, teamAPI, teamSchema}, id)))}}
+	a.Container.PortMappings = []*pb.PortMapping{{ContainerPort: new(int32(80)), ServicePort: new(int32(19000 + slices.Index([]string{teamWeb, teamAPI, teamSchema}, id)))}}
 	ending := []string{"sleep 2", "sleep 20", "sleep 5", "sleep 10; exit 1", "trap '' TERM; sleep infinity"}[dice.Intn(5)]
 	release := &pb.Release{Cmd: new(releasePrefix + ending), TimeoutSeconds: new(60.0)}
 	switch id {
