@@ -549,6 +549,9 @@ func TestPasswordsAndCanaryTraffic(t *testing.T) {
 	if _, err := bodyOrError(client.Get("http://shop.localhost/admin")); !strings.HasPrefix(fmt.Sprint(err), "401") || visit() != nil {
 		t.Errorf("got %v without the password, and %v with it", err, visit())
 	}
+	if err := e.expect("the former instances serve http://shop.localhost.*/admin until", "app", "update", "/shop/admin", "--domain=", "--force", "--detach"); err != nil {
+		t.Error(err)
+	}
 }
 
 // A local cluster serves names below .localhost without certificates. The command prints the address, and the app's page

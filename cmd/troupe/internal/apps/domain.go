@@ -147,8 +147,14 @@ const domainsWait = time.Minute
 func (f rollouts) reportDomains(command *cobra.Command, id string) error {
 	ctx, warnings := command.Context(), command.ErrOrStderr()
 	app, err := f.appWith(ctx, id, "?"+embedDomains)
-	if err != nil || app.Labels[pb.DomainLabel] == "" {
-		return nil // report has handled errors.
+	if err != nil {
+		return nil // report has handled it.
+	}
+	if app.Labels[pb.DomainLabel] == "" {
+		for _, d := range app.Domains {
+			fmt.Fprintln(warnings, cli.Printable("warning: the former instances serve "+d.URL+" until they stop"))
+		}
+		return nil
 	}
 	if len(app.Domains) == 0 {
 		fmt.Fprintln(warnings, "warning: the domains have no effect, because this version of Marathon doesn't support them; upgrade it")
