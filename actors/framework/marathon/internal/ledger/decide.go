@@ -120,6 +120,18 @@ func (l *Ledger) witness(current *Entry) *Entry {
 	})
 }
 
+// fullerCopy returns a retired copy with writes that the disk of the current entry has lost, although no decision has given them up;
+// nil if there is none. After the restore of a backup, nothing else may show that this disk was rolled back.
+func (l *Ledger) fullerCopy(current *Entry) *Entry {
+	if l.found(current).GetRecord() == nil {
+		return nil
+	}
+	return ordered.First(l.Of(current.Name), func(other *Entry) bool {
+		return other != current && other.Id == current.Id && other.Seen.GetState() == wire.DiskRecord_REPLACED &&
+			other.Seen.Decision == current.Decision && !covers(current, other)
+	})
+}
+
 func (l *Ledger) nextDecision(name string) (next uint64) {
 	for _, g := range l.Of(name) {
 		if g.Id != "" {

@@ -187,6 +187,9 @@ func (l *Ledger) dispute(g *Entry) string {
 	case l.witness(g) != nil:
 		return fmt.Sprintf("volume %s on %s is outdated: the disk of %s shows that another copy was chosen later, which is not available. Start its host "+
 			"and mount its disk, or %s%s", g.Name, g.Host, l.witness(g).Host, restoreAdvice(g), l.alternatives(g))
+	case l.fullerCopy(g) != nil:
+		return fmt.Sprintf("volume %s on %s lacks data that its copy on %s has; the disk may be an older copy. Bring back the disk with that data, or %s%s",
+			g.Name, g.Host, l.fullerCopy(g).Host, restoreAdvice(g), l.alternatives(g))
 	case l.awaiting && !l.confirmed[g.Name]:
 		return fmt.Sprintf("volume %s is used when these hosts have registered, or %.0f seconds after Marathon's start, because one may have a later generation: %s",
 			g.Name, volumes.ReturnTimeout.Seconds(), strings.Join(l.absent()[:min(len(l.absent()), mostListed)], ", "))
@@ -278,5 +281,5 @@ func (l *Ledger) Troubles() (found []*trouble.Trouble) {
 
 // IsDisputed reports whether a person must decide about the current entry, whether or not a task waits for it.
 func (l *Ledger) IsDisputed(g *Entry) bool {
-	return l.damage(g) != "" || g.Id != "" && len(l.rivals(g)) > 0 || l.report != nil && l.witness(g) != nil
+	return l.damage(g) != "" || g.Id != "" && len(l.rivals(g)) > 0 || l.report != nil && l.witness(g) != nil || l.fullerCopy(g) != nil
 }

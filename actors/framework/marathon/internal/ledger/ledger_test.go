@@ -230,6 +230,23 @@ func TestRolledBackDisk(t *testing.T) {
 	w.expect("h1")
 }
 
+// After the restore of an old backup, only a retired clone shows that the disk was rolled back.
+func TestRolledBackDiskWithLaterClone(t *testing.T) {
+	w := newWorld(t)
+	older, restore := w.snapshot("h1"), w.backUp()
+	w.write("h1")
+	clone := w.snapshot("h1")
+	w.write("h1")
+	w.disks["h2"] = clone
+	w.expect("h1")
+	w.expectState("h2", "replaced")
+	w.disks["h1"] = older
+	restore()
+	w.expect("lacks data that its copy on h2 has")
+	w.Choose(w, w.on("h1"))
+	w.expect("h1")
+}
+
 func TestCopiesThatWereBothWritten(t *testing.T) {
 	w := newWorld(t)
 	w.disks["h2"] = w.snapshot("h1")
