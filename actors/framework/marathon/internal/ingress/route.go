@@ -66,6 +66,7 @@ type Ingress struct {
 	// Invariant: it is empty between turns.
 	dirty     ordered.Map[string, bool]
 	balancers ordered.Map[string, *balancer] // by host and name
+	stopped   ordered.Map[string, time.Time] // when balancers were stopped on purpose, by host
 	// thumbprint is that of the ACME account, which the change thumbprintNumber has set.
 	thumbprint       string
 	thumbprintNumber uint64
@@ -188,7 +189,11 @@ func (g *Ingress) fetchRoutes(s *framework.Session, out *journal.Journal, msg *p
 		return
 	}
 	g.changed = true
+	g.stopped.Delete(msg.Balancer.GetHost())
 	if msg.Stopping {
+		if g.balancers.Has(key) && g.stopped.Len() < maxBalancers {
+			g.stopped.Set(msg.Balancer.GetHost(), s.Now())
+		}
 		g.balancers.Delete(key)
 		s.Reply(&pb.RoutesFetched{})
 		return
@@ -201,6 +206,11 @@ func (g *Ingress) forgetBalancers(now time.Time) {
 	for key, b := range g.balancers.All() {
 		if now.Sub(b.seen) > balancerForgotten {
 			g.balancers.Delete(key)
+		}
+	}
+	for host, since := range g.stopped.All() {
+		if now.Sub(since) > balancerForgotten {
+			g.stopped.Delete(host)
 		}
 	}
 }

@@ -15,6 +15,8 @@ const (
 	// expiryWarning is how long before its expiry a certificate is reported.
 	expiryWarning = 14 * 24 * time.Hour
 	startBalancer = "sudo systemctl enable --now troupe-lb"
+	// restartTime is how long a balancer can be stopped before this is reported.
+	restartTime = time.Minute
 	// maxAffected is the number of apps that a problem lists by name.
 	maxAffected  = 5
 	minuteFormat = "2006-01-02 15:04 UTC"
@@ -193,6 +195,14 @@ func (g *Ingress) Troubles(now time.Time) (found []*trouble.Trouble) {
 			found = append(found, &trouble.Trouble{
 				Kind: "balancer_gone", Severity: trouble.Severity_WARNING, Since: float64(b.seen.UnixMicro()) / 1e6, Next: balancerLog(host),
 				Text: "load balancer on " + host + " is disconnected; it is down, or doesn't learn of new instances and certificates (forgotten after a day)",
+			})
+		}
+	}
+	for host, since := range g.stopped.All() {
+		if now.Sub(since) >= restartTime && g.serving(now) != nil {
+			found = append(found, &trouble.Trouble{
+				Kind: "balancer_gone", Severity: trouble.Severity_NOTICE, Since: float64(since.UnixMicro()) / 1e6, Next: text.ShellLine("ssh", host) + " " + startBalancer,
+				Text: "load balancer on " + host + " was stopped; requests fail while domains point to this host (forgotten after a day)",
 			})
 		}
 	}
