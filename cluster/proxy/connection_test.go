@@ -52,3 +52,36 @@ func TestReuseOfConnections(t *testing.T) {
 	}
 	conn.Close()
 }
+
+// The instance refuses an upload without reading it, which resets the connection.
+func TestEarlyRefusal(t *testing.T) {
+	f := serve(t, nil, instance(t, func(w http.ResponseWriter, _ *http.Request) {
+		conn, _, _ := http.NewResponseController(w).Hijack()
+		fmt.Fprint(conn, "HTTP/1.1 413 Too Large\r\nConnection: close\r\nContent-Length: 2\r\n\r\nno")
+		conn.Close()
+	}))
+	for range 20 {
+		conn, reader := f.send("POST /", "Content-Length: 60000000\r\n\r\n")
+		go io.Copy(conn, zeros{})
+		if got := answer(http.ReadResponse(reader, nil)); got != "413 no" {
+			t.Fatalf("got %q", got)
+		}
+		conn.Close()
+	}
+}
+
+func TestDataWithAnUpgrade(t *testing.T) {
+	f := serve(t, nil, instance(t, func(w http.ResponseWriter, _ *http.Request) {
+		conn, from, _ := http.NewResponseController(w).Hijack()
+		defer conn.Close()
+		fmt.Fprint(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\nfirst ")
+		io.Copy(conn, from)
+	}))
+	conn, reader := f.send("GET /", "Connection: Upgrade\r\nUpgrade: tcp\r\n\r\nearly ")
+	must(http.ReadResponse(reader, nil))
+	fmt.Fprint(conn, "late")
+	conn.(*net.TCPConn).CloseWrite()
+	if got, err := io.ReadAll(reader); string(got) != "first early late" {
+		t.Errorf("got %q, %v", got, err)
+	}
+}

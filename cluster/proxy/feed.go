@@ -201,7 +201,7 @@ func (s *snapshot) with(fetched *pb.RoutesFetched) *snapshot {
 	for _, route := range fetched.Routes {
 		next.routes[route.AppId] = route
 	}
-	if isToken(fetched.Thumbprint) {
+	if pb.ChallengeToken(pb.ChallengePath+fetched.Thumbprint) != "" { // It has the same alphabet.
 		next.thumbprint = fetched.Thumbprint
 	}
 	return next

@@ -195,8 +195,8 @@ func (p *Proxy) route(w *outcome, r *http.Request) {
 		p.respond(w, http.StatusBadRequest, "invalid method or host")
 	case r.Method == http.MethodConnect:
 		p.respond(w, http.StatusMethodNotAllowed, "CONNECT is not supported")
-	case source == pb.Domain_ACME && routes.thumbprint != "" && challengeToken(r.URL.Path) != "": // A CDN may redirect it to HTTPS.
-		p.respond(w, http.StatusOK, challengeToken(r.URL.Path)+"."+routes.thumbprint)
+	case source == pb.Domain_ACME && routes.thumbprint != "" && pb.ChallengeToken(r.URL.Path) != "": // A CDN may redirect it to HTTPS.
+		p.respond(w, http.StatusOK, pb.ChallengeToken(r.URL.Path)+"."+routes.thumbprint)
 	case to != nil && to.rules[0].Redirect != "":
 		target, path := to.rules[0].RedirectOf(sentPath(r.URL))
 		source, known := routes.sources[target]
@@ -229,19 +229,6 @@ func domainOf(host string) string {
 		host, _, _ = net.SplitHostPort(host)
 	}
 	return strings.ToLower(strings.TrimSuffix(host, "."))
-}
-
-// challengeToken returns the token in the path of an HTTP-01 challenge; empty for other paths.
-func challengeToken(path string) string {
-	if token, found := strings.CutPrefix(path, pb.ChallengePath); found && isToken(token) {
-		return token
-	}
-	return ""
-}
-
-// isToken reports whether a text is in Base64 for URLs, as tokens and thumbprints are.
-func isToken(text string) bool {
-	return text != "" && strings.Trim(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_") == ""
 }
 
 // respond sends a response of the proxy itself.

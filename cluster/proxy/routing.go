@@ -21,6 +21,7 @@ func (p *Proxy) admit(w http.ResponseWriter, r *http.Request, all []*rules, from
 	status, text := 0, ""
 	// A password that is correct for one version can be wrong for another, and must not be verified at each request.
 	for _, verify := range []bool{false, true} {
+		passed = nil
 		for _, one := range all {
 			if refusal, reason := p.check(r, one, from, verify); refusal == 0 {
 				passed = append(passed, one)
@@ -28,7 +29,7 @@ func (p *Proxy) admit(w http.ResponseWriter, r *http.Request, all []*rules, from
 				status, text = refusal, reason
 			}
 		}
-		if passed != nil {
+		if passed != nil && verify || slices.ContainsFunc(passed, func(one *rules) bool { return one.Password != "" }) {
 			return passed
 		}
 	}

@@ -65,7 +65,7 @@ func TestRulesOfVersions(t *testing.T) {
 	}}}, "")
 	for _, c := range []struct{ password, from, want string }{
 		{"", "10.0.0.2,", "401 unauthorized"}, {"", "10.0.0.1", "200 new/x/y"}, {"wrong", "10.0.0.1", "200 new/x/y"},
-		{"secret", "10.0.0.2", "200 old/y"}, {"secret", "10.0.0.1", "200 new/x/y, 200 old/y"},
+		{"secret", "10.0.0.1", "200 new/x/y, 200 old/y"}, {"secret", "10.0.0.2", "200 old/y"},
 	} {
 		got := map[string]bool{}
 		for range 4 {

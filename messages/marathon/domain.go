@@ -27,6 +27,15 @@ const (
 // a dot and the thumbprint of the account, so they need not know the current orders.
 const ChallengePath = "/.well-known/acme-challenge/"
 
+// ChallengeToken returns the token in the path of a challenge, which is in Base64 for URLs; empty for other paths.
+func ChallengeToken(path string) string {
+	token, found := strings.CutPrefix(path, ChallengePath)
+	if !found || strings.Trim(token, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_") != "" {
+		return ""
+	}
+	return token
+}
+
 // CertificateDigest identifies a certificate in routes. der is the first certificate of its chain.
 func CertificateDigest(der []byte) string { return fmt.Sprintf("%.16x", sha256.Sum256(der)) }
 

@@ -274,7 +274,7 @@ func checkDomainPort(p *problems, definition *pb.App, spec ingress.Domain) {
 	switch _, _, found := portOfDomain(spec, definition); {
 	case found:
 	case spec.Port == "":
-		p.add(at, "%s needs a TCP port, but the app has none that a load balancer can reach; add one, for example with --port", spec.Name)
+		p.add(at, "%s needs a TCP port, but the app has none that a load balancer can reach; add one, for example with --port or, in a Compose file, expose", spec.Name)
 	default:
 		p.add(at, "%s: the app has no TCP port '%s' that a load balancer can reach; expected the number or name of one of its ports", spec.Name, spec.Port)
 	}

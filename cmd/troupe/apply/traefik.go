@@ -21,10 +21,15 @@ var (
 	routerSetting = pattern.Of(`^traefik\.(?:http|tcp)\.routers\.([^.]+)\.(.+)$`)
 	// frontendProtection matches the equivalents of middlewares in version 1.
 	frontendProtection = pattern.Of(`^traefik\.([^.]+\.)?frontend\.(auth|whitelist)`)
-	restrictiveMatcher = pattern.Of(`(?i)\b(ClientIP|Headers?(Regexp)?)\s*\(`)
-	ruleToken          = pattern.Of("`[^`]*`|\"[^\"]*\"|\\w+|&&|\\|\\||\\S")
-	plainHost          = pattern.Of(`^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$`)
-	plainPrefix        = pattern.Of(`^(/[\w~@+=-][\w.~@+=-]*)*$`)
+	// restrictiveRule matches the rules that select only some requests for a host.
+	restrictiveRule = pattern.Of(`(?i)!|\b(ClientIP|Header|Method|Path|Query)`)
+	// accessMiddleware matches the definitions of middlewares that refuse clients.
+	accessMiddleware = pattern.Of(`^traefik\.(?:http|tcp)\.middlewares\.([^.]+)\.(basicauth|digestauth|forwardauth|ipallowlist|ipwhitelist|plugin)\.`)
+	// entryPointProtection matches Traefik's flags and variables that apply to all routers of an entry point.
+	entryPointProtection = pattern.Of(`(?i)entrypoints[._]([^.=\s]+)[._]http[._](middlewares|tls[._]options)`)
+	ruleToken            = pattern.Of("`[^`]*`|\"[^\"]*\"|\\w+|&&|\\|\\||\\S")
+	plainHost            = pattern.Of(`^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$`)
+	plainPrefix          = pattern.Of(`^(/[\w~@+=-][\w.~@+=-]*)*$`)
 )
 
 // checkTraefikLabels reports the labels of Traefik, unless they disable it.
@@ -35,6 +40,7 @@ func (s *composeService) checkTraefikLabels() {
 			labels[name] = fmt.Sprint(value)
 		}
 	}
+	s.checkEntryPoints()
 	if len(labels) == 0 || strings.EqualFold(labels["traefik.enable"], "false") {
 		return
 	}
@@ -47,12 +53,21 @@ func (s *composeService) checkTraefikLabels() {
 	case field(s.app, "labels", marathon.DomainLabel) != nil:
 	case len(domains) > 0:
 		note += fmt.Sprintf("; for the same domains, add the label %s: %q", marathon.DomainLabel, strings.Join(domains, ","))
+		if len(s.Ports)+len(s.Expose) == 0 && !strings.Contains(strings.Join(domains, ""), ":") {
+			note += ", and list the service's port in expose"
+		}
 	default:
 		note += "; to publish a web app, add the label " + marathon.DomainLabel + " with its domain"
 	}
 	s.remark(place, "%s", note)
+	if field(s.app, "labels", marathon.DomainLabel) == nil { // It is often in another project, or in a file.
+		s.note(s.place(""), "before you add a domain, check Traefik's own configuration: a login or a list of addresses there has no effect either")
+	}
 	for _, name := range others {
 		s.remark(place, "the rule in %s has no equivalent; Troupe routes by domain and path prefix", name)
+		if restrictiveRule().MatchString(labels[name]) {
+			s.warnOfProtection(place, "the rule in "+name, "the service's only protection")
+		}
 	}
 	for _, name := range sortedKeys(labels) {
 		value := strings.ToLower(labels[name])
@@ -61,24 +76,59 @@ func (s *composeService) checkTraefikLabels() {
 			s.remark(place, "%s has no equivalent; the built-in balancer connects without TLS, so the domain needs a port with plain HTTP", name)
 		case strings.HasSuffix(name, ".sticky.cookie") && value != "false", strings.HasSuffix(name, ".sticky.cookie.name"):
 			s.remark(place, "%s has no equivalent; requests of one client go to any instance, unless HAProxy serves them with HAPROXY_0_STICKY", name)
+		case strings.HasSuffix(name, ".stripprefix.prefixes"):
+			s.remark(place, "%s has no effect; to remove the path of the domain from requests, add the label %s: \"true\"", name, marathon.StripPathLabel)
 		}
-		subject := traefikProtection(name, labels[name])
-		if subject == "" {
-			continue
+		if subject := traefikProtection(labels, name); subject != "" {
+			s.warnOfProtection(place, subject, "the service's only protection")
 		}
-		warning := fmt.Sprintf("%s: service %s: %s has no effect, and may be the service's only protection; before you publish it, see the labels TROUPE_PASSWORD and TROUPE_ALLOW",
-			s.placeOf(place), s.Name, subject)
-		if !slices.Contains(s.warnings, warning) {
-			s.warnings = append(s.warnings, warning)
+		if defined := accessMiddleware().FindStringSubmatch(name); defined != nil && !usesMiddleware(labels, defined[1]) {
+			s.warnOfProtection(place, "the middleware "+defined[1], "the only protection of other services")
 		}
 	}
+}
+
+// checkEntryPoints reports the protection in the settings of Traefik itself.
+func (s *composeService) checkEntryPoints() {
+	for key, settings := range [][]string{s.Entrypoint, s.Command, sortedKeys(s.Environment)} {
+		for _, found := range entryPointProtection().FindAllStringSubmatch(strings.Join(settings, " "), -1) {
+			s.warnOfProtection([]string{"entrypoint", "command", "environment"}[key], "Traefik's setting "+found[0], "the only protection of other services")
+		}
+	}
+}
+
+func (s *composeService) warnOfProtection(key, subject, role string) {
+	warning := fmt.Sprintf("%s: service %s: %s has no effect, and may be %s; before you add a domain, see the labels TROUPE_PASSWORD and TROUPE_ALLOW",
+		s.placeOf(key), s.Name, subject, role)
+	if !slices.Contains(s.warnings, warning) {
+		s.warnings = append(s.warnings, warning)
+	}
+}
+
+// middlewaresIn returns the names in a router's list, without their providers.
+func middlewaresIn(list string) (names []string) {
+	for item := range strings.SplitSeq(strings.ToLower(list), ",") {
+		names = append(names, strings.TrimSuffix(strings.TrimSuffix(strings.TrimSpace(item), "@docker"), "@swarm"))
+	}
+	return names
+}
+
+// usesMiddleware reports whether a router of the same service has a middleware.
+func usesMiddleware(labels map[string]string, middleware string) bool {
+	return slices.ContainsFunc(sortedKeys(labels), func(name string) bool {
+		return strings.HasSuffix(name, ".middlewares") && routerSetting().MatchString(name) && slices.Contains(middlewaresIn(labels[name]), middleware)
+	})
 }
 
 // publicEntryPoints are the usual names for the ports 80 and 443.
 var publicEntryPoints = strings.Fields("web websecure web-secure http https")
 
 // traefikProtection describes a label that may restrict access; empty for other labels.
-func traefikProtection(name, value string) string {
+func traefikProtection(labels map[string]string, name string) string {
+	value := labels[name]
+	mayProtect := func(middleware string) bool {
+		return labels["traefik.http.middlewares."+middleware+".stripprefix.prefixes"] == ""
+	}
 	isPublic := func(entry string) bool {
 		return slices.Contains(publicEntryPoints, strings.ToLower(strings.TrimSpace(entry)))
 	}
@@ -88,14 +138,12 @@ func traefikProtection(name, value string) string {
 	case frontendProtection().MatchString(name):
 		return "the label " + name // Its value can contain passwords.
 	case router == nil:
-	case router[2] == "middlewares":
+	case router[2] == "middlewares" && slices.ContainsFunc(middlewaresIn(value), mayProtect):
 		return "the middleware " + value + " of the router " + router[1]
 	case router[2] == "tls.options":
 		return "the TLS option " + value + " of the router " + router[1]
 	case router[2] == "entrypoints" && !slices.ContainsFunc(strings.Split(value, ","), isPublic):
 		return "the entry point " + value + " of the router " + router[1]
-	case router[2] == "rule" && restrictiveMatcher().MatchString(value):
-		return "the rule of the router " + router[1]
 	}
 	return ""
 }

@@ -18,6 +18,7 @@ import (
 type shownRoute struct {
 	Path, Redirect, Password, Allow string
 	StripPath, Denied               bool
+	Versions                        []string
 }
 
 // site is a domain with its app.
@@ -47,7 +48,7 @@ func (p marathonAddress) appOrDomain(ctx context.Context, name string) (app show
 	}
 	target, err := url.Parse(address)
 	if err != nil {
-		return app, cli.NotFound(err)
+		return app, cli.NotFound(unroutedError{errors.New(cli.Printable("invalid URL: " + errors.Unwrap(err).Error()))})
 	}
 	host := strings.ToLower(strings.TrimSuffix(target.Hostname(), "."))
 	var found struct{ Apps []shownApp }
@@ -82,6 +83,8 @@ func routeOf(apps []shownApp, host, path string) (id, route string) {
 	switch to := match.Site; {
 	case match.Name == "":
 		return "", ""
+	case sites[match.Name][0].Directory != "" && pb.ChallengeToken(path) != "":
+		return sites[match.Name][0].app, "The URL is an ACME challenge, which the load balancer answers itself."
 	case to != nil && to.Routes[0].Redirect != "":
 		domain, path := (&pb.Domain{Redirect: to.Routes[0].Redirect}).RedirectOf(cmp.Or(path, "/"))
 		return to.app, "The URL takes the route " + to.title() + ", which redirects to " + domain + path + "."
@@ -114,12 +117,15 @@ func (a shownApp) routedDomains() (domains []shownDomain) {
 
 func describeMatch(match pb.Match[*site], path string) string {
 	text := "The URL takes the route " + match.Site.title()
-	for n, r := range match.Site.Routes {
+	if len(match.Site.Routes) > 1 {
+		text += ", and reaches only the versions whose protection it passes."
+	}
+	for _, r := range match.Site.Routes {
 		received := (&pb.Domain{Path: r.Path, StripPath: r.StripPath}).ForwardedPath(path)
-		if n == 0 {
+		if len(match.Site.Routes) == 1 {
 			text += ", and the app receives the path " + received + "." + r.describeProtection()
 		} else {
-			text += " Instances of another version receive the path " + received + "." + cmp.Or(r.describeProtection(), " It is not protected there.")
+			text += " Version " + strings.Join(r.Versions, " or ") + " receives the path " + received + "." + cmp.Or(r.describeProtection(), " It is open to everyone.")
 		}
 	}
 	for _, guard := range match.Guards {

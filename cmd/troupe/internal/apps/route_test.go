@@ -11,6 +11,7 @@ func TestRouteOf(t *testing.T) {
 		{"id": "/web", "domains": [{"name": "a.test", "routes": [{}]}, {"name": "old.test", "routes": [{"redirect": "a.test"}]}]},
 		{"id": "/api", "domains": [{"name": "a.test", "routes": [{"path": "/api", "stripPath": true}]}, {"name": "*.b.test", "routes": [{"path": "/api"}]}]},
 		{"id": "/admin", "domains": [{"name": "a.test", "routes": [{"path": "/admin", "password": "users"}]}]},
+		{"id": "/two", "domains": [{"name": "two.test", "directory": "ca", "routes": [{"allow": "::1", "versions": ["1"]}, {"versions": ["2"]}]}]},
 		{"id": "/earlier", "labels": {"TROUPE_DOMAIN": "c.test:80"}}]`), &apps); err != nil {
 		t.Fatal(err)
 	}
@@ -23,6 +24,9 @@ func TestRouteOf(t *testing.T) {
 		{"x.b.test", "/", "", "the URL gets status 404, because the domain has only the routes *.b.test/api"},
 		{"x.b.test", "", "/api", "The domain has only the routes *.b.test/api."},
 		{"c.test", "", "/earlier", "The URL takes the route c.test, and the app receives the path /."},
+		{"two.test", "/", "/two", "The URL takes the route two.test, and reaches only the versions whose protection it passes. " +
+			"Version 1 receives the path /. It allows only ::1. Version 2 receives the path /. It is open to everyone."},
+		{"two.test", "/.well-known/acme-challenge/x", "/two", "The URL is an ACME challenge, which the load balancer answers itself."},
 		{"d.test", "/", "", ""},
 	} {
 		if id, route := routeOf(apps, c[0], c[1]); id != c[2] || route != c[3] {

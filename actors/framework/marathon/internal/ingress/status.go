@@ -53,6 +53,7 @@ func (g *Ingress) Statuses(now time.Time, id string, describe func(id string) st
 			served.Backends, served.Denied = append(served.Backends, entry.Backends...), entry.Denied
 			status.Routes = append(status.Routes, &pb.Domain{
 				Path: entry.Path, StripPath: entry.StripPath, Redirect: entry.Redirect, Password: entry.Password, Allow: entry.Allow, Denied: entry.Denied,
+				Versions: slices.Compact(slices.Sorted(slices.Values(entry.Versions))),
 			})
 		}
 		status.Problems = g.routeProblems(now, r, served)
