@@ -25,9 +25,10 @@ type job struct {
 	agent         *snapshots.Agent
 	persistenceID string
 
-	// sent is nil while the job waits. startSerial is the highest serial number at its start.
+	// sent is nil while the job waits. startSerial is the highest serial number at its start, and started the uptime.
 	sent        *snapshots.Job
 	startSerial uint64
+	started     time.Duration
 	// canceled is the reason why the job is being stopped. Its result is ignored.
 	canceled string
 }
@@ -122,7 +123,7 @@ func (s *Snapshotter) dispatch(ctx actors.Context) {
 func (s *Snapshotter) start(ctx actors.Context, j *job, order *snapshots.Job) {
 	order.Id, order.Kind, order.Secret = ctx.NewID(), j.kind, s.settings().Secret
 	order.Verify = s.storage.record.Damage != ""
-	j.sent, j.startSerial = order, s.serial
+	j.sent, j.startSerial, j.started = order, s.serial, s.uptime
 	if j.kind == snapshots.Job_LIST {
 		s.catalog.recent = nil
 	}

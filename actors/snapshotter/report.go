@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -15,6 +16,8 @@ const (
 	// A snapshot is overdue so long after its time, or after longJob if its job is waiting or running.
 	overdueTime = 2 * time.Hour
 	longJob     = 12 * time.Hour
+	// stallTime is how long a list or a snapshot of the state may take. Both are small, and run every hour.
+	stallTime = 3 * time.Minute
 	// unknownTime is how long the volumes may be unknown before this is a problem.
 	unknownTime = 15 * time.Minute
 	timeFormat  = "2006-01-02 15:04 UTC"
@@ -84,6 +87,9 @@ func (s *Snapshotter) repositoryTroubles(now time.Time) (found []*trouble.Troubl
 	} {
 		if f := s.failures.Get(one.subject); f != nil {
 			add(one.kind, trouble.Severity_WARNING, f.since, one.next, one.text+": "+f.text)
+		} else if j := s.stalled(one.subject); j != nil {
+			add(one.kind, trouble.Severity_WARNING, now.Add(j.started-s.uptime).Unix(), one.next, fmt.Sprintf(
+				"%s: restic on %s has been running for more than %.0f minutes; the target may not be responding", one.text, j.sent.Agent.GetHost(), stallTime.Minutes()))
 		}
 	}
 	if record.Damage != "" {
@@ -112,4 +118,11 @@ func (s *Snapshotter) missingText() string {
 	return fmt.Sprintf("%d of the snapshots in %s have disappeared, and Troupe hasn't removed them; look for a lifecycle rule or another user of the target. "+
 		"Bring their files back, or accept the loss by repeating `sudo troupe snapshot setup`; until then, no data is removed",
 		len(s.storage.record.Missing), s.settings().Repository)
+}
+
+// stalled returns the job for a subject if it should have ended long ago; nil otherwise. restic waits without a limit for a target.
+func (s *Snapshotter) stalled(subject string) *job {
+	return ordered.First(s.jobs, func(j *job) bool {
+		return j.sent != nil && !j.isExclusive() && subjects[j.kind] == subject && s.uptime-j.started > stallTime
+	})
 }

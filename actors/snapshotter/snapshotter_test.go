@@ -25,6 +25,8 @@ type world struct {
 	report     *snapshots.Report
 	// failure is the error of all backups of volumes.
 	failure string
+	// hangs means that no job ends.
+	hangs bool
 }
 
 var peer = actors.PID{Name: "peer", Address: "10.0.0.1:5050"}
@@ -68,7 +70,7 @@ func (w *world) handle(effects actortest.Effects) {
 func (w *world) wait(duration time.Duration) {
 	for ; duration > 0; duration -= surveyInterval {
 		w.handle(w.runtime.Advance(surveyInterval))
-		if len(w.running) == 0 {
+		if len(w.running) == 0 || w.hangs {
 			continue
 		}
 		job := w.running[0]
@@ -125,6 +127,13 @@ func TestScheduleSurvivesFailovers(t *testing.T) {
 	w.expectTroubles("snapshot_failed", "snapshot_failed")
 	w.failure = ""
 	w.wait(2 * time.Hour)
+	w.expectTroubles()
+
+	w.hangs = true
+	w.wait(time.Hour + 2*stallTime)
+	w.expectTroubles("repository_unreadable", "state_snapshot_failed")
+	w.hangs = false
+	w.wait(time.Hour)
 	w.expectTroubles()
 
 	all := w.repository

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -120,7 +121,13 @@ func create(command *cobra.Command, leader cli.Endpoint, body *snapshots.CreateS
 	if _, err := Status(command.Context(), leader); err != nil {
 		return err
 	}
-	end := cli.ShowActivity(func() string { return "taking snapshots" })
+	began := time.Now()
+	end := cli.ShowActivity(func() string {
+		if time.Since(began) > time.Minute {
+			return "still taking snapshots, which continue without this command; `troupe trouble` reports a target that doesn't respond"
+		}
+		return "taking snapshots"
+	})
 	outcome, err := request(command.Context(), leader, "create", body)
 	end()
 	for _, one := range outcome.Snapshots {
