@@ -41,7 +41,9 @@ func (s *Snapshotter) plan(ctx actors.Context) {
 	}
 	latest := s.catalog.latest(ctx.Now())
 	for _, v := range s.survey.Volumes {
-		if due, ok := s.due(v, latest[v.Name], ctx.Now()); ok && !due.After(ctx.Now()) && v.Problem == "" && s.mayStart(v.Name) {
+		// A restore of the cluster would otherwise bring back the data that the operator has just replaced.
+		isReplaced := latest[v.Name] != nil && latest[v.Name].PersistenceId != v.PersistenceId
+		if due, ok := s.due(v, latest[v.Name], ctx.Now()); ok && (isReplaced || !due.After(ctx.Now())) && v.Problem == "" && s.mayStart(v.Name) {
 			s.enqueue(&job{kind: snapshots.Job_SAVE_VOLUMES, volumes: s.together(v)})
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"path"
 	"slices"
+	"time"
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/ordered"
@@ -195,6 +196,9 @@ func (s *Snapshotter) prepareVolumes(ctx actors.Context, j *job) (order *snapsho
 		mark := s.newMark(ctx, j, v.Agent)
 		mark.Volume, mark.Generation, mark.PersistenceId, mark.Size, mark.Apps = v.Name, v.Generation, v.PersistenceId, v.Size, v.Apps
 		mark.Live, mark.Keep, mark.State = first.Policy.GetLive(), ownRetention(v, latest[v.Name]), latest[""].GetId()
+		if len(volumes) > 1 {
+			mark.Together = j.volumes
+		}
 		order.Snapshots, order.MaxPauseSeconds = append(order.Snapshots, mark), max(order.MaxPauseSeconds, v.Policy.GetMaxPauseSeconds())
 		if latest[v.Name] != nil {
 			order.Previous = append(order.Previous, latest[v.Name])

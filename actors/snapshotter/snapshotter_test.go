@@ -27,6 +27,8 @@ type world struct {
 	failure string
 	// hangs means that no job ends.
 	hangs bool
+	// generation is the persistence ID of /shop/data.
+	generation string
 }
 
 var peer = actors.PID{Name: "peer", Address: "10.0.0.1:5050"}
@@ -53,7 +55,7 @@ func (w *world) handle(effects actortest.Effects) {
 		case *snapshots.Survey:
 			agent := &snapshots.Agent{Id: "a", Host: "host1"}
 			w.send(&snapshots.Surveyed{Agents: []*snapshots.Agent{agent}, Volumes: []*snapshots.Volume{
-				{Name: "/shop/data", Agent: agent, Apps: []string{"/shop/db"}}, {Name: "/shop/wal", Agent: agent, Apps: []string{"/shop/db"}},
+				{Name: "/shop/data", PersistenceId: w.generation, Agent: agent, Apps: []string{"/shop/db"}}, {Name: "/shop/wal", Agent: agent, Apps: []string{"/shop/db"}},
 				{Name: "/shop/cache", Agent: agent, Policy: &snapshots.Policy{Off: true}},
 			}})
 		case *snapshots.Report:
@@ -120,6 +122,11 @@ func TestScheduleSurvivesFailovers(t *testing.T) {
 	w.expectTroubles()
 	if c := w.counts; c[snapshots.Job_SAVE_VOLUMES] != 8 || c[snapshots.Job_CHECK] != 1 || c[snapshots.Job_PRUNE] != 8 || len(w.report.Latest) != 3 {
 		t.Fatalf("jobs in eight days: %v; latest: %v", c, w.report.Latest)
+	}
+
+	w.generation = "restored"
+	if w.wait(5 * time.Minute); w.counts[snapshots.Job_SAVE_VOLUMES] != 9 {
+		t.Fatalf("jobs after a restore: %v", w.counts)
 	}
 
 	w.failure = "the target is full"

@@ -118,7 +118,7 @@ func TestRestoreFromKit(t *testing.T) {
 		d.kill(syscall.SIGKILL)
 	}
 	c.run(5, "", "restore --kit=recovery.kit", "was restored with other flags")
-	c.run(0, "", "restore --kit=recovery.kit --force --wait_for=old1,old2", "/shop/data waits for old1", "the cluster is restored")
+	c.run(0, "", "restore --kit=recovery.kit --force --wait_for=old1,old2", "the present files of /shop/data", "/shop/data waits for old1", "the cluster is restored")
 	c.awaitMatch("exec shop/web -- echo running", "running")
 	c.awaitMatch("why shop/db", `hasn't\s+been\s+restored\s+yet`)
 	c.run(0, "", "restore --kit=recovery.kit --wait_for=old2", "the state is already restored", "/shop/wal: ready on new", "/shop/mail waits for old2")

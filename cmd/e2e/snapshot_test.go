@@ -69,20 +69,20 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 	c.succeeds("", "apply", "--yes", definition(`{"live": true}`))
 	c.succeeds("of /shop/data .*pause: live", "snapshot", "create", "shop/data")
 	rows("xy") // Nothing has restarted.
+	if got, err := resticWith(t, kit, "dump", "--tag=volume=/shop/data", "latest", "/data/rows").Output(); string(got) != "xy" {
+		t.Errorf("restic alone reads %q, %v", got, err)
+	}
+	second := "--snapshot=" + c.lastSnapshotOf("shop/data") // Each restored generation can get a later one.
 
 	c.succeeds("ready on host2, generation 2", "volume", "restore", "shop/data", "--snapshot="+first, "--host=host2")
 	rows("xx")
 	c.await(`/shop/data@1 +replaced +host1`, "volume", "list")
 	c.fails("frees space only on host2", "volume", "restore", "shop/data", "--snapshot=latest", "--discard_current", "--host=host1")
-	c.succeeds("ready on host2, generation 3", "volume", "restore", "shop/data", "--snapshot=latest", "--discard_current")
+	c.succeeds("ready on host2, generation 3", "volume", "restore", "shop/data", second, "--discard_current")
 	rows("xyx")
 	c.await(`SNAPSHOT\n/shop/data@1 .*\n/shop/data .*\n$`, "volume", "list")
 	c.succeeds("deleted the snapshot "+first, "snapshot", "delete", first)
 	c.fails("no snapshot", "volume", "restore", "shop/data", "--snapshot="+first)
-
-	if got, err := resticWith(t, kit, "dump", "--tag=volume=/shop/data", "latest", "/data/rows").Output(); string(got) != "xy" {
-		t.Errorf("restic alone reads %q, %v", got, err)
-	}
 
 	c.succeeds("no damage found", "snapshot", "check", "--all")
 	packs, _ := filepath.Glob(filepath.Join(repository, "data", "*", "*"))
@@ -92,7 +92,7 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c.fails("/shop/data was not changed", "volume", "restore", "shop/data", "--snapshot=latest", "--discard_current")
+	c.fails("/shop/data was not changed", "volume", "restore", "shop/data", second, "--discard_current")
 	rows("xyx")
 	c.await(`may\s+not\s+be\s+restorable`, "trouble")
 	c.succeeds("warning: the repository is damaged", "snapshot", "list")
@@ -103,7 +103,7 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 	if err := errors.Join(os.RemoveAll(repository+"2/snapshots"), os.Mkdir(repository+"2/snapshots", 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	c.fails("2 of the snapshots in .* have disappeared", "snapshot", "check")
+	c.fails("of the snapshots in .* have disappeared", "snapshot", "check")
 }
 
 // Users see the snapshots of their groups. A restore needs the level deployer for both volumes.

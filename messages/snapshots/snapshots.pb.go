@@ -681,7 +681,9 @@ type Snapshot struct {
 	// For the state: equal states have the same digest.
 	Digest string `protobuf:"bytes,21,opt,name=digest" json:"digest,omitempty"`
 	// Number of files that weren't read, because they are unchanged.
-	SkippedFiles  int64 `protobuf:"varint,22,opt,name=skipped_files,json=skippedFiles" json:"skipped_files,omitempty"`
+	SkippedFiles int64 `protobuf:"varint,22,opt,name=skipped_files,json=skippedFiles" json:"skipped_files,omitempty"`
+	// The volumes that were saved at its moment, if there are several. One of them may have got no mark.
+	Together      []string `protobuf:"bytes,23,rep,name=together" json:"together,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -868,6 +870,13 @@ func (x *Snapshot) GetSkippedFiles() int64 {
 		return x.SkippedFiles
 	}
 	return 0
+}
+
+func (x *Snapshot) GetTogether() []string {
+	if x != nil {
+		return x.Together
+	}
+	return nil
 }
 
 type LoadDue struct {
@@ -2483,7 +2492,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x05hours\x18\x01 \x01(\rB\x05\xaa\x01\x02\b\x01R\x05hours\x12\x1b\n" +
 	"\x05daily\x18\x02 \x01(\rB\x05\xaa\x01\x02\b\x01R\x05daily\x12\x1d\n" +
 	"\x06weekly\x18\x03 \x01(\rB\x05\xaa\x01\x02\b\x01R\x06weekly\x12\x1f\n" +
-	"\amonthly\x18\x04 \x01(\rB\x05\xaa\x01\x02\b\x01R\amonthly\"\xd9\x04\n" +
+	"\amonthly\x18\x04 \x01(\rB\x05\xaa\x01\x02\b\x01R\amonthly\"\xf5\x04\n" +
 	"\bSnapshot\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x16\n" +
@@ -2510,7 +2519,8 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x06folder\x18\x13 \x01(\tR\x06folder\x12\x1c\n" +
 	"\thostnames\x18\x14 \x01(\fR\thostnames\x12\x16\n" +
 	"\x06digest\x18\x15 \x01(\tR\x06digest\x12#\n" +
-	"\rskipped_files\x18\x16 \x01(\x03R\fskippedFiles\"\t\n" +
+	"\rskipped_files\x18\x16 \x01(\x03R\fskippedFiles\x12\x1a\n" +
+	"\btogether\x18\x17 \x03(\tR\btogether\"\t\n" +
 	"\aLoadDue\"\t\n" +
 	"\aTickDue\"\b\n" +
 	"\x06Survey\"\x85\x01\n" +

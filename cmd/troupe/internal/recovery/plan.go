@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -102,6 +103,7 @@ func NewPlan(ctx context.Context, kit *snapshot.Kit, present registry.Backup, op
 		return nil, err
 	}
 	if !p.Resumed {
+		p.findDisplaced(current.volumes)
 		p.findChanges(ctx, repository, list)
 	}
 	return p, nil
@@ -164,6 +166,30 @@ func last(list []*snapshots.Snapshot, volume string, until int64) *snapshots.Sna
 	return nil
 }
 
+// lastComplete returns the last snapshot of a volume for whose moment the other volumes of its apps have one, too; nil if there is none.
+func lastComplete(list []*snapshots.Snapshot, volume string) *snapshots.Snapshot {
+	for _, one := range slices.Backward(list) {
+		isMissing := func(other string) bool { // A volume without any snapshot is no reason to go back.
+			return last(list, other, math.MaxInt64) != nil && last(list, other, one.Time).GetTime() != one.Time
+		}
+		if one.Volume == volume && !slices.ContainsFunc(one.Together, isMissing) {
+			return one
+		}
+	}
+	return nil
+}
+
+// findDisplaced warns of the volumes of the present cluster that its apps will no longer use.
+func (p *Plan) findDisplaced(present []*marathon.VolumeRecord) {
+	for _, record := range present {
+		at := slices.IndexFunc(p.volumes, func(v volume) bool { return v.Name == record.Name })
+		if record.Used && !record.Lost && at >= 0 && p.volumes[at].Id != record.Id {
+			p.warn("apps may no longer use the present files of %s; they stay on %s, and `troupe volume use %[1]s --host=%[2]s --generation=%d` returns to them",
+				record.Name, record.Host, record.Generation)
+		}
+	}
+}
+
 func (p *Plan) chooseVolumes(list []*snapshots.Snapshot, awaited []string) error {
 	latest := map[string]*snapshots.Snapshot{}
 	for _, one := range list {
@@ -171,11 +197,15 @@ func (p *Plan) chooseVolumes(list []*snapshots.Snapshot, awaited []string) error
 	}
 	var hosts []string
 	for _, record := range p.contents.volumes {
-		v := volume{record, latest[record.Name], slices.Contains(awaited, record.Host)}
+		v := volume{record, cmp.Or(lastComplete(list, record.Name), latest[record.Name]), slices.Contains(awaited, record.Host)}
+		if skipped := latest[v.Name]; v.isRestored() && v.source != skipped {
+			p.warn("the later snapshot %s of %s is not used, because another volume of its app has none of that moment", skipped.Id, v.Name)
+		}
 		p.volumes, hosts = append(p.volumes, v), append(hosts, v.Host)
 		delete(latest, v.Name)
 		if v.isRestored() && v.source != nil && v.source.PersistenceId != v.Id {
-			p.warn("the last snapshot of %s is of its generation %d, but generation %d was in use", v.Name, v.source.Generation, v.Generation)
+			p.warn("the last snapshot of %s is of its generation %d, but generation %d had replaced that; if you had gone back to an earlier snapshot, "+
+				"repeat this afterwards with `troupe volume restore %[1]s --snapshot=ID`", v.Name, v.source.Generation, v.Generation)
 		}
 	}
 	p.findSeparated()

@@ -70,3 +70,16 @@ func TestVolumesFromDifferentMoments(t *testing.T) {
 		t.Errorf("the warnings are %q, %v", p.warnings, err)
 	}
 }
+
+func TestLastCompleteMoment(t *testing.T) {
+	both := []string{"/data", "/wal"}
+	p, list := &Plan{Resumed: true, contents: &contents{}}, []*snapshots.Snapshot{
+		{Volume: "/data", Time: 10, Together: both}, {Volume: "/wal", Time: 10, Together: both}, {Id: "half", Volume: "/data", Time: 20, Together: both},
+	}
+	for _, name := range both {
+		p.contents.volumes = append(p.contents.volumes, &marathon.VolumeRecord{Name: name, Lost: true})
+	}
+	if err := p.chooseVolumes(list, nil); err != nil || p.volumes[0].source != list[0] || len(p.warnings) != 1 || !strings.Contains(p.warnings[0], "half of /data") {
+		t.Errorf("the plan has %v with the warnings %q, %v", p.volumes, p.warnings, err)
+	}
+}
