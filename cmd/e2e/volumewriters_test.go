@@ -81,11 +81,16 @@ func TestChangesKeepOneWriter(t *testing.T) {
 
 	c.await("", "job", "list")
 	c.succeeds("", "apply", writeTemporary(t, []byte("id: /shop\njobs: [{name: dump, schedule: 0 0 1 1 *, command: exit}]")))
+	const dump = "id: /shop\njobs: [{name: dump, schedule: 0 0 1 1 *, command: exit, container: {type: MESOS, volumes: [{containerPath: out, persistent: {name: %s}}]}}]"
+	c.succeeds("", "apply", writeTemporary(t, fmt.Appendf(nil, dump, "data")))
+	c.succeeds("warning: job dump no longer writes to the volume data\n", "apply", writeTemporary(t, fmt.Appendf(nil, dump, "dada")))
 	c.succeeds("", "secret", "set", "shop/password", "--file="+writeTemporary(t, []byte("value")))
 	c.succeeds("(?s)volume /shop/data stays.*job dump stays.*secret shop/password stays", "app", "delete", "--group", "shop")
 
 	// A saved plan doesn't start an app without the data that it was to get.
 	c.succeeds("", "plan", "--save="+plan, group("data", "db"))
+	c.await("ready", "volume", "restore", "shop/dada", "--empty")
+	c.succeeds("/shop/dada@1 is kept, because /shop/dada is still empty", "volume", "prune", "--yes")
 	c.await("", "volume", "delete", "shop/data")
 	c.fails("the volume /shop/data has lost its data since the plan was made", "apply", plan)
 }

@@ -379,6 +379,7 @@ func (p planner) planJobs(ctx context.Context, scheduled []definition) ([]change
 				c.Action = keep
 			}
 		}
+		c.Warnings = jobVolumeWarnings(one.Before, one.After)
 		if one.Next != 0 && c.isOne() {
 			c.Note = "runs next at " + time.UnixMilli(one.Next).Format(time.DateTime)
 		}

@@ -129,6 +129,14 @@ func leftVolumes(one definition, before object) []string {
 	return sortedKeys(addedVolumes(definition{id: one.id, fields: before}, one.fields))
 }
 
+// jobVolumeWarnings names the volumes to which a job can write only before a change.
+func jobVolumeWarnings(before, after object) (warnings []string) {
+	for _, name := range leftVolumes(definition{id: "/job", fields: after}, before) { // With this ID, the names stay as they are written.
+		warnings = append(warnings, "no longer writes to the volume "+strings.TrimPrefix(name, "/"))
+	}
+	return warnings
+}
+
 // volumeWriters contains the IDs of the apps that write to each named volume.
 type volumeWriters map[string][]string
 

@@ -59,7 +59,7 @@ func confirmOverwrite(name, volume string) error {
 // and otherwise prints a warning. It returns the reader to use instead of archive, which can be nil.
 func (p marathonAddress) checkTarget(ctx context.Context, out io.Writer, name string, archive io.Reader) (io.Reader, error) {
 	volumes, err := VolumesOf(ctx, p.Service)
-	if err != nil {
+	if err != nil || strings.Contains(name, "@") {
 		return archive, nil // The restore reports the error.
 	}
 	if !slices.ContainsFunc(volumes, func(v Volume) bool { return v.Name == name }) {

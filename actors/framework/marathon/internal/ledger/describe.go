@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/actors/internal/volumes"
+	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -266,15 +267,19 @@ func (l *Ledger) Troubles() (found []*trouble.Trouble) {
 		}
 	}
 	for _, c := range l.report.GetRefused() {
+		first := "another machine"
+		if other := ordered.First(l.report.Copies, func(other *wire.VolumeCopy) bool { return other.AgentId == c.AgentId && other.Host != c.Host }); other != nil {
+			first = other.Host
+		}
+		cause := fmt.Sprintf("which isn't used: %s also has the ID of the agent %s, so one of their disks is probably a clone. Shut down the clone, or give it "+
+			"its own address in agent.yaml and its own ID, by deleting WORK_DIR/meta/slaves/latest there", first, c.AgentId)
 		if label := volumes.Label(c); label.Name != "" {
-			add(label.Name, fmt.Sprintf("volume %s has a copy on %s, which isn't used: a second machine has the ID of the agent %s, so its disk is probably a clone. "+
-				"Shut down the clone, or give it its own address in agent.yaml and its own ID, by deleting WORK_DIR/meta/slaves/latest there", label.Name,
-				volumes.Describe(c.Host, label.Generation, c.GetFound().GetRecord()), c.AgentId))
+			add(label.Name, fmt.Sprintf("volume %s has a copy on %s, %s", label.Name, volumes.Describe(c.Host, label.Generation, c.GetFound().GetRecord()), cause))
 			continue
 		}
 		app, _, _ := SplitID(volumes.ID(c))
-		add(app, fmt.Sprintf("a volume of %s has a copy on %s, which isn't used: a second machine has the ID of the agent %s, so its disk is probably a clone. "+
-			"Shut down the clone. If the original is lost, restart the clone's agent instead to continue with its older files", app, c.Host, c.AgentId))
+		add(app, fmt.Sprintf("a volume of %s has a copy on %s, %s. Then restart the agent of the original. If that is lost, restart the clone's agent instead "+
+			"to continue with its older files", app, c.Host, cause))
 	}
 	return found
 }
