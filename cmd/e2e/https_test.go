@@ -549,6 +549,11 @@ func TestPasswordsAndCanaryTraffic(t *testing.T) {
 	if _, err := bodyOrError(client.Get("http://shop.localhost/admin")); !strings.HasPrefix(fmt.Sprint(err), "401") || visit() != nil {
 		t.Errorf("got %v without the password, and %v with it", err, visit())
 	}
+	e.must("app", "update", "/shop/admin", "--allow=10.0.0.1", "--force", "--detach")
+	write(t, e.path("open.json"), `{"id": "/shop/admin", "cmd": "true", "cpus": 1000, "labels": {"TROUPE_DOMAIN": "shop.localhost/admin"}}`)
+	if err := e.expect("serves shop.localhost/admin to all addresses", "apply", e.path("open.json"), "--force", "--detach"); err != nil {
+		t.Error(err)
+	}
 	if err := e.expect("the former instances serve http://shop.localhost.*/admin until", "app", "update", "/shop/admin", "--domain=", "--force", "--detach"); err != nil {
 		t.Error(err)
 	}

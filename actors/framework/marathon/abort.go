@@ -145,7 +145,7 @@ func (m *Marathon) markUntried(d *pb.Deployment) {
 func (m *Marathon) abort(s *framework.Session, d *deployment, failure *pb.Abort) {
 	s.Log().Warn().Str("deployment", d.id()).Str("reason", failure.GetReason()).Msg("deployment aborted")
 	m.count("deployments.aborted.counter")
-	if slices.ContainsFunc(affected(d.record), m.undoWouldLiftRestrictions) {
+	if slices.ContainsFunc(affected(d.record), m.undoWouldLiftRestrictions) || slices.ContainsFunc(affected(d.record), m.undoWouldOpenDomains) {
 		m.halt(s, d, failure)
 		return
 	}
@@ -153,8 +153,8 @@ func (m *Marathon) abort(s *framework.Session, d *deployment, failure *pb.Abort)
 }
 
 // halt stops a failed deployment without undoing it. A deployer can make any release or canary fail, so a failure must not
-// restore what that user may not write. The deployment keeps its apps locked until a request cancels or replaces it, and
-// these requests are authorized.
+// restore what that user may not write. Nor may it remove the protection of a domain. The deployment keeps its apps locked
+// until a request cancels or replaces it, and these requests are authorized.
 func (m *Marathon) halt(s *framework.Session, d *deployment, failure *pb.Abort) {
 	d.halted, d.failure = true, nil
 	failure.DeploymentId, failure.Timestamp = new(d.id()), new(timestamp(s))

@@ -45,6 +45,15 @@ func protectionOf(definition *pb.App, domain ingress.Domain, secure bool) (found
 	return found
 }
 
+// undoWouldOpenDomains reports whether an untried version has added a protection, which already applies to the running one.
+func (m *Marathon) undoWouldOpenDomains(id string) bool {
+	latest, running := m.apps.Get(id).definition(), m.running(id)
+	adds := func(label string) bool { return latest.GetLabels()[label] != "" && running.GetLabels()[label] == "" }
+	return m.isUntried(latest) && slices.ContainsFunc(ingress.DomainsOf(running), func(d ingress.Domain) bool {
+		return adds(pb.PasswordLabel) || adds(pb.AllowLabel) || protectionOf(latest, d, true).unmet != "" && protectionOf(running, d, true).unmet == ""
+	})
+}
+
 // isForOtherPort reports whether it is certain that a label such as HAPROXY_1_AUTH doesn't apply to a domain.
 func isForOtherPort(definition *pb.App, label string, domain ingress.Domain) bool {
 	text := strings.Split(label, "_")[1]

@@ -67,7 +67,7 @@ func (c *compose) convert(config types.ServiceConfig) {
 	for _, step := range []func(){
 		s.setProgram, s.setEnvironment, s.setPullPolicy, s.setParameters, s.setResources, s.setGPUs, s.setHealthCheck, s.setDependencies, s.setNetwork, s.setPorts,
 		s.setVolumes, s.stayWithNeighbors, s.stayWithHostPaths, s.setFiles, s.setInstances, s.setPlacement, s.setStrategy, s.setExtension,
-		s.setAnonymousVolumes, s.checkTraefikLabels,
+		s.setAnonymousVolumes, s.checkTraefikLabels, s.checkLabelNames,
 	} {
 		step()
 	}

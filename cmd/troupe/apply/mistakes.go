@@ -25,15 +25,28 @@ var troupeLabels = []string{
 // likelyMistakes returns warnings about mistyped labels and an empty schedule.
 func (d definition) likelyMistakes() (warnings []string) {
 	labels, _ := d.fields["labels"].(map[string]any)
-	for _, name := range slices.Sorted(maps.Keys(labels)) {
-		if meant := text.Nearest(name, troupeLabels); meant != "" && meant != name {
-			warnings = append(warnings, fmt.Sprintf("%s: the label %s has no effect in Troupe; did you mean %s?", d.source.place(find(d.node, "/labels/"+name)), name, meant))
-		}
-	}
+	warnings = mistypedLabels(labels, func(name string) string { return d.source.place(find(d.node, "/labels/"+name)) })
 	if schedule, _ := d.fields["schedule"].(string); d.kind == job && schedule == "" && len(listAt(d.fields, "parents")) == 0 {
 		warnings = append(warnings, fmt.Sprintf("%s: job %s has an empty schedule, so it runs once, immediately", d.place(), d.id))
 	}
 	return warnings
+}
+
+func mistypedLabels(labels map[string]any, place func(name string) string) (warnings []string) {
+	for _, name := range slices.Sorted(maps.Keys(labels)) {
+		if meant := text.Nearest(name, troupeLabels); meant != "" && meant != name {
+			warnings = append(warnings, fmt.Sprintf("%s: the label %s has no effect in Troupe; did you mean %s?", place(name), name, meant))
+		}
+	}
+	return warnings
+}
+
+func (s *composeService) checkLabelNames() {
+	for _, warning := range mistypedLabels(s.app["labels"].(object), func(string) string { return s.placeOf("labels") }) {
+		if !slices.Contains(s.warnings, warning) {
+			s.warnings = append(s.warnings, warning)
+		}
+	}
 }
 
 // groupOfJob returns the group in the fields of a job, as Chronos determines it.

@@ -187,7 +187,13 @@ func (d Declared) Begin(ctx context.Context, out io.Writer, definitions []Defini
 		}
 		change.rollouts = append(change.rollouts, r)
 	}
-	return change, change.begin(ctx, d.marathonAddress, d.path("/v2/apply", force, writers), bodies)
+	if err := change.begin(ctx, d.marathonAddress, d.path("/v2/apply", force, writers), bodies); err != nil {
+		return change, err
+	}
+	for _, r := range change.rollouts {
+		r.reportOpened(ctx, out, r.before)
+	}
+	return change, nil
 }
 
 // begin sends the request that starts the deployment of the rollouts. It replaces the deployments that it fixes.
