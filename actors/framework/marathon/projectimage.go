@@ -75,9 +75,19 @@ func (m *Marathon) withdrawImage(s *framework.Session, c change, next []change) 
 	for a := range m.apps.Below(appid.Parent(c.id)) {
 		step := a.definition()
 		if appid.Parent(a.id()) == appid.Parent(c.id) && isComposeService(step) && runsItself(step) && slices.Equal(m.imagesOf(step), withdrawn) &&
-			m.locks[a.id()] == nil && !slices.ContainsFunc(next, func(other change) bool { return other.id == a.id() && !other.unchanged() }) {
+			!m.runsFor(a.id(), withdrawn) && m.locks[a.id()] == nil && !slices.ContainsFunc(next, func(other change) bool { return other.id == a.id() && !other.unchanged() }) {
 			m.apply(change{id: a.id(), before: step, after: proto.CloneOf(step), images: restored, otherImage: true}, m.version(s))
 			m.makeCurrent(s, a)
 		}
 	}
+}
+
+// runsFor reports whether a service with these images depends on a release step.
+func (m *Marathon) runsFor(step string, images []string) bool {
+	for a := range m.apps.Below(appid.Parent(step)) {
+		if service := a.definition(); !runsItself(service) && slices.Contains(service.GetDependencies(), step) && slices.Equal(m.imagesOf(service), images) {
+			return true
+		}
+	}
+	return false
 }
