@@ -78,6 +78,7 @@ var (
 //	removed               the master reports that it has removed the framework
 //	as [LEVEL GROUP]      sets the grant of the client; without arguments, it may do everything
 //	wait D                advances the clock
+//	back D                sets the clock back, without an effect on timers
 //	apps                  prints the apps as clients see them
 //
 // The output contains the messages to the master and to clients. The store answers immediately, unless `store slow`
@@ -289,10 +290,14 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 		delete(w.reserved, "S-"+d.CmdArgs[0].Key)
 	case "hang-up":
 		w.receive(client, &local.ActorTerminated{Pid: client.Text()})
-	case "wait":
+	case "wait", "back":
 		duration, err := time.ParseDuration(d.CmdArgs[0].Key)
 		if err != nil {
 			d.Fatalf(t, "%v", err)
+		}
+		if d.Cmd == "back" {
+			w.rt.SetClock(-duration)
+			break
 		}
 		w.see(w.rt.Advance(duration))
 	case "refuse":

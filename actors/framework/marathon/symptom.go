@@ -78,12 +78,16 @@ func (a *app) expected() int {
 	return a.wanted()
 }
 
-// followClock keeps the age of shortfalls when the clock is set back.
+// followClock keeps the age of shortfalls when the clock is set back, and lets no failure lie in the future.
 func (t *troubles) followClock(now moment) {
 	for id, since := range t.short.All() {
 		if since > now || t.checked > now {
 			t.short.Set(id, min(now, since-max(0, t.checked-now)))
 		}
+	}
+	for f := range t.failing.Values() {
+		ahead := max(0, f.last.Sub(now.time()))
+		f.first, f.last = f.first.Add(-ahead), f.last.Add(-ahead)
 	}
 	t.checked = now
 }
