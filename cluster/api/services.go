@@ -197,6 +197,9 @@ func (m *Master) passToService(w http.ResponseWriter, r *http.Request, to servic
 	header.Set("Content-Security-Policy", "sandbox; default-src 'none'")
 	w.WriteHeader(answer.StatusCode)
 	web.Long(w, r)
+	if answer.ContentLength < 0 { // The client of a stream must not wait for the first event.
+		http.NewResponseController(w).Flush()
+	}
 	if err := web.CopyLive(w, answer.Body); err != nil {
 		panic(http.ErrAbortHandler) // so that the client notices an incomplete response
 	}

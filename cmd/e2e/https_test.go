@@ -523,6 +523,15 @@ func TestPasswordsAndCanaryTraffic(t *testing.T) {
 		}
 	}
 
+	// HAProxy's balancer starts when it gets the header of the event stream, so the master must not wait for an event.
+	events, _ := http.NewRequest("GET", "http://"+e.master.address+"/services/marathon/v2/routes/events?event_type=api_post_event", nil)
+	events.Header.Set("Accept", "text/event-stream")
+	stream, err := (&http.Client{Transport: basicAuth(service.ForBalancer()), Timeout: 8 * time.Second}).Do(events) // before the first heartbeat
+	if err != nil || stream.StatusCode != http.StatusOK {
+		t.Fatalf("got %v, %v", stream, err)
+	}
+	stream.Body.Close()
+
 	e.must("app", "update", "/shop/admin", "--env="+asWebApp+"=two")
 	e.await("traffic of version .*: no requests\ntraffic of the canary: no requests", "app", "show", "/shop/admin")
 	for range 10 {

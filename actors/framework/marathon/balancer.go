@@ -80,8 +80,9 @@ func (m *Marathon) balancedApps() (names []string, count uint32) {
 	return names, count
 }
 
-// servedPorts returns the service ports of an app that a connected HAProxy serves. The built-in balancer serves none.
-func (m *Marathon) servedPorts(definition *pb.App) (served []int32) {
+// portsOfHAProxy calls each for the ports of an app that a connected HAProxy serves, with a function that returns their
+// labels. With anyGroup, it assumes that a balancer whose groups are unknown serves all.
+func (m *Marathon) portsOfHAProxy(definition *pb.App, anyGroup bool, each func(service int32, label func(string) string)) {
 	var open []string
 	for _, l := range m.listeners.All() {
 		open = append(open, l.groups...)
@@ -91,12 +92,51 @@ func (m *Marathon) servedPorts(definition *pb.App) (served []int32) {
 		label := func(name string) string { return strings.TrimSpace(labels[fmt.Sprintf("HAPROXY_%d_%s", n, name)]) }
 		groups := strings.Split(cmp.Or(label("GROUP"), labels["HAPROXY_GROUP"]), ",")
 		isOpen := func(group string) bool { return slices.Contains(open, strings.TrimSpace(group)) }
-		if other, _ := strconv.ParseUint(label("PORT"), 10, 16); other > 0 {
-			p.service = int32(other)
-		}
-		if p.service > 0 && !strings.EqualFold(label("ENABLED"), "false") && (isOpen("*") || slices.ContainsFunc(groups, isOpen)) {
-			served = append(served, p.service)
+		if !strings.EqualFold(label("ENABLED"), "false") && (anyGroup && open == nil || isOpen("*") || slices.ContainsFunc(groups, isOpen)) {
+			each(p.service, label)
 		}
 	}
+}
+
+// servedPorts returns the service ports of an app that a connected HAProxy serves. The built-in balancer serves none.
+func (m *Marathon) servedPorts(definition *pb.App) (served []int32) {
+	m.portsOfHAProxy(definition, false, func(service int32, label func(string) string) {
+		if other, _ := strconv.ParseUint(label("PORT"), 10, 16); other > 0 {
+			service = int32(other)
+		}
+		if service > 0 {
+			served = append(served, service)
+		}
+	})
 	return served
+}
+
+// notInHAProxy is the cause for a domain that only the built-in balancer would serve.
+const notInHAProxy = "not_in_haproxy"
+
+// domainsOf returns the domains of an app with their problems. describe names another app.
+func (m *Marathon) domainsOf(s *framework.Session, a *app, describe func(id string) string) []*pb.DomainStatus {
+	statuses := m.ingress.Statuses(s.Now(), a.id(), describe)
+	if len(statuses) == 0 || !m.ingress.HasOnlyHAProxy(s.Now()) {
+		return statuses
+	}
+	var hosts []string
+	m.portsOfHAProxy(a.definition(), true, func(_ int32, label func(string) string) {
+		hosts = append(hosts, strings.FieldsFunc(strings.ToLower(label("VHOST")), func(r rune) bool { return r == ',' || r <= ' ' })...)
+	})
+	const builtin = "Run the built-in balancer on the hosts that the domain points to: remove `proxy: haproxy` from /etc/troupe/lb.yaml."
+	for _, status := range statuses {
+		switch labels := a.definition().GetLabels(); {
+		case labels[pb.PasswordLabel]+labels[pb.AllowLabel] != "":
+			status.Problems = append(status.Problems, &pb.DomainProblem{
+				Cause: notInHAProxy, Text: "all load balancers are HAProxy, which serves no app with " + pb.PasswordLabel + " or " + pb.AllowLabel, Advice: builtin,
+			})
+		case !slices.Contains(hosts, status.Name):
+			status.Problems = append(status.Problems, &pb.DomainProblem{
+				Cause: notInHAProxy, Text: "all load balancers are HAProxy, and the app's labels don't ask it to serve this name",
+				Advice: builtin + " To keep HAProxy, set the labels HAPROXY_GROUP and HAPROXY_0_VHOST.",
+			})
+		}
+	}
+	return statuses
 }

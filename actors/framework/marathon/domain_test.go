@@ -21,7 +21,7 @@ import (
 
 // entry is the part of the world that serves domains. Its commands in scripts are:
 //
-//	balancer HOST [frozen|stop] [haproxy|extended] [busy=HOST] [down=HOST]
+//	balancer HOST [frozen|stop] [haproxy|extended] [closed] [busy=HOST] [down=HOST]
 //	                      connects a balancer, which confirms all routes at once unless it is frozen. It reports the
 //	                      instance on a host as busy or down.
 //	authority [elsewhere] [refuses] [unavailable] [busy] [retry-after=D] [suggests=D] [former] [deactivated]
@@ -54,6 +54,9 @@ func (w *world) runEntry(t *testing.T, d *datadriven.TestData) bool {
 		host := d.CmdArgs[0].Key
 		next := &pb.FetchRoutes{Term: e.balancers[host].GetTerm(), Number: e.balancers[host].GetNumber(), Stopping: d.HasArg("stop")}
 		next.Balancer, next.Wait = &pb.Balancer{Host: host, HttpPort: 80, HttpsPort: 443, Haproxy: d.HasArg("haproxy"), Extended: d.HasArg("extended")}, durationpb.New(time.Minute)
+		if d.HasArg("closed") {
+			next.Balancer.HttpPort, next.Balancer.HttpsPort = 0, 0
+		}
 		next.Busy, next.Down = []string{e.addresses[argument(t, d, "busy")]}, []string{e.addresses[argument(t, d, "down")]}
 		if e.balancers[host] = next; d.HasArg("frozen") || next.Stopping {
 			delete(e.balancers, host)

@@ -25,7 +25,7 @@ func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 			status.Images = &pb.Images{Names: m.imagesOf(a.definition())}
 		}
 		status.Scaling, status.UnusedVolumes = m.scalingNotes(s, a), m.unusedVolumes(a)
-		status.Domains = m.ingress.Statuses(s.Now(), a.id(), m.describeOwner)
+		status.Domains = m.domainsOf(s, a, m.describeOwner)
 		status.ServedPorts, status.UnservedPorts = m.servedPorts(a.definition()), m.unservedPorts(a.definition())
 		found.Apps = append(found.Apps, status)
 		s.Reply(found)
@@ -40,7 +40,7 @@ func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 		if a.definition() != nil && isPod(a.definition()) == msg.Pods && (msg.Domain == "" || slices.Contains(routed, a.id())) {
 			status := m.status(a, !msg.WithoutTasks)
 			if msg.Domain != "" {
-				status.Domains = m.ingress.Statuses(s.Now(), a.id(), m.describeOwner)
+				status.Domains = m.domainsOf(s, a, m.describeOwner)
 			}
 			found.Apps = append(found.Apps, status)
 		}

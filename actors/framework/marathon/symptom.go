@@ -302,7 +302,7 @@ func (m *Marathon) hostsOf(s *framework.Session, a *app) (hosts []string) {
 }
 
 // unservedCauses are the problems of domains that have no trouble of their own.
-var unservedCauses = []string{"domain_taken", "no_ready_instance", "instance_down", "route_pending", "certificate_not_received", "passwords_not_received"}
+var unservedCauses = []string{notInHAProxy, "domain_taken", "no_ready_instance", "instance_down", "route_pending", "certificate_not_received", "passwords_not_received"}
 
 // unservedDomains reports the first domain of each app whose requests have failed for some time.
 func (m *Marathon) unservedDomains(s *framework.Session) (found []*trouble.Trouble) {
@@ -327,7 +327,7 @@ func (m *Marathon) unservedDomains(s *framework.Session) (found []*trouble.Troub
 }
 
 func (m *Marathon) unservedDomain(s *framework.Session, a *app) *trouble.Trouble {
-	for _, status := range m.ingress.Statuses(s.Now(), a.id(), func(string) string { return "another app" }) {
+	for _, status := range m.domainsOf(s, a, func(string) string { return "another app" }) {
 		for _, problem := range status.Problems {
 			if !slices.Contains(unservedCauses, problem.Cause) || a.wanted() == 0 {
 				continue
@@ -336,7 +336,7 @@ func (m *Marathon) unservedDomain(s *framework.Session, a *app) *trouble.Trouble
 			switch hasNone := problem.Cause == "no_ready_instance"; {
 			case hasNone && m.troubles.short.Has(a.id()):
 				severity = m.severityOf(s, a)
-			case hasNone, problem.Cause == "instance_down" && a.wanted() == 1:
+			case hasNone, problem.Cause == notInHAProxy, problem.Cause == "instance_down" && a.wanted() == 1:
 				severity = trouble.Severity_CRITICAL
 			}
 			return &trouble.Trouble{

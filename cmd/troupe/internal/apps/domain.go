@@ -175,7 +175,7 @@ func (f rollouts) reportDomains(command *cobra.Command, id string) error {
 			fmt.Fprintln(command.OutOrStdout(), cli.Printable(d.URL))
 		}
 		for _, problem := range d.Problems {
-			if !*f.detach || problem.Cause == "no_balancer" { // Otherwise, the instances haven't started yet.
+			if !*f.detach || problem.Cause == "no_balancer" || problem.Cause == "not_in_haproxy" { // Otherwise, the instances haven't started yet.
 				fmt.Fprintln(warnings, cli.Printable(strings.TrimSpace("warning: "+d.title()+": "+problem.Text+". "+problem.Advice)))
 			}
 		}

@@ -12,7 +12,6 @@
 package ingress
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -82,6 +81,8 @@ type route struct {
 	sent      *pb.Route
 	number    uint64     // of its last change
 	passwords []password // of sent
+	// unmet contains the labels because of which the built-in balancer denies requests, by the name and path of the domain.
+	unmet ordered.Map[string, string]
 }
 
 // domain is a name in the label of an app.
@@ -94,7 +95,6 @@ type domain struct {
 	published   *pb.Domain                  // the source and certificate in the routes
 	number      uint64                      // of the change that added it
 	certificate certificate
-	unmet       string // the label because of which the built-in balancer denies all requests
 }
 
 func (d *domain) owner() string { return d.claims[0] }
@@ -103,6 +103,8 @@ func (d *domain) owner() string { return d.claims[0] }
 type balancer struct {
 	last *pb.FetchRoutes
 	seen time.Time
+	// closedSince is the time since which it has no open port; zero while it has one.
+	closedSince time.Time
 	// waiter has sent last, and has no response yet, while timer runs.
 	waiter actors.PID
 	timer  actors.Timer
@@ -182,7 +184,11 @@ func (g *Ingress) fetchRoutes(s *framework.Session, out *journal.Journal, msg *p
 		g.term = s.NewID()
 	}
 	g.forgetBalancers(s.Now())
+	closedSince := s.Now()
 	if former := g.balancers.Get(key); former != nil {
+		if !former.closedSince.IsZero() && former.connected(s.Now()) {
+			closedSince = former.closedSince
+		}
 		g.sendRoutes(s, out, former)
 	} else if g.balancers.Len() >= maxBalancers {
 		s.Reply(&pb.Refused{Status: forbidden, Message: fmt.Sprintf("There are already %d load balancers, which is the limit", maxBalancers)})
@@ -198,8 +204,11 @@ func (g *Ingress) fetchRoutes(s *framework.Session, out *journal.Journal, msg *p
 		s.Reply(&pb.RoutesFetched{})
 		return
 	}
+	if msg.Balancer.GetHttpPort() > 0 || !g.HasDomains() { // That of a local cluster waits for a domain.
+		closedSince = time.Time{}
+	}
 	wait := min(max(msg.Wait.AsDuration(), 0), maxRoutesWait)
-	g.balancers.Set(key, &balancer{last: msg, seen: s.Now(), waiter: s.Sender(), timer: s.After(wait, &pb.RoutesDue{Balancer: key})})
+	g.balancers.Set(key, &balancer{last: msg, seen: s.Now(), closedSince: closedSince, waiter: s.Sender(), timer: s.After(wait, &pb.RoutesDue{Balancer: key})})
 }
 
 func (g *Ingress) forgetBalancers(now time.Time) {
@@ -342,12 +351,13 @@ func (g *Ingress) updateRoute(id string, apps Apps) {
 	}
 	apps.Serve(id, targets)
 	next := &pb.Route{AppId: id}
-	r.passwords = nil
+	r.passwords, r.unmet = nil, ordered.Map[string, string]{}
 	for n, target := range targets {
-		d := g.domains.Get(target.Name)
-		d.unmet, bases[n].Hsts = "", target.HSTS
+		bases[n].Hsts = target.HSTS
 		for _, v := range target.Variants {
-			d.unmet = cmp.Or(d.unmet, v.Unmet)
+			if v.Unmet != "" {
+				r.unmet.Set(target.Name+target.Path, v.Unmet)
+			}
 		}
 		r.addEntries(next, bases[n], target, apps.Definition(id))
 	}

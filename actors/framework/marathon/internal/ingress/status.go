@@ -17,6 +17,8 @@ const (
 	startBalancer = "sudo systemctl enable --now troupe-lb"
 	// restartTime is how long a balancer can be stopped before this is reported.
 	restartTime = time.Minute
+	// startTimeout is the time that a balancer gets to open its ports.
+	startTimeout = 20 * time.Second
 	// maxAffected is the number of apps that a problem lists by name.
 	maxAffected  = 5
 	minuteFormat = "2006-01-02 15:04 UTC"
@@ -57,8 +59,8 @@ func (g *Ingress) Statuses(now time.Time, id string, describe func(id string) st
 			})
 		}
 		status.Problems = g.routeProblems(now, r, served)
-		if served.Denied && d.unmet != "" && (g.hasBuiltin(now) || g.serving(now) == nil) {
-			status.Problems = append(status.Problems, denial(d.unmet))
+		if unmet := r.unmet.Get(spec.Name + spec.Path); served.Denied && unmet != "" && (g.hasBuiltin(now) || g.serving(now) == nil) {
+			status.Problems = append(status.Problems, denial(unmet))
 		}
 		if problem := g.passwordProblem(now, id); problem != nil && !spec.Redirect {
 			status.Problems = append(status.Problems, problem)
@@ -197,6 +199,11 @@ func (g *Ingress) Troubles(now time.Time) (found []*trouble.Trouble) {
 				Kind: "balancer_gone", Severity: trouble.Severity_WARNING, Since: float64(b.seen.UnixMicro()) / 1e6, Next: balancerLog(host),
 				Text: "load balancer on " + host + " is disconnected; it is down, or doesn't learn of new instances and certificates (forgotten after a day)",
 			})
+		} else if !b.closedSince.IsZero() && now.Sub(b.closedSince) >= startTimeout {
+			found = append(found, &trouble.Trouble{
+				Kind: "balancer_closed", Severity: trouble.Severity_CRITICAL, Since: float64(b.closedSince.UnixMicro()) / 1e6, Next: balancerLog(host),
+				Text: "load balancer on " + host + " is running, but hasn't opened its ports",
+			})
 		}
 	}
 	for host, since := range g.stopped.All() {
@@ -216,13 +223,17 @@ func (g *Ingress) Troubles(now time.Time) (found []*trouble.Trouble) {
 		}
 		found = append(found, none)
 	}
-	for name, d := range g.domains.All() {
-		if d.unmet != "" && g.hasBuiltin(now) {
-			found = append(found, &trouble.Trouble{
-				Kind: "domain_denied", Severity: trouble.Severity_CRITICAL, Next: "troupe why " + d.owner(), Affected: []string{"app " + d.owner()}, AffectedCount: 1,
-				Text: fmt.Sprintf("domain %s of app %s: %s; use HAProxy, or remove the label", name, d.owner(), denial(d.unmet).Text),
-			})
+	for id, r := range g.routes.All() {
+		for name, label := range r.unmet.All() {
+			if g.hasBuiltin(now) {
+				found = append(found, &trouble.Trouble{
+					Kind: "domain_denied", Severity: trouble.Severity_CRITICAL, Next: "troupe why " + id, Affected: []string{"app " + id}, AffectedCount: 1,
+					Text: fmt.Sprintf("domain %s of app %s: %s; use HAProxy, or remove the label", name, id, denial(label).Text),
+				})
+			}
 		}
+	}
+	for name, d := range g.domains.All() {
 		c := &d.certificate
 		problem, soon := c.explain(now, name), c.expiresSoon(now)
 		if !soon && (problem == nil || problem.Pending) {
@@ -252,6 +263,11 @@ func (g *Ingress) hasBuiltin(now time.Time) bool {
 		}
 	}
 	return false
+}
+
+// HasOnlyHAProxy reports whether balancers are serving, and none of them is the built-in one.
+func (g *Ingress) HasOnlyHAProxy(now time.Time) bool {
+	return g.serving(now) != nil && !g.hasBuiltin(now)
 }
 
 // denial explains why the built-in balancer denies the requests for a domain.
