@@ -40,7 +40,7 @@ func (m *Master) snapshotEndpoints() []endpoint {
 func deployerOfAnyGroup(r *http.Request) error {
 	if len(access.Rights(r).Groups(rights.Deployer)) == 0 {
 		//lint:ignore ST1005 Errors for clients of Mesos begin with a capital letter.
-		return errors.New("Not authorized: snapshots require the level deployer for the group of their volume")
+		return errors.New("Not authorized: snapshots require at least the level deployer for the group of their volume; setup and check require admin for /")
 	}
 	return nil
 }

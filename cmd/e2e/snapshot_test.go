@@ -63,6 +63,8 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 	c.succeeds(`(?s)reached from host1, host2.* of state .* of /shop/data `, "snapshot", "setup", "--to="+repository, "--kit="+kit)
 	c.fails("kit of another cluster or repository", "snapshot", "setup", "--to="+repository+"2", "--kit="+kit)
 	first := c.snapshotsOf("shop/data")[0]
+	c.succeeds(`\w{8} +state `, "snapshot", "list", "state")
+	c.succeeds("/shop/dat has no snapshot .*did you mean /shop/data", "snapshot", "list", "shop/dat")
 	c.await(`/shop/db +\d+KB +\d+[sm]\n`, "volume", "list")
 
 	c.succeeds("", "exec", "shop/db", "--", "sh", "-c", "printf y >> files/rows")

@@ -61,7 +61,7 @@ func (k kitRestore) checkUsage(command *cobra.Command, args []string) error {
 
 func (k kitRestore) run(command *cobra.Command, r restore) error {
 	ctx, out := command.Context(), command.OutOrStdout()
-	options := recovery.Options{Drill: *k.drill, WaitFor: cli.SplitList(*k.waitFor), Force: *r.force}
+	options := recovery.Options{Drill: *k.drill, WaitFor: cli.SplitList(*k.waitFor), Force: *r.force, DryRun: *r.dryRun}
 	kit, err := snapshot.ReadKit(*k.kit)
 	if err == nil && k.set.Changed("at") {
 		options.At, err = units.ParseTime(*k.at, time.Now())

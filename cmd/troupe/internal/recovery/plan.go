@@ -34,6 +34,8 @@ type Options struct {
 	WaitFor []string
 	// Force replaces a cluster that isn't empty, and begins an interrupted restore again.
 	Force bool
+	// DryRun allows a plan for a cluster that isn't empty.
+	DryRun bool
 }
 
 // Plan is what a restore will do.
@@ -79,7 +81,11 @@ func NewPlan(ctx context.Context, kit *snapshot.Kit, present registry.Backup, op
 		return nil, cli.Refused(fmt.Errorf("this cluster was restored with other flags: --at=%s --drill=%t; use those to continue, or add --force to begin again",
 			formatTime(recovery.Until), recovery.Drill))
 	case !p.Resumed && !options.Force && !current.isEmpty():
-		return nil, cli.Refused(fmt.Errorf("this cluster is not empty (%s); restore on new hosts, or add --force to replace its state", current))
+		err := fmt.Errorf("this cluster is not empty (%s); restore on new hosts, or add --force to replace its state", current)
+		if !options.DryRun {
+			return nil, cli.Refused(err)
+		}
+		p.warn("%v", err)
 	}
 	list, incomplete, err := repository.List(ctx)
 	if err != nil {

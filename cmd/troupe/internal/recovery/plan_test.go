@@ -56,6 +56,10 @@ func TestFormat1(t *testing.T) {
 		!strings.Contains(err.Error(), "this cluster is not empty") {
 		t.Errorf("a cluster with apps: %v", err)
 	}
+	plan, err = NewPlan(t.Context(), kit, registry.Backup{Entries: present.Entries, Frameworks: plan.State.Frameworks}, Options{DryRun: true})
+	if err != nil || !strings.Contains(plan.warnings[0], "this cluster is not empty") {
+		t.Errorf("a dry run for a cluster with apps: %v, %v", plan, err)
+	}
 }
 
 func TestVolumesFromDifferentMoments(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"time"
 
@@ -87,7 +88,10 @@ func newListCommand() *cobra.Command {
 			if status.Damaged {
 				fmt.Fprintln(command.ErrOrStderr(), "warning: the repository is damaged, so some snapshots may not be restorable; see `troupe trouble`")
 			}
-			list := slices.DeleteFunc(status.Snapshots, func(one *snapshots.Snapshot) bool { return volume != "" && one.Volume != volume })
+			list := status.Snapshots
+			if volume != "" {
+				list = selectVolume(command.ErrOrStderr(), list, volume)
+			}
 			objects, names := []json.RawMessage{}, []string{}
 			for _, one := range list {
 				objects, names = append(objects, codec.AppendJSON(nil, one)), append(names, one.Id)
@@ -96,6 +100,22 @@ func newListCommand() *cobra.Command {
 		})
 	})
 	return command
+}
+
+// selectVolume returns the snapshots of a volume, and prints a note if it has none. The table calls the state "state", so that name
+// selects it, unless a volume has it.
+func selectVolume(notes io.Writer, all []*snapshots.Snapshot, volume string) []*snapshots.Snapshot {
+	byVolume := map[string][]*snapshots.Snapshot{}
+	for _, one := range all {
+		byVolume[one.Volume] = append(byVolume[one.Volume], one)
+	}
+	if volume == "/"+nameOf("") && byVolume[volume] == nil {
+		return byVolume[""]
+	}
+	if delete(byVolume, ""); byVolume[volume] == nil {
+		fmt.Fprintln(notes, cli.Printable("note: "+volume+" has no snapshot"+cli.DidYouMean(volume, slices.Sorted(maps.Keys(byVolume)))))
+	}
+	return byVolume[volume]
 }
 
 func newCreateCommand() *cobra.Command {
