@@ -3,10 +3,13 @@ package e2e
 import (
 	"errors"
 	"net/http"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
@@ -46,4 +49,33 @@ func TestVolumeOnGoneHostIsRemoved(t *testing.T) {
 	c.await("/data +unavailable", "volume", "list")
 	c.succeeds("/data: deleted from the list", "volume", "delete", "data")
 	c.succeeds("APPS\n$", "volume", "list")
+}
+
+// An instance doesn't continue on a copy of its volume on another host, unless a person chooses it.
+func TestCopyOfVolumeWithoutName(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	c := startVolumeCluster(t)
+	c.succeeds("", "drain", "host2")
+	c.marathon.request("POST", "/v2/apps", `{"id": "/own", "cmd": "printf x >> files/rows; exec sleep 1000", "cpus": 0.1, "mem": 32, "portDefinitions": [],
+		"container": {"volumes": [{"containerPath": "files", "persistent": {"size": 8}}]}}`, http.StatusCreated, nil)
+	c.await("^x", "exec", "own", "--", "cat", "files/rows")
+	c.succeeds("", "reactivate", "host2")
+	c.hosts["host2"].kill(syscall.SIGTERM)
+	if output, err := exec.Command("cp", "-a", filepath.Join(c.workDirs["host1"], "volumes"), c.workDirs["host2"]).CombinedOutput(); err != nil {
+		t.Fatal(err, string(output))
+	}
+	c.hosts["host2"].restart()
+	c.await("orphaned +host2", "volume", "list")
+	name := strings.TrimSpace(troupe(t, []string{"MESOS_MASTER=" + c.master.address}, "volume", "list", "-o", "name").stdout)
+	c.fails("runs on another copy", "volume", "use", name, "--host=host2")
+
+	c.hosts["host1"].kill(syscall.SIGKILL) // Its task keeps running.
+	c.await("unreachable host host1", "why", "/own")
+	c.await("troupe volume use "+name+" --host=host2", "trouble")
+	c.succeeds("given back to its app", "volume", "use", name, "--host=host2")
+	c.await("_app.2 +TASK_RUNNING +host2", "app", "show", "own")
+	c.await("^xx", "exec", "own", "--", "cat", "files/rows")
+	c.hosts["host1"].restart()
+	c.await("orphaned +host1 .*\n[^/]", "volume", "list")
 }

@@ -33,8 +33,8 @@ func (m *Marathon) confine(p *problems, c change) {
 		c.after.Confined = new(true)
 		validateConfined(c.after, p.report)
 		m.checkServicePorts(p, c)
-		if (c.after.GetCpus() == 0 || c.after.GetMem() == 0) && !isPod(c.after) && !onlyScales(c.before, c.after) {
-			p.add("/", "a confined app must request both cpus and mem, because quotas count only what tasks request")
+		if (c.after.GetCpus() == 0 || c.after.GetMem() < 1) && !isPod(c.after) && !onlyScales(c.before, c.after) {
+			p.add("/", "a confined app must request cpus and at least 1 MB of mem, because quotas count only what tasks request")
 		}
 	}
 	confine.Labels(asWritten(c.after), asWritten(c.before), p.report)

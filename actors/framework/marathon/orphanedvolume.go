@@ -16,8 +16,8 @@ import (
 )
 
 // The volume of an instance is orphaned if Marathon doesn't know the instance, and no request has ended it. This happens after
-// a restore of an older backup, and when a host returns that was marked as gone. The ledger lists such a volume until a
-// request deletes it, or gives it back to its app.
+// a restore of an older backup, and when a host returns that was marked as gone. A copy on another host is also orphaned. The
+// ledger lists such a volume until a request deletes it, or gives it back to its app.
 
 // instanceOfCopy returns the instance in the label of a volume's reservation.
 func instanceOfCopy(c *wire.VolumeCopy) (instance string) {
@@ -35,12 +35,12 @@ func orphanName(persistenceID string) string {
 
 func (e volumeEffects) Orphan(c *wire.VolumeCopy) (name string, isOrphan bool) {
 	instance := instanceOfCopy(c)
-	return orphanName(volumes.ID(c)), e.m.instances[instance] == nil && e.m.releases[instance] == nil
+	return orphanName(volumes.ID(c)), e.m.instanceOn(instance, c.AgentId, c.Host) == nil && e.m.releases[instance] == nil
 }
 
 // ownerOfOrphan returns the ID of the app that had an orphaned volume; empty for other volumes, and for one that was just given back.
 func (m *Marathon) ownerOfOrphan(g *pb.VolumeRecord) string {
-	if g.State != pb.VolumeRecord_ORPHANED || m.instances[instanceOfCopy(m.volumes.Copy(g))] != nil {
+	if g.State != pb.VolumeRecord_ORPHANED || m.instanceOn(instanceOfCopy(m.volumes.Copy(g)), g.AgentId, g.Host) != nil {
 		return ""
 	}
 	appID, _, _ := ledger.SplitID(g.Id)
@@ -58,24 +58,30 @@ func (m *Marathon) orphansOf(id string) (orphans []*pb.VolumeRecord) {
 }
 
 // reclaimVolume gives the app of an orphaned volume a suspended instance with this volume, and with the others of the former one.
-// It takes the place of an instance whose volumes are missing, or of the only one if that is stopped.
+// It takes the place of an instance whose volumes are missing or are other copies of these, or of the only one if that is stopped.
 func (m *Marathon) reclaimVolume(g *pb.VolumeRecord) *pb.Refused {
 	appID, _, _ := ledger.SplitID(g.Id)
 	a, id := m.apps.Get(appID), instanceOfCopy(m.volumes.Copy(g))
 	if refused := m.require(rights.Deployer, appID); refused != nil {
 		return refused
 	}
+	elsewhere := m.instances[id]
 	switch {
 	case !resident(a.definition()) || isPod(a.definition()):
 		return refuse(conflict, "Volume %s needs the app %s with a persistent volume; create it with 0 instances first. Pods are not supported", g.Name, appID)
-	case m.instances[id] != nil:
+	case m.instanceOn(id, g.AgentId, g.Host) != nil:
 		return m.reclaimAgain(m.instances[id])
+	case elsewhere != nil && !elsewhere.awaitsVolumes():
+		return refuse(conflict, "App %s runs on another copy of %s on %s; stop it first with `troupe app scale %[1]s 0`", appID, g.Name, elsewhere.agent.host)
 	}
 	replaced := ordered.First(a.instances, m.lacksVolumes)
 	if len(a.instances) == 1 && a.instances[0].record.GetSuspended() && !a.instances[0].isReclaimed() {
 		replaced = a.instances[0]
 	}
-	if others := a.awaiting(); others > 0 && (replaced == nil || others > max(1, a.queue.missing)) {
+	taskID, reservation := id+taskSuffix, ""
+	if elsewhere != nil { // Its last task may still run, so the next one needs a higher number.
+		replaced, taskID, reservation = elsewhere, elsewhere.taskID, elsewhere.record.GetReservation()
+	} else if others := a.awaiting(); others > 0 && (replaced == nil || others > max(1, a.queue.missing)) {
 		return refuse(conflict, "App %s has other volumes without a task, which it might use instead of %s. Scale it up until it uses those that exist, "+
 			"and repeat this command; if the host of one is lost, first run `troupe drain --mark_gone`", appID, g.Name)
 	}
@@ -84,7 +90,7 @@ func (m *Marathon) reclaimVolume(g *pb.VolumeRecord) *pb.Refused {
 	}
 	definition := a.definition()
 	task := &pb.Task{
-		Id: new(id + taskSuffix), AppId: &appID, SlaveId: new(g.AgentId), Host: new(g.Host), Role: new(g.Role), Version: definition.Version,
+		Id: &taskID, AppId: &appID, SlaveId: new(g.AgentId), Host: new(g.Host), Role: new(g.Role), Version: definition.Version,
 		State: new(mesos.TaskState_TASK_KILLED.String()),
 	}
 	all := slices.Collect(m.volumes.All)
@@ -101,7 +107,8 @@ func (m *Marathon) reclaimVolume(g *pb.VolumeRecord) *pb.Refused {
 		task.LocalVolumes = append(task.LocalVolumes, &pb.LocalVolume{ContainerPath: volume.ContainerPath, PersistenceId: new(all[at].Id), RunSpecId: &appID, Uuid: &uuid})
 	}
 	i := m.restoreInstance(a, &pb.InstanceRecord{
-		Task: task, Suspended: new(true), Configuration: definition.GetVersionInfo().LastConfigChangeAt, HealthChecks: new(effectiveChecks(definition)),
+		Task: task, Suspended: new(true), Reservation: textOf(reservation),
+		Configuration: definition.GetVersionInfo().LastConfigChangeAt, HealthChecks: new(effectiveChecks(definition)),
 	})
 	if replaced != nil { // Its volumes are orphaned, if they exist.
 		m.forgetInstance(a, replaced)

@@ -51,6 +51,16 @@ func free(r *resources.Resource) bool {
 	return instance == "" && r.Disk() == nil && !namedvolume.Reserved(r)
 }
 
+// instanceOn returns the instance with an ID, unless its volumes on an agent are copies; nil otherwise. Volumes without a name have
+// no record that could tell a clone from a disk that has moved, so the agent must have the instance's agent ID or host name. A pod
+// follows its volumes anywhere, because no request could give them back to it.
+func (m *Marathon) instanceOn(id, agentID, host string) *instance {
+	if i := m.instances[id]; i != nil && (i.agent.id.GetValue() == agentID || i.agent.host == host || isPod(i.app.current())) {
+		return i
+	}
+	return nil
+}
+
 // reservation returns the instance ID in the label of its reservations.
 func (i *instance) reservation() string { return cmp.Or(i.record.GetReservation(), i.id()) }
 
@@ -174,7 +184,7 @@ func (m *Marathon) useReservations(s *framework.Session, offer *mesos.Offer, all
 			_, its := ownerOf(r)
 			return its == owner
 		})
-		i := m.instances[owner]
+		i := m.instanceOn(owner, offer.GetAgentId().GetValue(), offer.GetHostname())
 		if i == nil {
 			if m.releases[owner] == nil {
 				reserved = reserved.Subtract(reserved.Filter(resources.PersistentVolumes))

@@ -216,7 +216,14 @@ func (l *Ledger) alternatives(current *Entry) string {
 		switch r := l.found(g).GetRecord(); {
 		case g.State == Deleting || g.State == Deleted:
 		case l.Unfit(g) == "":
-			copies = append(copies, volumes.Describe(g.Host, g.Generation, r))
+			text := volumes.Describe(g.Host, g.Generation, r)
+			if l.hasTwin(g) {
+				text += ", by its ID " + l.ID(g)
+			}
+			if g.State == Foreign {
+				text += ", which belongs to another cluster"
+			}
+			copies = append(copies, text)
 		case l.IsHidden(g):
 			copies = append(copies, fmt.Sprintf("%s (generation %d, its disk may not be mounted), which is not available", g.Host, g.Generation))
 		case g.State == Copy:
@@ -230,10 +237,20 @@ func (l *Ledger) alternatives(current *Entry) string {
 		current.Name, strings.Join(copies[:min(len(copies), mostListed)], "; "))
 }
 
+// hasTwin reports whether the host and the generation of an entry don't identify it.
+func (l *Ledger) hasTwin(g *Entry) bool {
+	return slices.ContainsFunc(l.Of(g.Name), func(other *Entry) bool {
+		return other != g && other.Host == g.Host && other.Generation == g.Generation && other.State != Deleted
+	})
+}
+
 // Note returns what to do about an entry that is kept although nobody has asked for it; empty for others.
 func (l *Ledger) Note(g *Entry) string {
 	id := l.ID(g)
 	use := fmt.Sprintf("`troupe volume use %s --host=%s --generation=%d`", g.Name, g.Host, g.Generation)
+	if l.hasTwin(g) {
+		use = fmt.Sprintf("`troupe volume use %s --host=%s`", id, g.Host)
+	}
 	switch state, current := l.State(g), l.Current(g.Name); {
 	case l.IsHidden(g):
 		return fmt.Sprintf("volume %s may have the latest data, but its files are missing on %s; mount its disk", id, g.Host)

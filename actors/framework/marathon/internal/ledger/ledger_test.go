@@ -275,6 +275,10 @@ func TestForeignVolume(t *testing.T) {
 	w.disks["h2"].Found.Record.ClusterId = "other"
 	w.expect("h1")
 	w.expectState("h2", "foreign")
+	own := w.disconnect("h1")
+	w.expect("which belongs to another cluster")
+	w.disks["h1"] = own
+	w.expect("h1")
 	w.Choose(w, w.on("h2"))
 	w.expect("h2")
 }

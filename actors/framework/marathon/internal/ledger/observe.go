@@ -88,7 +88,7 @@ func (l *Ledger) match(s Scheduler, copies []*wire.VolumeCopy) {
 			name, isOrphan := s.Orphan(c)
 			if !isOrphan {
 				for _, g := range l.Of(name) {
-					if g.Id == volumes.ID(c) {
+					if g.Id == volumes.ID(c) && (g.AgentId == c.AgentId || g.Host == c.Host) { // Copies on other hosts stay listed.
 						l.forget(s, g)
 					}
 				}
