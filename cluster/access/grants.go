@@ -41,7 +41,7 @@ func (g *Grants) Lead(store *Store) {
 		return
 	}
 	if store != nil {
-		store.learned = g.memory.set
+		store.learned = g.learn
 	}
 	g.store.Store(store)
 }
@@ -101,7 +101,8 @@ func (g *Grants) isProvided(who Principal) bool { return g.Provider && who.secre
 
 func (g *Grants) limitBy(table *grantTable, who Principal) Principal {
 	own := table.grantees[who.Name]
-	who.limited, who.limits = table.enforced && (own != nil || IsToken(who.Name) || g.isProvided(who)), nil
+	isUser := who.Name != "" && (who.secretless || !g.isSystem(who.Name))
+	who.limited, who.limits = isUser && g.lacksGrants(table) || table.enforced && (own != nil || IsToken(who.Name) || g.isProvided(who)), nil
 	if !who.limited {
 		return who
 	}

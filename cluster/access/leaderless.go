@@ -1,6 +1,7 @@
 package access
 
 import (
+	"context"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -51,6 +52,27 @@ func (g *Grants) Remember(saved *bool, save func(enforced bool) error) {
 	g.memory.enforced.Store(saved)
 	g.memory.saved.Store(saved != nil)
 	g.memory.save = save
+}
+
+// learn records what the registry shows. With Services, the loss of the grants doesn't make this master forget them.
+func (g *Grants) learn(enforced bool) {
+	g.memory.set(enforced || g.memory.isEnforced() && len(g.Services) > 0)
+}
+
+// lacksGrants reports whether the registry has lost the grants that this master has recorded, as after the loss of all logs. Nobody
+// knows then which users were limited, so all of them are, until a backup is restored or root makes a grant.
+func (g *Grants) lacksGrants(table *grantTable) bool {
+	return table != nil && !table.enforced && g.memory.isEnforced() && len(g.Services) > 0
+}
+
+// AreLost reports whether this master leads, and refuses all users because its registry has lost the grants. It is not meant for use
+// outside Troupe.
+func (g *Grants) AreLost(ctx context.Context) bool {
+	if !g.IsEnforced() {
+		return false
+	}
+	table, _ := g.store.Load().table(ctx)
+	return g.lacksGrants(table)
 }
 
 // IsEnforced reports whether this master knows that the cluster has had a grant, even if it doesn't lead.

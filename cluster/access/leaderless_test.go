@@ -105,6 +105,32 @@ func TestOtherDaemonsWithoutALeader(t *testing.T) {
 	}
 }
 
+// After the loss of all logs, a user who was limited must not have all permissions.
+func TestLostGrantsLimitAllUsers(t *testing.T) {
+	l := newLeader(t, "")
+	l.Grants.Remember(new(true), func(enforced bool) error {
+		if !enforced {
+			t.Error("the master forgets its grants")
+		}
+		return nil
+	})
+	expect := func(lost bool) {
+		t.Helper()
+		wire := &access.Wire{Grants: l.Grants}
+		if l.Grants.AreLost(t.Context()) != lost || wire.Allows("ops", access.Messages, "troupe.wire.RegisterAgent") == lost {
+			t.Errorf("want lost grants and a limited user: %v", lost)
+		}
+		if !wire.Allows("service", access.Messages, "troupe.wire.RegisterAgent") {
+			t.Error("a service is refused")
+		}
+	}
+	expect(true)
+	if err := l.grant(basic("service"), access.Grant{Principal: "ann", Level: rights.Viewer, Group: "/shop"}); err != nil {
+		t.Fatal(err)
+	}
+	expect(false)
+}
+
 func TestMastersSaveWhatTheyLearn(t *testing.T) {
 	var saved []bool
 	var failure error
@@ -115,6 +141,7 @@ func TestMastersSaveWhatTheyLearn(t *testing.T) {
 		return failure
 	}
 	l := newLeader(t, "")
+	l.Grants.Services = nil
 	l.Grants.Remember(new(true), save) // The registry is that of an older backup.
 	l.mustGrant("ann", rights.Viewer, "/shop")
 	l.mustGrant("ann", rights.None, "/shop")

@@ -79,8 +79,15 @@ func (f *front) openGrants(t *term) *access.Store {
 	return store
 }
 
-// unprotected finds daemons at which grants can be bypassed.
+// unprotected finds daemons at which grants can be bypassed, and grants that were lost.
 func (f *front) unprotected(ctx context.Context) []*trouble.Trouble {
+	if f.grants().AreLost(ctx) {
+		return []*trouble.Trouble{{
+			Kind: "grants_lost", Severity: trouble.Severity_CRITICAL, Next: "troupe restore --help",
+			Text: "the registry lacks the grants that this cluster has had, so only hosts and services have permissions. Restore a backup with the grants, " +
+				"or make them again with `troupe access grant`; after the first one, each credential without a grant has all permissions",
+		}}
+	}
 	if handler := f.current.Load(); handler != nil {
 		return handler.Unprotected(ctx)
 	}
