@@ -152,12 +152,16 @@ func (l list) nameClient(name string) (string, error) {
 }
 
 // admitted returns the entry of a host or a client that receives credentials now. A client that gets fewer permissions
-// loses its former credential.
+// loses its former credential. A former master that joins again as an agent may still have the authority's key, so it keeps its kind.
 func (l list) admitted(joining *local.JoinedHost, now time.Time) *local.JoinedHost {
 	former, host := l[joining.Name], proto.CloneOf(joining)
 	lowered := isClient(former) && former.Kind < host.Kind // The kinds of clients are ordered by decreasing permissions.
 	if lowered && hasAccess(former) {
 		former = revoked(former, now)
+	}
+	mayHaveKey := former.GetKind() == local.JoinedHost_MASTER || former.GetKind() == local.JoinedHost_AGENT_OR_MASTER
+	if mayHaveKey && host.Kind == local.JoinedHost_AGENT && (hasAccess(former) || former.Address == host.Address) {
+		host.Kind = former.Kind
 	}
 	host.Revoked, host.Tokens = former.GetRevoked(), slices.Concat(former.GetTokens(), host.Tokens)
 	host.Joined = max(now.Unix(), former.GetJoined()+1, host.Revoked+1)

@@ -327,3 +327,17 @@ func TestGuessedKindNeverWins(t *testing.T) {
 		}
 	}
 }
+
+// A revocation must warn of the authority's key also after the host of a master has joined again as an agent.
+func TestFormerMasterKeepsItsKind(t *testing.T) {
+	for _, test := range []struct {
+		revoked int64
+		address string
+		want    local.JoinedHost_Kind
+	}{{0, "10.0.0.9", local.JoinedHost_MASTER}, {2, "10.0.0.2", local.JoinedHost_MASTER}, {2, "10.0.0.9", local.JoinedHost_AGENT}} {
+		hosts := list{"host2": {Name: "host2", Address: "10.0.0.2", Kind: local.JoinedHost_MASTER, Joined: 1, Revoked: test.revoked}}
+		if got := hosts.admitted(&local.JoinedHost{Name: "host2", Address: test.address}, time.Unix(3, 0)).Kind; got != test.want {
+			t.Errorf("%+v: got %v", test, got)
+		}
+	}
+}

@@ -79,6 +79,10 @@ Its agent keeps its ID, tasks and volumes.`,
 			fmt.Fprintf(command.ErrOrStderr(), "warning: the name %s is taken, so this host is %s for `troupe revoke`, with the principal root@%[2]s.troupe\n",
 				name, cli.Printable(member.Name))
 		}
+		if _, err := os.Stat(filepath.Join(sslDir, "ca.key")); err == nil && len(member.AuthorityKey) == 0 {
+			fmt.Fprintf(command.ErrOrStderr(), "warning: this host ran a master, and root here keeps all permissions through %s/ca.key. Unless it is "+
+				"the last copy, delete it, and each file with the masters' credential; see `Revoke the host of a master` in docs/security.md\n", sslDir)
+		}
 		warnOfNames(command.Context(), command.ErrOrStderr(), net.DefaultResolver, agents)
 		warnOfFlags(command.ErrOrStderr(), master, member.Daemons)
 		return nil
