@@ -275,3 +275,13 @@ func TestSenderSurvivesPanics(t *testing.T) {
 		}
 	})
 }
+
+// Several consequences of a lost host can affect the same app.
+func TestAppIsNamedOnce(t *testing.T) {
+	host := &trouble.Trouble{Consequences: []*trouble.Trouble{
+		{Affected: []string{"volume /data", "app /db"}, AffectedCount: 2}, {Affected: []string{"app /db"}, AffectedCount: 3},
+	}}
+	if got := affected(host); got != "volume /data, app /db and 2 more" {
+		t.Errorf("got %q", got)
+	}
+}

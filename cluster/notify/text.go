@@ -74,17 +74,24 @@ func timestamp(seconds int64) string {
 }
 
 func affected(t *trouble.Trouble) string {
-	if len(t.Affected) == 0 && len(t.Consequences) > 0 { // A lost host, for example, affects the apps that wait for it.
-		var names []string
-		for _, consequence := range t.Consequences {
-			if one := affected(consequence); one != "" && !slices.Contains(names, one) {
-				names = append(names, one)
+	sources := []*trouble.Trouble{t}
+	if len(t.Affected) == 0 { // A lost host, for example, affects the apps that wait for it.
+		sources = t.Consequences
+	}
+	var all []string
+	more := 0
+	for _, source := range sources {
+		for _, name := range source.Affected {
+			if !slices.Contains(all, name) {
+				all = append(all, name)
 			}
 		}
-		return strings.Join(names, ", ")
+		if len(source.Affected) > 0 {
+			more += max(0, int(source.AffectedCount)-len(source.Affected))
+		}
 	}
-	names := strings.Join(t.Affected, ", ")
-	if more := int(t.AffectedCount) - len(t.Affected); more > 0 && names != "" {
+	names := strings.Join(all, ", ")
+	if more > 0 {
 		names += fmt.Sprintf(" and %d more", more)
 	}
 	return names

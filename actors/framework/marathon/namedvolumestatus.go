@@ -172,8 +172,7 @@ func (m *Marathon) volumeTroubles(ofApps []*trouble.Trouble) []*trouble.Trouble 
 			one.Severity = trouble.Severity_CRITICAL
 		}
 		for _, a := range users[g.Name] {
-			if slices.ContainsFunc(a.instances, func(i *instance) bool { return i.state == mesos.TaskState_TASK_UNREACHABLE }) &&
-				!slices.Contains(one.Affected, "app "+a.id()) {
+			if slices.ContainsFunc(a.instances, func(i *instance) bool { return i.state == mesos.TaskState_TASK_UNREACHABLE }) {
 				one.Severity, one.Affected = trouble.Severity_CRITICAL, append(one.Affected, "app "+a.id())
 			}
 		}

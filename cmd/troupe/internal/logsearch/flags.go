@@ -2,6 +2,7 @@ package logsearch
 
 import (
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,8 +18,8 @@ func DefineFlags(command *cobra.Command) {
 	set.IntVar(lines, "tail", -1, "")
 	set.Lookup("tail").Hidden = true
 	set.BoolP("previous", "p", false, "print the output of the task before, such as the instance that was replaced")
-	set.Var(new(age), "since", "print only output of this last period, such as 10m or 1d")
-	set.Var(new(age), "until", "omit output of this last period, such as 8h")
+	set.Var(new(age), "since", "print only output of this last period, such as 10m or 1d, or since a time such as '2026-12-01 08:00'")
+	set.Var(new(age), "until", "omit output of this last period, such as 8h, or after a time")
 	set.String("grep", "", "print only lines that match this regular expression; (?i) at its beginning ignores case")
 	set.Bool("timestamps", false, "print the time before each line")
 }
@@ -45,7 +46,7 @@ func Of(command *cobra.Command) Options {
 	return o
 }
 
-// age is a flag for a duration in the format of Go or Mesos.
+// age is a flag for a duration in the format of Go or Mesos, or for the time since a moment.
 type age time.Duration
 
 func (a *age) Set(text string) error {
@@ -53,7 +54,14 @@ func (a *age) Set(text string) error {
 	if err != nil {
 		d, err = units.ParseDuration(text)
 	}
-	if err == nil && d <= 0 {
+	if at, isTime := parseTime(text); isTime {
+		if d, err = time.Since(at), nil; d <= 0 {
+			return errors.New("the time is in the future")
+		}
+	} else if err != nil {
+		return errors.New("expected a duration such as 10m or 1d, or a time such as 2026-12-01, '2026-12-01 08:00' or '2026-12-01 08:00:00 UTC'")
+	}
+	if d <= 0 {
 		err = errors.New("must be greater than zero")
 	}
 	*a = age(d)
@@ -68,3 +76,17 @@ func (a *age) String() string {
 }
 
 func (a *age) Type() string { return "duration" }
+
+// parseTime reads the times that commands and notifications print. Without a zone, they are local.
+func parseTime(text string) (at time.Time, isTime bool) {
+	zone := time.Local
+	if rest, isUTC := strings.CutSuffix(text, " UTC"); isUTC {
+		text, zone = rest, time.UTC
+	}
+	for _, layout := range []string{time.RFC3339, time.DateTime, "2006-01-02 15:04", "2006-01-02T15:04:05", time.DateOnly} {
+		if at, err := time.ParseInLocation(layout, text, zone); err == nil {
+			return at, true
+		}
+	}
+	return at, false
+}
