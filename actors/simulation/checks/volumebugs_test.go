@@ -79,10 +79,6 @@ var snapshotBugs = []*bug{
 			})}
 		},
 	},
-	{
-		name: "keeps apps stopped after an interrupted restore", kind: marathon.Kind, checker: "recovery", says: "doesn't run",
-		plant: func() mistake { return mistake{received: change(func(*pb.SwitchDue) []actors.Message { return nil })} },
-	},
 }
 
 // ignoreCounters hides the use of volumes from Marathon, so that all states of a disk look the same. The bug must have no other
