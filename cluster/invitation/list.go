@@ -145,6 +145,9 @@ func (l list) nameHost(joining *local.JoinedHost, proves func(*local.JoinedHost)
 
 // nameClient returns the name for a client. Only root on a master's host invites clients, so it may repeat a name.
 func (l list) nameClient(name string) (string, error) {
+	if net.ParseIP(name) != nil { // A revocation of the host with this address would reach the client instead.
+		return "", refuse(http.StatusConflict, "%s is an address; choose a name for the client", name)
+	}
 	if holder := l.holder(name); holder != nil && !isClient(holder) || name == firstCertificate {
 		return "", refuse(http.StatusConflict, "%s is a host of the cluster; choose another name", name)
 	}

@@ -341,3 +341,9 @@ func TestFormerMasterKeepsItsKind(t *testing.T) {
 		}
 	}
 }
+
+func TestClientIsNotNamedLikeAnAddress(t *testing.T) {
+	if name, err := (list{}).nameClient("10.0.0.2"); err == nil {
+		t.Errorf("got the name %s", name)
+	}
+}

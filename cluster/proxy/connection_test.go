@@ -85,3 +85,12 @@ func TestDataWithAnUpgrade(t *testing.T) {
 		t.Errorf("got %q, %v", got, err)
 	}
 }
+
+// Requests in a tunnel with HTTP/2 would bypass the routes and their passwords.
+func TestNoUpgradeToHTTP2(t *testing.T) {
+	f := serve(t, nil, instance(t, func(w http.ResponseWriter, r *http.Request) { w.Header().Set("Got", r.Header.Get("Upgrade")) }))
+	_, reader := f.send("GET /", "Connection: Upgrade\r\nUpgrade: h2c\r\n\r\n")
+	if response := must(http.ReadResponse(reader, nil)); response.StatusCode != http.StatusOK || response.Header.Get("Got") != "" {
+		t.Errorf("got %s and %v", response.Status, response.Header)
+	}
+}

@@ -49,9 +49,10 @@ func isForwarding(name string) bool {
 	return strings.HasPrefix(name, "x-forwarded-") || name == "x-real-ip"
 }
 
-// upgradeOf returns the protocol to which a message switches; empty if it doesn't.
+// upgradeOf returns the protocol to which a message switches; empty if it doesn't. It ignores h2c, because the requests in such a
+// tunnel would bypass routes, passwords and the access log.
 func upgradeOf(header http.Header) string {
-	if !httpguts.HeaderValuesContainsToken(header["Connection"], "Upgrade") {
+	if !httpguts.HeaderValuesContainsToken(header["Connection"], "Upgrade") || strings.Contains(strings.ToLower(header.Get("Upgrade")), "h2") {
 		return ""
 	}
 	return header.Get("Upgrade")

@@ -58,7 +58,7 @@ func TestRulesOfVersions(t *testing.T) {
 	}
 	p := newProxy(zerolog.Nop(), 100, nil)
 	known := parseUsers([]byte("ann:$apr1$salt$VEpBc9VHGUKwI9.yg13Iu0"))
-	p.users, p.trusted = func(string) *users { return known }, must(pb.ParseNetworks("192.0.2.1"))
+	p.users, p.trusted = func(string) *users { return known }, must(pb.ParseNetworks("::ffff:192.0.2.1"))
 	p.Use(map[string]*pb.Route{"/shop": {ExtendedDomains: []*pb.Domain{
 		{Name: "a.test", Path: "/x", Password: "users", StripPath: true, Backends: app("old")},
 		{Name: "a.test", Path: "/x", Allow: "10.0.0.1,192.0.2.1", Backends: app("new")},

@@ -500,6 +500,9 @@ func TestPasswordsAndCanaryTraffic(t *testing.T) {
 	e.must("secret", "set", "shop/users", "--file="+e.path("users"))
 	e.must("secret", "set", "blog/users", "--file="+e.path("users"))
 	eventually(t, "the password is accepted", visit)
+	if got := e.troupe("secret", "delete", "shop/users"); got.status == 0 || !strings.Contains(got.stderr, "is used by /shop/admin") {
+		t.Fatalf("the secret with the passwords isn't protected: %v", got)
+	}
 	e.await("It is served at .* takes the route shop.localhost/admin, and the app receives the path /admin/users. It requires a password", "why", "shop.localhost/admin/users")
 
 	if got := e.troupe("why", "http://shop.localhost/"); !strings.HasSuffix(got.stderr, ": the URL gets status 404, because the domain has only the routes shop.localhost/admin\n") {

@@ -56,6 +56,9 @@ func ParseNetworks(list string) (networks []netip.Prefix, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("'%s': expected an address or a network such as 10.0.0.0/8", item)
 		}
+		if address := network.Addr(); address.Is4In6() && network.Bits() >= 96 { // Clients have their IPv4 address.
+			network = netip.PrefixFrom(address.Unmap(), network.Bits()-96)
+		}
 		networks = append(networks, network)
 	}
 	return networks, nil

@@ -13,6 +13,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -161,8 +162,12 @@ func newGrantCommand() *cobra.Command {
 	return command
 }
 
-// checkGrant doesn't take an empty group for /, because an unset variable in a script must not open the whole cluster.
+// checkGrant doesn't take an empty group for /, because an unset variable in a script must not open the whole cluster. The same
+// holds for a path that leads up.
 func checkGrant(principal, group string) error {
+	if slices.Contains(strings.Split(group, "/"), "..") {
+		return fmt.Errorf("invalid group %q: write it without ..", group)
+	}
 	if group != "" {
 		group = appid.Absolute(group)
 	}

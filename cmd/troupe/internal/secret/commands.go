@@ -110,7 +110,8 @@ func newListCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "list [NAME...]",
 		Short: "List secrets, and the apps and jobs whose tasks use them",
-		Long:  "List the names of secrets. OUTDATED counts the tasks that started before the last change, and therefore may have another value.",
+		Long: `List the names of secrets. OUTDATED counts the tasks that started before the last change, and therefore may have another value.
+USED BY omits stopped apps, and the certificates and passwords that load balancers use; "troupe secret delete" checks these too.`,
 	}
 	count := func(of func(*local.SecretUser) uint32) func(*local.SecretInfo) string {
 		return func(secret *local.SecretInfo) string {

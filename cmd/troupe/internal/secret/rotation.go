@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
@@ -25,9 +26,6 @@ const (
 	kindPod = "pod"
 	kindJob = "job"
 )
-
-// certificateLabel names the secret with an app's certificate. Load balancers use it, so the app needs no restart.
-const certificateLabel = "TROUPE_CERTIFICATE"
 
 // services finds the definitions that use a secret. The masters only know the tasks that are active now.
 type services struct {
@@ -62,6 +60,15 @@ func refersTo(one apps.Definition, name string) bool {
 	return false
 }
 
+// protects reports whether load balancers use a secret for an app, as its certificate or its passwords. The app then needs no restart.
+func protects(one apps.Definition, name string) bool {
+	labels, _ := one.Fields["labels"].(map[string]any)
+	return slices.ContainsFunc([]string{pb.CertificateLabel, pb.PasswordLabel}, func(label string) bool {
+		value, _ := labels[label].(string)
+		return value != "" && secrets.Name(value) == name
+	})
+}
+
 func userOf(one apps.Definition) *local.SecretUser {
 	if one.Pod {
 		return &local.SecretUser{Kind: kindPod, Id: one.ID}
@@ -76,8 +83,7 @@ func (s *services) allUsers(ctx context.Context, name string) (users []*local.Se
 		return nil, err
 	}
 	for _, one := range definitions {
-		labels, _ := one.Fields["labels"].(map[string]any)
-		if certificate, _ := labels[certificateLabel].(string); refersTo(one, name) || secrets.Name(certificate) == name {
+		if refersTo(one, name) || protects(one, name) {
 			users = append(users, userOf(one))
 		}
 	}
