@@ -301,6 +301,19 @@ func TestResolutionWaitsForTheSource(t *testing.T) {
 	w.expect("team", "-chronos: a")
 }
 
+func TestDiskOfAbsentAgentIsNotResolved(t *testing.T) {
+	w := newWorld(t, webhook("team", "/"))
+	disk := problemOf("disk", "", critical)
+	disk.Summary = "agent h1: the disk is read-only"
+	w.during(2*time.Minute, disk)
+	w.unknown = []string{"agent h1: "}
+	w.during(5 * time.Minute)
+	w.expect("team", "+disk")
+	w.unknown = nil
+	w.during(time.Minute)
+	w.expect("team", "-disk")
+}
+
 func TestSilences(t *testing.T) {
 	w := newWorld(t, webhook("ops", "/"), webhook("shop", "/shop"))
 	host, web, db := problemOf("host", "", critical), problemOf("web", "/shop", critical), problemOf("db", "/shop", critical)

@@ -86,7 +86,11 @@ func (a *Alerter) follow(ctx actors.Context, found *alerts.ProblemsFound) {
 	}
 	for key, p := range a.problems.All() {
 		t := p.record.Trouble
-		if !p.isOpen() || p.present || p.confirmed && slices.ContainsFunc(found.Unknown, func(prefix string) bool { return strings.HasPrefix(t.Key, prefix) }) {
+		// The key of a host's problem has no source, but its summary has.
+		isSource := func(prefix string) bool {
+			return strings.HasPrefix(t.Key, prefix) || strings.HasPrefix(t.Summary, prefix)
+		}
+		if !p.isOpen() || p.present || p.confirmed && slices.ContainsFunc(found.Unknown, isSource) {
 			continue
 		}
 		p.absent += step

@@ -69,7 +69,7 @@ func (m *Master) recentEvents() (events []*trouble.Trouble) {
 	return events
 }
 
-// disconnectedSources returns the beginnings of the keys of problems that frameworks and agents can't report now.
+// disconnectedSources returns the beginnings of the keys or summaries of problems that frameworks and agents can't report now.
 func (m *Master) disconnectedSources() (prefixes []string) {
 	connected := map[string]bool{}
 	note := func(source string, is bool) { connected[source] = connected[source] || is }

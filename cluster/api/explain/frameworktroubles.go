@@ -56,7 +56,10 @@ func missingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		} else if slices.Contains(packagedFrameworks, info.GetName()) && info.GetHostname() != "" {
 			gone.Next = lastMessages(info.GetHostname(), units.Of(info.GetName()))
 		}
-		if len(active) > 0 {
+		if len(active) > 0 && f.Fact.Framework.GetName() == "chronos" {
+			gone.Text += "; its runs continue, but no jobs start"
+			gone = newAffected(active, f).addAffectedTasks(gone)
+		} else if len(active) > 0 {
 			gone.Text += "; its tasks continue, but failed ones aren't replaced"
 			gone = newAffected(active, f).addAffectedTasks(gone)
 		} else if isIdle {

@@ -110,7 +110,9 @@ func TestTroubles(t *testing.T) {
 		"a deployer's framework is gone": {facts: []any{agentFact("S1"), confined, running},
 			want: "WARNING framework_gone: framework shop is disconnected; its tasks continue, but failed ones aren't replaced [web of shop] troupe why shop\n"},
 		"a disconnected framework's only task has finished": {facts: []any{agentFact("S1"), gone("shop"), taskFact("F", "t1", "web", mesos.TaskState_TASK_FINISHED, 0, "")}},
-		"a command of the web UI":                           {facts: []any{agentFact("S1"), command, running}},
+		"Chronos is gone during a run": {facts: []any{agentFact("S1"), gone("chronos"), running},
+			want: "CRITICAL framework_gone: framework chronos is disconnected; its runs continue, but no jobs start [web of chronos] troupe why chronos\n"},
+		"a command of the web UI": {facts: []any{agentFact("S1"), command, running}},
 		"Marathon doesn't start": {facts: []any{agentFact("S1"), stoppedMarathon(), running},
 			want: "CRITICAL framework_gone: framework marathon is disconnected; its tasks continue, but failed ones aren't replaced [web of marathon] " +
 				"ssh s1 journalctl --unit=troupe-marathon --output=cat --lines=5\n"},
