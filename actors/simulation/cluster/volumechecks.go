@@ -129,6 +129,7 @@ func (w *volumeWorkload) observe(listed []*pb.VolumeStatus, interrupted bool) {
 		}
 		if v.State == "ready" && v.Available {
 			ready[v.Name] = at
+			delete(w.unchosen, v.PersistenceId)
 		}
 	}
 	w.available = available
@@ -170,6 +171,7 @@ func (w *volumeWorkload) watch() {
 				w.started[user.Task] = true
 				w.checkRows(h, user, v.Rows)
 			}
+			delete(w.unchosen, user.Volume)
 			w.lastRow++
 			v.Rows = append(v.Rows, w.lastRow)
 			disk.Volumes()[user.Volume] = v
@@ -221,7 +223,7 @@ func (w *volumeWorkload) checkRows(h *agentHost, user volumedisk.User, rows []in
 func (w *volumeWorkload) checkFiles(h *agentHost) {
 	volumes := h.machine.Disk().Volumes()
 	for _, id := range w.existing[h] {
-		if !volumes[id].HasFiles && !w.deletable[id] && !w.deletable[nameOf(id)] {
+		if !volumes[id].HasFiles && !w.deletable[id] && !w.deletable[nameOf(id)] && !w.unchosen[id] {
 			w.fail("files", "%s has disappeared from %s without a request", id, h.hostname)
 		}
 	}

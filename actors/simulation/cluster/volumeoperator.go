@@ -65,7 +65,7 @@ func (c *Cluster) addVolumeWorkload() *volumeWorkload {
 	}
 	add(w.marathon, marathonRole, marathon.New(marathon.Config{Role: marathonRole}), dataOperatorKind, func() actors.Actor { return &dataOperator{volumeWorkload: w} })
 	add(&frameworkHost{}, "*", chronos.New(chronos.Config{}), jobOperatorKind, func() actors.Actor { return jobOperator{w} })
-	w.saved = map[string][][]int{}
+	w.saved, w.unchosen = map[string][][]int{}, map[string]bool{}
 	w.watch()
 	w.nextFault()
 	return w

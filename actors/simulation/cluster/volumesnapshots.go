@@ -15,6 +15,9 @@ import (
 type volumeSnapshots struct {
 	// saved contains the rows of each snapshot, by name.
 	saved map[string][][]int
+	// unchosen contains the persistence IDs of filled generations that were never ready, and never had a writer. They have only the
+	// rows of a snapshot, so a restore that overtakes theirs may delete them.
+	unchosen map[string]bool
 	// restoration is the running command; nil if there is none.
 	restoration *restoration
 }
@@ -88,7 +91,7 @@ func (w *volumeWorkload) continueRestore(r *restoration) actors.Message {
 			volumes := h.machine.Disk().Volumes()
 			if v := volumes[next.PersistenceId]; h.machine.AgentID() == next.AgentId && h.Running() && v.Record != nil && !r.filled {
 				v.HasFiles, v.Rows, r.filled = true, r.rows, true
-				volumes[next.PersistenceId] = v
+				volumes[next.PersistenceId], w.unchosen[next.PersistenceId] = v, true
 			}
 		}
 	case w.dice.Intn(30) == 0: // The command gives up.
