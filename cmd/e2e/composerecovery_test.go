@@ -359,4 +359,8 @@ func TestComposeRollbackOfLastService(t *testing.T) {
 	p.fails("/shop/worker: failed", "apply", with("bad"))
 	p.fails("(?s)/shop/worker: Restored.*/shop/migrate: Restored.*/shop/web: Restored", "apply", "--rollback", with("worse"))
 	p.succeeds("(?i)^nothing to change", "plan", with("good"))
+
+	// The failures of the previous attempt don't count while the service waits for the others.
+	p.fails("/shop/worker: failed", "apply", with("bad"))
+	p.succeeds("/shop/worker: running", "apply", with("good"))
 }

@@ -271,7 +271,10 @@ func (r *rollout) outcome(ctx context.Context, app shownApp) (done bool, err err
 	if deploying && app.Rollout.isAtGate() { // Marathon aborts the deployment if the gate fails.
 		return app.Rollout.awaitsPromotion(), nil
 	}
-	if r.retry && r.isOutdated(app.LastTaskFailure.TaskID) {
+	// While an app waits for its step, its previous configuration may still be failing. Versions are times.
+	isFormer := deploying && app.VersionInfo.LastConfigChangeAt != r.before.VersionInfo.LastConfigChangeAt &&
+		app.LastTaskFailure.Version != "" && app.LastTaskFailure.Version < r.begun.Version
+	if isFormer || r.retry && r.isOutdated(app.LastTaskFailure.TaskID) {
 		app.Rollout.Failures = 0
 	}
 	failure := app.LastTaskFailure
