@@ -264,7 +264,7 @@ func (a *Agent) refuseVolumes(as *assignment) *outcome {
 		if v == nil { // It has no name, or its container will fail to start.
 			continue
 		}
-		if why := volumes.Refusal(volumes.Find(a.volumes.found, mount.ID), a.volumes.clusterID, mount.Counter); why != "" {
+		if why := volumes.RefusalOfMount(volumes.Find(a.volumes.found, mount.ID), a.volumes.clusterID, mount); why != "" {
 			return &outcome{droppedState(as.framework), mesos.TaskStatus_REASON_RESOURCES_UNKNOWN, "Volume " + v.label.Name + " can't be used: " + why}
 		}
 	}

@@ -20,7 +20,7 @@ func (c *shared) testRefusals(t *testing.T) {
 	c.fails(t, "token:ci", 5, "level deployer", "volume", "backup", "blog/posts", filepath.Join(c.dir, "posts.tar"))
 	c.fails(t, "token:ci", 5, "level admin for /", "quota", "set", "shop", "--limit=cpus:1")
 	c.fails(t, "token:viewer", 1, "deployer", "cat", c.tasks["shop"].id, "data") // cat has only this status.
-	c.fails(t, "token:ci", 2, "without ..", "token", "create", "up", "--admin=/shop/..")
+	c.fails(t, "token:ci", 1, "without ..", "token", "create", "up", "--admin=/shop/..")
 	c.fails(t, "token:ci", 1, "does not exist", "app", "scale", "/shop/none", "2")
 
 	add := []string{"job", "add", "cleanup", "--schedule=@yearly", "--command=true", "--file=" + file}

@@ -68,12 +68,16 @@ func TestCopyOfVolumeWithoutName(t *testing.T) {
 	c.hosts["host2"].restart()
 	c.await("orphaned +host2", "volume", "list")
 	name := strings.TrimSpace(troupe(t, []string{"MESOS_MASTER=" + c.master.address}, "volume", "list", "-o", "name").stdout)
+	c.await("warning: .*its volume on host1 has the copy "+name+" on host2, which may be older", "trouble")
 	c.fails("runs on another copy", "volume", "use", name, "--host=host2")
 
 	c.hosts["host1"].kill(syscall.SIGKILL) // Its task keeps running.
 	c.await("unreachable host host1", "why", "/own")
 	c.await("troupe volume use "+name+" --host=host2", "trouble")
+	c.marathon.request("PUT", "/v2/apps/own", `{"instances": 0}`, http.StatusOK, nil)
+	c.succeeds(name+" is kept", "volume", "prune", "--yes")
 	c.succeeds("given back to its app", "volume", "use", name, "--host=host2")
+	c.succeeds("", "app", "scale", "own", "1", "--force")
 	c.await("_app.2 +TASK_RUNNING +host2", "app", "show", "own")
 	c.await("^xx", "exec", "own", "--", "cat", "files/rows")
 	c.hosts["host1"].restart()

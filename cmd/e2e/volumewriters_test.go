@@ -39,6 +39,9 @@ func TestChangesKeepOneWriter(t *testing.T) {
 	c.fails("/shop/a in another file writes to the volume /shop/new", "apply", app("a", "new"), app("b", "new"))
 	c.fails("expected a command", "execute", "--app=shop/db")
 
+	moved := `{"id": "/shop", "apps": [` + strings.Replace(definition("pg", "data"), `"containerPath": "files"`, `"containerPath": "other"`, 1) + `]}`
+	c.succeeds("! gets the data of the volume /shop/data at other, but /shop/db had it at files", "plan", "--prune", writeTemporary(t, []byte(moved)))
+
 	plan := filepath.Join(t.TempDir(), "rename.plan")
 	c.succeeds("- app /shop/db +is removed first", "plan", "--prune", "--save="+plan, group("data", "pg"))
 	// Ctrl-C doesn't stop a rename halfway.
@@ -92,6 +95,9 @@ func TestChangesKeepOneWriter(t *testing.T) {
 	c.await("ready", "volume", "restore", "shop/dada", "--empty")
 	c.succeeds("/shop/dada@1 is kept, because /shop/dada is still empty", "volume", "prune", "--yes")
 	c.await("", "volume", "delete", "shop/data")
+	c.succeeds("", "job", "delete", "dump")
+	c.await("", "volume", "delete", "shop/dada")
+	c.succeeds("/shop/dada@1 is kept, because /shop/dada has no current generation", "volume", "prune", "--yes")
 	c.fails("the volume /shop/data has lost its data since the plan was made", "apply", plan)
 }
 

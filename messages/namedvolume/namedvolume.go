@@ -159,6 +159,10 @@ type Mount struct {
 	Limit int64
 	// Counter is the lowest value that the counter in the record of a named volume may have. A lower one shows an older copy.
 	Counter uint64
+	// Period is the period of use in which the record had that counter, and Decision its lowest decision. They show a copy that
+	// was written separately.
+	Period   string
+	Decision uint64
 	// Version is the time of the configuration of the app in Exclusive, if it writes to the volume.
 	Version string
 }
@@ -181,6 +185,12 @@ func (m Mount) At(containerPath string, readOnly bool) *mesos.Volume {
 	}
 	if m.Counter > 0 {
 		add("counter", strconv.FormatUint(m.Counter, 10))
+	}
+	if m.Period != "" {
+		add("period", m.Period)
+	}
+	if m.Decision > 0 {
+		add("decision", strconv.FormatUint(m.Decision, 10))
 	}
 	if m.Version != "" {
 		add("version", m.Version)
@@ -216,6 +226,10 @@ func MountOf(volume *mesos.Volume) (m Mount, ok bool) {
 			m.Limit, _ = strconv.ParseInt(value, 10, 64)
 		case "counter":
 			m.Counter, _ = strconv.ParseUint(value, 10, 64)
+		case "period":
+			m.Period = value
+		case "decision":
+			m.Decision, _ = strconv.ParseUint(value, 10, 64)
 		}
 	}
 	return m, true

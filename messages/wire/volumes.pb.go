@@ -1135,8 +1135,10 @@ type VolumeLocation struct {
 	Size int64 `protobuf:"varint,5,opt,name=size" json:"size,omitempty"`
 	// It must have files already.
 	Filled bool `protobuf:"varint,6,opt,name=filled" json:"filled,omitempty"`
-	// The counter of its record.
+	// The counter, the last period and the decision of its record.
 	Counter       uint64 `protobuf:"varint,7,opt,name=counter" json:"counter,omitempty"`
+	Period        string `protobuf:"bytes,8,opt,name=period" json:"period,omitempty"`
+	Decision      uint64 `protobuf:"varint,9,opt,name=decision" json:"decision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1216,6 +1218,20 @@ func (x *VolumeLocation) GetFilled() bool {
 func (x *VolumeLocation) GetCounter() uint64 {
 	if x != nil {
 		return x.Counter
+	}
+	return 0
+}
+
+func (x *VolumeLocation) GetPeriod() string {
+	if x != nil {
+		return x.Period
+	}
+	return ""
+}
+
+func (x *VolumeLocation) GetDecision() uint64 {
+	if x != nil {
+		return x.Decision
 	}
 	return 0
 }
@@ -1320,7 +1336,7 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"unrecorded\x12\x14\n" +
 	"\x05tasks\x18\x06 \x03(\tR\x05tasks\x12\x1f\n" +
 	"\vlast_writer\x18\a \x01(\tR\n" +
-	"lastWriter\"\xaf\x01\n" +
+	"lastWriter\"\xe3\x01\n" +
 	"\x0eVolumeLocation\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aproblem\x18\x02 \x01(\tR\aproblem\x12\x19\n" +
@@ -1328,7 +1344,9 @@ const file_wire_volumes_proto_rawDesc = "" +
 	"\x02id\x18\x04 \x01(\tR\x02id\x12\x12\n" +
 	"\x04size\x18\x05 \x01(\x03R\x04size\x12\x16\n" +
 	"\x06filled\x18\x06 \x01(\bR\x06filled\x12\x18\n" +
-	"\acounter\x18\a \x01(\x04R\acounterB:Z3github.com/troupe-project/troupe/messages/wire;wire\x92\x03\x02\b\x02b\beditionsp\xe8\a"
+	"\acounter\x18\a \x01(\x04R\acounter\x12\x16\n" +
+	"\x06period\x18\b \x01(\tR\x06period\x12\x1a\n" +
+	"\bdecision\x18\t \x01(\x04R\bdecisionB:Z3github.com/troupe-project/troupe/messages/wire;wire\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
 var (
 	file_wire_volumes_proto_rawDescOnce sync.Once

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/internal/volumelink"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ledger"
+	"github.com/troupe-project/troupe/actors/internal/volumes"
 	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
@@ -272,7 +273,10 @@ func (m *Marathon) mountVolumes(definition *pb.App, task *mesos.TaskInfo, instan
 			continue
 		}
 		g := m.volumes.Current(appid.Volume(definition.GetId(), volume.Persistent.GetName()))
-		mount := namedvolume.Mount{ID: g.GetId(), Content: contentOf(volume), Limit: g.GetDisk().GetSize(), Counter: g.GetSeen().GetCounter()}
+		mount := namedvolume.Mount{
+			ID: g.GetId(), Content: contentOf(volume), Limit: g.GetDisk().GetSize(),
+			Counter: g.GetSeen().GetCounter(), Period: volumes.LastPeriod(g.GetSeen()), Decision: g.GetSeen().GetDecision(),
+		}
 		if g.GetRestored() || g.GetSeen().GetUsed() {
 			mount.Content = namedvolume.FromArchive
 		}

@@ -29,7 +29,7 @@ func (m *Marathon) volumeStatus(s *framework.Session, g *pb.VolumeRecord, users 
 			status.Problem = cmp.Or(m.laterVolumeNote(g), m.suspensionNote(g.Name))
 		}
 	}
-	if a := m.apps.Get(m.ownerOfOrphan(g)); resident(a.definition()) && a.definition().GetInstances() > 0 && len(active(a.instances)) == 0 {
+	if a := m.apps.Get(m.ownerOfOrphan(g)); resident(a.definition()) && m.mayNeedOrphans(a) {
 		status.Apps = []string{a.id()}
 	}
 	// The last report may be outdated.

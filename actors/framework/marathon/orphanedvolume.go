@@ -146,6 +146,14 @@ func (m *Marathon) lacksVolumes(i *instance) bool {
 	return i.record.GetSuspended() && !slices.ContainsFunc(i.volumes(), func(own *pb.LocalVolume) bool { return m.volumes.IsReported(own.GetPersistenceId()) })
 }
 
+// mayNeedOrphans reports whether an app waits, or is stopped and has none of its own volumes on a connected host.
+func (m *Marathon) mayNeedOrphans(a *app) bool {
+	hasOwn := func(i *instance) bool {
+		return slices.ContainsFunc(i.volumes(), func(own *pb.LocalVolume) bool { return m.volumes.IsReportedBy(own.GetPersistenceId(), i.agent.host) })
+	}
+	return len(active(a.instances)) == 0 && a.definition().GetInstances() > 0 || !slices.ContainsFunc(a.instances, hasOwn)
+}
+
 // isReclaimed reports whether reclaimVolume has added an instance, and no task has been launched for it since.
 func (i *instance) isReclaimed() bool { return i.record.GetSuspended() && i.staged == 0 }
 

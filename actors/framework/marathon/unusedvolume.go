@@ -64,8 +64,19 @@ func exchangeAdvice(id, use string) string {
 	return fmt.Sprintf("run `troupe app scale %s 0`, %s and `troupe app scale %[1]s 1`, which keeps the present volume as orphaned", id, use)
 }
 
+// userOfOther returns the instance that runs on another copy of an orphaned volume; nil if there is none.
+func (a *app) userOfOther(g *pb.VolumeRecord) *instance {
+	return ordered.First(a.instances, func(i *instance) bool {
+		return !i.awaitsVolumes() && slices.ContainsFunc(i.volumes(), func(own *pb.LocalVolume) bool { return own.GetPersistenceId() == g.Id })
+	})
+}
+
 // orphanText describes an orphaned volume of an app, and what to do.
 func orphanText(a *app, g *pb.VolumeRecord) string {
+	if i := a.userOfOther(g); i != nil {
+		return fmt.Sprintf("its volume on %s has the copy %s on %s, which may be older. `troupe volume delete %[2]s` deletes it. To use the copy instead, %[4]s",
+			i.agent.host, g.Name, g.Host, orphanAdvice(a.definition(), g))
+	}
 	verb := "runs"
 	if len(active(a.instances)) == 0 {
 		verb = "would start"
@@ -111,7 +122,7 @@ func (m *Marathon) unusedVolumeTrouble(g *pb.VolumeRecord) *trouble.Trouble {
 	case a.definition().GetInstances() == 0:
 		return nil
 	case g.State == pb.VolumeRecord_ORPHANED:
-		if one.Text = orphanText(a, g); a.definition().GetVersion() > g.Since {
+		if one.Text = orphanText(a, g); a.definition().GetVersion() > g.Since || a.userOfOther(g) != nil {
 			one.Severity = trouble.Severity_WARNING
 		}
 	case m.laterVolume(a.id()) == g && len(active(a.instances)) > 0: // Otherwise it is reported as waiting.

@@ -36,7 +36,10 @@ func NameOf(volume *mesos.Volume, group string) (name string, ok bool) {
 
 // MountAt returns the mount of a located volume for a task that doesn't exclude other writers.
 func MountAt(location *wire.VolumeLocation) namedvolume.Mount {
-	mount := namedvolume.Mount{ID: location.GetId(), Content: namedvolume.FromImage, Limit: location.GetSize(), Counter: location.GetCounter()}
+	mount := namedvolume.Mount{
+		ID: location.GetId(), Content: namedvolume.FromImage, Limit: location.GetSize(),
+		Counter: location.GetCounter(), Period: location.GetPeriod(), Decision: location.GetDecision(),
+	}
 	if location.GetFilled() {
 		mount.Content = namedvolume.FromArchive
 	}

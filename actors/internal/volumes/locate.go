@@ -25,8 +25,10 @@ func (k Knowledge) Locate() *wire.VolumeLocation {
 		return &wire.VolumeLocation{Name: k.Name, Problem: problem}
 	}
 	r := c.GetFound().GetRecord()
-	location := &wire.VolumeLocation{Name: k.Name, AgentId: c.AgentId, Id: ID(c), Size: k.Wanted.GetSize(), Filled: r.GetUsed(), Counter: r.GetCounter()}
-	return location
+	return &wire.VolumeLocation{
+		Name: k.Name, AgentId: c.AgentId, Id: ID(c), Size: k.Wanted.GetSize(), Filled: r.GetUsed(),
+		Counter: r.GetCounter(), Period: LastPeriod(r), Decision: r.GetDecision(),
+	}
 }
 
 func (k Knowledge) choose() (_ *wire.VolumeCopy, problem string) {
@@ -57,7 +59,7 @@ func (k Knowledge) choose() (_ *wire.VolumeCopy, problem string) {
 func (k Knowledge) refusal(c *wire.VolumeCopy) string {
 	r := c.GetFound().GetRecord()
 	if !c.Unrecorded {
-		if why := Refusal(c.Found, k.ClusterID, 0); why != "" {
+		if why := Refusal(c.Found, k.ClusterID); why != "" {
 			return why
 		}
 	}

@@ -109,8 +109,32 @@ func IsForeign(r *wire.DiskRecord, clusterID string) bool {
 	return r.GetClusterId() != "" && clusterID != "" && r.ClusterId != clusterID
 }
 
-// Refusal returns why no task may start on a copy; empty if one may. counter is the lowest acceptable one.
-func Refusal(found *wire.FoundVolume, clusterID string, counter uint64) string {
+// LastPeriod returns the ID of the latest period of use in a record, which can be nil; empty if there is none.
+func LastPeriod(r *wire.DiskRecord) string {
+	if periods := r.GetPeriods(); len(periods) > 0 {
+		return periods[len(periods)-1].Id
+	}
+	return ""
+}
+
+// RefusalOfMount is like Refusal, and also requires the data that the sender of a mount has seen. The disk may have been exchanged since.
+func RefusalOfMount(found *wire.FoundVolume, clusterID string, mount namedvolume.Mount) string {
+	if why := Refusal(found, clusterID); why != "" {
+		return why
+	}
+	r := found.Record
+	seen := &wire.DiskRecord{Id: r.Id, Counter: mount.Counter, Periods: []*wire.UsePeriod{{Id: mount.Period}}}
+	switch {
+	case r.Counter < mount.Counter:
+		return "it is older than the copy that was last used"
+	case r.Decision < mount.Decision, mount.Period != "" && !Contains(r, seen):
+		return "it differs from the copy that was last used"
+	}
+	return ""
+}
+
+// Refusal returns why no task may start on a copy; empty if one may.
+func Refusal(found *wire.FoundVolume, clusterID string) string {
 	switch r := found.GetRecord(); {
 	case found == nil:
 		return "its agent hasn't read its record yet"
@@ -120,8 +144,6 @@ func Refusal(found *wire.FoundVolume, clusterID string, counter uint64) string {
 		return "its files are missing; its disk may not be mounted"
 	case IsForeign(r, clusterID):
 		return "it belongs to another cluster"
-	case r.Counter < counter:
-		return "it is older than the copy that was last used"
 	case r.State == wire.DiskRecord_RESTORING:
 		return "its restore was not committed"
 	case r.State == wire.DiskRecord_REPLACED:

@@ -2,11 +2,13 @@ package volumes_test
 
 import (
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/troupe-project/troupe/actors/internal/volumes"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -39,4 +41,34 @@ func TestCopyAndEqualCoverAllFields(t *testing.T) {
 		}
 	}
 	fill(r.ProtoReflect())
+}
+
+// A launch can arrive after the disk was exchanged. The other copy may have the higher counter.
+func TestMountNeedsTheCopyThatWasSeen(t *testing.T) {
+	count := func(r *wire.DiskRecord, period string, times int) *wire.DiskRecord {
+		for range times {
+			r = volumes.Count(r, period, time.Time{})
+		}
+		return r
+	}
+	common := count(&wire.DiskRecord{Id: "a", Decision: 2}, "first", 2)
+	rejected, chosen := count(common, "first", 20), volumes.Copy(common)
+	chosen.Decision = 3
+	written := count(chosen, "second", 3)
+	for name, test := range map[string]struct {
+		seen, disk *wire.DiskRecord
+		accepted   bool
+	}{
+		"same":                     {written, written, true},
+		"later":                    {written, count(written, "third", 1), true},
+		"older":                    {written, chosen, false},
+		"written separately":       {count(common, "second", 3), rejected, false},
+		"rejected by the decision": {chosen, rejected, false},
+	} {
+		mount := namedvolume.Mount{Counter: test.seen.Counter, Period: volumes.LastPeriod(test.seen), Decision: test.seen.Decision}
+		mount, _ = namedvolume.MountOf(mount.At("data", false))
+		if why := volumes.RefusalOfMount(&wire.FoundVolume{Record: test.disk}, "", mount); (why == "") != test.accepted {
+			t.Errorf("%s: got %q", name, why)
+		}
+	}
 }

@@ -27,6 +27,7 @@ func describeRenames(changes, unlisted []change, declared volumeWriters, stored 
 		before := stored[former.ID]
 		for _, name := range sortedKeys(writtenVolumes(former.ID, before)) {
 			if len(declared[name]) > 0 {
+				warnOfNewPaths(created, *former, before, name)
 				continue
 			}
 			if c, empty := emptySuccessor(created, *former, before, name); c != nil {
@@ -50,6 +51,19 @@ func describeRenames(changes, unlisted []change, declared volumeWriters, stored 
 				c.Warnings = append(c.Warnings, fmt.Sprintf("gets another host name than %s; if it finds its files by that name, as RabbitMQ does, "+
 					"set hostname to the output of `troupe exec %[1]s -- hostname`", former.ID))
 			}
+		}
+	}
+}
+
+// warnOfNewPaths warns the new apps that take over a volume of a removed one, unless one of them gets it at the same path.
+func warnOfNewPaths(created []*change, former change, before object, name string) {
+	at := mountPath(former.ID, before, name)
+	if former.Action != remove || slices.ContainsFunc(created, func(c *change) bool { return mountPath(c.ID, c.after, name) == at }) {
+		return
+	}
+	for _, c := range created {
+		if now := mountPath(c.ID, c.after, name); now != "" {
+			c.Warnings = append(c.Warnings, fmt.Sprintf("gets the data of the volume %s at %s, but %s had it at %s", name, now, former.ID, at))
 		}
 	}
 }

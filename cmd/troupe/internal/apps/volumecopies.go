@@ -71,8 +71,8 @@ func newVolumePruneCommand() *cobra.Command {
 		Short: "Delete replaced and orphaned volumes",
 		Long: `Delete the replaced and orphaned volumes and their data, after listing them and asking for confirmation. Scripts need --yes.
 
-The replaced generations of a volume that is not ready or still empty are kept, because they may be needed. So are the orphaned
-volumes of an app that is waiting.`,
+The replaced generations of a volume that is missing, not ready or still empty are kept, because they may be needed. So are the
+orphaned volumes of an app that is waiting, or has no other volume on a connected host.`,
 		Args: cli.NoArguments,
 	}
 	way, yes := defineMarathonPlace(flags.On(command.Flags())), defineYes(command)
@@ -89,13 +89,14 @@ func (p marathonAddress) pruneVolumes(ctx context.Context, out io.Writer, yes bo
 	}
 	var unused []Volume
 	for _, v := range volumes {
+		at := slices.IndexFunc(volumes, func(other Volume) bool { return other.Name == v.Name && other.IsCurrent() })
 		switch {
 		case v.State != "replaced" && v.State != "orphaned":
-		case slices.ContainsFunc(volumes, func(other Volume) bool { return other.Name == v.Name && other.IsCurrent() && other.State != "ready" }):
+		case at < 0 && v.State == "replaced":
+			fmt.Fprintln(out, cli.Printable(v.ID+" is kept, because "+v.Name+" has no current generation; `troupe volume delete "+v.ID+"` deletes it"))
+		case at >= 0 && volumes[at].State != "ready":
 			fmt.Fprintln(out, cli.Printable(v.ID+" is kept, because "+v.Name+" is not ready"))
-		case v.LastUsedAt != "" && slices.ContainsFunc(volumes, func(other Volume) bool {
-			return other.Name == v.Name && other.IsCurrent() && other.LastUsedAt == "" && !other.Restored
-		}):
+		case at >= 0 && v.LastUsedAt != "" && volumes[at].LastUsedAt == "" && !volumes[at].Restored:
 			fmt.Fprintln(out, cli.Printable(v.ID+" is kept, because "+v.Name+" is still empty"))
 		case len(v.Apps) > 0:
 			fmt.Fprintln(out, cli.Printable(v.ID+" is kept, because the app "+v.Apps[0]+" may be waiting for it"))

@@ -53,7 +53,7 @@ func (l *Ledger) succeeds(other, current *Entry) bool {
 		return false
 	case current.GetId() == "": // Even if its files are missing, it prevents the creation of an empty volume.
 		return isDecided(other) || other.Used
-	case !c.Unrecorded && volumes.Refusal(c.Found, "", 0) != "":
+	case !c.Unrecorded && volumes.Refusal(c.Found, "") != "":
 		return false
 	case !isDecided(other):
 		return !isDecided(current) && other.Used && other.Generation > current.Generation

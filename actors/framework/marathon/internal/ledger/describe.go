@@ -77,7 +77,7 @@ func (l *Ledger) Unfit(g *Entry) string {
 	case c.Unrecorded:
 		return ""
 	case found.Record == nil, found.Record.Used && !found.HasFiles:
-		return volumes.Refusal(found, "", 0)
+		return volumes.Refusal(found, "")
 	case g.Restored && !found.HasFiles:
 		return "it has no files, because its archive was not received"
 	}
@@ -161,13 +161,13 @@ func (l *Ledger) damage(g *Entry) string {
 	case l.copies[g.Uuid] == nil, !g.Created:
 	case !l.isIntact(g) && r == nil && l.failure(g) != "":
 		return fmt.Sprintf("volume %s can't be used on %s: %s. If only that file is damaged, remove it, and run `troupe volume use %[1]s --host=%[2]s`. "+
-			"Otherwise, mount or repair the disk, or %[4]s%[5]s", g.Name, g.Host, volumes.Refusal(l.found(g), "", 0), restoreAdvice(g), l.alternatives(g))
+			"Otherwise, mount or repair the disk, or %[4]s%[5]s", g.Name, g.Host, volumes.Refusal(l.found(g), ""), restoreAdvice(g), l.alternatives(g))
 	case !l.isIntact(g) && r == nil && g.Seen == nil && !g.Used: // Earlier versions didn't record the use by jobs.
 		return fmt.Sprintf("volume %s is from an earlier version, and has no files on %s. If no app or job has ever written to it, run "+
 			"`troupe volume restore %[1]s --empty --host=%[2]s`. Otherwise, mount its disk", g.Name, g.Host)
 	case !l.isIntact(g) && (r == nil || continues(r, g)):
 		return fmt.Sprintf("volume %s can't be used on %s: %s. Mount or repair the disk, or %s%s",
-			g.Name, g.Host, volumes.Refusal(l.found(g), "", 0), restoreAdvice(g), l.alternatives(g))
+			g.Name, g.Host, volumes.Refusal(l.found(g), ""), restoreAdvice(g), l.alternatives(g))
 	case !l.isIntact(g):
 		return fmt.Sprintf("volume %s lacks data that it had on %s; the disk may be an older copy. Bring back the disk with that data, or %s%s",
 			g.Name, volumes.Describe(g.Host, g.Generation, g.Seen), restoreAdvice(g), l.alternatives(g))

@@ -128,6 +128,11 @@ func (l *Ledger) IsReported(id string) bool {
 	return slices.ContainsFunc(l.report.GetCopies(), func(c *wire.VolumeCopy) bool { return volumes.ID(c) == id })
 }
 
+// IsReportedBy is like IsReported for the agents of one host.
+func (l *Ledger) IsReportedBy(id, host string) bool {
+	return slices.ContainsFunc(l.report.GetCopies(), func(c *wire.VolumeCopy) bool { return c.Host == host && volumes.ID(c) == id })
+}
+
 // Add adds a new or stored entry.
 func (l *Ledger) Add(g *Entry) {
 	if g.State == Current { // Version 0.1.0 has stored no decisions.
