@@ -42,7 +42,7 @@ type failures struct {
 const (
 	// Shorter waits for offers and checks are normal and not reported.
 	usualWait = 5 * time.Second
-	// An app has recovered after this time without failures, or after twice its usual interval between failures. If all
+	// An app has recovered after this time without failures, or after twice its usual interval up to failsAgain. If all
 	// of its instances are ready, a shorter time is sufficient.
 	wellAgain      = time.Minute
 	readyWellAgain = 20 * time.Second
@@ -62,7 +62,7 @@ func (f *failures) over(s *framework.Session, a *app) bool {
 		quiet = readyWellAgain // The delay between launches doesn't matter any more.
 		fallthrough
 	default:
-		quiet = max(quiet, 2*f.last.Sub(f.first)/time.Duration(f.count-1))
+		quiet = max(quiet, min(failsAgain, 2*f.last.Sub(f.first)/time.Duration(f.count-1)))
 	}
 	return s.Now().Sub(f.last) > quiet
 }
