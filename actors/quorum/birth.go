@@ -16,7 +16,7 @@ import (
 // are two possibilities:
 //   - A new cluster begins. For this, all listed masters must be connected, wait as well, and have the same list and
 //     empty logs. If backups were restored, more than half of the masters must have the same backup, and no cluster may
-//     have begun from it; those with the same backup merge their lists. The master with the first address generates the cluster ID, and sends it to the others once
+//     have begun from it. The master with the first address generates the cluster ID, and sends it to the others once
 //     it is on disk.
 //   - The master joins a cluster that lists it as a member, with an empty log (blank.go).
 //
@@ -109,7 +109,6 @@ func (q *Quorum) hasElected() bool {
 
 // handleHello handles a hello from another master.
 func (q *Quorum) handleHello(ctx actors.Context, msg *wire.ConsultMember) {
-	q.mergeList(ctx, msg)
 	from := q.at(msg.GetAddress())
 	switch {
 	case q.aside != nil:
@@ -143,20 +142,6 @@ func (q *Quorum) handleHello(ctx actors.Context, msg *wire.ConsultMember) {
 		ctx.Send(from.pid, reply)
 	}
 	q.found(ctx)
-}
-
-// mergeList adds the masters in a hello to the list, if both wait with the same backup. Masters that joined one by one were
-// started with only the earlier ones, and have lost the other members with their logs.
-func (q *Quorum) mergeList(ctx actors.Context, hello *wire.ConsultMember) {
-	if q.waits == nil || q.waits.snapshot == nil || q.identifying != 0 ||
-		hello.GetIdentity().GetCluster() != "" || hello.GetCluster() != q.state.cluster || !slices.Contains(hello.Members, q.address) {
-		return
-	}
-	if all := union(q.listed, hello.Members); len(all) > len(q.listed) {
-		q.listed = all
-		q.arrange(q.listed, nil)
-		q.sendHellos(ctx)
-	}
 }
 
 func union(a, b []string) []string {

@@ -35,27 +35,3 @@ func TestSameBackupIsRestoredAgain(t *testing.T) {
 		}
 	}
 }
-
-// Masters that joined one by one list only the earlier ones. A backup that was restored while they were stopped begins one cluster.
-func TestRestoreWithDifferentLists(t *testing.T) {
-	for seed, order := range [][]int{{0, 1, 2}, {2, 1, 0}, {1, 2, 0}, {2, 0, 1}} {
-		c := newCluster(t, uint64(seed), 3)
-		c.leader(3 * time.Second)
-		backup := &local.QuorumState{Cluster: local.RestoredPrefix + "backup", Entries: []*local.Entry{{Key: "a", Value: []byte("kept")}}}
-		for _, n := range c.nodes {
-			n.Crash()
-		}
-		for i, n := range c.nodes {
-			n.Restart()
-			c.pass(100 * time.Millisecond)
-			c.Send(n.PID("observer"), &local.RestoreQuorum{State: backup, Force: true})
-			c.pass(100 * time.Millisecond)
-			n.Crash()
-			c.lists[i] = c.lists[i][:i+1]
-		}
-		c.start(order...)
-		if members := c.shown(c.expectKept("a")); len(members) != 3 {
-			t.Errorf("order %v: the members are %v", order, members)
-		}
-	}
-}
