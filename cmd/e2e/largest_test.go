@@ -76,6 +76,8 @@ func largestRequests() map[string][]largeRequest {
 		"/api/v1":     {{"POST", "", `{"type": "GET_STATE"` + strings.Repeat(" ", 255<<10) + `}`}},
 		// These need a subscription; see testFrameworks.
 		"/api/v1/scheduler": {}, "/framework-troubles": {}, "/instances": {},
+		// Its requests name a volume or a snapshot, and need a repository. The invalid ones have the largest size.
+		"/snapshots": {},
 		// Deployers can't apply pods. Deployments result from the changes above.
 		"/v2/pods": {}, "/v2/deployments": {}, "/v2/queue": {}, "/v2/events": {}, "/v2/info": {}, "/v2/plugins": {},
 		"/calendar": {}, "/graph": {}, "/jobs": {}, "/overview": {}, "/runs": {}, "/schedule": {}, "/stats": {},
