@@ -173,6 +173,8 @@ func (m *Master) passToService(w http.ResponseWriter, r *http.Request, to servic
 		web.Refuse(http.StatusForbidden, err.Error()).Send(w)
 		return
 	}
+	// Otherwise, the header of the response closes the body while the transport checks its end, which aborts the response.
+	http.NewResponseController(w).EnableFullDuplex()
 	timeout := time.AfterFunc(serviceTimeout, cancel)
 	answer, err := m.toServices.RoundTrip(request) // without redirects, which could lead anywhere
 	timeout.Stop()
