@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/messages/marathon"
 )
 
 // Replicas on one host can't share a published port. Each of them therefore runs on another host, unless a load balancer
@@ -44,10 +45,27 @@ func useServicePorts(app object) {
 	}
 }
 
-// checkReplicas refuses the services whose replicas can't all have their ports. hosts is 0 if their number is unknown.
+// protectingLabel returns the first label with which load balancers restrict the access to an app; empty if it has none.
+func protectingLabel(app object) string {
+	labels, _ := app["labels"].(object)
+	for _, name := range sortedKeys(labels) {
+		isForHAProxy := strings.HasPrefix(name, "HAPROXY_") && (strings.HasSuffix(name, "_AUTH") || strings.HasSuffix(name, "_ALLOWED_ACL"))
+		if isForHAProxy || name == marathon.PasswordLabel || name == marathon.AllowLabel {
+			return name
+		}
+	}
+	return ""
+}
+
+// checkReplicas refuses the services whose replicas can't all have their ports, and notes ports that bypass a password.
+// hosts is 0 if their number is unknown.
 func (c *compose) checkReplicas(hosts int) (err error) {
 	for _, one := range c.apps {
 		ports, replicas, before := fixedPorts(one.fields), instancesOf(one.fields), c.stored[one.id]
+		if label := protectingLabel(one.fields); label != "" && ports != nil {
+			c.note(one.place(), "%s doesn't protect port %s of %s, which opens on its host without the load balancer; to close it, replace `ports` with `expose`",
+				label, strings.Join(ports, " and "), one.id)
+		}
 		if ports == nil || replicas < 2 || before != nil && field(before, "labels", composeLabel) == nil {
 			continue
 		}
