@@ -48,7 +48,7 @@ func TestVolumeOnGoneHostIsRemoved(t *testing.T) {
 	c.succeeds("gone", "drain", "--mark_gone", "host1")
 	c.await("/data +unavailable", "volume", "list")
 	c.succeeds("/data: deleted from the list", "volume", "delete", "data")
-	c.succeeds("APPS\n$", "volume", "list")
+	c.succeeds("^VOLUME .*\n$", "volume", "list")
 }
 
 // An instance doesn't continue on a copy of its volume on another host, unless a person chooses it.

@@ -202,7 +202,7 @@ new generation is complete, and are then restarted.`,
 		if err != nil {
 			return cli.ForScripts(err)
 		}
-		if archive, err = way.checkTarget(ctx, command.ErrOrStderr(), appid.Absolute(args[0]), archive); err != nil {
+		if err := way.checkTarget(ctx, command.ErrOrStderr(), appid.Absolute(args[0]), archive); err != nil {
 			return err
 		}
 		var volume Volume

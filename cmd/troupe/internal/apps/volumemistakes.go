@@ -2,8 +2,6 @@ package apps
 
 import (
 	"archive/tar"
-	"bufio"
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -22,10 +20,9 @@ import (
 // archiveHead is enough for the global headers at the beginning of an archive.
 const archiveHead = 4096
 
-// originOf returns the volume that an uncompressed archive names, if any, and whether it is an archive. It consumes nothing.
-func originOf(archive *bufio.Reader) (volume string, isArchive bool) {
-	head, _ := archive.Peek(archiveHead)
-	for entries := tar.NewReader(bytes.NewReader(head)); ; isArchive = true {
+// originOf returns the volume that an uncompressed archive names, if any, and whether it is an archive. It reads nothing from a pipe.
+func originOf(archive io.ReaderAt) (volume string, isArchive bool) {
+	for entries := tar.NewReader(io.NewSectionReader(archive, 0, archiveHead)); ; isArchive = true {
 		header, err := entries.Next()
 		if err != nil || header.Typeflag != tar.TypeXGlobalHeader {
 			return "", isArchive || err == nil
@@ -46,7 +43,7 @@ func confirmOverwrite(name, volume string) error {
 		return terminal.Confirm("Replace " + name + ", which you can't read?")
 	}
 	defer file.Close()
-	switch origin, isArchive := originOf(bufio.NewReaderSize(file, archiveHead)); {
+	switch origin, isArchive := originOf(file); {
 	case !isArchive:
 		return terminal.Confirm("Replace " + name + ", which is no archive of a volume?")
 	case origin != "" && origin != volume:
@@ -56,28 +53,28 @@ func confirmOverwrite(name, volume string) error {
 }
 
 // checkTarget prints a note if a restore creates a volume. If it gives an existing one the files of another, it asks on a terminal,
-// and otherwise prints a warning. It returns the reader to use instead of archive, which can be nil.
-func (p marathonAddress) checkTarget(ctx context.Context, out io.Writer, name string, archive io.Reader) (io.Reader, error) {
+// and otherwise prints a warning. The archive can be nil.
+func (p marathonAddress) checkTarget(ctx context.Context, out io.Writer, name string, archive io.Reader) error {
 	volumes, err := VolumesOf(ctx, p.Service)
 	if err != nil || strings.Contains(name, "@") {
-		return archive, nil // The restore reports the error.
+		return nil // The restore reports the error.
 	}
 	if !slices.ContainsFunc(volumes, func(v Volume) bool { return v.Name == name }) {
 		fmt.Fprintln(out, cli.Printable("note: this creates the volume "+name+", which doesn't exist yet"+similarVolume(name, volumes)))
-		return archive, nil
+		return nil
 	}
-	if archive == nil {
-		return nil, nil
+	file, isFile := archive.(io.ReaderAt)
+	if !isFile {
+		return nil
 	}
-	buffered := bufio.NewReaderSize(archive, archiveHead)
-	if origin, _ := originOf(buffered); origin != "" && origin != name {
+	if origin, _ := originOf(file); origin != "" && origin != name {
 		text := cli.Printable("this is an archive of " + origin + ", not of " + name)
 		if terminal.IsAttended() {
-			return buffered, terminal.Confirm("Continue, although " + text + "?")
+			return terminal.Confirm("Continue, although " + text + "?")
 		}
 		fmt.Fprintln(out, "warning:", text)
 	}
-	return buffered, nil
+	return nil
 }
 
 // similarVolume returns the suggestion for an unknown name, as a suffix; empty if there is none.
