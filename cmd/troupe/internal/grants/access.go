@@ -166,7 +166,7 @@ func newGrantCommand() *cobra.Command {
 // holds for a path that leads up.
 func checkGrant(principal, group string) error {
 	if slices.Contains(strings.Split(group, "/"), "..") {
-		return fmt.Errorf("invalid group %q: write it without ..", group)
+		return fmt.Errorf("invalid group %q: write it without .. in its path", group)
 	}
 	if group != "" {
 		group = appid.Absolute(group)
