@@ -63,12 +63,17 @@ func (g *Grants) isSystem(name string) bool {
 	return slices.Contains(g.Services, name) || g.Credentials.isAdded(name)
 }
 
+// isUser reports whether a principal is authenticated, and is neither a host nor a service.
+func (g *Grants) isUser(who Principal) bool {
+	return who.Name != "" && (who.secretless || !g.isSystem(who.Name))
+}
+
 // standbyTimeout is how long a standby master waits for the decision of the leader.
 const standbyTimeout = time.Second
 
 // limit returns a principal that this master has authenticated, with its current grants.
 func (g *Grants) limit(r *http.Request, who Principal) (Principal, error) {
-	if g == nil || who.Name == "" || g.isSystem(who.Name) && !who.secretless {
+	if g == nil || !g.isUser(who) {
 		return who, nil
 	}
 	if table, err := g.store.Load().table(r.Context()); err == nil {
@@ -101,8 +106,7 @@ func (g *Grants) isProvided(who Principal) bool { return g.Provider && who.secre
 
 func (g *Grants) limitBy(table *grantTable, who Principal) Principal {
 	own := table.grantees[who.Name]
-	isUser := who.Name != "" && (who.secretless || !g.isSystem(who.Name))
-	who.limited, who.limits = isUser && g.lacksGrants(table) || table.enforced && (own != nil || IsToken(who.Name) || g.isProvided(who)), nil
+	who.limited, who.limits = g.isUser(who) && g.lacksGrants(table) || table.enforced && (own != nil || IsToken(who.Name) || g.isProvided(who)), nil
 	if !who.limited {
 		return who
 	}

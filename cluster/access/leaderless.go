@@ -54,15 +54,16 @@ func (g *Grants) Remember(saved *bool, save func(enforced bool) error) {
 	g.memory.save = save
 }
 
-// learn records what the registry shows. With Services, the loss of the grants doesn't make this master forget them.
-func (g *Grants) learn(enforced bool) {
-	g.memory.set(enforced || g.memory.isEnforced() && len(g.Services) > 0)
-}
+// expectsGrants reports whether this master has recorded grants, and has Services with which root can repair their loss.
+func (g *Grants) expectsGrants() bool { return g.memory.isEnforced() && len(g.Services) > 0 }
 
-// lacksGrants reports whether the registry has lost the grants that this master has recorded, as after the loss of all logs. Nobody
-// knows then which users were limited, so all of them are, until a backup is restored or root makes a grant.
+// learn records whether the registry has grants. Expected grants stay recorded.
+func (g *Grants) learn(enforced bool) { g.memory.set(enforced || g.expectsGrants()) }
+
+// lacksGrants reports whether the registry has lost the expected grants, as after the loss of all logs. The limited users are then
+// unknown, so all users are limited until a backup is restored or root makes a grant.
 func (g *Grants) lacksGrants(table *grantTable) bool {
-	return table != nil && !table.enforced && g.memory.isEnforced() && len(g.Services) > 0
+	return table != nil && !table.enforced && g.expectsGrants()
 }
 
 // AreLost reports whether this master leads, and refuses all users because its registry has lost the grants. It is not meant for use

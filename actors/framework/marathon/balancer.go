@@ -122,7 +122,7 @@ func (m *Marathon) domainsOf(s *framework.Session, a *app, describe func(id stri
 	}
 	var hosts []string
 	m.portsOfHAProxy(a.definition(), true, func(_ int32, label func(string) string) {
-		hosts = append(hosts, strings.FieldsFunc(strings.ToLower(label("VHOST")), func(r rune) bool { return r == ',' || r <= ' ' })...)
+		hosts = append(hosts, labelValues(label("VHOST"))...)
 	})
 	const builtin = "Run the built-in balancer on the hosts that the domain points to: remove `proxy: haproxy` from /etc/troupe/lb.yaml."
 	for _, status := range statuses {

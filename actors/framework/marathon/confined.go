@@ -96,6 +96,11 @@ func balancerSetting(label string) (setting string, isForPort bool) {
 	return setting, isForBalancer && index != "" && consistsOf(index, digits)
 }
 
+// labelValues splits a label with a list, such as host names, and converts the values to lower case.
+func labelValues(list string) []string {
+	return strings.FieldsFunc(strings.ToLower(list), func(r rune) bool { return r == ',' || r <= ' ' })
+}
+
 // claim is a name or number by which load balancers select an app, and the place in the definition that contains it.
 type claim struct {
 	what, path string
@@ -108,7 +113,7 @@ func claimsOf(a *pb.App) (claims []claim) {
 	}
 	for _, name := range sortedKeys(a.GetLabels()) {
 		setting, isForPort := balancerSetting(name)
-		for _, value := range strings.FieldsFunc(strings.ToLower(a.Labels[name]), func(r rune) bool { return r == ',' || r <= ' ' }) {
+		for _, value := range labelValues(a.Labels[name]) {
 			switch port, _ := strconv.Atoi(value); {
 			case isForPort && setting == "VHOST", name == pb.DomainLabel, name == pb.RedirectLabel:
 				value, _, _ = strings.Cut(value, "/")

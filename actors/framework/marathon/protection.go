@@ -63,7 +63,7 @@ func isForOtherPort(definition *pb.App, label string, domain ingress.Domain) boo
 	if err != nil || index >= len(ports) || served == nil || int(*served) == index {
 		return false
 	}
-	hosts := strings.FieldsFunc(strings.ToLower(definition.Labels["HAPROXY_"+text+"_VHOST"]), func(r rune) bool { return r == ',' || r <= ' ' })
+	hosts := labelValues(definition.Labels["HAPROXY_"+text+"_VHOST"])
 	sameServer := ports[index].container != 0 && ports[index].container == ports[*served].container
 	return !sameServer && !slices.Contains(hosts, domain.Name)
 }

@@ -56,11 +56,12 @@ func missingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		} else if slices.Contains(packagedFrameworks, info.GetName()) && info.GetHostname() != "" {
 			gone.Next = lastMessages(info.GetHostname(), units.Of(info.GetName()))
 		}
-		if len(active) > 0 && f.Fact.Framework.GetName() == "chronos" {
-			gone.Text += "; its runs continue, but no jobs start"
-			gone = newAffected(active, f).addAffectedTasks(gone)
-		} else if len(active) > 0 {
-			gone.Text += "; its tasks continue, but failed ones aren't replaced"
+		if len(active) > 0 {
+			effect := "its tasks continue, but failed ones aren't replaced"
+			if f.Fact.Framework.GetName() == "chronos" {
+				effect = "its runs continue, but no jobs start"
+			}
+			gone.Text += "; " + effect
 			gone = newAffected(active, f).addAffectedTasks(gone)
 		} else if isIdle {
 			work := map[string]string{"marathon": "no apps are started", "chronos": "no jobs run"}[f.Fact.Framework.GetName()]

@@ -168,3 +168,10 @@ func (c *compose) isInactive(id string) bool {
 }
 
 func sortedKeys[M ~map[string]V, V any](of M) []string { return slices.Sorted(maps.Keys(of)) }
+
+// warnOnce adds a warning, unless the project already has it.
+func (c *compose) warnOnce(warning string) {
+	if !slices.Contains(c.warnings, warning) {
+		c.warnings = append(c.warnings, warning)
+	}
+}

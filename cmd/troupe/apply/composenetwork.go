@@ -131,8 +131,8 @@ func (c *compose) checkSharedNames() {
 			services := distinct(owners[name])
 			warning := fmt.Sprintf("the services %s share the name %s, which reaches only one of them, even while that one is stopped; give the name to one service",
 				strings.Join(services, " and "), name)
-			if len(services) > 1 && !slices.Contains(c.warnings, warning) {
-				c.warnings = append(c.warnings, warning)
+			if len(services) > 1 {
+				c.warnOnce(warning)
 			}
 		}
 	}

@@ -43,9 +43,7 @@ func mistypedLabels(labels map[string]any, place func(name string) string) (warn
 
 func (s *composeService) checkLabelNames() {
 	for _, warning := range mistypedLabels(s.app["labels"].(object), func(string) string { return s.placeOf("labels") }) {
-		if !slices.Contains(s.warnings, warning) {
-			s.warnings = append(s.warnings, warning)
-		}
+		s.warnOnce(warning)
 	}
 }
 

@@ -98,11 +98,8 @@ func (s *composeService) checkEntryPoints() {
 }
 
 func (s *composeService) warnOfProtection(key, subject, role string) {
-	warning := fmt.Sprintf("%s: service %s: %s has no effect, and may be %s; before you add a domain, see the labels TROUPE_PASSWORD and TROUPE_ALLOW",
-		s.placeOf(key), s.Name, subject, role)
-	if !slices.Contains(s.warnings, warning) {
-		s.warnings = append(s.warnings, warning)
-	}
+	s.warnOnce(fmt.Sprintf("%s: service %s: %s has no effect, and may be %s; before you add a domain, see the labels TROUPE_PASSWORD and TROUPE_ALLOW",
+		s.placeOf(key), s.Name, subject, role))
 }
 
 // middlewaresIn returns the names in a router's list, without their providers.

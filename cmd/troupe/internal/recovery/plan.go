@@ -175,7 +175,7 @@ func last(list []*snapshots.Snapshot, volume string, until int64) *snapshots.Sna
 // lastComplete returns the last snapshot of a volume for whose moment the other volumes of its apps have one, too; nil if there is none.
 func lastComplete(list []*snapshots.Snapshot, volume string) *snapshots.Snapshot {
 	for _, one := range slices.Backward(list) {
-		isMissing := func(other string) bool { // A volume without any snapshot is no reason to go back.
+		isMissing := func(other string) bool { // Volumes without any snapshot are ignored.
 			return last(list, other, math.MaxInt64) != nil && last(list, other, one.Time).GetTime() != one.Time
 		}
 		if one.Volume == volume && !slices.ContainsFunc(one.Together, isMissing) {
