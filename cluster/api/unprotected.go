@@ -41,7 +41,7 @@ func (m *Master) hasGrants() bool {
 	return m.config.Grants.IsEnforced() || m.config.Access != nil && m.config.Access.Grants.IsEnforced()
 }
 
-// Unprotected returns the daemons at which a user can bypass the grants, once the cluster has had one. A standby only
+// Unprotected returns the daemons and tasks through which a user can bypass the grants, once the cluster has had one. A standby only
 // finds out whether it has, so that it doesn't trust unknown users while no master leads.
 func (m *Master) Unprotected(ctx context.Context) (found []*trouble.Trouble) {
 	if leader := m.OtherLeader(); leader != "" && m.config.Access.IsClosed() {
@@ -50,9 +50,11 @@ func (m *Master) Unprotected(ctx context.Context) (found []*trouble.Trouble) {
 	if m.config.Grants == nil || !m.view.Self().GetRecovered() {
 		return nil
 	}
-	if _, enforced, _ := m.config.Grants.List(ctx); !enforced {
+	grantees, enforced, _ := m.config.Grants.List(ctx)
+	if !enforced {
 		return nil
 	}
+	found = m.exposedHosts(grantees)
 	report := func(daemon, remedy string) {
 		found = append(found, &trouble.Trouble{
 			Kind: "grants_unenforced", Severity: trouble.Severity_CRITICAL, Next: "troupe access list",
