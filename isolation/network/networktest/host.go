@@ -26,7 +26,7 @@ func Main(m *testing.M) int {
 	if os.Getenv(inNamespaceVariable) != "" || os.Geteuid() != 0 {
 		return m.Run()
 	}
-	err := rerun(os.Args[1:]...)
+	err := rerun(os.Stdout, os.Stderr, os.Args[1:]...)
 	var exit *exec.ExitError
 	if errors.As(err, &exit) {
 		return exit.ExitCode()
@@ -46,17 +46,26 @@ func Alone(t *testing.T) bool {
 	if os.Getenv(inNamespaceVariable) != "" {
 		return true
 	}
-	if err := rerun("-test.run=^"+t.Name()+"$", "-test.v"); err != nil {
+	// A pipe would make the test wait for the processes that have inherited it.
+	output, err := os.Create(filepath.Join(t.TempDir(), "output"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer output.Close()
+	err = rerun(output, output, "-test.run=^"+t.Name()+"$", "-test.v")
+	content, readErr := os.ReadFile(output.Name())
+	t.Logf("%s", content)
+	if err := errors.Join(err, readErr); err != nil {
 		t.Error(err)
 	}
 	return false
 }
 
 // rerun runs this test program in new network and mount namespaces.
-func rerun(arguments ...string) error {
+func rerun(stdout, stderr *os.File, arguments ...string) error {
 	command := exec.Command("/proc/self/exe", arguments...)
 	command.Env = append(os.Environ(), inNamespaceVariable+"=1")
-	command.Stdin, command.Stdout, command.Stderr = os.Stdin, os.Stdout, os.Stderr
+	command.Stdin, command.Stdout, command.Stderr = os.Stdin, stdout, stderr
 	// The kernel kills the process when the thread that started it exits, so the thread must be kept.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
