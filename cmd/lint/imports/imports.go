@@ -50,7 +50,7 @@ var rules = []rule{
 // daemonSide lists the packages that clients must not import, and that may import each other. Every other package of
 // cluster/ and of the command troupe is part of the client, so the rule also covers indirect imports.
 var daemonSide = []string{
-	module + "isolation", module + "cluster/quorum", module + "cluster/balancer", module + "cluster/api$", module + "cmd/node",
+	module + "isolation", module + "cluster/quorum", module + "cluster/balancer", module + "cluster/api$", module + "cluster/imagestore", module + "cmd/node",
 	module + "cmd/troupe/daemon", module + "cmd/troupe/migrate", module + "cmd/troupe/start", module + "cmd/troupe/internal/masterlog/disk",
 }
 
