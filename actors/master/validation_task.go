@@ -1,9 +1,11 @@
 package master
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 
+	"github.com/troupe-project/troupe/messages/images"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/version"
@@ -192,6 +194,11 @@ func validateID(id string) error {
 // validateLevel refuses a task that needs a later version of the agent. A scheduler can get an offer from an agent before
 // it learns the agent's version.
 func (a *agent) validateLevel(info *mesos.TaskInfo) error {
+	for _, image := range images.In(cmp.Or(info.GetContainer(), info.GetExecutor().GetContainer())) {
+		if version.Level(a.troupeVersion) < version.PushedImages.Level {
+			return refusef("The image %s needs a later version of Troupe than agent %s has; upgrade that host", image, a.hostname())
+		}
+	}
 	for _, label := range info.GetLabels().GetLabels() {
 		if label.GetKey() != version.LevelLabel {
 			continue

@@ -474,6 +474,8 @@ type AppRecord struct {
 	Rebalancing *Rebalancing `protobuf:"bytes,22,opt,name=rebalancing" json:"rebalancing,omitempty"`
 	// The images of the configurations in versions, as far as they are known.
 	Images []*ImageRecord `protobuf:"bytes,23,rep,name=images" json:"images,omitempty"`
+	// Some versions before this one were removed, so the definition at an earlier time is unknown.
+	CompleteSince *string `protobuf:"bytes,74,opt,name=complete_since,json=completeSince" json:"complete_since,omitempty"`
 	// Instances of the running version that have exited with 0, and are not replaced.
 	Finished *int32 `protobuf:"varint,24,opt,name=finished" json:"finished,omitempty"`
 	// One of these instances has never passed its health check.
@@ -617,6 +619,13 @@ func (x *AppRecord) GetImages() []*ImageRecord {
 	return nil
 }
 
+func (x *AppRecord) GetCompleteSince() string {
+	if x != nil && x.CompleteSince != nil {
+		return *x.CompleteSince
+	}
+	return ""
+}
+
 func (x *AppRecord) GetFinished() int32 {
 	if x != nil && x.Finished != nil {
 		return *x.Finished
@@ -743,7 +752,7 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\ttimestamp\x18\x05 \x01(\tR\ttimestamp\"Q\n" +
 	"\vRebalancing\x12\x14\n" +
 	"\x05moves\x18\x01 \x01(\x05R\x05moves\x12,\n" +
-	"\x04mark\x18\x02 \x01(\v2\x18.troupe.marathon.LeavingR\x04mark\"\x88\x06\n" +
+	"\x04mark\x18\x02 \x01(\v2\x18.troupe.marathon.LeavingR\x04mark\"\xaf\x06\n" +
 	"\tAppRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x120\n" +
 	"\bversions\x18\x02 \x03(\v2\x14.troupe.marathon.AppR\bversions\x12A\n" +
@@ -759,7 +768,8 @@ const file_marathon_deployment_proto_rawDesc = "" +
 	"\auntried\x18\x14 \x03(\tR\auntried\x12,\n" +
 	"\x05abort\x18\x15 \x01(\v2\x16.troupe.marathon.AbortR\x05abort\x12>\n" +
 	"\vrebalancing\x18\x16 \x01(\v2\x1c.troupe.marathon.RebalancingR\vrebalancing\x124\n" +
-	"\x06images\x18\x17 \x03(\v2\x1c.troupe.marathon.ImageRecordR\x06images\x12\x1a\n" +
+	"\x06images\x18\x17 \x03(\v2\x1c.troupe.marathon.ImageRecordR\x06images\x12%\n" +
+	"\x0ecomplete_since\x18J \x01(\tR\rcompleteSince\x12\x1a\n" +
 	"\bfinished\x18\x18 \x01(\x05R\bfinished\x12#\n" +
 	"\rnever_healthy\x18\x19 \x01(\bR\fneverHealthy\x1a:\n" +
 	"\fAuthorsEntry\x12\x10\n" +

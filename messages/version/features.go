@@ -42,6 +42,8 @@ var Features = []Feature{
 	Notifications,
 	Routing,
 	Snapshots,
+	PushedImages,
+	{3, "pushed images of pods", "pod.containers.image.id=troupe.internal/*", Servers | Agents},
 	{3, "backups of volumes", "container.volumes.persistent.backup", Servers},
 	{3, "records of volumes", "", Agents},
 }
@@ -52,10 +54,10 @@ var JobFields = Feature{2, "jobs with secrets, files, named volumes or confineme
 // JobPaths are the paths of JobFields that apps don't have.
 var JobPaths = []string{"environmentVariables.secret", "container.volumes.secret", "container.pullConfig"}
 
-// jobFeatures contains JobFields once for each of its paths.
-var jobFeatures = JobFields.at(append([]string{
+// jobFeatures contains JobFields once for each of its paths, and PushedImages.
+var jobFeatures = append(JobFields.at(append([]string{
 	"container.volumes.content", "container.volumes.file", "container.volumes.persistent.name", "confined=true",
-}, JobPaths...))
+}, JobPaths...)), PushedImages.at([]string{"container.image=troupe.internal/*"})...)
 
 // Features of Marathon that aren't fields.
 var (
@@ -79,6 +81,9 @@ var Routing = Feature{3, "paths, wildcards, redirects, passwords and allowed add
 // Snapshots are the entry of `troupe snapshot setup` in the registry, and its jobs on agents.
 var Snapshots = Feature{3, "snapshots", "", Servers | Agents}
 
+// PushedImages are the images that the masters store, and the definitions that name them.
+var PushedImages = Feature{3, "pushed images", "container.docker.image=troupe.internal/*", Servers | Agents}
+
 // Grants is the feature of `troupe access` and `troupe token`.
 var Grants = Feature{2, "grants and tokens", "", Servers}
 
@@ -93,7 +98,8 @@ type Feature struct {
 	// Name is a plural noun phrase for messages.
 	Name string
 	// Field is the path of the field in an app's definition, with the names of JSON; empty for other features. If
-	// =VALUE or !=VALUE follows, the feature consists only of these values. Kind enforces such features.
+	// =VALUE or !=VALUE follows, the feature consists only of these values; a final * stands for any text. Kind
+	// enforces such features.
 	Field string
 	Needs Needs
 }

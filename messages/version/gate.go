@@ -87,6 +87,9 @@ func (f Feature) Find(definition protoreflect.ProtoMessage) string {
 	path, wanted, compare := strings.Cut(f.Field, "=")
 	path, negate := strings.CutSuffix(path, "!")
 	place, _ := find(definition.ProtoReflect(), path, func(value any) bool {
+		if prefix, isPattern := strings.CutSuffix(wanted, "*"); isPattern {
+			return strings.HasPrefix(fmt.Sprint(value), prefix) != negate
+		}
 		return !compare || (fmt.Sprint(value) == wanted) != negate
 	})
 	return place

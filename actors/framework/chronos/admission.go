@@ -6,6 +6,7 @@ import (
 	"github.com/troupe-project/troupe/actors/internal/admission"
 	"github.com/troupe-project/troupe/actors/internal/volumes"
 	pb "github.com/troupe-project/troupe/messages/chronos"
+	"github.com/troupe-project/troupe/messages/images"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
@@ -65,7 +66,8 @@ func draftVolumes(job *pb.Job) (list []*mesos.Volume) {
 	return list
 }
 
-var definitionPaths = strings.NewReplacer("/command/uris", "/fetch", "/container/docker", "/container", admission.VolumeNameSuffix, "/persistent/name")
+var definitionPaths = strings.NewReplacer("/command/uris", "/fetch", "/container/docker", "/container", admission.VolumeNameSuffix, "/persistent/name",
+	images.MesosPath, "/image")
 
 // placeOfViolation converts the path in a task to that in its job.
 func placeOfViolation(job *pb.Job, violation admission.Violation) string {

@@ -1,10 +1,12 @@
 package marathon
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/internal/admission"
 	"github.com/troupe-project/troupe/actors/internal/volumes"
+	"github.com/troupe-project/troupe/messages/images"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -23,12 +25,17 @@ func (m *Marathon) admitTasks(p *problems, c change) *pb.Refused {
 		}
 		p.report(placeOfViolation(c.after, violation), violation.Err)
 	}
+	for i, container := range c.after.GetPod().GetContainers() { // The draft of a pod has no containers.
+		if err := images.CheckUse(container.GetImage().GetId(), appid.Parent(c.id)); err != nil {
+			p.report(fmt.Sprintf("/containers(%d)/image/id", i), err)
+		}
+	}
 	return nil
 }
 
 // violations returns those of the tasks of a definition. stored is the one that it replaces; it can be nil.
 func violations(definition, stored *pb.App, author rights.Set) []admission.Violation {
-	if author == nil && !definition.GetConfined() {
+	if author == nil && !definition.GetConfined() && !images.IsPushed(imageOf(definition)) {
 		return nil
 	}
 	return admission.Check(admission.Request{Task: draftTask(definition), Stored: draftTask(stored), Author: author})
@@ -78,7 +85,8 @@ func draftVolumes(definition *pb.App) (list []*mesos.Volume) {
 	return list
 }
 
-var definitionPaths = strings.NewReplacer("/command/uris", "/fetch", "/container/docker/network", "/networks(0)", admission.VolumeNameSuffix, "/persistent/name")
+var definitionPaths = strings.NewReplacer("/command/uris", "/fetch", "/container/docker/network", "/networks(0)", admission.VolumeNameSuffix, "/persistent/name",
+	images.MesosPath, "/docker/image")
 
 // placeOfViolation converts the path in a task to that in its definition.
 func placeOfViolation(definition *pb.App, violation admission.Violation) string {

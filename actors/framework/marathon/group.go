@@ -267,6 +267,9 @@ func (m *Marathon) deleteGroupApps(next *regrouping, id string) {
 // rollBack restores all apps of a group to an earlier version, including deleted apps.
 func (m *Marathon) rollBack(next *regrouping, id, version string) {
 	for _, record := range m.histories(id) {
+		if since := record.GetCompleteSince(); version < since { // The app would be deleted, or get a wrong definition.
+			next.problems.add("/version", "versions of %s before %s were removed; roll back to a later version, or each app by itself", record.GetId(), since)
+		}
 		c := change{id: record.GetId(), before: m.apps.Get(record.GetId()).definition(), after: proto.CloneOf(definitionAt(record, version))}
 		if c.before != nil || c.after != nil {
 			next.changes = append(next.changes, m.restoringImages(c))

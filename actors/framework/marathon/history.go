@@ -121,6 +121,9 @@ func (m *Marathon) removeVersion(record *pb.AppRecord, version string) {
 			}
 		}
 	}
+	if next := slices.IndexFunc(record.Versions, func(definition *pb.App) bool { return definition.GetVersion() > version }); next >= 0 {
+		record.CompleteSince = new(max(record.GetCompleteSince(), record.Versions[next].GetVersion()))
+	}
 	record.Versions = slices.DeleteFunc(record.Versions, func(definition *pb.App) bool { return definition.GetVersion() == version })
 	delete(m.sizes, record.GetId())
 	m.journal.Keep(keyApp+record.GetId(), record)

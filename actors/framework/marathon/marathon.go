@@ -27,6 +27,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework/journal"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
 	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -274,6 +275,10 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		m.rebalanceDue(s, msg)
 	case *pb.FindQueue:
 		m.findQueue(s, msg)
+	case *images.FindDefinitions:
+		m.findDefinitions(s)
+	case *images.ForgetVersions:
+		m.forgetVersions(s, msg)
 	case *pb.FindVolumes:
 		m.findVolumes(s, msg)
 	case *pb.ChangeVolume:

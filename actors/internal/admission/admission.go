@@ -18,6 +18,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/internal/volumes"
+	"github.com/troupe-project/troupe/messages/images"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -62,10 +63,11 @@ const VolumeNameSuffix = "/source/dockerVolume/name"
 // Check returns the violations of a task; nil if it is admitted.
 func Check(request Request) []Violation {
 	confined := secrets.IsConfined(request.Task.GetLabels())
-	if !confined && request.Author == nil {
-		return nil
-	}
 	c := checker{Request: request, group: secrets.GroupOf(request.Task.GetLabels()), confined: confined}
+	c.checkImages()
+	if !confined && request.Author == nil {
+		return c.violations
+	}
 	if confined {
 		c.checkConfinement()
 		c.checkSecrets()
@@ -92,6 +94,16 @@ func (c *checker) report(path string, err error) {
 // inherits reports whether owner is the task's group or one above it, other than /.
 func (c *checker) inherits(owner string) bool {
 	return owner != "/" && strings.HasPrefix(c.group+"/", owner+"/")
+}
+
+// checkImages limits all tasks to the pushed images of their groups.
+func (c *checker) checkImages() {
+	for at, image := range images.In(c.Task.GetContainer()) {
+		c.report("/container"+at, images.CheckUse(image, c.group))
+	}
+	for at, image := range images.In(c.Task.GetExecutor().GetContainer()) {
+		c.report("/executor/container"+at, images.CheckUse(image, c.group))
+	}
 }
 
 // checkSecrets limits a confined task to the secrets of its groups. The masters check the group again when an agent asks for a

@@ -1,0 +1,81 @@
+package marathon
+
+import (
+	"slices"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/messages/images"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+)
+
+// The masters keep a pushed image as long as a stored definition names it. To prune one, they first have its versions removed.
+
+// pushedImages returns those of an app or a pod.
+func pushedImages(definition *pb.App) []string {
+	names := []string{imageOf(definition)}
+	for _, container := range definition.GetPod().GetContainers() {
+		names = append(names, container.GetImage().GetId())
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return !images.IsPushed(name) })
+}
+
+// currentVersions returns the versions that the instances, the runs and the deployment of an app need.
+func (m *Marathon) currentVersions(record *pb.AppRecord) []string {
+	current := neededVersions(record, m.apps.Get(record.GetId()))
+	if d := m.locks[record.GetId()]; d != nil {
+		for _, before := range d.record.Before {
+			if before.GetId() == record.GetId() {
+				current = append(current, before.GetVersion())
+			}
+		}
+	}
+	for _, r := range m.runs.All() {
+		if r.record.Definition != nil && r.record.Run.AppId == record.GetId() {
+			current = append(current, r.record.Definition.GetVersion())
+		}
+	}
+	return current
+}
+
+func (m *Marathon) findDefinitions(s *framework.Session) {
+	found := &images.DefinitionsFound{}
+	for _, record := range m.histories("/") {
+		var current []string
+		for _, definition := range record.Versions {
+			names := pushedImages(definition)
+			if len(names) == 0 {
+				continue
+			}
+			if current == nil {
+				current = m.currentVersions(record)
+			}
+			one := &images.Definition{Id: record.GetId(), Version: definition.GetVersion(), Current: slices.Contains(current, definition.GetVersion())}
+			for _, name := range names {
+				image := pinned(record, definition, name)
+				if image != nil {
+					one.Images = append(one.Images, name+"@"+image.GetDigest())
+				}
+				if image == nil || one.Current { // The next change of the app can look up the tag again.
+					one.Images = append(one.Images, name)
+				}
+			}
+			found.Definitions = append(found.Definitions, one)
+		}
+	}
+	s.Reply(found)
+}
+
+func (m *Marathon) forgetVersions(s *framework.Session, msg *images.ForgetVersions) {
+	byApp := map[string][]string{}
+	for _, definition := range msg.Definitions {
+		byApp[definition.Id] = append(byApp[definition.Id], definition.Version)
+	}
+	for _, record := range m.histories("/") {
+		for _, version := range byApp[record.GetId()] {
+			if !slices.Contains(m.currentVersions(record), version) {
+				m.removeVersion(record, version)
+			}
+		}
+	}
+	m.findDefinitions(s)
+}
