@@ -21,6 +21,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/internal/imageaccess"
 	"github.com/troupe-project/troupe/messages/egress"
+	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/pattern"
@@ -46,6 +47,9 @@ func (ct *dockerContainer) admit(ctx context.Context, stored client.ImageInspect
 	named, err := imageName(ct.order)
 	if err != nil {
 		return true, err
+	}
+	if images.IsPushed(reference.FamiliarName(named)) { // The engine also finds a pushed image as docker.io/troupe.internal/….
+		return true, fmt.Errorf("the name of a pushed image must begin with %s/", images.Host)
 	}
 	// The engine also finds an image by a prefix of its ID.
 	if !slices.ContainsFunc(slices.Concat(stored.RepoTags, stored.RepoDigests), func(other string) bool {
@@ -211,6 +215,10 @@ func (c *Containerizer) InheritImage(order *local.LaunchContainer) error {
 // CheckImage returns the error with which the image would prevent the next launch of a container. The order must contain
 // the values of its secrets. decided is false if the engine or the registry gave no answer.
 func (c *Containerizer) CheckImage(ctx context.Context, order *local.LaunchContainer) (decided bool, err error) {
+	if hasPushedImage(order) {
+		_, err := pushedName(order)
+		return true, err
+	}
 	next := c.newContainer(order)
 	defer next.cancel()
 	defer context.AfterFunc(ctx, next.cancel)()

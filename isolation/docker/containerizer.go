@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"sync"
@@ -56,6 +57,8 @@ type Options struct {
 	// Registries are those in the agent's flags. The pulls of confined containers from other ones follow Egress.
 	Registries []string
 	Egress     egress.Policy
+	// Masters sends the requests for pushed images; nil: they can't be used.
+	Masters http.RoundTripper
 	// GPUs contains the GPUs of the host. If it is nil, containers can't use GPUs.
 	GPUs *gpu.Pool
 	// Cgroups is the directory where the host's cgroups are mounted.
@@ -81,6 +84,9 @@ type Containerizer struct {
 	// ledger and registries apply to confined containers; see access.go.
 	ledger     imageaccess.Ledger
 	registries *imageaccess.Registries
+	masters    image.Masters
+	// loading contains a channel for each repository of the masters, which is full during a load.
+	loading sync.Map
 	// owner is the value of a label that identifies this agent's containers.
 	owner string
 	// life is canceled by Close.
@@ -119,6 +125,7 @@ func New(options Options) (*Containerizer, error) {
 		containers: map[string]*dockerContainer{}, sessions: map[string]*session{}, fromMesos: map[string]*mesosContainer{},
 	}
 	c.ledger.Dir = filepath.Join(options.WorkDir, "docker-image-access")
+	c.masters = image.NewMasters(options.Masters, options.Log)
 	c.registries = &imageaccess.Registries{Policy: options.Egress, Configured: func() []string {
 		return append(image.AgentRegistries(c.options.Credentials), c.options.Registries...)
 	}}

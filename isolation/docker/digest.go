@@ -90,6 +90,13 @@ func (c *Containerizer) ImageDigest(id *mesos.ContainerID) string {
 // LookUpDigest returns the digest that the registry has for the image of an order, which must contain the values of its
 // secrets. The error wraps fs.ErrNotExist if the registry doesn't have the image.
 func (c *Containerizer) LookUpDigest(ctx context.Context, order *local.LaunchContainer) (digest string, err error) {
+	if hasPushedImage(order) {
+		name, err := pushedName(order)
+		if err != nil {
+			return "", err
+		}
+		return c.masters.Digest(ctx, name)
+	}
 	next := c.newContainer(order)
 	defer next.cancel()
 	named, err := imageName(order)

@@ -14,6 +14,9 @@ import (
 // ImageVolumes returns the paths that the image of a container declares with VOLUME. It downloads no layers. Without lookUp,
 // the error for an image that the engine lacks is fs.ErrNotExist.
 func (c *Containerizer) ImageVolumes(ctx context.Context, order *local.LaunchContainer, lookUp bool) ([]string, error) {
+	if hasPushedImage(order) {
+		return c.pushedVolumes(ctx, order)
+	}
 	next := c.newContainer(order)
 	defer next.cancel()
 	defer context.AfterFunc(ctx, next.cancel)()

@@ -25,6 +25,9 @@ import (
 
 // pull ensures that the engine has the image. It pulls an existing image again only if the task requests it.
 func (ct *dockerContainer) pull() error {
+	if hasPushedImage(ct.order) {
+		return ct.pullPushed()
+	}
 	c, info := ct.containerizer, ct.order.GetContainer().GetDocker()
 	policy := ct.parameter("pull")
 	wanted, err := parsePlatform(ct.parameter("platform"))
@@ -45,20 +48,10 @@ func (ct *dockerContainer) pull() error {
 			return fmt.Errorf("image '%s' is missing, and the parameter 'pull' is 'never'", info.GetImage())
 		}
 	}
+	if err := ct.reportPull(func() error { return ct.pullNow(info.GetImage(), wanted) }); err != nil {
+		return err
+	}
 	log := c.options.Log.With().Str("image", info.GetImage()).Str("container", ct.key).Logger()
-	log.Info().Msg("pulling image")
-	container.WriteMessage(ct.order, fmt.Sprintf("Pulling image '%s'", info.GetImage()))
-	began := time.Now()
-	if err := ct.pullNow(info.GetImage(), wanted); err != nil {
-		return fmt.Errorf("pull image '%s': %w", info.GetImage(), err)
-	}
-	duration := time.Since(began)
-	if c.options.Pulled != nil {
-		c.options.Pulled(duration)
-	}
-	took := units.FormatDuration(duration.Round(time.Millisecond))
-	log.Info().Str("took", took).Msg("pulled image")
-	container.WriteMessage(ct.order, fmt.Sprintf("Pulled image '%s' in %s", info.GetImage(), took))
 	if err := ct.notePull(); err != nil {
 		log.Warn().Err(err).Msg("failed to record the access to an image; confined containers need the registry to start")
 	}
@@ -68,9 +61,29 @@ func (ct *dockerContainer) pull() error {
 	return nil
 }
 
+// reportPull calls pull, and reports it in the log, the metrics and the task's output.
+func (ct *dockerContainer) reportPull(pull func() error) error {
+	c, info := ct.containerizer, ct.order.GetContainer().GetDocker()
+	log := c.options.Log.With().Str("image", info.GetImage()).Str("container", ct.key).Logger()
+	log.Info().Msg("pulling image")
+	container.WriteMessage(ct.order, fmt.Sprintf("Pulling image '%s'", info.GetImage()))
+	began := time.Now()
+	if err := pull(); err != nil {
+		return fmt.Errorf("pull image '%s': %w", info.GetImage(), err)
+	}
+	duration := time.Since(began)
+	if c.options.Pulled != nil {
+		c.options.Pulled(duration)
+	}
+	took := units.FormatDuration(duration.Round(time.Millisecond))
+	log.Info().Str("took", took).Msg("pulled image")
+	container.WriteMessage(ct.order, fmt.Sprintf("Pulled image '%s' in %s", info.GetImage(), took))
+	return nil
+}
+
 func (ct *dockerContainer) inspectImage() (found client.ImageInspectResult, err error) {
 	err = ct.callWithRetry("inspect an image", func(ctx context.Context, api *client.Client) (err error) {
-		found, err = api.ImageInspect(ctx, ct.order.GetContainer().GetDocker().GetImage())
+		found, err = api.ImageInspect(ctx, ct.imageInEngine())
 		return err
 	})
 	return found, err

@@ -44,7 +44,7 @@ type request struct {
 func (ct *dockerContainer) newRequest() (*client.ContainerCreateOptions, error) {
 	info := ct.order.GetContainer()
 	r := &request{sandbox: ct.order.GetSandbox()}
-	r.config.Image = info.GetDocker().GetImage()
+	r.config.Image = ct.imageInEngine()
 	r.config.Labels = map[string]string{labelOwner: ct.containerizer.owner}
 	if task := ct.order.GetTaskId().GetValue(); task != "" {
 		r.config.Labels[labelTask] = task

@@ -17,6 +17,7 @@ import (
 
 	"github.com/troupe-project/troupe/isolation/download"
 	"github.com/troupe-project/troupe/isolation/internal/imageaccess"
+	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -105,6 +106,9 @@ func (r registry) ask(ctx context.Context, wanted name.Reference, credentials ke
 
 // admit returns an error unless a confined container may use an image. stored is nil if the image must be pulled.
 func (s *Store) admit(ctx context.Context, wanted *mesos.Image, reference name.Reference, stored *record) (decided bool, err error) {
+	if group, confined := ctx.Value(groupKey{}).(string); confined && isPushed(reference) {
+		return true, images.CheckUse(reference.String(), group)
+	}
 	if !s.restricts(ctx) {
 		return true, nil
 	}
@@ -127,7 +131,7 @@ func (s *Store) admit(ctx context.Context, wanted *mesos.Image, reference name.R
 
 // notePull records which credentials have pulled an image.
 func (s *Store) notePull(ctx context.Context, pulled *record, reference name.Reference, credentials keychain) {
-	if _, isRegistry := s.source.(registry); !isRegistry {
+	if _, isRegistry := s.source.(registry); !isRegistry || isPushed(reference) { // A pushed image is never public.
 		return
 	}
 	if err := s.ledger.Pulled(ctx, s.use(ctx, pulled, reference, credentials)); err != nil {
@@ -139,7 +143,7 @@ func (s *Store) notePull(ctx context.Context, pulled *record, reference name.Ref
 // of a private layer in an own image, so a confined container gets only the layers of public images and of the same
 // repository without downloading them.
 func (s *Store) provenLayers(ctx context.Context, reference name.Reference) func(digest v1.Hash) bool {
-	if !s.restricts(ctx) {
+	if _, isRegistry := s.sourceOf(reference).(registry); !isRegistry || ctx.Value(groupKey{}) == nil {
 		return func(v1.Hash) bool { return true }
 	}
 	proven := map[string]bool{}
@@ -171,7 +175,7 @@ func verifyLayer(ctx context.Context, digest v1.Hash, layer v1.Layer, progress *
 // InheritImage lets the group of a recovered container use its image until the registry decides. Earlier versions didn't
 // record who may use an image.
 func (s *Store) InheritImage(order *local.LaunchContainer) error {
-	reference, err := s.source.reference(order.GetContainer().GetMesos().GetImage().GetDocker().GetName())
+	reference, err := s.reference(order.GetContainer().GetMesos().GetImage().GetDocker().GetName())
 	if err != nil {
 		return err
 	}
@@ -182,7 +186,7 @@ func (s *Store) InheritImage(order *local.LaunchContainer) error {
 // the values of its secrets. decided is false if the registry gave no answer.
 func (s *Store) CheckImage(ctx context.Context, order *local.LaunchContainer) (decided bool, err error) {
 	wanted := order.GetContainer().GetMesos().GetImage()
-	reference, err := s.source.reference(wanted.GetDocker().GetName())
+	reference, err := s.reference(wanted.GetDocker().GetName())
 	if err != nil {
 		return true, err
 	}
@@ -197,8 +201,8 @@ func (s *Store) Classify(ctx context.Context) {
 		return
 	}
 	for _, image := range s.images() {
-		reference, err := s.source.reference(image.Name)
-		if known, _ := s.ledger.Lookup(image.Name, image.id()); !known && err == nil && ctx.Err() == nil {
+		reference, err := s.reference(image.Name)
+		if known, _ := s.ledger.Lookup(image.Name, image.id()); !known && err == nil && !isPushed(reference) && ctx.Err() == nil {
 			_, _ = s.ledger.Admit(ctx, s.use(ctx, image.record, reference, keychain{})) // Private images stay unknown.
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
 
+	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/text"
 )
@@ -131,6 +132,9 @@ type keychain struct {
 }
 
 func (k keychain) Resolve(target authn.Resource) (authn.Authenticator, error) {
+	if target.RegistryStr() == images.Host {
+		return authn.Anonymous, nil
+	}
 	for _, config := range k.configs {
 		for _, key := range []string{target.String(), target.RegistryStr()} {
 			found, err := lookUp(config, key)

@@ -28,15 +28,15 @@ func (s *Store) ImageDigest(id *mesos.ContainerID) string {
 // LookUpDigest returns the digest that the registry has for the image of an order, which must contain the values of its
 // secrets. The error wraps fs.ErrNotExist if the registry doesn't have the image.
 func (s *Store) LookUpDigest(ctx context.Context, order *local.LaunchContainer) (string, error) {
-	source, isRegistry := s.source.(registry)
-	if !isRegistry {
-		return "", errors.New("images from a folder have no digests (--docker_registry)")
-	}
 	ctx = ForContainer(ctx, order.GetLabels())
 	wanted := order.GetContainer().GetMesos().GetImage()
-	reference, err := source.reference(wanted.GetDocker().GetName())
+	reference, err := s.reference(wanted.GetDocker().GetName())
 	if err != nil {
 		return "", err
+	}
+	source, isRegistry := s.sourceOf(reference).(registry)
+	if !isRegistry {
+		return "", errors.New("images from a folder have no digests (--docker_registry)")
 	}
 	if _, err := s.admit(ctx, wanted, reference, nil); err != nil {
 		return "", err
@@ -56,8 +56,8 @@ func (s *Store) LookUpDigest(ctx context.Context, order *local.LaunchContainer) 
 // the tag don't get an older image. The registry must confirm the digest, because a rollback or any user can name another one.
 func (s *Store) advanceTag(ctx context.Context, wanted *mesos.Image, image *record) {
 	text, _, hasDigest := strings.Cut(wanted.GetDocker().GetName(), "@")
-	tag, err := s.source.reference(text)
-	if !hasDigest || err != nil || image.Digest == "" {
+	tag, err := s.reference(text)
+	if !hasDigest || err != nil || image.Digest == "" || isPushed(tag) {
 		return
 	}
 	if stored, err := s.recorded(tag); err != nil || stored.Digest == image.Digest {

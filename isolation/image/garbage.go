@@ -121,7 +121,7 @@ const pruneInterval = 100 * time.Millisecond
 func (s *Store) collect(excluded, needed []string, enough func(unused []stored) bool) (removed int, err error) {
 	kept := map[string]bool{}
 	for _, image := range excluded {
-		reference, err := s.source.reference(image)
+		reference, err := s.reference(image)
 		if err != nil {
 			return 0, err
 		}

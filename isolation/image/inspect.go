@@ -13,7 +13,7 @@ import (
 // lookUp, the error for an image that isn't stored is fs.ErrNotExist.
 func (s *Store) ImageVolumes(ctx context.Context, order *local.LaunchContainer, lookUp bool) ([]string, error) {
 	ctx = ForContainer(ctx, order.GetLabels())
-	reference, err := s.source.reference(order.GetContainer().GetDocker().GetImage())
+	reference, err := s.reference(order.GetContainer().GetDocker().GetImage())
 	if err != nil {
 		return nil, err
 	}
@@ -33,7 +33,7 @@ func (s *Store) ImageVolumes(ctx context.Context, order *local.LaunchContainer, 
 	if err != nil {
 		return nil, err
 	}
-	image, err := s.source.find(ctx, reference, credentials)
+	image, err := s.sourceOf(reference).find(ctx, reference, credentials)
 	if err != nil {
 		return nil, err
 	}

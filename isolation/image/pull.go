@@ -60,7 +60,7 @@ func (s *Store) pull(ctx context.Context, reference name.Reference, credentials 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	group, downloads := errgroup.WithContext(ctx) // The first error also ends the downloads of other layers.
-	image, err := s.source.find(downloads, reference, credentials)
+	image, err := s.sourceOf(reference).find(downloads, reference, credentials)
 	if err != nil {
 		return nil, err
 	}

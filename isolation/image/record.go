@@ -45,7 +45,7 @@ func hash(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(te
 func (s *Store) recorded(reference name.Reference) (*record, error) {
 	if digest, ok := reference.(name.Digest); ok {
 		text, _, _ := strings.Cut(digest.String(), "@")
-		if tag, err := s.source.reference(text); err == nil {
+		if tag, err := s.reference(text); err == nil {
 			if found, err := s.recorded(tag); err == nil && found.Digest == digest.DigestStr() {
 				return found, nil
 			}

@@ -205,6 +205,10 @@ func (r registry) digest(ctx context.Context, wanted name.Reference, credentials
 func explain(err error, wanted name.Reference, credentials keychain) error {
 	host := wanted.Context().RegistryStr()
 	switch {
+	case isPushed(wanted) && isMissing(err) && !strings.Contains(err.Error(), string(transport.BlobUnknownErrorCode)):
+		return notPushed{}
+	case isPushed(wanted):
+		return err
 	case strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
 		return fmt.Errorf("%w; to use the registry without TLS, add %s to the agent's --insecure_registries", err, host)
 	case strings.Contains(err.Error(), "certificate signed by unknown authority"):

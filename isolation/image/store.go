@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"sync"
@@ -50,6 +51,8 @@ type Options struct {
 	Excluded []string
 	// Egress limits the addresses to which the pulls of confined containers connect.
 	Egress egress.Policy
+	// Masters sends the requests for pushed images; nil: they can't be used.
+	Masters http.RoundTripper
 	// Pulled is called with the duration of each successful pull; optional.
 	Pulled func(took time.Duration)
 	Log    zerolog.Logger
@@ -61,6 +64,7 @@ type Options struct {
 type Store struct {
 	options Options
 	source  source
+	masters Masters
 	config  *configfile.ConfigFile
 	lock    *host.LockedDirectory
 	// ledger and registries apply to confined containers; see access.go.
@@ -104,7 +108,7 @@ func Open(options Options) (*Store, error) {
 		return nil, errors.New("unpacking images requires root")
 	}
 	options.StallTimeout = cmp.Or(options.StallTimeout, time.Minute)
-	s := &Store{options: options}
+	s := &Store{options: options, masters: NewMasters(options.Masters, options.Log)}
 	s.registries.Policy, s.registries.Configured = options.Egress, s.configuredRegistries
 	var err error
 	if s.config, err = readConfig(options.Config); err != nil {
@@ -177,7 +181,7 @@ func (s *Store) getOrPull(ctx context.Context, wanted *mesos.Image, say func(lin
 		return nil, fmt.Errorf("unsupported image type %v; only DOCKER is supported", wanted.GetType())
 	}
 	text := wanted.GetDocker().GetName()
-	reference, err := s.source.reference(text)
+	reference, err := s.reference(text)
 	if err != nil {
 		return nil, fmt.Errorf("image '%s': %w", text, err)
 	}
@@ -186,7 +190,7 @@ func (s *Store) getOrPull(ctx context.Context, wanted *mesos.Image, say func(lin
 		stored = nil
 	}
 	known := stored
-	if !wanted.GetCached() {
+	if _, byTag := reference.(name.Tag); !wanted.GetCached() || byTag && isPushed(reference) { // Asking the masters costs little.
 		known = nil
 	}
 	if _, err := s.admit(ctx, wanted, reference, known); err != nil {
@@ -223,8 +227,8 @@ func (s *Store) Refresh(ctx context.Context, wanted *mesos.Image, say func(line 
 	s.using.RLock()
 	defer s.using.RUnlock()
 	text := wanted.GetDocker().GetName()
-	reference, err := s.source.reference(text)
-	if err != nil || reference.Identifier() != name.DefaultTag {
+	reference, err := s.reference(text)
+	if err != nil || reference.Identifier() != name.DefaultTag || isPushed(reference) {
 		return
 	}
 	if _, copied := s.source.(hadoopFolder); copied {
@@ -254,11 +258,11 @@ func (s *Store) Refresh(ctx context.Context, wanted *mesos.Image, say func(line 
 func (s *Store) isCurrent(ctx context.Context, known *record, reference name.Reference, credentials keychain) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
-	if source, isRegistry := s.source.(registry); isRegistry {
+	if source, isRegistry := s.sourceOf(reference).(registry); isRegistry {
 		digest, err := source.digest(ctx, reference, credentials)
 		return digest == known.Digest, err
 	}
-	image, err := s.source.find(ctx, reference, credentials)
+	image, err := s.sourceOf(reference).find(ctx, reference, credentials)
 	if err != nil {
 		return false, err
 	}
