@@ -20,7 +20,7 @@ import (
 )
 
 // A token is a credential that the masters create and store, with the principal token:NAME. Clients send its secret as a
-// bearer token, or with its principal by basic authentication.
+// bearer token, or by basic authentication with its principal or the user "token".
 
 const (
 	tokenPrefix = "token:"
@@ -140,7 +140,10 @@ var errTokenInvalid = errors.New("the token is unknown, revoked or expired")
 func (g *Grants) Authenticate(r *http.Request) (Principal, error) {
 	name, secret := "", bearer(r)
 	if user, password, isBasic := r.BasicAuth(); isBasic && user+":" == tokenPrefix {
-		name, secret, _ = strings.Cut(password, ":") // Basic authentication divides the principal at its colon.
+		var named bool
+		if name, secret, named = strings.Cut(password, ":"); !named { // Basic authentication divides the principal at its colon.
+			name, secret = "", password
+		}
 	}
 	if !strings.HasPrefix(secret, secretPrefix) {
 		return Principal{}, errNoProof

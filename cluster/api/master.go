@@ -25,6 +25,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/expiring"
 	"github.com/troupe-project/troupe/cluster/hooks"
+	"github.com/troupe-project/troupe/cluster/imagestore"
 	"github.com/troupe-project/troupe/cluster/notify"
 	"github.com/troupe-project/troupe/cluster/provider"
 	"github.com/troupe-project/troupe/cluster/registry"
@@ -104,6 +105,8 @@ type MasterConfig struct {
 	Network bool
 	// Secrets contains the stored secrets; nil: there are none.
 	Secrets *secretstore.Store
+	// Images contains the pushed images; nil: there are none.
+	Images *imagestore.Store
 	// Alerter decides about notifications; zero: there are none.
 	Alerter actors.PID
 	// Snapshotter decides about snapshots; zero: there are none.

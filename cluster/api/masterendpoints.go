@@ -34,6 +34,7 @@ func (m *Master) endpoints() endpoints {
 	all.own = append(all.own, m.secretEndpoints()...)
 	all.own = append(all.own, m.alertEndpoints()...)
 	all.own = append(all.own, m.snapshotEndpoints()...)
+	all.own = append(all.own, m.imageEndpoints()...)
 	// The response contains the machines, weights and quotas of all roles.
 	all.shared = append(all.shared, endpoint{"/registrar(1)/registry", access.Within(rights.ViewRole, rights.GetQuota, rights.GetMaintenanceSchedule).In(access.ReadOnly),
 		"The registry, which the next leading master will read.", m.registry})

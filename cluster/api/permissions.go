@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/secretstore"
+	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/snapshots"
@@ -44,6 +45,12 @@ func (m *Master) permissions() []permission {
 		{"POST", silencesPath, m.authenticated(administersReceivers)},
 		{"GET", snapshots.Path, filtered},
 		{"POST", snapshots.Path + "/", m.authenticated(deployerOfAnyGroup)},
+		{"GET", images.DistributionPath, m.registryClient},
+		{"GET POST PUT PATCH DELETE", images.DistributionPath + "/", m.registryClient},
+		{"GET", images.Path, filtered},
+		{"DELETE", images.Path + "/", m.authenticated(inImageStore)},
+		{"POST", images.PrunePath, m.authenticated(inImageStore)},
+		{"GET", images.PlatformPath, filtered},
 		{"GET", "/network/state", filtered},
 		{"GET", "/network/explain", levelIn(rights.Viewer, sourceOfConnection)},
 		{"GET", routing.AppPortsPath, filtered},
@@ -73,7 +80,8 @@ func (e endpoints) authorized(one endpoint) http.HandlerFunc {
 	}
 	own, named := rowsOf(one.path), rowsOf(one.path+"/")
 	return func(w http.ResponseWriter, r *http.Request) {
-		if e.ready != nil && !e.ready(w, r) {
+		// Clients of registries drop their credentials at a redirect, so standbys serve them.
+		if e.ready != nil && one.path != images.DistributionPath && !e.ready(w, r) {
 			return
 		}
 		rows := own

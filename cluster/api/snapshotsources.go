@@ -40,6 +40,15 @@ func (m *Master) isScheduler(name, principal string) bool {
 
 // askScheduler reads a resource of a connected scheduler, with the scheduler's own principal.
 func (m *Master) askScheduler(ctx context.Context, name, path string, into proto.Message) error {
+	body, err := m.callScheduler(ctx, name, http.MethodGet, path, nil)
+	if err != nil {
+		return err
+	}
+	return protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(body, into)
+}
+
+// callScheduler is like askScheduler for any request. See rest.Client.Open for its body.
+func (m *Master) callScheduler(ctx context.Context, name, method, path string, request any) ([]byte, error) {
 	for _, fact := range m.view.ConnectedFrameworks() {
 		info := fact.GetFramework()
 		if info.GetName() != name || info.GetWebuiUrl() == "" || !m.isScheduler(name, info.GetPrincipal()) {
@@ -54,12 +63,12 @@ func (m *Master) askScheduler(ctx context.Context, name, path string, into proto
 			}
 		}
 		var body []byte
-		if _, err := client.Call(ctx, http.MethodGet, path, nil, &body); err != nil {
-			return fmt.Errorf("ask %s: %w", name, err)
+		if _, err := client.Call(ctx, method, path, request, &body); err != nil {
+			return nil, fmt.Errorf("ask %s: %w", name, err)
 		}
-		return protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(body, into)
+		return body, nil
 	}
-	return fmt.Errorf("%s is not connected, or its principal is not in --service_principals of the masters", name)
+	return nil, fmt.Errorf("%s is not connected, or its principal is not in --service_principals of the masters", name)
 }
 
 // volumeLabels returns the labels of the named volumes on each agent, by persistence ID.

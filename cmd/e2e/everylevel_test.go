@@ -42,10 +42,10 @@ type routeLevels struct{ reads, changes audience }
 var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 	access.MasterEndpoints: {
 		{everybody, everybody}:           "/session /login-code /rights",
-		{groupViewers, groupViewers}:     "/api/v1 /kill-task /teardown /state /state-summary /state-rows /frameworks /slaves /tasks /roles /explain /trouble /agent-files /task-logs /task-usage /usage-history /services /terminal /network/state /network/explain /network/ports /quota /weights",
+		{groupViewers, groupViewers}:     "/api/v1 /image-platforms /kill-task /teardown /state /state-summary /state-rows /frameworks /slaves /tasks /roles /explain /trouble /agent-files /task-logs /task-usage /usage-history /services /terminal /network/state /network/explain /network/ports /quota /weights",
 		{groupDeployers, groupDeployers}: "/api/v1/scheduler /framework-troubles /instances",
 		{groupViewers, groupAdmins}:      "/access /tokens /alerts /silences",
-		{groupViewers, groupDeployers}:   "/secrets /snapshots",
+		{groupViewers, groupDeployers}:   "/secrets /snapshots /v2 /images /prune-images",
 		{groupViewers, rootAdmins}:       "/secrets-key",
 		{rootViewers, rootViewers}:       "/metrics /metrics/snapshot",
 	},
@@ -63,7 +63,7 @@ var levelsOfRoutes = map[access.Group]map[routeLevels]string{
 	},
 	access.MarathonEndpoints: {
 		{groupViewers, groupDeployers}: "/v2/apps /v2/apply /v2/deployments /v2/events /v2/groups /v2/info /v2/moves /v2/plan /v2/plugins /v2/pods /v2/queue /v2/runs /v2/tasks /v2/volumes",
-		{rootViewers, rootAdmins}:      "/config /logging /metrics /v2/artifacts /v2/leader",
+		{rootViewers, rootAdmins}:      "/config /logging /metrics /v2/artifacts /v2/images /v2/leader",
 		{nobody, nobody}:               "/v2/routes",
 	},
 	access.ChronosEndpoints: {
@@ -126,6 +126,12 @@ func (c *shared) testRoutes(t *testing.T) {
 			switch route {
 			case "/secrets":
 				c.try(t, levels.changes, "PUT", node.address+route+"/shop/db", "value")
+			case "/v2":
+				c.try(t, levels.changes, "POST", node.address+route+"/shop/web/blobs/uploads/", "")
+			case "/images":
+				c.try(t, levels.changes, "DELETE", node.address+route+"/shop/none", "")
+			case "/prune-images":
+				c.try(t, levels.changes, "POST", node.address+route, "{}")
 			case "/alerts", "/snapshots":
 				c.try(t, levels.changes, "POST", node.address+route+"/none", "")
 			case "/session", "/terminal": // They refuse the empty request, and testObjects has one for a task.

@@ -52,6 +52,8 @@ var marathonRequests = []marathonRequest{
 	{"GET", "/v2/runs/none", "", http.StatusNotFound},
 	{"PUT", "/v2/runs/none", "", http.StatusNotFound},
 	{"DELETE", "/v2/runs/none", "", http.StatusNotFound},
+	{"GET", "/v2/images", "", ok},
+	{"POST", "/v2/images", "{}", ok},
 	{"GET", "/v2/moves", "", ok},
 	{"POST", "/v2/moves/rebalance", "", ok},
 	{"POST", "/v2/moves/restart", `{"apps": ["/none"]}`, http.StatusNotFound},

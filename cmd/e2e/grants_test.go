@@ -182,6 +182,7 @@ func TestGrants(t *testing.T) {
 	hosttest.Long(t)
 	c := startShared(t)
 	t.Run("first grant", c.testFirstGrant)
+	t.Run("pushed images", c.testPushedImages)
 	t.Run("routes", c.testRoutes)
 	t.Run("objects", c.testObjects)
 	t.Run("several levels", c.testSeveralLevels)

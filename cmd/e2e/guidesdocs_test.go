@@ -66,18 +66,18 @@ func TestCommandsInTheDocs(t *testing.T) {
 // packaged contains the pages for hosts with the installed package or before its installation, with the services that
 // are already running there.
 var packaged = map[string]string{
-	"access": images + services("marathon") +
+	"access": imageArchives + services("marathon") +
 		"echo '{id: /shop/web, cpus: 0.1, container: {docker: {image: nginx}}, networks: [{mode: container/bridge}]}' > shop.yaml",
 	"backups":          services(),
-	"compose":          images + services("marathon") + "echo 'services: {web: {image: nginx}}' > compose.yaml",
+	"compose":          imageArchives + services("marathon") + "echo 'services: {web: {image: nginx}}' > compose.yaml",
 	"getting-started":  "",
-	"group-frameworks": images + services("marathon") + "echo sesame | troupe secret set lab/token",
+	"group-frameworks": imageArchives + services("marathon") + "echo sesame | troupe secret set lab/token",
 	// The host can't reach any ACME server.
-	"https": images + "echo 'acme_directory: https://127.0.0.1:1/directory' > /etc/troupe/marathon.yaml\n" + services("marathon") +
+	"https": imageArchives + "echo 'acme_directory: https://127.0.0.1:1/directory' > /etc/troupe/marathon.yaml\n" + services("marathon") +
 		"troupe cert --dir=. shop.example.com; mv shop.example.com.crt fullchain.pem; mv shop.example.com.key key.pem",
 	"mesos":          "",
 	"mesos-security": "apt-get install -y ./dist/*.deb && systemctl start mesos-master mesos-slave",
-	"network": images + services("marathon", "chronos") +
+	"network": imageArchives + services("marathon", "chronos") +
 		"troupe app run /shop/api --image=shop:1 --network=bridge --cpus=0.1 --detach",
 	"operating":       services(),
 	"secrets":         services("marathon") + "echo first | troupe secret set shop/db; echo second | tee password > token",
@@ -99,8 +99,8 @@ func services(more ...string) string {
 	return script
 }
 
-// images provides the images that pages name. Each one serves HTTP at the port of the original.
-const images = `mkdir -p /etc/troupe /srv/images /srv/image/bin
+// imageArchives provides the images that pages name. Each one serves HTTP at the port of the original.
+const imageArchives = `mkdir -p /etc/troupe /srv/images /srv/image/bin
 	echo 'docker_registry: /srv/images' > /etc/troupe/agent.yaml
 	(cd /srv/image; cp /root/busybox bin; ln -s busybox bin/sh; tar -cf layer.tar bin
 	echo '[{"Config": "config.json", "Layers": ["layer.tar"]}]' > manifest.json

@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/metrics"
 	"github.com/troupe-project/troupe/cluster/detector"
 	"github.com/troupe-project/troupe/cluster/election"
+	"github.com/troupe-project/troupe/cluster/imagestore"
 	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/webui"
 	"github.com/troupe-project/troupe/cmd/internal/specs"
@@ -124,6 +125,8 @@ type AgentOptions struct {
 
 	// egress applies to requests to addresses that limited users have chosen. The agent sets it.
 	egress egress.Policy
+	// pushedImages reads the images of the masters. The agent sets it.
+	pushedImages *imagestore.Client
 }
 
 // StartAgent starts an agent with its actor, containers, disk and port. Wait returns when the agent's actor reports
@@ -195,6 +198,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	cluster := &daemons{own: uint16(port), ranges: routing.PortRanges(info.GetResources())}
 	options.egress = egress.Policy{IsTroupe: cluster.isTroupe, IsContainer: network.LeadsToContainer}
 	storedSecrets := useStoredSecrets(&options, config)
+	options.pushedImages = &imagestore.Client{Token: storedSecrets.token}
 	startGuard := n.openGuard(&options, config, storedSecrets)
 
 	startRouter, err := n.openRouter(&options, config)
@@ -236,6 +240,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 		return err
 	}
 	storedSecrets.connect(options, toMaster, handler)
+	n.connectImages(options, toMaster, handler)
 	jobs.Masters = rest.Client{HTTP: toMaster, Leader: storedSecrets.masters.Leader, Limit: snapshotjobs.MaxOrder}
 	n.atStop(jobs.Stop)
 	cluster.fetch = daemonsAt(toMaster, func() (string, error) { return options.pageOf(handler.Master()) }, options.authorize)

@@ -343,6 +343,7 @@ func (n *Node) openDocker(
 	engine.DNS, engine.Guard, engine.Egress = options.Network.DockerDNS, options.Network.Guard, options.egress
 	engine.Secrets, engine.Hooks, engine.Logger, engine.GPUs = options.Secrets, options.Hooks, options.Logger, gpus
 	engine.Pulled, engine.RestoreVolumes, engine.Volumes = pulled, store.RestoreVolumes, volumes
+	engine.Masters = options.pushedImages
 	containerizer, err := docker.New(engine)
 	if err != nil {
 		return nil, err
@@ -373,7 +374,7 @@ func (n *Node) openImages(options AgentOptions, workDir string, fetcher *fetch.F
 	}
 	images := *options.Images
 	images.Dir, images.Log, images.CopyFromHadoop = cmp.Or(images.Dir, filepath.Join(workDir, "images")), options.Log, fetcher.CopyFromHadoop
-	images.Pulled, images.Sandbox, images.Egress = pulled, files.SandboxDirectory, options.egress
+	images.Pulled, images.Sandbox, images.Egress, images.Masters = pulled, files.SandboxDirectory, options.egress, options.pushedImages
 	var err error
 	if files.Images, err = image.Open(images); err != nil {
 		return files, err

@@ -37,7 +37,7 @@ func DefaultMaster() MasterOptions {
 			},
 		},
 		Registrar:      &local.RegistrarConfig{FetchTimeoutNanos: int64(time.Minute), StoreTimeoutNanos: int64(20 * time.Second)},
-		MaxSubscribers: operator.SubscribersLimit,
+		MaxSubscribers: operator.SubscribersLimit, ImageDiskReserve: 2 << 30, ImageGroupLimit: 20 << 30,
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api"
 	"github.com/troupe-project/troupe/cluster/api/metrics"
 	"github.com/troupe-project/troupe/cluster/api/operator"
+	"github.com/troupe-project/troupe/cluster/imagestore"
 	"github.com/troupe-project/troupe/cluster/invitation"
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/cluster/webui"
@@ -48,6 +49,7 @@ type front struct {
 	services atomic.Pointer[termServices] // nil between terms
 	view     *openView                    // of the current handler, between terms
 	monitor  *monitor
+	images   *imagestore.Store
 	secrets  atomic.Pointer[secretstore.Store] // of the current handler
 	hosts    *joinedHosts                      // nil: hosts can't join
 }
@@ -83,7 +85,7 @@ func (f *front) renew(t *term, services *operator.Services, panicked alarm) (*op
 		Hooks: f.options.Hooks, LossesPID: f.losses, ToAgents: f.toAgents, Provider: f.options.Provider, ServicePrincipals: f.options.ServicePrincipals, Network: f.options.Master.GetNetworkRange() != "", MaxSubscribers: int(f.options.MaxSubscribers), Troubles: f.monitor.all,
 		Grants:   grants,
 		Services: services, Versions: f.versions, Masters: f.masters, CheckRegistry: registrar.Check,
-		Secrets: secrets,
+		Secrets: secrets, Images: f.images,
 		Alerter: runtime.PID(alerter.Kind), Snapshotter: runtime.PID(snapshotter.Kind), Egress: f.egressPolicy,
 		IsRevoked: func(hostname string) bool { return f.hosts.isRevoked(hostname) && !f.runsMaster(hostname) },
 		JoinedAt:  f.hosts.nameAt,

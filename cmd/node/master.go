@@ -36,6 +36,10 @@ type MasterOptions struct {
 	WorkDir string
 	// DailyBackups is the number of daily backups that are kept in WorkDir; 0: none are written.
 	DailyBackups uint32
+	// ImageDiskReserve is the number of bytes that pushed images leave free on the disk of WorkDir.
+	ImageDiskReserve int64
+	// ImageGroupLimit is the size of the pushed images of a top-level group in bytes; 0: unlimited.
+	ImageGroupLimit int64
 	// Election elects the leader of several masters in ZooKeeper. Without Election and Quorum, this is the only master.
 	Election *Election
 	// Quorum elects the leader with a built-in quorum, instead of an Election.
@@ -94,8 +98,9 @@ func (n *Node) startMaster(ctx context.Context, options MasterOptions) error {
 		return err
 	}
 	n.front.followGrants()
+	n.front.openImages()
 	backups := n.front.dailyBackups()
-	n.front.monitor = n.monitor(nil, append(n.front.finders(), backups.find)...)
+	n.front.monitor = n.monitor(nil, append(n.front.finders(), backups.find, n.front.images.Troubles)...)
 	if options.DailyBackups > 0 && options.WorkDir != "" {
 		n.background(func(ctx context.Context) { n.front.keepDailyBackups(ctx, backups) })
 	}
@@ -112,6 +117,8 @@ func (n *Node) startMaster(ctx context.Context, options MasterOptions) error {
 	if n.front.hosts = n.front.followJoinedHosts(); n.front.hosts != nil {
 		n.background(n.front.hosts.synchronize)
 	}
+	n.background(n.front.images.Run)
+	n.background(n.front.expireImages)
 	schedulers := ""
 	if n.front.agreement == nil && options.WorkDir != "" {
 		schedulers = filepath.Join(options.WorkDir, "libmesos_schedulers")

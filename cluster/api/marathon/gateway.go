@@ -115,6 +115,7 @@ var resources = map[string]handler{
 	"plugins":     (*Gateway).plugins,
 	"artifacts":   (*Gateway).artifacts,
 	"backup":      func(g *Gateway, w http.ResponseWriter, r *http.Request, _ []string) { g.SendBackup(w, r) },
+	"images":      (*Gateway).images,
 	"runs":        (*Gateway).runs,
 	"moves":       (*Gateway).moves,
 	"plan":        (*Gateway).plan,

@@ -19,6 +19,18 @@ func (v *OfMaster) SecretToken(agent string) []byte {
 	return fact.GetSecretAccess().GetTokenDigest()
 }
 
+// SecretTokens returns SecretToken of all agents that have one.
+func (v *OfMaster) SecretTokens() (digests [][]byte) {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	for node := range v.agents.Read {
+		if digest := node.fact.GetSecretAccess().GetTokenDigest(); node.fact.GetConnected() && len(digest) > 0 {
+			digests = append(digests, digest)
+		}
+	}
+	return digests
+}
+
 // MayHaveResolvers reports whether an agent has a secret resolver, or has not reported whether it has one.
 func (v *OfMaster) MayHaveResolvers() bool {
 	v.mu.RLock()

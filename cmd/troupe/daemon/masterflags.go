@@ -47,6 +47,8 @@ func newMasterFlags(set *flags.Set) *masterFlags {
 	set.Section("Registry")
 	set.TextVar(&f.registry, "registry", "registry storage: replicated_log (a file in --work_dir) or in_memory")
 	set.Uint32Var(&f.options.DailyBackups, "daily_backups", "number of daily backups of the registry to keep in the folder backups of --work_dir")
+	set.BytesVar(&f.options.ImageDiskReserve, "image_disk_reserve", "space that pushed images leave free on the disk of --work_dir")
+	set.BytesVar(&f.options.ImageGroupLimit, "image_group_limit", "maximum size of the images that deployers push to a top-level group; 0B: unlimited")
 	set.NanosVar(&registrar.FetchTimeoutNanos, "registry_fetch_timeout", "timeout for reading the registry at startup")
 	set.NanosVar(&registrar.StoreTimeoutNanos, "registry_store_timeout", "timeout for writing to the registry")
 	set.NanosVar(master.RegistryGcIntervalNanos, "registry_gc_interval", "interval between removals of old unreachable and gone agents from the registry")

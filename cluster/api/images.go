@@ -1,0 +1,107 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+
+	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/imagestore"
+	"github.com/troupe-project/troupe/messages/images"
+	"github.com/troupe-project/troupe/messages/version"
+)
+
+// imageEndpoints returns the endpoints of pushed images, which Mesos doesn't have.
+func (m *Master) imageEndpoints() []endpoint {
+	byGroup := access.Rule{Realm: access.ReadOnly, Identify: true}.ByGroup()
+	all := []endpoint{
+		{images.DistributionPath, byGroup, "The OCI distribution API for pushed images. Standby masters serve it, too.", m.distribution},
+		{images.Path, byGroup, "The pushed images in the caller's groups, with their users. DELETE /images/NAME removes a tag or an image.", m.images},
+		{images.PrunePath, byGroup, "POST removes old images with the versions of apps that name them: below, keep and dry_run.", m.pruneImages},
+		{images.PlatformPath, byGroup, "The number of agents with each platform, and the most common one.", func(w http.ResponseWriter, r *http.Request) {
+			sendImageResult(w, r, m.config.Images.Platforms(r.Context()), nil)
+		}},
+		{imagestore.NodePath, access.Rule{}, "Pushed images for other masters and for agents, which authenticate with tokens of their own.", m.config.Images.ServeNode},
+	}
+	for i := range all {
+		if m.config.Images == nil {
+			all[i].serve = func(w http.ResponseWriter, _ *http.Request) { web.NotFound().Send(w) }
+		}
+	}
+	return all
+}
+
+// inImageStore leaves the levels to the store, which has a table of its own requests.
+func inImageStore(*http.Request) error { return nil }
+
+// registryClient is like authenticated, with the challenge that clients of registries understand.
+func (m *Master) registryClient(w http.ResponseWriter, r *http.Request) bool {
+	w.Header().Set("Docker-Distribution-API-Version", "registry/2.0")
+	if m.config.Access.IsClosed() && access.Name(r) == "" {
+		w.Header().Set("WWW-Authenticate", `Basic realm="`+m.config.Access.Prefix+string(access.ReadWrite)+`"`)
+		web.Refuse(http.StatusUnauthorized, "401 Unauthorized.").Send(w)
+		return false
+	}
+	return m.authenticated(inImageStore)(w, r)
+}
+
+func (m *Master) distribution(w http.ResponseWriter, r *http.Request) {
+	if !imagestore.NeedsLeader(r) || m.ready(w, r) {
+		m.config.Images.ServeUser(w, r, imagestore.Caller{Principal: access.Name(r), Levels: access.Rights(r)}, m.ImageUsers())
+	}
+}
+
+func (m *Master) images(w http.ResponseWriter, r *http.Request) {
+	if r.Method != http.MethodDelete {
+		list, err := m.config.Images.List(r.Context(), access.Rights(r), m.ImageUsers())
+		sendImageResult(w, r, list, err)
+		return
+	}
+	name, err := images.Parse(nameBelow(r, images.Path))
+	if err != nil {
+		web.BadRequest("%v", err).Send(w)
+		return
+	}
+	removal, err := m.config.Images.Delete(r.Context(), name.Repository, name.Reference(), access.Rights(r), m.ImageUsers())
+	sendImageResult(w, r, removal, err)
+}
+
+func (m *Master) pruneImages(w http.ResponseWriter, r *http.Request) {
+	var request images.Prune
+	decoder := json.NewDecoder(http.MaxBytesReader(w, r.Body, 1<<12))
+	decoder.DisallowUnknownFields() // A misspelled dry_run must not remove images.
+	if err := decoder.Decode(&request); err != nil {
+		web.BadRequest("Invalid request: %v", err).Send(w)
+		return
+	}
+	removal, err := m.config.Images.Prune(r.Context(), request, access.Rights(r), m.ImageUsers())
+	if !request.DryRun {
+		for _, image := range removal.Images {
+			access.Note(r, image.Repository+"@"+image.Digest)
+		}
+	}
+	sendImageResult(w, r, removal, err)
+}
+
+func sendImageResult(w http.ResponseWriter, r *http.Request, result any, err error) {
+	if err != nil {
+		web.Refuse(imagestore.StatusOf(err), err.Error()).Send(w)
+		return
+	}
+	web.JSON(w, r, web.NewBody(web.PlainJSON(result)))
+}
+
+// ImageLeadership implements imagestore.Config.Leadership. It is not meant for use outside Troupe.
+func (m *Master) ImageLeadership(ctx context.Context) *imagestore.Leadership {
+	if !m.view.Leads() || !m.view.Self().GetRecovered() {
+		return nil
+	}
+	leadership := &imagestore.Leadership{Agents: m.view.SecretTokens()}
+	if m.config.Versions != nil {
+		if err := version.PushedImages.Check(m.config.Versions(ctx, "")); err != nil {
+			leadership.Outdated = err.Error()
+		}
+	}
+	return leadership
+}
