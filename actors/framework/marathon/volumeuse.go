@@ -46,6 +46,11 @@ func writableMountOf(a *pb.App, name string) (mount writableMount, found bool) {
 	return mount, false
 }
 
+// hasMount reports whether one of the mounts has the volume of another one at the same path.
+func hasMount(mounts []writableMount, other writableMount) bool {
+	return slices.ContainsFunc(mounts, func(m writableMount) bool { return m.name == other.name && m.path == other.path })
+}
+
 // addedMounts returns the volumes to which an app can write only after a change, each of them once.
 func addedMounts(c change) []writableMount {
 	return slices.DeleteFunc(writableMounts(c.after), func(mount writableMount) bool {
@@ -153,9 +158,12 @@ func (m *Marathon) formerWriter(d *demand) string {
 
 // sameProgram reports whether two apps have the same command and variables, and a version of the same image.
 func sameProgram(a, b *pb.App) bool {
-	return a.GetCmd() == b.GetCmd() && slices.Equal(a.GetArgs(), b.GetArgs()) &&
-		repositoryOf(a.GetContainer().GetDocker().GetImage()) == repositoryOf(b.GetContainer().GetDocker().GetImage()) &&
+	return a.GetCmd() == b.GetCmd() && slices.Equal(a.GetArgs(), b.GetArgs()) && sameRepository(a, b) &&
 		maps.EqualFunc(a.GetEnv(), b.GetEnv(), func(x, y *structpb.Value) bool { return proto.Equal(x, y) })
+}
+
+func sameRepository(a, b *pb.App) bool {
+	return repositoryOf(a.GetContainer().GetDocker().GetImage()) == repositoryOf(b.GetContainer().GetDocker().GetImage())
 }
 
 // repositoryOf returns the name of an image without its tag and digest, and without the defaults of Docker Hub.
@@ -175,6 +183,15 @@ func checkSecondCopy(p *problems, of *pb.App, request *pb.StartRun) {
 	}
 }
 
+const sharingWarning = "lets several instances write to the volume %s at the same time, which destroys the files of most databases"
+
+// volumeWarnings are the effects of a change that a user must confirm.
+type volumeWarnings []*pb.VolumeEffect
+
+func (w *volumeWarnings) add(name, format string, args ...any) {
+	*w = append(*w, &pb.VolumeEffect{Name: name, Warning: true, Text: fmt.Sprintf(format, args...)})
+}
+
 // addVolumeEffects adds to a plan what happens to the data of each app.
 func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []change) {
 	writers := m.outsideWriters(changes)
@@ -183,12 +200,7 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 			effect.Text = fmt.Sprintf(format, args...)
 			planned[n].Volumes = append(planned[n].Volumes, effect)
 		}
-		planned[n].Volumes = slices.Concat(planned[n].Volumes, m.unusedVolumeEffects(c), m.scalingEffects(c), m.hostEffects(c))
-		for _, g := range m.volumes.WrittenBy(c.id) {
-			if c.before == nil && c.after != nil && !slices.Contains(volumeNames(c.after), g.Name) && m.sees(g.Name) {
-				add(&pb.VolumeEffect{Name: g.Name, Warning: true}, "doesn't get the volume %s, which has the data of a deleted app with its ID", g.Name)
-			}
-		}
+		planned[n].Volumes = slices.Concat(planned[n].Volumes, m.unusedVolumeEffects(c), m.scalingEffects(c), m.hostEffects(c), m.recreationEffects(c))
 		for _, name := range slices.Compact(slices.Sorted(slices.Values(volumeNames(c.before)))) {
 			if _, wrote := writableMountOf(c.before, name); !wrote && c.after != nil && m.volumes.Current(name).GetUsed() && !slices.Contains(volumeNames(c.after), name) {
 				add(&pb.VolumeEffect{Name: name, Warning: true}, "leaves the volume %s, whose data it reads", name)
@@ -203,15 +215,15 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 				add(effect, "leaves the volume %s until it has one instance again; its instances start without the files in %s, and lose them at each restart", before.name, before.path)
 			case !slices.Contains(volumeNames(c.after), before.name):
 				add(effect, "leaves the volume %s, which has data", before.name)
-			case writes && !slices.ContainsFunc(kept, func(m writableMount) bool { return m.name == before.name && m.path == before.path }):
+			case writes && !hasMount(kept, before):
 				add(effect, "gets the data of the volume %s at %s instead of %s", before.name, after.path, before.path)
 			case writes && after.shared && !before.shared:
-				add(effect, "lets several instances write to the volume %s at the same time, which destroys the files of most databases", before.name)
+				add(effect, sharingWarning, before.name)
 			}
 		}
 		for _, mount := range addedMounts(c) {
 			if g := m.volumes.Current(mount.name); !g.GetUsed() && !slices.Contains(volumeNames(c.before), mount.name) {
-				effect := &pb.VolumeEffect{Name: mount.name, Empty: true, Warning: c.before != nil}
+				effect := &pb.VolumeEffect{Name: mount.name, Empty: true, Warning: c.before != nil || m.extendsDeleted(c.id, mount.name)}
 				switch kept := m.volumes.Kept(mount.name); {
 				case m.awaitsRestore(mount.name) && m.sees(mount.name):
 					effect.Empty = false
@@ -243,43 +255,50 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 
 // hostEffects warns if a change separates an app from the files that it has written on its host: by a changed or removed mount,
 // or by constraints that exclude the host.
-func (m *Marathon) hostEffects(c change) (effects []*pb.VolumeEffect) {
-	warn := func(name, format string, args ...any) {
-		effects = append(effects, &pb.VolumeEffect{Name: name, Warning: true, Text: fmt.Sprintf(format, args...)})
-	}
+func (m *Marathon) hostEffects(c change) (effects volumeWarnings) {
 	host := m.excludedHost(c)
 	if names := volumeNames(c.after); host != "" && len(names) > 0 && m.volumes.Current(names[0]).GetHost() == host {
-		warn(names[0], "can't start, because its constraints exclude %s, which has its volume %s", host, names[0])
+		effects.add(names[0], "can't start, because its constraints exclude %s, which has its volume %s", host, names[0])
 		host = ""
 	}
 	if host != "" && resident(c.before) && resident(c.after) {
-		warn(c.id, "stays on %s, which has its volumes, although its constraints exclude that host", host)
+		effects.add(c.id, "stays on %s, which has its volumes, although its constraints exclude that host", host)
 		host = ""
 	}
-	before, after := volumesByPath(c.before), volumesByPath(c.after)
+	return slices.Concat(effects, hostPathEffects(c.before, c.after, host), hidingEffects(c.before, c.after))
+}
+
+// hostPathEffects warns of changed and removed mounts of a hostPath. host is the one that the app leaves, if any.
+func hostPathEffects(from, to *pb.App, host string) (effects volumeWarnings) {
+	before, after := volumesByPath(from), volumesByPath(to)
 	for _, at := range sortedKeys(before) {
 		switch source, next := path.Clean(before[at].GetHostPath()), after[at].GetHostPath(); {
-		case before[at].GetHostPath() == "" || namedvolume.IsSystemPath(source) || before[at].GetMode() == "RO" || c.after == nil:
+		case before[at].GetHostPath() == "" || namedvolume.IsSystemPath(source) || before[at].GetMode() == "RO" || to == nil:
 		case next == "":
-			warn(source, "no longer gets the files of %s at %s", source, at)
+			effects.add(source, "no longer gets the files of %s at %s", source, at)
 		case path.Clean(next) != source:
-			warn(source, "gets the files of %s at %s, instead of those of %s", next, at, source)
+			effects.add(source, "gets the files of %s at %s, instead of those of %s", next, at, source)
 		case host != "" && path.IsAbs(source):
-			warn(source, "leaves %s, which keeps the files in %s; copy them to the next host first", host, source)
+			effects.add(source, "leaves %s, which keeps the files in %s; copy them to the next host first", host, source)
 		}
 	}
-	written := writableMounts(c.before)
+	return effects
+}
+
+// hidingEffects warns of new mounts that hide a folder of a volume.
+func hidingEffects(from, to *pb.App) (effects volumeWarnings) {
+	before, after, written := volumesByPath(from), volumesByPath(to), writableMounts(from)
 	covers := func(at string) bool {
 		return slices.ContainsFunc(written, func(outer writableMount) bool { return strings.HasPrefix(at+"/", outer.path+"/") })
 	}
 	for _, at := range sortedKeys(after) {
 		if source := after[at].GetHostPath(); source != "" && before[at] == nil && covers(at) {
-			warn(source, "gets the files of %s at %s, which hide those of its volume there", source, at)
+			effects.add(source, "gets the files of %s at %s, which hide those of its volume there", source, at)
 		}
 	}
-	for _, at := range tmpfsPaths(c.after) {
-		if !slices.Contains(tmpfsPaths(c.before), at) && covers(at) && !slices.Contains(anonymousPaths(c.after), at) {
-			warn(at, "gets an empty tmpfs at %s, which hides the files of its volume there, and loses its own at each restart", at)
+	for _, at := range tmpfsPaths(to) {
+		if !slices.Contains(tmpfsPaths(from), at) && covers(at) && !slices.Contains(anonymousPaths(to), at) {
+			effects.add(at, "gets an empty tmpfs at %s, which hides the files of its volume there, and loses its own at each restart", at)
 		}
 	}
 	return effects
