@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"os"
@@ -9,8 +10,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/compose-spec/compose-go/v2/types"
+
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -20,20 +24,63 @@ import (
 type folderUse struct {
 	root    string
 	written bool
+	parts   []string // paths in it that have their own mounts
 	// switching is an app that has the files as configuration files in the cluster; empty if there is none.
 	switching string
 }
 
 // useFolder records that the service mounts a file or folder, or a part of it, from a volume.
-func (s *composeService) useFolder(volume, root, target string, readOnly bool) {
-	use, id := s.folderUses[volume], s.idOf(s.Name)
-	use.root, use.written = root, use.written || !readOnly
-	if stored, _ := s.storedMount(s.Name, target); stored == "" && slices.ContainsFunc(listAt(s.stored[id], "container", "volumes"), func(mount any) bool {
-		return field(mount, "content") != nil && strings.HasPrefix(fmt.Sprint(field(mount, "containerPath"))+"/", target+"/")
-	}) {
-		use.switching = id
+func (s *composeService) useFolder(volume, root string, at types.ServiceVolumeConfig) {
+	use := s.folderUses[volume]
+	use.root, use.written = root, use.written || !at.ReadOnly || slices.Contains(s.inactiveFolders(), root)
+	if stored, _ := s.storedMount(s.Name, at.Target); stored == "" && s.hasConfigurationAt(at.Target) {
+		use.switching = s.idOf(s.Name)
+	}
+	if at.Source != root {
+		use.parts = append(use.parts, at.Source)
 	}
 	s.folderUses[volume] = use
+}
+
+// hasConfigurationAt reports whether the service's app in the cluster has configuration files at a path or below it.
+func (s *composeService) hasConfigurationAt(target string) bool {
+	return slices.ContainsFunc(listAt(s.stored[s.idOf(s.Name)], "container", "volumes"), func(mount any) bool {
+		return field(mount, "content") != nil && strings.HasPrefix(fmt.Sprint(field(mount, "containerPath"))+"/", target+"/")
+	})
+}
+
+// warnOfCopy warns if a mount gets a copy of local files, although they are also in a volume to which services write or have
+// written. The project's own folder doesn't count, because it contains all configuration files.
+func (s *composeService) warnOfCopy(at types.ServiceVolumeConfig, source volumeSource) {
+	if s.hasConfigurationAt(at.Target) {
+		return
+	}
+	for folder := at.Source; folder != filepath.Dir(folder); folder = filepath.Dir(folder) {
+		if _, hasProject := below(folder, s.folder); hasProject {
+			return
+		}
+		name := s.volumeNames[volumeSource{path: folder}]
+		if folder == source.path || name != "" && !s.hasWriter(folder) {
+			continue
+		}
+		if name = cmp.Or(name, s.existingVolume(folder)); name != "" {
+			s.warnOnce(fmt.Sprintf("service %s gets a separate copy of %s, without what services write to the volume %s; if it needs that data, mount %s without :ro",
+				s.Name, s.relative(at.Source), appid.Under(s.group, name), s.relative(folder)))
+			return
+		}
+	}
+}
+
+// hasWriter reports whether a service of any profile can write to a folder, or to a part of it.
+func (c *compose) hasWriter(folder string) bool {
+	for _, service := range c.project.AllServices() {
+		for _, volume := range service.Volumes {
+			if _, isInside := below(folder, volume.Source); isInside && !volume.ReadOnly {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // checkFolder warns if an existing volume lacks changes of its folder. It returns an error if a service would lose files
@@ -63,7 +110,14 @@ func (c *compose) checkFolder(volume apps.Volume) error {
 			c.warnings = append(c.warnings, fmt.Sprintf("%s was edited after the volume %s was filled from it, so the change is not deployed; "+
 				"if the service only reads %s, add :ro to its mount", c.relative(path), volume.ID, folder))
 		}
-	case !use.written && isOutdated && (hasFiles || volume.Restored):
+	case use.written:
+		for _, path := range edited {
+			if slices.Contains(use.parts, path) {
+				c.warnings = append(c.warnings, fmt.Sprintf("%s was added or edited after the volume %s was created, so the change is not deployed; "+
+					"to deploy this file, move it out of %s", c.relative(path), volume.ID, folder))
+			}
+		}
+	case isOutdated && (hasFiles || volume.Restored):
 		c.warnings = append(c.warnings, fmt.Sprintf("%s has changed since the volume %s was created, so the services have other files; "+
 			"to deploy it, which keeps a copy of the volume: %s", folder, volume.ID, refill))
 	}

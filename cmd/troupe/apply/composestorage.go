@@ -75,6 +75,9 @@ func (s *composeService) mount(at types.ServiceVolumeConfig, fields object) {
 // one, or one in the project's folder, such as $PWD/data.
 func (c *compose) isOfProject(service types.ServiceConfig, n int) bool {
 	volume, written := service.Volumes[n], c.written.Services[service.Name].Volumes
+	if inactive, found := c.written.DisabledServices[service.Name]; found {
+		written = inactive.Volumes
+	}
 	if volume.Type != types.VolumeTypeBind {
 		return false
 	}
@@ -236,7 +239,7 @@ func (s *composeService) mountNamed(at types.ServiceVolumeConfig, name, subpath 
 // fill notes the folder whose files a new volume gets, or its only file. A folder that can't be read may have files.
 func (s *composeService) fill(key, name, folder string, at types.ServiceVolumeConfig) {
 	name = appid.Under(s.group, name)
-	s.useFolder(name, folder, at.Target, at.ReadOnly)
+	s.useFolder(name, folder, at)
 	entries, err := os.ReadDir(folder) // It fails for a file.
 	if len(entries) == 0 && (err == nil || errors.Is(err, fs.ErrNotExist)) {
 		s.remark(key, "%s becomes the volume %s", s.relative(folder), name)
@@ -266,9 +269,12 @@ func (c *compose) relative(absolute string) string {
 func (s *composeService) mountProjectPath(key string, volume types.ServiceVolumeConfig, source volumeSource) {
 	info, err := os.Stat(volume.Source)
 	isFile := err == nil && !info.IsDir()
+	if source.path == "" || isFile && source.path == volume.Source {
+		s.warnOfCopy(volume, source)
+	}
 	if source.path != "" {
 		subpath, _ := below(source.path, volume.Source)
-		if isFile {
+		if isFile && subpath == "." {
 			subpath = info.Name()
 		}
 		s.fill(key, s.volumeNames[source], source.path, volume)

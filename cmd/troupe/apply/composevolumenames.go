@@ -149,8 +149,15 @@ func (c *compose) sourceOf(service types.ServiceConfig, n int) volumeSource {
 	switch info, err := os.Stat(volume.Source); {
 	case err != nil || info.IsDir():
 		return volumeSource{path: c.outermostVolume(volume.Source)}
-	case info.Mode().IsRegular() && (c.checkFiles(volume.Source) != nil || c.isWritten(volume.Source)):
-		return volumeSource{path: volume.Source}
+	case info.Mode().IsRegular() && (c.checkFiles(volume.Source) != nil || c.isWritten(volume.Source) || slices.Contains(c.inactiveFolders(), volume.Source)):
+		own := volumeSource{path: volume.Source}
+		if stored, _ := c.storedMount(service.Name, volume.Target); slices.Contains(c.namesFor(own), cmp.Or(stored, c.existingVolume(own.path))) {
+			return own // The volume of a folder around it would lack what was written to it.
+		}
+		if _, err := os.Readlink(own.path); err == nil {
+			return own // That volume would have only the link.
+		}
+		return volumeSource{path: cmp.Or(c.outermostVolume(own.path), own.path)}
 	}
 	return volumeSource{}
 }
@@ -251,19 +258,11 @@ func (c *compose) keepFolders() error {
 // leftFolder returns the nearest folder around a path whose volume a deleted service has left, and that volume. They are empty if
 // there is none, or if the volume of outer exists, which the path would get.
 func (c *compose) leftFolder(source, outer string) (folder, name string) {
-	existing := func(folder string) string {
-		for _, name := range slices.Backward(c.namesFor(volumeSource{path: folder})) {
-			if c.volumes[appid.Under(c.group, name)] && !slices.ContainsFunc(sortedKeys(c.project.Volumes), func(other string) bool { return appName(other) == name }) {
-				return name
-			}
-		}
-		return ""
-	}
-	if outer == "" || existing(outer) != "" {
+	if outer == "" || c.existingVolume(outer) != "" {
 		return "", ""
 	}
 	for folder = source; folder != filepath.Dir(folder); folder = filepath.Dir(folder) {
-		if name = existing(folder); name != "" && !c.isMounted(name) {
+		if name = c.existingVolume(folder); name != "" && !c.isMounted(name) {
 			return folder, name
 		}
 		if _, isInside := below(c.folder, filepath.Dir(folder)); !isInside {
@@ -271,6 +270,28 @@ func (c *compose) leftFolder(source, outer string) (folder, name string) {
 		}
 	}
 	return "", ""
+}
+
+// existingVolume returns the volume that a file or folder has in the cluster; empty if there is none.
+func (c *compose) existingVolume(source string) string {
+	for _, name := range slices.Backward(c.namesFor(volumeSource{path: source})) {
+		if c.volumes[appid.Under(c.group, name)] && !slices.ContainsFunc(sortedKeys(c.project.Volumes), func(other string) bool { return appName(other) == name }) {
+			return name
+		}
+	}
+	return ""
+}
+
+// inactiveFolders returns the paths of the project whose volumes exist, and to which services of inactive profiles write.
+func (c *compose) inactiveFolders() (folders []string) {
+	for _, service := range c.project.DisabledServices {
+		for i, volume := range service.Volumes {
+			if c.isOfProject(service, i) && !volume.ReadOnly && c.existingVolume(volume.Source) != "" {
+				folders = append(folders, volume.Source)
+			}
+		}
+	}
+	return folders
 }
 
 // isMounted reports whether an app in the cluster writes to a volume of the project's group.
@@ -281,7 +302,7 @@ func (c *compose) isMounted(name string) bool {
 	})
 }
 
-// outermostVolume returns the folder whose volume contains a folder of the project, so that services see each other's
+// outermostVolume returns the folder whose volume contains a path of the project, so that services see each other's
 // files. It is empty if the folder consists of configuration files.
 func (c *compose) outermostVolume(folder string) (outermost string) {
 	isFartherOut := func(other string) bool {
@@ -293,6 +314,11 @@ func (c *compose) outermostVolume(folder string) (outermost string) {
 			if c.isOfProject(service, i) && isFartherOut(other.Source) && (!other.ReadOnly || c.checkFiles(other.Source) != nil) {
 				outermost = other.Source
 			}
+		}
+	}
+	for _, inactive := range c.inactiveFolders() {
+		if isFartherOut(inactive) && (outermost == "" || c.existingVolume(outermost) == "") {
+			outermost = inactive
 		}
 	}
 	for _, kept := range c.keptFolders {
