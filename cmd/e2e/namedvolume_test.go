@@ -498,6 +498,14 @@ func TestDeletionOfVolumesIsConfirmed(t *testing.T) {
 	c.succeeds("", "volume", "backup", "shop/data", archive)
 	c.succeeds("", "volume", "create", "other")
 	c.succeeds("warning: this is an archive of /shop/data, not of /other", "volume", "restore", "other", archive)
+	c.succeeds("", "volume", "restore", "other", "--empty")
+	c.succeeds("/other@2 is kept, because /other is still empty", "volume", "prune", "--yes")
+	target, link := writeTemporary(t, []byte("notes")), filepath.Join(t.TempDir(), "link.tar.gz")
+	if err := os.Symlink(target, link); err != nil {
+		t.Fatal(err)
+	}
+	c.succeeds("(?s)warning: the backup replaces .*, which is no archive of a volume.*is not compressed", "volume", "backup", "shop/data", link)
+	c.succeeds("this is an archive of /shop/data", "volume", "restore", "other", target)
 	c.succeeds(`creates the volume /shop/db, .* \(the app /shop/db has the volume /shop/data\)`, "volume", "restore", "shop/db", "--empty")
 	c.succeeds("", "volume", "delete", "shop/db")
 	for question, args := range map[string][]string{

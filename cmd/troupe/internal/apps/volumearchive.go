@@ -51,7 +51,7 @@ would have left at that moment. Otherwise no copy is needed, and tasks that star
 		if err != nil {
 			return cli.ForScripts(err)
 		}
-		if err := confirmOverwrite(file, volume.Name); err != nil {
+		if err := confirmOverwrite(command.ErrOrStderr(), file, volume.Name); err != nil {
 			return err
 		}
 		response, err := way.transfer(ctx, volume, "GET", url.Values{"max_pause": {units.FormatDuration(*maxPause)}}, nil)
@@ -73,6 +73,9 @@ would have left at that moment. Otherwise no copy is needed, and tasks that star
 		size, err := save(file, archive)
 		if err == nil {
 			_, err = fmt.Fprintf(out, "%s: saved to %s, %s\n", cli.Printable(volume.ID), file, archiveSize(size))
+		}
+		if extension := filepath.Ext(file); err == nil && (extension == ".gz" || extension == ".tgz") {
+			fmt.Fprintln(command.ErrOrStderr(), "note: the archive is not compressed, despite its name; to compress one, write it to - and pipe it to gzip")
 		}
 		if pause := response.Header.Get(namedvolume.PauseHeader); err == nil && pause != "" {
 			fmt.Fprintf(command.ErrOrStderr(), "note: its tasks were paused for %s seconds; the archive lacks what they write from then on\n", cli.Printable(pause))
@@ -105,6 +108,10 @@ func save(name string, content io.Reader) (int64, error) {
 		}
 		size, err := io.Copy(file, content)
 		return size, cmp.Or(err, file.Close())
+	} else if err == nil { // Replacing a link would leave the old archive at its target.
+		if name, err = filepath.EvalSymlinks(name); err != nil {
+			return 0, err
+		}
 	}
 	file, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*.part")
 	if err != nil {

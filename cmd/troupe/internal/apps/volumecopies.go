@@ -96,7 +96,7 @@ func (p marathonAddress) pruneVolumes(ctx context.Context, out io.Writer, yes bo
 			fmt.Fprintln(out, cli.Printable(v.ID+" is kept, because "+v.Name+" has no current generation; `troupe volume delete "+v.ID+"` deletes it"))
 		case at >= 0 && volumes[at].State != "ready":
 			fmt.Fprintln(out, cli.Printable(v.ID+" is kept, because "+v.Name+" is not ready"))
-		case at >= 0 && v.LastUsedAt != "" && volumes[at].LastUsedAt == "" && !volumes[at].Restored:
+		case at >= 0 && (v.LastUsedAt != "" || v.Restored) && volumes[at].LastUsedAt == "" && !volumes[at].Restored:
 			fmt.Fprintln(out, cli.Printable(v.ID+" is kept, because "+v.Name+" is still empty"))
 		case len(v.Apps) > 0:
 			fmt.Fprintln(out, cli.Printable(v.ID+" is kept, because the app "+v.Apps[0]+" may be waiting for it"))

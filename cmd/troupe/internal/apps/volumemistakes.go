@@ -33,21 +33,27 @@ func originOf(archive io.ReaderAt) (volume string, isArchive bool) {
 	}
 }
 
-// confirmOverwrite asks on a terminal before a backup replaces a file that is no earlier archive of its volume.
-func confirmOverwrite(name, volume string) error {
+// confirmOverwrite asks on a terminal before a backup replaces a file that is no earlier archive of its volume. Scripts get a warning.
+func confirmOverwrite(out io.Writer, name, volume string) error {
 	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() || info.Size() == 0 || name == "-" {
 		return nil
 	}
+	confirm := func(reason string) error {
+		if !terminal.IsAttended() {
+			fmt.Fprintf(out, "warning: the backup replaces %s, %s\n", name, reason)
+		}
+		return terminal.Confirm("Replace " + name + ", " + reason + "?")
+	}
 	file, err := os.Open(name)
 	if err != nil {
-		return terminal.Confirm("Replace " + name + ", which you can't read?")
+		return confirm("which you can't read")
 	}
 	defer file.Close()
 	switch origin, isArchive := originOf(file); {
 	case !isArchive:
-		return terminal.Confirm("Replace " + name + ", which is no archive of a volume?")
+		return confirm("which is no archive of a volume")
 	case origin != "" && origin != volume:
-		return terminal.Confirm("Replace " + name + ", which is an archive of " + cli.Printable(origin) + "?")
+		return confirm("which is an archive of " + cli.Printable(origin))
 	}
 	return nil
 }
