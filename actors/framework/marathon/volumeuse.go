@@ -241,6 +241,7 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 			case !g.GetUsed() || slices.Contains(volumeNames(c.before), mount.name) || !m.sees(mount.name):
 			case mount.anonymous && c.before.GetInstances() > 0:
 				add(&pb.VolumeEffect{Name: mount.name, Warning: true}, "gets the earlier files of the volume %s instead of its present ones in %s", mount.name, mount.path)
+			case c.before == nil && slices.Contains(volumeNames(m.deletedDefinition(c.id)), mount.name): // It returns to its own volume.
 			case g.Seen.GetWriter() != "" && g.Seen.Writer != c.id && m.apps.Get(g.Seen.Writer) == nil && m.sees(g.Seen.Writer):
 				add(&pb.VolumeEffect{Name: mount.name}, "gets the data of the deleted app %s in the volume %s", g.Seen.Writer, mount.name)
 			}
