@@ -98,7 +98,7 @@ func (m *Marathon) inheritedChanges(replaced []*deployment, changes []change) (i
 			if before.Version != nil {
 				c.before = before
 			}
-			inherited = append(inherited, c)
+			inherited = append(inherited, m.restoringImages(c))
 		}
 	}
 	return inherited

@@ -166,7 +166,7 @@ func (m *Marathon) handOverReleases(replaced []*deployment, next *pb.Deployment,
 	taken := map[string]*run{}
 	hasNewer := len(replaced) > 0 && slices.ContainsFunc(changes, func(c change) bool {
 		latest := m.apps.Get(c.id).definition()
-		return c.after != nil && (latest == nil || c.otherImage || !sameConfiguration(latest, c.after))
+		return c.after != nil && c.after != latest && (latest == nil || c.otherImage || !sameConfiguration(latest, c.after))
 	})
 	for _, d := range replaced {
 		for _, id := range sortedKeys(d.releases) {
@@ -176,6 +176,9 @@ func (m *Marathon) handOverReleases(replaced []*deployment, next *pb.Deployment,
 			}
 			after := a.definition()
 			if at := slices.IndexFunc(changes, func(c change) bool { return c.id == id }); at >= 0 {
+				if changes[at].otherImage && changes[at].after != after { // An inherited change has the stored definition.
+					continue
+				}
 				after = changes[at].after
 			}
 			// A finished prerequisite runs again for the next version of the apps that depend on it. In Compose, scaling or restarting
