@@ -46,6 +46,9 @@ func (m *Marathon) balance(s *framework.Session, a *app) {
 	for _, i := range m.awaitPulls(s, a, kill) {
 		m.decommission(s, i)
 	}
+	if launch > 0 && m.portTaker(a, a.current()) != "" { // It continues at its own step, without the port.
+		launch = 0
+	}
 	a.queue.want(s, launch)
 	a.vacant = a.vacant[:min(len(a.vacant), launch)]
 	m.queued.Set(a.id(), true)

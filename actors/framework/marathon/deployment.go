@@ -122,6 +122,7 @@ func (m *Marathon) deploy(s *framework.Session, changes []change, group string, 
 		}
 		a.record.Failed = slices.DeleteFunc(a.record.Failed, func(version string) bool { return version == c.after.GetVersion() })
 		m.keep(a)
+		m.markDirty(c.id) // It may get back a port; see portTaker.
 	}
 	record := &pb.DeploymentRecord{Deployment: d, MinRunningTimes: minimums}
 	m.changeRunningVersions(s, d, changes)

@@ -230,6 +230,7 @@ func (m *Marathon) follow(s *framework.Session, i *instance, status *mesos.TaskS
 		}
 		a.releaseID(i)
 		a.noteHome(i)
+		m.noteFreedPorts(a, i)
 		m.drop(s, a, i)
 		return
 	}

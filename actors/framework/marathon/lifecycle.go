@@ -178,8 +178,7 @@ const homeTimeout = time.Second
 func (a *app) noteHome(ended *instance) {
 	current := a.current()
 	a.queue.home = ""
-	if current.GetLabels()[labelCompose] != "" && current.GetInstances() <= 1 && ended.started != 0 && ended.record.GetLeaving() == nil &&
-		slices.ContainsFunc(current.GetContainer().GetPortMappings(), func(port *pb.PortMapping) bool { return port.GetHostPort() != 0 }) {
+	if len(composePorts(current)) > 0 && current.GetInstances() <= 1 && ended.started != 0 && ended.record.GetLeaving() == nil {
 		a.queue.home = ended.agent.id.GetValue()
 	}
 }
@@ -191,8 +190,14 @@ func (a *app) awaitHome(s *framework.Session, best *openOffer) bool {
 		a.queue.home = ""
 		return false
 	}
-	q.pause++
-	q.held, q.paused, q.until = true, true, s.Now()
-	s.After(homeTimeout, &pb.LaunchDue{AppId: a.id(), Pause: q.pause})
+	q.held = true
+	a.pauseForHome(s)
 	return true
+}
+
+func (a *app) pauseForHome(s *framework.Session) {
+	q := a.queue
+	q.pause++
+	q.paused, q.until = true, s.Now()
+	s.After(homeTimeout, &pb.LaunchDue{AppId: a.id(), Pause: q.pause})
 }

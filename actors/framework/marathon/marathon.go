@@ -61,6 +61,8 @@ type Marathon struct {
 	deployments ordered.Map[string, *deployment]   // by ID
 	runs        ordered.Map[string, *run]          // by ID
 	pulling     ordered.Map[string, *pull]         // active pulls by task ID
+	// freedPorts is indexed by the number of the port; see takePorts.
+	freedPorts map[int32]freedPort
 	// locks contains the deployments by the IDs of the apps that they are changing.
 	//
 	// Invariant: each of them is in deployments.

@@ -74,6 +74,9 @@ func (m *Marathon) place(s *framework.Session, to *role, list []*openOffer) {
 			continue
 		}
 		m.queued.Set(id, true)
+		if m.takePorts(s, a) {
+			continue
+		}
 		if a.coverage != nil {
 			m.placeOnEveryAgent(s, a, left)
 			continue
