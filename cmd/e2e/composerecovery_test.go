@@ -22,10 +22,11 @@ type composeProject struct {
 	*volumeCluster
 	folder, image string
 	registryDown  atomic.Bool
+	push          func(name, variable string) string
 }
 
 // startComposeProject returns nil if the test has run in a process with its own network.
-func startComposeProject(t *testing.T) *composeProject {
+func startComposeProject(t *testing.T, masterFlags ...string) *composeProject {
 	t.Parallel()
 	if !networktest.Alone(t) {
 		return nil
@@ -34,7 +35,7 @@ func startComposeProject(t *testing.T) *composeProject {
 		t.Fatalf("%v: %s", err, output)
 	}
 	p := &composeProject{folder: t.TempDir()}
-	p.image = imagetest.Serve(t, func(next http.Handler) http.Handler {
+	registry := imagetest.Serve(t, func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if p.registryDown.Load() {
 				http.Error(w, "closed", http.StatusForbidden)
@@ -42,9 +43,13 @@ func startComposeProject(t *testing.T) *composeProject {
 			}
 			next.ServeHTTP(w, r)
 		})
-	}).Push("tools:1", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin", "MODE=image"}}, imagetest.Busybox(t)))
+	})
+	p.push = func(name, variable string) string {
+		return registry.Push(name, imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin", variable}}, imagetest.Busybox(t)))
+	}
+	p.image = p.push("tools:1", "MODE=image")
 	dir := processtest.TempDir(t)
-	master := start(t, "master", "--work_dir="+filepath.Join(dir, "master"), "--allocation_interval=10ms", "--service_principals=marathon")
+	master := start(t, "master", append([]string{"--work_dir=" + filepath.Join(dir, "master"), "--allocation_interval=10ms", "--service_principals=marathon"}, masterFlags...)...)
 	start(t, "agent", "--master="+master.address, "--work_dir="+filepath.Join(dir, "agent"), "--resources=cpus:4;mem:1024;disk:1024",
 		"--registration_backoff_factor=10ms", "--isolation=filesystem/linux,docker/runtime,namespaces/pid,network/cni,volume/secret", "--image_providers=docker")
 	master.awaitAgents(1)

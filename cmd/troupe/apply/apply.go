@@ -19,7 +19,7 @@ import (
 const awaited = 64
 
 // apply makes the changes. Removals come last, and only if everything else has succeeded, except for apps whose volumes
-// others take over.
+// or ports others take over.
 func (p planner) apply(ctx context.Context, out io.Writer, changes []change) error {
 	if err := checkCompared(changes); err != nil {
 		return err
@@ -96,7 +96,10 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 			return err
 		}
 	}
-	return reportUnchecked(changes)
+	if !paused {
+		err = p.leaveFormerNetworks(ctx, out)
+	}
+	return errors.Join(err, reportUnchecked(changes))
 }
 
 // remove deletes an app, a pod or a job, and waits until its instances have ended.
@@ -276,8 +279,8 @@ func toApply(changes []change) []apps.Definition {
 	return all
 }
 
-// connect groups changes of apps that depend on each other, or share a release step, a volume, a new secret or the new image of a
-// Compose project, directly or through others.
+// connect groups changes of apps that depend on each other, or share a release step, a volume, a new secret, or a moved port or the new
+// image of a Compose project, directly or through others.
 func connect(changes []change) [][]change {
 	leader := make([]int, len(changes)) // index of another change in the same group, or of itself
 	for i := range leader {
@@ -313,6 +316,9 @@ func connect(changes []change) [][]change {
 		names := slices.Concat(c.left, c.secrets, c.steps)
 		if c.definition.fromCompose { // If a release step fails, none of them gets the image.
 			names = append(names, c.newImages...)
+			for _, port := range c.ports {
+				names = append(names, fmt.Sprint("port ", port))
+			}
 		}
 		for _, volume := range listAt(c.after, "container", "volumes") {
 			if name, isNamed := field(volume, "persistent", "name").(string); isNamed {

@@ -50,6 +50,9 @@ type compose struct {
 	// written is the project with its paths as they are in the files. In project, all of them are absolute.
 	project, written *types.Project
 
+	// finalGroups are the groups of the services that keep former networks at first, by ID.
+	finalGroups map[string][]string
+
 	addresses map[string]map[string]netip.Prefix // by service and network
 
 	volumeNames map[volumeSource]string

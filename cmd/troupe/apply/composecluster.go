@@ -40,6 +40,9 @@ func (c *compose) adapt(ctx context.Context, p planner) error {
 			staysOnBridge = staysOnBridge || !joinsNetwork(before)
 		}
 	}
+	if err := c.keepFormerNetworks(ctx, p.marathon); err != nil {
+		return err
+	}
 	c.noteFormerRules()
 	if !p.pull {
 		c.checkDigests(ctx, p.marathon)

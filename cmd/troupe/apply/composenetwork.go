@@ -209,9 +209,12 @@ func (c *compose) isShared(name string) bool {
 }
 
 // hasOwnNetworks reports whether the project separates its services. The default network must then be a subgroup too,
-// because clients reach the groups above their own.
+// because clients reach the groups above their own. It stays one, so that the removal of a network restarts no other services.
 func (c *compose) hasOwnNetworks() bool {
 	for _, service := range c.project.Services {
+		if groups := c.networkGroups(c.stored[c.idOf(service.Name)]); slices.Contains(groups, appid.Under(c.group, "default")) && !slices.Contains(groups, c.group) {
+			return true
+		}
 		for name := range service.Networks {
 			if name != "default" && !c.project.Networks[name].External {
 				return true

@@ -93,7 +93,26 @@ func (c *compose) checkReplicas(hosts int) (err error) {
 				one.place(), replicas, one.id, strings.Join(ports, " and "), obstacle))
 		}
 	}
+	c.checkSharedPorts(hosts)
 	return err
+}
+
+// checkSharedPorts warns of ports that more services publish than the cluster has hosts.
+func (c *compose) checkSharedPorts(hosts int) {
+	users := map[string][]string{}
+	for _, one := range c.apps {
+		for _, port := range fixedPorts(one.fields) {
+			if instancesOf(one.fields) != 0 {
+				users[port] = append(users[port], one.id)
+			}
+		}
+	}
+	for _, port := range sortedKeys(users) {
+		if hosts > 0 && len(users[port]) > hosts {
+			c.warnOnce(fmt.Sprintf("%s can't all start: each needs its own host for port %s, also with another protocol or address, but the cluster has %s",
+				strings.Join(users[port], " and "), port, count(hosts, "active host")))
+		}
+	}
 }
 
 // isOneHost reports whether a constraint is the conversion of node.hostname == NAME.

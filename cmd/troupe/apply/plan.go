@@ -43,7 +43,7 @@ type change struct {
 	// Warnings are the effects on named volumes that the user should confirm.
 	Warnings []string `json:"warnings,omitempty"`
 
-	// first means that an app is removed before the other changes, because another app takes over its volume.
+	// first means that an app is removed before the other changes, because another app takes over its volume or port.
 	first bool
 	// writers are the other apps in the files that write to the volumes that this app gets.
 	writers []string
@@ -57,6 +57,8 @@ type change struct {
 	awaited []string
 	// left are the volumes to which this app no longer writes.
 	left []string
+	// ports are the fixed ports that this app gets or gives up.
+	ports []int
 	// empty are the volumes that this app gets without data.
 	empty []string
 
@@ -311,6 +313,9 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 			p.marathon.Obstacles(ctx, one.id, service, agents), p.describeVolumes(&c, service.Volumes))
 		c.Note, c.writers = strings.Join(slices.DeleteFunc(notes, func(note string) bool { return note == "" }), "; "), writers.joinedBy(one, service.Before)
 		c.left = leftVolumes(one, service.Before)
+		if one.fromCompose {
+			c.ports = append(apps.AddedPorts(service.Before, service.After), apps.AddedPorts(service.After, service.Before)...)
+		}
 		c.findSteps(service.After, releases)
 		c.indirect, c.awaited = append(c.indirect, graph.all(one.id)...), graph.awaited(one.id, c.steps)
 		changes = append(changes, c)
@@ -330,6 +335,10 @@ func removeImageChecks(services []definition, invalid []apps.Invalid) (removed b
 		}
 	}
 	return removed
+}
+
+func without(all, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(all), func(one string) bool { return slices.Contains(others, one) })
 }
 
 func distinct(all []string) []string { return slices.Compact(slices.Sorted(slices.Values(all))) }
@@ -432,7 +441,7 @@ func (p planner) unlisted(ctx context.Context, found definitions, existing apps.
 	if !slices.ContainsFunc(found.groups, found.covers) {
 		return nil, nil
 	}
-	listed := map[string]bool{}
+	listed, stored, declared := map[string]bool{}, existing.ByID(), found.appsByID()
 	for _, one := range found.all {
 		listed[one.kind+one.id] = true
 	}
@@ -445,10 +454,19 @@ func (p planner) unlisted(ctx context.Context, found definitions, existing apps.
 		if !listed[kind+id] && !(kind == app && p.project.isInactive(id)) {
 			listed[kind+id] = true
 			c := change{Kind: kind, ID: id, Action: action, Note: note, first: kind == app && slices.Contains(p.predecessors, id)}
-			if c.first {
+			taker := ""
+			if kind == app {
+				taker = portTaker(id, stored, declared)
+			}
+			if c.first && taker != "" {
+				c.Note = "is removed first, because " + taker + " takes over its port"
+			} else if c.first {
 				c.Note = "is removed first, because another app takes over its volume"
 			} else if kind == app && !prune {
 				c.Note += p.project.describeSharedNames(id)
+				if taker != "" {
+					c.Note += "; " + taker + " needs its port, and can't start on the same host"
+				}
 			}
 			changes = append(changes, c)
 		}

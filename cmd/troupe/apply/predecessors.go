@@ -8,9 +8,10 @@ import (
 	"slices"
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// This file removes the apps whose data other apps take over, and creates them again if that fails.
+// This file removes the apps whose data or ports other apps take over, and creates them again if that fails.
 
 // removedApps are the predecessors whose removal a command has requested.
 type removedApps struct {
@@ -19,10 +20,11 @@ type removedApps struct {
 	before map[string]object
 }
 
-// hasSuccessor reports whether a change takes over the data of one of the apps.
+// hasSuccessor reports whether a change takes over the data or a port of one of the apps.
 func (r removedApps) hasSuccessor(c change) bool {
 	return slices.ContainsFunc(r.ids, func(id string) bool {
-		return len(writersNextTo(id, r.before[id], map[string]object{c.ID: c.definition.fields})) > 0
+		after := map[string]object{c.ID: c.definition.fields}
+		return len(writersNextTo(id, r.before[id], after)) > 0 || portTaker(id, r.before, after) != ""
 	})
 }
 
@@ -84,6 +86,9 @@ func (p planner) restorePredecessors(ctx context.Context, out io.Writer, removed
 		if existing.ByID()[id] != nil { // Its removal was refused.
 			continue
 		}
+		if portTaker(id, removed.before, existing.ByID()) != "" {
+			continue
+		}
 		fields := removed.before[id]
 		partners := writersNextTo(id, fields, removed.before)
 		if slices.ContainsFunc(writersNextTo(id, fields, existing.ByID()), func(other string) bool { return !slices.Contains(partners, other) }) {
@@ -94,10 +99,10 @@ func (p planner) restorePredecessors(ctx context.Context, out io.Writer, removed
 			err = p.marathon.Await(ctx, begun, 0)
 		}
 		if err != nil {
-			all = append(all, fmt.Errorf("app %s: failed to create it again, although no app has taken over its data: %w", id, err))
+			all = append(all, fmt.Errorf("app %s: failed to create it again, although no app has replaced it: %w", id, err))
 			continue
 		}
-		fmt.Fprintf(out, "app %s: created again, because no app has taken over its data\n", id)
+		fmt.Fprintf(out, "app %s: created again, because no app has replaced it\n", id)
 	}
 	return errors.Join(all...)
 }
@@ -109,4 +114,30 @@ func writersNextTo(id string, fields object, all map[string]object) []string {
 		return other == id || !sharesVolume(change{ID: other, after: all[other]}, id, fields) &&
 			!slices.ContainsFunc(writtenHostPaths(all[other]), func(at string) bool { return slices.Contains(paths, at) })
 	})
+}
+
+// portTaker returns the app that gets a published port of a Compose service in its group; empty if there is none. The maps contain
+// the definitions before and after the change, by ID.
+func portTaker(id string, before, after map[string]object) string {
+	if field(before[id], "labels", composeLabel) == nil {
+		return ""
+	}
+	freed := apps.AddedPorts(after[id], before[id])
+	for _, other := range sortedKeys(after) {
+		if len(freed) > 0 && appid.Parent(other) == appid.Parent(id) &&
+			slices.ContainsFunc(apps.AddedPorts(before[other], after[other]), func(port int) bool { return slices.Contains(freed, port) }) {
+			return other
+		}
+	}
+	return ""
+}
+
+func (d definitions) appsByID() map[string]object {
+	all := map[string]object{}
+	for _, one := range d.all {
+		if one.kind == app {
+			all[one.id] = one.fields
+		}
+	}
+	return all
 }

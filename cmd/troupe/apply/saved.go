@@ -50,6 +50,7 @@ type savedChange struct {
 	Steps     []string `json:"releaseSteps,omitempty"`
 	Indirect  []any    `json:"indirectDependencies,omitempty"`
 	Awaited   []string `json:"awaited,omitempty"`
+	Ports     []int    `json:"changedPorts,omitempty"`
 }
 
 // save writes the changes to a file that only its owner can read, because definitions can contain secrets.
@@ -66,7 +67,7 @@ func save(path string, changes []change, force bool) error {
 			withData := slices.DeleteFunc(sortedKeys(writtenVolumes(c.ID, c.after)), func(name string) bool { return slices.Contains(c.empty, name) })
 			plan.Changes = append(plan.Changes, savedChange{
 				c.Kind, c.ID, c.Action, c.definition.fields, c.after, c.versionInfo, c.before, c.Warnings, c.first, c.writers, c.images, c.left, withData,
-				c.definition.fromCompose, c.newImages, c.secrets, c.steps, c.indirect, c.awaited,
+				c.definition.fromCompose, c.newImages, c.secrets, c.steps, c.indirect, c.awaited, c.ports,
 			})
 		}
 		if c.isOne() && len(c.images) > 0 {
@@ -123,7 +124,7 @@ func (p savedPlan) changes() []change {
 		all[i] = change{
 			Kind: c.Kind, ID: c.ID, Action: c.Action, Warnings: c.Warnings, first: c.First, writers: c.Writers, images: c.Images, left: c.Left,
 			definition: definition{kind: c.Kind, id: c.ID, fields: c.Definition, fromCompose: c.Compose}, after: c.After, versionInfo: c.VersionInfo, before: c.Before,
-			newImages: c.NewImages, secrets: c.Secrets, steps: c.Steps, indirect: c.Indirect, awaited: c.Awaited,
+			newImages: c.NewImages, secrets: c.Secrets, steps: c.Steps, indirect: c.Indirect, awaited: c.Awaited, ports: c.Ports,
 		}
 	}
 	return all

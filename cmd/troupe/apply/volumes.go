@@ -159,9 +159,10 @@ func (w volumeWriters) joinedBy(one definition, before object) (others []string)
 }
 
 // predecessors returns the apps that --prune removes, and that write to a volume or a path that an app in the files gets, as after
-// renaming a database. They must have stopped before that app starts, unless both share the volume.
+// renaming a database. They must have stopped before that app starts, unless both share the volume. The same applies to the
+// published ports of Compose.
 func (d definitions) predecessors(existing apps.Existing) (ids []string) {
-	stored := existing.ByID()
+	stored, before, declared := existing.ByID(), existing.ByID(), d.appsByID()
 	added := map[string]bool{} // whether all new writers share the volume
 	addedPaths := map[string]bool{}
 	for _, one := range d.all {
@@ -185,7 +186,7 @@ func (d definitions) predecessors(existing apps.Existing) (ids []string) {
 			successorsShare, isAdded := added[name]
 			precedes = precedes || isAdded && !(shared && successorsShare)
 		}
-		if precedes && d.covers(id) {
+		if d.covers(id) && (precedes || portTaker(id, before, declared) != "") {
 			ids = append(ids, id)
 		}
 	}

@@ -315,7 +315,7 @@ func (r *rollout) restoreComplete(ctx context.Context) error {
 	case r.isReleaseStep(ctx):
 		return errors.New(r.id + ": " + restored + " What its new version has done is not undone.")
 	}
-	return errors.New(r.id + ": " + restored + " It shares its image with a service that was restored.")
+	return errors.New(r.id + ": " + restored + " It shares its image or a port with a service that was restored.")
 }
 
 // IsForced reports whether the user has set --force.
@@ -375,6 +375,18 @@ func (d Declared) AddHosts(ctx context.Context, id string, hosts map[string]stri
 		hosts[task.SlaveID] = task.Host
 	}
 	return err
+}
+
+// OutdatedDefinition returns the definition of an instance that an update of an app hasn't replaced yet; nil if there is none.
+func (d Declared) OutdatedDefinition(ctx context.Context, id string) (definition map[string]any, err error) {
+	app, err := d.app(ctx, id)
+	for _, task := range app.Tasks {
+		if task.Version < app.VersionInfo.LastConfigChangeAt { // Versions are times.
+			err = d.Get(ctx, builtin.AppPath(id, "/versions/"+url.PathEscape(task.Version)), &definition)
+			break
+		}
+	}
+	return definition, err
 }
 
 // SetGroup changes the dependencies or enforceRole of a group. The apps in it don't change.

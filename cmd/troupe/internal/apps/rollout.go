@@ -386,7 +386,13 @@ func (r *rollout) conclude(ctx context.Context, failed *rolloutFailure) error {
 	default:
 		explanation += fmt.Sprintf("\nThe %d old instances still serve.", serving)
 	}
-	return fmt.Errorf("%s Fix it and update again, or go back: troupe app rollback %s", explanation, r.id)
+	target := r.id
+	// The rollback that is advised for another app can include this one. Without a version, a second one would go further back.
+	if r.others > 0 && r.again && len(r.blockedBy(ctx, r.id)) > 0 {
+		version, _ := r.versionToRestore(ctx) // The failure matters more.
+		target = strings.TrimSpace(target + " " + version)
+	}
+	return fmt.Errorf("%s Fix it and update again, or go back: troupe app rollback %s", explanation, target)
 }
 
 // explain returns the reason of a failure, with the last output of the task.
@@ -406,14 +412,22 @@ func (r *rollout) canRollBack(ctx context.Context) bool {
 	return err == nil && found.lastWorkingVersion(false) != ""
 }
 
-// restore returns to the last version that worked before the change. If the change created the app, restore deletes it.
-func (r *rollout) restore(ctx context.Context) (string, error) {
+// versionToRestore returns the last version that worked before the change; empty if there is none.
+func (r *rollout) versionToRestore(ctx context.Context) (string, error) {
 	versions, err := r.versions(ctx, r.id)
 	if err != nil {
 		return "", err
 	}
 	versions.Failed = append(versions.Failed, r.withdrawn...)
-	version := versions.until(r.begun.Version).lastWorkingVersion(r.before.Instances == 0)
+	return versions.until(r.begun.Version).lastWorkingVersion(r.before.Instances == 0), nil
+}
+
+// restore returns to the last version that worked before the change. If the change created the app, restore deletes it.
+func (r *rollout) restore(ctx context.Context) (string, error) {
+	version, err := r.versionToRestore(ctx)
+	if err != nil {
+		return "", err
+	}
 	if r.before.ID == "" {
 		return "Deleted the app, because it has no version that worked.", r.withForce().change(ctx, "DELETE", builtin.AppPath(r.id, ""), nil)
 	} else if version == "" {

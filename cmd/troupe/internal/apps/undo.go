@@ -58,7 +58,8 @@ func (d Declared) HasRejected(ctx context.Context, id, changed string, hasNewTas
 
 // planRollback decides what happens to the apps whose change is complete when another one has failed. Services of Compose with the
 // same image stay together: they are restored with a failed one, and a release step stays with one that keeps its new version. The
-// apps of a deployment share its version, so those of earlier failed attempts are skipped for all of them.
+// apps of a deployment share its version, so those of earlier failed attempts are skipped for all of them. Services between which a port
+// has moved are also restored together, which begins here.
 func (c *Change) planRollback(ctx context.Context, failed *rollout) {
 	withdrawn := []string{c.begun.Version}
 	if found, err := failed.versions(ctx, failed.id); err == nil {
@@ -71,29 +72,38 @@ func (c *Change) planRollback(ctx context.Context, failed *rollout) {
 		}
 	}
 	d, _ := failed.deployment(ctx, failed.begun.DeploymentID)
-	var services, steps []*rollout
-	restored, kept := map[string]bool{}, map[string]bool{} // by image
+	var kept, restored, steps []*rollout
 	for _, r := range c.rollouts {
 		app, err := r.read(ctx)
 		r.withdrawn = withdrawn
 		switch {
-		case err != nil || r.before.ID == "" || !slices.Contains(withdrawn, app.Version):
+		case err != nil || !slices.Contains(withdrawn, app.Version):
 		case app.Instances == 0 && r.isReleaseStep(ctx):
 			r.app, steps = app, append(steps, r)
 		case app.Labels[ComposeLabel] == "":
 		case r == failed || !app.isComplete(d) || slices.Contains(c.secrets.users, r.id):
-			restored[app.Container.Docker.Image] = true
+			r.app, restored = app, append(restored, r)
 		default:
-			r.app, services = app, append(services, r)
+			r.app, kept = app, append(kept, r)
 		}
 	}
-	for _, r := range services {
-		r.follows = restored[r.app.Container.Docker.Image]
-		kept[r.app.Container.Docker.Image] = !r.follows
+	for i := 0; i < len(restored); i++ {
+		kept = slices.DeleteFunc(kept, func(r *rollout) bool {
+			if r.follows = r.sharesImage(restored[i]) || r.takesPortOf(restored[i]) || restored[i].takesPortOf(r); r.follows {
+				restored = append(restored, r)
+			}
+			return r.follows
+		})
 	}
 	for _, r := range steps {
-		r.follows = !kept[r.app.Container.Docker.Image]
+		r.follows = r.before.ID != "" && !slices.ContainsFunc(kept, r.sharesImage)
 	}
+	returnPorts(ctx, restored)
+}
+
+// sharesImage reports whether two apps that existed before the change have the same image.
+func (r *rollout) sharesImage(other *rollout) bool {
+	return r.before.ID != "" && other.before.ID != "" && r.app.Container.Docker.Image == other.app.Container.Docker.Image
 }
 
 // isComplete reports whether a deployment has completed the change of an app.
