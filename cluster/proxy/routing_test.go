@@ -23,7 +23,7 @@ func TestSites(t *testing.T) {
 	}
 	p := newProxy(zerolog.Nop(), 100, nil)
 	// The first hash is from `openssl passwd -apr1 -salt salt secret`.
-	known := parseUsers([]byte("ann:$apr1$salt$VEpBc9VHGUKwI9.yg13Iu0\nbob:" + string(must(bcrypt.GenerateFromPassword([]byte("word"), bcrypt.MinCost)))))
+	known := parseUsers([]byte("ann:$apr1$salt$VEpBc9VHGUKwI9.yg13Iu0:a comment\nbob:" + string(must(bcrypt.GenerateFromPassword([]byte("word"), bcrypt.MinCost)))))
 	p.users = func(secret string) *users { return map[string]*users{"users": known}[secret] }
 	p.Use(map[string]*pb.Route{"/shop": {ExtendedDomains: []*pb.Domain{
 		{Name: "a.test", Backends: app("web")}, {Name: "a.test", Path: "/api", StripPath: true, Backends: app("api")},

@@ -26,6 +26,7 @@ func Parse(content []byte) (map[string]string, error) {
 			continue
 		}
 		user, hash, _ := strings.Cut(line, ":")
+		hash, _, _ = strings.Cut(hash, ":") // Apache and nginx allow a comment.
 		cost, err := bcrypt.Cost([]byte(hash))
 		if (err != nil || cost > maxCost) && !strings.HasPrefix(hash, apr1Prefix) {
 			return nil, fmt.Errorf("line %d: expected USER:HASH, with MD5 or with bcrypt up to cost %d", n+1, maxCost)
