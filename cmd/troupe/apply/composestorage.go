@@ -14,6 +14,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 )
@@ -347,6 +348,21 @@ func (s *composeService) setFiles() {
 		}
 		s.addSecret(reference.Source, s.readSecret(fmt.Sprint("secrets.", i), reference.Source))
 		s.mountReadOnly(target, modeOf(types.FileReferenceConfig(reference)), object{"secret": reference.Source})
+	}
+	s.readDomainSecrets("labels", s.Labels)
+	if s.Deploy != nil {
+		s.readDomainSecrets("deploy.labels", s.Deploy.Labels)
+	}
+}
+
+// readDomainSecrets notes the secrets of the project that labels name for the load balancers. The service doesn't get them.
+func (s *composeService) readDomainSecrets(key string, labels types.Labels) {
+	for _, source := range sortedKeys(s.project.Secrets) {
+		for _, label := range []string{marathon.PasswordLabel, marathon.CertificateLabel} {
+			if path.Join("/", labels[label]) == path.Join(s.group, strings.ToLower(source)) {
+				s.readSecret(key, source)
+			}
+		}
 	}
 }
 
