@@ -110,33 +110,3 @@ func (m *Marathon) servedPorts(definition *pb.App) (served []int32) {
 	})
 	return served
 }
-
-// notInHAProxy is the cause for a domain that only the built-in balancer would serve.
-const notInHAProxy = "not_in_haproxy"
-
-// domainsOf returns the domains of an app with their problems. describe names another app.
-func (m *Marathon) domainsOf(s *framework.Session, a *app, describe func(id string) string) []*pb.DomainStatus {
-	statuses := m.ingress.Statuses(s.Now(), a.id(), describe)
-	if len(statuses) == 0 || !m.ingress.HasOnlyHAProxy(s.Now()) {
-		return statuses
-	}
-	var hosts []string
-	m.portsOfHAProxy(a.definition(), true, func(_ int32, label func(string) string) {
-		hosts = append(hosts, labelValues(label("VHOST"))...)
-	})
-	const builtin = "Run the built-in balancer on the hosts that the domain points to: remove `proxy: haproxy` from /etc/troupe/lb.yaml."
-	for _, status := range statuses {
-		switch labels := a.definition().GetLabels(); {
-		case labels[pb.PasswordLabel]+labels[pb.AllowLabel] != "":
-			status.Problems = append(status.Problems, &pb.DomainProblem{
-				Cause: notInHAProxy, Text: "all load balancers are HAProxy, which serves no app with " + pb.PasswordLabel + " or " + pb.AllowLabel, Advice: builtin,
-			})
-		case !slices.Contains(hosts, status.Name):
-			status.Problems = append(status.Problems, &pb.DomainProblem{
-				Cause: notInHAProxy, Text: "all load balancers are HAProxy, and the app's labels don't ask it to serve this name",
-				Advice: builtin + " To keep HAProxy, set the labels HAPROXY_GROUP and HAPROXY_0_VHOST.",
-			})
-		}
-	}
-	return statuses
-}

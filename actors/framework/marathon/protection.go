@@ -38,11 +38,17 @@ func protectionOf(definition *pb.App, domain ingress.Domain, secure bool) (found
 		case isForPort && setting == "USE_HSTS":
 			found.hsts = found.hsts || !isOff
 		case isForPort && (setting == "ENABLED" && isOn || setting == "PATH" && value == "/" || setting == "REDIRECT_TO_HTTPS" && (secure || isOff)):
+		case isForPort && setting == "PATH" && domain.Path != "" && strings.TrimSpace(definition.Labels[label]) == domain.Path:
 		case found.unmet == "":
 			found.unmet = label
 		}
 	}
 	return found
+}
+
+// isProtected reports whether the domains of a definition require a password or an allowed address.
+func isProtected(definition *pb.App) bool {
+	return definition.GetLabels()[pb.PasswordLabel]+definition.GetLabels()[pb.AllowLabel] != ""
 }
 
 // undoWouldOpenDomains reports whether an untried version has added a protection, which already applies to the running one.
