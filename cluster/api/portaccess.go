@@ -30,21 +30,24 @@ func (m *Master) appPorts(w http.ResponseWriter, r *http.Request) {
 	hosts, ports := m.ports.reportedHosts(), []routing.AppPort{}
 	for _, task := range m.view.TasksWithPorts() {
 		if strings.HasPrefix(task.GetTaskId().GetValue(), prefix) && who.MayFor(rights.ViewTask, rights.TaskOwner(task, m.view.FrameworkInfo(task.GetFrameworkId().GetValue()))) {
-			ports = append(ports, portsOfTask(task, hosts[task.GetAgentId().GetValue()].hasFirewall)...)
+			ports = append(ports, portsOfTask(task, hosts)...)
 		}
 	}
 	web.Value(w, http.StatusOK, ports)
 }
 
 // portsOfTask returns the ports of the host that a task has, in ascending order.
-func portsOfTask(task *mesos.Task, hasFirewall bool) (ports []routing.AppPort) {
+func portsOfTask(task *mesos.Task, hosts map[string]reportedHost) (ports []routing.AppPort) {
+	host, hasFilters := hosts[task.GetAgentId().GetValue()] // Earlier agents neither report nor filter.
 	held, published := resourcePorts(task), map[uint16]routing.PortAccess{}
 	for _, mapping := range routing.PortMappings(task.Container) {
 		number, clients := uint16(mapping.GetHostPort()), routing.AccessBypass
 		switch listed, _ := routing.FindHostPort(task.Labels, mapping.GetHostPort(), mapping.GetProtocol()); {
 		case listed.Address.IsLoopback():
 			clients = routing.AccessHost
-		case !hasFirewall:
+		case hasFilters && !host.hasFirewall && routing.ListsPort(task.Labels, routing.ProtectedPortsLabel, mapping.GetHostPort()):
+			clients = routing.AccessProtected
+		case !host.hasFirewall:
 			clients = routing.AccessAnyone
 		case routing.ListsPort(task.Labels, routing.PrivatePortsLabel, mapping.GetHostPort()):
 			clients = routing.AccessCluster
@@ -55,7 +58,7 @@ func portsOfTask(task *mesos.Task, hasFirewall bool) (ports []routing.AppPort) {
 	}
 	unmapped := routing.AccessAnyone
 	switch {
-	case !hasFirewall:
+	case !host.hasFirewall:
 	case task.ExecutorId != nil && task.Discovery != nil && slices.ContainsFunc(task.Discovery.GetPorts().GetPorts(), isMappedPort):
 		unmapped = routing.AccessBypass // The mappings of a pod belong to its executor.
 	default:
@@ -96,7 +99,7 @@ func (m *Master) firewallTroubles() (found []*trouble.Trouble) {
 	bypassing := map[string][]string{} // by hostname
 	for _, task := range m.view.TasksWithPorts() {
 		if agent := task.GetAgentId().GetValue(); hosts[agent].hasFirewall {
-			for _, port := range portsOfTask(task, true) {
+			for _, port := range portsOfTask(task, hosts) {
 				if hostname := m.view.AgentInfo(agent).GetHostname(); port.Access == routing.AccessBypass {
 					bypassing[hostname] = append(bypassing[hostname], fmt.Sprintf("%d of %s", port.Port, ownerName(task)))
 				}

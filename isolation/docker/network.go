@@ -71,6 +71,8 @@ func (ct *dockerContainer) addPorts(r *request, mappings []*mesos.ContainerInfo_
 			if addresses, err = host.OuterAddresses(); err != nil {
 				return err
 			}
+		} else if !listed.Address.IsValid() && routing.ListsPort(ct.order.GetLabels(), routing.ProtectedPortsLabel, mapping.GetHostPort()) {
+			addresses[0] = netip.IPv4Unspecified() // The engine's relay for IPv6 would hide clients from the packet filter.
 		}
 		for _, address := range addresses {
 			r.host.PortBindings[port] = append(r.host.PortBindings[port], network.PortBinding{HostIP: address, HostPort: strconv.Itoa(int(mapping.GetHostPort()))})

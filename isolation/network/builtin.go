@@ -134,7 +134,10 @@ func runBridgePlugin(c *call) ([]byte, error) {
 	}
 	wanted := bridge.Container{ID: c.id, Interface: c.on, Namespace: c.namespace}
 	for _, port := range c.RuntimeConfig.PortMappings {
-		wanted.Ports = append(wanted.Ports, bridge.Port{Host: uint16(port.HostPort), Container: uint16(port.ContainerPort), Protocol: port.Protocol, Address: port.HostIP, Private: port.Private})
+		wanted.Ports = append(wanted.Ports, bridge.Port{
+			Host: uint16(port.HostPort), Container: uint16(port.ContainerPort), Protocol: port.Protocol, Address: port.HostIP,
+			Private: port.Private, Protected: port.Protected,
+		})
 	}
 	address, gateway, err := bridge.Connect(wanted)
 	if err != nil {
@@ -180,7 +183,10 @@ func bridged(folder string) (connections []firewall.Container) {
 		c := firewall.Container{ID: filepath.Base(folder), Interface: a.Interface}
 		c.Address, _ = netip.ParseAddr(addresses[0].GetIpAddress())
 		for _, port := range a.Ports {
-			c.Ports = append(c.Ports, firewall.Port{Host: uint16(port.HostPort), Container: uint16(port.ContainerPort), Protocol: port.Protocol, Address: port.HostIP, Private: port.Private})
+			c.Ports = append(c.Ports, firewall.Port{
+				Host: uint16(port.HostPort), Container: uint16(port.ContainerPort), Protocol: port.Protocol, Address: port.HostIP,
+				Private: port.Private, Protected: port.Protected,
+			})
 		}
 		connections = append(connections, c)
 	}

@@ -230,7 +230,7 @@ func (g *Guard) hasNews() bool {
 }
 
 func (g *Guard) dependsOnTable(c *guarded) bool {
-	return c.isConfined || len(c.privatePorts) > 0 && g.host.hasFirewall
+	return c.isConfined || len(g.clusterOnlyPorts(c)) > 0
 }
 
 func (g *Guard) lacksTable(c *guarded) bool {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -41,8 +42,11 @@ func newGuarded(c GuardedContainer, isRecovered bool) *guarded {
 	created := &guarded{GuardedContainer: c, isConfined: secrets.IsConfined(labels), groups: routing.PortGroups(group, info), isUnread: isRecovered}
 	for _, mapping := range routing.PortMappings(info) {
 		if routing.ListsPort(labels, routing.PrivatePortsLabel, mapping.GetHostPort()) {
-			created.privatePorts = append(created.privatePorts,
-				firewall.Port{Container: uint16(mapping.GetContainerPort()), Protocol: cmp.Or(strings.ToLower(mapping.GetProtocol()), "tcp")})
+			created.privatePorts = append(created.privatePorts, firewall.Port{
+				Container: uint16(mapping.GetContainerPort()), Protocol: cmp.Or(strings.ToLower(mapping.GetProtocol()), "tcp"),
+				// Only root can write filters. Other agents send no reports, so the master shows their ports as open.
+				Protected: os.Geteuid() == 0 && routing.ListsPort(labels, routing.ProtectedPortsLabel, mapping.GetHostPort()),
+			})
 		}
 	}
 	return created
@@ -69,10 +73,15 @@ func (g *Guard) policyOf(c *guarded) (policy firewall.Policy) {
 		policy.Confined, policy.ClosedSubnets, policy.Neighbors = true, subnets, g.neighborsOf(c, subnets)
 		policy.OpenPorts, policy.ClosedPorts = g.portsFor(c)
 	}
-	if len(c.privatePorts) > 0 && g.host.hasFirewall {
-		policy.PrivatePorts, policy.ClientSubnets, policy.Clients = c.privatePorts, subnets, g.clusterAddresses()
+	if ports := g.clusterOnlyPorts(c); len(ports) > 0 {
+		policy.PrivatePorts, policy.ClientSubnets, policy.Clients = ports, subnets, g.clusterAddresses()
 	}
 	return policy
+}
+
+// clusterOnlyPorts returns the ports of a container that are closed to clients outside the cluster.
+func (g *Guard) clusterOnlyPorts(c *guarded) []firewall.Port {
+	return slices.DeleteFunc(slices.Clone(c.privatePorts), func(port firewall.Port) bool { return !port.Protected && !g.host.hasFirewall })
 }
 
 // containerSubnets returns the subnets of the built-in bridge and of a Docker engine.

@@ -50,12 +50,15 @@ type portMapping struct {
 	HostIP netip.Addr `json:"hostIP,omitzero"`
 	// Private means that the port is in the task's routing.PrivatePortsLabel.
 	Private bool `json:"private,omitempty"`
+	// Protected means that the port is in the task's routing.ProtectedPortsLabel.
+	Protected bool `json:"protected,omitempty"`
 }
 
 // limitPorts gives the port mappings the addresses in a container's labels. Other plugins might ignore them.
 func (a *attachment) limitPorts(labels *mesos.Labels) error {
 	for i, mapping := range a.Ports {
 		a.Ports[i].Private = routing.ListsPort(labels, routing.PrivatePortsLabel, mapping.HostPort)
+		a.Ports[i].Protected = routing.ListsPort(labels, routing.ProtectedPortsLabel, mapping.HostPort)
 		port, _ := routing.FindHostPort(labels, mapping.HostPort, mapping.Protocol)
 		if a.Ports[i].HostIP = port.Address; port.Address.IsValid() && !areBuiltIn([]attachment{*a}) {
 			return fmt.Errorf("port %d %s: the CNI network '%s' can't limit it to some of the host's addresses", port.Number, routing.PortRefused, a.Network)

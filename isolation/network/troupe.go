@@ -62,7 +62,10 @@ func (o *Options) runRouterPlugin(ctx context.Context, c *call) ([]byte, error) 
 	}
 	for _, port := range c.RuntimeConfig.PortMappings {
 		address, _ := port.HostIP.MarshalText() // empty for all addresses
-		joining.Ports = append(joining.Ports, &local.PublishedPort{Host: port.HostPort, Container: port.ContainerPort, Protocol: port.Protocol, Address: string(address), Private: port.Private})
+		joining.Ports = append(joining.Ports, &local.PublishedPort{
+			Host: port.HostPort, Container: port.ContainerPort, Protocol: port.Protocol, Address: string(address),
+			Private: port.Private, Protected: port.Protected,
+		})
 	}
 	gateway, err := o.Router.Join(ctx, joining)
 	if err != nil {

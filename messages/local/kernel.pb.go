@@ -889,7 +889,9 @@ type PublishedPort struct {
 	// The address of the host, as in routing.HostPort; empty: all.
 	Address string `protobuf:"bytes,4,opt,name=address" json:"address,omitempty"`
 	// It is in the task's routing.PrivatePortsLabel.
-	Private       bool `protobuf:"varint,5,opt,name=private" json:"private,omitempty"`
+	Private bool `protobuf:"varint,5,opt,name=private" json:"private,omitempty"`
+	// It is in the task's routing.ProtectedPortsLabel.
+	Protected     bool `protobuf:"varint,6,opt,name=protected" json:"protected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -955,6 +957,13 @@ func (x *PublishedPort) GetAddress() string {
 func (x *PublishedPort) GetPrivate() bool {
 	if x != nil {
 		return x.Private
+	}
+	return false
+}
+
+func (x *PublishedPort) GetProtected() bool {
+	if x != nil {
+		return x.Protected
 	}
 	return false
 }
@@ -1146,13 +1155,14 @@ const file_local_kernel_proto_rawDesc = "" +
 	"\tinterface\x18\x04 \x01(\tR\tinterface\x121\n" +
 	"\x05ports\x18\x05 \x03(\v2\x1b.troupe.local.PublishedPortR\x05ports\x12\x1a\n" +
 	"\binternal\x18\x06 \x01(\bR\binternal\x12!\n" +
-	"\fname_servers\x18\a \x03(\tR\vnameServers\"\x91\x01\n" +
+	"\fname_servers\x18\a \x03(\tR\vnameServers\"\xaf\x01\n" +
 	"\rPublishedPort\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\rR\x04host\x12\x1c\n" +
 	"\tcontainer\x18\x02 \x01(\rR\tcontainer\x12\x1a\n" +
 	"\bprotocol\x18\x03 \x01(\tR\bprotocol\x12\x18\n" +
 	"\aaddress\x18\x04 \x01(\tR\aaddress\x12\x18\n" +
-	"\aprivate\x18\x05 \x01(\bR\aprivate\"\xb7\x01\n" +
+	"\aprivate\x18\x05 \x01(\bR\aprivate\x12\x1c\n" +
+	"\tprotected\x18\x06 \x01(\bR\tprotected\"\xb7\x01\n" +
 	"\x12ContainersAttached\x12 \n" +
 	"\vcorrelation\x18\x01 \x01(\x04R\vcorrelation\x12D\n" +
 	"\x06errors\x18\x02 \x03(\v2,.troupe.local.ContainersAttached.ErrorsEntryR\x06errors\x1a9\n" +

@@ -29,6 +29,9 @@ const (
 	// PrivatePortsLabel lists the ports that only the cluster's hosts can reach, if the firewall of the task's host rejects
 	// incoming connections by default.
 	PrivatePortsLabel = "troupe.private_ports"
+	// ProtectedPortsLabel lists the private ports that are closed also without a firewall, because their clients must pass
+	// the checks of a load balancer.
+	ProtectedPortsLabel = "troupe.protected_ports"
 )
 
 // WithListedPorts returns labels in which the one with this key lists the ports. Without ports, there is no such label.
@@ -151,6 +154,8 @@ const (
 	AccessHost PortAccess = "host"
 	// AccessCluster: the port is private, and the host has a firewall.
 	AccessCluster PortAccess = "cluster"
+	// AccessProtected is like AccessCluster, for a port of the ProtectedPortsLabel on a host without a firewall.
+	AccessProtected PortAccess = "protected"
 	// AccessFirewall: the task uses the host's network, so the rules of its firewall apply.
 	AccessFirewall PortAccess = "firewall"
 	// AccessAnyone: the host has no firewall, or has not reported one.

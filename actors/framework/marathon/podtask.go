@@ -45,7 +45,7 @@ func (m *Marathon) groupOf(
 		task := m.config.podTask(definition, container, id+"."+container.GetName()+"."+strconv.Itoa(n), ports, at)
 		task.Resources = own.Protos()
 		m.pinImage(task, a.id(), definition.GetVersion())
-		listPortAccess(task, portsOf(definition)[at:at+len(its)], its)
+		listPortAccess(definition, task, portsOf(definition)[at:at+len(its)], its)
 		version.Require(task, version.App.Level(definition, version.Agents))
 		task.Command.Environment = m.config.podEnvironment(definition, container, offer, task.GetTaskId().GetValue(), ports)
 		group.Tasks = append(group.Tasks, task)

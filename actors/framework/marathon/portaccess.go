@@ -13,7 +13,7 @@ import (
 
 // listPortAccess adds the labels from which masters and agents derive who can reach the ports of a task. chosen contains the
 // host port for each wanted one.
-func listPortAccess(task *mesos.TaskInfo, wanted []port, chosen []int32) {
+func listPortAccess(definition *pb.App, task *mesos.TaskInfo, wanted []port, chosen []int32) {
 	var fixed, private []uint16
 	for i, p := range wanted {
 		if p.fixed != 0 && resources.New(task.Resources...).Ports().Contains(only(p.fixed)) {
@@ -23,9 +23,16 @@ func listPortAccess(task *mesos.TaskInfo, wanted []port, chosen []int32) {
 			private = append(private, uint16(chosen[i]))
 		}
 	}
-	task.Labels = routing.WithListedPorts(routing.WithListedPorts(task.Labels, routing.FixedPortsLabel, fixed), routing.PrivatePortsLabel, private)
+	var protected []uint16
+	if isProtected(definition) {
+		protected = private
+	}
+	withClosed := func(labels *mesos.Labels) *mesos.Labels {
+		return routing.WithListedPorts(routing.WithListedPorts(labels, routing.PrivatePortsLabel, private), routing.ProtectedPortsLabel, protected)
+	}
+	task.Labels = withClosed(routing.WithListedPorts(task.Labels, routing.FixedPortsLabel, fixed))
 	if task.Executor != nil {
-		task.Executor.Labels = routing.WithListedPorts(task.Executor.Labels, routing.PrivatePortsLabel, private)
+		task.Executor.Labels = withClosed(task.Executor.Labels)
 	}
 }
 

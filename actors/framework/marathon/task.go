@@ -55,7 +55,7 @@ func (m *Marathon) taskOf(d *demand, i *instance, offer *mesos.Offer, taken reso
 	}
 	m.pinImage(info, d.appID(), definition.GetVersion())
 	listHostPorts(definition, info, ports, taken)
-	listPortAccess(info, portsOf(definition), ports)
+	listPortAccess(definition, info, portsOf(definition), ports)
 	version.Require(info, m.agentLevelsOf(d.definition()).required)
 	return info
 }

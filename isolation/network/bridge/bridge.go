@@ -47,6 +47,8 @@ type Port struct {
 	Address netip.Addr
 	// Private means that the port is in the task's routing.PrivatePortsLabel.
 	Private bool
+	// Protected means that the port is in the task's routing.ProtectedPortsLabel.
+	Protected bool
 }
 
 // Connect connects a container and returns its address and the one of the host. After an error, call Disconnect.

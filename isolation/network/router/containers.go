@@ -49,7 +49,10 @@ func (k *kernel) setAttachments(attachments []*local.Attachment) {
 		for _, port := range a.Ports { // The latest container gets a port: the task that had it before has ended.
 			published[destination{protocol: protocols[port.Protocol], port: uint16(port.Host)}] = netip.AddrPortFrom(address, uint16(port.Container))
 			on, _ := netip.ParseAddr(port.Address)
-			ports = append(ports, firewall.Port{Host: uint16(port.Host), Container: uint16(port.Host), Protocol: port.Protocol, Address: on, Private: port.Private})
+			ports = append(ports, firewall.Port{
+				Host: uint16(port.Host), Container: uint16(port.Host), Protocol: port.Protocol, Address: on,
+				Private: port.Private, Protected: port.Protected,
+			})
 		}
 	}
 	for _, port := range k.filter.setContainers(isInternal, published) {

@@ -46,6 +46,8 @@ type Port struct {
 	Address netip.Addr
 	// Private closes the relay of IPv6 to other hosts while RejectsIncoming. For IPv4, see Policy.
 	Private bool
+	// Protected closes the relay also without a firewall.
+	Protected bool
 }
 
 // Subnets contains the candidates for the addresses of containers. The first address of each is the host's.

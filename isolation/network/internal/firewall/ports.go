@@ -67,7 +67,7 @@ func updateRelays() {
 	for _, c := range containers {
 		for _, port := range c.Ports {
 			listen := fmt.Sprint(":", port.Host)
-			if port.Private && hasFirewall { // The container can't tell the clients of a relay apart.
+			if port.Protected || port.Private && hasFirewall { // The container can't tell the clients of a relay apart.
 				listen = "[::1]" + listen
 			}
 			if port.Protocol == "tcp" && !port.Address.IsValid() {
