@@ -25,6 +25,8 @@ const (
 	silenceTimeout = 2 * time.Second
 	// probeInterval is the pause between connection attempts to an instance that is down.
 	probeInterval = 250 * time.Millisecond
+	// checkWait limits how long a report waits for the first connections to new instances.
+	checkWait = 500 * time.Millisecond
 	// backendIdleTimeout is shorter than the timeouts of common servers, which begin at two seconds. A POST that is sent
 	// while the server closes the connection can't be repeated.
 	backendIdleTimeout = 1500 * time.Millisecond
@@ -44,6 +46,7 @@ type backend struct {
 	active      atomic.Int64 // number of requests in progress
 	// retired: it is in no route. down: it gets requests only if there is no other one, until probe succeeds.
 	retired, down, closed atomic.Bool
+	checked               bool // by checkNew; protected by Proxy.mu
 	// resolved is the address of the first connection. An instance never moves, so it doesn't depend on DNS afterwards.
 	resolved atomic.Pointer[string]
 
@@ -110,6 +113,26 @@ func (b *backend) markDown(reason error) {
 		b.log.Warn().Str("instance", b.address).Err(reason).Msg("instance doesn't respond; preferring others")
 		go b.probe()
 	}
+}
+
+// checkNew connects once to each new instance, so that the report that confirms a route also says whether it works.
+func (p *Proxy) checkNew() {
+	var checks sync.WaitGroup
+	p.mu.Lock()
+	for _, b := range p.backends {
+		if !b.checked && !b.retired.Load() {
+			b.checked = true
+			checks.Go(func() {
+				if conn, err := b.dial(context.Background()); err == nil {
+					conn.Close()
+				}
+			})
+		}
+	}
+	p.mu.Unlock()
+	waiting, done := context.WithTimeout(context.Background(), checkWait)
+	go func() { checks.Wait(); done() }()
+	<-waiting.Done()
 }
 
 // probe waits until the instance accepts connections again, so that no request has to find out.

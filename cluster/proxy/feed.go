@@ -158,7 +158,7 @@ func (f *Feed) follow(ctx context.Context, to Consumer, use func(*snapshot)) {
 
 // query returns the parameters of the next request; see FetchRoutes.
 func (f *Feed) query(to Consumer, last *pb.RoutesFetched) url.Values {
-	report, wait := &pb.FetchRoutes{}, routesWait
+	report, wait := &pb.FetchRoutes{Term: last.Term}, routesWait
 	to.Report(report)
 	for _, domain := range f.lacking() {
 		report.Lacking = append(report.Lacking, domain.Name)

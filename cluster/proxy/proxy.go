@@ -143,6 +143,9 @@ func (p *Proxy) addEntry(to *site, entry *pb.Domain) {
 
 // Report implements Consumer. It also releases retired backends without requests.
 func (p *Proxy) Report(to *pb.FetchRoutes) {
+	if to.Term != "" { // Otherwise, the routes are those of the copy, and their instances may have ended.
+		p.checkNew()
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	to.Traffic = p.metrics.traffic()

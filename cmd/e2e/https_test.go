@@ -571,6 +571,27 @@ func TestPasswordsAndCanaryTraffic(t *testing.T) {
 	}
 }
 
+// Commands that change an app say why its domain doesn't work, before any client has sent a request.
+func TestChangesReportDomains(t *testing.T) {
+	t.Parallel()
+	e := startEntrance(t, 1, 1)
+	e.startBalancer(entryHosts[0], "--proxy=builtin")
+	e.must(append([]string{"app", "run", "/shop/web", "--domain=shop.localhost"}, webApp(t, "one")...)...)
+	e.await("It is served at", "why", "shop.localhost")
+	write(t, e.path("deaf.json"), `{"id": "/shop/deaf", "cmd": "exec sleep 1000", "cpus": 0.1, "mem": 32,
+		"labels": {"TROUPE_DOMAIN": "deaf.localhost", "TROUPE_PASSWORD": "shop/users"}}`)
+	got := e.troupe("apply", e.path("deaf.json"))
+	for _, want := range []string{"app /shop/deaf: http://deaf.localhost", "can't connect to the instance", "the secret shop/users is missing"} {
+		if got.status != 0 || !strings.Contains(got.stdout+got.stderr, want) {
+			t.Errorf("got %v, want %q", got, want)
+		}
+	}
+	e.await("It requires a password from the secret shop/users", "app", "show", "/shop/deaf")
+
+	e.must("app", "run", "/shop/wiki", "--command=true", "--instances=0", "--domain=shop.localhost/wiki", "--certificate=shop/tls", "--detach")
+	e.await(`the secret shop/tls.*\n +hits: app /shop/wiki`, "trouble")
+}
+
 // A local cluster serves names below .localhost without certificates. The command prints the address, and the app's page
 // links to it.
 func TestLocalDomain(t *testing.T) {

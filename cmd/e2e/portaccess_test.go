@@ -30,6 +30,7 @@ func TestWhoReachesPorts(t *testing.T) {
 	defer spaces.Close()
 	outside := spaces.NewNamespace()
 	setUp := `ip link set lo up; ip link add other type veth peer name eth0 netns $0; ip address add 198.51.100.1/24 dev other; ip link set other up
+		ip address add 2001:db8::1/64 nodad dev other; nsenter --net=$0 ip address add 2001:db8::2/64 nodad dev eth0
 		nsenter --net=$0 sh -ec 'ip address add 198.51.100.2/24 dev eth0; ip link set eth0 up'
 		nft 'add table inet wall; add chain inet wall input { type filter hook input priority 0; policy drop; }
 			add rule inet wall input iif lo accept; add rule inet wall input ct state established,related accept'`
@@ -117,4 +118,21 @@ func TestWhoReachesPorts(t *testing.T) {
 			t.Errorf("%s to /prod/db: %v", app, err)
 		}
 	}
+
+	// Without a firewall, only the private port of an app with a protected domain stays closed.
+	if output, err := exec.Command("nft", "delete table inet wall").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, output)
+	}
+	c.await("  anyone\n", "app show /prod/db")
+	c.expect(0, "open only to the cluster's hosts", "app run /prod/admin --port=80 --cpus=0.1 --mem=32 --domain=admin.localhost --allow=127.0.0.1 --image="+image)
+	admin := addressOf("/prod/admin")
+	eventually(t, "the cluster reaches the protected port", func() error { return reaches("/prod/fixed", admin) })
+	for _, host := range []string{"198.51.100.1", "[2001:db8::1]"} {
+		at := strings.NewReplacer("198.51.100.1", host).Replace
+		eventually(t, "another machine reaches the private port at "+host, func() error { return dial(at(db)) })
+		if dial(at(admin)) == nil {
+			t.Errorf("another machine reaches the protected port at %s", host)
+		}
+	}
+	c.await("without the protection of its domains", "app update /staging/bridged --domain=open.localhost --allow=127.0.0.1")
 }

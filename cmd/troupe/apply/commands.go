@@ -228,7 +228,11 @@ A definition describes an app completely: fields that are missing in the file ge
 			return err
 		}
 		defer common.warnOfUnservedPorts(ctx, command.ErrOrStderr())
-		return common.apply(ctx, out, changes)
+		if err := common.apply(ctx, out, changes); err != nil {
+			return err
+		}
+		common.reportDomains(ctx, out, command.ErrOrStderr(), changes)
+		return nil
 	}
 	command.RunE = func(command *cobra.Command, args []string) error {
 		var saved *savedPlan

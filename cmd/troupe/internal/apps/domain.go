@@ -96,6 +96,14 @@ func (d shownDomain) title() string {
 	return d.Name + d.Routes[0].Path
 }
 
+func (d shownDomain) has(cause string) bool {
+	return slices.ContainsFunc(d.Problems, func(p domainProblem) bool { return p.Cause == cause })
+}
+
+func (d shownDomain) warn(warnings io.Writer, problem domainProblem) {
+	fmt.Fprintln(warnings, cli.Printable(strings.TrimSpace("warning: "+d.title()+": "+problem.Text+". "+problem.Advice)))
+}
+
 type domainProblem struct {
 	Cause, Text, Advice string
 	Pending             bool
@@ -118,6 +126,13 @@ func (all shownDomains) print(out io.Writer) {
 			line += " (certificate valid until " + day + ")"
 		}
 		fmt.Fprintln(out, cli.Printable(line))
+		for _, r := range d.Routes {
+			if rules := r.describeRules(); rules != "" && len(d.Routes) > 1 {
+				fmt.Fprintln(out, cli.Printable("  Version "+strings.Join(r.Versions, " or ")+":"+rules))
+			} else if rules != "" {
+				fmt.Fprintln(out, cli.Printable(" "+rules))
+			}
+		}
 		for _, problem := range d.Problems {
 			fmt.Fprintln(out, cli.Printable("  "+problem.Text))
 		}
@@ -141,6 +156,9 @@ func (all shownDomains) explain(e *explain.Explanation) {
 
 // domainsWait limits the wait for routes and certificates after a change.
 const domainsWait = time.Minute
+
+// listenWait limits the wait for an instance that refuses connections. Without a health check, it may still be starting.
+const listenWait = 5 * time.Second
 
 // reportDomains prints the addresses of an app after a change, when they work or can't work yet. The change has
 // succeeded in either case.
@@ -166,9 +184,10 @@ func (f rollouts) reportDomains(command *cobra.Command, id string) error {
 		fmt.Fprintf(warnings, "warning: %d is not one of the app's ports; requests get status 502 unless it listens there\n", ports[0])
 	}
 	if !*f.detach {
-		if app, err = f.awaitDomains(ctx, app); err != nil {
+		if app, err = f.awaitDomains(ctx, app, time.Now()); err != nil {
 			return err
 		}
+		f.warnOfBypass(ctx, warnings, app)
 	}
 	for _, d := range app.Domains {
 		if !*f.quiet {
@@ -176,16 +195,39 @@ func (f rollouts) reportDomains(command *cobra.Command, id string) error {
 		}
 		for _, problem := range d.Problems {
 			if !*f.detach || problem.Cause == "no_balancer" || problem.Cause == "not_in_haproxy" { // Otherwise, the instances haven't started yet.
-				fmt.Fprintln(warnings, cli.Printable(strings.TrimSpace("warning: "+d.title()+": "+problem.Text+". "+problem.Advice)))
+				d.warn(warnings, problem)
 			}
 		}
 	}
 	return nil
 }
 
-func (f rollouts) awaitDomains(ctx context.Context, app shownApp) (_ shownApp, err error) {
+// ReportDomains is like reportDomains for several apps, whose changes are complete.
+func (d Declared) ReportDomains(ctx context.Context, out, warnings io.Writer, ids []string) {
+	began := time.Now()
+	for _, id := range ids {
+		app, err := d.appWith(ctx, id, "?"+embedDomains)
+		if err == nil {
+			app, err = d.awaitDomains(ctx, app, began)
+		}
+		if err != nil {
+			fmt.Fprintln(warnings, cli.Printable("warning: failed to check the domains of "+id+": "+err.Error()))
+			continue
+		}
+		d.warnOfBypass(ctx, warnings, app)
+		for _, domain := range app.Domains {
+			fmt.Fprintln(out, cli.Printable("app "+id+": "+domain.URL))
+			for _, problem := range domain.Problems {
+				domain.warn(warnings, problem)
+			}
+		}
+	}
+}
+
+func (f rollouts) awaitDomains(ctx context.Context, app shownApp, began time.Time) (_ shownApp, err error) {
 	defer cli.ShowActivity(func() string { return "waiting for routes and certificates" })()
-	for began := time.Now(); err == nil && app.Domains.pending() && time.Since(began) < domainsWait; {
+	isStarting := func(d shownDomain) bool { return d.has("instance_down") && time.Since(began) < listenWait }
+	for err == nil && (app.Domains.pending() || slices.ContainsFunc(app.Domains, isStarting)) && time.Since(began) < domainsWait {
 		if !sleep.For(ctx, lookAgain) {
 			return app, context.Cause(ctx)
 		}
@@ -194,9 +236,11 @@ func (f rollouts) awaitDomains(ctx context.Context, app shownApp) (_ shownApp, e
 	return app, err
 }
 
+func (a shownApp) isProtected() bool { return a.Labels[pb.PasswordLabel]+a.Labels[pb.AllowLabel] != "" }
+
 // reportOpened warns if a change has removed a protection from the domains of an app.
 func (p marathonAddress) reportOpened(ctx context.Context, warnings io.Writer, before shownApp) {
-	if before.Labels[pb.PasswordLabel]+before.Labels[pb.AllowLabel] == "" {
+	if !before.isProtected() {
 		return
 	}
 	after, err := p.appWith(ctx, before.ID, "")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -50,11 +51,12 @@ func (f appFlags) keepPrivate(ctx context.Context, app map[string]any, marathon 
 
 // clientsOf contains the words for who can reach a port: for a table, and for a sentence.
 var clientsOf = map[routing.PortAccess]struct{ short, long string }{
-	routing.AccessHost:     {"its host", "only to its host"},
-	routing.AccessCluster:  {"cluster", "only to the cluster's hosts, because its host has a firewall"},
-	routing.AccessFirewall: {"as firewall allows", "to the clients that the firewall of its host allows"},
-	routing.AccessAnyone:   {"anyone", "to anyone who can reach its host"},
-	routing.AccessBypass:   {"anyone, despite firewall", "to anyone who can reach its host, despite the host's firewall"},
+	routing.AccessHost:      {"its host", "only to its host"},
+	routing.AccessCluster:   {"cluster", "only to the cluster's hosts, because its host has a firewall"},
+	routing.AccessProtected: {"cluster", "only to the cluster's hosts, because its domains are protected"},
+	routing.AccessFirewall:  {"as firewall allows", "to the clients that the firewall of its host allows"},
+	routing.AccessAnyone:    {"anyone", "to anyone who can reach its host"},
+	routing.AccessBypass:    {"anyone, despite firewall", "to anyone who can reach its host, despite the host's firewall"},
 }
 
 // shownPorts describes who can reach the ports of an app.
@@ -120,6 +122,20 @@ func (f rollouts) reportPorts(command *cobra.Command, id string) {
 			ports += fmt.Sprintf(" and %d more", more)
 		}
 		fmt.Fprintf(command.ErrOrStderr(), "port %s: open %s\n", cli.Printable(ports), sentence)
+	}
+}
+
+// warnOfBypass warns if clients can reach a protected app without a load balancer.
+func (p marathonAddress) warnOfBypass(ctx context.Context, warnings io.Writer, app shownApp) {
+	if !app.isProtected() {
+		return
+	}
+	for _, port := range p.portsOf(ctx, app) {
+		if port.Access == routing.AccessAnyone || port.Access == routing.AccessBypass {
+			fmt.Fprintf(warnings, "warning: port %d of %s is open to anyone who can reach its host, without the protection of its domains. "+
+				"Remove its hostPort or set private: true; on the host's network, close it with a firewall.\n", port.Port, app.ID)
+			return
+		}
 	}
 }
 

@@ -80,6 +80,10 @@ func routeOf(apps []shownApp, host, path string) (id, route string) {
 		}
 	}
 	match := router.Find(host, path)
+	if at := slices.IndexFunc(sites[match.Name], func(one *site) bool { return one.has("not_in_haproxy") }); at >= 0 {
+		differing := sites[match.Name][at]
+		return cmp.Or(match.Site, differing).app, "The URL may reach another app or none, because HAProxy doesn't follow the route " + differing.title() + " of " + differing.app + "."
+	}
 	switch to := match.Site; {
 	case match.Name == "":
 		return "", ""
@@ -136,6 +140,19 @@ func describeMatch(match pb.Match[*site], path string) string {
 		}
 	}
 	return text
+}
+
+// describeRules returns what the built-in balancer does in addition to passing requests on.
+func (r shownRoute) describeRules() string {
+	switch {
+	case r.Denied: // A problem of the domain explains it, unless HAProxy serves it.
+		return ""
+	case r.Redirect != "":
+		return " It redirects to " + r.Redirect + "."
+	case r.StripPath:
+		return " The app receives paths without " + r.Path + "." + r.describeProtection()
+	}
+	return r.describeProtection()
 }
 
 func (r shownRoute) describeProtection() (text string) {

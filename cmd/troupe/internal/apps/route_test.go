@@ -12,6 +12,8 @@ func TestRouteOf(t *testing.T) {
 		{"id": "/api", "domains": [{"name": "a.test", "routes": [{"path": "/api", "stripPath": true}]}, {"name": "*.b.test", "routes": [{"path": "/api"}]}]},
 		{"id": "/admin", "domains": [{"name": "a.test", "routes": [{"path": "/admin", "password": "users"}]}]},
 		{"id": "/two", "domains": [{"name": "two.test", "directory": "ca", "routes": [{"allow": "::1", "versions": ["1"]}, {"versions": ["2"]}]}]},
+		{"id": "/site", "domains": [{"name": "ha.test", "routes": [{}]}]},
+		{"id": "/part", "domains": [{"name": "ha.test", "routes": [{"path": "/api"}], "problems": [{"cause": "not_in_haproxy"}]}]},
 		{"id": "/earlier", "labels": {"TROUPE_DOMAIN": "c.test:80"}}]`), &apps); err != nil {
 		t.Fatal(err)
 	}
@@ -27,6 +29,7 @@ func TestRouteOf(t *testing.T) {
 		{"two.test", "/", "/two", "The URL takes the route two.test, and reaches only the versions whose protection it passes. " +
 			"Version 1 receives the path /. It allows only ::1. Version 2 receives the path /. It is open to everyone."},
 		{"two.test", "/.well-known/acme-challenge/x", "/two", "The URL is an ACME challenge, which the load balancer answers itself."},
+		{"ha.test", "/", "/site", "The URL may reach another app or none, because HAProxy doesn't follow the route ha.test/api of /part."},
 		{"d.test", "/", "", ""},
 	} {
 		if id, route := routeOf(apps, c[0], c[1]); id != c[2] || route != c[3] {

@@ -55,6 +55,17 @@ func (g *Ingress) assignName(name string, d *domain) {
 	}
 }
 
+// certificateOwner returns the app that has chosen the certificate of a domain.
+func (g *Ingress) certificateOwner(name string) string {
+	d := g.domains.Get(name)
+	for _, id := range d.claims {
+		if slices.ContainsFunc(g.routes.Get(id).specs, func(spec claim) bool { return spec.Name == name && spec.certificate == d.secret }) {
+			return id
+		}
+	}
+	return d.owner()
+}
+
 // rival returns the app because of which an app doesn't get the requests for one of its domains; empty if it gets them.
 func (g *Ingress) rival(id string, spec Domain) string {
 	d := g.domains.Get(spec.Name)

@@ -239,7 +239,8 @@ func (g *Ingress) Troubles(now time.Time) (found []*trouble.Trouble) {
 		if !soon && (problem == nil || problem.Pending) {
 			continue
 		}
-		one := &trouble.Trouble{Severity: trouble.Severity_WARNING, Next: "troupe why " + d.owner(), Affected: []string{"app " + d.owner()}, AffectedCount: 1}
+		id := g.certificateOwner(name)
+		one := &trouble.Trouble{Severity: trouble.Severity_WARNING, Next: "troupe why " + id, Affected: []string{"app " + id}, AffectedCount: 1}
 		if soon {
 			one.Kind, one.Text = "certificate_expires", fmt.Sprintf("certificate of %s %s", name, c.expiry(now))
 		} else if problem.Cause == keptCause {
