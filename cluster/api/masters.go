@@ -36,6 +36,12 @@ func (m *Master) changeMasters(w http.ResponseWriter, r *http.Request) {
 		web.BadRequest("Expecting 'add' or 'remove', the host:port of a master").Send(w)
 		return
 	}
+	if change.Remove != "" && m.config.Images != nil {
+		if err := m.config.Images.HandOver(r.Context(), change.Remove); err != nil {
+			web.Refuse(http.StatusConflict, err.Error()).Send(w)
+			return
+		}
+	}
 	m.askQuorum(w, r, change)
 }
 

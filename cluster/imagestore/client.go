@@ -44,7 +44,7 @@ const (
 	// outageTimeout is how long a request is repeated while no master can answer it.
 	outageTimeout = time.Minute
 	retryDelay    = 500 * time.Millisecond
-	// greetingInterval is the time after which an agent learns of new masters, and tries failed ones first again.
+	// greetingInterval is the time after which an agent learns of new masters, and forgets the failure of one.
 	greetingInterval = time.Minute
 )
 

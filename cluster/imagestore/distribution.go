@@ -2,6 +2,7 @@ package imagestore
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -148,24 +149,26 @@ func (c *call) getManifest() error {
 	if image == nil || c.r.Method == http.MethodHead && !c.fromAgent && c.isIncomplete(image) {
 		return unknownImage(c.repository, c.name)
 	}
-	return c.send(image.Name, image.Files[image.Name], image.MediaType)
+	err := c.send(image.Name, image.Files[image.Name], image.MediaType)
+	if c.fromAgent && errors.Is(err, errLost) { // After 404, the agent would ask no other master.
+		return refuse(http.StatusServiceUnavailable, "UNAVAILABLE", "%v", err)
+	}
+	return err
 }
 
 func (c *call) getBlob() error {
-	size, found := c.findBlob(c.repository, c.name)
+	size, found := c.catalog.sizeIn(c.repository, c.name)
+	if !found {
+		err := c.readMajority(c.r.Context())
+		// The push that follows HEAD reports the error, with a body.
+		if size, found = c.catalog.sizeIn(c.repository, c.name); !found && err != nil && c.r.Method == http.MethodGet {
+			return err
+		}
+	}
 	if !found {
 		return refuse(http.StatusNotFound, "BLOB_UNKNOWN", "the group %s has no blob %.100s", images.Group(c.repository), c.name)
 	}
 	return c.send(c.name, size, "application/octet-stream")
-}
-
-// findBlob returns the size of a file, if the group of a repository has it.
-func (c *call) findBlob(repository, digest string) (size int64, found bool) {
-	if size, found := c.catalog.sizeIn(repository, digest); found {
-		return size, true
-	}
-	_ = c.readMajority(c.r.Context()) // Without one, a push fails at its next step, and an agent asks the other masters.
-	return c.catalog.sizeIn(repository, digest)
 }
 
 // agentPatience is how long the download of an agent waits for its turn before the agent tries another master.

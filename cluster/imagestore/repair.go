@@ -21,6 +21,8 @@ const (
 	idleInterval = time.Minute
 	// repairPause lets one search for missing files serve all records of a push.
 	repairPause = time.Second
+	// longRepair is the time after which a master reports that it is copying files.
+	longRepair = 15 * time.Second
 	// tidyInterval is the time between two calls of tidy.
 	tidyInterval = time.Hour
 	// scrubInterval is the time after which each file is compared with its digest.
@@ -67,6 +69,8 @@ func (s *Store) requestRepair() {
 
 // repair fetches the missing files, one at a time, and reports whether this master has all.
 func (s *Store) repair(ctx context.Context) (complete bool) {
+	s.repairBegan.Store(new(time.Now()))
+	defer s.repairBegan.Store(nil)
 	failed := map[string]bool{}
 	before := s.missingFiles()
 	for digest, size := range filesOf(s.catalog.all()...) {
@@ -153,6 +157,8 @@ func (s *Store) problems() (found []problem) {
 	} else if len(missing) > 0 {
 		found = append(found, problem{"images_not_copied", fmt.Sprintf("the master at %s lacks files of images: %v",
 			s.config.Address, missing[slices.Min(slices.Collect(maps.Keys(missing)))]), "troupe masters"})
+	} else if began := s.repairBegan.Load(); began != nil && time.Since(*began) > longRepair {
+		found = append(found, problem{"images_not_copied", "the master at " + s.config.Address + " is still copying images; keep the other masters running", "troupe masters"})
 	}
 	return found
 }

@@ -28,6 +28,8 @@ type peer struct {
 	// position is that of its last changes that were merged.
 	position position
 	problems []problem
+	// silent means that the last request for its changes has failed.
+	silent bool
 }
 
 // position is the request of changesPath.
@@ -79,8 +81,13 @@ func (s *Store) withMajority(ctx context.Context, timeout time.Duration, ask fun
 			results <- ask(ctx, address)
 		}()
 	}
-	failure := errors.New("a majority of the masters must store images (see `troupe masters`)")
-	for pending := len(others); needed > 0; pending-- {
+	return await(ctx, results, needed, errors.New("images need a majority of the masters (see `troupe masters`)"))
+}
+
+// await returns nil after the needed number of successes, and otherwise failure with all errors. It expects as many results
+// as the channel has room for.
+func await(ctx context.Context, results <-chan error, needed int, failure error) error {
+	for pending := cap(results); needed > 0; pending-- {
 		if pending == 0 {
 			return failure
 		}
@@ -128,7 +135,7 @@ func (s *Store) read(ctx context.Context, address string) error {
 	since.Leadership = s.knownLeadership().fingerprint
 	var theirs changes
 	_, err := s.master(address).Call(ctx, http.MethodPost, changesPath, since, &theirs)
-	s.updatePeer(address, func(p *peer) { p.problems = theirs.Problems })
+	s.updatePeer(address, func(p *peer) { p.problems, p.silent = theirs.Problems, err != nil })
 	if err == nil {
 		err = validate(theirs.Records)
 	}
@@ -179,14 +186,45 @@ func (s *Store) commit(ctx context.Context, records ...*record) error {
 		return nil
 	}
 	timeout := stallTimeout + time.Duration(totalSize(filesOf(records...))/slowestCopy)*time.Second
-	err := s.withMajority(context.WithoutCancel(ctx), timeout, func(ctx context.Context, address string) error {
-		_, err := s.master(address).Call(ctx, http.MethodPost, commitPath, records, &struct{}{})
-		return failureAt(address, err)
-	})
+	err := s.withMajority(context.WithoutCancel(ctx), timeout, func(ctx context.Context, address string) error { return s.storeAt(ctx, address, records) })
 	if err != nil {
 		return err
 	}
 	return s.merge(records)
+}
+
+// storeAt returns nil when a master has records and their files on disk.
+func (s *Store) storeAt(ctx context.Context, address string, records []*record) error {
+	if address == s.config.Address {
+		return s.ensureAll(ctx, filesOf(records...), "")
+	}
+	_, err := s.master(address).Call(ctx, http.MethodPost, commitPath, records, &struct{}{})
+	return failureAt(address, err)
+}
+
+// handoverTimeout is how long the removal of a master waits for it, and then for the copies of its images.
+const handoverTimeout = 3 * time.Second
+
+// HandOver returns an error unless a majority of the remaining masters has all images, so that a master can be removed. One that
+// doesn't respond has nothing to hand over.
+func (s *Store) HandOver(ctx context.Context, leaving string) error {
+	all, _ := s.config.Masters(ctx)
+	remaining := slices.DeleteFunc(slices.Clone(all), func(address string) bool { return address == leaving })
+	asking, cancel := context.WithTimeout(ctx, handoverTimeout)
+	defer cancel()
+	if len(remaining) == len(all) || len(remaining) == 0 || leaving != s.config.Address && s.read(asking, leaving) != nil || s.catalog.isEmpty() {
+		return nil
+	}
+	records, _ := s.catalog.since(0)
+	records = slices.DeleteFunc(records, s.isIncomplete)
+	copying, stop := context.WithTimeout(ctx, handoverTimeout)
+	defer stop()
+	results := make(chan error, len(remaining))
+	for _, address := range remaining {
+		go func() { results <- s.storeAt(copying, address, records) }()
+	}
+	return await(ctx, results, len(remaining)/2+1,
+		fmt.Errorf("the other masters don't have all images of %s yet; repeat this when they have copied them (see `troupe trouble`)", leaving))
 }
 
 // accept is the part of the other masters in a commit.
@@ -233,8 +271,10 @@ func (s *Store) ensure(ctx context.Context, digest string, size int64, maxAge ti
 func (s *Store) fetch(digest string, size int64, preferred string) error {
 	defer s.catalog.hold(map[string]int64{digest: size})()
 	others, _ := s.others(s.ctx)
-	if i := slices.Index(others, preferred); i > 0 {
-		others[0], others[i] = others[i], others[0]
+	// A lost host would cost a timeout for each file.
+	others = slices.DeleteFunc(others, func(address string) bool { return address == preferred || s.peer(address).silent })
+	if preferred != "" {
+		others = slices.Insert(others, 0, preferred)
 	}
 	failure := fmt.Errorf("%s: %w", digest, errLost)
 	for _, address := range others {

@@ -163,12 +163,33 @@ func TestFullStandby(t *testing.T) {
 	first, second, third := c.masters[0], c.masters[1], c.masters[2]
 	third.disk.Store(0)
 	first.push("shop/web:1", newImage())
-	third.catchUp()
-	first.catchUp()
-	first.reports("images_not_copied")
+	hosttest.Eventually(t, "the leader reports the standby", func() error {
+		third.catchUp()
+		first.catchUp()
+		if found := first.Troubles(t.Context()); len(found) != 1 || found[0].Kind != "images_not_copied" {
+			return fmt.Errorf("%v", found)
+		}
+		return nil
+	})
 	second.disk.Store(0)
 	digest := first.upload("403 --image_disk_reserve", "shop/web", "content")
 	first.expect("404", "GET /v2/shop/web/blobs/"+digest, "")
+}
+
+func TestLeavingMasterHandsOver(t *testing.T) {
+	c, image := startCluster(t, 3), newImage()
+	first, second, third := c.masters[0], c.masters[1], c.masters[2]
+	third.disk.Store(0)
+	first.push("shop/web:1", image)
+	expectError(t, first.HandOver(t.Context(), second.config.Address), "don't have all images")
+	third.disk.Store(1 << 20)
+	hosttest.Eventually(t, "the images are handed over", func() error { return first.HandOver(t.Context(), second.config.Address) })
+	second.down()
+	third.down()
+	expectError(t, first.HandOver(t.Context(), second.config.Address), "") // A lost master can always be removed.
+	first.down()
+	third.restart()
+	third.provides("shop/web:1", image)
 }
 
 func TestAgentPullsWithoutLeader(t *testing.T) {
@@ -205,7 +226,9 @@ func TestDownloadsWaitForTheirTurn(t *testing.T) {
 		m.userDownloads <- struct{}{}
 	}
 	_, err := (&http.Client{Timeout: 100 * time.Millisecond}).Get(m.server.URL + path)
-	expectError(t, err, "deadline exceeded")
+	if !os.IsTimeout(err) {
+		t.Fatalf("got %v, want a timeout", err)
+	}
 	response := must((&http.Client{Transport: agent}).Get("https://" + images.Host + path)) // Users can't delay agents.
 	if response.Body.Close(); response.ContentLength != smallFile+1 {
 		t.Errorf("got %v", response)

@@ -25,6 +25,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -83,6 +84,8 @@ type Store struct {
 	shared singleflight.Group
 	// repairDue wakes Run.
 	repairDue chan struct{}
+	// repairBegan is nil between repairs.
+	repairBegan atomic.Pointer[time.Time]
 	// removing is held from the choice of images until their removal.
 	removing sync.Mutex
 

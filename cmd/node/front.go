@@ -66,6 +66,19 @@ func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.current.Load().ServeHTTP(w, r)
 }
 
+// refusingOtherSites exempts the requests of nodes for images. They need a token that no web page has, and use the names in the
+// list of masters, which can be aliases.
+func (f *front) refusingOtherSites() http.Handler {
+	guarded := f.options.guard().RefuseOtherSites(f)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.URL.Path, imagestore.NodePath+"/") {
+			f.ServeHTTP(w, r)
+		} else {
+			guarded.ServeHTTP(w, r)
+		}
+	})
+}
+
 // renew replaces the handler. If its view panics, it calls panicked: otherwise, clients would permanently see the last
 // state. The term and its services are nil between terms.
 func (f *front) renew(t *term, services *operator.Services, panicked alarm) (*openView, error) {

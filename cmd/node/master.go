@@ -127,7 +127,7 @@ func (n *Node) startMaster(ctx context.Context, options MasterOptions) error {
 		Transport: n.transport, Access: options.Wire, AnyAddress: options.AnyPeerAddress, Rejected: n.front.rejected.add, Log: options.Log,
 	}, schedulers)
 	n.atStop(old.Close)
-	if err := n.serve(old.Before(options.guard().RefuseOtherSites(n.front))); err != nil {
+	if err := n.serve(old.Before(n.front.refusingOtherSites())); err != nil {
 		return err
 	}
 	n.report(options.Graphite, func() metrics.Snapshot { return n.front.current.Load().Metrics() }, options.Log)
