@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/masterlog"
+	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -28,7 +29,7 @@ func newBackupCommand() *cobra.Command {
 		Short: "Back up the registry of a running cluster",
 		Long: "Back up the current registry of the leading master (agents, frameworks, weights, quota, maintenance, encrypted secrets) to a new file, for use with " +
 			"`troupe restore`. It includes the state of Marathon and Chronos. " +
-			"Tasks are not included; agents keep them. With --work_dir, read the log of one stopped master instead.",
+			"Tasks are not included; agents keep them. Pushed images are only in snapshots. With --work_dir, read the log of one stopped master instead.",
 		Args: cli.Arguments(1, 1, "a file to write"),
 	}
 	set := flags.On(command.Flags())
@@ -61,7 +62,20 @@ func backUpOffline(command *cobra.Command, workDir, path string) error {
 	if err != nil {
 		return err
 	}
+	if files, _ := os.ReadDir(filepath.Join(workDir, "pushed-images", "blobs")); len(files) > 0 {
+		fmt.Fprintln(command.ErrOrStderr(), imagesNote)
+	}
 	return saveBackup(command, backup, path)
+}
+
+const imagesNote = "note: a backup doesn't contain pushed images; snapshots do (see `troupe snapshot setup --help`)"
+
+// mayHaveImages is false for masters without pushed images, and for earlier versions.
+func mayHaveImages(ctx context.Context, leader cli.Endpoint) bool {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	var list images.List
+	return leader.Get(ctx, images.Path, &list) == nil && len(list.Images) > 0 || ctx.Err() != nil
 }
 
 // backupTimeout limits the duration of a backup, and is sufficient for a million agents over a slow connection.
@@ -83,6 +97,9 @@ func backUp(command *cobra.Command, leader cli.Endpoint, schedulers []scheduler,
 		if err := one.addState(ctx, &backup); err != nil { // The rest is still worth saving.
 			fmt.Fprintf(command.ErrOrStderr(), "warning: the backup lacks the state of %s: %v\n", one.Flag, err)
 		}
+	}
+	if mayHaveImages(ctx, leader) {
+		fmt.Fprintln(command.ErrOrStderr(), imagesNote)
 	}
 	return saveBackup(command, backup, path)
 }
