@@ -250,6 +250,9 @@ func (s *script) launch(t *testing.T, d *datadriven.TestData) actortest.Effects 
 			Name: &id, TaskId: &mesos.TaskID{Value: &id}, AgentId: s.agentID(arg(d, "agent", "agent1")),
 			Resources: used.Protos(), Command: &mesos.CommandInfo{Value: proto.String("true")},
 		})
+		if image := arg(d, "image", ""); image != "" {
+			tasks[len(tasks)-1].Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: &image}}
+		}
 		if level := arg(d, "level", ""); level != "" {
 			tasks[len(tasks)-1].Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(version.LevelLabel), Value: &level}}}
 		}

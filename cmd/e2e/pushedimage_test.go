@@ -1,12 +1,17 @@
 package e2e
 
 import (
+	"bytes"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -112,6 +117,10 @@ func testAppRunsPushedImages(t *testing.T, agentFlags ...string) {
 	// Without its version, the app would count as one that didn't exist then, and be deleted.
 	call(c.marathon, "PUT", "/v2/groups/shop", map[string]string{"version": first.Users[0].Version}, nil, "were removed")
 
+	if got := troupe(t, nil, "backup", "--master="+c.master.address, "--only_masters", file+".backup"); !strings.Contains(got.stderr, "doesn't contain pushed images") {
+		t.Errorf("backup: %v", got)
+	}
+
 	c.marathon.kill(syscall.SIGKILL)
 	call(c.master, "POST", images.PrunePath, images.Prune{Keep: new(0)}, nil, "no image is removed while its users are unknown")
 }
@@ -147,6 +156,86 @@ func TestPushedImageOutlivesMasters(t *testing.T) {
 	if err := agent.get("/image-volumes?lookup=true&image=troupe.internal/tool:2", &declared); err != nil || len(declared.Volumes) != 1 {
 		t.Errorf("without a leader: got %v, %v", declared, err)
 	}
+}
+
+// With both kinds of election, masters replace a damaged file. `troupe trouble` reports its loss on all of them.
+func TestMastersRepairImages(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	for kind, startMasters := range electorates {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			dir := processtest.TempDir(t)
+			e, layer := startMasters(t, dir), imagetest.Layer(t, imagetest.File("name", "content"))
+			leader := e.leader()
+			eventually(t, "the versions of all masters are known", func() error { return pushToMaster(leader, "tool:1", imagetest.Image(t, v1.Config{}, layer)) })
+			digest, _ := layer.Digest()
+			var copies []string
+			for _, wantFound := range []bool{true, false} {
+				eventually(t, "all masters have the layer", func() error {
+					copies, _ = filepath.Glob(dir + "/*/pushed-images/blobs/" + digest.Hex)
+					return errorUnless(len(copies) == len(e.masters), copies)
+				})
+				if wantFound {
+					copies = copies[1:]
+				}
+				for _, path := range copies {
+					if err := os.Truncate(path, 1); err != nil {
+						t.Fatal(err)
+					}
+				}
+				for _, master := range e.masters {
+					eventually(t, "the master has noticed the damage", func() error {
+						_, err := rest.Client{URL: "http://" + master.address}.Call(t.Context(), "GET", "/v2/tool/blobs/"+digest.String(), nil, nil)
+						return errorUnless((err == nil) == wantFound, err)
+					})
+				}
+			}
+			eventually(t, "the loss is reported", func() error {
+				got := troupe(t, nil, "trouble", "--master="+e.zk)
+				return errorUnless(strings.Contains(got.stdout, "image tool:1"), got)
+			})
+		})
+	}
+}
+
+// A large push during 200 pulls costs the leader neither its term nor much memory. The test isn't parallel, because it loads the machine.
+func TestImageTransfersKeepLeader(t *testing.T) {
+	hosttest.Long(t)
+	e := electThemselvesIn(t, []string{t.TempDir(), t.TempDir(), t.TempDir()})
+	c := &flooded{daemons: e.masters}
+	c.master = e.leader()
+	blobs := rest.Client{URL: "http://" + c.master.address + "/v2/tool/blobs"}
+	push := func(size int) (digest string, err error) {
+		content := make([]byte, size)
+		digest = fmt.Sprintf("sha256:%x", sha256.Sum256(content))
+		_, err = blobs.Call(t.Context(), "POST", "/uploads/?digest="+digest, bytes.NewReader(content), nil)
+		return digest, err
+	}
+	var digest string
+	eventually(t, "the versions of all masters are known", func() (err error) { digest, err = push(10 << 20); return err })
+	epochs := c.epochs(t)
+	var pulls sync.WaitGroup
+	for range 200 {
+		pulls.Go(func() {
+			response, err := blobs.Open(t.Context(), "GET", "/"+digest, nil)
+			if err == nil {
+				defer response.Body.Close()
+				_, err = io.CopyN(io.Discard, response.Body, 10<<20)
+			}
+			if err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	_, err := push(300 << 20)
+	if pulls.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	if now := c.epochs(t); now != epochs {
+		t.Errorf("the leader has changed from %s to %s", epochs, now)
+	}
+	c.checkMemory(t)
 }
 
 // testPushedImages uses a token as the password, as `docker login` does, and lets a job name the image.

@@ -41,6 +41,7 @@ func TestDocker(t *testing.T) {
 		{"confined containers", confinedContainers},
 		{"volumes", volumes},
 		{"pulls", pulls},
+		{"pushed images", pushedImages},
 		{"images of confined containers", confinedImages},
 		{"hooks and logger", hooksAndLogger},
 		{"rotated output", rotatedOutput},

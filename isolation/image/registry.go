@@ -205,7 +205,7 @@ func (r registry) digest(ctx context.Context, wanted name.Reference, credentials
 func explain(err error, wanted name.Reference, credentials keychain) error {
 	host := wanted.Context().RegistryStr()
 	switch {
-	case isPushed(wanted) && isMissing(err) && !strings.Contains(err.Error(), string(transport.BlobUnknownErrorCode)):
+	case isPushed(wanted) && isMissing(err):
 		return notPushed{}
 	case isPushed(wanted):
 		return err

@@ -2,6 +2,7 @@ package version
 
 import (
 	"encoding/json"
+	"errors"
 	"strings"
 	"testing"
 
@@ -91,6 +92,19 @@ func TestJobGate(t *testing.T) {
 		_, inJSON := Job.NewestField(body)
 		if level := Job.Level(job(definition), Servers); got != want || level != inJSON || (level > 0) != (want != "") {
 			t.Errorf("%s: refused at %q, want %q; level %d, and %d in JSON", definition, got, want, level, inJSON)
+		}
+	}
+}
+
+func TestPushedImagesNeedUpgrade(t *testing.T) {
+	for image, want := range map[string]int{"troupe.internal/shop/web": PushedImages.Level, "troupe.internal.example/web": 0} {
+		app, pod, job := &marathon.App{}, &marathon.App{}, &chronos.Job{}
+		err := errors.Join(
+			protojson.Unmarshal([]byte(`{"container": {"docker": {"image": "`+image+`"}}}`), app),
+			protojson.Unmarshal([]byte(`{"pod": {"containers": [{"image": {"id": "`+image+`"}}]}}`), pod),
+			protojson.Unmarshal([]byte(`{"container": {"image": "`+image+`"}}`), job))
+		if got := [3]int{App.Level(app, Agents), App.Level(pod, Agents), Job.Level(job, Agents)}; err != nil || got != [3]int{want, want, want} {
+			t.Errorf("%s: got the levels %v, %v; want %d", image, got, err, want)
 		}
 	}
 }
