@@ -23,6 +23,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/alert"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/grants"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
@@ -113,7 +114,7 @@ func newRootCommand(line []string) *cobra.Command {
 			return slices.Concat(operator.Commands(), grants.Commands(), []*cobra.Command{alert.NewCommand(), snapshots, newMigrateCommand()})
 		}},
 		{"Run apps and scheduled jobs:", func() []*cobra.Command {
-			return slices.Concat(apply.Commands(), apps.Commands(), jobs.Commands(), secret.Commands())
+			return slices.Concat(apply.Commands(), apps.Commands(), jobs.Commands(), images.Commands(), secret.Commands())
 		}},
 		{daemonsTitle, func() []*cobra.Command { return daemonCommands(line) }},
 		{"Debug and simulate:", func() []*cobra.Command { return []*cobra.Command{trace.NewCommand(), simulate.NewCommand()} }},

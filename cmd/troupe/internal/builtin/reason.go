@@ -12,11 +12,14 @@ func WithReasonOnly(err error, path string) error {
 	if rest.Refusal(err) != nil {
 		plain, _, _ := strings.Cut(path, "?")
 		if _, reason, _ := strings.Cut(err.Error(), plain+": "); reason != "" {
-			return shortened{err, cli.Printable(reason)}
+			return WithReason(err, reason)
 		}
 	}
 	return err
 }
+
+// WithReason replaces the text of an error.
+func WithReason(err error, reason string) error { return shortened{err, cli.Printable(reason)} }
 
 // shortened is an error with a shorter text, whose cause still determines the exit status.
 type shortened struct {

@@ -1,0 +1,209 @@
+// Package images contains the command `troupe image`, and builds and pushes the images of other commands.
+//
+//	names, err := images.Build{Context: "."}.Run(ctx, leader, os.Stderr, "shop/web")
+//	// names[0] is troupe.internal/shop/web@sha256:…
+//
+// The user's engine builds and exports an image (engine.go, archive.go), and the command sends what the masters lack (push.go). The
+// engine never connects to the cluster, so it needs no certificate or login, and can be in a virtual machine.
+package images
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/messages/images"
+	"github.com/troupe-project/troupe/messages/pattern"
+)
+
+// Build contains the settings of `docker build`. Only Context is required.
+type Build struct {
+	// Context is a folder or a URL.
+	Context string
+	// Dockerfile is relative to the context. DockerfileInline is the text of one.
+	Dockerfile, DockerfileInline string
+	Target, Platform             string
+	Args                         map[string]string
+	// Options are further flags.
+	Options []string
+	// Environment contains additional variables for the secrets in Options, as NAME=VALUE.
+	Environment []string
+}
+
+// IsRemote reports whether the context is a URL, such as that of a Git repository.
+func (b Build) IsRemote() bool {
+	return strings.Contains(b.Context, "://") || strings.HasPrefix(b.Context, "git@")
+}
+
+// Check returns an error if the folder or its Dockerfile is missing, or if the platform or the name of the repository is invalid.
+func (b Build) Check(repository string) error {
+	_, err := b.dockerfile()
+	return cmp.Or(err, checkPlatform(b.Platform), images.CheckRepository(repository))
+}
+
+// Source returns the context for messages, without the password in a URL.
+func (b Build) Source() string {
+	if address, err := url.Parse(b.Context); err == nil && b.IsRemote() {
+		address.User = nil
+		return address.String()
+	}
+	return b.Context
+}
+
+// dockerfile returns the value for --file, which is relative to the working directory. It can be empty.
+func (b Build) dockerfile() (string, error) {
+	if b.IsRemote() {
+		return b.Dockerfile, nil
+	}
+	if info, err := os.Stat(b.Context); err != nil || !info.IsDir() {
+		return "", fmt.Errorf("%s is not a folder; name the one with the Dockerfile", b.Context)
+	}
+	if b.DockerfileInline != "" {
+		return "", nil
+	}
+	names := []string{b.Dockerfile}
+	if b.Dockerfile == "" {
+		names = []string{"Dockerfile", "dockerfile", "Containerfile"}
+	}
+	for _, file := range names {
+		if !filepath.IsAbs(file) {
+			file = filepath.Join(b.Context, file)
+		}
+		if _, err := os.Stat(file); err == nil {
+			return file, nil
+		}
+	}
+	return "", fmt.Errorf("the folder %s has no %s", b.Context, names[0])
+}
+
+// FullName returns the name of a repository in definitions.
+func FullName(repository string) string { return images.Name{Repository: repository}.String() }
+
+// Run builds the image, and pushes it to one or more targets of the form REPOSITORY[:TAG]. It returns its names with digests.
+func (b Build) Run(ctx context.Context, leader cli.Endpoint, log io.Writer, targets ...string) (pushed []string, err error) {
+	e, err := findEngine()
+	if err != nil {
+		return nil, err
+	}
+	platform, err := choosePlatform(ctx, leader, b.Platform)
+	if err != nil {
+		return nil, err
+	}
+	names := make([]images.Name, len(targets))
+	for i, target := range targets {
+		if names[i], err = images.Parse(target); err != nil {
+			return nil, err
+		}
+		if err := (repository{leader, names[i].Repository}).checkPush(ctx); err != nil {
+			return nil, err
+		}
+	}
+	// A simultaneous build can move the first tag, so the image is found by a second one.
+	own := images.Name{Repository: names[0].Repository, Tag: "build-" + rand.Text()}.String()
+	b.Platform = platform.String()
+	fmt.Fprintf(log, "building %s from %s\n", names[0], cli.Printable(b.Source()))
+	if err := e.build(ctx, b, log, names[0].String(), own); err != nil {
+		return nil, err
+	}
+	defer e.run(context.WithoutCancel(ctx), io.Discard, "rm", "--", own)
+	var files scratch
+	defer files.close()
+	built, err := e.source(ctx, own, &files)
+	if err != nil {
+		return nil, fmt.Errorf("%w; if your builder doesn't load its results, set BUILDX_BUILDER=default", err)
+	}
+	pushed = make([]string, len(names))
+	for i, name := range names {
+		if pushed[i], err = pushImage(ctx, leader, log, built, platform, name); err != nil {
+			return nil, err
+		}
+	}
+	return pushed, nil
+}
+
+var validPlatform = pattern.Of(`^linux/[a-z0-9_]+(/[a-z0-9.]+)?$`)
+
+func checkPlatform(text string) error {
+	if text != "" && !validPlatform().MatchString(text) {
+		return fmt.Errorf("invalid platform %q; expected one such as linux/amd64 or linux/arm64", text)
+	}
+	return nil
+}
+
+// choosePlatform returns the given platform, or that of most agents. It fails if the masters can't store images.
+func choosePlatform(ctx context.Context, leader cli.Endpoint, given string) (v1.Platform, error) {
+	var agents images.Platforms
+	if err := call(ctx, leader, http.MethodGet, images.PlatformPath, nil, &agents); err != nil {
+		return v1.Platform{}, err
+	}
+	platform, err := v1.ParsePlatform(strings.NewReplacer("x86_64", "amd64", "aarch64", "arm64").Replace(cmp.Or(given, agents.Usual)))
+	if err != nil {
+		return v1.Platform{}, err
+	}
+	return *platform, nil
+}
+
+// DefinePlatform defines the flag --platform.
+func DefinePlatform(set *flags.Set, platform *string) {
+	set.TextFunc("platform", "", "platform of built images, such as linux/arm64 (default: that of most agents)", func(text string) error {
+		*platform = text
+		return checkPlatform(text)
+	})
+}
+
+// BuildFlags are the flags of a command that can build one image.
+type BuildFlags struct {
+	set                           *flags.Set
+	context, dockerfile, platform *string
+	args                          *[]string
+}
+
+// DefineBuild defines --build and its settings.
+func DefineBuild(set *flags.Set) BuildFlags {
+	defer set.Section("Build")()
+	f := BuildFlags{
+		set: set, platform: new(string),
+		context:    set.Path("build", "", "folder to build the image from, with Docker or Podman on this computer"),
+		dockerfile: set.Path("dockerfile", "", "path of the Dockerfile, relative to the folder of --build"),
+		args:       set.FlagSet.StringArray("build_arg", nil, "value for an ARG of the Dockerfile, NAME=VALUE; can be repeated"),
+	}
+	DefinePlatform(set, f.platform)
+	return f
+}
+
+// Read returns the build for a repository; nil without --build.
+func (f BuildFlags) Read(repository string) (*Build, error) {
+	switch {
+	case *f.context != "":
+	case f.set.Changed("build"):
+		return nil, cli.UsageError{Err: errors.New("flag --build: expected the folder with the Dockerfile")}
+	case *f.dockerfile != "" || len(*f.args) > 0:
+		return nil, cli.UsageError{Err: errors.New("flags --dockerfile and --build_arg require --build")}
+	default:
+		return nil, nil
+	}
+	b := &Build{Context: *f.context, Dockerfile: *f.dockerfile, Platform: *f.platform, Args: map[string]string{}}
+	for _, arg := range *f.args {
+		name, value, found := strings.Cut(arg, "=")
+		if !found || name == "" {
+			return nil, cli.UsageError{Err: fmt.Errorf("flag --build_arg: expected NAME=VALUE, got %q", arg)}
+		}
+		b.Args[name] = value
+	}
+	if err := b.Check(repository); err != nil {
+		return nil, cli.UsageError{Err: fmt.Errorf("flag --build: %w", err)}
+	}
+	return b, nil
+}
