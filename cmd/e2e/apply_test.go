@@ -325,8 +325,8 @@ func TestCompose(t *testing.T) {
 	a.run(1, []string{"docker-compose.yml:7: services.web.deploy.replicas: must be greater"}, "plan", "--offline", compose, "own.yaml")
 
 	a.write("bad.yml", "services:\n  api: {build: .}\n  web:\n    image: web\n    prots: [80]\n")
-	a.run(1, []string{"bad.yml:2: service api: images are not built here", "bad.yml:5: service web: unknown field prots (did you mean ports?)"}, "import", "compose", "bad.yml")
-	a.run(0, []string{"bad.yml:5: left out: ", "id: web"}, "import", "compose", "--skip", "bad.yml")
+	a.run(1, []string{"bad.yml:5: service web: unknown field prots (did you mean ports?)"}, "import", "compose", "bad.yml")
+	a.run(0, []string{"bad.yml:5: left out: ", "id: web", "context: ."}, "import", "compose", "--skip", "bad.yml")
 }
 
 // troupe edit shows the effect of the changes, and asks before they are made.

@@ -41,6 +41,7 @@ func schema(files *protoregistry.Files) (written, page string, err error) {
 	for name, definition := range groupSchema() {
 		w.definitions[name] = definition
 	}
+	w.defineBuild("Docker", "PodImage", "JobContainer")
 	text, err := json.MarshalIndent(object{
 		"$schema": "http://json-schema.org/draft-07/schema#", "title": "Files for troupe apply", "$ref": "#/definitions/document", "definitions": w.definitions,
 	}, "", " ")
@@ -100,6 +101,26 @@ func groupSchema() object {
 					`Reserved resources by role and host, such as {"shop": {"node1": "cpus:2;mem:1024"}}.`),
 			},
 		},
+	}
+}
+
+// defineBuild adds the field build, which exists only in files, to the definitions that name an image.
+func (w schemaWriter) defineBuild(holders ...string) {
+	text := func(about string) object { return object{"type": "string", "description": about} }
+	w.definitions["Build"] = object{"type": []string{"object", "string"}, "description": "Settings of `docker build`.", "additionalProperties": false, "properties": object{
+		"context":          text("Folder with the source code, relative to the definition's file, or the URL of a Git repository."),
+		"dockerfile":       text("Path of the Dockerfile, relative to the context."),
+		"dockerfileInline": text("Text of the Dockerfile."),
+		"target":           text("Stage of the Dockerfile to build."),
+		"platform":         text("Platform of the image, such as linux/arm64, instead of that of most agents."),
+		"args":             object{"type": "object", "additionalProperties": object{"type": []string{"string", "number", "boolean"}}, "description": "Values for ARG, by name."},
+		"options":          object{"type": "array", "items": object{"type": "string"}, "description": "Further flags of `docker build`, such as --no-cache."},
+	}}
+	for _, name := range holders {
+		w.definitions[name].(object)["properties"].(object)["build"] = object{
+			"allOf": []object{{"$ref": "#/definitions/Build"}}, "examples": []any{"./web"},
+			"description": "Folder or settings with which troupe apply builds the image, if that has no name.",
+		}
 	}
 }
 

@@ -38,6 +38,7 @@ type common struct {
 	prune, allowEmpty        *bool
 	composeFile              *string
 	compose                  composeFlags
+	builder                  builder
 }
 
 func definePlanner(set *flags.Set) planner {
@@ -60,6 +61,7 @@ func defineCommon(set *flags.Set) *common {
 		compose:       defineCompose(set),
 	}
 	set.BoolVar(&c.pull, "pull", "ask the registries for the tags of all images, and deploy those that have changed")
+	c.builder.define(set)
 	return c
 }
 
@@ -93,6 +95,9 @@ func (c *common) changes(command *cobra.Command, set *flags.Set, paths []string)
 		}
 		return nil, fmt.Errorf("no definitions in %s; if that is intended, set --allow-empty", strings.Join(paths, ", "))
 	}
+	if err := c.builder.resolve(command.Context(), c.planner, command.ErrOrStderr(), found.all); err != nil {
+		return nil, err
+	}
 	if c.withoutCluster {
 		return nil, c.check(command, found)
 	}
@@ -100,6 +105,7 @@ func (c *common) changes(command *cobra.Command, set *flags.Set, paths []string)
 	if err != nil {
 		return nil, err
 	}
+	changes = append(c.builder.planned, changes...)
 	if converted != nil {
 		converted.printNotes(command.ErrOrStderr())
 	}
@@ -134,11 +140,12 @@ func (c *common) convertCompose(command *cobra.Command, paths []string, sources 
 		return nil, nil, err
 	}
 	if c.withoutCluster {
-		converted, err = c.compose.read(command, &compose{documents: documents})
+		converted, err = c.compose.read(command, &compose{documents: documents, buildAll: c.builder.always})
 		return others, converted, err
 	}
 	existing, unavailable := c.marathon.Existing(command.Context())
 	project := &compose{documents: documents, byFlag: *c.composeFile != "", stored: existing.ByID(), applied: existing.AppliedInstances()}
+	project.buildAll = c.builder.always
 	if unavailable == nil {
 		project.confines = sync.OnceValue(func() bool { return preflight.Confines(command.Context(), c.marathon.Service, project.group) })
 		project.volumes, unavailable = existingVolumes(command.Context(), c.marathon)
@@ -146,6 +153,11 @@ func (c *common) convertCompose(command *cobra.Command, paths []string, sources 
 	if converted, err = c.compose.read(command, project); err != nil || unavailable != nil {
 		return nil, nil, cmp.Or(err, unavailable) // Mistakes in the files come first.
 	}
+	// The apps get volumes for those that their images declare, so the images come first.
+	if err := c.builder.resolve(command.Context(), c.planner, command.ErrOrStderr(), converted.apps); err != nil {
+		return nil, nil, err
+	}
+	converted.plannedBuilds = c.builder.planned
 	defer converted.printNotes(command.ErrOrStderr())
 	return others, converted, converted.adapt(command.Context(), c.planner)
 }
@@ -187,6 +199,7 @@ func newPlanCommand() *cobra.Command {
 	set := flags.On(command.Flags())
 	common := defineCommon(set)
 	command.Args = common.paths
+	common.builder.dryRun = true
 	set.BoolVar(&common.withoutCluster, "offline", "only check the files, by the rules of Marathon and Chronos, without a cluster")
 	file := set.Text("save", "", "file for the plan, which troupe apply accepts unless an app has changed meanwhile")
 	detailed := set.Bool("detailed-exitcode", false, "exit with status 2 if there are changes other than the number of instances")
@@ -249,6 +262,9 @@ A definition describes an app completely: fields that are missing in the file ge
 		if saved != nil {
 			if common.pull {
 				return cli.UsageError{Err: errors.New("a saved plan contains its images; use --pull with `troupe plan`")}
+			}
+			if common.builder.always {
+				return cli.UsageError{Err: errors.New("a saved plan contains its images, so --build can't be used with it")}
 			}
 			if len(args) > 1 {
 				return cli.UsageError{Err: errors.New("a saved plan can't be applied together with other files")}

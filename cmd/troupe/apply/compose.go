@@ -23,7 +23,7 @@ import (
 //	composekeys.go         refuses the keys that have no equivalent
 //	composevolumenames.go  chooses the named volumes for volumes and paths
 //	composeservice.go      converts a service, with composenetwork.go, composeneighbors.go, composestorage.go,
-//	                       composeanonymous.go, composehostpaths.go and composegpus.go
+//	                       composeanonymous.go, composebuild.go, composehostpaths.go and composegpus.go
 //	composecluster.go      adapts the apps to a cluster, with composeconfined.go and composereplicas.go
 //	composedata.go         plans the secrets and volumes that they need, with composesecrets.go and composefolders.go
 type compose struct {
@@ -36,6 +36,9 @@ type compose struct {
 	importing bool
 	// byFlag means that --compose has named the file.
 	byFlag bool
+	// buildAll means that services with both build and image are built. plannedBuilds are those that a plan has left out.
+	buildAll      bool
+	plannedBuilds []change
 	// envFiles replace .env.
 	envFiles []string
 	// confines reports whether the apps of the user in the group are confined; nil without a cluster.

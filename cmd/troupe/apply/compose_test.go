@@ -21,7 +21,7 @@ import (
 // TestComposeScripts runs testdata/compose/*.txt in the folder shop:
 //
 //	file NAME [size=N]     writes the input to a file, and extends it with zeros
-//	convert [skip] [env=(NAME=VALUE,…)] [only=(FIELD,…)] [former] [stored] [import] [confined] [hosts=N]
+//	convert [skip] [env=(NAME=VALUE,…)] [only=(FIELD,…)] [former] [stored] [import] [confined] [hosts=N] [build]
 //	                       converts the input as compose.yaml, checks the result by Marathon's rules, and prints the notes
 //	                       and the apps. With former, the apps exist as in the file former.json. With confined, they are
 //	                       adapted to agents with the ports from 31000 to 32000. With stored, the cluster has the apps in
@@ -75,6 +75,7 @@ func convertScript(t *testing.T, d *datadriven.TestData, path string) (string, e
 	}
 	c := &compose{documents: documents, folder: filepath.Dir(path), skip: d.HasArg("skip"), importing: d.HasArg("import")}
 	c.confines = func() bool { return d.HasArg("confined") }
+	c.buildAll = d.HasArg("build")
 	c.volumes = map[string]bool{}
 	for _, name := range values("volumes") {
 		c.volumes[name] = true
@@ -118,6 +119,9 @@ func convertScript(t *testing.T, d *datadriven.TestData, path string) (string, e
 	}
 	for _, name := range sortedKeys(c.values) {
 		fmt.Fprintf(&out, "secret %s: %s\n", name, c.values[name])
+	}
+	if _, err := new(builder).take(found.all); err != nil {
+		return out.String(), err
 	}
 	checker, stop, err := definePlanner(flags.On(command.Flags())).offline()
 	if err != nil {

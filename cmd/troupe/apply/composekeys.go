@@ -17,6 +17,9 @@ import (
 const mappedKeys = `
 	name include.** services
 	~image ~command ~entrypoint ~environment.** ~env_file.** ~extends.** ~profiles ~labels.** ~label_file ~user ~working_dir ~tty ~init
+	~platform ~build ~build.context ~build.dockerfile ~build.dockerfile_inline ~build.target ~build.platforms ~build.args.** ~build.labels.**
+	~build.network ~build.cache_from ~build.cache_to ~build.no_cache ~build.no_cache_filter ~build.pull ~build.entitlements ~build.privileged
+	~build.tags ~build.extra_hosts.** ~build.shm_size ~build.ulimits.** ~build.ssh.** ~build.additional_contexts.** ~build.secrets.**
 	~pull_policy ~restart ~scale ~stop_grace_period ~stop_signal ~depends_on ~depends_on.*.condition ~depends_on.*.required
 	~healthcheck ~healthcheck.disable ~healthcheck.test ~healthcheck.interval ~healthcheck.timeout ~healthcheck.start_period
 	~cap_add ~cap_drop ~privileged ~security_opt ~read_only ~group_add ~pid ~ipc ~devices ~devices.source ~devices.target
@@ -44,7 +47,7 @@ const mappedKeys = `
 
 // ineffectiveKeys are accepted and have no effect. docs/compose.md lists them.
 const ineffectiveKeys = `
-	version ~build.** ~develop.** ~annotations.** ~attach ~stdin_open ~platform ~isolation ~logging.** ~pull_refresh_after
+	version ~build.isolation ~build.provenance ~build.sbom ~develop.** ~annotations.** ~attach ~stdin_open ~isolation ~logging.** ~pull_refresh_after
 	~cpu_count ~cpu_percent ~cpu_shares ~memswap_limit ~mem_swappiness ~oom_score_adj ~domainname ~external_links
 	~depends_on.*.restart ~healthcheck.retries ~healthcheck.start_interval ~ports.name ~ports.mode ~ports.app_protocol
 	~networks.*.priority ~networks.*.gw_priority ~networks.*.ipv6_address ~networks.*.driver_opts.**

@@ -57,7 +57,7 @@ func (s *composeService) shareNetwork() object {
 		s.without("network_mode", "network mode %s has no equivalent, because it names no service of this project", s.NetworkMode)
 	case owner.NetworkMode != "" && owner.NetworkMode != "none":
 		s.without("network_mode", "the network of %s can't be shared, because it has the mode %s", owner.Name, owner.NetworkMode)
-	case owner.Image == "" || !s.isSingle(owner) || isGlobal(s.ServiceConfig):
+	case !hasImage(owner) || !s.isSingle(owner) || isGlobal(s.ServiceConfig):
 		s.without("network_mode", "the network of %s can be shared only if it runs one instance, and on its host", owner.Name)
 	case len(s.Ports) > 0:
 		s.without("ports", "it uses the network of %s; list the ports there", owner.Name)

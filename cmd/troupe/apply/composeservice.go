@@ -40,6 +40,8 @@ type composeService struct {
 	app, container, docker, network object
 	// exclusive means that two instances can't run on one host, or shouldn't overlap.
 	exclusive bool
+	// buildEnvironment contains the variables for the secrets of its build.
+	buildEnvironment []string
 }
 
 // convert converts a service with all of its settings.
@@ -53,11 +55,9 @@ func (c *compose) convert(config types.ServiceConfig) {
 	case slices.ContainsFunc(c.apps, func(other definition) bool { return other.id == id }):
 		s.invalid("", "another service also becomes the app %s; rename one", id)
 		return
-	case s.Image == "":
-		s.without("build", "images are not built here; push the image to a registry, and set image")
+	case !hasImage(config):
+		s.without("", "expected image or build")
 		return
-	case s.Build != nil:
-		s.remark("build", "the image %s is pulled, not built", s.Image)
 	}
 	if s.Deploy != nil {
 		s.deploy = *s.Deploy
@@ -65,7 +65,7 @@ func (c *compose) convert(config types.ServiceConfig) {
 	s.container = object{"docker": s.docker}
 	s.app = object{"id": id, "container": s.container}
 	for _, step := range []func(){
-		s.setProgram, s.setEnvironment, s.setPullPolicy, s.setParameters, s.setResources, s.setGPUs, s.setHealthCheck, s.setDependencies, s.setNetwork, s.setPorts,
+		s.setBuild, s.setProgram, s.setEnvironment, s.setPullPolicy, s.setParameters, s.setResources, s.setGPUs, s.setHealthCheck, s.setDependencies, s.setNetwork, s.setPorts,
 		s.setVolumes, s.stayWithNeighbors, s.stayWithHostPaths, s.setFiles, s.setInstances, s.setPlacement, s.setStrategy, s.setExtension,
 		s.setAnonymousVolumes, s.checkTraefikLabels, s.checkLabelNames,
 	} {
@@ -73,7 +73,7 @@ func (c *compose) convert(config types.ServiceConfig) {
 	}
 	from, node := c.locate("services." + s.Name)
 	from.folder = c.folder
-	c.apps = append(c.apps, definition{kind: app, id: id, fields: s.app, source: from, node: node, fromCompose: true})
+	c.apps = append(c.apps, definition{kind: app, id: id, fields: s.app, source: from, node: node, fromCompose: true, buildEnvironment: s.buildEnvironment})
 }
 
 // imageOf returns the image of a service. Marathon compares images by name, so all services get the same one of app and app:latest.
@@ -244,10 +244,7 @@ func (s *composeService) setParameters() {
 	for _, name := range sortedKeys(s.Sysctls) {
 		s.parameter("sysctl", name+"="+s.Sysctls[name])
 	}
-	for _, name := range sortedKeys(s.Ulimits) {
-		limit := s.Ulimits[name]
-		s.parameter("ulimit", fmt.Sprintf("%s=%d:%d", name, cmp.Or(limit.Single, limit.Soft), cmp.Or(limit.Single, limit.Hard)))
-	}
+	s.parameter("ulimit", ulimitOptions(s.Ulimits)...)
 	for i, option := range s.SecurityOpt {
 		switch name, value, _ := strings.Cut(strings.Replace(option, ":", "=", 1), "="); {
 		case name == "no-new-privileges", name == "seccomp" && value == "unconfined":
@@ -342,7 +339,7 @@ func (s *composeService) setHealthCheck() {
 func (s *composeService) setDependencies() {
 	var started []string
 	for _, name := range sortedKeys(s.DependsOn) {
-		if other, runs := s.project.Services[name]; runs && other.Image != "" {
+		if other, runs := s.project.Services[name]; runs && hasImage(other) {
 			s.dependOn(name)
 			if s.DependsOn[name].Condition == types.ServiceConditionStarted {
 				started = append(started, path.Base(s.idOf(name)))

@@ -44,6 +44,8 @@ type definition struct {
 	node   *yaml.Node
 	// fromCompose means that the definition was converted from a Compose file. For checkRemoved, see removeImageChecks.
 	fromCompose, checkRemoved bool
+	// buildEnvironment contains variables for the builds of its images.
+	buildEnvironment []string
 }
 
 func (d definition) place() string { return d.source.place(d.node) }
@@ -256,6 +258,9 @@ type members func(name *yaml.Node) protoreflect.FieldDescriptor
 func (r *reader) fieldsOf(from source, as protoreflect.MessageDescriptor) members {
 	return func(name *yaml.Node) protoreflect.FieldDescriptor {
 		field := as.Fields().ByJSONName(name.Value)
+		if name.Value == build && slices.Contains(imageMessages, string(as.FullName())) {
+			return buildField{}
+		}
 		if field == nil && !isComment(name.Value) && !apps.IsStatus(name.Value) {
 			kind := strings.ToLower(string(as.Name()))
 			r.found.ignored = append(r.found.ignored, fmt.Sprintf("%s: unknown field %s of %s is ignored", from.place(name), name.Value, kind))
@@ -287,6 +292,9 @@ func isComment(name string) bool {
 
 // value converts a value to JSON. In YAML, a text such as 8080 or 1.10 needs no quotes where a text is expected.
 func (r *reader) value(from source, node *yaml.Node, field protoreflect.FieldDescriptor) (any, error) {
+	if _, isBuild := field.(buildField); isBuild {
+		return r.buildValue(from, node)
+	}
 	node = resolved(node)
 	switch node.Kind {
 	case yaml.MappingNode:

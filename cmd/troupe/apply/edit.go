@@ -155,6 +155,9 @@ func (p planner) edited(command *cobra.Command, before definition, path string, 
 		return nil, fmt.Errorf("%s: expected only the definition of %s %s", path, before.kind, before.id)
 	}
 	one := &found.all[0]
+	if one.hasBuild() {
+		return nil, fmt.Errorf("%s: this command builds no images; use `troupe apply`", path)
+	}
 	// The number of instances is only the user's wish if it was changed.
 	if instancesOf(one.fields) == instancesOf(before.fields) {
 		one.fields = maps.Clone(one.fields)

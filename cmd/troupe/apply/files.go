@@ -151,6 +151,9 @@ func configurationFiles(documents []source) (patterns []string) {
 	var search func(from source, node *yaml.Node)
 	search = func(from source, node *yaml.Node) {
 		if node = resolved(node); node.Kind == yaml.MappingNode {
+			if folder, found := from.sourceFolder(node); found {
+				patterns = append(patterns, folder)
+			}
 			if volumes := member(node, "volumes"); volumes != nil && volumes.Kind == yaml.SequenceNode {
 				for _, volume := range volumes.Content {
 					if volume = resolved(volume); volume.Kind == yaml.MappingNode && member(volume, "file") != nil {

@@ -12,7 +12,7 @@ import (
 )
 
 // signs begin the lines of changes.
-var signs = map[string]string{create: "+", modify: "~", scale: "~", remove: "-", keep: " "}
+var signs = map[string]string{create: "+", modify: "~", scale: "~", remove: "-", keep: " ", build: "*"}
 
 const nothingToChange = "nothing to change"
 
@@ -27,6 +27,9 @@ func printChanges(out io.Writer, changes []change) error {
 	total := map[string]int{}
 	for _, c := range changes {
 		total[c.Action]++
+	}
+	if total[build] > 0 {
+		fmt.Fprintf(out, "%d to build, ", total[build])
 	}
 	_, err := fmt.Fprintf(out, "%d to create, %d to change, %d to remove\n", total[create], total[modify]+total[scale], total[remove])
 	return err

@@ -60,6 +60,9 @@ func save(path string, changes []change, force bool) error {
 	}
 	plan := savedPlan{Format: 1, Force: force, Changes: []savedChange{}}
 	for _, c := range changes {
+		if c.Kind == builtImage {
+			return fmt.Errorf("a saved plan can't build the %s; push it with `troupe image push --build`, and name it in the file", c.title())
+		}
 		if c.Kind == storedSecret || c.Kind == filledVolume {
 			return fmt.Errorf("a saved plan can't contain the data of the %s; apply the Compose file itself", c.title())
 		}

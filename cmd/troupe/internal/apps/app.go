@@ -69,6 +69,7 @@ func newAppRunCommand() *cobra.Command {
 		Short: "Create an app, or change an existing one",
 		Example: `  troupe app run web --command='python3 -m http.server $PORT0' --instances=2 --cpus=0.1 --mem=64
   troupe app run shop --image=nginx --port=80 --domain=shop.example.com
+  troupe app run shop/web --build=. --port=8000 --domain=shop.example.com
   troupe app run --file=web.json`,
 		Args: cli.Arguments(0, 1, ""),
 	}
@@ -113,6 +114,7 @@ func newAppUpdateCommand() *cobra.Command {
 		Use:   "update ID --command=COMMAND | update --file=APP.json",
 		Short: "Change settings of an app; the others stay as they are",
 		Example: `  troupe app update web --mem=128
+  troupe app update shop/web --build=.
   troupe app update --file=web.json`,
 		Args: cli.Arguments(0, 1, ""),
 	}
@@ -120,12 +122,13 @@ func newAppUpdateCommand() *cobra.Command {
 	way, given := defineRollouts(set), defineApp(set, 0, 0, 0)
 	command.ValidArgsFunction = way.complete
 	command.RunE = func(command *cobra.Command, args []string) error {
+		given.mustExist = true
 		id, app, err := given.read(command, args, way.marathonAddress, "container", "env")
 		if err != nil {
 			return err
 		}
 		if len(app) == 1 {
-			return cli.UsageError{Err: errors.New("nothing to change; set --file, --command, --instances, --cpus, --mem, --env, --image, --volume, --network, --domain, --port or --health")}
+			return cli.UsageError{Err: errors.New("nothing to change; set --file, --command, --instances, --cpus, --mem, --env, --image, --build, --volume, --network, --domain, --port or --health")}
 		}
 		if err := way.confirmEffects(command, app); err != nil {
 			return err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
 )
 
 // appFlags defines an app by a file, by flags, which take precedence, or by both.
@@ -22,6 +23,7 @@ type appFlags struct {
 	values  map[string]any // by flag name
 	env     *[]string
 	image   *string
+	build   images.BuildFlags
 	volumes *[]string
 	port    *uint16
 	health  *string
@@ -29,6 +31,8 @@ type appFlags struct {
 	domains domainFlags
 	// hasNetwork is set by read if the file or a flag chooses the network.
 	hasNetwork *bool
+	// mustExist prevents a build for an unknown app.
+	mustExist bool
 }
 
 // defineApp defines the flags with the defaults of the app; 0: no default.
@@ -42,6 +46,7 @@ func defineApp(set *flags.Set, instances uint32, cpus, mem float64) appFlags {
 		domains: defineDomains(set),
 		network: defineNetwork(set), hasNetwork: new(bool),
 		image:   set.Text("image", "", "Docker image for the instances"),
+		build:   images.DefineBuild(set),
 		volumes: set.FlagSet.StringArray("volume", nil, "named volume, [NAME:]PATH[:SIZE][:ro], by default with the app's name and no limit; can be repeated"),
 		port:    set.Uint16("port", 0, "port of the program in the image; each instance gets its own port on the host that leads to it"),
 		health:  set.Text("health", "", "path for HTTP health checks, such as /health")}
@@ -66,6 +71,9 @@ func (f appFlags) read(command *cobra.Command, args []string, marathon marathonA
 	}
 	if id, _ = app["id"].(string); id == "" {
 		return "", nil, cli.UsageError{Err: errors.New("missing app id: set it as an argument, or as \"id\" in the file")}
+	}
+	if err := f.buildImage(command, id, marathon); err != nil {
+		return "", nil, err
 	}
 	*f.hasNetwork = f.network.changed() || app["networks"] != nil
 	if err := f.addCurrent(command.Context(), app, marathon, append(kept, "networks", "labels")); err != nil {
@@ -165,7 +173,7 @@ func (f appFlags) addParts(app map[string]any) error {
 	if *f.port != 0 {
 		container, _ := app["container"].(map[string]any)
 		if container == nil {
-			return errors.New("flag --port requires --image; other programs listen on the port in the variable PORT0")
+			return errors.New("flag --port requires --image or --build; other programs listen on the port in the variable PORT0")
 		}
 		container["portMappings"] = []any{map[string]any{"containerPort": *f.port, "hostPort": 0}}
 		if sharedEntry(app) == nil {

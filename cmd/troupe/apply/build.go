@@ -1,0 +1,269 @@
+package apply
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+
+	"go.yaml.in/yaml/v3"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
+)
+
+// In a user's file, the field `build` can take the place of an image's name. In the cluster, the definition has the result of
+// the build, with its digest. An unchanged build therefore changes nothing, and a rollback returns to the former image.
+
+// The kind and the action with which a plan lists a build.
+const builtImage, build = "image", "build"
+
+// imageSlot is an object in a definition that names an image.
+type imageSlot struct {
+	fields object
+	// key is the field with the name, and at is the path of the object.
+	key, at string
+	// repository receives the built image.
+	repository string
+}
+
+func (d definition) imageSlots() (all []imageSlot) {
+	add := func(value any, key, at, repository string) {
+		if fields, isObject := value.(object); isObject {
+			all = append(all, imageSlot{fields, key, at, strings.TrimPrefix(repository, "/")})
+		}
+	}
+	switch d.kind {
+	case app:
+		add(field(d.fields, "container", "docker"), "image", "/container/docker", d.id)
+	case job:
+		add(d.fields["container"], "image", "/container", path.Join(groupOfJob(d.fields), appName(d.id)+"_job"))
+	case pod:
+		for i, container := range listAt(d.fields, "containers") { // IDs have no underscores, so no app has this repository.
+			add(field(container, "image"), "id", fmt.Sprintf("/containers(%d)/image", i), fmt.Sprint(d.id, "_", field(container, "name")))
+		}
+	}
+	return all
+}
+
+// imageMessages are the types of the slots.
+var imageMessages = []string{"troupe.marathon.Docker", "troupe.marathon.PodImage", "troupe.chronos.Container"}
+
+// buildField stands for the field `build`, which these messages don't have.
+type buildField struct{ protoreflect.FieldDescriptor }
+
+// buildValue converts the field `build` to JSON. All its values are texts, so 1.10 stays as it is.
+func (r *reader) buildValue(from source, node *yaml.Node) (value any, err error) {
+	switch node = resolved(node); {
+	case node.Kind == yaml.MappingNode:
+		fields := object{}
+		for name, member := range pairs(node) {
+			if fields[name.Value], err = r.buildValue(from, member); err != nil {
+				return nil, err
+			}
+		}
+		return fields, nil
+	case node.Kind == yaml.SequenceNode:
+		list := make([]any, len(node.Content))
+		for i := 0; i < len(list) && err == nil; i++ {
+			list[i], err = r.buildValue(from, node.Content[i])
+		}
+		return list, err
+	case node.ShortTag() == "!!null":
+		return nil, nil
+	}
+	if value, _, err = r.variables.expand(node.Value, &r.found.secrets); err != nil {
+		return nil, from.errorf(node, "%w", err)
+	}
+	return value, nil
+}
+
+// parseBuild reads a folder, or an object with settings.
+func parseBuild(from source, value any) (b images.Build, err error) {
+	fields, isObject := value.(object)
+	if !isObject {
+		fields = object{"context": value}
+	}
+	text := func(name string, value any) string {
+		text, isText := value.(string)
+		if !isText {
+			err = cmp.Or(err, fmt.Errorf("%s: expected a text", name))
+		}
+		return text
+	}
+	texts := map[string]*string{"context": &b.Context, "dockerfile": &b.Dockerfile, "dockerfileInline": &b.DockerfileInline, "target": &b.Target, "platform": &b.Platform}
+	for _, name := range sortedKeys(fields) {
+		args, isObject := fields[name].(object)
+		options, isList := fields[name].([]any)
+		switch {
+		case isComment(name):
+		case texts[name] != nil:
+			*texts[name] = text(name, fields[name])
+		case name == "args" && isObject:
+			b.Args = map[string]string{}
+			for _, name := range sortedKeys(args) {
+				b.Args[name] = text("args."+name, args[name])
+			}
+		case name == "args":
+			return b, errors.New("args: expected names with values, such as {VERSION: 2}")
+		case name == "options" && isList:
+			for _, option := range options {
+				b.Options = append(b.Options, text(name, option))
+			}
+		case name == "options":
+			return b, errors.New("options: expected a list, such as [--no-cache]")
+		default:
+			known := append(sortedKeys(texts), "args", "options")
+			return b, fmt.Errorf("unknown field %s%s; expected %s", name, cli.DidYouMean(name, known), strings.Join(known, ", "))
+		}
+	}
+	if !b.IsRemote() {
+		b.Context = from.resolve(b.Context)
+	}
+	return b, err
+}
+
+// builder replaces the builds in definitions by images.
+type builder struct {
+	// always means that `build` takes precedence over the name of an image.
+	always   bool
+	platform string
+	// dryRun means that nothing is built. planned then lists the builds.
+	dryRun  bool
+	planned []change
+}
+
+func (b *builder) define(set *flags.Set) {
+	set.BoolVar(&b.always, "build", "also build the images that have both a name and the field build")
+	images.DefinePlatform(set, &b.platform)
+}
+
+// pendingBuild is the build for one slot.
+type pendingBuild struct {
+	imageSlot
+	owner    definition
+	settings images.Build
+}
+
+func (p pendingBuild) wrap(err error) error {
+	return p.owner.source.errorf(find(p.owner.node, p.at+"/build"), "%s %s: build: %w", p.owner.kind, p.owner.id, err)
+}
+
+// take removes the builds from the definitions, and names their images without digests.
+func (b *builder) take(all []definition) (builds []pendingBuild, wrong error) {
+	for _, one := range all {
+		for _, slot := range one.imageSlots() {
+			value, name := slot.fields[build], slot.fields[slot.key]
+			if delete(slot.fields, build); value == nil || name != nil && name != "" && !b.always {
+				continue
+			}
+			settings, err := parseBuild(one.source, value)
+			settings.Platform, settings.Environment = cmp.Or(b.platform, settings.Platform), one.buildEnvironment
+			pending := pendingBuild{slot, one, settings}
+			if err := cmp.Or(err, settings.Check(slot.repository)); err != nil {
+				wrong = errors.Join(wrong, pending.wrap(err))
+			}
+			slot.fields[slot.key], builds = images.FullName(slot.repository), append(builds, pending)
+		}
+	}
+	return builds, wrong
+}
+
+// resolve builds and pushes the images of the definitions. Equal builds run once.
+func (b *builder) resolve(ctx context.Context, p planner, log io.Writer, all []definition) error {
+	builds, err := b.take(all)
+	if err != nil || len(builds) == 0 || p.withoutCluster {
+		return err
+	}
+	if b.dryRun {
+		return b.assumeUnchanged(ctx, p, builds)
+	}
+	leader, err := p.leader(ctx)
+	if err != nil {
+		return err
+	}
+	for len(builds) > 0 {
+		first := builds[0]
+		var equal, others []pendingBuild
+		var repositories []string
+		for _, one := range builds {
+			if reflect.DeepEqual(one.settings, first.settings) {
+				equal, repositories = append(equal, one), append(repositories, one.repository)
+			} else {
+				others = append(others, one)
+			}
+		}
+		if p.pull {
+			first.settings.Options = append(first.settings.Options, "--pull")
+		}
+		names, err := first.settings.Run(ctx, leader, log, repositories...)
+		if err != nil {
+			return first.wrap(err)
+		}
+		for i, one := range equal {
+			one.fields[one.key] = names[i]
+		}
+		builds = others
+	}
+	return nil
+}
+
+// assumeUnchanged gives the definitions the built images that they have in the cluster, so that a plan shows the other changes.
+func (b *builder) assumeUnchanged(ctx context.Context, p planner, builds []pendingBuild) error {
+	services := sync.OnceValues(func() (map[string]object, error) {
+		existing, err := p.marathon.Existing(ctx)
+		return existing.ByID(), err
+	})
+	jobs := sync.OnceValues(func() (map[string]object, error) {
+		all, err := p.chronos.Definitions(ctx)
+		byName := map[string]object{}
+		for _, one := range all {
+			byName[fmt.Sprint(one["name"])] = one
+		}
+		return byName, err
+	})
+	for _, one := range builds {
+		read := services
+		if one.owner.kind == job {
+			read = jobs
+		}
+		stored, err := read()
+		if err != nil {
+			return err
+		}
+		name := images.FullName(one.repository)
+		for _, slot := range (definition{kind: one.owner.kind, fields: stored[one.owner.id]}).imageSlots() {
+			if current, _ := slot.fields[slot.key].(string); strings.HasPrefix(current, name+"@") {
+				one.fields[one.key] = current
+			}
+		}
+		b.planned = append(b.planned, change{Kind: builtImage, ID: name, Action: build,
+			Note: fmt.Sprintf("is built from %s, and deployed if it has changed", one.settings.Source())})
+	}
+	return nil
+}
+
+// hasBuild reports whether an image of the definition still has to be built.
+func (d definition) hasBuild() bool {
+	return slices.ContainsFunc(d.imageSlots(), func(slot imageSlot) bool { return slot.fields[build] != nil })
+}
+
+// sourceFolder returns the context of a build in a node, if that doesn't contain the document itself. Files such as package.json in
+// it are not definitions.
+func (s source) sourceFolder(node *yaml.Node) (folder string, found bool) {
+	context := member(node, build)
+	if context = cmp.Or(member(context, "context"), context); context == nil {
+		return "", false
+	}
+	folder = s.resolve(context.Value)
+	return folder, filepath.IsLocal(context.Value) && folder != s.resolve(".")
+}

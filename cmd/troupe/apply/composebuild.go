@@ -1,0 +1,136 @@
+package apply
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+)
+
+// This file converts the key `build` of a service to the field `build` of its app.
+
+// builderOf returns the service whose build gives a service its image: itself, or the one that builds an image of that name.
+func (c *compose) builderOf(service types.ServiceConfig) (builder types.ServiceConfig, found bool) {
+	for _, name := range append([]string{service.Name}, sortedKeys(c.project.Services)...) {
+		other := c.project.Services[name]
+		image := cmp.Or(other.Image, c.project.Name+"-"+name) // Compose's default
+		isSame := name == service.Name || strings.TrimSuffix(image, ":latest") == strings.TrimSuffix(service.Image, ":latest")
+		if isSame && other.Build != nil && (other.Image == "" || c.buildAll) {
+			return other, true
+		}
+	}
+	return builder, false
+}
+
+// hasImage reports whether a service names or builds an image.
+func hasImage(service types.ServiceConfig) bool { return service.Image != "" || service.Build != nil }
+
+func (s *composeService) setBuild() {
+	builder, isBuilt := s.builderOf(s.ServiceConfig)
+	if !isBuilt {
+		if s.Build != nil {
+			s.remark("build", "the image %s is pulled, not built; `troupe apply --build` builds it", s.Image)
+		}
+		return
+	}
+	config, fields := builder.Build, object{}
+	context, platform := config.Context, builder.Platform
+	if relative, err := filepath.Rel(s.folder, context); err == nil {
+		context = filepath.ToSlash(relative)
+	}
+	if platform == "" && len(config.Platforms) == 1 { // Of several, that of the agents is built.
+		platform = config.Platforms[0]
+	}
+	for name, value := range map[string]string{
+		"context": context, "dockerfile": config.Dockerfile, "dockerfileInline": config.DockerfileInline, "target": config.Target, "platform": platform,
+	} {
+		if value != "" && (name != "dockerfile" || value != "Dockerfile") {
+			fields[name] = value
+		}
+	}
+	args := object{}
+	for name, value := range config.Args {
+		if value != nil {
+			args[name], fields["args"] = *value, args
+		}
+	}
+	for _, option := range s.buildOptions(config) {
+		add(fields, "options", option)
+	}
+	delete(s.docker, "image")
+	s.docker[build], s.PullPolicy = fields, "" // A digest needs no lookup.
+}
+
+// buildOptions returns the flags of `docker build` for the less common keys.
+func (s *composeService) buildOptions(config *types.BuildConfig) (options []string) {
+	option := func(name string, values ...string) {
+		for _, value := range values {
+			if value != "" {
+				options = append(options, "--"+name+"="+value)
+			}
+		}
+	}
+	option("network", config.Network)
+	option("cache-from", config.CacheFrom...)
+	option("cache-to", config.CacheTo...)
+	option("no-cache-filter", config.NoCacheFilter...)
+	option("allow", config.Entitlements...)
+	option("tag", config.Tags...)
+	option("add-host", slices.Sorted(slices.Values(config.ExtraHosts.AsList(":")))...)
+	if config.NoCache {
+		option("no-cache", "true")
+	}
+	if config.Pull {
+		option("pull", "true")
+	}
+	if config.Privileged {
+		option("allow", "security.insecure")
+	}
+	if config.ShmSize > 0 {
+		option("shm-size", fmt.Sprint(int64(config.ShmSize)))
+	}
+	for _, name := range sortedKeys(config.Labels) {
+		option("label", name+"="+config.Labels[name])
+	}
+	option("ulimit", ulimitOptions(config.Ulimits)...)
+	for _, key := range config.SSH {
+		option("ssh", strings.TrimSuffix(key.ID+"="+key.Path, "="))
+	}
+	for _, name := range sortedKeys(config.AdditionalContexts) {
+		if context := config.AdditionalContexts[name]; strings.HasPrefix(context, types.ServicePrefix) {
+			s.without("build.additional_contexts", "the context %s has no equivalent; use a stage of one Dockerfile, with target", context)
+		} else {
+			option("build-context", name+"="+context)
+		}
+	}
+	for _, used := range config.Secrets {
+		switch secret, id := s.project.Secrets[used.Source], "id="+cmp.Or(used.Target, used.Source); {
+		case secret.File != "":
+			option("secret", id+",src="+secret.File)
+		case secret.Environment != "":
+			option("secret", id+",env="+secret.Environment)
+			if value, isSet := s.project.Environment[secret.Environment]; isSet { // It can come from .env.
+				s.buildEnvironment = append(s.buildEnvironment, secret.Environment+"="+value)
+			}
+		default:
+			s.invalid("build.secrets", "the secret %s needs file or environment, because the build runs on this computer", used.Source)
+		}
+	}
+	return options
+}
+
+func ulimitOptions(limits map[string]*types.UlimitsConfig) (values []string) {
+	for _, name := range sortedKeys(limits) {
+		limit := limits[name]
+		values = append(values, fmt.Sprintf("%s=%d:%d", name, cmp.Or(limit.Single, limit.Soft), cmp.Or(limit.Single, limit.Hard)))
+	}
+	return values
+}
+
+// isUnbuilt reports whether an app has the provisional name that a plan gives to an image before its first build.
+func (c *compose) isUnbuilt(one definition) bool {
+	return slices.ContainsFunc(c.plannedBuilds, func(planned change) bool { return planned.ID == field(one.fields, "container", "docker", "image") })
+}

@@ -1,0 +1,40 @@
+package apps
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+)
+
+// buildImage implements --build. It sets --image to the result.
+func (f appFlags) buildImage(command *cobra.Command, id string, marathon marathonAddress) error {
+	ctx, repository := command.Context(), strings.TrimPrefix(appid.Absolute(id), "/")
+	build, err := f.build.Read(repository)
+	switch {
+	case err != nil:
+		return err
+	case build == nil && f.set.Changed("platform"):
+		return cli.UsageError{Err: errors.New("flag --platform requires --build")}
+	case build == nil:
+		return nil
+	case *f.image != "":
+		return cli.UsageError{Err: errors.New("--build and --image can't be used together")}
+	}
+	if _, err := marathon.app(ctx, id); err != nil && (f.mustExist || !cli.IsNotFound(err)) {
+		return err
+	}
+	leader := preflight.Leader(ctx, marathon.Service)
+	if leader == nil {
+		return errors.New("flag --build: found no leading master to store the image; set --master or --context")
+	}
+	names, err := build.Run(ctx, *leader, command.ErrOrStderr(), repository)
+	if err == nil {
+		*f.image = names[0]
+	}
+	return err
+}
