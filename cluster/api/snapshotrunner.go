@@ -129,6 +129,9 @@ func (s *snapshotRunner) prepare(job *snapshots.Job, target *snapshots.Target) (
 		return order, nil
 	}
 	state, digest, err := s.m.wholeState(ctx)
+	if err == nil {
+		order.Images, digest, err = s.m.imagesToSave(ctx, digest)
+	}
 	if err != nil || len(job.Previous) > 0 && job.Previous[0].Digest == digest {
 		return nil, err
 	}

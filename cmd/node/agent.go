@@ -215,6 +215,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	jobs := &snapshotjobs.Worker{
 		Identity: func() (string, string) { return handler.ID(), storedSecrets.token },
 		Volumes:  containerizer.volumes, Cache: filepath.Join(config.WorkDir, "snapshot-cache"),
+		Images: options.pushedImages, ImageCopy: filepath.Join(config.WorkDir, "snapshot-images"),
 	}
 	handler = api.NewAgent(api.AgentConfig{
 		Messenger: runtime.Messenger(), Actor: runtime.PID(agentName), Flags: containerizer.flagsWith(options.Flags), Unused: options.Unused, Build: options.Build,

@@ -683,7 +683,10 @@ type Snapshot struct {
 	// Number of files that weren't read, because they are unchanged.
 	SkippedFiles int64 `protobuf:"varint,22,opt,name=skipped_files,json=skippedFiles" json:"skipped_files,omitempty"`
 	// The volumes that were saved at its moment, if there are several. One of them may have got no mark.
-	Together      []string `protobuf:"bytes,23,rep,name=together" json:"together,omitempty"`
+	Together []string `protobuf:"bytes,23,rep,name=together" json:"together,omitempty"`
+	// For the state: the numbers of pushed images that it contains, and of those that couldn't be saved.
+	Images        int32 `protobuf:"varint,30,opt,name=images" json:"images,omitempty"`
+	MissingImages int32 `protobuf:"varint,31,opt,name=missing_images,json=missingImages" json:"missing_images,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -877,6 +880,20 @@ func (x *Snapshot) GetTogether() []string {
 		return x.Together
 	}
 	return nil
+}
+
+func (x *Snapshot) GetImages() int32 {
+	if x != nil {
+		return x.Images
+	}
+	return 0
+}
+
+func (x *Snapshot) GetMissingImages() int32 {
+	if x != nil {
+		return x.MissingImages
+	}
+	return 0
 }
 
 type LoadDue struct {
@@ -1694,7 +1711,9 @@ type Order struct {
 	Job    *Job                   `protobuf:"bytes,1,opt,name=job" json:"job,omitempty"`
 	Target *Target                `protobuf:"bytes,2,opt,name=target" json:"target,omitempty"`
 	// For SAVE_STATE: the file of `troupe backup`.
-	State         []byte `protobuf:"bytes,3,opt,name=state" json:"state,omitempty"`
+	State []byte `protobuf:"bytes,3,opt,name=state" json:"state,omitempty"`
+	// For SAVE_STATE: the pushed images, oldest first, as troupe.internal/REPOSITORY[:TAG]@DIGEST. An image has an entry for each tag.
+	Images        []string `protobuf:"bytes,10,rep,name=images" json:"images,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1746,6 +1765,13 @@ func (x *Order) GetTarget() *Target {
 func (x *Order) GetState() []byte {
 	if x != nil {
 		return x.State
+	}
+	return nil
+}
+
+func (x *Order) GetImages() []string {
+	if x != nil {
+		return x.Images
 	}
 	return nil
 }
@@ -2492,7 +2518,7 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x05hours\x18\x01 \x01(\rB\x05\xaa\x01\x02\b\x01R\x05hours\x12\x1b\n" +
 	"\x05daily\x18\x02 \x01(\rB\x05\xaa\x01\x02\b\x01R\x05daily\x12\x1d\n" +
 	"\x06weekly\x18\x03 \x01(\rB\x05\xaa\x01\x02\b\x01R\x06weekly\x12\x1f\n" +
-	"\amonthly\x18\x04 \x01(\rB\x05\xaa\x01\x02\b\x01R\amonthly\"\xf5\x04\n" +
+	"\amonthly\x18\x04 \x01(\rB\x05\xaa\x01\x02\b\x01R\amonthly\"\xb4\x05\n" +
 	"\bSnapshot\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x16\n" +
@@ -2520,7 +2546,9 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\thostnames\x18\x14 \x01(\fR\thostnames\x12\x16\n" +
 	"\x06digest\x18\x15 \x01(\tR\x06digest\x12#\n" +
 	"\rskipped_files\x18\x16 \x01(\x03R\fskippedFiles\x12\x1a\n" +
-	"\btogether\x18\x17 \x03(\tR\btogether\"\t\n" +
+	"\btogether\x18\x17 \x03(\tR\btogether\x12\x16\n" +
+	"\x06images\x18\x1e \x01(\x05R\x06images\x12%\n" +
+	"\x0emissing_images\x18\x1f \x01(\x05R\rmissingImages\"\t\n" +
 	"\aLoadDue\"\t\n" +
 	"\aTickDue\"\b\n" +
 	"\x06Survey\"\x85\x01\n" +
@@ -2600,11 +2628,13 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\bagent_id\x18\x02 \x01(\tR\aagentId\x12\x14\n" +
 	"\x05token\x18\x03 \x01(\tR\x05token\x12\x14\n" +
 	"\x05claim\x18\x04 \x01(\bR\x05claim\x129\n" +
-	"\bfinished\x18\x05 \x01(\v2\x1d.troupe.snapshots.JobFinishedR\bfinished\"x\n" +
+	"\bfinished\x18\x05 \x01(\v2\x1d.troupe.snapshots.JobFinishedR\bfinished\"\x90\x01\n" +
 	"\x05Order\x12'\n" +
 	"\x03job\x18\x01 \x01(\v2\x15.troupe.snapshots.JobR\x03job\x120\n" +
 	"\x06target\x18\x02 \x01(\v2\x18.troupe.snapshots.TargetR\x06target\x12\x14\n" +
-	"\x05state\x18\x03 \x01(\fR\x05state\"q\n" +
+	"\x05state\x18\x03 \x01(\fR\x05state\x12\x16\n" +
+	"\x06images\x18\n" +
+	" \x03(\tR\x06images\"q\n" +
 	"\x05Setup\x126\n" +
 	"\bsettings\x18\x01 \x01(\v2\x1a.troupe.snapshots.SettingsR\bsettings\x120\n" +
 	"\x06target\x18\x02 \x01(\v2\x18.troupe.snapshots.TargetR\x06target\"C\n" +

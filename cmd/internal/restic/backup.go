@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,7 +15,7 @@ import (
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
-// stateFile is the only file in a snapshot of the state.
+// stateFile is the file of `troupe backup` in a snapshot of the state.
 const stateFile = "cluster.backup"
 
 // summary is the last line of `restic backup --json`.
@@ -106,7 +107,7 @@ func noteDamage(err error, out output) error {
 // Verify reads all files of a snapshot, without storing them. It takes no lock.
 func (r Repository) Verify(ctx context.Context, snapshot *snapshots.Snapshot) error {
 	r.Cache = "" // It could hide the loss of a directory's entries.
-	out, err := r.run(ctx, call{args: []string{"dump", "--no-lock", "--quiet", "--", snapshot.Id, "/"}, discard: true})
+	out, err := r.run(ctx, call{args: []string{"dump", "--no-lock", "--quiet", "--", snapshot.Id, "/"}, output: io.Discard})
 	return noteDamage(err, out)
 }
 

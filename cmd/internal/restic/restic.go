@@ -51,8 +51,8 @@ type call struct {
 	args  []string
 	dir   string
 	input []byte
-	// discard drops the standard output.
-	discard bool
+	// output receives the standard output; nil: it is returned.
+	output io.Writer
 }
 
 // output is what restic has printed.
@@ -95,8 +95,8 @@ func (r Repository) runOnce(ctx context.Context, c call) (out output, err error)
 	command := exec.CommandContext(ctx, program, append(options, c.args...)...)
 	command.Dir, command.Env = c.dir, r.environment()
 	command.Stdin, command.Stdout, command.Stderr = bytes.NewReader(c.input), &result, &warnings
-	if c.discard {
-		command.Stdout = io.Discard
+	if c.output != nil {
+		command.Stdout = c.output
 	}
 	command.Cancel, command.WaitDelay = func() error { return command.Process.Signal(os.Interrupt) }, stopTimeout
 	endWithParent(command)

@@ -103,6 +103,9 @@ func (k kitRestore) run(command *cobra.Command, r restore) error {
 				return err
 			}
 		}
+	}
+	plan.RestoreImages(ctx, out, leader)
+	if !plan.Resumed {
 		var all []cli.Endpoint
 		for _, address := range membersOf(masters) {
 			all = append(all, cli.Endpoint{Access: leader.Access, Address: address})

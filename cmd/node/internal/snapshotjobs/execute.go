@@ -1,6 +1,7 @@
 package snapshotjobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,9 @@ func (w *Worker) execute(ctx context.Context, order *snapshots.Order, began time
 	job, result, timeout := order.Job, &snapshots.JobFinished{}, shortTimeout
 	switch job.Kind {
 	case snapshots.Job_SAVE_VOLUMES, snapshots.Job_PRUNE, snapshots.Job_CHECK:
+		timeout = longTimeout
+	}
+	if len(order.Images) > 0 {
 		timeout = longTimeout
 	}
 	if job.Kind != snapshots.Job_RESTORE && job.Kind != snapshots.Job_VERIFY { // Its client decides how long it waits.
@@ -57,11 +61,12 @@ func (w *Worker) execute(ctx context.Context, order *snapshots.Order, began time
 			}
 		}
 	case snapshots.Job_SAVE_STATE:
-		if err = repository.SaveState(ctx, job.Snapshots[0], order.State); err == nil {
+		var missing error
+		if missing, err = w.saveState(ctx, repository, order); err == nil {
 			err = verifyNew(ctx, repository, job)
 		}
 		if err == nil {
-			err = mark(job.Snapshots[0])
+			err = cmp.Or(mark(job.Snapshots[0]), missing)
 		}
 	case snapshots.Job_RESTORE:
 		one := job.Snapshots[0]

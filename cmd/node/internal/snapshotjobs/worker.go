@@ -29,8 +29,13 @@ type Worker struct {
 	Volumes  *volume.Mounts
 	// Cache is the directory for restic's cache.
 	Cache string
+	// Images sends the requests for pushed images to the masters.
+	Images http.RoundTripper
+	// ImageCopy is the directory for the copy of these images. It must be outside Cache, which restic never saves.
+	ImageCopy string
 
-	parents parents
+	parents     parents
+	savingState sync.Mutex
 
 	mu      sync.Mutex
 	stopped bool

@@ -54,7 +54,7 @@ func (p *Plan) Finish(ctx context.Context, out io.Writer, leader cli.Endpoint, m
 			return err
 		}
 	}
-	if err := p.restoreVolumes(ctx, out, leader, marathon); err != nil {
+	if err := errors.Join(p.restoreVolumes(ctx, out, leader, marathon), p.imagesFailed); err != nil {
 		return err
 	}
 	p.printRest(out)

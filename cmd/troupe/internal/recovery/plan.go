@@ -50,6 +50,9 @@ type Plan struct {
 	source   *snapshots.Snapshot
 	volumes  []volume
 	warnings []string
+	// images are the snapshots whose images are restored.
+	images       []*snapshots.Snapshot
+	imagesFailed error
 }
 
 // volume is the plan for one volume.
@@ -105,6 +108,7 @@ func NewPlan(ctx context.Context, kit *snapshot.Kit, present registry.Backup, op
 		}
 	}
 	list = slices.DeleteFunc(list, func(one *snapshots.Snapshot) bool { return one.Time > recovery.Until })
+	p.chooseImages(list, recovery.Until)
 	if err := p.chooseVolumes(list, options.WaitFor); err != nil {
 		return nil, err
 	}
@@ -320,6 +324,9 @@ func (p *Plan) Print(out io.Writer) error {
 		fmt.Fprintln(out, "the state is already restored; continuing with the volumes")
 	} else {
 		fmt.Fprintf(out, "state: snapshot %s from %s, %s old (%s)\n", p.source.Id, formatTime(p.source.Time), cli.Age(float64(p.source.Time)), p.contents)
+	}
+	for _, one := range p.images {
+		fmt.Fprintf(out, "images: %d in the snapshot %s, %s\n", one.Images, one.Id, snapshot.Size(one.Bytes))
 	}
 	fmt.Fprintln(out, "hosts:", cli.Printable(strings.Join(slices.Sorted(maps.Values(p.contents.agents)), ", ")))
 	if len(p.volumes) > 0 {

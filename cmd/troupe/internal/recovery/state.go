@@ -2,6 +2,7 @@
 //
 //	plan, err := recovery.NewPlan(ctx, kit, present, options)
 //	plan.Print(out)
+//	plan.RestoreImages(ctx, out, leader)
 //	// unless plan.Resumed: restore plan.State on the masters
 //	err = plan.Finish(ctx, out, leader, marathon)
 //

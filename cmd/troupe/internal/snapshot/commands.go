@@ -157,7 +157,11 @@ func create(command *cobra.Command, leader cli.Endpoint, body *snapshots.CreateS
 		fmt.Fprintln(command.OutOrStdout(), cli.Printable("skipped "+skipped.Volume+": "+skipped.Error))
 	}
 	for _, failure := range outcome.Failures {
-		err = errors.Join(err, errors.New(cli.Printable(nameOf(failure.Volume)+" was not saved: "+failure.Error)))
+		verdict := " was not saved: "
+		if slices.ContainsFunc(outcome.Snapshots, func(one *snapshots.Snapshot) bool { return one.Volume == failure.Volume }) {
+			verdict = " was saved in part: "
+		}
+		err = errors.Join(err, errors.New(cli.Printable(nameOf(failure.Volume)+verdict+failure.Error)))
 	}
 	return err
 }
