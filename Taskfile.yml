@@ -108,6 +108,7 @@ tasks:
       - go test -vet=off -count=1 -timeout 90m ./cmd/package -run 'TestRelease|TestUpgradeFromRelease|TestStack|TestApplicationAlerts|TestApplicationIngress|TestApplicationSnapshots' -release
       - go test -vet=off -count=1 -timeout 90m ./cmd/e2e -run TestLargestRequests -repetitions 1000
       - go test -vet=off -count=1 -timeout 90m ./cmd/e2e -run 'TestBackupsOfRunning|TestSnapshotTargets|TestSnapshotsWithFaults|TestSnapshotsSkip' -backups 20
+      - go test -vet=off -count=1 ./cmd/e2e -run TestDistributionConformance -conformance
       - task: chaos-volumes
       - task: simulate
         vars: {SEEDS: 250} # for each of five kinds of cluster, so 1,250 new seeds in all

@@ -76,6 +76,7 @@ func TestRestoreFromKit(t *testing.T) {
 	c.write("shop.yaml", kitShop)
 	c.run(0, "", "apply --yes shop.yaml")
 	c.awaitMatch("volume list -o json", `(?s)("lastUsedAt": "2.*){4}`)
+	pushed := pushImagesToSave(c)
 	repository := filepath.Join(c.dir, "repository")
 	c.run(0, "", "snapshot setup --kit=recovery.kit --to="+repository, "of /shop/wal", "skipped /shop/cache: its backup is off", "skipped /shop/unused: no task")
 	c.run(5, "", "restore --kit=recovery.kit", "built-in quorum")
@@ -94,13 +95,14 @@ func TestRestoreFromKit(t *testing.T) {
 	e.awaitAgents(2)
 	c.run(1, "", "restore --drill cluster.backup", "requires --kit")
 	c.run(3, "", "restore --kit=recovery.kit --at=2020-01-01T00:00:00Z", "the first snapshot of the state is from")
-	plan := c.run(0, "", "restore --kit=recovery.kit --dry_run", "apps: 4, jobs: 1, secrets: 1, volumes: 5", "hosts: new1, new2",
+	plan := c.run(0, "", "restore --kit=recovery.kit --dry_run", "apps: 4, jobs: 1, secrets: 1, volumes: 5", "hosts: new1, new2", "images: 3 in",
 		"changed since the snapshots of /shop/data, /shop/wal: secret shop/db")
 	at := regexp.MustCompile(`--at=\S+`).FindString(plan)
 
 	// The drill has the password that fits the data, starts nothing by itself, and leaves the repository as it is.
 	before := filesBelow(t, repository)
 	c.run(0, "", "restore --kit=recovery.kit --drill "+at, "the drill is ready", "/shop/cache has no snapshot", "/shop/unused: ready")
+	checkRestoredImages(c, e.masters[0], pushed)
 	c.awaitMatch("why shop/web", "this cluster is a drill")
 	c.awaitMatch("job list", "report .*disabled")
 	c.run(0, "", "app restart shop/db")

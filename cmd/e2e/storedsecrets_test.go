@@ -31,6 +31,8 @@ type secretCluster struct {
 	dir, files                       string
 	masters                          string
 	master, agent, marathon, chronos *daemon
+	// env contains further variables for commands.
+	env []string
 	// printed is the output of all commands.
 	printed strings.Builder
 }
@@ -68,7 +70,7 @@ func (c *secretCluster) try(input, line string) result {
 	c.t.Helper()
 	var stdout, stderr bytes.Buffer
 	command := exec.CommandContext(c.t.Context(), binary, strings.Fields(line)...)
-	command.Env, command.Dir = append(os.Environ(), "MESOS_MASTER="+c.masters), c.files
+	command.Env, command.Dir = slices.Concat(os.Environ(), []string{"MESOS_MASTER=" + c.masters}, c.env), c.files
 	command.Stdin, command.Stdout, command.Stderr = strings.NewReader(input), &stdout, &stderr
 	if err := command.Run(); command.ProcessState == nil {
 		c.t.Fatal(err)
