@@ -29,6 +29,7 @@ func TestApplication(t *testing.T) {
 	a.step("reload the firewalls", noneFails, a.reloadFirewalls)
 	a.step("renew the certificate", noneFails, a.renew)
 	a.step("deploy to staging with a token", noneFails, a.useToken)
+	a.step("push and prune images", noneFails, a.manageImages)
 	a.step("run the framework of a deployer", noneFails, a.runFramework)
 	a.step("change the password", storageFails, a.changePassword)
 	for _, h := range a.hosts[1:] {
@@ -36,7 +37,7 @@ func TestApplication(t *testing.T) {
 	}
 	a.step("drain and reboot the host of the databases", storageFails, func() { a.maintain(a.hosts[0]) })
 	a.step("switch off a host with an instance of the web app", anyFails, a.loseWebHost)
-	a.step("lose the host of the database, and load the dump", anyFails, a.loseDatabase)
+	a.step("lose the host of the database and the pushes, load the dump, and add a host", anyFails, a.loseDatabase)
 }
 
 // The pages that the test follows.
@@ -47,6 +48,8 @@ type application struct {
 	client *client
 	acme   *authority
 	join   string // the command for new hosts
+	// firstImage was pushed while the first host was the only one.
+	firstImage string
 	// lostFrom and lostUntil are the times between which acknowledged rows may be lost, because the dump is older.
 	lostFrom, lostUntil time.Time
 }

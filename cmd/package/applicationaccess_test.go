@@ -8,8 +8,10 @@ import (
 // useToken deploys to /staging with a token, and tries to see or change /prod by commands, at all ports, and from a container.
 func (a *application) useToken() {
 	h := a.hosts[2]
+	h.installDocker()
+	h.writeSource("2")
 	h.enter(guide, "(umask 077; troupe token create ci --deployer=/staging > ci.credential)")
-	h.enter(guide, "troupe app run staging/web --image=shop:2 --port=8000 --cpus=0.1 --credential=ci.credential")
+	h.enter(guide, "troupe app run staging/web --build=src --port=8000 --cpus=0.1 --credential=ci.credential")
 	database := a.awaitInstances(h, "prod/db", "run", func(all []instance) bool { return len(all) == 1 })[0]
 	asToken := func(command string) (output string, status int) {
 		before, after, _ := strings.Cut(command, " -- ")
@@ -19,6 +21,7 @@ func (a *application) useToken() {
 
 	for command, want := range map[string]string{
 		"troupe app list": "/staging/web", "troupe tasks": "staging_web.", "troupe job list": "", "troupe secret list": "", "troupe volume list": "",
+		"troupe image list": "staging/web",
 		"troupe exec staging/web -- cat /proc/self/status": "NoNewPrivs:\t1",
 	} {
 		if output, status := asToken(command); status != 0 || !strings.Contains(output, want) || strings.Contains(output, "prod") || strings.Contains(output, "dump") {

@@ -115,6 +115,7 @@ func (a *application) loseDatabase() {
 	h.enter(guide, "tar -xf dumps.tar ./db.sql && troupe exec -i prod/db -- psql --username=postgres --set=ON_ERROR_STOP=1 --single-transaction --file=- < db.sql")
 	a.lostUntil = time.Now()
 	h.enter(guide, "troupe app scale prod/web 3")
+	a.startImageOnNewHost(h)
 
 	lost.PowerOn()
 	h.Await("troupe volume list | grep '^/prod/data@1 '")

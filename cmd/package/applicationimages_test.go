@@ -52,7 +52,7 @@ func applicationImages(t *testing.T) map[string]v1.Image {
 	program := file("shop")
 	program.Header.Name, program.Header.Mode = "usr/bin/shop", 0o755
 	python, shop := debian("python"), imagetest.Layer(t, program)
-	for _, version := range []string{"1", "2", "broken"} {
+	for _, version := range []string{"1", "2"} { // for the tests of other groups
 		images["shop:"+version] = imagetest.Image(t, v1.Config{Env: []string{path, "VERSION=" + version}, Cmd: []string{"shop"}}, python, shop)
 	}
 	return images

@@ -17,9 +17,13 @@ func (a *application) deploy() {
 	a.acme.configure(h)
 	h.enter(tutorial, "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon troupe-chronos troupe-lb")
 	h.await("getting-started", "troupe app list", "^")
+	a.startBuilder()
+	h.installDocker()
+	h.writeSource("1")
 	a.save(h, tutorial, "shop/prod.yaml")
 	h.enter(tutorial, "head -c 24 /dev/urandom | base64 | troupe secret set prod/db")
-	h.enter(tutorial, "troupe apply --var=version=1 shop")
+	h.enter(tutorial, "troupe apply shop")
+	a.firstImage = strings.TrimSpace(h.MustRun("troupe image list -o name"))
 	a.acme.awaitCertificate(h)
 	a.acme.RenewAfter(0)
 	a.client.addEntry(h.address)
@@ -31,8 +35,8 @@ func (a *application) deploy() {
 func (a *application) invite() {
 	first := a.hosts[0]
 	a.save(first, guide, "shop/support.yaml")
-	first.MustRun(asUser("troupe plan --offline --var=version=1 shop"))
-	first.MustRun(asUser(`sed '/^jobs:/,$d' shop/support.yaml | troupe apply --var=version=1 -`)) // The job's volume needs host2.
+	first.MustRun(asUser("troupe plan --offline shop"))
+	first.MustRun(asUser(`cd shop; sed '/^jobs:/,$d' support.yaml | troupe apply -`)) // The job's volume needs host2.
 	const processes = "pgrep --full 'bin/shop$'"
 	before := first.MustRun(processes)
 	a.join = first.enter(tutorial, "sudo troupe invite --master")
@@ -67,7 +71,7 @@ func (a *application) grow() {
 	a.awaitHealth(a.hosts[2])
 
 	first.enter(guide, "troupe volume create prod/dumps --host=10.0.0.2")
-	first.MustRun(asUser("troupe apply --var=version=1 shop"))
+	first.MustRun(asUser("troupe apply shop"))
 }
 
 // rebalance waits until every host serves the domain, and has an instance that writes to the database.
@@ -83,11 +87,12 @@ func (a *application) rebalance() {
 func (a *application) failMigration() {
 	h, anyNumber := a.hosts[0], func([]instance) bool { return true }
 	before := a.awaitInstances(h, "prod/web", "run", anyNumber)
-	h.refused("troupe apply --var=version=broken shop/prod.yaml", 6, `relation "missing" does not exist`)
+	h.writeSource("broken")
+	h.refused("troupe apply shop/prod.yaml", 6, `relation "missing" does not exist`)
 	if after := a.awaitInstances(h, "prod/web", "run", anyNumber); !slices.Equal(before, after) {
 		a.t.Errorf("the instances were %v, and are %v", before, after)
 	}
-	if output := h.MustRun(asUser("troupe plan --var=version=1 shop")); !strings.Contains(output, "nothing to change") {
+	if output := h.MustRun(asUser("troupe plan shop")); !strings.Contains(output, "2 to build, 0 to create, 0 to change") {
 		a.t.Errorf("the failed migration has changed the definitions: %s", output)
 	}
 }
@@ -95,11 +100,12 @@ func (a *application) failMigration() {
 // release starts version 2, whose requests fail without its migration.
 func (a *application) release() {
 	h := a.hosts[0]
-	h.enter(tutorial, "troupe apply --var=version=2 shop")
+	h.writeSource("2")
+	h.enter(tutorial, "troupe apply shop")
 	a.awaitVersions("1 2")
 	h.enter(tutorial, "troupe app cancel prod/web")
 	a.awaitVersions("1")
-	h.enter(tutorial, "troupe apply --var=version=2 shop")
+	h.enter(tutorial, "troupe apply shop")
 	a.awaitVersions("1 2")
 	h.enter(tutorial, "troupe app promote prod/web")
 	a.awaitVersions("2")
