@@ -35,6 +35,7 @@ var benchmarks = []benchmark{
 	{"footprint", "start and memory of daemons, memory per running task", measureFootprint},
 	{"containers", "isolated containers: start, usage and recovery (root)", measureContainers},
 	{"pull", "the first start of a large image, beside tools that download and unpack it (root)", measurePull},
+	{"push", "a push and a pull beside docker-registry, and the time from a changed line to the new version (root)", measurePush},
 	{"network", "connections between apps, changes of their routes, and the router's memory (root)", measureNetwork},
 	{"peers", "everyday operations on containers, compared with Docker Swarm and a former version (root)", measurePeers},
 	{"snapshot", "the pause of an app while its volume is copied, and the time of a snapshot next to restic alone (root)", measureSnapshot},
@@ -121,7 +122,7 @@ func newCommand() *cobra.Command {
 	flags.StringVar(&o.binary, "binary", "", "troupe binary to measure (default: built from this tree)")
 	flags.IntVar(&o.agents, "agents", standard.agents, "number of agents in allocation, state and reregister")
 	flags.IntVar(&o.tasks, "tasks", standard.tasks, "number of running tasks in state, reregister, marathon and teams")
-	flags.IntVar(&o.imageSize, "image_size", standard.imageSize, "size of the unpacked image in pull, in MB")
+	flags.IntVar(&o.imageSize, "image_size", standard.imageSize, "size of the unpacked image in pull and push, in MB")
 	flags.BoolVar(&o.brief, "brief", false, "shorten offers, tasks, state, failover and webui, for many runs with --former")
 	flags.StringVar(&o.former, "former", "", "troupe binary to compare with, in alternating runs")
 	flags.IntVar(&o.rounds, "rounds", 0, "number of alternating runs (default: 10 with --former; in peers, 3 to 9)")
