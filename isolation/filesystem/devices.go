@@ -41,7 +41,7 @@ func (d devices) Shape(_ context.Context, launch *container.Launch) error {
 		return nil
 	}
 	for _, path := range d.paths {
-		launch.Spec.Mounts = append(launch.Spec.Mounts, shim.Mount{Source: path, Target: path, Flags: syscall.MS_BIND})
+		launch.Spec.Mounts = append(launch.Spec.Mounts, shim.Mount{Source: path, Target: path, Flags: syscall.MS_BIND | syscall.MS_RDONLY})
 	}
 	return nil
 }

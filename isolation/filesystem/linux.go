@@ -153,7 +153,9 @@ var kernelMounts = sync.OnceValue(func() []shim.Mount {
 	}
 	mounts = append(mounts, shim.Mount{Source: "tmpfs", Target: "/dev", Type: "tmpfs", Flags: private, Options: "mode=755,size=64k"})
 	for _, path := range []string{"/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom", "/dev/tty"} {
-		mounts = appendBind(mounts, path, 0)
+		if source, err := filepath.EvalSymlinks(path); err == nil {
+			mounts = append(mounts, shim.Mount{Source: source, Target: path, Type: shim.Device})
+		}
 	}
 	return append(mounts,
 		shim.Mount{Source: "devpts", Target: "/dev/pts", Type: "devpts", Flags: private, Options: "newinstance,ptmxmode=0666,gid=5,mode=620"},

@@ -134,7 +134,7 @@ func (i *isolator) Shape(ctx context.Context, launch *container.Launch) error {
 		return nil
 	}
 	for _, file := range i.pool.Files(assigned) {
-		launch.Spec.Mounts = append(launch.Spec.Mounts, shim.Mount{Source: file.Host, Target: file.Container, Flags: syscall.MS_BIND})
+		launch.Spec.Mounts = append(launch.Spec.Mounts, shim.Mount{Source: file.Host, Target: file.Container, Flags: syscall.MS_BIND | syscall.MS_RDONLY})
 	}
 	for _, file := range Driver(ctx) {
 		launch.Spec.Mounts = append(launch.Spec.Mounts, shim.Mount{Source: file.Host, Target: file.Container, Flags: syscall.MS_BIND | syscall.MS_RDONLY})

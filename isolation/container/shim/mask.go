@@ -30,7 +30,7 @@ func (m *masks) cover(s *Spec, path string) error {
 	}
 	switch {
 	case status.Mode&syscall.S_IFMT != syscall.S_IFDIR:
-		return syscall.Mount("/dev/null", inroot.Path(target), "", syscall.MS_BIND, "") // the host's, which no container can replace
+		return s.bindDevice("/dev/null", path) // the host's, which no container can replace
 	case m.folder != 0:
 		return syscall.Mount(inroot.Path(m.folder), inroot.Path(target), "", syscall.MS_BIND, "")
 	}

@@ -24,6 +24,8 @@ const (
 	Detached = "detached"
 	// Mask hides Target behind an empty file or directory. A missing Target is ignored.
 	Mask = "mask"
+	// Device gives the container its own copy of the device file Source.
+	Device = "device"
 	// Writable binds the directory Target to itself, so that it stays writable with Spec.ReadOnlyRoot.
 	Writable = "writable"
 )
@@ -68,6 +70,8 @@ func (s *Spec) mount() error {
 			err = s.attachDetached(m)
 		case Mask:
 			err = masks.cover(s, m.Target)
+		case Device:
+			err = s.copyDevice(m)
 		case Writable:
 			err = s.bindToItself(m.Target)
 		case "tmpfs":
@@ -86,17 +90,23 @@ func (s *Spec) mount() error {
 	return nil
 }
 
-func (s *Spec) makeLink(m Mount) error {
-	name := len(m.Target)
-	for name > 0 && m.Target[name-1] != '/' {
-		name--
+// resolveParent opens the directory that contains a target, and returns the target's name in it.
+func (s *Spec) resolveParent(target string) (parent int, name string, err error) {
+	start := len(target)
+	for start > 0 && target[start-1] != '/' {
+		start--
 	}
-	parent, err := s.resolve(m.Target[:name], inroot.Nothing)
+	parent, err = s.resolve(target[:start], inroot.Nothing)
+	return parent, target[start:], err
+}
+
+func (s *Spec) makeLink(m Mount) error {
+	parent, name, err := s.resolveParent(m.Target)
 	if err != nil {
 		return err
 	}
 	defer syscall.Close(parent)
-	link := inroot.Path(parent) + "/" + m.Target[name:] // Neither call follows the last name.
+	link := inroot.Path(parent) + "/" + name // Neither call follows the last name.
 	syscall.Unlink(link)
 	return syscall.Symlink(m.Source, link)
 }

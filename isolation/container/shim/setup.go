@@ -106,6 +106,8 @@ func setUpAndExecute() int {
 		if err != nil {
 			return err
 		}
+		spec.standard = [3]int{syscall.Stdin, syscall.Stdout, syscall.Stderr}
+
 		steps := append([]step{{"set the OOM score", spec.setOOMScore}}, spec.threadSteps()...) // Requires the host's /proc.
 		if err := spec.runSteps(steps); err != nil {
 			return err
@@ -163,6 +165,7 @@ func (s *Spec) threadSteps() []step {
 		{"make the working directory", s.makeWorkingDirectory},
 		{"leave the host's root", s.changeRoot},
 		{"protect the root", s.protectRoot},
+		{"reopen /dev/null", s.reopenNull},
 	}
 }
 
