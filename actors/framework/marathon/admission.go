@@ -2,7 +2,10 @@ package marathon
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/internal/admission"
 	"github.com/troupe-project/troupe/actors/internal/volumes"
@@ -30,7 +33,36 @@ func (m *Marathon) admitTasks(p *problems, c change) *pb.Refused {
 			p.report(fmt.Sprintf("/containers(%d)/image/id", i), err)
 		}
 	}
+	checkVolumeSettings(p, c, m.rights())
 	return nil
+}
+
+// checkVolumeSettings requires the level deployer in the group of a volume to change the settings that affect all its users.
+// Tasks don't contain them. Admission checks the volumes that a change adds.
+func checkVolumeSettings(p *problems, c change, author rights.Set) {
+	stored := map[string][]*pb.PersistentVolume{}
+	for _, volume := range c.before.GetContainer().GetVolumes() {
+		if isNamed(volume) {
+			name := appid.Volume(c.id, volume.Persistent.GetName())
+			stored[name] = append(stored[name], volume.Persistent)
+		}
+	}
+	for i, volume := range c.after.GetContainer().GetVolumes() {
+		if !isNamed(volume) {
+			continue
+		}
+		disk, name := volume.Persistent, appid.Volume(c.id, volume.Persistent.GetName())
+		err := author.Require(rights.Deployer, appid.Parent(name))
+		if err == nil || stored[name] == nil {
+			continue
+		}
+		unchanged := func(former *pb.PersistentVolume) bool {
+			return disk.GetSize() == former.GetSize() && disk.GetShared() == former.GetShared() && proto.Equal(disk.Backup, former.Backup)
+		}
+		if !slices.ContainsFunc(stored[name], unchanged) {
+			p.add(fmt.Sprintf("/container/volumes(%d)/persistent", i), "can't change size, shared or backup of %s: %v", name, err)
+		}
+	}
 }
 
 // violations returns those of the tasks of a definition. stored is the one that it replaces; it can be nil.
