@@ -34,6 +34,7 @@ func TestChangesKeepOneWriter(t *testing.T) {
 	}
 	c.succeeds(`\+ app /shop/db +1 instance; gets the new, empty volume /shop/data\n`, "apply", group("data", "db"))
 	c.await("^start /shop/db\n$", "exec", "shop/db", "--", "cat", "files/log")
+	c.await("^start /shop/db\n$", "cat", "shop/db", "files/log") // The sandbox shows the files of the volume.
 	c.fails("/shop/db already writes to the volume /shop/data", "apply", group("data", "pg"))
 	c.fails("/shop/db in another file writes to the volume /shop/data", "apply", app("db", "data"), app("pg", "data"))
 	c.fails("/shop/a in another file writes to the volume /shop/new", "apply", app("a", "new"), app("b", "new"))

@@ -12,10 +12,12 @@ import (
 	"net"
 	"os"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-project/troupe/isolation/host"
@@ -202,7 +204,7 @@ func (c Container) open(name string) (*os.File, *host.Account, error) {
 
 func (c Container) root(process process, name string) (*os.File, error) {
 	if !path.IsAbs(name) {
-		return taskfiles.Find(c.Sandbox, c.Nested, inroot.How{Links: inroot.Refuse})
+		return c.sandbox(process)
 	}
 	if same, err := isSame(process.path("root"), "/"); err != nil {
 		return nil, err
@@ -210,6 +212,57 @@ func (c Container) root(process process, name string) (*os.File, error) {
 		return nil, ErrHostFiles
 	}
 	return os.Open(process.path("root"))
+}
+
+// sandbox opens the sandbox as the container sees it. On the host, it lacks the volumes that are mounted in it.
+func (c Container) sandbox(process process) (*os.File, error) {
+	onHost, err := taskfiles.Find(c.Sandbox, c.Nested, inroot.How{Links: inroot.Refuse})
+	if err != nil {
+		return nil, err
+	}
+	paths, err := process.pathsWithMounts(onHost)
+	if err != nil {
+		onHost.Close()
+		return nil, err
+	}
+	for _, candidate := range paths {
+		found, err := taskfiles.Find(process.path("root"), candidate, inroot.How{Links: inroot.Refuse})
+		if err != nil {
+			continue
+		}
+		if same, _ := isSame(taskfiles.Path(found), taskfiles.Path(onHost)); same {
+			onHost.Close()
+			return found, nil
+		}
+		found.Close()
+	}
+	return onHost, nil
+}
+
+// pathsWithMounts returns the paths at which the process may see a directory of the host with mounts in it.
+func (p process) pathsWithMounts(directory *os.File) ([]string, error) {
+	onHost, err := os.Readlink(taskfiles.Path(directory))
+	if err != nil {
+		return nil, err
+	}
+	table, err := os.Open(p.path("mountinfo"))
+	if err != nil {
+		return nil, err
+	}
+	defer table.Close()
+	mounts, err := mountinfo.GetMountsFromReader(table, nil)
+	if err != nil {
+		return nil, err
+	}
+	var paths []string
+	for _, mount := range mounts {
+		if strings.HasSuffix(mount.Root, "/"+path.Base(onHost)) {
+			paths = append(paths, mount.Mountpoint)
+		}
+	}
+	return slices.DeleteFunc(append(paths, onHost), func(candidate string) bool {
+		return !slices.ContainsFunc(mounts, func(mount *mountinfo.Info) bool { return strings.HasPrefix(mount.Mountpoint, candidate+"/") })
+	}), nil
 }
 
 // openFolder opens a directory as a process with this root directory would.

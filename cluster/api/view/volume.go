@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
 )
@@ -49,6 +50,9 @@ func (v *OfAgent) volumeIn(sandbox, at string) (directory string, found bool) {
 	}
 	held := slices.Clone(executor)
 	for task := range run.tasks.Read {
+		if directory, found = v.namedVolumeAt(task.Task, at); found {
+			return directory, true
+		}
 		held = append(held, task.Task.GetResources()...)
 	}
 	return v.volumeAt(held, at)
@@ -85,11 +89,36 @@ func (v *OfAgent) volumeAt(held []*mesos.Resource, at string) (directory string,
 		if resources.FromProvider(r) || path.Clean(r.Disk().GetVolume().GetContainerPath()) != at {
 			continue
 		}
-		workDir := path.Dir(path.Dir(v.home)) // home is <work_dir>/slaves/<agent id>
-		directory, err := resources.VolumeDirectory(workDir, r)
-		return directory, err == nil
+		return v.directoryOfVolume(r)
 	}
 	return "", false
+}
+
+// namedVolumeAt returns the directory with the files of the named volume that a running task has at this path. The sandbox
+// of a finished task gives no access, because its group can have lost the volume.
+func (v *OfAgent) namedVolumeAt(task *mesos.Task, at string) (directory string, found bool) {
+	if state := task.GetState(); state != mesos.TaskState_TASK_RUNNING && state != mesos.TaskState_TASK_KILLING {
+		return "", false
+	}
+	for _, volume := range task.GetContainer().GetVolumes() {
+		mount, isNamed := namedvolume.MountOf(volume)
+		if !isNamed || path.Clean(volume.GetContainerPath()) != at {
+			continue
+		}
+		for r := range resources.New(v.self.Load().GetTotal()...).Filter(resources.PersistentVolumes).All() {
+			if r.PersistenceID() == mount.ID {
+				directory, found = v.directoryOfVolume(r)
+				return path.Join(directory, "data"), found // See isolation/volume for the layout.
+			}
+		}
+	}
+	return "", false
+}
+
+func (v *OfAgent) directoryOfVolume(r *resources.Resource) (directory string, found bool) {
+	workDir := path.Dir(path.Dir(v.home)) // home is <work_dir>/slaves/<agent id>
+	directory, err := resources.VolumeDirectory(workDir, r)
+	return directory, err == nil
 }
 
 // operations contains operations on resources until their final status is acknowledged. Masters and agents report them
