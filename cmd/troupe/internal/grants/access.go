@@ -156,7 +156,8 @@ func newGrantCommand() *cobra.Command {
 		if err := Change(command.Context(), leader, []access.Grant{grant}, false); err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(command.OutOrStdout(), "%s is now %s of %s\n", grant.Principal, level, grant.Group)
+		all, _ := List(command.Context(), leader) // The change has succeeded, and can have ended the caller's permission for this.
+		_, err = fmt.Fprintf(command.OutOrStdout(), "%s is now %s of %s%s\n", grant.Principal, level, grant.Group, higherGrants(all, grant))
 		return err
 	})
 	return command
@@ -190,21 +191,30 @@ func newRevokeCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		exists, inherited := false, ""
-		for _, grant := range all {
-			exists = exists || grant.Principal == principal && grant.Group == group
-			if grant.Principal == principal && appid.Inside(group, grant.Group) {
-				inherited += fmt.Sprintf("; it remains %s through its grant for %s", grant.Level, grant.Group)
-			}
-		}
+		exists := slices.ContainsFunc(all, func(grant access.Grant) bool { return grant.Principal == principal && grant.Group == group })
+		remaining := higherGrants(all, access.Grant{Principal: principal, Group: group})
 		if !exists { // A misspelled name must not look like a success.
-			return cli.NotFound(fmt.Errorf("%s has no grant for %s%s; see `troupe access list`", principal, group, inherited))
+			return cli.NotFound(fmt.Errorf("%s has no grant for %s%s; see `troupe access list`", principal, group, remaining))
 		}
 		if err := Change(command.Context(), leader, []access.Grant{{Principal: principal, Group: group}}, false); err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(command.OutOrStdout(), "revoked the grant of %s for %s%s\n", principal, group, inherited)
+		_, err = fmt.Fprintf(command.OutOrStdout(), "revoked the grant of %s for %s%s\n", principal, group, remaining)
 		return err
 	})
 	return command
+}
+
+// higherGrants describes the other grants that give a principal more than a changed one, in its group or in a subgroup.
+func higherGrants(all []access.Grant, changed access.Grant) (text string) {
+	for _, grant := range all {
+		switch {
+		case grant.Principal != changed.Principal || grant.Group == changed.Group || grant.Level <= changed.Level:
+		case appid.Inside(changed.Group, grant.Group):
+			text += fmt.Sprintf("; it remains %s through its grant for %s", grant.Level, grant.Group)
+		case appid.Inside(grant.Group, changed.Group):
+			text += fmt.Sprintf("; it remains %s of %s", grant.Level, grant.Group)
+		}
+	}
+	return text
 }
