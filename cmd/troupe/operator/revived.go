@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/internal/masterlog"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // A backup contains grants and tokens, so a restore brings back those that were revoked since. `troupe restore` names them.
@@ -58,7 +59,7 @@ func backupAtMasters(ctx context.Context, access cli.Access, masters []surveyed)
 	return registry.ReadWholeBackup(content)
 }
 
-// nameRevived prints the permissions that a backup brings back. unreadable is the error from reading the present entries.
+// nameRevived prints the permissions and the secrets that a backup brings back. unreadable is the error from reading the present entries.
 func (r restore) nameRevived(backup registry.Backup, present []*local.Entry, unreadable error) {
 	restored := registrar.Grantees(backup.Entries)
 	dropRevokedClients(restored, registrar.JoinedHosts(present))
@@ -82,6 +83,27 @@ func (r restore) nameRevived(backup registry.Backup, present []*local.Entry, unr
 	case *r.dryRun:
 		fmt.Fprintln(r.warnings, "the backup brings back no tokens or grants")
 	}
+	// The restore reports a damaged backup, and must be able to replace a damaged registry.
+	saved, _ := registrar.Secrets(backup.Entries)
+	current, _ := registrar.Secrets(present)
+	if names := changedSecrets(saved, current); len(names) > 0 {
+		fmt.Fprintf(r.warnings, "warning: the backup lacks the last change of these secrets: %s\nAfter the restore, set them again with `troupe secret set`\n",
+			cli.Printable(strings.Join(names, ", ")))
+	}
+}
+
+// changedSecrets returns the names of the secrets that a restore removes or sets to an earlier value.
+func changedSecrets(restored, present *local.SecretsListed) (names []string) {
+	changed := map[string]int64{}
+	for _, secret := range restored.GetSecrets() {
+		changed[secret.Name] = secret.ChangedNanos
+	}
+	for _, secret := range present.GetSecrets() {
+		if secret.ChangedNanos > changed[secret.Name] && !secrets.IsInternal(secret.Name) {
+			names = append(names, secret.Name)
+		}
+	}
+	return names
 }
 
 // dropRevokedClients removes the tokens of revoked clients, which the leading master deletes again by itself.

@@ -70,3 +70,13 @@ func TestRevokedClientsAreNotRevived(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestChangedSecrets(t *testing.T) {
+	restored := &local.SecretsListed{Secrets: []*local.StoredSecret{{Name: "kept", ChangedNanos: 1}, {Name: "rotated", ChangedNanos: 1}}}
+	present := &local.SecretsListed{Secrets: []*local.StoredSecret{
+		{Name: ".internal", ChangedNanos: 2}, {Name: "kept", ChangedNanos: 1}, {Name: "new", ChangedNanos: 2}, {Name: "rotated", ChangedNanos: 2},
+	}}
+	if got, want := changedSecrets(restored, present), []string{"new", "rotated"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
