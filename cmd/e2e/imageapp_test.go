@@ -76,9 +76,13 @@ func TestAppFromImage(t *testing.T) {
 	if got := troupe(t, []string{"MESOS_MASTER=" + d.address}, "apply", "--compose="+composed, "--group=/"); got.status != 0 || !strings.Contains(got.stdout, "app /page: running") {
 		t.Errorf("apply a Compose file: %v", got)
 	}
-	if text, err := pageAt("127.0.0.1:31999"); text != "hello" {
-		t.Errorf("the service of a Compose file returns %q, %v", text, err)
-	}
+	eventually(t, "the service of a Compose file answers", func() error {
+		text, err := pageAt("127.0.0.1:31999")
+		if err == nil && text != "hello" {
+			err = fmt.Errorf("it returns %q", text)
+		}
+		return err
+	})
 	// Without --port, the app has its own network, too. The command waits for the check of the image.
 	checked := registry.Push("checked", imagetest.Image(t, v1.Config{
 		Env: []string{"PATH=/bin"}, Cmd: []string{"sh", "-c", "trap exit TERM; sleep 1; ls -d /sys/class/net/eth0 >/tmp/ready; sleep 1000 & wait"},
