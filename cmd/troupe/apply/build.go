@@ -257,13 +257,14 @@ func (d definition) hasBuild() bool {
 	return slices.ContainsFunc(d.imageSlots(), func(slot imageSlot) bool { return slot.fields[build] != nil })
 }
 
-// sourceFolder returns the context of a build in a node, if that doesn't contain the document itself. Files such as package.json in
-// it are not definitions.
+// sourceFolder returns the context of the build in a node's image, if that is a subfolder. Files such as package.json in it
+// are not definitions.
 func (s source) sourceFolder(node *yaml.Node) (folder string, found bool) {
-	context := member(node, build)
-	if context = cmp.Or(member(context, "context"), context); context == nil {
+	settings := member(cmp.Or(member(node, "docker"), member(node, "image"), member(node, "container")), build)
+	given := cmp.Or(member(settings, "context"), settings)
+	if given == nil {
 		return "", false
 	}
-	folder = s.resolve(context.Value)
-	return folder, filepath.IsLocal(context.Value) && folder != s.resolve(".")
+	folder = s.resolve(given.Value)
+	return folder, filepath.IsLocal(given.Value) && folder != s.resolve(".")
 }

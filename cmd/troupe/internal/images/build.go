@@ -157,7 +157,7 @@ func choosePlatform(ctx context.Context, leader cli.Endpoint, given string) (v1.
 
 // DefinePlatform defines the flag --platform.
 func DefinePlatform(set *flags.Set, platform *string) {
-	set.TextFunc("platform", "", "platform of built images, such as linux/arm64 (default: that of most agents)", func(text string) error {
+	set.TextFunc("platform", "", "platform of the image, such as linux/arm64 (default: that of most agents)", func(text string) error {
 		*platform = text
 		return checkPlatform(text)
 	})

@@ -2,7 +2,6 @@ package images
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -100,12 +99,11 @@ func (s *scratch) close() {
 	}
 }
 
-func (s *scratch) create() (*os.File, error) {
-	file, err := (*os.File)(nil), errors.ErrUnsupported
+func (s *scratch) create() (file *os.File, err error) {
 	if runtime.GOOS == "linux" && os.Getenv("TMPDIR") == "" { // /tmp is often in memory.
-		file, err = os.CreateTemp("/var/tmp", "troupe-image-")
+		file, _ = os.CreateTemp("/var/tmp", "troupe-image-")
 	}
-	if err != nil {
+	if file == nil {
 		if file, err = os.CreateTemp("", "troupe-image-"); err != nil {
 			return nil, err
 		}
