@@ -212,6 +212,14 @@ func (m *Master) checkSetup(r *http.Request, request *snapshots.Setup) error {
 	if request.Target.GetRepository() == "" || request.Target.GetPassword() == "" || request.Settings == nil {
 		return errors.New("expected settings, and a target with a repository and a password")
 	}
+	status, err := m.snapshotStatus(r)
+	if err != nil {
+		return err
+	}
+	if status.Settings.GetReadOnly() && !request.Settings.ReadOnly { // Another address can lead to the same repository.
+		return web.Refuse(http.StatusConflict, "this cluster is a drill, which takes no snapshots; if the real cluster is lost, "+
+			"repeat `troupe restore --kit` with --force instead of --drill")
+	}
 	defaults := snapshots.Defaults()
 	proto.Merge(defaults, &snapshots.Policy{Schedule: request.Settings.Defaults.GetSchedule(), Keep: request.Settings.Defaults.GetKeep()})
 	request.Settings.Defaults, request.Settings.Repository = defaults, snapshots.Redact(request.Target.Repository)

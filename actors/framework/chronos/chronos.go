@@ -43,6 +43,7 @@ type Chronos struct {
 	config Config
 
 	restored bool
+	drill    bool // see keyDrill
 	jobs     map[string]*job
 	children map[string]map[string]bool   // names, by name of the parent
 	runs     map[string]*job              // by task ID
@@ -325,6 +326,9 @@ func (c *Chronos) Restored(s *framework.Session, entries []*local.Entry) error {
 	return nil
 }
 
+// keyDrill marks a state from `troupe restore --kit --drill`. Its jobs have the real credentials, so they stay disabled.
+const keyDrill = "chronos/drill"
+
 // restore loads an entry. It returns jobs of the original Chronos.
 func (c *Chronos) restore(s *framework.Session, entry *local.Entry) (former *pb.Job, err error) {
 	decodes := func(into proto.Message) bool {
@@ -343,6 +347,8 @@ func (c *Chronos) restore(s *framework.Session, entry *local.Entry) (former *pb.
 		if level := (&wrapperspb.Int32Value{}); decodes(level) {
 			err = c.restoreLevel(strings.TrimPrefix(entry.Key, keyLevel), level.Value)
 		}
+	case entry.Key == keyDrill:
+		c.drill = true
 	case strings.HasPrefix(entry.Key, keyDoomed):
 		if run := (&pb.Run{}); decodes(run) {
 			c.doomed.Set(run.TaskId, run)

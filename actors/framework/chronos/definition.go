@@ -31,6 +31,7 @@ func (c *Chronos) putJob(s *framework.Session, msg *pb.PutJob) *pb.Refused {
 	if refused := c.complete(job, msg.Dependent); refused != nil {
 		return refused
 	}
+	job.Disabled = job.Disabled || c.drill
 	before, r := c.jobs[job.Name], &pb.JobRecord{Job: job}
 	if before != nil {
 		r.Runs, r.Past, r.Missed, r.Successes = before.record.Runs, before.record.Past, before.record.Missed, before.record.Successes

@@ -141,6 +141,7 @@ func (m *Marathon) deploy(s *framework.Session, changes []change, group string, 
 		record.Before = append(record.Before, before)
 		if n < len(changes) { // The definitions of the others are already stored.
 			m.apply(c, d.GetVersion())
+			m.startInDrill(c)
 			m.requireVolumes(s, c.after)
 		}
 	}

@@ -1,16 +1,27 @@
 package marathon
 
 import (
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/snapshots"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
 // `troupe restore --kit --drill` restores a cluster next to the real one. Its apps have the real credentials, so each of them
-// waits until somebody restarts or changes it. The stored state marks a drill; no request starts or ends one.
+// waits until somebody restarts it. The stored state marks a drill; no request starts or ends one.
 
 // isHeld reports whether a drill keeps the tasks of a definition from starting.
 func (m *Marathon) isHeld(definition *pb.App) bool {
-	return m.drill != "" && configurationOf(definition) <= m.drill
+	return m.drill != "" && (!m.startedInDrill.Has(definition.GetId()) || configurationOf(definition) <= m.drill)
+}
+
+// startInDrill ends the hold of an app at its restart. A restart that keeps the images is a side effect, such as that of a changed secret.
+func (m *Marathon) startInDrill(c change) {
+	if m.drill != "" && c.asked.GetKind() == pb.AppChange_RESTART && !c.keepsImages {
+		m.startedInDrill.Set(c.id, true)
+		m.journal.Keep(snapshots.DrillKey+c.id, wrapperspb.Bool(true))
+	}
 }
 
 func heldText(id string) string {

@@ -86,7 +86,10 @@ type Marathon struct {
 	// Invariant: no app has a version later than latest, so new versions sort last even if the clock was set back.
 	latest time.Time
 	// drill is the latest version that a drill has restored; empty in other clusters.
-	drill     string
+	drill string
+	// startedInDrill contains the IDs of the apps that were restarted in a drill.
+	startedInDrill ordered.Map[string, bool]
+
 	region    string // of the master; empty if it has none
 	masterURL string // URL of the leading master; empty before the first subscription
 	dice      *actors.Dice

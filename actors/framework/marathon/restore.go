@@ -118,6 +118,8 @@ func (m *Marathon) restore(s *framework.Session, entry *local.Entry) (err error)
 		}
 	case entry.Key == snapshots.DrillKey:
 		m.drill, m.ingress.ReadOnly = string(entry.Value), true
+	case strings.HasPrefix(entry.Key, snapshots.DrillKey+"/"):
+		m.startedInDrill.Set(strings.TrimPrefix(entry.Key, snapshots.DrillKey), true)
 	case strings.HasPrefix(entry.Key, keyLost):
 		m.journal.Forget(entry.Key)
 	case strings.HasPrefix(entry.Key, keyRelease):
