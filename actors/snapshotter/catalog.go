@@ -49,11 +49,11 @@ func (c *catalog) remove(removed []*snapshots.Snapshot) {
 // maxSkew is how far a snapshot's time may be in the future. A later one was taken with a wrong clock.
 const maxSkew = 10 * time.Minute
 
-// latest returns the last snapshot of each volume, and that of the state under the empty name.
-func (c *catalog) latest(now time.Time) map[string]*snapshots.Snapshot {
+// latest returns the last snapshot of each volume, and that of the state under the empty name. It ignores those of another cluster.
+func (c *catalog) latest(settings *snapshots.Settings, now time.Time) map[string]*snapshots.Snapshot {
 	latest := map[string]*snapshots.Snapshot{}
 	for _, one := range c.snapshots {
-		if one.Time <= now.Add(maxSkew).Unix() {
+		if one.Time <= now.Add(maxSkew).Unix() && !isForeign(one, settings) {
 			latest[one.Volume] = one
 		}
 	}
@@ -72,7 +72,7 @@ func (s *Snapshotter) noteMissing(ctx actors.Context, former catalog) {
 		for _, one := range s.expired(former.snapshots, ctx.Now()) {
 			accounted[one.Key] = true
 		}
-		latest := former.latest(ctx.Now())
+		latest := former.latest(s.settings(), ctx.Now())
 		for _, one := range former.snapshots {
 			if !accounted[one.Key] && (!s.settings().AppendOnly || one == latest[one.Volume]) {
 				missing = append(missing, one.Key)
@@ -91,9 +91,13 @@ func (s *Snapshotter) noteMissing(ctx actors.Context, former catalog) {
 // usurper returns the last snapshot that another cluster has taken since this one was set up; nil if there is none.
 func (s *Snapshotter) usurper() *snapshots.Snapshot {
 	for _, one := range slices.Backward(s.catalog.snapshots) {
-		if one.Owner != s.settings().Owner && one.Time > s.settings().Since {
+		if isForeign(one, s.settings()) {
 			return one
 		}
 	}
 	return nil
+}
+
+func isForeign(one *snapshots.Snapshot, settings *snapshots.Settings) bool {
+	return one.Owner != settings.Owner && one.Time > settings.Since
 }

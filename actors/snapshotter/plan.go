@@ -39,7 +39,7 @@ func (s *Snapshotter) plan(ctx actors.Context) {
 	if (s.stateSerial == 0 || s.uptime-s.stateAttempted >= stateInterval || s.failures.Has(subjectState)) && s.mayStart(subjectState) {
 		s.enqueue(&job{kind: snapshots.Job_SAVE_STATE})
 	}
-	latest := s.catalog.latest(ctx.Now())
+	latest := s.catalog.latest(s.settings(), ctx.Now())
 	for _, v := range s.survey.Volumes {
 		// A restore of the cluster would otherwise bring back the data that the operator has just replaced.
 		isReplaced := latest[v.Name] != nil && latest[v.Name].PersistenceId != v.PersistenceId

@@ -147,7 +147,7 @@ func (s *Snapshotter) prepare(ctx actors.Context, j *job) (order *snapshots.Job,
 	switch record := s.storage.record; j.kind {
 	case snapshots.Job_SAVE_STATE:
 		order.Snapshots = []*snapshots.Snapshot{s.newMark(ctx, j, order.Agent)}
-		if latest := s.catalog.latest(ctx.Now())[""]; latest != nil && j.request == 0 {
+		if latest := s.catalog.latest(s.settings(), ctx.Now())[""]; latest != nil && j.request == 0 {
 			order.Previous = []*snapshots.Snapshot{latest}
 		}
 	case snapshots.Job_DELETE: // A backup may have finished since the request.
@@ -191,7 +191,7 @@ func (s *Snapshotter) prepareVolumes(ctx actors.Context, j *job) (order *snapsho
 		return nil, ""
 	}
 	order = &snapshots.Job{Agent: first.Agent}
-	latest := s.catalog.latest(ctx.Now())
+	latest := s.catalog.latest(s.settings(), ctx.Now())
 	for _, v := range volumes {
 		mark := s.newMark(ctx, j, v.Agent)
 		mark.Volume, mark.Generation, mark.PersistenceId, mark.Size, mark.Apps = v.Name, v.Generation, v.PersistenceId, v.Size, v.Apps

@@ -29,7 +29,7 @@ func format(seconds int64) string { return time.Unix(seconds, 0).UTC().Format(ti
 func (s *Snapshotter) report(ctx actors.Context) {
 	report := &snapshots.Report{Settings: s.settings()}
 	if report.Settings != nil {
-		latest := s.catalog.latest(ctx.Now())
+		latest := s.catalog.latest(s.settings(), ctx.Now())
 		report.Troubles = s.repositoryTroubles(ctx.Now())
 		if latest[""] != nil {
 			report.Latest = append(report.Latest, latest[""])

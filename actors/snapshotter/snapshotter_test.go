@@ -163,3 +163,10 @@ func TestScheduleSurvivesFailovers(t *testing.T) {
 		t.Error("the repository of another cluster was pruned")
 	}
 }
+
+func TestSnapshotOfAnotherClusterIsNotTheLatest(t *testing.T) {
+	c := catalog{snapshots: []*snapshots.Snapshot{{Id: "inherited", Owner: "former", Time: 10}, {Id: "foreign", Owner: "former", Time: 30}}}
+	if got := c.latest(&snapshots.Settings{Owner: "own", Since: 20}, time.Unix(40, 0))[""]; got.GetId() != "inherited" {
+		t.Errorf("the latest snapshot is %v", got)
+	}
+}

@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"io/fs"
+	"net/http"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -105,12 +106,15 @@ func TestRestoreFromKit(t *testing.T) {
 	checkRestoredImages(c, e.masters[0], pushed)
 	c.awaitMatch("why shop/web", "this cluster is a drill")
 	c.awaitMatch("job list", "report .*disabled")
+	c.run(0, "", "job add report --schedule=@daily --command=true")
+	c.awaitMatch("job list", "report .*disabled")
 	c.run(0, "", "app restart shop/db")
 	c.awaitMatch("exec shop/db -- cat data/rows", "^first,first,$")
 	if tasks := strings.Fields(c.run(0, "", "tasks -o name")); len(tasks) != 1 {
 		t.Errorf("the drill runs the tasks %v, want only that of the database", tasks)
 	}
 	c.run(5, "", "snapshot create", "only reads")
+	c.run(5, "", "snapshot setup --kit=recovery.kit --to="+repository, "this cluster is a drill")
 	if after := filesBelow(t, repository); !slices.Equal(before, after) {
 		t.Errorf("the drill has changed the repository from %v to %v", before, after)
 	}
@@ -138,4 +142,52 @@ func TestRestoreFromKit(t *testing.T) {
 	rejoin(former[1])
 	c.awaitMatch("trouble", `(?si)critical.*volume /shop/data has copies that were written separately`)
 	c.run(0, "", "volume use shop/data@3", "ready on new")
+}
+
+// The state was saved while a volume had only a restore in progress, for which no host had room.
+func TestKitRestoresVolumeWithoutCurrentGeneration(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	needProgram(t, "restic")
+	c := newSecretCluster(t)
+	c.startSingleMaster()
+	c.startHost("old")
+	marathon := c.startService("marathon")
+	c.master.awaitAgents(1)
+	c.write("db.yaml", `{id: /db, cmd: "printf x >> data/rows; exec sleep 1000", cpus: 0.1, mem: 32, portDefinitions: [], `+startedOnce+
+		`, container: {volumes: [{containerPath: data, persistent: {name: data, size: 8}}]}}`)
+	c.run(0, "", "apply --yes db.yaml")
+	c.awaitMatch("exec db -- cat data/rows", "^x$")
+	c.awaitMatch("volume list -o json", `"lastUsedAt": "2`)
+	c.run(0, "", "snapshot setup --kit=recovery.kit --to="+filepath.Join(c.dir, "repository"), "of /data")
+	send := func(method, suffix, body string) {
+		request, _ := http.NewRequest(method, "http://"+marathon.address+"/v2/volumes/data"+suffix+"?online=true", strings.NewReader(body))
+		request.Header.Set("Content-Type", "application/json")
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if response.Body.Close(); response.StatusCode >= http.StatusBadRequest {
+			t.Fatal(method, suffix, response.Status)
+		}
+	}
+	c.run(0, "", "app scale db 0")
+	send("POST", "::restore", "{}")
+	eventually(t, "the current generation is deleted", func() error {
+		send("DELETE", "@1", "")
+		list := c.run(0, "", "volume list")
+		return errorUnless(!strings.Contains(list, " ready "), list)
+	})
+	send("POST", "::restore", `{"size": 9000}`)
+	c.run(0, "", "snapshot create", "of state")
+
+	c.write("masters.key", strings.Repeat("random", 8))
+	e := startQuorumWith(t, c.dir, "--service_principals=ops", "--secrets_key="+filepath.Join(c.files, "masters.key"))
+	c.masters = e.zk
+	c.startHost("new")
+	start(t, "marathon", "--master="+c.masters, "--mesos_authentication_principal=ops")
+	e.awaitAgents(1)
+	c.run(0, "", "restore --kit=recovery.kit", "/data: ready on new", "8MB")
+	c.run(0, "", "app scale db 1")
+	c.awaitMatch("exec db -- cat data/rows", "^xx$")
 }

@@ -152,7 +152,7 @@ func TestBackupsOfRunningPostgreSQL(t *testing.T) {
 				c.succeeds("", "volume", "restore", "restored", archive, "--host=host2")
 			} else {
 				c.succeeds(`of /data .* pause: \d`, "snapshot", "create", "data")
-				c.succeeds("", "volume", "restore", "restored", "--snapshot="+c.lastSnapshotOf("data"), "--host=host2")
+				c.succeeds("", "volume", "restore", "restored", "--snapshot="+c.lastSnapshotOf("data"), "--host=host2", "--yes")
 			}
 			run("check", "restored")
 			c.await("^1\n", client("check", `psql -tAc "`+balanced+`"`)...)

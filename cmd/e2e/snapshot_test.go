@@ -144,8 +144,10 @@ func TestSnapshotPermissions(t *testing.T) {
 	c.fails(t, deployer, 5, "admin", "snapshot", "check")
 	c.fails(t, deployer, 5, "admin", "snapshot", "delete", own)
 	c.fails(t, deployer, 5, "deployer for /blog", "volume", "restore", "shop/copy", "--snapshot="+other)
-	c.fails(t, deployer, 5, "deployer for /blog", "volume", "restore", "blog/data", "--snapshot="+own)
+	c.fails(t, deployer, 5, "deployer for /blog", "volume", "restore", "blog/data", "--snapshot="+own, "--yes")
 	c.must(t, deployer, "volume", "restore", "shop/copy", "--snapshot="+own)
+	c.fails(t, deployer, 5, "is a snapshot of /shop/data, not of /shop/copy", "volume", "restore", "shop/copy", "--snapshot="+own, "--discard_current")
+	c.must(t, deployer, "volume", "restore", "shop/copy", "--snapshot="+own, "--discard_current", "--size=8MB", "--yes")
 	c.fails(t, deployer, 1, "live", "app", "run", "shop/uploads", "--command=true",
 		"--file="+writeTemporary(t, []byte(`{"container": {"volumes": [{"containerPath": "files", "persistent": {"name": "uploads", "backup": {"live": true}}}]}}`)))
 }

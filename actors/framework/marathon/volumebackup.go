@@ -81,12 +81,18 @@ func (m *Marathon) discardVolume(s *framework.Session, g *pb.VolumeRecord) actor
 	isNext := func(other *pb.VolumeRecord) bool {
 		return other.State == pb.VolumeRecord_RESTORING && other.Generation > g.Generation
 	}
+	mayNotFit := func(other *pb.VolumeRecord) bool {
+		return isNext(other) && other.Disk.GetSize() > g.Reserved && !m.volumes.Available(other)
+	}
 	switch {
 	case g.State == pb.VolumeRecord_DELETING: // The request was repeated.
 	case g.State != pb.VolumeRecord_CURRENT || !slices.ContainsFunc(m.volumes.Of(g.Name), isNext):
 		return refuse(conflict, "Volume %s is not being replaced by a restore", m.volumes.ID(g))
 	case !m.volumes.Available(g): // Its files may only be hidden, and their deletion would free no space now.
 		return refuse(conflict, "Volume %s is not available on %s, so it is not deleted; restore it without --discard_current", g.Name, g.Host)
+	case slices.ContainsFunc(m.volumes.Of(g.Name), mayNotFit):
+		return refuse(conflict, "Volume %s is not deleted, because its next generation needs more than its %d MB, and has no reservation yet; restore it with --size=%[2]dMB",
+			g.Name, g.Reserved)
 	case m.refuseMounted(g.Name) != nil:
 		m.stopForSwitch(s, g.Name)
 		return m.switchStatus(s, g)

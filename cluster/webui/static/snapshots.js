@@ -7,7 +7,7 @@ import {read, send} from './request.js';
 import {mayChange} from './rights.js';
 
 /** @typedef {import('./volumes.js').Volume} Volume */
-/** @typedef {{id: string, volume?: string, persistence_id?: string, time: number, bytes?: number}} Snapshot */
+/** @typedef {{id: string, volume?: string, persistence_id?: string, time: number, bytes?: number, owner?: string}} Snapshot */
 /** @typedef {{used?: number, last?: number, snapshots: Snapshot[], setUp: boolean}} Usage */
 
 /**
@@ -17,7 +17,8 @@ import {mayChange} from './rights.js';
 export async function readUsage() {
   /** @type {{settings?: any, snapshots?: Snapshot[], sizes?: {agent_id: string, persistence_id: string, bytes?: number}[]}} */
   const {settings, snapshots = [], sizes = []} = apart ? {} : await read('/snapshots?sizes=true').catch(() => ({}));
-  const byName = Map.groupBy(snapshots, ({volume}) => volume);
+  const ofThisCluster = snapshots.filter((one) => one.owner === settings.owner || one.time <= settings.since);
+  const byName = Map.groupBy(ofThisCluster, ({volume}) => volume);
   return ({name, agentId, persistenceId}) => {
     const own = byName.get(name) ?? [];
     const size = sizes.find((size) => size.agent_id === agentId && size.persistence_id === persistenceId);

@@ -71,9 +71,14 @@ func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name 
 	if err != nil {
 		return Volume{}, err
 	}
-	one, err := snapshot.Choose(status.Snapshots, appid.Absolute(name), choice)
+	one, err := snapshot.Choose(status, appid.Absolute(name), choice)
 	if err != nil {
 		return Volume{}, err
+	}
+	if !yes {
+		if err := p.confirmOrigin(ctx, appid.Absolute(name), one); err != nil {
+			return Volume{}, err
+		}
 	}
 	fmt.Fprintln(out, "restoring the", snapshot.Describe(one))
 	for _, other := range status.Snapshots {
@@ -87,6 +92,22 @@ func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name 
 		}
 	}
 	return p.restoreSnapshot(ctx, name, settings, one, discard)
+}
+
+// confirmOrigin asks before an existing volume gets the files of another one. Scripts are refused, because its apps would restart on them.
+func (p marathonAddress) confirmOrigin(ctx context.Context, name string, one *snapshots.Snapshot) error {
+	if one.Volume == name {
+		return nil
+	}
+	volumes, err := VolumesOf(ctx, p.Service)
+	if err != nil || !slices.ContainsFunc(volumes, func(v Volume) bool { return v.Name == name }) {
+		return err
+	}
+	text := cli.Printable(one.Id + " is a snapshot of " + one.Volume + ", not of " + name)
+	if terminal.IsAttended() {
+		return terminal.Confirm("Continue, although " + text + "?")
+	}
+	return cli.Refused(errors.New(text + "; choose another snapshot or a new volume name, or confirm with --yes"))
 }
 
 // RestoreLost replaces a lost volume by one with the files of a snapshot, or by an empty one if that is nil. It prints nothing, and can
@@ -112,7 +133,8 @@ func (p marathonAddress) restoreSnapshot(ctx context.Context, name string, setti
 	var current Volume
 	if at := slices.IndexFunc(existing, func(v Volume) bool { return v.ID == appid.Absolute(name) }); at >= 0 {
 		current = existing[at]
-	} else if settings.Size == 0 {
+	}
+	if settings.Size == 0 && current.Size == 0 && (current.ID == "" || current.Lost) {
 		settings.Size = one.Size
 	}
 	isRepeated := slices.ContainsFunc(existing, func(v Volume) bool { return v.Name == appid.Absolute(name) && v.State == "restoring" })
@@ -126,11 +148,15 @@ func (p marathonAddress) restoreSnapshot(ctx context.Context, name string, setti
 	if err != nil {
 		return volume, err
 	}
-	if discard {
+	isCreated := func(v Volume) bool { return v.Available || v.State != "restoring" }
+	if discard && settings.Size > current.Size { // The deletion may not free enough for it.
+		volume, err = p.awaitVolume(ctx, volume, isCreated)
+	}
+	if discard && err == nil {
 		err = p.discard(ctx, current)
 	}
 	if err == nil {
-		volume, err = p.awaitVolume(ctx, volume, func(v Volume) bool { return v.Available || v.State != "restoring" })
+		volume, err = p.awaitVolume(ctx, volume, isCreated)
 	}
 	if err == nil && volume.State != "restoring" {
 		err = errors.New("another restore of the volume has replaced this one")

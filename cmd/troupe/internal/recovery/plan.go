@@ -107,7 +107,7 @@ func NewPlan(ctx context.Context, kit *snapshot.Kit, present registry.Backup, op
 			return nil, err
 		}
 	}
-	list = slices.DeleteFunc(list, func(one *snapshots.Snapshot) bool { return one.Time > recovery.Until })
+	list = p.ofOneCluster(slices.DeleteFunc(list, func(one *snapshots.Snapshot) bool { return one.Time > recovery.Until }))
 	p.chooseImages(list, recovery.Until)
 	if err := p.chooseVolumes(list, options.WaitFor); err != nil {
 		return nil, err
@@ -174,6 +174,26 @@ func last(list []*snapshots.Snapshot, volume string, until int64) *snapshots.Sna
 		}
 	}
 	return nil
+}
+
+// ofOneCluster returns the snapshots of the cluster that has saved the last state, and those from before its first one. Another cluster
+// that ran at the same time has other data under the same names.
+func (p *Plan) ofOneCluster(list []*snapshots.Snapshot) (own []*snapshots.Snapshot) {
+	state, begun := last(list, "", math.MaxInt64), false
+	var foreign *snapshots.Snapshot
+	for _, one := range list {
+		isOwn := one.Owner == state.GetOwner()
+		if begun = begun || isOwn; begun && !isOwn {
+			foreign = one
+		} else {
+			own = append(own, one)
+		}
+	}
+	if foreign != nil {
+		p.warn("two clusters have written to the repository; this plan uses the snapshots of the one with the host %s. The other one last wrote from %s at %s; "+
+			"--at selects the cluster that had saved its state last at that time", state.GetHost(), foreign.Host, formatTime(foreign.Time))
+	}
+	return own
 }
 
 // lastComplete returns the last snapshot of a volume for whose moment the other volumes of its apps have one, too; nil if there is none.

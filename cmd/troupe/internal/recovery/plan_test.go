@@ -87,3 +87,15 @@ func TestLastCompleteMoment(t *testing.T) {
 		t.Errorf("the plan has %v with the warnings %q, %v", p.volumes, p.warnings, err)
 	}
 }
+
+func TestClustersAreNotMixed(t *testing.T) {
+	p, list := &Plan{}, []*snapshots.Snapshot{
+		{Volume: "/mail", Owner: "old"}, {Owner: "new"}, {Volume: "/data", Owner: "new"}, {Volume: "/data", Owner: "old"},
+	}
+	if own := p.ofOneCluster(list[:3]); len(own) != 3 || len(p.warnings) != 0 {
+		t.Errorf("after a usual restore, the plan uses %v with the warnings %q", own, p.warnings)
+	}
+	if own := p.ofOneCluster(list); len(own) != 3 || own[2] != list[2] || len(p.warnings) != 1 {
+		t.Errorf("the plan uses %v with the warnings %q", own, p.warnings)
+	}
+}

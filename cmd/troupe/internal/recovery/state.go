@@ -42,6 +42,7 @@ const (
 	keyApp         = "marathon/app"
 	keyInstance    = "marathon/instance/"
 	keyVolume      = "marathon/volume/"
+	keyJobDrill    = "chronos/drill"
 	keyJob         = "chronos/job/"
 )
 
@@ -193,6 +194,7 @@ func adaptMarathon(entries *[]*local.Entry, agents map[string]string, drill bool
 	isMarathon := slices.ContainsFunc(*entries, hasPrefix(keyApp))
 	*entries = slices.DeleteFunc(*entries, hasPrefix(snapshots.DrillKey))
 	err := cmp.Or(
+		keepInterrupted(entries, agents),
 		each(entries, keyInstance, func(instance *marathon.InstanceRecord) bool {
 			return agents[instance.GetTask().GetSlaveId()] != "" || len(instance.GetTask().GetLocalVolumes()) > 0
 		}),
@@ -222,11 +224,50 @@ func adaptMarathon(entries *[]*local.Entry, agents map[string]string, drill bool
 	return err
 }
 
+// keepInterrupted adds a current generation for each volume that had only a restore in progress, as after --discard_current. Its apps
+// would otherwise get an empty volume. The ID is new, so the incomplete files on a surviving host aren't taken for it.
+func keepInterrupted(entries *[]*local.Entry, agents map[string]string) error {
+	var interrupted []*marathon.VolumeRecord
+	hasCurrent := map[string]bool{}
+	if err := each(entries, keyVolume, func(volume *marathon.VolumeRecord) bool {
+		if volume.State == marathon.VolumeRecord_CURRENT {
+			hasCurrent[volume.Name] = true
+		} else if volume.State == marathon.VolumeRecord_RESTORING && volume.Restored && agents[volume.AgentId] == "" {
+			interrupted = append(interrupted, volume)
+		}
+		return true
+	}); err != nil {
+		return err
+	}
+	for _, volume := range interrupted {
+		if hasCurrent[volume.Name] {
+			continue
+		}
+		if volume.Id == "" && volume.Disk != nil { // No host had room for this size, so that of the snapshot applies.
+			volume.Disk.Size = nil
+		}
+		id := rand.Text()
+		value, err := proto.Marshal(&marathon.VolumeRecord{
+			Id: id, Uuid: id, Name: volume.Name, Generation: volume.Generation, State: marathon.VolumeRecord_CURRENT, Role: volume.Role,
+			Host: volume.Host, Disk: volume.Disk, Since: volume.Since, Created: true, Used: true,
+		})
+		if err != nil {
+			return err
+		}
+		*entries, hasCurrent[volume.Name] = append(*entries, &local.Entry{Key: keyVolume + id, Value: value}), true
+	}
+	sortEntries(*entries)
+	return nil
+}
+
 // adaptChronos disables the jobs of a drill.
 func adaptChronos(entries *[]*local.Entry, drill bool) error {
-	if !drill {
+	*entries = slices.DeleteFunc(*entries, hasPrefix(keyJobDrill))
+	if !drill || !slices.ContainsFunc(*entries, hasPrefix(keyJob)) {
 		return nil
 	}
+	*entries = append(*entries, &local.Entry{Key: keyJobDrill, Value: []byte("true")})
+	sortEntries(*entries)
 	return each(entries, keyJob, func(job *chronos.JobRecord) bool {
 		if job.Wishes, job.Runs = nil, nil; job.Job != nil {
 			job.Job.Disabled = true

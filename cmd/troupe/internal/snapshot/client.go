@@ -90,9 +90,14 @@ func BelongTogether(a, b *snapshots.Snapshot) bool {
 	return a.Volume != b.Volume && !a.Live && !b.Live && slices.ContainsFunc(a.Apps, func(app string) bool { return slices.Contains(b.Apps, app) })
 }
 
-// Choose returns the snapshot with an ID, the "latest" one of a volume, or its last one up to a time. The volume of the state is empty.
-func Choose(list []*snapshots.Snapshot, volume, choice string) (*snapshots.Snapshot, error) {
-	if at := slices.IndexFunc(list, func(one *snapshots.Snapshot) bool { return one.Id == choice && (one.Volume == "") == (volume == "") }); at >= 0 {
+// Choose returns the snapshot with an ID, the "latest" one of a volume, or its last one up to a time. Only an ID selects a snapshot
+// that another cluster has taken since the setup.
+func Choose(status *snapshots.Status, volume, choice string) (*snapshots.Snapshot, error) {
+	list, settings := status.Snapshots, status.Settings
+	if at := slices.IndexFunc(list, func(one *snapshots.Snapshot) bool { return one.Id == choice }); at >= 0 {
+		if list[at].Volume == "" {
+			return nil, cli.NotFound(fmt.Errorf("%s is a snapshot of the masters' state, not of a volume; see `troupe snapshot list %s`", choice, volume))
+		}
 		return list[at], nil
 	}
 	limit, err := units.ParseTime(choice, time.Now())
@@ -100,14 +105,15 @@ func Choose(list []*snapshots.Snapshot, volume, choice string) (*snapshots.Snaps
 		return nil, cli.NotFound(fmt.Errorf("there is no snapshot %q; expected latest, an ID of `troupe snapshot list`, or a time such as '2030-01-31 22:00'", choice))
 	}
 	for _, one := range slices.Backward(list) {
-		if one.Volume == volume && (choice == "latest" || one.Time <= limit.Unix()) {
+		isOwn := one.Owner == settings.Owner || one.Time <= settings.Since
+		if one.Volume == volume && isOwn && (choice == "latest" || one.Time <= limit.Unix()) {
 			return one, nil
 		}
 	}
 	if choice == "latest" {
-		return nil, cli.NotFound(fmt.Errorf("%s has no snapshot; see `troupe snapshot list`", cmp.Or(volume, "the state")))
+		return nil, cli.NotFound(fmt.Errorf("%s has no snapshot; see `troupe snapshot list`", volume))
 	}
-	return nil, cli.NotFound(fmt.Errorf("%s has no snapshot up to %s; see `troupe snapshot list`", cmp.Or(volume, "the state"), limit.Format(time.DateTime)))
+	return nil, cli.NotFound(fmt.Errorf("%s has no snapshot up to %s; see `troupe snapshot list`", volume, limit.Format(time.DateTime)))
 }
 
 func nameOf(volume string) string { return cmp.Or(volume, "state") }
