@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/metrics"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/snapshots"
@@ -213,6 +214,10 @@ func (m *Master) checkSetup(r *http.Request, request *snapshots.Setup) error {
 		return errors.New("expected settings, and a target with a repository and a password")
 	}
 	status, err := m.snapshotStatus(r)
+	// The snapshotter of a new leader reads its settings a moment after the master has recovered.
+	for began := time.Now(); err != nil && time.Since(began) < keepAliveInterval && sleep.For(r.Context(), 100*time.Millisecond); {
+		status, err = m.snapshotStatus(r)
+	}
 	if err != nil {
 		return err
 	}
