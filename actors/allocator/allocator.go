@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/local"
+	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/resources"
 )
 
@@ -134,6 +135,8 @@ func (al *Allocator) Receive(ctx actors.Context, msg actors.Message) {
 		al.demoteFramework(ctx, msg)
 	case *local.UpdateFrameworkRoles:
 		al.updateFrameworkRoles(ctx, msg)
+	case *schedulerv1.Call:
+		al.setPortions(ctx, msg)
 	case *local.SuppressOffers:
 		al.suppressOffers(ctx, msg)
 	case *local.ReviveOffers:

@@ -24,6 +24,8 @@ type client struct {
 	minimum []resources.Quantities
 	// constraint contains the framework's offer constraints for this role; nil: none.
 	constraint *constraint
+	// portions contains what is left to offer, by agent ID; empty: no restriction. See portion.go.
+	portions map[string]resources.Quantities
 	// holdings is the number of agents on which the client holds resources, and filters the number of agents with a
 	// filter of the client. They save unnecessary searches.
 	holdings, filters int

@@ -86,6 +86,7 @@ var offerRules = []rule{
 		return "the free resources are shared, revocable or have a refined reservation, which the framework doesn't support"
 	}},
 	{"quota", func(al *Allocator, p *proposal) bool {
+		al.keepPortion(p)
 		al.keepQuota(p)
 		return p.narrowed && (p.offer.isEmpty() || belowMinimum(al, p))
 	}, func(_ *Allocator, p *proposal) string {

@@ -308,6 +308,7 @@ func (r *run) offer(p *proposal) {
 	top := c.role.top()
 	top.addUnmet(&r.required, -1)
 	al.hold(a, c, b)
+	c.usePortion(a, b)
 	top.addUnmet(&r.required, 1)
 	c.count++
 	c.role.own.count++

@@ -46,5 +46,5 @@
 //
 // Task describes a task with an image, secrets, files, volumes and a name on the network; cmd/examples/gang uses it.
 //
-// Schedulers can include HeldOffers, Deadlines, VolumeLocator, and the Journal of package journal in their state.
+// Schedulers can include HeldOffers, Demands, Deadlines, VolumeLocator, and the Journal of package journal in their state.
 package framework

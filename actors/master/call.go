@@ -4,6 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/internal/demands"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
 	allocatorv1 "github.com/troupe-project/troupe/messages/mesos/v1/allocator"
@@ -208,6 +209,9 @@ func (m *Master) handle(ctx actors.Context, f *framework, call *schedulerv1.Call
 		m.frameworkMessage(ctx, f, call.GetMessage())
 	case schedulerv1.Call_REQUEST:
 		ctx.Count("master/messages_resource_request", 1)
+		if list, found := demands.Decode(call.GetRequest().GetRequests()); found {
+			return m.setDemands(ctx, f, list)
+		}
 		return m.checkRequest(f, call.GetRequest().GetRequests())
 	case schedulerv1.Call_UPDATE_FRAMEWORK:
 		info, err := m.admitFramework(call.GetUpdateFramework().GetFrameworkInfo(), who)

@@ -78,6 +78,7 @@ type Master struct {
 	offerExpiry expiryQueue
 	// Invariant: contentionCheck is set while a framework is unresponsive.
 	contentionCheck actors.Timer
+	demands         demandBook
 
 	inverseOffers ordered.Map[string, *inverseOffer]
 	maintenance   *local.SetMaintenance                    // published; replaced by plan, never modified
@@ -236,6 +237,8 @@ func (m *Master) receive(ctx actors.Context, msg actors.Message) {
 		m.expireOffers(ctx)
 	case *local.OfferContentionDue:
 		m.checkContention(ctx)
+	case *local.DeadlineDue:
+		m.demandsDue(ctx)
 	case *local.TaskReportsDue:
 		m.reconciliationDue(ctx, msg.GetFrameworkId())
 	case *local.HeartbeatDue:

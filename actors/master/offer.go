@@ -39,16 +39,19 @@ func (m *Master) newBatch(ctx actors.Context, f *framework, allocation *local.Fr
 	given := allocation.GetAllotment()
 	b = &batch{framework: f, given: given, agents: make([]*agent, 0, len(given.GetAgents())), due: ctx.Now().Add(m.offerTimeout())}
 	made := &offers.Batch{IdPrefix: m.offerPrefix(), First: m.offers.next}
-	var kept, returned, full []uint32
+	var kept, returned, full, demanded []uint32
 	for place, number := range given.GetAgents() {
 		a := m.agentNumbered(number)
 		// The allocator may not have processed recent changes yet.
 		outdated := f == nil || !f.getsOffers() || a == nil || !a.active() || a.operatorChanged && !m.hasResources(a, offers.Parcel(given, place).GetResources())
-		if outdated || m.hasMaxExecutors(a) {
+		isDemanded := !outdated && m.isKeptFrom(f, a, given, place)
+		if outdated || isDemanded || m.hasMaxExecutors(a) {
 			if kept == nil {
 				kept = indexesBefore(place)
 			}
-			if !outdated {
+			if isDemanded {
+				demanded = append(demanded, uint32(place))
+			} else if !outdated {
 				full = append(full, uint32(place))
 			} else if a != nil {
 				returned = append(returned, uint32(place))
@@ -74,6 +77,11 @@ func (m *Master) newBatch(ctx actors.Context, f *framework, allocation *local.Fr
 		// Without a filter, the allocator would immediately assign the same resources again.
 		ctx.Send(m.allocator, &local.RecoverOffers{
 			FrameworkId: allocation.GetFrameworkId(), Allotment: offers.Some(given, full), Filters: clampFilters(nil),
+		})
+	}
+	if len(demanded) > 0 {
+		ctx.Send(m.allocator, &local.RecoverOffers{
+			FrameworkId: allocation.GetFrameworkId(), Allotment: offers.Some(given, demanded), Filters: &mesos.Filters{RefuseSeconds: new(reviewInterval.Seconds())},
 		})
 	}
 	if b.left = len(b.agents); b.left == 0 {
