@@ -68,6 +68,7 @@ type Chronos struct {
 	learning  bool
 
 	network  membership.Link
+	demands  framework.Demands
 	troubles framework.TroubleWatch
 	orphans  orphans.Tasks
 	outdated []string // names of jobs that break a current rule; see audit.go
@@ -100,6 +101,8 @@ type Config struct {
 	History int
 	// MinUnreachableTime is how long a run must be unreachable before the next one may replace it.
 	MinUnreachableTime time.Duration `json:",omitempty"`
+	// Reclaim makes the master stop batch tasks for tasks that find no room.
+	Reclaim bool `json:",omitempty"`
 }
 
 // New returns a scheduler without jobs.
@@ -193,6 +196,10 @@ func (c *Chronos) Receive(s *framework.Session, msg actors.Message) {
 		c.troubles.Report(s, append(c.findTroubles(s), c.recentRuns(s.Now())...))
 	case *wire.NetworkJoined, *local.JoinNetworkDue:
 		c.more = c.network.Receive(s, msg) || c.more
+	case *local.DeadlineDue:
+		if c.demands.Due(msg) {
+			c.reportDemands(s)
+		}
 	case *pb.KillDue:
 		c.killDue(s, msg)
 	}
@@ -226,6 +233,7 @@ func (c *Chronos) settle(s *framework.Session) {
 	c.volumes.link.Send(s, c.claimVolumes)
 	c.setTimer(s)
 	c.wantOffers(s)
+	c.demands.Watch(s, c.config.Reclaim && c.waiting.Len() > 0)
 	c.troubles.Await(s, c.changed, &pb.TroublesDue{})
 }
 

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/ordered"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/schedule"
 )
@@ -22,6 +23,8 @@ type job struct {
 	unheard map[string]int64
 
 	measurement measurement `image:"-"`
+	// unsuitable contains IDs of agents; see noteUnsuitable.
+	unsuitable ordered.Map[string, bool]
 }
 
 func newJob(record *pb.JobRecord) *job {

@@ -38,6 +38,9 @@ func (c *Chronos) Offers(s *framework.Session, offers []*mesos.Offer) {
 			}
 		}
 	}
+	for _, j := range c.reclaimers() {
+		c.noteUnsuitable(j, rooms)
+	}
 	for _, room := range rooms {
 		if len(room.tasks) == 0 {
 			c.count("offers.declined.counter")
@@ -62,12 +65,7 @@ func (c *Chronos) place(s *framework.Session, j *job, rooms []*room) {
 	job := j.record.Job
 	need := amounts{resources.FromFloat(job.Cpus), resources.FromFloat(job.Mem), resources.FromFloat(job.Disk)}
 	joins := networkGroups(job) != nil
-	var constraints []constraint
-	for _, list := range job.Constraints {
-		if parsed, problem := parseConstraint(list); problem == "" {
-			constraints = append(constraints, parsed)
-		}
-	}
+	constraints := constraintsOf(job)
 	for {
 		wish, scheduled := j.pendingRun(s.Now().UnixMilli())
 		if wish == nil {
@@ -157,6 +155,15 @@ func scalar(name string, value float64) *mesos.Resource {
 type constraint struct {
 	attribute, operator, value string
 	pattern                    *regexp.Regexp // for LIKE and UNLIKE
+}
+
+func constraintsOf(job *pb.Job) (constraints []constraint) {
+	for _, list := range job.Constraints {
+		if parsed, problem := parseConstraint(list); problem == "" {
+			constraints = append(constraints, parsed)
+		}
+	}
+	return constraints
 }
 
 // parseConstraint parses a constraint such as ["rack", "EQUALS", "a"]. The problem is empty if it is valid.

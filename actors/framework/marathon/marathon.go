@@ -76,6 +76,7 @@ type Marathon struct {
 	roles                       ordered.Map[string, *role]
 	inventory                   inventory
 	preemption                  preemption
+	demands                     framework.Demands
 	autoscaled                  ordered.Map[string, *app] // apps with a scaler, by ID
 	rounds                      uint64                    // of all scalers
 	connected                   bool                      // to the master
@@ -161,6 +162,8 @@ type Config struct {
 	KillGracePeriod time.Duration `json:",omitempty"`
 	// PullBeforeUpdate makes agents pull new images before a deployment stops old instances.
 	PullBeforeUpdate bool `json:",omitempty"`
+	// Reclaim makes the master stop batch tasks for tasks that find no room.
+	Reclaim bool `json:",omitempty"`
 	// PinImages makes all tasks of a version run the same images, even if their tags move.
 	PinImages bool `json:",omitempty"`
 	// ACMEDirectory is the URL at which the Certifier orders certificates for domains; empty means that it doesn't.
@@ -314,6 +317,10 @@ func (m *Marathon) Receive(s *framework.Session, msg actors.Message) {
 		m.loadMeasured(s, msg)
 	case *pb.CensusDue:
 		m.inventoryDue(s)
+	case *local.DeadlineDue:
+		if m.demands.Due(msg) {
+			m.reportDemands(s)
+		}
 	case *pb.PreemptionDue:
 		m.preemptionDue(s)
 	case *pb.TroublesDue:
@@ -369,6 +376,7 @@ func (m *Marathon) settle(s *framework.Session) {
 	m.volumes.link.Send(s, func() *wire.SyncVolumes { return &wire.SyncVolumes{Managed: m.volumes.Request()} })
 	m.wantOffers(s)
 	m.watchPriorities(s)
+	m.watchDemands(s)
 	m.watchTroubles(s)
 }
 

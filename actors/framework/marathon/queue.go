@@ -175,7 +175,10 @@ type offerTally struct {
 	processed, unused    int32
 	lastUnused, lastUsed time.Time
 	declined             [reasons]int32
-	last                 []unusedOffer // the last one of each agent, oldest first
+	last                 []unusedOffer     // the last one of each agent, oldest first
+	unsuitable           map[string]reason // by agent ID; see noteSuitability
+	// reclaims means that unsuitable may grow to maxAvoided. incomplete means that it lacks an agent.
+	reclaims, incomplete bool
 }
 
 type unusedOffer struct {
@@ -190,6 +193,7 @@ const remembered = 10
 
 func (t *offerTally) count(s *framework.Session, offer *mesos.Offer, why reason) {
 	t.processed++
+	t.noteSuitability(offer.GetAgentId().GetValue(), why)
 	if why == suits {
 		t.lastUsed = s.Now()
 		return
