@@ -55,7 +55,7 @@ An existing file is replaced. The copy has the mode of the original.`,
 		if err != nil {
 			return err
 		}
-		return fetching{agent: box.Agent, to: args[1:]}.named(command.Context(), path.Join(box.Directory, path.Clean("/"+from)))
+		return sandbox.Fetching{Agent: box.Agent, To: args[1:]}.Named(command.Context(), path.Join(box.Directory, path.Clean("/"+from)))
 	})
 	return command
 }
@@ -109,7 +109,7 @@ func copyFromImage(ctx context.Context, leader cli.Endpoint, framework, task, fr
 		return err
 	}
 	defer response.Body.Close()
-	to = fetching{to: []string{to}}.destination(path.Base(from))
+	to = sandbox.Fetching{To: []string{to}}.Destination(path.Base(from))
 	root, err := os.OpenRoot(filepath.Dir(to))
 	if err != nil {
 		return err
@@ -119,7 +119,7 @@ func copyFromImage(ctx context.Context, leader cli.Endpoint, framework, task, fr
 	if err != nil {
 		mode = 0o600 // Older agents don't report it, and the file can be a secret.
 	}
-	return replace(root, filepath.Base(to), os.FileMode(mode), func(file *os.File) error {
+	return sandbox.Replace(root, filepath.Base(to), os.FileMode(mode), func(file *os.File) error {
 		_, err := io.Copy(file, response.Body)
 		return err
 	})

@@ -1,11 +1,8 @@
 package tasks
 
 import (
-	"cmp"
 	"context"
-	"io/fs"
 	"path"
-	"slices"
 	"strconv"
 	"time"
 
@@ -16,7 +13,6 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
-	agentv1 "github.com/troupe-project/troupe/messages/mesos/v1/agent"
 )
 
 func newFilesCommand() *cobra.Command {
@@ -38,7 +34,7 @@ func newFilesListCommand() *cobra.Command {
 	framework := set.Text("framework", "", "id of the framework (default: that of the newest task with this id)")
 	cli.List[*mesos.FileInfo]{
 		Columns: []cli.Column[*mesos.FileInfo]{
-			{Name: "MODE", Text: func(f *mesos.FileInfo) string { return modeOf(f).String() }},
+			{Name: "MODE", Text: func(f *mesos.FileInfo) string { return sandbox.ModeOf(f).String() }},
 			{Name: "USER", Text: (*mesos.FileInfo).GetUid},
 			{Name: "GROUP", Wide: true, Text: (*mesos.FileInfo).GetGid},
 			{Name: "SIZE", Right: true, Text: func(f *mesos.FileInfo) string { return strconv.FormatUint(f.GetSize(), 10) }},
@@ -53,37 +49,8 @@ func newFilesListCommand() *cobra.Command {
 			if err != nil {
 				return nil, err
 			}
-			return listFolder(ctx, box.Agent, path.Join(append([]string{box.Directory}, args[1:]...)...))
+			return sandbox.ListFolder(ctx, box.Agent, path.Join(append([]string{box.Directory}, args[1:]...)...))
 		},
 	}.Define(command, set)
 	return command
-}
-
-func listFolder(ctx context.Context, agent cli.Endpoint, folder string) ([]*mesos.FileInfo, error) {
-	answer := &agentv1.Response{}
-	err := agent.Call(ctx, &agentv1.Call{Type: agentv1.Call_LIST_FILES.Enum(), ListFiles: &agentv1.Call_ListFiles{Path: &folder}}, answer)
-	files := answer.GetListFiles().GetFileInfos()
-	slices.SortFunc(files, func(a, b *mesos.FileInfo) int {
-		return cmp.Or(cli.Natural(a.GetPath(), b.GetPath()), cmp.Compare(a.GetPath(), b.GetPath()))
-	})
-	return files, sandbox.OrNoFile(err, folder)
-}
-
-// modeOf converts the mode returned by stat(2).
-func modeOf(f *mesos.FileInfo) fs.FileMode {
-	mode := fs.FileMode(f.GetMode() & 0o777)
-	switch f.GetMode() & 0o170000 {
-	case 0o100000:
-	case 0o040000:
-		mode |= fs.ModeDir
-	case 0o120000:
-		mode |= fs.ModeSymlink
-	case 0o010000:
-		mode |= fs.ModeNamedPipe
-	case 0o140000:
-		mode |= fs.ModeSocket
-	default:
-		mode |= fs.ModeIrregular
-	}
-	return mode
 }

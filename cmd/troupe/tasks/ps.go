@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
@@ -197,17 +198,7 @@ func (u usage) mem() string {
 	if u.Statistics.MemRSS == nil || u.Statistics.MemLimit == nil {
 		return "-"
 	}
-	return dataSize(*u.Statistics.MemRSS) + "/" + dataSize(*u.Statistics.MemLimit)
-}
-
-func dataSize(bytes float64) string {
-	for _, unit := range []string{"B", "KB", "MB"} {
-		if bytes < 1024 {
-			return fmt.Sprintf("%.1f %s", bytes, unit)
-		}
-		bytes /= 1024
-	}
-	return fmt.Sprintf("%.1f GB", bytes)
+	return sandbox.DataSize(*u.Statistics.MemRSS) + "/" + sandbox.DataSize(*u.Statistics.MemLimit)
 }
 
 func (u usage) time() string {

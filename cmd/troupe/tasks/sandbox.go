@@ -3,14 +3,8 @@ package tasks
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
-	"net/http"
-	"net/url"
-	"os"
 	"path"
 	"slices"
-	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
@@ -79,38 +73,6 @@ func (f *sandboxFlags) locate(ctx context.Context, args []string) (cli.Endpoint,
 	return box.Agent, path.Join(box.Directory, *f.file), err
 }
 
-// download writes a complete file.
-func download(ctx context.Context, out io.Writer, agent cli.Endpoint, file string) error {
-	content, err := agent.Open(ctx, http.MethodGet, "/files/download?"+url.Values{"path": {file}}.Encode(), nil)
-	if err != nil {
-		return sandbox.OrNoFile(err, file)
-	}
-	defer content.Close()
-	copied := &counter{Writer: out}
-	if file, ok := out.(*os.File); ok {
-		// No progress is necessary if the output is visible or goes to a program that may use the terminal.
-		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
-			defer cli.ShowActivity(func() string { return "copied " + dataSize(float64(copied.bytes.Load())) })()
-		}
-	}
-	if _, err := io.Copy(copied, content); err != nil {
-		return fmt.Errorf("copy %s: %w", file, err)
-	}
-	return nil
-}
-
-// counter counts the written bytes.
-type counter struct {
-	io.Writer
-	bytes atomic.Int64
-}
-
-func (c *counter) Write(p []byte) (int, error) {
-	n, err := c.Writer.Write(p)
-	c.bytes.Add(int64(n))
-	return n, err
-}
-
 func newCatCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "cat [FRAMEWORK] TASK [FILE]",
@@ -124,7 +86,7 @@ func newCatCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return download(command.Context(), command.OutOrStdout(), agent, file)
+		return sandbox.Download(command.Context(), command.OutOrStdout(), agent, file)
 	}
 	return command
 }
