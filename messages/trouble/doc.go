@@ -1,3 +1,3 @@
-// Package trouble describes the problems of a cluster that nodes report to the master. It is not meant for use outside
-// Troupe.
+// Package trouble describes the problems of a cluster that nodes report to the master. A framework reports its own
+// with Session.ReportTroubles.
 package trouble

@@ -133,6 +133,14 @@ func (v inJSON) Whole() proto.Message {
 	return wrapperspb.Bytes(text)
 }
 
+// Read decodes a message stored by Keep.
+func Read(entry *local.Entry, into proto.Message) error {
+	if err := codec.UnmarshalWire(entry.GetValue(), into); err != nil {
+		return fmt.Errorf("can't decode the stored value of %s: %w", entry.GetKey(), err)
+	}
+	return nil
+}
+
 // ReadJSON decodes a value stored by KeepJSON.
 func ReadJSON(entry *local.Entry, into any) error {
 	text := &wrapperspb.BytesValue{}

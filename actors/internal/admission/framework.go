@@ -99,7 +99,7 @@ func checkConfinedFramework(info *mesos.FrameworkInfo, group string, who rights.
 		return fmt.Errorf("a confined framework of %s can have only the role %s", group, role)
 	case IsDenied(who, rights.RegisterFramework, role):
 		return who.Check(rights.RegisterFramework, role)
-	case name == "marathon" || name == "chronos": // Clients find the services by these names.
+	case name == "marathon" || name == "chronos" || strings.Contains(name, "troupe-batch"): // Clients find the services by these names.
 		return fmt.Errorf("the name '%s' is reserved for a service of the cluster; choose another one", info.GetName())
 	case len(name) > maxName || proto.Size(info) > maxInfo:
 		return fmt.Errorf("a confined framework has a name of at most %d characters, and a FrameworkInfo of at most %d KB", maxName, maxInfo>>10)

@@ -25,7 +25,7 @@ const (
 //	exit 3            exits with that status
 //	kill -9 $$        ends with that signal
 //	trap '' TERM      ignores SIGTERM; with commands in quotes, runs these and exits
-//	true, false, :, echo, exec
+//	true, false, :, echo, cd, exec
 //	use-memory 64     uses this many MB, which ends the container if its limit is lower
 //	exhaust-memory    uses more memory than any limit
 //	use-disk 64       uses this many MB of disk space in the sandbox
@@ -102,7 +102,7 @@ func (p *program) add(statement string) bool {
 	}
 	p.status = 0
 	switch words[0] {
-	case "true", ":", "echo":
+	case "true", ":", "echo", "cd":
 	case "false":
 		p.status = 1 << 8
 	case "sleep":

@@ -1,0 +1,122 @@
+package batch
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/ordered"
+	pb "github.com/troupe-project/troupe/messages/batch"
+	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/trouble"
+)
+
+// status returns a copy of what clients may see of a job. Scripts and variables often contain passwords, so nobody gets them.
+func (q *queue) status(s *framework.Session, j *job, withItems bool) *pb.Status {
+	spec := proto.CloneOf(j.spec())
+	spec.Script, spec.Env, spec.PatternEnv = "", nil, nil
+	status := &pb.Status{
+		Id: j.id(), Job: spec, Principal: j.submission.Principal, Submitted: j.submission.Time, FrameworkId: s.FrameworkID().GetValue(),
+		State: j.state(), Reason: q.reason(j), Progress: proto.CloneOf(j.progress),
+		Waiting: j.count(pb.State_WAITING), Running: j.count(pb.State_RUNNING), Succeeded: j.count(pb.State_SUCCEEDED),
+		Failed: j.count(pb.State_FAILED), Canceled: j.count(pb.State_CANCELED),
+	}
+	if withItems {
+		for _, item := range j.sortedItems() {
+			status.Items = append(status.Items, proto.CloneOf(item))
+		}
+	}
+	return status
+}
+
+// reason returns why items of a job wait or were canceled.
+func (q *queue) reason(j *job) string {
+	switch {
+	case j.count(pb.State_WAITING) == 0:
+		return j.progress.Canceled
+	case len(j.progress.Awaited) > 0:
+		return fmt.Sprint("waits for job ", j.progress.Awaited[0].Job)
+	case j.isCapped():
+		return fmt.Sprintf("runs at most %d items at a time", j.array.Cap)
+	case !q.connected:
+		return "waits for a leading master"
+	case j.line.jobs[0] != j:
+		return "waits behind earlier jobs"
+	}
+	return cmp.Or(q.impediment(j), "waits for free resources")
+}
+
+// impediment returns why a job in a line can't start until an operator acts; empty if it can.
+func (q *queue) impediment(j *job) string { return cmp.Or(q.roles.Get(j.role()).refusal, q.misfit(j)) }
+
+// pageSize is the stored size of the jobs in a response, which limits the time of a turn.
+const pageSize = 2 << 20
+
+func (q *queue) findJobs(s *framework.Session, who rights.Set, msg *pb.FindJobs) *pb.JobsFound {
+	found, total := &pb.JobsFound{}, 0
+	for id, j := range q.jobs.All() {
+		if id <= msg.After || msg.Active && j.progress.Ended != 0 || who.Level(j.spec().Group) < rights.Viewer {
+			continue
+		}
+		if found.More = total > pageSize; found.More {
+			break
+		}
+		found.Jobs, total = append(found.Jobs, q.status(s, j, msg.WithItems)), total+j.size()
+	}
+	return found
+}
+
+func (q *queue) metrics() *pb.MetricsFound {
+	var waiting int64
+	for j := range q.jobs.Values() {
+		waiting += int64(j.count(pb.State_WAITING))
+	}
+	return &pb.MetricsFound{Counters: maps.Clone(q.counters), Gauges: map[string]int64{
+		"jobs.active": int64(q.jobs.Len() - q.ended.Len()), "jobs.ended": int64(q.ended.Len()),
+		"items.waiting": waiting, "items.running": int64(q.attempts.Len()), "stored.bytes": int64(q.stored["/"]),
+	}}
+}
+
+const (
+	// failureShown is how long a failed job is a problem.
+	failureShown = time.Hour
+	// maxTroubles is the number of problems that are reported for each role.
+	maxTroubles = 10
+)
+
+func (q *queue) findTroubles(s *framework.Session) (found []*trouble.Trouble) {
+	byRole, reported := map[string]int{}, map[uint32]bool{}
+	report := func(j *job, kind string, severity trouble.Severity, format string, args ...any) {
+		if reported[j.id()] || byRole[j.role()] == maxTroubles {
+			return
+		}
+		reported[j.id()] = true
+		byRole[j.role()]++
+		found = append(found, &trouble.Trouble{
+			Kind: kind, Severity: severity, Text: fmt.Sprintf("batch job %d ", j.id()) + fmt.Sprintf(format, args...), Group: j.spec().Group,
+			Affected: []string{fmt.Sprint("job batch-", j.id())}, AffectedCount: 1, Next: fmt.Sprint("troupe batch show ", j.id()),
+		})
+	}
+	for r := range q.roles.Values() {
+		for l := range r.lines.Values() {
+			if impediment := q.impediment(l.jobs[0]); impediment != "" {
+				report(l.jobs[0], "batch_blocked", trouble.Severity_WARNING, "can't start: %s", impediment)
+			}
+		}
+	}
+	for a := range q.attempts.Values() {
+		if task := ordered.First(a.item().Tasks, isMissing); task != nil && a.job.spec().Image == "" {
+			report(a.job, "batch_unreachable", trouble.Severity_WARNING, "waits for the unreachable host %s, where it may still be running", task.Host)
+		}
+	}
+	for j := range q.ended.Values() {
+		if failed := j.counts[pb.State_FAILED]; failed > 0 && since(s, j.progress.Ended) < failureShown {
+			report(j, "batch_failed", trouble.Severity_NOTICE, "has failed in %d of %d items", failed, j.array.Len())
+		}
+	}
+	return found
+}

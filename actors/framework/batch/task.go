@@ -1,0 +1,167 @@
+package batch
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	pb "github.com/troupe-project/troupe/messages/batch"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/resources"
+)
+
+const (
+	// scriptVariable carries the script to the shell that writes it into the sandbox.
+	scriptVariable = "TROUPE_BATCH_SCRIPT"
+	// noDirectory is the exit status of a task whose host lacks its directory. systemd uses it for the same purpose.
+	noDirectory = 200
+	// overtime is how long after the grace period an agent enforces the time limit itself, in case the queue isn't running.
+	overtime = 5 * time.Second
+)
+
+func (j *job) need() resources.Resources {
+	size := j.shape().size
+	return framework.MustParse(fmt.Sprintf("cpus:%v;mem:%v;gpus:%v", size[0], size[1], size[2]))
+}
+
+// task describes a task of an item's latest attempt.
+func (j *job) task(frameworkID string, item *pb.Item, rank int, taken resources.Resources) (*mesos.TaskInfo, error) {
+	spec, id, peers := j.spec(), pb.AttemptID(j.id(), item), j.peers(item)
+	env, envErr := j.environment(item, rank, peers)
+	line, lineErr := j.shellLine(item, rank)
+	if err := cmp.Or(envErr, lineErr); err != nil {
+		return nil, err
+	}
+	env["TROUPE_BATCH_FRAMEWORK"] = frameworkID
+	short := framework.Task{ID: pb.TaskID(id, rank), Image: spec.Image, Command: line, Env: env, SecretEnv: spec.SecretEnv}
+	if spec.Image != "" && spec.Tasks > 1 {
+		short.NetworkName = peers[rank]
+	}
+	task := short.Info()
+	task.Name, task.Resources = new(fmt.Sprint("batch-", j.id())), taken.Protos()
+	if line == "" {
+		task.Command.Value, task.Command.Arguments = new(spec.Command[0]), spec.Command[1:]
+	}
+	if spec.User != "" {
+		task.Command.User = new(spec.User)
+	}
+	if spec.Image != "" && spec.Directory != "" {
+		task.Container.Docker.Parameters = []*mesos.Parameter{{Key: new("workdir"), Value: new(spec.Directory)}}
+	}
+	task.KillPolicy = &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: new(int64(seconds(spec.GraceSeconds)))}}
+	if spec.TimeSeconds > 0 {
+		task.MaxCompletionTime = &mesos.DurationInfo{Nanoseconds: new(int64(seconds(spec.TimeSeconds) + seconds(spec.GraceSeconds) + overtime))}
+	}
+	if spec.Tasks > 1 {
+		framework.SetGang(task, id)
+	}
+	return framework.InGroup(task, spec.Group, j.submission.Confined)
+}
+
+// peers returns the names by which the tasks of an attempt reach each other.
+func (j *job) peers(item *pb.Item) (names []string) {
+	for rank, task := range item.Tasks {
+		switch {
+		case j.spec().Image == "":
+			names = append(names, task.Host)
+		case len(item.Tasks) == 1:
+			names = append(names, "localhost")
+		default:
+			names = append(names, strings.ReplaceAll(pb.TaskID(pb.AttemptID(j.id(), item), rank), ".", "-"))
+		}
+	}
+	return names
+}
+
+func (j *job) environment(item *pb.Item, rank int, peers []string) (env map[string]string, err error) {
+	spec, values := j.spec(), pb.Placeholders(j.id(), j.spec(), item, rank)
+	env = map[string]string{}
+	maps.Copy(env, spec.Env)
+	maps.Copy(env, map[string]string{
+		"TROUPE_BATCH_JOB": values['A'], "TROUPE_BATCH_INDEX": values['a'], "TROUPE_BATCH_ATTEMPT": fmt.Sprint(item.Attempts),
+	})
+	if !spec.FirstOnly { // Otherwise, the command starts its processes, and gives them their ranks.
+		maps.Copy(env, map[string]string{"RANK": values['t'], "WORLD_SIZE": fmt.Sprint(len(peers)), "MASTER_ADDR": peers[0], "PEERS": strings.Join(peers, ",")})
+	}
+	if spec.Script != "" && !j.idles(rank) {
+		env[scriptVariable] = spec.Script
+	}
+	for _, name := range slices.Sorted(maps.Keys(spec.PatternEnv)) {
+		if env[name], err = pb.Expand(spec.PatternEnv[name], values); err != nil {
+			return nil, err
+		}
+	}
+	maps.DeleteFunc(env, func(name, _ string) bool { return spec.SecretEnv[name] != "" })
+	return env, nil
+}
+
+// idles reports whether a task only keeps its resources for the first one.
+func (j *job) idles(rank int) bool { return j.spec().FirstOnly && rank > 0 }
+
+// shellLine returns the commands that prepare a task and execute its program; empty if it needs no shell. They run as the
+// job's user, so files are opened with that user's permissions.
+func (j *job) shellLine(item *pb.Item, rank int) (string, error) {
+	spec := j.spec()
+	var steps []string
+	if spec.Image == "" {
+		steps = append(steps, fmt.Sprintf("cd %s || exit %d", quote(spec.Directory), noDirectory))
+	}
+	if j.idles(rank) {
+		return strings.Join(append(steps, "exec sleep 2147483647"), "; "), nil
+	}
+	redirections, err := j.redirections(item, rank)
+	steps = append(steps, redirections...)
+	program := []string{"exec"}
+	if spec.Script != "" {
+		const file = `"$MESOS_SANDBOX/script"`
+		steps = append(steps, fmt.Sprintf(`(umask 077; printf %%s "$%s" > %s) && command -p chmod 700 %[2]s || exit; unset %[1]s`, scriptVariable, file))
+		program = append(program, file)
+	}
+	if spec.WarningSignal != "" { // The outer subshell keeps the timer from becoming a child of the program.
+		delay := pb.WarningDelay(spec.TimeSeconds, spec.WarningSeconds)
+		steps = append(steps, fmt.Sprintf("( (command -p sleep %d && kill -s %s $$) > /dev/null 2>&1 & )", delay, spec.WarningSignal))
+	}
+	if len(steps) == 0 {
+		return "", err
+	}
+	for _, word := range spec.Command {
+		program = append(program, quote(word))
+	}
+	return strings.Join(append(steps, strings.Join(program, " ")), "; "), err
+}
+
+// redirections returns the commands that open the files for the output. A file is emptied only by a task that has it for itself,
+// at the first attempt.
+func (j *job) redirections(item *pb.Item, rank int) (steps []string, err error) {
+	spec := j.spec()
+	for i, pattern := range []string{spec.Output, cmp.Or(spec.Error, spec.Output)} {
+		if pattern == "" {
+			continue
+		}
+		file, err := pb.Expand(pattern, pb.Placeholders(j.id(), spec, item, rank))
+		if err != nil {
+			return nil, err
+		}
+		ofOtherRank, _ := pb.Expand(pattern, pb.Placeholders(j.id(), spec, &pb.Item{Index: item.Index}, rank+1))
+		ofOtherItem, _ := pb.Expand(pattern, pb.Placeholders(j.id(), spec, &pb.Item{Index: item.Index + 1}, rank))
+		own, _ := pb.Expand(pattern, pb.Placeholders(j.id(), spec, &pb.Item{Index: item.Index}, rank))
+		isShared := spec.Tasks > 1 && !spec.FirstOnly && own == ofOtherRank || j.array.Len() > 1 && own == ofOtherItem
+		if !spec.Append && !isShared && item.Attempts == 1 {
+			steps = append(steps, ": > "+quote(file))
+		}
+		steps = append(steps, fmt.Sprintf("exec %d>> %s", i+1, quote(file)))
+	}
+	return steps, nil
+}
+
+// quote returns a word for the shell.
+func quote(word string) string {
+	if word != "" && strings.Trim(word, "abcdefghijklmnopqrstuvwxyz0123456789./_-") == "" {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}

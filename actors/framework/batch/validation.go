@@ -1,0 +1,125 @@
+package batch
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"unicode"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "github.com/troupe-project/troupe/messages/batch"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/resources"
+)
+
+// Limits of a job. Linux limits each argument and variable to 128 KB.
+const (
+	maxTasks   = 1000
+	maxJobSize = 512 << 10
+	maxText    = 120 << 10
+	maxName    = 200
+	maxAmount  = 1e9
+	maxGrace   = 3600
+	maxRetries = 100
+)
+
+// withDefaults returns a complete copy of a job, which can be nil.
+func withDefaults(given *pb.Job) *pb.Job {
+	spec := cmp.Or(proto.CloneOf(given), &pb.Job{})
+	spec.Cpus, spec.Mem, spec.Tasks = cmp.Or(spec.Cpus, 1), cmp.Or(spec.Mem, 512), cmp.Or(spec.Tasks, 1)
+	if spec.Name == "" && spec.Script == "" && len(spec.Command) > 0 {
+		spec.Name = path.Base(spec.Command[0])
+	}
+	spec.Name = cmp.Or(spec.Name, "job")
+	return spec
+}
+
+// validate returns the first reason why the tasks of a job would be invalid.
+func (j *job) validate() error {
+	spec := j.spec()
+	for _, rule := range []struct {
+		broken  bool
+		message string
+	}{
+		{j.bytes > maxJobSize, "the job exceeds 512 KB; put its data into files"},
+		{len(spec.Name) > maxName || strings.ContainsFunc(spec.Name, unicode.IsControl), "name: expected one line of at most 200 bytes"},
+		{spec.Script == "" && (len(spec.Command) == 0 || spec.Command[0] == ""), "the job needs a command or a script"},
+		{spec.Script != "" && !strings.HasPrefix(spec.Script, "#!"), "the script must begin with #! and its interpreter, as in #!/bin/sh"},
+		{spec.Image == "" && (spec.User == "" || spec.Directory == ""), "a job without an image needs a user and a directory"},
+		{spec.Directory != "" && !path.IsAbs(spec.Directory), "directory: expected an absolute path"},
+		{spec.Image != "" && spec.Output+spec.Error != "", "a job in an image can't have files for its output; `troupe batch logs` shows it"},
+		{!(spec.Cpus >= 0.01 && spec.Cpus <= maxAmount), "cpus: expected 0.01 to 1000000000"},
+		{!(spec.Mem >= 1 && spec.Mem <= maxAmount), "mem: expected 1 to 1000000000 MB"},
+		{spec.Tasks > maxTasks, "tasks: expected at most 1000; use an array for tasks that needn't run together"},
+		{j.weight() > maxRunning, "the tasks of the gang exceed 64 MB together; use fewer variables or a shorter script"},
+		{spec.Retries > maxRetries, "retries: expected at most 100"},
+		{spec.GraceSeconds > maxGrace, "grace period: expected at most an hour"},
+		{spec.WarningSignal != "" && !slices.Contains(pb.WarningSignals, spec.WarningSignal), "warning signal: expected one of " + strings.Join(pb.WarningSignals, ", ")},
+		{spec.WarningSignal != "" && spec.TimeSeconds == 0, "a warning signal needs a time limit"},
+	} {
+		if rule.broken {
+			return errors.New(rule.message)
+		}
+	}
+	item := &pb.Item{Attempts: 1}
+	for range spec.Tasks {
+		item.Tasks = append(item.Tasks, &pb.Task{})
+	}
+	draft, err := j.task("", item, 0, j.need())
+	if err != nil {
+		return err
+	}
+	return validateCommand(draft.Command)
+}
+
+// validateCommand refuses what Linux can't pass to a process.
+func validateCommand(command *mesos.CommandInfo) error {
+	isInvalid := func(value string) bool { return len(value) > maxText || strings.Contains(value, "\x00") }
+	if isInvalid(command.GetValue()) || slices.ContainsFunc(command.Arguments, isInvalid) {
+		return errors.New("the command exceeds 120 KB, or contains a null byte")
+	}
+	for _, variable := range command.Environment.Variables {
+		switch name := variable.GetName(); {
+		case name == "" || strings.ContainsAny(name, "=\x00"):
+			return fmt.Errorf("invalid name of a variable: %.60q", name)
+		case variable.Secret != nil && variable.Secret.GetReference().GetName() == "":
+			return fmt.Errorf("variable %.60q: expected the name of a secret, such as lab/token", name)
+		case !isInvalid(variable.GetValue()):
+		case name == scriptVariable:
+			return errors.New("the script exceeds 120 KB, or contains a null byte")
+		default:
+			return fmt.Errorf("the variable %.60q exceeds 120 KB, or contains a null byte", name)
+		}
+	}
+	return nil
+}
+
+// misfit returns why an item of a job wouldn't start even on an idle cluster; empty if it would, or if no agent is known.
+func (q *queue) misfit(j *job) string {
+	spec, need := j.spec(), j.shape().size
+	for _, quota := range q.quotas {
+		for i, name := range sizeNames {
+			total := need[i].Float() * float64(spec.Tasks)
+			if limit := quota.Limits[name]; quota.Role == j.role() && limit != nil && resources.FromFloat(total) > resources.FromFloat(limit.GetValue()) {
+				return fmt.Sprintf("it needs %s:%v, and the quota of role %s has a limit of %v", name, resources.FromFloat(total), quota.Role, limit.GetValue())
+			}
+		}
+	}
+	fitting := 0
+	for _, agent := range q.capacity.GetAgents() {
+		if fitting += j.tasksOn(agent.Id, sizeOf(agent.Cpus, agent.Mem, agent.Gpus)); fitting >= int(spec.Tasks) {
+			return ""
+		}
+	}
+	switch {
+	case len(q.capacity.GetAgents()) == 0:
+		return ""
+	case fitting == 0:
+		return fmt.Sprintf("no agent has %v; `troupe agents` shows their sizes", j.need().Quantities())
+	}
+	return fmt.Sprintf("the agents have room for only %d of its %d tasks with %v", fitting, spec.Tasks, j.need().Quantities())
+}

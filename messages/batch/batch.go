@@ -1,0 +1,106 @@
+// Package batch contains the messages of the batch queue, and the formats that the queue and its clients share. It is not
+// meant for use outside Troupe.
+package batch
+
+import (
+	"fmt"
+	"iter"
+	"strings"
+)
+
+// Service is the name of the queue's framework.
+const Service = "troupe-batch"
+
+// Error implements error.
+func (r *Refused) Error() string { return r.GetMessage() }
+
+// Ended reports whether the state changes only by a retry.
+func (s State) Ended() bool { return s != State_WAITING && s != State_RUNNING }
+
+// AttemptID returns the common beginning of the task IDs of an item's latest attempt.
+func AttemptID(job uint32, item *Item) string {
+	return fmt.Sprintf("batch-%d-%d.%d", job, item.Index, item.Attempts)
+}
+
+// TaskID returns the ID of a task of an attempt.
+func TaskID(attempt string, rank int) string { return fmt.Sprintf("%s.%d", attempt, rank) }
+
+// AllItems iterates over the items of a job by index, including those that the queue doesn't store.
+func (s *Status) AllItems() iter.Seq[*Item] {
+	return func(yield func(*Item) bool) {
+		array, _ := ParseArray(s.GetJob().GetArray()) // The queue has validated it.
+		stored := s.Items
+		for position := range array.Len() {
+			item := &Item{Index: array.At(position)}
+			switch {
+			case len(stored) > 0 && stored[0].Index == item.Index:
+				item, stored = stored[0], stored[1:]
+			case position < s.Progress.GetNext():
+				item.State, item.Outcome, item.Attempts = State_SUCCEEDED, Outcome_SUCCESS, 1
+			case s.Progress.GetCanceled() != "":
+				item.State = State_CANCELED
+			}
+			if !yield(item) {
+				return
+			}
+		}
+	}
+}
+
+// Placeholders returns the values for Expand in a task of an item.
+func Placeholders(id uint32, job *Job, item *Item, rank int) map[byte]string {
+	values := map[byte]string{
+		'A': fmt.Sprint(id), 'a': fmt.Sprint(item.Index), 'j': fmt.Sprint(id), 't': fmt.Sprint(rank), 'x': job.Name, 'u': job.User,
+		'r': fmt.Sprint(max(item.Attempts, 1) - 1), 'N': "HOST", 'H': "HOSTS",
+	}
+	if job.Array != "" {
+		values['j'] += "_" + values['a']
+	}
+	values['J'], values['n'] = values['j'], values['t']
+	if rank < len(item.Tasks) {
+		var hosts []string
+		for _, task := range item.Tasks {
+			hosts = append(hosts, task.Host)
+		}
+		values['N'], values['H'] = hosts[rank], strings.Join(hosts, ",")
+	}
+	return values
+}
+
+// Expand replaces placeholders such as %a by their values. With a digit, as in %4a, the value is padded with zeros. %% is a
+// percent sign.
+func Expand(pattern string, values map[byte]string) (string, error) {
+	var expanded strings.Builder
+	for rest := pattern; ; rest = rest[1:] {
+		before, after, found := strings.Cut(rest, "%")
+		if expanded.WriteString(before); !found {
+			return expanded.String(), nil
+		}
+		width := 0
+		if rest = after; len(rest) > 1 && rest[0] >= '0' && rest[0] <= '9' {
+			width, rest = int(rest[0]-'0'), rest[1:]
+		}
+		if rest == "" {
+			return "", fmt.Errorf("%q ends with %%; write %%%% for a percent sign", pattern)
+		}
+		value, known := values[rest[0]]
+		if rest[0] == '%' {
+			value = "%"
+		} else if !known {
+			return "", fmt.Errorf("unknown placeholder %%%.1s in %q; write %%%% for a percent sign", rest, pattern)
+		}
+		expanded.WriteString(strings.Repeat("0", max(0, width-len(value))) + value)
+	}
+}
+
+// WarningSignals are the values of Job.WarningSignal.
+var WarningSignals = []string{"HUP", "INT", "QUIT", "USR1", "USR2", "ALRM", "TERM", "URG", "XCPU"}
+
+// WarningDelay returns the seconds from the start of an attempt to its warning. If the warning would precede the start, it comes
+// after half of the limit, when the program can handle it.
+func WarningDelay(limit, before uint32) uint32 {
+	if before >= limit {
+		return limit - limit/2
+	}
+	return limit - before
+}
