@@ -105,10 +105,11 @@ tasks:
   release-check:
     desc: Run the checks that take too long for CI, before a release (root)
     cmds:
-      - go test -vet=off -count=1 -timeout 90m ./cmd/package -run 'TestRelease|TestUpgradeFromRelease|TestStack|TestApplicationAlerts|TestApplicationIngress|TestApplicationSnapshots' -release
+      - go test -vet=off -count=1 -timeout 90m ./cmd/package -run 'TestRelease|TestUpgradeFromRelease|TestBatch|TestStack|TestApplicationAlerts|TestApplicationIngress|TestApplicationSnapshots' -release
       - go test -vet=off -count=1 -timeout 90m ./cmd/e2e -run TestLargestRequests -repetitions 1000
       - go test -vet=off -count=1 -timeout 90m ./cmd/e2e -run 'TestBackupsOfRunning|TestSnapshotTargets|TestSnapshotsWithFaults|TestSnapshotsSkip' -backups 20
       - go test -vet=off -count=1 ./cmd/e2e -run TestDistributionConformance -conformance
+      - go test -vet=off -count=1 -timeout 90m ./actors/framework/batch -run TestPromises -seeds 1000 -first_seed $(date +%s)
       - task: chaos-volumes
       - task: simulate
         vars: {SEEDS: 250} # for each of five kinds of cluster, so 1,250 new seeds in all

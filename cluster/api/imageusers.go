@@ -14,13 +14,14 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/cluster/imagestore"
 	"github.com/troupe-project/troupe/cluster/webui"
+	"github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
 
-// imageUsers finds pushed images in the tasks of all frameworks, and in the definitions of Marathon and Chronos.
+// imageUsers finds pushed images in the tasks of all frameworks, and in the definitions of Marathon, Chronos and the batch queue.
 type imageUsers struct{ *Master }
 
 // ImageUsers returns the users of pushed images. It is not meant for use outside Troupe.
@@ -80,7 +81,7 @@ func reportedImage(task *mesos.Task, image string) string {
 	return image
 }
 
-// imagesOfDefinitions returns nothing for other frameworks than Marathon and Chronos. The framework of a group doesn't count
+// imagesOfDefinitions returns nothing for other frameworks than the built-in ones. The framework of a group doesn't count
 // as one of them, because its name could then prevent all removals.
 func (m imageUsers) imagesOfDefinitions(ctx context.Context, info *mesos.FrameworkInfo) (uses []imagestore.Use, err error) {
 	switch name := info.GetName(); {
@@ -99,6 +100,8 @@ func (m imageUsers) imagesOfDefinitions(ctx context.Context, info *mesos.Framewo
 		}
 	case webui.ServiceKind(name) == "chronos":
 		return m.imagesOfJobs(ctx, name)
+	case name == batch.Service:
+		return m.imagesOfBatchJobs(ctx)
 	}
 	return uses, err
 }
@@ -121,6 +124,25 @@ func (m imageUsers) imagesOfJobs(ctx context.Context, scheduler string) (uses []
 		}
 	}
 	return uses, nil
+}
+
+// imagesOfBatchJobs returns those of the jobs that wait or run.
+func (m imageUsers) imagesOfBatchJobs(ctx context.Context) (uses []imagestore.Use, err error) {
+	for after := uint32(0); ; {
+		page := &batch.JobsFound{}
+		if err := m.askScheduler(ctx, batch.Service, fmt.Sprint("/v1/jobs?active=true&after=", after), page); err != nil {
+			return nil, err
+		}
+		for _, status := range page.Jobs {
+			if after = status.Id; images.IsPushed(status.Job.GetImage()) {
+				user := images.User{Kind: images.Job, ID: fmt.Sprint("batch-", status.Id)}
+				uses = append(uses, imagestore.Use{User: user, Image: status.Job.Image, Scheduler: batch.Service})
+			}
+		}
+		if !page.More || len(page.Jobs) == 0 {
+			return uses, nil
+		}
+	}
 }
 
 func (m imageUsers) Forget(ctx context.Context, versions []imagestore.Use) error {

@@ -57,7 +57,7 @@ func (m *Master) findServices(who rights.Set) []service {
 	return slices.CompactFunc(found, func(a, b service) bool { return a.Name == b.Name })
 }
 
-// mayUse reports whether a user may read from a service. Only Marathon and Chronos know groups.
+// mayUse reports whether a user may read from a service. Only the built-in ones know groups.
 func mayUse(who rights.Set, name string) bool {
 	return who.CheckService(name) == nil || who.MayIn(rights.GetEndpoint, "/services/"+name, "/") ||
 		webui.ServiceKind(name) != "" && who.MaySomewhere(rights.GetEndpoint, "/services/"+name)

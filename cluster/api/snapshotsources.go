@@ -135,7 +135,7 @@ func policyOf(backup *marathon.VolumeBackup) *snapshots.Policy {
 	return policy
 }
 
-var statePaths = map[string]string{"marathon": "/v2/backup", "chronos": "/v1/scheduler/backup"}
+var statePaths = map[string]string{"marathon": "/v2/backup", "chronos": "/v1/scheduler/backup", "troupe-batch": "/v1/backup"}
 
 // wholeState returns the file of `troupe backup`, and a digest of its entries. Unlike that command, it fails if a scheduler's
 // state is missing, because a restore takes the latest snapshot.

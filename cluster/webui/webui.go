@@ -63,9 +63,9 @@ func Chronos(api http.Handler, master func(context.Context) (string, error)) htt
 	return withPages(api, "chronos.html", master)
 }
 
-// ServiceKind returns the kind of a service by its name: marathon, chronos, or "" if there are no pages for it.
+// ServiceKind returns the kind of a service by its name: marathon, chronos, troupe-batch, or "" for others.
 func ServiceKind(name string) string {
-	for _, kind := range []string{"marathon", "chronos"} {
+	for _, kind := range []string{"marathon", "chronos", "troupe-batch"} {
 		if strings.Contains(strings.ToLower(name), kind) {
 			return kind
 		}

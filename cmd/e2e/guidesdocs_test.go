@@ -69,6 +69,7 @@ var packaged = map[string]string{
 	"access": imageArchives + services("marathon") +
 		"echo '{id: /shop/web, cpus: 0.1, container: {docker: {image: nginx}}, networks: [{mode: container/bridge}]}' > shop.yaml",
 	"backups":          services(),
+	"batch":            imageArchives + services() + "echo sesame | troupe secret set lab/token",
 	"compose":          imageArchives + services("marathon") + "echo 'services: {web: {image: nginx}}' > compose.yaml",
 	"getting-started":  "",
 	"group-frameworks": imageArchives + services("marathon") + "echo sesame | troupe secret set lab/token",

@@ -46,7 +46,7 @@ func TestLocalServices(t *testing.T) {
 	d.address, d.dir, d.env = at(0), dir, []string{"PATH=" + haproxy + ":" + os.Getenv("PATH")}
 	d.restart()
 	eventually(t, "it suggests a solution", func() error {
-		if said := toTry.FindAllString(d.log.String(), -1); len(said) != 4 {
+		if said := toTry.FindAllString(d.log.String(), -1); len(said) != 5 {
 			return fmt.Errorf("it says %q", said)
 		}
 		return nil

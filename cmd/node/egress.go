@@ -17,9 +17,9 @@ import (
 	"github.com/troupe-project/troupe/messages/egress"
 )
 
-// usualPorts are the default ports of masters, agents, Chronos, Marathon, the API of DNS, and the statistics and app IDs of
+// usualPorts are the default ports of masters, agents, Chronos, the batch queue, Marathon, the API of DNS, and the statistics and app IDs of
 // balancers. Ports 80 and 443 of balancers are missing on purpose: they serve apps, which can be registries.
-var usualPorts = []uint16{5050, 5051, 4400, 4443, 8080, 8443, 8123, 9090, 9091}
+var usualPorts = []uint16{5050, 5051, 4400, 4443, 4500, 4543, 8080, 8443, 8123, 9090, 9091}
 
 const (
 	// daemonsLifetime is how long an agent uses the master's list of daemons.

@@ -29,7 +29,7 @@ func (w *serviceWatch) find(ctx context.Context) []*trouble.Trouble {
 		w.checked = time.Now()
 		// Without an answer from systemd, there is nothing to report.
 		output, _ := exec.CommandContext(ctx, "systemctl", "show", "--property=Id,NRestarts",
-			units.Of("master"), units.Of("marathon"), units.Of("chronos"), units.Of("dns"), "troupe-lb").Output()
+			units.Of("master"), units.Of("marathon"), units.Of("chronos"), units.Of("dns"), "troupe-lb", "troupe-batch").Output()
 		w.update(string(output))
 	}
 	var found []*trouble.Trouble

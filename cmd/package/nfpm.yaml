@@ -53,10 +53,21 @@ contents:
   - {src: cmd/package/files/troupe-agent.service, dst: /usr/lib/systemd/system/troupe-agent.service}
   - {src: cmd/package/files/troupe-marathon.service, dst: /usr/lib/systemd/system/troupe-marathon.service}
   - {src: cmd/package/files/troupe-chronos.service, dst: /usr/lib/systemd/system/troupe-chronos.service}
+  - {src: cmd/package/files/troupe-batch.service, dst: /usr/lib/systemd/system/troupe-batch.service}
   - {src: cmd/package/files/troupe-tasks.service, dst: /usr/lib/systemd/system/troupe-tasks.service}
   - {src: cmd/package/files/troupe-dns.service, dst: /usr/lib/systemd/system/troupe-dns.service}
   - {src: cmd/package/files/troupe-lb.service, dst: /usr/lib/systemd/system/troupe-lb.service}
   - {src: cmd/package/files/defaults/, dst: /usr/share/troupe/}
+
+  # Slurm's commands, outside of PATH. `troupe batch env` adds them.
+  - {type: dir, dst: /usr/libexec/troupe/slurm}
+  - {type: symlink, src: ../../../bin/troupe, dst: /usr/libexec/troupe/slurm/sacct}
+  - {type: symlink, src: ../../../bin/troupe, dst: /usr/libexec/troupe/slurm/sbatch}
+  - {type: symlink, src: ../../../bin/troupe, dst: /usr/libexec/troupe/slurm/scancel}
+  - {type: symlink, src: ../../../bin/troupe, dst: /usr/libexec/troupe/slurm/scontrol}
+  - {type: symlink, src: ../../../bin/troupe, dst: /usr/libexec/troupe/slurm/sinfo}
+  - {type: symlink, src: ../../../bin/troupe, dst: /usr/libexec/troupe/slurm/squeue}
+  - {type: symlink, src: ../../../bin/troupe, dst: /usr/libexec/troupe/slurm/srun}
 
   # The program names of Mesos.
   - {type: symlink, src: troupe, dst: /usr/bin/mesos}

@@ -64,7 +64,7 @@ func missingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 			gone.Text += "; " + effect
 			gone = newAffected(active, f).addAffectedTasks(gone)
 		} else if isIdle {
-			work := map[string]string{"marathon": "no apps are started", "chronos": "no jobs run"}[f.Fact.Framework.GetName()]
+			work := map[string]string{"marathon": "no apps are started", "chronos": "no jobs run", "troupe-batch": "no batch jobs start"}[f.Fact.Framework.GetName()]
 			gone.Severity, gone.Text = trouble.Severity_WARNING, gone.Text+", so "+work+" (if it is no longer needed: "+command("teardown", f.ID())+")"
 		}
 		found = append(found, gone)

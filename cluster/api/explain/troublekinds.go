@@ -141,7 +141,7 @@ func lastMessages(host, unit string) string {
 }
 
 // packagedFrameworks have a systemd unit.
-var packagedFrameworks = []string{"marathon", "chronos"}
+var packagedFrameworks = []string{"marathon", "chronos", "troupe-batch"}
 
 // returnTime is the time after a failover from which missing agents are reported. Most re-register within seconds.
 const returnTime = 30 * time.Second

@@ -5,6 +5,7 @@ import {agentList, oneAgent} from './agents.js';
 import {alertsPage} from './alerts.js';
 import {create as createApp} from './appforms.js';
 import {appPages} from './apps.js';
+import {batchList, oneBatchJob} from './batch.js';
 import {chronos} from './chronosstate.js';
 import {cluster, follow, taskKey} from './cluster.js';
 import {h} from './dom.js';
@@ -39,7 +40,8 @@ const user = /** @type {HTMLElement} */ (document.getElementById('user'));
 
 /** @returns {import('./menu.js').Menu} */
 const menu = () => ({
-  entries: [['', 'Overview'], ...servicesOf('marathon').length > 0 || isIn(apps) ? [apps] : [], ...servicesOf('chronos').length > 0 || isIn(jobs) ? [jobs] : [], ['agents', 'Agents']],
+  entries: [['', 'Overview'], ...servicesOf('marathon').length > 0 || isIn(apps) ? [apps] : [], ...servicesOf('chronos').length > 0 || isIn(jobs) ? [jobs] : [],
+    ...servicesOf('troupe-batch').length > 0 || isIn(['batch']) ? [['batch', 'Batch']] : [], ['agents', 'Agents']],
   more: [
     ['Security', [['secrets', 'Secrets'], ...user.hidden ? [] : [['access', 'Access']]]],
     ['Scheduling', [['tasks', 'Tasks', 'logs', 'logsearch'], ['frameworks', 'Frameworks'], ['roles', 'Roles'], ...operates() ? [['offers', 'Offers']] : []]],
@@ -78,6 +80,7 @@ function find(path, query) {
   switch (first ?? '') {
     case '': case 'home': return overview;
     case 'search': return search(query.get('for') ?? '');
+    case 'batch': return id ? oneBatchJob(id) : batchList();
     case 'offers': return offerList;
     case 'access': return accessPage();
     case 'alerts': return alertsPage;

@@ -63,7 +63,7 @@ func newChronosFlags(set *flags.Set) *chronosFlags {
 	defer set.Section("")()
 	f := &chronosFlags{
 		serviceFlags: newServiceFlags(set, "chronos", access.ChronosEndpoints),
-		scheduler:    chronos.Config{Role: "*", CPUs: 0.1, Mem: 128, Disk: 256},
+		scheduler:    chronos.Config{Role: "*", CPUs: 0.1, Mem: 128, Disk: 256, Reclaim: true},
 		path:         "/chronos/state", retry: 60000, history: 10,
 	}
 	info := f.options.Info

@@ -45,7 +45,7 @@ It comes from environment variables, the configuration file and defaults.`,
 }
 
 func newConfigShowCommand() *cobra.Command {
-	command := &cobra.Command{Use: "show master|agent|marathon|chronos|lb", Short: "Print each flag with its value", Args: oneDaemon}
+	command := &cobra.Command{Use: "show master|agent|marathon|chronos|batch|lb", Short: "Print each flag with its value", Args: oneDaemon}
 	files := defineFileFlags(command)
 	origin := command.Flags().Bool("origin", false, "print the source of each value")
 	command.RunE = func(command *cobra.Command, args []string) error {
@@ -67,7 +67,7 @@ func newConfigShowCommand() *cobra.Command {
 }
 
 func newConfigCheckCommand() *cobra.Command {
-	command := &cobra.Command{Use: "check master|agent|marathon|chronos|lb", Short: "Report all configuration errors with their line numbers", Args: oneDaemon}
+	command := &cobra.Command{Use: "check master|agent|marathon|chronos|batch|lb", Short: "Report all configuration errors with their line numbers", Args: oneDaemon}
 	files := defineFileFlags(command)
 	command.RunE = func(command *cobra.Command, args []string) error {
 		set, readFiles, err := configuredWith(args[0], files()...)
@@ -99,10 +99,10 @@ func defineFileFlags(command *cobra.Command) func() []string {
 }
 
 func oneDaemon(_ *cobra.Command, args []string) error {
-	if len(args) == 1 && slices.Contains([]string{"master", "agent", "marathon", "chronos", "lb"}, args[0]) {
+	if len(args) == 1 && slices.Contains([]string{"master", "agent", "marathon", "chronos", "batch", "lb"}, args[0]) {
 		return nil
 	}
-	return cli.UsageError{Err: fmt.Errorf("expected one argument: master, agent, marathon, chronos or lb")}
+	return cli.UsageError{Err: fmt.Errorf("expected one argument: master, agent, marathon, chronos, batch or lb")}
 }
 
 // configuredWith returns the flags of a daemon with their configured values, and a function that reads the files in these
@@ -124,6 +124,8 @@ func completion(set *flags.Set, daemon string) (complete, files func() error) {
 		return newMarathonFlags(set).completion()
 	case "chronos":
 		return newChronosFlags(set).completion()
+	case "batch":
+		return newBatchFlags(set).completion()
 	case "lb":
 		return newBalancerFlags(set).completion()
 	case "master":

@@ -249,6 +249,7 @@ func Commands(line []string) []*cobra.Command {
 		newMarathonCommand(line),
 		newDNSCommand(line),
 		newChronosCommand(line),
+		newBatchQueueCommand(line),
 		newBalancerCommand(line),
 		newInitWrapperCommand(),
 		newConfigCommand(),

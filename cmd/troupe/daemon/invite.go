@@ -41,7 +41,7 @@ const (
 const masterPort = "5050"
 
 // troupeServices are the services that restart when access to the cluster changes.
-var troupeServices = []string{"troupe-master", "troupe-agent", "troupe-marathon", "troupe-chronos", "troupe-dns", "troupe-lb"}
+var troupeServices = []string{"troupe-master", "troupe-agent", "troupe-marathon", "troupe-chronos", "troupe-batch", "troupe-dns", "troupe-lb"}
 
 func newInviteCommand() *cobra.Command {
 	command := &cobra.Command{
@@ -324,7 +324,7 @@ func writeKeystore() error {
 // reachable over HTTP.
 func configureServices(address string) error {
 	errs := []error{writeKeystore()}
-	for _, service := range []struct{ name, port string }{{"marathon", "8443"}, {"chronos", "4443"}} {
+	for _, service := range []struct{ name, port string }{{"marathon", "8443"}, {"chronos", "4443"}, {"batch", "4543"}} {
 		errs = append(errs, configure(service.name,
 			"https_address: 0.0.0.0", "https_port: "+service.port, "ssl_keystore_path: "+hostKeystore, "hostname: "+address, "http_master_credentials: true"))
 	}

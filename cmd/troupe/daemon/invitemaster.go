@@ -18,11 +18,20 @@ import (
 
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
 // schedulers are the daemons that run on the hosts of all masters, if the first one runs them.
-var schedulers = []string{"marathon", "chronos"}
+var schedulers = []string{"marathon", "chronos", "batch"}
+
+// frameworkOf returns the name with which one of the schedulers registers.
+func frameworkOf(daemon string) string {
+	if daemon == "batch" {
+		return batch.Service
+	}
+	return daemon
+}
 
 // prepareForMasters moves everything that only this host stores to a quorum. It returns the daemons that new masters
 // run, each with the flags that the operator has set for it here. It can be repeated after an interruption.
@@ -130,7 +139,7 @@ func moveToMasters(ctx context.Context, name string, run bool) error {
 	if err := systemctl("stop", "troupe-"+name); err != nil {
 		return err
 	}
-	err = runTroupe(ctx, "move", name, "--from="+folder, "--to="+leader.Address, "--ssl_ca_file="+sslDir+"/ca.crt", "--credential="+cli.HostCredentialFile)
+	err = runTroupe(ctx, "move", frameworkOf(name), "--from="+folder, "--to="+leader.Address, "--ssl_ca_file="+sslDir+"/ca.crt", "--credential="+cli.HostCredentialFile)
 	if run { // After an error, it continues with its directory.
 		err = errors.Join(err, startScheduler(ctx, name))
 	}
@@ -148,7 +157,7 @@ func startScheduler(ctx context.Context, name string) error {
 		if err != nil {
 			return err
 		}
-		found, err := leader.ServiceURLs(ctx, name)
+		found, err := leader.ServiceURLs(ctx, frameworkOf(name))
 		if err == nil && len(found) == 0 {
 			err = errors.New("no active framework " + name)
 		}

@@ -100,7 +100,7 @@ func checkNoCluster(again bool) error {
 	for _, service := range []string{"troupe-master", "mesos-master", "mesos-slave"} {
 		if isService("is-active", service) {
 			if again && service == "troupe-master" { // Its frameworks would compete with those of the restored cluster.
-				service += " troupe-marathon troupe-chronos"
+				service += " troupe-marathon troupe-chronos troupe-batch"
 			}
 			return fmt.Errorf("this host already belongs to a cluster; to leave it, run `sudo systemctl disable --now %s`", service)
 		}

@@ -60,7 +60,7 @@ func newLocalCommand(line []string) *cobra.Command {
 		Long: `Run a master and agents in one process until interrupted. Their state is kept in a directory and used again on the next start. On a
 terminal only warnings are logged, unless --logging_level or --log_dir is set.
 
-With --all, also run Marathon, Chronos, DNS and a load balancer.
+With --all, also run Marathon, Chronos, the batch queue, DNS and a load balancer.
 
 Ctrl-C stops the tasks, unless --no_stop_tasks is set. After other signals, tasks keep running for ten seconds, in which a new cluster in
 the same directory can take them over. Until then, the directory can't be deleted. With --stop_tasks or --all, tasks always stop on exit.
@@ -93,8 +93,8 @@ TMPDIR, whatever --work_dir says, and removes it.`,
 		stopTasks:    set.Bool("stop_tasks", false, "stop all tasks on every exit, as with --all; if false, not even after Ctrl-C"),
 	}
 	defer set.Section("Services")()
-	f.services = []localService{f.defineMarathon(set), f.defineChronos(set), f.defineDNS(set), f.defineBalancer(set)}
-	f.all = set.Bool("all", false, "also run Marathon, Chronos, DNS and a load balancer, and stop all tasks on exit")
+	f.services = []localService{f.defineMarathon(set), f.defineChronos(set), f.defineBatch(set), f.defineDNS(set), f.defineBalancer(set)}
+	f.all = set.Bool("all", false, "also run Marathon, Chronos, the batch queue, DNS and a load balancer, and stop all tasks on exit")
 	set.Alias("num_slaves", "agents")
 	set.Alias("num_agents", "agents")
 	command.RunE = func(command *cobra.Command, args []string) error {
@@ -280,7 +280,7 @@ func (f *localFlags) masterOptions(workDir string, port uint16, log zerolog.Logg
 		}
 		masterFlags, err := parseFlags(newMasterFlags, slices.Concat(f.below(name), f.place(ownPort), []string{
 			"--work_dir=" + filepath.Join(workDir, name), "--zk=", "--masters=" + together, "--quorum=0",
-			"--service_principals=marathon,chronos"}))
+			"--service_principals=marathon,chronos,troupe-batch"}))
 		if err != nil {
 			return nil, err
 		}

@@ -87,7 +87,7 @@ func newMarathonFlags(set *flags.Set) *marathonFlags {
 			mesos.FrameworkInfo_Capability_GPU_RESOURCES, // Otherwise agents with GPUs are not offered.
 			mesos.FrameworkInfo_Capability_REGION_AWARE), // Otherwise agents in other regions are not offered.
 		firstPort: 10000, lastPort: 20000, launchesPerOffer: 5,
-		scheduler: marathon.Config{Role: "*", DefaultRoles: "any", GPUs: "restricted", Executor: "//cmd", Bridge: "mesos-bridge", Placement: "spread"}, newGroups: "off",
+		scheduler: marathon.Config{Role: "*", DefaultRoles: "any", GPUs: "restricted", Executor: "//cmd", Bridge: "mesos-bridge", Placement: "spread", Reclaim: true}, newGroups: "off",
 	}
 	info := f.options.Info
 	set.Gather(f.check)

@@ -22,6 +22,7 @@ var servicePorts = []struct {
 	{"marathon", "http_address", "http_port", "8080", "tcp"},
 	{"marathon", "https_address", "https_port", "", "tcp"},
 	{"chronos", "http_address", "http_port", "8080", "tcp"},
+	{"batch", "http_address", "http_port", "4500", "tcp"},
 	{"lb", "listener", "http_port", "80", "tcp"},
 	{"lb", "listener", "https_port", "443", "tcp"},
 	{"dns", "listener", "port", "53", "tcp"},

@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
+	"github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -25,7 +26,7 @@ import (
 // A cluster can only be restored with two things that may be outside of the masters' registry: the state of Marathon and
 // Chronos, and the data key of the secrets.
 
-// scheduler is Marathon or Chronos, with the path of its state.
+// scheduler is Marathon, Chronos or the batch queue, with the path of its state.
 type scheduler struct {
 	cli.Service
 	path string
@@ -37,7 +38,8 @@ func defineSchedulers(set *flags.Set, cluster *cli.Cluster) []scheduler {
 		all[i].Service = all[i].DefineAddress(set)
 		all[i].Cluster = cluster
 	}
-	return all
+	// The batch queue is always reached through the master.
+	return append(all, scheduler{cli.Service{Flag: batch.Service, Cluster: cluster, Credential: cli.CredentialIn("BATCH_CREDENTIAL")}, "/v1/backup"})
 }
 
 // addState adds the state of a scheduler that is registered but doesn't store it in the masters.

@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/tasks"
 	"github.com/troupe-project/troupe/messages/text"
@@ -77,6 +78,9 @@ func newWhyCommand() *cobra.Command {
 // explainName explains everything with this name: a framework, a task, an agent or an app, or otherwise a job or the task
 // whose ID begins with it.
 func explainName(ctx context.Context, leader cli.Endpoint, marathons apps.Marathons, chronos jobs.Chronos, name string) ([]*explain.Explanation, error) {
+	if job := batchjobs.Explain(ctx, leader, name); job != nil {
+		return []*explain.Explanation{job}, nil
+	}
 	var answer explain.Answer
 	err := leader.Get(ctx, "/explain?"+url.Values{"framework": {name}, "task": {name}, "agent": {name}}.Encode(), &answer)
 	// The tasks of the app /web have the name web.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/cmd/troupe/internal/slurm"
 	"github.com/troupe-project/troupe/cmd/troupe/tasks"
 )
 
@@ -17,6 +18,9 @@ func arguments(args []string) []string {
 	}
 	if called == "marathon-lb" || called == "marathon_lb.py" {
 		return append([]string{"lb"}, args[1:]...)
+	}
+	if slurm.IsCommand(called) {
+		return append([]string{"batch", called}, args[1:]...)
 	}
 	name, isMesos := strings.CutPrefix(called, "mesos-")
 	if name == "marathon" || name == "chronos" {

@@ -15,6 +15,7 @@ func daemonPlaceholders() []*cobra.Command {
 		needsLinux("marathon"),
 		needsLinux("dns"),
 		needsLinux("chronos"),
+		needsLinux("batch-queue"),
 		needsLinux("lb"),
 		needsLinux("init-wrapper"),
 		needsLinux("config"),

@@ -22,10 +22,12 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/alert"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/grants"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/secret"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/slurm"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
 	"github.com/troupe-project/troupe/cmd/troupe/operator"
 	"github.com/troupe-project/troupe/cmd/troupe/simulate"
@@ -70,7 +72,7 @@ func simplifyError(err error) error {
 const daemonsTitle = "Run daemons:"
 
 // services are the commands of that family that run permanently.
-var services = []string{"master", "agent", "slave", "marathon", "chronos", "dns", "lb"}
+var services = []string{"master", "agent", "slave", "marathon", "chronos", "batch-queue", "dns", "lb"}
 
 // newRootCommand returns the root command with the command selected by the command line, or with all commands and flags
 // if it is nil.
@@ -114,7 +116,8 @@ func newRootCommand(line []string) *cobra.Command {
 			return slices.Concat(operator.Commands(), grants.Commands(), []*cobra.Command{alert.NewCommand(), snapshots, newMigrateCommand()})
 		}},
 		{"Run apps and scheduled jobs:", func() []*cobra.Command {
-			return slices.Concat(apply.Commands(), apps.Commands(), jobs.Commands(), images.Commands(), secret.Commands())
+			batch := []*cobra.Command{batchjobs.NewCommand(slurm.Commands()...)}
+			return slices.Concat(apply.Commands(), apps.Commands(), jobs.Commands(), batch, images.Commands(), secret.Commands())
 		}},
 		{daemonsTitle, func() []*cobra.Command { return daemonCommands(line) }},
 		{"Debug and simulate:", func() []*cobra.Command { return []*cobra.Command{trace.NewCommand(), simulate.NewCommand()} }},

@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/framework"
+	batchqueue "github.com/troupe-project/troupe/actors/framework/batch"
 	"github.com/troupe-project/troupe/actors/framework/chronos"
 	"github.com/troupe-project/troupe/actors/framework/marathon"
 	"github.com/troupe-project/troupe/actors/replay"
@@ -57,6 +59,7 @@ func kinds() map[actors.Kind]actors.Spec {
 	kinds := specs.All()
 	kinds[marathon.Kind] = marathon.Spec()
 	kinds[chronos.Kind] = chronos.Spec()
+	kinds[batchqueue.Kind] = framework.SpecOf(batchqueue.New)
 	return kinds
 }
 

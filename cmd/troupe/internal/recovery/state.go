@@ -44,6 +44,7 @@ const (
 	keyVolume      = "marathon/volume/"
 	keyJobDrill    = "chronos/drill"
 	keyJob         = "chronos/job/"
+	keyBatchJob    = "batch/job/"
 )
 
 // contents is what a restore has to know about a state.
@@ -151,6 +152,9 @@ func adapt(state *registry.Backup, present registry.Backup, agents map[string]st
 		return err
 	}
 	for _, framework := range state.Frameworks {
+		if recovery.Drill { // Batch jobs would run a second time.
+			framework.Entries = slices.DeleteFunc(framework.Entries, func(entry *local.Entry) bool { return strings.HasPrefix(entry.Key, keyBatchJob) })
+		}
 		if err := cmp.Or(adaptMarathon(&framework.Entries, agents, recovery.Drill), adaptChronos(&framework.Entries, recovery.Drill)); err != nil {
 			return fmt.Errorf("state of %s: %w", framework.Framework, err)
 		}

@@ -1,0 +1,120 @@
+// The jobs of the batch queue. Its JSON omits zeros, including the state WAITING.
+
+import {h} from './dom.js';
+import {badge, bar, facts, heading, link, missing, notice, outputLinks, to} from './parts.js';
+import {read, Refused} from './request.js';
+import {table} from './table.js';
+
+const batchPath = '/services/troupe-batch/v1/jobs';
+
+/** The number of recent jobs that are shown in addition to the active ones. */
+const recentJobs = 200;
+
+/** @type {Record<string, string>} */
+const batchKinds = {waiting: 'warn', running: 'good', succeeded: 'over', failed: 'bad', canceled: 'over'};
+
+/** @param {any} jobOrItem */
+const batchBadge = ({state = 'WAITING'}) => badge(state.toLowerCase(), batchKinds[state.toLowerCase()]);
+
+/** @param {any} status */
+function batchProgress(status) {
+  const states = Object.keys(batchKinds).filter((state) => status[state]);
+  const all = states.reduce((sum, state) => sum + status[state], 0);
+  return [states.map((state) => `${status[state]} ${state}`).join(', '), bar((status.succeeded ?? 0) / all, (status.running ?? 0) / all)];
+}
+
+/** @param {any[]} jobs @param {() => void} changed */
+function batchShares(jobs, changed) {
+  /** @type {Map<string, {name: string, cpus: number, waiting: number}>} */
+  const groups = new Map();
+  for (const {job, running = 0, waiting = 0} of jobs.filter((status) => status.running || status.waiting)) {
+    const name = `/${job.group.split('/')[1]}`;
+    const sum = groups.get(name) ?? {cpus: 0, waiting: 0};
+    groups.set(name, {name, cpus: sum.cpus + running * job.tasks * job.cpus, waiting: sum.waiting + waiting});
+  }
+  const rows = [...groups.values()];
+  const all = rows.reduce((sum, group) => sum + group.cpus, 0) || 1;
+  return table({
+    title: 'Groups', rows, changed, empty: 'No group has active jobs.', text: (group) => group.name,
+    columns: [
+      {title: 'Group', cell: (group) => group.name, by: (group) => group.name},
+      {title: 'CPUs', number: true, cell: (group) => `${+group.cpus.toFixed(3)}`, by: (group) => group.cpus},
+      {title: 'Share', number: true, cell: (group) => `${Math.round(100 * group.cpus / all)}%`},
+      {title: 'Waiting items', number: true, cell: (group) => `${group.waiting}`, by: (group) => group.waiting},
+    ],
+  });
+}
+
+/** @returns {import('./shell.js').Page} */
+export function batchList() {
+  /** @type {any[]} */
+  let jobs = [];
+  let before = 0; // the ID that precedes the recent jobs
+  let incomplete = false;
+  return {
+    title: 'Batch',
+    async read() {
+      /** @type {any[]} */
+      const recent = [];
+      for (let more = true; more;) {
+        const page = await read(`${batchPath}?after=${recent.at(-1)?.id ?? before}`);
+        recent.push(...page.jobs ?? []);
+        before = recent.splice(0, recent.length - recentJobs).at(-1)?.id ?? before;
+        more = page.more;
+      }
+      const active = before > 0 ? await read(`${batchPath}?active=true`) : {};
+      jobs = [...(active.jobs ?? []).filter((/** @type {any} */ status) => status.id <= before), ...recent].reverse();
+      incomplete = !!active.more;
+    },
+    show: (changed) => [heading('Batch'), incomplete && notice('Only some of the active jobs are shown. ', h('code', null, 'troupe batch list'), ' shows all.'),
+      batchShares(jobs, changed), table({
+        title: 'Active and recent jobs', rows: jobs, changed, empty: 'No jobs yet. Add one with troupe batch submit.',
+        text: (status) => `${status.id} ${status.job.name} ${status.job.group}`,
+        columns: [
+          {title: 'Job', cell: (status) => link(to('batch', `${status.id}`), `${status.id} ${status.job.name}`), by: (status) => status.id},
+          {title: 'Group', wide: true, cell: (status) => status.job.group, by: (status) => status.job.group},
+          {title: 'State', cell: batchBadge, by: (status) => status.state ?? ''},
+          {title: 'Items', cell: batchProgress},
+          {title: 'Reason', wide: true, cell: (status) => status.reason ?? ''},
+        ],
+      })],
+  };
+}
+
+/** @param {string} id @returns {import('./shell.js').Page} */
+export function oneBatchJob(id) {
+  /** @type {any} undefined before the first response, and null for an unknown job */
+  let status;
+  /** @param {any} item */
+  const outputs = ({index = 0, attempts, tasks = []}) => tasks.map((/** @type {any} */ task, /** @type {number} */ rank) =>
+    h('div', null, `${task.host} `, outputLinks(status.framework_id, task.agent_id, `batch-${status.id}-${index}.${attempts}.${rank}`)));
+  return {
+    title: 'Batch job',
+    async read() {
+      status = await read(`${batchPath}/${encodeURIComponent(id)}?items=true`).catch((error) => {
+        if (error instanceof Refused && error.status === 404) return null;
+        throw error;
+      });
+    },
+    show(changed) {
+      if (status === null) return missing('batch job', id, 'The job has expired, or the batch queue is not connected.');
+      if (!status) return heading(`Batch job ${id}`);
+      const {job} = status;
+      /** @type {any[]} */
+      const rows = [...status.items ?? []].sort((a, b) => +(b.state === 'FAILED') - +(a.state === 'FAILED'));
+      return [heading(`Batch job ${id}`, batchBadge(status)), facts([
+        ['Name', job.name], ['Group', job.group], ['Items', batchProgress(status)], ['Reason', status.reason], ['Image', job.image], ['User', job.user],
+        ['Command', job.command && h('code', null, job.command.join(' '))], ['Directory', job.directory], ['Output file', job.output],
+      ]), table({
+        title: 'Items', rows, changed, empty: 'No item is running or has failed.', text: (item) => `${item.index ?? 0} ${item.state} ${item.message}`,
+        columns: [
+          {title: 'Index', cell: (item) => `${item.index ?? 0}`, by: (item) => item.index ?? 0},
+          {title: 'State', cell: batchBadge, by: (item) => item.state ?? ''},
+          {title: 'Attempts', number: true, wide: true, cell: (item) => `${item.attempts ?? 0}`},
+          {title: 'Message', cell: (item) => item.message ?? ''},
+          {title: 'Output', cell: outputs},
+        ],
+      })];
+    },
+  };
+}

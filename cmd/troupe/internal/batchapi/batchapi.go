@@ -1,0 +1,112 @@
+// Package batchapi converts HTTP requests to the messages of the batch queue, which checks the caller's levels.
+package batchapi
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/gateway"
+	"github.com/troupe-project/troupe/cluster/api/web"
+	pb "github.com/troupe-project/troupe/messages/batch"
+)
+
+// Endpoints are those of this API.
+const Endpoints access.Group = "batch queue's endpoints"
+
+// Those without Groups require a level in /.
+func init() {
+	access.Define(Endpoints, func() map[string]access.Rule {
+		return map[string]access.Rule{
+			"/v1/jobs": {Realm: access.Marathon, Groups: true}, "/v1/backup": {Realm: access.Marathon}, "/metrics": {Realm: access.Marathon},
+		}
+	})
+}
+
+type handlers struct {
+	*gateway.API
+	beforeSubmit func()
+}
+
+// New returns the API of a queue. It calls beforeSubmit before it passes on a job.
+func New(config gateway.Config, messenger actors.Messenger, queue actors.PID, beforeSubmit func()) http.Handler {
+	h := handlers{&gateway.API{Config: config, Messenger: messenger, Scheduler: queue, Routes: Endpoints, SendError: sendError}, beforeSubmit}
+	mux := http.NewServeMux()
+	route := func(method, endpoint, rest string, handler http.HandlerFunc) {
+		mux.HandleFunc(method+" "+endpoint+rest, func(w http.ResponseWriter, r *http.Request) { h.Serve(endpoint, w, r, handler) })
+	}
+	route(http.MethodGet, "/v1/jobs", "", h.list)
+	route(http.MethodPost, "/v1/jobs", "", h.submit)
+	route(http.MethodGet, "/v1/jobs", "/{id}", h.show)
+	route(http.MethodPost, "/v1/jobs", "/{id}/{action}", h.change)
+	route(http.MethodGet, "/v1/backup", "", h.SendBackup)
+	route(http.MethodGet, "/metrics", "", h.metrics)
+	return mux
+}
+
+func (h handlers) list(w http.ResponseWriter, r *http.Request) {
+	query := r.URL.Query()
+	if after, ok := jobID(w, cmp.Or(query.Get("after"), "0")); ok {
+		answer[*pb.JobsFound](h, w, r, &pb.FindJobs{Active: query.Get("active") == "true", After: after, WithItems: query.Get("items") == "true"})
+	}
+}
+
+func (h handlers) submit(w http.ResponseWriter, r *http.Request) {
+	call := &pb.Submit{Job: &pb.Job{}, Key: url.QueryEscape(r.URL.Query().Get("key"))}
+	if h.ReadJSON(w, r, func(body []byte) error { return protojson.Unmarshal(body, call.Job) }) {
+		h.beforeSubmit()
+		answer[*pb.Status](h, w, r, call)
+	}
+}
+
+func (h handlers) show(w http.ResponseWriter, r *http.Request) {
+	if id, ok := jobID(w, r.PathValue("id")); ok {
+		answer[*pb.Status](h, w, r, &pb.FindJob{Id: id, WithItems: r.URL.Query().Get("items") == "true"})
+	}
+}
+
+func (h handlers) change(w http.ResponseWriter, r *http.Request) {
+	if id, ok := jobID(w, r.PathValue("id")); ok {
+		action := pb.ChangeJob_Action(pb.ChangeJob_Action_value[strings.ToUpper(r.PathValue("action"))])
+		answer[*pb.Status](h, w, r, &pb.ChangeJob{Id: id, Action: action, Items: strings.ToValidUTF8(r.URL.Query().Get("items"), "?")})
+	}
+}
+
+func (h handlers) metrics(w http.ResponseWriter, r *http.Request) {
+	if found, ok := gateway.Ask[*pb.MetricsFound](h.API, w, r, &pb.FindMetrics{}); ok {
+		gateway.Metrics{Prefix: "batch.", Gauges: found.Gauges, Counters: found.Counters}.Send(w, r, true)
+	}
+}
+
+func jobID(w http.ResponseWriter, digits string) (uint32, bool) {
+	id, err := strconv.ParseUint(digits, 10, 32)
+	if err != nil {
+		sendError(w, web.BadRequest("invalid job ID %.40q: expected a number", digits))
+	}
+	return uint32(id), err == nil
+}
+
+func answer[Answer proto.Message](h handlers, w http.ResponseWriter, r *http.Request, call proto.Message) {
+	found, ok := gateway.Ask[Answer](h.API, w, r, call)
+	if !ok {
+		return
+	}
+	body, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(found)
+	if err != nil {
+		sendError(w, web.Refuse(http.StatusInternalServerError, err.Error()))
+		return
+	}
+	web.JSON(w, r, web.NewBody(body))
+}
+
+func sendError(w http.ResponseWriter, err error) {
+	status, message := gateway.Describe(err)
+	web.Value(w, status, gateway.Object{"message": message})
+}

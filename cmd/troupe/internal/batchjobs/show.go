@@ -1,0 +1,151 @@
+package batchjobs
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	pb "github.com/troupe-project/troupe/messages/batch"
+	"github.com/troupe-project/troupe/messages/text"
+	"github.com/troupe-project/troupe/messages/units"
+)
+
+func stateName(state pb.State) string { return strings.ToLower(state.String()) }
+
+// summary returns the numbers of a job's items, as in "2 running, 5 succeeded".
+func summary(status *pb.Status) string {
+	var parts []string
+	for state, count := range []uint32{status.Waiting, status.Running, status.Succeeded, status.Failed, status.Canceled} {
+		if name := stateName(pb.State(state)); count > 0 {
+			parts = append(parts, fmt.Sprint(count, " ", name))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+func asJSON(status *pb.Status) json.RawMessage {
+	encoded, _ := protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: true}.Marshal(status) // It was decoded from JSON.
+	return encoded
+}
+
+// jobList is encoded only if the user asks for JSON.
+type jobList []*pb.Status
+
+func (l jobList) MarshalJSON() ([]byte, error) {
+	objects := make([]json.RawMessage, len(l))
+	for i, status := range l {
+		objects[i] = asJSON(status)
+	}
+	return json.Marshal(objects)
+}
+
+func newListCommand() *cobra.Command {
+	command := &cobra.Command{Use: "list", Short: "List jobs with their progress", Args: cli.NoArguments}
+	set := flags.On(command.Flags())
+	listing, active := cli.DefineListing(set), set.Bool("active", false, "omit jobs that have ended")
+	columns := []cli.Column[*pb.Status]{
+		{Name: "ID", Text: func(s *pb.Status) string { return fmt.Sprint(s.Id) }},
+		{Name: "NAME", Text: func(s *pb.Status) string { return s.Job.GetName() }},
+		{Name: "GROUP", Text: func(s *pb.Status) string { return s.Job.GetGroup() }},
+		{Name: "STATE", Text: func(s *pb.Status) string { return stateName(s.State) }},
+		{Name: "AGE", Text: func(s *pb.Status) string { return cli.Age(s.Submitted) }},
+		{Name: "ITEMS", Text: summary},
+		{Name: "REASON", Text: (*pb.Status).GetReason},
+	}
+	withClient(command, set, func(c Client, _ []string) error {
+		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
+			jobs, err := c.Jobs(ctx, *active, false)
+			listed := cli.Listed{Objects: jobList(jobs), Table: func(out io.Writer) error { return cli.WriteTable(out, columns, jobs, false) }}
+			for _, status := range jobs {
+				listed.Names = append(listed.Names, fmt.Sprint(status.Id))
+			}
+			return listed, err
+		})
+	})
+	return command
+}
+
+func newShowCommand() *cobra.Command {
+	command := &cobra.Command{Use: "show ID", Short: "Show a job, and its running and failed items", Args: cli.Arguments(1, 1, "the ID of a job")}
+	set := flags.On(command.Flags())
+	listing := cli.DefineListing(set)
+	withClient(command, set, func(c Client, args []string) error {
+		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
+			selection, status, err := c.selected(ctx, args[0])
+			if err != nil {
+				return cli.Listed{}, err
+			}
+			if selection.text != "" {
+				var items []*pb.Item
+				for item := range status.AllItems() {
+					if selection.Contains(item) {
+						items = append(items, item)
+					}
+				}
+				status.Items = items
+			}
+			return cli.Listed{Objects: asJSON(status), Names: args, Table: func(out io.Writer) error { return writeJob(out, status) }}, nil
+		})
+	})
+	return command
+}
+
+// selected returns the job in an argument, with its items.
+func (c Client) selected(ctx context.Context, id string) (Selection, *pb.Status, error) {
+	selection, err := ParseSelection(id)
+	if err != nil {
+		return selection, nil, err
+	}
+	status, err := c.Job(ctx, selection.ID, true)
+	return selection, status, err
+}
+
+func writeJob(out io.Writer, status *pb.Status) error {
+	job, limit := status.Job, ""
+	if job.GetTimeSeconds() > 0 {
+		limit = units.FormatDuration(time.Duration(job.TimeSeconds) * time.Second)
+	}
+	for _, field := range [][2]string{
+		{"Job", fmt.Sprintf("%d (%s) in %s", status.Id, job.GetName(), job.GetGroup())}, {"Items", summary(status)}, {"Reason", status.Reason},
+		{"Submitted", time.Unix(int64(status.Submitted), 0).Format(time.DateTime)}, {"By", status.Principal}, {"Array", job.GetArray()},
+		{"Command", text.ShellLine(job.GetCommand()...)}, {"Image", job.GetImage()}, {"User", job.GetUser()}, {"Directory", job.GetDirectory()},
+		{"Output", job.GetOutput()}, {"Time limit", limit},
+		{"Tasks", fmt.Sprintf("%d with %s CPUs, %s and %d GPUs", job.GetTasks(), cli.Number(job.GetCpus()), cli.Megabytes(job.GetMem()), job.GetGpus())},
+	} {
+		if field[1] != "" {
+			fmt.Fprintf(out, "%-12s%s\n", field[0]+":", cli.Printable(field[1]))
+		}
+	}
+	if len(status.Items) == 0 {
+		return nil
+	}
+	fmt.Fprintln(out)
+	return cli.WriteTable(out, []cli.Column[*pb.Item]{
+		{Name: "ITEM", Text: func(item *pb.Item) string { return ItemName(status, item) }},
+		{Name: "STATE", Text: itemState},
+		{Name: "ATTEMPTS", Right: true, Text: func(item *pb.Item) string { return fmt.Sprint(item.Attempts) }},
+		{Name: "TIME", Right: true, Text: func(item *pb.Item) string { return Elapsed(item).String() }},
+		{Name: "HOSTS", Text: Hosts},
+		{Name: "MESSAGE", Text: (*pb.Item).GetMessage},
+	}, status.Items, false)
+}
+
+func itemState(item *pb.Item) string {
+	switch {
+	case item.State != pb.State_RUNNING:
+	case slices.ContainsFunc(item.Tasks, (*pb.Task).GetUnreachable):
+		return "unreachable"
+	case item.Outcome != pb.Outcome_UNDECIDED:
+		return "stopping"
+	}
+	return stateName(item.State)
+}

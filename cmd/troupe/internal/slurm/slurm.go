@@ -1,0 +1,157 @@
+// Package slurm translates the commands of Slurm to requests to the batch queue.
+//
+// A job of Slurm is a gang with one task for each node. The first task runs the script, and the others keep their resources for
+// the steps that srun starts. An option that can't be translated is refused by its name.
+package slurm
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
+	"github.com/troupe-project/troupe/messages/text"
+)
+
+// program is one of Slurm's commands. define adds its options, and returns the function that runs it.
+type program struct {
+	name, short string
+	define      func(set *pflag.FlagSet) func(call invocation) error
+}
+
+func programs() []program {
+	return []program{
+		{"sbatch", "Submit a script", defineSbatch},
+		{"srun", "Start a step in the current job", defineSrun},
+		{"squeue", "List waiting and running jobs", defineSqueue},
+		{"sacct", "List jobs with their results", defineSacct},
+		{"scancel", "Cancel jobs", defineScancel},
+		{"sinfo", "Show the partition", defineSinfo},
+		{"scontrol", "Show or requeue a job, or list its hosts", defineScontrol},
+	}
+}
+
+// partition is the name of the only partition.
+const partition = "all"
+
+// IsCommand reports whether a name of the binary is one of Slurm's commands.
+func IsCommand(name string) bool {
+	return slices.ContainsFunc(programs(), func(p program) bool { return p.name == name })
+}
+
+// invocation is a running command with all its words, and with those that aren't options.
+type invocation struct {
+	*cobra.Command
+	line, args []string
+}
+
+// client connects to the cluster of the environment, the current context or this host.
+func (call invocation) client() (batchjobs.Client, error) {
+	set := flags.On(pflag.NewFlagSet("", pflag.ContinueOnError))
+	master, way := cli.DefineMasterFlags(set), cli.DefineAccessFlags(set)
+	leader, err := master.Leader(call.Context(), way)
+	return batchjobs.Client{Leader: leader}, err
+}
+
+// Commands returns subcommands of `troupe batch`: env, and a hidden one for each of Slurm's commands.
+func Commands() []*cobra.Command {
+	all := []*cobra.Command{newEnvCommand()}
+	for _, p := range programs() {
+		all = append(all, &cobra.Command{Use: p.name, Short: p.short, Hidden: true, DisableFlagParsing: true, RunE: p.run})
+	}
+	return all
+}
+
+func (p program) run(command *cobra.Command, line []string) error {
+	set := pflag.NewFlagSet(p.name, pflag.ContinueOnError)
+	set.Usage = func() {}
+	set.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		return pflag.NormalizedName(strings.ReplaceAll(name, "_", "-"))
+	})
+	run := p.define(set)
+	switch err := parse(set, line); {
+	case errors.Is(err, pflag.ErrHelp):
+		_, err = fmt.Fprintf(command.OutOrStdout(), "%s: %s.\n\nSupported options:\n%s", p.name, p.short, set.FlagUsages())
+		return err
+	case err != nil:
+		return err
+	}
+	return run(invocation{command, line, slices.Clone(set.Args())})
+}
+
+func parse(set *pflag.FlagSet, words []string) error {
+	err := set.Parse(words)
+	if unknown, is := errors.AsType[*pflag.NotExistError](err); is {
+		name := "-" + unknown.GetSpecifiedName()
+		if len(name) > 2 {
+			name = "-" + name
+		}
+		return fmt.Errorf("the option %s is not supported; `%s --help` lists those that are", name, set.Name())
+	}
+	return err
+}
+
+// defineChoice defines an option that supports only some values.
+func defineChoice(set *pflag.FlagSet, name, letter, usage string, choices ...string) *string {
+	chosen, list := new(""), strings.Join(choices, ", ")
+	set.FuncP(name, letter, usage+": "+list, func(value string) error {
+		if *chosen = value; !slices.Contains(choices, value) {
+			return errors.New("supported values: " + list)
+		}
+		return nil
+	})
+	return chosen
+}
+
+// packagedFolder contains the links that the package installs on every host.
+const packagedFolder = "/usr/libexec/troupe/slurm"
+
+func newEnvCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "env",
+		Short:   "Print the shell command that adds sbatch, squeue and Slurm's other commands to PATH",
+		Example: `  eval "$(troupe batch env)"`,
+		Args:    cli.NoArguments,
+		RunE: func(command *cobra.Command, _ []string) error {
+			folder, err := linkFolder()
+			if err != nil {
+				return fmt.Errorf("create the links for Slurm's commands: %w", err)
+			}
+			_, err = fmt.Fprintf(command.OutOrStdout(), "export PATH=%s:\"$PATH\"\n", text.ShellLine(folder))
+			return err
+		},
+	}
+}
+
+// linkFolder returns a folder with links to this binary: that of the package, or one in the user's cache.
+func linkFolder() (string, error) {
+	self, err := os.Executable()
+	if target, _ := filepath.EvalSymlinks(filepath.Join(packagedFolder, "sbatch")); err != nil || target == self {
+		return packagedFolder, err
+	}
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	folder := filepath.Join(cache, "troupe", "slurm")
+	if err := os.MkdirAll(folder, 0o755); err != nil {
+		return "", err
+	}
+	for _, p := range programs() {
+		temporary := filepath.Join(folder, rand.Text()) // Running jobs use the links.
+		if err := cmp.Or(os.Symlink(self, temporary), os.Rename(temporary, filepath.Join(folder, p.name))); err != nil {
+			return "", err
+		}
+	}
+	return folder, nil
+}
