@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/isolation/network/networktest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
 
@@ -19,7 +21,7 @@ func batchShell(t *testing.T, more ...string) (sh func(script, want string), mas
 	return func(script, want string) {
 		t.Helper()
 		got := run(t, "/bin/sh", env, "-c", `exec 2>&1; cd "$DIR"; eval "$(troupe batch env)"`+"\n"+script)
-		got.stdout = regexp.MustCompile(`(?m)^(waiting for|looking up|copied) .*\n`).ReplaceAllString(got.stdout, "") // on a slow machine
+		got.stdout = regexp.MustCompile(`(?m)^(waiting for|looking up|copied|uploading) .*\n`).ReplaceAllString(got.stdout, "") // on a slow machine
 		if !regexp.MustCompile(`(?s)^` + strings.ReplaceAll(regexp.QuoteMeta(want), "…", ".*") + `\n?$`).MatchString(got.stdout) {
 			t.Errorf("%s\ngot:\n%swant:\n%s", script, got.stdout, want)
 		}
@@ -39,6 +41,8 @@ func TestBatchCommands(t *testing.T) {
 	sh(`troupe batch submit --time=60s --warn=USR1@58s --wait -- sh -c 'trap "echo warned; exit 0" USR1; sleep 100 & wait'; troupe batch logs 4`, "4\nwarned")
 	sh(`troupe batch submit --cpus=100000 true; troupe batch show 5; echo $?`, "…can never start: no agent has…no batch job 5…\n3")
 	sh(`troupe backup state > /dev/null && troupe move troupe-batch --from=state --to=$PWD/moved`, "moved … entries of troupe-batch")
+	sh(`until troupe trouble | grep "batch job 3"; do sleep 0.2; done`, "…has failed in 1 of 1 items")
+	sh(`curl -s $MESOS_MASTER/services/troupe-batch/metrics | grep ^batch_jobs_submitted`, "batch_jobs_submitted 4")
 
 	// An app starts although a job has all CPUs.
 	sh(`cpus=$(troupe agents -o json | grep -o '"cpus"[^}]*' | head -1 | grep -o '[0-9.]*$')
@@ -80,4 +84,26 @@ func TestBatchWebUI(t *testing.T) {
 	b.visit("#/batch/9")
 	b.awaitText("Batch job not found")
 	sh(`troupe batch cancel 2; troupe batch wait 2`, "…5 canceled…")
+}
+
+// A job runs in its uploaded folder, although the images were pruned while it waited.
+func TestBatchUpload(t *testing.T) {
+	t.Parallel()
+	hosttest.NeedRoot(t, "to run images")
+	hosttest.Long(t)
+	if !networktest.Alone(t) {
+		return
+	}
+	if got := run(t, "ip", nil, "link", "set", "lo", "up"); got.status != 0 {
+		t.Fatal(got)
+	}
+	sh, master := batchShell(t)
+	eventually(t, "the master stores the image", func() error {
+		return pushToMaster(&daemon{t: t, address: master, scheme: "http"}, "lab/train:3", numberedBuild(t, "base"))
+	})
+	sh(`mkdir -p src/.git; printf '#!/bin/sh\npwd; ls -A; cat /build' > src/run; chmod 700 src/run; ln -s run src/link
+		troupe batch submit --cpus=0.1 -- sh -c 'until test -e go; do sleep 0.1; done'
+		troupe batch submit --after=1 --group=/lab --image=troupe.internal/lab/train:3 --upload=src ./link
+		troupe image prune; troupe image list; touch go; troupe batch wait 2; troupe batch logs 2 2> /dev/null`, "1\n2\nnothing to delete…batch-2…\n/upload\nlink\nrun\nbase")
+	sh(`troupe batch submit --image=nginx --upload=src true`, "…store one with `troupe image push`")
 }

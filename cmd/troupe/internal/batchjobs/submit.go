@@ -18,6 +18,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
 	pb "github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/units"
 )
@@ -39,11 +40,17 @@ Each task has the variables TROUPE_BATCH_JOB, TROUPE_BATCH_INDEX, TROUPE_BATCH_A
 	set := flags.On(command.Flags())
 	set.SetInterspersed(false)
 	f := defineSubmitFlags(set)
+	upload := set.String("upload", "", "folder to add to a pushed --image, as its working directory /upload")
 	waits := set.Bool("wait", false, "wait for the end of the job, and fail unless it succeeds")
 	withClient(command, set, func(c Client, args []string) error {
 		job, err := f.complete(args, command.InOrStdin())
 		if err != nil {
 			return cli.UsageError{Err: err}
+		}
+		if *upload != "" {
+			if job.Image, err = images.AddFolder(command.Context(), c.Leader, job.Image, *upload); err != nil {
+				return fmt.Errorf("flag --upload: %w", err)
+			}
 		}
 		status, err := c.Submit(command.Context(), job)
 		if err != nil {
