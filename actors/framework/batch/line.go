@@ -28,6 +28,8 @@ type role struct {
 	refusal string
 	// idleSweeps counts the sweeps for which it has been empty or refused.
 	idleSweeps int
+	// sweepsWithoutOffer counts those for which it has had jobs since its last offer.
+	sweepsWithoutOffer int
 }
 
 // size contains the amounts of the resources in sizeNames.
@@ -230,8 +232,16 @@ func (q *queue) dropRefusedRoles(s *framework.Session, reason string) {
 // change of the roles.
 const roleSweeps = int(5 * time.Minute / sweepInterval)
 
+// reviveSweeps is the number of sweeps without an offer after which a role asks again.
+const reviveSweeps = int(30 * time.Second / sweepInterval)
+
 func (q *queue) sweepRoles() {
 	for r := range q.roles.Values() {
+		if r.lines.Len() > 0 { // Calls can overtake each other, so the master may have applied an earlier one last.
+			r.sweepsWithoutOffer++
+			r.revive = r.revive || r.sweepsWithoutOffer%reviveSweeps == 0
+			q.rolesChanged = q.rolesChanged || r.sweepsWithoutOffer%roleSweeps == 0
+		}
 		if r.idleSweeps++; r.lines.Len() > 0 && r.refusal == "" || q.gatherings.Has(r.name) {
 			r.idleSweeps = 0
 		}

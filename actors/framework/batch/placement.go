@@ -45,7 +45,7 @@ func (q *queue) Offers(s *framework.Session, offers []*mesos.Offer) {
 			s.Decline(offer)
 			continue
 		}
-		r.offers = append(r.offers, offer)
+		r.offers, r.sweepsWithoutOffer = append(r.offers, offer), 0
 		offered.Set(r.name, r)
 	}
 	for r := range offered.Values() {
