@@ -74,7 +74,8 @@ func (q *queue) Update(s *framework.Session, status *mesos.TaskStatus) {
 			q.advance(s, a)
 			q.settle(s)
 		}
-	case state == mesos.TaskState_TASK_UNREACHABLE, state == mesos.TaskState_TASK_UNKNOWN:
+	case state == mesos.TaskState_TASK_UNREACHABLE: // The SDK asks until the master knows more.
+	case state == mesos.TaskState_TASK_UNKNOWN:
 		s.Forget(id)
 	case !state.IsTerminal(): // The queue has given it up.
 		s.Kill(id)
@@ -201,17 +202,14 @@ func (q *queue) lossDue(s *framework.Session, a attempt) {
 	}
 	a.decide(pb.Outcome_INTERRUPTION, "lost with the host "+ordered.First(item.Tasks, isMissing).GetHost())
 	if !onHosts {
-		a.giveUpMissing(s)
+		a.giveUpMissing()
 	}
 	q.advance(s, a)
 }
 
-func (a attempt) giveUpMissing(s *framework.Session) {
-	for rank, task := range a.item().Tasks {
-		if isMissing(task) {
-			task.Ended = true
-			s.Forget(pb.TaskID(a.id(), rank))
-		}
+func (a attempt) giveUpMissing() {
+	for _, task := range a.item().Tasks {
+		task.Ended = task.Ended || task.Unreachable
 	}
 }
 
@@ -219,7 +217,7 @@ func (a attempt) giveUpMissing(s *framework.Session) {
 func (q *queue) advance(s *framework.Session, a attempt) {
 	id, j, item := a.id(), a.job, a.item()
 	if item.Outcome == pb.Outcome_CANCELLATION || item.Outcome == pb.Outcome_SUCCESS {
-		a.giveUpMissing(s)
+		a.giveUpMissing()
 	}
 	if slices.ContainsFunc(item.Tasks, isActive) {
 		q.Keep(itemKey(j.id(), a.index), item)

@@ -226,7 +226,11 @@ func simulate(t *testing.T, seed uint64, wrap func(*queue) framework.Scheduler) 
 
 func TestPromises(t *testing.T) {
 	hosttest.Long(t)
-	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+	all := []uint64{35, 1001, 1080} // These have failed before.
+	for n := range *seeds {
+		all = append(all, *firstSeed+n)
+	}
+	for _, seed := range all {
 		if err := simulate(t, seed, unchanged); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}
