@@ -81,7 +81,7 @@ func (a *app) define(definition *pb.App) {
 		if oldest < 0 {
 			return
 		}
-		a.record.Versions = slices.Delete(a.record.Versions, oldest, oldest+1)
+		dropVersion(a.record, a.record.Versions[oldest].GetVersion())
 	}
 }
 

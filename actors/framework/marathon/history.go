@@ -121,12 +121,17 @@ func (m *Marathon) removeVersion(record *pb.AppRecord, version string) {
 			}
 		}
 	}
+	dropVersion(record, version)
+	delete(m.sizes, record.GetId())
+	m.journal.Keep(keyApp+record.GetId(), record)
+}
+
+// dropVersion removes a version from a record, and notes the gap, so that no group is rolled back into it.
+func dropVersion(record *pb.AppRecord, version string) {
 	if next := slices.IndexFunc(record.Versions, func(definition *pb.App) bool { return definition.GetVersion() > version }); next >= 0 {
 		record.CompleteSince = new(max(record.GetCompleteSince(), record.Versions[next].GetVersion()))
 	}
 	record.Versions = slices.DeleteFunc(record.Versions, func(definition *pb.App) bool { return definition.GetVersion() == version })
-	delete(m.sizes, record.GetId())
-	m.journal.Keep(keyApp+record.GetId(), record)
 }
 
 // neededSize returns the size of the versions that can't be removed; 0 if the app is nil.
