@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/api/view"
+	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
@@ -17,7 +18,7 @@ import (
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
-// Deployers can't change an unconfined task, but they control the secrets and volumes of their group. A task that reads these and
+// Deployers can't change an unconfined task, but they control the secrets, volumes and images of their group. A task that reads these and
 // has access to its host can pass that access on. The master reports this instead of refusing it: an admin of / has chosen the task,
 // and the team must still be able to write to its own database, or to change its password.
 
@@ -164,6 +165,9 @@ func inputsOf(task *mesos.Task, volumeNames map[string]string) (inputs []taskInp
 		if mount, isMount := namedvolume.MountOf(volume); isMount && volumeNames[mount.ID] != "" {
 			inputs = append(inputs, taskInput{"volume " + volumeNames[mount.ID], path.Dir(volumeNames[mount.ID])})
 		}
+	}
+	if image, err := images.Parse(imageOfTask(task)); err == nil && images.IsPushed(imageOfTask(task)) {
+		inputs = append(inputs, taskInput{"image " + image.Repository, images.Group(image.Repository)})
 	}
 	return inputs
 }

@@ -40,6 +40,14 @@ func TestHostAccess(t *testing.T) {
 	}
 }
 
+func TestPushedImageIsAnInput(t *testing.T) {
+	for image, want := range map[string]string{"troupe.internal/shop/web:1": "[{image shop/web /shop}]", "shop/web:1": "[]"} {
+		if got := fmt.Sprint(inputsOf(parseTask(t, fmt.Sprintf("container {docker {image: %q}}", image)), nil)); got != want {
+			t.Errorf("%s: got %s, want %s", image, got, want)
+		}
+	}
+}
+
 // A job has no task most of the time, so its last run counts. The finished instances of an app don't.
 func TestCurrentTasks(t *testing.T) {
 	now := time.Unix(1_000_000, 0)
