@@ -19,6 +19,7 @@ const (
 // drain waits until no connection is in use, and closes the listeners. The next balancer can only start afterwards, so
 // this one keeps accepting connections while a long request delays the end. Otherwise, they wait for the next one.
 func (s *Server) drain(clients *connections, listeners ...*net.TCPListener) {
+	handedOver := s.HandOver != nil && s.HandOver()
 	for end := time.Now().Add(shutdownTimeout); time.Now().Before(end); time.Sleep(drainInterval) {
 		used, longest := clients.usage(time.Now())
 		if !used {
@@ -28,7 +29,7 @@ func (s *Server) drain(clients *connections, listeners ...*net.TCPListener) {
 			switch {
 			case longest > longRequest:
 				listener.SetDeadline(time.Time{})
-			case s.SharedPorts:
+			case handedOver:
 				listener.SetDeadline(time.Now())
 			default: // Clients try another host only if they can't connect.
 				listener.Close()

@@ -138,7 +138,7 @@ func TestManyBusyAddresses(t *testing.T) {
 
 // While a stream delays the end of a balancer, it serves new connections, and closes them after a response.
 func TestStreamDuringShutdown(t *testing.T) {
-	f := serve(t, func(s *Server) { s.SharedPorts = true }, instance(t, func(w http.ResponseWriter, r *http.Request) {
+	f := serve(t, func(s *Server) { s.HandOver = func() bool { return true } }, instance(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/stream" {
 			w.(http.Flusher).Flush()
 			<-r.Context().Done()

@@ -34,8 +34,9 @@ type Server struct {
 	Log            zerolog.Logger
 	// TrustedProxies are the networks whose headers name the client.
 	TrustedProxies []netip.Prefix
-	// SharedPorts means that another process keeps the sockets of Listen open for the next balancer.
-	SharedPorts bool
+	// HandOver is called when the balancer begins to stop. It reports whether another process keeps the sockets of Listen open
+	// for the next balancer; optional.
+	HandOver func() bool
 	// AccessLog is the path of a file that gets a line for each request; "-": the standard output; empty: there is none.
 	AccessLog string
 

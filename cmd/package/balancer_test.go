@@ -39,6 +39,8 @@ func TestBalancerService(t *testing.T) {
 	const served = "curl -sfL --cacert /root/shop.pem --connect-to ::127.0.0.1: http://shop.example.com | grep hello"
 	first.Await(served)
 	first.Await(`jq -es 'any(.status == 200 and .app == "/shop/web" and .version)' /var/log/troupe-lb/access.log`)
+	first.MustRun(restartAndStop)
+	first.Await(served)
 
 	second.MustRun(strings.TrimPrefix(strings.TrimSpace(first.MustRun("troupe invite")), "sudo "))
 	second.enter("https", "sudo systemctl enable --now troupe-lb")
@@ -62,6 +64,24 @@ func TestBalancerService(t *testing.T) {
 	first.MustRun("troupe revoke host2")
 	second.Await("journalctl --unit=troupe-lb | grep '401 Unauthorized'")
 }
+
+// restartAndStop checks that a restart keeps the listening socket, and that a stop closes it while a request is still in progress.
+const restartAndStop = `set -ex
+socket() { awk '$2 ~ /:0050$/ && $4 == "0A" { print $10 }' /proc/net/tcp*; }
+before=$(socket)
+test -n "$before"
+systemctl restart troupe-lb
+test "$(socket)" = "$before"
+exec 3<> /dev/tcp/127.0.0.1/80
+printf 'POST / HTTP/1.1\r\nHost: shop.example.com\r\nContent-Length: 9\r\n\r\n' >&3
+curl -s 127.0.0.1
+systemctl stop --no-block troupe-lb
+while test -n "$(socket)"; do sleep 0.05; done
+test "$(systemctl is-active troupe-lb)" = deactivating
+exec 3>&-
+systemctl stop troupe-lb
+test "$(systemctl is-active troupe-lb)" = inactive
+systemctl start troupe-lb`
 
 // startHAProxy changes the balancer of a joined host to HAProxy, which serves the app's domain and service port.
 func startHAProxy(t *testing.T, first, joined *host) {

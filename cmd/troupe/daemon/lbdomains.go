@@ -141,7 +141,7 @@ func (f *balancerFlags) runBuiltin(ctx context.Context, sockets *socketStore, lo
 		}
 		return plain, secure, nil
 	}}
-	server.TrustedProxies, server.SharedPorts = f.domains.trustedProxies, sockets.isAvailable()
+	server.TrustedProxies, server.HandOver = f.domains.trustedProxies, sockets.handOver
 	server.AccessLog = f.domains.accessLog
 	sockets.keepOnly(o.Listener, o.HTTP, o.HTTPS)
 	if o.Stats != 0 {

@@ -3,6 +3,7 @@ package daemon
 import (
 	"net"
 	"os"
+	"os/signal"
 	"slices"
 	"strconv"
 
@@ -14,12 +15,18 @@ import (
 type socketStore struct {
 	manager   string // address for notifications; empty: there is none
 	inherited []*net.TCPListener
+	listeners []*net.TCPListener
+	// interrupts receives SIGINT, with which the unit stops the balancer if no other one follows.
+	interrupts chan os.Signal
 }
+
+const removeSockets = "FDSTOREREMOVE=1\nFDNAME=listener"
 
 // takeSockets removes the sockets of the previous process from the store.
 func takeSockets() *socketStore {
 	const firstDescriptor = 3
-	s := &socketStore{manager: os.Getenv("NOTIFY_SOCKET")}
+	s := &socketStore{manager: os.Getenv("NOTIFY_SOCKET"), interrupts: make(chan os.Signal, 1)}
+	signal.Notify(s.interrupts, os.Interrupt)
 	if os.Getenv("LISTEN_PID") != strconv.Itoa(os.Getpid()) {
 		return s
 	}
@@ -32,7 +39,7 @@ func takeSockets() *socketStore {
 		}
 		file.Close()
 	}
-	s.notify("FDSTOREREMOVE=1\nFDNAME=listener", nil)
+	s.notify(removeSockets, nil)
 	return s
 }
 
@@ -64,7 +71,24 @@ func (s *socketStore) listen(address string, port uint16) (listener *net.TCPList
 	if raw, err := listener.SyscallConn(); err == nil {
 		raw.Control(func(socket uintptr) { s.notify("FDSTORE=1\nFDNAME=listener", unix.UnixRights(int(socket))) })
 	}
+	s.listeners = append(s.listeners, listener)
 	return listener, nil
+}
+
+// handOver reports whether the ports stay open for the next process. Before a final stop, as in a reboot, it closes them, so that
+// clients try another host. Otherwise their connections would wait in the stored sockets, and then be reset.
+func (s *socketStore) handOver() bool {
+	signal.Stop(s.interrupts) // It waits for the delivery of the signal that stops the balancer.
+	if len(s.interrupts) == 0 {
+		return s.isAvailable()
+	}
+	s.notify(removeSockets, nil)
+	for _, listener := range s.listeners {
+		if raw, err := listener.SyscallConn(); err == nil { // Unlike Close, this doesn't wait for systemd to close its descriptor.
+			raw.Control(func(socket uintptr) { unix.Shutdown(int(socket), unix.SHUT_RD) })
+		}
+	}
+	return false
 }
 
 // notify sends a message to systemd. After a failure, the ports are only closed during the next restart.
