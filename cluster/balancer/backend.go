@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/cluster/bluegreen"
+	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/pattern"
 )
 
@@ -275,7 +276,22 @@ func writeRoutes(text *document, template string, routes []route) {
 			name += "_WITH_PATH"
 		}
 		text.origin = r.service.name()
-		text.print(fill(r.service.template(name), values))
+		rule := r.service.template(name)
+		if r.isPathOfDomain() {
+			rule = strings.ReplaceAll(rule, "path_beg {path} ", "path,concat(/) -m beg "+strings.TrimSuffix(r.path, "/")+"/ ")
+		}
+		text.print(fill(rule, values))
 	}
 	text.origin = ""
+}
+
+// isPathOfDomain reports whether the app also has the route's host and path as a domain. Such a path matches whole
+// segments, as in the built-in balancer. Others match any prefix, as in marathon-lb.
+func (r route) isPathOfDomain() bool {
+	wanted := strings.Trim(strings.TrimPrefix(r.path, "-i "), "/")
+	return wanted != "" && slices.ContainsFunc(list(r.service.app.Labels[pb.DomainLabel]), func(domain string) bool {
+		address, path, _ := strings.Cut(domain, "/")
+		host, _, _ := strings.Cut(address, ":")
+		return strings.EqualFold(host, r.host) && strings.TrimSuffix(path, "/") == wanted
+	})
 }
