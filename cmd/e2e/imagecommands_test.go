@@ -21,6 +21,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/crane"
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/empty"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/random"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/validate"
@@ -288,6 +290,42 @@ func TestBuildAndDeploy(t *testing.T) {
 
 	c.write("shop/src/Dockerfile", "FROM scratch\nCOPY missing /")
 	c.run(1, "", "apply shop", "shop.yaml:4: app /shop/web: build: docker build failed")
+}
+
+// A push that moves a tag names the apps that keep the former image, and a command that deploys the new one.
+func TestPushNamesPinnedApps(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	hosttest.NeedRoot(t, "to unpack and mount images")
+	c := newSecretCluster(t)
+	c.env = []string{"XDG_CACHE_HOME=" + c.dir}
+	c.startSingleMaster()
+	c.startAgent("--isolation=filesystem/linux,docker/runtime", "--image_providers=docker", "--docker_store_dir="+filepath.Join(c.dir, "store"))
+	c.marathon = c.startService("marathon", "--pin_images")
+	push := func(tag, version string, wantNote bool) {
+		t.Helper()
+		image, err := mutate.AppendLayers(empty.Image, imagetest.Busybox(t))
+		if err == nil {
+			image, err = mutate.Config(image, v1.Config{Cmd: []string{"/bin/sh", "-c", "trap exit TERM; echo " + version + "; sleep 1000 & wait"}})
+		}
+		if err == nil {
+			err = crane.Save(image, "any", filepath.Join(c.files, "web.tar"))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if output := c.run(0, "", "image push --from=web.tar shop/web:"+tag); strings.Contains(output, "app restart --pull /shop/web") != wantNote {
+			t.Errorf("push of %s as %s: want a note: %t, got %s", version, tag, wantNote, output)
+		}
+	}
+	push("1", "first", false)
+	c.run(0, "", "app run shop/web --image=troupe.internal/shop/web:1 --cpus=0.1 --network=host")
+	c.await("app show shop/web", "web:1@sha256:")
+	push("2", "second", false)
+	push("1", "second", true)
+	c.run(0, "", "app restart --pull /shop/web")
+	c.await("app logs shop/web", "second")
+	push("1", "second", false)
 }
 
 // pushImagesToSave pushes an image without a tag, one with two tags, and an index. It returns their list.

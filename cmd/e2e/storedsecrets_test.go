@@ -59,8 +59,8 @@ func (c *secretCluster) startAgent(args ...string) {
 }
 
 // startService starts Marathon or Chronos, and waits until the master forwards requests to it.
-func (c *secretCluster) startService(name string) *daemon {
-	d := start(c.t, name, append(c.own(name), "--master="+c.masters, "--mesos_authentication_principal=ops")...)
+func (c *secretCluster) startService(name string, flags ...string) *daemon {
+	d := start(c.t, name, slices.Concat(c.own(name), []string{"--master=" + c.masters, "--mesos_authentication_principal=ops"}, flags)...)
 	c.await(map[string]string{"marathon": "app list", "chronos": "job list"}[name], "")
 	return d
 }

@@ -63,6 +63,7 @@ func newPushCommand() *cobra.Command {
 			pushed[0], err = pushExisting(command, leader, name, target, *from, *settings.platform)
 		}
 		if err == nil {
+			notePinnedApps(ctx, leader, log, name)
 			_, err = fmt.Fprintln(command.OutOrStdout(), pushed[0])
 		}
 		return err
