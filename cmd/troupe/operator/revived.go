@@ -87,7 +87,8 @@ func (r restore) nameRevived(backup registry.Backup, present []*local.Entry, unr
 	saved, _ := registrar.Secrets(backup.Entries)
 	current, _ := registrar.Secrets(present)
 	if names := changedSecrets(saved, current); len(names) > 0 {
-		fmt.Fprintf(r.warnings, "warning: the backup lacks the last change of these secrets: %s\nAfter the restore, set them again with `troupe secret set`\n",
+		fmt.Fprintf(r.warnings, "warning: the backup lacks the last change of these secrets: %s\nRunning tasks keep the later values. "+
+			"After the restore, set them again with `troupe secret set`, or give each app the restored ones with `troupe app restart`\n",
 			cli.Printable(strings.Join(names, ", ")))
 	}
 }
