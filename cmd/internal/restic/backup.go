@@ -107,6 +107,10 @@ func noteDamage(err error, out output) error {
 // Verify reads all files of a snapshot, without storing them. It takes no lock.
 func (r Repository) Verify(ctx context.Context, snapshot *snapshots.Snapshot) error {
 	r.Cache = "" // It could hide the loss of a directory's entries.
+	// dump ends with status 0 at a directory that it can't read, so ls reads the directories first.
+	if out, err := r.run(ctx, call{args: []string{"ls", "--no-lock", "--quiet", "--", snapshot.Id}, output: io.Discard}); err != nil {
+		return noteDamage(err, out)
+	}
 	out, err := r.run(ctx, call{args: []string{"dump", "--no-lock", "--quiet", "--", snapshot.Id, "/"}, output: io.Discard})
 	return noteDamage(err, out)
 }

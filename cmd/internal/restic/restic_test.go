@@ -90,3 +90,30 @@ func TestCheckTarget(t *testing.T) {
 		t.Error("a variable that configures no storage service is accepted")
 	}
 }
+
+// A snapshot whose directory can't be read is damaged, although `restic dump` succeeds for it.
+func TestVerifyFindsDamagedDirectory(t *testing.T) {
+	hosttest.Long(t)
+	if _, err := exec.LookPath("restic"); err != nil {
+		hosttest.Need(t, "restic (.ci/setup)")
+	}
+	ctx, folder, saved := t.Context(), t.TempDir(), &snapshots.Snapshot{Key: "saved", Volume: "/data"}
+	r := Repository{Target: &snapshots.Target{Repository: t.TempDir(), Password: "secret"}}
+	if err := errors.Join(r.WriteProbe(ctx, "probe"), r.SaveFolder(ctx, saved, folder, Parent{}), r.Verify(ctx, saved)); err != nil {
+		t.Fatal(err)
+	}
+	packs, _ := filepath.Glob(r.Target.Repository + "/data/*/*")
+	for _, pack := range packs {
+		content, err := os.ReadFile(pack)
+		if err != nil {
+			t.Fatal(err)
+		}
+		content[20]++ // The first blob is the innermost directory, so the root stays readable.
+		if err := errors.Join(os.Remove(pack), os.WriteFile(pack, content, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := r.Verify(ctx, saved); !errors.Is(err, ErrDamaged) {
+		t.Errorf("got %v, want %v", err, ErrDamaged)
+	}
+}
