@@ -11,6 +11,13 @@ import (
 // Service is the name of the queue's framework.
 const Service = "troupe-batch"
 
+// UploadCopy is the name of the copy of Job.Upload in a sandbox.
+const UploadCopy = "upload"
+
+// RestoredKey is the key of the entry that a restore adds to the state of the queue. Its value is a Submission with the time of the
+// backup, and with the highest ID in the replaced state if that is known.
+const RestoredKey = "batch/restored"
+
 // Error implements error.
 func (r *Refused) Error() string { return r.GetMessage() }
 
@@ -104,3 +111,12 @@ func WarningDelay(limit, before uint32) uint32 {
 	}
 	return limit - before
 }
+
+// StepVariable marks the processes of a step. Its value begins with the IDs of their framework and task, each followed by a slash.
+const StepVariable = "TROUPE_BATCH_STEP"
+
+// StepTrap is a shell command for a task that only keeps resources. Its steps are sessions, which the agent would kill without
+// notice when the task ends. So the task passes SIGTERM on to them, and waits.
+const StepTrap = `steps() { command -p grep -lsF "` + StepVariable +
+	`=$TROUPE_BATCH_FRAMEWORK/batch-$TROUPE_BATCH_JOB-$TROUPE_BATCH_INDEX.$TROUPE_BATCH_ATTEMPT.$TROUPE_BATCH_NODE/" /proc/[0-9]*/environ | ` +
+	`command -p cut -d/ -f3; }; trap 'kill $(steps) 2> /dev/null; while [ "$(steps)" ]; do command -p sleep 0.2; done; exit 143' TERM`

@@ -340,8 +340,10 @@ type Status struct {
 	Failed    uint32 `protobuf:"varint,11,opt,name=failed" json:"failed,omitempty"`
 	Canceled  uint32 `protobuf:"varint,12,opt,name=canceled" json:"canceled,omitempty"`
 	// The stored items, by index. The method AllItems adds the others.
-	Items         []*Item `protobuf:"bytes,13,rep,name=items" json:"items,omitempty"`
-	FrameworkId   string  `protobuf:"bytes,14,opt,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
+	Items       []*Item `protobuf:"bytes,13,rep,name=items" json:"items,omitempty"`
+	FrameworkId string  `protobuf:"bytes,14,opt,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
+	// The submitter was not an admin of /.
+	Confined      bool `protobuf:"varint,15,opt,name=confined" json:"confined,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -474,14 +476,23 @@ func (x *Status) GetFrameworkId() string {
 	return ""
 }
 
+func (x *Status) GetConfined() bool {
+	if x != nil {
+		return x.Confined
+	}
+	return false
+}
+
 type FindJobs struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Caller *local.Caller          `protobuf:"bytes,1,opt,name=caller" json:"caller,omitempty"`
 	// Omit jobs that have ended.
 	Active bool `protobuf:"varint,2,opt,name=active" json:"active,omitempty"`
 	// Omit jobs up to this ID.
-	After         uint32 `protobuf:"varint,3,opt,name=after" json:"after,omitempty"`
-	WithItems     bool   `protobuf:"varint,4,opt,name=with_items,json=withItems" json:"with_items,omitempty"`
+	After     uint32 `protobuf:"varint,3,opt,name=after" json:"after,omitempty"`
+	WithItems bool   `protobuf:"varint,4,opt,name=with_items,json=withItems" json:"with_items,omitempty"`
+	// Omit jobs that are not running, except for this many of the latest ones; 0: omit none.
+	Latest        uint32 `protobuf:"varint,5,opt,name=latest" json:"latest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -544,12 +555,21 @@ func (x *FindJobs) GetWithItems() bool {
 	return false
 }
 
+func (x *FindJobs) GetLatest() uint32 {
+	if x != nil {
+		return x.Latest
+	}
+	return 0
+}
+
 type JobsFound struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// By ID.
 	Jobs []*Status `protobuf:"bytes,1,rep,name=jobs" json:"jobs,omitempty"`
 	// Further jobs follow the last one.
-	More          bool `protobuf:"varint,2,opt,name=more" json:"more,omitempty"`
+	More bool `protobuf:"varint,2,opt,name=more" json:"more,omitempty"`
+	// Number of jobs that FindJobs.latest omits from all pages.
+	Omitted       uint32 `protobuf:"varint,3,opt,name=omitted" json:"omitted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -596,6 +616,13 @@ func (x *JobsFound) GetMore() bool {
 		return x.More
 	}
 	return false
+}
+
+func (x *JobsFound) GetOmitted() uint32 {
+	if x != nil {
+		return x.Omitted
+	}
+	return 0
 }
 
 type FindMetrics struct {
@@ -688,8 +715,10 @@ func (x *MetricsFound) GetCounters() map[string]int64 {
 
 // The agents of the cluster. The service sends them to the queue when they have changed. There is no response.
 type Capacity struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Agents        []*Capacity_Agent      `protobuf:"bytes,1,rep,name=agents" json:"agents,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Agents []*Capacity_Agent      `protobuf:"bytes,1,rep,name=agents" json:"agents,omitempty"`
+	// By role; the default is 1.
+	Weights       map[string]float64 `protobuf:"bytes,2,rep,name=weights" json:"weights,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -727,6 +756,13 @@ func (*Capacity) Descriptor() ([]byte, []int) {
 func (x *Capacity) GetAgents() []*Capacity_Agent {
 	if x != nil {
 		return x.Agents
+	}
+	return nil
+}
+
+func (x *Capacity) GetWeights() map[string]float64 {
+	if x != nil {
+		return x.Weights
 	}
 	return nil
 }
@@ -826,7 +862,7 @@ const file_batch_call_proto_rawDesc = "" +
 	"\x06caller\x18\x01 \x01(\v2\x14.troupe.local.CallerR\x06caller\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\rR\x02id\x12\x1d\n" +
 	"\n" +
-	"with_items\x18\x03 \x01(\bR\twithItems\"\xc3\x03\n" +
+	"with_items\x18\x03 \x01(\bR\twithItems\"\xdf\x03\n" +
 	"\x06Status\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12#\n" +
 	"\x03job\x18\x02 \x01(\v2\x11.troupe.batch.JobR\x03job\x12\x1c\n" +
@@ -842,16 +878,19 @@ const file_batch_call_proto_rawDesc = "" +
 	"\x06failed\x18\v \x01(\rR\x06failed\x12\x1a\n" +
 	"\bcanceled\x18\f \x01(\rR\bcanceled\x12(\n" +
 	"\x05items\x18\r \x03(\v2\x12.troupe.batch.ItemR\x05items\x12!\n" +
-	"\fframework_id\x18\x0e \x01(\tR\vframeworkId\"\x85\x01\n" +
+	"\fframework_id\x18\x0e \x01(\tR\vframeworkId\x12\x1a\n" +
+	"\bconfined\x18\x0f \x01(\bR\bconfined\"\x9d\x01\n" +
 	"\bFindJobs\x12,\n" +
 	"\x06caller\x18\x01 \x01(\v2\x14.troupe.local.CallerR\x06caller\x12\x16\n" +
 	"\x06active\x18\x02 \x01(\bR\x06active\x12\x14\n" +
 	"\x05after\x18\x03 \x01(\rR\x05after\x12\x1d\n" +
 	"\n" +
-	"with_items\x18\x04 \x01(\bR\twithItems\"I\n" +
+	"with_items\x18\x04 \x01(\bR\twithItems\x12\x16\n" +
+	"\x06latest\x18\x05 \x01(\rR\x06latest\"c\n" +
 	"\tJobsFound\x12(\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x14.troupe.batch.StatusR\x04jobs\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"\r\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\x12\x18\n" +
+	"\aomitted\x18\x03 \x01(\rR\aomitted\"\r\n" +
 	"\vFindMetrics\"\x8c\x02\n" +
 	"\fMetricsFound\x12>\n" +
 	"\x06gauges\x18\x01 \x03(\v2&.troupe.batch.MetricsFound.GaugesEntryR\x06gauges\x12D\n" +
@@ -861,14 +900,18 @@ const file_batch_call_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a;\n" +
 	"\rCountersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x93\x01\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x8e\x02\n" +
 	"\bCapacity\x124\n" +
-	"\x06agents\x18\x01 \x03(\v2\x1c.troupe.batch.Capacity.AgentR\x06agents\x1aQ\n" +
+	"\x06agents\x18\x01 \x03(\v2\x1c.troupe.batch.Capacity.AgentR\x06agents\x12=\n" +
+	"\aweights\x18\x02 \x03(\v2#.troupe.batch.Capacity.WeightsEntryR\aweights\x1aQ\n" +
 	"\x05Agent\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04cpus\x18\x02 \x01(\x01R\x04cpus\x12\x10\n" +
 	"\x03mem\x18\x03 \x01(\x01R\x03mem\x12\x12\n" +
-	"\x04gpus\x18\x04 \x01(\x01R\x04gpusB<Z5github.com/troupe-project/troupe/messages/batch;batch\x92\x03\x02\b\x02b\beditionsp\xe8\a"
+	"\x04gpus\x18\x04 \x01(\x01R\x04gpus\x1a:\n" +
+	"\fWeightsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01B<Z5github.com/troupe-project/troupe/messages/batch;batch\x92\x03\x02\b\x02b\beditionsp\xe8\a"
 
 var (
 	file_batch_call_proto_rawDescOnce sync.Once
@@ -883,7 +926,7 @@ func file_batch_call_proto_rawDescGZIP() []byte {
 }
 
 var file_batch_call_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_batch_call_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_batch_call_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_batch_call_proto_goTypes = []any{
 	(ChangeJob_Action)(0),  // 0: troupe.batch.ChangeJob.Action
 	(*Refused)(nil),        // 1: troupe.batch.Refused
@@ -899,32 +942,34 @@ var file_batch_call_proto_goTypes = []any{
 	nil,                    // 11: troupe.batch.MetricsFound.GaugesEntry
 	nil,                    // 12: troupe.batch.MetricsFound.CountersEntry
 	(*Capacity_Agent)(nil), // 13: troupe.batch.Capacity.Agent
-	(*local.Caller)(nil),   // 14: troupe.local.Caller
-	(*Job)(nil),            // 15: troupe.batch.Job
-	(State)(0),             // 16: troupe.batch.State
-	(*Progress)(nil),       // 17: troupe.batch.Progress
-	(*Item)(nil),           // 18: troupe.batch.Item
+	nil,                    // 14: troupe.batch.Capacity.WeightsEntry
+	(*local.Caller)(nil),   // 15: troupe.local.Caller
+	(*Job)(nil),            // 16: troupe.batch.Job
+	(State)(0),             // 17: troupe.batch.State
+	(*Progress)(nil),       // 18: troupe.batch.Progress
+	(*Item)(nil),           // 19: troupe.batch.Item
 }
 var file_batch_call_proto_depIdxs = []int32{
-	14, // 0: troupe.batch.Submit.caller:type_name -> troupe.local.Caller
-	15, // 1: troupe.batch.Submit.job:type_name -> troupe.batch.Job
-	14, // 2: troupe.batch.ChangeJob.caller:type_name -> troupe.local.Caller
+	15, // 0: troupe.batch.Submit.caller:type_name -> troupe.local.Caller
+	16, // 1: troupe.batch.Submit.job:type_name -> troupe.batch.Job
+	15, // 2: troupe.batch.ChangeJob.caller:type_name -> troupe.local.Caller
 	0,  // 3: troupe.batch.ChangeJob.action:type_name -> troupe.batch.ChangeJob.Action
-	14, // 4: troupe.batch.FindJob.caller:type_name -> troupe.local.Caller
-	15, // 5: troupe.batch.Status.job:type_name -> troupe.batch.Job
-	16, // 6: troupe.batch.Status.state:type_name -> troupe.batch.State
-	17, // 7: troupe.batch.Status.progress:type_name -> troupe.batch.Progress
-	18, // 8: troupe.batch.Status.items:type_name -> troupe.batch.Item
-	14, // 9: troupe.batch.FindJobs.caller:type_name -> troupe.local.Caller
+	15, // 4: troupe.batch.FindJob.caller:type_name -> troupe.local.Caller
+	16, // 5: troupe.batch.Status.job:type_name -> troupe.batch.Job
+	17, // 6: troupe.batch.Status.state:type_name -> troupe.batch.State
+	18, // 7: troupe.batch.Status.progress:type_name -> troupe.batch.Progress
+	19, // 8: troupe.batch.Status.items:type_name -> troupe.batch.Item
+	15, // 9: troupe.batch.FindJobs.caller:type_name -> troupe.local.Caller
 	5,  // 10: troupe.batch.JobsFound.jobs:type_name -> troupe.batch.Status
 	11, // 11: troupe.batch.MetricsFound.gauges:type_name -> troupe.batch.MetricsFound.GaugesEntry
 	12, // 12: troupe.batch.MetricsFound.counters:type_name -> troupe.batch.MetricsFound.CountersEntry
 	13, // 13: troupe.batch.Capacity.agents:type_name -> troupe.batch.Capacity.Agent
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	14, // 14: troupe.batch.Capacity.weights:type_name -> troupe.batch.Capacity.WeightsEntry
+	15, // [15:15] is the sub-list for method output_type
+	15, // [15:15] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_batch_call_proto_init() }
@@ -939,7 +984,7 @@ func file_batch_call_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_batch_call_proto_rawDesc), len(file_batch_call_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

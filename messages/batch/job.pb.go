@@ -220,6 +220,10 @@ type Job struct {
 	Output string `protobuf:"bytes,12,opt,name=output" json:"output,omitempty"`
 	Error  string `protobuf:"bytes,13,opt,name=error" json:"error,omitempty"`
 	Append bool   `protobuf:"varint,14,opt,name=append" json:"append,omitempty"`
+	// A folder of the image. The job starts in a copy of it in its sandbox, so that the files it writes outlast the container.
+	Upload string `protobuf:"bytes,40,opt,name=upload" json:"upload,omitempty"`
+	// Octal, such as 077. Default: that of the agent.
+	Umask string `protobuf:"bytes,41,opt,name=umask" json:"umask,omitempty"`
 	// Resources of each task. Memory is in MB.
 	Cpus float64 `protobuf:"fixed64,15,opt,name=cpus" json:"cpus,omitempty"`
 	Mem  float64 `protobuf:"fixed64,16,opt,name=mem" json:"mem,omitempty"`
@@ -373,6 +377,20 @@ func (x *Job) GetAppend() bool {
 		return x.Append
 	}
 	return false
+}
+
+func (x *Job) GetUpload() string {
+	if x != nil {
+		return x.Upload
+	}
+	return ""
+}
+
+func (x *Job) GetUmask() string {
+	if x != nil {
+		return x.Umask
+	}
+	return ""
 }
 
 func (x *Job) GetCpus() float64 {
@@ -943,7 +961,7 @@ var File_batch_job_proto protoreflect.FileDescriptor
 
 const file_batch_job_proto_rawDesc = "" +
 	"\n" +
-	"\x0fbatch/job.proto\x12\ftroupe.batch\"\x8f\b\n" +
+	"\x0fbatch/job.proto\x12\ftroupe.batch\"\xbd\b\n" +
 	"\x03Job\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x18\n" +
@@ -961,7 +979,9 @@ const file_batch_job_proto_rawDesc = "" +
 	"patternEnv\x12\x16\n" +
 	"\x06output\x18\f \x01(\tR\x06output\x12\x14\n" +
 	"\x05error\x18\r \x01(\tR\x05error\x12\x16\n" +
-	"\x06append\x18\x0e \x01(\bR\x06append\x12\x12\n" +
+	"\x06append\x18\x0e \x01(\bR\x06append\x12\x16\n" +
+	"\x06upload\x18( \x01(\tR\x06upload\x12\x14\n" +
+	"\x05umask\x18) \x01(\tR\x05umask\x12\x12\n" +
 	"\x04cpus\x18\x0f \x01(\x01R\x04cpus\x12\x10\n" +
 	"\x03mem\x18\x10 \x01(\x01R\x03mem\x12\x12\n" +
 	"\x04gpus\x18\x11 \x01(\rR\x04gpus\x12\x14\n" +

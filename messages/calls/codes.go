@@ -19,3 +19,7 @@ const (
 	// CodeVolumeInUse means that a task uses the volume.
 	CodeVolumeInUse = "volume_in_use"
 )
+
+// NotLoaded is the error with which an actor of a new leading master refuses requests until it has read its entries in the
+// registry. The request had no effect.
+const NotLoaded = "the master hasn't read the registry yet"

@@ -676,6 +676,43 @@ func (*PingTimeoutDue) Descriptor() ([]byte, []int) {
 	return file_local_agent_proto_rawDescGZIP(), []int{5}
 }
 
+// The agent has had no master for so long that it must stop the tasks on the hosts' file system.
+type HostTasksStopDue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HostTasksStopDue) Reset() {
+	*x = HostTasksStopDue{}
+	mi := &file_local_agent_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HostTasksStopDue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HostTasksStopDue) ProtoMessage() {}
+
+func (x *HostTasksStopDue) ProtoReflect() protoreflect.Message {
+	mi := &file_local_agent_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HostTasksStopDue.ProtoReflect.Descriptor instead.
+func (*HostTasksStopDue) Descriptor() ([]byte, []int) {
+	return file_local_agent_proto_rawDescGZIP(), []int{6}
+}
+
 // Stop waiting for executors that have not reconnected after an agent restart.
 type ExecutorReregistrationDue struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -685,7 +722,7 @@ type ExecutorReregistrationDue struct {
 
 func (x *ExecutorReregistrationDue) Reset() {
 	*x = ExecutorReregistrationDue{}
-	mi := &file_local_agent_proto_msgTypes[6]
+	mi := &file_local_agent_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -697,7 +734,7 @@ func (x *ExecutorReregistrationDue) String() string {
 func (*ExecutorReregistrationDue) ProtoMessage() {}
 
 func (x *ExecutorReregistrationDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[6]
+	mi := &file_local_agent_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -710,7 +747,7 @@ func (x *ExecutorReregistrationDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorReregistrationDue.ProtoReflect.Descriptor instead.
 func (*ExecutorReregistrationDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{6}
+	return file_local_agent_proto_rawDescGZIP(), []int{7}
 }
 
 // The registration timeout of the executor in this container expired.
@@ -723,7 +760,7 @@ type ExecutorRegistrationDue struct {
 
 func (x *ExecutorRegistrationDue) Reset() {
 	*x = ExecutorRegistrationDue{}
-	mi := &file_local_agent_proto_msgTypes[7]
+	mi := &file_local_agent_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -735,7 +772,7 @@ func (x *ExecutorRegistrationDue) String() string {
 func (*ExecutorRegistrationDue) ProtoMessage() {}
 
 func (x *ExecutorRegistrationDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[7]
+	mi := &file_local_agent_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -748,7 +785,7 @@ func (x *ExecutorRegistrationDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorRegistrationDue.ProtoReflect.Descriptor instead.
 func (*ExecutorRegistrationDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{7}
+	return file_local_agent_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ExecutorRegistrationDue) GetContainerId() string {
@@ -768,7 +805,7 @@ type ExecutorShutdownDue struct {
 
 func (x *ExecutorShutdownDue) Reset() {
 	*x = ExecutorShutdownDue{}
-	mi := &file_local_agent_proto_msgTypes[8]
+	mi := &file_local_agent_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -780,7 +817,7 @@ func (x *ExecutorShutdownDue) String() string {
 func (*ExecutorShutdownDue) ProtoMessage() {}
 
 func (x *ExecutorShutdownDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[8]
+	mi := &file_local_agent_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -793,7 +830,7 @@ func (x *ExecutorShutdownDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorShutdownDue.ProtoReflect.Descriptor instead.
 func (*ExecutorShutdownDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{8}
+	return file_local_agent_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ExecutorShutdownDue) GetContainerId() string {
@@ -812,7 +849,7 @@ type ExecutorHeartbeatDue struct {
 
 func (x *ExecutorHeartbeatDue) Reset() {
 	*x = ExecutorHeartbeatDue{}
-	mi := &file_local_agent_proto_msgTypes[9]
+	mi := &file_local_agent_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -824,7 +861,7 @@ func (x *ExecutorHeartbeatDue) String() string {
 func (*ExecutorHeartbeatDue) ProtoMessage() {}
 
 func (x *ExecutorHeartbeatDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[9]
+	mi := &file_local_agent_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -837,7 +874,7 @@ func (x *ExecutorHeartbeatDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorHeartbeatDue.ProtoReflect.Descriptor instead.
 func (*ExecutorHeartbeatDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{9}
+	return file_local_agent_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ExecutorHeartbeatDue) GetContainerId() string {
@@ -858,7 +895,7 @@ type StatusUpdateRetryDue struct {
 
 func (x *StatusUpdateRetryDue) Reset() {
 	*x = StatusUpdateRetryDue{}
-	mi := &file_local_agent_proto_msgTypes[10]
+	mi := &file_local_agent_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -870,7 +907,7 @@ func (x *StatusUpdateRetryDue) String() string {
 func (*StatusUpdateRetryDue) ProtoMessage() {}
 
 func (x *StatusUpdateRetryDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[10]
+	mi := &file_local_agent_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -883,7 +920,7 @@ func (x *StatusUpdateRetryDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusUpdateRetryDue.ProtoReflect.Descriptor instead.
 func (*StatusUpdateRetryDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{10}
+	return file_local_agent_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *StatusUpdateRetryDue) GetFrameworkId() string {
@@ -910,7 +947,7 @@ type StoreRetryDue struct {
 
 func (x *StoreRetryDue) Reset() {
 	*x = StoreRetryDue{}
-	mi := &file_local_agent_proto_msgTypes[11]
+	mi := &file_local_agent_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -922,7 +959,7 @@ func (x *StoreRetryDue) String() string {
 func (*StoreRetryDue) ProtoMessage() {}
 
 func (x *StoreRetryDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[11]
+	mi := &file_local_agent_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -935,7 +972,7 @@ func (x *StoreRetryDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreRetryDue.ProtoReflect.Descriptor instead.
 func (*StoreRetryDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{11}
+	return file_local_agent_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StoreRetryDue) GetRetry() uint64 {
@@ -954,7 +991,7 @@ type OperationUpdateRetryDue struct {
 
 func (x *OperationUpdateRetryDue) Reset() {
 	*x = OperationUpdateRetryDue{}
-	mi := &file_local_agent_proto_msgTypes[12]
+	mi := &file_local_agent_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -966,7 +1003,7 @@ func (x *OperationUpdateRetryDue) String() string {
 func (*OperationUpdateRetryDue) ProtoMessage() {}
 
 func (x *OperationUpdateRetryDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[12]
+	mi := &file_local_agent_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -979,7 +1016,7 @@ func (x *OperationUpdateRetryDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationUpdateRetryDue.ProtoReflect.Descriptor instead.
 func (*OperationUpdateRetryDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{12}
+	return file_local_agent_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *OperationUpdateRetryDue) GetOperationUuid() []byte {
@@ -998,7 +1035,7 @@ type DiskWatchDue struct {
 
 func (x *DiskWatchDue) Reset() {
 	*x = DiskWatchDue{}
-	mi := &file_local_agent_proto_msgTypes[13]
+	mi := &file_local_agent_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1010,7 +1047,7 @@ func (x *DiskWatchDue) String() string {
 func (*DiskWatchDue) ProtoMessage() {}
 
 func (x *DiskWatchDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[13]
+	mi := &file_local_agent_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1023,7 +1060,7 @@ func (x *DiskWatchDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskWatchDue.ProtoReflect.Descriptor instead.
 func (*DiskWatchDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{13}
+	return file_local_agent_proto_rawDescGZIP(), []int{14}
 }
 
 // Remove the oldest directory scheduled for garbage collection.
@@ -1035,7 +1072,7 @@ type GarbageCollectionDue struct {
 
 func (x *GarbageCollectionDue) Reset() {
 	*x = GarbageCollectionDue{}
-	mi := &file_local_agent_proto_msgTypes[14]
+	mi := &file_local_agent_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1047,7 +1084,7 @@ func (x *GarbageCollectionDue) String() string {
 func (*GarbageCollectionDue) ProtoMessage() {}
 
 func (x *GarbageCollectionDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[14]
+	mi := &file_local_agent_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1060,7 +1097,7 @@ func (x *GarbageCollectionDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GarbageCollectionDue.ProtoReflect.Descriptor instead.
 func (*GarbageCollectionDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{14}
+	return file_local_agent_proto_rawDescGZIP(), []int{15}
 }
 
 // Update the oversubscribed resources.
@@ -1072,7 +1109,7 @@ type OversubscriptionDue struct {
 
 func (x *OversubscriptionDue) Reset() {
 	*x = OversubscriptionDue{}
-	mi := &file_local_agent_proto_msgTypes[15]
+	mi := &file_local_agent_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1084,7 +1121,7 @@ func (x *OversubscriptionDue) String() string {
 func (*OversubscriptionDue) ProtoMessage() {}
 
 func (x *OversubscriptionDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[15]
+	mi := &file_local_agent_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1097,7 +1134,7 @@ func (x *OversubscriptionDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OversubscriptionDue.ProtoReflect.Descriptor instead.
 func (*OversubscriptionDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{15}
+	return file_local_agent_proto_rawDescGZIP(), []int{16}
 }
 
 // Check whether revocable executors must be killed.
@@ -1109,7 +1146,7 @@ type CorrectionDue struct {
 
 func (x *CorrectionDue) Reset() {
 	*x = CorrectionDue{}
-	mi := &file_local_agent_proto_msgTypes[16]
+	mi := &file_local_agent_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1121,7 +1158,7 @@ func (x *CorrectionDue) String() string {
 func (*CorrectionDue) ProtoMessage() {}
 
 func (x *CorrectionDue) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[16]
+	mi := &file_local_agent_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1134,7 +1171,7 @@ func (x *CorrectionDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CorrectionDue.ProtoReflect.Descriptor instead.
 func (*CorrectionDue) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{16}
+	return file_local_agent_proto_rawDescGZIP(), []int{17}
 }
 
 // Request to the node for the load of the host. Response: LoadMeasured.
@@ -1146,7 +1183,7 @@ type MeasureLoad struct {
 
 func (x *MeasureLoad) Reset() {
 	*x = MeasureLoad{}
-	mi := &file_local_agent_proto_msgTypes[17]
+	mi := &file_local_agent_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1158,7 +1195,7 @@ func (x *MeasureLoad) String() string {
 func (*MeasureLoad) ProtoMessage() {}
 
 func (x *MeasureLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[17]
+	mi := &file_local_agent_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1171,7 +1208,7 @@ func (x *MeasureLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeasureLoad.ProtoReflect.Descriptor instead.
 func (*MeasureLoad) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{17}
+	return file_local_agent_proto_rawDescGZIP(), []int{18}
 }
 
 type LoadMeasured struct {
@@ -1183,7 +1220,7 @@ type LoadMeasured struct {
 
 func (x *LoadMeasured) Reset() {
 	*x = LoadMeasured{}
-	mi := &file_local_agent_proto_msgTypes[18]
+	mi := &file_local_agent_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1195,7 +1232,7 @@ func (x *LoadMeasured) String() string {
 func (*LoadMeasured) ProtoMessage() {}
 
 func (x *LoadMeasured) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[18]
+	mi := &file_local_agent_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1208,7 +1245,7 @@ func (x *LoadMeasured) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadMeasured.ProtoReflect.Descriptor instead.
 func (*LoadMeasured) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{18}
+	return file_local_agent_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *LoadMeasured) GetLoad() *LoadAverages {
@@ -1228,7 +1265,7 @@ type ProblemsFound struct {
 
 func (x *ProblemsFound) Reset() {
 	*x = ProblemsFound{}
-	mi := &file_local_agent_proto_msgTypes[19]
+	mi := &file_local_agent_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1240,7 +1277,7 @@ func (x *ProblemsFound) String() string {
 func (*ProblemsFound) ProtoMessage() {}
 
 func (x *ProblemsFound) ProtoReflect() protoreflect.Message {
-	mi := &file_local_agent_proto_msgTypes[19]
+	mi := &file_local_agent_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1253,7 +1290,7 @@ func (x *ProblemsFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProblemsFound.ProtoReflect.Descriptor instead.
 func (*ProblemsFound) Descriptor() ([]byte, []int) {
-	return file_local_agent_proto_rawDescGZIP(), []int{19}
+	return file_local_agent_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ProblemsFound) GetTroubles() []*trouble.Trouble {
@@ -1334,7 +1371,8 @@ const file_local_agent_proto_rawDesc = "" +
 	"\fLeaveCluster\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\"\x11\n" +
 	"\x0fRegistrationDue\"\x10\n" +
-	"\x0ePingTimeoutDue\"\x1b\n" +
+	"\x0ePingTimeoutDue\"\x12\n" +
+	"\x10HostTasksStopDue\"\x1b\n" +
 	"\x19ExecutorReregistrationDue\"<\n" +
 	"\x17ExecutorRegistrationDue\x12!\n" +
 	"\fcontainer_id\x18\x01 \x01(\tR\vcontainerId\"8\n" +
@@ -1371,7 +1409,7 @@ func file_local_agent_proto_rawDescGZIP() []byte {
 	return file_local_agent_proto_rawDescData
 }
 
-var file_local_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_local_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_local_agent_proto_goTypes = []any{
 	(*AgentConfig)(nil),               // 0: troupe.local.AgentConfig
 	(*LoadAverages)(nil),              // 1: troupe.local.LoadAverages
@@ -1379,38 +1417,39 @@ var file_local_agent_proto_goTypes = []any{
 	(*LeaveCluster)(nil),              // 3: troupe.local.LeaveCluster
 	(*RegistrationDue)(nil),           // 4: troupe.local.RegistrationDue
 	(*PingTimeoutDue)(nil),            // 5: troupe.local.PingTimeoutDue
-	(*ExecutorReregistrationDue)(nil), // 6: troupe.local.ExecutorReregistrationDue
-	(*ExecutorRegistrationDue)(nil),   // 7: troupe.local.ExecutorRegistrationDue
-	(*ExecutorShutdownDue)(nil),       // 8: troupe.local.ExecutorShutdownDue
-	(*ExecutorHeartbeatDue)(nil),      // 9: troupe.local.ExecutorHeartbeatDue
-	(*StatusUpdateRetryDue)(nil),      // 10: troupe.local.StatusUpdateRetryDue
-	(*StoreRetryDue)(nil),             // 11: troupe.local.StoreRetryDue
-	(*OperationUpdateRetryDue)(nil),   // 12: troupe.local.OperationUpdateRetryDue
-	(*DiskWatchDue)(nil),              // 13: troupe.local.DiskWatchDue
-	(*GarbageCollectionDue)(nil),      // 14: troupe.local.GarbageCollectionDue
-	(*OversubscriptionDue)(nil),       // 15: troupe.local.OversubscriptionDue
-	(*CorrectionDue)(nil),             // 16: troupe.local.CorrectionDue
-	(*MeasureLoad)(nil),               // 17: troupe.local.MeasureLoad
-	(*LoadMeasured)(nil),              // 18: troupe.local.LoadMeasured
-	(*ProblemsFound)(nil),             // 19: troupe.local.ProblemsFound
-	nil,                               // 20: troupe.local.AgentConfig.ExecutorEnvironmentVariablesEntry
-	(*v1.AgentInfo)(nil),              // 21: mesos.v1.AgentInfo
-	(*v1.AgentInfo_Capability)(nil),   // 22: mesos.v1.AgentInfo.Capability
-	(*v1.ContainerInfo)(nil),          // 23: mesos.v1.ContainerInfo
-	(*v1.Resource)(nil),               // 24: mesos.v1.Resource
-	(*wire.SecretAccess)(nil),         // 25: troupe.wire.SecretAccess
-	(*trouble.Trouble)(nil),           // 26: troupe.trouble.Trouble
+	(*HostTasksStopDue)(nil),          // 6: troupe.local.HostTasksStopDue
+	(*ExecutorReregistrationDue)(nil), // 7: troupe.local.ExecutorReregistrationDue
+	(*ExecutorRegistrationDue)(nil),   // 8: troupe.local.ExecutorRegistrationDue
+	(*ExecutorShutdownDue)(nil),       // 9: troupe.local.ExecutorShutdownDue
+	(*ExecutorHeartbeatDue)(nil),      // 10: troupe.local.ExecutorHeartbeatDue
+	(*StatusUpdateRetryDue)(nil),      // 11: troupe.local.StatusUpdateRetryDue
+	(*StoreRetryDue)(nil),             // 12: troupe.local.StoreRetryDue
+	(*OperationUpdateRetryDue)(nil),   // 13: troupe.local.OperationUpdateRetryDue
+	(*DiskWatchDue)(nil),              // 14: troupe.local.DiskWatchDue
+	(*GarbageCollectionDue)(nil),      // 15: troupe.local.GarbageCollectionDue
+	(*OversubscriptionDue)(nil),       // 16: troupe.local.OversubscriptionDue
+	(*CorrectionDue)(nil),             // 17: troupe.local.CorrectionDue
+	(*MeasureLoad)(nil),               // 18: troupe.local.MeasureLoad
+	(*LoadMeasured)(nil),              // 19: troupe.local.LoadMeasured
+	(*ProblemsFound)(nil),             // 20: troupe.local.ProblemsFound
+	nil,                               // 21: troupe.local.AgentConfig.ExecutorEnvironmentVariablesEntry
+	(*v1.AgentInfo)(nil),              // 22: mesos.v1.AgentInfo
+	(*v1.AgentInfo_Capability)(nil),   // 23: mesos.v1.AgentInfo.Capability
+	(*v1.ContainerInfo)(nil),          // 24: mesos.v1.ContainerInfo
+	(*v1.Resource)(nil),               // 25: mesos.v1.Resource
+	(*wire.SecretAccess)(nil),         // 26: troupe.wire.SecretAccess
+	(*trouble.Trouble)(nil),           // 27: troupe.trouble.Trouble
 }
 var file_local_agent_proto_depIdxs = []int32{
-	21, // 0: troupe.local.AgentConfig.info:type_name -> mesos.v1.AgentInfo
-	22, // 1: troupe.local.AgentConfig.capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	20, // 2: troupe.local.AgentConfig.executor_environment_variables:type_name -> troupe.local.AgentConfig.ExecutorEnvironmentVariablesEntry
-	23, // 3: troupe.local.AgentConfig.default_container_info:type_name -> mesos.v1.ContainerInfo
-	24, // 4: troupe.local.AgentConfig.revocable_resources:type_name -> mesos.v1.Resource
+	22, // 0: troupe.local.AgentConfig.info:type_name -> mesos.v1.AgentInfo
+	23, // 1: troupe.local.AgentConfig.capabilities:type_name -> mesos.v1.AgentInfo.Capability
+	21, // 2: troupe.local.AgentConfig.executor_environment_variables:type_name -> troupe.local.AgentConfig.ExecutorEnvironmentVariablesEntry
+	24, // 3: troupe.local.AgentConfig.default_container_info:type_name -> mesos.v1.ContainerInfo
+	25, // 4: troupe.local.AgentConfig.revocable_resources:type_name -> mesos.v1.Resource
 	1,  // 5: troupe.local.AgentConfig.load_thresholds:type_name -> troupe.local.LoadAverages
-	25, // 6: troupe.local.AgentConfig.secret_access:type_name -> troupe.wire.SecretAccess
+	26, // 6: troupe.local.AgentConfig.secret_access:type_name -> troupe.wire.SecretAccess
 	1,  // 7: troupe.local.LoadMeasured.load:type_name -> troupe.local.LoadAverages
-	26, // 8: troupe.local.ProblemsFound.troubles:type_name -> troupe.trouble.Trouble
+	27, // 8: troupe.local.ProblemsFound.troubles:type_name -> troupe.trouble.Trouble
 	9,  // [9:9] is the sub-list for method output_type
 	9,  // [9:9] is the sub-list for method input_type
 	9,  // [9:9] is the sub-list for extension type_name
@@ -1429,7 +1468,7 @@ func file_local_agent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_local_agent_proto_rawDesc), len(file_local_agent_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -227,7 +227,9 @@ type Grant struct {
 	// ID of a group of Marathon, such as /shop.
 	Group string `protobuf:"bytes,1,opt,name=group" json:"group,omitempty"`
 	// viewer, deployer or admin.
-	Level         string `protobuf:"bytes,2,opt,name=level" json:"level,omitempty"`
+	Level string `protobuf:"bytes,2,opt,name=level" json:"level,omitempty"`
+	// Unix user as which the principal may run tasks on the hosts' file system; empty: none.
+	User          string `protobuf:"bytes,3,opt,name=user" json:"user,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -272,6 +274,13 @@ func (x *Grant) GetGroup() string {
 func (x *Grant) GetLevel() string {
 	if x != nil {
 		return x.Level
+	}
+	return ""
+}
+
+func (x *Grant) GetUser() string {
+	if x != nil {
+		return x.User
 	}
 	return ""
 }
@@ -572,10 +581,11 @@ const file_local_rights_proto_rawDesc = "" +
 	"\aGrantee\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12+\n" +
 	"\x06grants\x18\x02 \x03(\v2\x13.troupe.local.GrantR\x06grants\x12/\n" +
-	"\x05token\x18\x03 \x01(\v2\x19.troupe.local.AccessTokenR\x05token\"3\n" +
+	"\x05token\x18\x03 \x01(\v2\x19.troupe.local.AccessTokenR\x05token\"G\n" +
 	"\x05Grant\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
-	"\x05level\x18\x02 \x01(\tR\x05level\"s\n" +
+	"\x05level\x18\x02 \x01(\tR\x05level\x12\x12\n" +
+	"\x04user\x18\x03 \x01(\tR\x04user\"s\n" +
 	"\vAccessToken\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x18\n" +
 	"\acreated\x18\x02 \x01(\x03R\acreated\x12\x18\n" +

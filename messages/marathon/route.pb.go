@@ -148,7 +148,9 @@ type FetchRoutes struct {
 	LackingPasswords  []string `protobuf:"bytes,9,rep,name=lacking_passwords,json=lackingPasswords" json:"lacking_passwords,omitempty"`
 	UnusablePasswords []string `protobuf:"bytes,10,rep,name=unusable_passwords,json=unusablePasswords" json:"unusable_passwords,omitempty"`
 	// The versions of the apps that have a canary.
-	Traffic       []*TrafficCounts `protobuf:"bytes,11,rep,name=traffic" json:"traffic,omitempty"`
+	Traffic []*TrafficCounts `protobuf:"bytes,11,rep,name=traffic" json:"traffic,omitempty"`
+	// Domains whose routes name no certificate, and for which the balancer has an earlier one that hasn't expired.
+	Kept          []string `protobuf:"bytes,12,rep,name=kept" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -256,6 +258,13 @@ func (x *FetchRoutes) GetUnusablePasswords() []string {
 func (x *FetchRoutes) GetTraffic() []*TrafficCounts {
 	if x != nil {
 		return x.Traffic
+	}
+	return nil
+}
+
+func (x *FetchRoutes) GetKept() []string {
+	if x != nil {
+		return x.Kept
 	}
 	return nil
 }
@@ -1590,7 +1599,7 @@ var File_marathon_route_proto protoreflect.FileDescriptor
 
 const file_marathon_route_proto_rawDesc = "" +
 	"\n" +
-	"\x14marathon/route.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x93\x03\n" +
+	"\x14marathon/route.proto\x12\x0ftroupe.marathon\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa7\x03\n" +
 	"\vFetchRoutes\x125\n" +
 	"\bbalancer\x18\x01 \x01(\v2\x19.troupe.marathon.BalancerR\bbalancer\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\tR\x04term\x12\x16\n" +
@@ -1603,7 +1612,8 @@ const file_marathon_route_proto_rawDesc = "" +
 	"\x11lacking_passwords\x18\t \x03(\tR\x10lackingPasswords\x12-\n" +
 	"\x12unusable_passwords\x18\n" +
 	" \x03(\tR\x11unusablePasswords\x128\n" +
-	"\atraffic\x18\v \x03(\v2\x1e.troupe.marathon.TrafficCountsR\atraffic\"\x8e\x01\n" +
+	"\atraffic\x18\v \x03(\v2\x1e.troupe.marathon.TrafficCountsR\atraffic\x12\x12\n" +
+	"\x04kept\x18\f \x03(\tR\x04kept\"\x8e\x01\n" +
 	"\rTrafficCounts\x12\x15\n" +
 	"\x06app_id\x18\x01 \x01(\tR\x05appId\x12\x16\n" +
 	"\x06canary\x18\x02 \x01(\tR\x06canary\x12\x18\n" +

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/messages/hosttask"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -32,6 +33,8 @@ func GroupOf(id string, labels *mesos.Labels) string {
 type Owner struct {
 	User, Group string
 	Confined    bool
+	// Submitter is empty unless the task runs for a person on the hosts' file system.
+	Submitter string
 }
 
 // TaskOwner returns the owner of a task.
@@ -45,12 +48,15 @@ func ExecutorOwner(info *mesos.ExecutorInfo, of *mesos.FrameworkInfo) Owner {
 }
 
 func ownerOf(user, id string, labels *mesos.Labels) Owner {
-	return Owner{user, GroupOf(id, labels), secrets.IsConfined(labels)}
+	return Owner{user, GroupOf(id, labels), secrets.IsConfined(labels), hosttask.Submitter(labels)}
 }
 
 // MayFor reports whether the action is allowed for a task or an executor. A grant allows deployers to enter it only if it
-// is confined.
+// is confined, or if they have submitted it.
 func (s Set) MayFor(what Action, owner Owner) bool {
+	if owner.isPrivate(what) {
+		return s.opensHostTasks() && s.May(what, owner.User) || s.HasSubmitted(owner) && s.MayIn(what, owner.User, owner.Group)
+	}
 	if what.Level() > Viewer && !owner.Confined {
 		return s.May(what, owner.User)
 	}
@@ -62,6 +68,8 @@ func (s Set) CheckFor(what Action, owner Owner) error {
 	switch {
 	case s.MayFor(what, owner):
 		return nil
+	case owner.isPrivate(what):
+		return errors.New("Not authorized: only " + owner.Submitter + ", as the user of its grant, and admins of / can enter this task or read its files")
 	case s.MayIn(what, owner.User, owner.Group):
 		return errors.New("Not authorized: the task of " + owner.Group + " is not confined, so only an admin of / can enter it")
 	case s.Level(owner.Group) < what.Level() && s.Level("/") == None:

@@ -15,6 +15,9 @@ import (
 // SharedPrefix begins the name of a network such as troupe:/shop/vpn, which is the namespace of that app's instance.
 const SharedPrefix = Name + ":"
 
+// OwnerEnded is the message of a task that was killed because it has lost such a network. Marathon compares it.
+const OwnerEnded = "The instance whose network the container uses has ended"
+
 // SharedWith returns the ID of the app whose network namespace a container uses; empty if there is none.
 func SharedWith(container *mesos.ContainerInfo) string {
 	for _, network := range container.GetNetworkInfos() {

@@ -46,7 +46,11 @@ var Features = []Feature{
 	{3, "pushed images of pods", "pod.containers.image.id=troupe.internal/*", Servers | Agents},
 	{3, "backups of volumes", "container.volumes.persistent.backup", Servers},
 	{3, "records of volumes", "", Agents},
+	HostTasks,
 }
+
+// HostTasks are the tasks of package hosttask.
+var HostTasks = Feature{4, "batch jobs on the hosts' file system", "", Agents}
 
 // JobFields are the fields of jobs that earlier versions don't know.
 var JobFields = Feature{2, "jobs with secrets, files, named volumes or confinement", "", Servers | Agents}
@@ -132,7 +136,7 @@ const (
 	LevelLabel = "troupe.level"
 )
 
-// Reported returns the version that nodes report to each other: Number and the level of this build, such as 0.1.0+1.
+// Reported returns the version that nodes report to each other: Number and the level of this build, such as 0.2.0+4.
 func Reported() string { return Number + "+" + strconv.Itoa(Features[len(Features)-1].Level) }
 
 // Level returns the level of a reported version; 0 for a node that reports none.
