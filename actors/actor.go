@@ -157,6 +157,8 @@ const (
 	WatchStartingMaster    Behaviour = 55
 	KillEndedTask          Behaviour = 56
 	AskForCapacity         Behaviour = 57
+	RepeatKills            Behaviour = 58
+	FinishAtMaster         Behaviour = 59
 )
 
 // Behaviors contains all changes that this build knows, with descriptions.
@@ -171,6 +173,8 @@ var Behaviours = map[Behaviour]string{
 	WatchStartingMaster:    "a framework watches a master again that started between the watch and the subscription",
 	KillEndedTask:          "a framework kills a task that a master reports as running after an agent has reported its end",
 	AskForCapacity:         "a framework holds no offers for tasks that must start together if the master says that they can never fit",
+	RepeatKills:            "a framework repeats a kill if the task is still active after the next subscription",
+	FinishAtMaster:         "a framework that finishes successfully while it is disconnected or has active tasks waits until a master has removed it",
 }
 
 // shortestPause is the time in which the fastest services start.

@@ -129,6 +129,8 @@ func (a *Agent) Receive(ctx actors.Context, msg actors.Message) {
 		a.pingAgent(ctx, msg)
 	case *local.PingTimeoutDue:
 		a.pingTimeoutDue(ctx)
+	case *local.HostTasksStopDue:
+		a.hostTasksStopDue(ctx)
 	case *local.NodeDisconnected:
 		a.nodeLost(ctx, msg)
 	case *local.ActorTerminated:

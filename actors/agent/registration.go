@@ -36,6 +36,10 @@ type registration struct {
 	pingTimeout time.Duration
 	// cluster is the name of the master's cluster; optional.
 	cluster string
+
+	// hostTasksStop is pending while stopsHostTasks is set.
+	hostTasksStop  actors.Timer
+	stopsHostTasks bool
 }
 
 // masterDetected registers with a new leading master, or waits for one.
@@ -118,6 +122,7 @@ func (a *Agent) detectMaster(ctx actors.Context) {
 	a.setPhase(disconnected)
 	a.registration.admitted = false
 	a.pauseUpdates(ctx)
+	a.scheduleHostTasksStop(ctx)
 	ctx.Cancel(a.registration.retry)
 	ctx.Cancel(a.registration.ping)
 	if !a.registration.master.IsZero() {
@@ -333,6 +338,7 @@ func (a *Agent) cloneRefused(ctx actors.Context, msg *wire.CloneRefused) {
 func (a *Agent) enterRegistered(ctx actors.Context) {
 	ctx.Log().Info().Str("agent", a.id()).Stringer("master", a.registration.master).Msg("registered")
 	a.setPhase(registered)
+	a.cancelHostTasksStop(ctx)
 	a.armPingTimeout(ctx)
 	a.updateMaster(ctx)
 	if len(a.volumes.found) > 0 {

@@ -268,7 +268,34 @@ func (a *Agent) refuseVolumes(as *assignment) *outcome {
 			return &outcome{droppedState(as.framework), mesos.TaskStatus_REASON_RESOURCES_UNKNOWN, "Volume " + v.label.Name + " can't be used: " + why}
 		}
 	}
-	return nil
+	return a.refuseSecondCopy(as)
+}
+
+// refuseSecondCopy keeps a job from running the program of an app on the app's files, whichever of them starts first. Each
+// framework compares its own tasks.
+func (a *Agent) refuseSecondCopy(as *assignment) *outcome {
+	if len(as.mounts()) == 0 {
+		return nil
+	}
+	var refusal *outcome
+	a.eachMount(func(running *task, _ namedvolume.Mount) {
+		if running.executor.framework.id() == as.framework.GetId().GetValue() {
+			return
+		}
+		for _, info := range as.tasks {
+			mount, found := volumes.SecondCopy(info, running.info)
+			advice := "give this task another command, or mount the volume read-only"
+			if !found {
+				mount, found = volumes.SecondCopy(running.info, info)
+				advice = "kill that task, and give it another command"
+			}
+			if v := a.volumes.byID.Get(mount.ID); found && v != nil {
+				refusal = &outcome{mesos.TaskState_TASK_ERROR, mesos.TaskStatus_REASON_TASK_INVALID, "Task " + running.id() + " already writes to the volume " +
+					v.label.Name + " with the same program, and a second copy can destroy the data; " + advice}
+			}
+		}
+	})
+	return refusal
 }
 
 // useVolumes records the start of tasks, which may end before the next timer.

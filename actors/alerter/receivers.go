@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/alerts"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -117,7 +118,7 @@ func (a *Alerter) failingReceivers() (found []*trouble.Trouble) {
 
 func (a *Alerter) list(ctx actors.Context, request *alerts.ListAlerts) {
 	if !a.storage.loaded {
-		ctx.Reply(&alerts.AlertsListed{Error: notLoaded})
+		ctx.Reply(&alerts.AlertsListed{Error: calls.NotLoaded})
 		return
 	}
 	listed := &alerts.AlertsListed{}

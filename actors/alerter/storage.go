@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/alerts"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 )
@@ -39,8 +40,6 @@ const (
 	// maxWriteBytes keeps a write well below the limit of ZooKeeper, and maxWriteEntries does so for deletions.
 	maxWriteBytes   = 128 << 10
 	maxWriteEntries = 500
-
-	notLoaded = "the master hasn't read the registry yet"
 )
 
 func receiverKey(name string) string { return "receiver-" + name }
@@ -165,7 +164,7 @@ func (a *Alerter) entriesStored(ctx actors.Context, applied *local.RegistryOpera
 // respond makes a change, and sends its response when it is durable.
 func (a *Alerter) respond(ctx actors.Context, change func() *alerts.AlertsChanged) {
 	if !a.storage.loaded {
-		ctx.Reply(refuse(statusUnavailable, notLoaded))
+		ctx.Reply(refuse(statusUnavailable, calls.NotLoaded))
 		return
 	}
 	a.storage.responses = append(a.storage.responses, response{ctx.Sender(), change()})

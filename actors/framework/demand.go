@@ -16,9 +16,9 @@ import (
 
 // Demand describes tasks that find no room. The master stops tasks of preemptible frameworks for it, and keeps the room from these
 // frameworks. The demand of a preemptible framework stops nothing: the master collects room until all its tasks fit together.
-// The room arrives as ordinary offers. Demands of confined frameworks have no effect.
+// The room arrives as ordinary offers. A confined framework has at most one demand, and none if it is preemptible.
 type Demand struct {
-	// Name identifies the demand while it lasts. Older demands come first. Role is one of the framework's roles.
+	// Name identifies the demand while it lasts. Older demands come first. Role is one of the framework's roles; empty: its first one.
 	Name, Role string
 	// Resources are those of each task. CPUs, memory, disk space and GPUs count.
 	Resources resources.Resources

@@ -32,6 +32,8 @@ type Framework struct {
 	// outcome is set when the framework is about to end, and ended when it has ended.
 	outcome *local.FrameworkFinished
 	ended   bool
+	// teardowns is the number of TEARDOWN calls whose confirmation the framework has waited for.
+	teardowns int
 }
 
 // New returns the actor. It doesn't modify the config.
@@ -47,10 +49,11 @@ func New(config *local.FrameworkConfig, scheduler Scheduler) *Framework {
 func (f *Framework) Receive(ctx actors.Context, msg actors.Message) {
 	if _, stored := msg.(*local.EntriesStored); stored || f.outcome == nil {
 		f.receive(ctx, msg)
+	} else if f.awaitsTeardown(ctx) {
+		f.receiveWhileFinishing(ctx, msg)
 	}
-	if f.outcome != nil && !f.ended && !f.storing(ctx) {
-		f.call(ctx, &schedulerv1.Call{Type: schedulerv1.Call_TEARDOWN.Enum()})
-		f.finish(ctx, f.outcome)
+	if f.outcome != nil && !f.ended && !f.storing(ctx) && !f.awaitsTeardown(ctx) {
+		f.tearDown(ctx)
 	}
 	f.outbox.endTurn(ctx, f.changes)
 }
@@ -105,7 +108,7 @@ func (f *Framework) started(ctx actors.Context) {
 // masters, and events before the subscription is granted: a master that was suspended, replaced and elected again still
 // sends its old events, which may be outdated.
 func (f *Framework) event(ctx actors.Context, event *schedulerv1.Event) {
-	fromMaster := ctx.Sender().Name == f.link.master.Name && ctx.Sender().Address == f.link.master.Address
+	fromMaster := f.isMaster(ctx.Sender())
 	late := fromMaster && !f.link.subscribed && event.GetType() != schedulerv1.Event_SUBSCRIBED && event.GetType() != schedulerv1.Event_ERROR
 	if f.ended || late || !fromMaster && ctx.Sender() != ctx.Self() {
 		return
@@ -213,7 +216,7 @@ const (
 )
 
 func (f *Framework) forward(ctx actors.Context, msg actors.Message) {
-	if scheduler, ok := f.scheduler.(Receiving); ok && !f.ended {
+	if scheduler, ok := f.scheduler.(Receiving); ok && !f.ended && f.outcome == nil {
 		scheduler.Receive(f.session(ctx), msg)
 	}
 }

@@ -21,6 +21,11 @@ func InGroup(task *mesos.TaskInfo, group string, confined bool) (*mesos.TaskInfo
 	if err != nil {
 		return nil, err
 	}
+	return admitted(task, author)
+}
+
+// admitted returns the task, or its violations.
+func admitted(task *mesos.TaskInfo, author rights.Set) (_ *mesos.TaskInfo, err error) {
 	for _, violation := range admission.Check(admission.Request{Task: task, Author: author}) {
 		err = errors.Join(err, violation.Err)
 	}

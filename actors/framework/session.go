@@ -7,15 +7,14 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/messages/codec"
-	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
 // Session gives a scheduler access to its context and to the calls of the scheduler API while it handles one message.
-// Calls are dropped while there is no connection to the master. This is safe: offers are no longer valid then, and
-// reconciliation reports the state of all tasks.
+// Calls are dropped while there is no connection to the master. This is safe: offers are no longer valid then,
+// reconciliation reports the state of all tasks, and Kill and Finish take effect after the next subscription.
 type Session struct {
 	actors.Context
 	framework *Framework
@@ -50,9 +49,9 @@ func (s *Session) FrameworkID() *mesos.FrameworkID { return s.framework.info.Id 
 
 // Denied reports, during Refusing.Refused, whether the master has refused the credential or its permissions. After a denied
 // SUBSCRIBE, the framework keeps trying unless the scheduler calls Finish.
-func (s *Session) Denied() bool {
-	return s.refusal == statusUnauthorized || s.refusal == statusForbidden
-}
+func (s *Session) Denied() bool { return isDenial(s.refusal) }
+
+func isDenial(status uint32) bool { return status == statusUnauthorized || status == statusForbidden }
 
 // After delivers the message to the scheduler's Receive method (see Receiving) after the given time, unless Cancel
 // cancels the timer.
@@ -170,11 +169,17 @@ func (s *Session) TakePart(roles, suppressed []string) {
 	})
 }
 
-// Kill kills a task. It can safely be repeated: the result is an update, even if the task is unknown.
+// Kill kills a task. It can safely be repeated: the result is an update, even if the task is unknown. The framework
+// repeats it if the task is still active after the next subscription. It doesn't store kills for its next run.
 func (s *Session) Kill(taskID string) {
 	kill := &schedulerv1.Call_Kill{TaskId: &mesos.TaskID{Value: &taskID}}
+	if !s.framework.link.subscribed && s.Behaves(actors.RepeatKills) {
+		s.Adopt(taskID, nil)
+	}
 	if known := s.framework.tasks.find(taskID); known != nil {
 		kill.AgentId = known.agent
+		// A new master may drop the kill of a task that it hasn't reported yet.
+		known.killed, known.killDue = true, known.asked
 	}
 	s.framework.call(s, &schedulerv1.Call{Type: schedulerv1.Call_KILL.Enum(), Kill: kill})
 }
@@ -235,15 +240,6 @@ func (s *Session) SyncVolumes(request *wire.SyncVolumes) {
 	if f := s.framework; f.link.subscribed {
 		request.FrameworkId = f.info.GetId().GetValue()
 		f.send(s, f.link.master, request)
-	}
-}
-
-// Finish ends the framework and all its tasks after the current message, when all stored changes are durable. It
-// reports the outcome to FrameworkConfig.report_pid and stops the actor. A non-nil err reports a failure.
-func (s *Session) Finish(message string, err error) {
-	s.framework.outcome = &local.FrameworkFinished{Message: message}
-	if err != nil {
-		s.framework.outcome = &local.FrameworkFinished{Failed: true, Message: err.Error()}
 	}
 }
 

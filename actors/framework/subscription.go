@@ -41,6 +41,11 @@ type link struct {
 	used bool
 }
 
+// isMaster reports whether pid is the current master, in any incarnation.
+func (f *Framework) isMaster(pid actors.PID) bool {
+	return pid.Name == f.link.master.Name && pid.Address == f.link.master.Address
+}
+
 func (f *Framework) masterDetected(ctx actors.Context, msg *local.MasterDetected) {
 	master, err := actors.ParsePID(msg.Pid)
 	if err != nil {
@@ -176,7 +181,7 @@ func (f *Framework) heartbeatCheckDue(ctx actors.Context) {
 // peerLost handles the end of a watched actor. If it isn't the master, the scheduler was watching it.
 func (f *Framework) peerLost(ctx actors.Context, pid, reason string, msg actors.Message) {
 	lost, err := actors.ParsePID(pid)
-	if err != nil || lost.Name != f.link.master.Name || lost.Address != f.link.master.Address {
+	if err != nil || !f.isMaster(lost) {
 		f.forward(ctx, msg)
 		return
 	}

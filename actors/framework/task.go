@@ -38,6 +38,8 @@ type task struct {
 	// again: an earlier task with this ID had ended before this one was launched. Updates from other agents refer to
 	// the earlier task.
 	again bool
+	// killed: the scheduler has called Kill. killDue: the master may have missed that call.
+	killed, killDue bool
 }
 
 // taskTable contains the tasks in the order in which they became known, so that reconciliation is deterministic.
@@ -117,6 +119,7 @@ func (f *Framework) update(ctx actors.Context, status *mesos.TaskStatus) {
 	if repeated || known.state.IsTerminal() {
 		s.Acknowledge(status)
 		f.killReappeared(s, known, status)
+		known.repeatKill(s)
 		return
 	}
 	known.state = status.GetState()
@@ -131,8 +134,16 @@ func (f *Framework) update(ctx actors.Context, status *mesos.TaskStatus) {
 		f.tasks.rememberLost(known, status)
 	}
 	f.scheduler.Update(s, status)
+	known.repeatKill(s)
 	if !f.config.ExplicitAcknowledgements {
 		s.Acknowledge(status)
+	}
+}
+
+// repeatKill sends a kill again that may have been lost with a connection, once the master has reported the task.
+func (t *task) repeatKill(s *Session) {
+	if t.killDue && !t.asked && !t.state.IsTerminal() && t.state != mesos.TaskState_TASK_KILLING && s.Behaves(actors.RepeatKills) {
+		s.Kill(t.id)
 	}
 }
 
@@ -147,7 +158,7 @@ func (t *task) launchedTwice(status *mesos.TaskStatus) bool {
 // asks about the open tasks that the master hasn't reported.
 func (f *Framework) reconcileAll(ctx actors.Context) {
 	for _, task := range f.tasks.open() {
-		task.asked = true
+		task.asked, task.killDue = true, task.killed
 	}
 	f.tasks.backoff = 0
 	if !ctx.Behaves(actors.ReconcileAllTasks) {

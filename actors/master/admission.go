@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors/internal/admission"
 	"github.com/troupe-project/troupe/actors/internal/volumes"
+	"github.com/troupe-project/troupe/messages/exposure"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -145,6 +146,31 @@ func (acc *acceptance) checkConfinedLimits(info *mesos.TaskInfo) error {
 	return nil
 }
 
+// checkExposure keeps the task of a confined framework from writing to a volume of a task with access to its host. Marathon and Chronos
+// refuse new definitions instead, so that their stored ones keep running. The task's volumes must be resolved.
+func (acc *acceptance) checkExposure(info *mesos.TaskInfo) error {
+	if !acc.framework.isConfined() {
+		return nil
+	}
+	names := acc.volumeNames(info)
+	var writes []exposure.Change
+	for _, volume := range info.GetContainer().GetVolumes() {
+		if mount, isMount := namedvolume.MountOf(volume); isMount && volume.GetMode() != mesos.Volume_RO {
+			writes = append(writes, exposure.Change{Input: exposure.Input{Kind: exposure.Volume, Name: names[mount.ID]}})
+		}
+	}
+	if len(writes) == 0 {
+		return nil
+	}
+	var workloads []exposure.Workload
+	for _, t := range acc.agent.tasks.list {
+		if !t.proto.GetState().IsTerminal() {
+			workloads = append(workloads, exposure.OfTask("task "+t.proto.TaskId.GetValue(), t.proto, names))
+		}
+	}
+	return exposure.Check(writes, workloads)
+}
+
 // volumeNames returns the names of the agent's volumes by their persistence IDs, if a task mounts any.
 func (acc *acceptance) volumeNames(info *mesos.TaskInfo) map[string]string {
 	if len(volumes.Mounts(info.Container)) == 0 {
@@ -180,7 +206,7 @@ func (acc *acceptance) resolveVolumes(info *mesos.TaskInfo) error {
 		info.Container = proto.CloneOf(info.Container)
 		info.Container.Volumes[i] = volumes.MountAt(found).At(volume.GetContainerPath(), volume.GetMode() == mesos.Volume_RO)
 	}
-	return nil
+	return acc.checkExposure(info)
 }
 
 // limitByQuota lowers the memory limit of a confined task to the limit in the quota of its role. The quota counts only

@@ -8,6 +8,8 @@ import (
 
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/namedvolume"
+	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/trouble"
@@ -54,5 +56,29 @@ func TestWhoMayJoinNetwork(t *testing.T) {
 	}
 	if err := m.mayJoinNetwork(of("guest"), limited); err == nil || !strings.Contains(err.Error(), "not in --service_principals") {
 		t.Errorf("a limited credential: got %v, want a refusal", err)
+	}
+}
+
+// A deployer's framework can read the volume of a task without an image, but can't write to it.
+func TestConfinedFrameworkCannotWriteToVolumeOfHostTask(t *testing.T) {
+	mount := func(readOnly bool) *mesos.ContainerInfo {
+		return &mesos.ContainerInfo{Volumes: []*mesos.Volume{namedvolume.Mount{ID: "v"}.At("data", readOnly)}}
+	}
+	confined := &mesos.Labels{Labels: []*mesos.Label{{Key: new(rights.ConfinedLabel), Value: new("true")}}}
+	acc := &acceptance{framework: &framework{info: &mesos.FrameworkInfo{Labels: confined}}, agent: &agent{machine: &machine{}}}
+	acc.agent.checkpointed = resources.New(&mesos.Resource{
+		Name: new("disk"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: new(1.0)},
+		Disk: &mesos.Resource_DiskInfo{Persistence: &mesos.Resource_DiskInfo_Persistence{Id: new("v")}},
+		Reservations: []*mesos.Resource_ReservationInfo{{
+			Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: new("shop"), Labels: namedvolume.Label{Name: "/shop/data", Generation: 1}.Proto(),
+		}},
+	})
+	for _, labels := range []*mesos.Labels{confined, nil} {
+		acc.agent.tasks.add(&task{proto: &mesos.Task{Labels: labels, Container: mount(true)}})
+		for _, readOnly := range []bool{true, false} {
+			if err := acc.resolveVolumes(&mesos.TaskInfo{Container: mount(readOnly)}); (err != nil) != (labels == nil && !readOnly) {
+				t.Errorf("next to a task with the labels %v, read-only %t: %v", labels, readOnly, err)
+			}
+		}
 	}
 }

@@ -236,6 +236,7 @@ func (m *Master) reportReturnedTask(ctx actors.Context, t *task, wasUnreachable 
 	}
 	status := m.masterStatus(ctx, t, t.proto.GetState(), mesos.TaskStatus_REASON_AGENT_REREGISTERED, message)
 	copyTaskCondition(status, t.proto)
+	copyFailureCause(status, t.proto)
 	m.sendStatus(t.framework, status)
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	quotav1 "github.com/troupe-project/troupe/messages/mesos/v1/quota"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 	"github.com/troupe-project/troupe/messages/offers"
 )
@@ -60,6 +61,15 @@ type demandBook struct {
 	keptRoles map[string]bool
 	// portioned is the demand whose portions the allocator has; it can be nil.
 	portioned *demand
+	// quotas are those in effect. No task is stopped because of a change that is still being stored, and may be lost.
+	quotas []*quotav1.QuotaConfig
+	// reviewed contains the IDs of the confined frameworks that have caused a review in this interval. Each gets only one, because
+	// a review reads all tasks.
+	reviewed []string
+}
+
+func (b *demandBook) quotaOf(role string) *quotav1.QuotaConfig {
+	return ordered.First(b.quotas, func(quota *quotav1.QuotaConfig) bool { return quota.GetRole() == role })
 }
 
 func (f *framework) isPreemptible() bool {
@@ -68,8 +78,10 @@ func (f *framework) isPreemptible() bool {
 
 // setDemands replaces the demands of a framework.
 func (m *Master) setDemands(ctx actors.Context, f *framework, list []demands.Demand) answer {
-	if f.isConfined() {
-		return refused(statusForbidden, "Not authorized: a confined framework can't have demands")
+	if f.isConfined() && f.isPreemptible() { // Only one such demand collects room at a time, so it would delay those of other groups.
+		return refused(statusForbidden, "Not authorized: a confined framework can't have demands while it is preemptible")
+	} else if f.isConfined() {
+		list = list[:min(len(list), 1)]
 	}
 	book := &m.demands
 	for key := range book.all.All() {
@@ -78,6 +90,9 @@ func (m *Master) setDemands(ctx actors.Context, f *framework, list []demands.Dem
 		}
 	}
 	for _, given := range list {
+		if given.Role == "" && len(f.roles) > 0 {
+			given.Role = f.roles[0]
+		}
 		key := demandKey{f.id, given.Name}
 		d := book.all.Get(key)
 		if d == nil {
@@ -89,14 +104,19 @@ func (m *Master) setDemands(ctx actors.Context, f *framework, list []demands.Dem
 		}
 		d.Demand, d.queued, d.renewed = given, f.isPreemptible(), book.clock
 	}
-	m.reviewDemands(ctx, f)
+	if slices.Contains(book.reviewed, f.id) {
+		return accepted
+	}
+	if m.reviewDemands(ctx, f); f.isConfined() && book.timer != 0 {
+		book.reviewed = append(book.reviewed, f.id)
+	}
 	return accepted
 }
 
 // demandsDue lets time pass for the demands.
 func (m *Master) demandsDue(ctx actors.Context) {
 	book := &m.demands
-	book.timer, book.clock = 0, book.clock+reviewInterval
+	book.timer, book.clock, book.reviewed = 0, book.clock+reviewInterval, nil
 	for d := range book.all.Values() {
 		if d.unused += reviewInterval; !d.ready {
 			d.unused = 0
@@ -156,7 +176,7 @@ func (m *Master) reviewDemands(ctx actors.Context, reporter *framework) {
 // portion makes the allocator offer exactly the room of a gang when it is free, if a quota could cut the offers differently. d can
 // be nil.
 func (m *Master) portion(ctx actors.Context, d *demand) {
-	if d != nil && (!d.ready || d.Tasks == 1 || len(m.quotas) == 0) {
+	if d != nil && (!d.ready || d.Tasks == 1 || len(m.demands.quotas) == 0) {
 		d = nil
 	}
 	former := m.demands.portioned

@@ -52,6 +52,10 @@ type roomPlan struct {
 	used map[string]amounts
 	// spare is the sum of room.soon.
 	spare amounts
+	// victims contains those of all rooms.
+	victims []*victim
+	// stopping means that preemptible tasks are stopping, so that their quota isn't free yet.
+	stopping bool
 }
 
 // room describes an active agent, without what earlier demands of the review have taken.
@@ -65,8 +69,9 @@ type room struct {
 // victim is a preemptible task, or a gang of them.
 type victim struct {
 	tasks []*task
-	rooms []*room // of each task
-	role  string  // top-level
+	rooms []*room   // of each task
+	sizes []amounts // of each task
+	role  string    // top-level
 	size  amounts
 	age   time.Duration
 	// stopped means that this review has chosen it.
@@ -98,6 +103,7 @@ func (m *Master) newRoomPlan(now time.Time) *roomPlan {
 		}
 		if a.active() {
 			p.rooms, p.spare = append(p.rooms, r), p.spare.plus(r.soon, 1)
+			p.victims = append(p.victims, r.victims...)
 		}
 	}
 	return p
@@ -105,7 +111,7 @@ func (m *Master) newRoomPlan(now time.Time) *roomPlan {
 
 func (p *roomPlan) count(r *room, list []*mesos.Resource, preemptible, stopping bool) {
 	size, role := amountsOf(list), topRoleOf(list)
-	r.free = r.free.plus(size, -1)
+	r.free, p.stopping = r.free.plus(size, -1), p.stopping || stopping
 	if !stopping {
 		r.soon, p.used[role] = r.soon.plus(size, -1), p.used[role].plus(size, 1)
 	}
@@ -133,7 +139,18 @@ func (r *room) addVictim(t *task, gangs map[taskKey]*victim, now time.Time) {
 	if len(v.rooms) == 0 || v.rooms[len(v.rooms)-1] != r {
 		r.victims = append(r.victims, v)
 	}
-	v.tasks, v.rooms, v.size = append(v.tasks, t), append(v.rooms, r), v.size.plus(amountsOf(t.proto.Resources), 1)
+	size := amountsOf(t.proto.Resources)
+	v.tasks, v.rooms, v.sizes, v.size = append(v.tasks, t), append(v.rooms, r), append(v.sizes, size), v.size.plus(size, 1)
+}
+
+// preemptibleOf returns the size of the preemptible tasks of a top-level role that aren't stopping.
+func (r *room) preemptibleOf(role string) (size amounts) {
+	for _, v := range r.victims {
+		if v.role == role && !v.stopped {
+			size = size.plus(v.sizeIn(r), 1)
+		}
+	}
+	return size
 }
 
 // roomsFor returns the rooms in which a task of a demand could run. Those that it already has come first.
@@ -159,7 +176,7 @@ const unlimited resources.Milli = 1 << 60
 func (p *roomPlan) belowLimit(role string) (left amounts) {
 	for i, name := range amountNames {
 		left[i] = unlimited
-		if limit := p.m.quotaOf(role).GetLimits()[name]; limit != nil {
+		if limit := p.m.demands.quotaOf(role).GetLimits()[name]; limit != nil {
 			left[i] = resources.FromFloat(limit.GetValue()) - p.used[role][i]
 		}
 	}
@@ -169,7 +186,7 @@ func (p *roomPlan) belowLimit(role string) (left amounts) {
 // aboveHeadroom returns the spare resources that the guarantees of other roles don't need.
 func (p *roomPlan) aboveHeadroom(role string) amounts {
 	left := amounts{unlimited, unlimited, unlimited, unlimited}
-	for _, quota := range p.m.quotas {
+	for _, quota := range p.m.demands.quotas {
 		for i, name := range amountNames {
 			if unmet := resources.FromFloat(quota.Guarantees[name].GetValue()) - p.used[quota.GetRole()][i]; unmet > 0 && quota.GetRole() != role {
 				left[i] = min(left[i], p.spare[i]) - unmet
@@ -187,7 +204,12 @@ func (p *roomPlan) collectRoom(d *demand) (agents []string, ready bool) {
 		perAgent = 1
 	}
 	kept, others := p.roomsFor(d, need)
-	slices.SortStableFunc(others, func(a, b *room) int { return cmp.Compare(b.soon[0], a.soon[0]) })
+	// Rooms in which other roles can make way come first, because a role's share doesn't grow by the room of its own tasks.
+	gain := map[*room]int{}
+	for _, r := range others {
+		gain[r] = r.eventually.plus(r.preemptibleOf(topLevelOf(d.Role)), -1).holds(need, 1)
+	}
+	slices.SortStableFunc(others, func(a, b *room) int { return cmp.Or(gain[b]-gain[a], cmp.Compare(b.soon[0], a.soon[0])) })
 	rooms := append(kept, others...)
 	// Free room is better than the room for which the demand has waited.
 	for _, ready = range []bool{true, false} {
@@ -219,11 +241,7 @@ func (p *roomPlan) withinQuota(d *demand, need amounts, agents []string, ready b
 		return agents, ready
 	}
 	for _, r := range p.rooms {
-		for _, v := range r.victims {
-			if v.role == role && !v.stopped {
-				left = left.plus(v.sizeIn(r), 1)
-			}
-		}
+		left = left.plus(r.preemptibleOf(role), 1)
 	}
 	if left.holds(need, d.Tasks) == d.Tasks {
 		d.overLimit, p.m.demands.keptRoles[role] = true, true

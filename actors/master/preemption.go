@@ -36,9 +36,9 @@ func exceedsPreemptionGrace(policy *mesos.KillPolicy) bool {
 func (v *victim) work() float64 { return (v.age + time.Second).Seconds() * max(v.size[0], 1).Float() }
 
 func (v *victim) sizeIn(r *room) (size amounts) {
-	for i, t := range v.tasks {
+	for i := range v.tasks {
 		if v.rooms[i] == r {
-			size = size.plus(amountsOf(t.proto.Resources), 1)
+			size = size.plus(v.sizes[i], 1)
 		}
 	}
 	return size
@@ -59,7 +59,7 @@ func (p *roomPlan) makeRoom(ctx actors.Context, d *demand, mayStop bool) (agents
 		for _, v := range victims {
 			p.preempt(ctx, v, d)
 		}
-		agents, ready = append(agents, r.agent.id), ready && r.free == r.soon
+		agents, ready = append(agents, r.agent.id), ready && r.free == r.soon && !(p.stopping && (d.overLimit || d.overHeadroom))
 		r.free, r.soon, r.eventually = r.free.plus(need, -1), r.soon.plus(need, -1), r.eventually.plus(need, -1)
 		p.used[role], p.spare = p.used[role].plus(need, 1), p.spare.plus(need, -1)
 		if d.Spread {
@@ -70,83 +70,85 @@ func (p *roomPlan) makeRoom(ctx actors.Context, d *demand, mayStop bool) (agents
 	return agents, ready
 }
 
-// cheapestRoom returns the room in which one task costs the least work; nil if there is none.
+// The least work is a knapsack problem, so two greedy orders are tried. The first suits small needs, and the second large ones.
+func byWork(a, b *victim) int { return cmp.Compare(a.work(), b.work()) }
+func byAge(a, b *victim) int  { return cmp.Compare(a.age, b.age) }
+
+// cheapestRoom returns the room in which one task costs the least work; nil if there is none. It leaves the plan unchanged.
 func (p *roomPlan) cheapestRoom(d *demand, need amounts, rooms []*room) (best *room, victims []*victim) {
 	role, least := topLevelOf(d.Role), 0.0
-	limit, headroom := p.belowLimit(role), p.aboveHeadroom(role)
+	hasQuota := func() bool { return p.belowLimit(role).covers(need) && p.aboveHeadroom(role).covers(need) }
+	var forQuota []*victim // They can be on any agent.
+	if len(rooms) > 0 && !hasQuota() {
+		slices.SortStableFunc(p.victims, byWork)
+		if forQuota = p.chooseVictims(d, nil, p.victims, hasQuota); forQuota == nil {
+			return nil, nil
+		}
+	}
 	for _, r := range rooms {
-		chosen, possible := p.chooseVictims(d, r, shortage{need.plus(r.soon, -1), need.plus(limit, -1), need.plus(headroom, -1)}, need)
-		if possible && len(chosen) == 0 {
+		fits := func() bool { return r.soon.covers(need) && hasQuota() }
+		if fits() {
 			return r, nil
 		}
-		work := 0.0
-		for _, v := range chosen {
-			work += v.work()
-		}
-		if possible && (best == nil || work < least) {
-			best, victims, least = r, chosen, work
+		for _, order := range []func(a, b *victim) int{byWork, byAge} {
+			slices.SortStableFunc(r.victims, order)
+			chosen, work := p.chooseVictims(d, forQuota, r.victims, fits), 0.0
+			for _, v := range chosen {
+				work += v.work()
+			}
+			if chosen != nil && (best == nil || work < least) {
+				best, victims, least = r, chosen, work
+			}
 		}
 	}
 	return best, victims
 }
 
-// shortage is what a task lacks on an agent, below the limit of its role, and next to the guarantees of other roles.
-type shortage struct{ room, limit, headroom amounts }
-
-// without returns the shortage after a victim has stopped, or with -1 after it was spared.
-func (s shortage) without(v *victim, r *room, role string, times int) shortage {
-	s.room, s.headroom = s.room.plus(v.sizeIn(r), -times), s.headroom.plus(v.size, -times)
-	if v.role == role {
-		s.limit = s.limit.plus(v.size, -times)
-	}
-	return s
-}
-
-func (s shortage) blocks(need amounts) bool {
-	for i := range need {
-		if need[i] > 0 && max(s.room[i], s.limit[i], s.headroom[i]) > 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// chooseVictims takes the victims with the least work until the shortage ends, and then spares those that aren't needed.
-func (p *roomPlan) chooseVictims(d *demand, r *room, lacking shortage, need amounts) (chosen []*victim, possible bool) {
+// chooseVictims adds candidates to the first victims until they are enough, and then spares those that aren't needed. It returns nil
+// if all are too few, and leaves the plan unchanged.
+func (p *roomPlan) chooseVictims(d *demand, first, candidates []*victim, enough func() bool) []*victim {
 	role, waits := topLevelOf(d.Role), d.Patient && p.m.demands.clock-d.since < patience
-	slices.SortStableFunc(r.victims, func(a, b *victim) int { return cmp.Compare(a.work(), b.work()) })
-	for _, v := range r.victims {
-		if !lacking.blocks(need) {
-			break
+	chosen := slices.Clone(first)
+	p.setStopped(true, chosen...)
+	defer func() { p.setStopped(false, chosen...) }()
+	for ; !enough(); candidates = candidates[1:] {
+		if len(candidates) == 0 {
+			return nil
 		}
-		if v.stopped || waits && v.age > longWork || v.role != role && p.isGuaranteed(v, chosen) {
-			continue
+		if v := candidates[0]; !v.stopped && !(waits && v.age > longWork) && (v.role == role || !p.isGuaranteed(v)) {
+			p.setStopped(true, v)
+			chosen = append(chosen, v)
 		}
-		chosen, lacking = append(chosen, v), lacking.without(v, r, role, 1)
-	}
-	if lacking.blocks(need) {
-		return nil, false
 	}
 	for i := len(chosen) - 1; i >= 0; i-- {
-		if spared := lacking.without(chosen[i], r, role, -1); !spared.blocks(need) {
-			chosen, lacking = slices.Delete(chosen, i, i+1), spared
+		if p.setStopped(false, chosen[i]); enough() {
+			chosen = slices.Delete(chosen, i, i+1)
+		} else {
+			p.setStopped(true, chosen[i])
 		}
 	}
-	return chosen, true
+	return chosen
 }
 
-// isGuaranteed reports whether a victim is within the guarantee of its role: no guaranteed resource that it uses would still be
-// used in full without it and the chosen ones.
-func (p *roomPlan) isGuaranteed(v *victim, chosen []*victim) (guaranteed bool) {
-	left := p.used[v.role].plus(v.size, -1)
-	for _, other := range chosen {
-		if other.role == v.role {
-			left = left.plus(other.size, -1)
+// setStopped adds the resources of running victims to the plan, or takes those of stopped ones back.
+func (p *roomPlan) setStopped(stopped bool, victims ...*victim) {
+	sign := -1
+	if stopped {
+		sign = 1
+	}
+	for _, v := range victims {
+		v.stopped, p.used[v.role], p.spare = stopped, p.used[v.role].plus(v.size, -sign), p.spare.plus(v.size, sign)
+		for i, r := range v.rooms {
+			r.soon = r.soon.plus(v.sizes[i], sign)
 		}
 	}
+}
+
+// isGuaranteed reports whether a victim uses guaranteed resources, and its role exceeds none of these guarantees.
+func (p *roomPlan) isGuaranteed(v *victim) (guaranteed bool) {
 	for i, name := range amountNames {
-		if guarantee := resources.FromFloat(p.m.quotaOf(v.role).GetGuarantees()[name].GetValue()); guarantee > 0 && v.size[i] > 0 {
-			if left[i] >= guarantee {
+		if guarantee := resources.FromFloat(p.m.demands.quotaOf(v.role).GetGuarantees()[name].GetValue()); guarantee > 0 && v.size[i] > 0 {
+			if p.used[v.role][i] > guarantee {
 				return false
 			}
 			guaranteed = true
@@ -156,9 +158,9 @@ func (p *roomPlan) isGuaranteed(v *victim, chosen []*victim) (guaranteed bool) {
 }
 
 func (p *roomPlan) preempt(ctx actors.Context, v *victim, d *demand) {
-	v.stopped, p.used[v.role], p.spare = true, p.used[v.role].plus(v.size, -1), p.spare.plus(v.size, 1)
-	for i, t := range v.tasks {
-		v.rooms[i].soon = v.rooms[i].soon.plus(amountsOf(t.proto.Resources), 1)
+	p.setStopped(true, v)
+	p.stopping = true
+	for _, t := range v.tasks {
 		kill := &schedulerv1.Call_Kill{TaskId: t.proto.TaskId}
 		if exceedsPreemptionGrace(t.proto.KillPolicy) {
 			kill.KillPolicy = &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: new(int64(maxPreemptionGrace))}}

@@ -1,6 +1,7 @@
 package master
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/troupe-project/troupe/actors"
@@ -129,7 +130,22 @@ func (m *Master) latestStatus(ctx actors.Context, t *task) *mesos.TaskStatus {
 	}
 	status := m.masterStatus(ctx, t, state, reason, "Reconciliation: Latest task state")
 	copyTaskCondition(status, t.proto)
+	copyFailureCause(status, t.proto)
 	return status
+}
+
+// copyFailureCause adds the agent's reason and message to the master's report of a failed task. The report can overtake the agent's
+// update, and a scheduler must be able to tell a failed program from a rebooted host.
+func copyFailureCause(status *mesos.TaskStatus, t *mesos.Task) {
+	n := len(t.Statuses)
+	if n == 0 || status.GetState() != mesos.TaskState_TASK_FAILED || t.Statuses[n-1].GetState() != mesos.TaskState_TASK_FAILED {
+		return
+	}
+	last := t.Statuses[n-1]
+	status.Reason = cmp.Or(last.Reason, status.Reason)
+	if last.GetMessage() != "" {
+		status.Message = new(status.GetMessage() + ": " + last.GetMessage())
+	}
 }
 
 // reconciled returns the status of a requested task. It is nil if the state is still unknown: the task's agent has not

@@ -249,9 +249,13 @@ func (m *Master) kill(ctx actors.Context, f *framework, call *schedulerv1.Call_K
 	if t.agent.killed == nil {
 		t.agent.killed = map[*task]*mesos.KillPolicy{}
 	}
-	t.agent.killed[t] = call.KillPolicy
+	policy := call.KillPolicy
+	if f.isPreemptible() && policy == nil { // The framework's own kill doesn't undo the shorter grace period of a preemption.
+		policy = t.agent.killed[t]
+	}
+	t.agent.killed[t] = policy
 	if t.agent.connected {
 		ctx.Send(t.agent.pid, &wire.KillTask{
-			FrameworkId: f.frameworkID, TaskId: t.proto.TaskId, KillPolicy: call.KillPolicy, LaunchedNanos: optional(t.launched)})
+			FrameworkId: f.frameworkID, TaskId: t.proto.TaskId, KillPolicy: policy, LaunchedNanos: optional(t.launched)})
 	}
 }

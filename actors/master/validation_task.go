@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/troupe-project/troupe/messages/hosttask"
 	"github.com/troupe-project/troupe/messages/images"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/resources"
@@ -194,6 +195,9 @@ func validateID(id string) error {
 // validateLevel refuses a task that needs a later version of the agent. A scheduler can get an offer from an agent before
 // it learns the agent's version.
 func (a *agent) validateLevel(info *mesos.TaskInfo) error {
+	if hosttask.Submitter(info.GetLabels()) != "" && version.Level(a.troupeVersion) < version.HostTasks.Level {
+		return refusef("Task refused, because %sits agent has an earlier version of Troupe; upgrade it", hosttask.Unsuitable)
+	}
 	for _, image := range images.In(cmp.Or(info.GetContainer(), info.GetExecutor().GetContainer())) {
 		if version.Level(a.troupeVersion) < version.PushedImages.Level {
 			return refusef("The image %s needs a later version of Troupe than agent %s has; upgrade that host", image, a.hostname())

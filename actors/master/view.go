@@ -34,6 +34,7 @@ func (m *Master) changedMaster() {
 
 func (m *Master) changedRoles() {
 	changed := &local.RolesChanged{Weights: m.weights, Quotas: m.quotas, Whitelist: slices.Sorted(maps.Keys(m.roles))}
+	m.demands.quotas = m.quotas
 	m.fact(&local.MasterFact_Roles{Roles: changed})
 }
 

@@ -209,6 +209,9 @@ func findFailure(open func() (Source, error), options Options) (*failure, error)
 	if err != nil {
 		return nil, err
 	}
+	if watched.first == nil && result.Messages == 0 {
+		return nil, errors.New("nothing to replay: this program doesn't contain the recorded actors, or their state is missing")
+	}
 	if watched.first == nil {
 		return nil, ErrNothingFails
 	}

@@ -22,6 +22,8 @@ type job struct {
 	// volumes are the names to save, and snapshots those to restore or remove.
 	volumes   []string
 	snapshots []*snapshots.Snapshot
+	// stateRetried means that the agent of the volumes was asked to save the state, after a failure.
+	stateRetried bool
 	// agent and persistenceID are the destination of a restore.
 	agent         *snapshots.Agent
 	persistenceID string
@@ -181,11 +183,16 @@ func (s *Snapshotter) prepareVolumes(ctx actors.Context, j *job) (order *snapsho
 	if s.hasJob(subjectState) || s.countRunning(conflicts) > 0 || s.countRunning(func(other *job) bool { return len(other.volumes) > 0 }) >= maxBackups {
 		return nil, ""
 	}
-	// The state comes first. If that fails, the files are still worth saving.
-	if s.stateSerial < j.serial || s.uptime-s.stateAttempted >= freshTime {
+	// The state comes first, because a restore from the kit finds the volumes by it. A failure may be that of one host, so the agent of
+	// the volumes tries it too. If that fails, the files are still worth saving.
+	isRetry := s.failures.Has(subjectState) && !j.stateRetried
+	if isRetry || s.stateSerial < j.serial || s.uptime-s.stateAttempted >= freshTime {
 		state := &job{kind: snapshots.Job_SAVE_STATE}
 		s.enqueue(state)
 		if order, _ := s.prepare(ctx, state); order != nil { // It must not wait behind an exclusive job, which waits for this one.
+			if isRetry {
+				j.stateRetried, order.Agent, order.Snapshots[0].Host = true, first.Agent, first.Agent.GetHost()
+			}
 			s.start(ctx, state, order)
 		}
 		return nil, ""

@@ -93,8 +93,9 @@ func (s *Snapshotter) repositoryTroubles(now time.Time) (found []*trouble.Troubl
 		}
 	}
 	if record.Damage != "" {
-		add("repository_damaged", trouble.Severity_CRITICAL, record.Checked, "troupe snapshot setup --help", fmt.Sprintf(
-			"some snapshots in %s may not be restorable, none are removed, and new ones can fail; repeat `sudo troupe snapshot setup` with a new --to and --kit: %s",
+		add("repository_damaged", trouble.Severity_CRITICAL, record.Checked, "troupe snapshot list", fmt.Sprintf(
+			"some snapshots in %s may not be restorable, none are removed, and new ones can fail. First restore the volumes that need it, from earlier "+
+				"snapshots if necessary. Then repeat `sudo troupe snapshot setup` with a new --to and --kit, and keep the former kit: %s",
 			repository, record.Damage))
 	} else if s.catalog.incomplete != "" {
 		add("repository_incomplete", trouble.Severity_WARNING, s.catalog.listed, "troupe snapshot check",

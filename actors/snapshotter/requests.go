@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
@@ -43,7 +44,7 @@ func (s *Snapshotter) handle(ctx actors.Context, accept func(id uint64) *snapsho
 	id := s.serial
 	switch {
 	case !s.storage.loaded:
-		outcome = refuse(statusUnavailable, notLoaded)
+		outcome = refuse(statusUnavailable, calls.NotLoaded)
 	case s.settings() == nil:
 		outcome = refuse(statusNotFound, snapshots.NotSetUp)
 	case s.catalog.listed == 0:

@@ -17,6 +17,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
@@ -124,7 +125,7 @@ func (s *Snapshotter) takeSurvey(ctx actors.Context, survey *snapshots.Surveyed)
 
 func (s *Snapshotter) status() *snapshots.Status {
 	if !s.storage.loaded {
-		return &snapshots.Status{Error: notLoaded}
+		return &snapshots.Status{Error: calls.NotLoaded}
 	}
 	status := &snapshots.Status{Settings: s.settings(), Snapshots: s.catalog.snapshots, Listed: s.catalog.listed, Checked: s.storage.record.Checked}
 	status.Damaged = s.storage.record.Damage != ""

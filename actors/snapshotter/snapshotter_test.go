@@ -29,6 +29,8 @@ type world struct {
 	hangs bool
 	// generation is the persistence ID of /shop/data.
 	generation string
+	// broken is an agent without volumes whose snapshots of the state fail.
+	broken []*snapshots.Agent
 }
 
 var peer = actors.PID{Name: "peer", Address: "10.0.0.1:5050"}
@@ -54,7 +56,7 @@ func (w *world) handle(effects actortest.Effects) {
 			w.send(&local.RegistryOperationApplied{})
 		case *snapshots.Survey:
 			agent := &snapshots.Agent{Id: "a", Host: "host1"}
-			w.send(&snapshots.Surveyed{Agents: []*snapshots.Agent{agent}, Volumes: []*snapshots.Volume{
+			w.send(&snapshots.Surveyed{Agents: append(w.broken, agent), Volumes: []*snapshots.Volume{
 				{Name: "/shop/data", PersistenceId: w.generation, Agent: agent, Apps: []string{"/shop/db"}}, {Name: "/shop/wal", Agent: agent, Apps: []string{"/shop/db"}},
 				{Name: "/shop/cache", Agent: agent, Policy: &snapshots.Policy{Off: true}},
 			}})
@@ -82,6 +84,8 @@ func (w *world) wait(duration time.Duration) {
 			result.Snapshots = slices.Clone(w.repository)
 		case job.Kind == snapshots.Job_PRUNE:
 			w.repository = slices.DeleteFunc(w.repository, func(one *snapshots.Snapshot) bool { return slices.Contains(job.Snapshots, one) })
+		case job.Kind == snapshots.Job_SAVE_STATE && slices.Contains(w.broken, job.Agent):
+			result.Error = "the agent has stopped responding"
 		case job.Kind == snapshots.Job_SAVE_VOLUMES && w.failure != "":
 			result.Error = w.failure
 		default:
@@ -161,6 +165,22 @@ func TestScheduleSurvivesFailovers(t *testing.T) {
 	w.wait(2 * day)
 	if w.expectTroubles("repository_taken_over"); w.counts[snapshots.Job_PRUNE] != prunes {
 		t.Error("the repository of another cluster was pruned")
+	}
+}
+
+func TestStateIsSavedAlthoughAHostHasFailed(t *testing.T) {
+	w := &world{t: t, counts: map[snapshots.Job_Kind]int{}, broken: []*snapshots.Agent{{Id: "b"}, {Id: "c"}}}
+	w.failOver()
+	w.send(&snapshots.Configure{Settings: &snapshots.Settings{Repository: "/backups", Defaults: snapshots.Defaults()}})
+	w.wait(surveyInterval)
+	agent := &snapshots.Agent{Id: "a", Host: "host1"}
+	w.send(&snapshots.CreateSnapshots{Volume: "/shop/data", Survey: &snapshots.Surveyed{
+		Agents: append(w.broken, agent), Volumes: []*snapshots.Volume{{Name: "/shop/data", Agent: agent}},
+	}})
+	w.wait(10 * surveyInterval)
+	at := slices.IndexFunc(w.repository, func(one *snapshots.Snapshot) bool { return one.Volume == "/shop/data" })
+	if at < 1 || w.repository[at].State != w.repository[0].Id || w.repository[0].Host != "host1" {
+		t.Errorf("the repository has %v", w.repository)
 	}
 }
 

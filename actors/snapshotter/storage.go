@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/actors/ordered"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/snapshots"
@@ -28,10 +29,7 @@ type response struct {
 	outcome *snapshots.Outcome
 }
 
-const (
-	loadRetry = 100 * time.Millisecond
-	notLoaded = "the master hasn't read the registry yet"
-)
+const loadRetry = 100 * time.Millisecond
 
 // settings returns nil before the first setup. They are replaced, never modified.
 func (s *Snapshotter) settings() *snapshots.Settings { return s.storage.record.GetSettings() }
@@ -80,7 +78,7 @@ func (s *Snapshotter) recordStored(ctx actors.Context, applied *local.RegistryOp
 // configure replaces the settings. Jobs with the former ones are canceled.
 func (s *Snapshotter) configure(ctx actors.Context, msg *snapshots.Configure) {
 	if !s.storage.loaded {
-		ctx.Reply(refuse(statusUnavailable, notLoaded))
+		ctx.Reply(refuse(statusUnavailable, calls.NotLoaded))
 		return
 	}
 	former, settings, now := s.settings(), proto.CloneOf(msg.Settings), ctx.Now().Unix()

@@ -65,6 +65,7 @@ func Check(request Request) []Violation {
 	confined := secrets.IsConfined(request.Task.GetLabels())
 	c := checker{Request: request, group: secrets.GroupOf(request.Task.GetLabels()), confined: confined}
 	c.checkImages()
+	c.checkHostTask()
 	if !confined && request.Author == nil {
 		return c.violations
 	}

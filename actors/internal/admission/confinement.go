@@ -135,8 +135,8 @@ func (c *checker) checkParameters(list []*mesos.Parameter) {
 		case key == "security-opt" && restricts && slices.Contains([]string{"", ":true", "=true"}, suffix):
 		case key == "label" && c.Task.TaskId != nil && value == "MESOS_TASK_ID="+c.Task.TaskId.GetValue(): // Marathon adds it.
 		default:
-			c.report(fmt.Sprintf("/container/docker/parameters(%d)", i), fmt.Errorf("a confined task can have only the parameters %s and security-opt=%s; %s",
-				strings.Join(parameters, ", "), noNewPrivileges, Remedy))
+			c.report(fmt.Sprintf("/container/docker/parameters(%d)", i), fmt.Errorf("%q is not allowed: a confined task can have only the parameters %s and security-opt=%s; %s",
+				key, strings.Join(parameters, ", "), noNewPrivileges, Remedy))
 		}
 	}
 	for _, needed := range restrictions {

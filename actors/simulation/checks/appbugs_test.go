@@ -126,7 +126,7 @@ var appBugs = []*bug{
 		},
 	},
 	{
-		name: "does not store that a volume was replaced", checker: "generations", says: "is launched on the replaced volume", breaksToo: "complete",
+		name: "does not store that a volume was replaced", checker: "generations", says: "is launched on the replaced volume", skip: 1, breaksToo: "complete",
 		plant: func() mistake {
 			return mistake{sent: change(func(stored *local.StoreEntries) []actors.Message {
 				stored.Put = slices.DeleteFunc(stored.Put, func(entry *local.Entry) bool {
@@ -176,7 +176,7 @@ var appBugs = []*bug{
 		},
 	},
 	{
-		name: "misses the readiness of a task", checker: "deployments", says: "has not finished",
+		name: "misses the readiness of a task", checker: "deployments", says: "has not finished", breaksToo: "complete",
 		plant: func() mistake {
 			return mistake{received: drop(func(probed *pb.Probed) bool { return probed.Readiness })}
 		},
