@@ -15,6 +15,9 @@ import (
 
 // An attempt gets its outcome from the first task that ends without success, or from the last one. Its other tasks are then
 // killed. The item leaves the state RUNNING when all have ended.
+//
+// With FirstOnly, the success of the first task is an outcome, too. It holds only if the others end by that kill: a script
+// continues after a step that has lost its host.
 
 const (
 	// killInterval is the time after which a kill is repeated.
@@ -48,7 +51,7 @@ func (q *queue) watch(s *framework.Session, a attempt) {
 	id, item, limit := a.id(), a.item(), seconds(a.job.spec().TimeSeconds)
 	if !q.attempts.Has(id) {
 		q.attempts.Set(id, a)
-		q.running[a.job.role()] += a.job.weight()
+		q.countAttempts(a.job, 1)
 	}
 	if item.Outcome != pb.Outcome_UNDECIDED {
 		q.kills.Set(s, id, 0)
@@ -58,7 +61,7 @@ func (q *queue) watch(s *framework.Session, a attempt) {
 	if !slices.ContainsFunc(item.Tasks, isMissing) {
 		q.losses.Drop(s, id)
 	} else if !q.losses.Has(id) {
-		q.losses.Set(s, id, lossTimeout)
+		q.losses.Set(s, id, a.job.lossTimeout())
 	}
 }
 
@@ -68,12 +71,15 @@ func (q *queue) Update(s *framework.Session, status *mesos.TaskStatus) {
 	dot := strings.LastIndexByte(id, '.')
 	a := q.attempts.Get(id[:max(dot, 0)])
 	rank, err := strconv.ParseUint(id[dot+1:], 10, 16)
-	switch {
-	case a.job != nil && err == nil && int(rank) < len(a.item().Tasks) && isActive(a.item().Tasks[rank]):
+	if a.job != nil && err == nil && int(rank) < len(a.item().Tasks) && isActive(a.item().Tasks[rank]) {
 		if q.updateTask(s, a, int(rank), status) {
 			q.advance(s, a)
 			q.settle(s)
 		}
+		return
+	}
+	q.watchOrphan(s, id, state)
+	switch {
 	case state == mesos.TaskState_TASK_UNREACHABLE: // The SDK asks until the master knows more.
 	case state == mesos.TaskState_TASK_UNKNOWN:
 		s.Forget(id)
@@ -100,15 +106,15 @@ func (q *queue) updateTask(s *framework.Session, a attempt, rank int, status *me
 	case state == mesos.TaskState_TASK_KILLING && item.Outcome == pb.Outcome_UNDECIDED:
 		a.decide(outcomeOf(status))
 		return true
-	case unreachable:
-		a.blameHost(task)
+	case unreachable && changed && a.job.spec().Image == "": // The wait begins again for each further host.
+		q.losses.Drop(s, a.id())
 	}
 	return changed
 }
 
-// blameHost turns the failure of a gang into an interruption. Tasks usually notice a lost peer before the master does.
+// blameHost turns the result of a gang's program into an interruption. Tasks can notice a lost peer before or after the master does.
 func (a attempt) blameHost(task *pb.Task) {
-	if item := a.item(); item.Outcome == pb.Outcome_ERROR {
+	if item := a.item(); item.Outcome == pb.Outcome_ERROR || item.Outcome == pb.Outcome_SUCCESS {
 		item.Outcome, item.Message = pb.Outcome_INTERRUPTION, "lost with the host "+task.Host
 	}
 }
@@ -118,19 +124,26 @@ func (q *queue) endTask(a attempt, rank int, status *mesos.TaskStatus) {
 	task, exit := item.Tasks[rank], exitStatus(status.GetMessage())
 	task.Ended = true
 	outcome, message := outcomeOf(status)
+	lacksDirectory := strings.HasSuffix(message, noDirectoryMessage)
 	switch {
-	case outcome == pb.Outcome_SUCCESS && (len(item.Tasks) == 1 || j.spec().FirstOnly && rank == 0):
+	case outcome == pb.Outcome_SUCCESS && len(item.Tasks) == 1:
 		if item.Outcome != pb.Outcome_REQUEUE { // It has exited before a kill arrived.
 			item.Outcome = pb.Outcome_UNDECIDED
 		}
+	case outcome == pb.Outcome_SUCCESS && j.spec().FirstOnly && rank == 0: // An earlier outcome stays, because it has stopped steps.
 	case outcome == pb.Outcome_SUCCESS && slices.ContainsFunc(item.Tasks, isActive):
 		return
 	case outcome == pb.Outcome_INTERRUPTION && status.GetState() != mesos.TaskState_TASK_KILLED:
 		a.blameHost(task)
-	case outcome == pb.Outcome_ERROR && j.spec().Image == "" && (exit == noDirectory || strings.Contains(message, "No such user")):
+	case outcome == pb.Outcome_ERROR && j.spec().Image == "" && framework.LostItsAgent(status):
+		outcome, message = pb.Outcome_INTERRUPTION, "stopped while the agent of "+task.Host+" didn't run"
+		a.blameHost(task)
+	case outcome == pb.Outcome_ERROR && j.spec().Image == "" && (lacksDirectory || framework.UnsuitableHost(status) != "" || strings.Contains(message, "No such user")):
 		outcome, message = pb.Outcome_UNSUITABLE_HOST, task.Host+" has no user "+j.spec().User
-		if exit == noDirectory {
+		if lacksDirectory {
 			message = task.Host + " has no accessible directory " + j.spec().Directory
+		} else if reason := framework.UnsuitableHost(status); reason != "" {
+			message = task.Host + ": " + reason
 		}
 		if !slices.Contains(j.progress.Avoided, task.AgentId) {
 			j.progress.Avoided = append(j.progress.Avoided, task.AgentId)
@@ -152,7 +165,7 @@ func outcomeOf(status *mesos.TaskStatus) (outcome pb.Outcome, message string) {
 	case mesos.TaskState_TASK_FINISHED:
 		return pb.Outcome_SUCCESS, ""
 	case mesos.TaskState_TASK_KILLING, mesos.TaskState_TASK_KILLED:
-		return pb.Outcome_INTERRUPTION, "stopped for a service, by a drain, or by an operator"
+		return pb.Outcome_INTERRUPTION, "stopped for a service, by a drain, by an operator, or by a host without a master"
 	case mesos.TaskState_TASK_DROPPED:
 		return pb.Outcome_REQUEUE, message
 	case mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_ERROR:
@@ -166,6 +179,9 @@ func outcomeOf(status *mesos.TaskStatus) (outcome pb.Outcome, message string) {
 		return pb.Outcome_OUT_OF_MEMORY, message
 	case mesos.TaskStatus_REASON_AGENT_RESTARTED, mesos.TaskStatus_REASON_EXECUTOR_TERMINATED, mesos.TaskStatus_REASON_EXECUTOR_REREGISTRATION_TIMEOUT:
 		return pb.Outcome_INTERRUPTION, message
+	}
+	if strings.Contains(message, "terminated with unknown status") { // Only a program that ends by itself leaves a status.
+		return pb.Outcome_INTERRUPTION, "ended without an exit status, as in a reboot of its host"
 	}
 	return pb.Outcome_ERROR, message
 }
@@ -194,16 +210,11 @@ func (q *queue) killDue(s *framework.Session, a attempt) {
 	q.kills.Set(s, id, killInterval)
 }
 
-// lossDue ends the wait for unreachable tasks. Those on the hosts' file system may still write to it, so they are not given up.
+// lossDue ends the wait for unreachable tasks.
 func (q *queue) lossDue(s *framework.Session, a attempt) {
-	item, onHosts := a.item(), a.job.spec().Image == ""
-	if onHosts && (len(item.Tasks) == 1 || item.Outcome != pb.Outcome_UNDECIDED) {
-		return
-	}
+	item := a.item()
 	a.decide(pb.Outcome_INTERRUPTION, "lost with the host "+ordered.First(item.Tasks, isMissing).GetHost())
-	if !onHosts {
-		a.giveUpMissing()
-	}
+	a.giveUpMissing()
 	q.advance(s, a)
 }
 
@@ -216,8 +227,11 @@ func (a attempt) giveUpMissing() {
 // advance stores a changed attempt, and ends it after its last task.
 func (q *queue) advance(s *framework.Session, a attempt) {
 	id, j, item := a.id(), a.job, a.item()
-	if item.Outcome == pb.Outcome_CANCELLATION || item.Outcome == pb.Outcome_SUCCESS {
+	// On the hosts' file system, a canceled item still waits for an unreachable host, because its successors can use the same files.
+	if item.Outcome == pb.Outcome_CANCELLATION && j.spec().Image != "" {
 		a.giveUpMissing()
+	} else if task := ordered.First(item.Tasks, isMissing); task != nil {
+		a.blameHost(task)
 	}
 	if slices.ContainsFunc(item.Tasks, isActive) {
 		q.Keep(itemKey(j.id(), a.index), item)
@@ -225,7 +239,7 @@ func (q *queue) advance(s *framework.Session, a attempt) {
 		return
 	}
 	q.attempts.Delete(id)
-	q.running[j.role()] -= j.weight()
+	q.countAttempts(j, -1)
 	q.kills.Drop(s, id)
 	q.losses.Drop(s, id)
 	q.counters["attempts."+strings.ToLower(item.Outcome.String())]++

@@ -27,6 +27,8 @@ type job struct {
 	untouched uint32
 	// dependents contains the IDs of the jobs that await this one.
 	dependents []uint32
+	// holds counts the reasons for which no item may start after a restore.
+	holds int
 	// line is nil unless an item can start.
 	line *line
 }
@@ -64,7 +66,7 @@ func (j *job) state() pb.State {
 func (j *job) isCapped() bool { return j.array.Cap > 0 && j.counts[pb.State_RUNNING] >= j.array.Cap }
 
 func (j *job) canStart() bool {
-	return j.count(pb.State_WAITING) > 0 && len(j.progress.Awaited) == 0 && !j.isCapped()
+	return j.count(pb.State_WAITING) > 0 && len(j.progress.Awaited) == 0 && !j.isCapped() && j.holds == 0
 }
 
 // isAhead reports whether Progress.Next has not passed an index.

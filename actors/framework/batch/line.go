@@ -2,7 +2,6 @@ package batch
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -69,7 +68,7 @@ type line struct {
 	jobs  []*job
 	// since is the time of its last launch, or of its creation.
 	since float64
-	// starving means that it has been passed over since then. The master then collects room for it.
+	// starving means that it has been passed over since then, or that its role hasn't caught up yet. The master collects room for it.
 	starving bool
 }
 
@@ -144,42 +143,6 @@ func compareLines(a, b *line) int {
 		return cmp.Compare(a.since, b.since)
 	}
 	return cmp.Compare(a.jobs[0].id(), b.jobs[0].id())
-}
-
-// overtakingTime is how long smaller jobs can pass a line before it is starving.
-const overtakingTime = 5 * time.Second
-
-// markOvertaken marks the lines of all roles that wait while a smaller shape has started.
-func (q *queue) markOvertaken(s *framework.Session, started shape) {
-	for r := range q.roles.Values() {
-		for l := range r.lines.Values() {
-			if isLarger := l.shape.tasks > started.tasks || started.size.holds(l.shape.size, 1) == 0; isLarger {
-				l.markStarving(s)
-			}
-		}
-	}
-}
-
-func (l *line) markStarving(s *framework.Session) {
-	l.starving = l.starving || since(s, l.since).Abs() >= overtakingTime
-}
-
-// maxDemands is the number of demands for each role.
-const maxDemands = 4
-
-func (q *queue) listDemands() (list []framework.Demand) {
-	for r := range q.roles.Values() {
-		lines := slices.DeleteFunc(slices.Collect(r.lines.Values()), func(l *line) bool { return !l.starving })
-		slices.SortFunc(lines, compareLines)
-		for _, l := range lines[:min(len(lines), maxDemands)] {
-			j := l.jobs[0]
-			list = append(list, framework.Demand{
-				Name: fmt.Sprintf("job %d since %.3f", j.id(), l.since), Role: r.name,
-				Resources: j.need(), Tasks: int(l.shape.tasks), Spread: l.shape.spread, Avoid: j.progress.Avoided,
-			})
-		}
-	}
-	return list
 }
 
 // requestOffers tells the master which roles need offers, and reports whether any does.

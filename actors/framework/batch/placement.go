@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/ordered"
@@ -87,21 +88,21 @@ func (q *queue) place(s *framework.Session, r *role, mayGather bool) {
 		j, wasStarving := l.jobs[0], l.starving
 		lines = lines[1:]
 		if !q.startItems(s, j, rooms) {
-			if l.shape.tasks > 1 { // The gangs of two roles could each get half of the offers.
+			if l.shape.tasks > 1 && q.isNext(r) { // The gangs of two roles could each get half of the offers.
 				l.markStarving(s)
 			}
 			gathers = mayGather && (wasStarving || l.shape.tasks > 1)
 			continue
 		}
 		started.Set(l.shape, true)
-		l.since, l.starving = now(s), false
+		l.since, l.starving = now(s), wasStarving && q.isFarBehind(r, l.shape)
 		if q.updateLine(s, j); len(l.jobs) > 0 {
 			at, _ := slices.BinarySearchFunc(lines, l, compareLines)
 			lines = slices.Insert(lines, at, l)
 		}
 	}
 	for smaller := range started.All() {
-		q.markOvertaken(s, smaller)
+		q.markOvertaken(s, r, smaller)
 	}
 	q.answerOffers(s, r, rooms, gathers)
 }
@@ -140,10 +141,26 @@ func (q *queue) startItems(s *framework.Session, j *job, rooms []*room) (started
 				chosen, missing = append(chosen, rooms[i]), missing-1
 			}
 		}
+		if j.spec().FirstOnly {
+			slices.SortStableFunc(chosen, numberedFirst)
+		}
 		q.start(s, j, chosen)
 		started = true
 	}
 	return started
+}
+
+// numberedFirst sorts names such as host2 before all others. In SLURM_NODELIST, MPICH silently skips any other name or address
+// that precedes such a name.
+func numberedFirst(a, b *room) int {
+	order := func(r *room) int {
+		name := r.offers[0].GetHostname()
+		if number := strings.TrimLeftFunc(name, unicode.IsLetter); number != name && number != "" && strings.TrimFunc(number, unicode.IsDigit) == "" {
+			return 0
+		}
+		return 1
+	}
+	return order(a) - order(b)
 }
 
 func (j *job) tasksIn(r *room) int {

@@ -13,6 +13,8 @@ import (
 	pb "github.com/troupe-project/troupe/messages/batch"
 	chronospb "github.com/troupe-project/troupe/messages/chronos"
 	marathonpb "github.com/troupe-project/troupe/messages/marathon"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/rights"
 )
 
 // These tests cover the demands of Marathon and Chronos, and the master's choice of victims.
@@ -27,7 +29,7 @@ func (s *scene) deploy(on *cluster.Guest, definition string) {
 		s.Fatal(err)
 	}
 	fields := []string{"cmd", "cpus", "mem", "instances", "role", "constraints"}
-	s.World.Send(on.PID("framework"), &marathonpb.ChangeApps{Changes: []*marathonpb.AppChange{{App: app, Fields: fields}}})
+	s.World.Send(on.PID("framework"), &marathonpb.ChangeApps{Force: true, Changes: []*marathonpb.AppChange{{App: app, Fields: fields}}})
 }
 
 // after checks the total numbers of launched tasks of services, and of preempted tasks.
@@ -109,4 +111,62 @@ func TestUpdateWaitsForLongWork(t *testing.T) {
 	s.deploy(apps, `"id": "/web", "cpus": 1, "mem": 64`)
 	s.after(290*time.Second, 1, 0)
 	s.after(20*time.Second, 2, 1)
+}
+
+func TestLargeYoungTaskYieldsBeforeSmallOldOnes(t *testing.T) {
+	s := newScene(t, 1)
+	apps := s.addMarathon()
+	s.submit("sleep 9999", &pb.Job{Array: "1-8"})
+	s.pass(80 * time.Second)
+	s.submit("sleep 9999", &pb.Job{Cpus: 8})
+	s.pass(20 * time.Second)
+	s.deploy(apps, `"id": "/web", "cpus": 8`)
+	s.after(2*time.Second, 1, 1)
+}
+
+func TestGuaranteeDoesntProtectLargerJob(t *testing.T) {
+	s := newScene(t, 1)
+	apps := s.addMarathon()
+	s.setQuota("lab", 4, 0)
+	s.submit("sleep 9999", &pb.Job{Group: "/lab", Cpus: 16})
+	s.pass(20 * time.Second)
+	s.deploy(apps, `"id": "/large", "cpus": 13`) // It wouldn't fit next to the guarantee.
+	s.after(time.Minute, 0, 0)
+	s.deploy(apps, `"id": "/web", "cpus": 2`)
+	s.after(5*time.Second, 1, 1)
+}
+
+// stubborn is a command that uses its whole grace period.
+const stubborn = "trap '' TERM; sleep 9999"
+
+func TestAppTakesQuotaFromSeveralAgents(t *testing.T) {
+	s := newScene(t, 3)
+	apps := s.addMarathon()
+	s.setQuota("lab", 0, 18)
+	s.submit(stubborn, &pb.Job{Group: "/lab", Image: "a", Array: "1-9", Cpus: 9, GraceSeconds: 600})
+	s.pass(20 * time.Second)
+	s.deploy(apps, `"id": "/lab/notebook", "role": "lab", "cpus": 10`)
+	s.after(29*time.Second, 0, 2)
+	s.after(4*time.Second, 1, 2)
+}
+
+// waitingRun is a framework that names a demand in its default role.
+type waitingRun struct{ demands framework.Demands }
+
+func (r *waitingRun) Update(*framework.Session, *mesos.TaskStatus) {}
+
+func (r *waitingRun) Offers(s *framework.Session, offers []*mesos.Offer) {
+	s.Decline(offers...)
+	need := framework.MustParse("cpus:1")
+	r.demands.Report(s, []framework.Demand{{Name: "a", Resources: need, Tasks: 2}, {Name: "b", Resources: need, Tasks: 5}})
+}
+
+func TestConfinedFrameworkHasOneDemand(t *testing.T) {
+	s := newScene(t, 1)
+	s.submit("sleep 9999", &pb.Job{Array: "1-99"})
+	s.pass(20 * time.Second)
+	info := frameworkInfo("run")
+	info.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(rights.ConfinedLabel), Value: new("true")}}}
+	s.AddFramework(framework.SetGroup(info, "/shop"), func() framework.Scheduler { return &waitingRun{} })
+	s.after(8*time.Second, 0, 2)
 }

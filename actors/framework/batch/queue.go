@@ -7,7 +7,8 @@
 //   - An item whose success was stored never runs again.
 //   - The tasks of a gang are launched in one turn, and the end of one of them without success ends the others.
 //   - An attempt that the cluster interrupts costs no retry.
-//   - On the hosts' file system, an attempt starts only after the previous one is known to have ended, or an operator has given it up.
+//   - On the hosts' file system, an attempt starts only after the previous one has ended, its unreachable host has had the time to stop it,
+//     or an operator has marked that host as gone. The same holds for dependent jobs, also after a cancellation.
 //
 // Items of an array that wait, or have succeeded at their first attempt, take neither memory nor time.
 package batch
@@ -53,11 +54,21 @@ type queue struct {
 	stored map[string]int
 	// running is the sum of job.weight for the attempts in each role.
 	running map[string]int
+	// used is the size of these attempts.
+	used map[string]size
+
+	// resuming means that a backup was just restored. paused contains the IDs of its jobs.
+	resuming bool
+	paused   []uint32
+	// orphans contains the jobs of the tasks that were launched after that backup, by task ID. orphanEnds has the same keys.
+	orphans    ordered.Map[string, *job]
+	orphanEnds framework.Deadlines
 
 	roles ordered.Map[string, *role]
 	// rolesChanged means that the master may not know the current roles.
 	rolesChanged bool
 	capacity     *pb.Capacity
+	total        size // of the capacity
 	quotas       []*local.RoleQuota
 
 	// kills and losses have the keys of attempts, and gatherings those of roles.
@@ -71,13 +82,15 @@ type queue struct {
 const (
 	sweepChore  = "sweep"
 	repairChore = "repair"
+	resumeChore = "resume"
 )
 
 // New returns a queue. Its framework needs the capabilities MULTI_ROLE, PARTITION_AWARE and TASK_KILLING_STATE.
 func New(config Config) framework.Scheduler {
 	return &queue{
 		config: config, byKey: map[string]*job{}, stored: map[string]int{}, running: map[string]int{}, counters: map[string]int64{},
-		kills: framework.Deadlines{Name: "kills"}, losses: framework.Deadlines{Name: "losses"},
+		used:  map[string]size{},
+		kills: framework.Deadlines{Name: "kills"}, losses: framework.Deadlines{Name: "losses"}, orphanEnds: framework.Deadlines{Name: "orphans"},
 		gatherings: framework.Deadlines{Name: "gatherings"}, chores: framework.Deadlines{Name: "chores"},
 	}
 }
@@ -92,6 +105,9 @@ func (q *queue) Config() string { return framework.ConfigText(q.config) }
 func (q *queue) Subscribed(s *framework.Session, _ *schedulerv1.Event_Subscribed) {
 	q.connected, q.rolesChanged = true, true
 	q.troubles.Begin(s)
+	if q.resuming {
+		q.chores.Set(s, resumeChore, resumeDelay)
+	}
 	for id, a := range q.attempts.All() {
 		for rank, task := range a.item().Tasks {
 			if !task.Ended {
@@ -119,6 +135,9 @@ func (q *queue) Removed(s *framework.Session) {
 		}
 		q.advance(s, a)
 	}
+	for task := range q.orphans.All() {
+		q.orphanEnds.Set(s, task, reuseDelay)
+	}
 	q.settle(s)
 }
 
@@ -138,7 +157,7 @@ func (q *queue) Receive(s *framework.Session, msg actors.Message) {
 	case *local.ClusterVersions:
 		q.quotas = msg.Quotas
 	case *pb.Capacity:
-		q.capacity = msg
+		q.setCapacity(msg)
 	case *local.DeadlineDue:
 		q.due(s, msg)
 	case *pb.Submit, *pb.ChangeJob, *pb.FindJob, *pb.FindJobs, *pb.FindMetrics:
@@ -152,6 +171,8 @@ func (q *queue) due(s *framework.Session, msg *local.DeadlineDue) {
 		q.killDue(s, q.attempts.Get(id))
 	} else if id, due := q.losses.Due(msg); due {
 		q.lossDue(s, q.attempts.Get(id))
+	} else if task, due := q.orphanEnds.Due(msg); due {
+		q.forgetOrphan(s, task)
 	} else if name, due := q.gatherings.Due(msg); due {
 		q.place(s, q.roles.Get(name), false)
 	} else if q.demands.Due(msg) {
@@ -159,10 +180,12 @@ func (q *queue) due(s *framework.Session, msg *local.DeadlineDue) {
 	} else if chore, _ := q.chores.Due(msg); chore == repairChore {
 		q.rolesChanged = true
 		s.Reconcile()
+	} else if chore == resumeChore && q.connected {
+		q.resume(s)
 	} else if chore == sweepChore {
 		q.expire(s)
 		q.sweepRoles()
-		q.troubles.Report(s, q.findTroubles(s))
+		q.troubles.Report(s, append(q.findTroubles(s), q.recentEnds(s)...))
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/image"
 	"github.com/troupe-project/troupe/actors/simulation/cluster"
@@ -84,17 +86,21 @@ func TestCancelAndRetryWithDependencies(t *testing.T) {
 	s.expect(onSuccess, "1 SUCCEEDED")
 }
 
+// Two groups submit at once. After three lengths of a task, each uses about half of the cluster, whatever the size of its items.
 func TestGroupsGetEqualShares(t *testing.T) {
-	s := newScene(t, 4)
-	a, b := s.submit("sleep 20", &pb.Job{Group: "/a", Array: "1-9999"}), s.submit("sleep 23", &pb.Job{Group: "/b", Array: "1-9999"})
-	s.pass(time.Minute)
-	var ofA, ofB float64
-	for range 20 {
-		s.pass(3 * time.Second)
-		ofA, ofB = ofA+float64(s.job(a).Running)/20, ofB+float64(s.job(b).Running)/20
-	}
-	if ofA < 28 || ofB < 28 {
-		t.Errorf("the groups use %.1f and %.1f of 64 CPUs", ofA, ofB)
+	for name, other := range map[string]*pb.Job{"equal items": {Cpus: 1, Tasks: 1}, "larger items": {Cpus: 4, Tasks: 1}, "gangs": {Cpus: 2, Tasks: 4}} {
+		s := newScene(t, 4)
+		other.Group, other.Array = "/b", "1-9999"
+		a, b := s.submit("sleep 60", &pb.Job{Group: "/a", Array: "1-9999"}), s.submit("sleep 67", other)
+		s.pass(3 * time.Minute)
+		var ofA, ofB float64
+		for range 20 {
+			s.pass(9 * time.Second)
+			ofA, ofB = ofA+float64(s.job(a).Running)/20, ofB+float64(s.job(b).Running*other.Tasks)*other.Cpus/20
+		}
+		if t.Logf("%s: the groups use %.1f and %.1f of 64 CPUs", name, ofA, ofB); ofA < 28 || ofB < 28 {
+			t.Fail()
+		}
 	}
 }
 
@@ -104,8 +110,10 @@ func TestGangsRunOneAfterTheOther(t *testing.T) {
 	s.pass(time.Second)
 	a, b := s.submit("sleep 60", &pb.Job{Group: "/a", Cpus: 16, Tasks: 3}), s.submit("sleep 60", &pb.Job{Group: "/b", Cpus: 16, Tasks: 3})
 	s.pass(160 * time.Second)
-	s.expect(a, "1 SUCCEEDED")
-	s.expect(b, "1 SUCCEEDED")
+	x, y := s.expect(a, "1 SUCCEEDED").Items[0], s.expect(b, "1 SUCCEEDED").Items[0]
+	if x.Attempts+y.Attempts != 2 || max(x.Started, y.Started) < min(x.Ended, y.Ended) {
+		t.Errorf("the gangs have overlapped or restarted: %v and %v", x, y)
+	}
 }
 
 func TestSmallJobsDontStarveLargeOne(t *testing.T) {
@@ -137,19 +145,33 @@ func TestSmallJobsDontStarveLargeOne(t *testing.T) {
 
 // A job in an image moves to another host. One on the hosts' file system waits, because it may still be writing.
 func TestLostHostCostsNoRetry(t *testing.T) {
-	for image, attempts := range map[string]uint32{"busybox": 2, "": 1} {
+	for _, image := range []string{"busybox", ""} {
 		s := newScene(t, 2)
 		id := s.submit("sleep 1000", &pb.Job{Image: image})
 		s.pass(10 * time.Second)
 		host := s.agent(s.job(id).Items[0].Tasks[0].Host)
 		host.Freeze()
 		s.pass(15 * time.Minute)
-		if item := s.expect(id, "1 RUNNING").Items[0]; item.Attempts != attempts {
+		if item := s.expect(id, "1 RUNNING").Items[0]; item.Attempts != 2 {
 			t.Errorf("image %q: %v", image, item)
 		}
 		host.Thaw()
 		s.pass(20 * time.Minute)
 		s.expect(id, "1 SUCCEEDED")
+	}
+}
+
+// A reboot interrupts an attempt, also if the master reports the end before the agent does.
+func TestOutcomeOfFailedTask(t *testing.T) {
+	for message, want := range map[string]pb.Outcome{
+		"Command terminated with unknown status":                                    pb.Outcome_INTERRUPTION,
+		"Reconciliation: Latest task state: Command terminated with unknown status": pb.Outcome_INTERRUPTION,
+		"Reconciliation: Latest task state: Command exited with status 1":           pb.Outcome_ERROR,
+		"Command terminated with signal Killed":                                     pb.Outcome_ERROR,
+	} {
+		if got, _ := outcomeOf(&mesos.TaskStatus{State: mesos.TaskState_TASK_FAILED.Enum(), Message: &message}); got != want {
+			t.Errorf("%s: got %v, want %v", message, got, want)
+		}
 	}
 }
 
@@ -178,6 +200,17 @@ func TestRefusedRoleDoesntBlockOthers(t *testing.T) {
 	}
 }
 
+func TestReasonNamesQuota(t *testing.T) {
+	s := newScene(t, 1)
+	s.setQuota("lab", 0, 1)
+	id := s.submit("sleep 100", &pb.Job{Group: "/lab", Array: "1-2"})
+	s.pass(10 * time.Second)
+	s.send(&local.ClusterVersions{Quotas: []*local.RoleQuota{{Role: "lab", Limits: map[string]*mesos.Value_Scalar{"cpus": {Value: new(1.0)}}}}})
+	if reason := s.expect(id, "1 WAITING 1 RUNNING").Reason; !strings.Contains(reason, "quota of role lab") {
+		t.Error(reason)
+	}
+}
+
 func TestInvalidJobsAreRefused(t *testing.T) {
 	s := newScene(t, 1)
 	s.send(&pb.Capacity{Agents: []*pb.Capacity_Agent{{Cpus: 16, Mem: 4096}}})
@@ -188,7 +221,8 @@ func TestInvalidJobsAreRefused(t *testing.T) {
 		"cpus: expected": {Cpus: math.NaN()}, "mem: expected": {Mem: math.Inf(1)}, "tasks: expected": {Tasks: math.MaxUint32},
 		"invalid array": {Array: "5-1"}, "overlap": {Array: "1-5,3"}, "invalid group": {Group: "/A b"}, "must begin with #!": {Script: "ls"},
 		"unknown placeholder %q": {Output: "%q"}, "null byte": {Env: map[string]string{"A": "\x00"}}, "no batch job 9": {After: []*pb.Dependency{{Job: 9}}},
-		"warning signal: expected": {WarningSignal: "USR1; true", TimeSeconds: 5},
+		"warning signal: expected": {WarningSignal: "USR1; true", TimeSeconds: 5}, "umask: expected": {Umask: "0;a"},
+		"DOS line breaks": {Script: "#!/bin/sh\r\nls\r\n"},
 	} {
 		s.refuses(&pb.Submit{Job: withCommand("true", job)}, want)
 	}
@@ -255,6 +289,33 @@ func TestStoredFormat(t *testing.T) {
 	})
 	s.pass(time.Minute)
 	s.expect(7, "2 WAITING 1 RUNNING 1 SUCCEEDED 1 FAILED")
+}
+
+// The jobs since a backup have left files that are named after their IDs.
+func TestRestoreSkipsIDs(t *testing.T) {
+	var mark []*local.Entry
+	s := openScene(t, cluster.Options{Seed: 1, Masters: 1, Agents: 1, Storm: time.Hour}, func(q *queue) framework.Scheduler {
+		return altered{queue: q, entries: func(stored []*local.Entry) []*local.Entry { return append(stored, mark...) }}
+	})
+	restore := func(last *pb.Submission) {
+		value, _ := proto.Marshal(last)
+		mark = []*local.Entry{{Key: pb.RestoredKey, Value: value}}
+		s.restart()
+		mark = nil
+		s.restart()
+	}
+	s.pass(time.Minute)
+	first := s.submit("true", &pb.Job{})
+	s.pass(110 * time.Second)
+	restore(&pb.Submission{Time: s.job(first).Progress.Started})
+	if id := s.submit("true", &pb.Job{}); id < 11_000 || id > 12_000 {
+		t.Errorf("got the ID %d after the restore of a backup from two minutes ago", id)
+	}
+	restore(&pb.Submission{Id: 500_000_000})
+	if id := s.submit("true", &pb.Job{}); id != 500_000_001 {
+		t.Errorf("got the ID %d, want the one after the replaced state's", id)
+	}
+	s.expect(first, "1 SUCCEEDED")
 }
 
 func TestStateCanBeAnImage(t *testing.T) {

@@ -83,8 +83,8 @@ func (q *queue) submit(s *framework.Session, who rights.Set, msg *pb.Submit) (*j
 		return nil, refused
 	}
 	confined := who.Level("/") < rights.Admin
-	if confined && spec.Image == "" {
-		return nil, refuse(statusForbidden, "Not authorized: only an admin of / can run a job on the hosts' file system; use `troupe batch submit --image=IMAGE`")
+	if refused := chooseUser(who, spec, principal); refused != nil {
+		return nil, refused
 	}
 	j, err := newJob(&pb.Submission{Id: q.lastID + 1, Job: spec, Principal: principal, Confined: confined, Time: now(s), Key: msg.Key})
 	if err = cmp.Or(err, j.validate()); err != nil {
@@ -108,7 +108,7 @@ func (q *queue) submit(s *framework.Session, who rights.Set, msg *pb.Submit) (*j
 	q.lastID++
 	q.counters["jobs.submitted"]++
 	q.add(j)
-	q.Keep(headerKey, &pb.Header{Format: storeFormat, LastId: q.lastID})
+	q.keepHeader()
 	q.Keep(jobKey(j.id()), j.submission)
 	q.changed(j)
 	return j, nil
@@ -134,6 +134,9 @@ func chooseGroup(who rights.Set, spec *pb.Job) *pb.Refused {
 func (q *queue) change(s *framework.Session, who rights.Set, j *job, msg *pb.ChangeJob) *pb.Refused {
 	if msg.Action != pb.ChangeJob_CANCEL && !j.submission.Confined && who.Level("/") < rights.Admin {
 		return refuse(statusForbidden, "Not authorized: only an admin of / can start job %d again, because it is not confined", j.id())
+	}
+	if msg.Action != pb.ChangeJob_CANCEL && !j.mayRestart(who) {
+		return refuse(statusForbidden, "Not authorized: only %s, with a grant for the user %s, and admins of / can start job %d again", j.submission.Principal, j.spec().User, j.id())
 	}
 	items, untouched, refused := j.selectItems(msg.Items)
 	if refused != nil {
@@ -193,7 +196,7 @@ func (q *queue) cancel(s *framework.Session, j *job, items []*pb.Item, whole boo
 		switch {
 		case item.State == pb.State_WAITING:
 			q.setState(j, item, pb.State_CANCELED)
-		case item.State == pb.State_RUNNING && item.Outcome != pb.Outcome_SUCCESS:
+		case item.State == pb.State_RUNNING && (item.Outcome != pb.Outcome_SUCCESS || !whole): // A lost host can still undo that success.
 			item.Outcome, item.Message = pb.Outcome_CANCELLATION, reason
 			q.advance(s, attempt{j, item.Index})
 		}

@@ -50,6 +50,7 @@ func openScene(t *testing.T, options cluster.Options, wrap func(*queue) framewor
 	if s.Cluster, err = cluster.New(options); err != nil {
 		t.Fatal(err)
 	}
+	s.promises.trueTime = s.World.Now
 	s.node = s.AddFramework(framework.SetPreemptible(frameworkInfo(pb.Service)), func() framework.Scheduler { return wrap(New(testConfig).(*queue)) })
 	return s
 }
@@ -74,6 +75,11 @@ func (s *scene) pass(d time.Duration) {
 
 // setQuota sets the CPUs of a role; 0 means none.
 func (s *scene) setQuota(role string, guarantee, limit float64) {
+	s.sendQuota(role, guarantee, limit)
+	s.pass(time.Second)
+}
+
+func (s *scene) sendQuota(role string, guarantee, limit float64) {
 	cpus := func(n float64) map[string]*mesos.Value_Scalar {
 		if n == 0 {
 			return nil
@@ -84,7 +90,6 @@ func (s *scene) setQuota(role string, guarantee, limit float64) {
 		Type:        masterv1.Call_UPDATE_QUOTA.Enum(),
 		UpdateQuota: &masterv1.Call_UpdateQuota{Force: new(true), QuotaConfigs: []*quotav1.QuotaConfig{{Role: &role, Guarantees: cpus(guarantee), Limits: cpus(limit)}}},
 	}})
-	s.pass(time.Second)
 }
 
 func (s *scene) send(msg actors.Message) { s.World.Send(s.node.PID("framework"), msg) }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -21,7 +22,7 @@ func (q *queue) status(s *framework.Session, j *job, withItems bool) *pb.Status 
 	spec.Script, spec.Env, spec.PatternEnv = "", nil, nil
 	status := &pb.Status{
 		Id: j.id(), Job: spec, Principal: j.submission.Principal, Submitted: j.submission.Time, FrameworkId: s.FrameworkID().GetValue(),
-		State: j.state(), Reason: q.reason(j), Progress: proto.CloneOf(j.progress),
+		State: j.state(), Reason: q.reason(j), Progress: proto.CloneOf(j.progress), Confined: j.submission.Confined,
 		Waiting: j.count(pb.State_WAITING), Running: j.count(pb.State_RUNNING), Succeeded: j.count(pb.State_SUCCEEDED),
 		Failed: j.count(pb.State_FAILED), Canceled: j.count(pb.State_CANCELED),
 	}
@@ -44,10 +45,18 @@ func (q *queue) reason(j *job) string {
 		return fmt.Sprintf("runs at most %d items at a time", j.array.Cap)
 	case !q.connected:
 		return "waits for a leading master"
+	case j.holds > 0:
+		return "waits for the end of attempts that began after the restored backup"
 	case j.line.jobs[0] != j:
 		return "waits behind earlier jobs"
 	}
-	return cmp.Or(q.impediment(j), "waits for free resources")
+	reason := "waits for free resources"
+	for _, quota := range q.quotas {
+		if quota.Role == j.role() && len(quota.Limits) > 0 {
+			reason += " within the quota of role " + quota.Role
+		}
+	}
+	return cmp.Or(q.impediment(j), reason)
 }
 
 // impediment returns why a job in a line can't start until an operator acts; empty if it can.
@@ -58,8 +67,18 @@ const pageSize = 2 << 20
 
 func (q *queue) findJobs(s *framework.Session, who rights.Set, msg *pb.FindJobs) *pb.JobsFound {
 	found, total := &pb.JobsFound{}, 0
-	for id, j := range q.jobs.All() {
-		if id <= msg.After || msg.Active && j.progress.Ended != 0 || who.Level(j.spec().Group) < rights.Viewer {
+	var jobs []*job
+	for j := range q.jobs.Values() {
+		if (!msg.Active || j.progress.Ended == 0) && who.Level(j.spec().Group) >= rights.Viewer {
+			jobs = append(jobs, j)
+		}
+	}
+	if earlier := len(jobs) - int(msg.Latest); msg.Latest > 0 && earlier > 0 {
+		running := slices.DeleteFunc(jobs[:earlier], func(j *job) bool { return j.counts[pb.State_RUNNING] == 0 })
+		jobs, found.Omitted = append(running, jobs[earlier:]...), uint32(earlier-len(running))
+	}
+	for _, j := range jobs {
+		if j.id() <= msg.After {
 			continue
 		}
 		if found.More = total > pageSize; found.More {
@@ -86,6 +105,8 @@ const (
 	failureShown = time.Hour
 	// maxTroubles is the number of problems that are reported for each role.
 	maxTroubles = 10
+	// maxEvents is the number of ended jobs in a report.
+	maxEvents = 500
 )
 
 func (q *queue) findTroubles(s *framework.Session) (found []*trouble.Trouble) {
@@ -96,10 +117,7 @@ func (q *queue) findTroubles(s *framework.Session) (found []*trouble.Trouble) {
 		}
 		reported[j.id()] = true
 		byRole[j.role()]++
-		found = append(found, &trouble.Trouble{
-			Kind: kind, Severity: severity, Text: fmt.Sprintf("batch job %d ", j.id()) + fmt.Sprintf(format, args...), Group: j.spec().Group,
-			Affected: []string{fmt.Sprint("job batch-", j.id())}, AffectedCount: 1, Next: fmt.Sprint("troupe batch show ", j.id()),
-		})
+		found = append(found, j.trouble(kind, severity, fmt.Sprintf(format, args...)))
 	}
 	for r := range q.roles.Values() {
 		for l := range r.lines.Values() {
@@ -113,10 +131,47 @@ func (q *queue) findTroubles(s *framework.Session) (found []*trouble.Trouble) {
 			report(a.job, "batch_unreachable", trouble.Severity_WARNING, "waits for the unreachable host %s, where it may still be running", task.Host)
 		}
 	}
-	for j := range q.ended.Values() {
-		if failed := j.counts[pb.State_FAILED]; failed > 0 && since(s, j.progress.Ended) < failureShown {
-			report(j, "batch_failed", trouble.Severity_NOTICE, "has failed in %d of %d items", failed, j.array.Len())
+	for _, j := range slices.Backward(q.endedWithin(s, failureShown)) {
+		if j.state() == pb.State_FAILED {
+			report(j, "batch_failed", trouble.Severity_NOTICE, "%s", j.result())
 		}
 	}
 	return found
+}
+
+// recentEnds returns the jobs that have ended as events for notifications.
+func (q *queue) recentEnds(s *framework.Session) (events []*trouble.Trouble) {
+	jobs := q.endedWithin(s, trouble.EventLifetime)
+	for _, j := range jobs[max(0, len(jobs)-maxEvents):] {
+		event := j.trouble(trouble.KindRunFinished, trouble.Severity_NOTICE, j.result())
+		event.Since, events = j.progress.Ended, append(events, event)
+	}
+	return events
+}
+
+func (q *queue) endedWithin(s *framework.Session, period time.Duration) (jobs []*job) {
+	for j := range q.ended.Values() {
+		if since(s, j.progress.Ended) < period {
+			jobs = append(jobs, j)
+		}
+	}
+	return jobs
+}
+
+// result describes how a job has ended.
+func (j *job) result() string {
+	switch j.state() {
+	case pb.State_SUCCEEDED:
+		return "has succeeded"
+	case pb.State_CANCELED:
+		return "was canceled"
+	}
+	return fmt.Sprintf("has failed in %d of %d items", j.counts[pb.State_FAILED], j.array.Len())
+}
+
+func (j *job) trouble(kind string, severity trouble.Severity, predicate string) *trouble.Trouble {
+	return &trouble.Trouble{
+		Kind: kind, Severity: severity, Text: fmt.Sprintf("batch job %d %s", j.id(), predicate), Group: j.spec().Group,
+		Affected: []string{fmt.Sprint("job batch-", j.id())}, AffectedCount: 1, Next: fmt.Sprint("troupe batch show ", j.id()),
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/journal"
@@ -15,6 +16,7 @@ import (
 )
 
 // The store has a header, and for each job its submission, its progress and some items. Sorted by key, they are in this order.
+// After a restore from a backup, pb.RestoredKey follows.
 const (
 	storeFormat = 1
 	headerKey   = "batch/header"
@@ -57,6 +59,14 @@ func (q *queue) restore(s *framework.Session, j *job, entry *local.Entry) (*job,
 			err = fmt.Errorf("the jobs have the format %d, and this version reads only %d; upgrade this host", header.Format, storeFormat)
 		}
 		return nil, err
+	case key == pb.RestoredKey:
+		last := &pb.Submission{}
+		err := journal.Read(entry, last)
+		if err == nil {
+			q.skipIDs(s, last)
+			q.pause(s)
+		}
+		return nil, err
 	case j != nil && key == progressKey(j.id()):
 		err := journal.Read(entry, j.progress)
 		j.untouched -= min(j.progress.Next, j.untouched)
@@ -79,6 +89,23 @@ func (q *queue) restore(s *framework.Session, j *job, entry *local.Entry) (*job,
 	q.add(j)
 	return j, err
 }
+
+// A restore skips minSkippedIDs, and skippedIDsPerSecond for the age of the backup, up to maxSkippedAge.
+const (
+	minSkippedIDs       = 10_000
+	skippedIDsPerSecond = 10
+	maxSkippedAge       = 365 * 24 * time.Hour
+)
+
+// skipIDs passes the IDs that jobs may have received since a backup. Output files, sandboxes and the results of tools are named
+// after these IDs, so a new job would overwrite them, or take them for its own.
+func (q *queue) skipIDs(s *framework.Session, last *pb.Submission) {
+	age := min(max(since(s, last.Time), 0), maxSkippedAge)
+	q.lastID = max(q.lastID+minSkippedIDs+skippedIDsPerSecond*uint32(age.Seconds()), last.Id)
+	q.keepHeader()
+}
+
+func (q *queue) keepHeader() { q.Keep(headerKey, &pb.Header{Format: storeFormat, LastId: q.lastID}) }
 
 // add adds a new or restored job.
 func (q *queue) add(j *job) {

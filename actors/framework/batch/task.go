@@ -17,15 +17,21 @@ import (
 const (
 	// scriptVariable carries the script to the shell that writes it into the sandbox.
 	scriptVariable = "TROUPE_BATCH_SCRIPT"
-	// noDirectory is the exit status of a task whose host lacks its directory. systemd uses it for the same purpose.
-	noDirectory = 200
+	// A task whose host lacks its directory ends with SIGSTKFLT, which Linux never sends. Any exit status could be the program's own.
+	exitWithoutDirectory = `exit "1$(kill -16 $$)"`
+	noDirectoryMessage   = "terminated with signal Stack fault"
 	// overtime is how long after the grace period an agent enforces the time limit itself, in case the queue isn't running.
 	overtime = 5 * time.Second
 )
 
 func (j *job) need() resources.Resources {
-	size := j.shape().size
-	return framework.MustParse(fmt.Sprintf("cpus:%v;mem:%v;gpus:%v", size[0], size[1], size[2]))
+	var list []*mesos.Resource
+	for i, amount := range j.shape().size {
+		if amount > 0 {
+			list = append(list, &mesos.Resource{Name: new(sizeNames[i]), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: new(amount.Float())}})
+		}
+	}
+	return resources.New(list...)
 }
 
 // task describes a task of an item's latest attempt.
@@ -58,6 +64,9 @@ func (j *job) task(frameworkID string, item *pb.Item, rank int, taken resources.
 	}
 	if spec.Tasks > 1 {
 		framework.SetGang(task, id)
+	}
+	if spec.Image == "" {
+		return framework.OnHosts(task, spec.Group, j.submission.Principal, j.submission.Confined)
 	}
 	return framework.InGroup(task, spec.Group, j.submission.Confined)
 }
@@ -108,10 +117,16 @@ func (j *job) shellLine(item *pb.Item, rank int) (string, error) {
 	spec := j.spec()
 	var steps []string
 	if spec.Image == "" {
-		steps = append(steps, fmt.Sprintf("cd %s || exit %d", quote(spec.Directory), noDirectory))
+		steps = append(steps, "cd "+quote(spec.Directory)+" || "+exitWithoutDirectory)
 	}
 	if j.idles(rank) {
-		return strings.Join(append(steps, "exec sleep 2147483647"), "; "), nil
+		return strings.Join(append(steps, pb.StepTrap, "command -p sleep 2147483647"), "; "), nil
+	}
+	if spec.Umask != "" {
+		steps = append(steps, "umask "+spec.Umask)
+	}
+	if spec.Upload != "" {
+		steps = append(steps, fmt.Sprintf(`cp -R %s "$MESOS_SANDBOX/%s" && cd "$MESOS_SANDBOX/%[2]s" || exit`, quote(spec.Upload), pb.UploadCopy))
 	}
 	redirections, err := j.redirections(item, rank)
 	steps = append(steps, redirections...)
@@ -119,6 +134,7 @@ func (j *job) shellLine(item *pb.Item, rank int) (string, error) {
 	if spec.Script != "" {
 		const file = `"$MESOS_SANDBOX/script"`
 		steps = append(steps, fmt.Sprintf(`(umask 077; printf %%s "$%s" > %s) && command -p chmod 700 %[2]s || exit; unset %[1]s`, scriptVariable, file))
+		steps = append(steps, `echo $$ > "$MESOS_SANDBOX/script.pid"`) // for scancel --batch
 		program = append(program, file)
 	}
 	if spec.WarningSignal != "" { // The outer subshell keeps the timer from becoming a child of the program.

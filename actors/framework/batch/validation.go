@@ -41,6 +41,7 @@ func withDefaults(given *pb.Job) *pb.Job {
 // validate returns the first reason why the tasks of a job would be invalid.
 func (j *job) validate() error {
 	spec := j.spec()
+	firstLine, _, _ := strings.Cut(spec.Script, "\n")
 	for _, rule := range []struct {
 		broken  bool
 		message string
@@ -49,9 +50,12 @@ func (j *job) validate() error {
 		{len(spec.Name) > maxName || strings.ContainsFunc(spec.Name, unicode.IsControl), "name: expected one line of at most 200 bytes"},
 		{spec.Script == "" && (len(spec.Command) == 0 || spec.Command[0] == ""), "the job needs a command or a script"},
 		{spec.Script != "" && !strings.HasPrefix(spec.Script, "#!"), "the script must begin with #! and its interpreter, as in #!/bin/sh"},
+		{strings.HasSuffix(firstLine, "\r"), "the script has DOS line breaks (\\r\\n); convert it with dos2unix"},
+		{len(spec.Umask) > 3 || strings.Trim(spec.Umask, "01234567") != "", "umask: expected up to three octal digits"},
 		{spec.Image == "" && (spec.User == "" || spec.Directory == ""), "a job without an image needs a user and a directory"},
 		{spec.Directory != "" && !path.IsAbs(spec.Directory), "directory: expected an absolute path"},
 		{spec.Image != "" && spec.Output+spec.Error != "", "a job in an image can't have files for its output; `troupe batch logs` shows it"},
+		{spec.Upload != "" && (spec.Image == "" || spec.Directory != "" || !path.IsAbs(spec.Upload)), "upload: expected an absolute path, an image and no directory"},
 		{!(spec.Cpus >= 0.01 && spec.Cpus <= maxAmount), "cpus: expected 0.01 to 1000000000"},
 		{!(spec.Mem >= 1 && spec.Mem <= maxAmount), "mem: expected 1 to 1000000000 MB"},
 		{spec.Tasks > maxTasks, "tasks: expected at most 1000; use an array for tasks that needn't run together"},

@@ -1,0 +1,53 @@
+package batch
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/troupe-project/troupe/actors"
+	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/actors/simulation/cluster"
+	pb "github.com/troupe-project/troupe/messages/batch"
+	"github.com/troupe-project/troupe/messages/local"
+)
+
+// An attempt that began after a backup ends before its item starts again, whether or not the new attempt has the same task ID.
+func TestRestoreWaitsForLaterAttempts(t *testing.T) {
+	for name, requeues := range map[string]int{"same ID": 0, "other ID": 1} {
+		t.Run(name, func(t *testing.T) {
+			restoring := false
+			backup := func(stored []*local.Entry) []*local.Entry { // The job was still waiting.
+				if !restoring {
+					return stored
+				}
+				isProgress := func(entry *local.Entry) bool { return strings.Contains(entry.Key, "/progress") }
+				return append(slices.DeleteFunc(stored, isProgress), &local.Entry{Key: pb.RestoredKey})
+			}
+			s := openScene(t, cluster.Options{Seed: 1, Masters: 1, Agents: 2, Storm: time.Hour}, func(q *queue) framework.Scheduler {
+				return altered{queue: q, entries: backup}
+			})
+			s.promises.planted.writes = func(msg actors.Message) { replaceCommands(msg, "trap '' TERM; sleep infinity") }
+			s.pass(time.Minute)
+			id := s.submit("true", &pb.Job{GraceSeconds: 60})
+			s.pass(10 * time.Second)
+			for range requeues {
+				s.status(&pb.ChangeJob{Id: id, Action: pb.ChangeJob_REQUEUE})
+				s.pass(2 * time.Minute)
+			}
+			s.expect(id, "1 RUNNING")
+
+			restoring = true
+			s.restart()
+			s.pass(30 * time.Second)
+			if reason := s.expect(id, "1 WAITING").Reason; !strings.Contains(reason, "restored backup") {
+				t.Errorf("got the reason %q", reason)
+			}
+			s.pass(time.Minute)
+			if item := s.expect(id, "1 RUNNING").Items[0]; item.Failures > 0 {
+				t.Error(item)
+			}
+		})
+	}
+}
