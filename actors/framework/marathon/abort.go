@@ -19,6 +19,7 @@ import (
 //     A failure that would lift a restriction in this way doesn't end the deployment (halt).
 //
 // Scaling and restarts must not wait for a promotion, so they also apply to the running version (changeRunningVersions).
+// Scaling to 0 leaves no canaries to promote, so it drops the untried version (stoppingRunningVersion).
 
 // isUntried reports whether a stored definition was planned after a gate and has never been the running one.
 func (m *Marathon) isUntried(definition *pb.App) bool {
@@ -111,6 +112,21 @@ func (m *Marathon) changeRunningVersions(s *framework.Session, d *pb.Deployment,
 		d.Steps = append([]*pb.Step{first}, d.Steps...)
 		d.TotalSteps = new(int32(len(d.Steps)))
 	}
+}
+
+// stoppingRunningVersion completes a change that only scales an app. If it stops an app whose latest version needs a promotion,
+// it applies to the running version instead. The next start would otherwise give the untried one to all instances. As after a
+// failure, no restriction is lifted.
+func (m *Marathon) stoppingRunningVersion(c change) change {
+	d, running := m.locks[c.id], m.running(c.id)
+	if d == nil || c.after.GetInstances() > 0 || !m.isUntried(c.before) || !hasAction(d.record.GetDeployment().GetSteps(), canaryApplication, c.id) ||
+		running.GetAutoscale() != nil || m.undoWouldLiftRestrictions(c.id) || m.undoWouldOpenDomains(c.id) {
+		return c
+	}
+	c.after = proto.CloneOf(running)
+	setInstances(c.after, 0)
+	adjustAnonymousVolumes(c.after)
+	return m.restoringImages(c)
 }
 
 // precedesGate reports whether a current action is one of changeRunningVersions. Only then has an app a second update.

@@ -27,6 +27,9 @@ type app struct {
 
 	servicePorts []int32 // its entries in the portIndex
 	refusals     []portRefusal
+	pullFailures pullFailures
+	sharers      []string // apps that have used or awaited its network since hadNetwork changed
+	hadNetwork   bool     // the last result of hasNetwork while it had sharers
 
 	hasCanaries bool        // It has canaries, or needs some.
 	canaries    *demand     // set while canaries wait for offers

@@ -12,6 +12,7 @@ import (
 
 // balance launches or kills instances of an app to reach its target state.
 func (m *Marathon) balance(s *framework.Session, a *app) {
+	m.notifySharers(a)
 	if a.leaving != nil {
 		a.updateLeaving()
 	}
@@ -47,6 +48,9 @@ func (m *Marathon) balance(s *framework.Session, a *app) {
 		m.decommission(s, i)
 	}
 	if launch > 0 && m.portTaker(a, a.current()) != "" { // It continues at its own step, without the port.
+		launch = 0
+	}
+	if launch > 0 && m.awaitNetwork(a) {
 		launch = 0
 	}
 	a.queue.want(s, launch)

@@ -21,6 +21,8 @@ type frontend struct {
 	// failure is the result of the last check since the balancer disconnected; empty if the port was open or hasn't
 	// been checked.
 	failure string
+	// replaced means that the built-in balancer has taken over the port.
+	replaced bool
 }
 
 const (
@@ -41,12 +43,17 @@ func (m *Marathon) recordBalancer(host string, msg *pb.Listen) {
 // are checked.
 func (m *Marathon) missingBalancers(s *framework.Session) (found []*trouble.Trouble) {
 	for _, missing := range m.balancers.Missing(s.Now()) {
+		at := cmp.Or(m.frontends.Get(missing.Name), &frontend{})
+		if at.replaced || m.ingress.HasBuiltinAt(s.Now(), missing.Name, at.port) {
+			m.frontends.Set(missing.Name, &frontend{replaced: true})
+			continue
+		}
 		one := &trouble.Trouble{
 			Kind: "balancer_gone", Severity: trouble.Severity_WARNING, Since: inSeconds(missing.Since),
 			Next: text.ShellLine("ssh", missing.Name) + " journalctl _COMM=troupe --lines=20",
 			Text: "load balancer on " + missing.Name + " is disconnected; HAProxy there doesn't learn of new tasks (forgotten after a day)",
 		}
-		if at := m.frontends.Get(missing.Name); at != nil {
+		if at.port > 0 {
 			s.Send(actors.PID{Name: Prober, Address: s.Self().Address}, &pb.Probe{
 				Balancer: missing.Name, Protocol: "TCP", Address: at.address, TimeoutSeconds: frontendTimeout,
 			})

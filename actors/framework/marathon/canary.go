@@ -120,11 +120,24 @@ func (m *Marathon) launchCanary(s *framework.Session, d *demand, offer *mesos.Of
 	return m.taskOf(d, i, offer, found.taken, found.ports)
 }
 
-// canaryEnded handles a canary whose task has ended by itself. One that was never launched is replaced.
+// canaryEnded handles a canary whose task has ended by itself. One that was never launched or was lost is replaced, and
+// the time until the promotion starts again.
 func (m *Marathon) canaryEnded(i *instance, status *mesos.TaskStatus) {
-	if d := m.canaryDeployment(i.app.id()); d != nil && i.isCanaryOf(i.app.definition()) && !i.wasNotLaunched(status) {
+	if d := m.canaryDeployment(i.app.id()); d != nil && i.isCanaryOf(i.app.definition()) && !i.wasNotLaunched(status) && !m.wasLost(i, status) {
 		d.failCanary(i, "ended: "+cmp.Or(status.GetMessage(), status.GetState().String()))
 	}
+}
+
+// wasLost reports whether a running task has ended without any sign that its version is the cause, as in a reboot of its host.
+func (m *Marathon) wasLost(i *instance, status *mesos.TaskStatus) bool {
+	switch status.GetState() {
+	case mesos.TaskState_TASK_LOST, mesos.TaskState_TASK_GONE, mesos.TaskState_TASK_GONE_BY_OPERATOR:
+		return i.started != 0
+	case mesos.TaskState_TASK_FAILED: // A reconciliation omits the cause, and a custom executor is a part of the version.
+		return i.started != 0 && (status.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION ||
+			status.GetReason() == mesos.TaskStatus_REASON_EXECUTOR_TERMINATED && m.config.ownExecutor(i.app.definition()) == "")
+	}
+	return false
 }
 
 // failCanary makes the deployment abort before the turn ends.

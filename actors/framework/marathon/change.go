@@ -26,12 +26,16 @@ type change struct {
 	// them or by a rollback, even if its definition stays the same. See image.go.
 	images                  []string
 	otherImage, keepsImages bool
+	// predecessors are the apps that the client will remove first. Only a dry run has them.
+	predecessors []string
+	// resumes means that instances of an earlier configuration are replaced, even if the definition stays the same.
+	resumes bool
 }
 
 // unchanged reports whether the requested definition equals the existing one. It then gets no new version and no
 // deployment.
 func (c change) unchanged() bool {
-	return c.before != nil && c.after != nil && !c.restart && !c.otherImage && c.before.GetInstances() == c.after.GetInstances() && sameDefinition(c.before, c.after)
+	return c.before != nil && c.after != nil && !c.restart && !c.resumes && !c.otherImage && c.before.GetInstances() == c.after.GetInstances() && sameDefinition(c.before, c.after)
 }
 
 // changeApps handles all client requests that change one or several apps. Each request starts one deployment.
@@ -76,6 +80,9 @@ func (m *Marathon) changesOf(msg *pb.ChangeApps) ([]change, *pb.Refused) {
 		}
 		if len(msg.Changes) > 1 {
 			c.at = fmt.Sprintf("(%d)", i)
+		}
+		if msg.DryRun {
+			c.predecessors = asked.AcceptedWriters
 		}
 		seen[c.id] = true
 		changes = append(changes, m.withImages(c, msg))
@@ -193,6 +200,10 @@ func (m *Marathon) change(asked *pb.AppChange) (change, *pb.Refused) {
 	c.after = m.define(c, asked, m.newRole(c.id, m.groups))
 	if asked.Declared && c.before != nil {
 		setInstances(c.after, c.declaredInstances())
+		c.resumes = m.hasInterruptedUpdate(m.apps.Get(c.id))
+	}
+	if !asked.Declared && !asked.Whole && !slices.ContainsFunc(asked.Fields, func(field string) bool { return field != "id" && field != "instances" }) {
+		c = m.stoppingRunningVersion(c)
 	}
 	return c, nil
 }

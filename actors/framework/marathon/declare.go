@@ -15,6 +15,16 @@ func (c change) outdated() bool {
 	return configurationOf(c.asked.GetApp()) != configurationOf(c.before)
 }
 
+// hasInterruptedUpdate reports whether an app runs instances of an earlier configuration that no deployment will replace, because
+// theirs was ended by force. Updates of an app with everyAgent skip deactivated agents, so it must also have been marked as failed.
+func (m *Marathon) hasInterruptedUpdate(a *app) bool {
+	latest := a.definition()
+	if m.locks[a.id()] != nil || latest.GetEveryAgent() && !slices.Contains(a.record.Failed, latest.GetVersion()) {
+		return false
+	}
+	return slices.ContainsFunc(active(a.instances), func(i *instance) bool { return i.stale(latest) && !i.record.GetKilling() })
+}
+
 // declaredInstances returns the number of instances of an existing app after its file was applied.
 func (c change) declaredInstances() int32 {
 	current, last, asked := c.before.GetInstances(), c.before.GetVersionInfo(), c.instancesInFile()

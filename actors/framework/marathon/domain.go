@@ -77,6 +77,15 @@ func (r routedApps) Runs(task string) bool {
 	return r.m.instances[task] != nil && r.m.instances[task].runs()
 }
 
+func (r routedApps) Removing(group string) bool {
+	for _, a := range r.m.apps {
+		if a.definition() == nil && appid.Parent(a.id()) == group && slices.ContainsFunc(a.instances, (*instance).runs) {
+			return true
+		}
+	}
+	return false
+}
+
 func (r routedApps) Withdrawn(s *framework.Session, task string) {
 	if i := r.m.instances[task]; i != nil {
 		if i.withdrawing = false; i.record.GetKilling() {
@@ -186,6 +195,9 @@ func (m *Marathon) checkDomains(p *problems, changes []change) {
 	changed, hasDomains := map[string]bool{}, false
 	for _, c := range changes {
 		changed[c.id], hasDomains = true, hasDomains || c.after.GetLabels()[pb.DomainLabel] != ""
+		for _, id := range c.predecessors {
+			changed[id] = changed[id] || m.rights().Level(id) >= rights.Deployer
+		}
 	}
 	claims := domainClaims{map[string]string{}, map[string][]string{}, map[string][]string{}}
 	if hasDomains {

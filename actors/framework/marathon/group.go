@@ -283,6 +283,7 @@ func (m *Marathon) scaleGroup(next *regrouping, id string, by float64) {
 		c := &next.changes[i]
 		c.after = proto.CloneOf(c.before)
 		setInstances(c.after, int32(min(math.Ceil(float64(c.before.GetInstances())*by), math.MaxInt32)))
+		*c = m.stoppingRunningVersion(*c)
 	}
 }
 

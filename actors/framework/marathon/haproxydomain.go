@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/actors/framework/marathon/internal/ingress"
@@ -15,16 +16,28 @@ import (
 // notInHAProxy is the cause for a domain that only the built-in balancer would serve.
 const notInHAProxy = "not_in_haproxy"
 
+// haproxyDelay is how long that cause must last to be reported. It ends by itself only while balancers reconnect.
+const haproxyDelay = 10 * time.Second
+
 // domainsOf returns the domains of an app with their problems. describe names another app.
 func (m *Marathon) domainsOf(s *framework.Session, a *app, describe func(id string) string) []*pb.DomainStatus {
 	statuses := m.ingress.Statuses(s.Now(), a.id(), describe)
-	if len(statuses) == 0 || !m.ingress.HasOnlyHAProxy(s.Now()) {
+	if len(statuses) == 0 {
+		return nil
+	}
+	hosts := m.ingress.HAProxyHosts(s.Now())
+	if len(hosts) == 0 {
 		return statuses
 	}
 	advice := "Run the built-in balancer on the hosts that the domain points to: remove `proxy: haproxy` from /etc/troupe/lb.yaml." + adviceForHAProxy(a.definition())
+	where := "all load balancers are HAProxy, "
+	if !m.ingress.HasOnlyHAProxy(s.Now()) {
+		where = "the load balancer on " + strings.Join(hosts, " and ") + " is HAProxy, "
+		advice += " If no domain points to a host with HAProxy, set `domain_certificates: false` in its lb.yaml."
+	}
 	for _, status := range statuses {
 		if difference := m.differenceInHAProxy(a.definition(), status); difference != "" {
-			status.Problems = append(status.Problems, &pb.DomainProblem{Cause: notInHAProxy, Text: "all load balancers are HAProxy, " + difference, Advice: advice})
+			status.Problems = append(status.Problems, &pb.DomainProblem{Cause: notInHAProxy, Text: where + difference, Advice: advice})
 		}
 	}
 	return statuses

@@ -333,6 +333,9 @@ func (m *Marathon) scaleDown(s *framework.Session, chosen []*instance, force boo
 		setInstances(after, max(0, after.GetInstances()-1))
 		adjustAnonymousVolumes(after)
 	}
+	for n, c := range changes {
+		changes[n] = m.stoppingRunningVersion(c)
+	}
 	if refused := cmp.Or(checkScaling(changes), m.checkLimits(changes, m.groups)); refused != nil {
 		s.Reply(refused)
 		return

@@ -27,12 +27,18 @@ const (
 	labelRetries = "TROUPE_RETRIES"
 	// labelOptional with the value true means that a deployment continues if the app's release fails.
 	labelOptional = "TROUPE_OPTIONAL"
+	// labelEntrypointArgs is how many of the app's arguments belong to its entrypoint. One-off commands keep them.
+	labelEntrypointArgs = "TROUPE_ENTRYPOINT_ARGS"
+	// labelProfiles lists the profiles of a service. Only clients read it.
+	labelProfiles = "TROUPE_PROFILES"
 	// labelCompose marks the services of Compose files. Its value is the version of the rules for them.
 	labelCompose = "TROUPE_COMPOSE"
 )
 
-// policyLabels are read only by the scheduler. Changing them replaces no tasks.
-var policyLabels = []string{labelRestart, labelStartAfter, labelRetries, labelOptional, labelPullPolicy, labelPublishedPorts}
+// policyLabels are read only by the scheduler and its clients. Changing them replaces no tasks.
+var policyLabels = []string{
+	labelRestart, labelStartAfter, labelRetries, labelOptional, labelPullPolicy, labelPublishedPorts, labelProfiles, labelEntrypointArgs,
+}
 
 func validatePolicyLabels(p *problems, a *pb.App) {
 	for _, allowed := range [][]string{{labelRestart, "on-failure", "always"}, {labelPullPolicy, "always", "missing", "never"}, {labelOptional, "true", "false"}} {
@@ -43,9 +49,11 @@ func validatePolicyLabels(p *problems, a *pb.App) {
 	if value, given := a.GetLabels()[labelStartAfter]; given && !nameList().MatchString(value) {
 		p.add("/labels/"+labelStartAfter, "expected names of apps in the same group, separated by commas, not '%s'", value)
 	}
-	if value, given := a.GetLabels()[labelRetries]; given {
-		if _, err := strconv.ParseUint(value, 10, 8); err != nil {
-			p.add("/labels/"+labelRetries, "expected a number from 0 to 255, not '%s'", value)
+	for _, label := range []string{labelRetries, labelEntrypointArgs} {
+		if value, given := a.GetLabels()[label]; given {
+			if _, err := strconv.ParseUint(value, 10, 8); err != nil {
+				p.add("/labels/"+label, "expected a number from 0 to 255, not '%s'", value)
+			}
 		}
 	}
 }

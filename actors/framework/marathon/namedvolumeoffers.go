@@ -126,8 +126,8 @@ func diskOn(g *pb.VolumeRecord, one *openOffer) *mesos.Resource {
 	return diskFor(wanted, one.all)
 }
 
-// placeVolume creates a new generation on an offer that suits its apps. It prefers hosts with few volumes of their peers, and then
-// those with the most free disk space.
+// placeVolume creates a new generation on an offer that suits its apps. It prefers the host of their published ports, then
+// hosts with few volumes of their peers, and then those with the most free disk space.
 func (m *Marathon) placeVolume(s *framework.Session, g *pb.VolumeRecord, users map[string][]*app, list []*openOffer) {
 	if m.awaitsAgents(g) || m.volumes.Withheld(g) != "" || !m.volumes.link.Answered(1) {
 		return
@@ -137,25 +137,46 @@ func (m *Marathon) placeVolume(s *framework.Session, g *pb.VolumeRecord, users m
 		peers = m.allVolumes()
 	}
 	crowding := func(one *openOffer) int { return peers[one.offer.GetAgentId().GetValue()] }
+	home := homeOf(apps)
+	away := func(one *openOffer) int {
+		return countTrue(g.State == pb.VolumeRecord_CURRENT && home != "" && home != one.offer.GetAgentId().GetValue())
+	}
 	var best *openOffer
 	for _, one := range list {
 		if one.to == m.roles.Get(g.Role) && diskOn(g, one) != nil && m.suitsHost(s, g, apps, one) &&
-			(best == nil || cmp.Or(cmp.Compare(crowding(one), crowding(best)), cmp.Compare(best.room.Disk(), one.room.Disk())) < 0) {
+			(best == nil || cmp.Or(cmp.Compare(away(one), away(best)), cmp.Compare(crowding(one), crowding(best)), cmp.Compare(best.room.Disk(), one.room.Disk())) < 0) {
 			best = one
 		}
 	}
 	// Another agent may be offered to another role or framework at the moment.
-	if best == nil || g.Host == "" && crowding(best) > 0 && m.offered.Len() > len(peers) && remaining(s, m.config.Refuse+time.Second, parseMoment(g.Since)) > 0 {
+	if best == nil || g.Host == "" && (away(best) > 0 || home == "" && crowding(best) > 0 && m.offered.Len() > len(peers)) &&
+		remaining(s, m.config.Refuse+time.Second, parseMoment(g.Since)) > 0 {
 		return
 	}
 	m.volumes.Place(g, best.offer.GetAgentId().GetValue(), best.offer.GetHostname())
 	m.createVolume(g, best)
 }
 
+// homeOf returns the ID of the agent on which clients reach the published ports of one of the apps; empty if there is none.
+func homeOf(apps []*app) string {
+	for _, a := range apps {
+		if len(composePorts(a.definition())) == 0 {
+			continue
+		}
+		if len(a.instances) == 1 && a.instances[0].started != 0 {
+			return a.instances[0].agent.id.GetValue()
+		}
+		if a.queue != nil && a.queue.home != "" {
+			return a.queue.home
+		}
+	}
+	return ""
+}
+
 // peerVolumes counts, by agent, the volumes of other apps that have the same group and image as an app of this volume. They are
 // often the members of a replicated database.
 func (m *Marathon) peerVolumes(name string, users map[string][]*app) map[string]int {
-	image := func(a *app) string { return repositoryOf(a.definition().GetContainer().GetDocker().GetImage()) }
+	image := func(a *app) string { return volumes.Repository(a.definition().GetContainer().GetDocker().GetImage()) }
 	peers := map[string]int{}
 	for other, apps := range users { // any order: it only counts
 		g := m.volumes.Current(other)
@@ -226,15 +247,26 @@ func (m *Marathon) awaitsAgents(g *pb.VolumeRecord) bool {
 	return len(m.volumes.Returning()) > 0 && g.State == pb.VolumeRecord_CURRENT
 }
 
+// movedByRestore returns the instances with constraints that a new generation takes away from a connected host.
+func (m *Marathon) movedByRestore(g *pb.VolumeRecord) []*instance {
+	current := m.volumes.Current(g.Name)
+	if g.State != pb.VolumeRecord_RESTORING || !current.GetPresent() || g.Host == current.Host || g.Host == current.AgentId {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(m.instancesOn(g.Name)), func(i *instance) bool { return len(i.app.definition().GetConstraints()) == 0 })
+}
+
 // suitsHost reports whether the apps that name a new generation can run on the agent of an offer. A host that the client
-// has chosen only needs to support named volumes.
+// has chosen only needs to support named volumes, unless the move would stop a running app permanently.
 func (m *Marathon) suitsHost(s *framework.Session, g *pb.VolumeRecord, users []*app, one *openOffer) bool {
 	agentID, place := one.offer.GetAgentId().GetValue(), placeOf(one.offer)
 	switch {
 	case !m.supportsVolumes(agentID):
 		return false
 	case g.Host != "":
-		return g.Host == place.host || g.Host == agentID
+		return (g.Host == place.host || g.Host == agentID) && !slices.ContainsFunc(m.movedByRestore(g), func(i *instance) bool {
+			return slices.ContainsFunc(constraintsOf(i.app.definition()), func(c constraint) bool { return !c.allows(place, nil, 1) })
+		})
 	case inMaintenance(one.offer, s.Now(), m.config.Draining), m.volumes.Current(g.Name).GetLost() && m.separatesJob(m.volumes.Current(g.Name), agentID):
 		return false
 	}

@@ -64,6 +64,9 @@ func (m *Marathon) problemOf(g *pb.VolumeRecord) string {
 	case g.Id == "" && m.awaitsAgents(g):
 		return fmt.Sprintf("volume %s is created when all agents have registered with the new leading master, because one of them may have it: %s", id,
 			strings.Join(m.volumes.Returning()[:min(len(m.volumes.Returning()), 5)], ", "))
+	case g.Id == "" && g.Host != "" && len(m.movedByRestore(g)) > 0:
+		return fmt.Sprintf("volume %s is waiting for an active, upgraded agent on %s with %s that meets the constraints of %s; if they exclude that host, "+
+			"scale the app to 0 and change them first", id, g.Host, disk, m.movedByRestore(g)[0].app.id())
 	case g.Id == "" && g.Host != "":
 		return fmt.Sprintf("volume %s is waiting for an active, upgraded agent on %s with %s; `troupe agents` lists the hosts%s", id, g.Host, disk,
 			ifText(g.State == pb.VolumeRecord_CURRENT, ", and `troupe volume create "+id+" --host=HOST` chooses another one"))

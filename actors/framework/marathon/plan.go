@@ -135,7 +135,7 @@ func named(actions []*pb.Action, pods []string) {
 func action(kind, id string) *pb.Action { return &pb.Action{Action: &kind, App: &id} }
 
 func kindOf(c change) string {
-	if c.before == nil || c.after.GetInstances() == 0 || !c.restart && !c.otherImage && sameConfiguration(c.before, c.after) {
+	if c.before == nil || c.after.GetInstances() == 0 || !c.restart && !c.resumes && !c.otherImage && sameConfiguration(c.before, c.after) {
 		return scaleApplication
 	}
 	return restartApplication

@@ -25,7 +25,7 @@ const (
 )
 
 // projectImage returns the image with this name that the project of a Compose service has deployed; nil if there is none. Former
-// versions count only for tags that a launch takes from the agent's store, which may have an older image.
+// versions count unless the service always pulls: as with Compose, deleting and creating a project needs no registry and upgrades nothing.
 func (m *Marathon) projectImage(definition *pb.App, name string) (found *pb.ImageRecord) {
 	tags := tagsOf(definition)
 	at := slices.IndexFunc(tags, func(t tag) bool { return t.name == name })
@@ -39,7 +39,7 @@ func (m *Marathon) projectImage(definition *pb.App, name string) (found *pb.Imag
 		}
 		for _, other := range record.GetVersions() {
 			image, rank := pinned(record, other, name), rankOf(record, other)
-			if image == nil || !isComposeService(other) || rank == rankNone || rank == rankFormer && tags[at].refreshed {
+			if image == nil || !isComposeService(other) || rank == rankNone || rank == rankFormer && tags[at].forcePull {
 				continue
 			}
 			if cmp.Or(cmp.Compare(rank, bestRank), cmp.Compare(other.GetVersion(), bestVersion)) > 0 {
@@ -65,27 +65,53 @@ func rankOf(record *pb.AppRecord, definition *pb.App) int {
 // withdrawImage gives the release steps of a project the image to which a change has returned one of its services. They would
 // otherwise run the withdrawn one before later changes. It skips the steps that are being deployed, or are about to be.
 func (m *Marathon) withdrawImage(s *framework.Session, c change, next []change) {
-	if !c.otherImage || c.pullsNewImage() || !isComposeService(c.after) || runsItself(c.after) {
+	if !isComposeService(c.after) || runsItself(c.after) {
 		return
 	}
-	withdrawn, restored := m.imagesOf(c.before), m.imagesOf(c.after)
-	if restored == nil || c.before.GetContainer().GetDocker().GetImage() != c.after.GetContainer().GetDocker().GetImage() {
-		return // Another name is part of the definition, which `troupe plan` compares.
+	// The name of another image is part of the file, which `troupe plan` compares. That of a build is not.
+	withdrawn, restored := m.contentOf(c.before), m.contentOf(c.after)
+	restoresTag := c.otherImage && !c.pullsNewImage() && restored != nil && imageOf(c.before) == imageOf(c.after)
+	restoresBuild := builtDigest(c.before) != "" && builtDigest(c.after) != "" && !slices.Equal(withdrawn, restored) &&
+		configurationOf(c.after) != c.after.GetVersion()
+	if !restoresTag && !restoresBuild {
+		return
 	}
 	for a := range m.apps.Below(appid.Parent(c.id)) {
 		step := a.definition()
-		if appid.Parent(a.id()) == appid.Parent(c.id) && isComposeService(step) && runsItself(step) && slices.Equal(m.imagesOf(step), withdrawn) &&
+		if appid.Parent(a.id()) == appid.Parent(c.id) && isComposeService(step) && runsItself(step) && slices.Equal(m.contentOf(step), withdrawn) &&
 			!m.runsFor(a.id(), withdrawn) && m.locks[a.id()] == nil && !slices.ContainsFunc(next, func(other change) bool { return other.id == a.id() && !other.unchanged() }) {
-			m.apply(change{id: a.id(), before: step, after: proto.CloneOf(step), images: restored, otherImage: true}, m.version(s))
+			after := proto.CloneOf(step)
+			if restoresBuild {
+				after.Container.Docker.Image = new(a.nameOfBuild(c.after))
+			}
+			m.apply(change{id: a.id(), before: step, after: after, images: restored, otherImage: true}, m.version(s))
 			m.makeCurrent(s, a)
 		}
 	}
 }
 
+// contentOf is like imagesOf, but identifies a built image by its digest: each of its services has its own repository.
+func (m *Marathon) contentOf(definition *pb.App) []string {
+	if digest := builtDigest(definition); digest != "" {
+		return []string{digest}
+	}
+	return m.imagesOf(definition)
+}
+
+// nameOfBuild returns the name under which an app has had the built image of another service, or else that service's name for it.
+func (a *app) nameOfBuild(service *pb.App) string {
+	for _, version := range slices.Backward(a.record.Versions) {
+		if builtDigest(version) == builtDigest(service) {
+			return imageOf(version)
+		}
+	}
+	return imageOf(service)
+}
+
 // runsFor reports whether a service with these images depends on a release step.
 func (m *Marathon) runsFor(step string, images []string) bool {
 	for a := range m.apps.Below(appid.Parent(step)) {
-		if service := a.definition(); !runsItself(service) && slices.Contains(service.GetDependencies(), step) && slices.Equal(m.imagesOf(service), images) {
+		if service := a.definition(); !runsItself(service) && slices.Contains(service.GetDependencies(), step) && slices.Equal(m.contentOf(service), images) {
 			return true
 		}
 	}

@@ -279,12 +279,34 @@ func (m *Marathon) stopPulls(s *framework.Session, a *app) {
 	a.pulls.images, a.pulls.all = nil, ordered.Map[string, *pull]{}
 }
 
-// coldCost returns the part of the placementCost that prefers agents with the app's new images.
-func (d *demand) coldCost(agent string) int {
-	if d.purpose != forInstances || d.app.pulls == nil {
+// pullFailures counts the instances of a configuration that didn't get their image. While the registry is down, another
+// agent may have it.
+type pullFailures struct {
+	configuration string
+	agents        map[string]int // by ID
+}
+
+// notePullFailure counts the end of a current instance if its image was not available.
+func (a *app) notePullFailure(i *instance, status *mesos.TaskStatus) {
+	current := a.current()
+	if i.started != 0 || current.GetContainer().GetDocker() == nil || !isImageError(current, status.GetMessage()) {
+		return
+	}
+	if a.pullFailures.configuration != configurationOf(current) || a.pullFailures.agents == nil {
+		a.pullFailures = pullFailures{configurationOf(current), map[string]int{}}
+	}
+	a.pullFailures.agents[i.agent.id.GetValue()]++
+}
+
+// coldCost returns the part of the placementCost that prefers agents with the app's new images, and those with few failed pulls.
+func (d *demand) coldCost(agent string) (cost int) {
+	if d.purpose != forInstances {
 		return 0
 	}
-	return countTrue(len(d.app.pulls.agents) > 0 && !d.app.pulls.agents[agent])
+	if failures := d.app.pullFailures; failures.configuration == configurationOf(d.definition()) {
+		cost = failures.agents[agent]
+	}
+	return cost + countTrue(d.app.pulls != nil && len(d.app.pulls.agents) > 0 && !d.app.pulls.agents[agent])
 }
 
 // avoids reports whether an agent has no room for the version to which an app is being updated.

@@ -2,6 +2,7 @@ package marathon
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/messages/images"
@@ -17,6 +18,14 @@ func pushedImages(definition *pb.App) []string {
 		names = append(names, container.GetImage().GetId())
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return !images.IsPushed(name) })
+}
+
+// builtDigest returns the digest by which an app names a pushed image, as it does after a build; empty for other images.
+func builtDigest(definition *pb.App) string {
+	if name, digest, _ := strings.Cut(imageOf(definition), "@"); images.IsPushed(name) {
+		return digest
+	}
+	return ""
 }
 
 // currentVersions returns the versions that the instances, the runs and the deployment of an app need.

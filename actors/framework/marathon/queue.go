@@ -53,6 +53,10 @@ func (m *Marathon) failed(s *framework.Session, a *app, i *instance, status *mes
 	if succeeded && m.exitedBeforeHealthy(i) {
 		succeeded, message = false, "it exited with status 0 before it was healthy, and another service waits until it is healthy"
 	}
+	if m.lostNetwork(i, status) {
+		m.pauseQueue(s, a, nextDelay(a.current(), 0)) // The end of the owner may not be known yet.
+		return
+	}
 	m.noteFailure(s, i, status.GetState(), message)
 	definition := a.current()
 	if status.GetState() == mesos.TaskState_TASK_KILLED && status.Healthy != nil && !status.GetHealthy() {
@@ -65,6 +69,7 @@ func (m *Marathon) failed(s *framework.Session, a *app, i *instance, status *mes
 		m.pauseQueue(s, a, max(a.queue.delay, nextDelay(definition, 0)))
 		return
 	}
+	a.notePullFailure(i, status)
 	if i.viable(s) {
 		a.queue.delay = 0
 	}
@@ -72,10 +77,12 @@ func (m *Marathon) failed(s *framework.Session, a *app, i *instance, status *mes
 	if !immediate || a.queue.delay == 0 {
 		a.queue.delay = nextDelay(definition, a.queue.delay)
 	}
-	if succeeded {
+	switch {
+	case succeeded:
 		m.troubles.failed(s, i)
 		m.waiveMinRunningTime(a)
-	} else {
+	case status.GetReason() == mesos.TaskStatus_REASON_EXECUTOR_TERMINATED && m.wasLost(i, status): // Its host was stopped.
+	default:
 		m.countFailure(s, i)
 	}
 	switch {

@@ -79,7 +79,7 @@ func (m *Marathon) recreationEffects(c change) (effects volumeWarnings) {
 	if len(writableMounts(former)) > 0 && len(m.mountsWithData(former)) == 0 { // Its volumes were deleted too, so only paths of the host remain.
 		return append(effects, slices.DeleteFunc(hostPathEffects(former, c.after, ""), func(e *pb.VolumeEffect) bool { return !path.IsAbs(e.Name) })...)
 	}
-	return slices.Concat(effects, hostPathEffects(former, c.after, ""), hidingEffects(former, c.after))
+	return slices.Concat(effects, hostPathEffects(former, c.after, ""), hidingEffects(former, c.after), m.variableEffects(former, c.after))
 }
 
 // extendsDeleted reports whether a new app adds a volume to those of a deleted one with its ID, which still have data.

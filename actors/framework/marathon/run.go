@@ -91,6 +91,20 @@ func runDefinition(of *pb.App, cmd string, args []string) *pb.App {
 	return d
 }
 
+// commandDefinition is runDefinition for a one-off command. Its arguments follow the whole entrypoint, and a shell command
+// replaces the entrypoint. If the app has a shell command itself, its entrypoint is the shell, and stays.
+func commandDefinition(of *pb.App, cmd string, args []string) *pb.App {
+	if len(args) > 0 {
+		kept, _ := strconv.ParseUint(of.GetLabels()[labelEntrypointArgs], 10, 8)
+		args = slices.Concat(of.Args[:min(int(kept), len(of.Args))], args)
+	}
+	d := runDefinition(of, cmd, args)
+	if docker := d.GetContainer().GetDocker(); docker != nil && cmd != "" && of.GetCmd() == "" {
+		docker.Parameters = slices.DeleteFunc(docker.Parameters, func(p *pb.Parameter) bool { return p.GetKey() == "entrypoint" })
+	}
+	return d
+}
+
 // belongsToInstance reports whether no other task can use a volume while an instance does.
 func belongsToInstance(volume *pb.Volume) bool {
 	return isUnnamed(volume) || isExclusive(volume)

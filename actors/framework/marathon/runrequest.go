@@ -40,7 +40,7 @@ func (m *Marathon) oneOffDefinition(msg *pb.StartRun) (*pb.App, *pb.Refused) {
 	case m.oneOffsOf(id) >= maxOneOffs:
 		return nil, refuse(conflict, "App '%s' already has %d unfinished one-off commands, which is the limit; /v2/runs lists them", id, maxOneOffs)
 	}
-	definition := runDefinition(a.current(), msg.Cmd, msg.Args)
+	definition := commandDefinition(a.current(), msg.Cmd, msg.Args)
 	if msg.Tty {
 		definition.Tty = new(true)
 	}
@@ -60,7 +60,7 @@ func (m *Marathon) oneOffDefinition(msg *pb.StartRun) (*pb.App, *pb.Refused) {
 		}
 	}
 	validateRunCommand(p, "", textOf(msg.Cmd), msg.Args)
-	checkSecondCopy(p, a.current(), msg)
+	checkSecondCopy(p, a.current(), definition, msg)
 	validateEnvironment(p, definition)
 	if !(msg.TimeoutSeconds >= 0) {
 		p.add("/timeoutSeconds", "expected 0 or more, not %v", msg.TimeoutSeconds)

@@ -76,7 +76,8 @@ func (h *openOffers) used(one *openOffer, full bool) {
 
 // placementCost measures how undesirable one more instance of an app is on an agent: instances on the agent count
 // first, then whether it is away from the app's home, then the instances in the zone, then those on the agent that are about
-// to be replaced. Last, an agent that has pulled the images of an update is better than one that hasn't.
+// to be replaced. Last, an agent that has pulled the images of an update is better than one that hasn't, or
+// that has failed to pull them.
 type placementCost struct{ agent, away, zone, former, cold int }
 
 func (c placementCost) compare(other placementCost) int {

@@ -304,7 +304,7 @@ func (m *Marathon) hostsOf(s *framework.Session, a *app) (hosts []string) {
 // unservedCauses are the problems of domains that have no trouble of their own.
 var unservedCauses = []string{notInHAProxy, "domain_taken", "no_ready_instance", "instance_down", "route_pending", "certificate_not_received", "passwords_not_received"}
 
-// unservedDomains reports the first domain of each app whose requests have failed for some time.
+// unservedDomains reports one domain of each app whose requests have failed for some time.
 func (m *Marathon) unservedDomains(s *framework.Session) (found []*trouble.Trouble) {
 	before := m.troubles.unserved
 	m.troubles.unserved = map[string]moment{}
@@ -312,13 +312,13 @@ func (m *Marathon) unservedDomains(s *framework.Session) (found []*trouble.Troub
 		return nil
 	}
 	for _, a := range m.apps {
-		one := m.unservedDomain(s, a)
+		one, delay := m.unservedDomain(s, a)
 		if one == nil {
 			continue
 		}
 		since := cmp.Or(before[a.id()], momentOf(s.Now()))
 		m.troubles.unserved[a.id()] = since
-		if s.Now().Sub(since.time()) >= symptomDelay {
+		if s.Now().Sub(since.time()) >= delay {
 			one.Since = inSeconds(since.time())
 			found = append(found, one)
 		}
@@ -326,7 +326,8 @@ func (m *Marathon) unservedDomains(s *framework.Session) (found []*trouble.Troub
 	return found
 }
 
-func (m *Marathon) unservedDomain(s *framework.Session, a *app) *trouble.Trouble {
+// unservedDomain returns the first of the most severe problems of an app's domains, and how long it must last to be reported.
+func (m *Marathon) unservedDomain(s *framework.Session, a *app) (worst *trouble.Trouble, delay time.Duration) {
 	for _, status := range m.domainsOf(s, a, func(string) string { return "another app" }) {
 		for _, problem := range status.Problems {
 			if !slices.Contains(unservedCauses, problem.Cause) || a.wanted() == 0 {
@@ -336,14 +337,20 @@ func (m *Marathon) unservedDomain(s *framework.Session, a *app) *trouble.Trouble
 			switch hasNone := problem.Cause == "no_ready_instance"; {
 			case hasNone && m.troubles.short.Has(a.id()):
 				severity = m.severityOf(s, a)
-			case hasNone, problem.Cause == notInHAProxy, problem.Cause == "instance_down" && a.wanted() == 1:
+			case hasNone, problem.Cause == notInHAProxy && m.ingress.HasOnlyHAProxy(s.Now()), problem.Cause == "instance_down" && a.wanted() == 1:
 				severity = trouble.Severity_CRITICAL
 			}
-			return &trouble.Trouble{
+			if worst != nil && (worst.Severity == trouble.Severity_CRITICAL || severity != trouble.Severity_CRITICAL) {
+				continue
+			}
+			if delay = symptomDelay; problem.Cause == notInHAProxy {
+				delay = haproxyDelay
+			}
+			worst = &trouble.Trouble{
 				Kind: "domain_unserved", Severity: severity, Text: "domain " + status.Name + " of app " + a.id() + " isn't served: " + problem.Text,
 				Affected: []string{"app " + a.id()}, AffectedCount: 1, Next: "troupe why " + a.id(),
 			}
 		}
 	}
-	return nil
+	return worst, delay
 }

@@ -257,12 +257,20 @@ func (m *Marathon) waitTrouble(d *demand) *trouble.Trouble {
 	return one
 }
 
-// worst returns the most frequent reason why offers were declined; suits if none were.
+// worst returns the most frequent reason why offers were declined; suits if none were. If an agent meets the constraints, its
+// reason counts instead of them.
 func (t *offerTally) worst() reason {
 	worst := suits
 	for why := suits + 1; why < reasons; why++ {
 		if t.declined[why] > t.declined[worst] {
 			worst = why
+		}
+	}
+	if worst == unfulfilledConstraint {
+		for _, unused := range t.last {
+			if descriptions[unused.why].lacks != "" {
+				worst = unused.why
+			}
 		}
 	}
 	return worst

@@ -2,14 +2,13 @@ package marathon
 
 import (
 	"fmt"
-	"maps"
 	"path"
 	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/structpb"
 
+	"github.com/troupe-project/troupe/actors/internal/volumes"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/namedvolume"
@@ -108,7 +107,7 @@ func (m *Marathon) checkWriters(p *problems, changes []change) {
 				continue // The sender may not learn about the volume's other apps.
 			}
 			for _, other := range writers(c, mount) {
-				if !sameProgram(c.after, other) {
+				if theirs, _ := writableMountOf(other, mount.name); !isSecondCopy(c.after, other, theirs.path == mount.path) {
 					continue
 				}
 				who, advice := other.GetId()+" already", "delete "+other.GetId()+" first, or apply the file of its group with --prune; the volume keeps its data. To run both, declare them in one file"
@@ -156,31 +155,39 @@ func (m *Marathon) formerWriter(d *demand) string {
 	return ""
 }
 
-// sameProgram reports whether two apps have the same command and variables, and a version of the same image.
-func sameProgram(a, b *pb.App) bool {
-	return a.GetCmd() == b.GetCmd() && slices.Equal(a.GetArgs(), b.GetArgs()) && sameRepository(a, b) &&
-		maps.EqualFunc(a.GetEnv(), b.GetEnv(), func(x, y *structpb.Value) bool { return proto.Equal(x, y) })
+// isSecondCopy reports whether an app has the command of another one, a version of its image, and no variable that could give it
+// another role. With the volume at the same path, it may also lack variables: a database needs most of them only at its first start.
+func isSecondCopy(a, of *pb.App, samePath bool) bool {
+	for _, name := range sortedKeys(a.GetEnv()) {
+		if !volumes.IsPassword(name) && !proto.Equal(a.Env[name], of.GetEnv()[name]) {
+			return false
+		}
+	}
+	return a.GetCmd() == of.GetCmd() && slices.Equal(a.GetArgs(), of.GetArgs()) && sameRepository(a, of) && (samePath || len(a.GetEnv()) == len(of.GetEnv()))
 }
 
 func sameRepository(a, b *pb.App) bool {
-	return repositoryOf(a.GetContainer().GetDocker().GetImage()) == repositoryOf(b.GetContainer().GetDocker().GetImage())
-}
-
-// repositoryOf returns the name of an image without its tag and digest, and without the defaults of Docker Hub.
-func repositoryOf(image string) string {
-	image, _, _ = strings.Cut(image, "@")
-	if colon := strings.LastIndexByte(image, ':'); colon > strings.LastIndexByte(image, '/') {
-		image = image[:colon]
-	}
-	return strings.TrimPrefix(strings.TrimPrefix(image, "docker.io/"), "library/")
+	return volumes.Repository(a.GetContainer().GetDocker().GetImage()) == volumes.Repository(b.GetContainer().GetDocker().GetImage())
 }
 
 // checkSecondCopy rejects a one-off command that would be a second copy of an app on a volume that it doesn't share.
-func checkSecondCopy(p *problems, of *pb.App, request *pb.StartRun) {
+func checkSecondCopy(p *problems, of, run *pb.App, request *pb.StartRun) {
+	const danger = "a second copy of the program of %s can destroy the data in its volume %s"
 	mounts := writableMounts(of)
-	if i := slices.IndexFunc(mounts, func(m writableMount) bool { return !m.shared }); i >= 0 && request.Cmd == "" && len(request.Args) == 0 {
-		p.add("/cmd", "expected a command, because a second copy of the program of %s can destroy the data in its volume %s", of.GetId(), mounts[i].name)
+	switch i := slices.IndexFunc(mounts, func(m writableMount) bool { return !m.shared }); {
+	case i < 0:
+	case request.Cmd == "" && len(request.Args) == 0:
+		p.add("/cmd", "expected a command, because "+danger, of.GetId(), mounts[i].name)
+	case of.GetInstances() > 0 && len(request.Env) == 0 && (programOf(run) == programOf(of) || startsImage(of, request)):
+		p.add("/cmd", "expected another command, or a stopped app, because "+danger, of.GetId(), mounts[i].name)
 	}
+}
+
+// startsImage reports whether an app has the command of its image, and a request probably repeats it. Marathon doesn't know that
+// command, but images of servers, such as postgres, are often named after it.
+func startsImage(of *pb.App, request *pb.StartRun) bool {
+	repository := volumes.Repository(of.GetContainer().GetDocker().GetImage())
+	return of.GetCmd() == "" && len(of.Args) == 0 && request.Cmd+strings.Join(request.Args, " ") == path.Base(repository)
 }
 
 const sharingWarning = "lets several instances write to the volume %s at the same time, which destroys the files of most databases"
@@ -194,13 +201,14 @@ func (w *volumeWarnings) add(name, format string, args ...any) {
 
 // addVolumeEffects adds to a plan what happens to the data of each app.
 func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []change) {
-	writers := m.outsideWriters(changes)
+	writers, copies := m.outsideWriters(changes), declaredCopies(changes)
 	for n, c := range changes {
 		add := func(effect *pb.VolumeEffect, format string, args ...any) {
 			effect.Text = fmt.Sprintf(format, args...)
 			planned[n].Volumes = append(planned[n].Volumes, effect)
 		}
-		planned[n].Volumes = slices.Concat(planned[n].Volumes, m.unusedVolumeEffects(c), m.scalingEffects(c), m.hostEffects(c), m.recreationEffects(c))
+		planned[n].Volumes = slices.Concat(planned[n].Volumes, m.unusedVolumeEffects(c), m.scalingEffects(c), m.hostEffects(c),
+			m.variableEffects(c.before, c.after), m.recreationEffects(c), copies[n], m.overlapEffects(c, planned[n].Restart))
 		for _, name := range slices.Compact(slices.Sorted(slices.Values(volumeNames(c.before)))) {
 			if _, wrote := writableMountOf(c.before, name); !wrote && c.after != nil && m.volumes.Current(name).GetUsed() && !slices.Contains(volumeNames(c.after), name) {
 				add(&pb.VolumeEffect{Name: name, Warning: true}, "leaves the volume %s, whose data it reads", name)
@@ -254,6 +262,48 @@ func (m *Marathon) addVolumeEffects(planned []*pb.PlannedChange, changes []chang
 	}
 }
 
+// programOnVolume is equal for apps of one file that run the same program on the same files, with any variables.
+type programOnVolume struct{ file, program, name, path string }
+
+// declaredCopies returns a warning for each change that adds a copy of an app in its own file. That is allowed, but it is also the
+// result of copying the definition of a database, and forgetting to rename its volume.
+func declaredCopies(changes []change) []volumeWarnings {
+	type writer struct {
+		id     string
+		shared bool
+	}
+	writers := map[programOnVolume][]writer{}
+	warnings := make([]volumeWarnings, len(changes))
+	for _, isAdded := range []bool{false, true} { // The existing writers come first.
+		for n, c := range changes {
+			for _, mount := range writableMounts(c.after) {
+				key := programOnVolume{c.asked.GetFile(), programOf(c.after), mount.name, mount.path}
+				if existed := hasMount(writableMounts(c.before), mount) && programOf(c.before) == key.program; existed == isAdded {
+					continue
+				}
+				conflicts := func(other writer) bool { return isAdded && !(other.shared && mount.shared) }
+				if i := slices.IndexFunc(writers[key], conflicts); i >= 0 {
+					warnings[n].add(mount.name, "runs the program of %s on the same files; if it is a database, give it another volume than %s", writers[key][i].id, mount.name)
+				}
+				writers[key] = append(writers[key], writer{c.id, mount.shared})
+			}
+		}
+	}
+	return warnings
+}
+
+// programOf returns a text that is equal for apps with the same image repository, entrypoint and command.
+func programOf(a *pb.App) string {
+	docker := a.GetContainer().GetDocker()
+	words := []string{volumes.Repository(docker.GetImage()), a.GetCmd()}
+	for _, parameter := range docker.GetParameters() {
+		if parameter.GetKey() == "entrypoint" {
+			words = append(words, parameter.GetValue())
+		}
+	}
+	return fmt.Sprintf("%q", append(words, a.GetArgs()...))
+}
+
 // hostEffects warns if a change separates an app from the files that it has written on its host: by a changed or removed mount,
 // or by constraints that exclude the host.
 func (m *Marathon) hostEffects(c change) (effects volumeWarnings) {
@@ -284,6 +334,38 @@ func hostPathEffects(from, to *pb.App, host string) (effects volumeWarnings) {
 		}
 	}
 	return effects
+}
+
+// overlapEffects warns if a change starts a second instance next to the only one, which writes to a hostPath. Unlike with a
+// volume, Marathon can't tell whether the instances may share these files.
+func (m *Marathon) overlapEffects(c change, restarts bool) (effects volumeWarnings) {
+	if c.before.GetInstances() != 1 || c.after.GetInstances() == 0 || !runsOnOneHost(c.after) || m.excludedHost(c) != "" {
+		return nil
+	}
+	strategy := c.after.GetUpgradeStrategy()
+	startsFirst := !resident(c.after) && !exclusive(c.after) && (strategy.GetMinimumHealthCapacity() > 0 || strategy.GetMaximumOverCapacity() >= 1)
+	before, after := volumesByPath(c.before), volumesByPath(c.after)
+	for _, at := range sortedKeys(after) {
+		switch source := path.Clean(after[at].GetHostPath()); {
+		case !path.IsAbs(source) || namedvolume.IsSystemPath(source) || after[at].GetMode() == "RO" || path.Clean(before[at].GetHostPath()) != source:
+		case c.after.GetInstances() > 1:
+			effects.add(source, "lets several instances write to %s at the same time, which destroys the files of most databases", source)
+		case restarts && startsFirst:
+			effects.add(source, "starts its new instance while the old one still writes to %s; for a database, "+
+				"set minimumHealthCapacity and maximumOverCapacity of its upgradeStrategy to 0", source)
+		}
+	}
+	return effects
+}
+
+// runsOnOneHost reports whether a named volume or a constraint keeps all instances of an app on one host, and several may run there.
+func runsOnOneHost(a *pb.App) bool {
+	has := func(operators ...string) bool {
+		return slices.ContainsFunc(constraintsOf(a), func(rule constraint) bool {
+			return strings.TrimPrefix(rule.field, "@") == "hostname" && slices.Contains(operators, rule.operator)
+		})
+	}
+	return (len(volumeNames(a)) > 0 || has("IS", "CLUSTER", "LIKE")) && !has("UNIQUE")
 }
 
 // hidingEffects warns of new mounts that hide a folder of a volume.

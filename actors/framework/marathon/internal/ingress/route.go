@@ -35,6 +35,8 @@ type Apps interface {
 	Serve(id string, targets []*Target)
 	// Runs reports whether a task is running.
 	Runs(task string) bool
+	// Removing reports whether a deleted app of a group still has a running instance.
+	Removing(group string) bool
 	// Withdrawn is called when a task may be killed; see Withdraw.
 	Withdrawn(s *framework.Session, task string)
 }
@@ -66,6 +68,7 @@ type Ingress struct {
 	dirty     ordered.Map[string, bool]
 	balancers ordered.Map[string, *balancer] // by host and name
 	stopped   ordered.Map[string, time.Time] // when balancers were stopped on purpose, by host
+	vacancies ordered.Map[string, *vacancy]  // by Domain.Key
 	// thumbprint is that of the ACME account, which the change thumbprintNumber has set.
 	thumbprint       string
 	thumbprintNumber uint64
@@ -263,7 +266,13 @@ func (g *Ingress) routed(id string) []claim {
 // Settle ends a turn: it updates the routes of changed apps, sends them, and continues whatever has waited for
 // the balancers.
 func (g *Ingress) Settle(s *framework.Session, out *journal.Journal, apps Apps) {
+	if g.changed {
+		g.endVacancies(s.Now(), apps)
+	}
 	for id := range g.dirty.All() { // A domain can move between two apps, so all claims come first.
+		if apps.Definition(id) == nil {
+			g.vacate(s.Now(), id)
+		}
 		g.claimDomains(id, claimsOf(apps.Versions(id)))
 	}
 	for g.dirty.Len() > 0 { // A new certificate also changes the routes of the other apps of its domain.
@@ -361,6 +370,7 @@ func (g *Ingress) updateRoute(id string, apps Apps) {
 		}
 		r.addEntries(next, bases[n], target, apps.Definition(id))
 	}
+	g.addVacancies(next)
 	if !proto.Equal(next, r.sent) {
 		g.number++
 		r.sent, r.number, g.changed = next, g.number, true

@@ -19,6 +19,7 @@ func (g *Ingress) assignPaths(specs []claim) {
 			continue
 		}
 		formerTakers := d.takers
+		g.dirty.Set(d.owner(), true) // It has the vacancies, and may be replaced.
 		g.assignName(spec.Name, d)
 		for key, id := range d.takers.All() {
 			if formerTakers.Get(key) != id {

@@ -126,6 +126,9 @@ func (c *certificate) explain(now time.Time, domain string) *pb.DomainProblem {
 	lack := "it has no certificate: "
 	if has {
 		lack = "its certificate can't be renewed: "
+		if now.After(c.stored.NotAfter.AsTime()) {
+			lack = "its certificate " + c.expiry(now) + ", and can't be renewed: "
+		}
 	}
 	replace := "Store a certificate chain with its key: cat fullchain.pem key.pem | " + text.ShellLine("troupe", "secret", "set", c.secret)
 	switch {
@@ -248,12 +251,24 @@ func (g *Ingress) Troubles(now time.Time) (found []*trouble.Trouble) {
 		} else {
 			one.Kind, one.Text = "certificate_failing", fmt.Sprintf("domain %s: %s", name, problem.Text)
 		}
-		if c.stored.GetCertificate() == "" || now.After(c.stored.NotAfter.AsTime()) {
+		if has := c.stored.GetCertificate() != ""; !has && g.isKept(now, name) {
+			one.Text += "; the load balancers use its former certificate"
+		} else if !has || now.After(c.stored.NotAfter.AsTime()) {
 			one.Severity = trouble.Severity_CRITICAL
 		}
 		found = append(found, one)
 	}
 	return append(found, g.passwordTroubles(now)...)
+}
+
+// isKept reports whether all balancers serve a domain with an earlier certificate. Marathon forgets that one when it restarts.
+func (g *Ingress) isKept(now time.Time, name string) bool {
+	for b := range g.balancers.Values() {
+		if b.connected(now) && !slices.Contains(b.last.Kept, name) {
+			return false
+		}
+	}
+	return g.serving(now) != nil
 }
 
 // hasBuiltin reports whether a connected balancer may be the built-in one.
@@ -269,6 +284,26 @@ func (g *Ingress) hasBuiltin(now time.Time) bool {
 // HasOnlyHAProxy reports whether balancers are serving, and none of them is the built-in one.
 func (g *Ingress) HasOnlyHAProxy(now time.Time) bool {
 	return g.serving(now) != nil && !g.hasBuiltin(now)
+}
+
+// HasBuiltinAt reports whether a connected built-in balancer has this HTTP port of a host; 0 stands for any port.
+func (g *Ingress) HasBuiltinAt(now time.Time, host string, port int32) bool {
+	for b := range g.balancers.Values() {
+		if at := b.last.Balancer; b.connected(now) && !at.GetHaproxy() && at.GetHost() == host && (port == 0 || at.GetHttpPort() == port) {
+			return true
+		}
+	}
+	return false
+}
+
+// HAProxyHosts returns the hosts on which HAProxy serves domains.
+func (g *Ingress) HAProxyHosts(now time.Time) (hosts []string) {
+	for b := range g.balancers.Values() {
+		if at := b.last.Balancer; b.connected(now) && at.GetHaproxy() && at.GetHttpPort() > 0 && !slices.Contains(hosts, at.GetHost()) {
+			hosts = append(hosts, at.GetHost())
+		}
+	}
+	return hosts
 }
 
 // denial explains why the built-in balancer denies the requests for a domain.

@@ -71,7 +71,7 @@ func (g *Ingress) endWithdrawals(s *framework.Session, apps Apps) {
 		g.withdrawals.waiting.Delete(id)
 		apps.Withdrawn(s, id)
 	}
-	if g.withdrawals.waiting.Len() > 0 && !g.withdrawals.ticking {
+	if g.withdrawals.waiting.Len()+g.vacancies.Len() > 0 && !g.withdrawals.ticking {
 		g.withdrawals.ticking = true
 		s.After(withdrawalsInterval, &pb.WithdrawalsDue{})
 	}

@@ -124,7 +124,8 @@ func (l *Ledger) Absence(g *Entry) string {
 	if !l.isLacking(g) {
 		return ""
 	}
-	return fmt.Sprintf("volume %s was on %s, which is connected but doesn't have it; `troupe volume delete %[1]s` removes it from the list", l.ID(g), g.Host)
+	return fmt.Sprintf("volume %s was on %s, which is connected but doesn't have it; `troupe volume delete %[1]s` removes it from the list, "+
+		"and deletes its files if they return", l.ID(g), g.Host)
 }
 
 // Withheld returns why the current entry isn't created as an empty volume, and what to do; empty if it can be. After a restore of
@@ -180,6 +181,9 @@ func (l *Ledger) damage(g *Entry) string {
 // dispute returns why the current entry may not be the latest one.
 func (l *Ledger) dispute(g *Entry) string {
 	switch {
+	case len(l.rivals(g)) > 0 && g.Id != "" && !slices.ContainsFunc(l.rivals(g), func(other *Entry) bool { return other.Seen == nil || other.Seen.LastUse > 0 }):
+		return fmt.Sprintf("volume %s has copies that were created or restored separately, so their files may differ. Compare them with `troupe volume backup`. "+
+			"Then continue on merged files with `troupe volume restore %[1]s FILE --host=HOST`%[2]s", g.Name, l.alternatives(g))
 	case len(l.rivals(g)) > 0 && g.Id != "":
 		return fmt.Sprintf("volume %s has copies that were written separately. Compare them with `troupe volume backup`. Then continue on "+
 			"merged files with `troupe volume restore %[1]s FILE --host=HOST`%[2]s", g.Name, l.alternatives(g))

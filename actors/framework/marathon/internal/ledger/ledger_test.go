@@ -569,3 +569,19 @@ func TestLostCopyReturnsBeforeItsRestore(t *testing.T) {
 		t.Error("the copy is still lost")
 	}
 }
+
+func TestUnusedCopyIsNotCalledWritten(t *testing.T) {
+	w := newWorld(t)
+	w.Choose(w, w.create(Restoring, "h2"))
+	w.expect("h2")
+	w.disconnect("h1")
+	w.disks["h2"].Found.HasFiles, w.disks["h2"].Found.Record.Used = true, true // by a restore
+	disk := w.disconnect("h2")
+	w.on("h2").Lost = true
+	w.Choose(w, w.create(Restoring, "h3"))
+	w.expect("h3")
+	w.disks["h3"].Found.HasFiles, w.disks["h3"].Found.Record.Used = true, true
+	w.sync()
+	w.disks["h2"] = disk
+	w.expect("created or restored separately")
+}
