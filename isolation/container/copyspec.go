@@ -21,6 +21,9 @@ import (
 // specForCommand returns the settings for a command that joins this running container.
 func (ct *container) specForCommand(first int) (*shim.Spec, error) {
 	spec, err := copySpec(first)
+	if err == nil {
+		err = ct.restrictCommand(spec, first)
+	}
 	if err != nil {
 		return nil, err
 	}

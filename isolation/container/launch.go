@@ -119,6 +119,9 @@ func (ct *container) prepare() error {
 	if err != nil {
 		return err
 	}
+	if err := ct.checkRestrictions(account); err != nil {
+		return err
+	}
 	ct.sandboxUsed()
 	if err := MakeSandbox(ct.order.GetSandbox(), account); err != nil {
 		return err
@@ -164,7 +167,11 @@ func (ct *container) buildSpec(account *host.Account) error {
 	if order, err = ct.withHostname(order); err != nil {
 		return err
 	}
-	environment, err := command.Environment(order.GetEnvironment())
+	variables, err := ct.unseal(order.GetEnvironment())
+	if err != nil {
+		return err
+	}
+	environment, err := command.Environment(variables)
 	if err != nil {
 		return err
 	}
@@ -221,6 +228,9 @@ func (ct *container) buildSpec(account *host.Account) error {
 				return fmt.Errorf("isolator %s: %w", isolator.Name(), err)
 			}
 		}
+	}
+	if err := ct.shapeHostTask(account); err != nil {
+		return err
 	}
 	ct.findNetworks()
 	return ct.writeInitialDirectory()

@@ -29,10 +29,18 @@ func (ct *container) mountSource(mount namedvolume.Mount) (base, below string, e
 // attachVolumes makes the persistent volumes to which the container refers ready for its start. The isolators must have
 // provided its image and its user.
 func (ct *container) attachVolumes() error {
+	redundant, err := ct.redundantVolumes()
+	if err != nil {
+		return err
+	}
 	for _, wanted := range ct.order.GetContainer().GetVolumes() {
 		mount, ok := namedvolume.MountOf(wanted)
 		if !ok {
 			continue
+		}
+		other := redundant[wanted.GetContainerPath()]
+		if other != "" && mount.Content == namedvolume.FromImage {
+			mount.Content = namedvolume.Empty
 		}
 		say := func(line string) { WriteMessage(ct.order, line) }
 		err := ct.containerizer.options.Volumes.Attach(ct.ctx, ct.id, mount, say, func(root *os.Root) error {
@@ -51,6 +59,9 @@ func (ct *container) attachVolumes() error {
 			}
 			return root.Chown(".", int(ct.spec.UID), int(ct.spec.GID))
 		})
+		if err == nil && other != "" {
+			err = ct.omitIfEmpty(mount, wanted.GetContainerPath(), other)
+		}
 		if err != nil {
 			return fmt.Errorf("volume '%s': %w", wanted.GetContainerPath(), err)
 		}
@@ -84,10 +95,19 @@ func (c *Containerizer) Processes(id *mesos.ContainerID) (found []freeze.Contain
 	return found
 }
 
-// openInImage opens a directory in the root file system of a container that hasn't started. Only its shim mounts the
-// overlay, so this function mounts it in a namespace that ends with the thread.
+// openInImage opens a directory in the root file system of a container that hasn't started.
 func openInImage(spec *shim.Spec, path string) (directory *os.Root, err error) {
-	err = host.RunInThread(func() error {
+	err = withImage(spec, func() error {
+		directory, err = taskfiles.OpenRoot(spec.Root, path, inroot.Follow)
+		return err
+	})
+	return directory, err
+}
+
+// withImage calls a function while spec.Root has the files of the image. Only the shim mounts the overlay, so withImage mounts
+// it in a namespace that ends with the thread.
+func withImage(spec *shim.Spec, use func() error) error {
+	return host.RunInThread(func() error {
 		if spec.Overlay != "" {
 			if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 				return err
@@ -101,10 +121,8 @@ func openInImage(spec *shim.Spec, path string) (directory *os.Root, err error) {
 			}
 			defer unix.Unmount(spec.Root, unix.MNT_DETACH)
 		}
-		directory, err = taskfiles.OpenRoot(spec.Root, path, inroot.Follow)
-		return err
+		return use()
 	})
-	return directory, err
 }
 
 func copyFiles(to, from *os.Root) error {

@@ -42,6 +42,8 @@ type Composing struct {
 	pending    pending
 	audit      imageAudit
 	digests    digestWatch
+	// withHostDevices are the recovered containers that may have the host's device files.
+	withHostDevices atomic.Pointer[[]*local.LaunchContainer]
 	// withVolumes are the recovered containers whose volumes may not be mounted.
 	withVolumes atomic.Pointer[[]*local.LaunchContainer]
 }
@@ -193,6 +195,7 @@ func (s *Composing) Recover(ctx context.Context, known []*mesos.ContainerID) ([]
 	recovered, err := s.Containerizer.Recover(ctx, known)
 	s.noteRecovered(recovered)
 	s.noteWritableVolumes(recovered)
+	s.noteConfined(recovered)
 	if err != nil || s.docker == nil {
 		return recovered, err
 	}

@@ -20,7 +20,9 @@ func TestDockerType(t *testing.T) {
 	asWeb := registry.Push("web:1", imagetest.Image(t, v1.Config{
 		User: "web", WorkingDir: "/srv", Env: []string{"PATH=/bin"}, Entrypoint: []string{"sh", "-c", report, "sh"}, Cmd: []string{"default"},
 	}, imagetest.Busybox(t), accounts))
-	asRoot := registry.Push("root:1", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}, Cmd: []string{"sh", "-c", report, "sh"}}, imagetest.Busybox(t), accounts))
+	asRoot := registry.Push("root:1", imagetest.Image(t, v1.Config{
+		Env: []string{"PATH=/bin"}, Cmd: []string{"sh", "-c", report, "sh"}, Volumes: map[string]struct{}{"/data/db": {}},
+	}, imagetest.Busybox(t), accounts))
 	const capabilities = "\nCapBnd:\t00000000a80425fb\nagain "
 	for _, backend := range []string{"overlay", "copy"} {
 		a, _ := newImageAgent(t, image.Options{Backend: backend})
@@ -33,6 +35,7 @@ func TestDockerType(t *testing.T) {
 			{"value is an argument", asWeb, "", &mesos.CommandInfo{Value: new("one"), Arguments: []string{"two"}}, "again one two"},
 			{"shell replaces the entry point", asWeb, "", &mesos.CommandInfo{Shell: new(true), Value: new("echo shell")}, "shell\n"},
 			{"no user", asRoot, "", &mesos.CommandInfo{}, "0 0 0 in /, HOME=/root" + capabilities},
+			{"volume that no layer has", asRoot, "", &mesos.CommandInfo{Shell: new(true), Value: new("cd /data/db && echo in $PWD")}, "in /data/db\n"},
 			{"task's own user", asWeb, "nobody", &mesos.CommandInfo{}, "65534 "},
 		} {
 			order := a.Shell(strings.ReplaceAll(test.name, " ", "-"), "")

@@ -71,6 +71,21 @@ func LookUp(name string) (*Account, error) {
 	return account, nil
 }
 
+// GroupNames returns the names of the user's groups. It omits those without a name.
+func (a *Account) GroupNames() (names []string, err error) {
+	for _, gid := range append([]uint32{a.GID}, a.Groups...) {
+		if group, err := user.LookupGroupId(fmt.Sprint(gid)); err == nil {
+			names = append(names, group.Name)
+		} else if entry, err := getent("group", fmt.Sprint(gid)); err == nil {
+			name, _, _ := strings.Cut(entry, ":")
+			names = append(names, name)
+		} else if !errors.Is(err, errNoEntry) {
+			return nil, err
+		}
+	}
+	return names, nil
+}
+
 func parseID(text string) (uint32, error) {
 	id, err := strconv.ParseUint(text, 10, 32)
 	if err != nil {

@@ -25,6 +25,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/host"
 	"github.com/troupe-project/troupe/isolation/network/internal/firewall"
+	"github.com/troupe-project/troupe/messages/hosttask"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/routing"
@@ -135,6 +136,9 @@ func (i *cni) folder(id *mesos.ContainerID) string {
 // Shape implements container.Shaper.
 func (i *cni) Shape(ctx context.Context, launch *container.Launch) error {
 	id, info := launch.Order.GetContainerId(), launch.Order.GetContainer()
+	if hosttask.IsRestricted(launch.Order.GetLabels()) {
+		return i.Guard.addUser(ctx, launch)
+	}
 	if id.GetParent() != nil && len(info.GetNetworkInfos()) == 0 {
 		if folder := i.parentFolder(id.GetParent()); folder != "" {
 			enter(launch, folder)
@@ -418,6 +422,7 @@ func (i *cni) Keep(ctx context.Context, known []*local.LaunchContainer) error {
 	kept := map[string]bool{}
 	for _, order := range known {
 		kept[containerName(order.GetContainerId())] = true
+		i.Guard.recoverUser(order)
 		if attachments, _ := readRecord(i.folder(order.GetContainerId())); len(attachments) > 0 { // Networks logs the error.
 			i.Guard.Recover(i.guarded(order, attachments))
 		}

@@ -79,6 +79,9 @@ type GuardedContainer struct {
 	InEngine bool
 	// Namespace opens its network namespace. The file is nil if the container has exited.
 	Namespace func() (*os.File, error)
+
+	// uid is the user of a container without a namespace, and otherwise 0; see guarduser.go.
+	uid uint32
 }
 
 // NewGuard returns a guard without containers. Call Run when the functions in the options work.
@@ -125,10 +128,16 @@ func (g *Guard) Remove(id *mesos.ContainerID) {
 		return
 	}
 	g.mu.Lock()
-	defer g.mu.Unlock()
-	if key := container.Key(id); g.containers[key] != nil {
-		delete(g.containers, key)
-		g.notify()
+	c := g.containers[container.Key(id)]
+	delete(g.containers, container.Key(id))
+	g.mu.Unlock()
+	if c == nil {
+		return
+	}
+	if g.notify(); c.uid != 0 {
+		if err := g.updateUser(c); err != nil {
+			g.options.Log.Error().Err(err).Msg("failed to remove a packet filter")
+		}
 	}
 }
 
@@ -290,6 +299,9 @@ func (g *Guard) updateAll() (err error) {
 
 // update writes the filter of a container if it has changed.
 func (g *Guard) update(c *guarded) error {
+	if c.uid != 0 {
+		return g.updateUser(c)
+	}
 	if !c.needsFilter() {
 		return nil
 	}

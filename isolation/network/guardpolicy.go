@@ -39,7 +39,7 @@ func newGuarded(c GuardedContainer, isRecovered bool) *guarded {
 	labels, info := c.Order.GetLabels(), c.Order.GetContainer()
 	group := rights.GroupOf(cmp.Or(c.Order.GetTaskId().GetValue(), c.Order.GetExecutorId().GetValue()), labels)
 	c.Addresses = slices.DeleteFunc(slices.Clone(c.Addresses), func(address netip.Addr) bool { return !address.Is4() })
-	created := &guarded{GuardedContainer: c, isConfined: secrets.IsConfined(labels), groups: routing.PortGroups(group, info), isUnread: isRecovered}
+	created := &guarded{GuardedContainer: c, isConfined: secrets.IsConfined(labels) || c.uid != 0, groups: routing.PortGroups(group, info), isUnread: isRecovered}
 	for _, mapping := range routing.PortMappings(info) {
 		if routing.ListsPort(labels, routing.PrivatePortsLabel, mapping.GetHostPort()) {
 			created.privatePorts = append(created.privatePorts, firewall.Port{

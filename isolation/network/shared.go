@@ -127,5 +127,5 @@ func (all *sharers) release(name string) {
 }
 
 func (s sharer) orphan() {
-	s.orphaned <- &container.Limitation{Message: "The instance whose network the container uses has ended", Reason: mesos.TaskStatus_REASON_CONTAINER_LIMITATION}
+	s.orphaned <- &container.Limitation{Message: routing.OwnerEnded, Reason: mesos.TaskStatus_REASON_CONTAINER_LIMITATION}
 }

@@ -114,15 +114,17 @@ func isFile(fd int, other *syscall.Stat_t) bool {
 	return syscall.Fstat(fd, &status) == nil && status.Dev == other.Dev && status.Ino == other.Ino
 }
 
-// makeWorkingDirectory creates the working directory if the container has its own root. Images can specify a missing
-// directory. enterWorkingDirectory reports errors.
-func (s *Spec) makeWorkingDirectory() error {
+// makeDirectories creates the working directory and the Directories if the container has its own root. Images can specify
+// missing ones. enterWorkingDirectory or the program reports errors.
+func (s *Spec) makeDirectories() error {
 	if s.Root == "" {
 		return nil
 	}
 	defer syscall.Umask(syscall.Umask(0))
-	if directory, err := s.resolve("/"+s.WorkingDirectory, inroot.Directory); err == nil {
-		syscall.Close(directory)
+	for _, name := range append([]string{s.WorkingDirectory}, s.Directories...) {
+		if directory, err := s.resolve("/"+name, inroot.Directory); err == nil {
+			syscall.Close(directory)
+		}
 	}
 	return nil
 }

@@ -162,7 +162,7 @@ func (s *Spec) threadSteps() []step {
 		{"set a sysctl", s.setSysctls},
 		{"change the root", s.prepareRoot},
 		{"mount the file systems", s.mount},
-		{"make the working directory", s.makeWorkingDirectory},
+		{"make the directories of the image", s.makeDirectories},
 		{"leave the host's root", s.changeRoot},
 		{"protect the root", s.protectRoot},
 		{"reopen /dev/null", s.reopenNull},

@@ -123,7 +123,7 @@ func runContainer() (code int, over bool) {
 		end.pause = &spec.pids
 	}
 	go end.outliveAgent()
-	status := await(first)
+	status := spec.awaitWithLease(first)
 	spec.awaitThread()
 	spec.pids.leave()
 	if spec.pids.shared && !spec.Subreaper {

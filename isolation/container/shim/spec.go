@@ -57,11 +57,16 @@ type Spec struct {
 	Sandbox string
 	// Mounts are performed in this order.
 	Mounts []Mount
+	// Directories are created in Root if they are missing after the Mounts.
+	Directories []string
 	// HostMounts contains the mounts that isolators created on the host for the container. Usually, the agent removes
 	// them. If the agent has exited, the shim does, because another agent may never start.
 	HostMounts []HostMount
 	// DieWithAgent stops the container when the agent exits.
 	DieWithAgent bool
+	// Lease is a file. The container is killed if its modification time doesn't change for LeaseSeconds. Optional.
+	Lease        string
+	LeaseSeconds uint32
 	// DieWithParent kills the command when the thread that started it exits. It is used without a shim.
 	DieWithParent bool
 	// StopSignal replaces SIGTERM when the container is stopped, unless it is 0. With StopsFirstOnly, only the first
@@ -134,10 +139,10 @@ func decode(content string) (Spec, error) {
 
 // code encodes or decodes all fields.
 func (s *Spec) code(c *coder) {
-	for _, value := range []*string{&s.Directory, &s.BootID, &s.Path, &s.WorkingDirectory, &s.Root, &s.Overlay, &s.Sandbox, &s.Hostname, &s.Memo} {
+	for _, value := range []*string{&s.Directory, &s.BootID, &s.Path, &s.WorkingDirectory, &s.Root, &s.Overlay, &s.Sandbox, &s.Hostname, &s.Memo, &s.Lease} {
 		text(c, value)
 	}
-	for _, values := range []*[]string{&s.Arguments, &s.Environment, &s.Cgroups, &s.Enter, &s.Sysctls} {
+	for _, values := range []*[]string{&s.Arguments, &s.Environment, &s.Cgroups, &s.Enter, &s.Sysctls, &s.Directories} {
 		list(c, values, text)
 	}
 	for _, value := range []*bool{
@@ -146,7 +151,7 @@ func (s *Spec) code(c *coder) {
 	} {
 		flag(c, value)
 	}
-	for _, value := range []*uint32{&s.UID, &s.GID, &s.OOMScoreAdj} {
+	for _, value := range []*uint32{&s.UID, &s.GID, &s.OOMScoreAdj, &s.LeaseSeconds} {
 		number(c, value)
 	}
 	number(c, &s.Namespaces)
@@ -288,7 +293,7 @@ func (s *Spec) isolation() Spec {
 	rest.Directory, rest.BootID, rest.Path, rest.Arguments, rest.Environment, rest.WorkingDirectory = "", "", "", nil, nil, ""
 	rest.SwitchUser, rest.UID, rest.GID, rest.Groups, rest.Sandbox = false, 0, 0, nil, ""
 	rest.HostMounts, rest.DieWithAgent, rest.Terminal, rest.Recorded, rest.Rotation = nil, false, false, false, nil
-	rest.StopSignal, rest.StopsFirstOnly, rest.Memo = 0, false, ""
+	rest.StopSignal, rest.StopsFirstOnly, rest.Memo, rest.Lease, rest.LeaseSeconds = 0, false, "", "", 0
 	return rest
 }
 

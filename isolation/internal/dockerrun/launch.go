@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -27,6 +28,7 @@ type Image struct {
 // volumes and the environment.
 func (o *Options) Configure(spec *shim.Spec, image Image) error {
 	spec.WorkingDirectory = path.Join("/", cmp.Or(o.workdir, image.Config.WorkingDir))
+	spec.Directories = slices.Sorted(maps.Keys(image.Config.Volumes)) // With Docker, each VOLUME exists, even if no layer has it.
 	spec.Limits = append(spec.Limits, o.limits...)
 	for _, step := range []func(*shim.Spec, Image) error{o.setProgram, o.setProcesses, o.setUser, o.setRights, o.addMounts} {
 		if err := step(spec, image); err != nil {

@@ -85,9 +85,10 @@ func supervise(depth int) (status int, err error) {
 // killDescendants returns when this process has no more children.
 func killDescendants() {
 	const patience = 10 * time.Second // for processes that can't be killed
-	for start := time.Now(); time.Since(start) < patience; {
+	for start := time.Now(); time.Since(start) < patience; time.Sleep(time.Millisecond) {
+		// Don't wait for each process: the first one of a PID namespace exits only after the others have been reaped below.
 		for _, pid := range process.ReadTable().Descendants(os.Getpid()) {
-			end(pid)
+			unix.Kill(pid, unix.SIGKILL)
 		}
 		for {
 			pid, err := unix.Wait4(-1, nil, unix.WNOHANG, nil)

@@ -54,10 +54,7 @@ const policyInterface = "eth0\x00"
 // Write sets the policy of a network namespace in one transaction. isNew means that the namespace has none yet, which
 // saves the kernel's wait after a deletion.
 func (p Policy) Write(namespace int, isNew bool) error {
-	conn, err := nftables.New(nftables.WithNetNSFd(namespace), nftables.WithSockOptions(func(conn *netlink.Conn) error {
-		const size = 16 << 20 // for the addresses of a large cluster; the kernel allocates only what is used
-		return errors.Join(conn.SetWriteBuffer(size), conn.SetReadBuffer(size))
-	}))
+	conn, err := nftables.New(nftables.WithNetNSFd(namespace), nftables.WithSockOptions(enlargeForPolicy))
 	if err != nil {
 		return err
 	}
@@ -81,6 +78,11 @@ func (p Policy) Write(namespace int, isNew bool) error {
 	return conn.Flush()
 }
 
+func enlargeForPolicy(conn *netlink.Conn) error {
+	const size = 16 << 20 // for the addresses of a large cluster; the kernel allocates only what is used
+	return errors.Join(conn.SetWriteBuffer(size), conn.SetReadBuffer(size))
+}
+
 // policyWriter adds the parts of a policy to a transaction.
 type policyWriter struct {
 	conn  *nftables.Conn
@@ -93,15 +95,26 @@ var (
 	dropPacket   = part{&expr.Verdict{Kind: expr.VerdictDrop}}
 )
 
-func (w *policyWriter) addOutput(p Policy) {
+// addRefusal adds the chain that refuses a connection, and returns the verdict that leads there.
+func (w *policyWriter) addRefusal() part {
 	w.addChain(&nftables.Chain{Name: "refuse"},
 		newRule("TCP", hasProtocol(expr.CmpOpEq, unix.IPPROTO_TCP), part{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}}),
 		newRule("other protocols", dropPacket)) // The sender gets EPERM.
-	refuse := part{&expr.Verdict{Kind: expr.VerdictGoto, Chain: "refuse"}}
+	return part{&expr.Verdict{Kind: expr.VerdictGoto, Chain: "refuse"}}
+}
+
+func (w *policyWriter) addOutput(p Policy) {
+	refuse := w.addRefusal()
 	rules := append(laterPackets(expr.MetaKeyOIFNAME), newRule("IPv6", hasFamily(unix.NFPROTO_IPV6), refuse))
 	if p.Overlay.IsValid() {
 		rules = append(rules, newRule("the router checks its network", inSubnet(destination, p.Overlay), acceptPacket))
 	}
+	rules = append(rules, w.destinationRules(p, refuse)...)
+	w.addChain(&nftables.Chain{Name: "output", Type: nftables.ChainTypeFilter, Hooknum: nftables.ChainHookOutput, Priority: nftables.ChainPriorityFilter}, rules...)
+}
+
+// destinationRules returns the rules for the ports and subnets of a confined policy.
+func (w *policyWriter) destinationRules(p Policy, refuse part) (rules []rule) {
 	rules = append(rules, newRule("ports of the own groups, and fixed ports", w.toPorts("open_ports", p.OpenPorts), acceptPacket))
 	for n, closed := range p.ClosedPorts {
 		var toHosts part
@@ -115,7 +128,7 @@ func (w *policyWriter) addOutput(p Policy) {
 	for _, subnet := range p.ClosedSubnets {
 		rules = append(rules, newRule("other containers", inSubnet(destination, subnet), refuse))
 	}
-	w.addChain(&nftables.Chain{Name: "output", Type: nftables.ChainTypeFilter, Hooknum: nftables.ChainHookOutput, Priority: nftables.ChainPriorityFilter}, rules...)
+	return rules
 }
 
 // addSourcePorts replaces source ports below 1024, which NFS servers take as proof of root. The host's masquerading never
