@@ -2,6 +2,7 @@ package access
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -37,12 +38,15 @@ type Grant struct {
 	Principal string       `json:"principal"`
 	Level     rights.Level `json:"level"`
 	Group     string       `json:"group"`
+	// User is the Unix user for tasks on the hosts' file system; optional.
+	User string `json:"user,omitempty"`
 }
 
 // editor changes a copy of the stored entries on behalf of a request's sender.
 type editor struct {
 	grants   *Grants // nil without authentication
 	caller   rights.Set
+	sender   string
 	grantees map[string]*local.Grantee
 	grown    []rights.Share // in which grants were given
 }
@@ -50,7 +54,7 @@ type editor struct {
 // edit stores the changes that an editor makes, unless one of them fails or the sender would lock itself out.
 func (g *Guard) edit(r *http.Request, store *Store, dryRun bool, change func(*editor) error) error {
 	return store.update(r.Context(), dryRun, func(grantees map[string]*local.Grantee) error {
-		e, who := &editor{grantees: grantees}, Of(r)
+		e, who := &editor{grantees: grantees, sender: Name(r)}, Of(r)
 		if g != nil && g.Grants != nil {
 			e.grants = g.Grants
 			who = e.grants.limitBy(store.cache.Peek(), who) // It may have lost a grant while it waited for the store.
@@ -89,6 +93,38 @@ func (g *Guard) ChangeGrants(r *http.Request, store *Store, changes []Grant, dry
 	})
 }
 
+// GrantWarning describes the users in changes who have no credential, or returns "". Their names may be misspelled, and the intended
+// user then stays unlimited. Only admins of / get the warning, because it reveals which credentials exist.
+func (g *Guard) GrantWarning(r *http.Request, store *Store, changes []Grant) string {
+	if g == nil || g.Grants == nil || g.Grants.Credentials == nil || g.Grants.Provider || Rights(r).Level("/") < rights.Admin {
+		return ""
+	}
+	grants := g.Grants
+	var unknown, unlimited []string
+	for _, change := range changes {
+		name := change.Principal
+		if change.Level > rights.None && !IsToken(name) && !strings.HasPrefix(name, groupPrefix) && grants.Credentials.secret(name) == nil {
+			unknown = append(unknown, name)
+		}
+	}
+	table, err := store.table(r.Context())
+	if len(unknown) == 0 || err != nil {
+		return ""
+	}
+	slices.Sort(unknown)
+	warning := "the leading master has no identity provider, and no credential for " + strings.Join(slices.Compact(unknown), ", ") + "; check the spelling"
+	for _, name := range slices.Sorted(maps.Keys(grants.Credentials.table())) {
+		isChanged := slices.ContainsFunc(changes, func(change Grant) bool { return change.Principal == name && change.Level > rights.None })
+		if name != Name(r) && !isChanged && !grants.isSystem(name) && !grants.limitBy(table, Principal{Name: name}).limited {
+			unlimited = append(unlimited, name)
+		}
+	}
+	if len(unlimited) > 0 {
+		warning += "; these credentials have no grant, so they keep all permissions that the ACLs allow: " + strings.Join(unlimited, ", ")
+	}
+	return warning
+}
+
 func (e *editor) set(change Grant) error {
 	if err := rights.CheckGrant(change.Principal, change.Group); err != nil {
 		return invalid("%v", err)
@@ -106,9 +142,17 @@ func (e *editor) set(change Grant) error {
 		}
 		grantee = &local.Grantee{Principal: change.Principal}
 	}
+	user, err := e.userAfter(change, grantee)
+	if err != nil {
+		return err
+	}
+	// The grant would keep the token's own admins from revoking it.
+	if grantee.Token != nil && change.Level > rights.None && !Administers(e.caller, e.sender, grantee) {
+		return &ChangeError{http.StatusForbidden, "Not authorized: " + change.Principal + " belongs to other groups; create a token with `troupe token create`, or ask an admin of /"}
+	}
 	grantee.Grants = slices.DeleteFunc(grantee.Grants, func(one *local.Grant) bool { return one.Group == change.Group })
 	if change.Level > rights.None {
-		grantee.Grants = append(grantee.Grants, &local.Grant{Group: change.Group, Level: change.Level.String()})
+		grantee.Grants = append(grantee.Grants, &local.Grant{Group: change.Group, Level: change.Level.String(), User: user})
 		slices.SortFunc(grantee.Grants, func(a, b *local.Grant) int { return strings.Compare(a.Group, b.Group) })
 		if err := e.checkGrantsEach(grantee, change.Group); err != nil {
 			return err

@@ -49,6 +49,7 @@ func (g *Grants) Lead(store *Store) {
 // limits are the grants of a limited principal.
 type limits struct {
 	levels   map[string]rights.Level // by group
+	users    map[string]string       // by group
 	services []string
 }
 
@@ -106,11 +107,12 @@ func (g *Grants) isProvided(who Principal) bool { return g.Provider && who.secre
 
 func (g *Grants) limitBy(table *grantTable, who Principal) Principal {
 	own := table.grantees[who.Name]
-	who.limited, who.limits = g.isUser(who) && g.lacksGrants(table) || table.enforced && (own != nil || IsToken(who.Name) || g.isProvided(who)), nil
+	isRecorded := g.isUser(who) && (g.lacksGrants(table) || g.wasLimited(who.Name))
+	who.limited, who.limits = isRecorded || table.enforced && (own != nil || IsToken(who.Name) || g.isProvided(who)), nil
 	if !who.limited {
 		return who
 	}
-	who.limits = &limits{levels: map[string]rights.Level{}, services: g.Services}
+	who.limits = &limits{levels: map[string]rights.Level{}, users: map[string]string{}, services: g.Services}
 	if IsToken(who.Name) && !isValid(own.GetToken(), who.token) {
 		return who
 	}
@@ -142,6 +144,9 @@ func (l *limits) add(grantee *local.Grantee) {
 	for _, grant := range grantee.GetGrants() {
 		level, _ := rights.ParseLevel(grant.Level) // A level of a later version allows nothing.
 		l.levels[grant.Group] = max(l.levels[grant.Group], level)
+		if grant.User != "" {
+			l.users[grant.Group] = grant.User
+		}
 	}
 }
 

@@ -239,6 +239,7 @@ func (g *Guard) within(r *http.Request, rule Rule) rights.Set {
 		who, set = g.userOfFiles(r)
 	}
 	set = append(set, rightsOf(g.Authorizer, who, rule.Within)...)
+	set = append(set, who.hostRights()...)
 	if who.limited && slices.Contains(rule.Within, rights.ViewFramework) && !slices.Contains(rule.Within, rights.ViewRole) {
 		set = append(set, rightsOf(g.Authorizer, who, []rights.Action{rights.ViewRole})...) // A service has the roles of all groups.
 	}

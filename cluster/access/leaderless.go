@@ -21,7 +21,8 @@ import (
 
 // grantsMemory is what a master knows about the existence of grants.
 type grantsMemory struct {
-	enforced atomic.Pointer[bool] // nil: unknown
+	enforced atomic.Pointer[bool]     // nil: unknown
+	limited  atomic.Pointer[[]string] // sorted; see limited.go
 	saved    atomic.Bool
 
 	mu   sync.Mutex // held during a change
@@ -47,7 +48,7 @@ func (m *grantsMemory) setLocked(enforced bool) {
 }
 
 // Remember lets this master know after a restart whether the cluster has had a grant. saved is the value of the last call
-// of save; nil: there was none. Call it before the first request.
+// of save; nil: there was none. save must also store Limited. Call Remember before the first request.
 func (g *Grants) Remember(saved *bool, save func(enforced bool) error) {
 	g.memory.enforced.Store(saved)
 	g.memory.saved.Store(saved != nil)
@@ -57,8 +58,11 @@ func (g *Grants) Remember(saved *bool, save func(enforced bool) error) {
 // expectsGrants reports whether this master has recorded grants, and has Services with which root can repair their loss.
 func (g *Grants) expectsGrants() bool { return g.memory.isEnforced() && len(g.Services) > 0 }
 
-// learn records whether the registry has grants. Expected grants stay recorded.
-func (g *Grants) learn(enforced bool) { g.memory.set(enforced || g.expectsGrants()) }
+// learn records whether the registry has grants, and whom they limit. Expected grants stay recorded.
+func (g *Grants) learn(table *grantTable) {
+	g.keepLimited(table.grantees)
+	g.memory.set(table.enforced || g.expectsGrants())
+}
 
 // lacksGrants reports whether the registry has lost the expected grants, as after the loss of all logs. The limited users are then
 // unknown, so all users are limited until a backup is restored or root makes a grant.
@@ -95,7 +99,7 @@ func (g *Grants) LearnFromLeader(ask func() (enforced, answered bool)) {
 // acceptsUndecided reports whether a principal whose grants are unknown may read.
 func (g *Grants) acceptsUndecided(who Principal) bool {
 	switch enforced := g.memory.enforced.Load(); {
-	case IsToken(who.Name):
+	case IsToken(who.Name), g.wasLimited(who.Name):
 		return false
 	case enforced == nil:
 		return len(g.Services) == 0

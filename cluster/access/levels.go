@@ -188,6 +188,11 @@ func (g *Guard) keepsGrants(r *http.Request, admitted Principal) bool {
 	case !admitted.limited:
 		return now.limits.levels["/"] == rights.Admin
 	}
+	for group, user := range admitted.HostUsers() {
+		if now.HostUsers()[group] != user {
+			return false
+		}
+	}
 	return includes(now.limits.levels, admitted.limits.levels)
 }
 

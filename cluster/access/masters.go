@@ -190,6 +190,7 @@ func (m *Masters) ask(ctx context.Context, proof string, timeout time.Duration) 
 		Expires int64 `json:"expires"`
 		// Grants is present for limited principals.
 		Grants map[string]rights.Level `json:"grants"`
+		Users  map[string]string       `json:"users"`
 	}
 	leader := rest.Client{HTTP: m.Client, Leader: m.Leader, Header: http.Header{"Authorization": {proof}}}
 	_, err = leader.Call(ctx, http.MethodGet, "/rights?acls=true&grants=true", nil, &answer)
@@ -206,7 +207,7 @@ func (m *Masters) ask(ctx context.Context, proof string, timeout time.Duration) 
 		who.Expires = time.Unix(answer.Expires, 0)
 	}
 	if answer.Grants != nil {
-		who.limited, who.limits = true, &limits{levels: answer.Grants}
+		who.limited, who.limits = true, &limits{levels: answer.Grants, users: answer.Users}
 	}
 	for _, text := range answer.ACLs {
 		one := &local.Rights{}

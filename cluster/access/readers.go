@@ -18,16 +18,23 @@ import (
 func (g *Guard) userOfFiles(r *http.Request) (who Principal, limit rights.Set) {
 	who = Of(r)
 	isAnonymous := who.IsZero() && g.IsClosed() // This endpoint doesn't require authentication, but changes do.
-	if g.Masters == nil || !who.ReadOnly && !isAnonymous || !g.Masters.mayHaveGrants(r.Context()) {
+	if !who.ReadOnly && !isAnonymous {
 		return who, nil
 	}
+	identified := who
 	if isAnonymous {
-		who, _ = g.identify(g.closed(), "", r)
+		identified, _ = g.identify(g.closed(), "", r)
 	}
-	if who.ReadOnly || who.IsZero() {
-		limit = rights.Set{&local.Rights{Action: rights.AccessSandbox.ACL, Groups: []string{"/"}}}
+	onlyReads := identified.ReadOnly || identified.IsZero()
+	switch hasGrants := g.Masters != nil && g.Masters.mayHaveGrants(r.Context()); {
+	case hasGrants && onlyReads:
+		return identified, rights.Set{&local.Rights{Action: rights.AccessSandbox.ACL, Groups: []string{"/"}}}
+	case hasGrants:
+		return identified, nil
+	case onlyReads:
+		return who, rights.WithoutHostTasks()
 	}
-	return who, limit
+	return who, nil
 }
 
 // enforcesHeader in a request to /health asks the leading master whether the cluster has had a grant.

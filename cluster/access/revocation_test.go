@@ -121,3 +121,21 @@ func TestStreamsOfRevokedHost(t *testing.T) {
 		expectOpen(basic("ops"), 3)
 	})
 }
+
+// The admin of another team can't keep a token from being revoked by giving it a grant.
+func TestForeignTokenGetsNoGrant(t *testing.T) {
+	l := newLeader(t, "")
+	l.mustGrant("ann", rights.Admin, "/shop")
+	l.mustGrant("eve@example.com", rights.Admin, "/blog")
+	serve(l.Guard, basic("ops"), "/tokens", func(_ http.ResponseWriter, r *http.Request) {
+		if _, err := l.CreateToken(r, l.store, "ci", []access.Grant{{Level: rights.Viewer, Group: "/shop"}}, 0); err != nil {
+			t.Fatal(err)
+		}
+	})
+	if l.grant(l.provided("eve@example.com"), access.Grant{Principal: "token:ci", Level: rights.Viewer, Group: "/blog"}) == nil {
+		t.Error("the admin of another group can give the token a grant")
+	}
+	if err := l.grant(basic("ann"), access.Grant{Principal: "token:ci", Level: rights.Deployer, Group: "/shop/eu"}); err != nil {
+		t.Error(err)
+	}
+}

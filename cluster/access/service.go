@@ -57,9 +57,9 @@ func (g *Guard) Admit(r *http.Request, to Service, path string) (admitted *http.
 	}
 	asked := who
 	if who.ReadOnly = highest(levels) < rights.Deployer; who.limited {
-		who.limits = &limits{levels: levels}
+		who.limits = &limits{levels: levels, users: who.HostUsers()}
 	}
-	ctx, cancel := context.WithCancel(withRights(With(r.Context(), who), rights.Levels(levels)))
+	ctx, cancel := context.WithCancel(withRights(With(r.Context(), who), append(rights.Levels(levels), who.hostRights()...)))
 	admitted = r.WithContext(ctx)
 	watcher := time.AfterFunc(recheckInterval, func() { g.watch(admitted, asked, to, levels, cancel) })
 	return admitted, func() { watcher.Stop(); cancel() }, nil
@@ -74,6 +74,7 @@ func forwarded(r *http.Request, who Principal, atMaster bool) (Principal, error)
 		if err := json.Unmarshal([]byte(grants), &who.limits.levels); err != nil {
 			return who, fmt.Errorf("invalid header %s: %w", grantsHeader, err)
 		}
+		return who, who.limits.readUsers(r)
 	}
 	return who, nil
 }
@@ -109,6 +110,7 @@ func (g *Guard) decide(who Principal, to Service, reads bool) (map[string]rights
 // Forward adds the principal and the permissions of an admitted request to a request to the service with this principal.
 func (g *Guard) Forward(admitted, to *http.Request, service string) error {
 	who, grants := Of(admitted), ""
+	forwardUsers(who, to)
 	if who.ReadOnly {
 		to.Header.Set(ReadOnlyHeader, "true")
 	}

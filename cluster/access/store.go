@@ -22,16 +22,17 @@ type Store struct {
 	Ask func(ctx context.Context, question proto.Message) (proto.Message, error)
 
 	cache registrycache.Cache[grantTable]
-	// learned is called with the lock whenever the registry shows whether the cluster has had a grant; optional.
-	learned func(enforced bool)
+	// learned is called with the lock for each table that the registry contains; optional.
+	learned func(*grantTable)
 }
 
 // newTable returns the table for entries that the registry contains. The caller must hold the lock.
 func (s *Store) newTable(enforced bool, grantees map[string]*local.Grantee) *grantTable {
+	table := newGrantTable(enforced, grantees)
 	if s.learned != nil {
-		s.learned(enforced)
+		s.learned(table)
 	}
-	return newGrantTable(enforced, grantees)
+	return table
 }
 
 // grantTable is an immutable copy of the stored entries.

@@ -46,10 +46,15 @@ type AgentConfig struct {
 	WorkDir string
 	// Volumes provides the archives of named volumes; optional.
 	Volumes Volumes
+	// SecretTimes returns the latest received change of each secret, for a master that sends TokenDigest; optional.
+	SecretTimes func() map[string]int64
+	TokenDigest []byte
 	// StartSnapshotJob claims a job from the leading master, and starts it; optional.
 	StartSnapshotJob func(ctx context.Context, id string) error
 	// MemoryGroup returns the memory cgroup of a process, and the bytes of its inactive file cache; optional.
 	MemoryGroup func(pid uint32) (group string, inactiveFile uint64, err error)
+	// DiskSpace returns the bytes of the file system with WorkDir; optional.
+	DiskSpace func() (used, total uint64, err error)
 	// Sampler returns a function that measures only the CPU time and the working set of a container, or nil; optional.
 	Sampler func(id *mesos.ContainerID, pid uint32) func() (statistics *mesos.ResourceStatistics, workingSet uint64, err error)
 	// Heartbeat is the interval of heartbeats in the output streams of containers; 0: 30 seconds.
@@ -117,6 +122,9 @@ func (a *Agent) Changed() <-chan struct{} { return a.view.Changed }
 
 // ID returns the agent's ID, or "" before its first registration.
 func (a *Agent) ID() string { return a.view.Self().GetAgent().GetId().GetValue() }
+
+// IsRegistered reports whether the agent has a master.
+func (a *Agent) IsRegistered() bool { return a.view.Self().GetRegistered() }
 
 // SampleUsage records the resource usage of all tasks until ctx ends.
 func (a *Agent) SampleUsage(ctx context.Context) { a.usage.Run(ctx) }
@@ -240,12 +248,14 @@ func (a *Agent) endpoints() endpoints {
 		{"/monitor/statistics", containers, "Resource usage of the executors on this agent.", a.statistics},
 		{"/task-usage", taskUsage, taskUsageHelp, a.taskUsage},
 		{"/usage-history", taskUsage, usageHistoryHelp, a.usage.ServeHTTP},
+		{diskUsagePath, diskUsageRule, "The used and total bytes of the file system with the work directory.", a.diskUsage},
 		{tasklogs.Path, access.Within(rights.AccessSandbox).In(access.ReadOnly).ByGroup(), taskLogsHelp, a.taskLogs},
 		{"/forward", inside, "Connects a client to a port in a container, with container_id=ID&port=NUMBER and the header Upgrade: tcp.", a.reads.Forward},
 		{"/container-file", inside, "Reads or writes a file in a running container, with container_id=ID&path=PATH.", a.reads.File},
 		{"/volume-archive", access.Rule{Realm: access.ReadWrite, Identify: true}.ByGroup(),
 			"Reads the files of a named volume as a tar archive, or fills a new one with PUT: id=PERSISTENCE_ID.", a.volumeArchive},
 		{snapshots.JobsPath, access.Rule{}, "POST makes the agent ask the leading master for a job of snapshots: id=ID.", a.startSnapshotJob},
+		{secretTimesPath, access.Rule{}, "The times of the secrets that this agent has received, only for the leading master.", a.secretTimes},
 		{"/image-volumes", access.Rule{Realm: access.ReadWrite, Identify: true}.ByGroup(),
 			"Paths that an image declares with VOLUME: image=NAME&group=GROUP. With lookup=true, the image need not be stored.", a.imageVolumes},
 		{"/image-digest", access.Rule{Realm: access.ReadWrite, Identify: true}.ByGroup(),

@@ -62,7 +62,7 @@ func askAlerter[Response interface{ GetError() string }](m *Master, request prot
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), alerterTimeout)
 	defer cancel()
-	answer, err := m.config.Messenger.Ask(ctx, m.config.Alerter, request)
+	answer, err := m.askWhenLoaded(ctx, m.config.Alerter, request)
 	response, expected := answer.(Response)
 	if changed, is := answer.(*alerts.AlertsChanged); is && changed.Status != 0 {
 		return response, web.Refuse(int(changed.Status), changed.Error)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/access"
+	"github.com/troupe-project/troupe/cluster/api/gateway"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -18,6 +19,10 @@ import (
 
 // access handles /access, which Mesos doesn't have. Viewers of a group see its grants, so that they can plan its file.
 func (m *Master) access(w http.ResponseWriter, r *http.Request) {
+	if name := nameBelow(r, "/access"); name != "" {
+		m.accessForNodes(w, r, "/access/"+name)
+		return
+	}
 	if r.Method == http.MethodPost {
 		m.changeGrants(w, r)
 		return
@@ -34,11 +39,29 @@ func (m *Master) access(w http.ResponseWriter, r *http.Request) {
 	web.Value(w, http.StatusOK, map[string]any{"enforced": enforced, "grants": grants})
 }
 
+// accessForNodes handles the requests of standbys and services below /access.
+func (m *Master) accessForNodes(w http.ResponseWriter, r *http.Request, path string) {
+	switch {
+	case path == gateway.InputsPath:
+		m.inputs(w, r)
+	case path != access.LimitedPath || m.config.Access == nil || m.config.Access.Grants == nil:
+		web.NotFound().Send(w)
+	case r.Method != http.MethodPost:
+		web.Value(w, http.StatusOK, m.config.Access.Grants.Limited())
+	default:
+		var names []string
+		if m.readAccessChange(w, r, &names) {
+			m.config.Access.Grants.AddLimited(names)
+			web.Value(w, http.StatusOK, struct{}{})
+		}
+	}
+}
+
 func visibleGrants(who rights.Set, of *local.Grantee) []access.Grant {
 	grants := []access.Grant{}
 	for _, grant := range of.Grants {
 		if level, _ := rights.ParseLevel(grant.Level); who.Level(grant.Group) >= rights.Viewer {
-			grants = append(grants, access.Grant{Principal: of.Principal, Level: level, Group: grant.Group})
+			grants = append(grants, access.Grant{Principal: of.Principal, Level: level, Group: grant.Group, User: grant.User})
 		}
 	}
 	return grants
@@ -46,8 +69,8 @@ func visibleGrants(who rights.Set, of *local.Grantee) []access.Grant {
 
 func (m *Master) changeGrants(w http.ResponseWriter, r *http.Request) {
 	var asked []struct {
-		Principal, Group string
-		Level            *rights.Level
+		Principal, Group, User string
+		Level                  *rights.Level
 	}
 	if !m.readAccessChange(w, r, &asked) {
 		return
@@ -58,7 +81,7 @@ func (m *Master) changeGrants(w http.ResponseWriter, r *http.Request) {
 			web.BadRequest("Expecting 'level' in each change: viewer, deployer, admin or none").Send(w)
 			return
 		}
-		changes[i] = access.Grant{Principal: one.Principal, Level: *one.Level, Group: one.Group}
+		changes[i] = access.Grant{Principal: one.Principal, Level: *one.Level, Group: one.Group, User: one.User}
 	}
 	dryRun := web.Query(r).Get("dry_run") == "true"
 	access.NoteChange(r, !dryRun)
@@ -67,11 +90,17 @@ func (m *Master) changeGrants(w http.ResponseWriter, r *http.Request) {
 		sendChangeError(w, err)
 		return
 	}
-	web.Value(w, http.StatusOK, struct{}{})
+	web.Value(w, http.StatusOK, struct {
+		Warning string `json:"warning,omitempty"`
+	}{m.config.Access.GrantWarning(r, m.config.Grants, changes)})
 }
 
 func describeGrant(grant access.Grant) string {
-	return grant.Principal + " " + grant.Level.String() + " " + grant.Group
+	text := grant.Principal + " " + grant.Level.String() + " " + grant.Group
+	if grant.User != "" {
+		text += " as " + grant.User
+	}
+	return text
 }
 
 // readAccessChange decodes the body of a change, if the cluster supports it. Otherwise it responds.

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 
 	"github.com/troupe-project/troupe/cluster/api/view"
+	"github.com/troupe-project/troupe/messages/exposure"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -34,15 +35,15 @@ func TestHostAccess(t *testing.T) {
 		{`mesos {image {docker {name: "a"}}}`, "uses the network of its host"},
 		{`mesos {image {docker {name: "a"}}} network_infos {name: "troupe"}`, ""},
 	} {
-		if got := hostAccess(parseTask(t, "container {"+test.container+"}")); got != test.want {
+		if got := exposure.HostAccess(parseTask(t, "container {"+test.container+"}")); got != test.want {
 			t.Errorf("%s: got %q, want %q", test.container, got, test.want)
 		}
 	}
 }
 
 func TestPushedImageIsAnInput(t *testing.T) {
-	for image, want := range map[string]string{"troupe.internal/shop/web:1": "[{image shop/web /shop}]", "shop/web:1": "[]"} {
-		if got := fmt.Sprint(inputsOf(parseTask(t, fmt.Sprintf("container {docker {image: %q}}", image)), nil)); got != want {
+	for image, want := range map[string]string{"troupe.internal/shop/web:1": "[image shop/web:1]", "shop/web:1": "[]"} {
+		if got := fmt.Sprint(exposure.InputsOf(parseTask(t, fmt.Sprintf("container {docker {image: %q}}", image)), nil)); got != want {
 			t.Errorf("%s: got %s, want %s", image, got, want)
 		}
 	}

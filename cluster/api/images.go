@@ -3,11 +3,13 @@ package api
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/imagestore"
+	"github.com/troupe-project/troupe/messages/exposure"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/version"
 )
@@ -47,8 +49,14 @@ func (m *Master) registryClient(w http.ResponseWriter, r *http.Request) bool {
 }
 
 func (m *Master) distribution(w http.ResponseWriter, r *http.Request) {
+	caller := imagestore.Caller{Principal: access.Name(r), Levels: access.Rights(r), CheckTag: func(name string) (int, string) {
+		if refusal, is := errors.AsType[*web.Refusal](m.mayChangeInput(r, exposure.Image, name)); is {
+			return refusal.Status, refusal.Text
+		}
+		return 0, ""
+	}}
 	if !imagestore.NeedsLeader(r) || m.ready(w, r) {
-		m.config.Images.ServeUser(w, r, imagestore.Caller{Principal: access.Name(r), Levels: access.Rights(r)}, m.ImageUsers())
+		m.config.Images.ServeUser(w, r, caller, m.ImageUsers())
 	}
 }
 

@@ -128,19 +128,25 @@ func (m imageUsers) imagesOfJobs(ctx context.Context, scheduler string) (uses []
 
 // imagesOfBatchJobs returns those of the jobs that wait or run.
 func (m imageUsers) imagesOfBatchJobs(ctx context.Context) (uses []imagestore.Use, err error) {
-	for after := uint32(0); ; {
+	jobs, err := m.activeBatchJobs(ctx, batch.Service)
+	for _, status := range jobs {
+		if images.IsPushed(status.Job.GetImage()) {
+			user := images.User{Kind: images.Job, ID: fmt.Sprint("batch-", status.Id)}
+			uses = append(uses, imagestore.Use{User: user, Image: status.Job.Image, Scheduler: batch.Service})
+		}
+	}
+	return uses, err
+}
+
+// activeBatchJobs returns the jobs of a batch queue that wait or run.
+func (m *Master) activeBatchJobs(ctx context.Context, scheduler string) (jobs []*batch.Status, err error) {
+	for after := uint32(0); ; after = jobs[len(jobs)-1].Id {
 		page := &batch.JobsFound{}
-		if err := m.askScheduler(ctx, batch.Service, fmt.Sprint("/v1/jobs?active=true&after=", after), page); err != nil {
+		if err := m.askScheduler(ctx, scheduler, fmt.Sprint("/v1/jobs?active=true&after=", after), page); err != nil {
 			return nil, err
 		}
-		for _, status := range page.Jobs {
-			if after = status.Id; images.IsPushed(status.Job.GetImage()) {
-				user := images.User{Kind: images.Job, ID: fmt.Sprint("batch-", status.Id)}
-				uses = append(uses, imagestore.Use{User: user, Image: status.Job.Image, Scheduler: batch.Service})
-			}
-		}
-		if !page.More || len(page.Jobs) == 0 {
-			return uses, nil
+		if jobs = append(jobs, page.Jobs...); !page.More || len(page.Jobs) == 0 {
+			return jobs, nil
 		}
 	}
 }

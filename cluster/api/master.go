@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/http"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -131,18 +132,20 @@ type MasterConfig struct {
 // Master is the master's http.Handler.
 type Master struct {
 	common
-	config     MasterConfig
-	view       *view.OfMaster
-	schedulers *scheduler.Gateway
-	calls      *operator.Master
-	troubles   *explain.Troubles
-	toServices http.RoundTripper
-	tickets    expiring.Map[string, *terminal]
-	probes     agentProbes
-	reachable  reachability
-	ports      portTables
-	sender     *notify.Sender
-	snapshots  *snapshotRunner
+	config           MasterConfig
+	view             *view.OfMaster
+	schedulers       *scheduler.Gateway
+	calls            *operator.Master
+	troubles         *explain.Troubles
+	toServices       http.RoundTripper
+	tickets          expiring.Map[string, *terminal]
+	probes           agentProbes
+	secretSurvey     secretSurvey
+	listingWorkloads sync.Mutex
+	reachable        reachability
+	ports            portTables
+	sender           *notify.Sender
+	snapshots        *snapshotRunner
 	// failingReceivers are the problems that the alerter has last reported.
 	failingReceivers atomic.Pointer[[]*trouble.Trouble]
 }
@@ -246,6 +249,9 @@ func (m *Master) rights(w http.ResponseWriter, r *http.Request) {
 	}
 	if who.IsLimited() {
 		body = append(state.Field(body, "grants"), web.PlainJSON(who.Grants())...)
+	}
+	if users := who.HostUsers(); len(users) > 0 {
+		body = append(state.Field(body, "users"), web.PlainJSON(users)...)
 	}
 	if len(who.Groups) > 0 {
 		body = state.Texts(body, "groups", who.Groups, func(name string) string { return name })

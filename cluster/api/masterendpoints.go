@@ -113,6 +113,7 @@ func (m *Master) endpoints() endpoints {
 		{"/task-logs", access.Within(rights.AccessSandbox).In(access.ReadOnly).ByGroup(), taskLogsHelp, m.taskLogs},
 		{"/task-usage", access.Within(rights.ViewTask).In(access.ReadOnly).ByGroup(), taskUsageHelp, m.taskUsage},
 		{"/usage-history", access.Within(rights.ViewTask).In(access.ReadOnly).ByGroup(), usageHistoryHelp, m.usageHistory},
+		{diskUsagePath, diskUsageRule, "The used and total bytes of the agents' file systems. agent_id=ID selects agents; at most 200.", m.diskUsage},
 		// Services, such as Marathon, and the login of the web UI.
 		{"/services", access.Rule{Realm: access.ReadOnly, Identify: true, Within: []rights.Action{rights.GetEndpoint}}.ByGroup(),
 			"The services of --service_principals, and below /services/NAME/ the API of each.", m.services},

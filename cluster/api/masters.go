@@ -1,10 +1,12 @@
 package api
 
 import (
+	"context"
 	"net"
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -12,6 +14,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/cluster/quorum"
 	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
@@ -163,6 +166,20 @@ func (m *Master) ready(w http.ResponseWriter, r *http.Request) bool {
 		return false
 	}
 	return true
+}
+
+// loadTimeout limits the wait of askWhenLoaded.
+const loadTimeout = 5 * time.Second
+
+// askWhenLoaded sends a request to an actor that reads its entries in the registry a moment after the master has recovered.
+func (m *Master) askWhenLoaded(ctx context.Context, actor actors.PID, request actors.Message) (actors.Message, error) {
+	for began := time.Now(); ; {
+		answer, err := m.config.Messenger.Ask(ctx, actor, request)
+		response, _ := answer.(interface{ GetError() string })
+		if response == nil || response.GetError() != calls.NotLoaded || time.Since(began) > loadTimeout || !sleep.For(ctx, loadTimeout/100) {
+			return answer, err
+		}
+	}
 }
 
 // redirect redirects the client to the same path on the leading master, with the name of the process as a prefix, as

@@ -37,6 +37,7 @@ func (m *Master) permissions() []permission {
 		{"POST PUT DELETE", secretstore.KeyPath, m.authenticated(adminOfRoot)},
 		{"GET", "/access", filtered},
 		{"POST", "/access", m.authenticated(adminOfAnyGroup)},
+		{"GET POST", "/access/", m.authenticated(m.onlyServices)},
 		{"GET", "/tokens", filtered},
 		{"POST", "/tokens", m.authenticated(adminOfAnyGroup)},
 		{"DELETE", "/tokens/", m.authenticated(adminOfAnyGroup)},
@@ -51,6 +52,7 @@ func (m *Master) permissions() []permission {
 		{"DELETE", images.Path + "/", m.authenticated(inImageStore)},
 		{"POST", images.PrunePath, m.authenticated(inImageStore)},
 		{"GET", images.PlatformPath, filtered},
+		{"GET", diskUsagePath, filtered},
 		{"GET", "/network/state", filtered},
 		{"GET", "/network/explain", levelIn(rights.Viewer, sourceOfConnection)},
 		{"GET", routing.AppPortsPath, filtered},
@@ -60,6 +62,7 @@ func (m *Master) permissions() []permission {
 func (a *Agent) permissions() []permission {
 	return []permission{
 		{"GET PUT", "/volume-archive", a.deployerOfVolume},
+		{"GET", diskUsagePath, filtered},
 		{"GET", "/image-volumes", levelIn(rights.Viewer, groupOfImage)},
 		{"GET", "/image-digest", levelIn(rights.Deployer, groupOfImage)},
 	}
@@ -147,6 +150,13 @@ func (m *Master) authenticated(require func(*http.Request) error) precondition {
 		}
 		return permitted(w, require(r))
 	}
+}
+
+func (m *Master) onlyServices(r *http.Request) error {
+	if !slices.Contains(m.config.ServicePrincipals, m.config.Principal(r)) {
+		return errors.New("this request is only for masters and the services in --service_principals")
+	}
+	return nil
 }
 
 func adminOfRoot(r *http.Request) error { return access.Rights(r).Require(rights.Admin, "/") }

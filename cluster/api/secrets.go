@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -23,6 +24,8 @@ import (
 	"github.com/troupe-project/troupe/cluster/secretstore"
 	"github.com/troupe-project/troupe/messages/alerts"
 	"github.com/troupe-project/troupe/messages/codec"
+	"github.com/troupe-project/troupe/messages/exposure"
+	"github.com/troupe-project/troupe/messages/hosttask"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/rights"
@@ -87,6 +90,12 @@ func (m *Master) secrets(w http.ResponseWriter, r *http.Request) error {
 	case http.MethodDelete:
 		return m.deleteSecret(w, r, name)
 	}
+	if !secrets.IsInternal(name) {
+		if web.Query(r).Get("dry_run") != "true" {
+			m.awaitAgents(r.Context()) // The client restarts the outdated tasks in the response.
+		}
+		m.noticeRestoredSecrets(r.Context())
+	}
 	info, err := m.changeSecret(r, name)
 	if err == nil {
 		m.view.AddSecretUsers([]*local.SecretInfo{info}, m.config.ServicePrincipals)
@@ -119,6 +128,7 @@ func (m *Master) isService(r *http.Request) bool {
 }
 
 func (m *Master) listSecrets(w http.ResponseWriter, r *http.Request) error {
+	m.noticeRestoredSecrets(r.Context())
 	all, err := m.config.Secrets.List(r.Context())
 	if err != nil {
 		return err
@@ -143,6 +153,9 @@ func (m *Master) changeSecret(r *http.Request, name string) (*local.SecretInfo, 
 		if web.Query(r).Get("rollback") != "true" {
 			return nil, errors.New("expected PUT to set a value, or POST with rollback=true")
 		}
+		if err := m.mayChangeInput(r, exposure.Secret, name); err != nil {
+			return nil, err
+		}
 		return m.config.Secrets.Rollback(r.Context(), name, m.config.Principal(r))
 	}
 	if err := m.checkSecretsGate(r); err != nil {
@@ -154,6 +167,12 @@ func (m *Master) changeSecret(r *http.Request, name string) (*local.SecretInfo, 
 	}
 	if web.Query(r).Get("dry_run") == "true" {
 		return m.config.Secrets.Compare(r.Context(), name, value)
+	}
+	if err := m.mayChangeInput(r, exposure.Secret, name); err != nil {
+		if info, _ := m.config.Secrets.Compare(r.Context(), name, value); info.GetUnchanged() {
+			return info, nil
+		}
+		return nil, err
 	}
 	if web.Query(r).Get("keep_previous") == "true" {
 		return m.config.Secrets.Correct(r.Context(), access.Rights(r), name, value, m.config.Principal(r))
@@ -173,6 +192,9 @@ func (m *Master) checkSecretsGate(r *http.Request) error {
 }
 
 func (m *Master) deleteSecret(w http.ResponseWriter, r *http.Request, name string) error {
+	if err := m.mayChangeInput(r, exposure.Secret, name); err != nil {
+		return err
+	}
 	info := &local.SecretInfo{Name: name}
 	m.view.AddSecretUsers([]*local.SecretInfo{info}, m.config.ServicePrincipals)
 	if len(info.Users) > 0 && web.Query(r).Get("force") != "true" {
@@ -221,6 +243,11 @@ func (m *Master) secretForService(w http.ResponseWriter, r *http.Request, name s
 	if !m.isService(r) {
 		return refusal
 	}
+	if name == hosttask.KeySecret {
+		if err := m.provideEnvironmentKey(r); err != nil {
+			return err
+		}
+	}
 	value, err := m.config.Secrets.Get(r.Context(), name)
 	if err != nil {
 		return err
@@ -233,9 +260,17 @@ func (m *Master) secretForService(w http.ResponseWriter, r *http.Request, name s
 			return web.Refuse(http.StatusUnprocessableEntity, fmt.Sprintf("the secret %s is not in the format of htpasswd: %v", name, err))
 		}
 	} else if _, err := tls.X509KeyPair(value, value); err != nil && !secrets.IsInternal(name) {
-		return forbid(fmt.Errorf("the secret %s is not a certificate with its key in PEM, and other values are not shown", name))
+		return forbid(notCertificate(name, err))
 	}
 	return sendValue(w, r, value)
+}
+
+// notCertificate explains an error of tls.X509KeyPair without its text, which can quote the secret.
+func notCertificate(name string, err error) error {
+	if text := err.Error(); strings.HasPrefix(text, "tls: private key") && strings.Contains(text, "does not match") {
+		return fmt.Errorf("the key in the secret %s doesn't belong to its first certificate; check the key, and the order of the chain", name)
+	}
+	return fmt.Errorf("the secret %s is not a certificate with its key in PEM, and other values are not shown", name)
 }
 
 func (m *Master) secretForTask(w http.ResponseWriter, r *http.Request) error {
@@ -257,13 +292,17 @@ func (m *Master) secretForTask(w http.ResponseWriter, r *http.Request) error {
 		return forbid(fmt.Errorf("the masters provide secrets only to frameworks in their --service_principals, which don't include '%s', "+
 			"and to frameworks that belong to a group if that flag is set", info.GetPrincipal()))
 	}
-	if err := secrets.CheckScope(request.Name, secrets.GroupOf(task.Labels), secrets.IsConfined(task.Labels)); err != nil {
+	if submitter := hosttask.Submitter(task.Labels); submitter != "" && request.Name == hosttask.KeySecret {
+		return m.sendEnvironmentKey(w, r, submitter)
+	}
+	if err := secrets.CheckScope(request.Name, secrets.GroupOf(task.Labels), secrets.IsConfined(task.Labels) || hosttask.IsRestricted(task.Labels)); err != nil {
 		return forbid(err)
 	}
-	value, err := m.config.Secrets.Get(r.Context(), secrets.Name(request.Name))
+	value, changed, err := m.config.Secrets.GetWithTime(r.Context(), secrets.Name(request.Name))
 	if err != nil {
 		return err
 	}
+	w.Header().Set(secretstore.ChangedHeader, strconv.FormatInt(changed, 10))
 	return sendValue(w, r, value)
 }
 

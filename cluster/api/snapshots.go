@@ -19,7 +19,6 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/metrics"
 	"github.com/troupe-project/troupe/cluster/api/web"
-	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/snapshots"
@@ -62,7 +61,7 @@ func (m *Master) snapshotStatus(r *http.Request) (*snapshots.Status, error) {
 	if m.config.Snapshotter.Name == "" {
 		return nil, web.Refuse(http.StatusNotImplemented, "this master takes no snapshots")
 	}
-	answer, err := m.config.Messenger.Ask(r.Context(), m.config.Snapshotter, &snapshots.GetStatus{})
+	answer, err := m.askWhenLoaded(r.Context(), m.config.Snapshotter, &snapshots.GetStatus{})
 	all, _ := answer.(*snapshots.Status)
 	if err != nil || all == nil || all.Error != "" {
 		return nil, web.Unavailable(cmp.Or(all.GetError(), "the master's snapshotter doesn't respond"))
@@ -168,7 +167,7 @@ func (m *Master) findDestination(who rights.Set, request *snapshots.RestoreSnaps
 }
 
 func (m *Master) askSnapshotter(ctx context.Context, request proto.Message) *snapshots.Outcome {
-	answer, _ := m.config.Messenger.Ask(ctx, m.config.Snapshotter, request)
+	answer, _ := m.askWhenLoaded(ctx, m.config.Snapshotter, request)
 	if outcome, ok := answer.(*snapshots.Outcome); ok {
 		return outcome
 	}
@@ -214,10 +213,6 @@ func (m *Master) checkSetup(r *http.Request, request *snapshots.Setup) error {
 		return errors.New("expected settings, and a target with a repository and a password")
 	}
 	status, err := m.snapshotStatus(r)
-	// The snapshotter of a new leader reads its settings a moment after the master has recovered.
-	for began := time.Now(); err != nil && time.Since(began) < keepAliveInterval && sleep.For(r.Context(), 100*time.Millisecond); {
-		status, err = m.snapshotStatus(r)
-	}
 	if err != nil {
 		return err
 	}

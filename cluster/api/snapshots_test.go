@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -11,7 +12,9 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/troupe-project/troupe/actors"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
@@ -45,6 +48,30 @@ func TestOutcomeOfLongJobArrives(t *testing.T) {
 			}))
 		if got := strings.TrimSpace(response.Body.String()); got != `{"parts":12}` {
 			t.Errorf("the response is %q", got)
+		}
+	})
+}
+
+// loadingActor refuses all requests before a time.
+type loadingActor struct {
+	actors.Messenger
+	loaded time.Time
+}
+
+func (a loadingActor) Ask(context.Context, actors.PID, actors.Message) (actors.Message, error) {
+	if time.Now().Before(a.loaded) {
+		return &snapshots.Outcome{Status: http.StatusServiceUnavailable, Error: calls.NotLoaded}, nil
+	}
+	return &snapshots.Outcome{}, nil
+}
+
+func TestRequestsWaitForActorsOfNewLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for delay, want := range map[time.Duration]string{time.Second: "", time.Hour: calls.NotLoaded} {
+			master := &Master{config: MasterConfig{Messenger: loadingActor{loaded: time.Now().Add(delay)}}}
+			if got := master.askSnapshotter(t.Context(), &snapshots.CheckRepository{}).Error; got != want {
+				t.Errorf("loaded after %v: got the error %q, want %q", delay, got, want)
+			}
 		}
 	})
 }

@@ -63,7 +63,7 @@ func withoutStandby(services []service, known []trouble.Missing, masters []strin
 			alone.Text = name + " runs only on " + host + ", and stops if that host is lost; start it on the hosts of the other masters"
 			for _, address := range masters {
 				if other, _, _ := net.SplitHostPort(address); other != host {
-					alone.Next = text.ShellLine("ssh", other, "sudo systemctl enable --now troupe-"+one.Kind)
+					alone.Next = text.ShellLine("ssh", other, "sudo systemctl enable --now troupe-"+strings.TrimPrefix(one.Kind, "troupe-"))
 				}
 			}
 		default:

@@ -77,7 +77,7 @@ func (a *Agent) storedTasks(who rights.Set, query tasklogs.Query) (selected []ta
 		running[path.Clean(executor.Directory)] = true
 	}
 	for run := range a.view.StoredRuns(query.MaySelect) {
-		if !who.SeesAll(rights.AccessSandbox) && (run.Owner == nil || !who.MayFor(rights.AccessSandbox, *run.Owner)) {
+		if run.Owner == nil && !who.SeesAll(rights.AccessSandbox) || run.Owner != nil && !who.MayFor(rights.AccessSandbox, *run.Owner) {
 			continue
 		}
 		for _, task := range tasksOf(run) {

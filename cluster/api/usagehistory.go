@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -18,7 +19,7 @@ import (
 const usageHistoryHelp = "Samples of the resource usage of tasks in the last hour: framework_id=ID, and task_id=ID for each task. samples=N limits them to the latest."
 
 const (
-	// parallelAgents is the maximum number of agents that a request for histories reads at the same time.
+	// parallelAgents is the maximum number of agents that one request reads at the same time.
 	parallelAgents = 16
 	// historyLimit is the maximum size of an agent's response in bytes: 200 tasks with 361 samples of 4 numbers.
 	historyLimit = 8 << 20
@@ -40,41 +41,45 @@ func (m *Master) usageHistory(w http.ResponseWriter, r *http.Request) {
 			byAgent[agent] = append(byAgent[agent], task)
 		}
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), agentTimeout)
-	defer cancel()
-	var readers errgroup.Group
-	readers.SetLimit(parallelAgents)
-	answers := make(chan []usage.TaskHistory, len(byAgent))
-	for agent, tasks := range byAgent { // any order: clients find tasks by their ID
-		readers.Go(func() error {
-			answers <- m.historyFrom(ctx, r, agent, url.Values{
-				"framework_id": {query.Framework}, "task_id": tasks, "samples": {strconv.Itoa(query.Samples)},
-			})
-			return nil
-		})
+	paths := map[string]string{}
+	for agent, tasks := range byAgent {
+		paths[agent] = "/usage-history?" + url.Values{"framework_id": {query.Framework}, "task_id": tasks, "samples": {strconv.Itoa(query.Samples)}}.Encode()
 	}
-	readers.Wait()
-	close(answers)
 	all := usage.Histories{Interval: usage.Interval.Seconds(), Tasks: []usage.TaskHistory{}}
-	for answer := range answers {
-		all.Tasks = append(all.Tasks, answer...)
+	for _, response := range collectFromAgents[usage.Histories](m, r, paths) {
+		all.Tasks = append(all.Tasks, response.Tasks...)
 	}
 	web.JSON(w, r, web.NewBody(web.PlainJSON(all)))
 }
 
-func (m *Master) historyFrom(ctx context.Context, r *http.Request, agent string, query url.Values) []usage.TaskHistory {
-	address := m.agentAddress(agent)
-	if address == "" {
-		return nil
+// collectFromAgents reads JSON from a path for each agent ID, with the client's credentials. It returns the successful responses
+// in any order.
+func collectFromAgents[Response any](m *Master, r *http.Request, paths map[string]string) (responses []Response) {
+	ctx, cancel := context.WithTimeout(r.Context(), agentTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	var readers errgroup.Group
+	readers.SetLimit(parallelAgents)
+	for agent, path := range paths {
+		address := m.agentAddress(agent)
+		if address == "" {
+			continue
+		}
+		readers.Go(func() error {
+			answer, err := m.askAgent(ctx, r, address, path)
+			if err != nil {
+				return nil
+			}
+			defer answer.Body.Close()
+			var response Response
+			if answer.StatusCode == http.StatusOK && json.NewDecoder(io.LimitReader(answer.Body, historyLimit)).Decode(&response) == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				responses = append(responses, response)
+			}
+			return nil
+		})
 	}
-	answer, err := m.askAgent(ctx, r, address, "/usage-history?"+query.Encode())
-	if err != nil {
-		return nil
-	}
-	defer answer.Body.Close()
-	var found usage.Histories
-	if answer.StatusCode != http.StatusOK || json.NewDecoder(io.LimitReader(answer.Body, historyLimit)).Decode(&found) != nil {
-		return nil
-	}
-	return found.Tasks
+	readers.Wait()
+	return responses
 }

@@ -9,10 +9,12 @@ import (
 	"context"
 	"crypto/ecdsa"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -167,10 +169,23 @@ func (a *Adapter) Certificate(ctx context.Context, name *pb.CertificateName) ([]
 	}
 	pair, err := tls.X509KeyPair(content, content)
 	if err == nil {
-		err = pair.Leaf.VerifyHostname(name.Domain)
+		err = checkUsable(pair.Leaf, name.Domain, time.Now())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the secret %s: %w", name.Secret, err)
 	}
 	return content, nil
+}
+
+// checkUsable returns why clients would refuse a team's own certificate, whichever authorities they trust. The scheduler
+// reports the expiry, because that also ends the certificate which the balancers have kept.
+func checkUsable(leaf *x509.Certificate, domain string, now time.Time) error {
+	if now.Before(leaf.NotBefore) {
+		return fmt.Errorf("the certificate is not valid before %s", leaf.NotBefore.UTC().Format("2006-01-02 15:04:05 UTC"))
+	}
+	isLimited := len(leaf.ExtKeyUsage)+len(leaf.UnknownExtKeyUsage) > 0 && !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny)
+	if isLimited && !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageServerAuth) {
+		return errors.New("the certificate is not for servers: its extended key usage lacks serverAuth")
+	}
+	return leaf.VerifyHostname(domain)
 }

@@ -121,7 +121,11 @@ func (s *Scheduler) callTogether(letters []queuedCall, body []byte) {
 	response, err := s.post(e, callsPath, header, body, s.streamID())
 	if err != nil {
 		for _, l := range letters {
-			s.refuse(l.messenger, l.from, l.call, err)
+			if statusOf(err) == http.StatusRequestEntityTooLarge { // The master has applied no call, and each may fit alone.
+				s.call(l.messenger, l.from, l.call)
+			} else {
+				s.refuse(l.messenger, l.from, l.call, err)
+			}
 		}
 		return
 	}

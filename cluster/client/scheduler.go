@@ -184,6 +184,35 @@ func (s *Scheduler) refuse(messenger actors.Messenger, from actors.PID, call *sc
 		s.config.Heard(nil)
 	}
 	messenger.Send(from, &wire.SchedulerCallRefused{Type: call.Type, Status: &status, Message: new(err.Error())})
+	if status == http.StatusRequestEntityTooLarge && call.GetType() == schedulerv1.Call_ACCEPT {
+		s.giveUp(messenger, from, call, err)
+	}
+}
+
+// giveUp handles an ACCEPT that is too large for the master to read. It declines the offers, which would otherwise stay
+// blocked, and ends each task as if the master had rejected it as invalid.
+func (s *Scheduler) giveUp(messenger actors.Messenger, from actors.PID, call *schedulerv1.Call, refusal error) {
+	s.call(messenger, from, &schedulerv1.Call{
+		Type: schedulerv1.Call_DECLINE.Enum(), FrameworkId: call.GetFrameworkId(),
+		Decline: &schedulerv1.Call_Decline{OfferIds: call.GetAccept().GetOfferIds(), Filters: call.GetAccept().GetFilters()},
+	})
+	var tasks []*mesos.TaskInfo
+	for _, operation := range call.GetAccept().GetOperations() {
+		tasks = append(tasks, operation.GetLaunch().GetTaskInfos()...)
+		tasks = append(tasks, operation.GetLaunchGroup().GetTaskGroup().GetTasks()...)
+	}
+	message := fmt.Sprintf("the description of the task is too large: %v", refusal)
+	if len(tasks) > 1 {
+		message = fmt.Sprintf("the descriptions of %d tasks are too large for one launch: %v", len(tasks), refusal)
+	}
+	for _, task := range tasks {
+		messenger.Send(from, &schedulerv1.Event{Type: schedulerv1.Event_UPDATE.Enum(), Update: &schedulerv1.Event_Update{
+			Status: &mesos.TaskStatus{
+				TaskId: task.GetTaskId(), AgentId: task.GetAgentId(), State: mesos.TaskState_TASK_ERROR.Enum(),
+				Source: mesos.TaskStatus_SOURCE_MASTER.Enum(), Reason: mesos.TaskStatus_REASON_TASK_INVALID.Enum(), Message: &message,
+			},
+		}})
+	}
 }
 
 // subscribe opens a stream, which replaces the current one, and reads it in a separate goroutine.

@@ -23,6 +23,8 @@ import (
 type Caller struct {
 	Principal string
 	Levels    rights.Set
+	// CheckTag returns why the user may not give REPOSITORY:TAG another image, or the status 0; optional.
+	CheckTag func(name string) (status int, reason string)
 }
 
 // call is a request of the distribution API.

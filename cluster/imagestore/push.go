@@ -196,6 +196,9 @@ func (c *call) putManifest() error {
 	if err != nil {
 		return err
 	}
+	if err := c.checkTag(image); err != nil {
+		return err
+	}
 	if err := c.addImage(image, content); err != nil {
 		return err
 	}
@@ -213,6 +216,17 @@ func (c *call) putManifest() error {
 		return err
 	}
 	c.created("manifests", image.Name)
+	return nil
+}
+
+// checkTag returns an error if a push would set a tag that the user may not change.
+func (c *call) checkTag(image *record) error {
+	if current := c.catalog.image(c.repository, c.name); c.CheckTag == nil || c.name == image.Name || current != nil && current.Name == image.Name {
+		return nil
+	}
+	if status, reason := c.CheckTag(shortName(c.repository, c.name)); status != 0 {
+		return refuse(status, "DENIED", "%s", reason)
+	}
 	return nil
 }
 

@@ -43,8 +43,19 @@ type Client struct {
 
 // ForTask returns a value to the agent of a task that may use it.
 func (c Client) ForTask(ctx context.Context, request TaskRequest) ([]byte, error) {
+	value, _, err := c.ForTaskWithTime(ctx, request)
+	return value, err
+}
+
+// ChangedHeader in a response of ValuesPath contains the time of the secret's last change, in nanoseconds since 1970.
+const ChangedHeader = "Troupe-Secret-Changed"
+
+// ForTaskWithTime also returns the time in ChangedHeader; 0 if the master has an earlier version.
+func (c Client) ForTaskWithTime(ctx context.Context, request TaskRequest) (value []byte, changed int64, err error) {
 	body, _ := json.Marshal(request) // It has only texts.
-	return c.send(ctx, http.MethodPost, ValuesPath, body)
+	value, header, err := c.call(ctx, http.MethodPost, ValuesPath, body)
+	changed, _ = strconv.ParseInt(header.Get(ChangedHeader), 10, 64)
+	return value, changed, err
 }
 
 // Get returns a value to a service: one of its own, whose name begins with a dot, or a certificate with its key.
@@ -90,18 +101,23 @@ func pathOf(name string) string { return (&url.URL{Path: Path + "/" + name}).Esc
 
 const requestTimeout = 30 * time.Second
 
-func (c Client) send(ctx context.Context, method, path string, body []byte) (answer []byte, err error) {
+func (c Client) send(ctx context.Context, method, path string, body []byte) ([]byte, error) {
+	answer, _, err := c.call(ctx, method, path, body)
+	return answer, err
+}
+
+func (c Client) call(ctx context.Context, method, path string, body []byte) (answer []byte, header http.Header, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	_, err = rest.Client{HTTP: c.HTTP, Leader: c.Leader}.Call(ctx, method, path, body, &answer)
+	header, err = rest.Client{HTTP: c.HTTP, Leader: c.Leader}.Call(ctx, method, path, body, &answer)
 	switch refused := rest.Refusal(err); {
 	case err == nil:
-		return answer, nil
+		return answer, header, nil
 	case refused == nil:
-		return nil, refuse(http.StatusServiceUnavailable, "no response from a leading master: %v", err)
+		return nil, nil, refuse(http.StatusServiceUnavailable, "no response from a leading master: %v", err)
 	case rest.CodeOf(err) == calls.CodeUnknownPath:
-		return nil, refuse(http.StatusNotImplemented, "the leading master stores no secrets, because it has an earlier version")
+		return nil, nil, refuse(http.StatusNotImplemented, "the leading master stores no secrets, because it has an earlier version")
 	default:
-		return nil, &Error{refused.StatusCode, refused.Text()}
+		return nil, nil, &Error{refused.StatusCode, refused.Text()}
 	}
 }

@@ -115,7 +115,13 @@ func (s *Store) find(name string) (*local.StoredSecret, error) {
 
 // Get returns the current value of a secret.
 func (s *Store) Get(ctx context.Context, name string) ([]byte, error) {
-	return locked(ctx, s, func() ([]byte, error) {
+	value, _, err := s.GetWithTime(ctx, name)
+	return value, err
+}
+
+// GetWithTime also returns the time of the last change, in nanoseconds since 1970.
+func (s *Store) GetWithTime(ctx context.Context, name string) (value []byte, changed int64, err error) {
+	value, err = locked(ctx, s, func() ([]byte, error) {
 		secret, err := s.find(name)
 		if err != nil {
 			return nil, err
@@ -127,8 +133,23 @@ func (s *Store) Get(ctx context.Context, name string) ([]byte, error) {
 		if err != nil {
 			return nil, refuse(http.StatusConflict, "the stored value of %s is damaged; set it again with `troupe secret set %[1]s`", name)
 		}
+		changed = secret.ChangedNanos
 		return value, nil
 	})
+	return value, changed, err
+}
+
+// Supersede makes a secret count as changed now if a restore has undone the change at this time, which is from GetWithTime.
+func (s *Store) Supersede(ctx context.Context, name string, changed int64) error {
+	_, err := locked(ctx, s, func() (any, error) {
+		if secret := s.secrets[name]; secret == nil || secret.ChangedNanos >= changed {
+			return nil, nil
+		}
+		next := proto.CloneOf(s.secrets[name])
+		next.ChangedNanos = time.Now().UnixNano()
+		return nil, s.write(ctx, &local.ChangeSecrets{Put: []*local.StoredSecret{next}})
+	})
+	return err
 }
 
 // Set stores a new value, and keeps the current one for Rollback. Setting the current value again changes nothing.
@@ -174,6 +195,18 @@ func (s *Store) set(ctx context.Context, who rights.Set, name string, value []by
 		}
 		return infoOf(next), s.write(ctx, &local.ChangeSecrets{Put: []*local.StoredSecret{next}})
 	})
+}
+
+// Generate stores a random key as a secret, unless the secret exists.
+func (s *Store) Generate(ctx context.Context, name string) error {
+	_, err := locked(ctx, s, func() (any, error) {
+		if err := s.provideKey(ctx); err != nil || s.secrets[name] != nil {
+			return nil, err
+		}
+		value := &local.SealedValue{KeyId: s.stored.Id, Sealed: s.key.seal(name, newKey()[:])}
+		return nil, s.write(ctx, &local.ChangeSecrets{Put: []*local.StoredSecret{{Name: name, Current: value, ChangedNanos: time.Now().UnixNano()}}})
+	})
+	return err
 }
 
 // Compare reports in Unchanged whether Set would change nothing.

@@ -223,8 +223,10 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 		Counters: runtime.Counters, Gauges: n.agentGauges(metered), Timers: timers, Log: options.Log, Access: options.guard(),
 		Disk: checkpoint.Sandboxes{WorkDir: config.WorkDir}, WorkDir: config.WorkDir,
 		VerifyExecutor: executors.verify, StartSnapshotJob: jobs.Start,
+		SecretTimes: storedSecrets.times.all, TokenDigest: config.SecretAccess.TokenDigest,
 		LaunchSteps: func(id *mesos.ContainerID) any { return containerizer.LaunchSteps(id) },
 		MemoryGroup: func(pid uint32) (string, uint64, error) { return cgroups.MemoryGroup(options.Cgroups.Hierarchy, pid) },
+		DiskSpace:   func() (uint64, uint64, error) { return diskSpace(config.WorkDir) },
 		Sampler: func(id *mesos.ContainerID, pid uint32) func() (*mesos.ResourceStatistics, uint64, error) {
 			return cgroups.Sampler(options.Cgroups.Hierarchy, id, pid)
 		},
@@ -271,6 +273,7 @@ func (n *Node) startAgent(options AgentOptions, info *mesos.AgentInfo) error {
 	}
 	startRouter()
 	startGuard()
+	n.renewLease(storedSecrets.agent, config.WorkDir, options.Log)
 	// Without this message, the agent would mistake the end of its executors' actors for the end of their tasks, and
 	// report the tasks as failed.
 	n.endMainActor = func(ctx context.Context) {

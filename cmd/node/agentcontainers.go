@@ -134,7 +134,7 @@ func (n *Node) openContainers(options AgentOptions, config *local.AgentConfig, t
 	metered = append(metered, mesosContainerizer.Gauges)
 	containerizer := containerizers.New(mesosContainerizer, dockerContainerizer, options.Secrets, options.OnlyDocker)
 	containerizer.HostPorts, containerizer.Images = options.Network.HostPorts, files.Images
-	finders = append(finders, func(context.Context) []*trouble.Trouble { return containerizer.ImageTroubles() }, containerizer.VolumeTroubles)
+	finders = append(finders, func(context.Context) []*trouble.Trouble { return containerizer.ImageTroubles() }, containerizer.VolumeTroubles, containerizer.DeviceTroubles)
 	volumes.Exists, volumes.Processes = containerizer.Exists, containerizer.Processes
 	if config.CheckpointPid, err = n.open("checkpoint", checkpoint.NewAdapter(store)); err != nil {
 		return opened, nil, err

@@ -31,6 +31,19 @@ const (
 // diskUsage is the state of a file system. Space that is reserved for root counts as neither used nor available, as in df.
 type diskUsage struct{ used, available, usedInodes, freeInodes uint64 }
 
+func usageOf(disk unix.Statfs_t) diskUsage {
+	block := uint64(disk.Bsize)
+	return diskUsage{(disk.Blocks - disk.Bfree) * block, disk.Bavail * block, disk.Files - disk.Ffree, disk.Ffree}
+}
+
+// diskSpace returns the bytes of the file system with a directory.
+func diskSpace(directory string) (used, total uint64, err error) {
+	var disk unix.Statfs_t
+	err = unix.Statfs(directory, &disk)
+	usage := usageOf(disk)
+	return usage.used, usage.used + usage.available, err
+}
+
 // diskHistory contains the recent usage of a file system.
 type diskHistory struct {
 	lowest []uint64  // used bytes in each period; the last one hasn't ended
@@ -64,7 +77,7 @@ func fillingDisks(directories ...string) finder {
 			if unix.Stat(directory, &file) != nil || unix.Statfs(directory, &disk) != nil || slices.Contains(seen, uint64(file.Dev)) {
 				continue // Other finders report a missing disk.
 			}
-			device, block := uint64(file.Dev), uint64(disk.Bsize)
+			device := uint64(file.Dev)
 			if seen = append(seen, device); histories[device] == nil {
 				histories[device] = &diskHistory{}
 			}
@@ -75,8 +88,7 @@ func fillingDisks(directories ...string) finder {
 				})
 				continue
 			}
-			usage := diskUsage{(disk.Blocks - disk.Bfree) * block, disk.Bavail * block, disk.Files - disk.Ffree, disk.Ffree}
-			if one := histories[device].check(time.Now(), directory, usage); one != nil {
+			if one := histories[device].check(time.Now(), directory, usageOf(disk)); one != nil {
 				found = append(found, one)
 			}
 		}

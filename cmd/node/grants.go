@@ -32,6 +32,8 @@ type grantsRecord struct {
 	Format int `json:"format"`
 	// Enforced means that the cluster has had a grant.
 	Enforced bool `json:"enforced"`
+	// Limited contains the credentials that have had a grant.
+	Limited []string `json:"limited,omitempty"`
 }
 
 const grantsFormat = 1
@@ -43,12 +45,13 @@ func rememberGrants(grants *access.Grants, workDir string, log zerolog.Logger) {
 	if content, err := os.ReadFile(path); !errors.Is(err, fs.ErrNotExist) {
 		var record grantsRecord
 		saved = new(json.Unmarshal(content, &record) != nil || record.Format != grantsFormat || record.Enforced)
+		grants.AddLimited(record.Limited)
 	}
 	warnings := log.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Hour})
 	grants.Remember(saved, func(enforced bool) error {
-		err := host.WriteJSON(path, grantsRecord{grantsFormat, enforced})
+		err := host.WriteJSON(path, grantsRecord{grantsFormat, enforced, grants.Limited()})
 		if err != nil {
-			warnings.Warn().Err(err).Msg("failed to record whether the cluster has grants")
+			warnings.Warn().Err(err).Msg("failed to record who is limited by grants")
 		}
 		return err
 	})
@@ -79,17 +82,22 @@ func (f *front) openGrants(t *term) *access.Store {
 	return store
 }
 
-// unprotected finds daemons at which grants can be bypassed, and grants that were lost.
+// unprotected finds daemons at which grants can be bypassed, and grants that were lost. It also keeps the record current.
 func (f *front) unprotected(ctx context.Context) []*trouble.Trouble {
 	if f.grants().AreLost(ctx) {
 		return []*trouble.Trouble{{
 			Kind: "grants_lost", Severity: trouble.Severity_CRITICAL, Next: "troupe restore --help",
 			Text: "the registry lacks the grants that this cluster has had, so only hosts and services have permissions. Restore a backup with the grants, " +
-				"or make them again with `troupe access grant`; after the first one, each credential without a grant has all permissions",
+				"or make them again with `troupe access grant`; after the first one, each credential that never had a grant has all permissions",
 		}}
 	}
-	if handler := f.current.Load(); handler != nil {
-		return handler.Unprotected(ctx)
+	handler := f.current.Load()
+	if handler == nil {
+		return nil
 	}
-	return nil
+	found := handler.Unprotected(ctx)
+	if err := f.grants().SynchronizeLimited(ctx); err != nil { // This is usual during a failover or an upgrade.
+		f.options.Log.Debug().Err(err).Msg("failed to synchronize the limited credentials; retrying")
+	}
+	return found
 }

@@ -20,7 +20,7 @@ import (
 func startClosed(t *testing.T, workDir, self string, members ...string) *Node {
 	known := access.NewCredentials(access.Credential{Principal: "service", Secret: "secret"}, access.Credential{Principal: "ann", Secret: "secret"})
 	accepted := []access.Authenticator{access.Basic{Credentials: known}}
-	return startBrittle(t, MasterOptions{Place: Place{Bind: self}, WorkDir: workDir, Quorum: &Quorum{Members: members, Self: self}, API: API{Access: &access.Guard{
+	return startBrittle(t, MasterOptions{Place: Place{Bind: self}, WorkDir: workDir, ServicePrincipals: []string{"service"}, Quorum: &Quorum{Members: members, Self: self}, API: API{Access: &access.Guard{
 		Group: access.MasterEndpoints, Grants: &access.Grants{Credentials: known, Services: []string{"service"}},
 		Authenticators: map[access.Realm][]access.Authenticator{access.ReadOnly: accepted, access.ReadWrite: accepted},
 	}}})
@@ -114,5 +114,26 @@ func TestGrantsAreFencedByTheTerm(t *testing.T) {
 	earlier.end()
 	if _, err := store.Ask(t.Context(), &local.ListGrantees{}); err == nil {
 		t.Error("the store has reached the registrar after its term")
+	}
+}
+
+// Each master learns the limited credentials of the other, whichever of them leads.
+func TestMastersExchangeLimitedCredentials(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	members, dirs := twoAddresses(t), []string{processtest.TempDir(t), processtest.TempDir(t)}
+	for i, name := range []string{"ann", "bob"} {
+		if err := os.WriteFile(filepath.Join(dirs[i], grantsFile), fmt.Appendf(nil, `{"format":1,"enforced":true,"limited":[%q]}`, name), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		startClosed(t, dirs[i], members[i], members...)
+	}
+	for _, dir := range dirs {
+		hosttest.Eventually(t, "the master records both", func() error {
+			if content, err := os.ReadFile(filepath.Join(dir, grantsFile)); !strings.Contains(string(content), `["ann","bob"]`) {
+				return fmt.Errorf("%s, %v", content, err)
+			}
+			return nil
+		})
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/isolation/secret"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/trouble"
 	"github.com/troupe-project/troupe/messages/wire"
 )
@@ -88,6 +89,7 @@ const (
 type secretClient struct {
 	// token authenticates the agent, which registers with its digest. It is in no message, so it isn't recorded.
 	token string
+	times *secretTimes
 	// The remaining fields are set before the agent starts.
 	masters secretstore.Client
 	agent   *api.Agent
@@ -95,7 +97,7 @@ type secretClient struct {
 
 // useStoredSecrets extends the agent's resolver by the masters.
 func useStoredSecrets(options *AgentOptions, config *local.AgentConfig) *secretClient {
-	c := &secretClient{token: rand.Text()}
+	c := &secretClient{token: rand.Text(), times: openSecretTimes(config.WorkDir, options.Log)}
 	digest := sha256.Sum256([]byte(c.token))
 	config.SecretAccess = &wire.SecretAccess{TokenDigest: digest[:], HasResolver: new(options.Secrets != nil)}
 	options.Secrets = secret.WithMasters(options.Secrets, c.get)
@@ -113,7 +115,7 @@ func (c *secretClient) get(ctx context.Context, order *local.LaunchContainer, na
 	defer cancel()
 	var unavailable error
 	for {
-		value, err := c.masters.ForTask(ctx, secretstore.TaskRequest{
+		value, changed, err := c.masters.ForTaskWithTime(ctx, secretstore.TaskRequest{
 			Name: name, AgentID: c.agent.ID(), Token: c.token,
 			FrameworkID: order.GetFrameworkId().GetValue(), TaskID: order.GetTaskId().GetValue(), ExecutorID: order.GetExecutorId().GetValue(),
 		})
@@ -121,6 +123,7 @@ func (c *secretClient) get(ctx context.Context, order *local.LaunchContainer, na
 		case errors.Is(err, secretstore.ErrConflict):
 			return nil, fmt.Errorf("%w: %w", secret.ErrUnavailable, err)
 		case !errors.Is(err, secretstore.ErrUnavailable):
+			c.times.add(secrets.Name(name), changed)
 			return value, err
 		case ctx.Err() == nil:
 			unavailable = err // It says more than the timeout.

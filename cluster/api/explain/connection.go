@@ -78,7 +78,8 @@ func (c *connectionCheck) network(network *routing.Network) bool {
 		return c.fail("no_network", "", "the cluster has no network %s: %s", routing.Name, network.Unavailable)
 	case network.Range != "" && !network.ServicesKnown:
 		c.e.Summary = "It can't be checked."
-		return c.fail("no_services", "See `troupe trouble`.", "Marathon has not sent its apps to the leading master; routers use the ones that they know")
+		return c.fail("no_services", "This is normal if no app is on the network; tasks of other frameworks can't be checked. Otherwise, see `troupe trouble`.",
+			"Marathon has not sent its apps to the leading master; routers use the ones that they know")
 	case c.table.Services[c.From] == nil:
 		return c.fail("not_on_network", "Run `"+command("app", "update", c.From)+" --network="+routing.Name+"`.", "%s is not an app on the network %s", c.From, routing.Name)
 	}

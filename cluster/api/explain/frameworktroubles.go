@@ -36,7 +36,8 @@ func missingFrameworks(s *snapshot, now time.Time) (found []*trouble.Trouble) {
 		}
 		// Finished tasks whose last status the framework hasn't acknowledged don't need it.
 		active := slices.DeleteFunc(slices.Clone(f.Tasks), func(task *view.Task) bool { return task.GetState().IsTerminal() })
-		isIdle := len(active) == 0 && cause == ""
+		// After a restore, Marathon and Chronos end once with an error, and continue under the restored ID.
+		isIdle := len(active) == 0 && (cause == "" || s.hasNamesake(f))
 		if isIdle && !s.isExpected(f, now) {
 			continue
 		}

@@ -3,10 +3,10 @@ package explain
 import (
 	"cmp"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/cluster/api/internal/troublegroup"
 	"github.com/troupe-project/troupe/cluster/api/view"
 	"github.com/troupe-project/troupe/messages/pattern"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -43,6 +43,8 @@ func subjectOf(one *trouble.Trouble) string {
 		}
 	}
 	switch {
+	case unitOf(one) != "":
+		return one.Kind + " " + strings.Join(one.Hosts, " ") + " " + unitOf(one)
 	case rank >= 0 && layerOf(one) == agentsLayer:
 		return "agent " + strings.Join(one.Hosts, " ")
 	case object != "" && slices.Contains(outages, one.Kind):
@@ -90,16 +92,7 @@ func addressOf(a *view.Agent) string {
 
 // groupOf returns the group of a trouble that a framework reports. It is empty if the trouble affects several groups.
 func groupOf(f *view.Framework, one *trouble.Trouble) string {
-	if group := secrets.FrameworkGroup(f.Fact.Framework); group != "" || len(one.Affected) != 1 {
-		return group
-	}
-	if id, isApp := strings.CutPrefix(one.Affected[0], "app "); isApp {
-		return path.Dir(id)
-	}
-	if strings.HasPrefix(one.Affected[0], "job ") {
-		return cmp.Or(one.Group, "/")
-	}
-	return ""
+	return cmp.Or(secrets.FrameworkGroup(f.Fact.Framework), troublegroup.Of(one))
 }
 
 // quotation matches the end of a text that quotes a status update, a check or a deployer's framework. These can contain

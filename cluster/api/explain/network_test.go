@@ -44,6 +44,7 @@ func TestFirstFailureOfConnection(t *testing.T) {
 		{"/shop/web", "db:5432", func(n *routing.Network) { n.Table.Endpoints[0].Ready = false }, "No instance is ready yet"},
 		{"/shop/web", "db:5432", func(n *routing.Network) { n.Unavailable = "no flag" }, "the cluster has no network troupe: no flag"},
 		{"/shop/web", "db:5432", func(n *routing.Network) { n.ServicesKnown = false }, "Marathon has not sent its apps"},
+		{"/lab/rank-0", "rank-1:80", func(n *routing.Network) { n.ServicesKnown = false }, "This is normal if no app is on the network"},
 		{"/old", "db:5432", nil, "troupe app update /old --network=troupe"},
 		{"/shop/web", "bd:1", failProbe(false), "no app on the network troupe has the name or alias bd"},
 		{"/shop/web", "search:1", failProbe(false), "search is /blog/search in the group /blog, but /shop/web reaches only /shop"},

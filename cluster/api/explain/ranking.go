@@ -24,6 +24,7 @@ var layers = map[string]int{
 	"app_unready": workLayer, "deployment_stuck": workLayer, "domain_unserved": workLayer, "job_overdue": workLayer, kindVolumeUnavailable: workLayer, "task_unknown": workLayer,
 	"app_flapping": workLayer, "port_unserved": workLayer, "agents_uncovered": workLayer, "autoscale_no_data": workLayer, "autoscale_at_maximum": workLayer,
 	"task_failing": workLayer, "tasks_failing": workLayer, "task_slow": workLayer,
+	"batch_blocked": workLayer, "batch_unreachable": workLayer, "batch_failed": workLayer,
 }
 
 func layerOf(t *trouble.Trouble) int {

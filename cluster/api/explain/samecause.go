@@ -13,7 +13,7 @@ import (
 // absences are the kinds that the loss of a host causes. The earliest kind in this list stands for the host.
 var absences = []string{
 	"agent_unreachable", "agent_disconnected", "agent_missing", "master_missing", "zookeeper_server",
-	"framework_gone", "instance_missing", "dns_gone", "balancer_gone", "api_unreachable", "service_failing",
+	"framework_gone", "instance_missing", "dns_gone", "balancer_gone", "api_unreachable", kindServiceFailing,
 }
 
 // assignCauses sets the causes of troubles that have their keys.
@@ -21,7 +21,7 @@ func assignCauses(all []*trouble.Trouble) {
 	lost := map[string]*trouble.Trouble{} // by host
 	for _, one := range all {
 		one.Cause = one.Key
-		if rank := slices.Index(absences, one.Kind); rank >= 0 && len(one.Hosts) == 1 {
+		if rank := slices.Index(absences, one.Kind); rank >= 0 && len(one.Hosts) == 1 && one.Kind != kindServiceFailing {
 			if known := lost[one.Hosts[0]]; known == nil || rank < slices.Index(absences, known.Kind) {
 				lost[one.Hosts[0]] = one
 			}
@@ -35,6 +35,7 @@ func assignCauses(all []*trouble.Trouble) {
 			rest = append(rest, one)
 		}
 	}
+	shareServices(all)
 	shareVolumes(all)
 	rest = slices.DeleteFunc(rest, func(one *trouble.Trouble) bool { return one.Cause != one.Key })
 	shareCauses(rest)
@@ -64,6 +65,35 @@ func (s *snapshot) excusePlannedAbsences(all []*trouble.Trouble, now time.Time) 
 	for _, one := range all {
 		if planned[one.Cause] && one.Severity == trouble.Severity_WARNING && (slices.Contains(absences, one.Kind) || one.Kind == kindVolumeUnavailable) {
 			one.Severity = trouble.Severity_NOTICE
+		}
+	}
+}
+
+const kindServiceFailing = "service_failing"
+
+// failingUnit matches the systemd unit in the next step of a failing service.
+var failingUnit = pattern.Of(`--unit=(\S+)`)
+
+// unitOf returns the unit that systemd keeps restarting. It is empty for other troubles.
+func unitOf(one *trouble.Trouble) string {
+	if found := failingUnit().FindStringSubmatch(one.Next); found != nil && one.Kind == kindServiceFailing {
+		return found[1]
+	}
+	return ""
+}
+
+// shareServices gives one cause to a failing service and its absence. The next step of both is the service's log, because
+// starting it again doesn't help.
+func shareServices(all []*trouble.Trouble) {
+	for _, failing := range all {
+		unit := unitOf(failing)
+		if unit == "" || failing.Cause != failing.Key {
+			continue
+		}
+		for _, one := range all {
+			if one.Kind != kindServiceFailing && slices.Contains(absences, one.Kind) && slices.Equal(one.Hosts, failing.Hosts) && strings.Contains(one.Next, unit) {
+				failing.Cause, one.Next = one.Cause, failing.Next
+			}
 		}
 	}
 }
@@ -162,10 +192,11 @@ var followOutages = []string{"domain_unserved", "autoscale_no_data"}
 
 // lostHostOf returns the trouble that stands for a lost host, if this loss explains one. Work only depends on agents.
 func lostHostOf(one *trouble.Trouble, lost map[string]*trouble.Trouble) *trouble.Trouble {
-	isAbsence := slices.Contains(absences, one.Kind)
+	isAbsence := slices.Contains(absences, one.Kind) && one.Kind != kindServiceFailing
+	needsAgent := layerOf(one) == workLayer || one.Kind == kindServiceFailing
 	for _, host := range one.Hosts {
 		cause := lost[host]
-		if cause != nil && (isAbsence && len(one.Hosts) == 1 || layerOf(one) == workLayer && layerOf(cause) == agentsLayer) {
+		if cause != nil && (isAbsence && len(one.Hosts) == 1 || needsAgent && layerOf(cause) == agentsLayer) {
 			return cause
 		}
 	}

@@ -189,6 +189,32 @@ func TestRemovedHost(t *testing.T) {
 	}
 }
 
+// Each failing service of a host has its own key, and shares an entry only with its own absence, which then leads to its log.
+func TestFailingServicesAreSeparate(t *testing.T) {
+	failing := func(unit string) *trouble.Trouble {
+		return &trouble.Trouble{Kind: kindServiceFailing, Severity: trouble.Severity_WARNING, Next: "journalctl --unit=" + unit + " --lines=20" + trouble.OnThatHost}
+	}
+	marathon := reporting("marathon")
+	marathon.Troubles = []*trouble.Trouble{{Kind: "balancer_gone", Severity: trouble.Severity_WARNING, Next: "ssh host-of-S1 sudo systemctl enable --now troupe-lb"}}
+	w := newWorld(t, marathon, agentFact("S1", func(a *local.AgentChanged) {
+		a.Troubles = []*trouble.Trouble{failing("troupe-chronos"), failing("troupe-dns"), failing("troupe-lb")}
+	}))
+	w.troubles(led)
+	causes := map[string]string{}
+	for _, one := range (&Troubles{Handler: &Handler{View: w.view}}).All(t.Context()) {
+		causes[one.Key] = one.Cause
+		if one.Kind == "balancer_gone" && one.Next != "ssh host-of-S1 journalctl --unit=troupe-lb --lines=20" {
+			t.Errorf("the next step for the balancer is %q", one.Next)
+		}
+	}
+	const prefix = "service_failing host-of-S1 troupe-"
+	for service, want := range map[string]string{"chronos": prefix + "chronos", "dns": prefix + "dns", "lb": "marathon: balancer_gone host-of-S1"} {
+		if causes[prefix+service] != want {
+			t.Errorf("%s doesn't have the cause %q: %q", service, want, causes)
+		}
+	}
+}
+
 func TestFullDiskIsOneEntry(t *testing.T) {
 	filling := &trouble.Trouble{Kind: "disk_filling", Severity: trouble.Severity_WARNING, Next: "df -h /var" + trouble.OnThatHost}
 	w := newWorld(t, agentFact("S1", func(a *local.AgentChanged) {

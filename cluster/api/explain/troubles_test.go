@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +20,7 @@ import (
 	quotav1 "github.com/troupe-project/troupe/messages/mesos/v1/quota"
 	"github.com/troupe-project/troupe/messages/resources"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
@@ -133,7 +135,9 @@ func TestTroubles(t *testing.T) {
 			failure("t2", "job-2", 2*time.Minute), failure("t4", "job-3", 2*time.Minute), again}},
 		"a task that has failed finishes": {facts: []any{agentFact("S1"), frameworkFact("F", "shop"), failure("t1", "web", time.Minute), failure("t2", "web", time.Minute),
 			taskFact("F", "t3", "web", mesos.TaskState_TASK_FINISHED, 0, "")}},
-		"a task that has failed runs again": {facts: []any{agentFact("S1"), frameworkFact("F", "shop"), failure("t1", "web", 2*time.Minute), failure("t2", "web", 110*time.Second), again}},
+		"a task that has failed runs again":                               {facts: []any{agentFact("S1"), frameworkFact("F", "shop"), failure("t1", "web", 2*time.Minute), failure("t2", "web", 110*time.Second), again}},
+		"Chronos has ended without tasks, and continues under another ID": {facts: []any{agentFact("S1"), ended("chronos"), frameworkFact("G", "chronos")}},
+
 		"a framework reports": {facts: []any{agentFact("S1"), reporting("shop"), failure("t1", "web", time.Minute), failure("t2", "web", time.Second)},
 			want: "NOTICE late: shop: the cake is late [] troupe why cake\n"},
 	} {
@@ -288,6 +292,33 @@ func TestCrashingMarathon(t *testing.T) {
 		}
 		if got := lines(s.troubles(time.Now().Add(5 * time.Minute))); got != "" {
 			t.Errorf("five minutes after %d crashes: %q", crashes, got)
+		}
+	}
+}
+
+func TestGroupsSeeFailingTasksOfTheirFrameworks(t *testing.T) {
+	store := frameworkFact("F", "store")
+	store.Framework.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(secrets.GroupLabel), Value: new("/lab/store")}}}
+	for kind, names := range map[string][]string{"task_failing": {"web", "web"}, "tasks_failing": {"job-1", "job-2", "job-3"}} {
+		facts := []any{agentFact("S1"), store}
+		for i, name := range names {
+			task := failure("t"+strconv.Itoa(i), name, time.Second)
+			task.Task.Labels = store.Framework.Labels
+			facts = append(facts, task)
+		}
+		w := newWorld(t, facts...)
+		all := w.troubles(led)
+		if !strings.Contains(all, " "+kind+": ") {
+			t.Fatalf("got %q, want %s", all, kind)
+		}
+		for group, want := range map[string]string{"/lab": all, "/lab/store": all, "/lab/other": "", "/shop": ""} {
+			var viewer rights.Set
+			for _, action := range []rights.Action{rights.ViewFramework, rights.ViewTask} {
+				viewer = append(viewer, &local.Rights{Action: action.ACL, Groups: []string{group}})
+			}
+			if got := lines((&Handler{View: w.view}).snapshot(viewer).troubles(night)); got != want {
+				t.Errorf("a viewer of %s got %q, want %q", group, got, want)
+			}
 		}
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/internal/variables"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/version"
@@ -37,6 +38,8 @@ type Config struct {
 	Reader string
 	// Cluster returns the name of the master's cluster, or "" if it has none; nil: unknown.
 	Cluster func() string
+	// Master returns a client for the leading master, with the framework's credential; nil: there is no cluster.
+	Master func() rest.Client
 	// Log receives errors that are not shown to clients.
 	Log zerolog.Logger
 }
@@ -128,6 +131,10 @@ func Ask[Answer proto.Message](a *API, w http.ResponseWriter, r *http.Request, c
 	if (who.Level("/") >= rights.Deployer || !access.OnlyReads(r)) && variables.AreHidden(call) {
 		a.SendError(w, web.Refuse(http.StatusUnprocessableEntity, "A variable has the value "+rights.HiddenValue+
 			", because the definition was read without the permission to change it. Set the real value, or read the definition again"))
+		return answer, false
+	}
+	if err := a.checkVolumes(r, call); err != nil {
+		a.SendError(w, err)
 		return answer, false
 	}
 	ctx, done, err := awaitTurn(r)

@@ -98,6 +98,15 @@ func (v *OfMaster) AddSecretUsers(list []*local.SecretInfo, principals []string)
 	}
 }
 
+// SecretsByAgent returns the secrets of the tasks that AddSecretUsers looks at, by the IDs of their agents.
+func (v *OfMaster) SecretsByAgent(principals []string) map[string][]string {
+	names := map[string][]string{}
+	for _, task := range v.tasksWithSecrets(principals) {
+		names[task.AgentId.GetValue()] = append(names[task.AgentId.GetValue()], secrets.UsedBy(task.Labels)...)
+	}
+	return names
+}
+
 func (v *OfMaster) tasksWithSecrets(principals []string) (found []*Task) {
 	v.mu.RLock()
 	defer v.mu.RUnlock()

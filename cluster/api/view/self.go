@@ -284,19 +284,22 @@ func (v *OfAgent) UserOf(container string) (user string, known bool) {
 // Shows reports whether a reader may view a virtual path in a sandbox. If the executor is neither in the history nor
 // in a checkpoint, its user is unknown, and the reader needs permission for all users.
 func (v *OfAgent) Shows(who rights.Set, virtual string) bool {
-	if who.SeesAll(rights.AccessSandbox) {
+	if who.OpensAllSandboxes() {
 		return true
 	}
 	for sandbox := virtual; sandbox != "/" && sandbox != "."; sandbox = path.Dir(sandbox) {
 		if directory, found := v.Attached(sandbox); found {
 			owner, known := v.ownerOf(directory)
+			if owner.Submitter != "" || who.SeesAll(rights.AccessSandbox) {
+				return who.MayFor(rights.AccessSandbox, owner)
+			}
 			// Other files can belong to volumes, so a grant shows them only to users who may also enter the task.
 			enters := who.Level(owner.Group) >= rights.Deployer && owner.Confined
 			return known && (who.May(rights.AccessSandbox, owner.User) ||
 				who.MayFor(rights.AccessSandbox, owner) && (enters || logPath().MatchString(virtual[len(sandbox):])))
 		}
 	}
-	return false
+	return who.SeesAll(rights.AccessSandbox)
 }
 
 // logPath matches a sandbox, those of the tasks of a pod in it, and their current and rotated output with its times, and that of

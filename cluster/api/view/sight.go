@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-project/troupe/cluster/api/internal/troublegroup"
 	"github.com/troupe-project/troupe/cluster/api/internal/variables"
 	"github.com/troupe-project/troupe/cluster/api/state"
 	"github.com/troupe-project/troupe/messages/local"
@@ -68,8 +69,8 @@ func factTo(who rights.Set, fact *local.FrameworkChanged) *local.FrameworkChange
 	}
 	seen.Troubles = slices.DeleteFunc(seen.Troubles, func(one *trouble.Trouble) bool {
 		one.Others = 0
-		id, isApp := strings.CutPrefix(strings.Join(one.Affected, ""), "app ")
-		return !isApp || len(one.Affected) > 1 || who.Level(path.Dir(id)) < rights.Viewer
+		group := troublegroup.Of(one)
+		return group == "" || who.Level(group) < rights.Viewer
 	})
 	return seen
 }
