@@ -125,8 +125,13 @@ type outcome struct {
 	status                 int // 0: there is no response yet
 	bytes                  int64
 	app, version, instance string
+	// failure is the reason why the response of the instance is missing or incomplete.
+	failure string
 	// complete is false if the response was cut off.
 	complete bool
+	// body is that of the request, if it is streamed to an instance. buffered means that it was read as a whole instead.
+	body     *streamedBody
+	buffered bool
 }
 
 // WriteHeader implements http.ResponseWriter.
@@ -163,6 +168,7 @@ func (l *accessLog) add(r *http.Request, o *outcome) {
 	optional("app", o.app)
 	optional("version", o.version)
 	optional("instance", o.instance)
+	optional("error", o.failure)
 	optional("user_agent", r.UserAgent())
 	if !o.complete {
 		line.Bool("aborted", true)

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rs/zerolog"
+
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
@@ -41,6 +43,34 @@ func TestAccessLog(t *testing.T) {
 		}
 		if err := os.Rename(path, path+".1"); err != nil {
 			t.Fatal(err)
+		}
+	}
+}
+
+// Both logs have the reason why an instance failed, without the values in its response.
+func TestReasonsOfFailuresAreLogged(t *testing.T) {
+	for response, want := range map[string]string{
+		"": "the instance closed the connection",
+		"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\ncut":                                     "the instance closed the connection",
+		"HTTP/1.1 200 OK\r\nSet-Cookie: a=sesame\x01\r\n\r\n":                                 "invalid response: malformed MIME header line: Set-Cookie",
+		"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nTransfer-Encoding: chunked\r\n\r\n": "invalid response: too many transfer encodings",
+		"sesame:sesame\r\n": "invalid response: malformed HTTP response",
+	} {
+		access, journal := filepath.Join(t.TempDir(), "access.log"), must(os.Create(filepath.Join(t.TempDir(), "journal")))
+		t.Cleanup(func() { journal.Close() })
+		f := serve(t, func(s *Server) { s.AccessLog, s.Log = access, zerolog.New(journal).Level(zerolog.WarnLevel) }, instance(t, func(w http.ResponseWriter, _ *http.Request) {
+			conn, _, _ := http.NewResponseController(w).Hijack()
+			fmt.Fprint(conn, response)
+			conn.Close()
+		}))
+		answer(f.client(1).Get("http://shop.localhost"))
+		for _, path := range []string{access, journal.Name()} {
+			hosttest.Eventually(t, "the reason is logged", func() error {
+				if content, _ := os.ReadFile(path); !strings.Contains(string(content), `"error":"`+want+`"`) {
+					return fmt.Errorf("%s lacks %q: %s", path, want, content)
+				}
+				return nil
+			})
 		}
 	}
 }

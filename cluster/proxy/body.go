@@ -15,6 +15,9 @@ import (
 // smallBody is the size up to which a request body is read first, so that it can be sent again. Larger ones are streamed.
 const smallBody = 16 << 10
 
+// discardTimeout is how long the rest of an upload is read after the response.
+const discardTimeout = time.Second
+
 var errBody = errors.New("incomplete request body")
 
 // prepareBody sets content or body, unless the request has no body.
@@ -36,7 +39,23 @@ func (x *exchange) prepareBody() error {
 	}
 	var err error
 	x.content, err = io.ReadAll(body)
+	x.buffered = true
 	return err
+}
+
+// discardUpload gives a client of HTTP/2 time to end an upload after an early response. The server resets a stream whose
+// handler returns before that, and some clients, such as curl 7.88, then drop the response.
+func (o *outcome) discardUpload(r *http.Request) {
+	if r.ProtoMajor == 1 || r.ContentLength == 0 || o.buffered || isGRPC(r) || o.body != nil && o.body.result() == io.EOF {
+		return
+	}
+	control := http.NewResponseController(o.ResponseWriter)
+	control.Flush()
+	control.SetReadDeadline(time.Now().Add(discardTimeout))
+	if o.body != nil {
+		o.body.reading.Wait()
+	}
+	io.Copy(io.Discard, r.Body)
 }
 
 // streamedBody is the body of a request, which fails if the client stalls. Its methods for the exchange accept nil.
@@ -117,7 +136,7 @@ func (b *streamedBody) end() {
 	if interrupted {
 		b.control.SetReadDeadline(time.Now())
 		b.reading.Wait()
-		b.control.SetReadDeadline(time.Now().Add(time.Second)) // Unread data would reset the connection before the response arrives.
+		b.control.SetReadDeadline(time.Now().Add(discardTimeout)) // Unread data would reset the connection before the response arrives.
 	}
 }
 

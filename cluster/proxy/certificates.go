@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"net/url"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -41,6 +42,17 @@ func (f *Feed) certificateFor(name string) *certificate {
 	return f.certificate(pb.WildcardOf(name))
 }
 
+// firstCertificate returns that of the first domain in alphabetical order; nil if there is none.
+func (f *Feed) firstCertificate() (first *certificate) {
+	var least string
+	for domain, found := range f.certificates.Range {
+		if first == nil || domain.(string) < least {
+			least, first = domain.(string), found.(*certificate)
+		}
+	}
+	return first
+}
+
 // secured returns the domains that are served by HTTPS, by name.
 func (s *snapshot) secured() map[string]*pb.Domain {
 	domains := map[string]*pb.Domain{}
@@ -62,6 +74,17 @@ func (f *Feed) lacking() (domains []*pb.Domain) {
 		}
 	}
 	return domains
+}
+
+// kept returns the domains that are served with a valid certificate although Marathon has none; see FetchRoutes.
+func (f *Feed) kept(now time.Time) (names []string) {
+	for name, domain := range f.current.Load().secured() {
+		if has := f.certificate(name); domain.Certificate == "" && has != nil && now.Before(has.pair.Leaf.NotAfter) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names) // A shortened list must not vary.
+	return names
 }
 
 const (

@@ -45,6 +45,16 @@ func (s *Server) drain(clients *connections, listeners ...*net.TCPListener) {
 	}
 }
 
+// abort ends all connections so that their clients notice incomplete responses.
+func (a *connections) abort() {
+	a.openMu.Lock()
+	defer a.openMu.Unlock()
+	deadline := time.Now().Add(longRequest)
+	for c := range a.open {
+		c.abort(deadline)
+	}
+}
+
 // usage reports whether a connection has or expects a request, and for how long the oldest one has been in use.
 func (a *connections) usage(now time.Time) (used bool, longest time.Duration) {
 	a.openMu.Lock()

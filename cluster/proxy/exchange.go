@@ -28,9 +28,8 @@ type exchange struct {
 	site    siteKey
 	app     *appMetrics
 	passed  []*rules
-	// A request with a body has either content or body.
+	// A request with a body has either content or outcome.body.
 	content []byte
-	body    *streamedBody
 
 	// backend counts this request as active; nil: none does.
 	backend *backend
@@ -61,6 +60,8 @@ func (p *Proxy) forward(w *outcome, r *http.Request, to *site, passed []*rules) 
 		x.sendFailure(err)
 	case response.StatusCode == http.StatusSwitchingProtocols:
 		x.tunnel(response)
+	case response.ContentLength < 0 && !r.ProtoAtLeast(1, 1):
+		x.relayUntilClose(response)
 	default:
 		if x.conn == nil {
 			defer response.Body.Close()

@@ -176,7 +176,7 @@ func (f *Feed) query(to Consumer, last *pb.RoutesFetched) url.Values {
 	query := url.Values{
 		"host": {f.Host}, "name": {f.Name}, "term": {last.Term}, "number": {strconv.FormatUint(last.Number, 10)}, "wait": {wait.String()},
 		"busy": some(report.Busy), "down": some(report.Down), "lacking": some(report.Lacking), "extended": {"true"},
-		"lacking_passwords": some(report.LackingPasswords), "unusable_passwords": some(report.UnusablePasswords),
+		"lacking_passwords": some(report.LackingPasswords), "unusable_passwords": some(report.UnusablePasswords), "kept": some(f.kept(time.Now())),
 	}
 	for _, counts := range report.Traffic[:min(len(report.Traffic), maxReported)] {
 		content, _ := proto.Marshal(counts) // Its texts come from a valid message.

@@ -2,6 +2,9 @@ package proxy
 
 import (
 	"bufio"
+	"bytes"
+	"cmp"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -11,11 +14,14 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 )
 
@@ -53,6 +59,59 @@ func TestUploadAfterEarlyHeader(t *testing.T) {
 	fmt.Fprint(conn, half)
 	if got := answer(response, err); got != "200 100000" {
 		t.Errorf("got %q", got)
+	}
+}
+
+// In HTTP/1.0, only a reset or an error of TLS distinguishes an incomplete response without a length from a complete one.
+func TestIncompleteResponseResetsHTTP10(t *testing.T) {
+	const size = 1 << 20
+	f := serve(t, nil, instance(t, func(w http.ResponseWriter, r *http.Request) {
+		if w.Write(make([]byte, size)); r.URL.Path == "/cut" {
+			panic(http.ErrAbortHandler)
+		}
+	}))
+	failures := map[string]string{"shop.localhost/cut": "connection reset", shop + "/cut": "tls: "}
+	for _, path := range []string{"/whole", "/cut"} {
+		for host, conn := range map[string]net.Conn{"shop.localhost": must(net.Dial("tcp", f.plain)), shop: must(tls.Dial("tcp", f.secure, f.tls))} {
+			fmt.Fprintf(conn, "GET %s HTTP/1.0\r\nHost: %s\r\n\r\n", path, host)
+			n, err := io.Copy(io.Discard, conn)
+			want := cmp.Or(failures[host+path], "<nil>")
+			if conn.Close(); !strings.Contains(fmt.Sprint(err), want) || err == nil && n < size {
+				t.Errorf("%s%s: got %d bytes and %v, want %v", host, path, n, err, want)
+			}
+		}
+	}
+}
+
+// After an early response of the app or of the balancer, the stream stays open for the rest of the upload, but not forever.
+func TestEarlyResponseInHTTP2(t *testing.T) {
+	hosttest.Long(t)
+	f := serve(t, nil, instance(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusRequestEntityTooLarge) }))
+	for host, want := range map[string]string{"shop.localhost": "413", "other.localhost": "404"} {
+		conn, began := must(net.Dial("tcp", f.plain)), time.Now()
+		defer conn.Close()
+		conn.SetDeadline(began.Add(30 * time.Second))
+		var header bytes.Buffer
+		encoder, framer := hpack.NewEncoder(&header), http2.NewFramer(conn, conn)
+		for _, field := range [][2]string{{":method", "PUT"}, {":scheme", "http"}, {":authority", host}, {":path", "/"}, {"content-length", "8000000"}} {
+			encoder.WriteField(hpack.HeaderField{Name: field[0], Value: field[1]})
+		}
+		framer.ReadMetaHeaders = hpack.NewDecoder(4096, nil)
+		io.WriteString(conn, http2.ClientPreface)
+		framer.WriteSettings()
+		framer.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, BlockFragment: header.Bytes(), EndHeaders: true})
+		status := ""
+		for reset := false; !reset; {
+			switch frame := must(framer.ReadFrame()).(type) {
+			case *http2.MetaHeadersFrame:
+				status = frame.PseudoValue("status")
+			case *http2.RSTStreamFrame:
+				reset = true
+			}
+		}
+		if waited := time.Since(began); status != want || waited < discardTimeout {
+			t.Errorf("%s: got the status %q, and a reset after %v", host, status, waited)
+		}
 	}
 }
 

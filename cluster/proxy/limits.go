@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"net"
@@ -98,7 +99,9 @@ type clientConnection struct {
 	activeSince atomic.Int64
 	// isUsed means that a request has arrived.
 	isUsed atomic.Bool
-	once   sync.Once
+	// needsAlert means that the end of TLS would end the body of the current response.
+	needsAlert atomic.Bool
+	once       sync.Once
 }
 
 // Close implements net.Conn.
@@ -112,16 +115,43 @@ func (c *clientConnection) Close() error {
 	return c.TCPConn.Close()
 }
 
-// noteState is the ConnState of an http.Server.
-func noteState(conn net.Conn, state http.ConnState) {
+// fatalAlert is the TLS record for internal_error. Package tls can't send it. It isn't encrypted, which is an error for a client, too.
+const fatalAlert = "\x15\x03\x03\x00\x02\x02\x50"
+
+// abort closes the socket below TLS, which would otherwise tell the client that it has received everything.
+func (c *clientConnection) abort(deadline time.Time) {
+	if c.needsAlert.Load() { // With TLS, nginx takes even a reset for an orderly end.
+		c.SetWriteDeadline(deadline)
+		if _, err := c.Write([]byte(fatalAlert)); err == nil {
+			c.SetLinger(-1) // A reset would discard the alert.
+		}
+	}
+	c.TCPConn.Close()
+}
+
+// underlying returns the connection below TLS.
+func underlying(conn net.Conn) *clientConnection {
 	if secure, ok := conn.(*tls.Conn); ok {
 		conn = secure.NetConn()
 	}
+	return conn.(*clientConnection)
+}
+
+// connectionKey is the key of the clientConnection in the context of a request.
+type connectionKey struct{}
+
+// withConnection is the ConnContext of an http.Server.
+func withConnection(ctx context.Context, conn net.Conn) context.Context {
+	return context.WithValue(ctx, connectionKey{}, underlying(conn))
+}
+
+// noteState is the ConnState of an http.Server.
+func noteState(conn net.Conn, state http.ConnState) {
 	var since int64
 	if state == http.StateNew || state == http.StateIdle {
 		since = time.Now().UnixNano()
 	}
-	client := conn.(*clientConnection)
+	client := underlying(conn)
 	client.idleSince.Store(since)
 	if since = 0; state == http.StateActive {
 		since = time.Now().UnixNano()

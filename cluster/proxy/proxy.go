@@ -29,6 +29,7 @@ import (
 // Proxy is the HTTP handler for all domains.
 type Proxy struct {
 	log      zerolog.Logger
+	failures zerolog.Logger // drops most lines while many requests fail
 	table    atomic.Pointer[table]
 	requests limiter
 	metrics  *metrics
@@ -87,6 +88,7 @@ type member struct {
 // newProxy returns a proxy without routes that processes at most maxRequests at the same time.
 func newProxy(log zerolog.Logger, maxRequests int, certified func(domain string) bool) *Proxy {
 	p := &Proxy{log: log, requests: limiter{limit: maxRequests}, metrics: newMetrics(), certified: certified, verifier: newVerifier(), stall: stallTimeout, backends: map[string]*backend{}}
+	p.failures = log.Sample(&zerolog.BurstSampler{Burst: failuresLogged, Period: time.Minute})
 	p.table.Store(&table{})
 	return p
 }
@@ -172,6 +174,7 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	p.route(o, r)
 	o.complete = true // An aborted response panics.
+	o.discardUpload(r)
 }
 
 // route responds to a request, or forwards it to its app.

@@ -3,6 +3,7 @@ package proxy
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net"
@@ -15,7 +16,10 @@ import (
 
 // This file passes the response of an instance to the client.
 
-const bufferSize = 32 << 10
+const (
+	bufferSize     = 32 << 10
+	failuresLogged = 10 // per minute
+)
 
 var bufferPool = sync.Pool{New: func() any { return new([bufferSize]byte) }}
 
@@ -75,7 +79,10 @@ func (x *exchange) relay(response *http.Response) {
 			_, unsent := x.Write(buffer[:n])
 			abortOn(unsent)
 		}
-		if ended = err == io.EOF; !ended {
+		if ended = err == io.EOF; !ended && err != nil {
+			if !x.hasClientFailed() {
+				x.logFailure(err)
+			}
 			abortOn(err)
 		}
 	}
@@ -84,6 +91,25 @@ func (x *exchange) relay(response *http.Response) {
 		header[http.TrailerPrefix+name] = values
 		delete(header, name) // The server would repeat a header with an announced name.
 	}
+}
+
+// relayUntilClose passes on a response without a length in HTTP/1.0, which nginx uses by default. The end of the connection
+// is the end of such a body, so only a reset or an error of TLS tells the client that a part is missing.
+func (x *exchange) relayUntilClose(response *http.Response) {
+	client, complete := x.request.Context().Value(connectionKey{}).(*clientConnection), false
+	client.SetLinger(0) // The kernel then also resets the connection if this process is killed.
+	client.needsAlert.Store(x.request.TLS != nil)
+	defer func() {
+		if complete {
+			client.needsAlert.Store(false)
+			client.SetLinger(-1)
+		} else {
+			client.abort(time.Now().Add(x.proxy.stall))
+		}
+	}()
+	x.relay(response)
+	abortOn(x.control.Flush())
+	complete = true
 }
 
 // abortOn ends the handler so that the client notices the incomplete response.
@@ -136,20 +162,46 @@ func (x *exchange) tunnel(response *http.Response) {
 func (x *exchange) sendFailure(err error) {
 	status, text := http.StatusBadGateway, "the app didn't respond"
 	switch {
-	case x.request.Context().Err() != nil, x.body.hasFailed():
-		panic(http.ErrAbortHandler) // It is the client that has failed.
+	case x.hasClientFailed():
+		panic(http.ErrAbortHandler)
 	case errors.Is(err, errNoInstance):
 		status, text = http.StatusServiceUnavailable, "the app has no ready instance"
+	default:
+		x.logFailure(err)
 	}
 	x.app.count(status, time.Since(x.began))
 	x.app.errors.Inc()
-	x.proxy.log.Debug().Str("domain", x.site.name).Err(err).Msg("request failed")
 	x.closeIfNeeded()
 	if strings.Contains(x.request.Header.Get("Accept"), "text/html") {
 		x.proxy.respondWith(x.outcome, status, "text/html; charset=utf-8", unavailablePage)
 		return
 	}
 	x.proxy.respond(x.outcome, status, text)
+}
+
+func (x *exchange) hasClientFailed() bool {
+	return x.request.Context().Err() != nil || x.body.hasFailed()
+}
+
+// logFailure reports why the response of an instance is missing or incomplete.
+func (x *exchange) logFailure(err error) {
+	x.failure = describeFailure(err)
+	x.proxy.failures.Warn().Str("app", x.app.id).Str("domain", x.site.name).Str("instance", x.instance).Str("error", x.failure).Msg("request failed")
+}
+
+// describeFailure omits the quoted part of an invalid response, which can contain a cookie. It keeps the name of a header.
+func describeFailure(err error) string {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return "the instance closed the connection"
+	}
+	text, quoted, isInvalid := strings.Cut(err.Error(), `"`)
+	if !isInvalid {
+		return text
+	}
+	if name, _, found := strings.Cut(quoted, ":"); found && strings.HasSuffix(text, "header line: ") {
+		text += fmt.Sprintf("%.64s", name)
+	}
+	return "invalid response: " + strings.TrimRight(text, ": [")
 }
 
 // unavailablePage is for the visitors of a site, so it names neither the app nor Troupe.

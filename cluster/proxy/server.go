@@ -113,6 +113,7 @@ func (s *Server) Run(ctx context.Context) error {
 	last, cancel := context.WithTimeout(following, lastTimeout)
 	defer cancel()
 	if server.Shutdown(last) != nil {
+		clients.abort()
 		server.Close()
 	}
 	return err
@@ -128,22 +129,29 @@ func (s *Server) httpServer(p *Proxy) *http.Server {
 	protocols.SetHTTP2(true)
 	protocols.SetUnencryptedHTTP2(true) // for gRPC on domains without a certificate
 	return &http.Server{
-		Protocols: protocols, Handler: p, ConnState: noteState, ErrorLog: discard, // Scanners cause failed handshakes all the time.
+		Protocols: protocols, Handler: p, ConnState: noteState, ConnContext: withConnection, ErrorLog: discard, // Scanners cause failed handshakes all the time.
 		ReadHeaderTimeout: min(headerTimeout, p.stall), IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeader,
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams: maxStreams, MaxReadFrameSize: 16 << 10, WriteByteTimeout: p.stall,
 			MaxReceiveBufferPerConnection: receiveWindow, MaxReceiveBufferPerStream: receiveWindow,
 		},
 		TLSConfig: &tls.Config{
-			MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"},
-			GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-				if found := s.Feed.certificateFor(domainOf(hello.ServerName)); found != nil {
-					return &found.pair, nil
-				}
-				return nil, errNoCertificate
-			},
+			MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1", "http/1.0"}, GetCertificate: s.selectCertificate,
 		},
 	}
+}
+
+// selectCertificate also serves trusted proxies that send no server name. By default, nginx neither sends one nor verifies
+// the certificate.
+func (s *Server) selectCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	found := s.Feed.certificateFor(domainOf(hello.ServerName))
+	if hello.ServerName == "" && contains(s.TrustedProxies, parseAddress(hello.Conn.RemoteAddr().String())) {
+		found = s.Feed.firstCertificate()
+	}
+	if found == nil {
+		return nil, errNoCertificate
+	}
+	return &found.pair, nil
 }
 
 // statsHandler serves the metrics, and a health check that succeeds when the ports are open.
