@@ -1,6 +1,7 @@
 // The pages at an agent's own address: its tasks, files, flags and log.
 
 import {call, cluster, putFramework, putTask, usage} from './cluster.js';
+import {diskMeter, readDisks} from './disks.js';
 import {h} from './dom.js';
 import {files} from './files.js';
 import {ago, amounts, daemonOf} from './format.js';
@@ -16,12 +17,15 @@ files.root = '/files';
 /** The agent's state. @type {any} */
 let self;
 
+/** @param {import('./format.js').Amounts} used */
+const resources = (used) => meters(amounts(self.resources), used, amounts(), diskMeter(used.disk));
+
 /** @type {import('./shell.js').Page} */
 const overview = {
   title: 'Agent', early: true,
   async read() {
     const [{get_agent: {agent_info: info}}, {get_state: state}, about] = await Promise.all([
-      ...['GET_AGENT', 'GET_STATE'].map(async (type) => (await call({type})).json()), read('/state'),
+      ...['GET_AGENT', 'GET_STATE'].map(async (type) => (await call({type})).json()), read('/state'), readDisks(),
     ]);
     self = {...about, ...info};
     if (info.id) cluster.agents.set(info.id.value, /** @type {any} */ ({host: info.hostname}));
@@ -32,7 +36,7 @@ const overview = {
   },
   show: (changed) => self ? [
     heading(['Agent ', self.hostname]),
-    meters(amounts(self.resources), usage('agent').get(self.id?.value) ?? amounts()),
+    resources(usage('agent').get(self.id?.value) ?? amounts()),
     ...taskTables(() => true, changed),
     facts([['ID', h('code', null, self.id?.value ?? 'Not registered yet')], ['Started', ago(self.start_time)], ['Version', self.version]]),
   ] : [heading('Agent'), h('p', {class: 'empty'}, 'Loading…')],

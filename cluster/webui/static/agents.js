@@ -2,6 +2,7 @@
 
 import {deactivate, drain, reactivate, reserve, unreserve} from './actions.js';
 import {cluster, readAgent, readAgents} from './cluster.js';
+import {diskCell, diskMeter, diskShare, readDisks} from './disks.js';
 import {h} from './dom.js';
 import {ago, amounts, portsText, stateName} from './format.js';
 import {badge, button, facts, heading, link, meters, resourceColumns, shareColumns, to} from './parts.js';
@@ -27,14 +28,19 @@ export const noAgents = ['No agents registered. Start one with ', h('code', null
 
 /** @type {Page} */
 export const agentList = {
-  title: 'Agents', read: () => Promise.all([readAgents(), readTroubles()]),
+  title: 'Agents',
+  read(changed) {
+    readDisks().then(changed); // The page doesn't wait for an agent that may be down.
+    return Promise.all([readAgents(), readTroubles()]);
+  },
   show: (changed) => [heading('Agents'), troubles(({kind}) => kind.startsWith('agent_')), table({
     title: 'Registered agents', rows: [...cluster.agents.values()], changed, empty: noAgents,
     text: (agent) => `${agent.host}:${agent.port} ${agent.id} ${stateOf(agent)}`,
     columns: [
       {title: 'Host', cell: (agent) => link(to('agents', agent.id), `${agent.host}:${agent.port}`), by: (agent) => `${agent.host}:${agent.port}`},
       {title: 'State', cell: agentState, by: stateOf},
-      ...shareColumns((/** @type {Agent} */ agent) => agent.used, (agent) => agent.total),
+      ...shareColumns((/** @type {Agent} */ agent) => agent.used, (agent) => agent.total).filter(({title}) => title !== 'Disk'),
+      {title: 'Disk', number: true, wide: true, cell: (agent) => diskCell(agent.id), by: (agent) => diskShare(agent.id)},
       {title: 'Registered', wide: true, cell: (agent) => ago(agent.registered), by: (agent) => agent.registered},
       {title: 'ID', wide: true, cell: (agent) => h('code', null, agent.id), by: (agent) => agent.id},
     ],
@@ -59,7 +65,8 @@ export function oneAgent(id) {
   const reasons = why('agent', id);
   return {
     title: 'Agent',
-    async read() {
+    async read(changed) {
+      readDisks(id).then(changed);
       [more] = await Promise.all([readAgent(id), reasons.read()]);
     },
     show(changed) {
@@ -76,7 +83,7 @@ export function oneAgent(id) {
           may('RESERVE_RESOURCES') && button('Reserve…', () => reserve(agent)),
           agent.deactivated || agent.drain ? stateOf(agent) !== 'draining' && may('REACTIVATE_AGENT') && button('Reactivate…', () => reactivate(agent)) : [
             may('DEACTIVATE_AGENT') && button('Deactivate…', () => deactivate(agent)), may('DRAIN_AGENT') && button('Drain…', () => drain(agent), true)]),
-        meters(agent.total, agent.used, agent.offered),
+        meters(agent.total, agent.used, agent.offered, diskMeter(agent.used.disk, id)),
         reasons.show(),
         ...tasks,
         reservations(agent, more?.reserved_resources_full ?? {}, changed),

@@ -1,12 +1,14 @@
 // Actions for apps and groups. All require a confirmation.
 
+import {applyVolumes, domainField, labelsFrom, variableFields, variablesFrom, volumeAndLabelFields} from './appfields.js';
 import {plan} from './changes.js';
-import {define, hidden, lines, pairs, unlessSame} from './definition.js';
+import {define, unlessSame} from './definition.js';
 import {ask, field, later, typed} from './dialog.js';
 import {h} from './dom.js';
 import {seconds, time} from './format.js';
 import {appPath, hasFailed, marathon} from './marathonstate.js';
 import {read, send} from './request.js';
+import {confines} from './rights.js';
 import {isComputed, withoutComputed} from './scaling.js';
 import {volumeWarning} from './volumes.js';
 
@@ -91,11 +93,12 @@ const formOf = (app, made) => [
     !isComputed(app) && field('instances', 'Instances', {type: 'number', min: 0, value: app.instances ?? 1, required: true}),
     field('cpus', 'CPUs', {type: 'number', min: 0, step: 'any', value: app.cpus ?? 0.1, required: true}),
     field('mem', 'Memory in MB', {type: 'number', min: 0, step: 'any', value: app.mem ?? 64, required: true}),
-    field('disk', 'Disk in MB', {type: 'number', min: 0, step: 'any', value: app.disk ?? 0}),
-    field('health', 'HTTP health check path', {value: app.healthChecks?.find((/** @type {any} */ check) => check.path)?.path ?? '', placeholder: '/', hint: 'Empty: no health check.'})),
+    field('disk', 'Disk in MB', {type: 'number', min: 0, step: 'any', value: app.disk ?? 0})),
   h('div', {class: 'fields'},
-    field('env', 'Environment', {rows: 3, value: lines(app.env), spellcheck: 'false', placeholder: 'NAME=value', hint: hidden(app.env)}),
-    field('labels', 'Labels', {rows: 3, value: lines(app.labels), spellcheck: 'false', placeholder: 'team=shop', hint: hidden(app.labels) ?? 'Domain on the load balancer: TROUPE_DOMAIN=shop.example.com'})),
+    domainField(app),
+    field('health', 'HTTP health check path', {value: app.healthChecks?.find((/** @type {any} */ check) => check.path)?.path ?? '', placeholder: '/', hint: 'Empty: no health check.'})),
+  h('div', {class: 'fields'}, variableFields(app)),
+  h('div', {class: 'fields'}, volumeAndLabelFields(app)),
 ];
 
 /** Applies the form to a definition and keeps the other fields. @param {FormData} values @param {any} app */
@@ -104,8 +107,10 @@ export function fromForm(values, app) {
   const made = {...app, id: text('id'), instances: Number(text('instances')), cpus: Number(text('cpus')), mem: Number(text('mem')), disk: Number(text('disk'))};
   const set = (/** @type {string} */ name, /** @type {any} */ value) => { if (value) made[name] = value; else delete made[name]; };
   set('cmd', unlessSame(text('cmd'), app.cmd));
-  set('env', pairs(String(values.get('env')), 'Environment', app.env));
-  set('labels', pairs(String(values.get('labels')), 'Labels', app.labels));
+  const {env, secrets} = variablesFrom(values, app);
+  set('env', env);
+  set('secrets', (app.secrets || Object.keys(secrets).length > 0) && secrets);
+  set('labels', labelsFrom(values, app));
   const image = text('image');
   const [port, mappings] = [Number(text('port')), app.container?.portMappings ?? []];
   if (image) made.container = {type: 'DOCKER', ...app.container, docker: {...app.container?.docker, image}};
@@ -119,6 +124,8 @@ export function fromForm(values, app) {
     delete made.container?.portMappings;
     delete made.networks;
   }
+  if (image && !made.networks && (app.confined || confines())) made.networks = app.networks ?? [{mode: 'container/bridge'}];
+  applyVolumes(values, made, app);
   const path = text('health');
   const checks = app.healthChecks ?? [];
   const at = checks.findIndex((/** @type {any} */ check) => check.path);

@@ -7,8 +7,9 @@ import {table} from './table.js';
 
 const batchPath = '/services/troupe-batch/v1/jobs';
 
-/** The number of recent jobs that are shown in addition to the active ones. */
+/** The numbers of recent and of active jobs that are shown in addition to the running ones. */
 const recentJobs = 200;
+const activeJobs = 2000;
 
 /** @type {Record<string, string>} */
 const batchKinds = {waiting: 'warn', running: 'good', succeeded: 'over', failed: 'bad', canceled: 'over'};
@@ -49,24 +50,27 @@ function batchShares(jobs, changed) {
 export function batchList() {
   /** @type {any[]} */
   let jobs = [];
-  let before = 0; // the ID that precedes the recent jobs
-  let incomplete = false;
+  let omitted = 0;
   return {
     title: 'Batch',
     async read() {
-      /** @type {any[]} */
-      const recent = [];
-      for (let more = true; more;) {
-        const page = await read(`${batchPath}?after=${recent.at(-1)?.id ?? before}`);
-        recent.push(...page.jobs ?? []);
-        before = recent.splice(0, recent.length - recentJobs).at(-1)?.id ?? before;
-        more = page.more;
+      /** @type {Map<number, any>} */
+      const found = new Map();
+      for (const active of [false, true]) {
+        for (let after = 0, more = true; more;) {
+          const page = await read(`${batchPath}?active=${active}&latest=${active ? activeJobs : recentJobs}&after=${after}`);
+          for (const status of page.jobs ?? []) {
+            found.set(status.id, status);
+            after = status.id;
+          }
+          more = page.more;
+          if (active) omitted = page.omitted ?? 0;
+        }
       }
-      const active = before > 0 ? await read(`${batchPath}?active=true`) : {};
-      jobs = [...(active.jobs ?? []).filter((/** @type {any} */ status) => status.id <= before), ...recent].reverse();
-      incomplete = !!active.more;
+      jobs = [...found.values()].sort((a, b) => b.id - a.id);
     },
-    show: (changed) => [heading('Batch'), incomplete && notice('Only some of the active jobs are shown. ', h('code', null, 'troupe batch list'), ' shows all.'),
+    show: (changed) => [heading('Batch'),
+      omitted > 0 && notice(`Earlier waiting jobs that aren't shown or counted: ${omitted}. `, h('code', null, 'troupe batch list --all'), ' shows them.'),
       batchShares(jobs, changed), table({
         title: 'Active and recent jobs', rows: jobs, changed, empty: 'No jobs yet. Add one with troupe batch submit.',
         text: (status) => `${status.id} ${status.job.name} ${status.job.group}`,
@@ -80,6 +84,9 @@ export function batchList() {
       })],
   };
 }
+
+/** Quotes a word if a shell would split or interpret it. @param {string} word */
+const shellWord = (word) => /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 
 /** @param {string} id @returns {import('./shell.js').Page} */
 export function oneBatchJob(id) {
@@ -104,7 +111,7 @@ export function oneBatchJob(id) {
       const rows = [...status.items ?? []].sort((a, b) => +(b.state === 'FAILED') - +(a.state === 'FAILED'));
       return [heading(`Batch job ${id}`, batchBadge(status)), facts([
         ['Name', job.name], ['Group', job.group], ['Items', batchProgress(status)], ['Reason', status.reason], ['Image', job.image], ['User', job.user],
-        ['Command', job.command && h('code', null, job.command.join(' '))], ['Directory', job.directory], ['Output file', job.output],
+        ['Command', job.command && h('code', null, job.command.map(shellWord).join(' '))], ['Directory', job.directory], ['Output file', job.output],
       ]), table({
         title: 'Items', rows, changed, empty: 'No item is running or has failed.', text: (item) => `${item.index ?? 0} ${item.state} ${item.message}`,
         columns: [

@@ -7,6 +7,7 @@ import {ask, field, typed} from './dialog.js';
 import {h} from './dom.js';
 import {capital, time} from './format.js';
 import {read, send} from './request.js';
+import {confines, groupsWith} from './rights.js';
 
 /** @param {string} name */
 const jobPath = (name) => `${api}/job/${encodeURIComponent(name)}`;
@@ -94,9 +95,11 @@ function formOf(job, made) {
     said.className = wrong && !made ? 'answer notice hint' : 'answer';
   };
   if (made) tell();
+  const {TROUPE_GROUP: group = '', ...variables} = variablesOf(job);
   return [
     h('div', {class: 'fields'},
       field('name', 'Name', {value: job.name, required: true, readonly: made, pattern: '[\\w.\\-]+', title: 'Letters, digits, “.”, “-” and “_”', placeholder: 'backup'}),
+      field('group', 'Group', {value: group, spellcheck: 'false', placeholder: '/shop', hint: 'Decides who can manage the job.'}),
       field('image', 'Image', {value: job.container?.image ?? '', spellcheck: 'false', placeholder: 'postgres:17', hint: 'Empty: run the command without an image.'}),
       field('owner', 'Owner', {value: job.owner ?? '', placeholder: 'ops@example.com', hint: 'Receives failure notifications.'})),
     field('command', 'Command', {rows: 3, value: job.command, spellcheck: 'false', placeholder: 'tar -czf /backup/srv.tgz /srv'}),
@@ -111,7 +114,7 @@ function formOf(job, made) {
       field('disk', 'Disk in MB', {type: 'number', min: 0, step: 'any', value: job.disk ?? 256, required: true}),
       field('retries', 'Retries', {type: 'number', min: 0, value: job.retries ?? 2, required: true, hint: 'After a failed run.'})),
     h('div', {class: 'fields'},
-      field('env', 'Environment', {rows: 2, value: lines(variablesOf(job)), spellcheck: 'false', placeholder: 'NAME=value', hint: hidden(variablesOf(job))}),
+      field('env', 'Environment', {rows: 2, value: lines(variables), spellcheck: 'false', placeholder: 'NAME=value', hint: hidden(variables)}),
       field('description', 'Description', {rows: 2, value: job.description ?? ''})),
   ];
 }
@@ -121,8 +124,9 @@ export function fromForm(values, job) {
   const text = (/** @type {string} */ name) => typed(values, name);
   const made = {...job, name: text('name'), owner: text('owner'), command: unlessSame(text('command'), job.command), description: unlessSame(text('description'), job.description)};
   for (const name of ['cpus', 'mem', 'disk', 'retries']) made[name] = Number(text(name));
-  made.environmentVariables = Object.entries(pairs(String(values.get('env')), 'Environment', variablesOf(job))).map(([name, value]) => typeof value === 'string' ? {name, value} : value);
-  if (text('image')) made.container = {type: 'DOCKER', ...job.container, image: text('image')};
+  const variables = `${values.get('env')}\n${text('group') && `TROUPE_GROUP=${text('group')}`}`;
+  made.environmentVariables = Object.entries(pairs(variables, 'Environment', variablesOf(job))).map(([name, value]) => typeof value === 'string' ? {name, value} : value);
+  if (text('image')) made.container = {type: 'DOCKER', ...confines() && {network: 'BRIDGE'}, ...job.container, image: text('image')};
   else if (job.container?.image) delete made.container;
   const given = {schedule: text('schedule'), scheduleTimeZone: text('zone'), parents: names(text('parents'))};
   return {...made, ...given};
@@ -134,8 +138,14 @@ async function check({schedule = '', scheduleTimeZone = '', parents = [], ...job
   return parents.length > 0 ? {...job, parents} : {...job, schedule, scheduleTimeZone};
 }
 
+/** Returns the initial values of a job. It is in the first group in which the user can create it. */
+function newJob() {
+  const [group = '/'] = groupsWith('deployer');
+  return {scheduleTimeZone: Intl.DateTimeFormat().resolvedOptions().timeZone, ...group !== '/' && {environmentVariables: [{name: 'TROUPE_GROUP', value: group}]}};
+}
+
 /** Creates a job. */
-export const create = () => define({scheduleTimeZone: Intl.DateTimeFormat().resolvedOptions().timeZone}, {
+export const create = () => define(newJob(), {
   title: 'New job', button: 'Create', form: (job) => formOf(job, false), fromForm,
   async act(job) {
     if (chronos.jobs.has(job.name)) throw new Error(`Job “${job.name}” already exists. Use “Edit…” on its page.`);

@@ -40,8 +40,7 @@ const user = /** @type {HTMLElement} */ (document.getElementById('user'));
 
 /** @returns {import('./menu.js').Menu} */
 const menu = () => ({
-  entries: [['', 'Overview'], ...servicesOf('marathon').length > 0 || isIn(apps) ? [apps] : [], ...servicesOf('chronos').length > 0 || isIn(jobs) ? [jobs] : [],
-    ...servicesOf('troupe-batch').length > 0 || isIn(['batch']) ? [['batch', 'Batch']] : [], ['agents', 'Agents']],
+  entries: [['', 'Overview'], apps, jobs, ...servicesOf('troupe-batch').length > 0 || isIn(['batch']) ? [['batch', 'Batch']] : [], ['agents', 'Agents']],
   more: [
     ['Security', [['secrets', 'Secrets'], ...user.hidden ? [] : [['access', 'Access']]]],
     ['Scheduling', [['tasks', 'Tasks', 'logs', 'logsearch'], ['frameworks', 'Frameworks'], ['roles', 'Roles'], ...operates() ? [['offers', 'Offers']] : []]],

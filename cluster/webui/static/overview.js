@@ -3,9 +3,10 @@
 import {noAgents} from './agents.js';
 import {chart, Samples} from './chart.js';
 import {call} from './cluster.js';
+import {diskMeter, readDisks} from './disks.js';
 import {h} from './dom.js';
 import {ago, measured, number} from './format.js';
-import {badge, bar, facts, heading, notice} from './parts.js';
+import {badge, bar, facts, heading, notice, usedOrAllocated} from './parts.js';
 import {read} from './request.js';
 import {operates, seesOnlyGroups} from './rights.js';
 import {allTasks} from './tasks.js';
@@ -33,14 +34,15 @@ const count = (n, title) => `${number(n)} ${n === 1 ? title.replace(/^(\w+)s /, 
 /** @param {Record<string, number>} all */
 const resources = (all) => h('div', {class: 'meters'}, measured.map(({name, title, format}) => {
   const [total, used] = [all[`master/${name}_total`], all[`master/${name}_used`]];
-  if (!total) return null;
+  const real = name === 'disk' && diskMeter(used);
+  if (real || !total) return real;
   const taken = all[`allocator/mesos/resources/${name}/offered_or_allocated`] ?? used;
   return h('div', {class: 'meter'},
     h('div', {class: 'name'}, title),
-    h('p', null, h('strong', null, format(used)), ` of ${format(total)} used`, taken - used > 0.01 && `, ${format(taken - used)} offered`),
+    h('p', null, h('strong', null, format(used)), ` of ${format(total)} ${usedOrAllocated(name)}`, taken - used > 0.01 && `, ${format(taken - used)} offered`),
     bar(used / total, Math.max(0, taken - used) / total),
     // One sample shows no more than the bar, and loading the charts would delay the rest of the page.
-    samples.all.length < 2 ? h('div', {class: 'plot-space'}) : chart(`${title} used`, {
+    samples.all.length < 2 ? h('div', {class: 'plot-space'}) : chart(`${title} ${usedOrAllocated(name)}`, {
       unit: format === number ? 'number' : 'bytes', points: samples.of(`master/${name}_used`, `master/${name}_total`, format === number ? 1 : 2 ** 20), step: 15_000, limit: 'total', low: true,
     }));
 }));
@@ -62,6 +64,7 @@ async function readMetrics() {
 export const overview = {
   title: 'Overview', early: true,
   async read(changed) {
+    readDisks().then(changed); // The other parts don't wait for an agent that may be down.
     await Promise.all([readMetrics(), readTroubles(), ...about ? [] : [readMaster()]].map((part) => part.then(changed))); // Each part is shown when it arrives.
   },
   show(changed) {

@@ -75,15 +75,19 @@ export const missing = (what, id, why, more) => [h('h1', null, `${capital(what)}
 /** The page for unknown addresses. @param {string} first describes the first page @returns {import('./shell.js').Page} */
 export const notFound = (first) => ({title: 'Not found', early: true, show: () => [h('h1', null, 'Page not found'), h('p', null, link('#/', first))]});
 
+/** Tasks can use disk space that they haven't requested. @param {string} resource */
+export const usedOrAllocated = (resource) => resource === 'disk' ? 'allocated' : 'used';
+
 /**
  * Shows the used, offered and total amounts of each resource.
- * @param {Amounts} total @param {Amounts} used @param {Amounts} [offered]
+ * @param {Amounts} total @param {Amounts} used @param {Amounts} [offered] @param {Node} [disk] the meter of the real usage
  */
-export const meters = (total, used, offered = amounts()) => h('div', {class: 'meters'}, measured.map(({name, title, format}) => {
+export const meters = (total, used, offered = amounts(), disk) => h('div', {class: 'meters'}, measured.map(({name, title, format}) => {
+  if (name === 'disk' && disk) return disk;
   const [all, taken, open] = [total[name], used[name], offered[name]];
   if (all === 0) return null;
   return h('div', {class: 'meter'},
-    h('div', {class: 'name'}, title), h('p', null, h('strong', null, format(taken)), ` of ${format(all)} used`, open > 0 && `, ${format(open)} offered`),
+    h('div', {class: 'name'}, title), h('p', null, h('strong', null, format(taken)), ` of ${format(all)} ${usedOrAllocated(name)}`, open > 0 && `, ${format(open)} offered`),
     bar(taken / all, open / all));
 }));
 

@@ -58,6 +58,9 @@ export const mayAnywhere = (level) => groupsWith(level).length > 0;
 /** Whether the user may change an app or a pod. @param {string} id */
 export const mayChange = (id) => mayIn('deployer', id.replace(/\/[^/]*$/, '') || '/');
 
+/** Whether the definitions that the user sends are confined, and therefore can't use the network of their host. */
+export const confines = () => !mayIn('admin', '/');
+
 /** Whether the user may open a terminal in the tasks of a group. @param {string} group @param {boolean} confined */
 export const mayEnter = (group, confined) => may('LAUNCH_NESTED_CONTAINER_SESSION') && (!limited || mayIn('admin', '/') || confined && mayIn('deployer', group));
 

@@ -67,6 +67,9 @@ export function ownerLink(task) {
   return owner && link(owner.href, owner.name);
 }
 
+/** Returns the item of a batch job that a task belongs to. The items of a job have the same name, but independent results. @param {Task} task */
+const batchItem = (task) => /^batch-\d+-\d+\./.exec(task.id)?.[0];
+
 /** Returns recent failures by app or job, with the latest one first. The colour shows what is true now. @param {Task[]} tasks @param {() => void} changed */
 function failures(tasks, changed) {
   const now = Date.now() / 1000;
@@ -86,7 +89,7 @@ function failures(tasks, changed) {
     const group = groups.get(taskKey(task.framework, task.name));
     if (!group) continue;
     if (task.state === 'TASK_RUNNING' && (task.time ?? 0) < now - wellAgain) group.running++;
-    group.succeeded ||= task.state === 'TASK_FINISHED' && (task.time ?? 0) > (group.last.time ?? 0);
+    group.succeeded ||= task.state === 'TASK_FINISHED' && (task.time ?? 0) > (group.last.time ?? 0) && batchItem(task) === batchItem(group.last);
   }
   return table({
     title: 'Failed in the last hour', rows: [...groups.values()].sort((a, b) => (b.last.time ?? 0) - (a.last.time ?? 0)), empty: '', changed, text: ({last}) => `${taskText(last)} ${last.message}`,

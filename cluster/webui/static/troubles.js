@@ -38,6 +38,7 @@ function serviceLink(kind, text, hash) {
 const answers = [
   [/^troupe (?:why|app show|app promote) (\/.+)$/, (id) => `Open app ${id}`, (id, text) => serviceLink('marathon', text, `#/apps${id}`)],
   [/^troupe job history (.+)$/, (name) => `Open job ${name}`, (name, text) => serviceLink('chronos', text, to('jobs', name))],
+  [/^troupe batch show (\d+)$/, (id) => `Open batch job ${id}`, (id) => to('batch', id)],
   [/^troupe job list$/, () => 'Open jobs', (_, text) => serviceLink('chronos', text, '#/jobs')],
   [/^troupe cat (\S+) stderr$/, () => 'Read its error output', (task) => to('output', task, 'stderr')],
   [/^troupe reactivate (.+)$/, (name) => `Open agent ${cluster.agents.get(name)?.host ?? name}`, (name) => {
@@ -65,6 +66,8 @@ function nextStep(command, text, hosts) {
 
 /** Links to an affected app or job. @param {string} name such as "app /shop/web" @param {string} text of the problem */
 function affectedLink(name, text) {
+  const [, batchJob] = /^job batch-(\d+)$/.exec(name) ?? [];
+  if (batchJob && text.includes(`batch job ${batchJob} `)) return link(to('batch', batchJob), name);
   const [, kind, id] = /^(app|job) (\S+)$/.exec(name) ?? [];
   const href = kind && (kind === 'app' ? serviceLink('marathon', text, `#/apps${id}`) : serviceLink('chronos', text, to('jobs', id)));
   return href ? link(href, name) : name;

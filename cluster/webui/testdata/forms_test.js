@@ -13,14 +13,36 @@ const form = (values) => {
 };
 
 const env = {FIRST: '1', CONFIG: 'a=1\nb=2\n', SPACES: ' x ', DB: {secret: 'db'}, LAST: 'y '};
-const app = {id: '/web', cmd: 'serve\n', instances: 1, cpus: 1, mem: 32, disk: 0, env, labels: {'a=b': 'c', team: 'shop'},
+const app = {id: '/web', cmd: 'serve\n', instances: 1, cpus: 1, mem: 32, disk: 0, env, secrets: {db: {source: 'shop/db'}}, labels: {'a=b': 'c', team: 'shop'},
   container: {type: 'DOCKER', docker: {image: 'shop:1'}, portMappings: [{containerPort: 0, hostPort: 0}]}, networks: [{mode: 'container/bridge'}]};
-const shown = {id: app.id, cmd: 'serve', instances: 1, cpus: 1, mem: 32, disk: 0, env: lines(env), labels: lines(app.labels), image: 'shop:1', port: '', health: ''};
+const shown = {id: app.id, cmd: 'serve', instances: 1, cpus: 1, mem: 32, disk: 0, env: lines(env), labels: lines(app.labels), image: 'shop:1', port: '', health: '',
+  domain: '', secrets: 'DB=shop/db', volumes: ''};
 assert.equal(lines(env), 'FIRST=1\nSPACES= x \nLAST=y ');
 assert.match(hidden(env), /CONFIG, DB/);
 assert.equal(hidden({A: '1'}), undefined);
 assert.deepEqual(fromForm(form(shown), app), app);
 assert.deepEqual(fromForm(form({...shown, cmd: 'run', env: 'CONFIG=new\nADDED=1'}), app), {...app, cmd: 'run', env: {CONFIG: 'new', DB: {secret: 'db'}, ADDED: '1'}});
+
+// Domains, secrets and volumes have their own fields.
+const edited = (changes, before = app) => fromForm(form({...shown, ...changes}), before);
+assert.deepEqual(edited({domain: 'shop.test'}).labels, {...app.labels, TROUPE_DOMAIN: 'shop.test'});
+assert.deepEqual(edited({}, edited({domain: 'shop.test'})), app);
+assert.deepEqual(edited({secrets: ''}).secrets, {});
+assert.deepEqual(edited({secrets: 'DB=shop/db\nKEY=shop/key'}).secrets, {db: {source: 'shop/db'}, KEY: {source: 'shop/key'}});
+assert.throws(() => edited({secrets: 'FIRST=shop/db'}), /FIRST is also in Environment/);
+const secretFile = {containerPath: '/run/db', secret: 'db'};
+const withFile = {...app, container: {...app.container, volumes: [secretFile]}};
+const other = edited({secrets: 'DB=shop/other'}, withFile);
+assert.deepEqual([other.secrets[other.env.DB.secret], other.secrets.db], [{source: 'shop/other'}, {source: 'shop/db'}]);
+
+const stateful = edited({volumes: 'data:/data:2GB\nseed:/seed:ro'}, withFile);
+assert.deepEqual(stateful.container.volumes, [secretFile,
+  {containerPath: '/data', mode: 'RW', persistent: {name: 'data', size: 2048}}, {containerPath: '/seed', mode: 'RO', persistent: {name: 'seed'}}]);
+assert.equal(stateful.upgradeStrategy.maximumOverCapacity, 0);
+stateful.container.volumes[1].persistent.backup = {live: true};
+assert.deepEqual(edited({volumes: 'data:/data:2048MB\nseed:/seed:ro'}, stateful), stateful);
+assert.deepEqual(edited({volumes: 'data:/data:3GB'}, stateful).container.volumes.at(-1).persistent, {name: 'data', size: 3072, backup: {live: true}});
+assert.throws(() => edited({volumes: '/data'}), /Volumes: expected/);
 
 const job = {name: 'report', owner: '', command: 'set -e\nreport\n', description: '', cpus: 1, mem: 32, disk: 0, retries: 2, schedule: '@daily', scheduleTimeZone: 'UTC', parents: [],
   environmentVariables: [{name: 'KEY', value: '-----BEGIN-----\nAB==\n'}, {name: 'A', value: '1'}]};
