@@ -102,6 +102,22 @@ func TestFinishedFrameworkIsTornDown(t *testing.T) {
 	}
 }
 
+// With active tasks, the framework waits until the master confirms its removal.
+func TestFinishWithActiveTask(t *testing.T) {
+	master := startMaster(t)
+	for way, options := range map[string]driver.Options{
+		"wire": {Wire: master}, "HTTP": {HTTP: &client.Config{Masters: []string{master}}},
+	} {
+		message, err := run(t, options, subscribing(func(s *framework.Session) {
+			s.Adopt("active", nil)
+			s.Finish("done", nil)
+		}))
+		if message != "done" || err != nil {
+			t.Errorf("%s: finished with %q, %v", way, message, err)
+		}
+	}
+}
+
 func get(t *testing.T, master, path string, answer any) {
 	t.Helper()
 	response, err := http.Get("http://" + master + path)

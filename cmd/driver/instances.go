@@ -27,7 +27,7 @@ import (
 type Instance struct {
 	Ensemble zookeeper.Ensemble
 	// ByMasters uses the built-in quorum of the masters instead of ZooKeeper. Options.HTTP must contain their
-	// addresses.
+	// addresses. The masters refuse the credential of a deployer.
 	ByMasters bool
 	// SessionTimeout is the time after which an unresponsive instance loses its leadership; 0 means
 	// zookeeper.DefaultSessionTimeout.
@@ -63,7 +63,7 @@ var (
 // Run participates in the election, and runs a scheduler like the function Run while this instance is the leader. It
 // returns when a scheduler finishes, when ctx ends, or after an error that requires manual intervention.
 func (i *Instance) Run(ctx context.Context, options Options, newScheduler func() framework.Scheduler) (message string, err error) {
-	options, wrongMaster := options.withMaster()
+	options, wrongMaster := options.withLog().withMaster()
 	if i.ByMasters && options.HTTP == nil {
 		return "", errors.New("Instance.ByMasters requires Options.HTTP with the master addresses")
 	}

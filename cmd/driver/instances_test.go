@@ -3,10 +3,14 @@ package driver_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/go-zookeeper/zk"
@@ -18,6 +22,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/zookeeper"
 	"github.com/troupe-project/troupe/cluster/zookeeper/zktest"
 	"github.com/troupe-project/troupe/cmd/driver"
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/messages/codec"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
@@ -83,6 +88,39 @@ func TestDisconnectedLeaderStepsDown(t *testing.T) {
 	}
 	cancel()
 	<-ended
+}
+
+// Without Options.Log, an instance that the masters refuse writes the reason to standard error.
+func TestRefusedInstanceLogsByDefault(t *testing.T) {
+	hosttest.Long(t)
+	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "Not authorized", http.StatusForbidden)
+	}))
+	defer master.Close()
+	log, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	defer func(stderr *os.File) { os.Stderr = stderr }(os.Stderr)
+	os.Stderr = log
+
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	running.Go(func() {
+		instance := &driver.Instance{ByMasters: true, Address: "127.0.0.1:1"}
+		options := driver.Options{Info: &mesos.FrameworkInfo{Name: new("test")}, HTTP: &client.Config{Masters: []string{master.Listener.Addr().String()}}}
+		_, _ = instance.Run(ctx, options, func() framework.Scheduler { return subscribing(func(*framework.Session) {}) })
+	})
+	hosttest.Eventually(t, "the refusal is logged", func() error {
+		logged, err := os.ReadFile(log.Name())
+		if err == nil && !strings.Contains(string(logged), "Not authorized") {
+			err = fmt.Errorf("the log is %q", logged)
+		}
+		return err
+	})
 }
 
 // An instance without permissions in ZooKeeper returns the error.

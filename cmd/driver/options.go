@@ -55,6 +55,7 @@ type Options struct {
 	ExplicitAcknowledgements bool
 	// StateDir is the directory for the framework ID. If it is empty, the framework gets a new ID each time. After the
 	// framework has finished, only a scheduler that implements framework.Outliving can run again with this directory.
+	// The same holds after Info.FailoverTimeout, which is 0 by default, so set it.
 	StateDir string
 	// Prepare opens the adapters to which the framework sends messages. Run calls it before starting the framework's
 	// actor. It can be nil.

@@ -25,6 +25,8 @@ type summary struct {
 	Bytes   int64  `json:"total_bytes_processed"`
 	Added   int64  `json:"data_added"`
 	Skipped int64  `json:"files_unmodified"`
+	// removed means that the snapshot lacks files that were removed during the backup.
+	removed bool
 }
 
 // lostLock are the warnings with which restic continues after its lock was removed.
@@ -39,6 +41,7 @@ func (r Repository) backUp(ctx context.Context, c call, tags []string) (result s
 	if slices.ContainsFunc(lostLock, func(warning string) bool { return strings.Contains(out.warnings, warning) }) {
 		return result, fmt.Errorf("restic may have lost its lock during the backup: %s", summarize(out.warnings))
 	}
+	result.removed = out.removed
 	for line := range bytes.Lines(out.result) {
 		if json.Unmarshal(line, &result) == nil && result.Type == "summary" && result.ID != "" {
 			return result, nil
@@ -54,20 +57,41 @@ type Parent struct {
 	OtherInodes bool
 }
 
-// SaveFolder stores the files of a volume, and adds the results to its snapshot, which still needs a Mark.
+// SaveFolder stores the files of a volume, and adds the results to its snapshot, which still needs a Mark. A live snapshot omits
+// the files that are removed meanwhile, and may get another key.
 func (r Repository) SaveFolder(ctx context.Context, snapshot *snapshots.Snapshot, folder string, parent Parent) error {
+	removed, err := r.saveFolderOnce(ctx, snapshot, folder, parent)
+	if err != nil || !removed {
+		return err
+	}
+	// A file that was renamed, such as a finished dump, may be missing under both names. A second pass reads only the changes, so it
+	// rarely misses one. The first snapshot never gets a mark, and Prune removes it.
+	added := snapshot.AddedBytes
+	snapshot.Key += "-2"
+	_, err = r.saveFolderOnce(ctx, snapshot, folder, Parent{ID: snapshot.Id})
+	snapshot.AddedBytes += added
+	return err
+}
+
+// saveFolderOnce also reports whether files were removed before restic could read them.
+func (r Repository) saveFolderOnce(ctx context.Context, snapshot *snapshots.Snapshot, folder string, parent Parent) (removed bool, err error) {
 	// The argument "." would omit the owner and the mode of the folder, and fail for an empty one.
 	snapshot.Folder = filepath.Base(folder)
 	tags := []string{tagData, tagKey + snapshot.Key, tagVolume + snapshot.Volume}
-	save := func(flags ...string) error {
-		result, err := r.backUp(ctx, call{args: append(flags, "--", snapshot.Folder), dir: filepath.Dir(folder)}, tags)
+	c := call{dir: filepath.Dir(folder)}
+	if snapshot.Live {
+		c.live = folder
+	}
+	save := func(flags ...string) (bool, error) {
+		c.args = append(flags, "--", snapshot.Folder)
+		result, err := r.backUp(ctx, c, tags)
 		snapshot.Id, snapshot.Bytes, snapshot.AddedBytes, snapshot.SkippedFiles = shortID(result.ID), result.Bytes, result.Added, result.Skipped
-		return err
+		return result.removed, err
 	}
 	if parent.ID != "" {
-		err := save("--parent="+parent.ID, fmt.Sprint("--ignore-inode=", parent.OtherInodes))
+		removed, err := save("--parent="+parent.ID, fmt.Sprint("--ignore-inode=", parent.OtherInodes))
 		if err == nil || !strings.Contains(err.Error(), parent.ID) { // It may have been deleted.
-			return err
+			return removed, err
 		}
 	}
 	return save("--force")

@@ -53,12 +53,16 @@ type call struct {
 	input []byte
 	// output receives the standard output; nil: it is returned.
 	output io.Writer
+	// live is the folder from which files may be removed during a backup.
+	live string
 }
 
 // output is what restic has printed.
 type output struct {
 	result   []byte
 	warnings string
+	// removed means that files were removed from call.live before restic could read them.
+	removed bool
 }
 
 // run runs restic. If a lock is in the way, it removes those of processes that have ended, and tries once more.
@@ -92,9 +96,10 @@ func (r Repository) runOnce(ctx context.Context, c call) (out output, err error)
 	defer cleanUp()
 	var result bytes.Buffer
 	var warnings bothEnds
+	unread := unreadFiles{live: c.live, next: &warnings}
 	command := exec.CommandContext(ctx, program, append(options, c.args...)...)
 	command.Dir, command.Env = c.dir, r.environment()
-	command.Stdin, command.Stdout, command.Stderr = bytes.NewReader(c.input), &result, &warnings
+	command.Stdin, command.Stdout, command.Stderr = bytes.NewReader(c.input), &result, &unread
 	if c.output != nil {
 		command.Stdout = c.output
 	}
@@ -109,7 +114,10 @@ func (r Repository) runOnce(ctx context.Context, c call) (out output, err error)
 		lowerPriority(command.Process.Pid)
 	}
 	err = command.Wait()
-	out = output{result.Bytes(), snapshots.Redact(warnings.String())}
+	if unread.flush(); unread.excuses(err) {
+		err = nil
+	}
+	out = output{result.Bytes(), snapshots.Redact(warnings.String()), unread.removed}
 	switch {
 	case ctx.Err() != nil:
 		return out, context.Cause(ctx)

@@ -89,8 +89,9 @@ func (p planner) planAccess(ctx context.Context, all []definition) (changes []ch
 	if p.withoutCluster || len(changes) == 0 {
 		return changes, nil
 	}
-	switch err := grants.Change(ctx, leader, needed, true); {
+	switch warning, err := grants.Change(ctx, leader, needed, true); {
 	case err == nil:
+		changes[0].Note = warning
 	case cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused: // A reviewer can see the plan without the permission.
 		changes[0].Note = "you can't apply this: " + err.Error()
 	default:
@@ -114,7 +115,7 @@ func (p planner) applyAccess(ctx context.Context, out io.Writer, changes []chang
 		_, own := compareAccess(stored, c.definition)
 		needed = append(needed, own...)
 	}
-	err = grants.Change(ctx, leader, needed, false)
+	_, err = grants.Change(ctx, leader, needed, false)
 	for _, c := range changes {
 		if err := p.report(out, c, err); err != nil {
 			return err

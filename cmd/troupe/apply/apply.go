@@ -57,7 +57,7 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 		defer release()
 		return errors.Join(err, notDone(of(app, pod, job)...), p.recoverPredecessors(renaming, out, removed))
 	}
-	paused, err := p.applyServices(out, of(app, pod), of(storedSecret), func(connected []change) context.Context {
+	paused, undeployed, err := p.applyServices(out, of(app, pod), of(storedSecret), func(connected []change) context.Context {
 		if slices.ContainsFunc(connected, removed.hasSuccessor) {
 			return renaming
 		}
@@ -71,6 +71,10 @@ func (p planner) apply(ctx context.Context, out io.Writer, changes []change) err
 	for _, c := range of(job) {
 		if ctx.Err() != nil {
 			all = append(all, notDone(c))
+			continue
+		}
+		if service := serviceOfJob(c, undeployed); service != nil {
+			all = append(all, heldBack(service, c))
 			continue
 		}
 		all = append(all, p.report(out, c, p.chronos.Put(ctx, c.definition.fields)))
@@ -181,9 +185,11 @@ func (p planner) applyGroups(ctx context.Context, out io.Writer, changes []chang
 
 // applyServices starts one deployment for each group of apps and pods that depend on each other, so that one whose
 // instances fail doesn't block the others. paused reports whether one of them waits for the promotion of canaries.
-// stored are the secrets that have just been set. contextOf returns the context for a group.
-func (p planner) applyServices(out io.Writer, changes, stored []change, contextOf func([]change) context.Context) (paused bool, err error) {
+// undeployed are the changes of the groups that have failed. stored are the secrets that have just been set.
+// contextOf returns the context for a group.
+func (p planner) applyServices(out io.Writer, changes, stored []change, contextOf func([]change) context.Context) (paused bool, undeployed []change, err error) {
 	var all []error
+	var unpromoted []change
 	var printing sync.Mutex
 	out = &lockedWriter{to: out}
 	finish := func(connected []change, begun *apps.Change, err error) {
@@ -194,7 +200,7 @@ func (p planner) applyServices(out io.Writer, changes, stored []change, contextO
 		printing.Lock()
 		defer printing.Unlock()
 		if err != nil {
-			all = append(all, err)
+			all, undeployed = append(all, err), append(undeployed, connected...)
 			return
 		}
 		for _, id := range sortedKeys(failed) {
@@ -208,13 +214,16 @@ func (p planner) applyServices(out io.Writer, changes, stored []change, contextO
 			if p.marathon.IsDetached() {
 				state = "deploying"
 			} else if waits := apps.Paused(begun, c.ID); waits != "" {
-				state, paused = waits, true
+				state, paused, unpromoted = waits, true, append(unpromoted, c)
 			} else if begun.HasFinished(c.ID) || apps.IsReleaseStep(c.after) {
 				state = "finished"
-			} else if apps.IsStopped(c.after) {
+			} else if apps.IsStopped(c.after) || begun.IsStopped(c.ID) {
 				state = "stopped"
 			}
 			fmt.Fprintln(out, c.title()+": "+state)
+			if service := serviceOfWorkers([]change{c}, unpromoted); service != nil && apps.Paused(begun, c.ID) == "" {
+				fmt.Fprintf(out, "note: %s already has the code of the canaries of %s. If you cancel them, apply the former code to restore it.\n", c.title(), service.ID)
+			}
 		}
 	}
 	revocable := p.revocableSecrets(stored)
@@ -228,13 +237,31 @@ func (p planner) applyServices(out io.Writer, changes, stored []change, contextO
 		return slices.ContainsFunc(connected, func(c change) bool { return c.awaited != nil })
 	}
 	groups = slices.Concat(slices.DeleteFunc(slices.Clone(groups), waits), slices.DeleteFunc(groups, func(connected []change) bool { return !waits(connected) }))
+	// Workers begin when the deployments with releases have ended.
+	var others, workers [][]change
+	for _, connected := range groups {
+		if serviceOfWorkers(connected, changes) != nil {
+			workers = append(workers, connected)
+		} else {
+			others = append(others, connected)
+		}
+	}
+	var failedOthers []change
 	health := map[string]error{}
 	var waiting errgroup.Group
 	waiting.SetLimit(awaited)
-	for _, connected := range groups {
+	for i, connected := range slices.Concat(others, workers) {
+		if i == len(others) {
+			waiting.Wait()
+			failedOthers = slices.Clone(undeployed)
+		}
 		ctx := contextOf(connected)
 		if ctx.Err() != nil {
 			finish(connected, nil, notDone(connected...))
+			continue
+		}
+		if service := serviceOfWorkers(connected, failedOthers); service != nil {
+			finish(connected, nil, heldBack(service, connected...))
 			continue
 		}
 		if err := p.awaitDependencies(ctx, out, connected, health); err != nil {
@@ -263,12 +290,12 @@ func (p planner) applyServices(out io.Writer, changes, stored []change, contextO
 			if err != nil && !begun.HasRestoredSecrets() {
 				err = p.withSecretAdvice(ctx, err, connected)
 			}
-			finish(connected, begun, err)
+			finish(connected, begun, withBuildAdvice(err, connected))
 			return nil
 		})
 	}
 	waiting.Wait()
-	return paused, errors.Join(all...)
+	return paused, undeployed, errors.Join(all...)
 }
 
 func toApply(changes []change) []apps.Definition {

@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // In a user's file, the field `build` can take the place of an image's name. In the cluster, the definition has the result of
@@ -158,9 +159,21 @@ func (p pendingBuild) wrap(err error) error {
 	return p.owner.source.errorf(find(p.owner.node, p.at+"/build"), "%s %s: build: %w", p.owner.kind, p.owner.id, err)
 }
 
+// localNames returns the names by which other builds can use the result.
+func (p pendingBuild) localNames() []string {
+	return append([]string{images.FullName(p.repository)}, p.owner.buildNames...)
+}
+
+// needs reports whether another build must run first. For a remote Dockerfile, the app's dependencies decide.
+func (p pendingBuild) needs(other pendingBuild) bool {
+	isOther := func(name any) bool { return appid.ResolveDependency(p.owner.id, fmt.Sprint(name)) == other.owner.id }
+	return !reflect.DeepEqual(p.settings, other.settings) &&
+		(p.settings.Uses(other.localNames()) || p.settings.IsRemote() && slices.ContainsFunc(listAt(p.owner.fields, "dependencies"), isOther))
+}
+
 // take removes the builds from the definitions, and names their images without digests.
 func (b *builder) take(all []definition) (builds []pendingBuild, wrong error) {
-	for _, one := range all {
+	for i, one := range all {
 		for _, slot := range one.imageSlots() {
 			value, name := slot.fields[build], slot.fields[slot.key]
 			if delete(slot.fields, build); value == nil || name != nil && name != "" && !b.always {
@@ -168,6 +181,7 @@ func (b *builder) take(all []definition) (builds []pendingBuild, wrong error) {
 			}
 			settings, err := parseBuild(one.source, value)
 			settings.Platform, settings.Environment = cmp.Or(b.platform, settings.Platform), one.buildEnvironment
+			all[i].buildContexts = append(all[i].buildContexts, realContext(settings))
 			pending := pendingBuild{slot, one, settings}
 			if err := cmp.Or(err, settings.Check(slot.repository)); err != nil {
 				wrong = errors.Join(wrong, pending.wrap(err))
@@ -178,7 +192,8 @@ func (b *builder) take(all []definition) (builds []pendingBuild, wrong error) {
 	return builds, wrong
 }
 
-// resolve builds and pushes the images of the definitions. Equal builds run once.
+// resolve builds and pushes the images of the definitions. Equal builds run once, and base images come first. A push moves
+// a tag that jobs can follow, so pushes begin when all builds have succeeded.
 func (b *builder) resolve(ctx context.Context, p planner, log io.Writer, all []definition) error {
 	builds, err := b.take(all)
 	if err != nil || len(builds) == 0 || p.withoutCluster {
@@ -191,8 +206,11 @@ func (b *builder) resolve(ctx context.Context, p planner, log io.Writer, all []d
 	if err != nil {
 		return err
 	}
-	for len(builds) > 0 {
-		first := builds[0]
+	var finished []finishedBuild
+	byName := map[string]*images.Result{}
+	for every := builds; len(builds) > 0; {
+		isReady := func(one pendingBuild) bool { return !slices.ContainsFunc(builds, one.needs) }
+		first := builds[max(0, slices.IndexFunc(builds, isReady))] // The unused stages of Dockerfiles can form a cycle.
 		var equal, others []pendingBuild
 		var repositories []string
 		for _, one := range builds {
@@ -202,17 +220,55 @@ func (b *builder) resolve(ctx context.Context, p planner, log io.Writer, all []d
 				others = append(others, one)
 			}
 		}
-		if p.pull {
+		if p.pull && !slices.ContainsFunc(every, first.needs) { // A pull would replace the base that was just built.
 			first.settings.Options = append(first.settings.Options, "--pull")
 		}
-		names, err := first.settings.Run(ctx, leader, log, repositories...)
+		for _, one := range equal {
+			for _, name := range one.localNames() {
+				first.settings.Options = append(first.settings.Options, "--tag="+name)
+			}
+		}
+		result, err := first.settings.Make(ctx, leader, log, repositories...)
 		if err != nil {
 			return first.wrap(err)
 		}
-		for i, one := range equal {
+		defer result.Close(ctx)
+		for _, one := range equal {
+			for _, name := range one.localNames() {
+				byName[name] = result
+			}
+		}
+		if err := first.checkBases(ctx, byName); err != nil {
+			return first.wrap(err)
+		}
+		finished, builds = append(finished, finishedBuild{result, equal}), others
+	}
+	for _, built := range finished {
+		names, err := built.Push(ctx, leader, log)
+		if err != nil {
+			return built.slots[0].wrap(err)
+		}
+		for i, one := range built.slots {
 			one.fields[one.key] = names[i]
 		}
-		builds = others
+	}
+	return nil
+}
+
+// finishedBuild is an image that has not been pushed yet.
+type finishedBuild struct {
+	*images.Result
+	slots []pendingBuild
+}
+
+// checkBases returns an error if the build may have used the base image of another command. All users of an engine share its names.
+func (p pendingBuild) checkBases(ctx context.Context, byName map[string]*images.Result) error {
+	for name, base := range byName {
+		if p.settings.IsRemote() || p.settings.Uses([]string{name}) {
+			if err := base.CheckName(ctx, name); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }
@@ -255,6 +311,13 @@ func (b *builder) assumeUnchanged(ctx context.Context, p planner, builds []pendi
 // hasBuild reports whether an image of the definition still has to be built.
 func (d definition) hasBuild() bool {
 	return slices.ContainsFunc(d.imageSlots(), func(slot imageSlot) bool { return slot.fields[build] != nil })
+}
+
+// awaitsBuild reports whether the definition has the provisional name that a plan gives to an image before its first build.
+func (d definition) awaitsBuild(planned []change) bool {
+	return slices.ContainsFunc(d.imageSlots(), func(slot imageSlot) bool {
+		return slices.ContainsFunc(planned, func(one change) bool { return one.ID == slot.fields[slot.key] })
+	})
 }
 
 // sourceFolder returns the context of the build in a node's image, if that is a subfolder. Files such as package.json in it

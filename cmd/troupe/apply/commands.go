@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 )
@@ -101,6 +102,7 @@ func (c *common) changes(command *cobra.Command, set *flags.Set, paths []string)
 	if c.withoutCluster {
 		return nil, c.check(command, found)
 	}
+	c.plannedBuilds = c.builder.planned
 	changes, err := c.plan(command.Context(), found, *c.prune)
 	if err != nil {
 		return nil, err
@@ -133,17 +135,15 @@ func (c *common) convertCompose(command *cobra.Command, paths []string, sources 
 		documents, err = readComposeFiles([]string{*c.composeFile}, command.InOrStdin())
 	case documents == nil:
 		return others, nil, nil
-	default:
-		documents, err = withOverride(command, documents)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 	if c.withoutCluster {
-		converted, err = c.compose.read(command, &compose{documents: documents, buildAll: c.builder.always})
+		converted, err = c.compose.read(command, &compose{documents: documents, byFlag: *c.composeFile != "", buildAll: c.builder.always})
 		return others, converted, err
 	}
-	existing, unavailable := c.marathon.Existing(command.Context())
+	existing, unavailable := builtin.AfterStart(command.Context(), c.marathon.Existing)
 	project := &compose{documents: documents, byFlag: *c.composeFile != "", stored: existing.ByID(), applied: existing.AppliedInstances()}
 	project.buildAll = c.builder.always
 	if unavailable == nil {
@@ -273,11 +273,11 @@ A definition describes an app completely: fields that are missing in the file ge
 				fmt.Fprintln(out, nothingToChange)
 			}
 			common.force = saved.Force
-			changes := saved.changes()
-			if err := errors.Join(common.checkJobs(command.Context(), changes), common.checkVolumes(command.Context(), saved)); err != nil {
+			ctx, changes := command.Context(), saved.changes()
+			if err := errors.Join(common.checkServices(ctx, saved), common.checkJobs(ctx, changes), common.checkVolumes(ctx, saved)); err != nil {
 				return cli.ForScripts(err)
 			}
-			return cli.ForScripts(apply(command.Context(), out, changes))
+			return cli.ForScripts(apply(ctx, out, changes))
 		}
 		changes, err := common.changes(command, set, args)
 		if err != nil {

@@ -23,7 +23,7 @@ import (
 //	composekeys.go         refuses the keys that have no equivalent
 //	composevolumenames.go  chooses the named volumes for volumes and paths
 //	composeservice.go      converts a service, with composenetwork.go, composeneighbors.go, composestorage.go,
-//	                       composeanonymous.go, composebuild.go, composehostpaths.go and composegpus.go
+//	                       composeprivate.go, composeanonymous.go, composebuild.go, composehostpaths.go and composegpus.go
 //	composecluster.go      adapts the apps to a cluster, with composeconfined.go and composereplicas.go
 //	composedata.go         plans the secrets and volumes that they need, with composesecrets.go and composefolders.go
 type compose struct {
@@ -63,8 +63,12 @@ type compose struct {
 	anchors     map[string]*anchor // by the full names of their volumes
 	// renamedHosts are the IDs of the existing apps that get another host name with an anchor.
 	renamedHosts []string
+	// moves contains the warnings for the apps that an existing anchor takes from their files, by ID.
+	moves map[string][]string
 
 	folderUses map[string]folderUse // by the full names of their volumes
+	// filled are the volumes that apply fills from their folders.
+	filled []string
 	// newSecrets are the secrets for whose values the apps are updated, by ID.
 	newSecrets map[string][]string
 	// rejected are the secrets whose stored values have never worked.
@@ -97,7 +101,7 @@ func isCompose(document source) bool {
 // read converts the documents. Without a group, it is that of the project: the name in the file, or that of its folder.
 func (c *compose) read(ctx context.Context, environ []string) error {
 	c.values, c.folders, c.external = map[string][]byte{}, map[string]string{}, map[string]string{}
-	c.anchors, c.folderUses = map[string]*anchor{}, map[string]folderUse{}
+	c.anchors, c.moves, c.folderUses = map[string]*anchor{}, map[string][]string{}, map[string]folderUse{}
 	if !slices.ContainsFunc(c.documents, isCompose) {
 		return c.documents[0].errorf(c.documents[0].node, "no services; expected a Compose file")
 	}

@@ -21,6 +21,7 @@ import (
 // TestComposeScripts runs testdata/compose/*.txt in the folder shop:
 //
 //	file NAME [size=N]     writes the input to a file, and extends it with zeros
+//	link NAME              creates a link to the path in the input
 //	convert [skip] [env=(NAME=VALUE,…)] [only=(FIELD,…)] [former] [stored] [import] [confined] [hosts=N] [build]
 //	                       converts the input as compose.yaml, checks the result by Marathon's rules, and prints the notes
 //	                       and the apps. With former, the apps exist as in the file former.json. With confined, they are
@@ -41,6 +42,12 @@ func TestComposeScripts(t *testing.T) {
 			return name
 		}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+			if d.Cmd == "link" {
+				if err := os.Symlink(d.Input, filepath.Join(folder, d.CmdArgs[0].Key)); err != nil {
+					t.Fatal(err)
+				}
+				return ""
+			}
 			if d.Cmd == "file" {
 				size := int64(len(d.Input))
 				d.MaybeScanArgs(t, "size", &size)
@@ -67,9 +74,6 @@ func convertScript(t *testing.T, d *datadriven.TestData, path string) (string, e
 	command := &cobra.Command{}
 	command.SetErr(&out)
 	documents, err := readComposeFiles([]string{path}, nil)
-	if err == nil {
-		documents, err = withOverride(command, documents)
-	}
 	if err != nil {
 		return out.String(), err
 	}

@@ -89,7 +89,7 @@ func (c *compose) keepImageVolumes(ctx context.Context, marathon apps.Declared, 
 	lookups.SetLimit(imageLookups)
 	for i, one := range c.apps {
 		image, _ := field(one.fields, "container", "docker", "image").(string)
-		if image == "" || c.isUnbuilt(one) || isReleaseStep(one.fields) {
+		if image == "" || one.awaitsBuild(c.plannedBuilds) || isReleaseStep(one.fields) {
 			continue
 		}
 		hosts := map[string]string{}

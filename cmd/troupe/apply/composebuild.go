@@ -8,9 +8,39 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/troupe-project/troupe/messages/images"
 )
 
 // This file converts the key `build` of a service to the field `build` of its app.
+
+// builtLabel contains the key `image` of a service whose image was built instead of pulled.
+const builtLabel = "TROUPE_BUILT_IMAGE"
+
+// builds reports whether the command runs the build of a service.
+func (c *compose) builds(service types.ServiceConfig) bool {
+	return service.Image == "" || c.buildAll || service.PullPolicy == types.PullPolicyBuild
+}
+
+// formerBuild returns the image that an earlier command has built for the key `image` of a service; empty if there is none.
+// As with Compose, the service keeps it.
+func (c *compose) formerBuild(service types.ServiceConfig) string {
+	stored := c.stored[c.idOf(service.Name)]
+	image, _ := field(stored, "container", "docker", "image").(string)
+	if field(stored, "labels", builtLabel) != service.Image || !images.IsPushed(image) {
+		return ""
+	}
+	return image
+}
+
+// localNames returns the tags that Compose gives to the build of a service.
+func (c *compose) localNames(service types.ServiceConfig) []string {
+	name := cmp.Or(service.Image, strings.ToLower(c.project.Name+"-"+service.Name))
+	if strings.Contains(name, "@") || service.Image == "" && images.CheckRepository(name) != nil {
+		return service.Build.Tags
+	}
+	return append([]string{name}, service.Build.Tags...)
+}
 
 // builderOf returns the service whose build gives a service its image: itself, or the one that builds an image of that name.
 func (c *compose) builderOf(service types.ServiceConfig) (builder types.ServiceConfig, found bool) {
@@ -18,7 +48,7 @@ func (c *compose) builderOf(service types.ServiceConfig) (builder types.ServiceC
 		other := c.project.Services[name]
 		image := cmp.Or(other.Image, c.project.Name+"-"+name) // Compose's default
 		isSame := name == service.Name || strings.TrimSuffix(image, ":latest") == strings.TrimSuffix(service.Image, ":latest")
-		if isSame && other.Build != nil && (other.Image == "" || c.buildAll) {
+		if isSame && other.Build != nil && (c.builds(other) || other.PullPolicy != types.PullPolicyAlways && c.formerBuild(other) != "") {
 			return other, true
 		}
 	}
@@ -31,8 +61,19 @@ func hasImage(service types.ServiceConfig) bool { return service.Image != "" || 
 func (s *composeService) setBuild() {
 	builder, isBuilt := s.builderOf(s.ServiceConfig)
 	if !isBuilt {
-		if s.Build != nil {
+		if s.unbuilt = s.Build != nil; s.unbuilt {
 			s.remark("build", "the image %s is pulled, not built; `troupe apply --build` builds it", s.Image)
+		}
+		return
+	}
+	s.PullPolicy = "" // A digest needs no lookup.
+	if builder.Image != "" {
+		s.setLabel(builtLabel, s.Image)
+	}
+	if !s.builds(builder) {
+		s.docker["image"] = cmp.Or(s.formerBuild(s.ServiceConfig), s.formerBuild(builder))
+		if s.Build != nil {
+			s.remark("build", "keeps the image that was built earlier; `troupe apply --build` builds it again, and `pull_policy: always` pulls %s", s.Image)
 		}
 		return
 	}
@@ -61,7 +102,18 @@ func (s *composeService) setBuild() {
 		add(fields, "options", option)
 	}
 	delete(s.docker, "image")
-	s.docker[build], s.PullPolicy = fields, "" // A digest needs no lookup.
+	s.docker[build], s.buildNames = fields, s.localNames(builder)
+}
+
+// withBuildAdvice adds the next step to the failure of services whose images are missing. Compose would have built them.
+func withBuildAdvice(failure error, services []change) error {
+	for _, c := range services {
+		image, _ := field(c.definition.fields, "container", "docker", "image").(string)
+		if failure != nil && c.definition.unbuilt && strings.Contains(failure.Error(), "pull image '"+image) {
+			return fmt.Errorf("%w\nTo build the image %s from its source code, add --build to the next apply", failure, image)
+		}
+	}
+	return failure
 }
 
 // buildOptions returns the flags of `docker build` for the less common keys.
@@ -128,9 +180,4 @@ func ulimitOptions(limits map[string]*types.UlimitsConfig) (values []string) {
 		values = append(values, fmt.Sprintf("%s=%d:%d", name, cmp.Or(limit.Single, limit.Soft), cmp.Or(limit.Single, limit.Hard)))
 	}
 	return values
-}
-
-// isUnbuilt reports whether an app has the provisional name that a plan gives to an image before its first build.
-func (c *compose) isUnbuilt(one definition) bool {
-	return slices.ContainsFunc(c.plannedBuilds, func(planned change) bool { return planned.ID == field(one.fields, "container", "docker", "image") })
 }

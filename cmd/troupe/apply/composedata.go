@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"net"
 	"os"
 	"path"
@@ -104,6 +105,7 @@ func (p planner) planVolumes(ctx context.Context) (changes []change, err error) 
 			changes = append(changes, change{Kind: filledVolume, ID: name, Action: create, Note: "keeps the users of " + a.path + " on " + a.host})
 		}
 	}
+	p.project.labelSteps(existing)
 	for _, volume := range existing {
 		if _, isOfFolder := p.project.folderUses[volume.ID]; isOfFolder {
 			err = errors.Join(err, p.project.checkFolder(volume))
@@ -122,7 +124,7 @@ func (p planner) planVolumes(ctx context.Context) (changes []change, err error) 
 			filled.Warnings = []string{fmt.Sprintf("lacks what was written to %s, which matters only if this project was formerly in the group %s; "+
 				"in that case, continue with --group=%[2]s", former, path.Dir(former))}
 		}
-		changes = append(changes, filled)
+		changes, p.project.filled = append(changes, filled), append(p.project.filled, name)
 	}
 	return changes, err
 }
@@ -165,7 +167,7 @@ func checkReadable(root string) error {
 	})
 }
 
-// applyData stores secrets and fills volumes. All volumes are created on one host, because a service can use several.
+// applyData stores secrets and fills volumes.
 func (p planner) applyData(ctx context.Context, out io.Writer, changes []change) error {
 	for _, c := range changes {
 		var err error
@@ -196,18 +198,108 @@ func (p planner) fillVolume(ctx context.Context, name string) error {
 		}
 	}
 	if a := p.project.anchors[name]; a != nil {
-		_, err = apps.RestoreVolume(ctx, p.marathon, name, apps.VolumeSettings{Host: a.agent}, nil)
+		if _, err = apps.RestoreVolume(ctx, p.marathon, name, apps.VolumeSettings{Host: a.agent}, nil); err != nil {
+			return fmt.Errorf("%w; to continue without the files in %s on %s, first run `troupe volume create %s --host=HOST`", err, a.path, a.host, name)
+		}
+		return nil
+	}
+	host, err := p.hostOfUsers(ctx, name, existing)
+	if err != nil {
 		return err
 	}
+	settings.Host = cmp.Or(host, settings.Host)
 	archive, writer := io.Pipe()
 	defer archive.Close()
-	go func() { writer.CloseWithError(writeArchive(writer, p.project.folders[name])) }()
+	written := make(chan error, 1)
+	go func() {
+		err := writeArchive(writer, p.project.folders[name])
+		written <- err
+		writer.CloseWithError(err)
+	}()
 	_, err = apps.RestoreVolume(ctx, p.marathon, name, settings, archive)
+	select {
+	case cause := <-written:
+		if errors.Is(cause, errStillWritten) { // The error of the transfer would blame the agent.
+			return cli.Refused(cause)
+		}
+	default:
+	}
 	return err
 }
 
-// writeArchive writes the contents of a folder, or one file, in the format tar, with owners and modes.
+// hostOfUsers returns the host that the services of a new volume need: that of their other volumes, or else the one on which
+// clients reach their published ports. It is empty if any host will do.
+func (p planner) hostOfUsers(ctx context.Context, name string, existing []apps.Volume) (string, error) {
+	users, names := p.project.companions(name)
+	if other := lastUsed(slices.DeleteFunc(slices.Clone(existing), func(v apps.Volume) bool { return !v.IsCurrent() || v.Host == "" }),
+		func(other string) bool { return slices.Contains(names, other) }); other != nil {
+		return other.Host, nil
+	}
+	for _, one := range users {
+		if p.project.gpuAgent != "" || !isPublished(one.fields) || !isPublished(p.project.stored[one.id]) {
+			continue
+		}
+		hosts := map[string]string{}
+		if err := p.marathon.AddHosts(ctx, one.id, hosts); err != nil {
+			return "", err
+		}
+		if len(hosts) == 1 && fmt.Sprint(listAt(one.fields, "constraints")) == fmt.Sprint(listAt(p.project.stored[one.id], "constraints")) {
+			return sortedKeys(hosts)[0], nil
+		}
+	}
+	return "", nil
+}
+
+// companions returns the services that must run on the host of a volume, and the full names of all their volumes.
+func (c *compose) companions(volume string) (users []definition, names []string) {
+	names = []string{volume}
+	for i := 0; i < len(names); i++ {
+		for _, one := range c.apps {
+			if mountPath(one.id, one.fields, names[i]) == "" || slices.ContainsFunc(users, func(user definition) bool { return user.id == one.id }) {
+				continue
+			}
+			users = append(users, one)
+			for _, mount := range listAt(one.fields, "container", "volumes") {
+				if name, _ := field(mount, "persistent", "name").(string); name != "" {
+					names = append(names, appid.Volume(one.id, name))
+				}
+			}
+		}
+	}
+	return users, names
+}
+
+// isPublished reports whether an app has a fixed port of its host.
+func isPublished(app object) bool {
+	return slices.ContainsFunc(listAt(app, "container", "portMappings"), func(mapping any) bool {
+		port := field(mapping, "hostPort")
+		return port != nil && fmt.Sprint(port) != "0"
+	})
+}
+
+var errStillWritten = errors.New("changed while it was copied, so the copy could be damaged; stop the program that writes there, " +
+	"for example with `docker compose stop`, and run the command again")
+
+// fileState changes when a file is written.
+type fileState struct{ size, modified int64 }
+
+// fileStates returns the states of a file, or of everything in a folder, by path. It omits what it can't read.
+func fileStates(root string) map[string]fileState {
+	states := map[string]fileState{}
+	root, _ = filepath.EvalSymlinks(root)
+	filepath.WalkDir(root, func(path string, _ fs.DirEntry, _ error) error {
+		if info, err := os.Lstat(path); err == nil {
+			states[path] = fileState{info.Size(), info.ModTime().UnixNano()}
+		}
+		return nil
+	})
+	return states
+}
+
+// writeArchive writes the contents of a folder, or one file, in the format tar, with owners and modes. It fails before the end of
+// the archive if the files have changed meanwhile, because a database can't recover from files of different moments.
 func writeArchive(to io.Writer, path string) error {
+	before := fileStates(path)
 	info, err := os.Stat(path)
 	if err != nil {
 		return err
@@ -222,6 +314,9 @@ func writeArchive(to io.Writer, path string) error {
 		err = cmp.Or(archive.WriteHeader(header), archive.AddFS(os.DirFS(path)))
 	} else {
 		err = cmp.Or(archive.WriteHeader(header), copyFile(archive, path))
+	}
+	if !maps.Equal(before, fileStates(path)) {
+		return fmt.Errorf("%s %w", path, errStillWritten)
 	}
 	if err != nil {
 		return fmt.Errorf("read %s: %w", path, err)

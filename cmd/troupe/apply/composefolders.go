@@ -27,24 +27,26 @@ type folderUse struct {
 	parts   []string // paths in it that have their own mounts
 	// switching is an app that has the files as configuration files in the cluster; empty if there is none.
 	switching string
+	apps      []string // that mount it
 }
 
 // useFolder records that the service mounts a file or folder, or a part of it, from a volume.
 func (s *composeService) useFolder(volume, root string, at types.ServiceVolumeConfig) {
 	use := s.folderUses[volume]
 	use.root, use.written = root, use.written || !at.ReadOnly || slices.Contains(s.inactiveFolders(), root)
-	if stored, _ := s.storedMount(s.Name, at.Target); stored == "" && s.hasConfigurationAt(at.Target) {
+	if stored, _ := s.storedMount(s.Name, at.Target); stored == "" && s.hasConfigurationAt(s.Name, at.Target) {
 		use.switching = s.idOf(s.Name)
 	}
 	if at.Source != root {
 		use.parts = append(use.parts, at.Source)
 	}
+	use.apps = append(use.apps, s.idOf(s.Name))
 	s.folderUses[volume] = use
 }
 
-// hasConfigurationAt reports whether the service's app in the cluster has configuration files at a path or below it.
-func (s *composeService) hasConfigurationAt(target string) bool {
-	return slices.ContainsFunc(listAt(s.stored[s.idOf(s.Name)], "container", "volumes"), func(mount any) bool {
+// hasConfigurationAt reports whether a service's app in the cluster has configuration files at a path or below it.
+func (c *compose) hasConfigurationAt(service, target string) bool {
+	return slices.ContainsFunc(listAt(c.stored[c.idOf(service)], "container", "volumes"), func(mount any) bool {
 		return field(mount, "content") != nil && strings.HasPrefix(fmt.Sprint(field(mount, "containerPath"))+"/", target+"/")
 	})
 }
@@ -52,7 +54,7 @@ func (s *composeService) hasConfigurationAt(target string) bool {
 // warnOfCopy warns if a mount gets a copy of local files, although they are also in a volume to which services write or have
 // written. The project's own folder doesn't count, because it contains all configuration files.
 func (s *composeService) warnOfCopy(at types.ServiceVolumeConfig, source volumeSource) {
-	if s.hasConfigurationAt(at.Target) {
+	if s.hasConfigurationAt(s.Name, at.Target) && s.writtenAround(s.Name, at.Source) == "" {
 		return
 	}
 	for folder := at.Source; folder != filepath.Dir(folder); folder = filepath.Dir(folder) {
@@ -99,17 +101,25 @@ func (c *compose) checkFolder(volume apps.Volume) error {
 		refill = "troupe volume restore " + volume.ID + " --empty"
 	}
 	if len(volume.Apps) > 0 && use.switching == "" || len(volume.Apps) > 1 || len(volume.Apps) == 1 && volume.Apps[0] != use.switching {
-		refill = fmt.Sprintf("troupe app stop --group %s && %s && troupe app start --group %[1]s", c.group, refill)
+		refill = fmt.Sprintf("troupe app stop --group %s && %s", c.group, refill)
+		if steps := c.stepsReading(use); len(steps) > 0 { // `app start` would start the new files without them.
+			refill += "; then apply the file with --instances=file, which runs " + steps[0].id + " and starts the services"
+		} else {
+			refill += " && troupe app start --group " + c.group
+		}
 	}
 	switch {
 	case use.switching != "" && (isOutdated || !hasFiles && volume.Restored):
 		return cli.Refused(fmt.Errorf("%s can't have %s as configuration files any more, and would get the older files in the volume %s instead; "+
 			"first replace them, which keeps a copy: %s", use.switching, folder, volume.ID, refill))
-	case hasFiles && c.checkFiles(use.root) == nil && use.written:
+	case hasFiles && c.checkFiles(use.root) == nil && use.written && !slices.ContainsFunc(edited, func(path string) bool { return slices.Contains(use.parts, path) }):
 		for _, path := range edited {
 			c.warnings = append(c.warnings, fmt.Sprintf("%s was edited after the volume %s was filled from it, so the change is not deployed; "+
 				"if the service only reads %s, add :ro to its mount", c.relative(path), volume.ID, folder))
 		}
+	case use.written && hasFiles && !volume.Restored && len(use.parts) == 0:
+		c.warnings = append(c.warnings, fmt.Sprintf("the volume %s was created without the files that %s has now, so the services don't get them; "+
+			"only if they should replace its present data, of which a copy is kept: %s", volume.ID, folder, refill))
 	case use.written:
 		for _, path := range edited {
 			if slices.Contains(use.parts, path) {
@@ -117,11 +127,57 @@ func (c *compose) checkFolder(volume apps.Volume) error {
 					"to deploy this file, move it out of %s", c.relative(path), volume.ID, folder))
 			}
 		}
+		if texts := c.editedTexts(use, edited); texts != "" {
+			c.warnings = append(c.warnings, fmt.Sprintf("the volume %s lacks the edits of %s, because it is filled only once; "+
+				"if the services only read %s, add :ro to its mounts", volume.ID, texts, folder))
+		}
 	case isOutdated && (hasFiles || volume.Restored):
 		c.warnings = append(c.warnings, fmt.Sprintf("%s has changed since the volume %s was created, so the services have other files; "+
 			"to deploy it, which keeps a copy of the volume: %s", folder, volume.ID, refill))
 	}
 	return nil
+}
+
+// editedTexts names the first small text files among the edited files of a folder. It leaves out those with their own
+// mounts, the Compose files, and hidden ones such as .git and .env.
+func (c *compose) editedTexts(use folderUse, edited []string) string {
+	const limit = 3
+	var names []string
+	for _, path := range edited {
+		rest, _ := below(use.root, path)
+		isDocument := slices.ContainsFunc(c.documents, func(document source) bool { return contains(document.path, path) })
+		if isDocument || strings.Contains("/"+rest, "/.") || slices.Contains(use.parts, path) || c.checkFiles(path) != nil {
+			continue
+		}
+		if len(names) == limit {
+			return strings.Join(names, ", ") + " and other files"
+		}
+		names = append(names, c.relative(path))
+	}
+	return strings.Join(names, ", ")
+}
+
+// stepsReading returns the release steps that mount a folder to which no service writes.
+func (c *compose) stepsReading(use folderUse) []definition {
+	return slices.DeleteFunc(slices.Clone(c.apps), func(one definition) bool {
+		return use.written || !isReleaseStep(one.fields) || !slices.Contains(use.apps, one.id)
+	})
+}
+
+// refilledLabel lists the generations of the volumes that a release step reads, if they were filled again.
+const refilledLabel = "TROUPE_REFILLED"
+
+// labelSteps makes new files in the volume of a folder a change of the release steps that read it, so that they run.
+func (c *compose) labelSteps(volumes []apps.Volume) {
+	generations := map[string][]string{}
+	for _, volume := range volumes {
+		for _, step := range c.stepsReading(c.folderUses[volume.ID]) {
+			if labels, _ := step.fields["labels"].(object); labels != nil && volume.Generation > 1 {
+				generations[step.id] = append(generations[step.id], fmt.Sprint(volume.Name, "@", volume.Generation))
+				labels[refilledLabel] = strings.Join(distinct(generations[step.id]), ",")
+			}
+		}
+	}
 }
 
 // changedSince returns the files below a path that were modified after a time. isChanged is also true if files were added,

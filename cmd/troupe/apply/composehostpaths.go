@@ -1,8 +1,10 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/namedvolume"
@@ -22,8 +25,17 @@ import (
 type anchor struct {
 	path string
 	apps []string
-	// agent and host are where its apps already run; empty if Marathon chooses.
+	// agent and host are where a new anchor finds the files of its apps; empty if Marathon chooses.
 	agent, host string
+}
+
+const anchorPrefix = "host-"
+
+func anchorName(hostPath string) string { return anchorPrefix + appName(hostPath) }
+
+// overlaps reports whether a path contains that of the anchor, or is in it.
+func (a *anchor) overlaps(hostPath string) bool {
+	return isWithin(hostPath, a.path) || isWithin(a.path, hostPath)
 }
 
 // isWithin reports whether a path on a host is a folder or in it.
@@ -89,7 +101,7 @@ func (s *composeService) stayWithHostPaths() {
 		if written == "" {
 			continue
 		}
-		name, id := "host-"+appName(written), s.idOf(s.Name)
+		name, id := anchorName(written), s.idOf(s.Name)
 		a := s.anchors[appid.Under(s.group, name)]
 		if a == nil {
 			a = &anchor{path: written}
@@ -103,50 +115,141 @@ func (s *composeService) stayWithHostPaths() {
 	}
 }
 
-// placeAnchors chooses the host of each new anchor whose services already run. If they run on several hosts, they keep
-// doing so without it, because any choice would take some of them from their files.
+// placeAnchors keeps the services of each anchor on the host that has their files.
 func (c *compose) placeAnchors(ctx context.Context, marathon apps.Declared) error {
+	if len(c.anchors) == 0 {
+		return nil
+	}
+	volumes, err := apps.VolumesOf(ctx, marathon.Service)
+	if err != nil {
+		return err
+	}
+	volumes = slices.DeleteFunc(volumes, func(v apps.Volume) bool { return !v.IsCurrent() || v.Host == "" })
+	running := map[string]map[string]string{}
+	for _, one := range c.apps {
+		if c.stored[one.id] != nil && len(anchorsOf(one.id, one.fields)) > 0 {
+			running[one.id] = map[string]string{}
+			if err := marathon.AddHosts(ctx, one.id, running[one.id]); err != nil {
+				return err
+			}
+		}
+	}
 	for _, name := range sortedKeys(c.anchors) {
-		a, hosts := c.anchors[name], map[string]string{}
-		isAnchor := func(volume any) bool { return field(volume, "persistent", "name") == path.Base(name) }
-		mountsIt := func(id string) bool {
-			return slices.ContainsFunc(listAt(c.stored[id], "container", "volumes"), isAnchor)
-		}
-		if slices.ContainsFunc(a.apps, mountsIt) {
-			continue
-		}
-		users := slices.DeleteFunc(slices.Clone(c.apps), func(one definition) bool {
-			return !slices.ContainsFunc(listAt(one.fields, "container", "volumes"), isAnchor) // keepFormer can have removed it.
-		})
-		for _, one := range users {
-			if c.stored[one.id] != nil {
-				if err := marathon.AddHosts(ctx, one.id, hosts); err != nil {
-					return err
-				}
-			}
-		}
-		for _, one := range users {
-			if host := pinnedHost(c.stored[one.id]); host != "" && len(hosts) == 0 { // It may be down, and still has the files.
-				hosts[host] = host
-			}
-		}
-		if agents := sortedKeys(hosts); len(agents) == 1 {
-			a.agent, a.host = agents[0], hosts[agents[0]]
-		}
-		if len(hosts) <= 1 {
-			for _, one := range users {
-				c.checkHostname(one)
-			}
-			continue
-		}
-		for _, one := range users {
-			container := one.fields["container"].(object)
-			container["volumes"] = slices.DeleteFunc(listAt(container, "volumes"), isAnchor)
-			c.note(one.place(), "%s can move to a host with other files, because the services that use %s already run on several hosts; "+
-				"set deploy.placement with node.hostname", one.id, a.path)
+		if err := c.placeAnchor(name, volumes, running); err != nil {
+			return cli.Refused(err)
 		}
 	}
 	return nil
+}
+
+// placeAnchor chooses the host of a new anchor, or warns the services that an existing one takes from their files. running
+// contains the hosts of each app's instances, by agent ID.
+func (c *compose) placeAnchor(name string, volumes []apps.Volume, running map[string]map[string]string) error {
+	a, existing := c.anchors[name], lastUsed(volumes, func(other string) bool { return other == name })
+	users := slices.DeleteFunc(slices.Clone(c.apps), func(one definition) bool {
+		return !slices.Contains(anchorsOf(one.id, one.fields), name) // keepFormer can have removed it.
+	})
+	homes, hosts, anchored := map[string]map[string]string{}, map[string]string{}, false
+	for _, one := range users {
+		home, byAnchor := c.homeOf(one, a, volumes, running[one.id])
+		homes[one.id], anchored = home, anchored || byAnchor
+		maps.Copy(hosts, home)
+	}
+	for _, host := range slices.Collect(maps.Values(hosts)) {
+		if slices.ContainsFunc(sortedKeys(hosts), func(agent string) bool { return agent != host && hosts[agent] == host }) {
+			delete(hosts, host) // A constraint has named the host of a known agent.
+		}
+	}
+	if len(hosts) == 0 {
+		inner := lastUsed(volumes, func(other string) bool { return strings.HasPrefix(other, name+"-") })
+		renamed := formerVolume(volumes, name)
+		if former := cmp.Or(inner, lastUsed(volumes, func(other string) bool { return other == renamed })); former != nil {
+			hosts[former.AgentID] = former.Host
+		}
+	}
+	switch agents := sortedKeys(hosts); {
+	case len(agents) > 1 && !anchored: // Any choice would take some of them from their files.
+		for _, one := range users {
+			container := one.fields["container"].(object)
+			container["volumes"] = slices.DeleteFunc(listAt(container, "volumes"), func(volume any) bool { return field(volume, "persistent", "name") == path.Base(name) })
+			c.note(one.place(), "%s can move to a host with other files, because the services that use %s already run on several hosts; "+
+				"set deploy.placement with node.hostname", one.id, a.path)
+		}
+		return nil
+	case len(agents) > 1 && existing == nil:
+		return fmt.Errorf("the services that use %s must run on one host, but their files are on %s; copy the files to one host, and choose it with "+
+			"`troupe volume create %s --host=HOST`", a.path, strings.Join(distinct(slices.Collect(maps.Values(hosts))), " and "), name)
+	case len(agents) == 1 && existing == nil:
+		a.agent, a.host = agents[0], hosts[agents[0]]
+	}
+	for _, one := range users {
+		c.checkHostname(one)
+		stored := c.stored[one.id]
+		hasFiles := stored == nil || slices.ContainsFunc(writtenHostPaths(stored), a.overlaps)
+		if existing == nil || !hasFiles || slices.Contains(anchorsOf(one.id, stored), name) {
+			continue
+		}
+		for _, agent := range sortedKeys(homes[one.id]) {
+			if agent != existing.AgentID && agent != existing.Host {
+				c.moves[one.id] = append(c.moves[one.id], fmt.Sprintf("leaves %s, which keeps its files in %s, because the volume %s is on %s; copy them there first, "+
+					"or run `troupe volume restore %[3]s --empty --host=%[1]s`", homes[one.id][agent], a.path, name, existing.Host))
+			}
+		}
+	}
+	return nil
+}
+
+// homeOf returns the hosts that have the files of a service, by agent ID or else by name, and whether an anchor has kept it there.
+// Anchors outlive their services, so they also show the host of a deleted one.
+func (c *compose) homeOf(one definition, a *anchor, volumes []apps.Volume, running map[string]string) (hosts map[string]string, byAnchor bool) {
+	stored := c.stored[one.id]
+	byAnchor = len(anchorsOf(one.id, stored)) > 0
+	if len(running) > 0 {
+		return running, byAnchor
+	}
+	if v := lastUsed(volumes, func(name string) bool { return mountPath(one.id, stored, name) != "" }); v != nil {
+		return map[string]string{v.AgentID: v.Host}, byAnchor
+	}
+	if host := pinnedHost(stored); host != "" { // It may be down, and still has the files.
+		return map[string]string{host: host}, false
+	}
+	var names []string
+	for _, at := range writtenHostPaths(one.fields) {
+		for ; a.overlaps(at) && at != "/"; at = path.Dir(at) {
+			names = append(names, appid.Under(c.group, anchorName(at)))
+		}
+	}
+	if v := lastUsed(volumes, func(name string) bool { return slices.Contains(names, name) }); v != nil {
+		return map[string]string{v.AgentID: v.Host}, true
+	}
+	return nil, false
+}
+
+// lastUsed returns the volume that was used last among those whose names match; nil if there is none.
+func lastUsed(volumes []apps.Volume, matches func(name string) bool) (last *apps.Volume) {
+	for i, v := range volumes {
+		if matches(v.Name) && (last == nil || v.LastUsedAt > last.LastUsedAt) {
+			last = &volumes[i]
+		}
+	}
+	return last
+}
+
+// anchorsOf returns the full names of the anchors that an app mounts.
+func anchorsOf(id string, fields object) (names []string) {
+	for _, volume := range listAt(fields, "container", "volumes") {
+		if name, _ := field(volume, "persistent", "name").(string); strings.HasPrefix(name, anchorPrefix) && field(volume, "containerPath") == name {
+			names = append(names, appid.Volume(id, name))
+		}
+	}
+	return names
+}
+
+// exchangesAnchor reports whether an app leaves this volume, which is an anchor, and has another one. placeAnchor then keeps or
+// reports its host.
+func (c *compose) exchangesAnchor(one definition, volume string) bool {
+	next := anchorsOf(one.id, one.fields)
+	return len(next) > 0 && !slices.Contains(next, volume) && slices.Contains(anchorsOf(one.id, c.stored[one.id]), volume)
 }
 
 // pinnedHost returns the host that deploy.placement has named for a stored app; empty if there is none.

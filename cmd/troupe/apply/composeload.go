@@ -43,6 +43,9 @@ func (c *compose) load(ctx context.Context, environ []string) (others []loader.U
 	if details.Environment, err = c.environment(environ); err != nil {
 		return nil, err
 	}
+	if err := c.addImplicitFiles(details.Environment); err != nil {
+		return nil, err
+	}
 	if details.ConfigFiles, err = c.configFiles(); err != nil {
 		return nil, err
 	}
@@ -312,6 +315,13 @@ func (c *compose) locate(key string) (from source, found *yaml.Node) {
 	for _, document := range slices.Backward(c.documents) { // Later files override earlier ones.
 		if node, rest := descend(document.node, key+"."); len(rest) < shortest || found == nil {
 			from, found, shortest = document, node, len(rest)
+		}
+	}
+	if rest, isOfService := strings.CutPrefix(key, "services."); isOfService && shortest > len(rest) { // An included file has the service.
+		for _, document := range c.documents {
+			if node, rest := descend(document.node, "include."); rest == "" {
+				return document, node
+			}
 		}
 	}
 	return from, found

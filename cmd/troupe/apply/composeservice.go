@@ -23,6 +23,7 @@ const (
 	startAfterLabel = "TROUPE_START_AFTER"
 	retriesLabel    = "TROUPE_RETRIES"
 	optionalLabel   = "TROUPE_OPTIONAL"
+	entrypointLabel = "TROUPE_ENTRYPOINT_ARGS"
 )
 
 // unsetVariable lists the variables of the image that the agent omits.
@@ -42,6 +43,8 @@ type composeService struct {
 	exclusive bool
 	// buildEnvironment contains the variables for the secrets of its build.
 	buildEnvironment []string
+	buildNames       []string
+	unbuilt          bool
 }
 
 // convert converts a service with all of its settings.
@@ -65,7 +68,7 @@ func (c *compose) convert(config types.ServiceConfig) {
 	s.container = object{"docker": s.docker}
 	s.app = object{"id": id, "container": s.container}
 	for _, step := range []func(){
-		s.setBuild, s.setProgram, s.setEnvironment, s.setPullPolicy, s.setParameters, s.setResources, s.setGPUs, s.setHealthCheck, s.setDependencies, s.setNetwork, s.setPorts,
+		s.setProgram, s.setEnvironment, s.labelEntrypoint, s.setBuild, s.setPullPolicy, s.setParameters, s.setResources, s.setGPUs, s.setHealthCheck, s.setDependencies, s.setNetwork, s.setPorts,
 		s.setVolumes, s.stayWithNeighbors, s.stayWithHostPaths, s.setFiles, s.setInstances, s.setPlacement, s.setStrategy, s.setExtension,
 		s.setAnonymousVolumes, s.checkTraefikLabels, s.checkLabelNames,
 	} {
@@ -73,7 +76,8 @@ func (c *compose) convert(config types.ServiceConfig) {
 	}
 	from, node := c.locate("services." + s.Name)
 	from.folder = c.folder
-	c.apps = append(c.apps, definition{kind: app, id: id, fields: s.app, source: from, node: node, fromCompose: true, buildEnvironment: s.buildEnvironment})
+	c.apps = append(c.apps, definition{kind: app, id: id, fields: s.app, source: from, node: node, fromCompose: true,
+		buildEnvironment: s.buildEnvironment, buildNames: s.buildNames, unbuilt: s.unbuilt})
 }
 
 // imageOf returns the image of a service. Marathon compares images by name, so all services get the same one of app and app:latest.
@@ -158,6 +162,13 @@ func (s *composeService) setProgram() {
 	}
 }
 
+// labelEntrypoint records where the entrypoint ends in the arguments, because one-off commands replace only the rest.
+func (s *composeService) labelEntrypoint() {
+	if len(s.Entrypoint) > 1 {
+		s.setLabel(entrypointLabel, strconv.Itoa(len(s.Entrypoint)-1))
+	}
+}
+
 // setLabel adds a label that Marathon reads, unless the service has set it.
 func (s *composeService) setLabel(name, value string) {
 	if labels := s.app["labels"].(object); labels[name] == nil {
@@ -188,6 +199,9 @@ func (s *composeService) setEnvironment() {
 	env, labels := object{}, object{composeLabel: composeRules}
 	if s.hasFormerRules(s.Name) {
 		labels[composeLabel] = formerRules
+	}
+	if len(s.Profiles) > 0 {
+		labels[apps.ProfilesLabel] = strings.Join(s.Profiles, ",")
 	}
 	var unset []string
 	for _, name := range sortedKeys(s.Environment) {

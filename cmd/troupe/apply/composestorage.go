@@ -269,6 +269,11 @@ func (c *compose) relative(absolute string) string {
 // mountProjectPath mounts a file or folder of the project. source is the path whose volume contains it, if any.
 func (s *composeService) mountProjectPath(key string, volume types.ServiceVolumeConfig, source volumeSource) {
 	info, err := os.Stat(volume.Source)
+	if errors.Is(err, fs.ErrNotExist) && s.hasStoredFiles(volume.Target) {
+		s.invalid(key, "%s doesn't exist, so an empty folder would replace the configuration files at %s; restore it, or remove the mount",
+			s.relative(volume.Source), volume.Target)
+		return
+	}
 	isFile := err == nil && !info.IsDir()
 	if source.path == "" || isFile && source.path == volume.Source {
 		s.warnOfCopy(volume, source)
@@ -293,17 +298,62 @@ func (s *composeService) mountProjectPath(key string, volume types.ServiceVolume
 	case !volume.ReadOnly:
 		s.remark(key, "%s is mounted read-only, as a configuration file", s.relative(volume.Source))
 	}
-	s.mountFile(key, volume.Source, volume.Target, nil)
+	s.mountCopies(key, volume.Source, volume.Target, volume.Target)
+}
+
+// hasStoredFiles reports whether the service in the cluster has configuration files at or below a path, which no other mount has.
+func (s *composeService) hasStoredFiles(target string) bool {
+	return slices.ContainsFunc(listAt(s.stored[s.idOf(s.Name)], "container", "volumes"), func(volume any) bool {
+		at, _ := field(volume, "containerPath").(string)
+		return field(volume, "content") != nil && strings.HasPrefix(at+"/", path.Clean(target)+"/") && !s.isCovered(at, target) &&
+			!slices.ContainsFunc(s.Configs, func(config types.ServiceConfigObjConfig) bool { return config.Target == at })
+	})
+}
+
+// mountCopies adds a file or folder in the mount at root as configuration files, except the parts that other mounts cover.
+func (s *composeService) mountCopies(key, source, target, root string) {
+	if s.isCovered(target, root) {
+		return
+	}
+	hasParts := slices.ContainsFunc(s.mountTargets(), func(other string) bool {
+		rest, isInside := strings.CutPrefix(other, target+"/")
+		return isInside && s.checkFiles(filepath.Join(source, rest)) == nil
+	})
+	for i, other := range s.Volumes {
+		if rest, isInside := below(source, other.Source); isInside && path.Join("/", other.Target) == path.Join(target, rest) && s.sourceOf(s.ServiceConfig, i).path != "" {
+			if rest == "." {
+				return
+			}
+			hasParts = hasParts || exists(other.Source)
+		}
+	}
+	if !hasParts {
+		s.notePrivateCopies(key, source)
+		s.mountFile(key, source, target, nil)
+		return
+	}
+	entries, _ := os.ReadDir(source) // sourceOf has read all files, so checkFiles fails only for a folder without any.
+	for _, entry := range entries {
+		if file := filepath.Join(source, entry.Name()); s.checkFiles(file) == nil {
+			s.mountCopies(key, file, path.Join(target, entry.Name()), root)
+		}
+	}
+}
+
+// mountTargets returns the paths of the service's volumes and tmpfs.
+func (s *composeService) mountTargets() (targets []string) {
+	for _, volume := range s.Volumes {
+		targets = append(targets, path.Join("/", volume.Target))
+	}
+	for _, tmpfs := range s.Tmpfs {
+		targets = append(targets, path.Join("/", strings.Split(tmpfs, ":")[0]))
+	}
+	return targets
 }
 
 // isCovered reports whether a path in a mounted folder belongs to another volume or tmpfs of the service.
 func (s *composeService) isCovered(target, folder string) bool {
-	covers := func(other string) bool {
-		other = path.Join("/", other)
-		return len(other) > len(folder) && strings.HasPrefix(target+"/", other+"/")
-	}
-	return slices.ContainsFunc(s.Volumes, func(volume types.ServiceVolumeConfig) bool { return covers(volume.Target) }) ||
-		slices.ContainsFunc(s.Tmpfs, func(tmpfs string) bool { return covers(strings.Split(tmpfs, ":")[0]) })
+	return slices.ContainsFunc(s.mountTargets(), func(other string) bool { return len(other) > len(folder) && strings.HasPrefix(target+"/", other+"/") })
 }
 
 // mountFile adds a configuration file, or all files in a folder.
@@ -345,6 +395,10 @@ func (s *composeService) setFiles() {
 		target := cmp.Or(reference.Target, reference.Source)
 		if !path.IsAbs(target) {
 			target = path.Join("/run/secrets", target)
+		}
+		if file := s.project.Secrets[reference.Source].File; file != "" && s.hasOwnedFile(file) {
+			s.remark(fmt.Sprint("secrets.", i), "the secret %s doesn't keep the owner and mode of %s; if the program requires them, mount that file with :ro instead",
+				reference.Source, s.relative(file))
 		}
 		s.addSecret(reference.Source, s.readSecret(fmt.Sprint("secrets.", i), reference.Source))
 		s.mountReadOnly(target, modeOf(types.FileReferenceConfig(reference)), object{"secret": reference.Source})
@@ -388,6 +442,8 @@ func (s *composeService) readSecret(key, source string) (name string) {
 		s.values[name] = content
 	case isSet:
 		s.values[name] = []byte(value)
+	case secret.Content != "": // The loader has found the variable among those of an included file.
+		s.values[name] = []byte(secret.Content)
 	default:
 		s.unreadable = append(s.unreadable, fmt.Errorf("%s: secret %s: the variable %s is not set", s.placeOf(key), source, secret.Environment))
 	}

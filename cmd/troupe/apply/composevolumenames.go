@@ -28,6 +28,8 @@ type volumeSource struct {
 
 // nameVolumes fills volumeNames.
 func (c *compose) nameVolumes() error {
+	c.unifyLinks()
+	c.mountWrittenParts()
 	if err := c.keepFolders(); err != nil {
 		return err
 	}
@@ -149,7 +151,8 @@ func (c *compose) sourceOf(service types.ServiceConfig, n int) volumeSource {
 	switch info, err := os.Stat(volume.Source); {
 	case err != nil || info.IsDir():
 		return volumeSource{path: c.outermostVolume(volume.Source)}
-	case info.Mode().IsRegular() && (c.checkFiles(volume.Source) != nil || c.isWritten(volume.Source) || slices.Contains(c.inactiveFolders(), volume.Source)):
+	case info.Mode().IsRegular() && (c.needsVolume(volume.Source) || c.isWritten(volume.Source) || c.readsWritten(service, volume) ||
+		slices.Contains(c.inactiveFolders(), volume.Source)):
 		own := volumeSource{path: volume.Source}
 		if stored, _ := c.storedMount(service.Name, volume.Target); slices.Contains(c.namesFor(own), cmp.Or(stored, c.existingVolume(own.path))) {
 			return own // The volume of a folder around it would lack what was written to it.
@@ -311,7 +314,7 @@ func (c *compose) outermostVolume(folder string) (outermost string) {
 	}
 	for _, service := range c.project.Services {
 		for i, other := range service.Volumes {
-			if c.isOfProject(service, i) && isFartherOut(other.Source) && (!other.ReadOnly || c.checkFiles(other.Source) != nil) {
+			if c.isOfProject(service, i) && isFartherOut(other.Source) && (!other.ReadOnly || c.needsVolume(other.Source)) {
 				outermost = other.Source
 			}
 		}

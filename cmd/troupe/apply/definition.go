@@ -46,6 +46,12 @@ type definition struct {
 	fromCompose, checkRemoved bool
 	// buildEnvironment contains variables for the builds of its images.
 	buildEnvironment []string
+	// buildNames are the names that Compose gives to the built image on this computer.
+	buildNames []string
+	// unbuilt means that the service of a Compose file pulls its image, although it has the key build.
+	unbuilt bool
+	// buildContexts are the folders or URLs from which this command builds its images.
+	buildContexts []string
 }
 
 func (d definition) place() string { return d.source.place(d.node) }

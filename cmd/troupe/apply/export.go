@@ -259,10 +259,35 @@ func isZero(value any) bool {
 // secretsIn returns the names of variables whose values look like secrets.
 func secretsIn(fields map[string]any) []string {
 	var names []string
-	for _, difference := range cli.Differences(map[string]any{}, fields) {
+	for _, difference := range cli.Differences(map[string]any{}, withoutReferences("", fields).(map[string]any)) {
 		if strings.Contains(fmt.Sprint(difference.After)+difference.Diff, cli.Hidden) {
 			names = append(names, difference.Path)
 		}
 	}
 	return names
+}
+
+// withoutReferences returns a copy of a field's value without the objects that only name a stored secret.
+func withoutReferences(field string, value any) any {
+	switch value := value.(type) {
+	case []any:
+		list := make([]any, len(value))
+		for i, element := range value {
+			list[i] = withoutReferences(field, element)
+		}
+		return list
+	case map[string]any:
+		object := map[string]any{}
+		secret, _ := value["secret"].(string)
+		if hasFreeKeys := slices.Contains([]string{"env", "environment", "labels"}, field); field == "secrets" || secret != "" && !hasFreeKeys {
+			return object
+		}
+		for name, member := range value {
+			if member = withoutReferences(name, member); !isZero(member) {
+				object[name] = member
+			}
+		}
+		return object
+	}
+	return value
 }

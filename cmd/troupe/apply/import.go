@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
@@ -72,24 +74,49 @@ func readComposeFiles(paths []string, input io.Reader) ([]source, error) {
 	return documents, err
 }
 
-// withOverride adds the file that Compose reads in addition to a single one with a standard name.
-func withOverride(command *cobra.Command, documents []source) ([]source, error) {
-	path := documents[0].path
-	name := strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
-	if documents[len(documents)-1].path != path || name != "compose" && name != "docker-compose" {
-		return documents, nil
+// addImplicitFiles adds the files that Compose reads if the user has named only one, with a standard name: those of COMPOSE_FILE, or
+// else the override file.
+func (c *compose) addImplicitFiles(environment types.Mapping) (err error) {
+	path := c.documents[0].path
+	folder, name := filepath.Dir(path), strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
+	if c.byFlag || c.documents[len(c.documents)-1].path != path || name != "compose" && name != "docker-compose" {
+		return nil
+	}
+	if list := environment["COMPOSE_FILE"]; list != "" {
+		paths := strings.Split(list, cmp.Or(environment["COMPOSE_PATH_SEPARATOR"], string(os.PathListSeparator)))
+		for i, listed := range paths {
+			if !filepath.IsAbs(listed) {
+				paths[i] = filepath.Join(folder, listed)
+			}
+		}
+		// The folder of the first file is that of the project.
+		if isSameFile(filepath.Dir(paths[0]), folder) && slices.ContainsFunc(paths, func(listed string) bool { return isSameFile(listed, path) }) {
+			c.notes = append(c.notes, "COMPOSE_FILE selects the files "+strings.Join(paths, ", "))
+			if c.documents, err = readComposeFiles(paths, nil); err != nil {
+				return fmt.Errorf("COMPOSE_FILE: %w", err)
+			}
+			return nil
+		}
+		c.warnOnce(fmt.Sprintf("COMPOSE_FILE=%s is ignored, because it is not the project of %s; to use its files, name them in the command", list, path))
 	}
 	for _, extension := range []string{".yaml", ".yml"} {
-		if override := filepath.Join(filepath.Dir(path), name+".override"+extension); exists(override) {
-			fmt.Fprintf(command.ErrOrStderr(), "note: %s is included, as with Docker Compose\n", cli.Printable(override))
+		if override := filepath.Join(folder, name+".override"+extension); exists(override) {
+			c.notes = append(c.notes, override+" is included, as with Docker Compose")
 			more, err := readSources([]string{override}, nil)
-			return append(documents, more...), err
+			c.documents = append(c.documents, more...)
+			return err
 		}
 	}
-	return documents, nil
+	return nil
 }
 
-// mainFileOf returns the Compose file to which withOverride adds this one; otherwise the path itself.
+func isSameFile(a, b string) bool {
+	first, err := os.Stat(a)
+	second, otherErr := os.Stat(b)
+	return err == nil && otherErr == nil && os.SameFile(first, second)
+}
+
+// mainFileOf returns the Compose file to which addImplicitFiles adds this one; otherwise the path itself.
 func mainFileOf(path string) string {
 	if name, overrides := strings.CutSuffix(strings.TrimSuffix(path, filepath.Ext(path)), "compose.override"); overrides {
 		for _, extension := range []string{".yaml", ".yml"} {
@@ -121,9 +148,6 @@ Settings without an equivalent are errors that name the line. --skip leaves them
 	settings := defineCompose(flags.On(command.Flags()))
 	command.RunE = func(command *cobra.Command, args []string) error {
 		documents, err := readComposeFiles(args, command.InOrStdin())
-		if err == nil {
-			documents, err = withOverride(command, documents)
-		}
 		if err != nil {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/diff"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/jobs"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
@@ -43,12 +44,14 @@ type change struct {
 	// Warnings are the effects on named volumes that the user should confirm.
 	Warnings []string `json:"warnings,omitempty"`
 
-	// first means that an app is removed before the other changes, because another app takes over its volume or port.
+	// first means that an app is removed before the other changes, because another app takes over its volume, port or domain.
 	first bool
 	// writers are the other apps in the files that write to the volumes that this app gets.
 	writers []string
 	// images are those that the registry has for the tags of this app, as NAME@DIGEST. newImages are those that it doesn't run yet.
 	images, newImages []string
+	// rebuilt means that a build gives an existing service another image.
+	rebuilt bool
 	// steps are the release steps that run before this app. indirect are the apps on which it depends through them, or through
 	// services of Compose.
 	steps    []string
@@ -77,6 +80,7 @@ type change struct {
 	definition  definition
 	after       map[string]any
 	versionInfo map[string]any
+	version     string         // of an app or a pod that is removed; see comparedVersion
 	before      map[string]any // of a job; nil if it is created
 }
 
@@ -89,6 +93,10 @@ type planner struct {
 	force bool
 	// pull means that the registries are asked for all tags.
 	pull bool
+	// unpinned means that Marathon refuses digests.
+	unpinned bool
+	// plannedBuilds are the builds that a plan has left out.
+	plannedBuilds []change
 	// withoutCluster means that definitions are only checked.
 	withoutCluster bool
 	// secrets are those of the definitions that are being compared.
@@ -111,12 +119,18 @@ func (p planner) plan(ctx context.Context, found definitions, prune bool) ([]cha
 		return some
 	}
 	var existing apps.Existing
-	if len(found.groups) > 0 || of(group) != nil {
-		var err error
-		hasOnlyJobs := of(group, app, pod) == nil // A cluster can have Chronos without Marathon.
-		if existing, err = p.marathon.Existing(ctx); err != nil && !(hasOnlyJobs && cli.IsNotFound(err)) {
-			return nil, err
+	var err error
+	switch {
+	case len(found.groups) == 0 && of(group) == nil:
+	case of(group, app, pod) != nil:
+		existing, err = builtin.AfterStart(ctx, p.marathon.Existing)
+	default:
+		if existing, err = p.marathon.Existing(ctx); cli.IsNotFound(err) { // A cluster can have Chronos without Marathon.
+			err = nil
 		}
+	}
+	if err != nil {
+		return nil, err
 	}
 	if prune {
 		p.predecessors = slices.DeleteFunc(found.predecessors(existing), p.project.isInactive)
@@ -139,7 +153,9 @@ func (p planner) plan(ctx context.Context, found definitions, prune bool) ([]cha
 	}
 	unlisted, err := p.unlisted(ctx, found, existing, prune)
 	describeRenames(all, unlisted, writersByVolume(of(app)), existing.ByID())
-	return append(all, unlisted...), err
+	warnOfSharedPaths(all, unlisted, existing.ByID())
+	warnOfJobWriters(all, of(app), existing.ByID())
+	return append(all, unlisted...), errors.Join(err, checkRenames(all, unlisted, existing.ByID()))
 }
 
 // planRoles compares quotas, weights and reservations.
@@ -239,7 +255,10 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 		files = append(files, one.source.path)
 	}
 	planned, invalid, err := p.marathon.WithImages(images).FromFiles(files).Plan(ctx, fieldsOf(services), p.force, p.predecessors...)
-	if err != nil {
+	if err != nil && !p.unpinned && strings.Contains(err.Error(), "--pin_images") {
+		p.unpinned = true
+		return p.planServices(ctx, services)
+	} else if err != nil {
 		return nil, err
 	}
 	if removeImageChecks(services, invalid) {
@@ -295,9 +314,13 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 			}
 		default:
 			c.Fields = p.secrets.Differences(service.Before, service.After)
+			c.rebuilt = one.buildContexts != nil && !slices.Equal(one.imageKeys(), definition{kind: one.kind, fields: service.Before}.imageKeys())
 			c.Action = modify
 			if service.Restart {
 				c.Restarts = service.Replaced
+				if len(c.Fields) == 0 && len(service.NewImages) == 0 {
+					c.Note = strings.TrimSuffix("completes an interrupted update; "+c.Note, "; ")
+				}
 			} else if !slices.ContainsFunc(c.Fields, func(d cli.Difference) bool { return !isScaling(d.Path) }) {
 				c.Action = scale
 			}
@@ -450,16 +473,18 @@ func (p planner) unlisted(ctx context.Context, found definitions, existing apps.
 		action, note = remove, ""
 	}
 	var changes []change
-	add := func(kind, id string) {
+	add := func(kind, id, version string) {
 		if !listed[kind+id] && !(kind == app && p.project.isInactive(id)) {
 			listed[kind+id] = true
-			c := change{Kind: kind, ID: id, Action: action, Note: note, first: kind == app && slices.Contains(p.predecessors, id)}
+			c := change{Kind: kind, ID: id, Action: action, Note: note, version: version, first: kind == app && slices.Contains(p.predecessors, id)}
 			taker := ""
 			if kind == app {
 				taker = portTaker(id, stored, declared)
 			}
 			if c.first && taker != "" {
 				c.Note = "is removed first, because " + taker + " takes over its port"
+			} else if other := domainTaker(id, stored, declared); c.first && other != "" {
+				c.Note = "is removed first, because " + other + " takes over its domain; requests fail until that app is ready"
 			} else if c.first {
 				c.Note = "is removed first, because another app takes over its volume"
 			} else if kind == app && !prune {
@@ -475,9 +500,9 @@ func (p planner) unlisted(ctx context.Context, found definitions, existing apps.
 		switch {
 		case !found.covers(service.ID):
 		case service.Pod:
-			add(pod, service.ID)
+			add(pod, service.ID, comparedVersion(service))
 		default:
-			add(app, service.ID)
+			add(app, service.ID, comparedVersion(service))
 		}
 	}
 	names, err := p.chronos.With(ctx, groupVariable, found.covers)
@@ -485,7 +510,7 @@ func (p planner) unlisted(ctx context.Context, found definitions, existing apps.
 		return nil, err
 	}
 	for _, name := range names {
-		add(job, name)
+		add(job, name, "")
 	}
 	slices.SortFunc(changes, func(a, b change) int { return cmp.Compare(a.ID, b.ID) })
 	return changes, p.noteVolumes(ctx, changes)

@@ -74,6 +74,7 @@ func TestRenamedApps(t *testing.T) {
 		{"another app", anonymous, strings.Replace(anonymous, "store", "other", 1), false, "not in any file"},
 		{"removal", anonymous, "cmd: serve", true, "its volume /shop/db-data-688f8d73 stays"},
 		{"host name", bridge + named, bridge + named, true, "! gets another host name than /shop/db"},
+		{"domain", "cmd: a, labels: {TROUPE_DOMAIN: a.test/api}", "cmd: a, labels: {TROUPE_DOMAIN: 'b.test, A.test/api/'}", true, "/shop/pg takes over its domain"},
 		{"network of the host", named, named, true, "is removed first"},
 		{"explicit host name", bridge + named, bridge + "container: {docker: {image: store, parameters: [{key: hostname, value: a}]}, " + volume + "}", true, "is removed first"},
 	} {

@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// This file removes the apps whose data or ports other apps take over, and creates them again if that fails.
+// This file removes the apps whose data, ports or domains other apps take over, and creates them again if that fails.
 
 // removedApps are the predecessors whose removal a command has requested.
 type removedApps struct {
@@ -20,11 +20,11 @@ type removedApps struct {
 	before map[string]object
 }
 
-// hasSuccessor reports whether a change takes over the data or a port of one of the apps.
+// hasSuccessor reports whether a change takes over the data, a port or a domain of one of the apps.
 func (r removedApps) hasSuccessor(c change) bool {
 	return slices.ContainsFunc(r.ids, func(id string) bool {
 		after := map[string]object{c.ID: c.definition.fields}
-		return len(writersNextTo(id, r.before[id], after)) > 0 || portTaker(id, r.before, after) != ""
+		return len(writersNextTo(id, r.before[id], after)) > 0 || losesAddress(id, r.before, after)
 	})
 }
 
@@ -86,7 +86,7 @@ func (p planner) restorePredecessors(ctx context.Context, out io.Writer, removed
 		if existing.ByID()[id] != nil { // Its removal was refused.
 			continue
 		}
-		if portTaker(id, removed.before, existing.ByID()) != "" {
+		if losesAddress(id, removed.before, existing.ByID()) {
 			continue
 		}
 		fields := removed.before[id]
@@ -114,6 +114,11 @@ func writersNextTo(id string, fields object, all map[string]object) []string {
 		return other == id || !sharesVolume(change{ID: other, after: all[other]}, id, fields) &&
 			!slices.ContainsFunc(writtenHostPaths(all[other]), func(at string) bool { return slices.Contains(paths, at) })
 	})
+}
+
+// losesAddress reports whether another app gets a port or a domain of a removed one.
+func losesAddress(id string, before, after map[string]object) bool {
+	return portTaker(id, before, after) != "" || domainTaker(id, before, after) != ""
 }
 
 // portTaker returns the app that gets a published port of a Compose service in its group; empty if there is none. The maps contain

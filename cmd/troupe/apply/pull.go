@@ -17,7 +17,7 @@ import (
 const concurrentLookups = 8
 
 // lookUpImages asks the registries for the tags of all services with --pull, and otherwise for those with the pull policy
-// always. It returns the images, as NAME@DIGEST, and a note for each failure that doesn't stop the command:
+// always or a pushed image. It returns the images, as NAME@DIGEST, and a note for each failure that doesn't stop the command:
 // the first launch of a new service pulls its image anyway, and agents have its credentials only while it runs.
 func (p planner) lookUpImages(ctx context.Context, services []definition) (all, notes []string, err error) {
 	images, notes := make([][]string, len(services)), make([]string, len(services))
@@ -26,14 +26,19 @@ func (p planner) lookUpImages(ctx context.Context, services []definition) (all, 
 	var lookups errgroup.Group
 	lookups.SetLimit(concurrentLookups)
 	for i, one := range services {
-		if p.withoutCluster || !p.pull && field(one.fields, "labels", apps.PullPolicyLabel) != "always" {
+		service := apps.Definition{ID: one.id, Pod: one.kind == pod, Fields: one.fields}
+		isWanted := p.pull || field(one.fields, "labels", apps.PullPolicyLabel) == "always"
+		if !isWanted && !p.unpinned {
+			service, isWanted = service.PushedTags()
+		}
+		if p.withoutCluster || !isWanted || one.awaitsBuild(p.plannedBuilds) {
 			continue
 		}
 		if agents == nil {
 			agents = new(preflight.ListAgents(ctx, p.marathon.Service))
 		}
 		lookups.Go(func() error {
-			images[i], failures[i] = p.marathon.CurrentImages(ctx, *agents, apps.Definition{ID: one.id, Pod: one.kind == pod, Fields: one.fields})
+			images[i], failures[i] = p.marathon.CurrentImages(ctx, *agents, service)
 			switch {
 			case failures[i] == nil:
 			case !p.pull && errors.Is(failures[i], apps.ErrNotPinned): // forcePullImage applies.

@@ -2,6 +2,7 @@ package apply
 
 import (
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -53,6 +54,70 @@ func describeRenames(changes, unlisted []change, declared volumeWriters, stored 
 			}
 		}
 	}
+}
+
+// warnOfSharedPaths warns the apps that start to write to the hostPath of the same program outside the groups of the files, as
+// after copying or renaming a project.
+func warnOfSharedPaths(changes, unlisted []change, stored map[string]map[string]any) {
+	outside := maps.Clone(stored)
+	for _, c := range slices.Concat(changes, unlisted) {
+		if c.Kind == app {
+			delete(outside, c.ID)
+		}
+	}
+	ids := slices.DeleteFunc(sortedKeys(outside), func(id string) bool { return len(writtenHostPaths(outside[id])) == 0 })
+	for i := range changes {
+		c := &changes[i]
+		for _, at := range distinct(writtenHostPaths(c.after)) {
+			if c.Kind != app || slices.Contains(writtenHostPaths(stored[c.ID]), at) {
+				continue
+			}
+			for _, id := range ids {
+				ours, theirs := pinnedHost(c.after), pinnedHost(outside[id])
+				apart := ours != "" && theirs != "" && ours != theirs
+				if !apart && programOf(c.after) == programOf(outside[id]) && slices.Contains(writtenHostPaths(outside[id]), at) {
+					c.Warnings = append(c.Warnings, fmt.Sprintf("writes to the same files as %s in %s if both run on one host, and otherwise lacks them; "+
+						"if that is its former name, delete that app first", id, at))
+				}
+			}
+		}
+	}
+}
+
+// checkRenames refuses a new app that would write to a volume next to its former self, which the files no longer contain.
+// Marathon recognizes a second copy only if its command is unchanged, and it has no new or changed variable.
+func checkRenames(changes, unlisted []change, stored map[string]map[string]any) error {
+	for _, former := range unlisted {
+		if former.Kind != app || former.Action == remove {
+			continue
+		}
+		before := stored[former.ID]
+		written := writtenVolumes(former.ID, before)
+		for _, name := range sortedKeys(written) {
+			for _, c := range changes {
+				if c.Kind != app || c.Action != create || programOf(c.after) != programOf(before) {
+					continue
+				}
+				shared, writes := writtenVolumes(c.ID, c.after)[name]
+				if writes && !(shared && written[name]) && mountPath(c.ID, c.after, name) == mountPath(former.ID, before, name) {
+					return fmt.Errorf("app %s: %s already writes to the volume %s, and a second copy of its program can destroy the data. If you have "+
+						"renamed it, add --prune or delete %[2]s first; the volume keeps its data. To run both, declare them in one file", c.ID, former.ID, name)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// programOf returns the name of an app's image without its registry, folder and version, or else its command.
+func programOf(fields object) string {
+	image, hasImage := field(fields, "container", "docker", "image").(string)
+	if !hasImage {
+		return fmt.Sprint(field(fields, "cmd"), listAt(fields, "args"))
+	}
+	image, _, _ = strings.Cut(path.Base(image), "@")
+	image, _, _ = strings.Cut(image, ":")
+	return image
 }
 
 // warnOfNewPaths warns the new apps that take over a volume of a removed one, unless one of them gets it at the same path.

@@ -3,6 +3,7 @@ package apply
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -51,6 +53,9 @@ type savedChange struct {
 	Indirect  []any    `json:"indirectDependencies,omitempty"`
 	Awaited   []string `json:"awaited,omitempty"`
 	Ports     []int    `json:"changedPorts,omitempty"`
+	// Version and OwnVolumes describe an app or a pod that is removed. Plans of earlier builds lack them.
+	Version    string   `json:"version,omitempty"`
+	OwnVolumes []string `json:"ownVolumes,omitempty"`
 }
 
 // save writes the changes to a file that only its owner can read, because definitions can contain secrets.
@@ -70,7 +75,7 @@ func save(path string, changes []change, force bool) error {
 			withData := slices.DeleteFunc(sortedKeys(writtenVolumes(c.ID, c.after)), func(name string) bool { return slices.Contains(c.empty, name) })
 			plan.Changes = append(plan.Changes, savedChange{
 				c.Kind, c.ID, c.Action, c.definition.fields, c.after, c.versionInfo, c.before, c.Warnings, c.first, c.writers, c.images, c.left, withData,
-				c.definition.fromCompose, c.newImages, c.secrets, c.steps, c.indirect, c.awaited, c.ports,
+				c.definition.fromCompose, c.newImages, c.secrets, c.steps, c.indirect, c.awaited, c.ports, c.version, c.Volumes,
 			})
 		}
 		if c.isOne() && len(c.images) > 0 {
@@ -133,6 +138,49 @@ func (p savedPlan) changes() []change {
 	return all
 }
 
+// comparedVersion returns the version that an app or a pod must keep for a saved plan to remove it. Scaling an app doesn't change it.
+func comparedVersion(service apps.Definition) string {
+	return cmp.Or(service.ConfiguredAt, service.Version)
+}
+
+func errOutdated(name string) error {
+	return fmt.Errorf("%s was changed by somebody else since it was compared with the file; run `troupe plan` again", name)
+}
+
+// checkServices returns an error if an app of a saved plan has changed since, or if a removal would delete more than the plan has
+// shown. Marathon doesn't check removals, and it checks each deployment only when other ones may have begun.
+func (p planner) checkServices(ctx context.Context, saved *savedPlan) error {
+	if !slices.ContainsFunc(saved.Changes, func(c savedChange) bool { return c.Kind == app || c.Kind == pod }) {
+		return nil
+	}
+	existing, err := p.marathon.Existing(ctx)
+	if err != nil {
+		return err
+	}
+	byID := map[string]apps.Definition{}
+	for _, service := range existing.Services {
+		byID[service.ID] = service
+	}
+	var all []error
+	for _, c := range saved.Changes {
+		now, exists := byID[c.ID]
+		switch configuredAt, _ := c.VersionInfo["lastConfigChangeAt"].(string); {
+		case c.Kind == app && c.Action != remove && now.ConfiguredAt != configuredAt:
+			all = append(all, errOutdated(c.ID))
+		case c.Action != remove || c.Version == "" || !exists:
+		case comparedVersion(now) != c.Version:
+			all = append(all, errOutdated(c.ID))
+		default:
+			volumes, err := apps.OwnVolumes(ctx, p.marathon, c.ID, c.Kind == pod)
+			if err == nil && (len(volumes) > len(c.OwnVolumes) || len(without(volumes, c.OwnVolumes)) > 0) {
+				err = fmt.Errorf("%s has volumes that the plan hasn't shown, and its removal would delete them; run `troupe plan` again", c.ID)
+			}
+			all = append(all, err)
+		}
+	}
+	return errors.Join(all...)
+}
+
 // checkVolumes returns an error if an app of a saved plan would get an empty volume that had data when the plan was made.
 func (p planner) checkVolumes(ctx context.Context, saved *savedPlan) error {
 	var services []savedChange
@@ -161,7 +209,7 @@ func (p planner) checkVolumes(ctx context.Context, saved *savedPlan) error {
 	return err
 }
 
-// checkJobs returns an error if a job of a saved plan has changed since. For apps, Marathon checks this.
+// checkJobs returns an error if a job of a saved plan has changed since.
 func (p planner) checkJobs(ctx context.Context, changes []change) error {
 	var scheduled []definition
 	var before []map[string]any
@@ -183,7 +231,7 @@ func (p planner) checkJobs(ctx context.Context, changes []change) error {
 			return err
 		}
 		if found, err := text.JSON(now.Before); err != nil || !bytes.Equal(found, expected) {
-			return errors.Join(err, fmt.Errorf("job %s was changed by somebody else since it was compared with the file; run `troupe plan` again", scheduled[i].id))
+			return errors.Join(err, errOutdated("job "+scheduled[i].id))
 		}
 	}
 	return nil

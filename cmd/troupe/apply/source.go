@@ -162,6 +162,8 @@ func yamlError(path string, err error) error {
 	message := strings.TrimPrefix(err.Error(), "yaml: ")
 	if position, rest, found := strings.Cut(message, ": "); found && strings.HasPrefix(position, "line ") {
 		path, message = path+":"+strings.TrimPrefix(position, "line "), rest
+	} else if strings.HasPrefix(message, "did not find expected") { // The parser omits the number of the first line.
+		path += ":1"
 	}
 	if strings.Contains(message, "cannot start any token") {
 		message += "; if the line begins with a tab, indent it with spaces"

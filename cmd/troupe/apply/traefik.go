@@ -3,9 +3,12 @@ package apply
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/pattern"
@@ -25,6 +28,7 @@ var (
 	restrictiveRule = pattern.Of(`(?i)!|\b(ClientIP|Header|Method|Path|Query)`)
 	// accessMiddleware matches the definitions of middlewares that refuse clients.
 	accessMiddleware = pattern.Of(`^traefik\.(?:http|tcp)\.middlewares\.([^.]+)\.(basicauth|digestauth|forwardauth|ipallowlist|ipwhitelist|plugin)\.`)
+	stripMiddleware  = pattern.Of(`^traefik\.http\.middlewares\.([^.]+)\.stripprefix\.prefixes$`)
 	// entryPointProtection matches Traefik's flags and variables that apply to all routers of an entry point.
 	entryPointProtection = pattern.Of(`(?i)entrypoints[._]([^.=\s]+)[._]http[._](middlewares|tls[._]options)`)
 	ruleToken            = pattern.Of("`[^`]*`|\"[^\"]*\"|\\w+|&&|\\|\\||\\S")
@@ -69,6 +73,8 @@ func (s *composeService) checkTraefikLabels() {
 			s.warnOfProtection(place, "the rule in "+name, "the service's only protection")
 		}
 	}
+	stripped := s.strippedPrefixes()
+	s.checkStrippedPrefixes(place, labels, stripped)
 	for _, name := range sortedKeys(labels) {
 		value := strings.ToLower(labels[name])
 		switch {
@@ -76,14 +82,70 @@ func (s *composeService) checkTraefikLabels() {
 			s.remark(place, "%s has no equivalent; the built-in balancer connects without TLS, so the domain needs a port with plain HTTP", name)
 		case strings.HasSuffix(name, ".sticky.cookie") && value != "false", strings.HasSuffix(name, ".sticky.cookie.name"):
 			s.remark(place, "%s has no equivalent; requests of one client go to any instance, unless HAProxy serves them with HAPROXY_0_STICKY", name)
-		case strings.HasSuffix(name, ".stripprefix.prefixes"):
-			s.remark(place, "%s has no effect; to remove the path of the domain from requests, add the label %s: \"true\"", name, marathon.StripPathLabel)
 		}
-		if subject := traefikProtection(labels, name); subject != "" {
+		if subject := traefikProtection(name, labels[name], stripped); subject != "" {
 			s.warnOfProtection(place, subject, "the service's only protection")
 		}
 		if defined := accessMiddleware().FindStringSubmatch(name); defined != nil && !usesMiddleware(labels, defined[1]) {
 			s.warnOfProtection(place, "the middleware "+defined[1], "the only protection of other services")
+		}
+	}
+}
+
+// strippedPrefixes returns the prefixes that middlewares remove, by their names. Any service can define a middleware.
+func (c *compose) strippedPrefixes() map[string][]string {
+	stripped := map[string][]string{}
+	for _, name := range sortedKeys(c.project.Services) {
+		service := c.project.Services[name]
+		for _, labels := range []types.Labels{service.Labels, cmp.Or(service.Deploy, &types.DeployConfig{}).Labels} {
+			for label, value := range labels {
+				if found := stripMiddleware().FindStringSubmatch(strings.ToLower(label)); found != nil && value != "" {
+					stripped[found[1]] = strings.Split(strings.ReplaceAll(value, " ", ""), ",")
+				}
+			}
+		}
+	}
+	return stripped
+}
+
+// checkStrippedPrefixes reports the middlewares of the service's routers that remove a prefix. Troupe's label removes the
+// whole path of every domain, so it is advised only if they do the same.
+func (s *composeService) checkStrippedPrefixes(place string, labels map[string]string, stripped map[string][]string) {
+	var used []string
+	same := map[hostAndPrefix]bool{}
+	for _, name := range sortedKeys(labels) {
+		router := routerLabel().FindStringSubmatch(name)
+		if router == nil {
+			continue
+		}
+		var own, prefixes []string
+		for _, middleware := range middlewaresIn(labels["traefik.http.routers."+router[1]+".middlewares"]) {
+			for _, one := range append(middlewaresIn(labels["traefik.http.middlewares."+middleware+".chain.middlewares"]), middleware) {
+				if stripped[one] != nil {
+					own, prefixes = append(own, one), append(prefixes, stripped[one]...)
+				}
+			}
+		}
+		used = append(used, own...)
+		for _, m := range parseRule(labels[name]) {
+			// Traefik removes the first prefix that matches.
+			first := slices.IndexFunc(prefixes, func(p string) bool { return strings.HasPrefix(m.prefix+"/", p) || strings.HasPrefix(p, m.prefix+"/") })
+			removed := ""
+			if first >= 0 {
+				removed = strings.TrimSuffix(prefixes[first], "/")
+			}
+			if _, known := same[m]; !known || first >= 0 { // A second router for the same URLs usually redirects to HTTPS.
+				same[m] = removed == m.prefix && len(own) <= 1
+			}
+		}
+	}
+	slices.Sort(used)
+	for _, middleware := range slices.Compact(used) {
+		if len(same) > 0 && !slices.Contains(slices.Collect(maps.Values(same)), false) {
+			s.remark(place, "the middleware %s has no effect; to remove the path of the domain from requests, add the label %s: \"true\"", middleware, marathon.StripPathLabel)
+		} else {
+			s.remark(place, "the middleware %s has no equivalent; it removes %s from requests, but the label %s removes the whole path of each domain",
+				middleware, strings.Join(stripped[middleware], ","), marathon.StripPathLabel)
 		}
 	}
 }
@@ -121,11 +183,8 @@ func usesMiddleware(labels map[string]string, middleware string) bool {
 var publicEntryPoints = strings.Fields("web websecure web-secure http https")
 
 // traefikProtection describes a label that may restrict access; empty for other labels.
-func traefikProtection(labels map[string]string, name string) string {
-	value := labels[name]
-	mayProtect := func(middleware string) bool {
-		return labels["traefik.http.middlewares."+middleware+".stripprefix.prefixes"] == ""
-	}
+func traefikProtection(name, value string, stripped map[string][]string) string {
+	mayProtect := func(middleware string) bool { return stripped[middleware] == nil }
 	isPublic := func(entry string) bool {
 		return slices.Contains(publicEntryPoints, strings.ToLower(strings.TrimSpace(entry)))
 	}
@@ -155,11 +214,7 @@ func traefikDomains(labels map[string]string) (domains, others []string) {
 			if strings.HasSuffix(labels["traefik.http.routers."+router[1]+".service"], "@internal") { // It leads to Traefik itself.
 				continue
 			}
-			parser := &ruleParser{tokens: ruleToken().FindAllString(labels[name], -1)}
-			if matches = parser.alternatives(); len(parser.tokens) > 0 {
-				matches = nil
-			}
-			port = traefikPort(labels, router[1])
+			matches, port = parseRule(labels[name]), traefikPort(labels, router[1])
 		} else if frontend := frontendLabel().FindStringSubmatch(name); frontend != nil {
 			matches, port = parseFrontendRule(labels[name]), cmp.Or(labels["traefik."+frontend[1]+"port"], labels["traefik.port"])
 		} else {
@@ -236,6 +291,15 @@ func parseFrontendRule(rule string) []hostAndPrefix {
 		matches = both(matches, matcher(name, strings.Split(arguments, ",")))
 	}
 	return matches
+}
+
+// parseRule returns the alternatives of a rule of version 2 or later; nil if it has no equivalent.
+func parseRule(rule string) []hostAndPrefix {
+	parser := &ruleParser{tokens: ruleToken().FindAllString(rule, -1)}
+	if matches := parser.alternatives(); len(parser.tokens) == 0 {
+		return matches
+	}
+	return nil
 }
 
 // ruleParser parses a rule of version 2 or later, such as Host(`a.example`) && (PathPrefix(`/a`) || PathPrefix(`/b`)).

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -37,8 +38,17 @@ func (p planner) describeVolumes(c *change, effects []apps.VolumeEffect) (notes 
 	if p.project != nil && slices.Contains(p.project.renamedHosts, c.ID) {
 		c.Warnings = append(c.Warnings, "gets another host name a last time; if it finds its files by that name, as RabbitMQ does, set hostname to the present one")
 	}
+	if p.project != nil {
+		c.Warnings = append(c.Warnings, p.project.moves[c.ID]...)
+	}
 	for _, effect := range effects {
+		if p.project != nil && p.project.exchangesAnchor(c.definition, effect.Name) {
+			continue
+		}
 		if effect.Empty && p.project != nil && p.project.folders[effect.Name] != "" { // apply fills it first.
+			continue
+		}
+		if !effect.Warning && p.project != nil && slices.Contains(p.project.filled, effect.Name) { // This replaces an interrupted fill.
 			continue
 		}
 		if p.project != nil && p.project.folders[effect.Name] != "" && !effect.Warning { // The folder may never have filled it.
@@ -129,12 +139,55 @@ func leftVolumes(one definition, before object) []string {
 	return sortedKeys(addedVolumes(definition{id: one.id, fields: before}, one.fields))
 }
 
-// jobVolumeWarnings names the volumes to which a job can write only before a change.
+// jobVolumeWarnings names the volumes to which a job can write only before a change, or no longer at the same path.
 func jobVolumeWarnings(before, after object) (warnings []string) {
 	for _, name := range leftVolumes(definition{id: "/job", fields: after}, before) { // With this ID, the names stay as they are written.
 		warnings = append(warnings, "no longer writes to the volume "+strings.TrimPrefix(name, "/"))
 	}
+	written := writtenVolumes("/job", before)
+	for _, name := range sortedKeys(writtenVolumes("/job", after)) {
+		if _, wrote := written[name]; wrote && mountPath("/job", before, name) != mountPath("/job", after, name) {
+			warnings = append(warnings, fmt.Sprintf("gets the volume %s at %s instead of %s",
+				strings.TrimPrefix(name, "/"), mountPath("/job", after, name), mountPath("/job", before, name)))
+		}
+	}
 	return warnings
+}
+
+// warnOfJobWriters warns the jobs that start to write to a volume that an app doesn't share, unless the files declare that app
+// and the job has its own command. stored contains the existing definitions.
+func warnOfJobWriters(changes []change, declared []definition, stored map[string]object) {
+	others := map[string]object{}
+	maps.Copy(others, stored)
+	isDeclared := map[string]bool{}
+	for _, one := range declared {
+		others[one.id], isDeclared[one.id] = one.fields, true
+	}
+	lacksCommand := func(job object) bool {
+		command, _ := field(job, "command").(string)
+		return command == "" && len(listAt(job, "arguments")) == 0
+	}
+	for i := range changes {
+		c := &changes[i]
+		if c.Kind != job {
+			continue
+		}
+		after, before := c.definition.fields, c.before
+		if lacksCommand(after) && !lacksCommand(before) {
+			before = nil // Another program writes from now on.
+		}
+		for _, name := range sortedKeys(addedVolumes(definition{id: path.Join(groupOfJob(after), "job"), fields: after}, before)) {
+			for _, id := range sortedKeys(others) {
+				switch shared, writes := writtenVolumes(id, others[id])[name]; {
+				case !writes || shared:
+				case lacksCommand(after):
+					c.Warnings = append(c.Warnings, "has no command, and writes to the volume "+name+" at the same time as "+id+"; a second copy of a database destroys its data")
+				case !isDeclared[id]:
+					c.Warnings = append(c.Warnings, "writes to the volume "+name+" at the same time as "+id)
+				}
+			}
+		}
+	}
 }
 
 // volumeWriters contains the IDs of the apps that write to each named volume.
@@ -160,7 +213,7 @@ func (w volumeWriters) joinedBy(one definition, before object) (others []string)
 
 // predecessors returns the apps that --prune removes, and that write to a volume or a path that an app in the files gets, as after
 // renaming a database. They must have stopped before that app starts, unless both share the volume. The same applies to the
-// published ports of Compose.
+// published ports of Compose, and to domains.
 func (d definitions) predecessors(existing apps.Existing) (ids []string) {
 	stored, before, declared := existing.ByID(), existing.ByID(), d.appsByID()
 	added := map[string]bool{} // whether all new writers share the volume
@@ -186,7 +239,7 @@ func (d definitions) predecessors(existing apps.Existing) (ids []string) {
 			successorsShare, isAdded := added[name]
 			precedes = precedes || isAdded && !(shared && successorsShare)
 		}
-		if d.covers(id) && (precedes || portTaker(id, before, declared) != "") {
+		if d.covers(id) && (precedes || losesAddress(id, before, declared)) {
 			ids = append(ids, id)
 		}
 	}

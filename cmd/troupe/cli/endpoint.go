@@ -139,13 +139,7 @@ func (e Endpoint) Call(ctx context.Context, call, into proto.Message) error {
 	if err != nil {
 		return err
 	}
-	var answer io.ReadCloser
-	for began := time.Now(); ; {
-		answer, err = e.Ask(ctx, http.MethodPost, "/api/v1", bytes.NewReader(body), InProtobuf)
-		if !isStarting(err) || time.Since(began) > ToolTimeout || !sleep.For(ctx, ToolTimeout/50) {
-			break
-		}
-	}
+	answer, err := e.Ask(ctx, http.MethodPost, "/api/v1", bytes.NewReader(body), InProtobuf)
 	if err != nil {
 		return err
 	}
@@ -163,7 +157,7 @@ func (e Endpoint) Call(ctx context.Context, call, into proto.Message) error {
 	return nil
 }
 
-// isStarting reports whether a master or agent refused a call because it has just been elected or started.
+// isStarting reports whether a master or agent refused a request because it has just been elected or started.
 func isStarting(err error) bool {
 	code := rest.CodeOf(err)
 	return code == calls.CodeNoLeader || code == calls.CodeRecovering
@@ -197,8 +191,22 @@ func (e Endpoint) Ask(ctx context.Context, method, path string, body io.Reader, 
 	return answer, err
 }
 
-// AskWith is like Ask with additional headers. It also returns those of the response.
+// AskWith is like Ask with additional headers. It also returns those of the response. It waits for a server that has just
+// started, unless the body is a stream, which can't be sent again.
 func (e Endpoint) AskWith(ctx context.Context, method, path string, body io.Reader, media string, headers map[string]string) (io.ReadCloser, http.Header, error) {
+	content, inMemory := body.(*bytes.Reader)
+	for began := time.Now(); ; {
+		if inMemory {
+			body = new(*content) // The transport may still read the copy of the previous attempt.
+		}
+		answer, header, err := e.askOnce(ctx, method, path, body, media, headers)
+		if !isStarting(err) || body != nil && !inMemory || time.Since(began) > ToolTimeout || !sleep.For(ctx, ToolTimeout/50) {
+			return answer, header, err
+		}
+	}
+}
+
+func (e Endpoint) askOnce(ctx context.Context, method, path string, body io.Reader, media string, headers map[string]string) (io.ReadCloser, http.Header, error) {
 	if e.leading != nil {
 		var err error
 		if e.Address, err = e.leading.current(ctx); err != nil {
@@ -260,7 +268,7 @@ func explainForbidden(reason, path string) string {
 		return reason
 	case strings.Contains(path, "files/"):
 		return "Not authorized: the output of a task requires the level viewer for its group. Other files require deployer, " +
-			"or admin for / if the task is not confined. The ACLs can also forbid it"
+			"or admin for / if the task is not confined. A batch job without an image is open only to its submitter and admins of /. The ACLs can also forbid it"
 	}
 	return "Not authorized: the ACLs or your grants don't allow it. Changes of hosts, quotas and weights require the level admin for /; " +
 		"`troupe access whoami` shows your levels"

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"net"
@@ -38,6 +39,33 @@ func TestCallsOfStartingMasters(t *testing.T) {
 		_, err := endpoint.MasterCall(t.Context(), masterv1.Call_GET_HEALTH)
 		if (err != nil) != (test.want != "") || err != nil && !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: got %v after %d calls", test.text, err, calls)
+		}
+	}
+}
+
+// Each attempt has the whole body. A stream is sent only once.
+func TestRequestsToStartingMasters(t *testing.T) {
+	for _, test := range []struct {
+		body io.Reader
+		want string
+	}{
+		{nil, "[][]"},
+		{bytes.NewReader([]byte("sesame")), "[sesame][sesame]"},
+		{io.MultiReader(strings.NewReader("sesame")), "[sesame]"},
+	} {
+		received := ""
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			isFirst := received == ""
+			if received += "[" + string(body) + "]"; isFirst {
+				http.Error(w, "Master has not finished recovery", http.StatusServiceUnavailable)
+			}
+		}))
+		endpoint := Endpoint{Access: Access{Scheme: "http", Client: server.Client()}, Address: server.Listener.Addr().String()}
+		err := endpoint.Exchange(t.Context(), http.MethodPut, "/secrets/db", test.body, nil)
+		server.Close()
+		if received != test.want || (err == nil) != strings.Contains(test.want, "][") {
+			t.Errorf("the master received %s, want %s; error: %v", received, test.want, err)
 		}
 	}
 }

@@ -96,14 +96,17 @@ func (f *batchFlags) start(ctx context.Context, log zerolog.Logger, tell func(ad
 	f.queue.Refuse = time.Duration(f.refuse) * time.Millisecond
 	return s.lead(ctx, func() framework.Scheduler { return batch.New(f.queue) },
 		func(messenger actors.Messenger, queue actors.PID) (http.Handler, error) {
-			return batchapi.New(s.api, messenger, queue, s.followCapacity(s.term, messenger, queue)), nil
+			return batchapi.New(s.api, messenger, queue, s.secrets(), s.followCapacity(s.term, messenger, queue)), nil
 		})
 }
 
 // The agents are read at capacityInterval, and before a submission if the last answer is older than capacityLifetime.
 const capacityInterval, capacityLifetime = 30 * time.Second, time.Second
 
-// followCapacity sends the sizes of the agents to the queue when they change, until ctx ends. refresh checks them at once.
+// emptyCapacityLifetime applies to an answer without agents.
+const emptyCapacityLifetime = 10 * time.Millisecond
+
+// followCapacity sends the sizes of the agents and the weights of the roles to the queue when they change, until ctx ends. refresh checks them at once.
 func (s *service) followCapacity(ctx context.Context, messenger actors.Messenger, queue actors.PID) (refresh func()) {
 	var (
 		mu     sync.Mutex
@@ -119,7 +122,7 @@ func (s *service) followCapacity(ctx context.Context, messenger actors.Messenger
 		}
 		ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
 		defer cancel()
-		var answer *masterv1.Response
+		var answer, weights *masterv1.Response
 		var err error
 		if leader.Address == "" {
 			leader, err = s.master.Leader(ctx, s.way)
@@ -127,14 +130,17 @@ func (s *service) followCapacity(ctx context.Context, messenger actors.Messenger
 		if err == nil {
 			answer, err = leader.MasterCall(ctx, masterv1.Call_GET_AGENTS)
 		}
+		if err == nil {
+			weights, err = leader.MasterCall(ctx, masterv1.Call_GET_WEIGHTS)
+		}
 		if read = time.Now(); err != nil {
 			s.log.Warn().Err(err).Msg("failed to read the sizes of the agents")
-		} else if capacity := capacityOf(answer.GetGetAgents()); !proto.Equal(capacity, known) {
+		} else if capacity := capacityOf(answer.GetGetAgents(), weights.GetGetWeights().GetWeightInfos()); !proto.Equal(capacity, known) {
 			known = capacity
 			messenger.Send(queue, capacity)
 		}
 		if err == nil && len(known.GetAgents()) == 0 { // They are about to register.
-			read = time.Time{}
+			read = read.Add(emptyCapacityLifetime - capacityLifetime)
 		}
 	}
 	go func() {
@@ -146,8 +152,11 @@ func (s *service) followCapacity(ctx context.Context, messenger actors.Messenger
 }
 
 // capacityOf includes the agents that are expected after a master failover.
-func capacityOf(agents *masterv1.Response_GetAgents) *pb.Capacity {
-	infos, capacity := agents.GetRecoveredAgents(), &pb.Capacity{}
+func capacityOf(agents *masterv1.Response_GetAgents, weights []*mesos.WeightInfo) *pb.Capacity {
+	infos, capacity := agents.GetRecoveredAgents(), &pb.Capacity{Weights: map[string]float64{}}
+	for _, weight := range weights {
+		capacity.Weights[weight.GetRole()] = weight.GetWeight()
+	}
 	for _, agent := range agents.GetAgents() {
 		infos = append(infos, agent.GetAgentInfo())
 	}

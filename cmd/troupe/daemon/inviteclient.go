@@ -48,7 +48,7 @@ func (f clientFlags) check(asMaster bool) error {
 	case !f.isSet() && *f.readOnly:
 		return errors.New("flag --read_only requires --client")
 	case !f.isSet() && f.levels.IsSet():
-		return errors.New("flags --viewer, --deployer and --admin require --client")
+		return errors.New("flags --user, --viewer, --deployer and --admin require --client")
 	case !f.isSet():
 		return nil
 	case asMaster:
@@ -91,7 +91,9 @@ func (f clientFlags) admit(ctx context.Context, warnings io.Writer) (credential 
 	if err != nil {
 		return nil, err
 	}
-	if revoked, _, err := revokeTokens(ctx, slices.DeleteFunc(known, func(host *local.JoinedHost) bool { return host.Name != *f.name })); err != nil {
+	earlier := slices.DeleteFunc(known, func(host *local.JoinedHost) bool { return host.Name != *f.name })
+	revoked, kept, err := revokeTokens(ctx, earlier)
+	if err != nil {
 		return nil, err
 	} else if revoked {
 		fmt.Fprintf(warnings, "# The earlier token of %s is revoked.\n", *f.name)
@@ -118,6 +120,13 @@ func (f clientFlags) admit(ctx context.Context, warnings io.Writer) (credential 
 	}
 	for _, warning := range outcome.Warnings {
 		fmt.Fprintln(warnings, "# Warning: "+cli.Printable(warning))
+	}
+	if leader, err := hostClusterLeader(ctx); err == nil { // A revocation has changed the secrets.
+		var created strings.Builder
+		grants.WarnOfCreatedTokens(ctx, leader, &created, tokenCreators(earlier, kept)...)
+		for line := range strings.Lines(created.String()) {
+			fmt.Fprint(warnings, "# "+line)
+		}
 	}
 	if credential != nil {
 		return credential, nil

@@ -49,7 +49,7 @@ HOST is the name or the address of a host, or the name of a client from ` + "`tr
 		}
 		outcome, err := master.Revoke(ctx, args[0])
 		if errors.Is(err, invitation.ErrUnknownHost) {
-			return cli.NotFound(errors.New(cli.Printable(err.Error())))
+			return cli.NotFound(errors.New(cli.Printable(err.Error()) + "; for a token, use `troupe token revoke`"))
 		}
 		if err != nil {
 			return err
@@ -77,9 +77,23 @@ HOST is the name or the address of a host, or the name of a client from ` + "`tr
 		for _, warning := range outcome.Warnings {
 			fmt.Fprintln(command.ErrOrStderr(), "warning: "+cli.Printable(warning))
 		}
+		if leader, err := hostClusterLeader(ctx); err == nil { // The revocation has succeeded in any case.
+			grants.WarnOfCreatedTokens(ctx, leader, command.ErrOrStderr(), tokenCreators(outcome.Hosts, kept)...)
+		}
 		return nil
 	}
 	return command
+}
+
+// tokenCreators returns the principals with which hosts and clients could create tokens. kept is the result of revokeTokens.
+func tokenCreators(hosts []*local.JoinedHost, kept []string) (principals []string) {
+	for _, host := range hosts {
+		principals = append(principals, "root@"+host.Name+".troupe") // A limited client may have had all permissions before.
+		if len(host.Tokens) > 0 && !slices.Contains(kept, host.Name) {
+			principals = append(principals, "token:"+host.Name)
+		}
+	}
+	return principals
 }
 
 // ownMaster returns the master of this host, which changes the list of joined hosts.

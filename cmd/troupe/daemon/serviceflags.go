@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/election"
 	"github.com/troupe-project/troupe/cluster/predecessor"
 	"github.com/troupe-project/troupe/cluster/registry"
+	"github.com/troupe-project/troupe/cluster/rest"
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cluster/standby"
 	"github.com/troupe-project/troupe/cluster/zookeeper"
@@ -178,7 +179,12 @@ func (f *serviceFlags) begin(log zerolog.Logger, via string) (*service, error) {
 	front.TLS = at.peers
 	f.derive(at)
 	f.options.HTTP.Masters, f.options.HTTP.Client, f.options.HTTP.Scheme = cli.MastersOverHTTP(*f.master.Value), access.Client, access.Scheme
-	return &service{f, at, api, instance, front, log, nil}, nil
+	s := &service{f, at, api, instance, front, log, nil}
+	s.api.Master = func() rest.Client {
+		masters := s.secrets()
+		return rest.Client{HTTP: masters.HTTP, Leader: masters.Leader}
+	}
+	return s, nil
 }
 
 // serve answers requests until the returned function is called.

@@ -22,6 +22,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/zookeeper"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/recovery"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -152,6 +153,7 @@ func memoryInBackup(framework, path string) (*memory, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
+	recovery.MarkBatchQueue(&backup, nil)
 	kept := registry.NewMemory()
 	for _, one := range backup.Frameworks {
 		if one.Framework == framework {

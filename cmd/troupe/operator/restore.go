@@ -27,6 +27,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/masterlog"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/recovery"
 	"github.com/troupe-project/troupe/messages/codec"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/version"
@@ -116,6 +117,15 @@ func readBackup(path string) (registry.Backup, error) {
 	return backup, nil
 }
 
+// prepare adapts a backup to the entries that it replaces, and prints its effects. unreadable is the error from reading them.
+func (r restore) prepare(backup *registry.Backup, present []*local.Entry, unreadable error) {
+	if !*r.quorum { // All members need the same backup, but their logs can differ.
+		recovery.KeepSetup(backup, present)
+	}
+	r.nameRevived(*backup, present, unreadable)
+	recovery.WarnOfSetup(r.warnings, backup.Entries, present)
+}
+
 func (r restore) run(ctx context.Context, out io.Writer, path string) error {
 	backup, err := readBackup(path)
 	if err != nil {
@@ -124,7 +134,7 @@ func (r restore) run(ctx context.Context, out io.Writer, path string) error {
 	put := func(store registry.Store) error { return r.replace(store, backup.Entries) }
 	if *r.workDir != "" {
 		present, err := r.presentOnDisk(ctx)
-		if r.nameRevived(backup, present, err); *r.dryRun {
+		if r.prepare(&backup, present, err); *r.dryRun {
 			return nil
 		}
 	}
@@ -137,7 +147,7 @@ func (r restore) run(ctx context.Context, out io.Writer, path string) error {
 		var saved string
 		err = r.inZooKeeper(ctx, func(store registry.Store) (err error) {
 			present, err := store.Fetch()
-			if r.nameRevived(backup, present, err); *r.dryRun {
+			if r.prepare(&backup, present, err); *r.dryRun {
 				return nil
 			}
 			if *r.force {
@@ -195,13 +205,20 @@ func (r restore) atMasters(ctx context.Context, out io.Writer, way cli.AccessFla
 		masters = append(masters, master)
 	}
 	before := survey(ctx, masters)
+	for _, one := range before {
+		if cli.StatusOf(cli.ForScripts(one.err)) == cli.StatusRefused {
+			return cli.ForScripts(fmt.Errorf("nothing was changed: %w", one.err))
+		}
+	}
 	present, err := backupAtMasters(ctx, access, before)
-	if r.nameRevived(backup, present.Entries, err); *r.dryRun {
+	r.prepare(&backup, present.Entries, err)
+	if recovery.KeepInstances(r.warnings, &backup, present.Frameworks); *r.dryRun {
 		return nil
 	}
 	if err := r.checkMasters(before, len(masters)); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
+	recovery.MarkBatchQueue(&backup, present.Frameworks)
 	leader, err := r.beginCluster(ctx, out, masters, before, backup)
 	if err != nil {
 		return err
@@ -365,6 +382,7 @@ func (r restore) inQuorum(ctx context.Context, backup registry.Backup) error {
 	if err != nil {
 		return err
 	}
+	recovery.MarkBatchQueue(&backup, nil) // All members need the same backup, but their logs can differ.
 	return logs.Restore(*r.workDir, backup, *r.force)
 }
 

@@ -89,6 +89,7 @@ func (k kitRestore) run(command *cobra.Command, r restore) error {
 	if err = plan.Print(out); options.Force {
 		r.warnings = out
 		r.nameRevived(plan.State, present.Entries, nil)
+		recovery.WarnOfSetup(out, plan.State.Entries, present.Entries)
 	}
 	if err != nil || *r.dryRun {
 		return err
@@ -115,7 +116,7 @@ func (k kitRestore) run(command *cobra.Command, r restore) error {
 		}
 	}
 	if err := plan.Finish(ctx, out, leader, k.marathon); err != nil {
-		return fmt.Errorf("%w\nThe state is restored; repeat the command without --force to continue", err)
+		return fmt.Errorf("%w\n%s", err, plan.NextStep())
 	}
 	return nil
 }

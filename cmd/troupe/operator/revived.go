@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/masterlog"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/recovery"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
@@ -77,20 +78,81 @@ func (r restore) nameRevived(backup registry.Backup, present []*local.Entry, unr
 		for _, line := range lines {
 			fmt.Fprintln(r.warnings, "  "+cli.Printable(line))
 		}
-		fmt.Fprintln(r.warnings, "After the restore, end them again with `troupe token revoke` and `troupe access`")
+		fmt.Fprintln(r.warnings, "If you ended them after the backup, end them again with `troupe token revoke` and `troupe access`")
 	case *r.dryRun && unreadable != nil:
 		fmt.Fprintln(r.warnings, "the backup has no tokens or grants")
 	case *r.dryRun:
 		fmt.Fprintln(r.warnings, "the backup brings back no tokens or grants")
 	}
+	if names := unknownUsers(restored, registrar.Grantees(present)); len(names) > 0 {
+		fmt.Fprintf(r.warnings, "warning: the backup lacks the grants of these users: %s\nThey lose them; make them again with `troupe access grant`\n",
+			cli.Printable(strings.Join(names, ", ")))
+	}
+	if names := lostTokens(restored, registrar.Grantees(present), time.Now()); len(names) > 0 {
+		fmt.Fprintf(r.warnings, "warning: the backup lacks these tokens: %s\n"+
+			"They become invalid; replace them with `troupe token create`, or for a client with `troupe invite --client`\n", cli.Printable(strings.Join(names, ", ")))
+	}
 	// The restore reports a damaged backup, and must be able to replace a damaged registry.
 	saved, _ := registrar.Secrets(backup.Entries)
 	current, _ := registrar.Secrets(present)
 	if names := changedSecrets(saved, current); len(names) > 0 {
-		fmt.Fprintf(r.warnings, "warning: the backup lacks the last change of these secrets: %s\nRunning tasks keep the later values. "+
-			"After the restore, set them again with `troupe secret set`, or give each app the restored ones with `troupe app restart`\n",
+		fmt.Fprintf(r.warnings, "warning: the backup lacks the last change of these secrets: %s\n"+
+			"After the restore, `troupe secret list` shows the outdated tasks, and `troupe secret set` restarts them\n",
 			cli.Printable(strings.Join(names, ", ")))
 	}
+	if names := revivedSecrets(saved, current); len(names) > 0 && unreadable == nil {
+		fmt.Fprintf(r.warnings, "warning: the backup brings back secrets that the present registry doesn't have: %s\n"+
+			"If you deleted them after the backup, delete them again with `troupe secret delete`\n", cli.Printable(strings.Join(names, ", ")))
+	}
+	if unreadable == nil {
+		recovery.WarnOfReceivers(r.warnings, backup.Entries, present)
+	}
+}
+
+// lostTokens returns the names of the valid tokens that were created or replaced after the backup.
+func lostTokens(restored, present *local.GranteesListed, now time.Time) (names []string) {
+	digests := map[string][]byte{}
+	for _, grantee := range restored.Grantees {
+		digests[grantee.Principal] = grantee.GetToken().GetDigest()
+	}
+	for _, grantee := range present.Grantees {
+		if token := grantee.Token; token != nil && !isExpired(token, now) && !bytes.Equal(token.Digest, digests[grantee.Principal]) {
+			names = append(names, strings.TrimPrefix(grantee.Principal, "token:"))
+		}
+	}
+	return names
+}
+
+func isExpired(token *local.AccessToken, now time.Time) bool {
+	return token.GetExpires() != 0 && token.GetExpires() <= now.Unix()
+}
+
+// revivedSecrets returns the names of the secrets that were deleted after the backup. present is nil if it is unreadable.
+func revivedSecrets(restored, present *local.SecretsListed) (names []string) {
+	exists := map[string]bool{}
+	for _, secret := range present.GetSecrets() {
+		exists[secret.Name] = true
+	}
+	for _, secret := range restored.GetSecrets() {
+		if present != nil && !exists[secret.Name] && !secrets.IsInternal(secret.Name) {
+			names = append(names, secret.Name)
+		}
+	}
+	return names
+}
+
+// unknownUsers returns the users who got their first grant after the backup, and still have one.
+func unknownUsers(restored, present *local.GranteesListed) (names []string) {
+	known := map[string]bool{}
+	for _, grantee := range restored.Grantees {
+		known[grantee.Principal] = true
+	}
+	for _, grantee := range present.Grantees {
+		if !known[grantee.Principal] && grantee.Token == nil && len(grantee.Grants) > 0 {
+			names = append(names, grantee.Principal)
+		}
+	}
+	return names
 }
 
 // changedSecrets returns the names of the secrets that a restore removes or sets to an earlier value.
@@ -117,14 +179,13 @@ func dropRevokedClients(restored *local.GranteesListed, hosts []*local.JoinedHos
 
 // revived describes the permissions that principals have after a restore, but not at present.
 func revived(restored, present *local.GranteesListed, now time.Time) (lines []string) {
-	unrestored := map[string]*local.Grantee{}
+	byPrincipal := map[string]*local.Grantee{}
 	for _, grantee := range present.Grantees {
-		unrestored[grantee.Principal] = grantee
+		byPrincipal[grantee.Principal] = grantee
 	}
 	for _, grantee := range restored.Grantees {
-		current, token := unrestored[grantee.Principal], grantee.Token
-		delete(unrestored, grantee.Principal)
-		if expires := token.GetExpires(); expires != 0 && expires <= now.Unix() {
+		current, token := byPrincipal[grantee.Principal], grantee.Token
+		if isExpired(token, now) {
 			continue
 		}
 		if token != nil && !bytes.Equal(token.Digest, current.GetToken().GetDigest()) {
@@ -147,14 +208,8 @@ func revived(restored, present *local.GranteesListed, now time.Time) (lines []st
 			lines = append(lines, "grant of "+grantee.Principal+": "+describeGrants(gained))
 		}
 	}
-	// The first grant of a credential limits it, and that of the cluster limits all users of the identity provider.
-	for _, grantee := range present.Grantees {
-		if unrestored[grantee.Principal] != nil && grantee.Token == nil && !strings.HasPrefix(grantee.Principal, "group:") {
-			lines = append(lines, "user "+grantee.Principal+": no longer limited to its grants, if it has a credential")
-		}
-	}
 	if present.Enforced && !restored.Enforced {
-		lines = append(lines, "users of the identity provider: no longer limited, because the backup is older than the first grant")
+		lines = append(lines, "users of the identity provider: no longer limited on masters without --service_principals, because the backup is older than the first grant")
 	}
 	return lines
 }

@@ -40,10 +40,13 @@ func TestRevived(t *testing.T) {
 		"grant of token:narrowed: viewer of /b",
 		"token replaced: deployer of /shop (an earlier token with this name)",
 		"token revoked: deployer of /shop",
-		"user eve: no longer limited to its grants, if it has a credential",
 	}
 	if got := revived(restored, present, time.Now()); !slices.Equal(got, want) {
 		t.Errorf("got\n%s", strings.Join(got, "\n"))
+	}
+	present.Grantees = append(present.Grantees, &local.Grantee{Principal: "token:brief", Token: &local.AccessToken{Digest: []byte("b"), Expires: 1}})
+	if got, want := lostTokens(restored, present, time.Now()), []string{"new", "replaced"}; !slices.Equal(got, want) {
+		t.Errorf("the lost tokens are %q, want %q", got, want)
 	}
 	if got := revived(present, present, time.Now()); got != nil {
 		t.Errorf("a current backup brings back %q", got)
@@ -78,5 +81,16 @@ func TestChangedSecrets(t *testing.T) {
 	}}
 	if got, want := changedSecrets(restored, present), []string{"new", "rotated"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestRevivedSecrets(t *testing.T) {
+	restored := &local.SecretsListed{Secrets: []*local.StoredSecret{{Name: ".internal"}, {Name: "deleted"}, {Name: "kept"}}}
+	present := &local.SecretsListed{Secrets: []*local.StoredSecret{{Name: "kept"}, {Name: "new"}}}
+	if got, want := revivedSecrets(restored, present), []string{"deleted"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if got := revivedSecrets(restored, nil); got != nil {
+		t.Errorf("an unreadable registry lacks %q", got)
 	}
 }

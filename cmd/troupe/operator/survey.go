@@ -21,6 +21,7 @@ type surveyed struct {
 	address string
 	shown   *local.QuorumShown // nil if it didn't answer or has no quorum
 	missing bool               // it didn't answer
+	err     error              // why shown is nil
 }
 
 // surveyTimeout is the timeout for each master, so that a failed one doesn't delay the result.
@@ -58,7 +59,7 @@ func ownView(ctx context.Context, master cli.Endpoint) surveyed {
 	shown := &local.QuorumShown{}
 	if err := master.Get(ctx, "/quorum", shown); err != nil {
 		_, answered := errors.AsType[*cli.HTTPError](err)
-		return surveyed{address: master.Address, missing: !answered}
+		return surveyed{address: master.Address, missing: !answered, err: err}
 	}
 	return surveyed{address: master.Address, shown: shown}
 }

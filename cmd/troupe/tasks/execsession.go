@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"strconv"
 	"strings"
@@ -20,6 +22,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/terminal"
 	"github.com/troupe-project/troupe/messages/calls"
 	"github.com/troupe-project/troupe/messages/codec"
@@ -59,7 +62,10 @@ func newExecSession(agent cli.Endpoint, container *mesos.ContainerID) execSessio
 	return execSession{agent: agent, id: &mesos.ContainerID{Value: new(uuid.NewString()), Parent: container}, stdout: os.Stdout, stderr: os.Stderr}
 }
 
-var errInput = errors.New("the command was stopped, because its input is incomplete")
+var (
+	errInput        = errors.New("the command was stopped, because its input is incomplete")
+	errDisconnected = errors.New("lost connection to the agent")
+)
 
 // run returns the exit status of the command.
 func (s execSession) run(ctx context.Context, program []string, hasTerminal bool) (int, error) {
@@ -82,7 +88,9 @@ func (s execSession) run(ctx context.Context, program []string, hasTerminal bool
 	output, err := converse(ctx, s.agent, &agentv1.Call{
 		Type: agentv1.Call_LAUNCH_NESTED_CONTAINER_SESSION.Enum(), LaunchNestedContainerSession: launch,
 	})
-	if err != nil {
+	if isUnavailable(err) {
+		return 0, sandbox.AgentOutage{Err: err}
+	} else if err != nil {
 		return 0, err
 	}
 	defer output.Close()
@@ -93,10 +101,22 @@ func (s execSession) run(ctx context.Context, program []string, hasTerminal bool
 	if cause := context.Cause(ctx); errors.Is(cause, errInput) {
 		return 0, cause
 	}
-	if err != nil {
-		return 0, err
+	status := 0
+	if err == nil {
+		status, err = endOf(ctx, s.agent, s.id)
 	}
-	return endOf(ctx, s.agent, s.id)
+	if errors.Is(err, errDisconnected) || errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, new(*url.Error)) || isUnavailable(err) {
+		return 0, sandbox.AgentOutage{Err: err, Started: true}
+	}
+	return status, err
+}
+
+// isUnavailable reports whether a call had no effect because its agent is down or still starting. A restarted agent also refuses
+// valid credentials until it reaches a master.
+func isUnavailable(err error) bool {
+	refused, _ := errors.AsType[agentRefusal](err)
+	failure, isOfNetwork := errors.AsType[*net.OpError](err)
+	return isOfNetwork && failure.Op == "dial" || refused.status == http.StatusServiceUnavailable || refused.status == http.StatusUnauthorized
 }
 
 // talk sends typed input and changes of the screen size to the command until the agent closes the connection.
@@ -267,7 +287,7 @@ func copyOutput(from io.Reader, stdout, stderr io.Writer) error {
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("lost connection to the agent: %w", err)
+			return fmt.Errorf("%w: %w", errDisconnected, err)
 		}
 		said := &agentv1.ProcessIO{}
 		if err := proto.Unmarshal(record, said); err != nil {

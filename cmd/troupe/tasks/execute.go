@@ -273,14 +273,7 @@ func (f *executeFlags) groupRole() string {
 func (f *executeFlags) backoff(e *Execution) *Waiting {
 	w := &Waiting{Role: cmp.Or(f.groupRole(), *f.role), timeout: *f.timeout, Quiet: time.Second, Launched: make(chan struct{})}
 	w.Leader = func(ctx context.Context) (cli.Endpoint, error) { return f.master.Leader(ctx, f.way) }
-	if !e.group { // Any agent may run any of them.
-		w.Needs = resources.New(e.Tasks[0].GetResources()...)
-		return w
-	}
-	w.Needs = groupExecutorResources()
-	for _, task := range e.Tasks {
-		w.Needs = w.Needs.Add(resources.New(task.GetResources()...))
-	}
+	w.Needs = e.needs()
 	return w
 }
 

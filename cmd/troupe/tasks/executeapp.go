@@ -70,6 +70,8 @@ func (f *executeFlags) checkWithApp(args []string) error {
 		return errors.New("flag --interactive requires --tty")
 	case *f.interactive && (!isatty.IsTerminal(os.Stdin.Fd()) || !isatty.IsTerminal(os.Stdout.Fd())):
 		return errors.New("flag --interactive requires a terminal for input and output")
+	case isUnreadFile(os.Stdin):
+		return errors.New("standard input is a file, but " + inputAdvice)
 	}
 	return f.set.Refused()
 }
@@ -97,6 +99,7 @@ func (f *executeFlags) runWithApp(command *cobra.Command, args []string) error {
 		return err
 	}
 	defer c.renew(ctx)()
+	defer warnOfPipedInput(command.ErrOrStderr(), os.Stdin)
 	err = c.awaitStart(ctx, *f.timeout)
 	if err == nil && *f.detach && c.run.State != "failed" {
 		_, err = fmt.Fprintln(command.OutOrStdout(), c.run.TaskID)

@@ -47,13 +47,15 @@ type Execution struct {
 	// started is called when all tasks are running or have ended; it can be nil.
 	started func()
 
-	volumes framework.VolumeLocator
-	offers  map[string]*mesos.Offer // on which the tasks were launched
-	timed   map[string]bool         // tasks with a kill timer; "" for a group
-	killed  map[string]bool         // tasks that were killed because of that timer
-	ran     map[string]bool         // tasks that are running or have ended
-	ended   int
-	failed  error
+	demands    framework.Demands
+	unsuitable map[string]bool // by agent ID; see noteSuitability
+	volumes    framework.VolumeLocator
+	offers     map[string]*mesos.Offer // on which the tasks were launched
+	timed      map[string]bool         // tasks with a kill timer; "" for a group
+	killed     map[string]bool         // tasks that were killed because of that timer
+	ran        map[string]bool         // tasks that are running or have ended
+	ended      int
+	failed     error
 	// Decisive is the last status of the first failed task or, if none failed, of the last task to end.
 	Decisive *mesos.TaskStatus
 }
@@ -78,6 +80,7 @@ func (e *Execution) Subscribed(s *framework.Session, _ *schedulerv1.Event_Subscr
 	if names := namedVolumes(e.Tasks); names != nil && len(e.offers) < len(e.Tasks) {
 		e.volumes.Locate(s, names...)
 	}
+	e.watchDemand(s)
 }
 
 // namedVolumes returns the volumes that tasks mount by name.
@@ -112,6 +115,7 @@ func (e *Execution) Offers(s *framework.Session, offers []*mesos.Offer) {
 	for _, offer := range offers {
 		if len(e.offers) == len(e.Tasks) || !e.suits(offer) || !e.launch(s, offer) {
 			s.Decline(offer)
+			e.noteSuitability(offer)
 			if len(e.offers) == len(e.Tasks) {
 				s.Suppress()
 			}
@@ -296,9 +300,12 @@ func (e *Execution) setTime(s *framework.Session, task string) {
 	s.After(e.killAfter, wrapperspb.String(task))
 }
 
-// Receive handles the kill timer, and the responses about volumes.
+// Receive handles the timers, and the responses about volumes.
 func (e *Execution) Receive(s *framework.Session, due actors.Message) {
 	e.volumes.Receive(s, due)
+	if e.demands.Due(due) {
+		e.reportDemand(s)
+	}
 	timer, isTimer := due.(*wrapperspb.StringValue)
 	if !isTimer {
 		return

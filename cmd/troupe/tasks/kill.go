@@ -1,13 +1,13 @@
 package tasks
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -86,7 +86,7 @@ const killInterval = 100 * time.Millisecond
 func kill(ctx context.Context, e cli.Endpoint, task cli.TaskState, grace time.Duration) (state string, err error) {
 	defer cli.ShowActivity(func() string { return "waiting for termination of task " + task.ID })()
 	form := url.Values{"frameworkId": {task.FrameworkID}, "taskId": {task.ID}, "gracePeriod": {units.FormatDuration(grace)}}
-	answer, err := e.Ask(ctx, http.MethodPost, "/kill-task", strings.NewReader(form.Encode()), "application/x-www-form-urlencoded")
+	answer, err := e.Ask(ctx, http.MethodPost, "/kill-task", bytes.NewReader([]byte(form.Encode())), "application/x-www-form-urlencoded")
 	if isNotFound(err) {
 		return killContainer(ctx, e, task, grace)
 	}

@@ -98,7 +98,8 @@ func incompatible(released, current []*types.Package) (changes []string) {
 			continue
 		}
 		for _, change := range apidiff.Changes(old, now).Changes {
-			if !change.Compatible && !isAliased(change.Message, now, current) {
+			isNewVersion := strings.HasPrefix(name+"."+change.Message, "messages/version.Number: value changed")
+			if !change.Compatible && !isNewVersion && !isAliased(change.Message, now, current) {
 				changes = append(changes, name+"."+strings.ReplaceAll(change.Message, module, ""))
 			}
 		}

@@ -87,18 +87,18 @@ func newAppRunCommand() *cobra.Command {
 		if err := way.confirmEffects(command, app); err != nil {
 			return err
 		}
-		err = way.rollOut(command, "PUT", id, app)
+		err = way.rollOutFlags(command, given, "PUT", id, app)
 		if builtin.RefusesField(err, "container.portMappings."+privateField) && (*given.port != 0 || *given.file == "") { // Nothing was changed.
 			fmt.Fprintln(command.ErrOrStderr(), "warning: the app's port bypasses the firewall of its host, because this cluster doesn't support private ports yet")
 			for _, mapping := range portMappings(app) {
 				delete(mapping, privateField)
 			}
-			err = way.rollOut(command, "PUT", id, app)
+			err = way.rollOutFlags(command, given, "PUT", id, app)
 		}
 		if checked && builtin.RefusesField(err, "healthChecks") { // Nothing was changed.
 			fmt.Fprintln(command.ErrOrStderr(), "warning: the HEALTHCHECK of the image is ignored, because this cluster doesn't support it yet")
 			delete(app, "healthChecks")
-			err = way.rollOut(command, "PUT", id, app)
+			err = way.rollOutFlags(command, given, "PUT", id, app)
 		}
 		if err == nil {
 			way.reportPorts(command, id)
@@ -134,7 +134,7 @@ func newAppUpdateCommand() *cobra.Command {
 			return err
 		}
 		// PATCH, because PUT would create a new app if the ID is misspelled.
-		return way.rollOut(command, "PATCH", id, app)
+		return way.rollOutFlags(command, given, "PATCH", id, app)
 	}
 	return command
 }
@@ -246,8 +246,9 @@ func newAppScaleCommand() *cobra.Command {
 		if err := (rollouts{marathonAddress: way}).confirmEffects(command, map[string]any{"id": args[0], "instances": instances}); err != nil {
 			return err
 		}
+		defer way.watchInterruptions(command)()
 		// PATCH, because PUT would create a new app if the ID is misspelled.
-		return way.changeApp(command, args[0], "PATCH", builtin.AppPath(args[0], ""), map[string]any{"instances": instances})
+		return way.scaleOrRestart(command, args[0], "PATCH", "", map[string]any{"instances": instances})
 	}
 	return command
 }
@@ -340,9 +341,11 @@ type appFields struct {
 	UnservedPorts []int        // with the domains
 	Container     struct {
 		Docker       struct{ Image string }
-		Volumes      []struct{ Persistent *struct{} }
+		Volumes      []shownVolume
 		PortMappings []struct{ ContainerPort int }
 	}
+	Networks        []struct{ Name string }
+	Release         *struct{ Cmd, Args any }
 	Secrets         map[string]struct{ Source string }
 	Labels          map[string]string
 	LastTaskFailure struct{ Host, Message, State, TaskID, Timestamp, Version string }
@@ -393,7 +396,7 @@ func (p marathonAddress) addLostHosts(ctx context.Context, waits map[string]stri
 
 // lostHost describes the unreachable host that has the volumes of an instance; empty if there is none.
 func (a shownApp) lostHost() string {
-	hasVolumes := slices.ContainsFunc(a.Container.Volumes, func(v struct{ Persistent *struct{} }) bool { return v.Persistent != nil })
+	hasVolumes := slices.ContainsFunc(a.Container.Volumes, func(v shownVolume) bool { return v.Persistent != nil })
 	for _, task := range a.Tasks {
 		if task.State == "TASK_UNREACHABLE" && (hasVolumes || len(task.LocalVolumes) > 0) {
 			return "waiting for the unreachable host " + cli.Printable(task.Host) + ", which has its persistent volumes"
@@ -422,4 +425,10 @@ func (a shownApp) status(waits map[string]string) string {
 		return "starting"
 	}
 	return "running"
+}
+
+// shownVolume is a mount in the definition of an app.
+type shownVolume struct {
+	HostPath, Mode string
+	Persistent     *struct{}
 }

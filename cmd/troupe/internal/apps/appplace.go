@@ -87,6 +87,26 @@ func (p marathonAddress) changeApp(command *cobra.Command, id, method, path stri
 	return p.report(command, id)
 }
 
+// scaleOrRestart is like changeApp, but fails if the deployment is canceled or replaced before it is complete.
+func (p marathonAddress) scaleOrRestart(command *cobra.Command, id, method, below string, body any) (err error) {
+	ctx := command.Context()
+	r := &rollout{rollouts: p.awaiting(), id: id}
+	if r.begun, err = p.begin(ctx, method, builtin.AppPath(id, below), body); err != nil {
+		return err
+	}
+	for done := false; !done && err == nil; {
+		if err = p.await(ctx, r.begun); err == nil {
+			done, err = r.outcomeOfEnded(ctx)
+		}
+	}
+	if failed, is := errors.AsType[*rolloutFailure](err); is {
+		return cli.ForScripts(cli.NotRunning(r.conclude(ctx, failed)))
+	} else if err != nil {
+		return err
+	}
+	return p.report(command, id)
+}
+
 // report prints the state of an app after a change.
 func (p marathonAddress) report(command *cobra.Command, id string) error {
 	if *p.quiet {
@@ -197,8 +217,8 @@ func (p marathonAddress) await(ctx context.Context, begun begunDeployment) error
 		for _, app := range deployments[at].AffectedApps {
 			if waits[app] != "" {
 				progress += "; " + cli.Printable(app) + " is " + waits[app]
-			} else if found, err := p.app(ctx, app); err == nil && found.failedCheck() != "" {
-				progress += "; health check of " + cli.Printable(app) + " fails: " + found.failedCheck()
+			} else if found, err := p.app(ctx, app); err == nil && found.describeWait() != "" {
+				progress += "; " + found.describeWait()
 			}
 		}
 		what.Store(&progress)
@@ -206,6 +226,17 @@ func (p marathonAddress) await(ctx context.Context, begun begunDeployment) error
 			return interrupted()
 		}
 	}
+}
+
+// describeWait returns why a deployment waits for the existing instances of an app; empty if no reason is known.
+func (a shownApp) describeWait() string {
+	switch {
+	case a.lostHost() != "":
+		return cli.Printable(a.ID) + " is " + a.lostHost()
+	case a.failedCheck() != "":
+		return "health check of " + cli.Printable(a.ID) + " fails: " + a.failedCheck()
+	}
+	return ""
 }
 
 // cancelAdvice returns advice on how to end a deployment.

@@ -161,7 +161,7 @@ func (f rollouts) confirmEffects(command *cobra.Command, fields map[string]any) 
 		delete(definition, "unusedVolumes")
 	}
 	containers, _ := json.Marshal([]any{definition["container"], fields["container"]})
-	changesVolumes := (fields["container"] != nil || fields["constraints"] != nil) && bytes.Contains(containers, []byte(`"containerPath"`))
+	changesVolumes := (fields["container"] != nil || fields["constraints"] != nil || fields["env"] != nil) && bytes.Contains(containers, []byte(`"containerPath"`))
 	_, hasAnonymous := existing.Labels[AnonymousLabel]
 	changesAnonymous := hasAnonymous && (fields["container"] != nil || fields["instances"] != nil || fields["constraints"] != nil)
 	if !changesVolumes && !changesAnonymous && len(existing.UnusedVolumes) == 0 {

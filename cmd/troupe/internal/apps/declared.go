@@ -110,7 +110,9 @@ func (d Declared) Plan(ctx context.Context, definitions []map[string]any, force 
 			plannedGates
 		}
 	}
-	err := d.Call(ctx, "POST", d.path("/v2/plan", force, writers), plain(definitions), &planned)
+	_, err := builtin.AfterStart(ctx, func(ctx context.Context) (any, error) {
+		return nil, d.Call(ctx, "POST", d.path("/v2/plan", force, writers), plain(definitions), &planned)
+	})
 	if refused, is := errors.AsType[*builtin.Refusal](err); is && len(refused.Mistakes) > 0 {
 		var all []Invalid
 		for _, mistake := range refused.Mistakes {
@@ -136,6 +138,7 @@ func (d Declared) Plan(ctx context.Context, definitions []map[string]any, force 
 		maps.DeleteFunc(change.Before, isShownOnly)
 		maps.DeleteFunc(change.After, isShownOnly)
 		change.gates = change.plannedGates
+		change.Volumes = append(change.Volumes, d.imageEffects(ctx, change.PlannedService)...)
 		services[i] = change.PlannedService
 	}
 	return services, nil, nil
@@ -180,7 +183,7 @@ func (d Declared) Begin(ctx context.Context, out io.Writer, definitions []Defini
 			body["versionInfo"] = one.VersionInfo
 		}
 		bodies = append(bodies, body)
-		r := &rollout{rollouts: d.rollouts, out: out, id: one.ID, pod: one.Pod, seen: map[string]time.Time{}}
+		r := &rollout{rollouts: d.rollouts, out: out, id: one.ID, pod: one.Pod, wanted: body, seen: map[string]time.Time{}}
 		var err error
 		if r.before, err = r.read(ctx); err != nil && !cli.IsNotFound(err) {
 			return nil, err
@@ -247,9 +250,9 @@ func (d Declared) Await(ctx context.Context, change *Change, others int) error {
 	}
 	r, err := awaitRollouts(ctx, change.rollouts)
 	if failed, is := errors.AsType[*rolloutFailure](err); is && *d.rollback && change.secrets.restore != nil && (failed.abort != nil || !failed.over) {
-		return cli.NotRunning(change.undoWithSecrets(ctx, r, failed))
+		return cli.NotRunning(errors.Join(change.undoWithSecrets(ctx, r, failed), change.concludePorts(ctx)))
 	} else if is && failed.abort != nil {
-		return cli.NotRunning(change.concludeAbort(ctx, r, failed))
+		return cli.NotRunning(errors.Join(change.concludeAbort(ctx, r, failed), change.concludePorts(ctx)))
 	} else if is && failed.over {
 		return cli.NotRunning(r.conclude(ctx, failed))
 	} else if is {
@@ -283,6 +286,8 @@ func (c *Change) concludeOthers(ctx context.Context, failed *rollout, created bo
 		case err == nil && app.isComplete(d):
 			if *r.rollback && !created && app.Labels[ComposeLabel] != "" && app.Version != r.before.Version {
 				all = append(all, fmt.Errorf("%s: keeps its new version, because its update is complete", r.id))
+			} else if r.app = app; !*r.rollback && app.Labels[ComposeLabel] != "" && failed.takesPortOf(r) {
+				all = append(all, fmt.Errorf("%s: has given a published port to %s; to return it: troupe app rollback --force %[1]s", r.id, failed.id))
 			}
 			continue
 		}
@@ -324,6 +329,13 @@ func (d Declared) IsForced() bool { return *d.force }
 // HasFinished reports whether all instances of an app in the change have exited with 0, and are not replaced.
 func (c *Change) HasFinished(id string) bool {
 	return slices.ContainsFunc(c.rollouts, func(r *rollout) bool { return r.id == id && r.app.TasksFinished >= max(r.app.Instances, 1) })
+}
+
+// IsStopped reports whether an app in the change has 0 instances. Somebody may have stopped it since the plan was made.
+func (c *Change) IsStopped(id string) bool {
+	return slices.ContainsFunc(c.rollouts, func(r *rollout) bool {
+		return r.id == id && !r.pod && r.app.ID != "" && r.app.Instances == 0 && !r.app.computed()
+	})
 }
 
 // IsDetached reports whether the user doesn't want to wait.

@@ -4,10 +4,14 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -36,6 +40,68 @@ func (d Declared) AwaitHealthy(ctx context.Context, out io.Writer, id string) er
 		}
 		if !sleep.For(ctx, lookAgain) {
 			return context.Cause(ctx)
+		}
+	}
+}
+
+// awaitedApps lists the apps that the deployment updates before this one; empty if it has reached this one.
+func (r *rollout) awaitedApps(ctx context.Context) string {
+	if len(r.app.Dependencies) == 0 {
+		return ""
+	}
+	d, _ := r.deployment(ctx, r.begun.DeploymentID) // The next request reports errors.
+	var ids []string
+	for _, action := range d.CurrentActions {
+		if action.App != "" && d.StepOf(r.id) > d.CurrentStep {
+			ids = append(ids, action.App)
+		}
+	}
+	return strings.Join(ids, ", ")
+}
+
+// networkOwner returns the app whose network this one uses; empty if there is none.
+func (a shownApp) networkOwner() string {
+	for _, network := range a.Networks {
+		if id, isShared := strings.CutPrefix(network.Name, routing.SharedPrefix); isShared {
+			return id
+		}
+	}
+	return ""
+}
+
+// lacksNetwork reports whether an app uses the network of one that doesn't run.
+func (p marathonAddress) lacksNetwork(ctx context.Context, app shownApp) bool {
+	if app.networkOwner() == "" {
+		return false
+	}
+	owner, err := p.app(ctx, app.networkOwner())
+	return err == nil && owner.TasksRunning == 0
+}
+
+// rejoinTime limits the wait for the services that restart with the owner of their network.
+const rejoinTime = 30 * time.Second
+
+// awaitSharers waits until the services that use the networks of changed ones run again, and warns of those that don't.
+func awaitSharers(ctx context.Context, changed []*rollout) {
+	owners := slices.DeleteFunc(slices.Clone(changed), func(r *rollout) bool { return r.app.Labels[ComposeLabel] == "" || r.app.TasksRunning == 0 })
+	if len(owners) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, rejoinTime)
+	defer cancel()
+	first := owners[0]
+	services, _ := first.members(ctx, appid.Parent(first.id), true) // The change itself has succeeded.
+	for _, app := range services {
+		if !slices.ContainsFunc(owners, func(r *rollout) bool { return r.app.ID == app.networkOwner() }) {
+			continue
+		}
+		for id := app.ID; app.TasksRunning+app.TasksFinished < app.Instances && len(app.Deployments) == 0; {
+			var err error
+			sleep.For(ctx, lookAgain)
+			if app, err = first.rolloutOf(ctx, id); err != nil || app.Rollout.Failures >= tolerated {
+				fmt.Fprintf(first.out, "warning: %s hasn't started again with the service whose network it uses. Show the cause: troupe why %[1]s\n", cli.Printable(id))
+				break
+			}
 		}
 	}
 }

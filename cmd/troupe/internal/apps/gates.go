@@ -186,7 +186,7 @@ func (r *rollout) explainAbort(ctx context.Context, failed *rolloutFailure) erro
 	if r.app.isHalted() {
 		return errors.New(explanation + "\n" + haltAdvice(r.id))
 	}
-	if r.before.ID == "" {
+	if _, err := r.read(ctx); r.before.ID == "" || cli.IsNotFound(err) {
 		return errors.New(explanation + "\nThe app was not created. Fix it and run the command again.")
 	}
 	return errors.New(explanation + "\nThe app has its previous definition. Fix it and run the command again.")

@@ -46,11 +46,11 @@ func (d Declared) CurrentImages(ctx context.Context, agents preflight.Agents, se
 		}
 	}
 	for _, tag := range tags {
-		digest, err := agents.ImageDigest(ctx, tag, appid.Parent(appid.Absolute(service.ID)), hosts)
+		image, err := d.currentImage(ctx, agents, service.ID, tag, hosts)
 		if err != nil {
-			return nil, fmt.Errorf("look up the image '%s' of %s: %w", cli.Printable(tag), cli.Printable(service.ID), err)
+			return nil, err
 		}
-		images = append(images, tag+"@"+digest)
+		images = append(images, image)
 	}
 	return images, nil
 }
@@ -113,16 +113,20 @@ type pulledApp struct {
 	images []string
 	// requested is false for the other services in the Compose project of a requested one.
 	requested bool
+	// incomplete means that the instances may not run these images: a deployment is in progress or was interrupted, or all instances fail.
+	incomplete bool
 }
 
 // pulledApps returns an app and the other services of its Compose project, or all apps of a group.
 func (p marathonAddress) pulledApps(ctx context.Context, id string, isGroup bool) (all []pulledApp, err error) {
 	read := func(id string) (pulledApp, error) {
-		app, err := p.appWith(ctx, id, "?embed=app.images")
+		app, err := p.appWith(ctx, id, "?embed=app.images&embed=app.rollout")
 		one := pulledApp{Definition: Definition{ID: app.ID}, images: app.Images, requested: isGroup}
 		if err != nil {
 			return one, err
 		}
+		fails := app.Rollout.Failures > 0 && app.Rollout.Ready == 0 && app.TasksFinished < app.Instances
+		one.incomplete = len(app.Deployments) > 0 || app.isInterrupted() || fails
 		err = json.Unmarshal(app.text, &one.Fields)
 		return one, err
 	}
@@ -136,7 +140,7 @@ func (p marathonAddress) pulledApps(ctx context.Context, id string, isGroup bool
 	}
 	members, err := p.members(ctx, group, true)
 	for _, member := range members {
-		if !isGroup && (member.ID == id || appid.Parent(member.ID) != group) {
+		if member.isInactiveTool() || !isGroup && (member.ID == id || appid.Parent(member.ID) != group) {
 			continue
 		}
 		one, err := read(member.ID)
@@ -151,7 +155,8 @@ func (p marathonAddress) pulledApps(ctx context.Context, id string, isGroup bool
 }
 
 // pullAndRestart asks the registries for the tags of an app or a group, and deploys the new images. The services of a Compose project
-// get them in one deployment, so that their release steps run once, and with the new image.
+// get them in one deployment, so that their release steps run once, and with the new image. An app whose earlier update is incomplete
+// counts as changed, so that a repeated command doesn't succeed while the former image runs.
 func (p marathonAddress) pullAndRestart(command *cobra.Command, id string, isGroup bool) error {
 	ctx, way := command.Context(), p.awaiting()
 	all, err := p.pulledApps(ctx, id, isGroup)
@@ -172,13 +177,13 @@ func (p marathonAddress) pullAndRestart(command *cobra.Command, id string, isGro
 	var changed []string
 	var changes, others []map[string]any
 	for _, app := range all {
-		if own := ImagesFor(app.Definition, images); own != nil && !slices.Equal(own, app.images) {
+		if own := ImagesFor(app.Definition, images); own != nil && (!slices.Equal(own, app.images) || app.requested && app.incomplete) {
 			changed, changes = append(changed, app.ID), append(changes, map[string]any{"id": app.ID})
 			continue
 		}
 		others = append(others, map[string]any{"id": app.ID})
 		if app.requested && !*p.quiet {
-			fmt.Fprintf(command.OutOrStdout(), "%s: no new image\n", cli.Printable(app.ID))
+			fmt.Fprintf(command.OutOrStdout(), "%s: no new image%s\n", cli.Printable(app.ID), cli.Printable(p.adviceForBuilt(ctx, app.Definition)))
 		}
 	}
 	query := "?" + url.Values{"image": images}.Encode()

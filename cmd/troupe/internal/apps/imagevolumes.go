@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -24,7 +26,7 @@ const AnonymousLabel = "TROUPE_ANONYMOUS_VOLUMES"
 // mounts contains the fields of a definition that determine where its files are.
 type mounts struct {
 	Container struct {
-		Volumes []struct{ ContainerPath string }
+		Volumes []mount
 		Docker  struct {
 			Image      string
 			Parameters []struct{ Key, Value string }
@@ -32,11 +34,17 @@ type mounts struct {
 	}
 }
 
-// Unmounted returns those of an image's paths that are in no volume or tmpfs of an app's definition.
-func Unmounted(definition any, paths []string) (unmounted []string) {
-	var app mounts
+type mount struct{ ContainerPath, Mode string }
+
+func mountsOf(definition any) (app mounts) {
 	encoded, _ := json.Marshal(definition)
 	json.Unmarshal(encoded, &app) // Marathon reports invalid fields.
+	return app
+}
+
+// Unmounted returns those of an image's paths that are in no volume or tmpfs of an app's definition.
+func Unmounted(definition any, paths []string) (unmounted []string) {
+	app := mountsOf(definition)
 	var targets []string
 	for _, volume := range app.Container.Volumes {
 		targets = append(targets, volume.ContainerPath)
@@ -56,6 +64,47 @@ func Unmounted(definition any, paths []string) (unmounted []string) {
 		}
 	}
 	return unmounted
+}
+
+// imageEffects warns if the new image of an app keeps its files outside the app's volumes, as PostgreSQL 18 does after 17.
+// Marathon can't do that, because only agents read images.
+func (d Declared) imageEffects(ctx context.Context, change PlannedService) []VolumeEffect {
+	id, hosts := fmt.Sprint(change.After["id"]), map[string]string{}
+	agents := sync.OnceValue(func() preflight.Agents {
+		d.AddHosts(ctx, id, hosts) // Without them, any agent is queried.
+		return preflight.ListAgents(ctx, d.Service)
+	})
+	paths := change.movedImageVolumes(func(image string) ([]string, error) {
+		all := agents()
+		return all.ImageVolumes(ctx, image, appid.Parent(id), slices.Sorted(maps.Keys(hosts)))
+	})
+	if len(paths) == 0 {
+		return nil
+	}
+	return []VolumeEffect{{Warning: true, Text: "may start without its data: the new image declares a VOLUME at " + strings.Join(paths, " and ") +
+		", where the app has no volume, so the files there are lost at each restart"}}
+}
+
+// movedImageVolumes returns the folders that only the new image of an app with a writable mount declares, and that no mount keeps.
+// It returns none if that image is unknown, in which case its pull probably fails, too.
+func (s PlannedService) movedImageVolumes(lookUp func(image string) ([]string, error)) []string {
+	before := mountsOf(s.Before).Container
+	former, next := before.Docker.Image, mountsOf(s.After).Container.Docker.Image
+	if next != "" && len(s.NewImages) == 1 {
+		next = s.NewImages[0]
+	}
+	if former == "" || next == "" || next == former || !slices.ContainsFunc(before.Volumes, func(m mount) bool { return m.Mode == "RW" }) {
+		return nil
+	}
+	declared, _ := lookUp(next)
+	paths := Unmounted(s.After, declared)
+	if len(paths) == 0 {
+		return nil
+	}
+	known, _ := lookUp(former) // If that fails, all folders count as new.
+	return slices.DeleteFunc(paths, func(at string) bool {
+		return slices.ContainsFunc(known, func(other string) bool { return path.Join("/", other) == at })
+	})
 }
 
 // hasRunningImage reports whether an agent has the image of an app, and returns both.

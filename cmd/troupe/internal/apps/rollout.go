@@ -57,6 +57,7 @@ type rollout struct {
 	id     string
 	pod    bool
 	before shownApp
+	wanted map[string]any // its definition in a file, if any
 	begun  begunDeployment
 	step   int                  // of the app in a deployment whose later steps aren't awaited; 0: all are
 	again  bool                 // The definition is that of an earlier change, which may be incomplete.
@@ -77,25 +78,34 @@ type rollout struct {
 	// pull is the progress of a new instance's image, as of pullRead.
 	pull     string
 	pullRead time.Time
+	// unreachable is the last message of reportUnreachable.
+	unreachable string
 }
 
 // rollOut changes an app, and waits until new instances have replaced the old ones.
 func (f rollouts) rollOut(command *cobra.Command, method, id string, body any) error {
+	defer f.watchInterruptions(command)()
 	return f.rollOutAt(command, method, id, "", body)
 }
 
 // rollOutAt is like rollOut for a request below the path of the app.
 func (f rollouts) rollOutAt(command *cobra.Command, method, id, below string, body any) error {
-	ctx := command.Context()
-	r := &rollout{rollouts: f, out: command.ErrOrStderr(), id: id, seen: map[string]time.Time{}}
-	var err error
-	if r.before, err = f.rolloutOf(ctx, id); err != nil && !cli.IsNotFound(err) {
-		return err
-	}
-	if r.begun, err = r.beginAt(ctx, method, below, body); err != nil {
+	r, err := f.beginRollout(command, method, id, below, body)
+	if err != nil {
 		return err
 	}
 	return r.finish(command)
+}
+
+// beginRollout is like rollOutAt, but doesn't wait.
+func (f rollouts) beginRollout(command *cobra.Command, method, id, below string, body any) (r *rollout, err error) {
+	ctx := command.Context()
+	r = &rollout{rollouts: f, out: command.ErrOrStderr(), id: id, seen: map[string]time.Time{}}
+	if r.before, err = f.rolloutOf(ctx, id); err != nil && !cli.IsNotFound(err) {
+		return nil, err
+	}
+	r.begun, err = r.beginAt(ctx, method, below, body)
+	return r, err
 }
 
 // finish waits for a change that has begun, and prints its result.
@@ -157,6 +167,9 @@ func awaitRollouts(ctx context.Context, all []*rollout) (*rollout, error) {
 		}
 		return r, fmt.Errorf("the deployment continues; %s: %w", cancelAdvice(deployment), context.Cause(ctx))
 	}
+	if err == nil {
+		awaitSharers(ctx, all)
+	}
 	return r, err
 }
 
@@ -184,6 +197,11 @@ func follow(ctx context.Context, open []*rollout) (*rollout, error) {
 		if open = slices.DeleteFunc(open, func(r *rollout) bool { return r.done }); len(open) == 0 {
 			return nil, nil
 		}
+		if others > 0 {
+			for _, r := range open {
+				r.reportUnreachable()
+			}
+		}
 		waits, err := open[0].waits(ctx)
 		if err != nil {
 			return open[0], err
@@ -198,6 +216,10 @@ func follow(ctx context.Context, open []*rollout) (*rollout, error) {
 		r := open[max(0, slices.IndexFunc(open, func(r *rollout) bool { return reason(r) != "" }))] // The others wait for it.
 		status := cmp.Or(reason(r), fmt.Sprintf("%d old instances still running", r.old()))
 		doing.Store(new(fmt.Sprintf("%s: %d of %d new instances ready; %s", r.id, r.app.Rollout.Ready, r.app.Instances, cli.Printable(status))))
+		if earlier := r.awaitedApps(ctx); earlier != "" && reason(r) == "" {
+			status = "its update waits for " + earlier
+			doing.Store(new(r.id + ": " + cli.Printable(status)))
+		}
 		if gate := r.app.gate(); gate != "" {
 			if status = gate; reason(r) != "" && len(r.app.Rollout.Canaries) > 0 {
 				status += "; " + reason(r)
@@ -210,6 +232,15 @@ func follow(ctx context.Context, open []*rollout) (*rollout, error) {
 		if !sleep.For(ctx, lookAgain*time.Duration(min(others+len(open), 31))) {
 			return r, context.Cause(ctx)
 		}
+	}
+}
+
+// reportUnreachable prints once that the change waits for an unreachable host. Concurrent rollouts have no status line, and this
+// wait can be long.
+func (r *rollout) reportUnreachable() {
+	if reason := cmp.Or(r.app.lostHost(), r.app.unreachableHost()); reason != "" && reason != r.unreachable {
+		r.unreachable = reason
+		fmt.Fprintf(r.out, "%s: %s\n", r.id, cli.Printable(reason))
 	}
 }
 
@@ -283,11 +314,14 @@ func (r *rollout) outcome(ctx context.Context, app shownApp) (done bool, err err
 		!(r.retry && r.isOutdated(failure.TaskID))
 	switch created := r.before.TasksRunning == 0; {
 	case !deploying && app.Version > r.begun.Version:
-		versions, err := r.versions(ctx, r.id)
-		if err == nil && slices.Contains(versions.Failed, r.begun.Version) {
-			err = &rolloutFailure{reason: "another change has replaced this one before it was complete", over: true}
-		}
-		return true, err
+		return r.outcomeOfReplaced(ctx, app)
+	case !deploying && len(app.Deployments) > 0: // Another deployment continues the change.
+		r.begun.DeploymentID = app.Deployments[0].ID
+		return false, nil
+	case !r.again && app.isInterrupted():
+		return true, &rolloutFailure{reason: interruptedUpdate + ". " + resumeAdvice(r.id), over: true}
+	case app.Instances == 0 && !app.computed() && !app.isReleaseStep(): // Earlier failures don't prevent a stop.
+		return !deploying, nil
 	case !deploying && r.again && app.Rollout.Failures > 0 && app.Rollout.Ready == 0:
 		return true, &rolloutFailure{reason: r.failureText(app), app: app}
 	case !deploying && r.again && !hasFailed, !deploying && !r.again && !created:
@@ -403,7 +437,7 @@ func (r *rollout) explain(ctx context.Context, failed *rolloutFailure) string {
 			explanation += "\n  > " + cli.Printable(line)
 		}
 	}
-	return explanation
+	return explanation + r.suggestPushed(ctx, failed.app.Container.Docker.Image)
 }
 
 // canRollBack reports whether an earlier version of the app has run.

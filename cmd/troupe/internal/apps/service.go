@@ -22,6 +22,8 @@ type Definition struct {
 	VersionInfo map[string]any
 	// ConfiguredAt is the version of the last change of an existing one that replaces tasks.
 	ConfiguredAt string
+	// Version is the latest version of an existing one. Unlike ConfiguredAt, pods also have it.
+	Version string
 
 	// applied is the number of instances in the file that was applied last; nil if there was none.
 	applied any
@@ -51,6 +53,7 @@ func newService(definition map[string]any, pod bool) *Definition {
 	info, _ := definition["versionInfo"].(map[string]any)
 	s.applied = info["appliedInstances"]
 	s.ConfiguredAt, _ = info["lastConfigChangeAt"].(string)
+	s.Version, _ = definition["version"].(string)
 	for _, name := range shownOnly {
 		delete(definition, name)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
@@ -78,6 +79,7 @@ func newStackCommand(name, short string, run func(command *cobra.Command, way ma
 		if *isGroup && strings.Trim(args[0], ". ") == "" { // often an unset variable
 			return cli.UsageError{Err: fmt.Errorf("%q is not the ID of a group; the group of all apps is /", args[0])}
 		}
+		defer way.watchInterruptions(command)()
 		return run(command, way, args[0], *isGroup)
 	}
 	return command
@@ -93,10 +95,18 @@ func newAppRestartCommand() *cobra.Command {
 			return way.pullAndRestart(command, id, isGroup)
 		}
 		restart := func(id string, app shownApp) error {
+			if images.IsPushed(app.Container.Docker.Image) {
+				if image, err := way.newPush(command.Context(), id); err != nil {
+					fmt.Fprintf(command.ErrOrStderr(), "warning: the app keeps its image: %v\n", err)
+				} else if image != "" {
+					noteNewPush(command, id, image)
+					return way.pullAndRestart(command, id, false)
+				}
+			}
 			if app.Labels[ComposeLabel] != "" && app.Instances > 0 { // It fails like apply if the new instances do.
 				return way.awaiting().rollOutAt(command, "POST", app.ID, "/restart", nil)
 			}
-			return way.changeApp(command, id, "POST", builtin.AppPath(id, "/restart"), nil)
+			return way.scaleOrRestart(command, id, "POST", "/restart", nil)
 		}
 		if !isGroup {
 			// If the lookup fails, the restart reports the error.
@@ -113,6 +123,7 @@ func newAppRestartCommand() *cobra.Command {
 			return restart(id, app)
 		}
 		members, err := way.members(command.Context(), id, true)
+		members = withoutInactiveTools(command, members)
 		var all []Definition // A release step has no instances, but needs those of the others.
 		for _, app := range members {
 			all = append(all, Definition{ID: app.ID})
@@ -159,7 +170,7 @@ func noteStopped(command *cobra.Command, app shownApp) {
 func (p marathonAddress) confirmRestart(command *cobra.Command, id string, isGroup bool) error {
 	members, _ := p.members(command.Context(), id, isGroup) // The restart reports the error.
 	for _, app := range members {
-		if app.ID == "" || isGroup && app.Instances == 0 {
+		if app.ID == "" || isGroup && (app.Instances == 0 || app.isInactiveTool()) {
 			continue
 		}
 		if err := (rollouts{marathonAddress: p}).confirmEffects(command, map[string]any{"id": app.ID}); err != nil {
@@ -176,21 +187,31 @@ func newAppStopCommand() *cobra.Command {
 			return err
 		}
 		if *way.force {
-			if members, err = way.abortReleases(command, members); err != nil {
+			if members, err = way.abortGates(command, members); err != nil {
 				return err
 			}
 		} else if isGroup {
 			if err := way.checkUnlocked(command.Context(), members); err != nil {
 				return err
 			}
+		} else if err := way.checkNoRelease(command.Context(), members[0]); err != nil {
+			return err
 		}
 		var refused error
 		for _, app := range slices.Backward(dependenciesFirst(members)) {
 			switch {
 			case app.computed():
 				refused = errors.Join(refused, fmt.Errorf("%s is not stopped, because everyAgent or autoscale sets its number of instances; change its definition, or delete it", cli.Printable(app.ID)))
+			case app.isFinishedTool(): // Scaling would make Marathon forget that it has run.
+				if err := way.report(command, app.ID); err != nil {
+					return errors.Join(refused, err)
+				}
 			case app.Instances > 0 || !isGroup:
-				if err := way.changeApp(command, app.ID, "PATCH", builtin.AppPath(app.ID, ""), map[string]any{"instances": 0}); err != nil {
+				stopping := way
+				if deployments, _ := way.Deployments(command.Context()); way.isStuck(command.Context(), app, deployments) {
+					stopping = way.withForce()
+				}
+				if err := stopping.scaleOrRestart(command, app.ID, "PATCH", "", map[string]any{"instances": 0}); err != nil {
 					return errors.Join(refused, err)
 				}
 			}
@@ -206,23 +227,48 @@ func (p marathonAddress) checkUnlocked(ctx context.Context, members []shownApp) 
 	for _, app := range members {
 		if slices.ContainsFunc(deployments, func(d builtin.Deployment) bool {
 			return d.Affects(app.ID) && (app.Instances > 0 && !app.computed() || d.AwaitsRelease())
-		}) {
+		}) && !p.isStuck(ctx, app, deployments) {
 			return cli.ForScripts(cli.Refused(fmt.Errorf("no app was stopped, because another deployment is in progress for %s; wait for it, or use --force", cli.Printable(app.ID))))
 		}
 	}
 	return nil
 }
 
-// abortReleases aborts the deployments that still have to run a release for these apps, because scaling would wait for it. It
-// returns the apps as they are afterward: they have their previous definitions, and new ones were deleted.
-func (p marathonAddress) abortReleases(command *cobra.Command, members []shownApp) (left []shownApp, err error) {
+// checkNoRelease refuses to stop an app without instances, such as a release step, whose release runs or is about to. Marathon
+// would accept the request, because it changes nothing.
+func (p marathonAddress) checkNoRelease(ctx context.Context, app shownApp) error {
+	if app.Instances > 0 {
+		return nil
+	}
+	deployments, err := p.Deployments(ctx)
+	if at := slices.IndexFunc(deployments, func(d builtin.Deployment) bool { return d.Awaits("ReleaseApplication", app.ID) }); at >= 0 {
+		return cli.ForScripts(cli.Refused(fmt.Errorf("%s was not stopped, because the deployment %s runs its release; wait for it, or abort it with --force", cli.Printable(app.ID), deployments[at].ID)))
+	}
+	return err
+}
+
+// isStuck reports whether the deployment of an app affects no other one, and only waits for its failing instances.
+func (p marathonAddress) isStuck(ctx context.Context, app shownApp, deployments []builtin.Deployment) bool {
+	locked := &lockedError{deployments: slices.DeleteFunc(slices.Clone(deployments), func(d builtin.Deployment) bool { return !d.Affects(app.ID) })}
+	if !locked.isOwn() || locked.deployments[0].AwaitsRelease() {
+		return false
+	}
+	app, _ = p.rolloutOf(ctx, app.ID) // After an error, Marathon decides.
+	return app.stuck(locked)
+}
+
+// abortGates aborts the deployments that still have to run a release for these apps, because scaling would wait for it, or to try
+// their canaries. It returns the apps as they are afterward: they have their previous definitions, and new ones were deleted.
+func (p marathonAddress) abortGates(command *cobra.Command, members []shownApp) (left []shownApp, err error) {
 	ctx := command.Context()
 	deployments, err := p.Deployments(ctx)
 	if err != nil {
 		return nil, err
 	}
 	deployments = slices.DeleteFunc(deployments, func(d builtin.Deployment) bool {
-		return !d.AwaitsRelease() || !slices.ContainsFunc(members, func(app shownApp) bool { return d.StepOf(app.ID) > 0 })
+		return !slices.ContainsFunc(members, func(app shownApp) bool {
+			return d.AwaitsRelease() && d.StepOf(app.ID) > 0 || d.Awaits("CanaryApplication", app.ID)
+		})
 	})
 	if len(deployments) == 0 {
 		return members, nil
@@ -231,7 +277,13 @@ func (p marathonAddress) abortReleases(command *cobra.Command, members []shownAp
 		if err := p.Call(ctx, "DELETE", "/v2/deployments/"+url.PathEscape(d.ID)+"?force=true", nil, nil); err != nil && !cli.IsNotFound(err) {
 			return nil, err
 		}
-		fmt.Fprintf(command.ErrOrStderr(), "aborted the deployment of %s and its release, which may have done part of its work\n", cli.Printable(strings.Join(d.AffectedApps, ", ")))
+		when := "before its release"
+		if !d.AwaitsRelease() {
+			when = "before the promotion of its canaries"
+		} else if runs, err := p.runs(ctx); err != nil || slices.ContainsFunc(runs, func(r listedRun) bool { return r.DeploymentID == d.ID }) {
+			when = "and its release, which may have done part of its work"
+		}
+		fmt.Fprintf(command.ErrOrStderr(), "aborted the deployment of %s %s\n", cli.Printable(strings.Join(d.AffectedApps, ", ")), when)
 	}
 	p.awaitReleases(ctx, deployments)
 	for _, member := range members {
@@ -279,7 +331,7 @@ func newAppStartCommand() *cobra.Command {
 			return err
 		}
 		if isGroup {
-			return way.start(command, members, "")
+			return way.start(command, withoutInactiveTools(command, members), "")
 		}
 		return way.startApp(command, members[0])
 	})
@@ -295,7 +347,8 @@ func (p marathonAddress) startApp(command *cobra.Command, app shownApp) error {
 }
 
 // start scales the stopped apps in one deployment, which follows their dependencies, and then restarts the finished ones.
-// It skips apps that never had instances or have none in their Compose file, except for the required one.
+// It returns an error if an app doesn't run afterward. It skips apps that never had instances or have none in their Compose file,
+// except for the required one.
 func (p marathonAddress) start(command *cobra.Command, members []shownApp, required string) error {
 	ctx := command.Context()
 	var changes, steps []map[string]any
@@ -328,16 +381,50 @@ func (p marathonAddress) start(command *cobra.Command, members []shownApp, requi
 		}
 	}
 	for _, app := range dependenciesFirst(members) {
-		if app.TasksFinished > 0 {
-			if err := p.change(ctx, "POST", builtin.AppPath(app.ID, "/restart?keepImages=true"), nil); err != nil {
-				return err
-			}
+		if app.isReleaseStep() {
+			continue
 		}
-		if err := p.report(command, app.ID); err != nil {
+		var err error
+		switch {
+		case app.TasksFinished > 0:
+			err = p.awaiting().rollOutAt(command, "POST", app.ID, "/restart?keepImages=true", nil)
+		case app.Instances > 0:
+			err = p.awaitStarted(command, app.ID)
+		default:
+			err = p.report(command, app.ID)
+		}
+		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// awaitStarted reports an app that wasn't stopped. If it doesn't run, it is launched without a delay, and awaited like a new one.
+func (p marathonAddress) awaitStarted(command *cobra.Command, id string) (err error) {
+	ctx := command.Context()
+	r := &rollout{rollouts: p.awaiting(), out: command.ErrOrStderr(), id: id, again: true, seen: map[string]time.Time{}}
+	if r.before, err = r.read(ctx); err != nil {
+		return err
+	}
+	app := r.before
+	// An instance of a version that has failed before may run only for a moment.
+	mayFail := app.LastTaskFailure.Version == app.Version && len(app.running(app.Version, false)) == 0
+	if app.Instances == 0 || app.TasksFinished > 0 || app.TasksRunning > 0 && !mayFail {
+		return p.report(command, id)
+	}
+	if r.begun.Version = app.Version; len(app.Deployments) > 0 {
+		r.begun.DeploymentID = app.Deployments[0].ID
+	}
+	r.retryNow(ctx)
+	r.outdated = nil // Their failures count, because nothing has changed.
+	if err := r.finish(command); err != nil {
+		return err
+	}
+	if app, err = r.read(ctx); err == nil && app.Instances > 0 && app.TasksRunning+app.TasksFinished == 0 && !app.Rollout.isAtGate() {
+		return cli.ForScripts(cli.NotRunning(fmt.Errorf("%s has no running instance; to see the reason: troupe why %[1]s", cli.Printable(id))))
+	}
+	return err
 }
 
 // changeTogether updates apps in one deployment, and returns an error if their instances fail. The other apps don't change. They are
@@ -359,6 +446,10 @@ func (p marathonAddress) changeTogether(command *cobra.Command, query string, ch
 		r.retryNow(ctx)
 	}
 	return Declared{rollouts: way}.Await(ctx, change, 0)
+}
+
+func (a shownApp) isReleaseStep() bool {
+	return a.Instances == 0 && a.Release != nil && a.Release.Cmd == nil && a.Release.Args == nil
 }
 
 func (v versions) isReleaseStep() bool {

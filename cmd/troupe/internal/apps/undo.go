@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
@@ -103,8 +104,11 @@ func (c *Change) planRollback(ctx context.Context, failed *rollout) {
 
 // sharesImage reports whether two apps that existed before the change have the same image.
 func (r *rollout) sharesImage(other *rollout) bool {
-	return r.before.ID != "" && other.before.ID != "" && r.app.Container.Docker.Image == other.app.Container.Docker.Image
+	return r.before.ID != "" && other.before.ID != "" && contentOf(r.app.Container.Docker.Image) == contentOf(other.app.Container.Docker.Image)
 }
+
+// contentOf returns the digest in the name of an image, or else the name. One build has a repository for each of its services.
+func contentOf(image string) string { return image[strings.IndexByte(image, '@')+1:] }
 
 // isComplete reports whether a deployment has completed the change of an app.
 func (a shownApp) isComplete(d builtin.Deployment) bool {

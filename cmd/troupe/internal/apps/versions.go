@@ -261,6 +261,7 @@ func newAppRollbackCommand() *cobra.Command {
 	way := defineRollouts(flags.On(command.Flags()))
 	command.ValidArgsFunction = way.complete
 	command.RunE = func(command *cobra.Command, args []string) error {
+		defer way.watchInterruptions(command)()
 		return way.rollBack(command, args[0], strings.Join(args[1:], ""), len(args) == 1)
 	}
 	return command
@@ -270,25 +271,37 @@ func newAppRollbackCommand() *cobra.Command {
 // deployment, and also restores the other apps whose updates that deployment leaves incomplete.
 func (f rollouts) rollBack(command *cobra.Command, id, version string, last bool) error {
 	ctx := command.Context()
+	var notes strings.Builder // They are printed if Marathon accepts the change.
 	if last {
 		found, err := f.versions(ctx, id)
 		if err != nil {
 			return err
 		}
 		if version = found.lastWorkingVersion(found.isStopped(0)); version == "" {
-			return errors.New(id + " has no earlier version that worked")
+			return errors.New(id + " has no earlier version that worked" + f.mentionPrune(ctx, id))
 		}
 		if !*f.quiet {
-			fmt.Fprintf(command.ErrOrStderr(), "%s: restoring version %s%s\n", cli.Printable(id), cli.Printable(version), cli.Printable(found.changesTo(version)))
+			fmt.Fprintf(&notes, "%s: restoring version %s%s\n", cli.Printable(id), cli.Printable(version), cli.Printable(found.changesTo(version)))
 			if earlier := found.beforeScaling(version); earlier != "" {
-				fmt.Fprintf(command.ErrOrStderr(), "%s: this only undoes the scaling; to undo the last update: troupe app rollback %[1]s %s\n", cli.Printable(id), cli.Printable(earlier))
+				fmt.Fprintf(&notes, "%s: this only undoes the scaling; to undo the last update: troupe app rollback %[1]s %s\n", cli.Printable(id), cli.Printable(earlier))
 			}
 		}
 	}
 	var former map[string]any
+	var partners []portPartner
 	if f.Get(ctx, builtin.AppPath(id, "/versions/"+url.PathEscape(version)), &former) == nil { // The rollback reports errors.
 		if err := f.confirmEffects(command, former); err != nil {
 			return err
+		}
+		app, err := f.app(ctx, id)
+		if err != nil {
+			return err
+		}
+		if partners, err = f.portPartners(command, app, version, former); err != nil {
+			return err
+		}
+		if len(app.Secrets) > 0 && app.Labels[SecretsLabel] > version { // Both are times.
+			fmt.Fprintf(&notes, "%s: its secrets keep their new values; to restore one: troupe secret rollback NAME\n", cli.Printable(id))
 		}
 	}
 	own, others := f, f.blockedBy(ctx, id)
@@ -296,7 +309,14 @@ func (f rollouts) rollBack(command *cobra.Command, id, version string, last bool
 		fmt.Fprintf(command.ErrOrStderr(), "%s: replacing the deployment in progress, because its new instances fail\n", cli.Printable(id))
 		own.marathonAddress = f.withForce()
 	}
-	all := []error{own.rollOut(command, "PUT", id, map[string]any{"version": version})}
+	r, err := own.beginRollout(command, "PUT", id, "", map[string]any{"version": version})
+	if cli.IsNotFound(err) {
+		return fmt.Errorf("%w%s", err, f.mentionPrune(ctx, id))
+	} else if err != nil {
+		return err
+	}
+	fmt.Fprint(command.ErrOrStderr(), notes.String())
+	all := []error{r.finishWithPartners(command, partners)}
 	if cli.StatusOf(all[0]) == cli.StatusNotRunning {
 		app, _ := f.app(ctx, id) // The failure matters more.
 		for _, name := range slices.Sorted(maps.Keys(app.Secrets)) {

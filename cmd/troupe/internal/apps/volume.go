@@ -306,7 +306,7 @@ func (p marathonAddress) destroyVolume(ctx context.Context, out io.Writer, volum
 	case cli.IsNotFound(err) || err == nil && deleting.State != "deleting":
 		result := ": deleted"
 		if !volume.Available && volume.State != "creating" && volume.State != "restoring" && volume.Host != "" {
-			result += " from the list; its files were not found, and remain if a disk of " + volume.Host + " still has them"
+			result += " from the list; its files were not found, and are deleted if they return to " + volume.Host + " within seven days"
 		}
 		fmt.Fprintln(out, cli.Printable(volume.ID+result))
 	case err != nil:

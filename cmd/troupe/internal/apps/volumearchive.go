@@ -54,6 +54,7 @@ would have left at that moment. Otherwise no copy is needed, and tasks that star
 		if err := confirmOverwrite(command.ErrOrStderr(), file, volume.Name); err != nil {
 			return err
 		}
+		way.warnOfHostPaths(ctx, command.ErrOrStderr(), volume)
 		response, err := way.transfer(ctx, volume, "GET", url.Values{"max_pause": {units.FormatDuration(*maxPause)}}, nil)
 		if err != nil {
 			return cli.ForScripts(err)
@@ -222,6 +223,10 @@ new generation is complete, and are then restarted.`,
 			return cli.ForScripts(err)
 		}
 		fmt.Fprintln(out, volume)
+		if settings.Host != "" {
+			way.warnOfPlacement(ctx, command.ErrOrStderr(), volume)
+		}
+		way.warnOfHostPaths(ctx, command.ErrOrStderr(), volume)
 		return way.printKept(ctx, out, volume.Name)
 	}
 	return command
@@ -253,10 +258,14 @@ func (p marathonAddress) restoreVolume(ctx context.Context, name string, setting
 		p.abandon(ctx, volume.ID)
 		return volume, fmt.Errorf("%w\n%s was not replaced", err, cli.Printable(volume.Name))
 	}
-	if volume, err = p.volume(ctx, "POST", volume.ID, "::commit", nil); err != nil {
+	now, err := p.volume(ctx, "POST", volume.ID, "::commit", nil)
+	if cli.IsNotFound(err) || cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused {
 		return volume, err
 	}
-	return p.awaitRecord(ctx, volume)
+	if err != nil {
+		return volume, withUnknownCommit(err, volume)
+	}
+	return p.awaitRecord(ctx, now)
 }
 
 // abandon deletes the generation of a failed restore. If that fails too, it stays in the list.

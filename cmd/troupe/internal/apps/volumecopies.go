@@ -56,11 +56,20 @@ is refused. An orphaned volume is given back to its app.`,
 	return command
 }
 
+// withUnknownCommit adds the possible consequence to the error of a commit, which Marathon may have received.
+func withUnknownCommit(err error, restored Volume) error {
+	return fmt.Errorf("%w\n%s may have been switched to the restored files in generation %d; see `troupe volume list`", err, cli.Printable(restored.Name), restored.Generation)
+}
+
 // awaitRecord waits until the disk of a chosen copy has recorded the choice, so that an older backup can't undo it.
 func (p marathonAddress) awaitRecord(ctx context.Context, chosen Volume) (Volume, error) {
 	volume, err := p.awaitVolume(ctx, chosen, func(v Volume) bool { return v.Available || v.PersistenceID != chosen.PersistenceID })
 	if err == nil && volume.PersistenceID != chosen.PersistenceID {
-		err = errors.New(cli.Printable("another generation of " + chosen.Name + " has been chosen in the meantime; see `troupe volume list`"))
+		return volume, errors.New(cli.Printable("another generation of " + chosen.Name + " has been chosen in the meantime; see `troupe volume list`"))
+	}
+	if err != nil {
+		err = fmt.Errorf("%w\n%s has already been switched to generation %d. `troupe volume list` shows the former ones, and `troupe volume use` returns to one",
+			err, cli.Printable(chosen.Name), chosen.Generation)
 	}
 	return volume, err
 }

@@ -101,3 +101,33 @@ func similarVolume(name string, volumes []Volume) string {
 	}
 	return similar
 }
+
+// warnOfPlacement names what can keep the apps of a restored volume from starting on its host. The restore has succeeded, so
+// failed requests are ignored.
+func (p marathonAddress) warnOfPlacement(ctx context.Context, warnings io.Writer, restored Volume) {
+	all, _ := VolumesOf(ctx, p.Service)
+	for _, id := range restored.Apps {
+		for _, other := range all {
+			if other.IsCurrent() && other.Host != "" && other.Host != restored.Host && slices.Contains(other.Apps, id) {
+				fmt.Fprintln(warnings, cli.Printable(fmt.Sprintf("warning: %s can't start until its volume %s is also moved from %s to %s", id, other.Name, other.Host, restored.Host)))
+			}
+		}
+		if app, err := p.app(ctx, id); err == nil && len(placementOf(app).Constraints) > 0 {
+			fmt.Fprintln(warnings, cli.Printable(fmt.Sprintf("note: %s starts only if %s meets its constraints %v; see `troupe why %[1]s`", id, restored.Host, placementOf(app).Constraints)))
+		}
+	}
+}
+
+// warnOfHostPaths names the paths of the host to which the apps of a volume write, because its archives don't contain them. The
+// volume that keeps a Compose service on its host even has no files at all.
+func (p marathonAddress) warnOfHostPaths(ctx context.Context, warnings io.Writer, volume Volume) {
+	for _, id := range volume.Apps {
+		app, _ := p.app(ctx, id) // Without the definition, there is no warning.
+		for _, mount := range app.Container.Volumes {
+			if source := path.Clean(mount.HostPath); path.IsAbs(source) && mount.Mode != "RO" && !namedvolume.IsSystemPath(source) {
+				fmt.Fprintln(warnings, cli.Printable(fmt.Sprintf("warning: %s also writes to %s on its host; these files are not in %s, "+
+					"so save or move them yourself", id, source, volume.Name)))
+			}
+		}
+	}
+}

@@ -81,6 +81,13 @@ func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name 
 		}
 	}
 	fmt.Fprintln(out, "restoring the", snapshot.Describe(one))
+	if choice == "latest" {
+		volumes, err := VolumesOf(ctx, p.Service)
+		if err != nil {
+			return Volume{}, err
+		}
+		warnOfGeneration(out, volumes, one)
+	}
 	for _, other := range status.Snapshots {
 		if one.Volume == appid.Absolute(name) && other.Time == one.Time && snapshot.BelongTogether(one, other) {
 			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("note: its app also uses %s; `troupe volume restore %[1]s --snapshot=%s` restores the same moment", other.Volume, other.Id)))
@@ -92,6 +99,16 @@ func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name 
 		}
 	}
 	return p.restoreSnapshot(ctx, name, settings, one, discard)
+}
+
+// warnOfGeneration warns if a snapshot is not of the current generation, for example because a restore was undone after it.
+func warnOfGeneration(out io.Writer, volumes []Volume, one *snapshots.Snapshot) {
+	for _, v := range volumes {
+		if v.ID == one.Volume && v.PersistenceID != one.PersistenceId {
+			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("warning: this snapshot is of generation %d, which generation %d has replaced; "+
+				"`troupe snapshot list %s` shows the others", one.Generation, v.Generation, v.Name)))
+		}
+	}
 }
 
 // confirmOrigin asks before an existing volume gets the files of another one. Scripts are refused, because its apps would restart on them.
@@ -137,7 +154,11 @@ func (p marathonAddress) restoreSnapshot(ctx context.Context, name string, setti
 	if settings.Size == 0 && current.Size == 0 && (current.ID == "" || current.Lost) {
 		settings.Size = one.Size
 	}
-	isRepeated := slices.ContainsFunc(existing, func(v Volume) bool { return v.Name == appid.Absolute(name) && v.State == "restoring" })
+	earlier := slices.IndexFunc(existing, func(v Volume) bool { return v.Name == appid.Absolute(name) && v.State == "restoring" })
+	isRepeated := earlier >= 0
+	if isRepeated && current.ID == "" && existing[earlier].Available { // After --discard_current, only this entry has the volume's host.
+		settings.Host = cmp.Or(settings.Host, existing[earlier].AgentID)
+	}
 	discard = discard && current.PersistenceID != ""
 	if discard {
 		if err := checkDiscard(ctx, leader, current, settings, one); err != nil {
@@ -163,7 +184,7 @@ func (p marathonAddress) restoreSnapshot(ctx context.Context, name string, setti
 	}
 	if err == nil {
 		end := p.showActivity(func() string { return "filling " + cli.Printable(volume.ID+" on "+volume.Host) })
-		err = snapshot.Fill(ctx, leader, one, volume.AgentID, volume.PersistenceID)
+		err = snapshot.WithEarlier(ctx, leader, snapshot.Fill(ctx, leader, one, volume.AgentID, volume.PersistenceID), volume.Name, one)
 		end()
 	}
 	if err != nil {
@@ -174,7 +195,7 @@ func (p marathonAddress) restoreSnapshot(ctx context.Context, name string, setti
 		return volume, fmt.Errorf("%w\nThis command hasn't replaced %s, but another restore may have; see `troupe volume list`", err, cli.Printable(volume.Name))
 	}
 	if err != nil {
-		return volume, fmt.Errorf("%w\nThe restored files are in %s; see `troupe volume list`", err, cli.Printable(volume.ID))
+		return volume, withUnknownCommit(err, volume)
 	}
 	return p.awaitRecord(ctx, now)
 }
@@ -204,7 +225,7 @@ func checkDiscard(ctx context.Context, leader cli.Endpoint, current Volume, sett
 	case limit > 0 && one.Bytes > limit<<20:
 		return cli.Refused(fmt.Errorf("the files need %d MB, but the volume has %d MB; restore them with a larger --size", one.Bytes>>20+1, limit))
 	}
-	return snapshot.Verify(ctx, leader, one, current.AgentID, current.PersistenceID)
+	return snapshot.WithEarlier(ctx, leader, snapshot.Verify(ctx, leader, one, current.AgentID, current.PersistenceID), current.Name, one)
 }
 
 // discard deletes the current generation, and waits until its space is free.

@@ -122,6 +122,9 @@ func (p marathonAddress) explain(ctx context.Context, leader cli.Endpoint, id st
 	for _, problem := range app.UnusedVolumes {
 		explainVolume(e, problem)
 	}
+	if app.isInterrupted() {
+		defer e.Because("interrupted", interruptedUpdate, resumeAdvice(app.ID))
+	}
 	defer app.Scaling.explain(e)
 	defer app.explainRollout(e)
 	for _, item := range queue {
@@ -139,8 +142,14 @@ func (p marathonAddress) explain(ctx context.Context, leader cli.Endpoint, id st
 	case app.Instances == 0 && app.computed():
 	case app.Instances == 0 && len(app.UnusedVolumes) > 0:
 		e.Because("suspended", "it is scaled to 0 instances", "Decide which volume it should use before you start it.")
+	case app.isReleaseStep():
+		e.Because("suspended", "it is a release step, which runs before changes of the apps that depend on it", "Show its output: troupe app logs "+app.ID)
 	case app.Instances == 0:
 		e.Because("suspended", "it is scaled to 0 instances", "troupe app scale "+app.ID+" 1")
+	case app.TasksFinished >= app.Instances:
+		e.Because("finished", "it has exited with status 0", "To run it again: troupe app start "+app.ID)
+	case p.lacksNetwork(ctx, app):
+		e.Because("starting", "it waits for "+app.networkOwner()+", whose network it uses", "Start that app, or explain it: troupe why "+app.networkOwner())
 	case app.TasksRunning+unreachable < app.Instances:
 		e.Because("starting", "the other instances are starting", "List them: troupe app show "+app.ID+". Then explain one: troupe why TASK")
 	case app.failedCheck() != "":

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/access"
 	"github.com/troupe-project/troupe/cluster/api/gateway"
 	"github.com/troupe-project/troupe/cluster/api/web"
+	"github.com/troupe-project/troupe/cluster/secretstore"
 	pb "github.com/troupe-project/troupe/messages/batch"
 )
 
@@ -25,7 +26,7 @@ const Endpoints access.Group = "batch queue's endpoints"
 func init() {
 	access.Define(Endpoints, func() map[string]access.Rule {
 		return map[string]access.Rule{
-			"/v1/jobs": {Realm: access.Marathon, Groups: true}, "/v1/backup": {Realm: access.Marathon}, "/metrics": {Realm: access.Marathon},
+			"/v1/jobs": {Realm: access.Marathon, Groups: true}, "/v1/backup": {Realm: access.Marathon}, "/metrics": {Realm: access.Marathon}, "/health": {},
 		}
 	})
 }
@@ -33,11 +34,12 @@ func init() {
 type handlers struct {
 	*gateway.API
 	beforeSubmit func()
+	environments *sealer
 }
 
 // New returns the API of a queue. It calls beforeSubmit before it passes on a job.
-func New(config gateway.Config, messenger actors.Messenger, queue actors.PID, beforeSubmit func()) http.Handler {
-	h := handlers{&gateway.API{Config: config, Messenger: messenger, Scheduler: queue, Routes: Endpoints, SendError: sendError}, beforeSubmit}
+func New(config gateway.Config, messenger actors.Messenger, queue actors.PID, masters secretstore.Client, beforeSubmit func()) http.Handler {
+	h := handlers{&gateway.API{Config: config, Messenger: messenger, Scheduler: queue, Routes: Endpoints, SendError: sendError}, beforeSubmit, &sealer{masters: masters}}
 	mux := http.NewServeMux()
 	route := func(method, endpoint, rest string, handler http.HandlerFunc) {
 		mux.HandleFunc(method+" "+endpoint+rest, func(w http.ResponseWriter, r *http.Request) { h.Serve(endpoint, w, r, handler) })
@@ -48,19 +50,27 @@ func New(config gateway.Config, messenger actors.Messenger, queue actors.PID, be
 	route(http.MethodPost, "/v1/jobs", "/{id}/{action}", h.change)
 	route(http.MethodGet, "/v1/backup", "", h.SendBackup)
 	route(http.MethodGet, "/metrics", "", h.metrics)
+	route(http.MethodGet, "/health", "", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) })
 	return mux
 }
 
 func (h handlers) list(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
-	if after, ok := jobID(w, cmp.Or(query.Get("after"), "0")); ok {
-		answer[*pb.JobsFound](h, w, r, &pb.FindJobs{Active: query.Get("active") == "true", After: after, WithItems: query.Get("items") == "true"})
+	latest, err := strconv.ParseUint(cmp.Or(query.Get("latest"), "0"), 10, 31)
+	if err != nil {
+		sendError(w, web.BadRequest("invalid parameter latest=%.40q: expected a number", query.Get("latest")))
+	} else if after, ok := jobID(w, cmp.Or(query.Get("after"), "0")); ok {
+		answer[*pb.JobsFound](h, w, r, &pb.FindJobs{Active: query.Get("active") == "true", After: after, Latest: uint32(latest), WithItems: query.Get("items") == "true"})
 	}
 }
 
 func (h handlers) submit(w http.ResponseWriter, r *http.Request) {
 	call := &pb.Submit{Job: &pb.Job{}, Key: url.QueryEscape(r.URL.Query().Get("key"))}
 	if h.ReadJSON(w, r, func(body []byte) error { return protojson.Unmarshal(body, call.Job) }) {
+		if err := h.environments.seal(r, call.Job); err != nil {
+			sendError(w, err)
+			return
+		}
 		h.beforeSubmit()
 		answer[*pb.Status](h, w, r, call)
 	}

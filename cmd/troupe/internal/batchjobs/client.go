@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -23,6 +24,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/sleep"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	pb "github.com/troupe-project/troupe/messages/batch"
+	masterv1 "github.com/troupe-project/troupe/messages/mesos/v1/master"
 )
 
 // Client sends requests to the queue through the leading master.
@@ -60,13 +62,22 @@ func (c Client) call(ctx context.Context, method, below string, body []byte, rep
 		if !isOutage(err) || !repeatable && !errors.Is(err, errAbsent) {
 			return err
 		}
-		if !errors.Is(err, errAbsent) {
+		if !errors.Is(err, errAbsent) || timeout == absenceTimeout && time.Since(began) > timeout && c.queueIsKnown(ctx) {
 			timeout = cli.FailoverTime
 		}
 		if time.Since(began) > timeout || !sleep.For(ctx, repeatPause) {
 			return err
 		}
 	}
+}
+
+// queueIsKnown reports whether the queue has registered before. If its host has failed with the leading master, a standby needs
+// more than absenceTimeout to take over.
+func (c Client) queueIsKnown(ctx context.Context) bool {
+	answer, _ := c.Leader.MasterCall(ctx, masterv1.Call_GET_FRAMEWORKS) // After an error, it counts as unknown.
+	return slices.ContainsFunc(answer.GetGetFrameworks().GetFrameworks(), func(f *masterv1.Response_GetFrameworks_Framework) bool {
+		return f.GetFrameworkInfo().GetName() == pb.Service
+	})
 }
 
 func (c Client) callOnce(ctx context.Context, method, below string, body []byte, into proto.Message) error {
@@ -86,9 +97,14 @@ func (c Client) callOnce(ctx context.Context, method, below string, body []byte,
 
 // Submit adds a job once, even if the request must be repeated.
 func (c Client) Submit(ctx context.Context, job *pb.Job) (*pb.Status, error) {
+	for name, value := range job.Env {
+		if !utf8.ValidString(name) || !utf8.ValidString(value) {
+			return nil, fmt.Errorf("the variable %q is not text in UTF-8; unset or convert it", name)
+		}
+	}
 	body, err := protojson.Marshal(job)
 	if err != nil {
-		return nil, fmt.Errorf("the command, the script and the variables must be text in UTF-8: %w", err)
+		return nil, fmt.Errorf("the command and the script must be text in UTF-8: %w", err)
 	}
 	status := &pb.Status{}
 	if err = c.call(ctx, http.MethodPost, "?key="+rand.Text(), body, true, status); isOutage(err) && !errors.Is(err, errAbsent) {
@@ -104,12 +120,18 @@ func (c Client) Job(ctx context.Context, id uint32, withItems bool) (*pb.Status,
 }
 
 // Jobs returns the jobs that the user may view.
-func (c Client) Jobs(ctx context.Context, onlyActive, withItems bool) (all []*pb.Status, err error) {
+func (c Client) Jobs(ctx context.Context, onlyActive, withItems bool) ([]*pb.Status, error) {
+	all, _, err := c.find(ctx, fmt.Sprintf("active=%t&items=%t", onlyActive, withItems))
+	return all, err
+}
+
+// find reads all pages of a query.
+func (c Client) find(ctx context.Context, query string) (all []*pb.Status, omitted uint32, err error) {
 	for after := uint32(0); ; after = all[len(all)-1].Id {
 		page := &pb.JobsFound{}
-		err := c.call(ctx, http.MethodGet, fmt.Sprintf("?active=%t&items=%t&after=%d", onlyActive, withItems, after), nil, true, page)
+		err := c.call(ctx, http.MethodGet, fmt.Sprintf("?%s&after=%d", query, after), nil, true, page)
 		if all = append(all, page.Jobs...); err != nil || !page.More || len(page.Jobs) == 0 {
-			return all, err
+			return all, page.Omitted, err
 		}
 	}
 }

@@ -2,11 +2,14 @@ package batchjobs
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -14,7 +17,10 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
 	pb "github.com/troupe-project/troupe/messages/batch"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
+
+var errNoFile = errors.New("not in the sandbox, which keeps what a task writes below $MESOS_SANDBOX or into its uploaded folder")
 
 // task is a task of an item's latest attempt.
 type task struct {
@@ -52,6 +58,7 @@ func (c Client) eachTask(command *cobra.Command, id string, onlyFailed bool, vis
 		if item.Attempts == 0 || !selection.Contains(item) || onlyFailed && item.State != pb.State_FAILED {
 			continue
 		}
+		missing := 0 // Usually only one task of a gang writes a result.
 		for rank := range ranksOf(status.Job) {
 			t := task{status, item, rank}
 			box, err := sandbox.Find(ctx, c.Leader, status.FrameworkId, pb.TaskID(pb.AttemptID(status.Id, item), rank))
@@ -60,6 +67,11 @@ func (c Client) eachTask(command *cobra.Command, id string, onlyFailed bool, vis
 			}
 			if !several || ctx.Err() != nil {
 				return cmp.Or(err, ctx.Err())
+			}
+			if errors.Is(err, errNoFile) {
+				if missing++; missing < ranksOf(status.Job) {
+					continue
+				}
 			}
 			if err != nil {
 				failed++
@@ -105,12 +117,15 @@ func newFetchCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "fetch ID PATH [DIRECTORY]",
 		Short: "Copy results from the sandboxes of a job",
-		Long: `Copy a file or directory that a job has written below $MESOS_SANDBOX into DIRECTORY (default: the current one). Each task of an array
-or a gang gets its own subdirectory, such as 7_3. Existing files are replaced.`,
+		Long: `Copy a file or directory that a job has written below $MESOS_SANDBOX, or into its uploaded folder, to DIRECTORY (default: the
+current one). Each task of an array or a gang gets its own subdirectory, such as 7_3. Existing files are replaced.`,
 		Args: cli.Arguments(2, 3, "the ID of a job and a path in its sandbox"),
 	}
 	withClient(command, flags.On(command.Flags()), func(c Client, args []string) error {
+		var status *pb.Status
+		defer func() { warnOfUnfinished(command.ErrOrStderr(), status, args[0]) }()
 		return c.eachTask(command, args[0], false, func(t task, box sandbox.Sandbox, several bool) error {
+			status = t.status
 			to := cmp.Or(filepath.Join(args[2:]...), ".")
 			if several {
 				to = filepath.Join(to, t.name())
@@ -119,11 +134,50 @@ or a gang gets its own subdirectory, such as 7_3. Existing files are replaced.`,
 				return err
 			}
 			fetching := sandbox.Fetching{Agent: box.Agent, To: []string{to}}
-			if inside := path.Clean("/" + args[1]); inside != "/" {
-				return fetching.Named(command.Context(), path.Join(box.Directory, inside))
+			inside := path.Clean("/" + args[1])
+			if inside == "/" {
+				return fetching.Folder(command.Context(), box.Directory, ".", 0o755)
 			}
-			return fetching.Folder(command.Context(), box.Directory, ".", 0o755)
+			err := fetching.Named(command.Context(), path.Join(box.Directory, inside))
+			if uploaded := path.Join(pb.UploadCopy, inside); t.status.Job.GetUpload() != "" {
+				if cli.IsNotFound(err) {
+					err = fetching.Named(command.Context(), path.Join(box.Directory, uploaded))
+				} else if err == nil && exists(command.Context(), box, uploaded) {
+					fmt.Fprintf(command.ErrOrStderr(), "warning: %s: copied %q from $MESOS_SANDBOX; for the one in the uploaded folder, fetch %q\n",
+						t.name(), args[1], uploaded)
+				}
+			}
+			if cli.IsNotFound(err) {
+				return cli.NotFound(fmt.Errorf("%q: %w", args[1], errNoFile))
+			}
+			return err
 		})
 	})
 	return command
+}
+
+// exists reports whether a sandbox is known to contain a file.
+func exists(ctx context.Context, box sandbox.Sandbox, name string) bool {
+	siblings, _ := sandbox.ListFolder(ctx, box.Agent, path.Join(box.Directory, path.Dir(name)))
+	return slices.ContainsFunc(siblings, func(file *mesos.FileInfo) bool { return path.Base(file.GetPath()) == path.Base(name) })
+}
+
+// warnOfUnfinished reports the selected items that have not succeeded. The status is nil if no task was visited.
+func warnOfUnfinished(out io.Writer, status *pb.Status, id string) {
+	if status == nil {
+		return
+	}
+	selection, _ := ParseSelection(id) // eachTask has validated it.
+	selected, unfinished := 0, 0
+	for item := range status.AllItems() {
+		if selection.Contains(item) {
+			if selected++; item.State != pb.State_SUCCEEDED {
+				unfinished++
+			}
+		}
+	}
+	if unfinished > 0 {
+		fmt.Fprintf(out, "warning: %d of %d items have not succeeded, so their files may be incomplete or missing; see `troupe batch show %d`\n",
+			unfinished, selected, status.Id)
+	}
 }

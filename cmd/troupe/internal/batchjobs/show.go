@@ -48,10 +48,14 @@ func (l jobList) MarshalJSON() ([]byte, error) {
 	return json.Marshal(objects)
 }
 
+// latestJobs is the number of jobs that a table has in addition to the running ones.
+const latestJobs = 200
+
 func newListCommand() *cobra.Command {
 	command := &cobra.Command{Use: "list", Short: "List jobs with their progress", Args: cli.NoArguments}
 	set := flags.On(command.Flags())
 	listing, active := cli.DefineListing(set), set.Bool("active", false, "omit jobs that have ended")
+	all := set.Bool("all", false, fmt.Sprintf("show all jobs in the table, instead of the running ones and the latest %d", latestJobs))
 	columns := []cli.Column[*pb.Status]{
 		{Name: "ID", Text: func(s *pb.Status) string { return fmt.Sprint(s.Id) }},
 		{Name: "NAME", Text: func(s *pb.Status) string { return s.Job.GetName() }},
@@ -63,8 +67,18 @@ func newListCommand() *cobra.Command {
 	}
 	withClient(command, set, func(c Client, _ []string) error {
 		return listing.Print(command, func(ctx context.Context) (cli.Listed, error) {
-			jobs, err := c.Jobs(ctx, *active, false)
-			listed := cli.Listed{Objects: jobList(jobs), Table: func(out io.Writer) error { return cli.WriteTable(out, columns, jobs, false) }}
+			query := fmt.Sprint("active=", *active)
+			if !*all && set.Lookup("output").Value.String() == "table" {
+				query += fmt.Sprint("&latest=", latestJobs)
+			}
+			jobs, omitted, err := c.find(ctx, query)
+			listed := cli.Listed{Objects: jobList(jobs), Table: func(out io.Writer) error {
+				err := cli.WriteTable(out, columns, jobs, false)
+				if err == nil && omitted > 0 {
+					_, err = fmt.Fprintf(out, "\nearlier jobs that aren't running: %d; --all shows them\n", omitted)
+				}
+				return err
+			}}
 			for _, status := range jobs {
 				listed.Names = append(listed.Names, fmt.Sprint(status.Id))
 			}
@@ -106,7 +120,15 @@ func (c Client) selected(ctx context.Context, id string) (Selection, *pb.Status,
 		return selection, nil, err
 	}
 	status, err := c.Job(ctx, selection.ID, true)
-	return selection, status, err
+	if err != nil || selection.text == "" {
+		return selection, status, err
+	}
+	for item := range status.AllItems() {
+		if selection.Contains(item) {
+			return selection, status, nil
+		}
+	}
+	return selection, nil, cli.NotFound(fmt.Errorf("job %d has no item %s", status.Id, selection.text))
 }
 
 func writeJob(out io.Writer, status *pb.Status) error {

@@ -18,7 +18,6 @@ import (
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
 	pb "github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/units"
 )
@@ -31,16 +30,16 @@ func newSubmitCommand() *cobra.Command {
 		Use:   "submit -- COMMAND [ARGUMENT]...",
 		Short: "Add a job to the queue, and print its ID",
 		Long: `Add a job to the queue, and print its ID. Without --image, it runs on the hosts' file system: as your user, in this directory, and
-with your environment. This requires the level admin for /.
+with your environment. This requires a grant with --user, or the level admin for /.
 
 Each task has the variables TROUPE_BATCH_JOB, TROUPE_BATCH_INDEX, TROUPE_BATCH_ATTEMPT, RANK, WORLD_SIZE, MASTER_ADDR and PEERS.`,
 		Example: `  troupe batch submit --array=0-499%20 --cpus=1 --mem=2GB --time=1h --retries=2 -- ./process
-  troupe batch submit --tasks=4 --image=train:3 --env_secret=TOKEN=lab/token -- python train.py`,
+  troupe batch submit --tasks=4 --image=train:3 --upload=. --env_secret=TOKEN=lab/token -- python train.py`,
 	}
 	set := flags.On(command.Flags())
 	set.SetInterspersed(false)
 	f := defineSubmitFlags(set)
-	upload := set.String("upload", "", "folder to add to a pushed --image, as its working directory /upload")
+	upload := set.String("upload", "", "folder to add to the --image; each task starts in a copy of it")
 	waits := set.Bool("wait", false, "wait for the end of the job, and fail unless it succeeds")
 	withClient(command, set, func(c Client, args []string) error {
 		job, err := f.complete(args, command.InOrStdin())
@@ -48,7 +47,7 @@ Each task has the variables TROUPE_BATCH_JOB, TROUPE_BATCH_INDEX, TROUPE_BATCH_A
 			return cli.UsageError{Err: err}
 		}
 		if *upload != "" {
-			if job.Image, err = images.AddFolder(command.Context(), c.Leader, job.Image, *upload); err != nil {
+			if err := c.upload(command.Context(), job, *upload); err != nil {
 				return fmt.Errorf("flag --upload: %w", err)
 			}
 		}
@@ -139,13 +138,13 @@ func assign(variables map[string]string, flagName string, assignments []string) 
 	return nil
 }
 
-// AsCaller gives a job the user and the environment of this process, and makes its directory absolute.
+// AsCaller gives a job the user, the environment and the umask of this process, and makes its directory absolute.
 func AsCaller(job *pb.Job) error {
 	caller, err := user.Current()
 	if err != nil {
 		return fmt.Errorf("find the name of your user: %w", err)
 	}
-	job.User, job.Env = caller.Username, Environment()
+	job.User, job.Env, job.Umask = caller.Username, Environment(), Umask()
 	job.Directory, err = filepath.Abs(job.Directory)
 	return err
 }
@@ -201,7 +200,10 @@ func ParseMegabytes(value string) (float64, error) {
 }
 
 func parseSeconds(value string) (uint32, error) {
-	d, err := units.ParseDuration(cmp.Or(value, "0s"))
+	d, err := time.ParseDuration(cmp.Or(value, "0s")) // such as 30m
+	if err != nil {
+		d, err = units.ParseDuration(value)
+	}
 	if err == nil && (d < 0 || d.Seconds() > math.MaxInt32) {
 		err = errors.New("expected 0 seconds to 68 years")
 	}

@@ -93,6 +93,18 @@ func (d Deployment) AwaitsRelease() bool {
 	return false
 }
 
+// Awaits reports whether the current step or a later one has this action, such as ReleaseApplication, for an app.
+func (d Deployment) Awaits(kind, id string) bool {
+	for i, step := range d.Steps {
+		for _, action := range step.Actions {
+			if i+1 >= d.CurrentStep && action.Action == kind && action.App == id {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // IsUpdating reports whether the current step launches or kills instances of an app.
 func (d Deployment) IsUpdating(id string) bool {
 	return !d.IsAtGate() && slices.ContainsFunc(d.CurrentActions, func(action struct{ Action, App string }) bool { return action.App == id })

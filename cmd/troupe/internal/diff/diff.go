@@ -7,6 +7,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 )
 
 // Difference is a field with another value in two versions of a definition. Secrets are replaced by ***.
@@ -69,8 +70,11 @@ func valueText(v any) string {
 	case v == nil:
 		return "none"
 	case !plain:
-		encoded, _ := json.Marshal(v) // It was decoded from JSON.
-		text = string(encoded)
+		var encoded strings.Builder
+		encoder := json.NewEncoder(&encoded)
+		encoder.SetEscapeHTML(false)
+		encoder.Encode(v) // It was decoded from JSON.
+		text = strings.TrimSuffix(encoded.String(), "\n")
 	}
 	return text
 }

@@ -37,9 +37,11 @@ func List(ctx context.Context, leader cli.Endpoint) ([]access.Grant, error) {
 	return answer.Grants, unsupported(err)
 }
 
-// Change makes all changes or none. With dryRun, the master only checks them.
-func Change(ctx context.Context, leader cli.Endpoint, changes []access.Grant, dryRun bool) error {
-	return post(ctx, leader, fmt.Sprintf("/access?dry_run=%t", dryRun), changes, nil)
+// Change makes all changes or none. With dryRun, the master only checks them. The master warns of users that it doesn't know.
+func Change(ctx context.Context, leader cli.Endpoint, changes []access.Grant, dryRun bool) (warning string, err error) {
+	var answer struct{ Warning string }
+	err = post(ctx, leader, fmt.Sprintf("/access?dry_run=%t", dryRun), changes, &answer)
+	return cli.Printable(answer.Warning), err
 }
 
 func post(ctx context.Context, leader cli.Endpoint, path string, body, into any) error {
@@ -93,11 +95,15 @@ func listed[T any](all []T, columns []cli.Column[T], name func(T) string) cli.Li
 
 func listedGrants(all []access.Grant) cli.Listed {
 	principal := func(grant access.Grant) string { return grant.Principal }
-	return listed(all, []cli.Column[access.Grant]{
+	columns := []cli.Column[access.Grant]{
 		{Name: "GROUP", Text: func(grant access.Grant) string { return grant.Group }},
 		{Name: "PRINCIPAL", Text: principal},
 		{Name: "LEVEL", Text: func(grant access.Grant) string { return grant.Level.String() }},
-	}, principal)
+	}
+	if slices.ContainsFunc(all, func(grant access.Grant) bool { return grant.User != "" }) {
+		columns = append(columns, cli.Column[access.Grant]{Name: "USER", Text: func(grant access.Grant) string { return grant.User }})
+	}
+	return listed(all, columns, principal)
 }
 
 func newListCommand() *cobra.Command {
@@ -125,6 +131,7 @@ func newWhoamiCommand() *cobra.Command {
 		var own struct {
 			Principal string
 			Levels    map[string]rights.Level
+			Users     map[string]string
 		}
 		err := leader.Get(ctx, "/rights?grants=true", &own)
 		if len(own.Levels) == 0 {
@@ -132,7 +139,7 @@ func newWhoamiCommand() *cobra.Command {
 		}
 		var all []access.Grant
 		for _, group := range slices.Sorted(maps.Keys(own.Levels)) {
-			all = append(all, access.Grant{Principal: cmp.Or(own.Principal, "(anonymous)"), Level: own.Levels[group], Group: group})
+			all = append(all, access.Grant{Principal: cmp.Or(own.Principal, "(anonymous)"), Level: own.Levels[group], Group: group, User: own.Users[group]})
 		}
 		return listedGrants(all), err
 	})
@@ -147,17 +154,22 @@ func newGrantCommand() *cobra.Command {
 		Example: "  troupe access grant group:shop-dev deployer /shop\n  troupe access grant ann@example.com admin /",
 		Args:    cli.Arguments(3, 3, "a principal, a level and a group, as in ann deployer /shop"),
 	}
+	user := defineUser(command)
 	cli.AtLeader(command, flags.On(command.Flags()), nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		level, err := rights.ParseLevel(args[1])
-		grant := access.Grant{Principal: args[0], Level: level, Group: appid.Absolute(args[2])}
-		if err := cmp.Or(err, checkGrant(args[0], args[2])); err != nil {
+		grant := access.Grant{Principal: args[0], Level: level, Group: appid.Absolute(args[2]), User: *user}
+		if err := cmp.Or(err, checkGrant(args[0], args[2]), checkUser(command, *user)); err != nil {
 			return cli.UsageError{Err: err}
 		}
-		if err := Change(command.Context(), leader, []access.Grant{grant}, false); err != nil {
+		warning, err := Change(command.Context(), leader, []access.Grant{grant}, false)
+		if err != nil {
 			return err
 		}
 		all, _ := List(command.Context(), leader) // The change has succeeded, and can have ended the caller's permission for this.
-		_, err = fmt.Fprintf(command.OutOrStdout(), "%s is now %s of %s%s\n", grant.Principal, level, grant.Group, higherGrants(all, grant))
+		_, err = fmt.Fprintf(command.OutOrStdout(), "%s is now %s of %s%s%s\n", grant.Principal, level, grant.Group, asUser(grant), higherGrants(all, grant))
+		if warning != "" {
+			fmt.Fprintln(command.ErrOrStderr(), "warning: "+warning)
+		}
 		return err
 	})
 	return command
@@ -196,10 +208,11 @@ func newRevokeCommand() *cobra.Command {
 		if !exists { // A misspelled name must not look like a success.
 			return cli.NotFound(fmt.Errorf("%s has no grant for %s%s; see `troupe access list`", principal, group, remaining))
 		}
-		if err := Change(command.Context(), leader, []access.Grant{{Principal: principal, Group: group}}, false); err != nil {
+		if _, err := Change(command.Context(), leader, []access.Grant{{Principal: principal, Group: group}}, false); err != nil {
 			return err
 		}
 		_, err = fmt.Fprintf(command.OutOrStdout(), "revoked the grant of %s for %s%s\n", principal, group, remaining)
+		WarnOfCreatedTokens(command.Context(), leader, command.ErrOrStderr(), principal)
 		return err
 	})
 	return command

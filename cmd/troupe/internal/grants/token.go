@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"net/http"
 	"strings"
@@ -57,15 +58,16 @@ MESOS_PRINCIPAL and MESOS_SECRET. The masters store only a hash of the secret, s
 	return command
 }
 
-// LevelFlags are the flags --viewer, --deployer and --admin.
+// LevelFlags are the flags --viewer, --deployer, --admin and --user.
 type LevelFlags struct {
 	command *cobra.Command
 	groups  map[rights.Level]*[]string
+	user    *string
 }
 
 // DefineLevelFlags adds the flags to a command. holder names what gets the levels, for the help.
 func DefineLevelFlags(command *cobra.Command, holder string) LevelFlags {
-	f := LevelFlags{command, map[rights.Level]*[]string{}}
+	f := LevelFlags{command, map[rights.Level]*[]string{}, defineUser(command)}
 	for level := rights.Viewer; level <= rights.Admin; level++ {
 		f.groups[level] = command.Flags().StringSlice(level.String(), nil, "groups in which the "+holder+" is "+level.String()+", comma-separated")
 	}
@@ -79,7 +81,7 @@ func (f LevelFlags) IsSet() bool {
 			return true
 		}
 	}
-	return false
+	return f.command.Flags().Changed("user")
 }
 
 // Grants returns the levels for the token with this name. It needs at least one.
@@ -87,13 +89,20 @@ func (f LevelFlags) Grants(name string) (grants []access.Grant, err error) {
 	for level := rights.Viewer; level <= rights.Admin; level++ {
 		for _, group := range *f.groups[level] {
 			err = cmp.Or(err, checkGrant("token:"+name, group))
-			grants = append(grants, access.Grant{Level: level, Group: appid.Absolute(group)})
+			grant := access.Grant{Level: level, Group: appid.Absolute(group)}
+			if level >= rights.Deployer {
+				grant.User = *f.user
+			}
+			grants = append(grants, grant)
 		}
 	}
 	if len(grants) == 0 {
 		return nil, errors.New("expected --viewer, --deployer or --admin with a group, as in --deployer=/shop")
 	}
-	return grants, err
+	if grants[len(grants)-1].User != *f.user {
+		return nil, errors.New("flag --user requires --deployer or --admin")
+	}
+	return grants, cmp.Or(err, checkUser(f.command, *f.user))
 }
 
 // CreateToken returns the credential of a new token. A validity of 0 is unlimited.
@@ -112,6 +121,24 @@ func ListTokens(ctx context.Context, leader cli.Endpoint) ([]access.TokenInfo, e
 // RevokeToken deletes a token.
 func RevokeToken(ctx context.Context, leader cli.Endpoint, name string) error {
 	return leader.Exchange(ctx, http.MethodDelete, "/tokens/"+name, nil, nil)
+}
+
+// WarnOfCreatedTokens names the valid tokens that these principals have created, because they may still know the secrets. It is called
+// after a revocation has succeeded, which can have ended the caller's own permissions, so it ignores errors.
+func WarnOfCreatedTokens(ctx context.Context, leader cli.Endpoint, warnings io.Writer, creators ...string) {
+	tokens, _ := ListTokens(ctx, leader)
+	for _, creator := range creators {
+		var names []string
+		for _, token := range tokens {
+			if token.Creator == creator && !isExpired(token) {
+				names = append(names, token.Name)
+			}
+		}
+		if len(names) > 0 {
+			fmt.Fprintf(warnings, "warning: the tokens that %s has created stay valid: %s; see `troupe token list`, and end them with `troupe token revoke`\n",
+				cli.Printable(creator), cli.Printable(strings.Join(names, ", ")))
+		}
+	}
 }
 
 // parseValidity returns 0 for a token that doesn't expire.
@@ -139,7 +166,7 @@ func newTokenListCommand() *cobra.Command {
 			{Name: "GRANTS", Text: func(token access.TokenInfo) string {
 				var all []string
 				for _, grant := range token.Grants {
-					all = append(all, grant.Level.String()+"="+grant.Group)
+					all = append(all, grant.Level.String()+"="+grant.Group+asUser(grant))
 				}
 				return strings.Join(all, ",")
 			}},
@@ -149,13 +176,17 @@ func newTokenListCommand() *cobra.Command {
 }
 
 func expiry(token access.TokenInfo) string {
-	switch end := time.Unix(token.Expires, 0); {
+	switch {
 	case token.Expires == 0:
 		return "never"
-	case time.Now().Before(end):
-		return end.Format(time.DateOnly)
+	case isExpired(token):
+		return "expired"
 	}
-	return "expired"
+	return time.Unix(token.Expires, 0).Format(time.DateOnly)
+}
+
+func isExpired(token access.TokenInfo) bool {
+	return token.Expires != 0 && token.Expires <= time.Now().Unix()
 }
 
 func newTokenRevokeCommand() *cobra.Command {
@@ -173,6 +204,7 @@ func newTokenRevokeCommand() *cobra.Command {
 			return err
 		}
 		_, err := fmt.Fprintln(command.OutOrStdout(), "revoked token:"+name)
+		WarnOfCreatedTokens(command.Context(), leader, command.ErrOrStderr(), "token:"+name)
 		return err
 	})
 	return command

@@ -103,10 +103,12 @@ func digestOf(content []byte) v1.Hash {
 	return digest
 }
 
-// savedImage is an image in an archive. Its exported fields are the names of files, as in Docker's manifest.json.
+// savedImage is an image in an archive. Its exported fields are those of Docker's manifest.json.
 type savedImage struct {
-	Config string
-	Layers []string
+	// Config and Layers are names of files.
+	Config   string
+	Layers   []string
+	RepoTags []string
 
 	rawConfig []byte
 	config    v1.ConfigFile
@@ -155,24 +157,38 @@ func blobNames(blobs ...v1.Descriptor) (names []string) {
 	return names
 }
 
-// image returns the only image for a platform. An empty platform matches all.
-func (a archive) image(platform v1.Platform) (savedImage, error) {
+// image returns the only image for a platform, or of several the one with a name, REPOSITORY:TAG. An empty platform matches all.
+func (a archive) image(platform v1.Platform, name string) (savedImage, error) {
 	all, err := a.images()
 	if err != nil {
 		return savedImage{}, err
 	}
 	suitable := slices.DeleteFunc(slices.Clone(all), func(one savedImage) bool { return !runsOn(&one.config, platform) })
+	if named := slices.DeleteFunc(slices.Clone(suitable), func(one savedImage) bool { return !one.hasName(name) }); len(named) > 0 {
+		suitable = named
+	}
 	switch {
 	case len(all) == 0:
 		return savedImage{}, errNoArchive
 	case len(suitable) == 0:
 		return savedImage{}, fmt.Errorf("the image is for %q, not for %s; build it for that platform, or set --platform=%[1]q", all[0].config.Platform(), platform)
-	case len(suitable) > 1:
+	case slices.ContainsFunc(suitable, func(one savedImage) bool { return !runsOn(&one.config, platformOf(&suitable[0].config)) }):
 		return savedImage{}, fmt.Errorf("the archive has %d images; save only one, or choose one with --platform", len(suitable))
+	case len(suitable) > 1:
+		return savedImage{}, fmt.Errorf("the archive has %d images for %s; save only one, or tag one as %s before you save them", len(suitable), platform, name)
 	case len(suitable[0].Layers) != len(suitable[0].config.RootFS.DiffIDs):
 		return savedImage{}, errors.New("the image's manifest and configuration have different numbers of layers; save the image again")
 	}
 	return suitable[0], nil
+}
+
+// hasName reports whether the image was saved with a name. Podman adds a host to local names.
+func (s savedImage) hasName(name string) bool {
+	return slices.Contains(s.RepoTags, name) || slices.Contains(s.RepoTags, "localhost/"+name)
+}
+
+func platformOf(config *v1.ConfigFile) v1.Platform {
+	return v1.Platform{OS: config.OS, Architecture: config.Architecture, Variant: config.Variant}
 }
 
 // runsOn compares the parts that both platforms have.

@@ -47,14 +47,34 @@ func TestArchiveChoosesPlatformWithoutAttestations(t *testing.T) {
 	want := must(must(mutate.ConfigFile(empty.Image, &arm)).RawConfigFile())
 	for _, build := range []string{"first", "second"} {
 		files := ociArchive(t, v1.ConfigFile{OS: "unknown", Architecture: "unknown", Author: build}, intel, arm)
-		if got := must(files.image(v1.Platform{OS: "linux", Architecture: "arm64"})); !bytes.Equal(got.rawConfig, want) {
+		if got := must(files.image(v1.Platform{OS: "linux", Architecture: "arm64"}, "web:1")); !bytes.Equal(got.rawConfig, want) {
 			t.Errorf("the %s build has the image %s", build, got.rawConfig)
 		}
-		for architecture, want := range map[string]string{"s390x": `is for "linux/amd64", not for linux/s390x`, "": "has 2 images"} {
-			if _, err := files.image(v1.Platform{OS: "linux", Architecture: architecture}); err == nil || !strings.Contains(err.Error(), want) {
+		for architecture, want := range map[string]string{"s390x": `is for "linux/amd64", not for linux/s390x`, "": "has 2 images; save only one, or choose one with --platform"} {
+			if _, err := files.image(v1.Platform{OS: "linux", Architecture: architecture}, "web:1"); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("got %v, want %s", err, want)
 			}
 		}
+	}
+}
+
+func TestArchiveChoosesImageByName(t *testing.T) {
+	files := archive{}
+	for name, content := range map[string]string{
+		"manifest.json": `[{"Config": "a", "RepoTags": ["shop/web:1"]}, {"Config": "b", "RepoTags": ["other:1", "shop/web:2"]},
+			{"Config": "c", "RepoTags": ["localhost/shop/web:3"]}]`,
+		"a": `{"os": "linux", "author": "a"}`, "b": `{"os": "linux", "author": "b"}`, "c": `{"os": "linux", "author": "c"}`,
+	} {
+		files[name] = io.NewSectionReader(strings.NewReader(content), 0, int64(len(content)))
+	}
+	linux := v1.Platform{OS: "linux"}
+	for name, want := range map[string]string{"shop/web:1": "a", "shop/web:2": "b", "shop/web:3": "c"} {
+		if got, err := files.image(linux, name); got.Config != want {
+			t.Errorf("%s: got %q, %v, want %s", name, got.Config, err, want)
+		}
+	}
+	if _, err := files.image(linux, "web:1"); err == nil || !strings.Contains(err.Error(), "has 3 images for linux; save only one, or tag one as web:1") {
+		t.Errorf("another name results in %v", err)
 	}
 }
 

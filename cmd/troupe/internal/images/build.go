@@ -92,7 +92,26 @@ func (b Build) dockerfile() (string, error) {
 func FullName(repository string) string { return images.Name{Repository: repository}.String() }
 
 // Run builds the image, and pushes it to one or more targets of the form REPOSITORY[:TAG]. It returns its names with digests.
-func (b Build) Run(ctx context.Context, leader cli.Endpoint, log io.Writer, targets ...string) (pushed []string, err error) {
+func (b Build) Run(ctx context.Context, leader cli.Endpoint, log io.Writer, targets ...string) ([]string, error) {
+	built, err := b.Make(ctx, leader, log, targets...)
+	if err != nil {
+		return nil, err
+	}
+	defer built.Close(ctx)
+	return built.Push(ctx, leader, log)
+}
+
+// Result is a built image in the user's engine.
+type Result struct {
+	engine   engine
+	platform v1.Platform
+	// tag is a local name that no other build has.
+	tag     string
+	targets []images.Name
+}
+
+// Make builds the image for the targets without changing the cluster. The caller must close the result.
+func (b Build) Make(ctx context.Context, leader cli.Endpoint, log io.Writer, targets ...string) (*Result, error) {
 	e, err := findEngine()
 	if err != nil {
 		return nil, err
@@ -117,16 +136,41 @@ func (b Build) Run(ctx context.Context, leader cli.Endpoint, log io.Writer, targ
 	if err := e.build(ctx, b, log, names[0].String(), own); err != nil {
 		return nil, err
 	}
-	defer e.run(context.WithoutCancel(ctx), io.Discard, "rm", "--", own)
-	var files scratch
-	defer files.close()
-	built, err := e.source(ctx, own, &files)
-	if err != nil {
+	if _, err := e.imageID(ctx, own); err != nil {
 		return nil, fmt.Errorf("%w; if your builder doesn't load its results, set BUILDX_BUILDER=default", err)
 	}
-	pushed = make([]string, len(names))
-	for i, name := range names {
-		if pushed[i], err = pushImage(ctx, leader, log, built, platform, name); err != nil {
+	return &Result{e, platform, own, names}, nil
+}
+
+// Close removes the temporary tag.
+func (r *Result) Close(ctx context.Context) {
+	r.engine.run(context.WithoutCancel(ctx), io.Discard, "rm", "--", r.tag)
+}
+
+// CheckName returns an error if a local name that the build has set now belongs to another image.
+func (r *Result) CheckName(ctx context.Context, name string) error {
+	built, err := r.engine.imageID(ctx, r.tag)
+	if err != nil {
+		return err
+	}
+	current, err := r.engine.imageID(ctx, name)
+	if err == nil && current != built {
+		return fmt.Errorf("another build has replaced the base image %s in %s; run the command again when that build has ended", name, r.engine)
+	}
+	return err
+}
+
+// Push stores the image under its targets, and returns its names with digests.
+func (r *Result) Push(ctx context.Context, leader cli.Endpoint, log io.Writer) ([]string, error) {
+	var files scratch
+	defer files.close()
+	built, err := r.engine.source(ctx, r.tag, &files)
+	if err != nil {
+		return nil, err
+	}
+	pushed := make([]string, len(r.targets))
+	for i, name := range r.targets {
+		if pushed[i], err = pushImage(ctx, leader, log, built, r.platform, name); err != nil {
 			return nil, err
 		}
 	}
@@ -144,6 +188,7 @@ func checkPlatform(text string) error {
 
 // choosePlatform returns the given platform, or that of most agents. It fails if the masters can't store images.
 func choosePlatform(ctx context.Context, leader cli.Endpoint, given string) (v1.Platform, error) {
+	defer cli.ShowActivity(waitingForMasters)()
 	var agents images.Platforms
 	if err := call(ctx, leader, http.MethodGet, images.PlatformPath, nil, &agents); err != nil {
 		return v1.Platform{}, err

@@ -1,6 +1,7 @@
 package images
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
 	"github.com/troupe-project/troupe/messages/images"
+	"github.com/troupe-project/troupe/messages/pattern"
 )
 
 // Commands returns `troupe image`.
@@ -28,6 +30,9 @@ It belongs to the group /shop, and only tasks of that group and its subgroups ca
 	command.AddCommand(newPushCommand(), newListCommand(), newDeleteCommand(), newPruneCommand())
 	return []*cobra.Command{command}
 }
+
+// hostInName matches a host with a port, or an IP address. Other names with dots can be groups.
+var hostInName = pattern.Of(`:\d+$|^\d+(\.\d+){3}$`)
 
 func newPushCommand() *cobra.Command {
 	command := &cobra.Command{
@@ -45,7 +50,9 @@ func newPushCommand() *cobra.Command {
 	cli.AtLeader(command, set, nil, func(command *cobra.Command, leader cli.Endpoint, args []string) error {
 		ctx, log, target := command.Context(), command.ErrOrStderr(), strings.TrimPrefix(args[0], "/")
 		name, err := images.Parse(target)
-		switch {
+		switch host, rest, hasSlash := strings.Cut(target, "/"); {
+		case hasSlash && hostInName().MatchString(host):
+			return cli.UsageError{Err: fmt.Errorf("expected a name without a host; use `troupe image push %s --from=%s`", cli.Printable(rest), cli.Printable(cmp.Or(*from, target)))}
 		case err != nil:
 			return cli.UsageError{Err: err}
 		case name.Digest != "":

@@ -12,6 +12,8 @@ import (
 	"math"
 	"os"
 	"path"
+	"slices"
+	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/types"
@@ -20,40 +22,58 @@ import (
 	"github.com/troupe-project/troupe/messages/images"
 )
 
-// uploadPath is the path of an added folder, and the working directory of its image.
-const uploadPath = "/upload"
+// UploadPath is the path of an added folder.
+const UploadPath = "/upload"
 
-// AddFolder stores a pushed image with a folder as a further layer, and returns the name of the result. That has no tag, so it is
-// removed after its last use. It has its own repository in the same group, so that it doesn't count as a version of the base.
-func AddFolder(ctx context.Context, leader cli.Endpoint, base, folder string) (string, error) {
-	name, err := images.Parse(base)
-	if err != nil || !images.IsPushed(base) {
-		return "", fmt.Errorf("requires an --image such as %s/lab/train:3; store one with `troupe image push`", images.Host)
+// uploads is the repository for the results of AddFolder in each group.
+const uploads = "batch-uploads"
+
+// AddFolder stores an image with a folder as a further layer, and returns the name and the entrypoint of the result. That belongs to
+// the group, and has no tag, so it is removed after its last use.
+func AddFolder(ctx context.Context, leader cli.Endpoint, base, folder, group string) (name string, entrypoint []string, err error) {
+	group = path.Join("/", group)
+	p := &push{repository: repository{leader, path.Join(group, uploads)[1:]}}
+	if err := cmp.Or(images.CheckRepository(p.name), images.CheckUse(base, group)); err != nil {
+		return "", nil, err
 	}
-	image := repository{leader, name.Repository}.image(ctx, name.Reference())
-	if image.rawManifest == nil {
-		return "", fmt.Errorf("can't read %s as an image for one platform; see `troupe image list`", name)
+	if p.platform, err = choosePlatform(ctx, leader, ""); err == nil {
+		err = p.checkPush(ctx)
 	}
+	if err != nil {
+		return "", nil, err
+	}
+	defer cli.ShowActivity(func() string { return fmt.Sprintf("uploading %s: %s", cli.Printable(folder), &p.progress) })()
 	var temporary scratch
 	defer temporary.close()
 	layer, digest, diffID, err := folderLayer(ctx, folder, &temporary)
 	if err != nil {
-		return "", fmt.Errorf("read %s: %w", folder, err)
+		return "", nil, fmt.Errorf("read %s: %w", folder, err)
+	}
+	image, err := p.putBase(ctx, base, &temporary)
+	if err != nil {
+		return "", nil, err
 	}
 	config, manifest, err := image.withLayer(v1.Descriptor{Digest: digest, Size: layer.Size()}, diffID)
-	if err != nil {
-		return "", err
+	if err == nil {
+		err = p.putBlob(ctx, digest, layer, &p.progress)
 	}
-	to, shown := repository{leader, name.Repository + "-upload"}, &progress{}
-	defer cli.ShowActivity(func() string { return fmt.Sprintf("uploading %s: %s", cli.Printable(folder), shown) })()
-	if err := to.putBlob(ctx, digest, layer, shown); err != nil {
-		return "", err
+	if err == nil {
+		err = p.putBlob(ctx, digestOf(config), io.NewSectionReader(bytes.NewReader(config), 0, int64(len(config))), &p.progress)
 	}
-	if err := to.putBlob(ctx, digestOf(config), io.NewSectionReader(bytes.NewReader(config), 0, int64(len(config))), shown); err != nil {
-		return "", err
+	result := images.Name{Repository: p.name, Digest: digestOf(manifest).String()}
+	if err == nil {
+		err = p.putManifest(ctx, result.Digest, cmp.Or(image.manifest.MediaType, types.OCIManifestSchema1), manifest)
 	}
-	result := images.Name{Repository: to.name, Digest: digestOf(manifest).String()}
-	return result.String(), to.putManifest(ctx, result.Digest, cmp.Or(image.manifest.MediaType, types.OCIManifestSchema1), manifest)
+	return result.String(), image.entrypoint(), err
+}
+
+// entrypoint returns the image's entrypoint in a form that works in every directory.
+func (image storedImage) entrypoint() []string {
+	words := slices.Clone(image.config.Config.Entrypoint)
+	if len(words) > 0 && strings.Contains(words[0], "/") && !path.IsAbs(words[0]) {
+		words[0] = path.Join("/", image.config.Config.WorkingDir, words[0])
+	}
+	return words
 }
 
 // withLayer returns the documents of the image with an uploaded folder.
@@ -62,7 +82,7 @@ func (image storedImage) withLayer(layer v1.Descriptor, diffID v1.Hash) (config,
 		layer.MediaType = types.DockerLayer
 	}
 	image.config.RootFS.DiffIDs = append(image.config.RootFS.DiffIDs, diffID)
-	image.config.Config.WorkingDir, image.config.History = uploadPath, nil
+	image.config.History = nil
 	if config, err = json.Marshal(image.config); err != nil {
 		return nil, nil, err
 	}
@@ -96,7 +116,7 @@ func writeFolder(ctx context.Context, out *tar.Writer, folder fs.FS) error {
 		if err != nil {
 			return err
 		}
-		header := &tar.Header{Name: path.Join(uploadPath[1:], name), Mode: int64(info.Mode().Perm()>>6) * 0o111, ModTime: info.ModTime()}
+		header := &tar.Header{Name: path.Join(UploadPath[1:], name), Mode: int64(info.Mode().Perm()>>6) * 0o111, ModTime: info.ModTime()}
 		switch entry.Type() {
 		case fs.ModeDir:
 			header.Typeflag = tar.TypeDir

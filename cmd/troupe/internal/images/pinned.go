@@ -35,7 +35,7 @@ func notePinnedApps(ctx context.Context, leader cli.Endpoint, log io.Writer, pus
 	}
 	for _, user := range ofTag {
 		if user.Kind == images.App && slices.Contains(ofOthers, user) {
-			fmt.Fprintf(log, "note: %s keeps its former image until you run `troupe app restart --pull %[1]s` or `troupe apply --pull`\n", cli.Printable(user.ID))
+			fmt.Fprintf(log, "note: %s keeps its former image until you run `troupe app restart --pull %[1]s` or `troupe apply`\n", cli.Printable(user.ID))
 		}
 	}
 }

@@ -37,7 +37,7 @@ func pushImage(ctx context.Context, leader cli.Endpoint, log io.Writer, from sou
 	p := &push{repository: repository{leader, name.Repository}, platform: platform}
 	end := cli.ShowActivity(func() string { return fmt.Sprintf("pushing %s: %s", name.Repository, &p.progress) })
 	p.stored = p.related(ctx, name.Reference())
-	image, err := p.putBlobs(ctx, from)
+	image, err := p.putBlobs(ctx, from, name.Reference())
 	if err == nil {
 		err = p.putManifest(ctx, name.Reference(), cmp.Or(image.manifest.MediaType, types.OCIManifestSchema1), image.rawManifest)
 	}
@@ -57,7 +57,7 @@ func pushImage(ctx context.Context, leader cli.Endpoint, log io.Writer, from sou
 }
 
 // putBlobs sends the missing layers and the configuration, and returns the image with its manifest.
-func (p *push) putBlobs(ctx context.Context, from source) (image storedImage, err error) {
+func (p *push) putBlobs(ctx context.Context, from source, tag string) (image storedImage, err error) {
 	if same, found := p.findImage(ctx, from.id); found {
 		return same, nil
 	}
@@ -65,7 +65,7 @@ func (p *push) putBlobs(ctx context.Context, from source) (image storedImage, er
 	if err != nil {
 		return image, err
 	}
-	saved, err := files.image(p.platform)
+	saved, err := files.image(p.platform, p.repository.name+":"+tag)
 	if err != nil {
 		return image, err
 	}
@@ -96,6 +96,7 @@ func (p *push) putBlobs(ctx context.Context, from source) (image storedImage, er
 	for i, diffID := range diffIDs { // An image can have a layer twice.
 		layers[i] = layers[slices.Index(diffIDs, diffID)]
 	}
+	image.config = saved.config
 	image.manifest = v1.Manifest{SchemaVersion: 2, MediaType: types.OCIManifestSchema1, Config: config, Layers: layers}
 	image.rawManifest, err = json.Marshal(image.manifest)
 	return image, err

@@ -68,8 +68,11 @@ func (r repository) has(ctx context.Context, blob v1.Hash) bool {
 	return err == nil
 }
 
+func waitingForMasters() string { return "waiting for the masters; a push needs a majority of them" }
+
 // checkPush returns an error if the masters would refuse any push, so that the user doesn't wait for a build first.
 func (r repository) checkPush(ctx context.Context) error {
+	defer cli.ShowActivity(waitingForMasters)()
 	return retry(ctx, func() (bool, error) {
 		location, err := r.beginUpload(ctx)
 		if err == nil {

@@ -158,7 +158,7 @@ A schedule is a cron expression, such as "30 2 * * *", or an ISO 8601 repeating 
 		case job["schedule"] == nil:
 			return cli.UsageError{Err: errors.New("flag --schedule or --after is required")}
 		}
-		if err := network.apply(command.Context(), job, *group, way.configured); err != nil {
+		if err := network.apply(command.Context(), job, *group, way.chronosAddress); err != nil {
 			return err
 		}
 		if _, err := way.send(command.Context(), "POST", kind, job); err != nil {

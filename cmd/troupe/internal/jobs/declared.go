@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	pb "github.com/troupe-project/troupe/messages/chronos"
 )
 
@@ -37,7 +38,9 @@ type Invalid struct {
 // Plan compares definitions with the existing jobs. Parents must come before the jobs that run after them.
 func (c Chronos) Plan(ctx context.Context, definitions []map[string]any) ([]PlannedJob, []Invalid, error) {
 	service := c.service()
-	answer, err := service.Send(ctx, "POST", "/v1/scheduler/plan", definitions)
+	answer, err := builtin.AfterStart(ctx, func(ctx context.Context) ([]byte, error) {
+		return service.Send(ctx, "POST", "/v1/scheduler/plan", definitions)
+	})
 	if refused, isRefused := errors.AsType[*cli.ServiceError](err); isRefused {
 		var mistakes struct{ Details []Invalid }
 		if json.Unmarshal(refused.Body, &mistakes) == nil && len(mistakes.Details) > 0 {
@@ -60,31 +63,59 @@ func (c Chronos) Plan(ctx context.Context, definitions []map[string]any) ([]Plan
 
 // Definitions returns the definitions of all jobs without default values, and with their original schedules.
 func (c Chronos) Definitions(ctx context.Context) ([]map[string]any, error) {
-	jobs, err := c.find(ctx, "")
+	answer, err := c.send(ctx, "GET", "runs", nil)
 	if absent, is := errors.AsType[noChronosError](err); is { // Callers continue without jobs.
 		return nil, absent.error
 	}
+	if err != nil {
+		return nil, err
+	}
+	jobs, err := jobsIn(answer)
 	if err != nil || len(jobs) == 0 {
 		return nil, err
 	}
-	minimal := []map[string]any{{"name": "troupe-export", "command": "true", "schedule": "@daily"}}
-	for _, status := range jobs {
-		minimal = append(minimal, map[string]any{"name": status.Job.Name, "command": "true"})
+	var listed struct {
+		Jobs []struct{ Job map[string]any }
 	}
-	planned, _, err := c.Plan(ctx, minimal)
+	if err := json.Unmarshal(answer, &listed); err != nil {
+		return nil, err
+	}
+	defaults, err := c.defaults(ctx, jobs[0].Job.Group())
+	if err != nil {
+		return nil, err
+	}
+	var found []map[string]any
+	for i, one := range listed.Jobs {
+		one.Job["schedule"] = jobs[i].Schedule
+		omitted := []string{"successCount", "errorCount", "errorsSinceLastSuccess", "lastSuccess", "lastError"}
+		if len(jobs[i].Job.GetParents()) > 0 {
+			omitted = append(omitted, "schedule", "scheduleTimeZone")
+		} else {
+			omitted = append(omitted, "parents")
+		}
+		maps.DeleteFunc(one.Job, func(name string, value any) bool {
+			return slices.Contains(omitted, name) || reflect.DeepEqual(value, defaults[name])
+		})
+		found = append(found, one.Job)
+	}
+	return found, nil
+}
+
+// defaults returns the values that Chronos gives to omitted fields. It plans a job that is also valid for a deployer of the group.
+// If Chronos refuses it nevertheless, the result is empty, so that definitions keep all their fields.
+func (c Chronos) defaults(ctx context.Context, group string) (map[string]any, error) {
+	example := map[string]any{
+		"name": "troupe-export", "command": "true", "schedule": "@daily", "container": map[string]any{"image": "example", "network": "BRIDGE"},
+	}
+	setGroup(example, group)
+	planned, _, err := c.Plan(ctx, []map[string]any{example})
 	if err != nil || len(planned) == 0 {
 		return nil, err
 	}
 	defaults := planned[0].After
-	delete(defaults, "schedule")
-	var found []map[string]any
-	for _, one := range planned[1:] {
-		maps.DeleteFunc(one.Before, func(name string, value any) bool {
-			return name != "name" && name != "command" && reflect.DeepEqual(value, defaults[name])
-		})
-		found = append(found, one.Before)
-	}
-	return found, nil
+	maps.DeleteFunc(defaults, func(name string, _ any) bool { return example[name] != nil || name == "confined" })
+	defaults["environmentVariables"] = []any{}
+	return defaults, nil
 }
 
 // Put creates or replaces a job.

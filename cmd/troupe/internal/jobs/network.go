@@ -21,12 +21,25 @@ func defineNetwork(set *flags.Set) networkFlags {
 	}
 }
 
-// apply also chooses a network for the image of a user who can't use that of the host in the group.
-func (f networkFlags) apply(ctx context.Context, job map[string]any, group string, chronos cli.Service) error {
+// confines reports whether a job will be confined, because of the user's level or because it replaces a confined one.
+func (p chronosAddress) confines(ctx context.Context, job map[string]any, group string) bool {
+	if preflight.Confines(ctx, p.configured, appid.Absolute(group)) {
+		return true
+	}
+	if job["confined"] != nil {
+		return job["confined"] == true
+	}
+	existing, err := p.job(ctx, fmt.Sprint(job["name"]))
+	return err == nil && existing.Job.GetConfined()
+}
+
+// apply also chooses a network for the image of a confined job, which can't use that of the host.
+func (f networkFlags) apply(ctx context.Context, job map[string]any, group string, way chronosAddress) error {
+	chronos := way.configured
 	container, _ := job["container"].(map[string]any)
 	switch {
 	case *f.name == "" && *f.groups == "":
-		if container["image"] == nil || container["network"] != nil || group == "" || !preflight.Confines(ctx, chronos, appid.Absolute(group)) {
+		if container["image"] == nil || container["network"] != nil || group == "" || !way.confines(ctx, job, group) {
 			return nil
 		}
 		if preflight.CheckNetwork(ctx, chronos) != nil {

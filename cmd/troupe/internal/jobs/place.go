@@ -81,6 +81,11 @@ func (p chronosAddress) find(ctx context.Context, name string) ([]*pb.JobStatus,
 	if err != nil {
 		return nil, err
 	}
+	return jobsIn(answer)
+}
+
+// jobsIn parses a response of the path "runs".
+func jobsIn(answer []byte) ([]*pb.JobStatus, error) {
 	found := &pb.JobsFound{}
 	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(answer, found); err != nil {
 		return nil, errors.New("not a Chronos of Troupe, which this command requires; set --chronos to its address")

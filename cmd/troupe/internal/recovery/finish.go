@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,17 +24,24 @@ const (
 	// returnTimeout is how long the masters, the agents and Marathon may each take to continue with the restored state.
 	returnTimeout = 2 * time.Minute
 	pollInterval  = 250 * time.Millisecond
+	// reportTimeout is how long Marathon may list a volume as unavailable because it lacks the report of its agent.
+	reportTimeout = 15 * time.Second
 	// maxConcurrent limits the volumes in progress. The leading master also limits those of each host.
 	maxConcurrent = 16
 )
 
 // await repeats a function until it succeeds. It gives up at once if the cluster refuses the request.
 func await(ctx context.Context, what string, try func() error) error {
-	defer cli.ShowActivity(func() string { return "waiting for " + what })()
+	var activity atomic.Pointer[string]
+	activity.Store(new("waiting for " + what))
+	defer cli.ShowActivity(func() string { return *activity.Load() })()
 	for began := time.Now(); ; {
 		err := try()
 		if err == nil {
 			return nil
+		}
+		if time.Since(began) > reportTimeout {
+			activity.Store(new("waiting for " + what + ": " + cli.Printable(err.Error())))
 		}
 		if cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused || time.Since(began) > returnTimeout || !sleep.For(ctx, pollInterval) {
 			return fmt.Errorf("wait for %s: %w", what, err)
@@ -54,7 +62,7 @@ func (p *Plan) Finish(ctx context.Context, out io.Writer, leader cli.Endpoint, m
 			return err
 		}
 	}
-	if err := errors.Join(p.restoreVolumes(ctx, out, leader, marathon), p.imagesFailed); err != nil {
+	if err := errors.Join(p.restoreVolumes(ctx, out, leader, marathon), p.checkKept(ctx, marathon), p.imagesFailed); err != nil {
 		return err
 	}
 	p.printRest(out)
@@ -78,23 +86,34 @@ func (p *Plan) checkAgents(ctx context.Context, leader cli.Endpoint) error {
 	return nil
 }
 
-// stillLost waits until Marathon has the restored state, and returns the volumes to restore whose hosts haven't returned meanwhile.
+// stillLost waits until Marathon has the restored state, and returns the volumes to restore. A lost volume that Marathon has
+// found on an agent, even as a later generation, is treated like one that was never lost: it is rolled back, or keeps its files.
 func (p *Plan) stillLost(ctx context.Context, marathon apps.Declared) (lost []volume, err error) {
-	planned := slices.DeleteFunc(slices.Clone(p.volumes), func(v volume) bool { return !v.isRestored() })
-	if len(planned) == 0 {
+	if !slices.ContainsFunc(p.volumes, volume.isRestored) {
 		return nil, nil
 	}
+	deadline := time.Now().Add(returnTimeout * 3 / 4) // A volume whose files are missing never becomes available.
 	err = await(ctx, "Marathon", func() error {
 		listed, err := apps.VolumesOf(ctx, marathon.Service)
 		if err != nil {
 			return err
 		}
 		lost = nil
-		for _, v := range planned {
+		for i := range p.volumes {
+			v := &p.volumes[i]
 			at := slices.IndexFunc(listed, func(other apps.Volume) bool { return other.PersistenceID == v.Id })
+			if v.Lost && v.Used && v.isRestored() && (at >= 0 && !listed[at].Lost || at < 0 && v.hasSuccessor(listed)) {
+				v.Lost, v.rolledBack = false, p.rollsBack
+			}
 			switch {
+			case !v.isRestored():
+			case v.rolledBack: // Marathon must first find the generations that are later than the state.
+				if !slices.ContainsFunc(listed, func(other apps.Volume) bool { return other.ID == v.Name && other.Available }) && time.Now().Before(deadline) {
+					return errors.New(cli.Printable(v.Name) + " is not available")
+				}
+				lost = append(lost, *v)
 			case at >= 0 && listed[at].Lost:
-				lost = append(lost, v)
+				lost = append(lost, *v)
 			case at >= 0:
 			case !v.Used && slices.ContainsFunc(listed, func(other apps.Volume) bool { return other.ID == v.Name }): // An earlier restore has left it.
 			default:
@@ -106,6 +125,11 @@ func (p *Plan) stillLost(ctx context.Context, marathon apps.Declared) (lost []vo
 	return lost, err
 }
 
+// hasSuccessor reports whether a later generation has become the current one. Marathon then forgets the lost one.
+func (v volume) hasSuccessor(listed []apps.Volume) bool {
+	return slices.ContainsFunc(listed, func(other apps.Volume) bool { return other.ID == v.Name && int(other.Generation) > int(v.Generation) })
+}
+
 func (p *Plan) restoreVolumes(ctx context.Context, out io.Writer, leader cli.Endpoint, marathon apps.Declared) error {
 	lost, err := p.stillLost(ctx, marathon)
 	if err != nil || len(lost) == 0 {
@@ -114,6 +138,7 @@ func (p *Plan) restoreVolumes(ctx context.Context, out io.Writer, leader cli.End
 	if _, err := snapshot.Status(ctx, leader); err != nil {
 		return err
 	}
+	p.restoring = true
 	type result struct {
 		volume
 		restored apps.Volume
@@ -133,6 +158,9 @@ func (p *Plan) restoreVolumes(ctx context.Context, out io.Writer, leader cli.End
 		end := cli.ShowActivity(func() string { return fmt.Sprintf("restoring volumes: %d of %d are done", done.Load(), len(lost)) })
 		r := <-results
 		end()
+		if r.err != nil && r.rolledBack {
+			r.err = fmt.Errorf("%w\nRepeat this with %s", r.err, cli.Printable(r.restoreCommand()))
+		}
 		if done.Add(1); r.err != nil {
 			err = errors.Join(err, fmt.Errorf("restore %s: %w", cli.Printable(r.Name), r.err))
 		} else {
@@ -142,11 +170,61 @@ func (p *Plan) restoreVolumes(ctx context.Context, out io.Writer, leader cli.End
 	return err
 }
 
+// checkKept returns an error if a volume that should keep its present files doesn't have them. It isn't restored unasked, because
+// its disk may only be unmounted, and have later data than the snapshot.
+func (p *Plan) checkKept(ctx context.Context, marathon apps.Declared) error {
+	kept := slices.DeleteFunc(slices.Clone(p.volumes), func(v volume) bool { return v.isRestored() || v.Lost || !v.Used })
+	if len(kept) == 0 {
+		return nil
+	}
+	var missing error
+	var deadline time.Time
+	err := await(ctx, "the present volumes", func() error {
+		listed, err := apps.VolumesOf(ctx, marathon.Service)
+		if err != nil {
+			return err
+		}
+		missing, deadline = nil, cmp.Or(deadline, time.Now().Add(reportTimeout))
+		for _, v := range kept {
+			if !slices.ContainsFunc(listed, func(other apps.Volume) bool { return other.ID == v.Name && other.Available && other.State == "ready" }) {
+				missing = errors.Join(missing, v.unavailable())
+			}
+		}
+		if time.Now().Before(deadline) {
+			return missing
+		}
+		return nil
+	})
+	return cmp.Or(err, missing)
+}
+
+func (v volume) unavailable() error {
+	text := "the present files of " + v.Name + " are not available, so its apps wait; `troupe volume list` shows the reason"
+	if v.source != nil {
+		text += ". If they are lost, run " + v.restoreCommand()
+	}
+	return errors.New(cli.Printable(text))
+}
+
+func (v volume) restoreCommand() string {
+	return "`troupe volume restore " + v.Name + " --snapshot=" + v.source.Id + "`"
+}
+
 // printRest prints what the operator has to do.
 func (p *Plan) printRest(out io.Writer) {
+	result := "the cluster is restored"
 	for _, v := range p.volumes {
 		switch {
-		case !v.Lost || v.isRestored():
+		case v.isRestored(), !v.Lost && !v.Used && v.source == nil:
+		case !v.Lost:
+			result = "the state of the cluster is restored"
+			advice := "it has no snapshot up to that time"
+			if v.source != nil {
+				if advice = v.restoreCommand() + " restores its snapshot"; p.Resumed {
+					advice += ", if the earlier command hasn't done so"
+				}
+			}
+			fmt.Fprintln(out, cli.Printable("note: "+v.Name+" keeps its present files; "+advice))
 		case v.awaited:
 			fmt.Fprintln(out, cli.Printable(v.Name+" waits for "+v.Host+"; run the command of `sudo troupe invite` there, with --again"))
 		default:
@@ -156,6 +234,6 @@ func (p *Plan) printRest(out io.Writer) {
 	if p.contents.record.Recovery.Drill {
 		fmt.Fprintln(out, "the drill is ready; start apps with `troupe app restart`, and jobs with `troupe job run`")
 	} else {
-		fmt.Fprintln(out, "the cluster is restored, and its apps are starting; see `troupe app list` and `troupe trouble`")
+		fmt.Fprintln(out, result+", and its apps are starting; see `troupe app list` and `troupe trouble`")
 	}
 }

@@ -46,6 +46,12 @@ type Plan struct {
 
 	kit      *snapshot.Kit
 	contents *contents
+	// rollsBack means that the volumes on the present hosts are restored too. A resumed restore would hide their later writes again.
+	rollsBack bool
+	// restoring means that Finish has begun to restore volumes, so apps may have written to their new generations.
+	restoring bool
+	// since is the time at which the saved cluster began to use the repository; 0 if it is unknown.
+	since int64
 	// source is the snapshot of the state; nil with Resumed.
 	source   *snapshots.Snapshot
 	volumes  []volume
@@ -62,10 +68,14 @@ type volume struct {
 	source *snapshots.Snapshot
 	// awaited means that its host is in Options.WaitFor.
 	awaited bool
+	// rolledBack means that it still exists, and gets the files of its snapshot because of Options.At.
+	rolledBack bool
 }
 
 // isRestored reports whether the volume gets a new generation. Without a snapshot, that is right only if it never had data.
-func (v volume) isRestored() bool { return v.Lost && !v.awaited && (v.source != nil || !v.Used) }
+func (v volume) isRestored() bool {
+	return v.rolledBack || v.Lost && !v.awaited && (v.source != nil || !v.Used)
+}
 
 // NewPlan reads the repository, and compares it with the present state of the masters. It changes neither.
 func NewPlan(ctx context.Context, kit *snapshot.Kit, present registry.Backup, options Options) (*Plan, error) {
@@ -99,12 +109,30 @@ func NewPlan(ctx context.Context, kit *snapshot.Kit, present registry.Backup, op
 	}
 	if p.Resumed {
 		p.State, p.contents = present, current
+		if source := last(list, "", recovery.Until); source != nil {
+			if _, err := p.readSaved(ctx, repository, source); err != nil {
+				p.warn("the snapshots of another cluster may not be recognized: %v", err)
+			}
+		}
 	} else {
+		p.rollsBack = !options.At.IsZero()
+		if p.rollsBack && recovery.GetUntil() == options.At.Unix() {
+			p.warn("this cluster was already restored to that time; apps no longer get what they have written since to the volumes that are restored again")
+		}
 		if recovery = (&snapshots.Recovery{Until: options.At.Unix(), Drill: options.Drill}); options.At.IsZero() && len(list) > 0 {
 			recovery.Until = list[len(list)-1].Time
 		}
 		if err := p.chooseState(ctx, repository, list, present, current.agents, recovery); err != nil {
 			return nil, err
+		}
+		if !current.isEmpty() {
+			names, err := removeReplaced(&p.State, present)
+			if err != nil {
+				return nil, fmt.Errorf("read the state of the masters: %w", err)
+			}
+			if len(names) > 0 {
+				p.warn("the present tasks of %s will be stopped, because they don't belong to the restored state", strings.Join(names, ", "))
+			}
 		}
 	}
 	list = p.ofOneCluster(slices.DeleteFunc(list, func(one *snapshots.Snapshot) bool { return one.Time > recovery.Until }))
@@ -117,6 +145,19 @@ func NewPlan(ctx context.Context, kit *snapshot.Kit, present registry.Backup, op
 		p.findChanges(ctx, repository, list)
 	}
 	return p, nil
+}
+
+// NextStep returns the advice for a restore that has failed after the state was restored. It never restores a volume twice.
+func (p *Plan) NextStep() string {
+	switch {
+	case !slices.ContainsFunc(p.volumes, func(v volume) bool { return v.rolledBack }):
+		return "The state is restored; repeat the command without --force to continue"
+	case p.restoring: // The error has the command for each volume that wasn't rolled back.
+		return "The state and the other volumes are restored. Follow the steps above, then repeat the command without --force. " +
+			"With --force, it would roll back the volumes again, and hide what their apps have written since"
+	}
+	// A resumed restore keeps existing volumes.
+	return "The state is restored, but volumes may still have their later files; repeat the command with the same flags"
 }
 
 func (p *Plan) warn(format string, args ...any) {
@@ -146,6 +187,17 @@ func readState(ctx context.Context, repository restic.Repository, one *snapshots
 	return state, err
 }
 
+// readSaved reads the state to restore, and sets since.
+func (p *Plan) readSaved(ctx context.Context, repository restic.Repository, one *snapshots.Snapshot) (registry.Backup, error) {
+	state, err := readState(ctx, repository, one)
+	if err != nil {
+		return state, err
+	}
+	saved, err := read(state)
+	p.since = saved.record.Settings.GetSince()
+	return state, err
+}
+
 func (p *Plan) chooseState(ctx context.Context, repository restic.Repository, list []*snapshots.Snapshot, present registry.Backup, agents map[string]string,
 	recovery *snapshots.Recovery) (err error) {
 	if p.source = last(list, "", recovery.Until); p.source == nil {
@@ -154,8 +206,8 @@ func (p *Plan) chooseState(ctx context.Context, repository restic.Repository, li
 		}
 		return cli.NotFound(errors.New("the repository has no snapshot of the masters' state"))
 	}
-	if p.State, err = readState(ctx, repository, p.source); err == nil {
-		err = cmp.Or(p.checkKey(p.State), adapt(&p.State, present, agents, recovery))
+	if p.State, err = p.readSaved(ctx, repository, p.source); err == nil {
+		err = cmp.Or(p.checkKey(p.State), adapt(&p.State, present, agents, snapshots.Redact(p.kit.Target.Repository), recovery))
 	}
 	if err == nil {
 		p.contents, err = read(p.State)
@@ -176,18 +228,31 @@ func last(list []*snapshots.Snapshot, volume string, until int64) *snapshots.Sna
 	return nil
 }
 
-// ofOneCluster returns the snapshots of the cluster that has saved the last state, and those from before its first one. Another cluster
+// ofOneCluster returns the snapshots of the cluster that has saved the last state, and those from before its setup. Another cluster
 // that ran at the same time has other data under the same names.
 func (p *Plan) ofOneCluster(list []*snapshots.Snapshot) (own []*snapshots.Snapshot) {
 	state, begun := last(list, "", math.MaxInt64), false
+	hasState := map[string]bool{} // by owner
+	for _, one := range list {
+		hasState[one.Owner] = hasState[one.Owner] || one.Volume == ""
+	}
 	var foreign *snapshots.Snapshot
+	stateless := map[string]*snapshots.Snapshot{} // by volume; no value of --at selects them
 	for _, one := range list {
 		isOwn := one.Owner == state.GetOwner()
-		if begun = begun || isOwn; begun && !isOwn {
-			foreign = one
-		} else {
+		switch begun = begun || isOwn || p.since > 0 && one.Time > p.since; {
+		case !begun || isOwn:
 			own = append(own, one)
+		case hasState[one.Owner]:
+			foreign = one
+		default:
+			stateless[one.Volume] = one
 		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(stateless)) {
+		one := stateless[name]
+		p.warn("%s also has a snapshot from %s, taken on %s after a restore whose state wasn't saved; if that data should count, "+
+			"run `troupe volume restore %[1]s --snapshot=%[4]s` afterwards", name, formatTime(one.Time), one.Host, one.Id)
 	}
 	if foreign != nil {
 		p.warn("two clusters have written to the repository; this plan uses the snapshots of the one with the host %s. The other one last wrote from %s at %s; "+
@@ -213,7 +278,7 @@ func lastComplete(list []*snapshots.Snapshot, volume string) *snapshots.Snapshot
 func (p *Plan) findDisplaced(present []*marathon.VolumeRecord) {
 	for _, record := range present {
 		at := slices.IndexFunc(p.volumes, func(v volume) bool { return v.Name == record.Name })
-		if record.Used && !record.Lost && at >= 0 && p.volumes[at].Id != record.Id {
+		if record.Used && !record.Lost && at >= 0 && (p.volumes[at].rolledBack || p.volumes[at].Id != record.Id) {
 			p.warn("apps may no longer use the present files of %s; they stay on %s, and `troupe volume use %[1]s --host=%[2]s --generation=%d` returns to them",
 				record.Name, record.Host, record.Generation)
 		}
@@ -227,7 +292,8 @@ func (p *Plan) chooseVolumes(list []*snapshots.Snapshot, awaited []string) error
 	}
 	var hosts []string
 	for _, record := range p.contents.volumes {
-		v := volume{record, cmp.Or(lastComplete(list, record.Name), latest[record.Name]), slices.Contains(awaited, record.Host)}
+		v := volume{VolumeRecord: record, source: cmp.Or(lastComplete(list, record.Name), latest[record.Name]), awaited: slices.Contains(awaited, record.Host)}
+		v.rolledBack = p.rollsBack && !v.Lost && !v.awaited && v.source != nil
 		if skipped := latest[v.Name]; v.isRestored() && v.source != skipped {
 			p.warn("the later snapshot %s of %s is not used, because another volume of its app has none of that moment", skipped.Id, v.Name)
 		}
@@ -326,8 +392,8 @@ var columns = []cli.Column[volume]{
 
 func (v volume) action() string {
 	switch {
-	case !v.Lost:
-		return "keep"
+	case !v.Lost && !v.rolledBack:
+		return "keep its present files"
 	case v.awaited:
 		return "wait for its host"
 	case v.source != nil:

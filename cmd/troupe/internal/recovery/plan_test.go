@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -50,6 +51,15 @@ func TestFormat1(t *testing.T) {
 		if !regexp.MustCompile(want).MatchString(out.String()) {
 			t.Errorf("the plan lacks %q:\n%s", want, &out)
 		}
+	}
+
+	if record := recordIn(plan.State.Entries); record.Settings.Repository != kit.Target.Repository || record.Recovery == nil {
+		t.Errorf("after the restore from a moved repository, the masters have the record %v", record)
+	}
+
+	at := time.Unix(recordIn(plan.State.Entries).Recovery.Until, 0)
+	if again, err := NewPlan(t.Context(), kit, plan.State, Options{At: at, Force: true}); err != nil || !strings.Contains(again.warnings[0], "already restored") {
+		t.Errorf("a second restore to the same time: %v, %v", again, err)
 	}
 
 	if _, err := NewPlan(t.Context(), kit, registry.Backup{Entries: present.Entries, Frameworks: plan.State.Frameworks}, Options{}); err == nil ||
@@ -97,5 +107,40 @@ func TestClustersAreNotMixed(t *testing.T) {
 	}
 	if own := p.ofOneCluster(list); len(own) != 3 || own[2] != list[2] || len(p.warnings) != 1 {
 		t.Errorf("the plan uses %v with the warnings %q", own, p.warnings)
+	}
+}
+
+func TestOtherClusterHasWrittenFirst(t *testing.T) {
+	p, list := &Plan{since: 20}, []*snapshots.Snapshot{{Volume: "/a", Owner: "old", Time: 10}, {Volume: "/a", Owner: "other", Time: 30}, {Owner: "new", Time: 40}}
+	if own := p.ofOneCluster(list); last(own, "/a", 40) != list[0] || len(p.warnings) != 1 {
+		t.Errorf("the plan uses %v with the warnings %q", own, p.warnings)
+	}
+}
+
+func TestRestoredClusterHasSavedNoState(t *testing.T) {
+	p, list := &Plan{}, []*snapshots.Snapshot{
+		{Owner: "old", Time: 10}, {Volume: "/data", Owner: "old", Time: 10}, {Id: "later", Volume: "/data", Owner: "restored", Time: 20},
+	}
+	if own := p.ofOneCluster(list); len(own) != 2 || len(p.warnings) != 1 || !strings.Contains(p.warnings[0], "`troupe volume restore /data --snapshot=later`") {
+		t.Errorf("the plan uses %v with the warnings %q", own, p.warnings)
+	}
+}
+
+func TestDrillWithoutJobs(t *testing.T) {
+	for name, want := range map[string]int{"chronos": 1, "marathon": 0} {
+		framework := &local.FrameworkData{Framework: name}
+		if err := adaptChronos(framework, true); err != nil || len(framework.Entries) != want {
+			t.Errorf("%s has the entries %v, %v", name, framework.Entries, err)
+		}
+	}
+}
+
+// Without --force, a repeated restore would keep the files that it was meant to roll back.
+func TestNextStep(t *testing.T) {
+	for rolledBack, want := range map[bool]string{false: "without --force", true: "with the same flags"} {
+		plan := Plan{volumes: []volume{{}, {rolledBack: rolledBack}}}
+		if got := plan.NextStep(); !strings.Contains(got, want) {
+			t.Errorf("rolled back: %t: got %q, want %q in it", rolledBack, got, want)
+		}
 	}
 }

@@ -21,29 +21,34 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	frameworksdk "github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/messages/chronos"
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/marathon"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 	"github.com/troupe-project/troupe/messages/routing"
 	"github.com/troupe-project/troupe/messages/secrets"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
-// Keys in the stored formats of the masters, Marathon and Chronos.
+// Keys in the stored formats of the masters, Marathon, Chronos and the batch queue.
 const (
 	keyAgent       = "agent/"
 	keyUnreachable = "unreachable/"
+	keyFramework   = "framework/"
 	keyNetworkHost = "network-host/"
 	keyMaintenance = "maintenance"
 	keyMaster      = "master"
 	keySecret      = "secret/"
+	keyDataKey     = "data-key"
 	keyAlert       = "alert-1/"
 	keyApp         = "marathon/app"
 	keyInstance    = "marathon/instance/"
 	keyVolume      = "marathon/volume/"
 	keyJobDrill    = "chronos/drill"
 	keyJob         = "chronos/job/"
+	keyBatchHeader = "batch/header"
 	keyBatchJob    = "batch/job/"
 )
 
@@ -136,6 +141,11 @@ func read(state registry.Backup) (*contents, error) {
 		}),
 		each(&ofFrameworks, keyJob, func(*chronos.JobRecord) bool { c.jobs++; return false }),
 	)
+	for _, entry := range ofFrameworks {
+		if id, isBatch := strings.CutPrefix(entry.Key, keyBatchJob); isBatch && !strings.Contains(id, "/") {
+			c.jobs++
+		}
+	}
 	slices.SortFunc(c.volumes, func(a, b *marathon.VolumeRecord) int { return strings.Compare(a.Name, b.Name) })
 	return c, err
 }
@@ -146,16 +156,17 @@ func (c *contents) String() string {
 
 func (c *contents) isEmpty() bool { return len(c.apps)+c.jobs+len(c.secrets)+len(c.volumes) == 0 }
 
-// adapt makes a saved state that of the present hosts.
-func adapt(state *registry.Backup, present registry.Backup, agents map[string]string, recovery *snapshots.Recovery) error {
-	if err := adaptRegistry(state, present, agents, recovery); err != nil {
+// adapt makes a saved state that of the present hosts, and of the kit's repository.
+func adapt(state *registry.Backup, present registry.Backup, agents map[string]string, repository string, recovery *snapshots.Recovery) error {
+	if err := adaptRegistry(state, present, agents, repository, recovery); err != nil {
 		return err
 	}
+	MarkBatchQueue(state, present.Frameworks)
 	for _, framework := range state.Frameworks {
 		if recovery.Drill { // Batch jobs would run a second time.
 			framework.Entries = slices.DeleteFunc(framework.Entries, func(entry *local.Entry) bool { return strings.HasPrefix(entry.Key, keyBatchJob) })
 		}
-		if err := cmp.Or(adaptMarathon(&framework.Entries, agents, recovery.Drill), adaptChronos(&framework.Entries, recovery.Drill)); err != nil {
+		if err := cmp.Or(adaptMarathon(&framework.Entries, agents, recovery.Drill), adaptChronos(framework, recovery.Drill)); err != nil {
 			return fmt.Errorf("state of %s: %w", framework.Framework, err)
 		}
 	}
@@ -164,7 +175,7 @@ func adapt(state *registry.Backup, present registry.Backup, agents map[string]st
 
 // adaptRegistry replaces the agents and the instances of services, so that the masters don't miss the lost ones. A surviving agent is
 // still admitted under its ID.
-func adaptRegistry(state *registry.Backup, present registry.Backup, agents map[string]string, recovery *snapshots.Recovery) error {
+func adaptRegistry(state *registry.Backup, present registry.Backup, agents map[string]string, repository string, recovery *snapshots.Recovery) error {
 	record, services := &snapshots.Record{}, []*local.KnownService{}
 	if err := cmp.Or(
 		each(&state.Entries, snapshots.RegistryKey, func(saved *snapshots.Record) bool { record = saved; return false }),
@@ -183,6 +194,10 @@ func adaptRegistry(state *registry.Backup, present registry.Backup, agents map[s
 			state.Entries = append(state.Entries, entry)
 		}
 	}
+	// The repository may have been moved or copied. Finish must not change its address, because the masters would then forget the recovery.
+	if now := time.Now().Unix(); settings.Repository != repository {
+		settings.Repository, record = repository, &snapshots.Record{Pruned: now, Checked: now}
+	}
 	// With another owner, the former cluster notices this one, if it still runs. The kit may have later credentials than the state.
 	settings.Owner, settings.Since, settings.Secret, settings.ReadOnly = rand.Text(), time.Now().Unix(), "", recovery.Drill
 	record.Settings, record.Recovery = settings, recovery
@@ -190,6 +205,32 @@ func adaptRegistry(state *registry.Backup, present registry.Backup, agents map[s
 	state.Entries = append(state.Entries, &local.Entry{Key: snapshots.RegistryKey, Value: value})
 	sortEntries(state.Entries)
 	return err
+}
+
+// removeReplaced marks the present frameworks as removed whose stored state is replaced by that of other ones, and returns their names.
+// The masters then stop their tasks, which would otherwise serve clients next to the restored ones, with other data. Earlier removals
+// are kept, because their agents may not have registered since.
+func removeReplaced(state *registry.Backup, present registry.Backup) (names []string, err error) {
+	isStored := map[string]bool{}
+	for _, data := range present.Frameworks {
+		for _, entry := range data.Entries {
+			if entry.Key == frameworksdk.KeyFrameworkID {
+				isStored[string(entry.Value)] = true
+			}
+		}
+	}
+	removed := slices.DeleteFunc(slices.Clone(present.Entries), func(entry *local.Entry) bool {
+		return !hasPrefix(keyFramework)(entry) || slices.ContainsFunc(state.Entries, func(saved *local.Entry) bool { return saved.Key == entry.Key })
+	})
+	err = each(&removed, keyFramework, func(f *local.RegisteredFramework) bool {
+		if f.UnregisteredTime == nil && isStored[f.Info.GetId().GetValue()] {
+			f.UnregisteredTime, names = &mesos.TimeInfo{Nanoseconds: new(time.Now().UnixNano())}, append(names, f.Info.GetName())
+		}
+		return f.UnregisteredTime != nil
+	})
+	state.Entries = append(state.Entries, removed...)
+	sortEntries(state.Entries)
+	return names, err
 }
 
 // adaptMarathon removes what was on other agents. Only the current volumes remain, and the instances that wait for their own.
@@ -264,10 +305,12 @@ func keepInterrupted(entries *[]*local.Entry, agents map[string]string) error {
 	return nil
 }
 
-// adaptChronos disables the jobs of a drill.
-func adaptChronos(entries *[]*local.Entry, drill bool) error {
+// adaptChronos disables the jobs of a drill, including those that are added later.
+func adaptChronos(framework *local.FrameworkData, drill bool) error {
+	entries := &framework.Entries
+	isChronos := framework.Framework == "chronos" || slices.ContainsFunc(*entries, hasPrefix("chronos/"))
 	*entries = slices.DeleteFunc(*entries, hasPrefix(keyJobDrill))
-	if !drill || !slices.ContainsFunc(*entries, hasPrefix(keyJob)) {
+	if !drill || !isChronos {
 		return nil
 	}
 	*entries = append(*entries, &local.Entry{Key: keyJobDrill, Value: []byte("true")})

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"slices"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
@@ -73,6 +74,12 @@ func directoryOf(ctx context.Context, agent cli.Endpoint, task cli.TaskState) (s
 	}
 	if len(runs) == 0 {
 		return "", cli.NotFound(fmt.Errorf("agent %s no longer has a sandbox for executor %s", agent.Address, task.Executor()))
+	}
+	// They can also have the same task ID. The directory of a run is named after its container.
+	for container := task.Container(); container != nil; container = container.Parent {
+		if its := slices.IndexFunc(runs, func(e cli.ExecutorState) bool { return path.Base(e.Directory) == container.GetValue() }); its >= 0 {
+			return runs[its].Sandbox(task.ID), nil
+		}
 	}
 	// The agent only remembers a limited number of tasks per run. If none matches, use the first run.
 	its := slices.IndexFunc(runs, func(e cli.ExecutorState) bool {

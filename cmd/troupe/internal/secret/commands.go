@@ -76,7 +76,13 @@ If the secret already has this value, only apps with older tasks are restarted, 
 			return nil, "", err
 		}
 		before, _ := Compare(command.Context(), leader, name, value) // Set reports errors.
-		info, err := Set(command.Context(), leader, name, value, !before.GetUnchanged() && IsRejected(command.Context(), marathon, before))
+		rejected := !before.GetUnchanged() && IsRejected(command.Context(), marathon, before)
+		if rejected && command.Flag("no_restart").Value.String() != "true" {
+			if err := checkDecided(command.Context(), marathon, name); err != nil {
+				return nil, "", err
+			}
+		}
+		info, err := Set(command.Context(), leader, name, value, rejected)
 		switch {
 		case info.GetUnchanged():
 			return info, "unchanged", err
@@ -109,9 +115,10 @@ doesn't change the value again.`,
 func newListCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "list [NAME...]",
-		Short: "List secrets, and the apps and jobs whose tasks use them",
+		Short: "List secrets, and the apps and jobs that use them",
 		Long: `List the names of secrets. OUTDATED counts the tasks that started before the last change, and therefore may have another value.
-USED BY omits stopped apps, and the certificates and passwords that load balancers use; "troupe secret delete" checks these too.`,
+USED BY also names the apps that have a secret as their certificate or passwords. It omits other users without tasks; "troupe secret delete"
+checks these too.`,
 	}
 	count := func(of func(*local.SecretUser) uint32) func(*local.SecretInfo) string {
 		return func(secret *local.SecretInfo) string {
@@ -135,7 +142,14 @@ USED BY omits stopped apps, and the certificates and passwords that load balance
 		Names:   namesOf,
 		Message: func(secret *local.SecretInfo) proto.Message { return secret },
 		Fetch: func(ctx context.Context, leader cli.Endpoint, _ []string) ([]*local.SecretInfo, error) {
-			return infos(ctx, leader)
+			all, err := infos(ctx, leader)
+			if err != nil || len(all) == 0 {
+				return all, err
+			}
+			if err := addProtectedApps(ctx, leader, all); err != nil && !cli.IsNotFound(err) { // A cluster can have only jobs.
+				fmt.Fprintln(command.ErrOrStderr(), cli.Printable("warning: the users of certificates and passwords are unknown: "+err.Error()))
+			}
+			return all, nil
 		},
 	}.Define(command, flags.On(command.Flags()))
 	return command

@@ -69,6 +69,26 @@ func protects(one apps.Definition, name string) bool {
 	})
 }
 
+// addProtectedApps adds the apps for which load balancers use a secret to its users.
+func addProtectedApps(ctx context.Context, leader cli.Endpoint, all []*local.SecretInfo) error {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	var found struct{ Apps []map[string]any }
+	if err := leader.Get(ctx, "/services/marathon/v2/apps?label="+pb.DomainLabel, &found); err != nil {
+		return err
+	}
+	for _, fields := range found.Apps {
+		one := apps.Definition{ID: fmt.Sprint(fields["id"]), Fields: fields}
+		isListed := func(user *local.SecretUser) bool { return user.Kind == kindApp && user.Id == one.ID }
+		for _, secret := range all {
+			if protects(one, secret.Name) && !slices.ContainsFunc(secret.Users, isListed) {
+				secret.Users = append(secret.Users, userOf(one))
+			}
+		}
+	}
+	return nil
+}
+
 func userOf(one apps.Definition) *local.SecretUser {
 	if one.Pod {
 		return &local.SecretUser{Kind: kindPod, Id: one.ID}
@@ -118,6 +138,23 @@ func IsRejected(ctx context.Context, marathon apps.Declared, secret *local.Secre
 		hasNewTasks := slices.ContainsFunc(secret.Users, func(user *local.SecretUser) bool { return user.Id == one.ID && user.Tasks > user.Outdated })
 		return !one.Pod && refersTo(one, secret.Name) && marathon.HasRejected(ctx, one.ID, ChangeTime(secret), hasNewTasks)
 	})
+}
+
+// checkDecided refuses to replace a value that a deployment is still trying, and that may therefore work. Only one earlier value
+// is stored, so a rollback would skip either this one or the last one that has worked.
+func checkDecided(ctx context.Context, marathon apps.Declared, name string) error {
+	definitions, _ := (&services{marathon: marathon}).apps(ctx, name) // The restart reports errors.
+	var users []apps.Definition
+	var ids []string
+	for _, one := range definitions {
+		if refersTo(one, name) && apps.HasInstances(one) {
+			users, ids = append(users, one), append(ids, one.ID)
+		}
+	}
+	if err := marathon.CheckBegin(ctx, users, ids); err != nil {
+		return fmt.Errorf("the secret was not changed: %w", err)
+	}
+	return nil
 }
 
 // defineRotation makes a command change the value of a secret, and then restart its users. The function returns the

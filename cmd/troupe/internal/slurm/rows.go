@@ -2,34 +2,88 @@ package slurm
 
 import (
 	"cmp"
-	"context"
 	"fmt"
-	"maps"
-	"os/user"
+	"math"
+	"path"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
+	"github.com/troupe-project/troupe/cmd/troupe/tasks"
 	pb "github.com/troupe-project/troupe/messages/batch"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
-// row is what Slurm calls a job: an item.
+// row is what Slurm calls a job: an item, or the items of an array that have never started.
 type row struct {
 	*pb.Status
 	item *pb.Item
+	// spans contains the first and last indexes of the ranges of a row for several items.
+	spans [][2]uint32
 }
 
 // stateCodes contains the short forms of Slurm's states.
 var stateCodes = map[string]string{
 	"PENDING": "PD", "RUNNING": "R", "COMPLETING": "CG", "COMPLETED": "CD", "CANCELLED": "CA", "FAILED": "F", "TIMEOUT": "TO",
 	"OUT_OF_MEMORY": "OOM", "NODE_FAIL": "NF",
+	// No job has these states, but scripts ask for them.
+	"SUSPENDED": "S", "CONFIGURING": "CF", "PREEMPTED": "PR", "REQUEUED": "RQ", "BOOT_FAIL": "BF", "DEADLINE": "DL",
 }
 
-func (r row) id() string    { return batchjobs.ItemName(r.Status, r.item) }
-func (r row) owner() string { return cmp.Or(r.Job.GetUser(), r.Principal) }
-func (r row) waits() bool   { return r.item.State == pb.State_WAITING }
+func (r row) id() string {
+	if r.spans != nil {
+		return fmt.Sprintf("%d_[%s]", r.Id, r.indexes())
+	}
+	return batchjobs.ItemName(r.Status, r.item)
+}
+
+func (r row) indexes() string {
+	if r.Job.GetArray() == "" {
+		return "N/A"
+	} else if r.spans == nil {
+		return fmt.Sprint(r.item.Index)
+	}
+	parts := make([]string, len(r.spans))
+	for i, span := range r.spans {
+		if parts[i] = fmt.Sprint(span[0]); span[1] > span[0] {
+			parts[i] += fmt.Sprint("-", span[1])
+		}
+	}
+	if _, limit, found := strings.Cut(r.Job.Array, "%"); found {
+		return strings.Join(parts, ",") + "%" + limit
+	}
+	return strings.Join(parts, ",")
+}
+
+// include adds an item with a higher index.
+func (r *row) include(item *pb.Item) {
+	if last := len(r.spans) - 1; last >= 0 && r.spans[last][1]+1 == item.Index {
+		r.spans[last][1]++
+	} else {
+		r.item, r.spans = item, append(r.spans, [2]uint32{item.Index, item.Index})
+	}
+}
+
+// jobIDs returns the jobs to which rows belong.
+func jobIDs(rows []row) (ids []string) {
+	for _, r := range rows {
+		ids = append(ids, fmt.Sprint(r.Id))
+	}
+	return slices.Compact(ids)
+}
+
+func (r row) name() string           { return r.Job.GetName() }
+func (r row) account() string        { return strings.TrimPrefix(r.Job.GetGroup(), "/") }
+func (r row) directory() string      { return r.Job.GetDirectory() }
+func (r row) nodes() string          { return fmt.Sprint(r.Job.GetTasks()) }
+func (r row) cpuCount() int          { return int(math.Ceil(r.Job.GetCpus() * float64(r.Job.GetTasks()))) }
+func (r row) cpus() string           { return fmt.Sprint(r.cpuCount()) }
+func (r row) memory() string         { return memoryText(r.Job.GetMem() * float64(r.Job.GetTasks())) }
+func (r row) submitted() string      { return timeText(r.Submitted, "") }
+func (r row) elapsed() time.Duration { return batchjobs.Elapsed(r.item) }
+func (r row) owner() string          { return cmp.Or(r.Job.GetUser(), r.Principal) }
+func (r row) waits() bool            { return r.item.State == pb.State_WAITING }
 
 func (r row) state() string {
 	switch state, outcome := r.item.State, r.item.Outcome; {
@@ -55,18 +109,24 @@ func (r row) state() string {
 func (r row) recordedState() string { return strings.Replace(r.state(), "COMPLETING", "RUNNING", 1) }
 
 func (r row) reason() string {
-	switch {
+	switch array, _ := pb.ParseArray(r.Job.GetArray()); {
+	case r.state() == "FAILED":
+		return "NonZeroExitCode"
+	case r.state() == "TIMEOUT":
+		return "TimeLimit"
 	case !r.waits():
 		return "None"
 	case len(r.Progress.GetAwaited()) > 0:
 		return "Dependency"
+	case array.Cap > 0 && r.Running >= array.Cap:
+		return "JobArrayTaskLimit"
 	}
 	return "Resources"
 }
 
 // hostsOr returns the hosts of the row, or a text if it waits.
 func (r row) hostsOr(waiting string) string {
-	if r.waits() {
+	if r.waits() || r.item.Attempts == 0 {
 		return waiting
 	}
 	return batchjobs.Hosts(r.item)
@@ -79,129 +139,62 @@ func (r row) limit(short bool) string {
 	return durationText(time.Duration(r.Job.TimeSeconds)*time.Second, short)
 }
 
-// exitCode is never 0:0 for a failure, although the queue doesn't know the numbers of signals.
+func (r row) timeLeft() string {
+	if r.Job.GetTimeSeconds() == 0 {
+		return "UNLIMITED"
+	}
+	return durationText(max(0, time.Duration(r.Job.TimeSeconds)*time.Second-r.elapsed()), true)
+}
+
+// end returns the time of the end or, for a running item, of its limit.
+func (r row) end(unknown string) string {
+	if r.item.State == pb.State_RUNNING && r.item.Started > 0 && r.Job.GetTimeSeconds() > 0 {
+		return timeText(r.item.Started+float64(r.Job.TimeSeconds), unknown)
+	}
+	return timeText(r.item.Ended, unknown)
+}
+
+// exitCode returns the exit status and the signal.
 func (r row) exitCode() string {
-	if r.state() == "FAILED" {
-		return fmt.Sprint(max(r.item.ExitStatus, 1), ":0")
+	status, _ := tasks.ExitStatusOf(&mesos.TaskStatus{Message: new(strings.TrimPrefix(r.item.Message, "rank 0: "))})
+	switch {
+	case r.state() == "OUT_OF_MEMORY":
+		return "0:125"
+	case r.state() != "FAILED":
+		return "0:0"
+	case r.item.ExitStatus == 0 && status > 128:
+		return fmt.Sprint("0:", status-128)
 	}
-	return "0:0"
+	return fmt.Sprint(max(r.item.ExitStatus, 1), ":0")
 }
 
-// field is a column of squeue, with its letter and title, or of sacct, with its name and width. A negative width aligns to the left.
-type field struct {
-	letter      byte
-	title, name string
-	width       int
-	value       func(row) string
-}
-
-var fields = []field{
-	{'i', "JOBID", "JobID", -12, row.id},
-	{'A', "JOBID", "JobIDRaw", -12, row.id},
-	{'j', "NAME", "JobName", 10, func(r row) string { return r.Job.GetName() }},
-	{'u', "USER", "User", 9, row.owner},
-	{'a', "ACCOUNT", "Account", 10, func(r row) string { return strings.TrimPrefix(r.Job.GetGroup(), "/") }},
-	{'P', "PARTITION", "Partition", 10, func(row) string { return partition }},
-	{'k', "COMMENT", "Comment", 14, func(r row) string { return r.Job.GetComment() }},
-	{'D', "NODES", "NNodes", 8, func(r row) string { return fmt.Sprint(r.Job.GetTasks()) }},
-	{'C', "CPUS", "AllocCPUS", 10, func(r row) string { return cli.Number(r.Job.GetCpus() * float64(r.Job.GetTasks())) }},
-	{'r', "REASON", "Reason", 22, row.reason},
-	{'V', "SUBMIT_TIME", "Submit", 19, func(r row) string { return timeText(r.Submitted) }},
-	{'S', "START_TIME", "Start", 19, func(r row) string { return timeText(r.item.Started) }},
-	{'Z', "WORK_DIR", "WorkDir", 20, func(r row) string { return r.Job.GetDirectory() }},
-	{letter: 'T', title: "STATE", value: row.state},
-	{letter: 't', title: "ST", value: func(r row) string { return stateCodes[r.state()] }},
-	{letter: 'M', title: "TIME", value: func(r row) string { return durationText(batchjobs.Elapsed(r.item), true) }},
-	{letter: 'l', title: "TIME_LIMIT", value: func(r row) string { return r.limit(true) }},
-	{letter: 'N', title: "NODELIST", value: func(r row) string { return r.hostsOr("") }},
-	{letter: 'R', title: "NODELIST(REASON)", value: func(r row) string { return r.hostsOr("(" + r.reason() + ")") }},
-	{name: "State", width: 10, value: row.recordedState},
-	{name: "ExitCode", width: 8, value: row.exitCode},
-	{name: "NodeList", width: 15, value: func(r row) string { return r.hostsOr("None assigned") }},
-	{name: "Elapsed", width: 10, value: func(r row) string { return durationText(batchjobs.Elapsed(r.item), false) }},
-	{name: "Timelimit", width: 10, value: func(r row) string { return r.limit(false) }},
-	{name: "End", width: 19, value: func(r row) string { return timeText(r.item.Ended) }},
-}
-
-// filter selects rows. An empty list allows every value.
-type filter struct {
-	ids, users, names, states []string
-	mine, onlyActive          bool
-}
-
-// rows returns the selected rows. Unknown jobs have none.
-func (f *filter) rows(ctx context.Context, c batchjobs.Client) (rows []row, err error) {
-	if err := f.normalize(); err != nil {
-		return nil, err
-	}
-	jobs, selections, err := f.jobs(ctx, c)
-	allows := func(list []string, value string) bool { return len(list) == 0 || slices.Contains(list, value) }
-	for _, status := range jobs {
-		if !allows(f.users, row{Status: status}.owner()) || !allows(f.names, status.Job.GetName()) {
-			continue
-		}
-		for item := range status.AllItems() {
-			isSelected := len(f.ids) == 0 || slices.ContainsFunc(selections[status.Id], func(s batchjobs.Selection) bool { return s.Contains(item) })
-			if r := (row{status, item}); isSelected && allows(f.states, stateCodes[r.state()]) && !(f.onlyActive && item.State.Ended()) {
-				rows = append(rows, r)
+func (r row) dependencies() string {
+	var list []string
+	for _, d := range r.Progress.GetAwaited() {
+		for kind, condition := range conditions {
+			if condition == d.Condition {
+				list = append(list, fmt.Sprintf("%s:%d(unfulfilled)", kind, d.Job))
 			}
 		}
 	}
-	return rows, err
+	return cmp.Or(strings.Join(list, ","), "(null)")
 }
 
-// normalize converts the states to their codes, and adds the calling user.
-func (f *filter) normalize() error {
-	for i, state := range f.states {
-		state = strings.ToUpper(state)
-		if f.states[i] = cmp.Or(stateCodes[state], state); state != "ALL" && !slices.Contains(slices.Collect(maps.Values(stateCodes)), f.states[i]) {
-			return fmt.Errorf("the state %s is not supported", state)
-		}
+func (r row) trackedResources() string {
+	gpus := ""
+	if count := r.Job.GetGpus() * r.Job.GetTasks(); count > 0 {
+		gpus = fmt.Sprint(",gres/gpu=", count)
 	}
-	if slices.Contains(f.states, "ALL") {
-		f.states = nil
-	}
-	if !f.mine {
-		return nil
-	}
-	caller, err := user.Current()
-	if err == nil {
-		f.users = append(f.users, caller.Username)
-	}
-	return err
+	return "cpu=" + r.cpus() + gpus + ",mem=" + r.memory() + ",node=" + r.nodes()
 }
 
-func (f *filter) jobs(ctx context.Context, c batchjobs.Client) (jobs []*pb.Status, selections map[uint32][]batchjobs.Selection, err error) {
-	if len(f.ids) == 0 {
-		jobs, err = c.Jobs(ctx, f.onlyActive, true)
-		return jobs, nil, err
-	}
-	selections = map[uint32][]batchjobs.Selection{}
-	for _, id := range f.ids {
-		selection, err := batchjobs.ParseSelection(id)
-		if err != nil {
-			return nil, nil, err
-		}
-		selections[selection.ID] = append(selections[selection.ID], selection)
-	}
-	for _, id := range slices.Sorted(maps.Keys(selections)) {
-		if status, err := c.Job(ctx, id, true); err == nil {
-			jobs = append(jobs, status)
-		} else if !cli.IsNotFound(err) {
-			return nil, nil, err
-		}
-	}
-	return jobs, selections, nil
-}
+func (r row) outputFile() string { return r.file(r.Job.GetOutput()) }
+func (r row) errorFile() string  { return r.file(cmp.Or(r.Job.GetError(), r.Job.GetOutput())) }
 
-// find returns the rows for a command that has no arguments.
-func (f *filter) find(call invocation) ([]row, error) {
-	if len(call.args) > 0 {
-		return nil, fmt.Errorf("unexpected argument %q", call.args[0])
+func (r row) file(pattern string) string {
+	file, _ := pb.Expand(pattern, pb.Placeholders(r.Id, r.Job, r.item, 0)) // The queue has validated it.
+	if file == "" || path.IsAbs(file) {
+		return file
 	}
-	c, err := call.client()
-	if err != nil {
-		return nil, err
-	}
-	return f.rows(call.Context(), c)
+	return path.Join(r.directory(), file)
 }

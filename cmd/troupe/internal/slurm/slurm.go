@@ -32,17 +32,23 @@ type program struct {
 func programs() []program {
 	return []program{
 		{"sbatch", "Submit a script", defineSbatch},
-		{"srun", "Start a step in the current job", defineSrun},
+		{"srun", "Run tasks in the current job, or in a new one", defineSrun},
+		{"salloc", "Keep resources for srun while a local command runs", defineSalloc},
 		{"squeue", "List waiting and running jobs", defineSqueue},
 		{"sacct", "List jobs with their results", defineSacct},
-		{"scancel", "Cancel jobs", defineScancel},
-		{"sinfo", "Show the partition", defineSinfo},
-		{"scontrol", "Show or requeue a job, or list its hosts", defineScontrol},
+		{"sacctmgr", "List your accounts", defineSacctmgr},
+		{"scancel", "Cancel or signal jobs", defineScancel},
+		{"sinfo", "Show the state of the hosts", defineSinfo},
+		{"scontrol", "Show jobs, hosts and settings, or requeue a job", defineScontrol},
 	}
 }
 
-// partition is the name of the only partition.
-const partition = "all"
+// The names of the only cluster and its only partition, and the version of Slurm that the tests compare with.
+const (
+	clusterName  = "troupe"
+	partition    = "all"
+	slurmVersion = "22.05.8"
+)
 
 // IsCommand reports whether a name of the binary is one of Slurm's commands.
 func IsCommand(name string) bool {
@@ -63,30 +69,62 @@ func (call invocation) client() (batchjobs.Client, error) {
 	return batchjobs.Client{Leader: leader}, err
 }
 
-// Commands returns subcommands of `troupe batch`: env, and a hidden one for each of Slurm's commands.
+// Commands returns subcommands of `troupe batch`: env, and hidden ones for Slurm's commands.
 func Commands() []*cobra.Command {
-	all := []*cobra.Command{newEnvCommand()}
+	all := []*cobra.Command{newEnvCommand(), newSessionCommand()}
 	for _, p := range programs() {
 		all = append(all, &cobra.Command{Use: p.name, Short: p.short, Hidden: true, DisableFlagParsing: true, RunE: p.run})
 	}
 	return all
 }
 
+// run reports errors in the form and with the exit statuses of Slurm.
 func (p program) run(command *cobra.Command, line []string) error {
 	set := pflag.NewFlagSet(p.name, pflag.ContinueOnError)
 	set.Usage = func() {}
-	set.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		return pflag.NormalizedName(strings.ReplaceAll(name, "_", "-"))
-	})
-	run := p.define(set)
-	switch err := parse(set, line); {
+	run, version := p.define(set), set.BoolP("version", "V", false, "print the version of Slurm that these commands follow")
+	allowAbbreviations(set)
+	err := parse(set, line)
+	switch {
 	case errors.Is(err, pflag.ErrHelp):
 		_, err = fmt.Fprintf(command.OutOrStdout(), "%s: %s.\n\nSupported options:\n%s", p.name, p.short, set.FlagUsages())
-		return err
-	case err != nil:
+	case err == nil && *version:
+		_, err = fmt.Fprintf(command.OutOrStdout(), "slurm %s (Troupe)\n", slurmVersion)
+	case err == nil:
+		err = run(invocation{command, line, slices.Clone(set.Args())})
+	}
+	if err == nil || errors.As(err, new(cli.ExitStatus)) {
 		return err
 	}
-	return run(invocation{command, line, slices.Clone(set.Args())})
+	fmt.Fprintf(command.ErrOrStderr(), "%s: error: %v\n", p.name, err)
+	if submits := set.Lookup("ntasks") != nil; submits && errors.Is(err, errUnknownOption) {
+		return cli.ExitStatus(255)
+	}
+	return cli.ExitStatus(1)
+}
+
+// allowAbbreviations lets an unambiguous beginning stand for an option, as getopt does. Parsl uses sacct --job.
+func allowAbbreviations(set *pflag.FlagSet) {
+	var names []string
+	set.VisitAll(func(option *pflag.Flag) { names = append(names, option.Name) })
+	aliases := map[string]string{"cpu_bind": "cpu-bind", "tasks-per-node": "ntasks-per-node", "fields": "format", "users": "user"}
+	set.SetNormalizeFunc(func(_ *pflag.FlagSet, given string) pflag.NormalizedName {
+		given = cmp.Or(aliases[given], given)
+		if matches := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !strings.HasPrefix(name, given) }); len(matches) == 1 {
+			given = matches[0]
+		}
+		return pflag.NormalizedName(given)
+	})
+}
+
+var errUnknownOption = errors.New("is not supported")
+
+// exitWith ends a command with the exit status of the user's program.
+func exitWith(status int) error {
+	if status == 0 {
+		return nil
+	}
+	return cli.ExitStatus(status)
 }
 
 func parse(set *pflag.FlagSet, words []string) error {
@@ -96,7 +134,7 @@ func parse(set *pflag.FlagSet, words []string) error {
 		if len(name) > 2 {
 			name = "-" + name
 		}
-		return fmt.Errorf("the option %s is not supported; `%s --help` lists those that are", name, set.Name())
+		return fmt.Errorf("the option %s %w; `%s --help` lists those that are", name, errUnknownOption, set.Name())
 	}
 	return err
 }

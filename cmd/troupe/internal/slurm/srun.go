@@ -3,233 +3,182 @@ package slurm
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
-	"unicode"
 
 	"github.com/spf13/pflag"
 
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
-	pb "github.com/troupe-project/troupe/messages/batch"
-	"github.com/troupe-project/troupe/messages/text"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
 )
 
-// step contains the options of srun. Its tasks are child processes on this node, and sessions of `troupe exec` on the others.
+// step contains the options of srun.
 type step struct {
-	nodes, tasks, perNode, cpus uint16
-	nodeList                    []string
-	output, errorFile           string
-	input                       *string
-	killOnBadExit               bool
-}
-
-// stepTask is a process of a step. node is the rank of the job's task in which it runs.
-type stepTask struct {
-	node int
-	env  map[string]string
-	// redirections are for a shell.
-	redirections string
+	*request
+	nodeList, excluded                                  []string
+	input, output, errorFile, jobID                     string
+	killOnBadExit, label, unbuffered, overlap, terminal bool
+	// owner is the value of ownerVariable.
+	owner string
 }
 
 func defineSrun(set *pflag.FlagSet) func(invocation) error {
-	var s step
-	set.SetInterspersed(false)
-	set.Uint16VarP(&s.nodes, "nodes", "N", 0, "number of hosts")
-	set.Uint16VarP(&s.tasks, "ntasks", "n", 0, "number of tasks")
-	set.Uint16Var(&s.perNode, "ntasks-per-node", 0, "number of tasks on each host")
-	set.Uint16VarP(&s.cpus, "cpus-per-task", "c", 0, "CPUs of each task")
-	set.StringSliceVarP(&s.nodeList, "nodelist", "w", nil, "hosts")
-	set.StringVarP(&s.output, "output", "o", "", "file to which the standard output is appended")
-	set.StringVarP(&s.errorFile, "error", "e", "", "file to which the standard error is appended")
+	s := step{request: defineRequest(set), owner: rand.Text()}
+	s.defineLaunch(set, &s.output, &s.errorFile)
+	set.FuncP("nodelist", "w", "hosts of the job to use", flags.Into(&s.nodeList, expandHosts))
+	set.FuncP("exclude", "x", "hosts of the job to avoid", flags.Into(&s.excluded, expandHosts))
+	set.StringVar(&s.jobID, "jobid", "", "running job in which to start the step")
+	set.StringVarP(&s.input, "input", "i", "all", "tasks that get the standard input: all, none or a number; or a file for all")
 	set.BoolVarP(&s.killOnBadExit, "kill-on-bad-exit", "K", false, "stop all tasks if one fails")
-	set.BoolP("unbuffered", "u", true, "pass on output at once")
-	s.input = defineChoice(set, "input", "i", "standard input", "none")
+	set.BoolVarP(&s.label, "label", "l", false, "begin each line with the number of its task")
+	set.BoolVarP(&s.unbuffered, "unbuffered", "u", false, "pass on incomplete lines at once")
+	set.BoolVar(&s.overlap, "overlap", false, "share CPUs with other steps")
+	set.BoolVar(&s.terminal, "pty", false, "connect the first task to this terminal")
+	set.Bool("exact", true, "take only the CPUs of the step's tasks")
 	defineChoice(set, "cpu-bind", "", "binding to processors", "none", "no", "quiet", "q")
 	defineChoice(set, "mpi", "", "type of MPI", "none")
-	defineChoice(set, "export", "", "variables to pass", "ALL")
 	return func(call invocation) error {
-		switch {
-		case os.Getenv("TROUPE_BATCH_JOB") == "" || os.Getenv("SLURM_JOB_NODELIST") == "":
-			return errors.New("srun outside a job is not supported; use sbatch --wait --wrap='srun COMMAND'")
-		case len(call.args) == 0:
+		if len(call.args) == 0 {
 			return errors.New("expected a command")
 		}
-		tasks, err := s.layOut(strings.Split(os.Getenv("SLURM_JOB_NODELIST"), ","))
-		if err != nil {
+		inJob := currentAttempt().job != 0 && os.Getenv("SLURM_JOB_NODELIST") != ""
+		if !inJob && s.jobID == "" {
+			if err := refuseOptions(set, "outside", "nodelist", "exclude"); err != nil {
+				return err
+			}
+			return s.hold(call, func() (int, error) {
+				s.nodes = 0 // The step uses all nodes of its job.
+				return s.run(call.Context(), call)
+			})
+		}
+		if err := refuseOptions(set, "inside", "dependency", "comment", "wckey"); err != nil {
 			return err
 		}
-		return s.run(call, tasks)
+		run := s.runInJob
+		if s.jobID != "" && (!inJob || s.jobID != os.Getenv("SLURM_JOB_ID")) {
+			run = s.runInOtherJob
+		}
+		status, err := run(call)
+		return cmp.Or(err, exitWith(status))
 	}
 }
 
-func numberIn(variable string) int {
-	n, _ := strconv.Atoi(os.Getenv(variable))
-	return n
-}
-
-// layOut distributes the tasks of the step over the hosts of the job.
-func (s *step) layOut(hosts []string) (tasks []stepTask, err error) {
-	var nodes []int
-	for node, host := range hosts {
-		if len(s.nodeList) == 0 || slices.Contains(s.nodeList, host) {
-			nodes = append(nodes, node)
-		}
-	}
-	count := cmp.Or(int(s.nodes), len(nodes))
-	if count > len(nodes) || len(nodes) < len(s.nodeList) {
-		return nil, fmt.Errorf("the job has only the nodes %s", strings.Join(hosts, ","))
-	}
-	total := cmp.Or(int(s.tasks), count*int(s.perNode), numberIn("SLURM_NTASKS"), count)
-	counts := distribute(total, min(count, total))
-	if cpus := numberIn("SLURM_CPUS_ON_NODE"); counts[0]*max(int(s.cpus), 1) > cpus || s.perNode > 0 && counts[0] > int(s.perNode) {
-		return nil, fmt.Errorf("%d tasks don't fit on %d nodes with %d CPUs each", total, count, cpus)
-	}
-	for i, onNode := range counts {
-		for localID := range onNode {
-			t := stepTask{node: nodes[i], env: map[string]string{"SLURMD_NODENAME": hosts[nodes[i]], "SLURM_STEP_TASKS_PER_NODE": countsText(counts)}}
-			for name, number := range map[string]int{
-				"PROCID": len(tasks), "LOCALID": localID, "NODEID": i, "NTASKS": total, "NPROCS": total, "STEP_NUM_TASKS": total, "STEP_NUM_NODES": len(counts),
-			} {
-				t.env["SLURM_"+name] = strconv.Itoa(number)
-			}
-			if t.redirections, err = s.redirections(t); err != nil {
-				return nil, err
-			}
-			tasks = append(tasks, t)
-		}
-	}
-	return tasks, nil
-}
-
-func (s *step) redirections(t stepTask) (line string, err error) {
-	values := map[byte]string{}
-	for letter, variable := range map[byte]string{
-		'A': "TROUPE_BATCH_JOB", 'a': "TROUPE_BATCH_INDEX", 'j': "SLURM_JOB_ID", 'J': "SLURM_JOB_ID", 'x': "SLURM_JOB_NAME", 'u': "SLURM_JOB_USER",
-		't': "SLURM_PROCID", 'n': "SLURM_NODEID", 'N': "SLURMD_NODENAME",
-	} {
-		values[letter] = cmp.Or(t.env[variable], os.Getenv(variable))
-	}
-	for i, pattern := range []string{s.output, cmp.Or(s.errorFile, s.output)} {
-		if file, err := pb.Expand(pattern, values); err != nil {
-			return "", err
-		} else if file != "" {
-			line += fmt.Sprintf(" %d>> %s", i+1, text.Quote(file))
-		}
-	}
-	return line, nil
-}
-
-// run waits for all tasks, and returns the highest exit status.
-func (s *step) run(call invocation, tasks []stepTask) error {
-	ctx, cancel := context.WithCancel(call.Context())
-	defer cancel()
-	statuses := make([]int, len(tasks))
-	var running sync.WaitGroup
-	for i, t := range tasks {
-		var input io.Reader
-		if i == 0 && *s.input == "" {
-			input = call.InOrStdin()
-		}
-		running.Go(func() {
-			var err error
-			if statuses[i], err = t.run(ctx, call, input); statuses[i] != 0 {
-				fmt.Fprintf(call.ErrOrStderr(), "srun: error: %s: task %d: %v\n", t.env["SLURMD_NODENAME"], i, err)
-				if s.killOnBadExit {
-					cancel()
-				}
-			}
-		})
-	}
-	if running.Wait(); slices.Max(statuses) != 0 {
-		return cli.ExitStatus(slices.Max(statuses))
+func refuseOptions(set *pflag.FlagSet, where string, names ...string) error {
+	if at := slices.IndexFunc(names, set.Changed); at >= 0 {
+		return fmt.Errorf("the option --%s %w %s a job", names[at], errUnknownOption, where)
 	}
 	return nil
 }
 
-// run returns the exit status of the task, and its description unless it is 0.
-func (t stepTask) run(ctx context.Context, call invocation, input io.Reader) (int, error) {
-	process, err := t.command(ctx, call.args, input)
-	if err == nil {
-		process.Stdout, process.Stderr, process.WaitDelay = call.OutOrStdout(), call.ErrOrStderr(), batchjobs.DefaultGrace
-		process.Cancel = func() error { return process.Process.Signal(syscall.SIGTERM) }
-		err = process.Start()
+func (s *step) runInOtherJob(call invocation) (int, error) {
+	rows, err := (&filter{ids: []string{s.jobID}, states: []string{"R"}}).find(invocation{Command: call.Command})
+	if len(rows) != 1 || !rows[0].Job.GetFirstOnly() {
+		return 0, cmp.Or(err, fmt.Errorf("--jobid=%s: expected one running job of sbatch, srun or salloc", s.jobID))
 	}
-	if err != nil {
-		return 1, err
-	}
-	if name, delay := stepSignal(); name != "" && t.isLocal() {
-		defer time.AfterFunc(delay, func() {
-			_ = exec.Command("/bin/sh", "-c", `kill -s "$0" "$1"`, name, fmt.Sprint(process.Process.Pid)).Run()
-		}).Stop()
-	}
-	if err = process.Wait(); process.ProcessState == nil {
-		return 1, err
-	}
-	if status, _ := process.ProcessState.Sys().(syscall.WaitStatus); status.Signaled() {
-		return 128 + int(status.Signal()), err
-	}
-	return process.ProcessState.ExitCode(), err
+	return attemptOf(rows[0].Status, rows[0].item).visit(call, func() (int, error) {
+		s.tasks = cmp.Or(s.tasks, cmp.Or(s.nodes, uint16(numberIn("SLURM_JOB_NUM_NODES")))*max(s.perNode, 1))
+		return s.runInJob(call)
+	})
 }
 
-func (t stepTask) isLocal() bool { return t.node == numberIn(nodeVariable) }
+// runInJob applies the options to the step that would otherwise describe a new job.
+func (s *step) runInJob(call invocation) (int, error) {
+	ctx, gpus, nodes := call.Context(), numberIn("SLURM_GPUS_ON_NODE"), cmp.Or(int(s.nodes), numberIn("SLURM_JOB_NUM_NODES"))
+	switch mem := float64(numberIn("SLURM_MEM_PER_NODE")); {
+	case s.job.Gpus > 0 && int(s.job.Gpus) != gpus || s.gpus > 0 && int(s.gpus) != gpus*nodes:
+		return 0, fmt.Errorf("a step gets all %d GPUs that its job has on each node; --gres and --gpus can't select others", gpus)
+	case mem > 0 && s.job.Mem > mem:
+		return 0, fmt.Errorf("--mem: the job has only %s on each node", memoryText(mem))
+	case !slices.ContainsFunc(strings.Split(s.export, ","), isAll):
+		return 0, errors.New("--export without ALL is not supported inside a job")
+	case s.job.TimeSeconds > 0:
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Duration(s.job.TimeSeconds)*time.Second)
+		defer cancel()
+	}
+	return s.run(ctx, call)
+}
 
-// nodeVariable contains the rank of the job's task. Unlike SLURM_NODEID, it doesn't change in steps.
-const nodeVariable = "TROUPE_BATCH_NODE"
+// run runs the step in the current attempt, and returns the highest exit status of its tasks.
+func (s *step) run(ctx context.Context, call invocation) (int, error) {
+	hosts := strings.Split(os.Getenv("SLURM_JOB_NODELIST"), ",")
+	l, err := s.plan(hosts)
+	if err != nil {
+		return 0, err
+	}
+	defer l.release(0)
+	if s.job.Directory, err = filepath.Abs(s.job.Directory); err != nil {
+		return 0, err
+	}
+	if err := l.acquire(ctx); err != nil {
+		return 0, err
+	}
+	all := l.tasks(hosts)
+	if err := cmp.Or(s.connectOutput(call, all), s.connectInput(call, all)); err != nil {
+		return 0, err
+	}
+	stopWatchdog, err := l.startWatchdog(s.owner)
+	if err != nil {
+		return 0, err
+	}
+	defer stopWatchdog()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { terminate(call, l) })()
+	go forwardSignals(ctx, call, l)
+	statuses := make([]int, len(all))
+	var running sync.WaitGroup
+	for i, t := range all {
+		running.Go(func() {
+			var err error
+			if statuses[i], err = s.runTask(ctx, call, t); statuses[i] == 0 {
+				return
+			}
+			problem := fmt.Sprint("Exited with exit code ", statuses[i])
+			if err != nil {
+				problem = err.Error()
+			}
+			fmt.Fprintf(call.ErrOrStderr(), "srun: error: %s: task %d: %s\n", t.env["SLURMD_NODENAME"], i, problem)
+			if s.killOnBadExit || err != nil { // The others may wait for a task that has never started.
+				cancel()
+			}
+		})
+	}
+	running.Wait()
+	return slices.Max(statuses), nil
+}
 
-func (t stepTask) command(ctx context.Context, args []string, input io.Reader) (*exec.Cmd, error) {
-	line := "exec " + text.ShellLine(args...) + t.redirections
-	if t.isLocal() {
-		process := exec.CommandContext(ctx, "/bin/sh", "-c", exports(t.env)+line)
-		process.Stdin = input
-		return process, nil
+// forwardSignals passes the signals of this process, and that of sbatch --signal, to a step.
+func forwardSignals(ctx context.Context, call invocation, l *layout) {
+	send := func(name string) {
+		for _, node := range l.nodes {
+			go func() {
+				if err := currentAttempt().signalSteps(call, node, l.id, name); err != nil {
+					fmt.Fprintln(call.ErrOrStderr(), "srun: error:", err)
+				}
+			}()
+		}
 	}
 	if name, delay := stepSignal(); name != "" {
-		line = fmt.Sprintf("( (sleep %.0f && kill -s %s $$) > /dev/null 2>&1 & )\n%s", delay.Seconds(), text.Quote(name), line)
+		defer time.AfterFunc(delay, func() { send(name) }).Stop()
 	}
-	self, selfErr := os.Executable()
-	directory, err := os.Getwd()
-	attempt := pb.AttemptID(uint32(numberIn("TROUPE_BATCH_JOB")), &pb.Item{Index: uint32(numberIn("TROUPE_BATCH_INDEX")), Attempts: uint32(numberIn("TROUPE_BATCH_ATTEMPT"))})
-	// With the ID of the framework, no other framework's task can receive the step.
-	process := exec.CommandContext(ctx, self, "exec", os.Getenv("TROUPE_BATCH_FRAMEWORK"), pb.TaskID(attempt, t.node), "--", "/bin/sh")
-	// The script is the input, because other users can read command lines.
-	process.Stdin = strings.NewReader(exports(batchjobs.Environment()) + exports(t.env) + "cd " + text.Quote(directory) + " || exit\n" + line + " < /dev/null\n")
-	return process, cmp.Or(err, selfErr)
-}
-
-// exports returns shell commands for the variables whose names a shell allows.
-func exports(env map[string]string) string {
-	var script strings.Builder
-	for name, value := range env {
-		isOther := func(c rune) bool {
-			return c > unicode.MaxASCII || c != '_' && !unicode.IsLetter(c) && !unicode.IsDigit(c)
-		}
-		if !strings.ContainsFunc(name, isOther) && !unicode.IsDigit(rune(name[0])) {
-			fmt.Fprintf(&script, "command export %s=%s\n", name, text.Quote(value))
+	received := make(chan os.Signal, len(forwardedSignals))
+	for forwarded := range forwardedSignals {
+		signal.Notify(received, forwarded)
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case forwarded := <-received:
+			send(forwardedSignals[forwarded])
 		}
 	}
-	return script.String()
-}
-
-// stepSignal returns the signal of sbatch --signal and the time until it is due; no name if there is none, or if it has passed.
-func stepSignal() (name string, delay time.Duration) {
-	var seconds int
-	script, err := os.Stat(filepath.Join(os.Getenv("MESOS_SANDBOX"), "script")) // It was written at the start of the job.
-	if n, _ := fmt.Sscan(os.Getenv(stepSignalVariable), &name, &seconds); err != nil || n < 2 {
-		return "", 0
-	}
-	if delay = time.Until(script.ModTime().Add(time.Duration(seconds) * time.Second)); delay < 0 {
-		return "", 0
-	}
-	return name, delay
 }

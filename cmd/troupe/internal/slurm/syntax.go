@@ -5,16 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
 
 	"github.com/spf13/pflag"
-
-	"github.com/troupe-project/troupe/cmd/troupe/cli"
-	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
-	pb "github.com/troupe-project/troupe/messages/batch"
 )
 
 // parseDirectives applies the #SBATCH lines that precede the first command of a script.
@@ -33,6 +31,21 @@ func parseDirectives(set *pflag.FlagSet, script string) error {
 		}
 		if err != nil {
 			return fmt.Errorf("line %d of the script: %w", n+1, err)
+		}
+	}
+	return nil
+}
+
+// parseVariables applies variables such as SBATCH_ACCOUNT. Like Slurm, it skips those that stand for no option.
+func parseVariables(set *pflag.FlagSet, prefix string) error {
+	irregular := map[string]string{"TIMELIMIT": "time", "ARRAY_INX": "array", "MEM_PER_NODE": "mem"}
+	for name := range strings.FieldsSeq(`ACCOUNT ARRAY_INX CLUSTERS CONSTRAINT ERROR EXCLUSIVE EXPORT GPUS GPUS_PER_NODE GPUS_PER_TASK GRES JOB_NAME
+		MEM_PER_CPU MEM_PER_GPU MEM_PER_NODE NO_REQUEUE OPEN_MODE OUTPUT PARTITION QOS REQUEUE RESERVATION SIGNAL TIMELIMIT WAIT WCKEY`) {
+		option := cmp.Or(irregular[name], strings.ToLower(strings.ReplaceAll(name, "_", "-")))
+		if value := os.Getenv(prefix + name); value != "" {
+			if err := parse(set, []string{"--" + option + "=" + value}); err != nil {
+				return fmt.Errorf("variable %s%s: %w", prefix, name, err)
+			}
 		}
 	}
 	return nil
@@ -101,19 +114,52 @@ func parseGres(value string) (uint32, error) {
 	return uint32(n), nil
 }
 
-func addDependencies(job *pb.Job, list string) error {
-	conditions := map[string]pb.Dependency_Condition{"afterok": pb.Dependency_SUCCESS, "afternotok": pb.Dependency_FAILURE, "afterany": pb.Dependency_END}
-	for _, dependency := range cli.SplitList(list) {
-		kind, ids, _ := strings.Cut(dependency, ":")
-		condition, known := conditions[kind]
-		if !known {
-			return fmt.Errorf("--dependency=%s is not supported; expected afterok:ID, afternotok:ID or afterany:ID", dependency)
+func parseCount(value string) (uint16, error) {
+	n, err := strconv.ParseUint(value, 10, 16)
+	if err != nil || n == 0 {
+		return 0, errors.New("expected a number from 1 to 65535")
+	}
+	return uint16(n), nil
+}
+
+// parseNodes returns a number, or the minimum of a range.
+func parseNodes(value string) (uint16, error) {
+	first, last, _ := strings.Cut(value, "-")
+	least, err := parseCount(first)
+	if most, _ := parseCount(cmp.Or(last, first)); err == nil && most < least {
+		err = errors.New("expected a number, or a range such as 2-4")
+	}
+	return least, err
+}
+
+// maxHosts limits the expansion of a list.
+const maxHosts = 100_000
+
+// expandHosts returns the names in a list such as a,b[01-03,7].
+func expandHosts(list string) (names []string, err error) {
+	invalid := fmt.Errorf("invalid list of hosts %q; expected up to %d names, as in a,b[1-3]", list, maxHosts)
+	for _, entry := range regexp.MustCompile(`(\[[^]]*]|[^,\s])+`).FindAllString(list, -1) {
+		prefix, rest, opens := strings.Cut(entry, "[")
+		spans, suffix, closes := strings.Cut(rest, "]")
+		if opens != closes || strings.ContainsAny(prefix+suffix, "[]") {
+			return nil, invalid
+		} else if !opens {
+			names = append(names, entry)
+			continue
 		}
-		if err := batchjobs.AddDependencies(job, condition, strings.Split(ids, ":")); err != nil {
-			return fmt.Errorf("--dependency: %w", err)
+		for span := range strings.SplitSeq(spans, ",") {
+			low, high, _ := strings.Cut(span, "-")
+			first, firstErr := strconv.ParseUint(low, 10, 31)
+			last, lastErr := strconv.ParseUint(cmp.Or(high, low), 10, 31)
+			if firstErr != nil || lastErr != nil || last < first || len(names)+int(last-first) >= maxHosts {
+				return nil, invalid
+			}
+			for n := first; n <= last; n++ {
+				names = append(names, fmt.Sprintf("%s%0*d%s", prefix, len(low), n, suffix))
+			}
 		}
 	}
-	return nil
+	return names, nil
 }
 
 func divideUp(a, b int) int { return (a + b - 1) / b }
@@ -126,83 +172,22 @@ func distribute(tasks, nodes int) (counts []int) {
 	return counts
 }
 
-// countsText formats numbers as in 2,1(x2).
-func countsText(counts []int) string {
-	var parts []string
-	for len(counts) > 0 {
-		part, equal := strconv.Itoa(counts[0]), 1
-		for equal < len(counts) && counts[equal] == counts[0] {
-			equal++
-		}
-		if equal > 1 {
-			part += fmt.Sprintf("(x%d)", equal)
-		}
-		parts, counts = append(parts, part), counts[equal:]
-	}
-	return strings.Join(parts, ",")
-}
-
-// durationText formats a duration as [days-]hours:minutes:seconds. The short form omits leading zeros.
-func durationText(d time.Duration, short bool) string {
-	s := int(d.Seconds())
-	full := fmt.Sprintf("%02d:%02d:%02d", s/3600%24, s/60%60, s%60)
-	if s >= 86400 {
-		return fmt.Sprint(s/86400, "-", full)
-	}
-	if short {
-		return strings.TrimPrefix(strings.TrimPrefix(full, "00:"), "0")
-	}
-	return full
-}
-
-const timeLayout = "2006-01-02T15:04:05"
-
-func timeText(seconds float64) string {
-	if seconds == 0 {
-		return "Unknown"
-	}
-	return time.Unix(int64(seconds), 0).Format(timeLayout)
-}
-
 // parseMoment returns seconds since 1970.
 func parseMoment(value string) (float64, error) {
-	if value == "now" {
-		return float64(time.Now().Unix() + 1), nil
+	now := time.Now()
+	if match := regexp.MustCompile(`^now(?:([-+]\d+)(second|minute|hour|day|week)?s?)?$`).FindStringSubmatch(value); match != nil {
+		count, _ := strconv.ParseFloat(match[1], 64)
+		return float64(now.Unix()) + count*cmp.Or(map[string]float64{"minute": 60, "hour": 3600, "day": 86400, "week": 7 * 86400}[match[2]], 1), nil
+	}
+	if value == "today" || value == "midnight" {
+		value = "00:00"
+	}
+	if !strings.Contains(value, "-") {
+		value = now.Format(time.DateOnly) + "T" + value
 	}
 	moment, err := time.ParseInLocation(timeLayout[:min(max(len(value), len(time.DateOnly)), len(timeLayout))], value, time.Local)
 	if err != nil {
-		return 0, errors.New("expected now or YYYY-MM-DD[THH:MM[:SS]]")
+		return 0, errors.New("expected today, now, now-2days, HH:MM[:SS] or YYYY-MM-DD[THH:MM[:SS]]")
 	}
 	return float64(moment.Unix()), nil
-}
-
-// formatLine replaces the fields of a format for squeue or sinfo, such as %i, %10i or, aligned to the right, %.10i.
-func formatLine(format string, valueOf func(letter byte) (value string, known bool)) (string, error) {
-	var line strings.Builder
-	for {
-		before, spec, found := strings.Cut(format, "%")
-		if line.WriteString(before); !found {
-			return line.String(), nil
-		}
-		spec, right := strings.CutPrefix(spec, ".")
-		format = strings.TrimLeft(spec, "0123456789")
-		width, _ := strconv.ParseUint(spec[:len(spec)-len(format)], 10, 12)
-		value, known := valueOf((format + " ")[0])
-		if !known {
-			return "", fmt.Errorf("the field %%%.1s is not supported", format)
-		}
-		line.WriteString(pad(cli.Printable(value), int(width), right))
-		format = format[1:]
-	}
-}
-
-// pad gives a value a width, unless that is 0.
-func pad(value string, width int, right bool) string {
-	switch {
-	case width == 0:
-		return value
-	case right:
-		return fmt.Sprintf("%*.*s", width, width, value)
-	}
-	return fmt.Sprintf("%-*.*s", width, width, value)
 }

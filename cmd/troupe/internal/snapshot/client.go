@@ -78,6 +78,20 @@ func Fill(ctx context.Context, leader cli.Endpoint, one *snapshots.Snapshot, age
 	return err
 }
 
+// WithEarlier adds the next step to the error of a restore, if the repository is damaged. A repetition would fail in the same way.
+func WithEarlier(ctx context.Context, leader cli.Endpoint, err error, volume string, failed *snapshots.Snapshot) error {
+	status := &snapshots.Status{}
+	if err == nil || leader.Get(ctx, snapshots.Path, status) != nil || !status.Damaged {
+		return err
+	}
+	earlier, none := Choose(status, failed.Volume, time.Unix(failed.Time-1, 0).Format(time.RFC3339))
+	if none != nil {
+		return err
+	}
+	return fmt.Errorf("%w\n%s", err, cli.Printable(fmt.Sprintf(
+		"If this snapshot is damaged, try the one from %s before you change the setup: `troupe volume restore %s --snapshot=%s`", timeOf(earlier), volume, earlier.Id)))
+}
+
 // Verify reads a snapshot on the host of a generation, and checks that it would fit there after the deletion of that generation.
 func Verify(ctx context.Context, leader cli.Endpoint, one *snapshots.Snapshot, agentID, persistenceID string) error {
 	defer cli.ShowActivity(func() string { return "reading the snapshot before anything is deleted" })()

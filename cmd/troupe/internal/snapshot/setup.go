@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"strings"
@@ -82,6 +83,8 @@ func setUp(command *cobra.Command, leader cli.Endpoint, keys DataKeys, settings 
 	case *former.DataKey != *kit.DataKey || snapshots.Redact(former.Target.Repository) != snapshots.Redact(kit.Target.Repository):
 		return cli.Refused(fmt.Errorf("%s is the kit of another cluster or repository, whose snapshots need it; use a new file name", path))
 	}
+	before := &snapshots.Status{}
+	_ = leader.Get(command.Context(), snapshots.Path, before) // It is only needed for a warning.
 	outcome, err := Configure(command.Context(), leader, &snapshots.Setup{Settings: settings, Target: kit.Target})
 	if err != nil {
 		if former == nil && cli.StatusOf(cli.ForScripts(err)) == cli.StatusRefused { // After other errors, the setup may have succeeded.
@@ -94,10 +97,34 @@ func setUp(command *cobra.Command, leader cli.Endpoint, keys DataKeys, settings 
 	}
 	fmt.Fprintf(command.OutOrStdout(), "%s: reached from %s\n%s: copy this kit to a safe place outside the cluster\n",
 		snapshots.Redact(kit.Target.Repository), cli.Printable(strings.Join(outcome.Hosts, ", ")), path)
+	if len(before.Snapshots) > 0 {
+		if after, err := Status(command.Context(), leader); err == nil { // Otherwise the next step fails.
+			warnOfUnlisted(command.ErrOrStderr(), before, after)
+		}
+	}
 	if err := create(command, leader, &snapshots.CreateSnapshots{Expire: true}); err != nil {
 		return fmt.Errorf("%w\nThe setup is stored; `troupe snapshot create` tries again", err)
 	}
 	return nil
+}
+
+// warnOfUnlisted says how to get back the snapshots that the cluster could restore only before a setup.
+func warnOfUnlisted(out io.Writer, before, after *snapshots.Status) {
+	unlisted := map[string]bool{}
+	for _, one := range before.Snapshots {
+		unlisted[one.Key] = true
+	}
+	for _, one := range after.Snapshots {
+		delete(unlisted, one.Key)
+	}
+	switch former := before.Settings.GetRepository(); {
+	case len(unlisted) == 0:
+	case former != after.Settings.GetRepository():
+		fmt.Fprintf(out, "warning: the snapshots in %s are no longer listed; keep their kit. To restore one, first repeat the setup with their --to and --kit\n",
+			cli.Printable(former))
+	default:
+		fmt.Fprintf(out, "warning: %d of the snapshots in %s have disappeared; if its disk isn't mounted, mount it and repeat the setup\n", len(unlisted), cli.Printable(former))
+	}
 }
 
 // readCredentials adds the content of the files whose paths aren't empty.

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-project/troupe/cluster/quorum"
 	"github.com/troupe-project/troupe/cluster/registry"
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/recovery"
 	"github.com/troupe-project/troupe/messages/local"
 )
 
@@ -50,11 +51,10 @@ func (Logs) Restore(workDir string, backup registry.Backup, force bool) error {
 
 // Recover implements masterlog.Access.
 func (Logs) Recover(out io.Writer, workDir string, dryRun bool) error {
-	use := quorum.Recover
-	if dryRun {
-		use = quorum.ReadOffline
+	survivor, err := quorum.ReadOffline(workDir, quorumactor.Contents)
+	if err == nil && !dryRun {
+		survivor, err = quorum.Recover(workDir, asBackupFrom(survivor.Written))
 	}
-	survivor, err := use(workDir, quorumactor.Contents)
 	if errors.Is(err, quorum.ErrInUse) {
 		err = fmt.Errorf("%w; stop all masters first", err)
 	}
@@ -68,4 +68,17 @@ func (Logs) Recover(out io.Writer, workDir string, dryRun bool) error {
 			"of each other master, start it, and add it with `troupe masters add`.")
 	}
 	return nil
+}
+
+// asBackupFrom reads a log like a backup of the given time, because the lost logs may have had later batch jobs.
+func asBackupFrom(written time.Time) quorum.Contents {
+	return func(log *local.QuorumLogRead) (*local.QuorumState, uint64, string, error) {
+		state, last, cluster, err := quorumactor.Contents(log)
+		if err == nil {
+			backup := registry.Backup{Header: &local.BackupHeader{MadeNanos: written.UnixNano()}, Frameworks: state.Frameworks}
+			recovery.MarkBatchQueue(&backup, nil)
+			state.Frameworks = backup.Frameworks
+		}
+		return state, last, cluster, err
+	}
 }

@@ -1,0 +1,146 @@
+package apps
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
+	"github.com/troupe-project/troupe/messages/images"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+)
+
+// A tag on the masters moves only when its team pushes it. So commands deploy its current image without --pull.
+
+// followsPushes reports whether an image is such a tag, and the pull policy allows a lookup.
+func followsPushes(image string, policy any) bool {
+	return images.IsPushed(image) && !strings.Contains(image, "@") && policy != "never" && policy != "missing"
+}
+
+// PushedTags returns the definition with only those images that are looked up without --pull.
+func (s Definition) PushedTags() (reduced Definition, found bool) {
+	var containers []any
+	for _, tag := range s.tags() {
+		if followsPushes(tag, memberOf(s.Fields["labels"], PullPolicyLabel)) {
+			containers = append(containers, map[string]any{"image": map[string]any{"id": tag}})
+		}
+	}
+	s.Fields = map[string]any{"containers": containers}
+	return s, containers != nil
+}
+
+// pushedDigest asks the leading master for the digest of an image. It returns an empty text if that fails.
+func (p marathonAddress) pushedDigest(ctx context.Context, image string) string {
+	name, err := images.Parse(image)
+	if err != nil || !images.IsPushed(image) {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, cli.ToolTimeout)
+	defer cancel()
+	leader := preflight.Leader(ctx, p.Service)
+	if leader == nil {
+		return ""
+	}
+	body, header, err := leader.AskWith(ctx, http.MethodHead, path.Join(images.DistributionPath, name.Repository, "manifests", name.Reference()), nil, "*/*", nil)
+	if err != nil {
+		return ""
+	}
+	body.Close()
+	return header.Get("Docker-Content-Digest")
+}
+
+// currentImage returns the image of a tag, as NAME@DIGEST. Agents look up those that the user can't read from the masters.
+func (p marathonAddress) currentImage(ctx context.Context, agents preflight.Agents, id, tag string, hosts []string) (image string, err error) {
+	digest := p.pushedDigest(ctx, tag)
+	if digest == "" {
+		if digest, err = agents.ImageDigest(ctx, tag, appid.Parent(appid.Absolute(id)), hosts); err != nil {
+			return "", fmt.Errorf("look up the image '%s' of %s: %w", cli.Printable(tag), cli.Printable(id), err)
+		}
+	}
+	return tag + "@" + digest, nil
+}
+
+// newPush returns the image, as NAME@DIGEST, that has replaced the one of an app under its tag; empty if there is none.
+// If tags are given, the app's tag must be among them.
+func (p marathonAddress) newPush(ctx context.Context, id string, tags ...string) (string, error) {
+	app, _ := p.appWith(ctx, id, "?embed=app.images") // The following change reports errors.
+	tag := app.Container.Docker.Image
+	if len(app.Images) == 0 || !followsPushes(tag, app.Labels[PullPolicyLabel]) || tags != nil && !slices.Contains(tags, tag) {
+		return "", nil
+	}
+	image, err := p.currentImage(ctx, preflight.ListAgents(ctx, p.Service), app.ID, tag, nil)
+	if slices.Contains(app.Images, image) {
+		return "", nil
+	}
+	return image, err
+}
+
+func noteNewPush(command *cobra.Command, id, image string) {
+	fmt.Fprintf(command.ErrOrStderr(), "%s: deploying the new image %s\n", cli.Printable(id), cli.Printable(image))
+}
+
+// rollOutFlags deploys the change of `app run` or `app update`. A command that doesn't name the image keeps it, because
+// it would otherwise undo a rollback.
+func (f rollouts) rollOutFlags(command *cobra.Command, given appFlags, method, id string, app map[string]any) error {
+	ctx, query := command.Context(), ""
+	if tags := (Definition{Fields: app}).tags(); slices.ContainsFunc(tags, images.IsPushed) && (*given.image != "" || *given.file != "") {
+		image, err := f.newPush(ctx, id, tags...)
+		if err != nil {
+			return err
+		}
+		if image != "" {
+			noteNewPush(command, id, image)
+			query = "?" + url.Values{"image": {image}}.Encode()
+		}
+		return f.rollOutAt(command, method, id, query, app)
+	}
+	err := f.rollOut(command, method, id, app)
+	if err == nil && *given.image == "" {
+		if image, _ := f.newPush(ctx, id); image != "" { // The change has succeeded.
+			fmt.Fprintf(command.ErrOrStderr(), "note: %s keeps its image, although its tag has another one; `troupe app restart %[1]s` deploys that\n", cli.Printable(id))
+		}
+	}
+	return err
+}
+
+// adviceForBuilt tells how an app that names a pushed image by its digest gets a new one. It is empty for other apps.
+func (p marathonAddress) adviceForBuilt(ctx context.Context, app Definition) string {
+	image, _ := memberOf(memberOf(app.Fields["container"], "docker"), "image").(string)
+	tag, own, hasDigest := strings.Cut(image, "@")
+	if !hasDigest || !images.IsPushed(image) {
+		return ""
+	}
+	if digest := p.pushedDigest(ctx, tag); digest != "" && digest != own {
+		return fmt.Sprintf(", because the app names a digest; to deploy the last push: troupe app update %s --image=%s@%s", app.ID, tag, digest)
+	}
+	return ", because the app names a digest; to build it again, use `troupe apply --build` or `troupe app update --build`"
+}
+
+// suggestPushed returns a line with the name under which the masters have an image that an app expects in another registry.
+func (p marathonAddress) suggestPushed(ctx context.Context, image string) string {
+	if image == "" || images.IsPushed(image) {
+		return ""
+	}
+	if host, rest, found := strings.Cut(image, "/"); found && strings.ContainsAny(host, ".:") {
+		image = rest
+	}
+	if image = images.Host + "/" + image; p.pushedDigest(ctx, image) == "" {
+		return ""
+	}
+	return "\nIf you mean the image that was pushed to the masters, name it " + image + "."
+}
+
+// mentionPrune returns a possible reason why an app lacks a version, as the end of an error.
+func (p marathonAddress) mentionPrune(ctx context.Context, id string) string {
+	if app, err := p.app(ctx, id); err != nil || !images.IsPushed(app.Container.Docker.Image) {
+		return ""
+	}
+	return "; if `troupe image prune` has removed the version with its image, build or push the earlier code again"
+}

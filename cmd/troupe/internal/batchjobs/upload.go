@@ -1,0 +1,53 @@
+package batchjobs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/images"
+	pb "github.com/troupe-project/troupe/messages/batch"
+	"github.com/troupe-project/troupe/messages/rights"
+)
+
+// upload replaces the image of a job by one with a folder, which belongs to the job's group.
+func (c Client) upload(ctx context.Context, job *pb.Job, folder string) (err error) {
+	if job.Image == "" {
+		return cli.UsageError{Err: errors.New("requires --image; a job without one uses the files of its host")}
+	}
+	if info, err := os.Stat(folder); err == nil && !info.IsDir() {
+		return cli.UsageError{Err: fmt.Errorf("expected a folder, but %s is a file", folder)}
+	}
+	if job.Group == "" {
+		if job.Group, err = c.onlyGroup(ctx); err != nil {
+			return err
+		}
+	}
+	var entrypoint []string
+	if job.Image, entrypoint, err = images.AddFolder(ctx, c.Leader, job.Image, folder, job.Group); err != nil || job.Directory != "" {
+		return err
+	}
+	if job.Upload = images.UploadPath; job.Script == "" { // The shell that copies the folder replaces the entrypoint.
+		job.Command = append(entrypoint, job.Command...)
+	}
+	return nil
+}
+
+// onlyGroup returns the group that the queue gives to the user's jobs.
+func (c Client) onlyGroup(ctx context.Context) (string, error) {
+	var own struct{ Levels map[string]rights.Level }
+	if err := c.Leader.Get(ctx, "/rights?grants=true", &own); err != nil {
+		return "", err
+	}
+	switch groups := rights.Set(rights.Levels(own.Levels)).Groups(rights.Deployer); len(groups) {
+	case 0:
+		return "/", nil
+	case 1:
+		return groups[0], nil
+	default:
+		return "", fmt.Errorf("the job needs one of your groups: %s; set --group", strings.Join(groups, ", "))
+	}
+}

@@ -1,0 +1,11 @@
+package sandbox
+
+// AgentOutage is the error of a command in a container whose agent was unavailable, for example during its restart.
+type AgentOutage struct {
+	Err error
+	// Started is true if the command has started and its result is lost. Otherwise it has not run, and can be repeated.
+	Started bool
+}
+
+func (o AgentOutage) Error() string { return o.Err.Error() }
+func (o AgentOutage) Unwrap() error { return o.Err }

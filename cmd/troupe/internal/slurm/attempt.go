@@ -1,0 +1,142 @@
+package slurm
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
+	pb "github.com/troupe-project/troupe/messages/batch"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+)
+
+// attempt is a running item, in whose tasks commands start processes. A node is the rank of such a task.
+type attempt struct {
+	framework string
+	job       uint32
+	item      *pb.Item
+}
+
+// nodeVariable contains the node on which a process runs. Unlike SLURM_NODEID, it doesn't change in steps.
+const nodeVariable = "TROUPE_BATCH_NODE"
+
+// attemptVariables identify the attempt to which a process belongs.
+var attemptVariables = []string{"TROUPE_BATCH_FRAMEWORK", "TROUPE_BATCH_JOB", "TROUPE_BATCH_INDEX", "TROUPE_BATCH_ATTEMPT"}
+
+const (
+	pollInterval = 50 * time.Millisecond
+	// startTimeout is how long a command waits for a task that has been launched.
+	startTimeout = time.Minute
+)
+
+func attemptOf(status *pb.Status, item *pb.Item) attempt {
+	return attempt{status.FrameworkId, status.Id, item}
+}
+
+func currentAttempt() attempt {
+	item := &pb.Item{Index: uint32(numberIn("TROUPE_BATCH_INDEX")), Attempts: uint32(numberIn("TROUPE_BATCH_ATTEMPT"))}
+	return attempt{os.Getenv("TROUPE_BATCH_FRAMEWORK"), uint32(numberIn("TROUPE_BATCH_JOB")), item}
+}
+
+func numberIn(variable string) int {
+	n, _ := strconv.Atoi(os.Getenv(variable))
+	return n
+}
+
+func (a attempt) taskID(node int) string { return pb.TaskID(pb.AttemptID(a.job, a.item), node) }
+
+// isLocal reports whether this process runs on a node.
+func (a attempt) isLocal(node int) bool {
+	return os.Getenv(nodeVariable) == strconv.Itoa(node) && a.mark(node, "") == currentAttempt().mark(node, "")
+}
+
+// shell returns a command that runs a script on a node: a child process, or a session of `troupe exec`. Other users can read the script.
+func (a attempt) shell(ctx context.Context, call invocation, node int, terminal bool, script string) (*exec.Cmd, error) {
+	words := []string{"/bin/sh", "-c", script}
+	if !a.isLocal(node) {
+		self, err := os.Executable()
+		if err = cmp.Or(err, a.awaitTask(ctx, call, node)); err != nil {
+			return nil, err
+		}
+		// With the ID of the framework, no other framework's task can receive the script.
+		words = append([]string{self, "batch", sessionCommand, fmt.Sprint("--tty=", terminal), a.framework, a.taskID(node), "--"}, words...)
+	}
+	process := exec.CommandContext(ctx, words[0], words[1:]...)
+	process.Cancel, process.WaitDelay = func() error { return process.Process.Signal(os.Interrupt) }, batchjobs.DefaultGrace
+	return process, nil
+}
+
+// awaitTask waits until the task of a node runs. The script can start before the other tasks.
+func (a attempt) awaitTask(ctx context.Context, call invocation, node int) error {
+	c, err := call.client()
+	if err != nil {
+		return err
+	}
+	for began := time.Now(); ; {
+		found, err := c.Leader.FindTasks(ctx, a.framework, a.taskID(node))
+		switch {
+		case err != nil && !cli.IsNotFound(err):
+			return err
+		case err == nil && found[0].Ended():
+			return fmt.Errorf("task %s has ended", a.taskID(node))
+		case err == nil && found[0].State != mesos.TaskState_TASK_STAGING.String() && found[0].State != mesos.TaskState_TASK_STARTING.String():
+			return nil
+		case time.Since(began) > startTimeout || !sleep.For(ctx, pollInterval):
+			return fmt.Errorf("task %s has not started", a.taskID(node))
+		}
+	}
+}
+
+// output runs a script on a node, and returns its standard output.
+func (a attempt) output(call invocation, node int, script string, input io.Reader) (string, error) {
+	process, err := a.shell(call.Context(), call, node, false, script)
+	if err != nil {
+		return "", err
+	}
+	process.Stdin = input
+	output, err := process.Output()
+	if exit, is := errors.AsType[*exec.ExitError](err); is && len(exit.Stderr) > 0 {
+		err = errors.New(strings.TrimSpace(string(exit.Stderr)))
+	}
+	return string(output), err
+}
+
+// join gives this process the variables that describe the attempt, so that it can start steps from outside.
+func (a attempt) join(call invocation) error {
+	variables, err := a.output(call, 0, "command -p cat /proc/self/environ", nil)
+	if err != nil {
+		return err
+	}
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "SLURM_") || name == nodeVariable || name == stepSignalVariable {
+			os.Unsetenv(name)
+		}
+	}
+	for variable := range strings.SplitSeq(variables, "\x00") {
+		name, value, _ := strings.Cut(variable, "=")
+		isOfTask := slices.Contains([]string{"SLURM_PROCID", "SLURM_LOCALID", "SLURM_NODEID", "SLURM_GTIDS"}, name)
+		if strings.HasPrefix(name, "SLURM_") && !isOfTask || slices.Contains(attemptVariables, name) {
+			err = cmp.Or(err, os.Setenv(name, value))
+		}
+	}
+	return err
+}
+
+// shellStatus returns the exit status of a process as a shell reports it.
+func shellStatus(state *os.ProcessState) int {
+	if status, _ := state.Sys().(syscall.WaitStatus); status.Signaled() {
+		return 128 + int(status.Signal())
+	}
+	return state.ExitCode()
+}

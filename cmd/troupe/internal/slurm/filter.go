@@ -1,0 +1,152 @@
+package slurm
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"os/user"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/flags"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
+	pb "github.com/troupe-project/troupe/messages/batch"
+)
+
+// filter selects rows. An empty list allows every value.
+type filter struct {
+	ids, users, names, states, accounts, hosts []string
+	mine, onlyActive                           bool
+	// principal is that of the caller, if users contains the calling user and a job needs it.
+	principal string
+	// expand gives each item a row, even if it has never started.
+	expand bool
+	// known is the number of jobs that the queue has returned.
+	known int
+}
+
+func allows(list []string, value string) bool { return len(list) == 0 || slices.Contains(list, value) }
+
+// define adds the options that squeue, sacct and scancel have in common. The arguments are those that differ.
+func (f *filter) define(set *pflag.FlagSet, nameLetter, states, statesLetter, hostsLetter string) {
+	set.StringSliceVarP(&f.users, "user", "u", nil, "select the jobs of these users")
+	set.StringSliceVarP(&f.accounts, "account", "A", nil, "select the jobs of these groups")
+	set.StringSliceVarP(&f.names, "name", nameLetter, nil, "select jobs with these names")
+	set.StringSliceVarP(&f.states, states, statesLetter, nil, "select jobs in these states")
+	set.FuncP("nodelist", hostsLetter, "select jobs on these hosts", flags.Into(&f.hosts, expandHosts))
+	defineChoice(set, "clusters", "M", "clusters", "all", clusterName)
+}
+
+func (f *filter) allowsItem(r row, selections []batchjobs.Selection) bool {
+	return !(f.onlyActive && r.item.State.Ended()) && allows(f.states, stateCodes[r.state()]) &&
+		(len(f.ids) == 0 || slices.ContainsFunc(selections, func(s batchjobs.Selection) bool { return s.Contains(r.item) })) &&
+		(len(f.hosts) == 0 || !r.waits() && slices.ContainsFunc(r.item.Tasks, func(t *pb.Task) bool { return allows(f.hosts, t.Host) }))
+}
+
+// rows returns the selected rows. Unknown jobs have none.
+func (f *filter) rows(ctx context.Context, c batchjobs.Client) (rows []row, err error) {
+	if err := f.normalize(); err != nil {
+		return nil, err
+	}
+	jobs, selections, err := f.jobs(ctx, c)
+	if err == nil {
+		err = f.addPrincipal(ctx, c, jobs)
+	}
+	f.known = len(jobs)
+	for _, status := range jobs {
+		waiting, canceled := row{Status: status}, row{Status: status}
+		if !f.allowsOwner(waiting) || !allows(f.names, waiting.name()) || !allows(f.accounts, waiting.account()) {
+			continue
+		}
+		for item := range status.AllItems() {
+			switch r := (row{Status: status, item: item}); {
+			case !f.allowsItem(r, selections[status.Id]):
+			case f.expand || item.Attempts > 0 || status.Job.GetArray() == "":
+				rows = append(rows, r)
+			case r.waits():
+				waiting.include(item)
+			default:
+				canceled.include(item)
+			}
+		}
+		rows = append(rows, slices.DeleteFunc([]row{canceled, waiting}, func(r row) bool { return r.item == nil })...)
+	}
+	return rows, err
+}
+
+// normalize converts the states to their codes, and adds the calling user.
+func (f *filter) normalize() error {
+	for i, state := range f.states {
+		state = strings.ToUpper(state)
+		if f.states[i] = cmp.Or(stateCodes[state], state); state != "ALL" && !slices.Contains(slices.Collect(maps.Values(stateCodes)), f.states[i]) {
+			return fmt.Errorf("the state %s is not supported", state)
+		}
+	}
+	if slices.Contains(f.states, "ALL") {
+		f.states = nil
+	}
+	if !f.mine {
+		return nil
+	}
+	caller, err := user.Current()
+	if err == nil {
+		f.users = append(f.users, caller.Username)
+	}
+	return err
+}
+
+// addPrincipal extends the selection of the calling user to the jobs in images. They have no Unix user, and belong to their submitter.
+func (f *filter) addPrincipal(ctx context.Context, c batchjobs.Client, jobs []*pb.Status) error {
+	caller, err := user.Current()
+	selected := err == nil && slices.Contains(f.users, caller.Username)
+	if !selected || !slices.ContainsFunc(jobs, func(j *pb.Status) bool { return j.Job.GetUser() == "" && j.Principal != "" }) {
+		return nil
+	}
+	var own struct{ Principal string }
+	err = c.Leader.Get(ctx, "/rights?grants=true", &own)
+	f.principal = own.Principal
+	return err
+}
+
+func (f *filter) allowsOwner(r row) bool {
+	return allows(f.users, r.owner()) || r.Job.GetUser() == "" && f.principal != "" && r.Principal == f.principal
+}
+
+func (f *filter) jobs(ctx context.Context, c batchjobs.Client) (jobs []*pb.Status, selections map[uint32][]batchjobs.Selection, err error) {
+	if len(f.ids) == 0 {
+		jobs, err = c.Jobs(ctx, f.onlyActive, true)
+		return jobs, nil, err
+	}
+	selections = map[uint32][]batchjobs.Selection{}
+	for _, id := range f.ids {
+		selection, err := batchjobs.ParseSelection(id)
+		if err != nil {
+			return nil, nil, err
+		}
+		selections[selection.ID] = append(selections[selection.ID], selection)
+	}
+	for _, id := range slices.Sorted(maps.Keys(selections)) {
+		if status, err := c.Job(ctx, id, true); err == nil {
+			jobs = append(jobs, status)
+		} else if !cli.IsNotFound(err) {
+			return nil, nil, err
+		}
+	}
+	return jobs, selections, nil
+}
+
+// find returns the rows for a command that has no arguments.
+func (f *filter) find(call invocation) ([]row, error) {
+	if len(call.args) > 0 {
+		return nil, fmt.Errorf("unexpected argument %q", call.args[0])
+	}
+	c, err := call.client()
+	if err != nil {
+		return nil, err
+	}
+	return f.rows(call.Context(), c)
+}

@@ -1,0 +1,45 @@
+package slurm
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os/user"
+	"strings"
+	"testing"
+
+	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/batchjobs"
+)
+
+// A job in an image has no Unix user, and belongs to the principal that has submitted it.
+func TestOwnJobsIncludeThoseInImages(t *testing.T) {
+	caller, err := user.Current()
+	if err != nil {
+		t.Skip(err)
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/rights" {
+			fmt.Fprint(w, `{"principal": "token:ann"}`)
+			return
+		}
+		fmt.Fprintf(w, `{"jobs": [
+			{"id": 1, "principal": "token:ann", "job": {"user": %q}}, {"id": 2, "principal": "token:ann", "job": {"user": "somebody"}},
+			{"id": 3, "principal": "token:ann", "job": {"image": "train"}}, {"id": 4, "principal": "token:bob", "job": {"image": "train"}}]}`, caller.Username)
+	}))
+	defer server.Close()
+	c := batchjobs.Client{Leader: cli.Endpoint{Access: cli.Access{Scheme: "http", Client: server.Client()}, Address: server.Listener.Addr().String()}}
+	for _, test := range []struct {
+		filter filter
+		want   string
+	}{
+		{filter{mine: true}, "1 3"},
+		{filter{users: []string{caller.Username}}, "1 3"},
+		{filter{users: []string{"somebody"}}, "2"},
+	} {
+		rows, err := test.filter.rows(t.Context(), c)
+		if got := strings.Join(jobIDs(rows), " "); err != nil || got != test.want {
+			t.Errorf("%+v: got the jobs %q, %v; want %q", test.filter, got, err, test.want)
+		}
+	}
+}

@@ -1,0 +1,85 @@
+package slurm
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-project/troupe/cluster/rest"
+	"github.com/troupe-project/troupe/cluster/sleep"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/sandbox"
+	"github.com/troupe-project/troupe/cmd/troupe/tasks"
+	pb "github.com/troupe-project/troupe/messages/batch"
+)
+
+const (
+	sessionCommand = "session"
+	// stepSessionVariable is set for the sessions that run the tasks of steps.
+	stepSessionVariable = "TROUPE_BATCH_STEP_SESSION"
+	// requeueTimeout is how long a session that has lost its task waits for the queue, which an upgrade also restarts.
+	requeueTimeout = 10 * time.Minute
+)
+
+// newSessionCommand returns a `troupe exec` that stays connected during the grace period of the job in which it runs.
+func newSessionCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: sessionCommand, Short: "Run a command in a task for srun", Hidden: true, DisableFlagParsing: true,
+		RunE: func(command *cobra.Command, line []string) error {
+			signal.Ignore(syscall.SIGTERM)
+			for began := time.Now(); ; {
+				err := runSession(command.Context(), line)
+				switch outage, is := errors.AsType[sandbox.AgentOutage](err); {
+				case !is || os.Getenv(stepSessionVariable) == "":
+					return err
+				case outage.Started:
+					return errors.Join(err, requeueOwnJob(invocation{Command: command}, err))
+				case time.Since(began) > startTimeout || !sleep.For(command.Context(), time.Second):
+					return err
+				}
+			}
+		},
+	}
+}
+
+func runSession(ctx context.Context, line []string) error {
+	root := &cobra.Command{Use: "troupe", SilenceErrors: true, SilenceUsage: true}
+	root.AddCommand(tasks.Commands()...)
+	root.SetArgs(append([]string{"exec"}, line...))
+	return root.ExecuteContext(ctx)
+}
+
+// requeueOwnJob starts the job of this process again, because it has lost a task of a step. The queue doesn't notice that loss.
+// The script must not see the failure first: it could exit with status 0, and the job would succeed without the task's results.
+func requeueOwnJob(call invocation, cause error) error {
+	if os.Getenv(nodeVariable) == "" { // A step that was started from outside doesn't affect the script.
+		return nil
+	}
+	for began := time.Now(); ; {
+		err := requeueIfRunning(call, cause)
+		if err == nil || rest.StatusOf(err) == http.StatusForbidden || time.Since(began) > requeueTimeout || !sleep.For(call.Context(), time.Second) {
+			return err
+		}
+	}
+}
+
+func requeueIfRunning(call invocation, cause error) error {
+	ids := []string{os.Getenv("SLURM_JOB_ID")}
+	rows, err := (&filter{ids: ids, states: []string{"R"}}).find(call)
+	if len(rows) != 1 || rows[0].Job.GetNoRequeue() || rows[0].item.Attempts != currentAttempt().item.Attempts || rows[0].item.Outcome != pb.Outcome_UNDECIDED {
+		return err
+	}
+	fmt.Fprintf(call.ErrOrStderr(), "srun: requeuing job %s, because a task was lost: %v\n", ids[0], cause)
+	c, err := call.client()
+	if err != nil {
+		return err
+	}
+	return c.ChangeEach(call.Context(), io.Discard, ids, pb.ChangeJob_REQUEUE)
+}

@@ -1,0 +1,157 @@
+package slurm
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/mattn/go-isatty"
+
+	pb "github.com/troupe-project/troupe/messages/batch"
+)
+
+// The files of a step stay open until srun exits.
+
+// connectInput gives the tasks their standard input.
+func (s *step) connectInput(call invocation, all []*stepTask) error {
+	input := call.InOrStdin()
+	switch rank, err := strconv.ParseUint(s.input, 10, 16); {
+	case s.terminal:
+		all, all[0].terminal = all[:1], isatty.IsTerminal(os.Stdin.Fd()) && isatty.IsTerminal(os.Stdout.Fd())
+	case s.input == "none":
+		return nil
+	case err == nil && int(rank) >= len(all):
+		return fmt.Errorf("--input=%d: the step has only %d tasks", rank, len(all))
+	case err == nil:
+		all = all[rank:][:1]
+	case s.input != "all":
+		for _, t := range all {
+			name, err := s.fileName(s.input, t)
+			if err == nil {
+				t.input, err = os.Open(name)
+			}
+			if err != nil {
+				return fmt.Errorf("--input: %w", err)
+			}
+		}
+		return nil
+	}
+	if len(all) == 1 {
+		all[0].input = input
+		return nil
+	}
+	pipes := make([]*io.PipeWriter, len(all))
+	for i, t := range all {
+		t.input, pipes[i] = io.Pipe()
+	}
+	go broadcast(input, pipes)
+	return nil
+}
+
+func broadcast(input io.Reader, pipes []*io.PipeWriter) {
+	for buffer := make([]byte, 32<<10); len(pipes) > 0; {
+		n, readErr := input.Read(buffer)
+		pipes = slices.DeleteFunc(pipes, func(pipe *io.PipeWriter) bool {
+			_, err := pipe.Write(buffer[:n])
+			if readErr != nil {
+				pipe.Close()
+			}
+			return cmp.Or(err, readErr) != nil
+		})
+	}
+}
+
+// connectOutput gives the tasks their standard output and error.
+func (s *step) connectOutput(call invocation, all []*stepTask) error {
+	if s.terminal {
+		if s.output+s.errorFile != "" || s.input != "all" || s.label {
+			return errors.New("--pty can't be used with --input, --output, --error or --label")
+		}
+		all = all[:1]
+	}
+	mode := os.O_WRONLY | os.O_CREATE | os.O_APPEND
+	if !strings.HasPrefix(cmp.Or(*s.openMode, os.Getenv("SLURM_OPEN_MODE")), "a") && numberIn("SLURM_RESTART_COUNT") == 0 {
+		mode |= os.O_TRUNC
+	}
+	for rank, t := range all {
+		t.outputs = [2]io.Writer{call.OutOrStdout(), call.ErrOrStderr()}
+		label := ""
+		if s.label {
+			label = fmt.Sprintf("%*d: ", len(strconv.Itoa(len(all)-1)), rank)
+		}
+		for i, pattern := range []string{s.output, cmp.Or(s.errorFile, s.output)} {
+			name, err := s.fileName(pattern, t)
+			if err == nil && pattern != "" && pattern != "all" {
+				t.outputs[i], err = os.OpenFile(name, mode, 0o666)
+			}
+			if err != nil {
+				return err
+			}
+			if s.label || len(all) > 1 && !s.unbuffered {
+				t.outputs[i] = &lineWriter{out: t.outputs[i], label: label}
+			}
+		}
+	}
+	return nil
+}
+
+// fileName replaces the placeholders in the name of a task's file.
+func (s *step) fileName(pattern string, t *stepTask) (string, error) {
+	if pattern == "none" {
+		return os.DevNull, nil
+	}
+	values := map[byte]string{}
+	for letter, variable := range map[byte]string{
+		'A': "TROUPE_BATCH_JOB", 'a': "TROUPE_BATCH_INDEX", 'j': "SLURM_JOB_ID", 'x': "SLURM_JOB_NAME", 'u': "SLURM_JOB_USER",
+		't': "SLURM_PROCID", 'n': "SLURM_NODEID", 'N': "SLURMD_NODENAME", 's': "SLURM_STEP_ID",
+	} {
+		values[letter] = cmp.Or(t.env[variable], os.Getenv(variable))
+	}
+	values['J'] = values['j'] + "." + values['s']
+	name, err := pb.Expand(pattern, values)
+	if !filepath.IsAbs(name) {
+		name = filepath.Join(s.job.Directory, name)
+	}
+	return name, err
+}
+
+// maxLine is the length at which an incomplete line is passed on.
+const maxLine = 64 << 10
+
+// lineWriter writes complete lines, so that those of several tasks don't mix. Without a label, it adds nothing.
+type lineWriter struct {
+	out     io.Writer
+	label   string
+	pending []byte
+	err     error
+}
+
+func (w *lineWriter) Write(p []byte) (int, error) {
+	end := bytes.LastIndexByte(p, '\n') + 1
+	if w.pending = append(w.pending, p[:end]...); end > 0 || len(w.pending) > maxLine {
+		w.flush()
+	}
+	w.pending = append(w.pending, p[end:]...)
+	return len(p), w.err
+}
+
+// flush writes what is pending, and returns the first error of any write.
+func (w *lineWriter) flush() error {
+	var lines []byte
+	for line := range bytes.Lines(w.pending) {
+		if lines = append(append(lines, w.label...), line...); w.label != "" && line[len(line)-1] != '\n' {
+			lines = append(lines, '\n')
+		}
+	}
+	if w.pending = w.pending[:0]; w.err == nil && len(lines) > 0 {
+		_, w.err = w.out.Write(lines)
+	}
+	return w.err
+}
