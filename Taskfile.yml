@@ -105,11 +105,15 @@ tasks:
   release-check:
     desc: Run the checks that take too long for CI, before a release (root)
     cmds:
-      - go test -vet=off -count=1 -timeout 90m ./cmd/package -run 'TestRelease|TestUpgradeFromRelease|TestBatch|TestStack|TestApplicationAlerts|TestApplicationIngress|TestApplicationSnapshots' -release
+      - go test -vet=off -count=1 -timeout 90m ./cmd/package -run 'TestRelease|TestUpgradeFromRelease|TestRecoveryProcedures|TestBatch|TestStack|TestApplicationAlerts|TestApplicationIngress|TestApplicationSnapshots' -release
       - go test -vet=off -count=1 -timeout 90m ./cmd/e2e -run TestLargestRequests -repetitions 1000
       - go test -vet=off -count=1 -timeout 90m ./cmd/e2e -run 'TestBackupsOfRunning|TestSnapshotTargets|TestSnapshotsWithFaults|TestSnapshotsSkip' -backups 20
       - go test -vet=off -count=1 ./cmd/e2e -run TestDistributionConformance -conformance
       - go test -vet=off -count=1 -timeout 90m ./actors/framework/batch -run TestPromises -seeds 1000 -first_seed $(date +%s)
+      - ./.ci/setup --release
+      - go test -vet=off -count=1 -timeout 90m ./cmd/package -run TestApplicationBatch -release
+      - TIME_LIMITS=1 go test -vet=off -count=1 ./cmd/e2e -run TestSlurmOracle
+      - SPARK_PREFIX=/usr/local/lib/troupe-spark go test -vet=off -count=1 ./cmd/e2e -run TestSparkAsTwoApps
       - task: chaos-volumes
       - task: simulate
         vars: {SEEDS: 250} # for each of five kinds of cluster, so 1,250 new seeds in all
@@ -132,6 +136,11 @@ tasks:
     desc: Test the volumes of installed packages with a random operator for half an hour (root; task chaos-volumes -- --duration=5m --seed=7)
     cmds:
       - '{{.OPERATOR}} {{.CLI_ARGS}}'
+
+  soak:
+    desc: Run an application for two hours with deployments, jobs and faults, and look for leaks (root; task soak -- --soak=30m --seed=7)
+    cmds:
+      - go test -vet=off -count=1 -timeout 0 -v ./cmd/package -run TestSoak -args --soak=2h {{.CLI_ARGS}}
 
   bench:
     desc: Measure the performance (task bench -- offers allocation)

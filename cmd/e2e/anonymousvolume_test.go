@@ -21,7 +21,7 @@ import (
 
 func imageWithVolume(t *testing.T) v1.Image {
 	return imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}, Volumes: map[string]struct{}{"/data": {}}}, imagetest.Busybox(t),
-		imagetest.Layer(t, imagetest.Link("bin/tar", "busybox"), imagetest.Folder("data"), imagetest.File("data/rows", "i")))
+		imagetest.Layer(t, imagetest.Link("bin/tar", "busybox"), imagetest.Link("link", "/data"), imagetest.Folder("data"), imagetest.File("data/rows", "i")))
 }
 
 // output returns the standard output of a command that must succeed.
@@ -55,6 +55,17 @@ func TestComposeKeepsAnonymousVolumes(t *testing.T) {
 		t.Helper()
 		c.succeeds(pattern, "exec", "shop/db", "--", "sh", "-c", script)
 	}
+
+	// A volume on a link to the VOLUME gets the files.
+	write(t, file, fmt.Sprintf(`{name: linked, volumes: {own: {}}, services: {db: {image: %q, command: sleep 9999, init: true, network_mode: bridge,
+  healthcheck: {test: [CMD, "true"], interval: 1s}, volumes: ["own:/link"]}}}`, image))
+	c.succeeds("", "apply", file)
+	c.succeeds("", "exec", "linked/db", "--", "sh", "-c", "printf -- -written >> /data/rows")
+	c.succeeds("", "app", "restart", "linked/db")
+	if !strings.Contains(c.output("volume", "backup", "linked/own", "-"), "i-written") {
+		t.Error("the backup of the volume on the link lacks the data")
+	}
+	c.succeeds("", "app", "delete", "linked/db")
 
 	// Without a cluster, the conversion doesn't know the image, like earlier versions.
 	writeService("")
@@ -102,6 +113,8 @@ func TestComposeKeepsAnonymousVolumes(t *testing.T) {
 	// A service that writes to a path of the host has only a shared volume.
 	writeService(fmt.Sprintf("volumes: [%q]", t.TempDir()+":/data"))
 	c.succeeds("", "apply", file)
+	anchor := regexp.MustCompile(`/shop/host-\S+`).FindString(c.output("volume", "list"))
+	c.succeeds("warning: /shop/db also writes to /.* on its host", "volume", "backup", anchor, filepath.Join(t.TempDir(), "anchor.tar"))
 	restartAgent := func(pattern string) {
 		t.Helper()
 		c.hosts["host1"].kill(syscall.SIGKILL)
@@ -141,6 +154,36 @@ func TestComposeKeepsAnonymousVolumes(t *testing.T) {
 	}
 	writeService("volumes: [./extra:/extra]")
 	c.succeeds("! lacks what was written to /shop/extra", "plan", "--group=renamed", file)
+}
+
+// A service returns to the host of its path after its stack was deleted, also in a renamed project, and with another anchor.
+func TestComposeReturnsToItsHostPath(t *testing.T) {
+	t.Parallel()
+	if !networktest.Alone(t) {
+		return
+	}
+	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, output)
+	}
+	image := imagetest.Serve(t, nil).Push("store:1", imageWithVolume(t))
+	c := startVolumeCluster(t, "--isolation=filesystem/linux,docker/runtime,network/cni,namespaces/pid", "--image_providers=docker")
+	file, outer := filepath.Join(t.TempDir(), "compose.yaml"), t.TempDir()
+	writeService := func(more string) {
+		write(t, file, fmt.Sprintf(`{name: shop, services: {db: {image: %q, network_mode: bridge, command: [busybox, sleep, "1000"], stop_grace_period: 0s,
+			labels: {TROUPE_MIN_RUNNING_TIME: 0s}, %s}}}`, image, more))
+	}
+	inner := fmt.Sprintf("%q", outer+"/db:/data")
+	writeService("volumes: [" + inner + "], deploy: {placement: {constraints: [node.hostname==host2]}}")
+	c.succeeds("", "apply", file)
+	writeService("volumes: [" + inner + "]")
+	c.succeeds("keeps the users of .*/db on host2", "apply", file)
+	c.succeeds("! writes to the same files as /shop/db", "plan", "--group=renamed", file)
+	c.await(`"lastUsedAt": *"2`, "volume", "list", "--output=json")
+	c.succeeds("", "app", "delete", "--group", "shop")
+	c.succeeds("keeps the users of .*/db on host2", "apply", "--group=renamed", file)
+	c.succeeds("", "app", "stop", "--group", "renamed")
+	writeService(fmt.Sprintf("volumes: [%s, %q]", inner, outer+":/all"))
+	c.succeeds("keeps the users of "+outer+" on host2\n[^!]*$", "plan", "--group=renamed", file)
 }
 
 // With a Docker engine, `app run` warns about the VOLUME of an image, and an app with a volume keeps its host name. So does one

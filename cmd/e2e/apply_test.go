@@ -231,6 +231,13 @@ func TestSavedPlans(t *testing.T) {
 	a.run(0, nil, "plan", plan, "web.yaml")
 	a.run(0, []string{"app /web: running"}, "apply", "plan")
 
+	// Scaling doesn't make a plan outdated.
+	a.write("web.yaml", "id: /web\ncmd: exec sleep 998\ncpus: 0.1\nmem: 32\n")
+	a.run(0, nil, "plan", plan, "web.yaml")
+	a.marathon.request("PUT", "/v2/apps/web", `{"instances": 0}`, 200, nil)
+	settled(t, a.marathon, "/web", 0)
+	a.run(0, []string{"app /web: stopped"}, "apply", "plan")
+
 	const report = "name: report\nschedule: 30 2 * * *\ncommand: report\nmem: 32\n"
 	a.write("job.yaml", report)
 	a.run(0, nil, "plan", plan, "job.yaml")
@@ -247,6 +254,32 @@ func TestSavedPlans(t *testing.T) {
 	a.write("all.yaml", "[{id: /bad, cmd: 'echo no config >&2; exit 1', cpus: 0.1, mem: 32}, {id: /good, cmd: exec sleep 1000, cpus: 0.1, mem: 32}]")
 	a.run(6, []string{"app /good: running", "/bad: failed", "> no config"}, "apply", "all.yaml")
 	a.run(6, []string{"app /bad  an earlier change is incomplete", "nothing to change", "/bad: failed"}, "apply", "all.yaml") // another attempt of a pipeline
+}
+
+// An outdated plan changes nothing, also if the app that differs is one that it removes.
+func TestOutdatedPlanWithRemoval(t *testing.T) {
+	t.Parallel()
+	a := startApplied(t)
+	const old = "{id: old, cmd: exec sleep 1000, cpus: 0.1, mem: 32, instances: 0, container: {volumes: [{containerPath: data, persistent: {size: 1}}]}}"
+	const apps = "id: /shop\napps:\n- {id: a, cmd: 'exec sleep ${var.n}', instances: 0}\n- {id: b, cmd: 'exec sleep ${var.n}', instances: 0}\n"
+	a.write("before.yaml", apps+"- "+old)
+	a.write("after.yaml", apps)
+	a.run(0, nil, "apply", "--var=n=1", "before.yaml")
+	for _, change := range []struct{ id, fields, refusal string }{
+		{"/shop/b", `{"mem": 33}`, "/shop/b was changed by somebody else"},
+		{"/shop/old", `{"mem": 33}`, "/shop/old was changed by somebody else"},
+		{"/shop/old", `{"instances": 1}`, "/shop/old has volumes that the plan hasn't shown"},
+	} {
+		a.run(0, nil, "plan", "--prune", "--var=n=2", "--save="+filepath.Join(a.folder, "plan"), "after.yaml")
+		a.marathon.request("PUT", "/v2/apps"+change.id, change.fields, 200, nil)
+		settled(t, a.marathon, change.id, strings.Count(change.fields, "instances"))
+		a.run(1, []string{change.refusal}, "apply", "plan")
+		if first := a.app("/shop/a"); first.Cmd != "exec sleep 1" {
+			t.Fatalf("an outdated plan has changed the app to %+v", first)
+		}
+	}
+	a.run(0, nil, "plan", "--prune", "--var=n=2", "--save="+filepath.Join(a.folder, "plan"), "after.yaml")
+	a.run(0, []string{"app /shop/old: removed"}, "apply", "plan")
 }
 
 // Exported files describe exactly what runs.

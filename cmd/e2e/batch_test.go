@@ -1,13 +1,18 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/isolation/image/imagetest"
 	"github.com/troupe-project/troupe/isolation/network/networktest"
 	"github.com/troupe-project/troupe/isolation/process/processtest"
 )
@@ -15,6 +20,11 @@ import (
 // batchShell starts a local cluster with the queue. Its function runs a script in a directory of the test, and compares the output.
 func batchShell(t *testing.T, more ...string) (sh func(script, want string), master string) {
 	d := startLocal(t, append([]string{"--batch", "--port=0", "--work_dir=" + processtest.TempDir(t)}, more...)...)
+	return batchShellAt(t, d), d.address
+}
+
+// batchShellAt is like batchShell for a master whose queue has been started.
+func batchShellAt(t *testing.T, d *daemon) func(script, want string) {
 	dir := t.TempDir()
 	env := []string{"MESOS_MASTER=" + d.address, "PATH=" + filepath.Dir(binary) + ":" + os.Getenv("PATH"), "XDG_CACHE_HOME=" + t.TempDir(), "DIR=" + dir}
 	eventually(t, "the queue answers", func() error { return d.get("/services/troupe-batch/v1/jobs", new(any)) })
@@ -25,29 +35,36 @@ func batchShell(t *testing.T, more ...string) (sh func(script, want string), mas
 		if !regexp.MustCompile(`(?s)^` + strings.ReplaceAll(regexp.QuoteMeta(want), "…", ".*") + `\n?$`).MatchString(got.stdout) {
 			t.Errorf("%s\ngot:\n%swant:\n%s", script, got.stdout, want)
 		}
-	}, d.address
+	}
 }
 
 func TestBatchCommands(t *testing.T) {
 	t.Parallel()
 	sh, _ := batchShell(t, "--marathon", "--marathon_port=0")
+	in := newInbox(t)
+	sh(`until troupe alert add team --events=jobs --webhook=`+in.URL+`/team; do sleep 0.1; done`, "…")
 	sh(`WORD="it's" troupe batch submit --array=1-2 --cpus=0.1 --wait -- \
 		sh -c 'echo "$WORD $0 $TROUPE_BATCH_INDEX" | tee $MESOS_SANDBOX/result; test $TROUPE_BATCH_INDEX = 1 -o -e fixed' '$a;b'; echo $?`,
 		"1\n…1 succeeded, 1 failed; 1_2: Command exited with status 1…\n6")
 	sh(`troupe batch logs 1 --failed; troupe why batch-1`, "==> 1_2 (failed) <==\nit's $a;b 2\n…1_2 has failed…")
+	sh(`troupe batch fetch 1_1 result; troupe batch fetch 1 result`, "warning: 1 of 2 items have not succeeded…")
 	sh(`touch fixed; troupe batch retry 1; troupe batch wait 1 && troupe batch fetch 1 result out && cat out/1_*/result`, "job 1: 1 waiting, 1 succeeded\nit's $a;b 1\nit's $a;b 2")
 	sh(`troupe batch submit --tasks=2 --cpus=0.1 --after=1 --output_file=gang-%t --wait -- sh -c 'echo $RANK/$WORLD_SIZE $MASTER_ADDR'; cat gang-*`, "2\n0/2 127.0.0.1\n1/2 127.0.0.1")
 	sh(`troupe batch submit --directory=missing --wait true`, "3\n…has no accessible directory…")
-	sh(`troupe batch submit --time=60s --warn=USR1@58s --wait -- sh -c 'trap "echo warned; exit 0" USR1; sleep 100 & wait'; troupe batch logs 4`, "4\nwarned")
+	sh(`troupe batch submit --time=1m --warn=USR1@58s --wait -- sh -c 'trap "echo warned; exit 0" USR1; sleep 100 & wait'; troupe batch logs 4`, "4\nwarned")
 	sh(`troupe batch submit --cpus=100000 true; troupe batch show 5; echo $?`, "…can never start: no agent has…no batch job 5…\n3")
-	sh(`troupe backup state > /dev/null && troupe move troupe-batch --from=state --to=$PWD/moved`, "moved … entries of troupe-batch")
+	sh(`troupe backup state > /dev/null 2>&1 && troupe move troupe-batch --from=state --to=$PWD/moved`, "moved … entries of troupe-batch")
 	sh(`until troupe trouble | grep "batch job 3"; do sleep 0.2; done`, "…has failed in 1 of 1 items")
 	sh(`curl -s $MESOS_MASTER/services/troupe-batch/metrics | grep ^batch_jobs_submitted`, "batch_jobs_submitted 4")
 
-	// An app starts although a job has all CPUs.
+	sh(`curl -s "$MESOS_MASTER/services/troupe-batch/v1/jobs?latest=1" | tr -d ' '; troupe batch show 1_7`, `{"jobs":[{"id":4,…"omitted":3}…job 1 has no item 7`)
+
+	// A run and an app start although a job has all CPUs.
 	sh(`cpus=$(troupe agents -o json | grep -o '"cpus"[^}]*' | head -1 | grep -o '[0-9.]*$')
 		troupe batch submit --cpus=$cpus -- sh -c 'touch started; exec sleep 1000'; until test -e started; do sleep 0.1; done
+		rm started; troupe execute --name=run --group=/shop --command=true > /dev/null 2>&1 || exit; until test -e started; do sleep 0.1; done
 		troupe app run web --command='sleep 1000' --cpus=0.5 > /dev/null 2>&1 && troupe batch show 5 && troupe batch cancel 5`, "5\n…stopped for a service…job 5: 1 canceled")
+	in.await(t, "/team", "batch job 2 has succeeded", "batch job 3 has failed in 1 of 1 items")
 }
 
 func TestSlurmCommands(t *testing.T) {
@@ -61,7 +78,71 @@ func TestSlurmCommands(t *testing.T) {
 		"2\nstep 0 0 1(x2)\nstep 1 1 1(x2)")
 	sh(`sbatch --parsable --wrap='sleep 1000'; sbatch --parsable -d afterok:3 --wrap=true; squeue -h -j 4 -o '%.3i %t %R'
 		scancel 3; troupe batch wait 4 2> /dev/null; squeue -h; sacct -n -j 3,4 -o State`, "3\n4\n  4 PD (Dependency)\n CANCELLED \n CANCELLED ")
-	sh(`printf '#!/bin/sh\n#SBATCH --qos=high\n' | sbatch; srun true`, "…line 2 of the script: the option --qos is not supported…srun outside a job is not supported…")
+	sh(`printf '#!/bin/sh\n#SBATCH --qos=high\n' | sbatch; srun -w other true`, "…line 2 of the script: the option --qos is not supported…--nodelist is not supported outside a job")
+	sh(`sbatch -Q -A lab --wrap=true; sacctmgr -n -s list user "$(id -un)" format=account%20 | xargs`, "lab")
+	sh(`srun -Q -D missing true; echo $?`, "…has no accessible directory…\n1")
+	// The job of a killed srun ends.
+	sh(`srun -Q sh -c 'touch began; exec sleep 1000' > /dev/null 2>&1 & until test -e began; do sleep 0.1; done; kill -9 $!; troupe batch wait 7`, "…1 failed…")
+	// All tasks get one SIGTERM, and the time to handle it.
+	sh(`printf '%s\n' '#!/bin/sh' 'trap "echo stopped >> $1" TERM' 'sleep 1000 & touch $1-$SLURM_PROCID; wait' \
+			'sleep 2 & wait; echo saved >> $1' > save; chmod +x save
+		stop() { until test -e $1-0 -a -e $1-1; do sleep 0.1; done; scancel $2; troupe batch wait $2 2> /dev/null; sort $1 | xargs; }
+		sbatch -Q -N2 --wrap='srun save inside'; stop inside 8
+		srun -N2 save outside 2> /dev/null & stop outside 9`, "saved saved stopped stopped\nsaved saved stopped stopped")
+	sh(`sbatch -Q -W --wrap='trap : TERM; test -e requeued || { scontrol requeue $SLURM_JOB_ID; echo $? > requeued; sleep 1; }'; cat requeued`, "0")
+	sh(`umask 027; sbatch -Q -W -N2 -o masked --wrap='umask; umask 077; srun sh -c umask'; cat masked; stat -c %a masked`, "0027\n0077\n0077\n640")
+	sh(`sbatch -Q -W --wrap='echo ran >> runs; exit 200'; echo $?; cat runs; srun -Q sh -c 'exit 200' 2> /dev/null; echo $?`, "200\nran\n200")
+}
+
+// The tasks of a step end with their srun, on all nodes.
+func TestKilledSrunLeavesNoTasks(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	sh, _ := batchShell(t, "--agents=2")
+	sh(`until [ "$(sinfo -h -o %D)" = 2 ]; do sleep 0.1; done
+		cat > job <<'END'
+#!/bin/sh
+for signal in KILL HUP; do
+	srun sh -c 'flock lock-$SLURM_PROCID sh -c "touch $0-$SLURM_PROCID; exec sleep 1000"' $signal &
+	until test -e $signal-0 -a -e $signal-1; do sleep 0.1; done
+	kill -s $signal $!
+	srun sh -c 'flock -w 20 lock-$SLURM_PROCID echo free' || exit
+done
+END
+		sbatch -Q -W -N2 -o out -e errors job; xargs < out`, "free free free free")
+}
+
+// A job that loses a task of a step in the restart of an agent starts again, although its script ignores the failure.
+func TestStepsAndRestartsOfAgents(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	master := start(t, "master", "--work_dir="+t.TempDir(), "--allocation_interval=10ms", "--service_principals=batch")
+	agents := startAgents(t, master, processtest.TempDir(t), 2)
+	start(t, "batch-queue", "--master="+master.address, "--work_dir="+t.TempDir(), "--mesos_authentication_principal=batch")
+	sh := batchShellAt(t, master)
+	restartAgents := func(signal syscall.Signal, meanwhile string) {
+		for _, agent := range agents {
+			agent.kill(signal)
+		}
+		sh(meanwhile, "")
+		for _, agent := range agents {
+			agent.restart()
+		}
+	}
+	sh(`printf '%s\n' '#!/bin/sh' 'touch began-$1-$SLURM_PROCID' 'until test -e go-$1; do sleep 0.1; done' 'echo $SLURM_PROCID >> rows-$1' > task; chmod +x task`, "")
+	for job, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
+		id := fmt.Sprintf("id=%d; ", job+1)
+		sh(id+`sbatch -Q -N2 --wrap='srun task $SLURM_JOB_ID-$SLURM_RESTART_COUNT; true'
+			until test -e began-$id-0-0 -a -e began-$id-0-1; do sleep 0.1; done`, "")
+		restartAgents(signal, "")
+		sh(id+`touch go-$id-0 go-$id-1; troupe batch wait $id; sort rows-$id-1 | xargs`, "0 1")
+	}
+
+	// A step that begins during the restart waits for the agent.
+	sh(`touch go-late; sbatch -Q -N2 --wrap='srun true; touch ready; until test -e next; do sleep 0.1; done; srun task late'
+		until test -e ready; do sleep 0.1; done`, "")
+	restartAgents(syscall.SIGTERM, `touch next; until test -e rows-late; do sleep 0.1; done`)
+	sh(`troupe batch wait 3; sort rows-late | xargs`, "0 1")
 }
 
 func TestBatchWebUI(t *testing.T) {
@@ -71,6 +152,9 @@ func TestBatchWebUI(t *testing.T) {
 	sh(`troupe batch submit --name='<b>sweep' --array=0-2 --cpus=0.1 --wait -- sh -c 'echo "<i>bad" >&2; test $TROUPE_BATCH_INDEX != 1' 2> /dev/null
 		troupe batch submit --group=/lab/vision --array=1-5%2 --cpus=0.1 sleep 1000`, "1\n2")
 	b.must("Page.navigate", map[string]any{"url": "http://" + master + "/"}, nil)
+	b.awaitText("batch-1\tnot running\t1\t") // The success of a later item doesn't count.
+	b.click("job batch-1")
+	b.awaitText("Batch job 1", `sh -c 'echo "<i>bad" >&2; test`)
 	b.clickOn("nav a", "Batch")
 	b.awaitText("2 succeeded, 1 failed", "3 waiting, 2 running", "100%")
 	b.fits("batch", os.Getenv("PICTURES"))
@@ -101,9 +185,18 @@ func TestBatchUpload(t *testing.T) {
 	eventually(t, "the master stores the image", func() error {
 		return pushToMaster(&daemon{t: t, address: master, scheme: "http"}, "lab/train:3", numberedBuild(t, "base"))
 	})
-	sh(`mkdir -p src/.git; printf '#!/bin/sh\npwd; ls -A; cat /build' > src/run; chmod 700 src/run; ln -s run src/link
+	sh(`mkdir -p src/.git; printf '#!/bin/sh\nls -A; cat /build > result' > src/run; chmod 700 src/run; ln -s run src/link
 		troupe batch submit --cpus=0.1 -- sh -c 'until test -e go; do sleep 0.1; done'
-		troupe batch submit --after=1 --group=/lab --image=troupe.internal/lab/train:3 --upload=src ./link
-		troupe image prune; troupe image list; touch go; troupe batch wait 2; troupe batch logs 2 2> /dev/null`, "1\n2\nnothing to delete…batch-2…\n/upload\nlink\nrun\nbase")
-	sh(`troupe batch submit --image=nginx --upload=src true`, "…store one with `troupe image push`")
+		troupe batch submit --after=1 --group=/lab/vision --image=troupe.internal/lab/train:3 --upload=src ./link
+		troupe image prune; troupe image list; touch go; troupe batch wait 2; troupe batch logs 2 2> /dev/null; troupe batch fetch 2 result; cat result`,
+		"1\n2\nnothing to delete…lab/vision/batch-uploads…batch-2…\nlink\nrun\nbase")
+
+	// The base can be in a registry. Its entrypoint and its user apply.
+	config := v1.Config{Env: []string{"PATH=/bin"}, User: "1000", Entrypoint: []string{"env", "WORD=entered"}}
+	public := imagetest.Serve(t, nil).Push("python:3", imagetest.Image(t, config, imagetest.Busybox(t)))
+	sh(`troupe batch submit --image=`+public+` --upload=src --wait -- sh -c 'echo $WORD $(id -u) >> run'; troupe batch fetch 3 run; cat run`, "3\n…entered 1000")
+	sh(`troupe batch submit --image=`+public+` --upload=src --wait -- sh -c 'echo own > stdout'; troupe batch fetch 4 stdout; troupe batch fetch 4 upload/stdout; cat stdout`,
+		"4\nwarning: 4: copied \"stdout\" from $MESOS_SANDBOX…fetch \"upload/stdout\"\nown")
+	sh(`troupe batch submit --image=`+public+` --upload=src/run true`, "…expected a folder, but src/run is a file…")
+	sh(`troupe batch fetch 3 other/file; troupe batch submit --image=`+public+`0 --upload=src true`, "…not in the sandbox…can't find …python:30…`troupe image push`…")
 }

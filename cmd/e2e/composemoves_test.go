@@ -28,6 +28,8 @@ func TestComposeMovedPort(t *testing.T) {
 
 	p.fails("/shop/web: .*Restored", "apply", "--rollback", p.with(`services: {web: {%s}, proxy: {%s, ports: ["31005:80"]}}`, good, bad))
 	p.succeeds("^nothing to change", "plan", p.with(single, "web", good))
+	p.fails("troupe app rollback --force /shop/web", "apply", p.with(`services: {web: {%s}, proxy: {%s, ports: ["31005:80"], depends_on: {web: {condition: service_healthy}}}}`, good, bad))
+	p.succeeds("/shop/web: running", "app", "rollback", "--force", "/shop/web")
 
 	const pair = `services: {web: {%s, ports: ["%d:80"]}, api: {%s, ports: ["%d:80"], depends_on: [web]}}`
 	p.succeeds("", "apply", p.with(pair, good, 31005, good, 31006))
@@ -76,4 +78,53 @@ func TestComposeAdvisedRollbacks(t *testing.T) {
 	for _, service := range []string{"shop/web", "shop/worker"} {
 		p.succeeds("^2image$", "exec", service, "--", "sh", "-c", "printf $X$MODE")
 	}
+}
+
+// A moved port returns after a failed migration, and with the rollback of either service.
+func TestComposeReturnedPort(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	good := checkedService(true)
+	with := func(web, proxy string, migrates bool) string {
+		return p.with(`services: {web: {%s, ports: [%s]}, migrate: {BASE, command: "sh -c %v", depends_on: [web]},
+  proxy: {%[1]s, ports: [%[4]s], depends_on: {migrate: {condition: service_completed_successfully}}}}`, good, web, migrates, proxy)
+	}
+	const port, serves = `"31005:80"`, "TASK_RUNNING.* 31005 "
+	p.succeeds("", "apply", p.with(`services: {web: {%s, ports: [%s]}}`, good, port))
+	p.fails("/shop/web: Restored", "apply", "--rollback", with("", port, false))
+	p.succeeds(serves, "app", "show", "shop/web")
+	p.fails("to return the port: troupe app rollback /shop/web", "apply", with("", port, false))
+	p.succeeds("", "apply", with("", port, true))
+	p.succeeds("/shop/proxy: stopping", "app", "rollback", "shop/web")
+	p.succeeds(serves, "app", "show", "shop/web")
+
+	p.succeeds("", "apply", "--instances=file", with("", port, true))
+	p.fails("/shop/web: Restored", "apply", "--rollback", with(port, "", false))
+	p.succeeds("", "apply", with(port, "", true))
+	p.succeeds("/shop/proxy: restoring", "app", "rollback", "shop/web")
+	p.succeeds(serves, "app", "show", "shop/proxy")
+	p.succeeds("it is a release step", "why", "/shop/migrate")
+}
+
+// A service restarts with the one whose network it uses, and that doesn't count as its failure.
+func TestComposeNetworkOwner(t *testing.T) {
+	p := startComposeProject(t, "--network_range=auto")
+	if p == nil {
+		return
+	}
+	with := func(works bool, release int) string {
+		return p.with(`services: {vpn: {%s, environment: [X=%d]}, app: {%s, network_mode: "service:vpn"}}`, checkedService(works), release, checkedService(true))
+	}
+	for release := range 3 {
+		p.succeeds("", "apply", "--rollback", with(true, release))
+	}
+	p.fails("(?s)apply: /shop/vpn: failed.*/shop/vpn: Restored", "apply", "--rollback", with(false, 3))
+	p.succeeds("", "app", "stop", "shop/vpn")
+	eventually(t, "the service waits", func() error {
+		got := troupe(t, []string{"MESOS_MASTER=" + p.master.address}, "why", "/shop/app")
+		return errorUnless(strings.Contains(got.stdout, "0 of 1") && strings.Contains(got.stdout, "it waits for /shop/vpn"), got)
+	})
+	p.succeeds("/shop/app: running, 1 of 1", "app", "start", "--group", "shop")
 }

@@ -104,6 +104,24 @@ func TestComposeRepairedSecret(t *testing.T) {
 	p.succeeds("^good$", "exec", "shop/web", "--", "cat", "/run/secrets/key")
 }
 
+// A forced stop aborts an update whose canaries wait, so the next start doesn't promote them.
+func TestComposeStopDuringCanaries(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	const services = `services: {web: {<<: {BASE}, command: sleep 999, environment: {BUILD: %q},
+    x-troupe: {backoffSeconds: 0.1, upgradeStrategy: {canary: {instances: 1}}}},
+  worker: {BASE, command: sleep 999, environment: {BUILD: %[1]q}, depends_on: [web]}}`
+	p.succeeds("", "apply", p.with(services, "old"))
+	p.succeeds("waiting for promotion", "apply", p.with(services, "new"))
+	p.succeeds("(?s)/shop/worker: suspended.*/shop/web: suspended.*before the promotion of its canaries", "app", "stop", "--force", "--group", "shop")
+	p.succeeds("", "app", "start", "--group", "shop")
+	for _, id := range []string{"shop/web", "shop/worker"} {
+		p.succeeds("^old$", "exec", id, "--", "sh", "-c", "printf %s $BUILD")
+	}
+}
+
 // A forced stop doesn't wait for a migration, and the start of a service includes its dependencies. With the pull policy
 // always, apply fails if the registry does.
 func TestComposeStopDuringMigration(t *testing.T) {
@@ -118,6 +136,7 @@ func TestComposeStopDuringMigration(t *testing.T) {
 	p.succeeds("", "apply", "--detach", p.with(services, "sleep 999", "sleep 998"))
 	p.await("the release of /shop/migrate is running", "app", "show", "shop/web")
 	p.fails("no app was restarted: another deployment", "app", "restart", "--group", "shop")
+	p.fails("/shop/migrate was not stopped.*--force", "app", "stop", "shop/migrate")
 	p.succeeds("(?s)/shop/web: suspended.*/shop/db: suspended.*aborted the deployment", "app", "stop", "--force", "--group", "shop")
 
 	p.succeeds("(?s)/shop/db: running.*/shop/web: running", "app", "start", "shop/web")
@@ -206,6 +225,35 @@ func TestComposeFolderWithOlderVolume(t *testing.T) {
 	p.succeeds("warning: ./conf has changed since.*troupe app stop --group /shop", "plan", file)
 }
 
+// The advice for deploying a changed folder runs the migration in it before the services start.
+func TestComposeRefilledFolderOfMigration(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	folder := filepath.Join(p.folder, "code")
+	if err := os.Mkdir(folder, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	write(t, filepath.Join(folder, "cache"), "\xff")
+	write(t, filepath.Join(folder, "schema"), "first")
+	file := p.with(`volumes: {rows: {}}, services: {migrate: {BASE, %s, command: busybox cp /code/schema /rows/schema},
+  web: {BASE, %[1]s, command: "sh -c 'busybox cp /rows/schema /seen && exec sleep 999'", healthcheck: {test: [CMD, cat, /seen], interval: 1s},
+    depends_on: {migrate: {condition: service_completed_successfully}}}}`, `volumes: ["./code:/code:ro", "rows:/rows"]`)
+	p.succeeds("", "apply", file)
+	write(t, filepath.Join(folder, "schema"), "second")
+	p.succeeds("volume restore /shop/code -; then apply the file with --instances=file, which runs /shop/migrate", "plan", file)
+	archive := filepath.Join(t.TempDir(), "code.tar")
+	if output, err := exec.Command("tar", "-cf", archive, "-C", folder, ".").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, output)
+	}
+	p.succeeds("", "app", "stop", "--group", "shop")
+	p.succeeds("", "volume", "restore", "/shop/code", archive)
+	p.succeeds("", "apply", "--instances=file", file)
+	p.succeeds("^second$", "exec", "shop/web", "--", "cat", "/seen")
+	p.succeeds("(?m)^nothing to change", "plan", file)
+}
+
 // Commands treat stopped services, those without replicas and those of inactive profiles as Compose does.
 func TestComposeStoppedServices(t *testing.T) {
 	p := startComposeProject(t)
@@ -286,8 +334,13 @@ func TestComposeFailingRestart(t *testing.T) {
   api: {BASE, volumes: ["data:/data"], command: "sh -c 'mkdir /data/once && exec sleep 999'"}}`))
 	p.fails("did you mean /my-shop", "app", "restart", "--group", "my_shop")
 	p.fails("(?s)/my-shop/api: failed.*File exists", "app", "restart", "--group", "my-shop")
-	p.fails("no app was stopped", "app", "stop", "--group", "my-shop")
+
+	// A deployment that may still succeed prevents the whole stop. One that waits for a crashing service doesn't.
+	p.succeeds("", "apply", "--detach", "--group=my-shop", p.with(`services: {a: {BASE, command: sleep 999, healthcheck: {test: [CMD, "false"]}}}`))
+	p.fails("no app was stopped.*/my-shop/a;", "app", "stop", "--group", "my-shop")
 	p.succeeds("/my-shop/other +1/1", "app", "list")
+	p.succeeds("", "app", "delete", "my-shop/a")
+	p.succeeds("/my-shop/api: suspended", "app", "stop", "--group", "my-shop")
 }
 
 // A new service also waits for the health of a dependency that doesn't change.
@@ -368,4 +421,100 @@ func TestComposeRollbackOfLastService(t *testing.T) {
 	// The failures of the previous attempt don't count while the service waits for the others.
 	p.fails("/shop/worker: failed", "apply", with("bad"))
 	p.succeeds("/shop/worker: running", "apply", with("good"))
+}
+
+// All commands report an update that a forced change of another service has interrupted, and the next apply completes it.
+func TestComposeInterruptedUpdate(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	signals := t.TempDir()
+	with := func(release int) string { // The second release of web isn't healthy until the file exists.
+		return p.with(`services: {db: {%s, environment: [X=%d]}, web: {BASE, command: sleep 999, environment: [X=%[2]d], volumes: ["%s:/signals:ro"],
+  healthcheck: {test: "test %[2]d = 1 -o -e /signals/ready", interval: 1s}, depends_on: {db: {condition: service_healthy}}}}`, checkedService(true), release, signals)
+	}
+	env := []string{"MESOS_MASTER=" + p.master.address}
+	p.succeeds("", "apply", with(1))
+	file, applied := with(2), make(chan result, 1)
+	go func() { applied <- troupe(t, env, "apply", file) }()
+	eventually(t, "both versions of web run", func() error {
+		got := troupe(t, env, "app", "show", "shop/web")
+		return errorUnless(strings.Count(got.stdout, "TASK_RUNNING") == 2, got)
+	})
+	const interrupted = "its update was interrupted"
+	p.succeeds("warning: /shop/web: "+interrupted, "app", "scale", "--force", "shop/db", "2")
+	if got := <-applied; got.status != 6 || !strings.Contains(got.stderr, interrupted) {
+		t.Error(got)
+	}
+	p.succeeds(interrupted, "why", "/shop/web")
+	write(t, filepath.Join(signals, "ready"), "")
+	p.succeeds("completes an interrupted update", "apply", file)
+	p.succeeds("^2$", "exec", "shop/web", "--", "sh", "-c", "printf $X")
+	p.succeeds("(?m)^nothing to change", "plan", file)
+	p.succeeds("a >b && c", "plan", p.with(`services: {web: {BASE, command: [sh, -c, "a >b && c"]}}`))
+}
+
+// An apply succeeds if its change is completed by a deployment that scales the service.
+func TestComposeScaledDuringMigration(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	signals := t.TempDir()
+	env, results := []string{"MESOS_MASTER=" + p.master.address}, make(chan result, 2)
+	file := p.with(`services: {web: {%s, depends_on: {migrate: {condition: service_completed_successfully}}},
+  migrate: {BASE, command: "sh -c 'until test -e /signals/ready; do sleep 1; done'", volumes: ["%s:/signals:ro"]}}`, checkedService(true), signals)
+	for n, args := range [][]string{{"apply", file}, {"app", "scale", "--force", "shop/web", "2"}} {
+		go func() { results <- troupe(t, env, args...) }()
+		eventually(t, "the change is accepted", func() error {
+			got := troupe(t, env, "app", "show", "shop/web")
+			return errorUnless(strings.Contains(got.stdout, fmt.Sprintf("0 of %d instances", n+1)), got)
+		})
+	}
+	write(t, filepath.Join(signals, "ready"), "")
+	for range 2 {
+		if got := <-results; got.status != 0 {
+			t.Error(got)
+		}
+	}
+}
+
+// Commands for a group don't run a finished service of an inactive profile again.
+func TestComposeFinishedTool(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	profiles := filepath.Join(p.folder, ".env")
+	write(t, profiles, "COMPOSE_PROFILES=tools")
+	const services = `volumes: {data: {}}, services: {db: {BASE, command: sleep 999, volumes: ["data:/data"], healthcheck: {test: [CMD, "true"], interval: 1s}},
+  reset: {BASE, command: "sh -c 'echo run >> /data/log'", volumes: ["data:/data"], profiles: [%s]}}`
+	p.succeeds("app /shop/reset: finished", "apply", p.with(services, "tools"))
+	p.succeeds("", "apply", p.with(services, "tools, more"))
+	p.succeeds("/shop/reset stays finished", "app", "restart", "--group", "shop")
+	p.succeeds("/shop/reset: finished", "app", "stop", "--group", "shop")
+	p.succeeds("/shop/reset stays finished", "app", "start", "--group", "shop")
+	p.push("tools:1", "MODE=new")
+	p.succeeds("", "app", "restart", "--pull", "shop/db")
+	p.succeeds("^1 ", "exec", "shop/db", "--", "wc", "-l", "/data/log")
+	p.succeeds("/shop/reset: finished", "app", "start", "shop/reset")
+	p.succeeds("^2 ", "exec", "shop/db", "--", "wc", "-l", "/data/log")
+}
+
+// `app start` fails while a service does, although it was not stopped, and succeeds when the cause is gone.
+func TestComposeStartOfFailingService(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	const services = `volumes: {data: {}}, services: {db: {BASE, command: sleep 999, volumes: ["data:/data"]},
+  job: {BASE, command: "test ! -e /data/ready", volumes: ["data:/data"]}%s}`
+	p.succeeds("", "apply", p.with(services, ""))
+	p.fails("/shop/web: failed", "apply", p.with(services, `, web: {BASE, command: "sh -c 'cat /data/ready && exec sleep 999'", volumes: ["data:/data"]}`))
+	p.fails("(?s)/shop/web: failed.*can't open", "app", "start", "shop/web")
+	p.fails("/shop/web: failed", "app", "start", "--group", "shop")
+	p.succeeds("", "exec", "shop/db", "--", "touch", "/data/ready")
+	p.succeeds("/shop/web: running, 1 of 1", "app", "start", "shop/web")
+	p.fails("/shop/job: failed", "app", "start", "shop/job")
 }

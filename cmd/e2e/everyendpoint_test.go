@@ -61,6 +61,7 @@ var masterRequests = []endpointRequest{
 	{"GET", "/master/task-usage?framework_id=<holder>&task_id=task-1", "", ok, ""},
 	{"GET", "/master/task-logs?task=task-1", "", ok, ""},
 	{"GET", "/master/usage-history?framework_id=<holder>&task_id=task-1", "", ok, ""},
+	{"GET", "/master/disk-usage", "", ok, ""},
 	{"GET", "/master/explain?agent=<agent>", "", ok, ""},
 	{"GET", "/master/trouble", "", ok, ""},
 	{"POST", "/master/network", `{"framework_id":"none"}`, ok, ""},
@@ -130,7 +131,9 @@ var agentRequests = []endpointRequest{
 	{"GET", "/slave(1)/container-file?container_id=none&path=/a", "", http.StatusNotFound, ""},
 	{"GET", "/slave(1)/volume-archive", "", http.StatusBadRequest, ""},
 	{"POST", "/slave(1)/snapshot-jobs", "", http.StatusBadRequest, ""},
+	{"GET", "/slave(1)/secret-times", "", http.StatusForbidden, ""},
 	{"GET", "/slave(1)/image-digest", "", http.StatusBadRequest, ""},
+	{"GET", "/slave(1)/disk-usage", "", ok, ""},
 	{"GET", "/slave(1)/image-volumes", "", http.StatusBadRequest, ""},
 }
 

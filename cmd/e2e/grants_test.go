@@ -188,6 +188,7 @@ func TestGrants(t *testing.T) {
 	t.Run("several levels", c.testSeveralLevels)
 	t.Run("events", c.testEvents)
 	t.Run("commands", c.testGrantCommands)
+	t.Run("created tokens", c.testCreatedTokens)
 	t.Run("files", c.testAccessFiles)
 	t.Run("audit", c.testAudit)
 	t.Run("web UI", c.testPages)
@@ -255,10 +256,37 @@ func (c *shared) testFirstGrant(t *testing.T) {
 	if apps := c.must(t, "bob", "app", "list"); !strings.Contains(apps, "/blog/web") {
 		t.Errorf("a credential without a grant: %s", apps)
 	}
+	const misspelled = "no credential for Bob; check the spelling; these credentials have no grant, so they keep all permissions that the ACLs allow: bob\n"
+	file := filepath.Join(c.dir, "misspelled.yaml")
+	write(t, file, "id: /lab\naccess: {Bob: viewer}\n")
+	if plan := c.must(t, "ops", "plan", file); !strings.Contains(plan, misspelled) {
+		t.Errorf("the plan for a misspelled user: %s", plan)
+	}
+	if got := c.troupe(t, "ops", "access", "grant", "Bob", "viewer", "/shop"); got.status != 0 || !strings.Contains(got.stderr, misspelled) {
+		t.Errorf("a grant for a misspelled user: %v", got)
+	}
+	if got := c.troupe(t, "ann", "access", "grant", "Bob", "deployer", "/shop"); got.status != 0 || strings.Contains(got.stderr, "no credential") {
+		t.Errorf("the admin of a group learns about credentials: %v", got)
+	}
+	c.must(t, "ops", "access", "revoke", "Bob", "/shop")
 	c.token(t, "ann", "viewer", "--viewer=/shop")
 	c.token(t, "ann", "ci", "--deployer=/shop", "--expires=90days")
 	c.token(t, "ops", "monitor", "--viewer=/")
 	c.token(t, "ops", "root", "--admin=/", "--expires=never")
+}
+
+// A revocation names the tokens that the principal has created, because they stay valid.
+func (c *shared) testCreatedTokens(t *testing.T) {
+	creator := c.token(t, "ops", "creator", "--admin=/lab,/lab2")
+	c.token(t, creator, "created", "--admin=/lab")
+	for _, args := range [][]string{{"access", "revoke", creator, "/lab"}, {"token", "revoke", "creator"}} {
+		if got := c.troupe(t, "ops", args...); got.status != 0 || !strings.Contains(got.stderr, "token:creator has created stay valid: created;") {
+			t.Errorf("%v: %v", args, got)
+		}
+	}
+	if got := c.troupe(t, "ops", "token", "revoke", "created"); got.status != 0 || strings.Contains(got.stderr, "stay valid") {
+		t.Errorf("a token that has created none: %v", got)
+	}
 }
 
 // A user has the permissions of each group separately.

@@ -69,7 +69,7 @@ var packaged = map[string]string{
 	"access": imageArchives + services("marathon") +
 		"echo '{id: /shop/web, cpus: 0.1, container: {docker: {image: nginx}}, networks: [{mode: container/bridge}]}' > shop.yaml",
 	"backups":          services(),
-	"batch":            imageArchives + services() + "echo sesame | troupe secret set lab/token",
+	"batch":            imageArchives + services() + "echo sesame | troupe secret set lab/token; troupe image push lab/train:3 --from=/srv/images/shop.tar",
 	"compose":          imageArchives + services("marathon") + "echo 'services: {web: {image: nginx}}' > compose.yaml",
 	"getting-started":  "",
 	"group-frameworks": imageArchives + services("marathon") + "echo sesame | troupe secret set lab/token",
@@ -82,6 +82,7 @@ var packaged = map[string]string{
 		"troupe app run /shop/api --image=shop:1 --network=bridge --cpus=0.1 --detach",
 	"operating":       services(),
 	"secrets":         services("marathon") + "echo first | troupe secret set shop/db; echo second | tee password > token",
+	"slurm":           services() + "systemctl start troupe-batch; until troupe batch list; do sleep 0.1; done",
 	"troubleshooting": services(),
 	"upgrading":       services(),
 }
@@ -91,6 +92,7 @@ func services(more ...string) string {
 	script := `apt-get install -y ./dist/*.deb
 		echo 'hostname: host1' >> /etc/troupe/agent.yaml
 		systemctl start troupe-master troupe-agent
+		until troupe agents | grep -E '^host1 +active'; do sleep 0.1; done
 		`
 	for _, name := range more {
 		script += fmt.Sprintf(`systemctl start troupe-%s
@@ -103,7 +105,7 @@ func services(more ...string) string {
 // imageArchives provides the images that pages name. Each one serves HTTP at the port of the original.
 const imageArchives = `mkdir -p /etc/troupe /srv/images /srv/image/bin
 	echo 'docker_registry: /srv/images' > /etc/troupe/agent.yaml
-	(cd /srv/image; cp /root/busybox bin; ln -s busybox bin/sh; tar -cf layer.tar bin
+	(cd /srv/image; cp /root/busybox bin; ln -s busybox bin/sh; ln -s busybox bin/cp; tar -cf layer.tar bin
 	echo '[{"Config": "config.json", "Layers": ["layer.tar"]}]' > manifest.json
 	for image in nginx=80 redis=6379 shop=8000; do
 		printf '{"os": "linux", "architecture": "%s", "config": {"Cmd": ["/bin/sh", "-c", "/bin/busybox httpd -f -p %s & trap exit TERM; wait"]},

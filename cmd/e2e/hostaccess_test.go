@@ -1,7 +1,10 @@
 package e2e
 
 import (
+	"fmt"
+	"net/http"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
@@ -30,8 +33,8 @@ func TestExposedHostIsReported(t *testing.T) {
 	c.must(t, "ops", "access", "grant", "ann", "deployer", "/tools")
 	eventually(t, "both apps are reported", func() error {
 		got := c.troupe(t, "ops", "trouble", "-o", "json")
-		return errorUnless(strings.Contains(got.stdout, "app /tools/report runs without an image, and the deployers of /tools control its secret tools/key") &&
-			strings.Contains(got.stdout, "control its volume /tools/data") && !strings.Contains(got.stdout, "/tools/plain"), got)
+		return errorUnless(strings.Contains(got.stdout, "app /tools/report runs without an image, and the deployers of /tools may have written its secret tools/key") &&
+			strings.Contains(got.stdout, "may have written its volume /tools/data") && !strings.Contains(got.stdout, "/tools/plain"), got)
 	})
 	c.must(t, "ops", "access", "grant", "bob", "deployer", "/shop")
 	c.must(t, "ops", "access", "grant", "ann", "viewer", "/tools")
@@ -39,4 +42,100 @@ func TestExposedHostIsReported(t *testing.T) {
 		got := c.troupe(t, "ops", "trouble", "-o", "json")
 		return errorUnless(strings.Contains(got.stdout, "/shop/waiting") && !strings.Contains(got.stdout, "host_exposed"), got)
 	})
+}
+
+// stoppedOnHost has no tasks, as after a deployer has scaled its apps down.
+const stoppedOnHost = `{"id": "/tools", "apps": [
+  {"id": "report", "cmd": "true", "instances": 0, "secrets": {"key": {"source": "tools/app"}}, "env": {"KEY": {"secret": "key"}},
+   "container": {"volumes": [{"containerPath": "data", "mode": "RO", "persistent": {"name": "data", "size": 5}}]}},
+  {"id": "probe", "instances": 0, "container": {"docker": {"image": "troupe.internal/tools/probe:1", "privileged": true}}}]}`
+
+const volumeUser = `{"id": %q, "cmd": %q, "instances": 0, "confined": true, "networks": [{"mode": "container/bridge"}],
+  "container": {"docker": {"image": "a"}, "volumes": [{"containerPath": "/data", "mode": %q, "persistent": {"name": "data", "size": 5}}]}}`
+
+// A deployer can't change the inputs of definitions with access to the host, but keeps everything else of the group.
+func TestInputsOfHostTasksAreProtected(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	c := startShared(t)
+	expect := func(allowed bool, name, method, path, body string) {
+		t.Helper()
+		status, text := c.ask(t, name, method, c.master.address+path, body)
+		if refused := status == http.StatusForbidden && strings.Contains(text, "can change the"); allowed && status >= 300 || !allowed && !refused {
+			t.Errorf("%s %s as %s: %d %.400s", method, path, name, status, text)
+		}
+	}
+	const marathon, jobs = "/services/marathon/v2", "/services/chronos/v1/scheduler/iso8601"
+	c.must(t, "ops", "access", "grant", "ann", "deployer", "/tools")
+	expect(true, "ops", "POST", marathon+"/groups", stoppedOnHost)
+	expect(true, "ops", "POST", marathon+"/pods", `{"id": "/tools/pod", "scaling": {"instances": 0}, "secrets": {"key": {"source": "tools/pod"}},
+		"containers": [{"name": "a", "exec": {"command": {"shell": "true"}}, "resources": {"cpus": 0.1, "mem": 32}}]}`)
+	expect(true, "ops", "POST", jobs, `{"name": "dump", "command": "true", "schedule": "0 0 1 1 *",
+		"environmentVariables": [{"name": "TROUPE_GROUP", "value": "/tools"}, {"name": "KEY", "secret": "tools/job"}]}`)
+	for _, path := range []string{"/secrets/tools/app", "/secrets/tools/pod", "/secrets/tools/job"} {
+		expect(false, "ann", "PUT", path, "first")
+		expect(true, "ops", "PUT", path, "first")
+		expect(true, "ann", "PUT", path, "first")
+		expect(false, "ann", "PUT", path, "second")
+		expect(false, "ann", "POST", path+"?rollback=true", "")
+		expect(false, "ann", "DELETE", path+"?force=true", "")
+	}
+	expect(true, "ann", "PUT", "/secrets/tools/other", "first")
+	c.fails(t, "ann", 5, "app /tools/report uses it and runs without an image; ask an admin", "secret", "set", "tools/app", "--file="+c.dir+"/ann")
+
+	const index = `{"schemaVersion": 2, "mediaType": "application/vnd.oci.image.index.v1+json", "manifests": []}`
+	expect(false, "ann", "PUT", "/v2/tools/probe/manifests/1", index)
+	expect(true, "ann", "PUT", "/v2/tools/probe/manifests/2", index)
+	expect(true, "ops", "PUT", "/v2/tools/probe/manifests/1", index)
+	expect(true, "ann", "PUT", "/v2/tools/probe/manifests/1", index)
+	expect(false, "ann", "PUT", "/v2/tools/probe/manifests/1", index+" ")
+
+	expect(false, "ann", "POST", marathon+"/apps", fmt.Sprintf(volumeUser, "/tools/db", "v1", "RW"))
+	expect(false, "ann", "PUT", marathon+"/groups/tools", `{"apps": [`+fmt.Sprintf(volumeUser, "db", "v1", "RW")+`]}`)
+	expect(false, "ann", "POST", jobs, `{"name": "fill", "schedule": "0 0 1 1 *", "environmentVariables": [{"name": "TROUPE_GROUP", "value": "/tools"}],
+		"container": {"image": "a", "network": "BRIDGE", "volumes": [{"containerPath": "/data", "mode": "RW", "persistent": {"name": "data"}}]}}`)
+	expect(true, "ann", "POST", marathon+"/apps", fmt.Sprintf(volumeUser, "/tools/reader", "v1", "RO"))
+	expect(true, "ops", "POST", marathon+"/apps", fmt.Sprintf(volumeUser, "/tools/db", "v1", "RW"))
+	expect(false, "ann", "POST", marathon+"/volumes/tools/data::restore", "{}")
+	expect(false, "ann", "PUT", marathon+"/volumes/tools/data", "{}")
+
+	// Without Chronos, the users of an input are unknown. A stored writer doesn't depend on them.
+	c.chronos.kill(syscall.SIGKILL)
+	expect(true, "ann", "PUT", marathon+"/apps/tools/db?force=true", fmt.Sprintf(volumeUser, "/tools/db", "v2", "RW"))
+	if status, text := c.ask(t, "ann", "PUT", c.master.address+"/secrets/tools/job", "second"); status != http.StatusServiceUnavailable {
+		t.Errorf("without Chronos: %d %s", status, text)
+	}
+}
+
+// The secret of an admin's batch job on the hosts is protected before the job has a task.
+func TestInputsOfWaitingBatchJobsAreProtected(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	c := startShared(t)
+	startAt(t, "http", &http.Client{Transport: user{"ops", "secret"}}, "batch-queue", "--master="+c.master.address, "--work_dir="+c.dir+"/batch.d",
+		"--mesos_authentication_principal=service", "--mesos_authentication_secret=secret", "--http_master_credentials")
+	eventually(t, "the queue responds", func() error {
+		got := c.troupe(t, "ops", "batch", "list")
+		return errorUnless(got.status == 0, got)
+	})
+	c.must(t, "ops", "access", "grant", "ann", "deployer", "/tools")
+	submit := func(name, job string) {
+		t.Helper()
+		// The apps leave less than one CPU free.
+		body := `{"group": "/tools", "command": ["true"], "cpus": 1, "mem": 32, ` + job + `}`
+		if status, text := c.ask(t, name, "POST", c.master.address+"/services/troupe-batch/v1/jobs", body); status >= 300 {
+			t.Fatalf("submit as %s: %d %s", name, status, text)
+		}
+	}
+	submit("ops", `"user": "`+hosttest.User()+`", "directory": "/", "secret_env": {"KEY": "tools/host"}`)
+	submit("ops", `"image": "a", "secret_env": {"KEY": "tools/image"}`)
+	c.must(t, "ops", "access", "grant", "ann", "deployer", "/tools", "--user=ann-of-tools")
+	submit("ann", `"directory": "/", "secret_env": {"KEY": "tools/own"}`)
+
+	value := "--file=" + c.dir + "/ann"
+	c.fails(t, "ann", 5, "batch job 1 uses it and runs without an image", "secret", "set", "tools/host", value)
+	c.must(t, "ann", "secret", "set", "tools/image", value)
+	c.must(t, "ann", "secret", "set", "tools/own", value)
+	c.must(t, "ops", "batch", "cancel", "1")
+	c.must(t, "ann", "secret", "set", "tools/host", value)
 }

@@ -466,9 +466,15 @@ func TestCertificates(t *testing.T) {
 	})
 	e.must("secret", "set", "shop/tls", wrong)
 	e.await("valid for other.example.com, not "+own, "why", "/shop/web")
+	foreign, _, _ := strings.Cut(string(pebbletest.SelfSigned(t, time.Now().Add(time.Hour), own)), "-----BEGIN PRIVATE KEY")
+	write(t, e.path("mismatch"), foreign+string(pebbletest.SelfSigned(t, time.Now().Add(time.Hour), own)))
+	e.must("secret", "set", "shop/tls", "--file="+e.path("mismatch"))
+	e.await("doesn't belong to its first certificate", "why", "/shop/web")
 	write(t, e.path("password"), "hunter2")
 	e.must("secret", "set", "shop/tls", "--file="+e.path("password"))
 	e.await(`read the secret shop/tls.*\n.*Store a certificate chain`, "why", "/shop/web")
+	e.must("app", "update", "/shop/web", "--certificate=shop/missing") // As after a restart, Marathon knows no certificate.
+	e.await(`(?i)warning.*the load balancers use its former certificate`, "trouble")
 	if stop(); e.ca.Orders() != orders {
 		t.Errorf("got %d orders for an own certificate", e.ca.Orders()-orders)
 	}
@@ -503,6 +509,7 @@ func TestPasswordsAndCanaryTraffic(t *testing.T) {
 	if got := e.troupe("secret", "delete", "shop/users"); got.status == 0 || !strings.Contains(got.stderr, "is used by /shop/admin") {
 		t.Fatalf("the secret with the passwords isn't protected: %v", got)
 	}
+	e.await(`shop/users .* /shop/admin\n`, "secret", "list")
 	e.await("It is served at .* takes the route shop.localhost/admin, and the app receives the path /admin/users. It requires a password", "why", "shop.localhost/admin/users")
 
 	if got := e.troupe("why", "http://shop.localhost/"); !strings.HasSuffix(got.stderr, ": the URL gets status 404, because the domain has only the routes shop.localhost/admin\n") {
@@ -590,6 +597,12 @@ func TestChangesReportDomains(t *testing.T) {
 
 	e.must("app", "run", "/shop/wiki", "--command=true", "--instances=0", "--domain=shop.localhost/wiki", "--certificate=shop/tls", "--detach")
 	e.await(`the secret shop/tls.*\n +hits: app /shop/wiki`, "trouble")
+
+	for _, name := range []string{"former", "renamed"} {
+		write(t, e.path("blog.json"), `{"id": "/blog", "apps": [{"id": "`+name+`", "cmd": "true", "instances": 0, "labels": {"TROUPE_DOMAIN": "blog.localhost"}}]}`)
+		e.must("apply", "--prune", e.path("blog.json"))
+		e.await("/blog/"+name, "why", "blog.localhost")
+	}
 }
 
 // A local cluster serves names below .localhost without certificates. The command prints the address, and the app's page

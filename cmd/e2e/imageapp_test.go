@@ -95,15 +95,19 @@ func TestAppFromImage(t *testing.T) {
 	if got := app("run", "bad", "--image="+missing, "--cpus=0.1"); got.status != 6 || !strings.Contains(got.stderr, "failed to pull image '"+missing) || !strings.Contains(got.stderr, "troupe app delete --force bad") {
 		t.Errorf("a missing image: %v", got)
 	}
-	if got := app("logs", "bad"); got.status != 3 || !strings.Contains(got.stderr, "has no output: Failed to launch container: ") {
-		t.Errorf("output of an instance that never started: %v", got)
-	}
-	if got := troupe(t, []string{"MESOS_MASTER=" + d.address}, "logs", "bad"); got.status != 3 || !strings.Contains(got.stderr, "has no output; `troupe why bad.") {
-		t.Errorf("output of a task that never started: %v", got)
-	}
-	if got := troupe(t, []string{"MESOS_MASTER=" + d.address}, "why", "/bad"); !strings.Contains(got.stdout, "Check the name of the image") {
-		t.Errorf("advice for a missing image: %v", got)
-	}
+	// Marathon keeps starting the app, and a task that is still pulling its image has not failed yet.
+	eventually(t, "the output of an instance that never started is explained", func() error {
+		got := app("logs", "bad")
+		return errorUnless(got.status == 3 && strings.Contains(got.stderr, "has no output: Failed to launch container: "), got)
+	})
+	eventually(t, "the output of a task that never started is explained", func() error {
+		got := troupe(t, []string{"MESOS_MASTER=" + d.address}, "logs", "bad")
+		return errorUnless(got.status == 3 && strings.Contains(got.stderr, "has no output; `troupe why bad."), got)
+	})
+	eventually(t, "a missing image gets advice", func() error {
+		got := troupe(t, []string{"MESOS_MASTER=" + d.address}, "why", "/bad")
+		return errorUnless(strings.Contains(got.stdout, "Check the name of the image"), got)
+	})
 	for _, id := range []string{"web", "bad", "page", "checked"} {
 		if got := app("delete", id, "--force"); got.status != 0 {
 			t.Error(got)

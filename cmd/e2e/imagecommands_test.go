@@ -89,6 +89,7 @@ func TestImageCommands(t *testing.T) {
 		"blog/web --from=cut.tar":         "incomplete or damaged",
 		"blog/web --from=damaged.tar":     "digest",
 		"blog/web --platform=arm":         "invalid platform",
+		"127.0.0.1:5050/blog/web:1":       "without a host",
 		"Blog/web --from=1.tar":           "invalid repository",
 	} {
 		c.run(1, "", "image push "+arguments, want)
@@ -270,7 +271,9 @@ func TestBuildAndDeploy(t *testing.T) {
 
 	c.write("shop/shop.yaml", builtShop)
 	stored := c.run(0, "", "image list -o name")
-	c.run(0, "", "plan shop", "image troupe.internal/shop/report_job", "is built from shop/src", "3 to build, 2 to create")
+	if output := c.run(0, "", "plan shop", "image troupe.internal/shop/report_job", "is built from shop/src", "3 to build, 2 to create"); strings.Contains(output, "failed") {
+		t.Errorf("the plan has looked up an image before its build: %s", output)
+	}
 	c.run(1, "", "plan shop --save=plan", "a saved plan can't build")
 	if now := c.run(0, "", "image list -o name"); now != stored {
 		t.Errorf("the plan has pushed images: %s", now)
@@ -287,12 +290,71 @@ func TestBuildAndDeploy(t *testing.T) {
 	c.await("app logs blog/web", "second2")
 	c.run(0, "", "apply compose.yaml --build")
 	c.await("app logs blog/web", "second3")
+	c.run(0, "", "apply compose.yaml", "keeps the image that was built earlier", "nothing to change")
+	c.run(0, "", "app restart --pull blog/web", "the app names a digest")
+
+	c.write("compose.yaml", "name: news\nservices: {web: {image: troupe.internal/news/web:1, network_mode: host, build: shop/src}}")
+	c.run(6, "", "apply compose.yaml", "To build the image troupe.internal/news/web:1 from its source code, add --build")
+	c.run(0, "", "app delete --force news/web")
+
+	// A base image is built first, and the release step follows a rollback.
+	c.write("compose.yaml", `name: wiki
+services:
+  app: {image: app, network_mode: host, build: {dockerfile_inline: "FROM base\nENV LEVEL=child"}, depends_on: {step: {condition: service_completed_successfully}}}
+  base: {image: base, network_mode: host, build: shop/src, scale: 0}
+  step: {image: app, network_mode: host, command: cat /version}`)
+	var steps []string
+	imageOfStep := func() string {
+		return regexp.MustCompile(`wiki/step@sha256:\w+`).FindString(c.run(0, "", "app show wiki/step -o json"))
+	}
+	for _, version := range []string{"third", "fourth"} {
+		c.write("shop/src/version", version)
+		c.run(0, "", "apply compose.yaml --build --pull")
+		c.await("app logs wiki/app", version+"child")
+		steps = append(steps, imageOfStep())
+	}
+	c.run(0, "", "app rollback wiki/app")
+	if got := imageOfStep(); got != steps[0] || got == steps[1] {
+		t.Errorf("the release step has the image %q, want the first of %q", got, steps)
+	}
+	c.run(1, "", "app rollback wiki/app 2020-01-01T00:00:00.000Z", "troupe image prune")
+
+	checkReplacedBase(c)
+	checkFailedRelease(c)
 
 	c.write("shop/src/Dockerfile", "FROM scratch\nCOPY missing /")
 	c.run(1, "", "apply shop", "shop.yaml:4: app /shop/web: build: docker build failed")
 }
 
-// A push that moves a tag names the apps that keep the former image, and a command that deploys the new one.
+// checkReplacedBase moves the tag of a base image between two builds, as another command can. Nothing is pushed, not even the base.
+func checkReplacedBase(c *secretCluster) {
+	c.write("shop/src/version", "fifth")
+	c.write("race.yaml", `id: /race
+apps:
+  - {id: base, container: {docker: {build: shop/src}}}
+  - {id: other, container: {docker: {build: {context: shop/src, args: {LEVEL: 2}, options: [--tag=troupe.internal/race/base]}}}}
+  - {id: web, container: {docker: {build: {context: shop/src, dockerfileInline: FROM troupe.internal/race/base}}}}`)
+	c.run(1, "", "apply race.yaml", "app /race/web: build: another build has replaced the base image")
+	c.run(0, "", "image list race -o json", "[]")
+}
+
+// checkFailedRelease checks that a worker and a job get new code only after its migration, and that other jobs don't wait.
+func checkFailedRelease(c *secretCluster) {
+	const file = `id: /shop
+apps:
+  - {id: web, cpus: 0.1, container: {docker: {build: shop/src}}, release: {cmd: grep good /version}}
+pods:
+  - {id: pod, networks: [{mode: host}], containers: [{name: one, resources: {cpus: 0.1, mem: 32}, image: {kind: DOCKER, build: shop/src}}]}
+jobs:
+  - {name: Report, schedule: "@yearly", command: "true", container: {build: {context: shop/src, args: {LEVEL: 2}}}}
+  - {name: unrelated, schedule: "@yearly", command: "true"}`
+	c.write("release.yaml", file)
+	c.run(6, "", "apply release.yaml", "pod /shop/pod: not changed, because", "job Report: not changed, because", "job unrelated: created")
+	c.write("shop/src/version", "good")
+	c.run(0, "", "apply release.yaml", "pod /shop/pod: running", "job Report: changed")
+}
+
+// A push that moves a tag names the apps that keep the former image, and the usual commands deploy the new one.
 func TestPushNamesPinnedApps(t *testing.T) {
 	t.Parallel()
 	hosttest.Long(t)
@@ -326,6 +388,29 @@ func TestPushNamesPinnedApps(t *testing.T) {
 	c.run(0, "", "app restart --pull /shop/web")
 	c.await("app logs shop/web", "second")
 	push("1", "second", false)
+
+	c.write("web.yaml", "{id: shop/web, cpus: 0.1, container: {docker: {image: 'troupe.internal/shop/web:1'}}}")
+	for _, step := range [][2]string{
+		{"applied", "apply web.yaml"},
+		{"restarted", "app restart shop/web"},
+		{"updated", "app update shop/web --image=troupe.internal/shop/web:1"},
+	} {
+		push("1", "was-"+step[0], true)
+		c.run(0, "", step[1], "new image")
+		c.await("app logs shop/web", "was-"+step[0])
+	}
+	c.run(0, "", "app rollback shop/web")
+	c.run(0, "", "app update shop/web --env=A=1", "keeps its image")
+	c.await("app logs shop/web", "was-restarted")
+	c.run(6, "", "app run shop/other --image=127.0.0.1:1/shop/web:1 --cpus=0.1 --network=host", "name it troupe.internal/shop/web:1")
+
+	// A worker gets a pushed image only after the release of an app with the same image, but doesn't wait for a promotion.
+	c.write("site.yaml", `{id: /shop, apps: [
+  &app {id: worker, cpus: 0.1, mem: 32, labels: {TROUPE_MIN_RUNNING_TIME: 1s}, container: {docker: {image: 'troupe.internal/shop/web:${var.tag}'}}},
+  {<<: *app, id: site, release: {cmd: 'exit ${var.status}'}, upgradeStrategy: {canary: {instances: 1}}}]}`)
+	c.run(0, "", "apply site.yaml --var=tag=1 --var=status=0")
+	c.run(6, "", "apply site.yaml --var=tag=2 --var=status=1", "app /shop/worker: not changed, because app /shop/site")
+	c.run(0, "", "apply site.yaml --var=tag=2 --var=status=0", "note: app /shop/worker already has the code of the canaries of /shop/site")
 }
 
 // pushImagesToSave pushes an image without a tag, one with two tags, and an index. It returns their list.

@@ -47,7 +47,7 @@ func TestVolumeOnGoneHostIsRemoved(t *testing.T) {
 	c.hosts["host1"].kill(syscall.SIGKILL)
 	c.succeeds("gone", "drain", "--mark_gone", "host1")
 	c.await("/data +unavailable", "volume", "list")
-	c.succeeds("/data: deleted from the list", "volume", "delete", "data")
+	c.succeeds("/data: deleted from the list; its files were not found, and are deleted if they return to host1", "volume", "delete", "data")
 	c.succeeds("^VOLUME .*\n$", "volume", "list")
 }
 

@@ -583,8 +583,12 @@ func (c *shared) testVolumes(t *testing.T) {
 			t.Errorf("%s of another group's volume: %d %s", method, status, text)
 		}
 	}
-	c.must(t, "token:ci", "volume", "restore", "shop/dumps", backup)
+	c.fails(t, "token:ci", 5, "a task of another group uses it and has access to its host", "volume", "restore", "shop/dumps", backup)
 	c.must(t, "ops", "job", "delete", "dump")
+	eventually(t, "the deployer can restore the volume without the job", func() error {
+		got := c.troupe(t, "token:ci", "volume", "restore", "shop/dumps", backup)
+		return errorUnless(got.status == 0, got)
+	})
 	c.must(t, "token:ci", "volume", "delete", "shop/dumps@1")
 }
 

@@ -190,6 +190,39 @@ func TestComposeSharesImages(t *testing.T) {
 	c.succeeds("^3 112343$", "exec", "shop/web", "--", "sh", "-c", `printf "$BUILD "; cat /shared/log`)
 }
 
+// A pull that has failed doesn't succeed when it is repeated, although the definitions already have the new digest.
+func TestRepeatedPullOfFailingImage(t *testing.T) {
+	t.Parallel()
+	if !networktest.Alone(t) {
+		return
+	}
+	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, output)
+	}
+	registry, busybox := imagetest.Serve(t, nil), imagetest.Busybox(t)
+	push := func(command ...string) string {
+		return registry.Push("shop", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}, Cmd: command}, busybox))
+	}
+	c, _ := startImageCluster(t, "--isolation=filesystem/linux,docker/runtime,namespaces/pid,network/cni", "--image_providers=docker")
+	file := filepath.Join(t.TempDir(), "compose.yaml")
+	write(t, file, fmt.Sprintf(`{name: shop, services: {
+  web: {image: %q, init: true, restart: always, healthcheck: {test: sleep 1, interval: 1s}},
+  worker: {image: %[1]q, init: true, restart: always, depends_on: {web: {condition: service_healthy}}}}}`, push("sleep", "999")))
+	c.succeeds("", "apply", "--compose="+file)
+	c.succeeds("no new image", "app", "restart", "--pull", "--group", "shop")
+
+	push("false")
+	c.fails("/shop/web: failed", "app", "restart", "--pull", "shop/web")
+	const reason = "/shop/web: failed|another deployment is in progress"
+	c.fails(reason, "app", "restart", "--pull", "shop/web")
+	c.fails(reason, "app", "restart", "--pull", "shop/worker")
+	c.fails(reason, "app", "restart", "--pull", "--group", "shop")
+
+	push("sleep", "998")
+	c.succeeds("/shop/worker: running", "app", "restart", "--pull", "--force", "shop/web")
+	c.succeeds("no new image", "app", "restart", "--pull", "--group", "shop")
+}
+
 // A stopped Compose project is upgraded, started and rolled back.
 func TestComposeUpgradeWhileStopped(t *testing.T) {
 	t.Parallel()

@@ -118,7 +118,7 @@ func freePorts(t *testing.T, n int) string {
 	return strconv.Itoa(first)
 }
 
-// start runs a daemon on a free port and waits until it is healthy. It ends with the test.
+// start runs a daemon on a free port and waits until it is healthy and, for a single framework, subscribed. It ends with the test.
 func start(t *testing.T, name string, args ...string) *daemon {
 	t.Helper()
 	return startAt(t, "http", http.DefaultClient, name, args...)
@@ -136,6 +136,10 @@ func startAt(t *testing.T, scheme string, client *http.Client, name string, args
 	d := asDaemon(t, name, append([]string{name, "--ip=127.0.0.1", "--hostname=127.0.0.1", "--port=" + port}, args...))
 	d.address, d.scheme, d.client = "127.0.0.1:"+port, scheme, client
 	d.restart()
+	hasElection := !slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--work_dir=") })
+	if slices.Contains([]string{"marathon", "chronos", "batch-queue"}, name) && !hasElection {
+		d.awaitLogged(`"message":"subscribed"`)
+	}
 	return d
 }
 

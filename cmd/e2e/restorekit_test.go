@@ -1,15 +1,18 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"net/http"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
@@ -119,10 +122,15 @@ func TestRestoreFromKit(t *testing.T) {
 		t.Errorf("the drill has changed the repository from %v to %v", before, after)
 	}
 
-	// A repeated command continues with the volumes that are still missing.
+	// A repeated command continues with the volumes that are still missing, also if the repository was moved.
 	for _, d := range former {
 		d.kill(syscall.SIGKILL)
 	}
+	kit, err := os.ReadFile(filepath.Join(c.files, "recovery.kit"))
+	if err := errors.Join(err, os.Rename(repository, repository+"-moved")); err != nil {
+		t.Fatal(err)
+	}
+	c.write("recovery.kit", strings.Replace(string(kit), repository, repository+"-moved", 1))
 	c.run(5, "", "restore --kit=recovery.kit", "was restored with other flags")
 	c.run(0, "", "restore --kit=recovery.kit --force --wait_for=old1,old2", "the present files of /shop/data", "/shop/data waits for old1", "the cluster is restored")
 	c.awaitMatch("exec shop/web -- echo running", "running")
@@ -142,6 +150,7 @@ func TestRestoreFromKit(t *testing.T) {
 	rejoin(former[1])
 	c.awaitMatch("trouble", `(?si)critical.*volume /shop/data has copies that were written separately`)
 	c.run(0, "", "volume use shop/data@3", "ready on new")
+	c.run(0, "", "volume restore shop/data --snapshot=latest --host=old2", "/shop/db can't start until its volume /shop/wal is also moved")
 }
 
 // The state was saved while a volume had only a restore in progress, for which no host had room.
@@ -160,25 +169,14 @@ func TestKitRestoresVolumeWithoutCurrentGeneration(t *testing.T) {
 	c.awaitMatch("exec db -- cat data/rows", "^x$")
 	c.awaitMatch("volume list -o json", `"lastUsedAt": "2`)
 	c.run(0, "", "snapshot setup --kit=recovery.kit --to="+filepath.Join(c.dir, "repository"), "of /data")
-	send := func(method, suffix, body string) {
-		request, _ := http.NewRequest(method, "http://"+marathon.address+"/v2/volumes/data"+suffix+"?online=true", strings.NewReader(body))
-		request.Header.Set("Content-Type", "application/json")
-		response, err := http.DefaultClient.Do(request)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if response.Body.Close(); response.StatusCode >= http.StatusBadRequest {
-			t.Fatal(method, suffix, response.Status)
-		}
-	}
 	c.run(0, "", "app scale db 0")
-	send("POST", "::restore", "{}")
+	changeVolume(t, marathon, "POST", "::restore", "{}")
 	eventually(t, "the current generation is deleted", func() error {
-		send("DELETE", "@1", "")
+		changeVolume(t, marathon, "DELETE", "@1", "")
 		list := c.run(0, "", "volume list")
 		return errorUnless(!strings.Contains(list, " ready "), list)
 	})
-	send("POST", "::restore", `{"size": 9000}`)
+	changeVolume(t, marathon, "POST", "::restore", `{"size": 9000}`)
 	c.run(0, "", "snapshot create", "of state")
 
 	c.write("masters.key", strings.Repeat("random", 8))
@@ -190,4 +188,121 @@ func TestKitRestoresVolumeWithoutCurrentGeneration(t *testing.T) {
 	c.run(0, "", "restore --kit=recovery.kit", "/data: ready on new", "8MB")
 	c.run(0, "", "app scale db 1")
 	c.awaitMatch("exec db -- cat data/rows", "^xx$")
+
+	// On a running cluster, --at also rolls back the volumes, even if they have a later generation than the state.
+	c.run(0, "", "snapshot create", "of /data")
+	at := time.Now().Format(time.RFC3339)
+	eventually(t, "new snapshots get a later time", func() error { return errorUnless(time.Now().Format(time.RFC3339) != at, at) })
+	c.run(0, "", "volume restore data --snapshot=latest")
+	c.awaitMatch("exec db -- cat data/rows", "^xxx$")
+	c.run(0, "", "exec db -- touch data/later")
+	c.run(0, "", "restore --kit=recovery.kit --force --at="+at, "the present files of /data", "/data: ready on new")
+	c.awaitMatch("exec db -- ls data", "^rows\n$")
+	c.run(0, "", "restore --kit=recovery.kit", "/data keeps its present files")
+
+	// The host is still there, but the files are not.
+	c.run(0, "", "app scale db 0")
+	volumes := filepath.Join(c.dir, "new", "volumes")
+	if err := os.Rename(volumes, volumes+".lost"); err != nil {
+		t.Fatal(err)
+	}
+	c.awaitMatch("volume list", `/data +unavailable`)
+	failure := c.run(1, "", "restore --kit=recovery.kit --force", "the present files of /data are not available")
+	c.run(0, "", regexp.MustCompile(`volume restore /data --snapshot=\w+`).FindString(failure), "/data: ready on new")
+}
+
+// The new cluster already runs the app, on an empty volume. Its instance must not continue next to the restored one.
+func TestKitStopsTasksOfReplacedCluster(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	needProgram(t, "restic")
+	c := newSecretCluster(t)
+	c.startSingleMaster()
+	c.startHost("old")
+	c.startService("marathon")
+	c.master.awaitAgents(1)
+	c.write("db.yaml", `{id: /db, cmd: "printf x >> data/rows; exec sleep 1000", cpus: 0.1, mem: 32, portDefinitions: [], `+startedOnce+
+		`, container: {volumes: [{containerPath: data, persistent: {name: data, size: 8}}]}}`)
+	c.run(0, "", "apply --yes db.yaml")
+	c.awaitMatch("exec db -- cat data/rows", "^x$")
+	c.awaitMatch("volume list -o json", `"lastUsedAt": "2`)
+	c.run(0, "", "snapshot setup --kit=recovery.kit --to="+filepath.Join(c.dir, "repository"), "of /data")
+
+	c.write("masters.key", strings.Repeat("random", 8))
+	e := startQuorumWith(t, c.dir, "--service_principals=ops", "--secrets_key="+filepath.Join(c.files, "masters.key"))
+	c.masters = e.zk
+	c.startHost("new")
+	start(t, "marathon", "--master="+c.masters, "--mesos_authentication_principal=ops")
+	e.awaitAgents(1)
+	c.awaitMatch("app list -o json", `\[`)
+	c.run(0, "", "apply --yes db.yaml")
+	replaced := strings.TrimSpace(c.run(0, "", "tasks -o name"))
+	c.run(0, "", "restore --kit=recovery.kit --force", "the present tasks of marathon will be stopped", "/data: ready on new")
+	eventually(t, "only the restored instance runs", func() error {
+		tasks := strings.Fields(c.run(0, "", "tasks -o name"))
+		return errorUnless(len(tasks) == 1 && tasks[0] != replaced, strings.Join(tasks, ", "))
+	})
+	c.awaitMatch("exec db -- cat data/rows", "^xx$")
+	c.awaitMatch("volume list", `/data@1 +foreign`)
+}
+
+// A restore was interrupted after it had discarded the current generation. Repeating it doesn't move the volume to an emptier host.
+func TestRepeatedRestoreKeepsHost(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	needProgram(t, "restic")
+	c := newSecretCluster(t)
+	c.startSingleMaster()
+	c.startHost("emptier")
+	c.startHost("fuller")
+	marathon := c.startService("marathon")
+	c.master.awaitAgents(2)
+	c.run(0, "", "volume create other --host=fuller --size=1GB")
+	c.run(0, "", "volume create data --host=fuller --size=8MB")
+	c.write("db.yaml", `{id: /db, cmd: "printf x >> data/rows; exec sleep 1000", cpus: 0.1, mem: 32, portDefinitions: [], `+startedOnce+
+		`, container: {volumes: [{containerPath: data, persistent: {name: data, size: 8}}]}}`)
+	c.run(0, "", "apply --yes db.yaml")
+	c.awaitMatch("volume list -o json", `"lastUsedAt": "2`)
+	c.run(0, "", "snapshot setup --kit=recovery.kit --to="+filepath.Join(c.dir, "repository"), "of /data")
+	c.run(0, "", "app scale db 0")
+	changeVolume(t, marathon, "POST", "::restore", "{}")
+	eventually(t, "only the new generation exists", func() error {
+		changeVolume(t, marathon, "DELETE", "@1", "")
+		list := c.run(0, "", "volume list")
+		return errorUnless(!strings.Contains(list, "/data "), list)
+	})
+	c.awaitMatch("volume list -o json", `(?s)"available": true.*"available": true`)
+	c.run(0, "", "volume restore data --snapshot=latest --discard_current --yes", "/data: ready on fuller")
+}
+
+// changeVolume sends one of the requests of a restore for the volume /data.
+func changeVolume(t *testing.T, marathon *daemon, method, suffix, body string) {
+	request, _ := http.NewRequest(method, "http://"+marathon.address+"/v2/volumes/data"+suffix+"?online=true", strings.NewReader(body))
+	request.Header.Set("Content-Type", "application/json")
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if response.Body.Close(); response.StatusCode >= http.StatusBadRequest {
+		t.Fatal(method, suffix, response.Status)
+	}
+}
+
+// Snapshots continue for the same kit after the restore of a backup that has neither their setup nor a data key.
+func TestRestoreKeepsSnapshotSetup(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	needProgram(t, "restic")
+	c := newSecretCluster(t)
+	c.startSingleMaster()
+	c.startHost("host")
+	c.master.awaitAgents(1)
+	c.run(0, "", "backup early.backup")
+	setup := "snapshot setup --kit=recovery.kit --to=" + filepath.Join(c.dir, "repository")
+	c.run(0, "", setup)
+	c.master.kill(syscall.SIGKILL)
+	c.run(0, "", "restore early.backup --force --work_dir="+filepath.Join(c.dir, "master"))
+	c.master.restart()
+	c.awaitMatch("snapshot create", "of state")
+	c.run(0, "", setup)
 }

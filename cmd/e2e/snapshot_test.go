@@ -86,6 +86,7 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 	c.succeeds("deleted the snapshot "+first, "snapshot", "delete", first)
 	c.fails("no snapshot", "volume", "restore", "shop/data", "--snapshot="+first)
 
+	c.succeeds("of /shop/data ", "snapshot", "create", "shop/data")
 	c.succeeds("no damage found", "snapshot", "check", "--all")
 	packs, _ := filepath.Glob(filepath.Join(repository, "data", "*", "*"))
 	for _, pack := range packs { // restic would wait almost a minute for a missing one.
@@ -95,13 +96,14 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 		}
 	}
 	c.fails("/shop/data was not changed", "volume", "restore", "shop/data", second, "--discard_current")
+	c.fails("try the one from .*`troupe volume restore /shop/data --snapshot=", "volume", "restore", "shop/data", "--snapshot=latest")
 	rows("xyx")
 	c.await(`may\s+not\s+be\s+restorable`, "trouble")
 	c.succeeds("warning: the repository is damaged", "snapshot", "list")
 	c.fails("damaged", "snapshot", "check")
 	c.succeeds("", "exec", "shop/db", "--", "sh", "-c", "printf xy > files/rows") // restic believes that it has this content.
 	c.fails("/shop/data was not saved: .*can't be read back", "snapshot", "create", "shop/data")
-	c.succeeds(" of /shop/data ", "snapshot", "setup", "--to="+repository+"2", "--kit="+kit+"2")
+	c.succeeds("(?s) of /shop/data .*no longer listed", "snapshot", "setup", "--to="+repository+"2", "--kit="+kit+"2")
 	if err := errors.Join(os.RemoveAll(repository+"2/snapshots"), os.Mkdir(repository+"2/snapshots", 0o700)); err != nil {
 		t.Fatal(err)
 	}

@@ -497,6 +497,26 @@ func TestRestoreWithoutDataKey(t *testing.T) {
 	c.run(0, "", "app delete plain")
 }
 
+// A value that is still being deployed may work, so a second change must not discard it.
+func TestSecretChangedDuringRestart(t *testing.T) {
+	t.Parallel()
+	hosttest.Long(t)
+	c := newSecretCluster(t)
+	c.startSingleMaster()
+	c.startAgent()
+	c.marathon = c.startService("marathon")
+	c.run(0, "first", "secret set shop/db")
+	c.write("web.yaml", `{id: /shop/web, cmd: sleep 1000, cpus: 0.1, mem: 32, secrets: {db: {source: shop/db}}, env: {P: {secret: db}},
+  healthChecks: [{protocol: COMMAND, command: {value: 'test $P != slow'}, intervalSeconds: 2, timeoutSeconds: 1, gracePeriodSeconds: 1000}]}`)
+	c.run(0, "", "apply web.yaml")
+	c.run(6, "slow", "secret set shop/db --timeout=1ms", "no progress")
+	c.run(5, "third", "secret set shop/db", "the secret was not changed", "--force")
+	c.run(0, "slow", "secret set shop/db --no_restart", "unchanged")
+	c.run(0, "third", "secret set shop/db --force", "secret shop/db: changed", "restarted")
+	c.run(0, "", "secret rollback shop/db --no_restart", "rolled back")
+	c.run(0, "first", "secret set shop/db --no_restart", "unchanged")
+}
+
 // Marathon restarts the users of a secret in one deployment. A wrong value reaches only the first, and the restarts continue
 // without the command.
 func TestRestartOfSecretUsers(t *testing.T) {

@@ -36,6 +36,8 @@ func TestChangesKeepOneWriter(t *testing.T) {
 	c.await("^start /shop/db\n$", "exec", "shop/db", "--", "cat", "files/log")
 	c.await("^start /shop/db\n$", "cat", "shop/db", "files/log") // The sandbox shows the files of the volume.
 	c.fails("/shop/db already writes to the volume /shop/data", "apply", group("data", "pg"))
+	edited := `{"id": "/shop", "apps": [` + strings.Replace(definition("pg", "data"), `"cmd"`, `"env": {"TZ": "UTC"}, "cmd"`, 1) + `]}`
+	c.fails("If you have renamed it, add --prune", "apply", "--yes", writeTemporary(t, []byte(edited)))
 	c.fails("/shop/db in another file writes to the volume /shop/data", "apply", app("db", "data"), app("pg", "data"))
 	c.fails("/shop/a in another file writes to the volume /shop/new", "apply", app("a", "new"), app("b", "new"))
 	c.fails("expected a command", "execute", "--app=shop/db")
@@ -86,7 +88,13 @@ func TestChangesKeepOneWriter(t *testing.T) {
 	c.await("", "job", "list")
 	c.succeeds("", "apply", writeTemporary(t, []byte("id: /shop\njobs: [{name: dump, schedule: 0 0 1 1 *, command: exit}]")))
 	const dump = "id: /shop\njobs: [{name: dump, schedule: 0 0 1 1 *, command: exit, container: {type: MESOS, volumes: [{containerPath: out, persistent: {name: %s}}]}}]"
-	c.succeeds("", "apply", writeTemporary(t, fmt.Appendf(nil, dump, "data")))
+	c.succeeds("warning: job dump writes to the volume /shop/data at the same time as /shop/second\n", "apply", writeTemporary(t, fmt.Appendf(nil, dump, "data")))
+	edit := func(old, edited string) string {
+		return writeTemporary(t, fmt.Appendf(nil, strings.Replace(dump, old, edited, 1), "data"))
+	}
+	c.succeeds("! gets the volume data at other instead of out\n", "plan", edit("containerPath: out", "containerPath: other"))
+	c.succeeds("! has no command, and writes to the volume /shop/data at the same time as /shop/second", "plan",
+		edit("command: exit, container: {", "shell: false, container: {image: postgres, "))
 	c.succeeds("warning: job dump no longer writes to the volume data\n", "apply", writeTemporary(t, fmt.Appendf(nil, dump, "dada")))
 	c.succeeds("", "secret", "set", "shop/password", "--file="+writeTemporary(t, []byte("value")))
 	c.succeeds("(?s)volume /shop/data stays.*job dump stays.*secret shop/password stays", "app", "delete", "--group", "shop")

@@ -72,3 +72,35 @@ func (c *shared) testPages(t *testing.T) {
 		t.Errorf("after the changes: %s", list)
 	}
 }
+
+// The forms choose a group and a network with which a deployer's definitions are valid.
+func TestWebUIFormsOfDeployer(t *testing.T) {
+	t.Parallel()
+	b := openBrowser(t)
+	c := startShared(t)
+	c.must(t, "ops", "access", "grant", "ann", "deployer", "/shop")
+	b.must("Page.navigate", map[string]any{"url": "http://" + c.master.address + "/"}, nil)
+	b.logIn("ann", "secret")
+	b.awaitText("Live", "ann")
+
+	b.visit("#/jobs")
+	b.press("New job")
+	b.fill("name", "dump")
+	b.fill("image", "troupe.internal/shop/tool:1")
+	b.fill("command", "true")
+	b.fill("schedule", "0 0 1 1 *")
+	b.fits("job-form", os.Getenv("PICTURES"))
+	b.press("Create")
+	b.awaitText("Job dump")
+	b.press("Edit…")
+	b.awaitText("Nothing to change.")
+	b.key("Escape", 27)
+
+	b.visit("#/apps")
+	b.press("New app")
+	b.fill("id", "/shop/worker")
+	b.fill("image", "troupe.internal/shop/tool:1")
+	b.fill("instances", "0")
+	b.press("Deploy")
+	b.awaitText("App /shop/worker")
+}

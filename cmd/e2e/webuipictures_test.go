@@ -120,7 +120,8 @@ func TestWebUIPictures(t *testing.T) {
 		b.must("Page.navigate", map[string]any{"url": "http://" + page.address}, nil)
 		b.awaitText(page.shown)
 		if page.name == "webui" {
-			b.await("the charts are drawn", "document.querySelectorAll('.meter canvas').length === 3")
+			b.await("the charts are drawn", "document.querySelectorAll('.meter canvas').length === 2")
+			b.await("the disk shows the space of files", `/^Disk[1-9]/.test(document.querySelector('.meter:last-child').textContent)`)
 		}
 		if found := b.unnamed(); len(found) > 0 {
 			t.Errorf("%s has %v without a name", page.name, found)
@@ -172,13 +173,13 @@ func (b *browser) photograph(file string) {
 // On narrow screens, the whole menu remains visible when entries for services are added.
 func TestWebUIMenuGrows(t *testing.T) {
 	t.Parallel()
-	master := start(t, "master", "--work_dir="+processtest.TempDir(t), "--service_principals=marathon")
+	master := start(t, "master", "--work_dir="+processtest.TempDir(t), "--service_principals=batch")
 	b := openBrowser(t)
 	b.must("Emulation.setDeviceMetricsOverride", map[string]any{"width": 400, "height": 800, "deviceScaleFactor": 1, "mobile": false}, nil)
 	b.must("Page.navigate", map[string]any{"url": "http://" + master.address + "/#/log"}, nil)
-	b.awaitText("Log of this master")
-	start(t, "marathon", "--master="+master.address, "--work_dir="+processtest.TempDir(t), "--mesos_authentication_principal=marathon")
-	b.awaitText("Apps")
+	b.awaitText("Log of this master", "Apps", "Jobs") // Their services need not run.
+	start(t, "batch-queue", "--master="+master.address, "--work_dir="+processtest.TempDir(t), "--mesos_authentication_principal=batch")
+	b.awaitText("Batch")
 	eventually(t, "the menu is visible", func() error {
 		if wrong := b.eval(misfits); wrong != "" {
 			return errors.New(wrong)

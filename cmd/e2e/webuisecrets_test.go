@@ -45,3 +45,35 @@ func TestWebUISecrets(t *testing.T) {
 	b.fits("secrets", os.Getenv("PICTURES"))
 	c.run(0, "", "app delete --force shop/web")
 }
+
+// The form of an app gives it a domain, a secret and a volume, and shows them again.
+func TestWebUIFormWithSecretAndVolume(t *testing.T) {
+	t.Parallel()
+	b := openBrowser(t)
+	c := newSecretCluster(t)
+	c.startSingleMaster()
+	c.startAgent()
+	c.marathon = c.startService("marathon")
+	c.run(0, "sesame", "secret set shop/db")
+	b.must("Page.navigate", map[string]any{"url": "http://" + c.master.address + "/#/apps"}, nil)
+	b.press("New app")
+	b.fill("id", "/shop/web")
+	b.fill("cmd", `echo "length ${#PASSWORD}" >> files/log; cat files/log; exec sleep 1000`)
+	b.fill("domain", "shop.localhost")
+	b.fill("secrets", "PASSWORD=shop/db")
+	b.fill("volumes", "data:files:8MB")
+	b.awaitText("Creates the app with 1 instance.")
+	b.fits("app-form", os.Getenv("PICTURES"))
+	b.press("Deploy")
+	b.awaitText("App /shop/web", "shop.localhost")
+	c.await("app logs shop/web", "length 6")
+	c.await("volume list", "/shop/data")
+	c.await("app list -o json", `"deployments": []`)
+
+	b.press("Edit…")
+	b.awaitText("Nothing to change.")
+	shown := b.eval(`['domain', 'secrets', 'volumes', 'env', 'labels'].map((name) => document.querySelector('dialog form').elements[name].value).join()`)
+	if want := "shop.localhost,PASSWORD=shop/db,data:files:8MB,,"; shown != want {
+		t.Errorf("the form shows %q, want %q", shown, want)
+	}
+}

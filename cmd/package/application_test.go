@@ -20,7 +20,9 @@ func TestApplication(t *testing.T) {
 	a := &application{site: newSite(t)}
 	a.serveImages(applicationImages(t))
 	a.deploy()
+	a.firstImage = strings.TrimSpace(a.hosts[0].MustRun("troupe image list -o name"))
 	a.step("add a worker and a log shipper, and invite hosts", anyFails, a.invite)
+	a.compareShippedLines()
 	a.step("add two hosts", noneFails, a.grow)
 	a.step("fail a migration", noneFails, a.failMigration)
 	a.step("abort one canary and promote the next", noneFails, a.release)
@@ -48,6 +50,10 @@ type application struct {
 	client *client
 	acme   *authority
 	join   string // the command for new hosts
+	// image is the program in the registry. If it is empty, the team builds the program, as in the tutorial.
+	image string
+	// expectedProblems is a condition of jq for the lasting problems that the test causes on purpose.
+	expectedProblems string
 	// firstImage was pushed while the first host was the only one.
 	firstImage string
 	// lostFrom and lostUntil are the times between which acknowledged rows may be lost, because the dump is older.
@@ -177,6 +183,10 @@ func (a *application) save(h *host, page, name string) {
 	_, file, _ := strings.Cut(readPage(a.t, page), "`"+name+"`")
 	_, file, _ = strings.Cut(file, "```yaml\n")
 	file, _, _ = strings.Cut(file, "```")
+	if a.image != "" {
+		image := `image: "` + a.image + `"`
+		file = strings.NewReplacer("build: ../src", image, "image: troupe.internal/prod/web", image).Replace(file)
+	}
 	h.MustRun(asUser("mkdir -p shop; cat > " + name + " <<'END'\n" + file + "END"))
 }
 

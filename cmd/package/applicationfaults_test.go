@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -31,7 +32,8 @@ func (a *application) failOver() {
 // awaitHealth waits until the cluster has no problem. Elections can add up to a warning that lasts for minutes, and a
 // kernel without WireGuard causes a notice.
 func (a *application) awaitHealth(from *host) {
-	from.Await(`troupe trouble -o json | jq -e '.troubles // [] | map(select(.kind != "restless_leaders" and .kind != "tunnel_slow")) | debug == []'`)
+	from.Await(`troupe trouble -o json | jq -e '.troubles // [] | map(select((.kind | IN("restless_leaders", "tunnel_slow")) or ` +
+		cmp.Or(a.expectedProblems, "false") + ` | not)) | debug == []'`)
 }
 
 // reloadFirewalls does what a restart of Debian's nftables.service does.

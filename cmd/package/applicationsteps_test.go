@@ -17,13 +17,14 @@ func (a *application) deploy() {
 	a.acme.configure(h)
 	h.enter(tutorial, "sudo systemctl enable --now troupe-master troupe-agent troupe-marathon troupe-chronos troupe-lb")
 	h.await("getting-started", "troupe app list", "^")
-	a.startBuilder()
-	h.installDocker()
-	h.writeSource("1")
+	if a.image == "" {
+		a.startBuilder()
+		h.installDocker()
+		h.writeSource("1")
+	}
 	a.save(h, tutorial, "shop/prod.yaml")
 	h.enter(tutorial, "head -c 24 /dev/urandom | base64 | troupe secret set prod/db")
 	h.enter(tutorial, "troupe apply shop")
-	a.firstImage = strings.TrimSpace(h.MustRun("troupe image list -o name"))
 	a.acme.awaitCertificate(h)
 	a.acme.RenewAfter(0)
 	a.client.addEntry(h.address)
@@ -43,7 +44,6 @@ func (a *application) invite() {
 	if after := first.MustRun(processes); after != before {
 		a.t.Errorf("the web app's instances were the processes %s, and are %s", before, after)
 	}
-	a.compareShippedLines()
 }
 
 // compareShippedLines checks that the log shipper has read the lines that the database wrote at its start.

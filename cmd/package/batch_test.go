@@ -19,6 +19,8 @@ func TestBatchOnThreeHosts(t *testing.T) {
 		h.MustRun("systemctl is-active troupe-batch && useradd --create-home --groups=troupe ada")
 		h.Await("troupe batch list | grep 'early.*succeeded'")
 	}
+	// The package adds the configuration on a host that has joined with an earlier version.
+	third.MustRun("mv /etc/troupe/batch.yaml /tmp/ && /var/lib/dpkg/info/troupe.postinst configure && cmp /etc/troupe/batch.yaml /tmp/batch.yaml")
 	second.Await(`troupe agents -o json | jq -e 'map(select(.active)) | length == 3'`)
 	second.MustRun(`su - ada -c 'eval "$(troupe batch env)"; sbatch --wait -N3 --wrap="srun touch step"'`)
 	for _, h := range s.hosts {

@@ -77,4 +77,8 @@ func TestLaptop(t *testing.T) {
 	first.MustRun("troupe revoke ci && troupe token list | grep other && ! troupe token list | grep ^ci")
 	laptop.Await(asUser("troupe agents 2>&1 | grep 401"))
 	refused("troupe revoke host2", "runs a master")
+
+	// The tokens of a client outlive its earlier permissions, so the invitation names them.
+	laptop.MustRun("export HOME=/tmp; " + first.MustRun("troupe invite --client=dan 2>/dev/null") + "\ntroupe token create dans --admin=/")
+	first.MustRun("troupe invite --client=dan --viewer=/shop 2>&1 | grep '^# warning: .* stay valid: dans;'")
 }

@@ -62,6 +62,8 @@ contents:
   # Slurm's commands, outside of PATH. `troupe batch env` adds them.
   - {type: dir, dst: /usr/libexec/troupe/slurm}
   - {type: symlink, src: ../../../bin/troupe, dst: /usr/libexec/troupe/slurm/sacct}
+  - {type: symlink, src: ../../../bin/troupe, dst: /usr/libexec/troupe/slurm/sacctmgr}
+  - {type: symlink, src: ../../../bin/troupe, dst: /usr/libexec/troupe/slurm/salloc}
   - {type: symlink, src: ../../../bin/troupe, dst: /usr/libexec/troupe/slurm/sbatch}
   - {type: symlink, src: ../../../bin/troupe, dst: /usr/libexec/troupe/slurm/scancel}
   - {type: symlink, src: ../../../bin/troupe, dst: /usr/libexec/troupe/slurm/scontrol}

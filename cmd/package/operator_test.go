@@ -18,7 +18,7 @@ import (
 
 var (
 	operatorDuration = flag.Duration("duration", 0, "duration of TestRandomOperator; 0: skip it")
-	operatorSeed     = flag.Uint64("seed", 0, "seed of TestRandomOperator; 0: choose one")
+	operatorSeed     = flag.Uint64("seed", 0, "seed of TestRandomOperator and TestSoak; 0: choose one")
 )
 
 const (

@@ -82,8 +82,7 @@ func (o *operator) typeCommands(limit int) {
 	}
 }
 
-// shopFile has the ID of the database and the revision as parameters. An update changes no variable, because Marathon would then
-// take a renamed app for another program, which may share the volume.
+// shopFile has the ID of the database and the revision as parameters.
 const shopFile = `
 id: /shop
 apps:

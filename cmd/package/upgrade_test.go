@@ -19,10 +19,12 @@ func TestUpgradeFromRelease(t *testing.T) {
 	if !*releaseCheck {
 		t.Skip("runs only with -release")
 	}
+	images := applicationImages(t) // Building a package changes the directory.
 	current := onlyPackage(t, makePackages(t, []string{"deb"}, version.Number))
 	released := onlyPackage(t, releasedPackages(t))
 	t.Run("features", func(t *testing.T) { upgradeFeatures(t, newUpgrade(t, released, current)) })
 	t.Run("volumes", func(t *testing.T) { upgradeVolumes(t, newUpgrade(t, released, current)) })
+	t.Run("application", func(t *testing.T) { upgradeApplication(t, released, current, images) })
 }
 
 // Three hosts of the last release are upgraded one by one, with a failover of the master and of Marathon after each. Tasks

@@ -36,6 +36,7 @@ type Machine struct {
 	first        []string // the command of the first process
 	ready        string   // a script that succeeds when the boot is complete
 	env          []string
+	shared       string // folders of the host, as FROM:TO with spaces in between
 	disk         disk
 	card         *card // nil: it uses the network of the thread that starts it
 
@@ -113,7 +114,7 @@ func (m *Machine) PowerOn() {
 	m.t.Helper()
 	line := append([]string{"--mount=" + m.disk.namespace, "unshare", "--mount", "/bin/sh", "-c", boot, "boot", m.system, m.disk.folder, m.name}, m.first...)
 	first := exec.Command("nsenter", line...)
-	first.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"}
+	first.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "SHARED_FOLDERS=" + m.shared}
 	first.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC, Pdeathsig: syscall.SIGKILL}
 	first.Stdout, first.Stderr = &m.console, &m.console
 	if err := m.card.connect(first.Start); err != nil {

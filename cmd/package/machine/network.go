@@ -57,10 +57,18 @@ func (m *Machine) IP(line string) {
 // RunInNetwork runs a program of the host, such as nft, in the network of a machine.
 func (m *Machine) RunInNetwork(line string) {
 	m.t.Helper()
+	m.OutputInNetwork(line)
+}
+
+// OutputInNetwork is like RunInNetwork, and returns the program's output.
+func (m *Machine) OutputInNetwork(line string) string {
+	m.t.Helper()
 	arguments := append([]string{"--target=" + strconv.Itoa(m.init.Process.Pid), "--net"}, strings.Fields(line)...)
-	if output, err := exec.Command("nsenter", arguments...).CombinedOutput(); err != nil {
+	output, err := exec.Command("nsenter", arguments...).CombinedOutput()
+	if err != nil {
 		m.t.Fatalf("%s: %v: %s", line, err, output)
 	}
+	return string(output)
 }
 
 // Switch connects the networks of machines, which were booted after separate calls of EnterNetwork. The one at the center

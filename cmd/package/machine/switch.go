@@ -21,6 +21,7 @@ import (
 //	host := network.Boot("host1", "10.0.0.1")
 //	connection, err := network.Dial(ctx, "tcp", "10.0.0.1:80")
 type Network struct {
+	shared    string // see Share
 	t         testing.TB
 	namespace *os.File
 	cards     int
@@ -47,10 +48,15 @@ func NewNetwork(t testing.TB, address string) *Network {
 func (n *Network) Boot(name, address string) *Machine {
 	n.t.Helper()
 	m := newDebian(n.t, name)
+	m.shared = n.shared
 	n.cards++
 	m.card = &card{network: n, number: n.cards, address: address}
 	return m.begin()
 }
+
+// Share mounts a folder of the host in the machines that boot from now on, like a network file system. The paths must have no
+// spaces or colons.
+func (n *Network) Share(from, to string) { n.shared += " " + from + ":" + to }
 
 // Dial connects to an IP address in the network. Any goroutine can call it.
 func (n *Network) Dial(ctx context.Context, protocol, address string) (connection net.Conn, err error) {

@@ -1,0 +1,43 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/troupe-project/troupe/isolation/host/hosttest"
+	"github.com/troupe-project/troupe/isolation/network/networktest"
+)
+
+// The example of the manual runs on real Spark. SPARK_PREFIX is a conda environment with pyspark and openjdk.
+func TestSparkAsTwoApps(t *testing.T) {
+	prefix := os.Getenv("SPARK_PREFIX")
+	if prefix == "" {
+		t.Skip("runs only with SPARK_PREFIX, as in `task release-check`")
+	}
+	if !networktest.Alone(t) { // The example has fixed ports.
+		return
+	}
+	if got := run(t, "ip", nil, "link", "set", "lo", "up"); got.status != 0 {
+		t.Fatal(got)
+	}
+	homes, _ := filepath.Glob(prefix + "/lib/python3*/site-packages/pyspark")
+	page, err := os.ReadFile("../../docs/batch.md")
+	if err != nil || len(homes) == 0 {
+		t.Fatalf("can't find the page, or pyspark in %s: %v", prefix, err)
+	}
+	_, example, _ := strings.Cut(string(page), "## Run Spark")
+	variables := "JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1 SPARK_LOCAL_IP=127.0.0.1 SPARK_HOME=" + homes[0] + " PATH=" + prefix + "/bin:/usr/bin:/bin"
+	example = strings.NewReplacer(
+		"/opt/spark/bin", "env "+variables+" "+homes[0]+"/bin", "/opt/spark", homes[0],
+		"host1", "127.0.0.1", "user: spark", "user: "+hosttest.User(),
+	).Replace(example)
+	blocks := regexp.MustCompile("(?s)```\\w+\n(.*?)```").FindAllStringSubmatch(example, 2)
+	apply, submit, _ := strings.Cut(blocks[1][1], "\n")
+	sh, _ := batchShell(t, "--marathon", "--marathon_port=0", "--resources=cpus:4;mem:8192")
+	sh("cat > spark.yaml <<'END'\n"+blocks[0][1]+"\nEND\n"+apply+"; echo $?", "…\n0")
+	sh(submit, "…Pi is roughly 3.1…")
+	sh("troupe app scale spark/worker 0 && troupe app scale spark/master 0; echo $?", "…\n0")
+}

@@ -1,0 +1,6 @@
+# Time limits with their warnings. The shortest limit is a minute.
+printf '#!/bin/bash\ntrap "echo warned" USR1\nwhile :; do sleep 1 & wait; done 2> /dev/null' > listen; chmod +x listen
+try 'submit -t 1 --signal=B:USR1@20 listen; submit -t 1 -N2 --signal=10@20 --wrap="srun listen"'
+try 'srun -Q -t 1 sleep 1000 2> /dev/null || echo failed'
+recorded 1,2,3 3
+try 'grep warned slurm-[12].out; sacct -X -o JobID,State,ExitCode'

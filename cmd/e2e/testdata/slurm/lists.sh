@@ -1,0 +1,22 @@
+# The lists of waiting and running jobs and of hosts, and how jobs are canceled.
+try 'sinfo -o %P; sinfo -N; sinfo -o "%D %c %m %G %C %F %T %a %l"; sinfo -n host2; sinfo -s -n host1'
+try 'scontrol show hostnames "a[08-10,12],b"'
+try 'scontrol show config | grep -E "^(ClusterName|MpiDefault|SLURM_VERSION|SelectType) "'
+try 'scontrol show node host1 | grep -Eo "\b(NodeName|CPUTot|RealMemory|State)=\S*"'
+try 'submit -J long-name-of-job -t 1-2 --mem=2G --exclusive --comment=note --wrap="echo \$SLURM_CPUS_ON_NODE; exec sleep 1000"'
+await 'test -s slurm-1.out'
+try 'cat slurm-1.out; sinfo -h -o "%t %D %C" | sort'
+try 'submit -J long-name-of-job -d singleton --mem=10 --wrap=true; submit -d afterok:1 --mem=10 --wrap=true'
+try 'submit -J array -a 1-5,9%1 --mem=10 --wrap="touch began; exec sleep 1000"'
+await 'test -e began && [ $(squeue -t PD | grep -Ec "Dependency|JobArrayTaskLimit") = 3 ]'
+try 'squeue -t PD; squeue -l -j 3 | tail -n +2'
+try 'squeue --me -o "%.12i|%8j|%u|%T|%l|%D|%C|%m|%k|%F|%K" -S i -t R'
+try 'squeue --noheader -o "%i %t" -t all -u root -r | sort'
+try 'squeue -j 3 -O jobid,name:.8,state:10x,dependency:30'
+try 'scancel 4_[3-4]; squeue -h -n array -o %i'
+try 'scancel -t PD -n array; squeue -h -n array -o %i'
+try 'scancel 1,4'
+finish
+try 'squeue -j 1; squeue -h -t all -j 1,2,3 -S i "--format=%i|%T"'
+recorded 1 1
+differs canceled 'sacct -nXP -j 1 -o State'

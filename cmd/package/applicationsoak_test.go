@@ -1,0 +1,159 @@
+package main
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+var soakDuration = flag.Duration("soak", 0, "duration of TestSoak; 0: skip it")
+
+// The application of TestApplication runs for a long time. Each round has a deployment, jobs, a snapshot and a random fault. No
+// acknowledged row is lost, and the first host doesn't use more and more resources. Its daemons never restart, because that
+// would hide a leak.
+func TestSoak(t *testing.T) {
+	if *soakDuration == 0 {
+		t.Skip("runs only with -soak")
+	}
+	seed := cmp.Or(*operatorSeed, rand.Uint64N(1_000_000)+1)
+	t.Log("seed", seed)
+	dice := rand.New(rand.NewPCG(seed, 0))
+	a := &application{site: newSite(t), image: "shop:1", expectedProblems: repeatedKills}
+	a.serveImages(applicationImages(t))
+	a.serveRepository()
+	a.deploy()
+	a.step("invite hosts", anyFails, a.invite)
+	a.step("add two hosts", noneFails, a.grow)
+	first := a.hosts[0]
+	for _, h := range a.hosts {
+		h.installRestic()
+		h.MustRun("systemctl enable --now troupe-batch")
+	}
+	first.MustRun("troupe snapshot setup --kit=recovery.kit --to=" + repository)
+
+	samples := map[string][]int{}
+	for round, began := 1, time.Now(); time.Since(began) < *soakDuration; round++ {
+		a.step(fmt.Sprint("round ", round), noneFails, func() { a.doRoutineWork(strconv.Itoa(round%2 + 1)) })
+		for name, value := range first.measureResources() {
+			samples[name] = append(samples[name], value)
+		}
+		fault, h := soakFaults[dice.IntN(len(soakFaults))], a.hosts[1+dice.IntN(2)]
+		a.step(strings.Replace(fault.name, "HOST", h.name, 1), anyFails, func() {
+			fault.inject(a, h)
+			a.awaitVersions(strconv.Itoa(round%2 + 1))
+			a.awaitHealth(first)
+		})
+	}
+	for _, name := range slices.Sorted(maps.Keys(samples)) {
+		if t.Log(name, samples[name]); len(samples[name]) < minSamples {
+			t.Fatalf("%d rounds are too few to detect growth; raise -soak", len(samples[name]))
+		}
+		growing := keepsGrowing(samples[name])
+		if name == logSize {
+			growing = slices.Max(samples[name]) > maxLogSize
+		}
+		if growing {
+			t.Errorf("the %s keeps growing", name)
+		}
+	}
+}
+
+// doRoutineWork releases a version of the web app while batch jobs run, and backs up the database.
+func (a *application) doRoutineWork(version string) {
+	h := a.hosts[0]
+	job := h.MustRun("troupe batch submit --array=0-9 --cpus=0.2 --mem=32MB --image=redis -- true")
+	a.image = "shop:" + version
+	a.save(h, tutorial, "shop/prod.yaml")
+	h.MustRun(asUser("troupe apply shop && troupe app promote prod/web"))
+	a.awaitVersions(version)
+	saved := h.MustRun("troupe job run dump && troupe snapshot create prod/data && troupe batch wait " + job)
+	h.MustRun("troupe snapshot delete " + savedSnapshot.FindStringSubmatch(saved)[1]) // A volume can have only 100 requested snapshots.
+	h.Await("troupe job list | grep '^dump .* idle .* succeeded'")
+}
+
+var soakFaults = []struct {
+	name   string
+	inject func(*application, *host)
+}{
+	{"switch off HOST", func(a *application, h *host) {
+		h.PowerOff()
+		pause(time.Minute)
+		a.awaitReturn(h, func() {})
+	}},
+	{"disconnect HOST", func(_ *application, h *host) {
+		h.RunInNetwork("nft add table inet cut ; add chain inet cut incoming { type filter hook prerouting priority raw ; } ; add rule inet cut incoming iifname eth0 drop")
+		pause(time.Minute)
+		h.RunInNetwork("nft delete table inet cut")
+	}},
+	{"kill the daemons of HOST", func(_ *application, h *host) {
+		h.MustRun("systemctl kill --kill-who=main --signal=KILL " + strings.Join(soakedServices, " "))
+		pause(10 * time.Second)
+	}},
+	{"drain and reboot HOST", (*application).maintain},
+	{"kill the database", func(a *application, _ *host) { a.hosts[0].MustRun("kill -KILL $(pgrep --oldest --exact postgres)") }},
+	{"reload the firewalls", func(a *application, _ *host) { a.reloadFirewalls() }},
+}
+
+// repeatedKills selects the problems that are reported for some minutes if a fault kills the same program twice in a row.
+const repeatedKills = `.kind == "agent_restarts" or (.text | test("app /prod/db fails repeatedly.*signal Killed"))`
+
+var soakedServices = []string{"troupe-master", "troupe-agent", "troupe-marathon", "troupe-chronos", "troupe-batch", "troupe-lb"}
+
+// measureResources returns the amounts that a leak would increase, by their names.
+func (h *host) measureResources() map[string]int {
+	scripts := map[string]string{
+		"number of mounts":             "wc -l < /proc/1/mountinfo",
+		"number of network interfaces": "grep --count : /proc/net/dev",
+		"number of processes":          "pgrep --count .",
+		logSize:                        "du --apparent-size -k /var/lib/mesos/quorum/log | cut -f1",
+	}
+	for _, daemon := range soakedServices {
+		process := "/proc/$(systemctl show --value --property=MainPID " + daemon + ")"
+		scripts["memory of "+daemon+" (MB)"] = "awk '/^RssAnon/ {print int($2 / 1024)}' " + process + "/status"
+		scripts["number of open files of "+daemon] = "ls " + process + "/fd | wc -l"
+	}
+	amounts := map[string]int{"number of network rules": strings.Count(h.OutputInNetwork("nft list ruleset"), "\n")}
+	for name, script := range scripts {
+		amount, err := strconv.Atoi(strings.TrimSpace(h.MustRun(script)))
+		if err != nil {
+			h.t.Fatalf("measure the %s: %v", name, err)
+		}
+		amounts[name] = amount
+	}
+	return amounts
+}
+
+const (
+	minSamples = 8
+	// The log is meant to grow, until a master replaces 4 MB of entries with a snapshot of its state.
+	logSize, maxLogSize = "size of the masters' log (KB)", 6 << 10
+)
+
+// keepsGrowing reports whether the whole last quarter of the samples is at least 10 % above the whole second one. Caches and
+// histories fill during the first quarter.
+func keepsGrowing(samples []int) bool {
+	n := len(samples)
+	return slices.Min(samples[n*3/4:])*10 >= slices.Max(samples[n/4:n/2])*11
+}
+
+func TestKeepsGrowing(t *testing.T) {
+	for _, c := range []struct {
+		samples []int
+		want    bool
+	}{
+		{[]int{20, 21, 22, 23, 24, 25, 26, 27}, true},
+		{[]int{5, 15, 20, 21, 20, 22, 21, 22}, false},
+		{[]int{10, 20, 30, 40, 50, 60, 70, 10}, false},
+	} {
+		if got := keepsGrowing(c.samples); got != c.want {
+			t.Errorf("keepsGrowing(%v) is %v, want %v", c.samples, got, c.want)
+		}
+	}
+}
