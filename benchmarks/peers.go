@@ -151,7 +151,7 @@ func (c *contest) crash(ctx context.Context) []report.Measurement {
 		}
 	}
 	c.all(step{Action: removeStep})
-	return c.times(row, formerName, 14)
+	return c.times(row, 72)
 }
 
 func (c *contest) submit() []report.Measurement {
@@ -160,7 +160,7 @@ func (c *contest) submit() []report.Measurement {
 		one.measure(row, step{Action: submitStep})
 		one.do(step{Action: removeStep})
 	}
-	return c.times(row, formerName, 1.7)
+	return c.times(row, 53)
 }
 
 func (c *contest) scale() []report.Measurement {
@@ -172,7 +172,7 @@ func (c *contest) scale() []report.Measurement {
 		one.measure(down, step{Action: changeStep})
 	}
 	c.all(step{Action: removeStep})
-	return append(c.times(up, swarmName, 14), c.times(down, formerName, 2.9)...)
+	return append(c.times(up, 14), c.times(down, 32)...)
 }
 
 func (c *contest) update() []report.Measurement {
@@ -186,18 +186,16 @@ func (c *contest) update() []report.Measurement {
 		one.measure(row, step{Action: changeStep, Service: updated})
 		one.do(step{Action: removeStep})
 	}
-	return c.times(row, formerName, 2)
+	return c.times(row, 32)
 }
 
 func (c *contest) shortTasks() []report.Measurement {
 	n := 4 * c.peers.instances
 	row := fmt.Sprintf("%d short tasks from an image", n)
 	for _, one := range slices.Concat(c.alternate(3, 1)...) {
-		if one.name != formerName || len(one.results[row]) == 0 { // It is slow, and no goal refers to it.
-			one.measure(row, step{Action: tasksStep, Tasks: n})
-		}
+		one.measure(row, step{Action: tasksStep, Tasks: n})
 	}
-	return c.times(row, swarmName, 14)
+	return c.times(row, 14)
 }
 
 // idle measures all contenders at the same time, since they hardly use the CPUs.
@@ -217,11 +215,11 @@ func (c *contest) idle(ctx context.Context) []report.Measurement {
 			Name: fmt.Sprintf("idle CPU time in %.0f s with %d instances", window.Seconds(), n), Unit: "ms", Value: r.CPU.total(), Note: r.CPU.String(),
 		})
 	}
-	return append(c.ratios(memory, swarmName, 3), c.ratios(cpu, swarmName, 4)...)
+	return append(c.ratios(memory, 3), c.ratios(cpu, 4)...)
 }
 
-// times returns the results of a row. The goal is a speed-up over the contender named peer.
-func (c *contest) times(row, peer string, goal float64) []report.Measurement {
+// times returns the results of a row. The goal is a speed-up over Swarm.
+func (c *contest) times(row string, goal float64) []report.Measurement {
 	var measured []report.Measurement
 	for _, one := range c.contenders {
 		var wall []time.Duration
@@ -236,16 +234,16 @@ func (c *contest) times(row, peer string, goal float64) []report.Measurement {
 		m.Note += fmt.Sprintf("; CPU time %.0f ms", cpu/float64(len(wall)))
 		measured = append(measured, m)
 	}
-	return c.ratios(measured, peer, goal)
+	return c.ratios(measured, goal)
 }
 
 // ratios takes a measurement of each contender. It returns the first one, and a line with its lead over each other one.
-func (c *contest) ratios(measured []report.Measurement, peer string, goal float64) []report.Measurement {
+func (c *contest) ratios(measured []report.Measurement, goal float64) []report.Measurement {
 	lines := []report.Measurement{measured[0]}
 	for i, other := range measured[1:] {
 		name := c.contenders[i+1].name
 		line := report.Measurement{Name: "lead over " + name, Unit: "×", Rate: true, Value: other.Value / measured[0].Value}
-		if line.Note = fmt.Sprintf("%s; %s", other.Amount(), other.Note); name == peer {
+		if line.Note = fmt.Sprintf("%s; %s", other.Amount(), other.Note); name == swarmName {
 			line.Goal = goal
 		}
 		lines = append(lines, line)

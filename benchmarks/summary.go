@@ -1,20 +1,22 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 )
 
 const (
 	resultsPage = "benchmarks/README.md"
 	readmePage  = "README.md"
-	summaryHead = "| measured | result | |\n|---|---|---|\n"
+	summaryHead = "| measured | result | peer | method |\n|---|---|---|---|\n"
 )
 
 // headlines are the figures in the README. Each repeats the row of resultsPage with this name.
 var headlines = []struct{ label, row string }{
-	{"a new service from an image, until it answers", "submit until the service answers"},
+	{"a new service from an image that is already unpacked, until it answers", "submit until the service answers"},
 	{"the same service from 1 to 50 instances", "scale from 1 to 50"},
 	{"replacement of a killed instance", "`kill -9` of an instance until its replacement answers"},
 	{"allocation over 10,000 agents and 500 frameworks", "all offered: 10000 agents, 500 frameworks"},
@@ -55,9 +57,19 @@ func summarize(repository string) (string, error) {
 		if !found {
 			return "", fmt.Errorf("%s has no row %q", resultsPage, headline.row)
 		}
-		cells := strings.SplitN(row, " | ", 3)
+		cells := strings.SplitN(row, " | ", 4)
 		method, _, _ := strings.Cut(cells[1], "; CPU time")
-		table += fmt.Sprintf("| %s | %s | %s |\n", headline.label, cells[0], method)
+		table += fmt.Sprintf("| %s | %s | %s | %s |\n", headline.label, cells[0], cmp.Or(cells[2], lead(row)), method)
 	}
 	return before + table + "\n" + after, nil
+}
+
+var leadRow = regexp.MustCompile(`^.*\n(?:\| lead over ` + formerName + `.*\n)?\| lead over (\w+) \| (\S+) \|`)
+
+// lead returns the lead over a peer that follows the first of these rows, or nothing.
+func lead(rows string) string {
+	if found := leadRow.FindStringSubmatch(rows); found != nil {
+		return found[2] + " as fast as " + found[1]
+	}
+	return ""
 }

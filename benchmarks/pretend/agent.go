@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-project/troupe/actors/framework"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/version"
 	"github.com/troupe-project/troupe/messages/wire"
 )
 
@@ -116,7 +117,7 @@ var capabilities = []*mesos.AgentInfo_Capability{
 
 func (a *agent) registration() actors.Message {
 	if a.fleet.Running == 0 && a.fleet.Completed == 0 {
-		return &wire.RegisterAgent{Agent: a.info(), Version: new("1.12.0"), AgentCapabilities: capabilities}
+		return &wire.RegisterAgent{Agent: a.info(), Version: new("1.12.0"), AgentCapabilities: capabilities, TroupeVersion: new(version.Reported())}
 	}
 	return a.reregistration()
 }
@@ -138,6 +139,7 @@ func (a *agent) reregistration() *wire.ReregisterAgent {
 	framework := a.framework()
 	msg := &wire.ReregisterAgent{
 		Agent: info, Version: new("1.12.0"), AgentCapabilities: capabilities, Frameworks: []*mesos.FrameworkInfo{framework},
+		TroupeVersion: new(version.Reported()),
 	}
 	for i := range a.fleet.Running {
 		msg.Tasks = append(msg.Tasks, a.task("running", i, mesos.TaskState_TASK_RUNNING))
