@@ -29,6 +29,7 @@ func TestWatchesAreRestoredFirst(t *testing.T) {
 				client, server := net.Pipe()
 				defer client.Close()
 				defer server.Close()
+				defer synctest.Wait() // The response is released before the write of the watches returns.
 				go io.Copy(io.Discard, server)
 				conn := newWatchOrder(client)
 				send := func(kind uint32) {
