@@ -290,3 +290,11 @@ var systemPaths = []string{"/dev", "/proc", "/sys", "/run", "/var/run", "/lib/mo
 func IsSystemPath(name string) bool {
 	return name == "/" || slices.ContainsFunc(systemPaths, func(system string) bool { return strings.HasPrefix(name+"/", system+"/") })
 }
+
+// WrittenHostPath returns the clean hostPath of a mount with which an app can write data; empty for other mounts. A relative one is in the sandbox.
+func WrittenHostPath(hostPath, mode string) string {
+	if hostPath == "" || strings.EqualFold(mode, "RO") || IsSystemPath(path.Clean(hostPath)) {
+		return ""
+	}
+	return path.Clean(hostPath)
+}

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/pattern"
 )
 
@@ -54,8 +53,7 @@ func (m *Marathon) dataPaths(a *pb.App) (paths []string) {
 		paths = append(paths, mount.path)
 	}
 	for _, volume := range a.GetContainer().GetVolumes() {
-		isOfHost := volume.GetHostPath() != "" && !namedvolume.IsSystemPath(path.Clean(volume.GetHostPath()))
-		if !isNamed(volume) && volume.GetMode() != "RO" && (isOfHost || volume.Persistent != nil || volume.External != nil) {
+		if !isNamed(volume) && volume.GetMode() != "RO" && (writtenHostPath(volume) != "" || volume.Persistent != nil || volume.External != nil) {
 			paths = append(paths, path.Clean(volume.GetContainerPath()))
 		}
 	}

@@ -117,9 +117,10 @@ func writtenVolumes(id string, fields object) map[string]bool {
 // writtenHostPaths returns the paths of the host with data to which an app can write.
 func writtenHostPaths(fields object) (paths []string) {
 	for _, volume := range listAt(fields, "container", "volumes") {
-		source, _ := field(volume, "hostPath").(string)
-		if mode, _ := field(volume, "mode").(string); path.IsAbs(source) && !namedvolume.IsSystemPath(path.Clean(source)) && !strings.EqualFold(mode, "RO") {
-			paths = append(paths, path.Clean(source))
+		hostPath, _ := field(volume, "hostPath").(string)
+		mode, _ := field(volume, "mode").(string)
+		if source := namedvolume.WrittenHostPath(hostPath, mode); path.IsAbs(source) {
+			paths = append(paths, source)
 		}
 	}
 	return paths

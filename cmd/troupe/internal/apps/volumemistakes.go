@@ -124,7 +124,7 @@ func (p marathonAddress) warnOfHostPaths(ctx context.Context, warnings io.Writer
 	for _, id := range volume.Apps {
 		app, _ := p.app(ctx, id) // Without the definition, there is no warning.
 		for _, mount := range app.Container.Volumes {
-			if source := path.Clean(mount.HostPath); path.IsAbs(source) && mount.Mode != "RO" && !namedvolume.IsSystemPath(source) {
+			if source := namedvolume.WrittenHostPath(mount.HostPath, mount.Mode); path.IsAbs(source) {
 				fmt.Fprintln(warnings, cli.Printable(fmt.Sprintf("warning: %s also writes to %s on its host; these files are not in %s, "+
 					"so save or move them yourself", id, source, volume.Name)))
 			}

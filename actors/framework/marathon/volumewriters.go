@@ -1,0 +1,191 @@
+package marathon
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-project/troupe/actors/internal/volumes"
+	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/rights"
+)
+
+// Two copies of a database on the same files destroy them. This file refuses a second copy of a program that writes to a named
+// volume, and warns of those that it must allow.
+
+// outsideWriters returns a function that finds the apps outside the file of a change that write to a volume, unless both sides
+// share it. A deleted app counts until its instances have ended. Of two apps that join in one request, only the later finds the other.
+func (m *Marathon) outsideWriters(changes []change) func(change, writableMount) []*pb.App {
+	var users map[string][]*app // read on first use, because most requests add no volume
+	position, declared := map[string]int{}, map[string][]change{}
+	return func(c change, mount writableMount) (writers []*pb.App) {
+		if users == nil {
+			users = m.usersByVolume()
+			for n, other := range changes {
+				if other.after == nil { // The deployment of a request that replaces one app by another doesn't order their steps.
+					continue
+				}
+				position[other.id] = n
+				for _, name := range slices.Compact(slices.Sorted(slices.Values(volumeNames(other.after)))) {
+					declared[name] = append(declared[name], other)
+				}
+			}
+		}
+		for _, a := range users[mount.name] {
+			definition := a.definition()
+			if definition == nil && len(a.instances) > 0 {
+				definition = a.at(a.instances[0].made.version)
+			}
+			if _, isRequested := position[a.id()]; !isRequested && !slices.Contains(c.asked.GetAcceptedWriters(), a.id()) {
+				writers = append(writers, definition)
+			}
+		}
+		for _, other := range declared[mount.name] {
+			if _, wrote := writableMountOf(other.before, mount.name); other.asked.GetFile() != c.asked.GetFile() && (wrote || position[other.id] < position[c.id]) {
+				writers = append(writers, other.after)
+			}
+		}
+		return slices.DeleteFunc(writers, func(definition *pb.App) bool {
+			other, writes := writableMountOf(definition, mount.name)
+			return !writes || other.shared && mount.shared
+		})
+	}
+}
+
+// checkWriters rejects an app that would run the program of another one on the same files, as after renaming a database.
+func (m *Marathon) checkWriters(p *problems, changes []change) {
+	writers := m.outsideWriters(changes)
+	for _, c := range changes {
+		for _, mount := range addedMounts(c) {
+			if m.rights().Level(appid.Parent(mount.name)) < rights.Deployer {
+				continue // The sender may not learn about the volume's other apps.
+			}
+			for _, other := range writers(c, mount) {
+				if theirs, _ := writableMountOf(other, mount.name); !isSecondCopy(c.after, other, theirs.path == mount.path) {
+					continue
+				}
+				who, advice := other.GetId()+" already", "delete "+other.GetId()+" first, or apply the file of its group with --prune; the volume keeps its data. To run both, declare them in one file"
+				if slices.ContainsFunc(changes, func(declared change) bool { return declared.after == other }) {
+					who, advice = other.GetId()+" in another file", "apply only one of them. To run both, declare them in one file"
+				} else if m.apps.Get(other.GetId()).definition() == nil {
+					advice = "it was deleted, so wait until its instances have ended"
+				}
+				p.at = c.at
+				p.add(fmt.Sprintf("/container/volumes(%d)/persistent/name", mount.index),
+					"%s writes to the volume %s with the same program, and a second copy can destroy the data; %s", who, mount.name, advice)
+			}
+		}
+	}
+}
+
+// formerWriter returns why the instances of an app wait for another app to leave one of their volumes; empty if they don't. That app
+// no longer wants to write to it, but still has an instance that does. Apps that were writing together don't wait for each other.
+func (m *Marathon) formerWriter(d *demand) string {
+	if d.purpose != forInstances {
+		return ""
+	}
+	a := d.app
+	for _, mount := range writableMounts(a.current()) {
+		g := m.volumes.Current(mount.name)
+		if !m.volumes.Usable(g) {
+			return ""
+		}
+		for _, other := range m.apps {
+			if _, stays := writableMountOf(other.definition(), mount.name); other == a || stays && other.definition().GetInstances() > 0 {
+				continue
+			}
+			for _, i := range other.instances {
+				if i.agent.id.GetValue() != g.AgentId {
+					continue
+				}
+				theirs, writes := writableMountOf(other.at(i.made.version), mount.name)
+				then := definitionAt(a.record, i.made.version)
+				if _, wasPair := writableMountOf(then, mount.name); writes && !(theirs.shared && mount.shared) && !(wasPair && then.GetInstances() > 0) {
+					return fmt.Sprintf("volume %s is still in use by an old instance of %s, which must stop first; see `troupe why %[2]s`", mount.name, other.id())
+				}
+			}
+		}
+	}
+	return ""
+}
+
+// isSecondCopy reports whether an app has the command of another one, a version of its image, and no variable that could give it
+// another role. With the volume at the same path, it may also lack variables: a database needs most of them only at its first start.
+func isSecondCopy(a, of *pb.App, samePath bool) bool {
+	for _, name := range sortedKeys(a.GetEnv()) {
+		if !volumes.IsPassword(name) && !proto.Equal(a.Env[name], of.GetEnv()[name]) {
+			return false
+		}
+	}
+	return a.GetCmd() == of.GetCmd() && slices.Equal(a.GetArgs(), of.GetArgs()) && sameRepository(a, of) && (samePath || len(a.GetEnv()) == len(of.GetEnv()))
+}
+
+func sameRepository(a, b *pb.App) bool {
+	return volumes.Repository(a.GetContainer().GetDocker().GetImage()) == volumes.Repository(b.GetContainer().GetDocker().GetImage())
+}
+
+// checkSecondCopy rejects a one-off command that would be a second copy of an app on a volume that it doesn't share.
+func checkSecondCopy(p *problems, of, run *pb.App, request *pb.StartRun) {
+	const danger = "a second copy of the program of %s can destroy the data in its volume %s"
+	mounts := writableMounts(of)
+	switch i := slices.IndexFunc(mounts, func(m writableMount) bool { return !m.shared }); {
+	case i < 0:
+	case request.Cmd == "" && len(request.Args) == 0:
+		p.add("/cmd", "expected a command, because "+danger, of.GetId(), mounts[i].name)
+	case of.GetInstances() > 0 && len(request.Env) == 0 && (programOf(run) == programOf(of) || startsImage(of, request)):
+		p.add("/cmd", "expected another command, or a stopped app, because "+danger, of.GetId(), mounts[i].name)
+	}
+}
+
+// startsImage reports whether an app has the command of its image, and a request probably repeats it. Marathon doesn't know that
+// command, but images of servers, such as postgres, are often named after it.
+func startsImage(of *pb.App, request *pb.StartRun) bool {
+	repository := volumes.Repository(of.GetContainer().GetDocker().GetImage())
+	return of.GetCmd() == "" && len(of.Args) == 0 && request.Cmd+strings.Join(request.Args, " ") == path.Base(repository)
+}
+
+// programOnVolume is equal for apps of one file that run the same program on the same files, with any variables.
+type programOnVolume struct{ file, program, name, path string }
+
+// declaredCopies returns a warning for each change that adds a copy of an app in its own file. That is allowed, but it is also the
+// result of copying the definition of a database, and forgetting to rename its volume.
+func declaredCopies(changes []change) []volumeWarnings {
+	type writer struct {
+		id     string
+		shared bool
+	}
+	writers := map[programOnVolume][]writer{}
+	warnings := make([]volumeWarnings, len(changes))
+	for _, isAdded := range []bool{false, true} { // The existing writers come first.
+		for n, c := range changes {
+			for _, mount := range writableMounts(c.after) {
+				key := programOnVolume{c.asked.GetFile(), programOf(c.after), mount.name, mount.path}
+				if existed := hasMount(writableMounts(c.before), mount) && programOf(c.before) == key.program; existed == isAdded {
+					continue
+				}
+				conflicts := func(other writer) bool { return isAdded && !(other.shared && mount.shared) }
+				if i := slices.IndexFunc(writers[key], conflicts); i >= 0 {
+					warnings[n].add(mount.name, "runs the program of %s on the same files; if it is a database, give it another volume than %s", writers[key][i].id, mount.name)
+				}
+				writers[key] = append(writers[key], writer{c.id, mount.shared})
+			}
+		}
+	}
+	return warnings
+}
+
+// programOf returns a text that is equal for apps with the same image repository, entrypoint and command.
+func programOf(a *pb.App) string {
+	docker := a.GetContainer().GetDocker()
+	words := []string{volumes.Repository(docker.GetImage()), a.GetCmd()}
+	for _, parameter := range docker.GetParameters() {
+		if parameter.GetKey() == "entrypoint" {
+			words = append(words, parameter.GetValue())
+		}
+	}
+	return fmt.Sprintf("%q", append(words, a.GetArgs()...))
+}
