@@ -63,7 +63,11 @@ func (c *compose) keepPaths(place string, app object, paths []string) {
 	all := anonymousPaths(app)
 	for _, at := range paths {
 		if strings.Index(at, ":/") == 2 {
-			c.note(place, "%s doesn't get the volume %s, because Compose reads %s as a path of Windows; give the volume a longer name", id, at[1:2], at[1:])
+			report := c.refuse
+			if stored != nil { // Earlier versions have accepted it, and its scripts must keep working.
+				report = c.note
+			}
+			report(place, "%s doesn't get the volume %s, because Compose reads %s as a path of Windows; give the volume a longer name", id, at[1:2], at[1:])
 		} else if strings.Contains(at, ":") {
 			c.note(place, "%s loses the files in %s at each restart, because the path contains a colon; use a named volume", id, at)
 		} else {
