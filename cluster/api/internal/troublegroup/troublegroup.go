@@ -9,9 +9,9 @@ import (
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
-// Of returns the group of the app, job or unavailable volume that a service's problem affects; empty if it affects several or none.
+// Of returns the group of the app, job or volume that a service's problem affects; empty if it affects several or none.
 func Of(one *trouble.Trouble) string {
-	if one.Kind == "volume_unavailable" {
+	if strings.HasPrefix(one.Kind, "volume_") {
 		return commonGroup(one.Affected)
 	}
 	if len(one.Affected) != 1 {

@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-project/troupe/messages/trouble"
 )
 
-func TestUnavailableVolumeBelongsToItsGroup(t *testing.T) {
+func TestProblemOfVolumeBelongsToItsGroup(t *testing.T) {
 	for _, c := range []struct {
 		affected []string
 		want     string
@@ -18,8 +18,10 @@ func TestUnavailableVolumeBelongsToItsGroup(t *testing.T) {
 		{[]string{"volume data"}, ""},
 		{nil, ""},
 	} {
-		if got := Of(&trouble.Trouble{Kind: "volume_unavailable", Affected: c.affected}); got != c.want {
-			t.Errorf("%q: got group %q, want %q", c.affected, got, c.want)
+		for _, kind := range []string{"volume_unavailable", "volume_unused", "volume_writers"} {
+			if got := Of(&trouble.Trouble{Kind: kind, Affected: c.affected}); got != c.want {
+				t.Errorf("%s of %q: got group %q, want %q", kind, c.affected, got, c.want)
+			}
 		}
 	}
 }
