@@ -153,7 +153,7 @@ func (m *Marathon) volumeProblem(d *demand) (problem, lacks string) {
 
 // volumeTroubles reports the volumes that can't be used, unless the problem of a waiting app names them, and those that nobody uses.
 func (m *Marathon) volumeTroubles(ofApps []*trouble.Trouble) []*trouble.Trouble {
-	found := append(m.volumes.Troubles(), m.reclaimedTroubles()...)
+	found := slices.Concat(m.volumes.Troubles(), m.reclaimedTroubles(), m.copyTroubles())
 	var users map[string][]*app
 	for g := range m.volumes.All {
 		if one := m.unusedVolumeTrouble(g); one != nil { // It replaces the general note on an orphaned volume.

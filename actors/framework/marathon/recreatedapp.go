@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // This file compares a new app with the deleted ones whose data it may need. Deleting an app before a change must not hide the
@@ -59,6 +60,9 @@ func (m *Marathon) recreationEffects(c change) (effects volumeWarnings) {
 			effects.add(name, "doesn't get the volume %s, which has the data of a deleted app with its ID", name)
 		}
 	}
+	if former == nil {
+		effects = append(effects, m.renameEffects(c.after)...)
+	}
 	mounts := m.mountsWithData(c.after)
 	for _, after := range mounts {
 		owner := former
@@ -80,6 +84,28 @@ func (m *Marathon) recreationEffects(c change) (effects volumeWarnings) {
 		return append(effects, slices.DeleteFunc(hostPathEffects(former, c.after, ""), func(e *pb.VolumeEffect) bool { return !path.IsAbs(e.Name) })...)
 	}
 	return slices.Concat(effects, hostPathEffects(former, c.after, ""), hidingEffects(former, c.after), m.variableEffects(former, c.after))
+}
+
+// renameEffects warns if a new app gets a new volume at the path where a deleted app of its group, with the same program, had its
+// data. Both the app and the volume may have been renamed.
+func (m *Marathon) renameEffects(created *pb.App) (effects volumeWarnings) {
+	for _, mount := range writableMounts(created) {
+		if m.volumes.Current(mount.name).GetUsed() {
+			continue
+		}
+		for g := range m.volumes.All {
+			former := m.deletedDefinition(g.Seen.GetWriter())
+			left, wrote := writableMountOf(former, g.Name)
+			if !wrote || g.State != pb.VolumeRecord_CURRENT || left.path != mount.path || slices.Contains(volumeNames(created), g.Name) {
+				continue
+			}
+			if appid.Parent(former.GetId()) == appid.Parent(created.GetId()) && programOf(former) == programOf(created) && m.sees(g.Name) {
+				effects.add(g.Name, "starts without the data of the deleted app %s, which stays in the volume %s; to continue with it, first copy it to %s "+
+					"with `troupe volume backup` and `troupe volume restore`", former.GetId(), g.Name, mount.name)
+			}
+		}
+	}
+	return effects
 }
 
 // extendsDeleted reports whether a new app adds a volume to those of a deleted one with its ID, which still have data.

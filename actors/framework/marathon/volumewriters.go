@@ -12,6 +12,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/rights"
+	"github.com/troupe-project/troupe/messages/trouble"
 )
 
 // Two copies of a database on the same files destroy them. This file refuses a second copy of a program that writes to a named
@@ -151,14 +152,27 @@ func startsImage(of *pb.App, request *pb.StartRun) bool {
 // programOnVolume is equal for apps of one file that run the same program on the same files, with any variables.
 type programOnVolume struct{ file, program, name, path string }
 
+// programWriters contains the apps that run each program on a volume.
+type programWriters map[programOnVolume][]programWriter
+
+type programWriter struct {
+	id     string
+	shared bool
+}
+
+// add records an app, and returns the ID of an earlier one with the same key; empty if there is none, or if both share the volume.
+func (w programWriters) add(key programOnVolume, id string, shared bool) (other string) {
+	if i := slices.IndexFunc(w[key], func(earlier programWriter) bool { return !earlier.shared || !shared }); i >= 0 {
+		other = w[key][i].id
+	}
+	w[key] = append(w[key], programWriter{id, shared})
+	return other
+}
+
 // declaredCopies returns a warning for each change that adds a copy of an app in its own file. That is allowed, but it is also the
 // result of copying the definition of a database, and forgetting to rename its volume.
 func declaredCopies(changes []change) []volumeWarnings {
-	type writer struct {
-		id     string
-		shared bool
-	}
-	writers := map[programOnVolume][]writer{}
+	writers := programWriters{}
 	warnings := make([]volumeWarnings, len(changes))
 	for _, isAdded := range []bool{false, true} { // The existing writers come first.
 		for n, c := range changes {
@@ -167,11 +181,9 @@ func declaredCopies(changes []change) []volumeWarnings {
 				if existed := hasMount(writableMounts(c.before), mount) && programOf(c.before) == key.program; existed == isAdded {
 					continue
 				}
-				conflicts := func(other writer) bool { return isAdded && !(other.shared && mount.shared) }
-				if i := slices.IndexFunc(writers[key], conflicts); i >= 0 {
-					warnings[n].add(mount.name, "runs the program of %s on the same files; if it is a database, give it another volume than %s", writers[key][i].id, mount.name)
+				if other := writers.add(key, c.id, mount.shared); isAdded && other != "" {
+					warnings[n].add(mount.name, "runs the program of %s on the same files; if it is a database, give it another volume than %s", other, mount.name)
 				}
-				writers[key] = append(writers[key], writer{c.id, mount.shared})
 			}
 		}
 	}
@@ -188,4 +200,29 @@ func programOf(a *pb.App) string {
 		}
 	}
 	return fmt.Sprintf("%q", append(words, a.GetArgs()...))
+}
+
+// copyTroubles reports the running apps with the same program on the same files, because scripts only get the warning of a plan.
+// These are notices, because two web servers can also share their uploads.
+func (m *Marathon) copyTroubles() (found []*trouble.Trouble) {
+	if m.volumes.Len() == 0 {
+		return nil
+	}
+	writers := programWriters{}
+	for _, a := range m.apps {
+		for _, mount := range writableMounts(a.current()) {
+			if len(active(a.instances)) == 0 {
+				break
+			}
+			if other := writers.add(programOnVolume{"", programOf(a.current()), mount.name, mount.path}, a.id(), mount.shared); other != "" {
+				found = append(found, &trouble.Trouble{
+					Kind: "volume_writers", Severity: trouble.Severity_NOTICE, Next: "troupe volume list",
+					Affected: []string{"volume " + mount.name, "app " + other, "app " + a.id()}, AffectedCount: 3,
+					Text: fmt.Sprintf("apps %s and %s run the same program on the volume %s; if it is a database, stop one of them, and check its data",
+						other, a.id(), mount.name),
+				})
+			}
+		}
+	}
+	return found
 }
