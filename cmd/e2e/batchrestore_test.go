@@ -9,7 +9,8 @@ import (
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
 
-// An array continues on a restored cluster with the item that was running.
+// A restored array keeps its results, and the item that was running returns to the queue. It starts only after three minutes, which
+// TestRestoreWaitsForAbsentHost simulates. New jobs start at once.
 func TestKitRestoresBatchJobs(t *testing.T) {
 	t.Parallel()
 	hosttest.Long(t)
@@ -39,7 +40,7 @@ func TestKitRestoresBatchJobs(t *testing.T) {
 	startQueue()
 	e.awaitAgents(1)
 	c.run(0, "", "restore --kit=recovery.kit", "jobs: 1")
-	c.awaitMatch("batch show 1", `1_1 +succeeded +1 .* old.*\n1_2 +succeeded +2 .* new.*\n1_3 +succeeded +1 .* new`)
+	c.awaitMatch("batch show 1", `1_1 +succeeded +1 .* old.*\n1_2 +(waiting +1|succeeded +2) `)
 	c.run(0, "", "batch submit true") // It skips the IDs that the lost cluster may have used.
-	c.awaitMatch("batch list", `\n\d{5} +true `)
+	c.awaitMatch("batch list", `\n\d{5} +true .*succeeded`)
 }

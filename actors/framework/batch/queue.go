@@ -57,7 +57,7 @@ type queue struct {
 	// used is the size of these attempts.
 	used map[string]size
 
-	// resuming means that a backup was just restored. paused contains the IDs of its jobs.
+	// resuming means that a backup was just restored. paused contains the IDs of its jobs that must still wait.
 	resuming bool
 	paused   []uint32
 	// orphans contains the jobs of the tasks that were launched after that backup, by task ID. orphanEnds has the same keys.
@@ -80,9 +80,10 @@ type queue struct {
 
 // Keys of queue.chores.
 const (
-	sweepChore  = "sweep"
-	repairChore = "repair"
-	resumeChore = "resume"
+	sweepChore     = "sweep"
+	repairChore    = "repair"
+	resumeChore    = "resume"
+	resumeAllChore = "resume all"
 )
 
 // New returns a queue. Its framework needs the capabilities MULTI_ROLE, PARTITION_AWARE and TASK_KILLING_STATE.
@@ -107,6 +108,7 @@ func (q *queue) Subscribed(s *framework.Session, _ *schedulerv1.Event_Subscribed
 	q.troubles.Begin(s)
 	if q.resuming {
 		q.chores.Set(s, resumeChore, resumeDelay)
+		q.chores.Set(s, resumeAllChore, framework.HostTaskTimeout)
 	}
 	for id, a := range q.attempts.All() {
 		for rank, task := range a.item().Tasks {
@@ -180,8 +182,8 @@ func (q *queue) due(s *framework.Session, msg *local.DeadlineDue) {
 	} else if chore, _ := q.chores.Due(msg); chore == repairChore {
 		q.rolesChanged = true
 		s.Reconcile()
-	} else if chore == resumeChore && q.connected {
-		q.resume(s)
+	} else if (chore == resumeChore || chore == resumeAllChore) && q.connected {
+		q.resume(s, chore == resumeAllChore)
 	} else if chore == sweepChore {
 		q.expire(s)
 		q.sweepRoles()

@@ -11,6 +11,9 @@ import (
 
 // After a restore, attempts that began after the backup may still be running. The queue kills these orphans, and their jobs start
 // no items until they have ended. A new attempt would otherwise write to the same files, or fail because its task ID is in use.
+//
+// An absent host reports no orphans. Jobs on the hosts' file system therefore pause for framework.HostTaskTimeout, in which it stops
+// them. The pause can't end when all known agents have registered, because a host may have joined after the backup.
 
 const (
 	// resumeDelay is the time in which agents register with the restored masters, and report their tasks.
@@ -34,15 +37,24 @@ func (q *queue) pause(s *framework.Session) {
 	}
 }
 
-// resume ends the pause. The mark of the restore is stored until now, so that a standby that takes over pauses too.
-func (q *queue) resume(s *framework.Session) {
+// resume ends the pause of jobs in images, or of all jobs. The mark of the restore is stored until no job is paused, so that a
+// standby that takes over pauses too.
+func (q *queue) resume(s *framework.Session, all bool) {
+	var remaining []uint32
 	for _, id := range q.paused {
-		if j := q.jobs.Get(id); j != nil {
+		switch j := q.jobs.Get(id); {
+		case j == nil:
+		case all || j.spec().Image != "":
 			q.hold(s, j, -1)
+		default:
+			remaining = append(remaining, id)
 		}
 	}
-	q.resuming, q.paused = false, nil
-	q.Forget(pb.RestoredKey)
+	if q.paused = remaining; len(remaining) == 0 {
+		q.resuming = false
+		q.chores.Drop(s, resumeAllChore)
+		q.Forget(pb.RestoredKey)
+	}
 }
 
 // jobOfOrphan returns the job of a task whose attempt is later than the stored one; nil for other tasks.
