@@ -160,7 +160,7 @@ func (ct *container) removeSandbox() error {
 	return parent.RemoveAll(filepath.Base(nested))
 }
 
-// Input sends input to a command that was started by Join or that has a terminal.
+// Input sends input to a command that was started by Join, or that has a terminal or a pipe for input.
 func (c *Containerizer) Input(id *mesos.ContainerID, io *agentv1.ProcessIO) error {
 	ct, err := c.find(id)
 	if err != nil {
@@ -168,6 +168,9 @@ func (c *Containerizer) Input(id *mesos.ContainerID, io *agentv1.ProcessIO) erro
 	}
 	if session := c.sessionOf(ct); session != nil {
 		return session.take(io)
+	}
+	if piped := ct.pipedInput.Load(); piped != nil {
+		return piped.take(io)
 	}
 	return ct.sendTerminalInput(io)
 }

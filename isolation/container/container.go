@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"google.golang.org/protobuf/proto"
@@ -41,6 +42,8 @@ type container struct {
 	cancel context.CancelFunc
 	// gone is closed after all processes and files of the container were removed.
 	gone chan struct{}
+	// pipedInput is a session without outputs; see openInput.
+	pipedInput atomic.Pointer[session]
 
 	// pauseLock guards pause, the process that holds the shared PID namespace of a pod (pause.go).
 	pauseLock sync.Mutex

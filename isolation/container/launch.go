@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"syscall"
 	"time"
@@ -289,12 +288,12 @@ func (ct *container) start() error {
 		stdout.Chown(int(ct.spec.UID), int(ct.spec.GID))
 		stderr.Chown(int(ct.spec.UID), int(ct.spec.GID))
 	}
-	null, err := os.Open(os.DevNull)
+	input, err := ct.openInput()
 	if err != nil {
 		return err
 	}
-	defer null.Close()
-	standard, err := ct.output(streams{null, stdout, stderr})
+	defer input.Close()
+	standard, err := ct.output(streams{input, stdout, stderr})
 	defer standard.close()
 	if err != nil {
 		return err

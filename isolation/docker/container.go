@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -36,6 +37,8 @@ type dockerContainer struct {
 	cancel context.CancelFunc
 	// gone is closed after the container has terminated.
 	gone chan struct{}
+	// pipedInput is set by attachInput.
+	pipedInput atomic.Pointer[container.Input]
 	// exceeded receives a value when the container exceeds its memory limit. It is nil if its cgroup can't be watched.
 	exceeded <-chan *container.Limitation
 	// updateLock is locked while new limits are sent to the engine.

@@ -54,6 +54,7 @@ func TestDocker(t *testing.T) {
 		{"recovery", recovery},
 		{"interrupted starts", interruptedStarts},
 		{"sessions", sessions},
+		{"piped input", pipedInput},
 		{"kept orphans", keptOrphans},
 		{"agent without Docker", agentWithoutDocker},
 		{"hanging engine", hangingEngine},

@@ -159,6 +159,9 @@ func (ct *dockerContainer) create() error {
 // start starts the container and stores its state. If the agent is killed in between, the next one finds a state without
 // an ID and completes it.
 func (ct *dockerContainer) start() error {
+	if err := ct.attachInput(); err != nil {
+		return err
+	}
 	if err := ct.storeState(); err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/command"
 	"github.com/troupe-project/troupe/isolation/container"
 	"github.com/troupe-project/troupe/isolation/internal/dockerrun"
+	"github.com/troupe-project/troupe/isolation/internal/stdin"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 )
 
@@ -48,6 +49,9 @@ func (ct *dockerContainer) newRequest() (*client.ContainerCreateOptions, error) 
 	r.config.Labels = map[string]string{labelOwner: ct.containerizer.owner}
 	if task := ct.order.GetTaskId().GetValue(); task != "" {
 		r.config.Labels[labelTask] = task
+	}
+	if stdin.IsPiped(ct.order) {
+		r.config.OpenStdin, r.config.StdinOnce = true, true
 	}
 	r.host.Privileged = info.GetDocker().GetPrivileged()
 	r.host.Resources = ct.containerizer.limitsOf(ct.order.GetResources(), ct.order.GetLimits())

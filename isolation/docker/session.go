@@ -119,8 +119,11 @@ func (s *session) resize(size *mesos.TTYInfo_WindowSize) error {
 	})
 }
 
-// Input handles a message with input for a command that was started by Join, or with a new size of its terminal.
+// Input handles a message with input for a command that was started by Join or has a pipe for it, or with a new size of its terminal.
 func (c *Containerizer) Input(id *mesos.ContainerID, io *agentv1.ProcessIO) error {
+	if ct := c.find(id); ct != nil && ct.pipedInput.Load() != nil {
+		return ct.pipedInput.Load().Take(io)
+	}
 	s := c.session(id)
 	if s == nil {
 		return fmt.Errorf("container %s has no input stream; its input is /dev/null", container.Key(id))

@@ -47,6 +47,7 @@ var Features = []Feature{
 	{3, "backups of volumes", "container.volumes.persistent.backup", Servers},
 	{3, "records of volumes", "", Agents},
 	HostTasks,
+	{4, "one-off commands with input", "env.TROUPE_STDIN", Servers | Agents},
 }
 
 // HostTasks are the tasks of package hosttask.

@@ -27,8 +27,12 @@ func TestFeatures(t *testing.T) {
 		path, _, _ := strings.Cut(feature.Field, "=")
 		message := (&marathon.App{}).ProtoReflect().Descriptor()
 		for name := range strings.FieldsFuncSeq(strings.TrimSuffix(path, "!"), func(c rune) bool { return c == '.' }) {
-			if message == nil || message.Fields().ByJSONName(name) == nil || message.IsMapEntry() {
-				t.Fatalf("%s: %s in %s is not a field, or is in a map", feature.Name, name, feature.Field)
+			if message != nil && message.IsMapEntry() { // The name is a key, and must be the last one.
+				message = nil
+				continue
+			}
+			if message == nil || message.Fields().ByJSONName(name) == nil {
+				t.Fatalf("%s: %s in %s is not a field", feature.Name, name, feature.Field)
 			}
 			message = message.Fields().ByJSONName(name).Message()
 		}

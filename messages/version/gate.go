@@ -120,12 +120,14 @@ func find(node any, path string, matches func(any) bool) (place string, found bo
 	return place, found
 }
 
-// memberOf returns a field of a message or a member of a JSON object; nil if there is none.
+// memberOf returns a field of a message, an entry of a map, or a member of a JSON object; nil if there is none.
 func memberOf(node any, name string) any {
 	if message, is := node.(protoreflect.Message); is {
 		if field := message.Descriptor().Fields().ByJSONName(name); message.Has(field) {
 			return message.Get(field).Interface()
 		}
+	} else if entries, is := node.(protoreflect.Map); is {
+		return entries.Get(protoreflect.ValueOfString(name).MapKey()).Interface()
 	} else if object := reflect.ValueOf(node); object.Kind() == reflect.Map && object.Type().Key() == reflect.TypeFor[string]() {
 		if member := object.MapIndex(reflect.ValueOf(name)); member.IsValid() {
 			return member.Interface()

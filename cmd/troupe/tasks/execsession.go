@@ -43,6 +43,8 @@ type execSession struct {
 	stdout, stderr io.Writer
 	// redraw: the command has been running for some time, and must redraw its screen.
 	redraw bool
+	// confirm makes talk end its request after the input, so that the response confirms the delivery.
+	confirm bool
 	// gone notifies others that the agent has disconnected; it can be nil.
 	gone *inputStop
 }
@@ -105,10 +107,15 @@ func (s execSession) run(ctx context.Context, program []string, hasTerminal bool
 	if err == nil {
 		status, err = endOf(ctx, s.agent, s.id)
 	}
-	if errors.Is(err, errDisconnected) || errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, new(*url.Error)) || isUnavailable(err) {
+	if isOutage(err) {
 		return 0, sandbox.AgentOutage{Err: err, Started: true}
 	}
 	return status, err
+}
+
+// isOutage reports whether a call failed because its agent was lost or unavailable.
+func isOutage(err error) bool {
+	return errors.Is(err, errDisconnected) || errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, new(*url.Error)) || isUnavailable(err)
 }
 
 // isUnavailable reports whether a call had no effect because its agent is down or still starting. A restarted agent also refuses
@@ -120,8 +127,8 @@ func isUnavailable(err error) bool {
 }
 
 // talk sends typed input and changes of the screen size to the command until the agent closes the connection.
-func (s execSession) talk(ctx context.Context, screen *terminal.Raw, typed <-chan []byte) {
-	over := make(chan struct{})
+func (s execSession) talk(ctx context.Context, screen *terminal.Raw, typed <-chan []byte) error {
+	over := make(chan error, 1)
 	body, calls := io.Pipe()
 	send := func(input *agentv1.Call_AttachContainerInput) {
 		payload, err := proto.Marshal(&agentv1.Call{Type: agentv1.Call_ATTACH_CONTAINER_INPUT.Enum(), AttachContainerInput: input})
@@ -136,10 +143,10 @@ func (s execSession) talk(ctx context.Context, screen *terminal.Raw, typed <-cha
 		send(&agentv1.Call_AttachContainerInput{Type: agentv1.Call_AttachContainerInput_PROCESS_IO.Enum(), ProcessIo: io})
 	}
 	go func() {
-		defer close(over)
 		header := http.Header{"Content-Type": {inRecords}, "Message-Content-Type": {cli.InProtobuf}}
 		_, err := builtin.Agent(s.agent, header).Call(ctx, http.MethodPost, "/api/v1", body, nil)
 		body.CloseWithError(errors.Join(errors.New("command closed its standard input"), err))
+		over <- err
 	}()
 	send(&agentv1.Call_AttachContainerInput{Type: agentv1.Call_AttachContainerInput_CONTAINER_ID.Enum(), ContainerId: s.id})
 	resize := func(size *mesos.TTYInfo_WindowSize) {
@@ -160,12 +167,15 @@ func (s execSession) talk(ctx context.Context, screen *terminal.Raw, typed <-cha
 		select {
 		case <-ctx.Done():
 			calls.Close()
-			return
-		case <-over:
-			return
+			return ctx.Err()
+		case err := <-over:
+			return err
 		case data := <-typed: // empty at the end of the input
 			say(&agentv1.ProcessIO{Type: agentv1.ProcessIO_DATA.Enum(),
 				Data: &agentv1.ProcessIO_Data{Type: agentv1.ProcessIO_Data_STDIN.Enum(), Data: data}})
+			if s.confirm && len(data) == 0 {
+				calls.Close()
+			}
 		case <-screen.Resized():
 			resize(sizeOfScreen())
 		case <-beat.C:

@@ -86,12 +86,13 @@ are killed when this program exits. While no agent has enough resources, the rea
 The status is 5 if the master refuses the task for lack of permission. The tasks of a deployer are confined, and need --image.
 
 With --app, Marathon runs the command with the image, variables, secrets, files, named volumes and networks of that app. This program prints
-the output and exits with the status of the command.`,
+the output and exits with the status of the command. The command gets standard input only with -i.`,
 		Example: `  troupe execute --name=hello --command='echo hello'   run a command and show its status
   troupe execute --name=shell -it --command=bash       open a shell on any agent
   troupe execute --name=train --group=/lab --image=train:3 --env_secret=TOKEN=lab/token --follow
                                                        run an image with a secret, also as a deployer
-  troupe execute --app=/shop/web -it -- ./console      run a program with the settings of an app`,
+  troupe execute --app=/shop/web -it -- ./console      run a program with the settings of an app
+  troupe execute --app=/shop/web -i -- psql < dump     pass it a file or a pipe`,
 		Args: func(command *cobra.Command, args []string) error {
 			if command.Flags().Changed("app") {
 				return nil
@@ -113,7 +114,7 @@ the output and exits with the status of the command.`,
 		killAfter:   set.Duration("kill_after", 0, "kill the task after this time; 0ns: never"),
 		timeout:     set.Duration("timeout", 0, "exit if the task has not been launched after this time; 0ns: never"),
 		follow:      set.Bool("follow", false, "print the output of the task while it runs"),
-		interactive: set.BoolP("interactive", "i", false, "connect this terminal to the task, and exit with its status; requires --tty"),
+		interactive: set.BoolP("interactive", "i", false, "connect standard input to the task, and exit with its status; requires --tty or --app"),
 		instances:   set.Uint("instances", 1, "number of instances; with more than one, their ids are NAME.1, NAME.2 and so on"),
 		detach:      set.Bool("detach", false, "exit once the tasks run; a background process continues as their scheduler"),
 		exitStatus: set.Text("exit_status", exitOnFailure, "exit status: "+exitOnFailure+" (1 if a task failed), "+

@@ -55,6 +55,8 @@ func (r appRun) hasResult() bool { return r.State == "succeeded" || r.State == "
 type runClient struct {
 	marathon cli.Service
 	run      appRun
+	// interactive connects standard input to the task, through a terminal if tty is set.
+	interactive, tty bool
 }
 
 func (f *executeFlags) checkWithApp(args []string) error {
@@ -66,12 +68,8 @@ func (f *executeFlags) checkWithApp(args []string) error {
 		return errors.New("flag --command can't be used with a program after --")
 	case *f.detach && (*f.interactive || *f.follow):
 		return errors.New("flag --detach can't be used with --interactive or --follow")
-	case *f.interactive && !*f.tty:
-		return errors.New("flag --interactive requires --tty")
-	case *f.interactive && (!isatty.IsTerminal(os.Stdin.Fd()) || !isatty.IsTerminal(os.Stdout.Fd())):
-		return errors.New("flag --interactive requires a terminal for input and output")
-	case isUnreadFile(os.Stdin):
-		return errors.New("standard input is a file, but " + inputAdvice)
+	case *f.interactive && *f.tty && (!isatty.IsTerminal(os.Stdin.Fd()) || !isatty.IsTerminal(os.Stdout.Fd())):
+		return errors.New("flag --interactive requires a terminal for input and output; omit --tty to pass a file or a pipe")
 	}
 	return f.set.Refused()
 }
@@ -87,11 +85,14 @@ func (f *executeFlags) runWithApp(command *cobra.Command, args []string) error {
 		return err
 	}
 	env := map[string]string{}
-	if name := os.Getenv("TERM"); *f.interactive && name != "" {
+	if name := os.Getenv("TERM"); *f.interactive && *f.tty && name != "" {
 		env["TERM"] = name
 	}
 	maps.Copy(env, f.environment)
-	c := &runClient{marathon: f.marathon}
+	if *f.interactive && !*f.tty {
+		env[inputVariable] = "pipe"
+	}
+	c := &runClient{marathon: f.marathon, interactive: *f.interactive, tty: *f.tty}
 	err = c.send(ctx, http.MethodPost, "/v2/runs", map[string]any{
 		"appId": *f.app, "cmd": *f.command, "args": args, "env": env, "tty": *f.tty, "timeoutSeconds": f.killAfter.Seconds(), "detached": *f.detach,
 	})
@@ -99,14 +100,16 @@ func (f *executeFlags) runWithApp(command *cobra.Command, args []string) error {
 		return err
 	}
 	defer c.renew(ctx)()
-	defer warnOfPipedInput(command.ErrOrStderr(), os.Stdin)
+	if !*f.interactive {
+		defer warnOfIgnoredInput(command.ErrOrStderr(), os.Stdin)
+	}
 	err = c.awaitStart(ctx, *f.timeout)
 	if err == nil && *f.detach && c.run.State != "failed" {
 		_, err = fmt.Fprintln(command.OutOrStdout(), c.run.TaskID)
 		return err
 	}
 	if err == nil {
-		err = c.follow(ctx, command, leader, *f.interactive)
+		err = c.follow(ctx, command, leader)
 	}
 	if err != nil {
 		return c.abandon(ctx, err)
@@ -193,25 +196,31 @@ func (c *runClient) awaitStart(ctx context.Context, timeout time.Duration) error
 	})
 }
 
-// follow copies the output of the run's task, and optionally connects the terminal to it, until the run has a result. The
+// follow copies the output of the run's task, and optionally connects the input to it, until the run has a result. The
 // command continues if its output can't be read.
-func (c *runClient) follow(ctx context.Context, command *cobra.Command, leader cli.Endpoint, interactive bool) error {
+func (c *runClient) follow(ctx context.Context, command *cobra.Command, leader cli.Endpoint) error {
 	if c.run.TaskID == "" {
 		return nil
 	}
-	ended := func() (bool, error) { return c.run.hasResult(), nil }
 	box, err := sandbox.Find(ctx, leader, "", c.run.TaskID)
+	if err == nil && c.interactive && box.Task.Container() == nil { // The state of the master can lag behind that of Marathon.
+		err = c.await(ctx, func() (bool, error) {
+			box, err = sandbox.Find(ctx, leader, "", c.run.TaskID)
+			return err != nil || box.Task.Container() != nil || c.run.hasResult(), err
+		})
+	}
 	if err != nil {
-		if interactive && !c.run.hasResult() {
+		if c.interactive && !c.run.hasResult() {
 			return err
 		}
 		if !cli.IsNotFound(err) || c.run.State != "failed" { // Otherwise it has never started.
 			fmt.Fprintf(command.ErrOrStderr(), "warning: can't read the output of %s: %v\n", c.run.TaskID, err)
 		}
-		return c.await(ctx, ended)
+		return c.awaitResult(ctx)
 	}
 	copier := &TaskOutput{Interval: remoteInterval}
-	if container := box.Task.Container(); interactive && container != nil && !c.run.hasResult() {
+	session, sendsInput := execSession{agent: box.Agent, id: box.Task.Container(), input: os.Stdin}, c.interactive && !c.run.hasResult()
+	if sendsInput && c.tty {
 		screen, err := takeScreen()
 		if err != nil {
 			return err
@@ -219,7 +228,7 @@ func (c *runClient) follow(ctx context.Context, command *cobra.Command, leader c
 		defer screen.Restore()
 		talking, stop := context.WithCancel(ctx)
 		defer stop()
-		go execSession{agent: box.Agent, id: container, input: os.Stdin}.talkOn(talking, screen)
+		go session.talkOn(talking, screen)
 		copier.Interval = echoInterval
 	}
 	over := make(chan struct{})
@@ -235,7 +244,28 @@ func (c *runClient) follow(ctx context.Context, command *cobra.Command, leader c
 	}
 	defer copying.Wait()
 	defer close(over)
-	return c.await(ctx, ended)
+	if sendsInput && !c.tty {
+		return c.awaitWithInput(ctx, session)
+	}
+	return c.awaitResult(ctx)
+}
+
+func (c *runClient) awaitResult(ctx context.Context) error {
+	return c.await(ctx, func() (bool, error) { return c.run.hasResult(), nil })
+}
+
+// awaitWithInput sends input until the run has a result. A success counts only if no input was lost.
+func (c *runClient) awaitWithInput(ctx context.Context, session execSession) error {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	checked := session.feed(ctx, fail)
+	if err := c.awaitResult(ctx); err != nil {
+		return err
+	}
+	if c.run.State == "succeeded" {
+		<-checked
+	}
+	return context.Cause(ctx)
 }
 
 // abandon kills the run after an error or an interrupt.

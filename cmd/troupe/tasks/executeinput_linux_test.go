@@ -14,15 +14,15 @@ func TestInputFileOfOneOffCommand(t *testing.T) {
 	}
 	defer file.Close()
 	if isUnreadFile(file) {
-		t.Error("an empty file is refused")
+		t.Error("an empty file causes a warning")
 	}
 	file.WriteAt([]byte("one\ntwo\n"), 0)
 	if !isUnreadFile(file) {
-		t.Error("a redirected file is accepted")
+		t.Error("a redirected file causes no warning")
 	}
 	file.Seek(4, io.SeekStart)
 	if isUnreadFile(file) {
-		t.Error("the file of a loop is refused")
+		t.Error("the file of a loop causes a warning")
 	}
 }
 
@@ -35,7 +35,7 @@ func TestPipedInputOfOneOffCommand(t *testing.T) {
 		writer.WriteString(data)
 		writer.Close()
 		var warning strings.Builder
-		warnOfPipedInput(&warning, reader)
+		warnOfIgnoredInput(&warning, reader)
 		left, _ := io.ReadAll(reader)
 		reader.Close()
 		if (warning.Len() > 0) != (data != "") || string(left) != data {
