@@ -43,6 +43,22 @@ func (r routedApps) Versions(id string) []*pb.App {
 	return versions
 }
 
+func (r routedApps) Pending(id string) func(ingress.Domain) bool {
+	a, versions := r.m.apps.Get(id), r.Versions(id)
+	if d := r.m.locks[id]; d != nil && d.had[id] > 0 { // The update may stop the former instances first.
+		if at := slices.IndexFunc(d.record.Before, func(before *pb.App) bool { return before.GetId() == id }); at >= 0 {
+			versions = append(versions, d.record.Before[at])
+		}
+	}
+	return func(domain ingress.Domain) bool {
+		lacks := func(definition *pb.App) bool {
+			_, has := ingress.Serves(definition, domain)
+			return !has
+		}
+		return len(versions) > 1 && slices.ContainsFunc(versions, lacks) && len(a.serving(domain)) == 0
+	}
+}
+
 // routedAs returns the definition with the routes of an instance; nil if it isn't stored any more.
 func (i *instance) routedAs() *pb.App { return i.app.at(i.made.version) }
 

@@ -64,10 +64,15 @@ func ExtendedLabel(definition *pb.App) string {
 
 // RedirectTarget returns the name and path of the first domain that isn't a wildcard; empty if there is none.
 func RedirectTarget(specs []Domain) string {
+	first := firstExact(specs)
+	return first.Name + first.Path
+}
+
+func firstExact(specs []Domain) Domain {
 	if at := slices.IndexFunc(specs, func(d Domain) bool { return !d.Redirect && !d.IsWildcard() }); at >= 0 {
-		return specs[at].Name + specs[at].Path
+		return specs[at]
 	}
-	return ""
+	return Domain{}
 }
 
 func isInvalidSegment(segment string) bool {

@@ -31,6 +31,8 @@ type Apps interface {
 	Definition(id string) *pb.App
 	// Versions returns the latest definition, followed by the others that still have instances; nil if it has none.
 	Versions(id string) []*pb.App
+	// Pending returns a test for the domains that only some versions in an app's update have, and that no instance serves.
+	Pending(id string) func(Domain) bool
 	// Serve completes the domains of an app with its instances, and with the protection that labels for HAProxy require.
 	Serve(id string, targets []*Target)
 	// Runs reports whether a task is running.
@@ -269,12 +271,14 @@ func (g *Ingress) Settle(s *framework.Session, out *journal.Journal, apps Apps) 
 	if g.changed {
 		g.endVacancies(s.Now(), apps)
 	}
+	var affected []claim
 	for id := range g.dirty.All() { // A domain can move between two apps, so all claims come first.
 		if apps.Definition(id) == nil {
 			g.vacate(s.Now(), id)
 		}
-		g.claimDomains(id, claimsOf(apps.Versions(id)))
+		affected = append(affected, g.claimDomains(id, claimsOf(apps.Versions(id), apps.Pending(id)))...)
 	}
+	g.assignPaths(affected)
 	for g.dirty.Len() > 0 { // A new certificate also changes the routes of the other apps of its domain.
 		for id := range g.dirty.All() {
 			g.dirty.Delete(id)
@@ -294,17 +298,17 @@ func (g *Ingress) Settle(s *framework.Session, out *journal.Journal, apps Apps) 
 	g.startSteps(s, apps)
 }
 
-// claimDomains makes the domains agree with the labels of an app.
-func (g *Ingress) claimDomains(id string, specs []claim) {
+// claimDomains makes the domains agree with the labels of an app. It returns the former and the new claims if they differ.
+func (g *Ingress) claimDomains(id string, specs []claim) (affected []claim) {
 	r := g.routes.Get(id)
 	if r == nil {
 		r = &route{}
 		g.routes.Set(id, r)
 	}
 	if slices.Equal(specs, r.specs) {
-		return
+		return nil
 	}
-	defer g.assignPaths(slices.Concat(r.specs, specs))
+	affected = slices.Concat(r.specs, specs)
 	for _, former := range r.specs {
 		d := g.domains.Get(former.Name)
 		if d == nil || slices.ContainsFunc(specs, func(spec claim) bool { return spec.Name == former.Name }) {
@@ -325,6 +329,7 @@ func (g *Ingress) claimDomains(id string, specs []claim) {
 		}
 	}
 	r.specs = specs
+	return affected
 }
 
 // updateRoute gives the route of an app a new number if it has changed.

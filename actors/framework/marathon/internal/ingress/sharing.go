@@ -13,11 +13,13 @@ import (
 
 // assignPaths decides which apps get the requests and choose the certificates of domains whose claims have changed.
 func (g *Ingress) assignPaths(specs []claim) {
+	assigned := map[string]bool{}
 	for _, spec := range specs {
 		d := g.domains.Get(spec.Name)
-		if d == nil {
+		if d == nil || assigned[spec.Name] {
 			continue
 		}
+		assigned[spec.Name] = true
 		formerTakers := d.takers
 		g.dirty.Set(d.owner(), true) // It has the vacancies, and may be replaced.
 		g.assignName(spec.Name, d)
@@ -35,7 +37,8 @@ func (g *Ingress) assignPaths(specs []claim) {
 	}
 }
 
-// assignName sets the owner, the takers and the certificate of a domain. The latest versions of apps have precedence.
+// assignName sets the owner, the takers and the certificate of a domain. The latest versions of apps have precedence, unless
+// they are pending. A path that had a taker never returns to a shorter one while it is claimed, because that may lack its protection.
 func (g *Ingress) assignName(name string, d *domain) {
 	wants := func(id string) bool {
 		return slices.ContainsFunc(g.routes.Get(id).specs, func(spec claim) bool { return spec.Name == name && !spec.former })
@@ -43,15 +46,35 @@ func (g *Ingress) assignName(name string, d *domain) {
 	if at := slices.IndexFunc(d.claims, wants); at > 0 {
 		d.claims[0], d.claims[at] = d.claims[at], d.claims[0]
 	}
-	d.takers, d.secret = ordered.Map[string, string]{}, ""
-	for _, former := range []bool{false, true} {
-		for _, id := range d.claims {
-			for _, spec := range g.routes.Get(id).specs {
-				if spec.Name == name && spec.former == former && appid.Parent(id) == appid.Parent(d.owner()) && !d.takers.Has(spec.Key()) {
-					d.takers.Set(spec.Key(), id)
-					d.secret = cmp.Or(d.secret, spec.certificate)
-				}
+	type candidate struct {
+		claim
+		id string
+	}
+	var latest, former, pending []candidate
+	before := d.takers
+	for _, id := range d.claims {
+		for _, spec := range g.routes.Get(id).specs {
+			switch {
+			case spec.Name != name || appid.Parent(id) != appid.Parent(d.owner()):
+			case spec.former:
+				former = append(former, candidate{spec, id})
+			case spec.pending && before.Get(spec.Key()) != id:
+				pending = append(pending, candidate{spec, id})
+			default:
+				latest = append(latest, candidate{spec, id})
 			}
+		}
+	}
+	all := slices.Concat(latest, former, pending)
+	wildcard := pb.WildcardOf(name)
+	usesWildcard := wildcard != name && g.domains.Has(wildcard) && before.Len() == 0 && !slices.ContainsFunc(all, func(c candidate) bool { return !c.pending })
+	d.takers, d.secret = ordered.Map[string, string]{}, ""
+	for _, c := range all {
+		covers := func(other candidate) bool { return !other.pending && other.covers(c.Domain) }
+		yields := c.pending && !before.Has(c.Key()) && !g.vacancies.Has(c.Key()) && (usesWildcard || slices.ContainsFunc(all, covers))
+		if !yields && !d.takers.Has(c.Key()) {
+			d.takers.Set(c.Key(), c.id)
+			d.secret = cmp.Or(d.secret, c.certificate)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 	"github.com/troupe-project/troupe/messages/text"
 	"github.com/troupe-project/troupe/messages/trouble"
 )
@@ -39,6 +40,9 @@ func (g *Ingress) Statuses(now time.Time, id string, describe func(id string) st
 		if rival := g.rival(id, spec.Domain); rival != "" {
 			if !spec.former {
 				status.Problems = []*pb.DomainProblem{{Cause: "domain_taken", Text: "it belongs to " + describe(rival), Advice: "Remove it from one of the apps."}}
+				if spec.pending && appid.Parent(rival) == appid.Parent(id) {
+					status.Problems[0] = &pb.DomainProblem{Cause: "route_deferred", Text: "requests for " + spec.Name + spec.Path + " take their former route until a new instance is ready"}
+				}
 				statuses = append(statuses, status)
 			}
 			continue

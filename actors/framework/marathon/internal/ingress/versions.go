@@ -29,25 +29,39 @@ type Variant struct {
 type claim struct {
 	Domain
 	// former means that the latest version doesn't have the domain, so it yields to other apps.
-	former      bool
+	former bool
+	// pending means that an update has no instance for the domain, or for the target of the redirect. It yields to the route
+	// that has the requests so far.
+	pending     bool
 	certificate string // the label
 	target      string // of a redirect
 }
 
+// overrides reports whether the claim of an earlier version counts instead of a later one for the same requests. A redirect
+// only counts instead of a domain if its target isn't pending, so two redirects never point at each other.
+func (c claim) overrides(later claim) bool {
+	if c.pending != later.pending {
+		return later.pending
+	}
+	return later.Redirect && !c.Redirect
+}
+
 // claimsOf returns the valid domains of an app's versions, the latest one first. A domain that instances still serve doesn't
-// become a redirect yet.
-func claimsOf(versions []*pb.App) (claims []claim) {
+// become a redirect yet, and a redirect stays until its replacement works.
+func claimsOf(versions []*pb.App, isPending func(Domain) bool) (claims []claim) {
 	for n, definition := range versions {
 		specs := slices.DeleteFunc(DomainsOf(definition), func(spec Domain) bool { return spec.Invalid() != "" })
 		for _, spec := range specs {
 			next := claim{Domain: spec, former: n > 0, certificate: definition.Labels[pb.CertificateLabel]}
 			if spec.Redirect {
-				next.target = RedirectTarget(specs)
+				next.target, next.pending = RedirectTarget(specs), isPending(firstExact(specs))
+			} else {
+				next.pending = isPending(spec)
 			}
 			switch at := slices.IndexFunc(claims, func(c claim) bool { return c.Name == spec.Name && c.Key() == spec.Key() }); {
 			case at < 0:
 				claims = append(claims, next)
-			case claims[at].Redirect && !spec.Redirect:
+			case next.overrides(claims[at]):
 				next.former = claims[at].former
 				claims[at] = next
 			}
