@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/troupe-project/troupe/cmd/troupe/internal/apps"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -153,7 +154,7 @@ func (p planner) checkServices(ctx context.Context, saved *savedPlan) error {
 	if !slices.ContainsFunc(saved.Changes, func(c savedChange) bool { return c.Kind == app || c.Kind == pod }) {
 		return nil
 	}
-	existing, err := p.marathon.Existing(ctx)
+	existing, err := builtin.AfterStart(ctx, p.marathon.Existing)
 	if err != nil {
 		return err
 	}
