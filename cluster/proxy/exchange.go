@@ -94,7 +94,8 @@ func (x *exchange) release() {
 func (x *exchange) send() (*http.Response, error) {
 	var tried []*backend
 	ctx, err := x.request.Context(), errNoInstance
-	for unsent := true; len(tried) < maxAttempts; {
+	unsent := true
+	for len(tried) < maxAttempts {
 		b := x.choose(tried, unsent)
 		if b == nil {
 			break
@@ -113,6 +114,7 @@ func (x *exchange) send() (*http.Response, error) {
 		if err == nil {
 			waited := time.Since(sent)
 			x.version.count(response.StatusCode, waited)
+			x.watchOutage(sent.Add(waited), response.StatusCode >= http.StatusInternalServerError)
 			x.app.count(response.StatusCode, sent.Sub(x.began)+waited)
 			return response, nil
 		}
@@ -130,6 +132,9 @@ func (x *exchange) send() (*http.Response, error) {
 		if ctx.Err() != nil || x.body.isStarted() || !unsent && !x.isRepeatable() {
 			break
 		}
+	}
+	if !unsent && ctx.Err() == nil && !x.body.hasFailed() { // Refused connections have their own report, and clients may leave at any time.
+		x.watchOutage(time.Now(), true)
 	}
 	return nil, err
 }

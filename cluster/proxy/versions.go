@@ -21,7 +21,8 @@ type versionMetrics struct {
 
 	mu sync.Mutex
 	// trial counts for Marathon since the app has had its canary; nil: it has none.
-	trial *pb.TrafficCounts
+	trial  *pb.TrafficCounts
+	outage outage
 }
 
 // latencyBuckets is the length of TrafficCounts.latencies, whose last element then begins at 46 seconds.
@@ -80,15 +81,18 @@ func (m *metrics) useVersions(id string, route *pb.Route) {
 	}
 }
 
-// traffic returns the counts of the apps with a canary. The versions of an app are next to each other.
+// traffic returns the counts of the apps with a canary, and the versions with an outage. The versions of an app are next to each other.
 func (m *metrics) traffic() (traffic []*pb.TrafficCounts) {
+	now := time.Now()
 	for _, app := range m.apps {
-		if app.route.GetCanary() == "" {
-			continue
-		}
 		for _, v := range app.versions {
 			v.mu.Lock()
-			traffic = append(traffic, proto.CloneOf(v.trial))
+			if v.trial != nil {
+				traffic = append(traffic, proto.CloneOf(v.trial))
+			}
+			if v.outage.expire(now); v.outage.lasts() {
+				traffic = append(traffic, &pb.TrafficCounts{AppId: app.id, Version: v.name})
+			}
 			v.mu.Unlock()
 		}
 	}

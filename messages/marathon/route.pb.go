@@ -147,7 +147,8 @@ type FetchRoutes struct {
 	// Secrets with passwords that the balancer hasn't received, and those that are missing or invalid.
 	LackingPasswords  []string `protobuf:"bytes,9,rep,name=lacking_passwords,json=lackingPasswords" json:"lacking_passwords,omitempty"`
 	UnusablePasswords []string `protobuf:"bytes,10,rep,name=unusable_passwords,json=unusablePasswords" json:"unusable_passwords,omitempty"`
-	// The versions of the apps that have a canary.
+	// The versions of the apps that have a canary. An entry without `canary` has no counts: it names a version that has
+	// failed nearly all requests for at least a minute.
 	Traffic []*TrafficCounts `protobuf:"bytes,11,rep,name=traffic" json:"traffic,omitempty"`
 	// Domains whose routes name no certificate, and for which the balancer has an earlier one that hasn't expired.
 	Kept          []string `protobuf:"bytes,12,rep,name=kept" json:"kept,omitempty"`

@@ -21,9 +21,9 @@ import (
 
 // entry is the part of the world that serves domains. Its commands in scripts are:
 //
-//	balancer HOST [frozen|stop] [haproxy|extended] [closed] [busy=HOST] [down=HOST]
+//	balancer HOST [frozen|stop] [haproxy|extended] [closed] [busy=HOST] [down=HOST] [failing=HOST]
 //	                      connects a balancer, which confirms all routes at once unless it is frozen. It reports the
-//	                      instance on a host as busy or down.
+//	                      instance on a host as busy or down, or its version as failing.
 //	authority [elsewhere] [refuses] [unavailable] [busy] [retry-after=D] [suggests=D] [former] [deactivated]
 //	                      sets the outcome of orders: the domain doesn't answer, or the ACME server doesn't issue
 //	                      certificates. They are valid for three hours, or for the time of valid=D. The server suggests
@@ -31,8 +31,9 @@ import (
 //	elapse D              advances the clock in steps, between which the balancers respond
 //	domains ID            prints the domains of an app
 type entry struct {
-	balancers                       map[string]*pb.FetchRoutes // next requests, by host; nil: frozen
-	addresses                       map[string]string          // of the last instance on each host
+	balancers                       map[string]*pb.FetchRoutes   // next requests, by host; nil: frozen
+	addresses                       map[string]string            // of the last instance on each host
+	versions                        map[string]*pb.TrafficCounts // of the same instances
 	elsewhere, refuses, unavailable bool
 	busy, deactivated               bool
 	retryAfter, suggests, valid     time.Duration
@@ -47,7 +48,7 @@ func (w *world) runEntry(t *testing.T, d *datadriven.TestData) bool {
 	e := &w.entry
 	if e.balancers == nil {
 		e.balancers, e.addresses, e.stored = map[string]*pb.FetchRoutes{}, map[string]string{}, map[string]*pb.CertificateTended{}
-		e.polled = map[string]time.Time{}
+		e.polled, e.versions = map[string]time.Time{}, map[string]*pb.TrafficCounts{}
 	}
 	switch d.Cmd {
 	case "balancer":
@@ -58,6 +59,9 @@ func (w *world) runEntry(t *testing.T, d *datadriven.TestData) bool {
 			next.Balancer.HttpPort, next.Balancer.HttpsPort = 0, 0
 		}
 		next.Busy, next.Down = []string{e.addresses[argument(t, d, "busy")]}, []string{e.addresses[argument(t, d, "down")]}
+		if d.HasArg("failing") {
+			next.Traffic = []*pb.TrafficCounts{e.versions[argument(t, d, "failing")]}
+		}
 		if e.balancers[host] = next; d.HasArg("frozen") || next.Stopping {
 			delete(e.balancers, host)
 		}
@@ -144,8 +148,9 @@ func (w *world) applyRoutes(to actors.PID, fetched *pb.RoutesFetched) {
 					line += "(" + strings.Join(rules, " ") + ")"
 				}
 				line += map[bool]string{true: "(denied)"}[d.Denied] + map[bool]string{true: "(hsts)"}[d.Hsts]
-				for _, address := range d.Backends {
-					w.entry.addresses[strings.Split(address, ":")[0]] = address
+				for n, address := range d.Backends {
+					at, _, _ := strings.Cut(address, ":")
+					w.entry.addresses[at], w.entry.versions[at] = address, &pb.TrafficCounts{AppId: route.AppId, Version: d.Versions[n]}
 				}
 			}
 		}

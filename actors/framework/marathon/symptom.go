@@ -301,8 +301,11 @@ func (m *Marathon) hostsOf(s *framework.Session, a *app) (hosts []string) {
 	return hosts
 }
 
+// requestsFailing is the cause for a domain whose ready instances respond with errors.
+const requestsFailing = "requests_failing"
+
 // unservedCauses are the problems of domains that have no trouble of their own.
-var unservedCauses = []string{notInHAProxy, "domain_taken", "no_ready_instance", "instance_down", "route_pending", "certificate_not_received", "passwords_not_received"}
+var unservedCauses = []string{notInHAProxy, requestsFailing, "domain_taken", "no_ready_instance", "instance_down", "route_pending", "certificate_not_received", "passwords_not_received"}
 
 // unservedDomains reports one domain of each app whose requests have failed for some time.
 func (m *Marathon) unservedDomains(s *framework.Session) (found []*trouble.Trouble) {
@@ -337,7 +340,7 @@ func (m *Marathon) unservedDomain(s *framework.Session, a *app) (worst *trouble.
 			switch hasNone := problem.Cause == "no_ready_instance"; {
 			case hasNone && m.troubles.short.Has(a.id()):
 				severity = m.severityOf(s, a)
-			case hasNone, problem.Cause == notInHAProxy && m.ingress.HasOnlyHAProxy(s.Now()), problem.Cause == "instance_down" && a.wanted() == 1:
+			case hasNone, problem.Cause == requestsFailing, problem.Cause == notInHAProxy && m.ingress.HasOnlyHAProxy(s.Now()), problem.Cause == "instance_down" && a.wanted() == 1:
 				severity = trouble.Severity_CRITICAL
 			}
 			if worst != nil && (worst.Severity == trouble.Severity_CRITICAL || severity != trouble.Severity_CRITICAL) {
@@ -345,6 +348,8 @@ func (m *Marathon) unservedDomain(s *framework.Session, a *app) (worst *trouble.
 			}
 			if delay = symptomDelay; problem.Cause == notInHAProxy {
 				delay = haproxyDelay
+			} else if problem.Cause == requestsFailing {
+				delay = 0 // The balancer has waited.
 			}
 			worst = &trouble.Trouble{
 				Kind: "domain_unserved", Severity: severity, Text: "domain " + status.Name + " of app " + a.id() + " isn't served: " + problem.Text,

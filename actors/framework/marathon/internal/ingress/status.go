@@ -57,6 +57,7 @@ func (g *Ingress) Statuses(now time.Time, id string, describe func(id string) st
 		served := &pb.Domain{Name: spec.Name, Redirect: spec.target} // the sum of its entries
 		for _, entry := range r.entries(spec.Domain) {
 			served.Backends, served.Denied = append(served.Backends, entry.Backends...), entry.Denied
+			served.Versions = append(served.Versions, entry.Versions...)
 			status.Routes = append(status.Routes, &pb.Domain{
 				Path: entry.Path, StripPath: entry.StripPath, Redirect: entry.Redirect, Password: entry.Password, Allow: entry.Allow, Denied: entry.Denied,
 				Versions: slices.Compact(slices.Sorted(slices.Values(entry.Versions))),
@@ -99,11 +100,13 @@ func (g *Ingress) routeProblems(now time.Time, r *route, served *pb.Domain) (fou
 	if len(served.Backends) == 0 && !served.Denied && served.Redirect == "" {
 		found = append(found, &pb.DomainProblem{Cause: "no_ready_instance", Text: "no ready instance has its port, so requests get status 503"})
 	}
+	failing := false
 	for b := range g.balancers.Values() {
 		host := b.last.Balancer.GetHost()
 		if !b.connected(now) {
 			continue
 		}
+		failing = failing || b.failsAll(r.sent.AppId, served.Versions)
 		if at := slices.IndexFunc(served.Backends, func(address string) bool { return slices.Contains(b.last.Down, address) }); at >= 0 {
 			found = append(found, &pb.DomainProblem{
 				Cause: "instance_down", Text: "the load balancer on " + host + " can't connect to the instance at " + served.Backends[at],
@@ -116,6 +119,12 @@ func (g *Ingress) routeProblems(now time.Time, r *route, served *pb.Domain) (fou
 				Advice: "Show its log: " + balancerLog(host), Pending: true,
 			})
 		}
+	}
+	if failing {
+		found = append(found, &pb.DomainProblem{
+			Cause: "requests_failing", Text: "nearly all requests get a status of 500 or more, although its instances are ready",
+			Advice: "Look for the cause in the app's output: " + text.ShellLine("troupe", "app", "logs", r.sent.AppId, "--tail=50"),
+		})
 	}
 	return found
 }

@@ -25,7 +25,7 @@ func (h *histogram) percentile(requests float64) float64 {
 // Traffic returns what the connected balancers have counted for each version of an app with a canary, the oldest first.
 func (g *Ingress) Traffic(now time.Time, id string) (traffic []*pb.VersionTraffic) {
 	r := g.routes.Get(id)
-	if r == nil {
+	if r == nil || r.sent.GetCanary() == "" {
 		return nil
 	}
 	type total struct {
@@ -60,4 +60,12 @@ func (g *Ingress) Traffic(now time.Time, id string) (traffic []*pb.VersionTraffi
 	}
 	slices.SortFunc(traffic, func(a, b *pb.VersionTraffic) int { return cmp.Compare(a.Version, b.Version) })
 	return traffic
+}
+
+// failsAll reports whether the balancer has found that each of these versions of an app fails nearly all requests.
+func (b *balancer) failsAll(id string, versions []string) bool {
+	works := func(version string) bool {
+		return !slices.ContainsFunc(b.last.Traffic, func(c *pb.TrafficCounts) bool { return c.Canary == "" && c.AppId == id && c.Version == version })
+	}
+	return len(versions) > 0 && !slices.ContainsFunc(versions, works)
 }
