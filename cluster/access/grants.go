@@ -56,6 +56,8 @@ type limits struct {
 // errUndecided means that the grants of a principal are unknown.
 var errUndecided = errors.New("permissions can't be checked while no master leads; try again in a moment, or use the credential of a host or a service")
 
+var errUnknownToLeader = errors.New("permissions can't be checked, because the leading master doesn't accept this credential; give all masters the same credentials")
+
 // isSystem reports whether a principal belongs to a host or a service. These are never limited.
 func (g *Grants) isSystem(name string) bool {
 	if g == nil {
@@ -80,16 +82,19 @@ func (g *Grants) limit(r *http.Request, who Principal) (Principal, error) {
 	if table, err := g.store.Load().table(r.Context()); err == nil {
 		return g.remember(g.limitBy(table, who)), nil
 	}
-	if decided, err := g.Leader.authenticate(r, standbyTimeout); err == nil && decided.Name == who.Name {
+	decided, err := g.Leader.authenticate(r, standbyTimeout)
+	if err == nil && decided.Name == who.Name {
 		if g.remember(decided).limited {
 			return decided, nil
 		}
 		return who, nil
 	}
-	if !g.acceptsUndecided(who) {
-		return Principal{}, errUndecided
+	if who.undecided = errUndecided; err == errUnproved {
+		who.undecided = errUnknownToLeader
 	}
-	who.undecided = true
+	if !g.acceptsUndecided(who) {
+		return Principal{}, who.undecided
+	}
 	return who, nil
 }
 

@@ -78,8 +78,8 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 		w, r := g.audit(plain, g.withSession(r), rule, endpoint)
 		if len(authenticators) > 0 {
 			who, challenges := g.identify(authenticators, g.Prefix+string(rule.Realm), r)
-			if w.principal = who.Name; who.IsZero() && who.undecided {
-				refuseUndecided(w)
+			if w.principal = who.Name; who.IsZero() && who.IsUndecided() {
+				refuseUndecided(w, who)
 				return
 			}
 			if who.IsZero() {
@@ -110,7 +110,7 @@ func (g *Guard) Protect(endpoint string, next http.Handler) http.Handler {
 			}
 		}
 		if g.Grants.refusesUndecided(r, rule) {
-			refuseUndecided(w)
+			refuseUndecided(w, Of(r))
 			return
 		}
 		if Of(r).IsBalancer() {
@@ -150,7 +150,7 @@ func (g *Guard) identify(authenticators []Authenticator, realm string, r *http.R
 		client, _ := netip.ParseAddrPort(r.RemoteAddr) // The zero value, for an invalid address, is treated as one host.
 		digest := sha256.Sum256([]byte(proof))
 		g.throttle.Slow(r.Context(), client.Addr(), digest)
-		defer func() { g.throttle.Note(client.Addr(), digest, !who.IsZero() || who.undecided) }()
+		defer func() { g.throttle.Note(client.Addr(), digest, !who.IsZero() || who.IsUndecided()) }()
 	}
 	if g.Grants != nil {
 		authenticators = append([]Authenticator{g.Grants}, authenticators...)
@@ -168,8 +168,8 @@ func (g *Guard) identify(authenticators []Authenticator, realm string, r *http.R
 		if err == nil {
 			return who, nil
 		}
-		if err == errUndecided {
-			return Principal{undecided: true}, nil
+		if err == errUndecided || err == errUnknownToLeader {
+			return Principal{undecided: err}, nil
 		}
 		if challenge := authenticator.Challenge(realm, err); challenge != "" {
 			challenges = append(challenges, challenge)
@@ -363,7 +363,7 @@ type Principal struct {
 	// token is the digest of a token's secret. secretless is set for the login of a user without a credential.
 	token      []byte
 	secretless bool
-	undecided  bool
+	undecided  error
 	unverified bool
 }
 

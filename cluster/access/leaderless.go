@@ -112,14 +112,18 @@ func (g *Grants) acceptsUndecided(who Principal) bool {
 
 // refusesUndecided reports whether a request may change something although the grants of its sender are unknown.
 func (g *Grants) refusesUndecided(r *http.Request, rule Rule) bool {
-	if g == nil || !Of(r).undecided || !g.memory.isEnforced() && len(g.Services) == 0 {
+	if g == nil || !Of(r).IsUndecided() || !g.memory.isEnforced() && len(g.Services) == 0 {
 		return false
 	}
 	// Some endpoints of Mesos change something with any method, and some of Troupe's read and change in one realm.
 	return rule.Realm == ReadWrite || rule.Realm == Scheduler || !rule.Anybody && !onlyReads(r.Method, "")
 }
 
-func refuseUndecided(w http.ResponseWriter) {
+func refuseUndecided(w http.ResponseWriter, who Principal) {
+	if who.undecided == errUnknownToLeader { // Repeating the request wouldn't help.
+		respond(w, http.StatusForbidden, who.undecided.Error())
+		return
+	}
 	if _, enabled := w.Header()[calls.CodeHeader]; enabled { // like web.SetCode, whose package imports this one
 		w.Header().Set(calls.CodeHeader, calls.CodeNoLeader)
 	}

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/troupe-project/troupe/cluster/access"
@@ -76,6 +77,23 @@ func TestEveryEndpointWithoutALeader(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A standby doesn't report a missing leader if only the standby has a user's credential.
+func TestCredentialThatTheLeaderLacks(t *testing.T) {
+	for _, hasGrants := range []bool{false, true} {
+		standby := restarted(t, &hasGrants)
+		standby.Grants.Leader.Leader, standby.Grants.Leader.Client = leaderAddress, &http.Client{Transport: newLeader(t, "")}
+		standby.Authenticators[access.ReadWrite] = []access.Authenticator{
+			access.Basic{Credentials: access.NewCredentials(access.Credential{Principal: "newcomer", Secret: "secret"})},
+		}
+		request, response := httptest.NewRequest(http.MethodPost, "/", nil), httptest.NewRecorder()
+		request.Header.Set("Authorization", basic("newcomer"))
+		standby.Protect("/quorum/restore", http.NotFoundHandler()).ServeHTTP(response, request)
+		if response.Code != http.StatusForbidden || !strings.Contains(response.Body.String(), "the same credentials") {
+			t.Errorf("grants %t: got %d %s", hasGrants, response.Code, response.Body)
+		}
 	}
 }
 

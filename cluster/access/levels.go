@@ -111,7 +111,7 @@ func (p Principal) lacks(level rights.Level) error {
 func (p Principal) IsLimited() bool { return p.limited }
 
 // IsUndecided reports whether a master has accepted the principal without knowing its grants, because no master leads.
-func (p Principal) IsUndecided() bool { return p.undecided }
+func (p Principal) IsUndecided() bool { return p.undecided != nil }
 
 // Grants returns the levels of a limited principal by group, before the ACLs apply. The caller must not modify them.
 func (p Principal) Grants() map[string]rights.Level {

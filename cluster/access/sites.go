@@ -48,8 +48,8 @@ func (g *Guard) RefuseOtherSites(next http.Handler) http.Handler {
 		}
 		w, _ = g.audit(w, r, Rule{}, "")
 		switch {
-		case who.undecided:
-			refuseUndecided(w)
+		case who.IsUndecided():
+			refuseUndecided(w, who)
 		case !foreignName:
 			respond(w, http.StatusForbidden, "JSONP for a page of another site requires a credential, or the name of that site in --allowed_hosts")
 		default:
