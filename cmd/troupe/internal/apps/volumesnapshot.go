@@ -88,9 +88,13 @@ func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name 
 		}
 		warnOfGeneration(out, volumes, one)
 	}
+	hostFlag := ""
+	if settings.Host != "" {
+		hostFlag = " --host=" + settings.Host
+	}
 	for _, other := range status.Snapshots {
 		if one.Volume == appid.Absolute(name) && other.Time == one.Time && snapshot.BelongTogether(one, other) {
-			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("note: its app also uses %s; `troupe volume restore %[1]s --snapshot=%s` restores the same moment", other.Volume, other.Id)))
+			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("note: its app also uses %s; `troupe volume restore %[1]s --snapshot=%s%s` restores the same moment", other.Volume, other.Id, hostFlag)))
 		}
 	}
 	if discard && !yes {

@@ -220,9 +220,7 @@ func (p *Plan) printRest(out io.Writer) {
 			result = "the state of the cluster is restored"
 			advice := "it has no snapshot up to that time"
 			if v.source != nil {
-				if advice = v.restoreCommand() + " restores its snapshot"; p.Resumed {
-					advice += ", if the earlier command hasn't done so"
-				}
+				advice = v.restoreCommand() + " restores its snapshot, which lacks what its apps have written since"
 			}
 			fmt.Fprintln(out, cli.Printable("note: "+v.Name+" keeps its present files; "+advice))
 		case v.awaited:
