@@ -102,7 +102,7 @@ func (a *Agent) syncVolumes(ctx actors.Context) {
 			next = volumes.Count(next, v.period, ctx.Now())
 			v.counter, v.due = next.Counter, false
 			if v.writer.Version != "" {
-				next.Writer, next.WriterVersion = v.writer.Exclusive, v.writer.Version
+				next.Writer, next.WriterVersion, next.WriterLayout = v.writer.Exclusive, v.writer.Version, v.writer.Layout
 			}
 		}
 		if next != nil && !volumes.Equal(next, found.Record) {

@@ -13,13 +13,14 @@ import (
 	"github.com/troupe-project/troupe/cluster/api/web"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/rights"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
 
 // imageInspector is an optional interface of AgentConfig.Containers.
 type imageInspector interface {
-	ImageVolumes(ctx context.Context, order *local.LaunchContainer, lookUp bool) ([]string, error)
+	ImageVolumes(ctx context.Context, order *local.LaunchContainer, lookUp bool) (*namedvolume.ImagePaths, error)
 	LookUpDigest(ctx context.Context, order *local.LaunchContainer) (string, error)
 }
 
@@ -68,6 +69,6 @@ func (a *Agent) imageVolumes(w http.ResponseWriter, r *http.Request) {
 	case err != nil:
 		web.Refuse(http.StatusBadGateway, err.Error()).Send(w)
 	default:
-		web.JSON(w, r, web.NewBody(web.PlainJSON(map[string][]string{"volumes": append([]string{}, paths...)})))
+		web.JSON(w, r, web.NewBody(web.PlainJSON(paths)))
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/troupe-project/troupe/messages/local"
 	"github.com/troupe-project/troupe/messages/mesos/v1"
 	agentv1 "github.com/troupe-project/troupe/messages/mesos/v1/agent"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
 // Composing forwards each operation to the containerizer that runs the container. The flag --containerizers selects the
@@ -251,9 +252,9 @@ func (s *Composing) RunCommand(ctx context.Context, order *local.RunCheck) *loca
 	return s.docker.RunCommand(ctx, order)
 }
 
-// ImageVolumes returns the paths that the image of a Docker container would declare with VOLUME. With lookUp, it queries the
+// ImageVolumes returns the paths at which the image of a Docker container keeps its data. With lookUp, it queries the
 // registry for an image that isn't stored. Otherwise, the error is fs.ErrNotExist.
-func (s *Composing) ImageVolumes(ctx context.Context, order *local.LaunchContainer, lookUp bool) ([]string, error) {
+func (s *Composing) ImageVolumes(ctx context.Context, order *local.LaunchContainer, lookUp bool) (*namedvolume.ImagePaths, error) {
 	switch {
 	case s.docker != nil && docker.Supports(order):
 		return s.docker.ImageVolumes(ctx, order, lookUp)

@@ -3,17 +3,16 @@ package docker
 import (
 	"context"
 	"io/fs"
-	"maps"
-	"slices"
 
 	"github.com/containerd/errdefs"
 
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
-// ImageVolumes returns the paths that the image of a container declares with VOLUME. It downloads no layers. Without lookUp,
+// ImageVolumes returns the paths at which the image of a container keeps its data. It downloads no layers. Without lookUp,
 // the error for an image that the engine lacks is fs.ErrNotExist.
-func (c *Containerizer) ImageVolumes(ctx context.Context, order *local.LaunchContainer, lookUp bool) ([]string, error) {
+func (c *Containerizer) ImageVolumes(ctx context.Context, order *local.LaunchContainer, lookUp bool) (*namedvolume.ImagePaths, error) {
 	if hasPushedImage(order) {
 		return c.pushedVolumes(ctx, order)
 	}
@@ -23,9 +22,9 @@ func (c *Containerizer) ImageVolumes(ctx context.Context, order *local.LaunchCon
 	switch stored, err := next.inspectImage(); {
 	case err == nil:
 		if _, err := next.admit(ctx, stored); err != nil || stored.Config == nil {
-			return nil, err
+			return namedvolume.PathsOfImage(nil, nil), err
 		}
-		return slices.Sorted(maps.Keys(stored.Config.Volumes)), nil
+		return namedvolume.PathsOfImage(stored.Config.Volumes, stored.Config.Env), nil
 	case !errdefs.IsNotFound(err):
 		return nil, err
 	case !lookUp:
@@ -47,5 +46,5 @@ func (c *Containerizer) ImageVolumes(ctx context.Context, order *local.LaunchCon
 	if err != nil {
 		return nil, err
 	}
-	return slices.Sorted(maps.Keys(config.Config.Volumes)), nil
+	return namedvolume.PathsOfImage(config.Config.Volumes, config.Config.Env), nil
 }

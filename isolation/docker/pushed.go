@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/secrets"
 )
 
@@ -145,7 +145,7 @@ func firstError(messages io.Reader) error {
 }
 
 // pushedVolumes is ImageVolumes for a pushed image.
-func (c *Containerizer) pushedVolumes(ctx context.Context, order *local.LaunchContainer) ([]string, error) {
+func (c *Containerizer) pushedVolumes(ctx context.Context, order *local.LaunchContainer) (*namedvolume.ImagePaths, error) {
 	name, err := pushedName(order)
 	if err != nil {
 		return nil, err
@@ -158,5 +158,5 @@ func (c *Containerizer) pushedVolumes(ctx context.Context, order *local.LaunchCo
 	if err != nil {
 		return nil, err
 	}
-	return slices.Sorted(maps.Keys(config.Config.Volumes)), nil
+	return namedvolume.PathsOfImage(config.Config.Volumes, config.Config.Env), nil
 }

@@ -3,15 +3,14 @@ package image
 import (
 	"context"
 	"io/fs"
-	"maps"
-	"slices"
 
 	"github.com/troupe-project/troupe/messages/local"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
-// ImageVolumes returns the paths that the image of a Docker container declares with VOLUME. It downloads no layers. Without
+// ImageVolumes returns the paths at which the image of a Docker container keeps its data. It downloads no layers. Without
 // lookUp, the error for an image that isn't stored is fs.ErrNotExist.
-func (s *Store) ImageVolumes(ctx context.Context, order *local.LaunchContainer, lookUp bool) ([]string, error) {
+func (s *Store) ImageVolumes(ctx context.Context, order *local.LaunchContainer, lookUp bool) (*namedvolume.ImagePaths, error) {
 	ctx = ForContainer(ctx, order.GetLabels())
 	reference, err := s.reference(order.GetContainer().GetDocker().GetImage())
 	if err != nil {
@@ -27,7 +26,7 @@ func (s *Store) ImageVolumes(ctx context.Context, order *local.LaunchContainer, 
 		return nil, err
 	}
 	if stored != nil {
-		return slices.Sorted(maps.Keys(stored.Config.Volumes)), nil
+		return namedvolume.PathsOfImage(stored.Config.Volumes, stored.Config.Env), nil
 	}
 	credentials, err := s.credentials(nil)
 	if err != nil {
@@ -42,5 +41,5 @@ func (s *Store) ImageVolumes(ctx context.Context, order *local.LaunchContainer, 
 	if err != nil {
 		return nil, err
 	}
-	return slices.Sorted(maps.Keys(config.Config.Volumes)), nil
+	return namedvolume.PathsOfImage(config.Config.Volumes, config.Config.Env), nil
 }

@@ -1393,9 +1393,11 @@ type PlannedChange struct {
 	// The fixed ports of the app that load balancers have, as host:port.
 	BalancerPorts []string `protobuf:"bytes,23,rep,name=balancer_ports,json=balancerPorts" json:"balancer_ports,omitempty"`
 	// The images in the request that the app doesn't have yet.
-	NewImages     []string `protobuf:"bytes,7,rep,name=new_images,json=newImages" json:"new_images,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	NewImages []string `protobuf:"bytes,7,rep,name=new_images,json=newImages" json:"new_images,omitempty"`
+	// For a new app: the image of the deleted or renamed app whose data it takes over.
+	PredecessorImage string `protobuf:"bytes,8,opt,name=predecessor_image,json=predecessorImage" json:"predecessor_image,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *PlannedChange) Reset() {
@@ -1503,6 +1505,13 @@ func (x *PlannedChange) GetNewImages() []string {
 		return x.NewImages
 	}
 	return nil
+}
+
+func (x *PlannedChange) GetPredecessorImage() string {
+	if x != nil {
+		return x.PredecessorImage
+	}
+	return ""
 }
 
 // What a change of an app means for the data in a named volume.
@@ -3296,7 +3305,7 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x06DELETE\x10\x03\x12\v\n" +
 	"\aRESTART\x10\x04\"G\n" +
 	"\vAppsPlanned\x128\n" +
-	"\achanges\x18\x01 \x03(\v2\x1e.troupe.marathon.PlannedChangeR\achanges\"\x8a\x03\n" +
+	"\achanges\x18\x01 \x03(\v2\x1e.troupe.marathon.PlannedChangeR\achanges\"\xb7\x03\n" +
 	"\rPlannedChange\x12,\n" +
 	"\x06before\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x06before\x12*\n" +
 	"\x05after\x18\x02 \x01(\v2\x14.troupe.marathon.AppR\x05after\x12\x18\n" +
@@ -3311,7 +3320,8 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\avolumes\x18\x16 \x03(\v2\x1d.troupe.marathon.VolumeEffectR\avolumes\x12%\n" +
 	"\x0ebalancer_ports\x18\x17 \x03(\tR\rbalancerPorts\x12\x1d\n" +
 	"\n" +
-	"new_images\x18\a \x03(\tR\tnewImages\"f\n" +
+	"new_images\x18\a \x03(\tR\tnewImages\x12+\n" +
+	"\x11predecessor_image\x18\b \x01(\tR\x10predecessorImage\"f\n" +
 	"\fVolumeEffect\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +

@@ -165,6 +165,8 @@ type Mount struct {
 	Decision uint64
 	// Version is the time of the configuration of the app in Exclusive, if it writes to the volume.
 	Version string
+	// Layout is a checksum of the paths at which that configuration looks for its data in the volume.
+	Layout string
 }
 
 // At returns the volume of a container.
@@ -195,6 +197,9 @@ func (m Mount) At(containerPath string, readOnly bool) *mesos.Volume {
 	if m.Version != "" {
 		add("version", m.Version)
 	}
+	if m.Layout != "" {
+		add("layout", m.Layout)
+	}
 	volume := &mesos.Volume{ContainerPath: &containerPath, Mode: mesos.Volume_RW.Enum(), Source: &mesos.Volume_Source{
 		Type:         mesos.Volume_Source_DOCKER_VOLUME.Enum(),
 		DockerVolume: &mesos.Volume_Source_DockerVolume{Driver: new(Driver), Name: &m.ID, DriverOptions: options},
@@ -222,6 +227,8 @@ func MountOf(volume *mesos.Volume) (m Mount, ok bool) {
 			m.Sole = value
 		case "version":
 			m.Version = value
+		case "layout":
+			m.Layout = value
 		case "limit":
 			m.Limit, _ = strconv.ParseInt(value, 10, 64)
 		case "counter":
@@ -282,19 +289,4 @@ func AnonymousName(app, folder string) string {
 	whole := path.Base(app) + folder
 	words := strings.FieldsFunc(whole, func(r rune) bool { return !('a' <= r && r <= 'z' || '0' <= r && r <= '9') })
 	return fmt.Sprintf("%.60s-%08x", strings.Join(words, "-"), crc32.ChecksumIEEE([]byte(whole)))
-}
-
-var systemPaths = []string{"/dev", "/proc", "/sys", "/run", "/var/run", "/lib/modules", "/etc/localtime", "/etc/timezone"}
-
-// IsSystemPath reports whether a clean path of a host has no data that an app must find again.
-func IsSystemPath(name string) bool {
-	return name == "/" || slices.ContainsFunc(systemPaths, func(system string) bool { return strings.HasPrefix(name+"/", system+"/") })
-}
-
-// WrittenHostPath returns the clean hostPath of a mount with which an app can write data; empty for other mounts. A relative one is in the sandbox.
-func WrittenHostPath(hostPath, mode string) string {
-	if hostPath == "" || strings.EqualFold(mode, "RO") || IsSystemPath(path.Clean(hostPath)) {
-		return ""
-	}
-	return path.Clean(hostPath)
 }

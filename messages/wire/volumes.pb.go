@@ -99,6 +99,8 @@ type DiskRecord struct {
 	// The app that has last started as a writer without sharing the volume, and the time of that app's configuration.
 	Writer        string `protobuf:"bytes,12,opt,name=writer" json:"writer,omitempty"`
 	WriterVersion string `protobuf:"bytes,13,opt,name=writer_version,json=writerVersion" json:"writer_version,omitempty"`
+	// Checksum of the paths at which that configuration looks for its data in the volume; empty if it is unknown.
+	WriterLayout  string `protobuf:"bytes,14,opt,name=writer_layout,json=writerLayout" json:"writer_layout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -220,6 +222,13 @@ func (x *DiskRecord) GetWriter() string {
 func (x *DiskRecord) GetWriterVersion() string {
 	if x != nil {
 		return x.WriterVersion
+	}
+	return ""
+}
+
+func (x *DiskRecord) GetWriterLayout() string {
+	if x != nil {
+		return x.WriterLayout
 	}
 	return ""
 }
@@ -1240,7 +1249,7 @@ var File_wire_volumes_proto protoreflect.FileDescriptor
 
 const file_wire_volumes_proto_rawDesc = "" +
 	"\n" +
-	"\x12wire/volumes.proto\x12\vtroupe.wire\x1a\x14mesos/v1/mesos.proto\"\xfa\x03\n" +
+	"\x12wire/volumes.proto\x12\vtroupe.wire\x1a\x14mesos/v1/mesos.proto\"\x9f\x04\n" +
 	"\n" +
 	"DiskRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
@@ -1259,7 +1268,8 @@ const file_wire_volumes_proto_rawDesc = "" +
 	" \x03(\v2\x16.troupe.wire.UsePeriodR\aperiods\x12\x19\n" +
 	"\blast_use\x18\v \x01(\x03R\alastUse\x12\x16\n" +
 	"\x06writer\x18\f \x01(\tR\x06writer\x12%\n" +
-	"\x0ewriter_version\x18\r \x01(\tR\rwriterVersion\"@\n" +
+	"\x0ewriter_version\x18\r \x01(\tR\rwriterVersion\x12#\n" +
+	"\rwriter_layout\x18\x0e \x01(\tR\fwriterLayout\"@\n" +
 	"\x05State\x12\r\n" +
 	"\tUNDECIDED\x10\x00\x12\r\n" +
 	"\tRESTORING\x10\x01\x12\v\n" +

@@ -1,23 +1,25 @@
 package marathon
 
 import (
+	"fmt"
+	"hash/crc32"
 	"path"
 	"slices"
 	"strings"
 
 	pb "github.com/troupe-project/troupe/messages/marathon"
-	"github.com/troupe-project/troupe/messages/pattern"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
 // This file warns of variables, such as PGDATA, that make a program look for its data elsewhere, although its volumes stay the same.
-
-// dataVariable matches the usual names of such variables. A new variable may override one of the image, which Marathon doesn't know.
-var dataVariable = pattern.Of(`(?i)(DATA|DATABASE|DB|STORAGE)_?(DIR|DIRECTORY|FOLDER|PATH|FILE|ROOT)?$`)
 
 // variableEffects warns if a variable no longer has its path in a mount with data, or if a new one names another place for data.
 // The texts contain no values, which can be confidential.
 func (m *Marathon) variableEffects(from, to *pb.App) (effects volumeWarnings) {
 	if from == nil || to == nil {
+		return nil
+	}
+	if g := m.laterVolume(to.GetId()); g != nil && findsData(to, g) { // It returns to the paths that a restore has undone.
 		return nil
 	}
 	kept := slices.DeleteFunc(m.dataPaths(from), func(at string) bool { return !slices.Contains(m.dataPaths(to), at) })
@@ -31,8 +33,8 @@ func (m *Marathon) variableEffects(from, to *pb.App) (effects volumeWarnings) {
 			effects.add(kept[i], "may start without its data in %s, because the variable %s no longer has the same path there", kept[i], name)
 		}
 	}
-	for _, name := range sortedKeys(to.GetEnv()) {
-		if after := pathIn(to, name); from.GetEnv()[name] == nil && after != "" && !slices.Contains(kept, after) && dataVariable().MatchString(name) {
+	for _, name := range sortedKeys(to.GetEnv()) { // A new one may override that of the image, which Marathon doesn't know.
+		if after := pathIn(to, name); from.GetEnv()[name] == nil && after != "" && !slices.Contains(kept, after) && namedvolume.IsDataVariable(name) {
 			effects.add(kept[0], "may start without its data in %s, because the new variable %s names another path", strings.Join(kept, " and "), name)
 		}
 	}
@@ -58,4 +60,22 @@ func (m *Marathon) dataPaths(a *pb.App) (paths []string) {
 		}
 	}
 	return slices.DeleteFunc(paths, func(at string) bool { return !path.IsAbs(at) })
+}
+
+// layoutOf returns a checksum of the paths at which an app writes to a volume, and of those that its variables name in it.
+func layoutOf(a *pb.App, volume string) string {
+	var paths []string
+	for _, mount := range writableMounts(a) {
+		if mount.name != volume {
+			continue
+		}
+		paths = append(paths, mount.path)
+		for _, name := range sortedKeys(a.GetEnv()) {
+			if at := pathIn(a, name); strings.HasPrefix(at, mount.path+"/") {
+				paths = append(paths, at)
+			}
+		}
+	}
+	slices.Sort(paths)
+	return fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(strings.Join(slices.Compact(paths), "\n"))))
 }

@@ -636,6 +636,9 @@ func (w *world) see(effects actortest.Effects) {
 			for _, change := range msg.Changes {
 				fmt.Fprintf(&w.out, "%s: same %t, restart %t, %d replaced, %d -> %d instances, since %s\n", change.After.GetId(), change.Same, change.Restart,
 					change.Replaced, change.Before.GetInstances(), change.After.GetInstances(), change.Before.GetVersionInfo().GetLastConfigChangeAt())
+				if change.PredecessorImage != "" {
+					fmt.Fprintln(&w.out, "  its predecessor has", change.PredecessorImage)
+				}
 				for _, address := range change.BalancerPorts {
 					fmt.Fprintln(&w.out, "  a balancer has", address)
 				}

@@ -282,7 +282,7 @@ func (m *Marathon) mountVolumes(definition *pb.App, task *mesos.TaskInfo, instan
 		}
 		if instance && isUnshared(volume) {
 			if mount.Exclusive = definition.GetId(); volume.GetMode() != "RO" {
-				mount.Version = definition.GetVersionInfo().GetLastConfigChangeAt()
+				mount.Version, mount.Layout = definition.GetVersionInfo().GetLastConfigChangeAt(), layoutOf(definition, g.GetName())
 			}
 		} else if instance && definition.GetInstances() == 1 && !computed(definition) {
 			mount.Sole = definition.GetId()

@@ -51,12 +51,13 @@ func (w *world) reportVolumes(d *datadriven.TestData) {
 	w.receive(client, &local.SyncVolumesDue{})
 }
 
-// reportWriter gives a reported volume a record with its last writer.
-func (w *world) reportWriter(name, app, version string) {
+// reportWriter gives a reported volume a record with its last writer. The input is the version, and optionally the layout.
+func (w *world) reportWriter(name, app, input string) {
+	version, layout, _ := strings.Cut(input, " ")
 	w.report = proto.CloneOf(w.report)
 	for _, c := range w.report.Copies {
 		if volumes.Label(c).Name == name {
-			c.Found = &wire.FoundVolume{HasFiles: true, Record: &wire.DiskRecord{Id: volumes.ID(c), Used: true, Writer: app, WriterVersion: version}}
+			c.Found = &wire.FoundVolume{HasFiles: true, Record: &wire.DiskRecord{Id: volumes.ID(c), Used: true, Writer: app, WriterVersion: version, WriterLayout: layout}}
 		}
 	}
 	w.reports++

@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"path"
 	"slices"
 
@@ -8,8 +9,8 @@ import (
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// This file compares a new app with the deleted ones whose data it may need. Deleting an app before a change must not hide the
-// warnings that an update would get.
+// This file compares a new app with its predecessors, whose data it may need. Renaming an app, or deleting it before a change, must
+// not hide the warnings that an update would get.
 
 // deletedDefinition returns the last definition of a deleted app, preferably one that has worked. It returns nil if the app
 // exists, is unknown, or is hidden from the sender.
@@ -40,16 +41,40 @@ func (m *Marathon) mountsWithData(a *pb.App) []writableMount {
 	})
 }
 
-// recreationEffects warns if a new app lacks the data of a deleted one, or gets it at another path.
-func (m *Marathon) recreationEffects(c change) (effects volumeWarnings) {
+// predecessorOn returns the app from which a new one takes over a volume; nil if there is none. That app is deleted, or is removed first.
+func (m *Marathon) predecessorOn(mount writableMount, c change, all []change) *pb.App {
+	candidates := []*pb.App{m.deletedDefinition(c.id)}
+	for _, id := range c.asked.GetAcceptedWriters() {
+		if m.sees(id) {
+			candidates = append(candidates, m.apps.Get(id).definition())
+		}
+	}
+	candidates = append(candidates, m.deletedDefinition(m.volumes.Current(mount.name).GetSeen().GetWriter()))
+	var possible *pb.App
+	for _, former := range candidates {
+		before, wrote := writableMountOf(former, mount.name)
+		hasItsPath := func(other change) bool { return hasMount(writableMounts(other.after), before) }
+		switch {
+		case !wrote:
+		case former.GetId() == c.id, hasItsPath(c) && sameRepository(former, c.after):
+			return former
+		case hasItsPath(c), !slices.ContainsFunc(all, hasItsPath):
+			possible = cmp.Or(possible, former)
+		}
+	}
+	return possible
+}
+
+// recreationEffects compares a new app with its predecessors, and returns the first one; nil if it has none.
+func (m *Marathon) recreationEffects(c change, all []change) (effects volumeWarnings, former *pb.App) {
 	if c.before != nil || c.after == nil {
-		return nil
+		return nil, nil
 	}
 	var written []string
 	for _, g := range m.volumes.WrittenBy(c.id) {
 		written = append(written, g.Name)
 	}
-	former := m.deletedDefinition(c.id)
+	former = m.deletedDefinition(c.id)
 	for _, mount := range m.mountsWithData(former) { // A record names only the last writer, and none after a restore.
 		if writer := m.volumes.Current(mount.name).GetSeen().GetWriter(); m.apps.Get(writer) == nil && !slices.Contains(written, mount.name) {
 			written = append(written, mount.name)
@@ -65,44 +90,35 @@ func (m *Marathon) recreationEffects(c change) (effects volumeWarnings) {
 	}
 	mounts := m.mountsWithData(c.after)
 	for _, after := range mounts {
-		owner := former
-		if _, wrote := writableMountOf(former, after.name); !wrote { // It may have been renamed.
-			owner = m.deletedDefinition(m.volumes.Current(after.name).GetSeen().GetWriter())
-			if !sameRepository(owner, c.after) {
-				continue
-			}
-		}
+		owner := m.predecessorOn(after, c, all)
+		former = cmp.Or(former, owner)
 		switch before, wrote := writableMountOf(owner, after.name); {
 		case !wrote:
 		case !hasMount(mounts, before):
-			effects.add(after.name, "gets the data of the volume %s at %s, but the deleted app %s had it at %s", after.name, after.path, owner.GetId(), before.path)
+			effects.add(after.name, "gets the data of the volume %s at %s, but %s had it at %s", after.name, after.path, owner.GetId(), before.path)
 		case after.shared && !before.shared:
 			effects.add(after.name, sharingWarning, after.name)
 		}
 	}
 	if len(writableMounts(former)) > 0 && len(m.mountsWithData(former)) == 0 { // Its volumes were deleted too, so only paths of the host remain.
-		return append(effects, slices.DeleteFunc(hostPathEffects(former, c.after, ""), func(e *pb.VolumeEffect) bool { return !path.IsAbs(e.Name) })...)
+		return append(effects, slices.DeleteFunc(hostPathEffects(former, c.after, ""), func(e *pb.VolumeEffect) bool { return !path.IsAbs(e.Name) })...), nil
 	}
-	return slices.Concat(effects, hostPathEffects(former, c.after, ""), hidingEffects(former, c.after), m.variableEffects(former, c.after))
+	return slices.Concat(effects, hostPathEffects(former, c.after, ""), hidingEffects(former, c.after), m.variableEffects(former, c.after)), former
 }
 
-// renameEffects warns if a new app gets a new volume at the path where a deleted app of its group, with the same program, had its
-// data. Both the app and the volume may have been renamed.
+// renameEffects warns if a new app has no data at the path where a deleted app of its group, with the same program, had its own.
+// Both the app and the volume may have been renamed.
 func (m *Marathon) renameEffects(created *pb.App) (effects volumeWarnings) {
-	for _, mount := range writableMounts(created) {
-		if m.volumes.Current(mount.name).GetUsed() {
+	for g := range m.volumes.All {
+		former := m.deletedDefinition(g.Seen.GetWriter())
+		if former == nil || g.State != pb.VolumeRecord_CURRENT || appid.Parent(former.GetId()) != appid.Parent(created.GetId()) || !m.sees(g.Name) {
 			continue
 		}
-		for g := range m.volumes.All {
-			former := m.deletedDefinition(g.Seen.GetWriter())
-			left, wrote := writableMountOf(former, g.Name)
-			if !wrote || g.State != pb.VolumeRecord_CURRENT || left.path != mount.path || slices.Contains(volumeNames(created), g.Name) {
-				continue
-			}
-			if appid.Parent(former.GetId()) == appid.Parent(created.GetId()) && programOf(former) == programOf(created) && m.sees(g.Name) {
-				effects.add(g.Name, "starts without the data of the deleted app %s, which stays in the volume %s; to continue with it, first copy it to %s "+
-					"with `troupe volume backup` and `troupe volume restore`", former.GetId(), g.Name, mount.name)
-			}
+		left, wrote := writableMountOf(former, g.Name)
+		replaces := func(mount writableMount) bool { return mount.path == left.path }
+		if wrote && programOf(former) == programOf(created) && !slices.Contains(volumeNames(created), g.Name) && !slices.ContainsFunc(m.mountsWithData(created), replaces) {
+			effects.add(g.Name, "starts without the data of the deleted app %s, which stays in the volume %s; to continue with it, mount that volume at %s, "+
+				"or first copy it with `troupe volume backup` and `troupe volume restore`", former.GetId(), g.Name, left.path)
 		}
 	}
 	return effects

@@ -15,12 +15,18 @@ import (
 //
 // Plans warn of these volumes. A change therefore counts as a decision only about those that Marathon had found before it.
 
-// laterVolume returns a volume that an app lacks, although it has written to it with an unknown configuration; nil if there is
+// findsData reports whether a definition has a volume with the same paths as its last writer.
+func findsData(definition *pb.App, g *pb.VolumeRecord) bool {
+	layout := g.Seen.GetWriterLayout()
+	return slices.Contains(volumeNames(definition), g.Name) && (layout == "" || layout == layoutOf(definition, g.Name))
+}
+
+// laterVolume returns a volume in which an app wouldn't find what it has written with an unknown configuration; nil if there is
 // none. After a restore of an older backup, the app would otherwise return to the data that it had left.
 func (m *Marathon) laterVolume(id string) *pb.VolumeRecord {
 	return ordered.First(m.volumes.WrittenBy(id), func(g *pb.VolumeRecord) bool {
 		a := m.apps.Get(id)
-		return a.definition() != nil && !slices.Contains(volumeNames(a.definition()), g.Name) &&
+		return a.definition() != nil && !findsData(a.definition(), g) &&
 			!slices.ContainsFunc(a.record.Versions, func(known *pb.App) bool {
 				changed := known.GetVersionInfo().GetLastConfigChangeAt()
 				return changed == g.Seen.WriterVersion || changed >= max(g.Seen.WriterVersion, g.Since)
@@ -42,8 +48,12 @@ func (m *Marathon) outdatedText(a *app, g *pb.VolumeRecord) string {
 	if a.definition().GetVersionInfo().GetLastConfigChangeAt() > g.Seen.WriterVersion { // It was changed while the volume's host was away.
 		finding = "may be outdated, probably from a backup: an unknown"
 	}
-	return fmt.Sprintf("its definition %s one of %s wrote to the volume %s on %s. %s, or continue without the volume %[3]s with `troupe app restart %[6]s`",
-		finding, g.Seen.WriterVersion, g.Name, volumes.Describe(g.Host, g.Generation, g.Seen), advice, a.id())
+	target, loss := "the volume "+g.Name, "the volume "+g.Name
+	if slices.Contains(volumeNames(a.definition()), g.Name) {
+		target, loss = "other paths of "+target, "the files at those paths"
+	}
+	return fmt.Sprintf("its definition %s one of %s wrote to %s on %s. %s, or continue without %s with `troupe app restart %s`",
+		finding, g.Seen.WriterVersion, target, volumes.Describe(g.Host, g.Generation, g.Seen), advice, loss, a.id())
 }
 
 // orphanAdvice returns how an app with this definition gets the data of an orphaned volume. No step deletes anything.
@@ -144,6 +154,8 @@ func (m *Marathon) unusedVolumeEffects(c change) (effects []*pb.VolumeEffect) {
 	}
 	if g := m.laterVolume(c.id); g != nil && !slices.Contains(volumeNames(c.after), g.Name) {
 		warn(g, "leaves the volume %s, to which a later definition than the stored one has written", g.Name)
+	} else if g != nil && !findsData(c.after, g) {
+		warn(g, "may start without its data in the volume %s, because a later definition than the stored one has used other paths there", g.Name)
 	}
 	added := int(c.after.GetInstances() - c.before.GetInstances())
 	if a := m.apps.Get(c.id); a != nil && added > 0 {

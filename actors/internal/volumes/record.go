@@ -33,7 +33,7 @@ func Copy(r *wire.DiskRecord) *wire.DiskRecord {
 	return &wire.DiskRecord{
 		Id: r.Id, Name: r.Name, Generation: r.Generation, ClusterId: r.ClusterId, State: r.State, Decision: r.Decision,
 		Predecessors: r.Predecessors, Used: r.Used, Counter: r.Counter, Periods: r.Periods, LastUse: r.LastUse,
-		Writer: r.Writer, WriterVersion: r.WriterVersion,
+		Writer: r.Writer, WriterVersion: r.WriterVersion, WriterLayout: r.WriterLayout,
 	}
 }
 
@@ -41,7 +41,7 @@ func Copy(r *wire.DiskRecord) *wire.DiskRecord {
 func Equal(a, b *wire.DiskRecord) bool {
 	return a == b || a != nil && b != nil && a.Counter == b.Counter && a.LastUse == b.LastUse && a.Used == b.Used && a.Id == b.Id &&
 		a.Name == b.Name && a.Generation == b.Generation && a.ClusterId == b.ClusterId && a.State == b.State && a.Decision == b.Decision &&
-		a.Writer == b.Writer && a.WriterVersion == b.WriterVersion &&
+		a.Writer == b.Writer && a.WriterVersion == b.WriterVersion && a.WriterLayout == b.WriterLayout &&
 		slices.EqualFunc(a.Predecessors, b.Predecessors, func(a, b *wire.Predecessor) bool {
 			return a.Id == b.Id && a.Counter == b.Counter && a.LastUse == b.LastUse
 		}) &&

@@ -52,6 +52,9 @@ func (g *Gateway) plan(w http.ResponseWriter, r *http.Request, _ []string) {
 		if len(change.NewImages) > 0 {
 			list[i]["newImages"] = change.NewImages
 		}
+		if change.PredecessorImage != "" {
+			list[i]["predecessorImage"] = change.PredecessorImage
+		}
 		if len(change.Volumes) > 0 {
 			list[i]["volumes"] = effectsJSON(change.Volumes)
 		}

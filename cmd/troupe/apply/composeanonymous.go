@@ -101,7 +101,8 @@ func (c *compose) keepImageVolumes(ctx context.Context, marathon apps.Declared, 
 			marathon.AddHosts(ctx, one.id, hosts) // Without them, any agent is queried.
 		}
 		lookups.Go(func() error {
-			declared[i], failures[i] = agents.ImageVolumes(ctx, image, c.group, sortedKeys(hosts))
+			paths, err := agents.ImageVolumes(ctx, image, c.group, sortedKeys(hosts))
+			declared[i], failures[i] = paths.Volumes, err
 			return nil
 		})
 	}

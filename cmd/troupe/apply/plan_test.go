@@ -73,6 +73,7 @@ func TestRenamedApps(t *testing.T) {
 		{"another image", anonymous, strings.Replace(anonymous, "store", "other", 1), true, empty},
 		{"another app", anonymous, strings.Replace(anonymous, "store", "other", 1), false, "not in any file"},
 		{"removal", anonymous, "cmd: serve", true, "its volume /shop/db-data-688f8d73 stays"},
+		{"no volume", named, "container: {docker: {image: store}}", true, "! starts without the data of /shop/db, because it lacks the volume /shop/data"},
 		{"host name", bridge + named, bridge + named, true, "! gets another host name than /shop/db"},
 		{"domain", "cmd: a, labels: {TROUPE_DOMAIN: a.test/api}", "cmd: a, labels: {TROUPE_DOMAIN: 'b.test, A.test/api/'}", true, "/shop/pg takes over its domain"},
 		{"network of the host", named, named, true, "is removed first"},

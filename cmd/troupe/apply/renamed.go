@@ -7,10 +7,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-project/troupe/actors/ordered"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
-// This file describes what the renaming of an app means for its data. Marathon can't, because it sees only the new app.
+// This file describes what the renaming of an app means for its data. Marathon knows only the removed apps whose volumes are taken over.
 
 // describeRenames relates the apps that the files no longer contain to the new ones. stored contains the existing definitions.
 func describeRenames(changes, unlisted []change, declared volumeWriters, stored map[string]map[string]any) {
@@ -27,13 +28,14 @@ func describeRenames(changes, unlisted []change, declared volumeWriters, stored 
 		}
 		before := stored[former.ID]
 		for _, name := range sortedKeys(writtenVolumes(former.ID, before)) {
-			if len(declared[name]) > 0 {
-				warnOfNewPaths(created, *former, before, name)
+			if len(declared[name]) > 0 { // Marathon compares the app that takes it over.
 				continue
 			}
 			if c, empty := emptySuccessor(created, *former, before, name); c != nil {
 				c.Warnings = append(c.Warnings, fmt.Sprintf("starts without the data of %s, which stays in the volume %s; to continue with it, first copy it to %s "+
 					"with `troupe volume backup` and `troupe volume restore`", former.ID, name, empty))
+			} else if c := statelessSuccessor(created, *former, before); c != nil {
+				c.Warnings = append(c.Warnings, fmt.Sprintf("starts without the data of %s, because it lacks the volume %s", former.ID, name))
 			}
 			if former.Action == remove {
 				former.Note = strings.TrimPrefix(former.Note+"; its volume "+name+" stays", "; ")
@@ -120,19 +122,6 @@ func programOf(fields object) string {
 	return image
 }
 
-// warnOfNewPaths warns the new apps that take over a volume of a removed one, unless one of them gets it at the same path.
-func warnOfNewPaths(created []*change, former change, before object, name string) {
-	at := mountPath(former.ID, before, name)
-	if former.Action != remove || slices.ContainsFunc(created, func(c *change) bool { return mountPath(c.ID, c.after, name) == at }) {
-		return
-	}
-	for _, c := range created {
-		if now := mountPath(c.ID, c.after, name); now != "" {
-			c.Warnings = append(c.Warnings, fmt.Sprintf("gets the data of the volume %s at %s, but %s had it at %s", name, now, former.ID, at))
-		}
-	}
-}
-
 // emptySuccessor returns the new app that probably replaces a former one, and the empty volume that it gets instead of the
 // one with this name; nil if there is none. An app that stays is only replaced by one with the same image and path.
 func emptySuccessor(created []*change, former change, before object, name string) (successor *change, empty string) {
@@ -156,6 +145,13 @@ func emptySuccessor(created []*change, former change, before object, name string
 		}
 	}
 	return successor, empty
+}
+
+// statelessSuccessor returns a new app without named volumes that has the program of a removed one; nil if there is none.
+func statelessSuccessor(created []*change, former change, before object) *change {
+	return ordered.First(created, func(c *change) bool {
+		return former.Action == remove && programOf(c.after) == programOf(before) && len(writtenVolumes(c.ID, c.after)) == 0
+	})
 }
 
 // mountPath returns the first path at which an app has a named volume.

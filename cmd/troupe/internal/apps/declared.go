@@ -73,7 +73,9 @@ type PlannedService struct {
 	// BalancerPorts are the fixed ports of the app that load balancers have, as host:port.
 	BalancerPorts []string
 	NewImages     []string // NAME@DIGEST
-	gates         plannedGates
+	// PredecessorImage is the image of the app whose data a new one takes over.
+	PredecessorImage string
+	gates            plannedGates
 }
 
 // Releases returns the apps whose releases the change runs.

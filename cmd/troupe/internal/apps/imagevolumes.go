@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/text"
 )
 
@@ -25,6 +26,7 @@ const AnonymousLabel = "TROUPE_ANONYMOUS_VOLUMES"
 
 // mounts contains the fields of a definition that determine where its files are.
 type mounts struct {
+	Env       map[string]any
 	Container struct {
 		Volumes []mount
 		Docker  struct {
@@ -66,7 +68,7 @@ func Unmounted(definition any, paths []string) (unmounted []string) {
 	return unmounted
 }
 
-// imageEffects warns if the new image of an app keeps its files outside the app's volumes, as PostgreSQL 18 does after 17.
+// imageEffects warns if the new image of an app keeps its files at another path, as PostgreSQL 18 does after 17.
 // Marathon can't do that, because only agents read images.
 func (d Declared) imageEffects(ctx context.Context, change PlannedService) []VolumeEffect {
 	id, hosts := fmt.Sprint(change.After["id"]), map[string]string{}
@@ -74,37 +76,49 @@ func (d Declared) imageEffects(ctx context.Context, change PlannedService) []Vol
 		d.AddHosts(ctx, id, hosts) // Without them, any agent is queried.
 		return preflight.ListAgents(ctx, d.Service)
 	})
-	paths := change.movedImageVolumes(func(image string) ([]string, error) {
+	reason := change.movedData(func(image string) (namedvolume.ImagePaths, error) {
 		all := agents()
 		return all.ImageVolumes(ctx, image, appid.Parent(id), slices.Sorted(maps.Keys(hosts)))
 	})
-	if len(paths) == 0 {
+	if reason == "" {
 		return nil
 	}
-	return []VolumeEffect{{Warning: true, Text: "may start without its data: the new image declares a VOLUME at " + strings.Join(paths, " and ") +
-		", where the app has no volume, so the files there are lost at each restart"}}
+	return []VolumeEffect{{Warning: true, Text: "may start without its data: " + reason}}
 }
 
-// movedImageVolumes returns the folders that only the new image of an app with a writable mount declares, and that no mount keeps.
-// It returns none if that image is unknown, in which case its pull probably fails, too.
-func (s PlannedService) movedImageVolumes(lookUp func(image string) ([]string, error)) []string {
-	before := mountsOf(s.Before).Container
-	former, next := before.Docker.Image, mountsOf(s.After).Container.Docker.Image
+// movedData returns why the new image of an app with a writable mount looks for its data elsewhere; empty if it doesn't. It is also
+// empty if that image is unknown, in which case its pull probably fails, too.
+func (s PlannedService) movedData(lookUp func(image string) (namedvolume.ImagePaths, error)) string {
+	before, after := mountsOf(s.Before).Container, mountsOf(s.After)
+	if s.Before == nil { // Marathon compares its mounts with those of its predecessor.
+		before.Docker.Image, before.Volumes = s.PredecessorImage, after.Container.Volumes
+	}
+	former, next := before.Docker.Image, after.Container.Docker.Image
 	if next != "" && len(s.NewImages) == 1 {
 		next = s.NewImages[0]
 	}
 	if former == "" || next == "" || next == former || !slices.ContainsFunc(before.Volumes, func(m mount) bool { return m.Mode == "RW" }) {
-		return nil
+		return ""
 	}
 	declared, _ := lookUp(next)
-	paths := Unmounted(s.After, declared)
-	if len(paths) == 0 {
-		return nil
+	paths := Unmounted(s.After, declared.Volumes)
+	if len(paths)+len(declared.Variables) == 0 {
+		return ""
 	}
 	known, _ := lookUp(former) // If that fails, all folders count as new.
-	return slices.DeleteFunc(paths, func(at string) bool {
-		return slices.ContainsFunc(known, func(other string) bool { return path.Join("/", other) == at })
+	paths = slices.DeleteFunc(paths, func(at string) bool {
+		return slices.ContainsFunc(known.Volumes, func(other string) bool { return path.Join("/", other) == at })
 	})
+	if len(paths) > 0 {
+		return "the new image declares a VOLUME at " + strings.Join(paths, " and ") + ", where the app has no volume, so the files there are lost at each restart"
+	}
+	for _, name := range slices.Sorted(maps.Keys(declared.Variables)) {
+		from, to := known.Variables[name], declared.Variables[name]
+		if from != "" && from != to && after.Env[name] == nil && len(Unmounted(s.After, []string{from})) == 0 {
+			return fmt.Sprintf("the new image sets %s to %s instead of %s", name, to, from)
+		}
+	}
+	return ""
 }
 
 // hasRunningImage reports whether an agent has the image of an app, and returns both.

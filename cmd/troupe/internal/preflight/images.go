@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 )
 
 const (
@@ -19,12 +20,11 @@ const (
 	lookupAgents = 3
 )
 
-// ImageVolumes returns the paths that an image for the apps of a group declares with VOLUME. An agent that lacks the image
+// ImageVolumes returns the paths at which an image for the apps of a group keeps its data. An agent that lacks the image
 // queries its registry. The preferred agents, which probably have it, come first.
-func (a Agents) ImageVolumes(ctx context.Context, image, group string, preferred []string) ([]string, error) {
-	var answer struct{ Volumes []string }
-	err := a.lookUp(ctx, preferred, "/image-volumes?"+url.Values{"image": {image}, "group": {group}, "lookup": {"true"}}.Encode(), &answer)
-	return answer.Volumes, err
+func (a Agents) ImageVolumes(ctx context.Context, image, group string, preferred []string) (paths namedvolume.ImagePaths, err error) {
+	err = a.lookUp(ctx, preferred, "/image-volumes?"+url.Values{"image": {image}, "group": {group}, "lookup": {"true"}}.Encode(), &paths)
+	return paths, err
 }
 
 // ImageDigest returns the digest to which a tag refers in its registry. The preferred agents, which have the credentials of
@@ -58,7 +58,7 @@ func (a Agents) lookUp(ctx context.Context, preferred []string, path string, ans
 	return cmp.Or(first, errors.New("no agent is available"))
 }
 
-// StoredImageVolumes is like Agents.ImageVolumes for an image that one agent has. It returns none if that fails.
+// StoredImageVolumes returns the VOLUME paths of an image that one agent has. It returns none if that fails.
 func StoredImageVolumes(ctx context.Context, leader cli.Endpoint, agentID, image, group string) []string {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // The result is only for a warning.
 	defer cancel()
