@@ -206,7 +206,7 @@ func (ct *container) resolve(path string) (string, error) {
 
 // Bind returns a bind mount of a host directory or file, with all mounts below it.
 func Bind(source, target string, readOnly bool) shim.Mount {
-	mount := shim.Mount{Source: source, Target: target, Flags: syscall.MS_BIND | syscall.MS_REC}
+	mount := shim.Mount{Source: source, Target: target, Type: shim.Volume, Flags: syscall.MS_BIND | syscall.MS_REC}
 	if readOnly {
 		mount.Flags |= syscall.MS_RDONLY
 	}

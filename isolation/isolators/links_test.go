@@ -201,6 +201,35 @@ func readIn(running inside.Container, path string) string {
 	return string(content)
 }
 
+// Whatever their order and spelling, other mounts don't hide a volume: the container finds its files, and writes to it.
+func TestVolumeIsNotHidden(t *testing.T) {
+	t.Parallel()
+	builtIn := newBuiltInEngine(t)
+	image := builtIn.registry.Push("hidden:1", testImage(t, v1.Config{}, imagetest.Folder("run"), imagetest.Folder("var"), imagetest.Folder("var/lib"),
+		imagetest.Link("var/run", "../run"), imagetest.Link("data", "/var/lib/app/data")))
+	for name, test := range map[string]struct{ volume, tmpfs, other string }{
+		"tmpfs-at-link":     {volume: "/run/app", tmpfs: "/var/run"},
+		"volume-at-link":    {volume: "/data", tmpfs: "/var/lib/app"},
+		"same-path":         {volume: "/srv", tmpfs: "/srv"},
+		"same-folder":       {volume: "/run/app", tmpfs: "/var/run/app"},
+		"outer-volume":      {volume: "/data", tmpfs: "/tmp", other: "/var/lib/app"},
+		"nested-in-tmpfs":   {volume: "/run/app/db", tmpfs: "/var/run", other: "/run/app"},
+		"nested-same-path":  {volume: "/run/app/db", tmpfs: "/var/run/app", other: "/run/app"},
+	} {
+		volume := t.TempDir()
+		writeFiles(t, "volume\n", volume+"/file")
+		order := shellOrder(builtIn.Work, name, image, "cd "+test.volume+" && cat file secret && cp file copy", "tmpfs="+test.tmpfs)
+		order.Container.Volumes = []*mesos.Volume{containertest.HostPath(volume, test.volume, mesos.Volume_RW), secretAt(test.volume + "/secret")}
+		if test.other != "" {
+			order.Container.Volumes = append(order.Container.Volumes, containertest.HostPath(t.TempDir(), test.other, mesos.Volume_RW))
+		}
+		output := builtIn.Run(order)
+		if copied, _ := os.ReadFile(volume + "/copy"); output != "volume\nsecret\n" || string(copied) != "volume\n" {
+			t.Errorf("%s: the container prints %q, and has written %q to the volume", name, output, copied)
+		}
+	}
+}
+
 // As in Docker, a subpath follows links that stay in its volume, and a mount can't replace the root.
 func TestRefusedLinks(t *testing.T) {
 	t.Parallel()

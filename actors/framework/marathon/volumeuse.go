@@ -208,7 +208,7 @@ func hidingEffects(from, to *pb.App) (effects volumeWarnings) {
 		}
 	}
 	for _, at := range tmpfsPaths(to) {
-		if !slices.Contains(tmpfsPaths(from), at) && covers(at) && !slices.Contains(anonymousPaths(to), at) {
+		if !slices.Contains(tmpfsPaths(from), at) && covers(at) && after[at] == nil && !slices.Contains(anonymousPaths(to), at) {
 			effects.add(at, "gets an empty tmpfs at %s, which hides the files of its volume there, and loses its own at each restart", at)
 		}
 	}

@@ -28,6 +28,8 @@ const (
 	Device = "device"
 	// Writable binds the directory Target to itself, so that it stays writable with Spec.ReadOnlyRoot.
 	Writable = "writable"
+	// Volume is a bind mount that a tmpfs, or a later volume at a parent directory, doesn't hide.
+	Volume = "volume"
 )
 
 // Mount describes a mount in the container's mount namespace.
@@ -57,6 +59,8 @@ func (s *Spec) mount() error {
 	defer syscall.Umask(syscall.Umask(0)) // The container's user needs access to the created directories.
 	var masks masks
 	defer masks.close()
+	var volumes volumes
+	defer volumes.close()
 	for i, m := range s.Mounts {
 		err := error(nil)
 		switch m.Type {
@@ -82,6 +86,9 @@ func (s *Spec) mount() error {
 			}
 		default:
 			err = s.mountOne(m)
+		}
+		if err == nil {
+			err = volumes.keepVisible(s, m)
 		}
 		if err != nil {
 			return errors.New(m.Target + ": " + err.Error())
