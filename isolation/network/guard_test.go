@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 	"github.com/troupe-project/troupe/isolation/network/bridge"
 	"github.com/troupe-project/troupe/isolation/network/internal/firewall"
+	"github.com/troupe-project/troupe/isolation/network/networktest"
 	"github.com/troupe-project/troupe/isolation/network/router/routertest"
 	"github.com/troupe-project/troupe/messages/egress"
 	"github.com/troupe-project/troupe/messages/local"
@@ -374,6 +375,28 @@ func TestGuardWithoutMaster(t *testing.T) {
 	s.table.Agents = append(s.table.Agents, routing.PortAgent{ID: "again", Addresses: registered.Addresses, Ranges: agentRanges})
 	s.mu.Unlock()
 	s.await(refused, web, ":0", own)
+}
+
+// The guard doesn't wait for its next report to notice a new address of the host.
+func TestNewAddressWakesGuard(t *testing.T) {
+	if !networktest.Alone(t) {
+		return
+	}
+	changed := make(chan struct{}, 1)
+	cancel, err := firewall.Subscribe(changed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cancel()
+	if output, err := exec.Command("ip", "address", "add", "192.0.2.13/32", "dev", "lo").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, output)
+	}
+	hosttest.Eventually(t, "notice the address", func() error {
+		if len(changed) == 0 {
+			return errors.New("no notification")
+		}
+		return nil
+	})
 }
 
 // A private port is open only to the cluster's hosts while the host has a firewall. Other ports stay public.

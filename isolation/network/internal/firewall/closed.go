@@ -8,6 +8,7 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"github.com/google/nftables/xt"
+	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 )
 
@@ -25,20 +26,47 @@ func rejectsAllPorts(conn *nftables.Conn, rules []*nftables.Rule, depth int) boo
 			if action.Name == "REJECT" {
 				return true
 			}
-		case *expr.Verdict:
-			if action.Kind == expr.VerdictDrop {
+		case *expr.Lookup:
+			if slices.ContainsFunc(verdictsOf(conn, r.Table, action), func(v *expr.Verdict) bool { return rejects(conn, r.Table, v, depth) }) {
 				return true
 			}
-			if action.Chain != "" && depth < maxChainDepth {
-				if nested, _ := conn.GetRules(r.Table, &nftables.Chain{Name: action.Chain}); rejectsAllPorts(conn, nested, depth+1) {
-					return true
-				}
-			} else if !conditional {
+		case *expr.Verdict:
+			if rejects(conn, r.Table, action, depth) {
+				return true
+			}
+			if action.Chain == "" && !conditional {
 				return false // Later rules are never reached.
 			}
 		}
 	}
 	return false
+}
+
+// rejects reports whether a verdict drops packets, or leads to a chain that rejects all ports.
+func rejects(conn *nftables.Conn, table *nftables.Table, verdict *expr.Verdict, depth int) bool {
+	if verdict.Chain == "" || depth == maxChainDepth {
+		return verdict.Kind == expr.VerdictDrop
+	}
+	nested, _ := conn.GetRules(table, &nftables.Chain{Name: verdict.Chain})
+	return rejectsAllPorts(conn, nested, depth+1)
+}
+
+// verdictsOf returns the values of a verdict map. The library leaves them encoded.
+func verdictsOf(conn *nftables.Conn, table *nftables.Table, lookup *expr.Lookup) (verdicts []*expr.Verdict) {
+	elements, _ := conn.GetSetElements(&nftables.Set{Table: table, Name: lookup.SetName})
+	for _, element := range elements {
+		attributes, _ := nl.ParseRouteAttr(element.Val)
+		verdict := &expr.Verdict{Kind: expr.VerdictContinue}
+		for _, attribute := range attributes {
+			if attribute.Attr.Type == unix.NFTA_VERDICT_CHAIN {
+				verdict.Chain = unix.ByteSliceToString(attribute.Value)
+			} else if attribute.Attr.Type == unix.NFTA_VERDICT_CODE && len(attribute.Value) == 4 {
+				verdict.Kind = expr.VerdictKind(int32(binary.BigEndian.Uint32(attribute.Value)))
+			}
+		}
+		verdicts = append(verdicts, verdict)
+	}
+	return verdicts
 }
 
 // generalAction returns what a rule does; nil unless its conditions can hold for all new TCP connections over IPv4 that
@@ -64,6 +92,9 @@ func generalAction(expressions []expr.Any) (action expr.Any, conditional bool) {
 		case *expr.Lookup:
 			if !isInterface(loaded) && !isProtocol(loaded) {
 				return nil, true
+			}
+			if e.IsDestRegSet && e.DestRegister == unix.NFT_REG_VERDICT && isInterface(loaded) { // iifname vmap { … }
+				return e, true
 			}
 		case *expr.Match:
 			if e.Name == "comment" {

@@ -26,7 +26,7 @@ import (
 // repairDelay is the time between a change of the host's network and the repair. It combines the changes of a reload.
 const repairDelay = 200 * time.Millisecond
 
-// watch starts the repairs after changes of nftables, of routing rules and of the settings of interfaces. They last as long as the process.
+// watch starts the repairs after changes of nftables, of routing rules and of the addresses and settings of interfaces. They last as long as the process.
 var watch = sync.OnceValue(func() error {
 	changed := make(chan struct{}, 1)
 	notify := func() {
@@ -37,7 +37,7 @@ var watch = sync.OnceValue(func() error {
 	}
 	for protocol, groups := range map[int]uint32{
 		unix.NETLINK_NETFILTER: 1 << (unix.NFNLGRP_NFTABLES - 1),
-		unix.NETLINK_ROUTE:     1<<(unix.RTNLGRP_IPV4_NETCONF-1) | unix.RTMGRP_IPV4_RULE,
+		unix.NETLINK_ROUTE:     1<<(unix.RTNLGRP_IPV4_NETCONF-1) | unix.RTMGRP_IPV4_RULE | unix.RTMGRP_IPV4_IFADDR,
 	} {
 		socket, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, protocol)
 		if err == nil {
