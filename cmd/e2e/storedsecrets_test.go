@@ -304,6 +304,7 @@ apps:
         - {containerPath: /etc/web.conf, file: ./web.conf}
         - {containerPath: /etc/site, file: ./site, permissions: 0555}
         - {containerPath: /run/db, secret: db}
+        - {containerPath: relative.conf, content: text}
 pods:
   - id: pair
     secrets: {db: {source: shop/db}, pull: {source: shop/pull}}
@@ -371,6 +372,8 @@ func useFiles(t *testing.T, engine *dockertest.Engine) {
 	c.write("shop/site/empty", "")
 	c.run(0, "", "apply shop", "app /shop/web: running", "pod /shop/pair: running")
 	c.await("app logs shop/web", "/etc/web.conf 444 1234\n/etc/site/empty 555 1234\n/etc/site/rules.yaml 555 1234\n/run/db 400 1234\nworkers 2\nport 80\n11\n")
+	c.run(1, "", "cat shop/web relative.conf", "no such file") // The sandbox has only its empty mount point.
+	c.run(3, "", "cp shop/web:relative.conf copy", "no such file")
 	c.run(0, "", "job run report")
 	c.await("job logs report", "workers 2\nport 80\n11\n")
 	c.run(0, "", "secret list", "/shop/pair, /shop/web")

@@ -26,7 +26,8 @@ var ErrIsDirectory = errors.New("is a directory")
 type Attachments interface {
 	// Attached returns the real path for exactly this virtual path.
 	Attached(virtual string) (real string, found bool)
-	// Volume returns the real path of a volume that a sandbox has at this virtual path, outside of its directory.
+	// Volume returns the real path of a volume that a sandbox has at this virtual path, outside of its directory. The path is
+	// empty for a file that only the container has, such as a secret. The empty file that it covers counts as missing.
 	Volume(virtual string) (real string, found bool)
 	// All returns the real paths by virtual path, without volumes.
 	All() map[string]string
@@ -68,10 +69,10 @@ func (t *Tree) open(virtual string) (*os.File, error) {
 		if found && !t.attachments.Shows(t.who, virtual) {
 			return nil, fs.ErrPermission
 		}
-		if found {
+		if found && real != "" {
 			return t.openAttached(prefix, real, strings.TrimPrefix(virtual[len(prefix):], "/"))
 		}
-		if prefix == "/" {
+		if found || prefix == "/" {
 			return nil, fmt.Errorf("%w: %s", ErrNotFound, virtual)
 		}
 	}
@@ -159,10 +160,18 @@ func (t *Tree) List(virtual string) ([]Info, error) {
 		if info.Mode()&fs.ModeSymlink != 0 {
 			info = t.follow(at, info)
 		}
-		list = append(list, Info{at, info})
+		if info.Size() > 0 || !t.isCovered(at) {
+			list = append(list, Info{at, info})
+		}
 	}
 	slices.SortFunc(list, func(a, b Info) int { return strings.Compare(a.Path, b.Path) })
 	return list, nil
+}
+
+// isCovered reports whether the container has another file at a virtual path.
+func (t *Tree) isCovered(virtual string) bool {
+	real, found := t.attachments.Volume(path.Clean("/" + virtual))
+	return found && real == ""
 }
 
 // follow returns the target of a link, so that a web UI can open it as a directory. If the target doesn't exist or is

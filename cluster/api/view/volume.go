@@ -19,7 +19,7 @@ import (
 //	<sandbox>/tasks/<task id>/<container_path>    of a task in a group
 //
 // The sandbox contains a link to the volume, which is outside of the sandbox. The directory is determined from the
-// agent's data, because the task can change the link.
+// agent's data, because the task can change the link. It is empty for a secret or a configuration file.
 func (v *OfAgent) Volume(virtual string) (real string, found bool) {
 	for sandbox := path.Dir(virtual); sandbox != "/" && sandbox != "."; sandbox = path.Dir(sandbox) {
 		if directory, found := v.Attached(sandbox); found {
@@ -43,19 +43,26 @@ func (v *OfAgent) volumeIn(sandbox, at string) (directory string, found bool) {
 		if task == nil {
 			return "", false
 		}
-		if directory, found = v.volumeAt(task.Task.GetResources(), at); found {
+		if directory, found = v.volumeAt(task.Task.GetResources(), at); found || hasSecretAt(task.Task, at) {
 			return directory, true
 		}
 		return v.volumeAt(executor, ofExecutor(task.Task.GetContainer(), at))
 	}
 	held := slices.Clone(executor)
 	for task := range run.tasks.Read {
-		if directory, found = v.namedVolumeAt(task.Task, at); found {
+		if directory, found = v.namedVolumeAt(task.Task, at); found || hasSecretAt(task.Task, at) {
 			return directory, true
 		}
 		held = append(held, task.Task.GetResources()...)
 	}
 	return v.volumeAt(held, at)
+}
+
+// hasSecretAt reports whether a task has a secret or a configuration file at this path.
+func hasSecretAt(task *mesos.Task, at string) bool {
+	return slices.ContainsFunc(task.GetContainer().GetVolumes(), func(volume *mesos.Volume) bool {
+		return volume.GetSource().GetType() == mesos.Volume_Source_SECRET && path.Clean(volume.GetContainerPath()) == at
+	})
 }
 
 // runIn returns the run of a sandbox, whose path ends with frameworks/F/executors/E/runs/C.
