@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/troupe-project/troupe/messages/images"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
 )
@@ -43,6 +44,9 @@ func (c Config) environment(own common, offer *mesos.Offer, taskID string, ports
 			variables = c.appendPorts(variables, own.definition, ports)
 		}
 	}
+	if choosesItsAddress(own.definition) {
+		variables = slices.DeleteFunc(variables, func(v *mesos.Environment_Variable) bool { return v.GetName() == "HOST" || v.GetName() == "PORT" })
+	}
 	for _, name := range sortedKeys(more) {
 		variables = append(variables, newVariable(name, more[name]))
 	}
@@ -62,6 +66,13 @@ func (c Config) environment(own common, offer *mesos.Offer, taskID string, ports
 func getsAddressVariables(definition *pb.App) bool {
 	rules, _ := strconv.Atoi(definition.GetLabels()[labelCompose])
 	return rules < 3
+}
+
+// choosesItsAddress reports whether HOST and PORT are left to the image, because it can't listen at those of the host. This applies
+// only to pushed images, since apps that were written for Mesos expect both variables.
+func choosesItsAddress(definition *pb.App) bool {
+	mappings := definition.GetContainer().GetPortMappings()
+	return images.IsPushed(imageOf(definition)) && len(mappings) > 0 && mappings[0].GetContainerPort() != 0 && definition.Networks[0].GetMode() != modeHost
 }
 
 // common contains the variables that are the same for all instances of a definition. Instances share them, since

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/troupe-project/troupe/actors/framework"
+	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/local"
 	pb "github.com/troupe-project/troupe/messages/marathon"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
@@ -16,7 +17,8 @@ import (
 // the digest of an image from the first of these sources, and keeps it:
 //
 //   - The request, if the client has asked the registry.
-//   - The previous configuration, unless a launch asks the registry for this tag. A Compose service also keeps latest.
+//   - The previous configuration, unless a launch asks the registry for this tag. A Compose service also keeps latest, and
+//     an update also keeps a pushed latest.
 //   - For a Compose service, its project; see projectimage.go.
 //   - The first task that runs. Until then, tasks are launched with the tag.
 //
@@ -150,7 +152,7 @@ func (m *Marathon) recordImages(a *app, c change) {
 		case previous == nil:
 		case c.keepsImages:
 			a.pin(c.after, t.name, previous.GetDigest()).Restored = previous.Restored
-		case !t.refreshed, policy == "missing", policy == "never", isComposeService(c.after) && !t.forcePull:
+		case !t.refreshed, policy == "missing", policy == "never", !t.forcePull && (isComposeService(c.after) || images.IsPushed(t.name) && !c.restart):
 			a.pin(c.after, t.name, previous.GetDigest())
 		}
 	}
