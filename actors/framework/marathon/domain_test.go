@@ -24,7 +24,7 @@ import (
 //	balancer HOST [frozen|stop] [haproxy|extended] [closed] [busy=HOST] [down=HOST] [failing=HOST]
 //	                      connects a balancer, which confirms all routes at once unless it is frozen. It reports the
 //	                      instance on a host as busy or down, or its version as failing.
-//	authority [elsewhere] [refuses] [unavailable] [busy] [retry-after=D] [suggests=D] [former] [deactivated]
+//	authority [elsewhere] [refuses] [unavailable] [busy] [retry-after=D] [suggests=D] [former] [deactivated] [hangs]
 //	                      sets the outcome of orders: the domain doesn't answer, or the ACME server doesn't issue
 //	                      certificates. They are valid for three hours, or for the time of valid=D. The server suggests
 //	                      a renewal this long after the issue. With former, the stored certificates are from another server.
@@ -35,7 +35,7 @@ type entry struct {
 	addresses                       map[string]string            // of the last instance on each host
 	versions                        map[string]*pb.TrafficCounts // of the same instances
 	elsewhere, refuses, unavailable bool
-	busy, deactivated               bool
+	busy, deactivated, hangs        bool
 	retryAfter, suggests, valid     time.Duration
 	thumbprint                      string
 	stored                          map[string]*pb.CertificateTended // by domain
@@ -70,6 +70,7 @@ func (w *world) runEntry(t *testing.T, d *datadriven.TestData) bool {
 			w.receive(actors.PID{Name: "balancer-" + host, Address: self.Address}, next)
 		}
 	case "authority":
+		e.hangs = d.HasArg("hangs")
 		e.elsewhere, e.refuses, e.unavailable = d.HasArg("elsewhere"), d.HasArg("refuses"), d.HasArg("unavailable")
 		e.busy, e.deactivated = d.HasArg("busy"), d.HasArg("deactivated")
 		duration := func(name string) time.Duration {
@@ -110,7 +111,9 @@ func (w *world) seeEntry(to actors.PID, msg actors.Message) bool {
 	case *pb.RoutesFetched:
 		w.applyRoutes(to, msg)
 	case *pb.TendCertificate:
-		w.receive(actors.PID{Name: marathon.Certifier, Address: self.Address}, w.tend(msg))
+		if !w.entry.hangs || msg.Step == pb.TendCertificate_LOAD {
+			w.receive(actors.PID{Name: marathon.Certifier, Address: self.Address}, w.tend(msg))
+		}
 	case *pb.AppsFound:
 		if !w.entry.showing {
 			return false

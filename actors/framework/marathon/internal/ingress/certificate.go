@@ -29,6 +29,8 @@ const (
 	// A step without a result is repeated after minRetry, and then with exponential backoff up to maxRetry. That
 	// leaves time for a check, so a corrected domain is noticed within a minute.
 	minRetry, maxRetry = 2 * time.Second, 40 * time.Second
+	// slowOrder is the time after which an order for a domain without a certificate is reported.
+	slowOrder = 45 * time.Second
 	// ownReload is the interval at which the secret of a team's own certificate is read.
 	ownReload = 5 * time.Second
 )
@@ -42,9 +44,10 @@ type certificate struct {
 	// problem is the error of the last step; invalid means that the team's secret is its cause.
 	problem string
 	invalid bool
-	// pending means that the adapter works on step.
+	// pending means that the adapter works on step, since the time started.
 	pending bool
 	step    pb.TendCertificate_Step
+	started time.Time
 	// next is the earliest time of the next step, and pause the last delay after a step without a result.
 	next  time.Time
 	pause time.Duration
@@ -100,6 +103,9 @@ func (c *certificate) renewal() time.Time {
 func (c *certificate) isCurrent(now time.Time) bool {
 	return c.stored.GetCertificate() != "" && now.Before(c.renewal())
 }
+
+// isMissing reports whether it is known that a domain lacks its certificate.
+func (c *certificate) isMissing() bool { return c.stored != nil && c.stored.Certificate == "" }
 
 // nextOrder returns the earliest time of an order after the last failure.
 func (c *certificate) nextOrder() time.Time {
@@ -169,7 +175,8 @@ func (g *Ingress) startSteps(s *framework.Session, apps Apps) {
 		if first == nil {
 			return
 		}
-		first.pending, first.step, first.renewing = true, request.Step, first.requested && request.Step != pb.TendCertificate_LOAD
+		first.pending, first.step, first.started = true, request.Step, now
+		first.renewing = first.requested && request.Step != pb.TendCertificate_LOAD
 		g.pending++
 		s.Send(actors.PID{Name: Certifier, Address: s.Self().Address}, request)
 	}
@@ -190,8 +197,10 @@ func (g *Ingress) finishStep(s *framework.Session, msg *pb.CertificateTended) {
 		d.certificate.recordInfo(s.Now(), msg)
 		return
 	}
-	if msg.Error == "" && msg.Certificate != d.certificate.stored.GetCertificate() {
-		g.dirty.Set(d.owner(), true)
+	if msg.Error == "" && (d.certificate.stored == nil || msg.Certificate != d.certificate.stored.Certificate) {
+		for _, id := range d.claims {
+			g.dirty.Set(id, true)
+		}
 	}
 	d.certificate.record(s.Now(), msg)
 }

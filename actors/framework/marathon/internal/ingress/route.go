@@ -360,8 +360,9 @@ func (g *Ingress) updateRoute(id string, apps Apps) {
 				g.dirty.Set(other, true)
 			}
 		}
-		targets = append(targets, &Target{Domain: spec.Domain, Secure: d.certificate.source != pb.Domain_NONE})
-		bases = append(bases, &pb.Domain{Name: spec.Name, Path: spec.Path, Redirect: spec.target, Source: d.published.Source, Certificate: d.published.Certificate})
+		served := g.servedAs(r, spec)
+		targets = append(targets, &Target{Domain: served.Domain, Secure: d.certificate.source != pb.Domain_NONE})
+		bases = append(bases, &pb.Domain{Name: spec.Name, Path: spec.Path, Redirect: served.target, Source: d.published.Source, Certificate: d.published.Certificate})
 	}
 	apps.Serve(id, targets)
 	next := &pb.Route{AppId: id}
@@ -380,4 +381,14 @@ func (g *Ingress) updateRoute(id string, apps Apps) {
 		g.number++
 		r.sent, r.number, g.changed = next, g.number, true
 	}
+}
+
+// servedAs returns the claim whose instances and rules apply to the requests for another one. A name with a certificate is served
+// like the target of its redirect while that has none, because clients couldn't follow the redirect, and would remember it.
+func (g *Ingress) servedAs(r *route, spec claim) claim {
+	at := slices.IndexFunc(r.specs, func(other claim) bool { return !other.Redirect && other.Name == spec.target && other.Path == "" })
+	if at >= 0 && g.domains.Get(spec.Name).certificate.stored.GetCertificate() != "" && g.domains.Get(spec.target).certificate.isMissing() {
+		return r.specs[at]
+	}
+	return spec
 }

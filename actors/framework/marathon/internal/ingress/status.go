@@ -176,6 +176,11 @@ func (c *certificate) explain(now time.Time, domain string) *pb.DomainProblem {
 			advice += " To order at once: " + renewCommand(domain)
 		}
 		return &pb.DomainProblem{Cause: "order_failed", Text: lack + "the order failed: " + failure.Reason, Advice: advice}
+	case !has && c.pending && now.Sub(c.started) >= slowOrder:
+		return &pb.DomainProblem{
+			Cause: "certificate_unavailable", Text: lack + "the ACME server hasn't completed the order",
+			Advice: "Check that Marathon's host can reach that server. Marathon keeps trying.",
+		}
 	case !has:
 		return &pb.DomainProblem{Cause: "certificate_pending", Text: "its certificate is being obtained", Pending: true}
 	}
