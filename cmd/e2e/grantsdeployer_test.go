@@ -59,6 +59,9 @@ func (c *shared) testHalt(t *testing.T) {
 	write(t, file, fmt.Sprintf(app, `"container": {"docker": {"image": "a"}}, "confined": true, "cpus": 1000, "release": {"cmd": "true", "timeoutSeconds": 0.1}`))
 	c.fails(t, "ops", 6, "It was not rolled back", "apply", file)
 	c.fails(t, "ops", 6, "It was not rolled back", "apply", file)
+	// Another definition replaces the halted deployment without --force.
+	write(t, file, fmt.Sprintf(app, `"container": {"docker": {"image": "b"}}, "confined": true, "cpus": 1000, "release": {"cmd": "true", "timeoutSeconds": 0.1}`))
+	c.fails(t, "ops", 6, "It was not rolled back", "apply", file)
 	c.fails(t, "token:ci", 1, "can't mount a path of the host", "app", "cancel", "/shop/halted")
 	if _, text := c.ask(t, "ops", "GET", c.marathon.address+"/v2/apps/shop/halted", ""); !strings.Contains(text, `"confined":true`) || strings.Contains(text, "hostPath") {
 		t.Errorf("after the failure: %s", text)

@@ -236,7 +236,7 @@ func (c *Change) fixes(locked *lockedError) bool {
 
 // failsIn reports whether a deployment waits for failing instances of the app.
 func (a shownApp) failsIn(deployment string) bool {
-	return a.Rollout.Failures > 0 && !a.Rollout.isAtGate() && a.has(deployment)
+	return a.isFailing() && a.has(deployment)
 }
 
 // CheckBegin returns the error of Begin for deployments in progress, without changing anything. changed are the IDs of the

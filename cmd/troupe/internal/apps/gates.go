@@ -169,7 +169,7 @@ func (a shownApp) isHalted() bool {
 
 func haltAdvice(id string) string {
 	return "It was not rolled back, because the previous definition is less restricted; its instances keep running. " +
-		"Apply a corrected definition, or restore the previous one: troupe app cancel " + cli.Printable(id)
+		"Apply a corrected definition. To give up the new restrictions instead, such as a password: troupe app cancel " + cli.Printable(id)
 }
 
 // abortedLines is how many lines of each output file of a failed release or canary are printed.

@@ -133,7 +133,7 @@ func (p marathonAddress) warnOfBypass(ctx context.Context, warnings io.Writer, a
 	for _, port := range p.portsOf(ctx, app) {
 		if port.Access == routing.AccessAnyone || port.Access == routing.AccessBypass {
 			fmt.Fprintf(warnings, "warning: port %d of %s is open to anyone who can reach its host, without the protection of its domains. "+
-				"Remove its hostPort or set private: true; on the host's network, close it with a firewall.\n", port.Port, app.ID)
+				"Set private: true in its port mapping; on the host's network, close it with a firewall.\n", port.Port, app.ID)
 			return
 		}
 	}

@@ -136,8 +136,11 @@ func (r *rollout) beginAt(ctx context.Context, method, below string, body any) (
 }
 
 // stuck reports whether the deployment in progress affects only this app, and makes no progress because its tasks fail.
-func (a shownApp) stuck(locked *lockedError) bool {
-	return a.Rollout.Failures > 0 && !a.Rollout.isAtGate() && locked.isOwn()
+func (a shownApp) stuck(locked *lockedError) bool { return a.isFailing() && locked.isOwn() }
+
+// isFailing reports whether the app's new instances fail, or its release or canary has halted the deployment.
+func (a shownApp) isFailing() bool {
+	return a.isHalted() || a.Rollout.Failures > 0 && !a.Rollout.isAtGate()
 }
 
 // rolloutFailure is the reason why a change has not led to running instances.

@@ -154,7 +154,7 @@ func (p marathonAddress) explain(ctx context.Context, leader cli.Endpoint, id st
 		e.Because("starting", "the other instances are starting", "List them: troupe app show "+app.ID+". Then explain one: troupe why TASK")
 	case app.failedCheck() != "":
 		app.explainCheck(e)
-	case len(app.Deployments) > 0 && !app.Rollout.isAtGate() && len(app.Rollout.Pulls) == 0:
+	case len(app.Deployments) > 0 && !app.Rollout.isAtGate() && !app.isHalted() && len(app.Rollout.Pulls) == 0:
 		e.Because("deploying", "a deployment is in progress", "It ends when all instances are healthy.")
 	default:
 		app.explainEarlierCheck(e)
