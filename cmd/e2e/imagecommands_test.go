@@ -102,7 +102,8 @@ func TestImageCommands(t *testing.T) {
 	c.run(0, "", "image prune", "nothing to delete")
 	planned := c.run(0, "", "image prune shop --keep=2 --dry_run", "would delete shop/web@", "(1)")
 	c.run(0, "", "image delete "+strings.Fields(planned)[2], "deleted shop/web@", "(1)")
-	c.run(0, "", "image prune --keep=1", "deleted shop/web@", "(2)")
+	c.run(1, "", "image prune --keep=1", "would delete shop/web@", "needs --yes")
+	c.run(0, "", "image prune --keep=1 --yes", "deleted shop/web@", "(2)")
 	c.awaitMatch("image list", `USERS\nshop/web +3 +\w{12} +10\dKB +\w+ +-\n$`)
 }
 

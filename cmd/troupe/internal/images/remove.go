@@ -107,10 +107,13 @@ can then no longer be rolled back to those. The images of current definitions an
 			}
 			return removal, err
 		}
-		if !*dryRun && !*yes && terminal.IsAttended() {
+		if !*dryRun && !*yes && (terminal.IsAttended() || request.Keep != nil) {
 			planned, err := prune(true)
 			if err != nil || len(planned.Images) == 0 {
 				return err
+			}
+			if !terminal.IsAttended() {
+				return cli.UsageError{Err: errors.New("nothing was deleted; without a terminal, --keep needs --yes")}
 			}
 			if err := terminal.Confirm("Delete " + count(len(planned.Images), "image") + "?"); err != nil {
 				return err
