@@ -2,9 +2,7 @@ package marathon
 
 import (
 	"fmt"
-	"path"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -137,16 +135,20 @@ func checkSecondCopy(p *problems, of, run *pb.App, request *pb.StartRun) {
 	case i < 0:
 	case request.Cmd == "" && len(request.Args) == 0:
 		p.add("/cmd", "expected a command, because "+danger, of.GetId(), mounts[i].name)
-	case of.GetInstances() > 0 && len(request.Env) == 0 && (programOf(run) == programOf(of) || startsImage(of, request)):
-		p.add("/cmd", "expected another command, or a stopped app, because "+danger, of.GetId(), mounts[i].name)
+	case of.GetInstances() > 0 && len(request.Env) == 0 && volumes.SameProgram(containerCommand(run), containerCommand(of)):
+		p.add("/cmd", "expected another command, or a stopped app, because "+danger+"; stop the app first with `troupe app scale %[1]s 0`", of.GetId(), mounts[i].name)
 	}
 }
 
-// startsImage reports whether an app has the command of its image, and a request probably repeats it. Marathon doesn't know that
-// command, but images of servers, such as postgres, are often named after it.
-func startsImage(of *pb.App, request *pb.StartRun) bool {
-	repository := volumes.Repository(of.GetContainer().GetDocker().GetImage())
-	return of.GetCmd() == "" && len(of.Args) == 0 && request.Cmd+strings.Join(request.Args, " ") == path.Base(repository)
+func containerCommand(a *pb.App) volumes.Command {
+	docker := a.GetContainer().GetDocker()
+	command := volumes.Command{Image: docker.GetImage(), Shell: a.GetCmd(), Args: a.GetArgs()}
+	for _, parameter := range docker.GetParameters() {
+		if parameter.GetKey() == "entrypoint" {
+			command.Entrypoint = parameter.GetValue()
+		}
+	}
+	return command
 }
 
 // programOnVolume is equal for apps of one file that run the same program on the same files, with any variables.
@@ -192,14 +194,9 @@ func declaredCopies(changes []change) []volumeWarnings {
 
 // programOf returns a text that is equal for apps with the same image repository, entrypoint and command.
 func programOf(a *pb.App) string {
-	docker := a.GetContainer().GetDocker()
-	words := []string{volumes.Repository(docker.GetImage()), a.GetCmd()}
-	for _, parameter := range docker.GetParameters() {
-		if parameter.GetKey() == "entrypoint" {
-			words = append(words, parameter.GetValue())
-		}
-	}
-	return fmt.Sprintf("%q", append(words, a.GetArgs()...))
+	command := containerCommand(a)
+	command.Image = volumes.Repository(command.Image)
+	return fmt.Sprintf("%q", command)
 }
 
 // copyTroubles reports the running apps with the same program on the same files, because scripts only get the warning of a plan.

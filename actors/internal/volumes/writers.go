@@ -31,7 +31,7 @@ func SecondCopy(task, instance *mesos.TaskInfo) (_ namedvolume.Mount, found bool
 	return namedvolume.Mount{}, false
 }
 
-// hasProgramOf reports whether a task has the command of another one, a version of its image, and no variable that could give it
+// hasProgramOf reports whether a task has the program of another one, and no variable that could give it
 // another role. Secrets are compared only by the names of their variables.
 func hasProgramOf(task, other *mesos.TaskInfo) bool {
 	own, theirs := task.GetCommand(), other.GetCommand()
@@ -43,8 +43,19 @@ func hasProgramOf(task, other *mesos.TaskInfo) bool {
 			return false
 		}
 	}
-	return imageOf(task) != "" && Repository(imageOf(task)) == Repository(imageOf(other)) && entrypointOf(task) == entrypointOf(other) &&
-		own.GetValue() == theirs.GetValue() && slices.Equal(own.GetArguments(), theirs.GetArguments())
+	return imageOf(task) != "" && SameProgram(commandOf(task), commandOf(other))
+}
+
+func commandOf(task *mesos.TaskInfo) Command {
+	info := task.GetCommand()
+	command := Command{Image: imageOf(task), Entrypoint: entrypointOf(task), Args: info.GetArguments()}
+	switch value := info.GetValue(); {
+	case info.GetShell():
+		command.Shell = value
+	case value != "" && (len(command.Args) == 0 || path.Base(command.Args[0]) != path.Base(value)): // For Docker, the arguments lack the program.
+		command.Args = append([]string{value}, command.Args...)
+	}
+	return command
 }
 
 // IsPassword reports whether a variable has a password, which can't give a program another role.

@@ -22,9 +22,13 @@ func TestSecondCopy(t *testing.T) {
 		change func(job, app *mesos.TaskInfo)
 		want   bool
 	}{
-		"same program":        {func(_, _ *mesos.TaskInfo) {}, true},
-		"fewer variables":     {func(job, _ *mesos.TaskInfo) { job.Command.Environment = nil }, true},
-		"same command":        {func(job, app *mesos.TaskInfo) { job.Command.Value, app.Command.Value = new("serve"), new("serve") }, true},
+		"same program":    {func(_, _ *mesos.TaskInfo) {}, true},
+		"fewer variables": {func(job, _ *mesos.TaskInfo) { job.Command.Environment = nil }, true},
+		"same command":    {func(job, app *mesos.TaskInfo) { job.Command.Value, app.Command.Value = new("serve"), new("serve") }, true},
+		"path and option": {func(job, _ *mesos.TaskInfo) { job.Command.Value = new("/bin/postgres --single") }, true},
+		"no shell": {func(job, _ *mesos.TaskInfo) {
+			job.Command.Shell, job.Command.Value, job.Command.Arguments = new(false), new("/bin/postgres"), []string{"--single"}
+		}, true},
 		"own command":         {func(job, _ *mesos.TaskInfo) { job.Command.Value = new("dump") }, false},
 		"own arguments":       {func(job, _ *mesos.TaskInfo) { job.Command.Arguments = []string{"dump"} }, false},
 		"own variable":        {func(job, _ *mesos.TaskInfo) { job.Command.Environment.Variables[0].Value = new("2") }, false},

@@ -1,0 +1,65 @@
+package volumes
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestSameProgram(t *testing.T) {
+	for _, c := range []struct {
+		image, entrypoint, running, own string
+		want                            bool
+	}{
+		{"postgres:17", "", "", "postgres", true},
+		{"postgres:17", "", "", "/usr/lib/postgresql/17/bin/postgres", true},
+		{"postgres:17", "", "", "postgres --single postgres", true},
+		{"postgres:17", "", "", "postgres -c port=5433", true},
+		{"postgres:17", "", "", "-c port=5433", true},
+		{"postgres:17", "", "-c fsync=on", "postgres", true},
+		{"postgres:17", "", "postgres -c fsync=on", "postgres -c port=5433", true},
+		{"postgres:17", "", "postgres -c fsync=on", "", true},
+		{"postgres:17", "start.sh", "postgres", "/bin/postgres --single", true},
+		{"postgres:17", "", "", "postgres --version", false},
+		{"postgres:17", "", "", "psql -h db", false},
+		{"postgres:17", "", "", "pg_dump", false},
+		{"postgres:17", "", "", "sh -c ls", false},
+		{"mysql", "", "", "mysqld --skip-grant-tables", true},
+		{"mysql", "", "", "mysql -h db", false},
+		{"redis", "", "redis-server /etc/redis.conf", "redis-server --port 1", true},
+		{"shop", "", "", "shop migrate", false},
+		{"shop", "", "shop", "shop migrate", false},
+		{"shop", "", "shop --debug", "shop --debug migrate", false},
+		{"shop", "", "shop serve", "shop --debug migrate", false},
+		{"shop", "", "shop serve", "shop --debug serve", true},
+		{"shop", "", "shop serve", "shop serve --port=1", true},
+		{"shop", "shop", "serve", "migrate", false},
+		{"shop", "tini", "-- shop", "-- ls", false},
+		{"shop", "", "python app.py", "python manage.py migrate", false},
+		{"shop", "", "python app.py", "python", false},
+		{"shop", "", "python3.13 -m shop", "python3.13 -m pip", false},
+		{"shop", "", "uv run python app.py", "uv run python", false},
+		{"shop", "", "python app.py", "/usr/bin/python app.py", true},
+		{"shop", "", "sh -c serve", "sh -c ls", false},
+		{"shop", "", "sh -c serve", "sh", false},
+		{"shop", "sh", "-c serve", "-c ls", false},
+	} {
+		own := Command{Image: c.image, Entrypoint: c.entrypoint, Args: strings.Fields(c.own)}
+		running := Command{Image: c.image, Entrypoint: c.entrypoint, Args: strings.Fields(c.running)}
+		if got := SameProgram(own, running); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+	for _, c := range []struct {
+		running, own string
+		want         bool
+	}{
+		{"exec postgres -D /data", "/bin/postgres --single", true},
+		{"cd /srv && serve", "cd /srv && serve", true},
+		{"cd /srv && serve", "cd /srv && ls", false},
+		{"exec", "ls", false},
+	} {
+		if got := SameProgram(Command{Shell: c.own}, Command{Shell: c.running}); got != c.want {
+			t.Errorf("shell commands %+v: got %v", c, got)
+		}
+	}
+}
