@@ -198,7 +198,14 @@ func TestKitRestoresVolumeWithoutCurrentGeneration(t *testing.T) {
 	c.run(0, "", "exec db -- touch data/later")
 	c.run(0, "", "restore --kit=recovery.kit --force --at="+at, "the present files of /data", "/data: ready on new")
 	c.awaitMatch("exec db -- ls data", "^rows\n$")
-	c.run(0, "", "restore --kit=recovery.kit", "/data keeps its present files")
+
+	// A finished restore isn't resumed. Its advice names the newest snapshot.
+	before := c.run(0, "", "snapshot list data -o name")
+	c.run(0, "", "snapshot create data")
+	repeated := c.run(0, "", "restore --kit=recovery.kit", "/data keeps its present files", "nothing is left to do")
+	if advised := regexp.MustCompile(`--snapshot=(\w+)`).FindStringSubmatch(repeated); advised == nil || strings.Contains(before, advised[1]) {
+		t.Errorf("the advice doesn't name a snapshot after %s: %s", before, repeated)
+	}
 
 	// The host is still there, but the files are not.
 	c.run(0, "", "app scale db 0")
@@ -244,6 +251,10 @@ func TestKitStopsTasksOfReplacedCluster(t *testing.T) {
 	})
 	c.awaitMatch("exec db -- cat data/rows", "^xx$")
 	c.awaitMatch("volume list", `/data@1 +foreign`)
+
+	// A repetition of the finished restore doesn't claim to bring a deleted app back.
+	c.run(0, "", "app delete db --yes")
+	c.run(5, "", "restore --kit=recovery.kit", "has already finished", "lacks: app /db", "--force")
 }
 
 // A restore was interrupted after it had discarded the current generation. Repeating it doesn't move the volume to an emptier host.

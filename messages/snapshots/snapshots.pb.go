@@ -337,8 +337,10 @@ func (x *Record) GetMissed() int64 {
 type Recovery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// No later snapshots are restored.
-	Until         int64 `protobuf:"varint,1,opt,name=until" json:"until,omitempty"`
-	Drill         bool  `protobuf:"varint,2,opt,name=drill" json:"drill,omitempty"`
+	Until int64 `protobuf:"varint,1,opt,name=until" json:"until,omitempty"`
+	Drill bool  `protobuf:"varint,2,opt,name=drill" json:"drill,omitempty"`
+	// The pushed images couldn't be restored before the state, so a repeated command tries them again.
+	ImagesFailed  bool `protobuf:"varint,3,opt,name=images_failed,json=imagesFailed" json:"images_failed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -383,6 +385,13 @@ func (x *Recovery) GetUntil() int64 {
 func (x *Recovery) GetDrill() bool {
 	if x != nil {
 		return x.Drill
+	}
+	return false
+}
+
+func (x *Recovery) GetImagesFailed() bool {
+	if x != nil {
+		return x.ImagesFailed
 	}
 	return false
 }
@@ -2492,10 +2501,11 @@ const file_snapshots_snapshots_proto_rawDesc = "" +
 	"\x06damage\x18\x05 \x01(\tR\x06damage\x126\n" +
 	"\brecovery\x18\x06 \x01(\v2\x1a.troupe.snapshots.RecoveryR\brecovery\x12\x18\n" +
 	"\amissing\x18\a \x03(\tR\amissing\x12\x16\n" +
-	"\x06missed\x18\b \x01(\x03R\x06missed\"6\n" +
+	"\x06missed\x18\b \x01(\x03R\x06missed\"[\n" +
 	"\bRecovery\x12\x14\n" +
 	"\x05until\x18\x01 \x01(\x03R\x05until\x12\x14\n" +
-	"\x05drill\x18\x02 \x01(\bR\x05drill\"\xff\x01\n" +
+	"\x05drill\x18\x02 \x01(\bR\x05drill\x12#\n" +
+	"\rimages_failed\x18\x03 \x01(\bR\fimagesFailed\"\xff\x01\n" +
 	"\bSettings\x12\x1e\n" +
 	"\n" +
 	"repository\x18\x01 \x01(\tR\n" +

@@ -229,9 +229,14 @@ func (p *Plan) printRest(out io.Writer) {
 			fmt.Fprintln(out, cli.Printable(fmt.Sprintf("warning: %s has no snapshot, so its apps wait; `troupe volume restore %[1]s --empty` starts them without data", v.Name)))
 		}
 	}
-	if p.contents.record.Recovery.Drill {
+	switch {
+	case p.finished:
+		fmt.Fprintln(out, "nothing is left to do, so no state or volume was restored;", beginAgain)
+	case p.contents.record.Recovery.Drill:
 		fmt.Fprintln(out, "the drill is ready; start apps with `troupe app restart`, and jobs with `troupe job run`")
-	} else {
+	case p.Resumed: // Its state may have changed since.
+		fmt.Fprintln(out, "the earlier restore is complete; see `troupe app list` and `troupe trouble`")
+	default:
 		fmt.Fprintln(out, result+", and its apps are starting; see `troupe app list` and `troupe trouble`")
 	}
 }

@@ -38,4 +38,7 @@ func (p *Plan) RestoreImages(ctx context.Context, out io.Writer, leader cli.Endp
 			fmt.Fprintf(out, "images: %d restored\n", one.Images)
 		}
 	}
+	if p.imagesFailed != nil && !p.Resumed { // The entry was just encoded.
+		_ = each(&p.State.Entries, snapshots.RegistryKey, func(record *snapshots.Record) bool { record.Recovery.ImagesFailed = true; return true })
+	}
 }

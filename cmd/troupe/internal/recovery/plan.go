@@ -46,6 +46,8 @@ type Plan struct {
 
 	kit      *snapshot.Kit
 	contents *contents
+	// finished means that an earlier command has left neither the target nor a volume to restore.
+	finished bool
 	// rollsBack means that the volumes on the present hosts are restored too. A resumed restore would hide their later writes again.
 	rollsBack bool
 	// restoring means that Finish has begun to restore volumes, so apps may have written to their new generations.
@@ -107,10 +109,11 @@ func NewPlan(ctx context.Context, kit *snapshot.Kit, present registry.Backup, op
 	if incomplete != "" {
 		p.warn("some snapshots can't be read, so later ones may exist: %s", incomplete)
 	}
+	var restored registry.Backup
 	if p.Resumed {
 		p.State, p.contents = present, current
 		if source := last(list, "", recovery.Until); source != nil {
-			if _, err := p.readSaved(ctx, repository, source); err != nil {
+			if restored, err = p.readSaved(ctx, repository, source); err != nil {
 				p.warn("the snapshots of another cluster may not be recognized: %v", err)
 			}
 		}
@@ -135,21 +138,25 @@ func NewPlan(ctx context.Context, kit *snapshot.Kit, present registry.Backup, op
 			}
 		}
 	}
-	list = p.ofOneCluster(slices.DeleteFunc(list, func(one *snapshots.Snapshot) bool { return one.Time > recovery.Until }))
+	all := &snapshots.Status{Snapshots: list, Settings: p.contents.record.Settings}
+	list = p.ofOneCluster(slices.DeleteFunc(slices.Clone(list), func(one *snapshots.Snapshot) bool { return one.Time > recovery.Until }))
 	p.chooseImages(list, recovery.Until)
 	if err := p.chooseVolumes(list, options.WaitFor); err != nil {
 		return nil, err
 	}
-	if !p.Resumed {
-		p.findDisplaced(current.volumes)
-		p.findChanges(ctx, repository, list)
+	if p.Resumed {
+		return p, p.checkRepetition(ctx, repository, all, restored, options.DryRun)
 	}
+	p.findDisplaced(current.volumes)
+	p.findChanges(ctx, repository, list)
 	return p, nil
 }
 
 // NextStep returns the advice for a restore that has failed after the state was restored. It never restores a volume twice.
 func (p *Plan) NextStep() string {
 	switch {
+	case p.finished:
+		return "No state or volume was restored, because the restore of this cluster has already finished; " + beginAgain
 	case !slices.ContainsFunc(p.volumes, func(v volume) bool { return v.rolledBack }):
 		return "The state is restored; repeat the command without --force to continue"
 	case p.restoring: // The error has the command for each volume that wasn't rolled back.
@@ -406,9 +413,12 @@ func (v volume) action() string {
 
 // Print shows the plan.
 func (p *Plan) Print(out io.Writer) error {
-	if p.Resumed {
+	switch {
+	case p.finished:
+		fmt.Fprintln(out, "the restore of this cluster to", formatTime(p.contents.record.Recovery.Until), "has already finished")
+	case p.Resumed:
 		fmt.Fprintln(out, "the state is already restored; continuing with the volumes")
-	} else {
+	default:
 		fmt.Fprintf(out, "state: snapshot %s from %s, %s old (%s)\n", p.source.Id, formatTime(p.source.Time), cli.Age(float64(p.source.Time)), p.contents)
 	}
 	for _, one := range p.images {

@@ -8,7 +8,7 @@
 //
 // The saved state describes hosts that no longer exist, so it is adapted to the present ones before the masters get it (state.go).
 // Its volumes are marked as lost, which makes their apps wait. The cluster itself thus knows what is left to do, and a repeated
-// command continues there.
+// command continues there, or finds that nothing is left (repetition.go).
 package recovery
 
 import (
@@ -60,6 +60,8 @@ type contents struct {
 	secrets map[string]*local.StoredSecret // without those of Troupe itself
 	apps    map[string]*marathon.App
 	jobs    int
+	// scheduled are the names of the jobs of Chronos.
+	scheduled []string
 	// volumes are the current generations, ordered by name.
 	volumes []*marathon.VolumeRecord
 	// unnamed are the apps whose instances have volumes without a name.
@@ -139,7 +141,10 @@ func read(state registry.Backup) (*contents, error) {
 			}
 			return false
 		}),
-		each(&ofFrameworks, keyJob, func(*chronos.JobRecord) bool { c.jobs++; return false }),
+		each(&ofFrameworks, keyJob, func(job *chronos.JobRecord) bool {
+			c.jobs, c.scheduled = c.jobs+1, append(c.scheduled, job.GetJob().GetName())
+			return false
+		}),
 	)
 	for _, entry := range ofFrameworks {
 		if id, isBatch := strings.CutPrefix(entry.Key, keyBatchJob); isBatch && !strings.Contains(id, "/") {
