@@ -255,6 +255,17 @@ func TestKitStopsTasksOfReplacedCluster(t *testing.T) {
 	// A repetition of the finished restore doesn't claim to bring a deleted app back.
 	c.run(0, "", "app delete db --yes")
 	c.run(5, "", "restore --kit=recovery.kit", "has already finished", "lacks: app /db", "--force")
+
+	// The latest snapshot of a recreated volume lacks the former data.
+	eventually(t, "the volume is deleted", func() error {
+		c.try("", "volume delete data --yes")
+		list := c.run(0, "", "volume list")
+		return errorUnless(!strings.Contains(list, "\n/data "), list)
+	})
+	c.run(0, "", "volume restore data --empty")
+	c.run(0, "", "apply --yes db.yaml")
+	c.awaitMatch("snapshot create data", "of /data")
+	c.run(0, "", "volume restore data --snapshot=latest", "may have begun empty")
 }
 
 // A restore was interrupted after it had discarded the current generation. Repeating it doesn't move the volume to an emptier host.

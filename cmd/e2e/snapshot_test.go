@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/troupe-project/troupe/isolation/host/hosttest"
 )
@@ -69,6 +70,8 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 
 	c.succeeds("", "exec", "shop/db", "--", "sh", "-c", "printf y >> files/rows")
 	c.succeeds("", "apply", "--yes", definition(`{"live": true}`))
+	saved := time.Now().Unix()
+	eventually(t, "new snapshots get a later time", func() error { return errorUnless(time.Now().Unix() > saved) })
 	c.succeeds("of /shop/data .*pause: live", "snapshot", "create", "shop/data")
 	rows("xy") // Nothing has restarted.
 	if got, err := resticWith(t, kit, "dump", "--tag=volume=/shop/data", "latest", "/data/rows").Output(); string(got) != "xy" {
@@ -76,7 +79,7 @@ func TestSnapshotsRestoreVolume(t *testing.T) {
 	}
 	second := "--snapshot=" + c.lastSnapshotOf("shop/data") // Each restored generation can get a later one.
 
-	c.succeeds("ready on host2, generation 2", "volume", "restore", "shop/data", "--snapshot="+first, "--host=host2")
+	c.succeeds("(?s)newer snapshots exist.*ready on host2, generation 2", "volume", "restore", "shop/data", "--snapshot="+first, "--host=host2")
 	rows("xx")
 	c.await(`/shop/data@1 +replaced +host1`, "volume", "list")
 	c.fails("frees space only on host2", "volume", "restore", "shop/data", "--snapshot=latest", "--discard_current", "--host=host1")

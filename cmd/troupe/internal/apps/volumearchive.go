@@ -181,7 +181,7 @@ new generation is complete, and are then restarted.`,
 	read := defineVolumeSettings(set, way, "its present host, if that is available", "its present size")
 	choice := command.Flags().String("snapshot", "", "snapshot to restore: latest, its ID, or a time up to which the last one is taken")
 	discard := command.Flags().Bool("discard_current", false, "with --snapshot, stop the apps and delete the present files first, if the disk has no room for both")
-	yes := command.Flags().BoolP("yes", "y", false, "confirm --discard_current, or a snapshot of another volume")
+	yes := command.Flags().BoolP("yes", "y", false, "confirm --discard_current, or a snapshot of another volume or of a recreated one")
 	empty := command.Flags().Bool("empty", false, "use no archive; the first task fills the volume from its image")
 	command.ValidArgsFunction = way.completeVolume
 	command.RunE = func(command *cobra.Command, args []string) error {

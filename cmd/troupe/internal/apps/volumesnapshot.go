@@ -87,6 +87,13 @@ func (p marathonAddress) restoreChosen(ctx context.Context, out io.Writer, name 
 			return Volume{}, err
 		}
 		warnOfGeneration(out, volumes, one)
+		if warnOfNewStart(out, volumes, status, one) && !yes {
+			if err := terminal.Confirm("Restore the snapshot " + cli.Printable(one.Id) + " anyway?"); err != nil {
+				return Volume{}, err
+			}
+		}
+	} else if newest, err := snapshot.Choose(status, one.Volume, "latest"); err == nil && newest.Time > one.Time {
+		fmt.Fprintln(out, "note: newer snapshots exist; the latest is the", snapshot.Describe(newest))
 	}
 	hostFlag := ""
 	if settings.Host != "" {
@@ -113,6 +120,24 @@ func warnOfGeneration(out io.Writer, volumes []Volume, one *snapshots.Snapshot) 
 				"`troupe snapshot list %s` shows the others", one.Generation, v.Generation, v.Name)))
 		}
 	}
+}
+
+// warnOfNewStart warns if a snapshot is of a generation that may have begun empty, as after `troupe volume delete`, and an earlier
+// generation has snapshots. It reports whether it has warned.
+func warnOfNewStart(out io.Writer, volumes []Volume, status *snapshots.Status, one *snapshots.Snapshot) bool {
+	if slices.ContainsFunc(volumes, func(v Volume) bool { return v.PersistenceID == one.PersistenceId && v.Restored }) {
+		return false
+	}
+	first := slices.IndexFunc(status.Snapshots, func(other *snapshots.Snapshot) bool {
+		return other.Volume == one.Volume && other.PersistenceId == one.PersistenceId
+	})
+	earlier, err := snapshot.Choose(&snapshots.Status{Settings: status.Settings, Snapshots: status.Snapshots[:first]}, one.Volume, "latest")
+	if err != nil {
+		return false
+	}
+	fmt.Fprintln(out, cli.Printable(fmt.Sprintf("warning: this snapshot is of a new generation, which may have begun empty. The last one of the earlier generation "+
+		"is the %s; `troupe volume restore %s --snapshot=%s` restores that", snapshot.Describe(earlier), one.Volume, earlier.Id)))
+	return true
 }
 
 // confirmOrigin asks before an existing volume gets the files of another one. Scripts are refused, because its apps would restart on them.

@@ -1,6 +1,7 @@
 package apps
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 
@@ -14,6 +15,30 @@ func TestSnapshotOfAnotherGeneration(t *testing.T) {
 		var out strings.Builder
 		if warnOfGeneration(&out, volumes, &snapshots.Snapshot{Volume: "/data", PersistenceId: id}); (out.Len() > 0) != warns {
 			t.Errorf("a snapshot of the %s generation: got %q", id, &out)
+		}
+	}
+}
+
+// After a volume was deleted and created again, its latest snapshot has none of the former data.
+func TestSnapshotOfRecreatedVolume(t *testing.T) {
+	for name, c := range map[string]struct {
+		generations string // of the snapshots, oldest first
+		restored    bool
+		want        string
+	}{
+		"recreated":      {"aabb", false, "--snapshot=1`"},
+		"restored":       {"aabb", true, ""},
+		"one generation": {"bb", false, ""},
+		"undone restore": {"bab", false, ""},
+	} {
+		status := &snapshots.Status{Settings: &snapshots.Settings{}}
+		for i, id := range c.generations {
+			status.Snapshots = append(status.Snapshots, &snapshots.Snapshot{Id: strconv.Itoa(i), Volume: "/data", PersistenceId: string(id)})
+		}
+		var out strings.Builder
+		warned := warnOfNewStart(&out, []Volume{{ID: "/data", PersistenceID: "b", Restored: c.restored}}, status, status.Snapshots[len(c.generations)-1])
+		if warned != (c.want != "") || !strings.Contains(out.String(), c.want) {
+			t.Errorf("%s: got %t, %q", name, warned, &out)
 		}
 	}
 }
