@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"math"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +23,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/snapshot"
 	"github.com/troupe-project/troupe/messages/marathon"
+	"github.com/troupe-project/troupe/messages/namedvolume"
 	"github.com/troupe-project/troupe/messages/snapshots"
 )
 
@@ -148,6 +150,7 @@ func NewPlan(ctx context.Context, kit *snapshot.Kit, present registry.Backup, op
 		return p, p.checkRepetition(ctx, repository, all, restored, options.DryRun)
 	}
 	p.findDisplaced(current.volumes)
+	p.findHostPaths()
 	p.findChanges(ctx, repository, list)
 	return p, nil
 }
@@ -288,6 +291,17 @@ func (p *Plan) findDisplaced(present []*marathon.VolumeRecord) {
 		if record.Used && !record.Lost && at >= 0 && (p.volumes[at].rolledBack || p.volumes[at].Id != record.Id) {
 			p.warn("apps may no longer use the present files of %s; they stay on %s, and `troupe volume use %[1]s --host=%[2]s --generation=%d` returns to them",
 				record.Name, record.Host, record.Generation)
+		}
+	}
+}
+
+// findHostPaths warns of the apps that write to a folder of their host.
+func (p *Plan) findHostPaths() {
+	for _, id := range slices.Sorted(maps.Keys(p.contents.apps)) {
+		for _, v := range p.contents.apps[id].GetContainer().GetVolumes() {
+			if folder := namedvolume.WrittenHostPath(v.GetHostPath(), v.GetMode()); path.IsAbs(folder) {
+				p.warn("%s writes to the host path %s, which has no snapshots; on a new host, it starts without those files unless you copy them first", id, folder)
+			}
 		}
 	}
 }

@@ -144,3 +144,12 @@ func TestNextStep(t *testing.T) {
 		}
 	}
 }
+
+func TestPlanNamesHostPaths(t *testing.T) {
+	p := &Plan{contents: &contents{apps: map[string]*marathon.App{"/db": {Container: &marathon.Container{Volumes: []*marathon.Volume{
+		{HostPath: new("/srv/db"), Mode: new("RW")}, {HostPath: new("/srv/settings"), Mode: new("RO")}, {HostPath: new("data"), Mode: new("RW")},
+	}}}}}}
+	if p.findHostPaths(); len(p.warnings) != 1 || !strings.Contains(p.warnings[0], "/db writes to the host path /srv/db") {
+		t.Errorf("the warnings are %q", p.warnings)
+	}
+}
