@@ -20,7 +20,7 @@ const (
 	stallTime = 3 * time.Minute
 	// unknownTime is how long the volumes may be unknown before this is a problem.
 	unknownTime = 15 * time.Minute
-	timeFormat  = "2006-01-02 15:04 UTC"
+	timeFormat  = "2006-01-02 15:04:05 UTC" // Without its seconds, the time of a snapshot would select the one before it.
 )
 
 func format(seconds int64) string { return time.Unix(seconds, 0).UTC().Format(timeFormat) }

@@ -129,6 +129,9 @@ func ParseTime(text string, day time.Time) (time.Time, error) {
 			if at, err := time.Parse(date+clock+"Z07:00", text); err == nil {
 				return at, nil
 			}
+			if at, err := time.Parse(date+clock+" UTC", text); err == nil {
+				return at, nil
+			}
 			if at, err := time.ParseInLocation(date+clock, text, time.Local); err == nil {
 				return at, nil
 			}

@@ -114,6 +114,9 @@ func Choose(status *snapshots.Status, volume, choice string) (*snapshots.Snapsho
 		}
 		return list[at], nil
 	}
+	if _, err := time.Parse(time.DateOnly, choice); err == nil {
+		return nil, cli.UsageError{Err: fmt.Errorf("flag --snapshot: the date needs a time; '%s 23:59:59' selects the last snapshot up to the end of that day", choice)}
+	}
 	limit, err := units.ParseTime(choice, time.Now())
 	if err != nil && choice != "latest" {
 		return nil, cli.NotFound(fmt.Errorf("there is no snapshot %q; expected latest, an ID of `troupe snapshot list`, or a time such as '2030-01-31 22:00'", choice))

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/troupe-project/troupe/messages/snapshots"
@@ -15,5 +16,15 @@ func TestChoose(t *testing.T) {
 		if got, err := Choose(status, "/data", choice); got.GetId() != want {
 			t.Errorf("%s selects %v, %v; want %q", choice, got, err, want)
 		}
+	}
+}
+
+func TestChooseByTime(t *testing.T) {
+	status := &snapshots.Status{Settings: &snapshots.Settings{}, Snapshots: []*snapshots.Snapshot{{Id: "a", Volume: "/data", Time: 67}, {Id: "b", Volume: "/data", Time: 68}}}
+	if one, err := Choose(status, "/data", "1970-01-01 00:01:07 UTC"); one.GetId() != "a" {
+		t.Errorf("a time from `troupe trouble` selects %v, %v", one, err)
+	}
+	if _, err := Choose(status, "/data", "1970-01-02"); err == nil || !strings.Contains(err.Error(), "'1970-01-02 23:59:59'") {
+		t.Errorf("a date has the error %v", err)
 	}
 }
