@@ -43,13 +43,23 @@ func (s *Snapshotter) plan(ctx actors.Context) {
 	for _, v := range s.survey.Volumes {
 		// A restore of the cluster would otherwise bring back the data that the operator has just replaced.
 		isReplaced := latest[v.Name] != nil && latest[v.Name].PersistenceId != v.PersistenceId
-		if due, ok := s.due(v, latest[v.Name], ctx.Now()); ok && (isReplaced || !due.After(ctx.Now())) && v.Problem == "" && s.mayStart(v.Name) {
+		if due, ok := s.due(v, latest[v.Name], ctx.Now()); ok && (isReplaced || !due.After(ctx.Now())) && v.Problem == "" && s.maySave(v, ctx.Now()) {
 			s.enqueue(&job{kind: snapshots.Job_SAVE_VOLUMES, volumes: s.together(v)})
 		}
 	}
 	if len(s.jobs) == 0 {
 		s.planMaintenance(ctx.Now())
 	}
+}
+
+// maySave is mayStart for a volume. The pause after a failure ends at the next time of its schedule.
+func (s *Snapshotter) maySave(v *snapshots.Volume, now time.Time) bool {
+	if f := s.failures.Get(v.Name); f != nil && !s.hasJob(v.Name) {
+		if next, ok := s.due(v, &snapshots.Snapshot{Time: f.last}, now); ok && !next.After(now) {
+			return true
+		}
+	}
+	return s.mayStart(v.Name)
 }
 
 // due returns the time for a volume's next snapshot. ok is false if it needs none.

@@ -12,9 +12,10 @@ import (
 
 // failure is a series of failed attempts.
 type failure struct {
-	text  string
-	since int64
-	count int
+	text string
+	// since and last are the times of the first and the last one.
+	since, last int64
+	count       int
 	// retry is the uptime for the next attempt.
 	retry time.Duration
 }
@@ -34,6 +35,7 @@ func (s *Snapshotter) record(ctx actors.Context, subject, problem string, delay 
 	}
 	f := cmp.Or(s.failures.Get(subject), &failure{since: ctx.Now().Unix()})
 	f.text, f.retry, f.count = problem, s.uptime+min(delay<<min(f.count, 10), maxRetry), f.count+1
+	f.last = ctx.Now().Unix()
 	s.failures.Set(subject, f)
 	ctx.Log().Warn().Str("subject", subject).Str("reason", problem).Msg("snapshot job failed")
 }

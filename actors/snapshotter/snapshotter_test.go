@@ -190,3 +190,15 @@ func TestSnapshotOfAnotherClusterIsNotTheLatest(t *testing.T) {
 		t.Errorf("the latest snapshot is %v", got)
 	}
 }
+
+func TestFailureDoesNotDelayTheSchedule(t *testing.T) {
+	w := &world{t: t, counts: map[snapshots.Job_Kind]int{}, failure: "the agent has stopped responding"}
+	w.failOver()
+	w.send(&snapshots.Configure{Settings: &snapshots.Settings{Repository: "/backups", Defaults: &snapshots.Policy{Schedule: "* * * * *", Keep: snapshots.Defaults().Keep}}})
+	w.wait(10 * time.Minute)
+	w.failure = ""
+	w.wait(3 * time.Minute)
+	if !slices.ContainsFunc(w.repository, func(one *snapshots.Snapshot) bool { return one.Volume == "/shop/data" }) {
+		t.Errorf("the volume has no snapshot after the jobs %v", w.counts)
+	}
+}
