@@ -36,7 +36,10 @@ func (m *Mounts) Fill(ctx context.Context, id, folder string, size int64, hostna
 			return err
 		}
 		defer parent.Close()
-		if err := checkRoom(directory, size, 0, "free some space, choose another --host, or delete the present files first with --discard_current"); err != nil {
+		if err := checkRoom(directory, size, 0, "free some space, or choose another --host"); err != nil {
+			if id := m.predecessor(r); id != "" && m.CheckReplacement(ctx, id, size) == nil {
+				err = fmt.Errorf("%w, or delete the present files first with --discard_current", err)
+			}
 			return err
 		}
 		if err := write(staging); err != nil {
@@ -47,6 +50,19 @@ func (m *Mounts) Fill(ctx context.Context, id, folder string, size int64, hostna
 		}
 		return cmp.Or(os.Rename(filepath.Join(staging, folder), filepath.Join(directory, Data)), parent.Sync())
 	})
+}
+
+// predecessor returns the persistence ID of the last earlier generation of a volume on this host; empty if there is none.
+func (m *Mounts) predecessor(r *resources.Resource) (id string) {
+	own, _ := namedvolume.LabelOf(r)
+	all, _ := m.Volumes() // Only advice depends on the result.
+	var last int32
+	for _, other := range all {
+		if label, _ := namedvolume.LabelOf(other); label.Name == own.Name && label.Generation < own.Generation && label.Generation > last {
+			id, last = other.PersistenceID(), label.Generation
+		}
+	}
+	return id
 }
 
 // CheckReplacement returns an error unless Fill would have room for files of a size after the deletion of a volume. It is not meant
