@@ -68,6 +68,29 @@ func Exists(workDir string) bool {
 	return err == nil
 }
 
+// FetchCopy returns the entries of the registry in workDir, even if a master uses it. It reads a temporary copy, and repeats that if a
+// concurrent write has damaged the copy. It is not meant for use outside Troupe.
+func FetchCopy(workDir string) (entries []*local.Entry, err error) {
+	folder, err := os.MkdirTemp("", "troupe-registry-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(folder)
+	for range 3 {
+		content, err := os.ReadFile(filepath.Join(workDir, fileName))
+		if err == nil {
+			err = os.WriteFile(filepath.Join(folder, fileName), content, 0o600)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if EditFile(folder, func(store Store) (err error) { entries, err = store.Fetch(); return err }) == nil {
+			return entries, nil
+		}
+	}
+	return nil, errors.New("no consistent copy of the registry could be read; stop the master first")
+}
+
 // ChangedAfter reports whether there is a registry in workDir that was written after the given time.
 func ChangedAfter(workDir string, then time.Time) bool {
 	file, err := os.Stat(filepath.Join(workDir, fileName))

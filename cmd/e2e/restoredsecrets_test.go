@@ -30,6 +30,7 @@ func TestRestoreOutdatesLaterSecrets(t *testing.T) {
 	c.write("shop.yaml", appsWithSecrets)
 	c.run(0, "", "apply shop.yaml")
 
+	c.run(0, "", "restore old.backup --dry_run --work_dir="+c.dir+"/master", "these secrets: shop/db\n")
 	c.master.kill(syscall.SIGTERM)
 	c.run(0, "", "restore old.backup --force --work_dir="+c.dir+"/master", "these secrets: shop/db\n")
 	c.master.restart()

@@ -41,6 +41,9 @@ func (r restore) presentOnDisk(ctx context.Context) (entries []*local.Entry, err
 		entries, err = store.Fetch()
 		return err
 	})
+	if errors.Is(err, registry.ErrInUse) {
+		return registry.FetchCopy(*r.workDir)
+	}
 	return entries, err
 }
 
