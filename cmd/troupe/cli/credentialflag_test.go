@@ -228,3 +228,21 @@ func TestCredentialsWithHostTLS(t *testing.T) {
 		}
 	}
 }
+
+// Only root can read the host's credential. Other users still reach the masters, which then name a missing permission.
+func TestHostTLSWithOwnCredential(t *testing.T) {
+	s := newCredentialScene(t)
+	s.write("cluster.yaml", "credential: "+s.path("missing"))
+	set := flags.On(pflag.NewFlagSet("tool", pflag.ContinueOnError))
+	way := DefineAccessFlags(set)
+	if err := set.Parse(s.give([]string{"--credential=" + s.path("flag")})); err != nil {
+		t.Fatal(err)
+	}
+	plain, err := way.Access()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, known := plain.withHostTLS(s.path("cluster.yaml"), s.address); !known {
+		t.Error("the TLS settings of the host are not used")
+	}
+}

@@ -121,7 +121,7 @@ func (a Access) WithHostTLS(master string) (secure Access, known bool) {
 func (a Access) withHostTLS(hostCluster, master string) (secure Access, known bool) {
 	client, file := hostAccess(hostCluster, "https://"+master)
 	credential := hostCredential(file)
-	if client == nil || credential == nil {
+	if _, hasOwn := a.Client.Transport.(credentialTransport); client == nil || credential == nil && !hasOwn {
 		return a, false
 	}
 	switch given := a.Client.Transport.(type) {

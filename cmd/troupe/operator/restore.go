@@ -273,10 +273,10 @@ func membersOf(all []surveyed) (addresses []string) {
 }
 
 // accessTo returns the TLS settings and the credential of this host's cluster if the user has set none, and the master
-// accepts them.
+// responds over TLS. A refusal counts as a response, because it names the missing permission.
 func accessTo(ctx context.Context, given cli.Access, master string) cli.Access {
 	secure, known := given.WithHostTLS(master)
-	if given.Scheme == "http" && known && ownView(ctx, cli.Endpoint{Access: secure, Address: master}).shown != nil {
+	if given.Scheme == "http" && known && !ownView(ctx, cli.Endpoint{Access: secure, Address: master}).missing {
 		return secure
 	}
 	return given
@@ -288,8 +288,8 @@ func (r restore) checkMasters(all []surveyed, listed int) error {
 	for i, one := range all {
 		switch {
 		case one.shown == nil:
-			return fmt.Errorf("%s doesn't respond like a master with a built-in quorum; all masters must be running. "+
-				"While none of them leads, run this command as root on a host of the cluster", one.address)
+			return fmt.Errorf("%s doesn't respond like a master with a built-in quorum: %v\nAll masters must be running, and a restore requires "+
+				"the level admin in /. While none of them leads, or if they require TLS, run this command as root on a host of the cluster", one.address, one.err)
 		case one.shown.Id != "" && !*r.force:
 			return fmt.Errorf("%s has the registry of cluster %s; to replace it with the backup, use --force", one.address, one.shown.Id)
 		case i >= listed && !slices.ContainsFunc(all[:listed], func(alias surveyed) bool {
