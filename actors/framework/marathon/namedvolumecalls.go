@@ -261,7 +261,7 @@ func (m *Marathon) commitVolume(s *framework.Session, g *pb.VolumeRecord, online
 			"To keep that data, make a new archive; to give it up, repeat the restore", g.Name, writer)
 	}
 	g.Used = g.Restored
-	m.volumes.Choose(volumeEffects{m, s}, g)
+	m.chooseGeneration(s, g)
 	m.sendVolumeEvent(s, "restored", g)
 	return nil
 }
@@ -301,9 +301,20 @@ func (m *Marathon) useVolume(s *framework.Session, msg *pb.ChangeVolume) (*pb.Vo
 			return nil, refused
 		}
 	}
-	m.volumes.Choose(volumeEffects{m, s}, g)
+	m.chooseGeneration(s, g)
 	m.wakeUsers(name)
 	return g, nil
+}
+
+// chooseGeneration makes a generation the current one on request. Its apps may have failed because of the former files, so their
+// delays end.
+func (m *Marathon) chooseGeneration(s *framework.Session, g *pb.VolumeRecord) {
+	m.volumes.Choose(volumeEffects{m, s}, g)
+	for _, a := range m.usersByVolume()[g.Name] {
+		if a.queue.delay > 0 {
+			m.resumeQueue(a)
+		}
+	}
 }
 
 // deleteVolume makes a generation be destroyed when its agent is offered.
