@@ -2,6 +2,7 @@ package volumes
 
 import (
 	"cmp"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -15,8 +16,9 @@ type Command struct {
 	Args  []string
 }
 
-// SameProgram reports whether a command probably starts a second copy of a running one. That is the program with the same base name
-// from a version of the same image, unless it gets another subcommand or script, or only prints its version or help.
+// SameProgram reports whether a command probably starts a second copy of a running one, from a version of the same image. That is
+// the same command, with any path of its program. For a well-known database server, the arguments can differ too. Those of other
+// programs often select another function, as in `shop --cleanup`.
 func SameProgram(own, running Command) bool {
 	if Repository(own.Image) != Repository(running.Image) {
 		return false
@@ -27,16 +29,17 @@ func SameProgram(own, running Command) bool {
 	if repeats(own.words(), running.words()) {
 		return true
 	}
-	// An entrypoint often only prepares the container, and then runs its arguments.
-	isWrapper := (own.Entrypoint == running.Entrypoint || own.Shell != "" && own.Entrypoint == "") && (running.Shell != "" || !isInterpreter(running.Entrypoint))
+	// An entrypoint often only prepares the container, and then runs its arguments. Those of a shell are its own.
+	isShell := running.Shell == "" && slices.Contains([]string{"sh", "bash"}, path.Base(running.Entrypoint))
+	isWrapper := !isShell && (own.Entrypoint == running.Entrypoint || own.Shell != "" && own.Entrypoint == "")
 	own.Entrypoint, running.Entrypoint = "", ""
 	return isWrapper && repeats(own.words(), running.words())
 }
 
-// servers contains the programs of well-known images that aren't named after them. Some of these names are those of a client.
+// servers contains the well-known database servers, by the names of their images.
 var servers = map[string]string{
-	"mariadb": "mariadbd", "mongo": "mongod", "mysql": "mysqld", "pgvector": "postgres", "postgis": "postgres", "redis": "redis-server",
-	"timescaledb": "postgres", "valkey": "valkey-server",
+	"etcd": "etcd", "mariadb": "mariadbd", "mongo": "mongod", "mysql": "mysqld", "pgvector": "postgres", "postgis": "postgres",
+	"postgres": "postgres", "redis": "redis-server", "timescaledb": "postgres", "valkey": "valkey-server",
 }
 
 // words returns the program and its arguments. The command of an image is unknown here, but images are often named after it.
@@ -50,44 +53,21 @@ func (c Command) words() []string {
 	switch name := path.Base(Repository(c.Image)); {
 	case c.Entrypoint != "":
 		return append([]string{c.Entrypoint}, words...)
-	case len(words) == 0 || isOption(words[0]):
+	case len(words) == 0 || strings.HasPrefix(words[0], "-"):
 		return append([]string{cmp.Or(servers[name], name)}, words...)
 	}
 	return words
 }
 
-// repeats decides by the first argument in which two commands differ.
 func repeats(own, running []string) bool {
-	if path.Base(own[0]) != path.Base(running[0]) {
-		return false
-	}
-	n, program := 1, own[0]
-	for ; n < min(len(own), len(running)) && own[n] == running[n]; n++ {
-		if !isOption(own[n]) {
-			program = own[n]
-		}
-	}
-	rest, theirs := own[n:], running[n:]
-	switch {
-	case len(rest)+len(theirs) == 0:
-		return true
-	case isInterpreter(program), slices.ContainsFunc(rest, onlyPrints):
-		return false
-	case len(rest) == 0, len(theirs) > 0 && !isOption(theirs[0]) && isOption(own[n-1]) && !strings.Contains(own[n-1], "="): // An option has another value.
-		return true
-	}
-	lacksSubcommand := len(theirs) > 0 && !isOption(theirs[0]) && !strings.ContainsAny(theirs[0], "./") && !slices.Contains(rest, theirs[0])
-	return isOption(rest[0]) && !lacksSubcommand
+	program := path.Base(own[0])
+	return program == path.Base(running[0]) && (slices.Equal(own[1:], running[1:]) || isServer(program) && !slices.ContainsFunc(own, onlyPrints))
 }
 
-func isOption(word string) bool { return strings.HasPrefix(word, "-") && strings.Trim(word, "-") != "" }
+func isServer(program string) bool {
+	return slices.Contains(slices.Sorted(maps.Values(servers)), program)
+}
 
 func onlyPrints(word string) bool {
-	return slices.Contains([]string{"--version", "-version", "-V", "--help", "-help", "-?"}, word)
-}
-
-// isInterpreter reports whether a program runs other ones. Its options, such as -c, then select the program.
-func isInterpreter(program string) bool {
-	return slices.Contains([]string{"ash", "bash", "bun", "dash", "deno", "dotnet", "java", "node", "perl", "php", "python", "ruby", "sh", "zsh"},
-		strings.TrimRight(path.Base(program), "0123456789."))
+	return slices.Contains([]string{"--version", "-V", "--help", "-?"}, word)
 }

@@ -26,12 +26,13 @@ func TestSameProgram(t *testing.T) {
 		{"mysql", "", "", "mysqld --skip-grant-tables", true},
 		{"mysql", "", "", "mysql -h db", false},
 		{"redis", "", "redis-server /etc/redis.conf", "redis-server --port 1", true},
+		{"redis", "", "", "redis-server /etc/other.conf", true},
 		{"shop", "", "", "shop migrate", false},
 		{"shop", "", "shop", "shop migrate", false},
 		{"shop", "", "shop --debug", "shop --debug migrate", false},
 		{"shop", "", "shop serve", "shop --debug migrate", false},
-		{"shop", "", "shop serve", "shop --debug serve", true},
-		{"shop", "", "shop serve", "shop serve --port=1", true},
+		{"shop", "", "shop serve", "/usr/bin/shop serve", true},
+		{"shop", "", "", "shop --cleanup", false},
 		{"shop", "shop", "serve", "migrate", false},
 		{"shop", "tini", "-- shop", "-- ls", false},
 		{"shop", "", "python app.py", "python manage.py migrate", false},
@@ -41,7 +42,7 @@ func TestSameProgram(t *testing.T) {
 		{"shop", "", "python app.py", "/usr/bin/python app.py", true},
 		{"shop", "", "sh -c serve", "sh -c ls", false},
 		{"shop", "", "sh -c serve", "sh", false},
-		{"shop", "sh", "-c serve", "-c ls", false},
+		{"postgres", "sh", "-c postgres", "-c ls", false},
 	} {
 		own := Command{Image: c.image, Entrypoint: c.entrypoint, Args: strings.Fields(c.own)}
 		running := Command{Image: c.image, Entrypoint: c.entrypoint, Args: strings.Fields(c.running)}
