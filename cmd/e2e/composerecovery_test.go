@@ -22,7 +22,7 @@ type composeProject struct {
 	*volumeCluster
 	folder, image string
 	registryDown  atomic.Bool
-	push          func(name, variable string) string
+	push          func(name, variable string, volumes ...string) string
 }
 
 // startComposeProject returns nil if the test has run in a process with its own network.
@@ -44,8 +44,12 @@ func startComposeProject(t *testing.T, masterFlags ...string) *composeProject {
 			next.ServeHTTP(w, r)
 		})
 	})
-	p.push = func(name, variable string) string {
-		return registry.Push(name, imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin", variable}}, imagetest.Busybox(t)))
+	p.push = func(name, variable string, volumes ...string) string {
+		config := v1.Config{Env: []string{"PATH=/bin", variable}, Volumes: map[string]struct{}{}}
+		for _, at := range volumes {
+			config.Volumes[at] = struct{}{}
+		}
+		return registry.Push(name, imagetest.Image(t, config, imagetest.Busybox(t)))
 	}
 	p.image = p.push("tools:1", "MODE=image")
 	dir := processtest.TempDir(t)

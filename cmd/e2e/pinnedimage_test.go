@@ -258,3 +258,35 @@ func TestComposeUpgradeWhileStopped(t *testing.T) {
 	c.succeeds("", "app", "stop", "--group", "shop")
 	c.succeeds("app /shop/web: running", "apply", "--instances=file", with("sleep 998"))
 }
+
+// A Compose service gets the volumes of the digest that it runs, whatever the agent has stored under its tag.
+func TestComposeVolumesFollowDigest(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	image := p.push("db", "BUILD=1", "/one")
+	project := func(name, more string) string {
+		file := filepath.Join(p.folder, name+".yaml")
+		write(t, file, fmt.Sprintf(`{name: %s, services: {db: {image: %q, init: true, command: sleep 999, healthcheck: {test: [CMD, "true"], interval: 1s}, %s}}}`, name, image, more))
+		return "--compose=" + file
+	}
+	p.succeeds("volume /a/db-one-", "apply", project("a", ""))
+	p.push("db", "BUILD=2", "/two")
+	p.succeeds("volume /b/db-one-", "plan", project("b", "pull_policy: never"))
+	p.succeeds("volume /b/db-two-", "apply", project("b", ""))
+	p.succeeds("(?m)^BUILD=2$", "exec", "b/db", "--", "env")
+	p.succeeds("nothing to change", "plan", project("a", ""))
+	p.succeeds("", "app", "delete", "--group", "a")
+	p.succeeds(`^\+ app /a/db +1 instance\n1 to create`, "plan", project("a", "")) // It gets no new volume.
+
+	// The digest is known before a task has run.
+	p.push("db", "BUILD=3", "/three")
+	p.succeeds("", "apply", project("c", "scale: 0"))
+	p.succeeds("image "+image+"@sha256:", "app", "show", "c/db")
+	p.succeeds("/b/db-three-", "plan", "--pull", project("b", ""))
+
+	p.registryDown.Store(true)
+	p.succeeds("volume /d/db-two-", "apply", project("d", ""))
+	p.succeeds("(?m)^BUILD=2$", "exec", "d/db", "--", "env")
+}

@@ -37,8 +37,8 @@ func (ct *dockerContainer) digestOf(stored client.ImageInspectResult) string {
 	return ""
 }
 
-// advanceTag replaces the stored image of a tag with the one that was just pulled as NAME:TAG@DIGEST, so that later containers with
-// only the tag don't get an older image. The registry must confirm the digest, because a rollback or any user can name another one.
+// advanceTag stores the image that was just pulled as NAME:TAG@DIGEST under its tag, so that later containers with only the tag
+// get no older image, and need no registry. The registry must confirm the digest, because a rollback or any user can name another one.
 func (ct *dockerContainer) advanceTag() error {
 	c, image := ct.containerizer, ct.order.GetContainer().GetDocker().GetImage()
 	text, digest, hasDigest := strings.Cut(image, "@")
@@ -57,12 +57,10 @@ func (ct *dockerContainer) advanceTag() error {
 	}
 	return c.engine.do(ct.ctx, func(ctx context.Context, api *client.Client) error {
 		stored, err := api.ImageInspect(ctx, tag)
-		if errdefs.IsNotFound(err) {
-			return nil
-		} else if err != nil {
+		if err != nil && !errdefs.IsNotFound(err) {
 			return err
 		}
-		if known, _ := c.ledger.Lookup(tag, stored.ID); !known { // The operator may have built it.
+		if known, _ := c.ledger.Lookup(tag, stored.ID); err == nil && !known { // The operator may have built it.
 			return nil
 		}
 		found, err := api.DistributionInspect(ctx, tag, client.DistributionInspectOptions{EncodedRegistryAuth: credentials})

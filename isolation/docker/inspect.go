@@ -24,7 +24,9 @@ func (c *Containerizer) ImageVolumes(ctx context.Context, order *local.LaunchCon
 		if _, err := next.admit(ctx, stored); err != nil || stored.Config == nil {
 			return namedvolume.PathsOfImage(nil, nil), err
 		}
-		return namedvolume.PathsOfImage(stored.Config.Volumes, stored.Config.Env), nil
+		paths := namedvolume.PathsOfImage(stored.Config.Volumes, stored.Config.Env)
+		paths.Digest = next.digestOf(stored)
+		return paths, nil
 	case !errdefs.IsNotFound(err):
 		return nil, err
 	case !lookUp:

@@ -52,15 +52,15 @@ func (s *Store) LookUpDigest(ctx context.Context, order *local.LaunchContainer) 
 	return digest, err
 }
 
-// advanceTag replaces the stored image of a tag with one that was requested as NAME:TAG@DIGEST, so that later containers with only
-// the tag don't get an older image. The registry must confirm the digest, because a rollback or any user can name another one.
+// advanceTag stores an image that was requested as NAME:TAG@DIGEST under its tag, so that later containers with only the tag
+// get no older image, and need no registry. The registry must confirm the digest, because a rollback or any user can name another one.
 func (s *Store) advanceTag(ctx context.Context, wanted *mesos.Image, image *record) {
 	text, _, hasDigest := strings.Cut(wanted.GetDocker().GetName(), "@")
 	tag, err := s.reference(text)
 	if !hasDigest || err != nil || image.Digest == "" || isPushed(tag) {
 		return
 	}
-	if stored, err := s.recorded(tag); err != nil || stored.Digest == image.Digest {
+	if stored, err := s.recorded(tag); err == nil && stored.Digest == image.Digest {
 		return
 	}
 	if _, again := s.compared.LoadOrStore(wanted.GetDocker().GetName(), true); again { // A registry that is down delays only one launch.

@@ -26,7 +26,9 @@ func (s *Store) ImageVolumes(ctx context.Context, order *local.LaunchContainer, 
 		return nil, err
 	}
 	if stored != nil {
-		return namedvolume.PathsOfImage(stored.Config.Volumes, stored.Config.Env), nil
+		paths := namedvolume.PathsOfImage(stored.Config.Volumes, stored.Config.Env)
+		paths.Digest = stored.Digest
+		return paths, nil
 	}
 	credentials, err := s.credentials(nil)
 	if err != nil {

@@ -225,7 +225,9 @@ type FindApps struct {
 	// Return the number of tasks without the list.
 	WithoutTasks bool `protobuf:"varint,5,opt,name=without_tasks,json=withoutTasks" json:"without_tasks,omitempty"`
 	// Only the apps with a route for this name or for its wildcard, with their domains.
-	Domain        string        `protobuf:"bytes,6,opt,name=domain" json:"domain,omitempty"`
+	Domain string `protobuf:"bytes,6,opt,name=domain" json:"domain,omitempty"`
+	// Instead of apps, return the images of the Compose project with this group.
+	Project       string        `protobuf:"bytes,7,opt,name=project" json:"project,omitempty"`
 	Caller        *local.Caller `protobuf:"bytes,100,opt,name=caller" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -303,6 +305,13 @@ func (x *FindApps) GetDomain() string {
 	return ""
 }
 
+func (x *FindApps) GetProject() string {
+	if x != nil {
+		return x.Project
+	}
+	return ""
+}
+
 func (x *FindApps) GetCaller() *local.Caller {
 	if x != nil {
 		return x.Caller
@@ -311,8 +320,10 @@ func (x *FindApps) GetCaller() *local.Caller {
 }
 
 type AppsFound struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Apps          []*AppStatus           `protobuf:"bytes,1,rep,name=apps" json:"apps,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Apps  []*AppStatus           `protobuf:"bytes,1,rep,name=apps" json:"apps,omitempty"`
+	// The images that new services of the project get; absent without --pin_images.
+	ProjectImages *Images `protobuf:"bytes,2,opt,name=project_images,json=projectImages" json:"project_images,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -350,6 +361,13 @@ func (*AppsFound) Descriptor() ([]byte, []int) {
 func (x *AppsFound) GetApps() []*AppStatus {
 	if x != nil {
 		return x.Apps
+	}
+	return nil
+}
+
+func (x *AppsFound) GetProjectImages() *Images {
+	if x != nil {
+		return x.ProjectImages
 	}
 	return nil
 }
@@ -3197,17 +3215,19 @@ const file_marathon_call_proto_rawDesc = "" +
 	"\x04code\x18\x05 \x01(\tR\x04code\"5\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
-	"\x06errors\x18\x02 \x03(\tR\x06errors\"\xc4\x01\n" +
+	"\x06errors\x18\x02 \x03(\tR\x06errors\"\xde\x01\n" +
 	"\bFindApps\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x12\n" +
 	"\x04pods\x18\x03 \x01(\bR\x04pods\x12\x13\n" +
 	"\x05as_of\x18\x04 \x01(\tR\x04asOf\x12#\n" +
 	"\rwithout_tasks\x18\x05 \x01(\bR\fwithoutTasks\x12\x16\n" +
-	"\x06domain\x18\x06 \x01(\tR\x06domain\x12,\n" +
-	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\";\n" +
+	"\x06domain\x18\x06 \x01(\tR\x06domain\x12\x18\n" +
+	"\aproject\x18\a \x01(\tR\aproject\x12,\n" +
+	"\x06caller\x18d \x01(\v2\x14.troupe.local.CallerR\x06caller\"{\n" +
 	"\tAppsFound\x12.\n" +
-	"\x04apps\x18\x01 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\"\xc9\x06\n" +
+	"\x04apps\x18\x01 \x03(\v2\x1a.troupe.marathon.AppStatusR\x04apps\x12>\n" +
+	"\x0eproject_images\x18\x02 \x01(\v2\x17.troupe.marathon.ImagesR\rprojectImages\"\xc9\x06\n" +
 	"\tAppStatus\x12&\n" +
 	"\x03app\x18\x01 \x01(\v2\x14.troupe.marathon.AppR\x03app\x12+\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x15.troupe.marathon.TaskR\x05tasks\x12\x16\n" +
@@ -3524,62 +3544,63 @@ var file_marathon_call_proto_depIdxs = []int32{
 	2,  // 0: troupe.marathon.Refused.details:type_name -> troupe.marathon.Problem
 	52, // 1: troupe.marathon.FindApps.caller:type_name -> troupe.local.Caller
 	5,  // 2: troupe.marathon.AppsFound.apps:type_name -> troupe.marathon.AppStatus
-	53, // 3: troupe.marathon.AppStatus.app:type_name -> troupe.marathon.App
-	54, // 4: troupe.marathon.AppStatus.tasks:type_name -> troupe.marathon.Task
-	55, // 5: troupe.marathon.AppStatus.last_failure:type_name -> troupe.marathon.TaskFailure
-	56, // 6: troupe.marathon.AppStatus.scaling:type_name -> troupe.marathon.ScalingNote
-	57, // 7: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
-	58, // 8: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
-	8,  // 9: troupe.marathon.AppStatus.rollout:type_name -> troupe.marathon.Rollout
-	59, // 10: troupe.marathon.AppStatus.domains:type_name -> troupe.marathon.DomainStatus
-	7,  // 11: troupe.marathon.AppStatus.names:type_name -> troupe.marathon.ServiceNames
-	6,  // 12: troupe.marathon.AppStatus.images:type_name -> troupe.marathon.Images
-	60, // 13: troupe.marathon.Rollout.releases:type_name -> troupe.marathon.Run
-	11, // 14: troupe.marathon.Rollout.canaries:type_name -> troupe.marathon.CanaryStatus
-	61, // 15: troupe.marathon.Rollout.abort:type_name -> troupe.marathon.Abort
-	9,  // 16: troupe.marathon.Rollout.pulls:type_name -> troupe.marathon.Pull
-	62, // 17: troupe.marathon.CanaryStatus.traffic:type_name -> troupe.marathon.VersionTraffic
-	52, // 18: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
-	53, // 19: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
-	48, // 20: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
-	49, // 21: troupe.marathon.VersionsFound.images:type_name -> troupe.marathon.VersionsFound.ImagesEntry
-	15, // 22: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
-	63, // 23: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
-	52, // 24: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
-	53, // 25: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
-	0,  // 26: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
-	17, // 27: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
-	53, // 28: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
-	53, // 29: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
-	18, // 30: troupe.marathon.PlannedChange.volumes:type_name -> troupe.marathon.VolumeEffect
-	5,  // 31: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
-	52, // 32: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
-	54, // 33: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
-	58, // 34: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
-	52, // 35: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
-	64, // 36: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
-	61, // 37: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
-	52, // 38: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
-	63, // 39: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
-	52, // 40: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
-	52, // 41: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
-	29, // 42: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
-	53, // 43: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
-	31, // 44: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
-	30, // 45: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
-	65, // 46: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
-	52, // 47: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
-	52, // 48: troupe.marathon.RenewCertificates.caller:type_name -> troupe.local.Caller
-	59, // 49: troupe.marathon.RenewalsStarted.domains:type_name -> troupe.marathon.DomainStatus
-	52, // 50: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
-	50, // 51: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
-	51, // 52: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
-	6,  // 53: troupe.marathon.VersionsFound.ImagesEntry.value:type_name -> troupe.marathon.Images
-	54, // [54:54] is the sub-list for method output_type
-	54, // [54:54] is the sub-list for method input_type
-	54, // [54:54] is the sub-list for extension type_name
-	54, // [54:54] is the sub-list for extension extendee
-	0,  // [0:54] is the sub-list for field type_name
+	6,  // 3: troupe.marathon.AppsFound.project_images:type_name -> troupe.marathon.Images
+	53, // 4: troupe.marathon.AppStatus.app:type_name -> troupe.marathon.App
+	54, // 5: troupe.marathon.AppStatus.tasks:type_name -> troupe.marathon.Task
+	55, // 6: troupe.marathon.AppStatus.last_failure:type_name -> troupe.marathon.TaskFailure
+	56, // 7: troupe.marathon.AppStatus.scaling:type_name -> troupe.marathon.ScalingNote
+	57, // 8: troupe.marathon.AppStatus.readiness:type_name -> troupe.marathon.ReadinessCheckResult
+	58, // 9: troupe.marathon.AppStatus.instances:type_name -> troupe.marathon.InstanceRecord
+	8,  // 10: troupe.marathon.AppStatus.rollout:type_name -> troupe.marathon.Rollout
+	59, // 11: troupe.marathon.AppStatus.domains:type_name -> troupe.marathon.DomainStatus
+	7,  // 12: troupe.marathon.AppStatus.names:type_name -> troupe.marathon.ServiceNames
+	6,  // 13: troupe.marathon.AppStatus.images:type_name -> troupe.marathon.Images
+	60, // 14: troupe.marathon.Rollout.releases:type_name -> troupe.marathon.Run
+	11, // 15: troupe.marathon.Rollout.canaries:type_name -> troupe.marathon.CanaryStatus
+	61, // 16: troupe.marathon.Rollout.abort:type_name -> troupe.marathon.Abort
+	9,  // 17: troupe.marathon.Rollout.pulls:type_name -> troupe.marathon.Pull
+	62, // 18: troupe.marathon.CanaryStatus.traffic:type_name -> troupe.marathon.VersionTraffic
+	52, // 19: troupe.marathon.FindVersions.caller:type_name -> troupe.local.Caller
+	53, // 20: troupe.marathon.VersionsFound.versions:type_name -> troupe.marathon.App
+	48, // 21: troupe.marathon.VersionsFound.authors:type_name -> troupe.marathon.VersionsFound.AuthorsEntry
+	49, // 22: troupe.marathon.VersionsFound.images:type_name -> troupe.marathon.VersionsFound.ImagesEntry
+	15, // 23: troupe.marathon.ChangeApps.changes:type_name -> troupe.marathon.AppChange
+	63, // 24: troupe.marathon.ChangeApps.min_running_time:type_name -> google.protobuf.Duration
+	52, // 25: troupe.marathon.ChangeApps.caller:type_name -> troupe.local.Caller
+	53, // 26: troupe.marathon.AppChange.app:type_name -> troupe.marathon.App
+	0,  // 27: troupe.marathon.AppChange.kind:type_name -> troupe.marathon.AppChange.Kind
+	17, // 28: troupe.marathon.AppsPlanned.changes:type_name -> troupe.marathon.PlannedChange
+	53, // 29: troupe.marathon.PlannedChange.before:type_name -> troupe.marathon.App
+	53, // 30: troupe.marathon.PlannedChange.after:type_name -> troupe.marathon.App
+	18, // 31: troupe.marathon.PlannedChange.volumes:type_name -> troupe.marathon.VolumeEffect
+	5,  // 32: troupe.marathon.AppsChanged.apps:type_name -> troupe.marathon.AppStatus
+	52, // 33: troupe.marathon.KillTasks.caller:type_name -> troupe.local.Caller
+	54, // 34: troupe.marathon.TasksKilled.tasks:type_name -> troupe.marathon.Task
+	58, // 35: troupe.marathon.TasksKilled.instances:type_name -> troupe.marathon.InstanceRecord
+	52, // 36: troupe.marathon.FindDeployments.caller:type_name -> troupe.local.Caller
+	64, // 37: troupe.marathon.DeploymentsFound.deployments:type_name -> troupe.marathon.Deployment
+	61, // 38: troupe.marathon.DeploymentsFound.aborts:type_name -> troupe.marathon.Abort
+	52, // 39: troupe.marathon.PromoteDeployment.caller:type_name -> troupe.local.Caller
+	63, // 40: troupe.marathon.CancelDeployment.min_running_time:type_name -> google.protobuf.Duration
+	52, // 41: troupe.marathon.CancelDeployment.caller:type_name -> troupe.local.Caller
+	52, // 42: troupe.marathon.FindQueue.caller:type_name -> troupe.local.Caller
+	29, // 43: troupe.marathon.QueueFound.items:type_name -> troupe.marathon.QueueItem
+	53, // 44: troupe.marathon.QueueItem.app:type_name -> troupe.marathon.App
+	31, // 45: troupe.marathon.QueueItem.rejections:type_name -> troupe.marathon.Rejection
+	30, // 46: troupe.marathon.QueueItem.last_unused:type_name -> troupe.marathon.UnusedOffer
+	65, // 47: troupe.marathon.UnusedOffer.offer:type_name -> mesos.v1.Offer
+	52, // 48: troupe.marathon.ResetDelay.caller:type_name -> troupe.local.Caller
+	52, // 49: troupe.marathon.RenewCertificates.caller:type_name -> troupe.local.Caller
+	59, // 50: troupe.marathon.RenewalsStarted.domains:type_name -> troupe.marathon.DomainStatus
+	52, // 51: troupe.marathon.FindInfo.caller:type_name -> troupe.local.Caller
+	50, // 52: troupe.marathon.MetricsFound.gauges:type_name -> troupe.marathon.MetricsFound.GaugesEntry
+	51, // 53: troupe.marathon.MetricsFound.counters:type_name -> troupe.marathon.MetricsFound.CountersEntry
+	6,  // 54: troupe.marathon.VersionsFound.ImagesEntry.value:type_name -> troupe.marathon.Images
+	55, // [55:55] is the sub-list for method output_type
+	55, // [55:55] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_marathon_call_proto_init() }

@@ -22,6 +22,8 @@ type ImagePaths struct {
 	Volumes []string `json:"volumes"`
 	// Variables contains the absolute paths in its data variables, by name.
 	Variables map[string]string `json:"variables,omitempty"`
+	// Digest is that of a stored image in its registry; empty if it has none, or isn't stored.
+	Digest string `json:"digest,omitempty"`
 }
 
 // PathsOfImage returns the paths in the configuration of an image.

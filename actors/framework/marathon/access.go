@@ -29,6 +29,9 @@ func (m *Marathon) authorize(msg actors.Message) *pb.Refused {
 	case *pb.FindInfo, *pb.FindDeployments, *pb.FindQueue, *pb.FindMoves:
 		return nil
 	case *pb.FindApps:
+		if msg.Project != "" {
+			return m.require(viewer, msg.Project)
+		}
 		return m.requireFor(viewer, optional(msg.Id)...)
 	case *pb.FindVersions:
 		return m.requireFor(viewer, msg.Id)

@@ -26,20 +26,45 @@ const (
 
 // projectImage returns the image with this name that the project of a Compose service has deployed; nil if there is none. Former
 // versions count unless the service always pulls: as with Compose, deleting and creating a project needs no registry and upgrades nothing.
-func (m *Marathon) projectImage(definition *pb.App, name string) (found *pb.ImageRecord) {
+func (m *Marathon) projectImage(definition *pb.App, name string) *pb.ImageRecord {
 	tags := tagsOf(definition)
 	at := slices.IndexFunc(tags, func(t tag) bool { return t.name == name })
 	if at < 0 || !isComposeService(definition) || tags[at].forcePull && definition.GetLabels()[labelPullPolicy] == "" {
 		return nil
 	}
-	project, bestRank, bestVersion := appid.Parent(definition.GetId()), rankNone, ""
+	return m.deployedImage(appid.Parent(definition.GetId()), tags[at], definition.GetId())
+}
+
+// projectImages returns the images that new services of a project get, as NAME@DIGEST; nil if images aren't pinned.
+func (m *Marathon) projectImages(project string) *pb.Images {
+	if !m.config.PinImages {
+		return nil
+	}
+	names := map[string]bool{}
 	for _, record := range m.histories(project) {
-		if appid.Parent(record.GetId()) != project || tags[at].forcePull && record.GetId() == definition.GetId() {
+		for _, image := range record.GetImages() {
+			names[image.GetName()] = true
+		}
+	}
+	images := &pb.Images{}
+	for _, name := range sortedKeys(names) {
+		if image := m.deployedImage(project, tag{name: name}, ""); image != nil {
+			images.Names = append(images.Names, name+"@"+image.GetDigest())
+		}
+	}
+	return images
+}
+
+// deployedImage implements projectImage for the service with this ID.
+func (m *Marathon) deployedImage(project string, t tag, id string) (found *pb.ImageRecord) {
+	bestRank, bestVersion := rankNone, ""
+	for _, record := range m.histories(project) {
+		if appid.Parent(record.GetId()) != project || t.forcePull && record.GetId() == id {
 			continue
 		}
 		for _, other := range record.GetVersions() {
-			image, rank := pinned(record, other, name), rankOf(record, other)
-			if image == nil || !isComposeService(other) || rank == rankNone || rank == rankFormer && tags[at].forcePull {
+			image, rank := pinned(record, other, t.name), rankOf(record, other)
+			if image == nil || !isComposeService(other) || rank == rankNone || rank == rankFormer && t.forcePull {
 				continue
 			}
 			if cmp.Or(cmp.Compare(rank, bestRank), cmp.Compare(other.GetVersion(), bestVersion)) > 0 {

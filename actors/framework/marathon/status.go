@@ -13,6 +13,11 @@ import (
 
 func (m *Marathon) findApps(s *framework.Session, msg *pb.FindApps) {
 	found := &pb.AppsFound{}
+	if msg.Project != "" {
+		found.ProjectImages = m.projectImages(appid.Absolute(msg.Project))
+		s.Reply(found)
+		return
+	}
 	if msg.Id != "" {
 		a := m.apps.Get(appid.Absolute(msg.Id))
 		if a.definition() == nil || isPod(a.definition()) != msg.Pods {

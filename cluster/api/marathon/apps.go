@@ -62,6 +62,10 @@ func (g *Gateway) allApps(w http.ResponseWriter, r *http.Request) {
 
 func (g *Gateway) listApps(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
+	if project := query.Get("project"); project != "" {
+		g.sendProjectImages(w, r, project)
+		return
+	}
 	selector, err := parseSelector(query.Get("label"))
 	if err != nil {
 		sendError(w, http.StatusUnprocessableEntity, "label: "+err.Error())
@@ -78,6 +82,19 @@ func (g *Gateway) listApps(w http.ResponseWriter, r *http.Request) {
 		return !contains(a.GetCmd(), query.Get("cmd")) || !contains(a.GetId(), query.Get("id")) || !selector.matches(a.GetLabels())
 	})
 	g.sendApps(w, "apps", chosen, e)
+}
+
+// sendProjectImages responds with the images that new services of a Compose project get. They are absent without --pin_images.
+func (g *Gateway) sendProjectImages(w http.ResponseWriter, r *http.Request, project string) {
+	found, ok := gateway.Ask[*pb.AppsFound](g.API, w, r, &pb.FindApps{Project: strings.ToValidUTF8(project, "?"), WithoutTasks: true})
+	if !ok {
+		return
+	}
+	answer := object{}
+	if found.ProjectImages != nil {
+		answer["images"] = append([]string{}, found.ProjectImages.Names...)
+	}
+	web.Value(w, http.StatusOK, answer)
 }
 
 func (g *Gateway) oneApp(w http.ResponseWriter, r *http.Request, id *string) {

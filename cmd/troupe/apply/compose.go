@@ -24,7 +24,7 @@ import (
 //	composevolumenames.go  chooses the named volumes for volumes and paths
 //	composeservice.go      converts a service, with composenetwork.go, composeneighbors.go, composestorage.go,
 //	                       composeprivate.go, composeanonymous.go, composebuild.go, composehostpaths.go and composegpus.go
-//	composecluster.go      adapts the apps to a cluster, with composeconfined.go and composereplicas.go
+//	composecluster.go      adapts the apps to a cluster, with composeconfined.go, composeimages.go and composereplicas.go
 //	composedata.go         plans the secrets and volumes that they need, with composesecrets.go and composefolders.go
 type compose struct {
 	documents  []source
@@ -73,6 +73,11 @@ type compose struct {
 	newSecrets map[string][]string
 	// rejected are the secrets whose stored values have never worked.
 	rejected []string
+
+	// lookups contains the answers of the registries, by ID, so that the plan deploys the images whose volumes were read.
+	lookups map[string]imageLookup
+	// chosen are the images of the tags that are new in the project, as NAME@DIGEST.
+	chosen []string
 
 	apps []definition
 	// values are the secrets to store, by name. folders fill new volumes, and external volumes must exist; both by the full

@@ -86,13 +86,14 @@ func (c *compose) keepPaths(place string, app object, paths []string) {
 // imageLookups is the maximum number of images that are looked up at the same time.
 const imageLookups = 16
 
-// keepImageVolumes adds the anonymous volumes of the images. If those of an image are unknown, its app keeps the ones that it has.
-func (c *compose) keepImageVolumes(ctx context.Context, marathon apps.Declared, agents preflight.Agents) error {
+// keepImageVolumes adds the anonymous volumes of the images, which are given by ID. If those of an image are unknown, its app keeps
+// the ones that it has.
+func (c *compose) keepImageVolumes(ctx context.Context, marathon apps.Declared, agents preflight.Agents, images map[string]string) error {
 	declared, failures := make([][]string, len(c.apps)), make([]error, len(c.apps))
 	var lookups errgroup.Group
 	lookups.SetLimit(imageLookups)
 	for i, one := range c.apps {
-		image, _ := field(one.fields, "container", "docker", "image").(string)
+		image := images[one.id]
 		if image == "" || one.awaitsBuild(c.plannedBuilds) || isReleaseStep(one.fields) {
 			continue
 		}

@@ -47,7 +47,11 @@ func (c *compose) adapt(ctx context.Context, p planner) error {
 	if !p.pull {
 		c.checkDigests(ctx, p.marathon)
 	}
-	if err := c.keepImageVolumes(ctx, p.marathon, agents); err != nil {
+	images, err := c.settleImages(ctx, p, agents)
+	if err != nil {
+		return err
+	}
+	if err := c.keepImageVolumes(ctx, p.marathon, agents, images); err != nil {
 		return err
 	}
 	if err := c.placeAnchors(ctx, p.marathon); err != nil {
@@ -92,7 +96,7 @@ func (c *compose) noteFormerRules() {
 func (c *compose) checkDigests(ctx context.Context, marathon apps.Declared) {
 	users, pulled := map[string][]string{}, map[string]bool{} // by image
 	for _, one := range c.apps {
-		image, _ := field(one.fields, "container", "docker", "image").(string)
+		image := imageIn(one.fields)
 		pulled[image] = pulled[image] || field(one.fields, "labels", apps.PullPolicyLabel) == "always"
 		if field(c.stored[one.id], "container", "docker", "image") == image {
 			users[image] = append(users[image], one.id)

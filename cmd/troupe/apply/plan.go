@@ -250,6 +250,7 @@ func (p planner) planServices(ctx context.Context, services []definition) ([]cha
 	if err != nil {
 		return nil, err
 	}
+	images = append(images, p.project.chosenImages(services)...)
 	var files []string
 	for _, one := range services {
 		files = append(files, one.source.path)

@@ -16,11 +16,22 @@ import (
 // concurrentLookups limits the requests to registries.
 const concurrentLookups = 8
 
+// imageLookup is the result of Declared.CurrentImages.
+type imageLookup struct {
+	images []string
+	err    error
+}
+
 // lookUpImages asks the registries for the tags of all services with --pull, and otherwise for those with the pull policy
 // always or a pushed image. It returns the images, as NAME@DIGEST, and a note for each failure that doesn't stop the command:
 // the first launch of a new service pulls its image anyway, and agents have its credentials only while it runs.
 func (p planner) lookUpImages(ctx context.Context, services []definition) (all, notes []string, err error) {
 	images, notes := make([][]string, len(services)), make([]string, len(services))
+	var earlier map[string]imageLookup
+	if p.project != nil {
+		earlier = p.project.lookups
+	}
+	results := make([]*imageLookup, len(services))
 	failures := make([]error, len(services))
 	var agents *preflight.Agents
 	var lookups errgroup.Group
@@ -38,7 +49,11 @@ func (p planner) lookUpImages(ctx context.Context, services []definition) (all, 
 			agents = new(preflight.ListAgents(ctx, p.marathon.Service))
 		}
 		lookups.Go(func() error {
-			images[i], failures[i] = p.marathon.CurrentImages(ctx, *agents, service)
+			result, isKnown := earlier[one.id]
+			if !isKnown {
+				result.images, result.err = p.marathon.CurrentImages(ctx, *agents, service)
+			}
+			results[i], images[i], failures[i] = &result, result.images, result.err
 			switch {
 			case failures[i] == nil:
 			case !p.pull && errors.Is(failures[i], apps.ErrNotPinned): // forcePullImage applies.
@@ -50,6 +65,11 @@ func (p planner) lookUpImages(ctx context.Context, services []definition) (all, 
 		})
 	}
 	lookups.Wait()
+	for i, result := range results {
+		if result != nil && earlier != nil {
+			earlier[services[i].id] = *result
+		}
+	}
 	return distinct(slices.Concat(images...)), notes, errors.Join(failures...)
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 
@@ -53,6 +54,42 @@ func (d Declared) CurrentImages(ctx context.Context, agents preflight.Agents, se
 		images = append(images, image)
 	}
 	return images, nil
+}
+
+// FirstImage returns the image, as NAME@DIGEST, with which the Compose services that name a new tag begin: the registry's, or else one
+// that an agent has stored. It is empty if only their tasks can find it.
+func (d Declared) FirstImage(ctx context.Context, agents preflight.Agents, services []Definition) string {
+	id, tag := services[0].ID, services[0].tags()[0]
+	stored, isStored := agents.StoredImage(ctx, tag, appid.Parent(id))
+	switch {
+	case isStored && stored.Digest == "" && !isLatest(tag): // A local build must not give way to an image of the registry.
+		return ""
+	case !isStored || !slices.ContainsFunc(services, Definition.neverPulls):
+		if image, err := d.currentImage(ctx, agents, id, tag, nil); err == nil {
+			return image
+		}
+	}
+	// The launch may have credentials that the lookup lacks.
+	pullsItself := func(s Definition) bool {
+		docker := memberOf(s.Fields["container"], "docker")
+		return memberOf(docker, "pullConfig") != nil || memberOf(docker, "forcePullImage") == true
+	}
+	if stored.Digest == "" || slices.ContainsFunc(services, pullsItself) {
+		return ""
+	}
+	return tag + "@" + stored.Digest
+}
+
+func isLatest(tag string) bool {
+	_, version, _ := strings.Cut(path.Base(tag), ":")
+	return version == "" || version == "latest"
+}
+
+// ProjectImages returns the images that new services of a Compose project get, as NAME@DIGEST, and whether Marathon records digests.
+func (d Declared) ProjectImages(ctx context.Context, group string) (images []string, isPinned bool, err error) {
+	var found struct{ Images []string }
+	err = d.Get(ctx, "/v2/apps?"+url.Values{"project": {group}, "id": {group}}.Encode(), &found) // An earlier Marathon lists the apps with the id.
+	return found.Images, found.Images != nil, err
 }
 
 func memberOf(of any, name string) any {

@@ -7,7 +7,10 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/messages/namedvolume"
@@ -18,13 +21,44 @@ const (
 	lookupTimeout = 20 * time.Second
 	// lookupAgents is the maximum number of agents that are queried for one image.
 	lookupAgents = 3
+	// storedTimeout limits the search for a stored image, in which concurrentAgents are queried at the same time.
+	storedTimeout, concurrentAgents = 3 * time.Second, 32
 )
 
 // ImageVolumes returns the paths at which an image for the apps of a group keeps its data. An agent that lacks the image
 // queries its registry. The preferred agents, which probably have it, come first.
 func (a Agents) ImageVolumes(ctx context.Context, image, group string, preferred []string) (paths namedvolume.ImagePaths, err error) {
 	err = a.lookUp(ctx, preferred, "/image-volumes?"+url.Values{"image": {image}, "group": {group}, "lookup": {"true"}}.Encode(), &paths)
+	if err != nil {
+		if stored, found := a.StoredImage(ctx, image, group); found {
+			return stored, nil
+		}
+	}
 	return paths, err
+}
+
+// StoredImage is like ImageVolumes, but searches all agents, and no registry. If they have different images, it returns any of them.
+func (a Agents) StoredImage(ctx context.Context, image, group string) (paths namedvolume.ImagePaths, found bool) {
+	ctx, cancel := context.WithTimeout(ctx, storedTimeout)
+	defer cancel()
+	var first sync.Once
+	var requests errgroup.Group
+	requests.SetLimit(concurrentAgents)
+	for _, one := range a.list {
+		if !one.Active || ctx.Err() != nil {
+			continue
+		}
+		requests.Go(func() error {
+			var answer namedvolume.ImagePaths
+			if one.get(ctx, a.access, "/image-volumes?"+url.Values{"image": {image}, "group": {group}}.Encode(), &answer) == nil {
+				first.Do(func() { paths, found = answer, true })
+				cancel()
+			}
+			return nil
+		})
+	}
+	requests.Wait()
+	return paths, found
 }
 
 // ImageDigest returns the digest to which a tag refers in its registry. The preferred agents, which have the credentials of
