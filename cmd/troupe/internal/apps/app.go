@@ -84,7 +84,7 @@ func newAppRunCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := way.confirmEffects(command, app); err != nil {
+		if err := way.confirmFlags(command, given, id, app); err != nil {
 			return err
 		}
 		err = way.rollOutFlags(command, given, "PUT", id, app)
@@ -130,7 +130,7 @@ func newAppUpdateCommand() *cobra.Command {
 		if len(app) == 1 {
 			return cli.UsageError{Err: errors.New("nothing to change; set --file, --command, --instances, --cpus, --mem, --env, --image, --build, --volume, --network, --domain, --port or --health")}
 		}
-		if err := way.confirmEffects(command, app); err != nil {
+		if err := way.confirmFlags(command, given, id, app); err != nil {
 			return err
 		}
 		// PATCH, because PUT would create a new app if the ID is misspelled.

@@ -152,8 +152,8 @@ func OwnVolumes(ctx context.Context, d Declared, id string, pod bool) ([]string,
 const embedUnusedVolumes = "embed=app.unusedVolumes"
 
 // confirmEffects asks on a terminal before the fields of a change endanger the data in volumes, or run an app without it. Scripts
-// get warnings. It ignores errors, which the change itself reports.
-func (f rollouts) confirmEffects(command *cobra.Command, fields map[string]any) error {
+// get warnings. It ignores errors, which the change itself reports. images are those that the change deploys, as NAME@DIGEST.
+func (f rollouts) confirmEffects(command *cobra.Command, fields map[string]any, images ...string) error {
 	ctx, id, definition := command.Context(), appid.Absolute(fmt.Sprint(fields["id"])), map[string]any{}
 	existing, err := f.appWith(ctx, id, "?"+embedUnusedVolumes)
 	if err == nil {
@@ -164,11 +164,12 @@ func (f rollouts) confirmEffects(command *cobra.Command, fields map[string]any) 
 	changesVolumes := (fields["container"] != nil || fields["constraints"] != nil || fields["env"] != nil) && bytes.Contains(containers, []byte(`"containerPath"`))
 	_, hasAnonymous := existing.Labels[AnonymousLabel]
 	changesAnonymous := hasAnonymous && (fields["container"] != nil || fields["instances"] != nil || fields["constraints"] != nil)
-	if !changesVolumes && !changesAnonymous && len(existing.UnusedVolumes) == 0 {
+	changesImage := writes(mountsOf(definition).Container.Volumes) && (len(images) > 0 || refreshedTag(definition) != "")
+	if !changesVolumes && !changesAnonymous && !changesImage && len(existing.UnusedVolumes) == 0 {
 		return nil
 	}
 	maps.Copy(definition, fields)
-	planned, _, _ := Declared{rollouts: f}.Plan(ctx, []map[string]any{definition}, true)
+	planned, _, _ := Declared{rollouts: f, images: images}.Plan(ctx, []map[string]any{definition}, true)
 	var warnings []string
 	for _, change := range planned {
 		for _, effect := range change.Volumes {
@@ -184,6 +185,16 @@ func (f rollouts) confirmEffects(command *cobra.Command, fields map[string]any) 
 		fmt.Fprintln(command.ErrOrStderr(), "warning: "+warning)
 	}
 	return nil
+}
+
+// confirmFlags is confirmEffects for rollOutFlags, which deploys the last push of a tag that the command names.
+func (f rollouts) confirmFlags(command *cobra.Command, given appFlags, id string, app map[string]any) error {
+	if tags := (Definition{Fields: app}).tags(); tags != nil && (*given.image != "" || *given.file != "") {
+		if image, _ := f.newPush(command.Context(), id, tags...); image != "" { // The change reports errors.
+			return f.confirmEffects(command, app, image)
+		}
+	}
+	return f.confirmEffects(command, app)
 }
 
 // confirmDeletion asks on a terminal before an app with volumes without a name is deleted.

@@ -76,6 +76,8 @@ type PlannedService struct {
 	// PredecessorImage is the image of the app whose data a new one takes over.
 	PredecessorImage string
 	gates            plannedGates
+	// formerImage and nextImage replace the tags in Before and After if their digests are known.
+	formerImage, nextImage string
 }
 
 // Releases returns the apps whose releases the change runs.

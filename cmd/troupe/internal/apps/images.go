@@ -223,6 +223,11 @@ func (p marathonAddress) pullAndRestart(command *cobra.Command, id string, isGro
 			fmt.Fprintf(command.OutOrStdout(), "%s: no new image%s\n", cli.Printable(app.ID), cli.Printable(p.adviceForBuilt(ctx, app.Definition)))
 		}
 	}
+	for _, change := range changes {
+		if err := way.confirmEffects(command, change, images...); err != nil {
+			return err
+		}
+	}
 	query := "?" + url.Values{"image": images}.Encode()
 	switch len(changed) {
 	case 0:

@@ -1,6 +1,7 @@
 package apps
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -37,6 +38,23 @@ type mounts struct {
 }
 
 type mount struct{ ContainerPath, Mode string }
+
+func writes(volumes []mount) bool {
+	return slices.ContainsFunc(volumes, func(m mount) bool { return m.Mode == "RW" })
+}
+
+// refreshedTag returns the image of an app if each update or restart asks the registry for it, as in Marathon; otherwise it is empty.
+func refreshedTag(definition map[string]any) string {
+	app, policy := Definition{Fields: definition}, memberOf(definition["labels"], PullPolicyLabel)
+	tags, container := app.tags(), definition["container"]
+	if len(tags) != 1 || policy == "missing" || policy == "never" {
+		return ""
+	}
+	if memberOf(memberOf(container, "docker"), "forcePullImage") == true || !app.isComposeService() && memberOf(container, "type") == "DOCKER" && isLatest(tags[0]) {
+		return tags[0]
+	}
+	return ""
+}
 
 func mountsOf(definition any) (app mounts) {
 	encoded, _ := json.Marshal(definition)
@@ -76,6 +94,15 @@ func (d Declared) imageEffects(ctx context.Context, change PlannedService) []Vol
 		d.AddHosts(ctx, id, hosts) // Without them, any agent is queried.
 		return preflight.ListAgents(ctx, d.Service)
 	})
+	if change.Restart && writes(mountsOf(change.Before).Container.Volumes) {
+		if known, _ := d.ImagesOf(ctx, id); len(known) == 1 { // Without it, the tag is looked up.
+			change.formerImage = known[0]
+			if tag := refreshedTag(change.After); tag != "" && len(change.NewImages) == 0 {
+				all := agents()
+				change.nextImage, _ = d.currentImage(ctx, all, id, tag, slices.Sorted(maps.Keys(hosts))) // The launch has the same fallback.
+			}
+		}
+	}
 	reason := change.movedData(func(image string) (namedvolume.ImagePaths, error) {
 		all := agents()
 		return all.ImageVolumes(ctx, image, appid.Parent(id), slices.Sorted(maps.Keys(hosts)))
@@ -84,6 +111,16 @@ func (d Declared) imageEffects(ctx context.Context, change PlannedService) []Vol
 		return nil
 	}
 	return []VolumeEffect{{Warning: true, Text: "may start without its data: " + reason}}
+}
+
+// refreshedImages returns the image, as NAME@DIGEST, that a restart gives an app with a writable mount, if it has a refreshedTag.
+func (p marathonAddress) refreshedImages(ctx context.Context, app shownApp) (images []string) {
+	one := Definition{ID: app.ID}
+	json.Unmarshal(app.text, &one.Fields) // It was decoded before.
+	if tag := refreshedTag(one.Fields); tag != "" && !followsPushes(tag, nil) && writes(mountsOf(one.Fields).Container.Volumes) {
+		images, _ = Declared{rollouts: p.awaiting()}.CurrentImages(ctx, preflight.ListAgents(ctx, p.Service), one) // The launch reports errors.
+	}
+	return images
 }
 
 // movedData returns why the new image of an app with a writable mount looks for its data elsewhere; empty if it doesn't. It is also
@@ -97,7 +134,8 @@ func (s PlannedService) movedData(lookUp func(image string) (namedvolume.ImagePa
 	if next != "" && len(s.NewImages) == 1 {
 		next = s.NewImages[0]
 	}
-	if former == "" || next == "" || next == former || !slices.ContainsFunc(before.Volumes, func(m mount) bool { return m.Mode == "RW" }) {
+	next = cmp.Or(s.nextImage, next)
+	if former == "" || next == "" || next == former || next == s.formerImage || !writes(before.Volumes) {
 		return ""
 	}
 	declared, _ := lookUp(next)
@@ -105,7 +143,7 @@ func (s PlannedService) movedData(lookUp func(image string) (namedvolume.ImagePa
 	if len(paths)+len(declared.Variables) == 0 {
 		return ""
 	}
-	known, _ := lookUp(former) // If that fails, all folders count as new.
+	known, _ := lookUp(cmp.Or(s.formerImage, former)) // If that fails, all folders count as new.
 	paths = slices.DeleteFunc(paths, func(at string) bool {
 		return slices.ContainsFunc(known.Volumes, func(other string) bool { return path.Join("/", other) == at })
 	})

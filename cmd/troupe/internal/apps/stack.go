@@ -88,11 +88,11 @@ func newStackCommand(name, short string, run func(command *cobra.Command, way ma
 func newAppRestartCommand() *cobra.Command {
 	var pull bool
 	command := newStackCommand("restart", "Replace all instances of an app", func(command *cobra.Command, way marathonAddress, id string, isGroup bool) error {
-		if err := way.confirmRestart(command, id, isGroup); err != nil {
-			return err
-		}
 		if pull {
 			return way.pullAndRestart(command, id, isGroup)
+		}
+		if err := way.confirmRestart(command, id, isGroup); err != nil {
+			return err
 		}
 		restart := func(id string, app shownApp) error {
 			if images.IsPushed(app.Container.Docker.Image) {
@@ -173,7 +173,7 @@ func (p marathonAddress) confirmRestart(command *cobra.Command, id string, isGro
 		if app.ID == "" || isGroup && (app.Instances == 0 || app.isInactiveTool()) {
 			continue
 		}
-		if err := (rollouts{marathonAddress: p}).confirmEffects(command, map[string]any{"id": app.ID}); err != nil {
+		if err := (rollouts{marathonAddress: p}).confirmEffects(command, map[string]any{"id": app.ID}, p.refreshedImages(command.Context(), app)...); err != nil {
 			return err
 		}
 	}
