@@ -88,8 +88,15 @@ func (p marathonAddress) changeApp(command *cobra.Command, id, method, path stri
 }
 
 // scaleOrRestart is like changeApp, but fails if the deployment is canceled or replaced before it is complete.
-func (p marathonAddress) scaleOrRestart(command *cobra.Command, id, method, below string, body any) (err error) {
-	ctx := command.Context()
+func (p marathonAddress) scaleOrRestart(command *cobra.Command, id, method, below string, body any) error {
+	if err := p.completeChange(command.Context(), id, method, below, body); err != nil {
+		return err
+	}
+	return p.report(command, id)
+}
+
+// completeChange is scaleOrRestart without the report.
+func (p marathonAddress) completeChange(ctx context.Context, id, method, below string, body any) (err error) {
 	r := &rollout{rollouts: p.awaiting(), id: id}
 	if r.begun, err = p.begin(ctx, method, builtin.AppPath(id, below), body); err != nil {
 		return err
@@ -101,10 +108,8 @@ func (p marathonAddress) scaleOrRestart(command *cobra.Command, id, method, belo
 	}
 	if failed, is := errors.AsType[*rolloutFailure](err); is {
 		return cli.ForScripts(cli.NotRunning(r.conclude(ctx, failed)))
-	} else if err != nil {
-		return err
 	}
-	return p.report(command, id)
+	return err
 }
 
 // report prints the state of an app after a change.

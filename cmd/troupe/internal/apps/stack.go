@@ -1,6 +1,7 @@
 package apps
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
 	"github.com/troupe-project/troupe/cmd/troupe/flags"
 	"github.com/troupe-project/troupe/cmd/troupe/internal/builtin"
+	"github.com/troupe-project/troupe/cmd/troupe/internal/preflight"
 	"github.com/troupe-project/troupe/messages/images"
 	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
@@ -199,25 +201,84 @@ func newAppStopCommand() *cobra.Command {
 		}
 		var refused error
 		for _, app := range slices.Backward(dependenciesFirst(members)) {
+			scales := app.Instances > 0 || !isGroup
 			switch {
 			case app.computed():
 				refused = errors.Join(refused, fmt.Errorf("%s is not stopped, because everyAgent or autoscale sets its number of instances; change its definition, or delete it", cli.Printable(app.ID)))
+				continue
 			case app.isFinishedTool(): // Scaling would make Marathon forget that it has run.
 				if err := way.report(command, app.ID); err != nil {
 					return errors.Join(refused, err)
 				}
-			case app.Instances > 0 || !isGroup:
+				continue
+			case scales:
 				stopping := way
 				if deployments, _ := way.Deployments(command.Context()); way.isStuck(command.Context(), app, deployments) {
 					stopping = way.withForce()
 				}
-				if err := stopping.scaleOrRestart(command, app.ID, "PATCH", "", map[string]any{"instances": 0}); err != nil {
+				if err := stopping.completeChange(command.Context(), app.ID, "PATCH", "", map[string]any{"instances": 0}); err != nil {
 					return errors.Join(refused, err)
 				}
+			}
+			unreachable, err := way.awaitEnd(command.Context(), app)
+			if unreachable != "" {
+				refused = errors.Join(refused, cli.ForScripts(cli.NotRunning(fmt.Errorf("%s may still run, because %s; it is killed when the host returns",
+					cli.Printable(app.ID), cli.Printable(unreachable)))))
+			} else if err == nil && (scales || app.hasLiveTasks()) {
+				err = way.report(command, app.ID)
+			}
+			if err != nil {
+				return errors.Join(refused, err)
 			}
 		}
 		return refused
 	})
+}
+
+// hasLiveTasks reports whether an app has a task on a reachable host that hasn't ended.
+func (a shownApp) hasLiveTasks() bool {
+	for _, task := range a.Tasks {
+		if slices.Contains([]string{"TASK_STAGING", "TASK_STARTING", "TASK_RUNNING", "TASK_KILLING"}, task.State) {
+			return true
+		}
+	}
+	return false
+}
+
+// awaitEnd waits until the tasks of an app with 0 instances have ended, whichever command has scaled it. It describes an instance
+// whose end is unknown. before is the app at the start of the command.
+func (p marathonAddress) awaitEnd(ctx context.Context, before shownApp) (unreachable string, err error) {
+	id := before.ID
+	defer cli.ShowActivity(func() string { return "waiting for the instances of " + cli.Printable(id) + " to exit" })()
+	for {
+		app, err := p.app(ctx, id)
+		switch {
+		case cli.IsNotFound(err):
+			return "", nil
+		case err != nil:
+			return "", err
+		case app.Instances > 0:
+			return "", cli.ForScripts(cli.NotRunning(fmt.Errorf("%s was started again meanwhile", cli.Printable(id))))
+		case !app.hasLiveTasks():
+			return cmp.Or(app.unreachableHost(), p.abandonedHost(ctx, before)), nil
+		case !sleep.For(ctx, lookAgain):
+			return "", fmt.Errorf("%s is still stopping: %w", cli.Printable(id), context.Cause(ctx))
+		}
+	}
+}
+
+// abandonedHost is like unreachableHost for the tasks that Marathon has given up since it has returned the app.
+func (p marathonAddress) abandonedHost(ctx context.Context, before shownApp) string {
+	if !before.hasLiveTasks() {
+		return before.unreachableHost()
+	}
+	agents := preflight.ListAgents(ctx, p.Service)
+	for _, task := range before.Tasks {
+		if task.Version != "" && agents.Lacks(task.SlaveID) { // Without a version, only its volumes exist.
+			return "an instance is on the unreachable host " + task.Host
+		}
+	}
+	return ""
 }
 
 // checkUnlocked refuses to stop a group if Marathon would refuse that for one of its apps, and leave it partly stopped. A release

@@ -119,3 +119,8 @@ func (a Agents) mayRunImages(ctx context.Context, one agent) bool {
 		return name == "docker/runtime" || name == "docker" || name == "auto"
 	})
 }
+
+// Lacks reports whether an agent is known to be unreachable or removed.
+func (a Agents) Lacks(id string) bool {
+	return a.list != nil && !slices.ContainsFunc(a.list, func(one agent) bool { return one.ID == id })
+}
