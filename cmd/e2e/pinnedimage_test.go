@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -232,7 +233,8 @@ func TestComposeUpgradeWhileStopped(t *testing.T) {
 	if output, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, output)
 	}
-	image := imagetest.Serve(t, nil).Push("tools:1", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}}, imagetest.Busybox(t)))
+	registry := imagetest.Serve(t, nil)
+	image := registry.Push("tools:1", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin"}}, imagetest.Busybox(t)))
 	c, _ := startImageCluster(t, "--isolation=filesystem/linux,docker/runtime,namespaces/pid,network/cni", "--image_providers=docker")
 	file := filepath.Join(t.TempDir(), "compose.yaml")
 	with := func(command string) string {
@@ -257,6 +259,19 @@ func TestComposeUpgradeWhileStopped(t *testing.T) {
 
 	c.succeeds("", "app", "stop", "--group", "shop")
 	c.succeeds("app /shop/web: running", "apply", "--instances=file", with("sleep 998"))
+
+	c.succeeds("", "app", "stop", "--group", "shop")
+	registry.Push("tools:1", imagetest.Image(t, v1.Config{Env: []string{"PATH=/bin", "BUILD=2"}}, imagetest.Busybox(t)))
+	c.fails("runs /shop/migrate, which depends on a stopped service", "app", "restart", "--pull", "shop/migrate")
+	c.succeeds("(?s)/shop/db: running.*/shop/web: running", "app", "restart", "--pull", "--group", "shop")
+	c.succeeds("(?m)^BUILD=2$", "exec", "shop/web", "--", "env")
+	var db struct{ Tasks []struct{ StartedAt string } }
+	var runs struct{ Runs []struct{ CreatedAt string } }
+	c.marathon.request("GET", "/v2/apps/shop/db/tasks", "", http.StatusOK, &db)
+	c.marathon.request("GET", "/v2/runs", "", http.StatusOK, &runs)
+	if !slices.ContainsFunc(runs.Runs, func(run struct{ CreatedAt string }) bool { return run.CreatedAt >= db.Tasks[0].StartedAt }) {
+		t.Errorf("no run in %v began after db started at %s", runs.Runs, db.Tasks[0].StartedAt)
+	}
 }
 
 // A Compose service gets the volumes of the digest that it runs, whatever the agent has stored under its tag.

@@ -147,6 +147,7 @@ func (d Declared) ImagesOf(ctx context.Context, id string) ([]string, error) {
 // pulledApp is an app with its known images.
 type pulledApp struct {
 	Definition
+	shown  shownApp
 	images []string
 	// requested is false for the other services in the Compose project of a requested one.
 	requested bool
@@ -158,7 +159,7 @@ type pulledApp struct {
 func (p marathonAddress) pulledApps(ctx context.Context, id string, isGroup bool) (all []pulledApp, err error) {
 	read := func(id string) (pulledApp, error) {
 		app, err := p.appWith(ctx, id, "?embed=app.images&embed=app.rollout")
-		one := pulledApp{Definition: Definition{ID: app.ID}, images: app.Images, requested: isGroup}
+		one := pulledApp{Definition: Definition{ID: app.ID}, shown: app, images: app.Images, requested: isGroup}
 		if err != nil {
 			return one, err
 		}
@@ -211,14 +212,29 @@ func (p marathonAddress) pullAndRestart(command *cobra.Command, id string, isGro
 			images = append(images, found...)
 		}
 	}
+	started, err := p.instancesToStart(ctx, all, isGroup)
+	if err != nil {
+		return err
+	}
 	var changed []string
 	var changes, others []map[string]any
 	for _, app := range all {
-		if own := ImagesFor(app.Definition, images); own != nil && (!slices.Equal(own, app.images) || app.requested && app.incomplete) {
-			changed, changes = append(changed, app.ID), append(changes, map[string]any{"id": app.ID})
+		own, change := ImagesFor(app.Definition, images), map[string]any{"id": app.ID}
+		if started[app.ID] > 0 {
+			change["instances"] = started[app.ID]
+		}
+		if own != nil && (!slices.Equal(own, app.images) || app.requested && app.incomplete) {
+			if err := checkStoppedForRelease(all, app.shown, started); err != nil {
+				return err
+			}
+			changed, changes = append(changed, app.ID), append(changes, change)
 			continue
 		}
-		others = append(others, map[string]any{"id": app.ID})
+		if started[app.ID] > 0 {
+			changed, changes = append(changed, app.ID), append(changes, change)
+		} else {
+			others = append(others, change)
+		}
 		if app.requested && !*p.quiet {
 			fmt.Fprintf(command.OutOrStdout(), "%s: no new image%s\n", cli.Printable(app.ID), cli.Printable(p.adviceForBuilt(ctx, app.Definition)))
 		}
@@ -229,10 +245,10 @@ func (p marathonAddress) pullAndRestart(command *cobra.Command, id string, isGro
 		}
 	}
 	query := "?" + url.Values{"image": images}.Encode()
-	switch len(changed) {
-	case 0:
+	switch {
+	case len(changed) == 0:
 		return nil
-	case 1:
+	case len(changed) == 1 && len(started) == 0:
 		return way.rollOutAt(command, "POST", changed[0], "/restart"+query, nil)
 	}
 	if err := p.changeTogether(command, query, changes, others); err != nil {
@@ -241,6 +257,55 @@ func (p marathonAddress) pullAndRestart(command *cobra.Command, id string, isGro
 	for _, id := range changed {
 		if err := p.report(command, id); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// neededBy returns an app and those among all on which it depends, directly or through others.
+func neededBy(app shownApp, all []pulledApp) []shownApp {
+	sorted := []shownApp{app}
+	for _, other := range all {
+		sorted = append(sorted, other.shown)
+	}
+	sorted = dependenciesFirst(sorted)
+	return sorted[:1+slices.IndexFunc(sorted, func(other shownApp) bool { return other.ID == app.ID })]
+}
+
+// instancesToStart returns the last numbers of instances, by ID, of the requested services that are stopped, and of their stopped dependencies.
+func (p marathonAddress) instancesToStart(ctx context.Context, all []pulledApp, isGroup bool) (map[string]int, error) {
+	instances := map[string]int{}
+	for _, app := range all {
+		if !app.requested || !app.shown.isStoppedService() || app.shown.isReleaseStep() || isGroup && app.shown.hasNoReplicas() {
+			continue
+		}
+		for _, needed := range neededBy(app.shown, all) {
+			if instances[needed.ID] > 0 || !needed.isStoppedService() || needed.hasNoReplicas() && needed.ID != app.ID {
+				continue
+			}
+			found, err := p.versions(ctx, needed.ID)
+			if err != nil {
+				return nil, err
+			}
+			if last := found.lastInstances(); last > 0 {
+				instances[needed.ID] = last
+			}
+		}
+	}
+	return instances, nil
+}
+
+// checkStoppedForRelease refuses the change of an app if it runs a release that depends on a service that stays stopped.
+func checkStoppedForRelease(all []pulledApp, app shownApp, started map[string]int) error {
+	for _, step := range neededBy(app, all) {
+		if step.Release == nil {
+			continue
+		}
+		for _, needed := range neededBy(step, all) {
+			if needed.ID != step.ID && needed.isStoppedService() && !needed.isReleaseStep() && !needed.hasNoReplicas() && started[needed.ID] == 0 {
+				return cli.ForScripts(cli.Refused(fmt.Errorf("the change runs %s, which depends on a stopped service; first run `troupe app start %s`",
+					cli.Printable(step.ID), cli.Printable(needed.ID))))
+			}
 		}
 	}
 	return nil
