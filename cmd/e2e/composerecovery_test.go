@@ -518,6 +518,7 @@ func TestComposeStartOfFailingService(t *testing.T) {
 	p.fails("/shop/web: failed", "apply", p.with(services, `, web: {BASE, command: "sh -c 'cat /data/ready && exec sleep 999'", volumes: ["data:/data"]}`))
 	p.fails("(?s)/shop/web: failed.*can't open", "app", "start", "shop/web")
 	p.fails("/shop/web: failed", "app", "start", "--group", "shop")
+	p.fails("/shop/web: failed", "app", "scale", "shop/web", "1")
 	p.succeeds("", "exec", "shop/db", "--", "touch", "/data/ready")
 	p.succeeds("/shop/web: running, 1 of 1", "app", "start", "shop/web")
 	p.fails("/shop/job: failed", "app", "start", "shop/job")

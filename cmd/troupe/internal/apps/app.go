@@ -248,7 +248,15 @@ func newAppScaleCommand() *cobra.Command {
 		}
 		defer way.watchInterruptions(command)()
 		// PATCH, because PUT would create a new app if the ID is misspelled.
-		return way.scaleOrRestart(command, args[0], "PATCH", "", map[string]any{"instances": instances})
+		before, _ := way.app(command.Context(), args[0]) // The change reports errors.
+		if err := way.completeChange(command.Context(), args[0], "PATCH", "", map[string]any{"instances": instances}); err != nil {
+			return err
+		}
+		mayFail := len(before.Deployments) > 0 || before.LastTaskFailure.Version == before.Version
+		if before.ID != "" && before.Instances == int(instances) && !before.computed() && mayFail { // Marathon had nothing to change.
+			return way.awaitStarted(command, before.ID)
+		}
+		return way.report(command, args[0])
 	}
 	return command
 }
