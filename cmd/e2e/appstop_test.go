@@ -40,3 +40,17 @@ func TestStopAwaitsInstances(t *testing.T) {
 	c.fails("(?s)/shop/web may still run.*/shop/db may still run", "app", "stop", "--group", "shop")
 	c.fails("/shop/db may still run, because an instance is on the unreachable host", "app", "stop", "--group", "shop")
 }
+
+// A forced deletion names the services whose update it undoes.
+func TestComposeDeletionDuringMigration(t *testing.T) {
+	p := startComposeProject(t)
+	if p == nil {
+		return
+	}
+	const services = `services: {migrate: {BASE, command: %q},
+  web: {BASE, command: %q, depends_on: &step {migrate: {condition: service_completed_successfully}}}, worker: {BASE, command: %[2]q, depends_on: *step}}`
+	p.succeeds("", "apply", p.with(services, "true", "sleep 999"))
+	p.succeeds("", "apply", "--detach", p.with(services, "sleep 999", "sleep 998"))
+	p.await("the release of /shop/migrate is running", "app", "show", "shop/web")
+	p.succeeds("(?s)/shop/migrate: its change was undone, and its release may.*/shop/web: its change was undone", "app", "delete", "--force", "shop/worker")
+}

@@ -300,6 +300,7 @@ func newAppDeleteCommand() *cobra.Command {
 				return err
 			}
 		}
+		defer way.watchReversals(command, id)()
 		return way.changeApp(command, id, "DELETE", builtin.AppPath(id, ""), nil)
 	})
 	yes = defineYes(command)

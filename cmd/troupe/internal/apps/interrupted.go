@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-project/troupe/cmd/troupe/cli"
+	"github.com/troupe-project/troupe/messages/marathon/appid"
 )
 
 // A change with --force ends the deployment in progress. Its other apps can then have new definitions and old instances.
@@ -37,6 +38,39 @@ func (p marathonAddress) watchInterruptions(command *cobra.Command) (warn func()
 				if app, err := p.app(ctx, id); err == nil && app.isInterrupted() {
 					fmt.Fprintf(command.ErrOrStderr(), "warning: %s: %s. %s\n", cli.Printable(id), interruptedUpdate, resumeAdvice(id))
 				}
+			}
+		}
+	}
+}
+
+// watchReversals is called before an app is deleted. The result warns of the other apps in its deployment that have lost their new
+// definitions since, because they were still waiting for a release, canaries or a dependency.
+func (p marathonAddress) watchReversals(command *cobra.Command, id string) (warn func()) {
+	if !*p.force {
+		return func() {}
+	}
+	ctx, id := command.Context(), appid.Absolute(id)
+	deployments, _ := p.Deployments(ctx) // The change reports errors.
+	var others []shownApp
+	for _, d := range deployments {
+		for _, other := range d.AffectedApps {
+			if other == id || !d.Affects(id) {
+				continue
+			}
+			if app, err := p.app(ctx, other); err == nil {
+				others = append(others, app)
+			}
+		}
+	}
+	return func() {
+		for _, before := range others {
+			app, err := p.app(ctx, before.ID)
+			if cli.IsNotFound(err) || err == nil && app.VersionInfo.LastConfigChangeAt < before.VersionInfo.LastConfigChangeAt { // Versions are times.
+				effect := "its change was undone"
+				if before.Release != nil {
+					effect += ", and its release may have done part of its work"
+				}
+				fmt.Fprintf(command.ErrOrStderr(), "warning: %s: %s. To repeat the change, apply its file again.\n", cli.Printable(before.ID), effect)
 			}
 		}
 	}
