@@ -58,6 +58,8 @@ func (t *task) grace() time.Duration {
 // killed.
 func (e *Executor) kill(ctx actors.Context, t *task, grace time.Duration) {
 	switch {
+	case t.exited: // The containerizer is about to report its result.
+		return
 	case t.kill != nil:
 		e.shortenKill(ctx, t, grace)
 		return

@@ -159,7 +159,7 @@ func (e *Executor) startCompletion(ctx actors.Context, t *task, limit time.Durat
 
 func (e *Executor) taskCompletionDue(ctx actors.Context, msg *local.TaskCompletionDue) {
 	t := e.task(msg.GetTaskId())
-	if t == nil || t.kill != nil {
+	if t == nil || t.kill != nil || t.exited {
 		return
 	}
 	ctx.Log().Info().Str("task", t.id()).Msg("killing a task that exceeded its max_completion_time")

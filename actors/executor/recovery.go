@@ -36,6 +36,7 @@ func (e *Executor) recover(ctx actors.Context) {
 		t := e.newTask(groups[name], formerInfo(former), former.GetContainerId())
 		t.last, t.acknowledged = last, last != nil
 		t.launched, t.pid, t.networks, t.cgroup = found != nil, found.GetPid(), found.GetNetworkInfos(), found.GetCgroupInfo()
+		t.exited = t.launched && t.pid == 0 && t.state() != mesos.TaskState_TASK_KILLING
 		t.runningSince = former.GetRunningSince()
 		t.group.broken = t.group.broken || former.GetGroupBroken()
 		if former.GetKillPolicy() != nil {

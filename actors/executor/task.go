@@ -34,6 +34,9 @@ type task struct {
 	// acknowledged: the agent has acknowledged an update of the task, so it knows the task.
 	acknowledged bool
 
+	// exited: the process has ended by itself while the agent wasn't running, so a later kill or time limit isn't the cause.
+	exited bool
+
 	kill *kill
 	// overdue: the task is being killed because it exceeded its max_completion_time.
 	overdue    bool
