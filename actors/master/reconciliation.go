@@ -131,7 +131,18 @@ func (m *Master) latestStatus(ctx actors.Context, t *task) *mesos.TaskStatus {
 	status := m.masterStatus(ctx, t, state, reason, "Reconciliation: Latest task state")
 	copyTaskCondition(status, t.proto)
 	copyFailureCause(status, t.proto)
+	if t.framework.isPreemptible() {
+		copyTime(status, t.proto)
+	}
 	return status
+}
+
+// copyTime gives the master's report the time of the agent's update, which it can overtake. After an outage, a queue must be able to
+// tell which task of a gang has stopped first. Other frameworks get the time of the report, as in Mesos.
+func copyTime(status *mesos.TaskStatus, t *mesos.Task) {
+	if update := ordered.First(t.Statuses, func(s *mesos.TaskStatus) bool { return s.GetState() == status.GetState() }); update != nil {
+		status.Timestamp = cmp.Or(update.Timestamp, status.Timestamp)
+	}
 }
 
 // copyFailureCause adds the agent's reason and message to the master's report of a failed task. The report can overtake the agent's

@@ -112,6 +112,9 @@ func WarningDelay(limit, before uint32) uint32 {
 	return limit - before
 }
 
+// StoppedMessage is the message of an attempt that the cluster has stopped, as opposed to one that has lost a host.
+const StoppedMessage = "stopped for a service, by a drain, by an operator, or by a host without a master"
+
 // StepVariable marks the processes of a step. Its value begins with the IDs of their framework and task, each followed by a slash.
 const StepVariable = "TROUPE_BATCH_STEP"
 

@@ -837,11 +837,16 @@ func (x *Item) GetEnded() float64 {
 }
 
 type Task struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	AgentId       string                 `protobuf:"bytes,1,opt,name=agent_id,json=agentId" json:"agent_id,omitempty"`
-	Host          string                 `protobuf:"bytes,2,opt,name=host" json:"host,omitempty"`
-	Ended         bool                   `protobuf:"varint,3,opt,name=ended" json:"ended,omitempty"`
-	Unreachable   bool                   `protobuf:"varint,4,opt,name=unreachable" json:"unreachable,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	AgentId     string                 `protobuf:"bytes,1,opt,name=agent_id,json=agentId" json:"agent_id,omitempty"`
+	Host        string                 `protobuf:"bytes,2,opt,name=host" json:"host,omitempty"`
+	Ended       bool                   `protobuf:"varint,3,opt,name=ended" json:"ended,omitempty"`
+	Unreachable bool                   `protobuf:"varint,4,opt,name=unreachable" json:"unreachable,omitempty"`
+	// Its program has exited with status 0 by itself. With Job.first_only, another task has lasted as long as the first one.
+	Succeeded bool `protobuf:"varint,5,opt,name=succeeded" json:"succeeded,omitempty"`
+	// The times at which it began to run, and exited or was signaled, by the clock of its host; 0 if unknown.
+	Started       float64 `protobuf:"fixed64,6,opt,name=started" json:"started,omitempty"`
+	Stopped       float64 `protobuf:"fixed64,7,opt,name=stopped" json:"stopped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -902,6 +907,27 @@ func (x *Task) GetUnreachable() bool {
 		return x.Unreachable
 	}
 	return false
+}
+
+func (x *Task) GetSucceeded() bool {
+	if x != nil {
+		return x.Succeeded
+	}
+	return false
+}
+
+func (x *Task) GetStarted() float64 {
+	if x != nil {
+		return x.Started
+	}
+	return 0
+}
+
+func (x *Task) GetStopped() float64 {
+	if x != nil {
+		return x.Stopped
+	}
+	return 0
 }
 
 // The stored entry that describes all others.
@@ -1042,12 +1068,15 @@ const file_batch_job_proto_rawDesc = "" +
 	"\x05tasks\x18\b \x03(\v2\x12.troupe.batch.TaskR\x05tasks\x12\x18\n" +
 	"\astarted\x18\t \x01(\x01R\astarted\x12\x14\n" +
 	"\x05ended\x18\n" +
-	" \x01(\x01R\x05ended\"m\n" +
+	" \x01(\x01R\x05ended\"\xbf\x01\n" +
 	"\x04Task\x12\x19\n" +
 	"\bagent_id\x18\x01 \x01(\tR\aagentId\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x14\n" +
 	"\x05ended\x18\x03 \x01(\bR\x05ended\x12 \n" +
-	"\vunreachable\x18\x04 \x01(\bR\vunreachable\"9\n" +
+	"\vunreachable\x18\x04 \x01(\bR\vunreachable\x12\x1c\n" +
+	"\tsucceeded\x18\x05 \x01(\bR\tsucceeded\x12\x18\n" +
+	"\astarted\x18\x06 \x01(\x01R\astarted\x12\x18\n" +
+	"\astopped\x18\a \x01(\x01R\astopped\"9\n" +
 	"\x06Header\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x17\n" +
 	"\alast_id\x18\x02 \x01(\rR\x06lastId*J\n" +

@@ -1,9 +1,9 @@
 package batch
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -15,9 +15,7 @@ import (
 
 // An attempt gets its outcome from the first task that ends without success, or from the last one. Its other tasks are then
 // killed. The item leaves the state RUNNING when all have ended.
-//
-// With FirstOnly, the success of the first task is an outcome, too. It holds only if the others end by that kill: a script
-// continues after a step that has lost its host.
+// With FirstOnly, the success of the first task is an outcome, too.
 
 const (
 	// killInterval is the time after which a kill is repeated.
@@ -68,15 +66,17 @@ func (q *queue) watch(s *framework.Session, a attempt) {
 // Update implements framework.Scheduler.
 func (q *queue) Update(s *framework.Session, status *mesos.TaskStatus) {
 	id, state := status.GetTaskId().GetValue(), status.GetState()
-	dot := strings.LastIndexByte(id, '.')
-	a := q.attempts.Get(id[:max(dot, 0)])
-	rank, err := strconv.ParseUint(id[dot+1:], 10, 16)
-	if a.job != nil && err == nil && int(rank) < len(a.item().Tasks) && isActive(a.item().Tasks[rank]) {
-		if q.updateTask(s, a, int(rank), status) {
+	switch a, rank, found := q.findTask(id); {
+	case !found:
+	case q.attempts.Has(a.id()) && isActive(a.item().Tasks[rank]):
+		if q.updateTask(s, a, rank, status) {
 			q.advance(s, a)
 			q.settle(s)
 		}
 		return
+	case a.item().Tasks[rank].Unreachable && state == mesos.TaskState_TASK_FINISHED:
+		q.acceptLateSuccess(a, rank, status)
+		q.settle(s)
 	}
 	q.watchOrphan(s, id, state)
 	switch {
@@ -86,6 +86,34 @@ func (q *queue) Update(s *framework.Session, status *mesos.TaskStatus) {
 	case !state.IsTerminal(): // The queue has given it up.
 		s.Kill(id)
 	}
+}
+
+// findTask looks up a task of an item's latest attempt.
+func (q *queue) findTask(id string) (a attempt, rank int, found bool) {
+	var jobID, attempts uint32
+	if _, err := fmt.Sscanf(id, "batch-%d-%d.%d.%d", &jobID, &a.index, &attempts, &rank); err != nil {
+		return a, 0, false
+	}
+	a.job = q.jobs.Get(jobID)
+	return a, rank, a.job != nil && rank >= 0 && rank < len(a.item().GetTasks()) && id == pb.TaskID(a.id(), rank)
+}
+
+// acceptLateSuccess applies the success of a task that the queue has given up. It keeps a waiting item from running again.
+func (q *queue) acceptLateSuccess(a attempt, rank int, status *mesos.TaskStatus) {
+	item := a.item()
+	if item.State.Ended() { // Other jobs may have acted on that result.
+		return
+	}
+	item.Tasks[rank].Ended, item.Tasks[rank].Unreachable = false, false
+	q.stopTask(a, rank, status)
+	if item.State == pb.State_WAITING {
+		if a.conclude(); item.Outcome == pb.Outcome_SUCCESS {
+			item.Ended = a.endTime(item.Ended)
+			q.setState(a.job, item, pb.State_SUCCEEDED)
+			return
+		}
+	}
+	q.Keep(itemKey(a.job.id(), a.index), item)
 }
 
 // updateTask applies a status to an attempt, and reports whether that must be stored.
@@ -98,101 +126,20 @@ func (q *queue) updateTask(s *framework.Session, a attempt, rank int, status *me
 		s.Forget(status.GetTaskId().GetValue())
 		fallthrough
 	case state.IsTerminal():
-		q.endTask(a, rank, status)
+		q.stopTask(a, rank, status)
 		return true
-	case state == mesos.TaskState_TASK_RUNNING && item.Started == 0:
-		item.Started = now(s)
+	case state == mesos.TaskState_TASK_KILLING && !hasStopped(task):
+		q.stopTask(a, rank, status)
 		return true
-	case state == mesos.TaskState_TASK_KILLING && item.Outcome == pb.Outcome_UNDECIDED:
-		a.decide(outcomeOf(status))
-		return true
+	case state == mesos.TaskState_TASK_RUNNING && task.Started == 0: // Large gangs don't cause a write for each task.
+		task.Started = status.GetTimestamp()
+		isLast := !slices.ContainsFunc(item.Tasks, func(t *pb.Task) bool { return t.Started == 0 })
+		changed = changed || item.Started == 0 || isLast && a.job.spec().FirstOnly
+		item.Started = cmp.Or(item.Started, now(s))
 	case unreachable && changed && a.job.spec().Image == "": // The wait begins again for each further host.
 		q.losses.Drop(s, a.id())
 	}
 	return changed
-}
-
-// blameHost turns the result of a gang's program into an interruption. Tasks can notice a lost peer before or after the master does.
-func (a attempt) blameHost(task *pb.Task) {
-	if item := a.item(); item.Outcome == pb.Outcome_ERROR || item.Outcome == pb.Outcome_SUCCESS {
-		item.Outcome, item.Message = pb.Outcome_INTERRUPTION, "lost with the host "+task.Host
-	}
-}
-
-func (q *queue) endTask(a attempt, rank int, status *mesos.TaskStatus) {
-	j, item := a.job, a.item()
-	task, exit := item.Tasks[rank], exitStatus(status.GetMessage())
-	task.Ended = true
-	outcome, message := outcomeOf(status)
-	lacksDirectory := strings.HasSuffix(message, noDirectoryMessage)
-	switch {
-	case outcome == pb.Outcome_SUCCESS && len(item.Tasks) == 1:
-		if item.Outcome != pb.Outcome_REQUEUE { // It has exited before a kill arrived.
-			item.Outcome = pb.Outcome_UNDECIDED
-		}
-	case outcome == pb.Outcome_SUCCESS && j.spec().FirstOnly && rank == 0: // An earlier outcome stays, because it has stopped steps.
-	case outcome == pb.Outcome_SUCCESS && slices.ContainsFunc(item.Tasks, isActive):
-		return
-	case outcome == pb.Outcome_INTERRUPTION && status.GetState() != mesos.TaskState_TASK_KILLED:
-		a.blameHost(task)
-	case outcome == pb.Outcome_ERROR && j.spec().Image == "" && framework.LostItsAgent(status):
-		outcome, message = pb.Outcome_INTERRUPTION, "stopped while the agent of "+task.Host+" didn't run"
-		a.blameHost(task)
-	case outcome == pb.Outcome_ERROR && j.spec().Image == "" && (lacksDirectory || framework.UnsuitableHost(status) != "" || strings.Contains(message, "No such user")):
-		outcome, message = pb.Outcome_UNSUITABLE_HOST, task.Host+" has no user "+j.spec().User
-		if lacksDirectory {
-			message = task.Host + " has no accessible directory " + j.spec().Directory
-		} else if reason := framework.UnsuitableHost(status); reason != "" {
-			message = task.Host + ": " + reason
-		}
-		if !slices.Contains(j.progress.Avoided, task.AgentId) {
-			j.progress.Avoided = append(j.progress.Avoided, task.AgentId)
-			q.changed(j)
-		}
-	case outcome == pb.Outcome_ERROR && len(item.Tasks) > 1:
-		message = fmt.Sprintf("rank %d: %s", rank, message)
-	}
-	if item.Outcome == pb.Outcome_UNDECIDED {
-		item.ExitStatus = exit
-	}
-	a.decide(outcome, message)
-}
-
-// outcomeOf interprets the status of a task that is ending without a request of the queue.
-func outcomeOf(status *mesos.TaskStatus) (outcome pb.Outcome, message string) {
-	message = status.GetMessage()
-	switch status.GetState() {
-	case mesos.TaskState_TASK_FINISHED:
-		return pb.Outcome_SUCCESS, ""
-	case mesos.TaskState_TASK_KILLING, mesos.TaskState_TASK_KILLED:
-		return pb.Outcome_INTERRUPTION, "stopped for a service, by a drain, by an operator, or by a host without a master"
-	case mesos.TaskState_TASK_DROPPED:
-		return pb.Outcome_REQUEUE, message
-	case mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_ERROR:
-	default:
-		return pb.Outcome_INTERRUPTION, message
-	}
-	switch status.GetReason() {
-	case mesos.TaskStatus_REASON_MAX_COMPLETION_TIME_REACHED:
-		return pb.Outcome_TIMEOUT, timeoutMessage
-	case mesos.TaskStatus_REASON_CONTAINER_LIMITATION_MEMORY:
-		return pb.Outcome_OUT_OF_MEMORY, message
-	case mesos.TaskStatus_REASON_AGENT_RESTARTED, mesos.TaskStatus_REASON_EXECUTOR_TERMINATED, mesos.TaskStatus_REASON_EXECUTOR_REREGISTRATION_TIMEOUT:
-		return pb.Outcome_INTERRUPTION, message
-	}
-	if strings.Contains(message, "terminated with unknown status") { // Only a program that ends by itself leaves a status.
-		return pb.Outcome_INTERRUPTION, "ended without an exit status, as in a reboot of its host"
-	}
-	return pb.Outcome_ERROR, message
-}
-
-const timeoutMessage = "exceeded its time limit"
-
-// exitStatus returns the number in the message of a terminal update, which has no field for it; 0 if there is none.
-func exitStatus(message string) (status uint32) {
-	_, rest, _ := strings.Cut(message, "exited with status ")
-	_, _ = fmt.Sscanf(rest, "%d", &status)
-	return status
 }
 
 // killDue ends an attempt that has an outcome, or has reached its time limit.
@@ -202,8 +149,10 @@ func (q *queue) killDue(s *framework.Session, a attempt) {
 		a.decide(pb.Outcome_TIMEOUT, timeoutMessage)
 		q.Keep(itemKey(a.job.id(), a.index), item)
 	}
+	// The script may have finished in time. If it hasn't, it must not see its steps end before it is stopped itself.
+	awaitsScript := item.Outcome == pb.Outcome_TIMEOUT && !hasStopped(item.Tasks[0])
 	for rank, task := range item.Tasks {
-		if item.Outcome != pb.Outcome_UNDECIDED && isActive(task) && !task.Unreachable {
+		if item.Outcome != pb.Outcome_UNDECIDED && isActive(task) && !task.Unreachable && !(awaitsScript && a.job.idles(rank)) {
 			s.Kill(pb.TaskID(id, rank))
 		}
 	}
@@ -213,6 +162,7 @@ func (q *queue) killDue(s *framework.Session, a attempt) {
 // lossDue ends the wait for unreachable tasks.
 func (q *queue) lossDue(s *framework.Session, a attempt) {
 	item := a.item()
+	a.withdrawTimeout()
 	a.decide(pb.Outcome_INTERRUPTION, "lost with the host "+ordered.First(item.Tasks, isMissing).GetHost())
 	a.giveUpMissing()
 	q.advance(s, a)
@@ -242,8 +192,9 @@ func (q *queue) advance(s *framework.Session, a attempt) {
 	q.countAttempts(j, -1)
 	q.kills.Drop(s, id)
 	q.losses.Drop(s, id)
+	a.conclude()
 	q.counters["attempts."+strings.ToLower(item.Outcome.String())]++
-	item.Ended = now(s)
+	item.Ended = a.endTime(now(s))
 	state := q.stateAfter(j, item)
 	if state == pb.State_WAITING && j.progress.Canceled != "" {
 		state = pb.State_CANCELED

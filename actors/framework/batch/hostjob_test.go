@@ -140,9 +140,9 @@ func TestStoppedPeerRequeuesScript(t *testing.T) {
 		items:      map[uint32]*pb.Item{0: {Tasks: []*pb.Task{{}, {}}}},
 	}}
 	q := &queue{}
-	q.endTask(a, 1, &mesos.TaskStatus{State: mesos.TaskState_TASK_KILLED.Enum()})
-	q.endTask(a, 0, &mesos.TaskStatus{State: mesos.TaskState_TASK_FINISHED.Enum()})
-	if a.item().Outcome != pb.Outcome_INTERRUPTION {
+	q.stopTask(a, 1, &mesos.TaskStatus{State: mesos.TaskState_TASK_KILLED.Enum()})
+	q.stopTask(a, 0, &mesos.TaskStatus{State: mesos.TaskState_TASK_FINISHED.Enum()})
+	if a.conclude(); a.item().Outcome != pb.Outcome_INTERRUPTION {
 		t.Error(a.item())
 	}
 }

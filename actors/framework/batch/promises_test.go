@@ -14,6 +14,7 @@ import (
 	pb "github.com/troupe-project/troupe/messages/batch"
 	"github.com/troupe-project/troupe/messages/local"
 	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+	executorv1 "github.com/troupe-project/troupe/messages/mesos/v1/executor"
 	schedulerv1 "github.com/troupe-project/troupe/messages/mesos/v1/scheduler"
 )
 
@@ -65,7 +66,9 @@ func (p *promises) require(holds bool, format string, args ...any) {
 func (p *promises) Record(life actors.Life) actors.Tape {
 	switch life.Kind {
 	case Kind:
-		return plantedTape{&queueTape{promises: p, storing: map[uint64][]string{}, gangs: map[string]int{}, running: map[uint32]map[int]bool{}}, &p.planted}
+		return plantedTape{&queueTape{promises: p, storing: map[uint64][]string{}, gangs: map[string]int{}, running: map[uint32]map[int]bool{}, notified: map[string]bool{}}, &p.planted}
+	case "executor":
+		return newExecutorTape(p, life.Config.(*local.ExecutorConfig))
 	case "master":
 		return plantedTape{newMasterTape(p), &p.planted}
 	}
@@ -80,6 +83,8 @@ type queueTape struct {
 	storing map[uint64][]string     // succeeded items, by change
 	gangs   map[string]int          // tasks that are missing in this turn, by item
 	running map[uint32]map[int]bool // indexes that this life has stored as running, by job
+	// notified contains the tasks whose TASK_FINISHED this life has received.
+	notified map[string]bool
 }
 
 func (q *queueTape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg actors.Message) {
@@ -92,6 +97,7 @@ func (q *queueTape) Received(_ actors.PID, _ actors.Timer, _ time.Time, msg acto
 		status := msg.GetUpdate().GetStatus()
 		id, state := status.GetTaskId().GetValue(), status.GetState()
 		q.finished[id] = q.finished[id] || state == mesos.TaskState_TASK_FINISHED
+		q.notified[id] = q.notified[id] || state == mesos.TaskState_TASK_FINISHED && (q.active[id] || !q.unreachable[id].IsZero())
 		if state != mesos.TaskState_TASK_UNREACHABLE && !q.hasExpired(id) {
 			delete(q.unreachable, id)
 		} else if q.unreachable[id].IsZero() {
@@ -148,6 +154,7 @@ func (q *queueTape) storeItem(id uint32, item *pb.Item) {
 		q.running[id] = map[int]bool{}
 	}
 	delete(q.running[id], int(item.Index))
+	q.requireSuccess(id, item)
 	switch item.State {
 	case pb.State_SUCCEEDED:
 		for rank := range item.Tasks {
@@ -163,6 +170,39 @@ func (q *queueTape) storeItem(id uint32, item *pb.Item) {
 				q.require(q.acknowledged[d.Job] == "" || q.finished[fmt.Sprint(d.Job, "_", array.At(position))], "job %d runs before its dependency", id)
 			}
 		}
+	}
+}
+
+// requireSuccess checks that an attempt doesn't end otherwise if this queue was notified that all its tasks have finished.
+func (q *queueTape) requireSuccess(id uint32, item *pb.Item) {
+	allFinished := len(item.Tasks) > 0
+	for rank := range item.Tasks {
+		allFinished = allFinished && q.notified[pb.TaskID(pb.AttemptID(id, item), rank)]
+	}
+	q.require(!allFinished || item.State == pb.State_SUCCEEDED, "all tasks of job %d have finished, but its item is %v", id, item)
+}
+
+// executorTape checks that a process which has exited with status 0 in the absence of its agent is reported as finished.
+type executorTape struct {
+	actors.Silence
+	*promises
+	// exited contains the IDs of such tasks, whatever their status.
+	exited map[string]bool
+}
+
+func newExecutorTape(p *promises, config *local.ExecutorConfig) *executorTape {
+	e := &executorTape{promises: p, exited: map[string]bool{}}
+	for _, task := range config.GetTasks() {
+		e.exited[task.GetTask().GetTaskId().GetValue()] = task.GetLastStatus().GetState() == mesos.TaskState_TASK_RUNNING &&
+			len(config.Containers) == 1 && config.Containers[0].Pid == 0
+	}
+	return e
+}
+
+func (e *executorTape) Sent(_ actors.PID, msg actors.Message) {
+	call, _ := msg.(*executorv1.Call)
+	if status := call.GetUpdate().GetStatus(); e.exited[status.GetTaskId().GetValue()] && strings.HasSuffix(status.GetMessage(), "exited with status 0") {
+		e.require(status.GetState() == mesos.TaskState_TASK_FINISHED, "a task has exited by itself, but is reported as %v", status)
 	}
 }
 

@@ -5,6 +5,7 @@
 //
 //   - A job whose submission was answered is never lost.
 //   - An item whose success was stored never runs again.
+//   - An attempt whose programs have exited with status 0 by themselves succeeds, if that is reported before the item ends or starts again.
 //   - The tasks of a gang are launched in one turn, and the end of one of them without success ends the others.
 //   - An attempt that the cluster interrupts costs no retry.
 //   - On the hosts' file system, an attempt starts only after the previous one has ended, its unreachable host has had the time to stop it,

@@ -40,7 +40,11 @@ func simulate(t *testing.T, seed uint64, planted bug) error {
 		if n%6 == 1 {
 			job.After = []*pb.Dependency{{Job: 1}}
 		}
-		jobs, s.promises.submitted[job.Name] = append(jobs, withCommand(fmt.Sprint("sleep ", 10+dice.Intn(120)), job)), job
+		length := 10 + dice.Intn(120)
+		if n >= 6 { // Most outages last beyond this limit.
+			job.TimeSeconds = uint32(length + 5)
+		}
+		jobs, s.promises.submitted[job.Name] = append(jobs, withCommand(fmt.Sprint("sleep ", length), job)), job
 	}
 	for step := range 240 {
 		s.World.After(time.Duration(step)*10*time.Second, func() {

@@ -155,7 +155,7 @@ const (
 
 // size and itemSize estimate the stored bytes.
 func (j *job) size() int     { return 200 + j.bytes + len(j.items)*j.itemSize() }
-func (j *job) itemSize() int { return 200 + 80*int(j.spec().Tasks) }
+func (j *job) itemSize() int { return 200 + 100*int(j.spec().Tasks) }
 
 func (q *queue) account(j *job, size int) {
 	for group := path.Join("/", j.spec().Group); ; group = path.Dir(group) {

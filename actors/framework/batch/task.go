@@ -59,7 +59,7 @@ func (j *job) task(frameworkID string, item *pb.Item, rank int, taken resources.
 		task.Container.Docker.Parameters = []*mesos.Parameter{{Key: new("workdir"), Value: new(spec.Directory)}}
 	}
 	task.KillPolicy = &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: new(int64(seconds(spec.GraceSeconds)))}}
-	if spec.TimeSeconds > 0 {
+	if spec.TimeSeconds > 0 && !j.idles(rank) { // An idle task outlasts the script.
 		task.MaxCompletionTime = &mesos.DurationInfo{Nanoseconds: new(int64(seconds(spec.TimeSeconds) + seconds(spec.GraceSeconds) + overtime))}
 	}
 	if spec.Tasks > 1 {

@@ -1,0 +1,198 @@
+package batch
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/troupe-project/troupe/actors/framework"
+	pb "github.com/troupe-project/troupe/messages/batch"
+	mesos "github.com/troupe-project/troupe/messages/mesos/v1"
+)
+
+// After an outage, updates arrive late, and those of different hosts in any order. The outcome of a running attempt is therefore
+// provisional: it starts the kills, and what the hosts report afterwards corrects it.
+//
+//   - An attempt whose tasks have all succeeded is a success, whatever the queue has assumed in the meantime.
+//   - With FirstOnly, an idle task succeeds if it lasts as long as the script. A script continues after a step that has lost its
+//     host, so its result doesn't count otherwise.
+//   - The time limit is the outcome only if it has stopped a task.
+
+// timeTolerance is the difference in seconds up to which the times of two hosts say nothing about the order of events.
+const timeTolerance = 2
+
+// stoppedBefore reports whether a task has certainly stopped before another one. The clocks of hosts can differ, and tasks can
+// start late, so both the times and the durations must show it.
+func stoppedBefore(task, other *pb.Task) bool {
+	lead := other.Stopped - task.Stopped
+	if task.Started != 0 && other.Started != 0 {
+		lead = min(lead, lead-other.Started+task.Started)
+	}
+	return task.Stopped != 0 && lead > timeTolerance
+}
+
+// deadline returns the times of a task that the queue stops at the time limit.
+func (a attempt) deadline() *pb.Task {
+	started := a.item().Started
+	return &pb.Task{Started: started, Stopped: started + float64(a.job.spec().TimeSeconds)}
+}
+
+func hasStopped(task *pb.Task) bool { return task.Ended || task.Stopped != 0 }
+func hasFailed(task *pb.Task) bool  { return hasStopped(task) && !task.Succeeded }
+
+// withdrawTimeout removes the outcome TIMEOUT, unless a task has confirmed it.
+func (a attempt) withdrawTimeout() {
+	if item := a.item(); item.Outcome == pb.Outcome_TIMEOUT && !slices.ContainsFunc(item.Tasks, hasFailed) {
+		item.Outcome = pb.Outcome_UNDECIDED
+	}
+}
+
+// blameHost turns the result of a gang's program into an interruption. Tasks can notice a lost peer before or after the master does.
+func (a attempt) blameHost(task *pb.Task) {
+	if item := a.item(); item.Outcome == pb.Outcome_ERROR || item.Outcome == pb.Outcome_SUCCESS {
+		item.Outcome, item.Message = pb.Outcome_INTERRUPTION, "lost with the host "+task.Host
+	}
+}
+
+// stopTask applies a status that is terminal or TASK_KILLING.
+func (q *queue) stopTask(a attempt, rank int, status *mesos.TaskStatus) {
+	j, item, state := a.job, a.item(), status.GetState()
+	task, isKilled := item.Tasks[rank], state == mesos.TaskState_TASK_KILLING || state == mesos.TaskState_TASK_KILLED
+	outcome, message := q.explain(a, rank, status)
+	isLost := outcome == pb.Outcome_INTERRUPTION && !isKilled // at an unknown time
+	if !hasStopped(task) {
+		own := &pb.Task{Started: task.Started, Stopped: status.GetTimestamp()}
+		endsAttempt := outcome != pb.Outcome_SUCCESS || j.spec().FirstOnly
+		if endsAttempt && outcome != pb.Outcome_TIMEOUT && (!isKilled || stoppedBefore(own, a.deadline())) {
+			a.withdrawTimeout()
+		}
+		if !isLost {
+			task.Stopped = own.Stopped
+		}
+		a.compareWithScript(rank, outcome, isLost)
+	}
+	task.Ended = state != mesos.TaskState_TASK_KILLING
+	switch {
+	case j.idles(rank) && task.Succeeded:
+		return
+	case outcome == pb.Outcome_SUCCESS:
+		if task.Succeeded = true; !j.spec().FirstOnly && slices.ContainsFunc(item.Tasks, isActive) {
+			return
+		}
+	case isLost:
+		a.blameHost(task)
+	}
+	if item.Outcome == pb.Outcome_UNDECIDED {
+		item.ExitStatus = exitStatus(status.GetMessage())
+	}
+	a.decide(outcome, message)
+}
+
+// compareWithScript finds the idle tasks that have lasted as long as the script, when one of the two stops. The order of the updates
+// counts unless their times contradict it.
+func (a attempt) compareWithScript(rank int, outcome pb.Outcome, isLost bool) {
+	tasks := a.item().Tasks
+	switch script, task := tasks[0], tasks[rank]; {
+	case !a.job.spec().FirstOnly || isLost:
+	case rank == 0:
+		for _, idle := range tasks[1:] {
+			idle.Succeeded = stoppedBefore(script, idle)
+		}
+		// The stop of an idle task has no effect on a script that had already failed.
+		if item := a.item(); outcome == pb.Outcome_ERROR && item.Outcome == pb.Outcome_INTERRUPTION && !slices.ContainsFunc(tasks[1:], hasFailed) {
+			item.Outcome = pb.Outcome_UNDECIDED
+		}
+	case hasStopped(script):
+		if task.Succeeded = !stoppedBefore(task, script); !task.Succeeded {
+			a.blameHost(task)
+		}
+	}
+}
+
+// conclude makes the outcome final after the end of the last task.
+func (a attempt) conclude() {
+	item := a.item()
+	// A cancellation stops the steps on all hosts at once, so the script may have exited because of it.
+	isFinal := item.Outcome == pb.Outcome_REQUEUE || item.Outcome == pb.Outcome_CANCELLATION && a.job.idles(len(item.Tasks)-1)
+	if !isFinal && !slices.ContainsFunc(item.Tasks, hasFailed) {
+		item.Outcome, item.Message, item.ExitStatus = pb.Outcome_SUCCESS, "", 0
+	}
+}
+
+// endTime returns when an attempt has ended. For a success, it leaves out the time by which the updates were delayed.
+func (a attempt) endTime(now float64) float64 {
+	item, longest := a.item(), 0.0
+	for rank, task := range item.Tasks {
+		if !a.job.idles(rank) {
+			longest = max(longest, task.Stopped-cmp.Or(task.Started, item.Started))
+		}
+	}
+	if end := item.Started + longest; item.Outcome == pb.Outcome_SUCCESS && item.Started != 0 && longest > 0 && end < now-timeTolerance {
+		return end
+	}
+	return now
+}
+
+// explain is like outcomeOf, and also recognizes the faults of hosts. The job avoids an unsuitable host from then on.
+func (q *queue) explain(a attempt, rank int, status *mesos.TaskStatus) (outcome pb.Outcome, message string) {
+	j, task := a.job, a.item().Tasks[rank]
+	outcome, message = outcomeOf(status)
+	lacksDirectory := strings.HasSuffix(message, noDirectoryMessage)
+	switch {
+	case outcome != pb.Outcome_ERROR:
+	case j.spec().Image == "" && framework.LostItsAgent(status):
+		outcome, message = pb.Outcome_INTERRUPTION, "stopped while the agent of "+task.Host+" didn't run"
+	case j.spec().Image == "" && (lacksDirectory || framework.UnsuitableHost(status) != "" || strings.Contains(message, "No such user")):
+		outcome, message = pb.Outcome_UNSUITABLE_HOST, task.Host+" has no user "+j.spec().User
+		if lacksDirectory {
+			message = task.Host + " has no accessible directory " + j.spec().Directory
+		} else if reason := framework.UnsuitableHost(status); reason != "" {
+			message = task.Host + ": " + reason
+		}
+		if !slices.Contains(j.progress.Avoided, task.AgentId) {
+			j.progress.Avoided = append(j.progress.Avoided, task.AgentId)
+			q.changed(j)
+		}
+	case len(a.item().Tasks) > 1:
+		message = fmt.Sprintf("rank %d: %s", rank, message)
+	}
+	return outcome, message
+}
+
+// outcomeOf interprets the status of a task that is ending without a request of the queue.
+func outcomeOf(status *mesos.TaskStatus) (outcome pb.Outcome, message string) {
+	message = status.GetMessage()
+	switch status.GetState() {
+	case mesos.TaskState_TASK_FINISHED:
+		return pb.Outcome_SUCCESS, ""
+	case mesos.TaskState_TASK_KILLING, mesos.TaskState_TASK_KILLED:
+		return pb.Outcome_INTERRUPTION, pb.StoppedMessage
+	case mesos.TaskState_TASK_DROPPED:
+		return pb.Outcome_REQUEUE, message
+	case mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_ERROR:
+	default:
+		return pb.Outcome_INTERRUPTION, message
+	}
+	switch status.GetReason() {
+	case mesos.TaskStatus_REASON_MAX_COMPLETION_TIME_REACHED:
+		return pb.Outcome_TIMEOUT, timeoutMessage
+	case mesos.TaskStatus_REASON_CONTAINER_LIMITATION_MEMORY:
+		return pb.Outcome_OUT_OF_MEMORY, message
+	case mesos.TaskStatus_REASON_AGENT_RESTARTED, mesos.TaskStatus_REASON_EXECUTOR_TERMINATED, mesos.TaskStatus_REASON_EXECUTOR_REREGISTRATION_TIMEOUT:
+		return pb.Outcome_INTERRUPTION, message
+	}
+	if strings.Contains(message, "terminated with unknown status") { // Only a program that ends by itself leaves a status.
+		return pb.Outcome_INTERRUPTION, "ended without an exit status, as in a reboot of its host"
+	}
+	return pb.Outcome_ERROR, message
+}
+
+const timeoutMessage = "exceeded its time limit"
+
+// exitStatus returns the number in the message of a terminal update, which has no field for it; 0 if there is none.
+func exitStatus(message string) (status uint32) {
+	_, rest, _ := strings.Cut(message, "exited with status ")
+	_, _ = fmt.Sscanf(rest, "%d", &status)
+	return status
+}
